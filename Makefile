@@ -487,7 +487,7 @@ $(LITESTREAM_DIR)/litestream:
 		github.com/benbjohnson/litestream/cmd/litestream@$(LITESTREAM_VERSION)
 
 .PHONY: test-backup
-test-backup: $(LITESTREAM_DIR)/litestream ## run the recipes of docs/sync-backup.md (builds Litestream once)
+test-backup: $(LITESTREAM_DIR)/litestream ## run the recipes of docs/other-protocols/sync-backup.md (builds Litestream once)
 	SLUICE_LITESTREAM='$(abspath $(LITESTREAM_DIR))' $(GO) test -count=1 -timeout $(TIMEOUT) -run '^TestBackupWith' ./internal/sync/synccmd
 
 # A profile records the program's path, so the relay runs from a neutral directory.

@@ -13,7 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
-var update = flag.Bool("update", false, "write docs/cli.md anew")
+var update = flag.Bool("update", false, "write docs/reference/cli.md anew")
 
 const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamplesParse -->\n\n" +
 	"This page is generated from `--help` by `go test ./cmd/sluice -run CLIDocument -update`.\n\n" +
@@ -25,9 +25,9 @@ const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamp
 	"  event's type and summary visible. A pipe gets every field.\n\n" +
 	"| Command | Purpose |\n|---|---|\n"
 
-// docs/cli.md is generated from the help of every command and subcommand.
+// docs/reference/cli.md is generated from the help of every command and subcommand.
 func TestCLIDocument(t *testing.T) {
-	const file = "../../docs/cli.md"
+	const file = "../../docs/reference/cli.md"
 	root := sluice(cmdtest.Env())
 	if err := root.Run(t.Context(), []string{"sluice"}); err != nil { // adds the completion command
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func TestExampleAdaptersRetryAndReadersResume(t *testing.T) {
 func TestManualClientsAgentsReconnect(t *testing.T) {
 	for _, language := range []string{"JavaScript", "Python"} {
 		t.Run(language, func(t *testing.T) {
-			script := strings.TrimSpace(manual.ExampleUnder(t, "commands.md", "An agent in "+language, "sh").Text)
+			script := strings.TrimSpace(manual.ExampleUnder(t, "reference/commands.md", "An agent in "+language, "sh").Text)
 			if language == "Python" && exec.Command("python3", "-c", "import websockets").Run() != nil {
 				t.Skip("this test needs Python with websockets: run make test-clients")
 			}

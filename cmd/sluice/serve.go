@@ -41,7 +41,7 @@ With TLS on port 8443, from files that are reloaded when they change:
 
 Instead of files, --domain gets certificates from Let's Encrypt and serves port 443.
 Setting it accepts the authority's terms of service. With TLS, the plain port binds
-loopback by default. See docs/tls.md for details.
+loopback by default. See docs/reference/tls.md for details.
 
 Behind a proxy on the same host, bind loopback only:
 
@@ -67,7 +67,7 @@ The relay reloads the token file when it changes or on SIGHUP, and disconnects
 clients whose token is gone.
 
 The access file (--access) gives tokens a fleet and narrower rights; see
-docs/security.md. The relay reloads it when it changes. To check it first:
+docs/reference/security.md. The relay reloads it when it changes. To check it first:
 
    sluice serve --access access.toml --print-config
 

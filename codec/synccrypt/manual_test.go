@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// manual holds the vectors of docs/sync-format.md.
+// manual holds the vectors of docs/protocols/sync-format.md.
 type manual struct {
 	*testing.T
 	in        map[string]string
@@ -25,7 +25,7 @@ type manual struct {
 // Covers D10.
 func TestManualVectors(t *testing.T) {
 	m := manual{t, map[string]string{}, map[string]string{}}
-	page := string(noError(os.ReadFile("../../docs/sync-format.md")))
+	page := string(noError(os.ReadFile("../../docs/protocols/sync-format.md")))
 	blocks := strings.Join(regexp.MustCompile("```vector\n[^`]*").FindAllString(page, -1), "")
 	for _, line := range regexp.MustCompile(`(?m)^(\S+) (=|->) (.*)$`).FindAllStringSubmatch(blocks, -1) {
 		if line[2] == "=" {

@@ -1,4 +1,4 @@
-// A minimal device for docs/sync-format.md. It keeps everything in memory, ignores
+// A minimal device for docs/protocols/sync-format.md. It keeps everything in memory, ignores
 // retractions, and throws where a complete device would recover.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

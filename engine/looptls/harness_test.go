@@ -46,7 +46,7 @@ func clientConfig() *tls.Config {
 //  9. Hanging handshakes keep others out: TestHangingHandshakesMakeRoom,
 //     TestClientInTheQueueOutlastsHangingHandshakes; edge,
 //     TestR969UnfinishedHandshakesCountForTheirAddress.
-//  10. Six streams to a host: a limit of browsers, which docs/tls.md explains.
+//  10. Six streams to a host: a limit of browsers, which docs/reference/tls.md explains.
 //  11. GetCertificate blocks: edge, TestR965SilentAuthorityBlocksNoHandshake.
 //  12. A refusal is unencrypted: edge, TestR960ListenersShareTheConnectionCap.
 //  13. Input buffers never shrink: TestEndlessHandshakeMessageIsRefused,

@@ -66,7 +66,7 @@ const updateCommand = "go test ./internal/admin -update"
 
 func TestMetricsPageIsCurrent(t *testing.T) {
 	const (
-		path   = "../../docs/metrics.md"
+		path   = "../../docs/reference/metrics.md"
 		marker = "<!-- The rest is generated: " + updateCommand + " -->\n"
 	)
 	prose, _, _ := strings.Cut(readFile(t, path), marker)
@@ -91,7 +91,7 @@ func writeFile(t *testing.T, path, text string) {
 
 func TestPagesCiteOnlyServedMetrics(t *testing.T) {
 	served := namesIn(serveSource(t, &fakeSource{}, timing{}).get("/metrics").body)
-	for _, page := range []string{"metrics.md", "operations.md", "troubleshooting.md"} {
+	for _, page := range []string{"reference/metrics.md", "reference/operations.md", "troubleshooting.md"} {
 		for _, name := range metricName.FindAllString(readFile(t, "../../docs/"+page), -1) {
 			if !slices.Contains(served, name) {
 				t.Errorf("%s cites %s, which does not exist", page, name)

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden text, docs/metrics.md, the dashboard and the alerts from what is served")
+var update = flag.Bool("update", false, "rewrite the golden text, docs/reference/metrics.md, the dashboard and the alerts from what is served")
 
 // ownMetrics is all that a full snapshot gives, without runtime and build.
 var ownMetrics = filepath.Join("testdata", "metrics.txt")

@@ -3,7 +3,7 @@
 // A surface provides a [Module]. The relay calls it in this order:
 //
 //  1. Declare binds the module's settings to its fields. Flags, help,
-//     --print-config and docs/settings.md follow from these declarations.
+//     --print-config and docs/reference/settings.md follow from these declarations.
 //  2. Routes lists its paths. Routing, the check for overlapping paths, pacing
 //     and the labels of the response counters follow from this list.
 //  3. Open gets a [Host] and returns the running [Surface]. The loops exist by

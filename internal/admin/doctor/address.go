@@ -100,7 +100,7 @@ func (d *doctor) checkTLS(ctx context.Context) finding {
 			return ok("none, and the relay is on this machine")
 		}
 		return warn("none: token and events cross the network in the clear",
-			"give the relay a certificate (docs/tls.md) or a proxy with TLS (docs/deploy), and use an https URL")
+			"give the relay a certificate (docs/reference/tls.md) or a proxy with TLS (docs/deploy), and use an https URL")
 	}
 	a, err := d.askRaw(ctx)
 	if err != nil {

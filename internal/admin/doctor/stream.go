@@ -26,7 +26,7 @@ const (
 
 const (
 	adviceBuffering = "a proxy buffers the stream: set proxy_buffering off and proxy_http_version 1.1 with nginx, " +
-		"or your proxy's equivalent (docs/operations.md, Proxies)"
+		"or your proxy's equivalent (docs/reference/operations.md, Proxies)"
 	adviceCompression = "a proxy compresses the stream, which delays it: set gzip off for it with nginx; " +
 		"a proxy should obey Cache-Control: no-transform"
 )

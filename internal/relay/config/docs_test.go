@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the table in docs/settings.md")
+var update = flag.Bool("update", false, "rewrite the table in docs/reference/settings.md")
 
 // literal matches the variables, routes and addresses in a help text.
 var literal = regexp.MustCompile(`[A-Z]+_[A-Z_]+|(POST )?[\w.:]*/[\w/:]+|\*`)
@@ -29,7 +29,7 @@ func settingsTable() string {
 
 func TestSettingsPageIsCurrent(t *testing.T) {
 	const (
-		path    = "../../../docs/settings.md"
+		path    = "../../../docs/reference/settings.md"
 		command = "go test ./internal/relay/config -update"
 		marker  = "<!-- The rest is generated: " + command + " -->\n"
 	)
@@ -48,7 +48,7 @@ func TestSettingsPageIsCurrent(t *testing.T) {
 }
 
 func TestOperationsPageShowsThePresets(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operations.md")
+	page, err := os.ReadFile("../../../docs/reference/operations.md")
 	_, section, _ := strings.Cut(string(page), "### Presets")
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := regexp.MustCompile("`(\\w+)`"+strings.Repeat(` \| (\w+)`, 3)).FindAllStringSubmatch(section, -1)

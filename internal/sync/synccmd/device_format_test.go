@@ -18,10 +18,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/manual"
 )
 
-// The example for Node reproduces every vector of docs/sync-format.md. Covers D10.
+// The example for Node reproduces every vector of docs/protocols/sync-format.md. Covers D10.
 func TestSecondImplementationVectors(t *testing.T) {
-	got := runNode(t, "vectors.mjs", manual.Path(t, "sync-format.md"))
-	results := regexp.MustCompile(`(?m)^\S+ -> .*$`).FindAllString(manual.Page(t, "sync-format.md"), -1)
+	got := runNode(t, "vectors.mjs", manual.Path(t, "protocols/sync-format.md"))
+	results := regexp.MustCompile(`(?m)^\S+ -> .*$`).FindAllString(manual.Page(t, "protocols/sync-format.md"), -1)
 	if want := strings.Join(results, "\n"); got != want || want == "" {
 		t.Errorf("Node computes:\n%s\nthe page has:\n%s", got, want)
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/manual"
 )
 
-// The commands of docs/sync-device.md run in order against a real relay, which
+// The commands of docs/other-protocols/sync-device.md run in order against a real relay, which
 // loses its data where the page says so.
 func TestDeviceWalkThrough(t *testing.T) {
-	walk, lost, found := strings.Cut(manual.Page(t, "sync-device.md"), "\n## When the relay loses its data\n")
+	walk, lost, found := strings.Cut(manual.Page(t, "other-protocols/sync-device.md"), "\n## When the relay loses its data\n")
 	if !found {
 		t.Fatal("there is no chapter of a relay that loses its data")
 	}
@@ -42,7 +42,7 @@ func TestDeviceWalkThrough(t *testing.T) {
 }
 
 func TestDeviceUnitRuns(t *testing.T) {
-	unit := manual.ExampleUnder(t, "sync-device.md", "Keeping a full copy on a server", "ini")
+	unit := manual.ExampleUnder(t, "other-protocols/sync-device.md", "Keeping a full copy on a server", "ini")
 	_, command, _ := strings.Cut(unit.Text, "ExecStart=/usr/local/bin/")
 	command, _, _ = strings.Cut(command, "\n")
 	home := filepath.Dir(restored(t, "sluice-device"))

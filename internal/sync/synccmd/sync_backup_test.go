@@ -16,7 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-// The continuous backup of docs/sync-backup.md survives the loss of the disk,
+// The continuous backup of docs/other-protocols/sync-backup.md survives the loss of the disk,
 // and continues after a restore.
 func TestBackupWithLitestream(t *testing.T) {
 	tools := os.Getenv("SLUICE_LITESTREAM")
@@ -150,5 +150,5 @@ func (r *backupRig) summary(data string) (s syncstore.Summary) {
 func (r *backupRig) runSection(heading string) { r.Run(r.block(heading, "sh")) }
 
 func (r *backupRig) block(heading, language string) manual.Example {
-	return manual.ExampleUnder(r.T, "sync-backup.md", heading, language)
+	return manual.ExampleUnder(r.T, "other-protocols/sync-backup.md", heading, language)
 }

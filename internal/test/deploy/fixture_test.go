@@ -31,7 +31,7 @@ type fixture struct {
 	stopErr  error
 }
 
-// start runs a relay with a token on loopback, as docs/operations.md has it,
+// start runs a relay with a token on loopback, as docs/reference/operations.md has it,
 // with further settings ("NAME=value"), and a proxy in front.
 func start(t *testing.T, kind proxyKind, settings ...string) *fixture {
 	t.Helper()

@@ -1,4 +1,4 @@
-// Package install installs Sluice in each way that docs/install.md
+// Package install installs Sluice in each way that docs/reference/install.md
 // describes, and relays an event with the installed program.
 //
 // The tests work on a tagged copy of the work tree and install only into

@@ -145,7 +145,7 @@ func TestManualsProducerExample(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
-	manual, err := os.ReadFile("../../../../docs/firehose.md")
+	manual, err := os.ReadFile("../../../../docs/other-protocols/firehose.md")
 	script := regexp.MustCompile("(?s)```sh\n(post\\(\\).*?)```").FindSubmatch(manual)
 	if script == nil {
 		t.Fatalf("no example in the manual: %v", err)

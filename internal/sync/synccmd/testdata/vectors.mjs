@@ -1,4 +1,4 @@
-// Computes the vectors of docs/sync-format.md from their inputs, and prints them
+// Computes the vectors of docs/protocols/sync-format.md from their inputs, and prints them
 // as the page does. Standard input is the BIP39 word list.
 import { readFileSync } from "node:fs";
 import * as format from "../../../../docs/examples/sync-format.mjs";
