@@ -36,6 +36,8 @@ func TestManualCoverageRules(t *testing.T) {
 	f("run", "", "sh", true)
 	f("run", "", "yaml", false)
 	f("run", "output", "text", true)
+	f("run", "copy page.js", "sh", true)
+	f("", "copy page.js", "sh", false)
 	f("run", "typo", "sh", false)
 	f("", "", "sh", false)
 	f("", "output", "text", false)
@@ -56,7 +58,7 @@ func isCovered(page string, e manual.Example, tests map[string]bool) bool {
 		return e.Argument != ""
 	case "test":
 		return tests[e.Argument]
-	case "file", "output":
+	case "file", "copy", "output":
 		return tested || runs
 	case "", "run", "serve", "background":
 		return tested || runs && manual.Interpreters[e.Language] != nil

@@ -19,6 +19,9 @@ import (
 //	test NAME        the Go test NAME runs or generates it
 //	skip REASON      it cannot run
 //
+// <!-- example: copy NAME --> needs no block. It gives later blocks the file
+// docs/examples/NAME, to which the page links.
+//
 // <!-- examples: run NAME=VALUE... --> makes TestManual run a page, with those
 // variables, and makes run the default mode. <!-- examples: test NAME --> makes
 // that the default instead.
@@ -54,27 +57,31 @@ func Page(t *testing.T, name string) string {
 	return string(text)
 }
 
-// Examples returns the fenced blocks of a page.
+// Examples returns the fenced blocks of a page, and its copy marks.
 func Examples(page string) (all []Example) {
 	var open *Example
-	var heading, indent, previous string
+	var heading, indent string
+	var previous []string // the mark on the line before, if any
 	for i, line := range strings.Split(page, "\n") {
 		trimmed := strings.TrimSpace(line)
+		mark := exampleMark.FindStringSubmatch(trimmed)
 		switch {
 		case open != nil && trimmed == "```":
 			all, open = append(all, *open), nil
 		case open != nil:
 			open.Text += strings.TrimPrefix(line, indent) + "\n"
+		case mark != nil && mark[1] == "copy":
+			all = append(all, Example{Line: i + 1, Heading: heading, Mode: mark[1], Argument: mark[2]})
 		case strings.HasPrefix(trimmed, "```"):
 			open = &Example{Line: i + 1, Heading: heading}
 			indent, open.Language, _ = strings.Cut(line, "```")
-			if mark := exampleMark.FindStringSubmatch(previous); mark != nil {
-				open.Mode, open.Argument = mark[1], mark[2]
+			if previous != nil && previous[1] != "copy" {
+				open.Mode, open.Argument = previous[1], previous[2]
 			}
 		case strings.HasPrefix(line, "#"):
 			heading = strings.TrimLeft(line, "# ")
 		}
-		previous = trimmed
+		previous = mark
 	}
 	return all
 }

@@ -100,6 +100,8 @@ func (r *Runner) RunAll(examples []Example) {
 			r.Serve(e.Text)
 		case "file":
 			r.Save(e.Argument, e.Text)
+		case "copy":
+			r.Save(e.Argument, Page(r.T, "examples/"+e.Argument))
 		case "output":
 			r.Await(e.Text, append([]string{r.Last}, r.Background...)...)
 		}
