@@ -31,9 +31,20 @@ func AppendDiscovery(dst []byte, buffer int, boot string) []byte {
 	return append(dst, '}')
 }
 
+// The details of a 426 and a 415, which say what to send (R1341).
+const (
+	VersionReason   = "send the header AEP-Version: 0.1, exactly once"
+	MediaTypeReason = "send Content-Type: application/json for one event, or application/x-ndjson for one event per line"
+)
+
 // AppendVersions appends the body of a 426 (R70 check 2).
 func AppendVersions(dst []byte) []byte {
-	return append(dst, `{"versions":["0.1"]}`...)
+	return append(dst, `{"versions":["0.1"],"detail":"`+VersionReason+`"}`...)
+}
+
+// AppendUnsupportedMediaType appends the body of a 415 (R70 check 3).
+func AppendUnsupportedMediaType(dst []byte) []byte {
+	return appendLineError(dst, "unsupported-media-type", -1, MediaTypeReason)
 }
 
 // AppendInvalidEvent appends the body that refuses an event (R70 check 8).

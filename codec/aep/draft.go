@@ -54,7 +54,7 @@ func (s *Scanner) Event() (*Event, error) {
 	}
 	s.begin()
 	if err := s.admitMembers(); err != nil {
-		return nil, err
+		return nil, s.withMissing(err)
 	}
 	if err := s.draft.checkPresence(); err != nil {
 		return nil, err

@@ -229,51 +229,6 @@ func (s *Scanner) attrName(i int) []byte {
 	return s.at(span{a.name, uint32(a.nameLength)})
 }
 
-// checkPresence checks for required and forbidden attributes (R101, R102, R104
-// to R107).
-func (d *draft) checkPresence() *EnvelopeError {
-	if !d.has(coreAEP) {
-		return refuse("R101", "aep is missing")
-	}
-	for _, c := range [...]core{coreID, coreType, coreTime, coreSource, coreAgent} {
-		if !d.has(c) {
-			return refuse("R102", coreNames[c]+" is missing")
-		}
-	}
-	switch d.event.class {
-	case ClassLiveness:
-		for _, c := range [...]core{coreSession, coreRun, coreStep, coreSeq} {
-			if d.has(c) {
-				return refuse("R104", "an agent event must not have "+coreNames[c])
-			}
-		}
-		return nil
-	case ClassCommand:
-		return d.checkForeign("R105", "a command")
-	case ClassForeign:
-		return d.checkForeign("R106", "attention.routed")
-	}
-	for _, c := range [...]core{coreSession, coreSeq} {
-		if !d.has(c) {
-			return refuse("R107", coreNames[c]+" is missing")
-		}
-	}
-	return nil
-}
-
-// checkForeign checks an event about a session that its emitter does not own.
-func (d *draft) checkForeign(rule, what string) *EnvelopeError {
-	if !d.has(coreSession) {
-		return refuse(rule, what+" needs a session")
-	}
-	if d.has(coreSeq) {
-		return refuse(rule, what+" must not have seq")
-	}
-	return nil
-}
-
-func (d *draft) has(c core) bool { return d.seen&(1<<c) != 0 }
-
 func validName(name []byte) bool {
 	if len(name) == 0 || len(name) > maxNameBytes {
 		return false

@@ -40,7 +40,7 @@ func TestFrames(t *testing.T) {
 		{"R70", string(AppendControlRefused(nil, 1, "d")), `{"error":"control-requires-duplex","line":1,"detail":"d"}`},
 		{"R70", string(AppendTooLarge(nil, 16777216)), `{"error":"payload-too-large","max_bytes":16777216,"detail":"request body is larger than 16777216 bytes (AEP_MAX_BODY)"}`},
 		{"R70", string(AppendTooMany(nil, 10000, 10001)), `{"error":"too-many-events","max":10000,"count":10001,"detail":"batch has more than 10000 events (AEP_MAX_BATCH)"}`},
-		{"R70", string(AppendVersions(nil)), `{"versions":["0.1"]}`},
+		{"R70", string(AppendVersions(nil)), `{"versions":["0.1"],"detail":"send the header AEP-Version: 0.1, exactly once"}`},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.rule, c.got, c.want)

@@ -32,7 +32,7 @@ func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	ndjson, ok := mediaType(h.Header("Content-Type"))
 	if !ok {
 		s.logPost(x, grant, sender{}, "Content-Type must be application/json or application/x-ndjson")
-		respond(x, 415, corsFields, nil)
+		respond(x, 415, jsonCORSFields, aep.AppendUnsupportedMediaType(nil))
 		return
 	}
 	if h.ContentLength > s.cfg.MaxBodyBytes {

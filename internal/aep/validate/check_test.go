@@ -53,7 +53,7 @@ func TestReport(t *testing.T) {
 	f("R74 CRLF and space", " "+good+"\t\r\n\r\n"+event("x", "2", 0, 1)+"\r\n", "", 2, 0)
 	f("no line end at the end", good, "", 1, 0)
 	f("R100", good+"\n7\n", "f:2: R100: an event must be a JSON object\n", 1, 1)
-	f("R101", "{}\n", "f:1: R101: aep is missing\n", 0, 1)
+	f("R101", "{}\n", "f:1: R101: aep, id, type, time, source and agent are missing; most types also need session and seq\n", 0, 1)
 	f("R102", strings.Replace(good, `"id":"1"`, `"id":""`, 1), "f:1: R102: id is not a non-empty string\n", 0, 1)
 	f("R107", "\n\n"+strings.Replace(good, `,"seq":0`, ``, 1)+"\n", "f:3: R107: seq is missing\n", 0, 1)
 	f("R70 and column", good+"\n  {\"a\" 1}\n", "f:2:8: R70: not JSON: expected a colon\n", 1, 1)
@@ -82,7 +82,7 @@ func TestDocuments(t *testing.T) {
 	f("a fault within", strings.Replace(pretty, `"source":`, `"source"`, 1), "f:6:11: R70: not JSON: expected a colon\n", 0)
 	const array = ": R75: POST /events refuses a JSON array; send this file with \"sluice emit\", which converts it\n"
 	f("an array", "[\n"+event("x", "1", 0, 0)+",\n"+event("x", "2", 0, 1)+"\n]\n", "f:2"+array, 2)
-	f("an array on a line", "["+event("x", "1", 0, 0)+",{}]\n", "f:1"+array+"f:1: R101: aep is missing (array element 2)\n", 1)
+	f("an array on a line", "["+event("x", "1", 0, 0)+",{}]\n", "f:1"+array+"f:1: R101: aep, id, type, time, source and agent are missing; most types also need session and seq (array element 2)\n", 1)
 	torn := "f:1:8: R70: not JSON: unexpected end of text\n"
 	f("a torn first line", "{\"aep\":\n"+event("x", "1", 0, 0)+"\n"+event("x", "2", 0, 1)+"\n", torn, 2)
 	f("a torn first line, then space", "{\"aep\":\n  "+event("x", "1", 0, 0)+"\n", torn, 1)

@@ -54,6 +54,9 @@ func (c postCase) run(t *testing.T, f *fixture.Relay) *relaytest.Response {
 	if d, _ := got["detail"].(string); d == "" && (strings.HasPrefix(kind, "invalid-") || strings.HasPrefix(kind, "control-")) {
 		t.Errorf("%s: no detail in %s", c.name, r.Body)
 	}
+	if header := map[int]string{415: "Content-Type: application/json", 426: "AEP-Version: 0.1"}[c.status]; !strings.Contains(fmt.Sprint(got["detail"]), header) {
+		t.Errorf("%s: R1341: %s does not say to send %s", c.name, r.Body, header)
+	}
 	delete(got, "detail")
 	if _, ok := want["line"]; !ok && want["error"] == "invalid-json" {
 		delete(got, "line") // optional for application/json (R73)
@@ -66,6 +69,7 @@ func (c postCase) run(t *testing.T, f *fixture.Relay) *relaytest.Response {
 
 const (
 	versions    = `{"versions":["0.1"]}`
+	mediaType   = `{"error":"unsupported-media-type"}`
 	invalidJSON = `{"error":"invalid-json"}`
 )
 
@@ -91,7 +95,7 @@ func TestR70Precedence(t *testing.T) {
 	cases := []postCase{
 		{name: "1 token before version", headers: []string{"AEP-Version: 9", "Content-Type: x/y"}, body: huge, status: 401, answer: `{"error":"unauthorized"}`},
 		{name: "2 version before type", headers: []string{tok, "Content-Type: x/y"}, body: huge, status: 426, answer: versions},
-		{name: "3 type before size", headers: []string{tok, ver, "Content-Type: x/y"}, body: huge, status: 415},
+		{name: "3 type before size", headers: []string{tok, ver, "Content-Type: x/y"}, body: huge, status: 415, answer: mediaType},
 		{name: "4 size before UTF-8", body: huge, status: 413, answer: tooLarge},
 		{name: "4 size before UTF-8", body: huge, chunked: true, status: 413, answer: tooLarge},
 		{name: "5 UTF-8 before count", body: strings.Repeat("\xff\n", 9), status: 400, answer: invalidLine(0)},
@@ -129,11 +133,11 @@ func TestR70VersionAndType(t *testing.T) {
 		{name: "version list", headers: []string{ct, "AEP-Version: 0.1, 0.1"}, status: 426, answer: versions},
 		{name: "version number near", headers: []string{ct, "AEP-Version: 0.10"}, status: 426, answer: versions},
 		{name: "version name in another case", headers: []string{ct, "aep-version: 0.1"}, status: 202},
-		{name: "no type", headers: []string{ver}, status: 415},
-		{name: "text", headers: []string{ver, "Content-Type: text/plain"}, status: 415},
-		{name: "near", headers: []string{ver, "Content-Type: application/json2"}, status: 415},
-		{name: "near", headers: []string{ver, "Content-Type: application/jsonl"}, status: 415},
-		{name: "only parameters", headers: []string{ver, "Content-Type: ;application/json"}, status: 415},
+		{name: "no type", headers: []string{ver}, status: 415, answer: mediaType},
+		{name: "text", headers: []string{ver, "Content-Type: text/plain"}, status: 415, answer: mediaType},
+		{name: "near", headers: []string{ver, "Content-Type: application/json2"}, status: 415, answer: mediaType},
+		{name: "near", headers: []string{ver, "Content-Type: application/jsonl"}, status: 415, answer: mediaType},
+		{name: "only parameters", headers: []string{ver, "Content-Type: ;application/json"}, status: 415, answer: mediaType},
 		{name: "charset", headers: []string{ver, "Content-Type: application/json; charset=utf-8"}, status: 202},
 		{name: "space before ;", headers: []string{ver, "Content-Type: application/x-ndjson ;x=y"}, status: 202},
 		{name: "W37 case", headers: []string{ver, "Content-Type: Application/JSON"}, status: 202},
