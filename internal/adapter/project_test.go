@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
+// R1402
 func TestFindProject(t *testing.T) {
 	home := t.TempDir()
 	for name, text := range map[string]string{

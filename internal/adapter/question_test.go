@@ -88,6 +88,7 @@ func TestEndOfTheSessionDismissesTheQuestion(t *testing.T) {
 	r.expect("attention.resolved", "dismissed")
 }
 
+// R1450
 func TestLongOutageEndsTheWait(t *testing.T) {
 	shorten(t, &outageCheck)
 	r := newRig(t).withRelay(testToken).start()
@@ -109,6 +110,7 @@ func TestQuestionIsNotHeldWithoutAToken(t *testing.T) {
 	}
 }
 
+// R1450
 func TestQuestionIsNotHeldWhileTheRelayIsDown(t *testing.T) {
 	r := newRig(t).start()
 	r.hook("PermissionRequest", "make")

@@ -105,6 +105,7 @@ func TestQueueIsBounded(t *testing.T) {
 	}
 }
 
+// R1401
 func TestOversizedHookIsRefused(t *testing.T) {
 	w, body := httptest.NewRecorder(), bytes.NewReader(make([]byte, maxPayloadBytes+1))
 	if _, ok := new(server).readPayload(w, httptest.NewRequest(http.MethodPost, "/", body)); ok || w.Code != http.StatusRequestEntityTooLarge {

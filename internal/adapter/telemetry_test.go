@@ -111,6 +111,7 @@ func TestUsageReachesTheRelayOnce(t *testing.T) {
 	}
 }
 
+// R1417
 func TestOnlyUsageOfAnExportIsKept(t *testing.T) {
 	for level, want := range map[string]int{"none": 0, "full": 1} {
 		r := newRig(t)

@@ -46,6 +46,7 @@ func TestQwenCodeIsNotHeldBeyondItsOwnLimit(t *testing.T) {
 	}
 }
 
+// R1450
 func TestLongWaitSurvivesAnOutage(t *testing.T) {
 	shorten(t, &outageCheck)
 	r := newRig(t).withRelay(testToken)

@@ -93,6 +93,7 @@ func TestAdapterShowsCodexSession(t *testing.T) {
 	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": *codexCalls - 2, "denied": 2}, "attention": {"answered": 3}})
 }
 
+// R1452
 func TestAdapterRefillsKilledRelay(t *testing.T) {
 	s := installTool(t, "claude-code", "").useHTTPHooks()
 	s.begin("Fix the tests")
@@ -117,6 +118,7 @@ func TestAdapterRefillsKilledRelay(t *testing.T) {
 	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 151}, "attention": {"answered": 1}})
 }
 
+// R1453
 func TestAdapterContinuesSessionAfterKill(t *testing.T) {
 	s := installTool(t, "codex", "")
 	s.begin("Fix the tests")

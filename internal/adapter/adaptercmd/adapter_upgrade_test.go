@@ -84,6 +84,7 @@ func TestEarlierInstallationKeepsWorkingAndRefusalsShow(t *testing.T) {
 	s.wantOutput("sluice adapter status --state-dir other 2>&1 || true", "settings.json use another state directory")
 }
 
+// R1402
 func TestEveryEventNamesItsProjectAndPerson(t *testing.T) {
 	s := installTool(t, "codex", "--capture redacted")
 	s.Save("shop/.git/HEAD", "ref: refs/heads/feature-x\n")

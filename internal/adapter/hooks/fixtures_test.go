@@ -48,8 +48,10 @@ func wantPinned(t *testing.T, d Draft, level string, want []byte) {
 	wantJSON(t, data, string(want))
 }
 
+// R1400
 func TestCodexFixture(t *testing.T) { checkFixture(t, codex) }
 
+// R1400
 func TestClaudeCodeFixture(t *testing.T) {
 	fixture := mappingFixture(t, claudeCode)
 	f := func(pin payload, hook, members, values, reply, recorded string) {

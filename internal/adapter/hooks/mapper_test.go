@@ -32,6 +32,7 @@ func TestClaudeCodeSessionAtMetadata(t *testing.T) {
 	f("SessionEnd", `"reason":"logout"`, "session.ended", `{"reason":"normal","runs":1,"duration_ms":13000}`)
 }
 
+// R1410
 func TestResumedSession(t *testing.T) {
 	r := newRig(t, claudeCode)
 	r.expect(r.fire("PreToolUse"), "session.started run.started tool.requested")
@@ -43,6 +44,7 @@ func TestResumedSession(t *testing.T) {
 	wantJSON(t, []any{d.Session, d.Data["parent"]}, `["s.2",{"session":"s"}]`)
 }
 
+// R1400
 func TestCodexTurnsAreRuns(t *testing.T) {
 	const first, second = `"turn_id":"t1"`, `"turn_id":"t2"`
 	r := newRig(t, codex)

@@ -58,6 +58,7 @@ func TestOpenCodeMessageUpdatesStartNoSecondRun(t *testing.T) {
 	r.expect(say("c"), "run.started")
 }
 
+// R1415
 func TestOpenCodePermissions(t *testing.T) {
 	r := newRig(t, openCode)
 	for answer, reply := range map[string]string{`{"option":"allow"}`: `{"status":"allow"}`, `{"text":"later"}`: `{"status":"deny"}`} {
@@ -67,5 +68,6 @@ func TestOpenCodePermissions(t *testing.T) {
 	}
 	shown := r.expect(r.bus("permission.asked", `"id":"q","permission":"bash","patterns":["ls"]`), "attention.requested")
 	wantJSON(t, shown.Data, `{"kind":"permission","prompt":"Permission requested: bash — ls","command":{"start":29,"end":31},"respond_via":["oob"]}`)
-	r.expect(r.bus("permission.replied", `"requestID":"q"`), "attention.resolved")
+	resolved := r.expect(r.bus("permission.replied", `"requestID":"q"`), "attention.resolved")
+	wantJSON(t, resolved.Subject, string(encode(shown.ID)))
 }

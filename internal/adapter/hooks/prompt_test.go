@@ -15,6 +15,7 @@ func askedAbout(t *testing.T, tool *Tool, name, input string) aep.Prompt {
 	return aep.ReadPrompt(published(lastEvent(asked), "redacted"))
 }
 
+// R1423
 func TestPromptSeparatesCommandAndDescription(t *testing.T) {
 	got := askedAbout(t, claudeCode, "Bash", `{"command":"ls (a)\nrm b","description":"c) — ls (d","timeout":1,"dangerouslyDisableSandbox":true}`)
 	want := aep.Prompt{Before: "Permission requested: Bash outside the sandbox — ", Command: "ls (a)\nrm b", After: " (c) — ls (d)"}
@@ -26,6 +27,7 @@ func TestPromptSeparatesCommandAndDescription(t *testing.T) {
 	}
 }
 
+// R1422
 func TestPromptShowsWhatAToolDoesWithoutContent(t *testing.T) {
 	const patch = `*** Begin Patch\n*** Add File: a\n+PRIVATE\n  *** Delete File: b\n*** Update File: c\n*** Move to: d\n@@ PRIVATE\n-PRIVATE\n*** End Patch`
 	const files = "Add File: a\nDelete File: b\nUpdate File: c\nMove to: d"

@@ -28,6 +28,7 @@ func (r *rig) expectInvalid(id string, answers ...string) {
 	}
 }
 
+// R1420
 func TestPermissionAnswers(t *testing.T) {
 	const allowed, denied = `{"behavior":"allow"}`, `{"behavior":"deny","message":"The user denied this request."}`
 	for _, tool := range []*Tool{claudeCode, codex} {
@@ -151,6 +152,7 @@ func TestElicitationWithoutFields(t *testing.T) {
 	wantJSON(t, r.output(r.answer(id, `{"text":"Decline"}`))["action"], `"decline"`)
 }
 
+// R1411
 func TestElicitationAnsweredInTheTool(t *testing.T) {
 	const accepted = `"mcp_server_name":"db","elicitation_id":"e","action":"accept","content":{"pin":1234}`
 	r := newRig(t, claudeCode)

@@ -25,6 +25,7 @@ func (r *rig) shown(result Result, kind, prompt string) {
 	r.t.Fatalf("no question in %v", result.Events)
 }
 
+// R1412
 func TestCodexUserInputIsShown(t *testing.T) {
 	r, call := newRig(t, codex), `"turn_id":"t","tool_name":"request_user_input","tool_use_id":"c","tool_input":{`+whichStore+`}`
 	r.shown(r.fire("PreToolUse", call), "form", "Which store?")
@@ -40,6 +41,7 @@ func TestQwenCodeShowsWhatAHookCannotApprove(t *testing.T) {
 	r.shown(r.fire("PermissionRequest", `"tool_name":"exit_plan_mode"`), "permission", "Permission requested: exit_plan_mode")
 }
 
+// R1412
 func TestGeminiCLIDialogsAreShown(t *testing.T) {
 	r := newRig(t, geminiCLI)
 	f := func(details, kind, prompt string) {
@@ -57,6 +59,7 @@ func TestGeminiCLIDialogsAreShown(t *testing.T) {
 	r.expect(r.fire("AfterTool"), "attention.resolved tool.completed")
 }
 
+// R1413
 func TestGeminiCLIRequestsAreNoCompactions(t *testing.T) {
 	r := newRig(t, geminiCLI)
 	r.fire("BeforeAgent")
@@ -64,6 +67,7 @@ func TestGeminiCLIRequestsAreNoCompactions(t *testing.T) {
 	r.expect(r.fire("PreCompress", `"trigger":"manual"`), "session.compacted")
 }
 
+// R1412
 func TestOpenCodeQuestionsAreShownOnce(t *testing.T) {
 	r := newRig(t, openCode)
 	tool := func(kind string) Result {
@@ -79,6 +83,7 @@ func TestOpenCodeQuestionsAreShownOnce(t *testing.T) {
 	r.expect(r.bus("question.rejected", `"requestID":"q"`), "attention.resolved")
 }
 
+// R1414
 func TestOpenCodeRunEndsByItsLastError(t *testing.T) {
 	f := func(name, status, want string) Draft {
 		t.Helper()

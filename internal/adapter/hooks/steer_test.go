@@ -75,6 +75,7 @@ const (
 	dropped   = aep.TypeInstructionDropped
 )
 
+// R1440
 func TestToolsDeclareWhatTheyObey(t *testing.T) {
 	wantJSON(t, claudeCode.Accepts(false), `["control.attention.respond","control.cancel","control.pause","control.resume"]`)
 	wantJSON(t, codex.Accepts(true), `["control.attention.respond","control.pause","control.resume","x.sluice.control.instruct","x.codex.control.instruct"]`)
@@ -229,6 +230,7 @@ func TestSTEER2HeldCallNeverRunsWithoutResume(t *testing.T) {
 	}
 }
 
+// R1442
 func TestSayAddsContextForTheMainAgent(t *testing.T) {
 	r := newSteeredRig(t, codex)
 	r.say("one")
@@ -242,6 +244,7 @@ func TestSayAddsContextForTheMainAgent(t *testing.T) {
 	r.expect(r.await("b", "PreToolUse"), "tool.requested "+delivered)
 }
 
+// R1441
 func TestSayIsBounded(t *testing.T) {
 	r := newSteeredRig(t, claudeCode)
 	for _, text := range []string{" ", "a\x00", strings.Repeat("x", aep.MaxInstructionBytes+1)} {
@@ -301,6 +304,7 @@ func TestSayQueuesInCodex(t *testing.T) {
 	}
 }
 
+// R1442
 func TestSTEER3UndeliveredTextIsReported(t *testing.T) {
 	f := func(reason string, end func(*rig) Result) {
 		t.Helper()

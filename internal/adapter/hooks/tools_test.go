@@ -18,6 +18,7 @@ func TestGeminiCLIPairsCallsByInput(t *testing.T) {
 	}
 }
 
+// R1416
 func TestQwenCodeToolResultsContinueTheRun(t *testing.T) {
 	r := newRig(t, qwenCode)
 	r.expect(r.fire("UserPromptSubmit", `"prompt":"a"`), "session.started run.started")

@@ -23,7 +23,7 @@ func (r *rig) request(session string, status int) {
 	r.NoteRequests([]Request{{Session: session, Time: r.now, Failed: status != 200, Status: status}}, r.now)
 }
 
-// HOOK-6.
+// R1403, HOOK-6.
 func TestUsageIsAddedOnceAndStartsNothing(t *testing.T) {
 	r := newRig(t, codex)
 	r.expect(r.use("early", "s", r.now), "")
@@ -48,6 +48,7 @@ func TestUsageIsAddedOnceAndStartsNothing(t *testing.T) {
 	}
 }
 
+// R1403
 func TestUsageOfSubagentsGoesToTheirSession(t *testing.T) {
 	r := newRig(t, codex)
 	r.fire("SessionStart")
@@ -75,6 +76,7 @@ func TestWaitingUsageIsBounded(t *testing.T) {
 	r.expect(r.fire("SessionStart"), "session.started")
 }
 
+// R1404
 func TestCodexFailsAtItsLastFailedRequest(t *testing.T) {
 	f := func(name string, play func(r *rig)) {
 		t.Run(name, func(t *testing.T) {

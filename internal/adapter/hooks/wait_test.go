@@ -16,7 +16,7 @@ func (r *rig) fireFrom(origin Origin, hook string, members string) Result {
 	return r.check(result)
 }
 
-// HOOK-5
+// R1421, HOOK-5
 func TestQuestionIsAskedAgainWhenItsHookLetsGo(t *testing.T) {
 	for _, tool := range []*Tool{claudeCode, codex, qwenCode} {
 		r := newRig(t, tool)

@@ -12,7 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
-// R875: a history that holds the cursor gets nothing again. One that was put back
+// R1452, R875: a history that holds the cursor gets nothing again. One that was put back
 // from a copy does, although its boot id is the same.
 func TestResendsOnlyWhatTheHistoryLost(t *testing.T) {
 	r, data, backup := newRig(t), t.TempDir(), t.TempDir()

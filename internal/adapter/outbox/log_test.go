@@ -59,6 +59,7 @@ func TestResumedSessionContinuesAndEndsOnce(t *testing.T) {
 	}
 }
 
+// R1454
 func TestIdleSessionsAreRemoved(t *testing.T) {
 	r := newRig(t)
 	r.progress("unsent", 2)
@@ -88,6 +89,7 @@ func TestFullLogDropsTheOldestEvents(t *testing.T) {
 	r.wantHeld(want)
 }
 
+// R1454
 func TestFullLogEvictsDeliveredEventsFirst(t *testing.T) {
 	r := newRig(t)
 	r.update(func() { r.limits.segments = 2 })

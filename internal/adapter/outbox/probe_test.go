@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
+// R1451
 func TestProbeReplacesASilentConnection(t *testing.T) {
 	old := probeTimeout
 	probeTimeout = 10 * time.Millisecond

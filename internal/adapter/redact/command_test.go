@@ -38,6 +38,7 @@ func checkHidden(t *testing.T, value, commands string) {
 // weakPassword has nothing but its name or place to be recognized by.
 func weakPassword() string { return strings.Repeat(strings.ToLower(rand.Text()[:1]), 2) + "word" }
 
+// R1432
 func TestSecretsAreFoundByName(t *testing.T) {
 	checkHidden(t, weakPassword(), `
 DB_PASS=§ MYSQL_PWD=§ SECRET_KEY_BASE=§ ENCRYPTION_KEY=§ SENTRY_TOKEN_READ=§ ./run
@@ -61,6 +62,7 @@ vault write auth/approle/login secret_id=§
 curl https://example.com/v1?key=§`)
 }
 
+// R1432
 func TestSecretsAreFoundByPlace(t *testing.T) {
 	checkHidden(t, weakPassword(), `
 mysql -u root -p§ shop
@@ -121,6 +123,7 @@ git checkout 4f9c2b7e1d8a60354f9c2b7e1d8a60354f9c2b7e; grep "password:" config.y
 aws s3api delete-object --key reports/2026-01-02.csv`)
 }
 
+// R1433
 func TestCommandLosesOwnHomeAndAddressesWithoutAWarning(t *testing.T) {
 	short := strings.NewReplacer(replacements[pii], "¶")
 	for in, want := range map[string]string{
@@ -140,7 +143,7 @@ func TestCommandLosesOwnHomeAndAddressesWithoutAWarning(t *testing.T) {
 	}
 }
 
-// REDACT-7
+// R1424, REDACT-7
 func TestCommandIsIncompleteIfHiddenTextMayRun(t *testing.T) {
 	for _, command := range []string{
 		"TOKEN=$(touch x) ls", "TOKEN=`reboot` ls", "TOKEN=a;reboot", "TOKEN=a>b ls", "eval TOKEN='a reboot'",

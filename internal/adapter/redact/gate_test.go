@@ -47,6 +47,7 @@ func TestUnclassifiedMembersNeedLevelFull(t *testing.T) {
 	checkData(t, Event{Type: "x.tool.session.new"}, data, aep.LevelRedacted, `{}`)
 }
 
+// R1431
 func TestQuestionsGetPlaceholdersAtMetadata(t *testing.T) {
 	const data = `{"kind":"form","prompt":"p","context":{},"fields":[{"id":"1","label":"l","choices":[{"id":"2","label":"c"}]}]}`
 	const want = `{"fields":[{"choices":[{"id":"2","label":"2"}],"id":"1","label":"1"}],"kind":"form","prompt":`
@@ -66,6 +67,7 @@ func TestAnswersHideFreeTextAndCredentials(t *testing.T) {
 	checkData(t, e, data, aep.LevelRedacted, strings.Replace(data, "abc", replacements[secret], 1))
 }
 
+// R1430
 func TestLargeResultsFitAnEvent(t *testing.T) {
 	var deep any
 	for range 2 * maxDepth {

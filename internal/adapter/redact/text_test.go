@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 )
 
+// R1432
 func TestTextReplacesSensitiveParts(t *testing.T) {
 	r := New(Options{Home: "/srv/me/", Secrets: []string{"", "one token=two three", "abab", `x"y`}})
 	short := strings.NewReplacer(replacements[secret], "§", replacements[pii], "¶")
