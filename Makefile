@@ -21,6 +21,7 @@ CONSUMERS ?=
 ONLY   ?=
 ROUNDS ?= 0
 BENCH_OUT ?= bench/out
+REVISION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 # All targets, and the tests that build the program, use the same flags so that
 # they share compiled packages. Tests skip vet because "make vet" runs it.
@@ -41,9 +42,9 @@ endif
 PGO ?= auto
 build install dist test-install: GOFLAGS := $(filter-out $(NO_DWARF),$(GOFLAGS))
 
-# Outside a git checkout the version is "dev" and the commit is unknown.
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null)
+# Without a tag VERSION is empty, and the constant in cmd/sluice/version.go applies.
+VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null)
+COMMIT  ?= $(shell git describe --always --exclude '*' --abbrev=40 --dirty 2>/dev/null)
 STAMP    = -X main.buildVersion=$(VERSION) -X main.buildCommit=$(COMMIT)
 
 .DEFAULT_GOAL := help
@@ -113,7 +114,7 @@ $(NFPM):
 		github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 
 .PHONY: dist
-dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs GNU tar)
+dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs GNU tar; zip for Windows)
 	@GO='$(GO)' PGO='$(PGO)' VERSION='$(VERSION)' STAMP='$(STAMP)' PLATFORMS='$(PLATFORMS)' \
 		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' .ci/packaging/dist
 
@@ -337,7 +338,7 @@ bench-all: ## run every benchmark (more than an hour)
 
 .PHONY: bench-suite
 bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals (13 minutes)
-	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(VERSION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
+	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(REVISION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
 
 .PHONY: $(SMALL_BENCHES)
 $(SMALL_BENCHES): bench-%: build
@@ -399,7 +400,7 @@ bench-node: build ## simulate a node with up to a million consumers (2 minutes, 
 
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
-	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(VERSION)'
+	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
 	bin/sluicebench fleet --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'

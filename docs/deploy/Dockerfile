@@ -1,7 +1,7 @@
 # Image of the sluice relay: one static binary and the certificate authorities,
 # run as an unprivileged user. From the top of the repository:
 #
-#   docker build -f docs/deploy/Dockerfile --build-arg VERSION=v1.0.0 \
+#   docker build -f docs/deploy/Dockerfile \
 #     --build-arg COMMIT="$(git rev-parse HEAD)" -t sluice .
 #   docker run --rm -p 8787:8787 --ulimit nofile=65536 \
 #     -v "$PWD/tokens:/tokens:ro" -e AEP_TOKEN_FILE=/tokens sluice
@@ -22,15 +22,18 @@
 
 ARG BUILDER=golang:1.26.8-bookworm
 
-FROM ${BUILDER} AS build
+# Go compiles for the target platform, so no emulator is needed.
+FROM --platform=${BUILDPLATFORM} ${BUILDER} AS build
 WORKDIR /src
 # Use the builder's toolchain and exactly the versions in go.mod and go.sum.
 ENV CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS=-mod=readonly
 COPY . .
-ARG VERSION=dev
+# Without VERSION, the program has the version in its source.
+ARG VERSION=
 ARG COMMIT=
+ARG TARGETARCH
 # Go finds the profile cmd/sluice/default.pgo by itself.
-RUN go build -trimpath -buildvcs=false -ldflags "-s -X main.buildVersion=${VERSION} -X main.buildCommit=${COMMIT}" -o /sluice ./cmd/sluice && mkdir /data
+RUN GOARCH=${TARGETARCH} go build -trimpath -buildvcs=false -ldflags "-s -X main.buildVersion=${VERSION} -X main.buildCommit=${COMMIT}" -o /sluice ./cmd/sluice && mkdir /data
 
 FROM scratch
 COPY --from=build /sluice /sluice

@@ -23,7 +23,8 @@ func makeDist(t *testing.T, repo, umask string) string {
 
 func TestDist(t *testing.T) {
 	repo := taggedRepository(t)
-	version := tag + " (commit " + sh(t, repo, "git rev-parse --short=12 HEAD") + ")"
+	commit := " (commit " + sh(t, repo, "git rev-parse --short=12 HEAD") + ")"
+	version := tagged + commit
 	dist := makeDist(t, repo, "022")
 	file := "file=" + filepath.Join(dist, release)
 
@@ -54,6 +55,14 @@ func TestDist(t *testing.T) {
 		if first != second {
 			t.Errorf("first:\n%s\nsecond:\n%s", first, second)
 		}
+	})
+	t.Run("without a tag", func(t *testing.T) {
+		sh(t, repo, "git tag -d v"+tagged)
+		dist, dir := makeDist(t, repo, "022"), t.TempDir()
+		newest := sh(t, dist, `awk '/^## [0-9]/ { print $2; exit }' ../CHANGELOG.md`)
+		name := "sluice_" + newest + "_linux_" + runtime.GOARCH
+		sh(t, dir, `ls "$file.deb" "$file.rpm"; tar -xzf "$file.tar.gz"`, "file="+filepath.Join(dist, name))
+		checkProgram(t, filepath.Join(dir, name, "sluice"), newest+commit)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 const (
 	module = "github.com/sluice-relay/sluice"
-	tag    = "v1.2.3"
+	tagged = "1.2.3" // the version that the tag gives
 	event  = `{"aep":"0.1","id":"e0","type":"run.started","time":"2026-01-01T00:00:00Z","source":"urn:test","agent":"a","session":"s","seq":0}`
 )
 
@@ -50,7 +50,7 @@ func taggedRepository(t *testing.T) string {
 		git init -q --bare
 		git --work-tree=. add -A
 		git --work-tree=. -c user.name=test -c user.email=test@example.com commit -qm release
-		git tag `+tag, "GIT_DIR="+repo)
+		git tag v`+tagged, "GIT_DIR="+repo)
 	return repo
 }
 

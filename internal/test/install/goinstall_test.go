@@ -15,7 +15,7 @@ func TestGoInstall(t *testing.T) {
 		bin := t.TempDir()
 		sh(t, bin, `go install -modcacherw -pgo="$PGO" -ldflags=-s `+module+"/cmd/sluice@latest",
 			append(env, "GOBIN="+bin, "GOMODCACHE="+cache, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file")...)
-		checkProgram(t, filepath.Join(bin, "sluice"), tag)
+		checkProgram(t, filepath.Join(bin, "sluice"), tagged)
 	}
 
 	t.Run("git URL", func(t *testing.T) {
