@@ -61,7 +61,7 @@ var dialling = []string{
 // notDialling has the commands that need no certificate authority of this kind.
 var notDialling = []string{
 	"adapter away", "adapter here", "adapter hook", "adapter status", "adapter stop", "adapter uninstall",
-	"history backup", "history export", "history restore",
+	"history backup", "history export", "history restore", "logout",
 	"sync backup", "sync check", "sync status", "token key", "token new", "validate", "version",
 }
 

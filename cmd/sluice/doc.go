@@ -1,6 +1,7 @@
 // Command sluice is the event relay and its client tools.
 //
 //	sluice serve      run the relay
+//	sluice login      save an invitation to a relay; logout forgets it
 //	sluice adapter    publish what coding agents do, and answer their questions
 //	sluice tail       print events as they happen
 //	sluice forward    post matching events to a webhook

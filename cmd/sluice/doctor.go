@@ -178,5 +178,5 @@ func (a *app) doctorRelay(cmd *cli.Command) (*client.Relay, error) {
 	if err != nil {
 		return nil, cmdline.UsageError{Err: err}
 	}
-	return a.RelayAt(cmd, address, token)
+	return a.RelayOrLogin(cmd, address, token)
 }

@@ -89,7 +89,7 @@ func Run(ctx context.Context, cfg Config) error {
 	defer func() { _ = listener.Close() }()
 	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text()}
 	record := filepath.Join(cfg.Dir, instanceFile)
-	if err := errors.Join(saveHookKey(cfg.Dir, cfg.HookKey), writeJSON(record, s.self)); err != nil {
+	if err := errors.Join(saveHookKey(cfg.Dir, cfg.HookKey), client.WritePrivateJSON(record, s.self)); err != nil {
 		return err
 	}
 	defer func() { _ = platform.Remove(record) }()
@@ -106,7 +106,7 @@ func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
 		cfg.Log.Warn("cannot read the saved --ca-file, so only the system's authorities are trusted", "error", err)
 	}
 	relay.Trust(roots)
-	relay = relay.WithTokenFile(cfg.TokenFile)
+	relay = cfg.withToken(relay)
 	guard, err := auth.NewGuard(nil, false, true)
 	return &server{
 		cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop,

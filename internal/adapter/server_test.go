@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
@@ -64,7 +65,7 @@ func TestOneAdapterPerDirectory(t *testing.T) {
 		t.Errorf("second Run: %v", err)
 	}
 	r.stop()
-	must(t, writeJSON(filepath.Join(r.cfg.Dir, instanceFile), r.Instance))
+	must(t, client.WritePrivateJSON(filepath.Join(r.cfg.Dir, instanceFile), r.Instance))
 	if _, err := Find(r.cfg.Dir); !errors.Is(err, ErrNotRunning) {
 		t.Errorf("Find with the record of a dead adapter: %v", err)
 	}

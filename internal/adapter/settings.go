@@ -34,6 +34,8 @@ type Settings struct {
 	Listen string `json:"listen"`          // loopback address and port
 	// TokenFile is where Token came from. Each connection reads it again.
 	TokenFile string `json:"token_file,omitempty"`
+	// FromLogin is set if Token is a saved login's, which follows no redirect (R1303).
+	FromLogin bool `json:"from_login,omitempty"`
 	// CAFile holds certificate authorities to trust besides the system's.
 	CAFile string `json:"ca_file,omitempty"`
 	// HookKey is the bearer token of the HTTP hooks that earlier versions installed.
@@ -119,7 +121,15 @@ func (s Settings) TokenWarning(ctx context.Context) string {
 	if roots, err := client.LoadRoots(s.CAFile); err == nil {
 		relay.Trust(roots)
 	}
-	return outbox.TokenWarning(ctx, relay)
+	return outbox.TokenWarning(ctx, s.withToken(relay))
+}
+
+// withToken returns the relay with the token of the settings.
+func (s Settings) withToken(relay *client.Relay) *client.Relay {
+	if s.FromLogin {
+		return relay.WithSavedToken(s.Token)
+	}
+	return relay.WithTokenFile(s.TokenFile)
 }
 
 // Save writes the settings to a file in dir that only the user can read.
@@ -127,7 +137,7 @@ func (s Settings) Save(dir string) error {
 	if err := makeDir(dir); err != nil {
 		return err
 	}
-	return writeJSON(filepath.Join(dir, settingsFile), s)
+	return client.WritePrivateJSON(filepath.Join(dir, settingsFile), s)
 }
 
 // saveHookKey saves the key with the defaults if dir has no settings, so that
@@ -167,15 +177,4 @@ func makeDir(dir string) error {
 // readJSON leaves v unchanged if the file is missing.
 func readJSON(path string, v any) error {
 	return client.ReadFile(path, maxFileBytes, func(text []byte) error { return json.Unmarshal(text, v) })
-}
-
-func writeJSON(path string, v any) error {
-	text, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	if err := client.WriteFile(path, append(text, '\n')); err != nil {
-		return err
-	}
-	return platform.MakePrivate(path)
 }

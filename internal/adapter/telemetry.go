@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -138,7 +139,7 @@ func (w *worker) report(usage []hooks.Usage, requests []hooks.Request) error {
 func (w *worker) addUsage(usage []hooks.Usage) {
 	w.apply(w.mapper.AddUsage(usage, time.Now()))
 	w.noteUsage()
-	if err := writeJSON(w.seenUsageFile(), w.mapper.SeenUsage()); err != nil {
+	if err := client.WritePrivateJSON(w.seenUsageFile(), w.mapper.SeenUsage()); err != nil {
 		w.log.Warn("cannot save the IDs of the latest usage", "error", err)
 	}
 }

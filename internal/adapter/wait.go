@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
@@ -41,7 +42,7 @@ func SavePresence(dir string, p Presence) error {
 	if err := makeDir(dir); err != nil {
 		return err
 	}
-	return writeJSON(path, p)
+	return client.WritePrivateJSON(path, p)
 }
 
 func (s *server) presence() (p Presence) {

@@ -70,12 +70,14 @@ type Advice map[int]string
 
 // AEPAdvice returns the advice for the AEP routes. The map is the caller's.
 func (r *Relay) AEPAdvice() Advice {
-	token := "a token"
-	if r.Token != "" {
-		token = "another token"
+	unauthorized := "it wants a token: set AEP_TOKEN or --token-file"
+	if r.Saved {
+		unauthorized = `it refuses the token of your login: run "sluice login" with a new invitation`
+	} else if r.Token != "" {
+		unauthorized = "it wants another token: set AEP_TOKEN or --token-file"
 	}
 	return Advice{
-		http.StatusUnauthorized:    "it wants " + token + ": set AEP_TOKEN or --token-file",
+		http.StatusUnauthorized:    unauthorized,
 		http.StatusNotFound:        "is there a relay at this address?",
 		http.StatusUpgradeRequired: "it does not speak AEP 0.1",
 	}

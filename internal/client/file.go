@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -60,6 +61,18 @@ func WriteFile(path string, text []byte) error {
 		}
 	}
 	return err
+}
+
+// WritePrivateJSON is WriteFile for a value that only the user may read.
+func WritePrivateJSON(path string, v any) error {
+	text, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := WriteFile(path, append(text, '\n')); err != nil {
+		return err
+	}
+	return platform.MakePrivate(path)
 }
 
 // overwrite covers the old content with text and blanks before it truncates, so

@@ -27,6 +27,8 @@ type Relay struct {
 	// Token is the bearer token, "" for none. It is sent as a header, never in
 	// a URL.
 	Token string
+	// Saved is set if Token is a saved login's, which must go to no other address.
+	Saved bool
 	// HTTP has no overall timeout, because streams do not end. Other requests use
 	// a context.
 	HTTP *http.Client

@@ -31,7 +31,7 @@ func (a *app) adapterCommand() *cli.Command {
 		Usage: "publish what Claude Code, Codex and other tools do, and answer their questions",
 		Description: `Receives the hooks of coding agents on loopback and publishes them as events. Install the hooks once; they start the adapter in the background when it is needed:
 
-   sluice adapter install claude-code --token-file adapter.token
+   sluice adapter install claude-code
    sluice adapter status
 
 Without a command, the adapter runs in the foreground. It uses the settings that "install" saved; flags and variables override them for this run.`,
@@ -144,13 +144,31 @@ func (a *app) adapterSettings(cmd *cli.Command) (dir string, s adapter.Settings,
 	return dir, s, nil
 }
 
-func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) error {
-	relay, err := client.New(cmp.Or(cmd.String(cmdline.FlagURL), a.Variable(cmdline.EnvURL), s.URL), "")
+// overrideRelay sets the relay's address and token. Only "install" moves an adapter
+// to the default login, or replaces its token with a login's (R1304).
+func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
+	installs := cmd.Name == "install"
+	address := cmp.Or(cmd.String(cmdline.FlagURL), a.Variable(cmdline.EnvURL))
+	if !installs {
+		address = cmp.Or(address, s.URL)
+	}
+	token, err := a.Token(cmd)
+	if err != nil {
+		return err
+	}
+	login, err := a.Login(address)
+	if err != nil && installs && (address == "" || token == "") {
+		return err
+	}
+	relay, err := client.New(cmp.Or(address, login.URL, s.URL), "")
 	if err != nil {
 		return err
 	}
 	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
-		s.URL, s.Token, s.TokenFile, s.CAFile = relay.String(), "", "", "" // they were saved for another relay
+		s.URL, s.Token, s.TokenFile, s.CAFile, s.FromLogin = relay.String(), "", "", "", false // they were saved for another relay
+	}
+	if login.URL != "" && (installs || s.Token == "") {
+		s.Token, s.TokenFile, s.CAFile, s.FromLogin = login.AdapterToken, "", cmp.Or(login.CAFile, s.CAFile), true
 	}
 	if _, err := a.Roots(cmd); err != nil {
 		return err
@@ -160,12 +178,16 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 			return err
 		}
 	}
-	token, err := a.Token(cmd)
 	if token != "" {
-		if s.Token, s.TokenFile = token, a.TokenFile(cmd); s.TokenFile != "" {
+		if s.Token, s.TokenFile, s.FromLogin = token, a.TokenFile(cmd), false; s.TokenFile != "" {
 			s.TokenFile, err = filepath.Abs(s.TokenFile)
 		}
 	}
+	return err
+}
+
+func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) error {
+	err := a.overrideRelay(cmd, s)
 	s.Listen = cmp.Or(cmd.String("listen"), s.Listen)
 	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
 	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)

@@ -27,9 +27,10 @@ func (a *app) adapterInstallCommand() *cli.Command {
 		ArgsUsage: "TOOL",
 		Description: "TOOL is one of " + strings.Join(install.Tools(), ", ") + `.
 
-Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program. The token needs only the right "publish".
+Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program. Unless flags or variables name others, the URL and token are those of your default login. The token needs only the right "publish".
 
-   sluice adapter install claude-code --token-file adapter.token --telemetry
+   sluice adapter install claude-code --telemetry
+   sluice adapter install claude-code --token-file adapter.token
    sluice adapter install codex --project . --dry-run
 
 Claude Code's hooks go into settings.json in ~/.claude or CLAUDE_CONFIG_DIR, or into a project's .claude/settings.local.json. Codex's go into hooks.json in ~/.codex, CODEX_HOME or a project's .codex, and run only after you trust them with /hooks.`,
@@ -245,6 +246,8 @@ func (a *app) printAdapterSettings(dir, projectDir string, s adapter.Settings) {
 	access := "with a token"
 	if s.Token == "" {
 		access = "without a token"
+	} else if s.FromLogin {
+		access = "with your login's adapter token"
 	}
 	if s.CAFile != "" {
 		access += ", trusting " + s.CAFile

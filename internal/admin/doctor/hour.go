@@ -35,7 +35,8 @@ func UsesDefaultAdmin(relay *client.Relay) bool {
 }
 
 // ReadLastHour reads from the admin listener at the base URL o.Admin. It sends
-// the token only if the listener asks for one. The timeout applies to each request.
+// the token only if the listener asks for one, and never a saved login's (R1303).
+// The timeout applies to each request.
 //
 // If only the tables fail, as they do while a loop is stuck, it returns the rest
 // along with the error.
@@ -43,7 +44,7 @@ func ReadLastHour(ctx context.Context, o Options) (*LastHour, error) {
 	api, h := operatorAPI{base: o.Admin, timeout: o.Timeout, roots: o.Relay.Roots}, &LastHour{Admin: o.Admin}
 	token := o.Relay.Token
 	err := api.get(ctx, adminapi.PathViewer, &h.Viewer)
-	if errors.Is(err, errUnauthorized) && token != "" {
+	if errors.Is(err, errUnauthorized) && token != "" && !o.Relay.Saved {
 		api.token = token
 		err = api.get(ctx, adminapi.PathViewer, &h.Viewer)
 	}

@@ -13,7 +13,7 @@ type app struct{ *cmdline.Env }
 func Commands(env *cmdline.Env) []*cli.Command {
 	a := &app{env}
 	return []*cli.Command{
-		a.openCommand(), a.tailCommand(), a.forwardCommand(), a.emitCommand(), a.controlCommand(),
+		a.loginCommand(), a.logoutCommand(), a.openCommand(), a.tailCommand(), a.forwardCommand(), a.emitCommand(), a.controlCommand(),
 		a.sessionsCommand(), a.timelineCommand(), a.historyCommand(), a.validateCommand(), a.demoCommand(),
 	}
 }

@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ const flagOpenQR = "qr"
 
 const openHelp = `Opens the relay's board in your browser, and signs you in:
 
+   sluice open
    sluice open --token-file board.token
 
 Show a code that signs a phone in. Anyone who sees it has your token:
@@ -29,7 +31,8 @@ works once. BROWSER chooses the browser. If there is none, as over SSH, open
 only prints the board's address, without the token.
 
 Of the tokens in --token-file, or else in AEP_TOKEN and AEP_TOKEN_FILE, open
-prefers one without the operate right, and then one that may answer.
+prefers one without the operate right, and then one that may answer. Without
+any, it uses your login's.
 
 Exit codes: 0 success, or no browser; 1 the relay has no board or refuses the
 token, or the browser failed; 78 invalid command line.`
@@ -58,9 +61,14 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	relay, err := a.RelayAt(cmd, a.Address(cmd), "")
+	relay, err := a.RelayOrLogin(cmd, a.Address(cmd), cmp.Or(tokens...))
 	if err != nil {
 		return err
+	}
+	var login client.Login
+	if relay.Saved {
+		tokens = []string{relay.Token}
+		login, _ = a.Login(relay.String()) // it has just been read
 	}
 	defer relay.HTTP.CloseIdleConnections()
 	show := a.showInBrowser
@@ -81,7 +89,7 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 		note("no browser found: open the address yourself, and enter your token if the board asks")
 	case err != nil:
 		return cmdline.WithTokenHint(cmd, "open", err)
-	case choice.Operate:
+	case choice.Operate && !login.Up: // "sluice up" has no admin listener to operate
 		note("this token may also operate the relay; a grant with only observe and control is safer in a browser")
 	case choice.Token != "" && !choice.Control:
 		note("this token may only watch; answering needs the control right")

@@ -24,7 +24,8 @@ func CheckForPhone(r *client.Relay) error {
 	ip, _ := netip.ParseAddr(host)
 	switch {
 	case r.Local(), auth.Loopback([]byte(host)), strings.HasSuffix(host, ".localhost"), ip.IsUnspecified():
-		return fmt.Errorf("a phone cannot reach %s: use the relay's public https address", r)
+		return fmt.Errorf("a phone cannot reach %s, which is on this machine only: use a relay with a public https address; "+
+			"\"sluice init\" sets one up for a team (docs/team.md)", r)
 	case r.Base.Scheme != "https":
 		return fmt.Errorf("%s would send the token unencrypted: use the relay's https address", r)
 	}

@@ -40,13 +40,13 @@ func RelayFlags() []cli.Flag {
 		&cli.StringFlag{
 			Name:        FlagURL,
 			Usage:       "the relay's `URL`: http, https or unix:/path [" + EnvURL + "]",
-			DefaultText: client.DefaultURL,
+			DefaultText: "your login's, or " + client.DefaultURL,
 		},
 		&cli.StringFlag{
 			Name: FlagTokenFile,
 			Usage: "send the first token in `FILE` (- for standard input) instead of " + settings.EnvToken +
 				" [" + settings.EnvTokenFile + "]",
-			DefaultText: "none",
+			DefaultText: "your login's token, or none",
 		},
 		CAFileFlag(),
 	}
@@ -97,14 +97,14 @@ func (e *Env) RelayAt(cmd *cli.Command, address, token string) (*client.Relay, e
 	return r, nil
 }
 
-// Relay returns the relay that the flags and the environment name. Any error
-// is a UsageError.
+// Relay returns the relay that the flags, the environment or the saved logins
+// name. Any error is a UsageError.
 func (e *Env) Relay(cmd *cli.Command) (*client.Relay, error) {
 	token, err := e.Token(cmd)
 	if err != nil {
 		return nil, UsageError{Err: err}
 	}
-	r, err := e.RelayAt(cmd, e.Address(cmd), token)
+	r, err := e.RelayOrLogin(cmd, e.Address(cmd), token)
 	if err != nil {
 		return nil, err
 	}

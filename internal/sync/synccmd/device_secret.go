@@ -5,16 +5,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"unicode"
 
-	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v3"
-	"golang.org/x/term"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
@@ -90,41 +88,14 @@ func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	case text != "":
 		return device.TrimCredential(text)
 	}
-	f, ok := r.cmd.Root().Reader.(*os.File)
-	if !ok || !isatty.IsTerminal(f.Fd()) {
+	if !cmdline.CanAsk(r.cmd) {
 		return "", r.usage("give the phrase with --%s FILE, --%s - or %s", flagDevicePhraseFile, flagDevicePhraseFile, envDevicePhrase)
 	}
-	text, err := r.typed(ctx, f)
+	text, err := r.AskSecret(ctx, r.cmd, "phrase (not shown):")
 	if err != nil {
 		return "", err
 	}
 	return device.TrimCredential(text)
-}
-
-// typed prompts for a secret with echo off. A signal aborts it and restores the
-// terminal.
-func (r *deviceRun) typed(ctx context.Context, f *os.File) (string, error) {
-	state, err := term.GetState(int(f.Fd()))
-	if err != nil {
-		return "", err
-	}
-	type line struct {
-		text []byte
-		err  error
-	}
-	lines := make(chan line, 1) // buffered, so that an abandoned reader can exit
-	fmt.Fprint(r.Stderr, "phrase (not shown): ")
-	go func() {
-		text, err := term.ReadPassword(int(f.Fd()))
-		lines <- line{text, err}
-	}()
-	defer fmt.Fprintln(r.Stderr)
-	select {
-	case l := <-lines:
-		return string(l.text), l.err
-	case <-ctx.Done():
-		return "", errors.Join(ctx.Err(), term.Restore(int(f.Fd()), state))
-	}
 }
 
 // show prints only the new credential to standard output. If that fails, the

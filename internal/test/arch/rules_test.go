@@ -91,7 +91,7 @@ var homes = func() map[string]home {
 		"github.com/coder/websocket":          {code: []string{"bench/scenario", "internal/client", "internal/aep/follow", "internal/aep/signin", "internal/aep/publish", "internal/aepws/aepwsclient", "internal/firehose/firehoseclient", "internal/aep/demo", "internal/admin/doctor", "internal/firehose/upstream"}, tests: []string{"internal/test/deploy", "internal/test/edge", "internal/aep/e2e/historyfaults"}},
 		"github.com/fatih/color":              {code: []string{"internal/client", "internal/aep/timeline", "internal/aep/sessions", "internal/admin/doctor", "cmd/sluice"}},
 		"github.com/mattn/go-isatty":          {code: append([]string{"internal/client/cmdline"}, commands...)},
-		"golang.org/x/term":                   {code: []string{"internal/client/cmdline", "internal/sync/synccmd"}},
+		"golang.org/x/term":                   {code: []string{"internal/client/cmdline"}},
 		"github.com/schollz/progressbar/v3":   {code: commands},
 		"github.com/pelletier/go-toml/v2":     {code: []string{"internal/auth", "internal/adapter/install"}},
 		"github.com/boombuler/barcode":        {code: []string{"internal/aep/signin"}},

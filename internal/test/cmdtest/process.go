@@ -65,7 +65,9 @@ func Command(tb testing.TB, variables []string, args ...string) (*exec.Cmd, *byt
 
 func command(ctx context.Context, tb testing.TB, variables []string, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = slices.Concat(os.Environ(), []string{AsProgram, "AEP_TOKEN=", "AEP_TOKEN_FILE="}, variables)
+	// An empty home directory keeps the developer's saved logins out.
+	own := []string{AsProgram, "AEP_TOKEN=", "AEP_TOKEN_FILE=", "XDG_STATE_HOME=", "HOME=" + tb.TempDir()}
+	cmd.Env = slices.Concat(os.Environ(), own, variables)
 	tb.Cleanup(func() { _ = cmd.Wait() }) // fails if the test has waited already
 	return cmd
 }

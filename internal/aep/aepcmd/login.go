@@ -1,0 +1,235 @@
+package aepcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+const (
+	flagLoginSwitch = "switch"
+	// loginTimeout bounds the check of an invitation. A relay may get its certificate
+	// during the first handshake.
+	loginTimeout = time.Minute
+)
+
+const loginHelp = `Saves the relay's address and the two tokens of your invitation, so that commands
+need no flags. Paste the invitation when asked, or pass it on standard input:
+
+   sluice login https://relay.example.com
+   sluice login https://relay.example.com <invitation.txt
+
+Your latest login is the default. List your logins, or make another the default:
+
+   sluice login
+   sluice login --switch http://127.0.0.1:8787
+
+--url or SLUICE_URL selects another login for one command. A saved token goes only
+to its own address, over TLS or loopback. Logins are kept in
+~/.local/state/sluice/logins.json, which an agent that runs as you can read.
+
+Exit codes: 0 success; 1 the relay cannot be reached or refuses the invitation;
+78 invalid command line or invitation.`
+
+const logoutHelp = `Forgets the default login, or that of one relay:
+
+   sluice logout
+   sluice logout https://relay.example.com
+
+The tokens stay valid until the relay's operator revokes them. An installed
+adapter and a browser that is signed in keep theirs.`
+
+func (a *app) loginCommand() *cli.Command {
+	return &cli.Command{
+		Name: "login", Usage: "save an invitation to a relay, or list the saved logins", ArgsUsage: "[URL]", Description: loginHelp,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: flagLoginSwitch, Usage: "make the saved login for URL the default"},
+			cmdline.CAFileFlag(),
+		},
+		Action: a.runLogin,
+	}
+}
+
+func (a *app) logoutCommand() *cli.Command {
+	return &cli.Command{Name: "logout", Usage: "forget a saved login", ArgsUsage: "[URL]", Description: logoutHelp, Action: a.runLogout}
+}
+
+func (a *app) runLogin(ctx context.Context, cmd *cli.Command) error {
+	path, address, err := a.loginArguments(cmd)
+	switch {
+	case err != nil:
+		return err
+	case address == "" && cmd.Bool(flagLoginSwitch):
+		return cmdline.UsageError{Err: fmt.Errorf(`--%s needs a URL; "sluice login" lists them`, flagLoginSwitch)}
+	case address == "":
+		return a.listLogins()
+	case cmd.Bool(flagLoginSwitch):
+		return a.switchLogin(path, address)
+	}
+	login, err := a.acceptInvitation(ctx, cmd, address)
+	if err != nil {
+		return err
+	}
+	err = client.ChangeLogins(path, func(logins client.Logins) (client.Logins, error) {
+		return slices.Insert(slices.DeleteFunc(logins, func(l client.Login) bool { return l.URL == address }), 0, login), nil
+	})
+	if err != nil {
+		return fmt.Errorf("login: %w", err)
+	}
+	fmt.Fprintf(a.Stdout, "Logged in to %s. Commands now use this relay by default.\n\n"+
+		"   sluice adapter install claude-code   publish your agents' sessions there (or: codex)\n"+
+		"   sluice open                          open the board\n", address)
+	a.WarnOfLoginOverrides(cmd)
+	return nil
+}
+
+// loginArguments returns the file of logins and the command's address, if it has
+// one. Its errors quote no invitation.
+func (a *app) loginArguments(cmd *cli.Command) (path, address string, err error) {
+	address = cmd.Args().First()
+	switch _, notInvitation := auth.ParseInvitation(address); {
+	case cmd.NArg() > 1, !errors.Is(notInvitation, auth.ErrNotInvitation):
+		err = fmt.Errorf("%s takes only a URL; an invitation is never an argument, because other users can read those", cmd.FullName())
+	case cmd.NArg() == 1 && address == "":
+		err = errors.New("the URL is empty")
+	case address != "":
+		if r, err := client.New(address, ""); err == nil && !r.Local() && !strings.Contains(address, "://") {
+			address = "https://" + address
+		}
+		address, err = client.LoginAddress(address)
+	}
+	if err != nil {
+		return "", "", cmdline.UsageError{Err: err}
+	}
+	path, err = a.LoginsFile()
+	return path, address, err
+}
+
+// acceptInvitation reads an invitation and tries both of its tokens (R1301).
+func (a *app) acceptInvitation(ctx context.Context, cmd *cli.Command, address string) (client.Login, error) {
+	relay, err := a.RelayAt(cmd, address, "")
+	if err != nil {
+		return client.Login{}, err
+	}
+	defer relay.HTTP.CloseIdleConnections()
+	invitation, err := a.readInvitation(ctx, cmd)
+	if err != nil {
+		return client.Login{}, err
+	}
+	if meant, _ := client.LoginAddress(invitation.URL); meant != address {
+		return client.Login{}, cmdline.UsageError{Err: fmt.Errorf("this invitation is for %s, not for %s; nothing was sent", invitation.URL, address)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	for _, token := range []string{invitation.Token, invitation.AdapterToken} {
+		_, err := publish.Rights(ctx, relay.WithSavedToken(token))
+		if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
+			err = errors.New("the relay refuses this invitation; it may have been revoked or replaced, so ask for a new one")
+		}
+		if err != nil {
+			return client.Login{}, fmt.Errorf("login to %s: %w", address, err)
+		}
+	}
+	login := client.Login{URL: address, Token: invitation.Token, AdapterToken: invitation.AdapterToken}
+	if file := a.CAFile(cmd); file != "" {
+		login.CAFile, err = filepath.Abs(file)
+	}
+	return login, err
+}
+
+func (a *app) readInvitation(ctx context.Context, cmd *cli.Command) (invitation auth.Invitation, err error) {
+	var text string
+	if cmdline.CanAsk(cmd) {
+		ctx, stop := a.UntilSignal(ctx)
+		text, err = a.AskSecret(ctx, cmd, "Paste your invitation (not shown):")
+		stop()
+	} else {
+		var piped []byte
+		piped, err = io.ReadAll(io.LimitReader(cmd.Root().Reader, 4*auth.MaxInvitationBytes)) // with room for white space
+		text = string(piped)
+	}
+	if err != nil {
+		return invitation, fmt.Errorf("login: no invitation was read: %w", err)
+	}
+	if invitation, err = auth.ParseInvitation(text); err != nil {
+		return invitation, cmdline.UsageError{Err: fmt.Errorf(`%w; the relay's operator makes one with "sluice invite"`, err)}
+	}
+	return invitation, nil
+}
+
+func (a *app) listLogins() error {
+	logins, err := a.Logins()
+	if err == nil && len(logins) == 0 {
+		fmt.Fprintln(a.Stdout, `No login is saved. Run "sluice login URL" with an invitation, or "sluice up" for a relay on this machine.`)
+	}
+	for i, login := range logins {
+		line := login.URL
+		if login.Up {
+			line += " (sluice up)"
+		}
+		if i == 0 {
+			line += " (default)"
+		}
+		fmt.Fprintln(a.Stdout, line)
+	}
+	return err
+}
+
+func (a *app) switchLogin(path, address string) error {
+	_, err := changeLogin(path, address, func(others client.Logins, login client.Login) client.Logins {
+		return slices.Insert(others, 0, login)
+	})
+	if err == nil {
+		fmt.Fprintf(a.Stdout, "Commands now use %s by default. To move an installed adapter there too, run \"sluice adapter install\" again.\n", address)
+	}
+	return err
+}
+
+func (a *app) runLogout(_ context.Context, cmd *cli.Command) error {
+	path, address, err := a.loginArguments(cmd)
+	if err != nil {
+		return err
+	}
+	left, err := changeLogin(path, address, func(others client.Logins, login client.Login) client.Logins {
+		address = login.URL
+		return others
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.Stdout, "Logged out of %s. An installed adapter keeps its token until you install it again.\n", address)
+	if len(left) > 0 {
+		fmt.Fprintf(a.Stdout, "Commands use %s by default.\n", left[0].URL)
+	}
+	return nil
+}
+
+// changeLogin takes the login for an address out of the file, and saves and returns
+// what change makes of it and the others.
+func changeLogin(path, address string, change func(client.Logins, client.Login) client.Logins) (saved client.Logins, err error) {
+	err = client.ChangeLogins(path, func(logins client.Logins) (client.Logins, error) {
+		switch i := logins.Find(address); {
+		case len(logins) == 0:
+			return nil, errors.New("no login is saved")
+		case i < 0:
+			return nil, fmt.Errorf(`no login is saved for %s; "sluice login" lists them`, address)
+		default:
+			login := logins[i]
+			saved = change(slices.Delete(logins, i, i+1), login)
+			return saved, nil
+		}
+	})
+	return saved, err
+}
