@@ -10,12 +10,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fatih/color"
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/admin/doctor"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // exitChecksFailed means that the checks ran and some failed.
@@ -134,9 +134,9 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	ctx, unwritten := context.WithCancelCause(ctx)
 	defer unwritten(nil)
 	if !asJSON {
-		colored := cmdline.Terminal(a.Stdout) != nil && !color.NoColor
+		look := cmdline.Look(a.Stdout, true)
 		o.Each = func(f doctor.Finding) {
-			if _, err := fmt.Fprint(a.Stdout, f.Line(colored)); err != nil {
+			if _, err := fmt.Fprint(a.Stdout, findingText(f, look)); err != nil {
 				unwritten(fmt.Errorf("%w: %w", errUnwritten, err))
 			}
 		}
@@ -161,6 +161,13 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 		return cli.Exit("", exitChecksFailed)
 	}
 	return nil
+}
+
+// findingText wraps a finding for a terminal, which would break it inside words (R1343).
+func findingText(f doctor.Finding, look render.Options) string {
+	f.Seen = cmdline.Hang(f.Seen, doctor.SeenColumn, look.Width)
+	f.Advice = cmdline.Hang(f.Advice, doctor.AdviceColumn, look.Width)
+	return f.Line(look.Color)
 }
 
 // doctorRelay returns the relay to examine: the argument's, or that of the flags.

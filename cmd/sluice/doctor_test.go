@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/admin/doctor"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 func TestDoctor(t *testing.T) {
-	p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret)
+	p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret, "SYNC_REGISTRATION=nobody")
 	env := []string{"AEP_TOKEN=" + cmdtest.Secret}
 	f := func(name string, env []string, code int, stdout, stderr string, args ...string) {
 		t.Helper()
@@ -50,6 +52,31 @@ func TestDoctor(t *testing.T) {
 	f("empty admin", env, cmdline.ExitUsage, "", "bad address of the admin listener", "--quick", "--admin", "", p.Addr)
 	f("bad path", env, cmdline.ExitUsage, "", "must begin with a slash", "--aepws-path", "aep", "--admin", "off", p.Addr)
 	f("timeout", env, cmdline.ExitUsage, "", "--timeout is not between", "--timeout", "1h", p.Addr)
+}
+
+func TestR1342DoctorWarnsAndSucceeds(t *testing.T) {
+	env := []string{"AEP_TOKEN=" + cmdtest.Secret}
+	p := cmdtest.Serve(t, env...)
+	o := sluice.Run(t, nil, env, "doctor", "--quick", "--timeout", "1m", "--admin", "off", p.Addr)
+	if o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, "warn  sync ") {
+		t.Errorf("exit %d:\n%s%s", o.Code, o.Stdout, o.Stderr)
+	}
+}
+
+func TestR1343FindingsWrapBetweenWords(t *testing.T) {
+	f := doctor.Finding{Check: "stream", Verdict: doctor.Fail, Seen: "the headers arrived, but no data", Advice: "set proxy_buffering off"}
+	const want = `fail  stream       the headers arrived,
+                   but no data
+                   -> set
+                      proxy_buffering
+                      off
+`
+	if got := findingText(f, render.Options{Width: 40}); got != want {
+		t.Errorf("at 40 columns:\n%s", got)
+	}
+	if got := findingText(f, render.Options{}); got != f.Line(false) {
+		t.Errorf("in a pipe:\n%s", got)
+	}
 }
 
 // What cannot be written was not told: that is no success.

@@ -6,6 +6,13 @@ import "strings"
 // of a base URL (S54).
 const RegistrationPrefix = "/register/"
 
+// The response to GET /health has this header and value if anyone may register
+// only because the operator has not chosen otherwise (R1342).
+const (
+	RegistrationHeader = "Sluice-Registration"
+	RegistrationUnset  = "unset"
+)
+
 // MaskedToken replaces a registration token in logs and messages.
 const MaskedToken = "***"
 

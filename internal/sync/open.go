@@ -25,6 +25,7 @@ func (*Module) File() string { return syncstore.FileName }
 // may hold acknowledged data. A missing one is created on first write.
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	c := m.withTokens()
+	c.RegistrationUnset = m.RegistrationUnset
 	server := syncserver.New(c, syncserver.Parts{Log: h.Log, Version: h.Version, SpoolDir: h.DataDir})
 	sc := c.StoreConfig()
 	sc.Path, sc.Notify = filepath.Join(h.DataDir, m.File()), server.Notify
@@ -36,6 +37,10 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 		stats := store.Stats()
 		h.Log.Info("sync store opened", "path", sc.Path, "store", id,
 			"owners", stats.Owners, "bytes", stats.TotalBytes, "last_seq", stats.LastSeq)
+	}
+	if c.RegistrationUnset && (h.HasToken || !h.Loopback) { // R1342
+		h.Log.Warn("anyone who reaches the relay can register a sync owner and store data, even without a token: "+
+			"set SYNC_REGISTRATION to nobody, token or anyone, or take sync out of SLUICE_SURFACES", "max_total_bytes", c.MaxTotalBytes)
 	}
 	server.Attach(store, h.Workers)
 	return &running{server, store, h.Log}, surface.Hooks{Resolve: server.Resolve, Refusals: server.Refusals}, nil

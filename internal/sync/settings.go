@@ -15,6 +15,7 @@ import (
 
 const (
 	envBasePaths         = "SYNC_BASE_PATHS"
+	envRegistration      = "SYNC_REGISTRATION"
 	envRegistrationToken = "SYNC_REGISTRATION_TOKEN" // the name of the variable, not a token
 )
 
@@ -25,6 +26,9 @@ type Module struct {
 	Config syncserver.Config
 	// The admin route exists only if AdminToken is set (S47).
 	AdminToken, RegistrationToken settings.Secret
+
+	// RegistrationUnset reports whether anyone may register only by default.
+	RegistrationUnset bool
 }
 
 // Name implements surface.Module.
@@ -78,7 +82,8 @@ func (m *Module) Declare(s *settings.Set) {
 		slices.Reverse(modes)
 	}
 	c.Registration = modes[0]
-	s.Optional("SYNC_REGISTRATION", "anyone, or token if one is set", settings.Choice(&c.Registration, modes...),
+	m.RegistrationUnset = c.Registration == syncserver.RegisterAnyone && s.Text(envRegistration) == ""
+	s.Optional(envRegistration, "anyone, or token if one is set", settings.Choice(&c.Registration, modes...),
 		"sync: who may register an owner: anyone, token or nobody")
 	s.Optional(envRegistrationToken, "none", settings.Token(&m.RegistrationToken),
 		"sync: token that new owners need, as /register/TOKEN at the end of the relay's URL")

@@ -96,6 +96,8 @@ type doctor struct {
 	report Report
 	dead   string // why the remaining checks are skipped
 
+	healthy      bool // the health check passed
+	stopping     bool // the relay announced its shutdown
 	wantsToken   bool // an AEP route answered 401 to an outsider
 	noAEP        bool // every AEP route answered 404
 	noObserve    bool // the token may not read events
@@ -181,7 +183,9 @@ func (d *doctor) run(ctx context.Context, name string, check func(context.Contex
 	begin := time.Now()
 	f := skip("%s", d.dead)
 	if d.dead == "" {
-		f = check(ctx)
+		if f = check(ctx); f.verdict == Fail && d.healthy && d.dead == "" && d.stopped(ctx) {
+			f.advice, d.dead = adviceStopped, "the relay has stopped"
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -44,7 +44,7 @@ var ruleNumber = regexp.MustCompile(`[ (](R|B|F|S|DR)\d{1,4}\b`)
 // startRelay runs a relay until the test ends and returns its URL.
 func startRelay(t *testing.T, settings ...string) string {
 	t.Helper()
-	r := testrelay.Start(t, settings...)
+	r := testrelay.Start(t, append([]string{"SYNC_REGISTRATION=anyone"}, settings...)...)
 	t.Cleanup(func() { testrelay.Stop(t, r) })
 	addr := r.Addr()
 	if strings.HasPrefix(addr, "unix:") {

@@ -16,6 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // fakeRelay is as much of a relay as the heartbeat needs. It pings, or cuts, that
@@ -113,6 +114,20 @@ func TestHeartbeat(t *testing.T) {
 			want(t, found, "heartbeat", c.v, c.text)
 		})
 	}
+}
+
+func TestR1343StoppedRelayIsNoProxyFault(t *testing.T) {
+	t.Parallel()
+	f := func(address, seen string, stop func()) {
+		t.Helper()
+		found := examine(t, address, "", Options{heartbeat: heartbeatInterval, slack: patience, Waiting: func(time.Duration) { stop() }})
+		want(t, found, "heartbeat", Fail, seen, adviceStopped)
+	}
+	relay := testrelay.Start(t)
+	f("http://"+relay.Addr(), "announced its shutdown", func() { testrelay.Stop(t, relay) })
+
+	crashing := httptest.NewServer(fakeRelay(time.Hour, time.Hour, false))
+	f(crashing.URL, "was cut", func() { crashing.CloseClientConnections(); crashing.Close() })
 }
 
 // The real one takes its time.

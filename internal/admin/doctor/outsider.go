@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/codec/syncwire"
 )
 
 // DefaultAEPWSPath is the default of AEPWS_PATH.
@@ -131,10 +132,21 @@ func (d *doctor) trySession(ctx context.Context, path string) (bool, error) {
 // checkOutsiderSync asks with a new token, as a new device does, but names no
 // owner: the sync relay answers 400 before it touches its store (S11).
 func (d *doctor) checkOutsiderSync(ctx context.Context) finding {
-	return d.checkPublic(ctx, "/v1/status", rand.Text()+rand.Text(), http.StatusBadRequest, finding{
-		OK, "public by design: anyone can store data under a new owner ID, within MAX_OWNERS and MAX_TOTAL_BYTES",
+	reached := finding{
+		OK, "public by design: SYNC_REGISTRATION says whether anyone can store data under a new owner ID",
 		"AEP_TOKEN does not cover it: if it is not needed, take sync out of SLUICE_SURFACES",
-	})
+	}
+	if d.shouldBeClosed() && d.registrationUnset(ctx) {
+		reached = warn("without a token, anyone who reaches this address can register an owner and store data, up to MAX_TOTAL_BYTES",
+			"set SYNC_REGISTRATION to nobody, token or anyone, or take sync out of SLUICE_SURFACES")
+	}
+	return d.checkPublic(ctx, "/v1/status", rand.Text()+rand.Text(), http.StatusBadRequest, reached)
+}
+
+// registrationUnset reports whether the sync relay is open only by default (R1342).
+func (d *doctor) registrationUnset(ctx context.Context) bool {
+	a, err := d.ask(ctx, http.MethodGet, "/health", "", nil)
+	return err == nil && a.header.Get(syncwire.RegistrationHeader) == syncwire.RegistrationUnset
 }
 
 // checkOutsiderFirehose asks for the stream without an upgrade, so that it does

@@ -89,3 +89,16 @@ func TestSurfacesThatAreOff(t *testing.T) {
 	}}.start(t, startRelay(t))
 	want(t, examine(t, address, "", Options{}), "token", Fail, "404")
 }
+
+func TestR1342RegistrationIsUnset(t *testing.T) {
+	t.Parallel()
+	f := func(token string, v Verdict, settings ...string) {
+		t.Helper()
+		relay := startRelay(t, append(settings, "AEP_TOKEN="+token)...)
+		want(t, examine(t, relay, token, Options{}), "sync", v, "SYNC_REGISTRATION")
+	}
+	f(testToken, Warn, "SYNC_REGISTRATION=")
+	f(testToken, OK, "SYNC_REGISTRATION=nobody")
+	f(testToken, OK, "SYNC_REGISTRATION=", "SYNC_REGISTRATION_TOKEN=0123456789abcdef")
+	f("", OK, "SYNC_REGISTRATION=")
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptrace"
@@ -45,11 +46,27 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 		d.dead = "the server does not answer like a relay"
 		return fail("GET /healthz says "+quote(string(a.body))+`, not {"ok":true}`,
 			"something else listens there, or a proxy answers by itself: check the URL")
-	case health.Sessions == nil:
+	}
+	if d.healthy = true; health.Sessions == nil {
 		return ok("the relay is healthy")
 	}
 	return ok("up for %v, %d sessions, %d subscribers, %d WebSockets",
 		time.Duration(health.Uptime)*time.Second, *health.Sessions, health.Subscribers, health.Connections)
+}
+
+const adviceStopped = "the relay stopped or restarted during the checks: see its log, and run doctor again once it is up"
+
+// stopped reports whether the relay has gone since the health check, which
+// explains a failure better than a proxy does (R1343). A timeout proves nothing.
+func (d *doctor) stopped(ctx context.Context) bool {
+	if d.stopping {
+		return true
+	}
+	a, err := d.ask(ctx, http.MethodGet, "/healthz", d.Relay.Token, nil)
+	if err != nil {
+		return !errors.Is(err, errTimeout)
+	}
+	return a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable
 }
 
 const adviceUnready = "the relay is starting or shutting down, is overloaded, or cannot write a store: see its log, the disk of SLUICE_DATA and, in a cluster, NATS"

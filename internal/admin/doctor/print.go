@@ -5,6 +5,12 @@ import (
 	"strings"
 )
 
+// The columns at which [Finding.Line] starts Seen and Advice.
+const (
+	SeenColumn   = 19
+	AdviceColumn = SeenColumn + len("-> ")
+)
+
 // Line formats a finding, with any advice on a second line. color highlights
 // the verdict for a terminal.
 func (f Finding) Line(color bool) string {
@@ -15,7 +21,7 @@ func (f Finding) Line(color bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %-11s  %s\n", verdict, f.Check, f.Seen)
 	if f.Advice != "" {
-		fmt.Fprintf(&b, "%19s-> %s\n", "", f.Advice)
+		fmt.Fprintf(&b, "%*s-> %s\n", SeenColumn, "", f.Advice)
 	}
 	return b.String()
 }

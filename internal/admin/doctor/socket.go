@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -31,6 +32,7 @@ type socketFrame struct {
 	Type    string          `json:"type"`
 	Session string          `json:"session"`
 	Code    string          `json:"code"`
+	Reason  string          `json:"reason"`
 	Detail  string          `json:"detail"`
 	T       json.RawMessage `json:"t"`
 	at      time.Time
@@ -135,6 +137,9 @@ func (s *socket) next(deadline time.Time, typ string) (socketFrame, error) {
 			case "error":
 				return f, fmt.Errorf("it says %s", quote(f.Code+": "+f.Detail))
 			case "closing":
+				if f.Reason == aep.ReasonShuttingDown {
+					return f, errShutdown
+				}
 				return f, errors.New("the relay closes the connection")
 			}
 		case <-timer.C:

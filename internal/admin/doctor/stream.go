@@ -31,6 +31,9 @@ const (
 		"a proxy should obey Cache-Control: no-transform"
 )
 
+// errShutdown means that the relay announced a graceful shutdown (R461, R462).
+var errShutdown = errors.New("the relay announced its shutdown")
+
 // streamItem is an event or a comment, and when it came.
 type streamItem struct {
 	comment bool
@@ -136,18 +139,16 @@ func (s *stream) next(deadline time.Time, wanted func(streamItem) bool) (streamI
 	for {
 		select {
 		case i := <-s.items:
+			if i.comment && i.text == aep.ReasonShuttingDown {
+				return i, errShutdown
+			}
 			if wanted(i) {
 				return i, nil
 			}
 		case <-timer.C:
 			return streamItem{}, errTimeout
 		case <-s.ended:
-			select {
-			case i := <-s.items: // buffered items come first
-				if wanted(i) {
-					return i, nil
-				}
-			default:
+			if len(s.items) == 0 { // buffered items come first
 				return streamItem{}, s.end()
 			}
 		}
@@ -270,6 +271,7 @@ func (d *doctor) checkHeartbeat(context.Context) finding {
 	var seen []string
 	wait := d.heartbeat + d.slack
 	late := func(what string, opened time.Time, err error) finding {
+		d.stopping = errors.Is(err, errShutdown)
 		after := time.Since(opened).Round(time.Second)
 		if errors.Is(err, errTimeout) {
 			return fail(fmt.Sprintf("no ping on %s in %v", what, after), "pings are delayed: "+adviceBuffering)

@@ -67,6 +67,20 @@ func wrapBlock(head, text string, width int) (lines []string) {
 	if below := indentOf(head) + "    "; width-len(head) < minTextColumns && len(head) > len(below) {
 		lines, head = []string{strings.TrimRight(head, " ")}, below
 	}
+	return append(lines, fill(head, text, width)...)
+}
+
+// Hang wraps text that starts at a column, and indents its further lines to
+// that column. Words are never split. A width of 0 leaves text as it is.
+func Hang(text string, column, width int) string {
+	if width <= 0 {
+		return text
+	}
+	return strings.Join(fill(strings.Repeat(" ", column), text, width), "\n")[column:]
+}
+
+// fill breaks text into lines that start beside head.
+func fill(head, text string, width int) (lines []string) {
 	line := head
 	for i, word := range strings.Fields(text) {
 		switch {

@@ -419,6 +419,9 @@ func FuzzFromEnv(f *testing.F) {
 		again, err := FromEnv(env(strings.Split(strings.ReplaceAll(c.String(), "=(unset)\n", "=\n"), "\n")...))
 		// Where a value came from is not printed.
 		again.Named, again.DataSet = c.Named, c.DataSet
+		if err == nil {
+			again.Modules[2].(*sync.Module).RegistrationUnset = true
+		}
 		if err != nil || !reflect.DeepEqual(again, c) {
 			t.Errorf("read back: %v, %v, want %v", again, err, c)
 		}

@@ -40,6 +40,7 @@ type Config struct {
 	AdminToken           string        // SYNC_ADMIN_TOKEN, empty for no admin route (S47)
 	Registration         string        // SYNC_REGISTRATION: who may register an owner (S54)
 	RegistrationToken    string        // SYNC_REGISTRATION_TOKEN
+	RegistrationUnset    bool          // anyone may register only because nothing else is set (R1342)
 	PushesPerMinute      int           // SYNC_PUSHES_PER_MINUTE: per address, 0 for no limit (S55)
 	UploadsPerMinute     int           // SYNC_UPLOADS_PER_MINUTE, likewise
 	RegistrationsPerHour int           // SYNC_REGISTRATIONS_PER_HOUR, likewise

@@ -65,7 +65,11 @@ func (s *Surface) answerHealth(x *serve.Exchange, ok bool) {
 	if !ok {
 		status = 503
 	}
+	fields := jsonFields
+	if s.cfg.RegistrationUnset {
+		fields = with(fields, http1.Field{Name: syncwire.RegistrationHeader, Value: syncwire.RegistrationUnset})
+	}
 	x.Respond(&http1.Response{
-		Status: status, Fields: jsonFields, Body: syncwire.AppendHealth(nil, ok, s.server()), KeepAlive: true,
+		Status: status, Fields: fields, Body: syncwire.AppendHealth(nil, ok, s.server()), KeepAlive: true,
 	})
 }

@@ -120,6 +120,7 @@ func TestR70Precedence(t *testing.T) {
 	}
 }
 
+// Also covers R1341.
 func TestR70VersionAndType(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
