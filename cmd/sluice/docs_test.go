@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ func TestCLIDocument(t *testing.T) {
 	}
 	root.Command("completion").Commands = nil // one per shell, without flags
 	text, sections := cliIntroduction, ""
-	for _, top := range root.VisibleCommands() {
+	for _, top := range slices.Concat(groupCommands(root)) {
 		eachCommand(top, "sluice "+top.Name, func(c *cli.Command, name string) {
 			text += fmt.Sprintf("| [%s](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), c.Usage)
 			sections += section(t, name)

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
@@ -145,4 +146,28 @@ func TestTimeAndSizeFlagsAcceptUnits(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestR1345HelpLeadsWithTheMainJob(t *testing.T) {
+	f := func(name, pattern string) {
+		t.Helper()
+		if help := helpOf(t, name); !regexp.MustCompile("(?s)" + pattern).MatchString(help) {
+			t.Errorf("%s --help does not match %s:\n%s", name, pattern, help)
+		}
+	}
+	f("sluice", `MAIN COMMANDS:(\n   [^\n]+){1,10}\n\nMORE COMMANDS:.* emit .* completion .*OTHER PROTOCOLS:\n   sync .* device .* firehose .* aepws `)
+	f("sluice serve", `MAIN SETTINGS:\n   AEP_TOKEN=(([^\n]+\n){10})\nDESCRIPTION:.*MORE SETTINGS:.* --loops .*OTHER PROTOCOLS:\n   --max-owner-bytes .* --aepws-path `)
+	for _, flag := range serveFlags() {
+		f("sluice serve", `\n   --`+flag.Names()[0]+" ")
+	}
+}
+
+// Warnings about misspelled variables rely on the flags and the description. Covers R1344.
+func TestServeKnowsEverySetting(t *testing.T) {
+	serve := sluice(cmdtest.Env()).Command("serve")
+	for _, v := range config.Variables() {
+		if v.Flag == "" && !strings.Contains(serve.Description, v.Env) {
+			t.Errorf("the description of serve does not name %s", v.Env)
+		}
+	}
 }

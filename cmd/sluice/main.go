@@ -50,8 +50,10 @@ func (a *app) command() *cli.Command {
 	))
 	root.Usage = "relay events from AI agents to their subscribers"
 	root.Version = describeBuild(version(), commit())
-	root.Description = "Start with \"sluice serve\"; \"sluice serve --help\" shows how to publish and\n" +
-		"watch events with curl, and lists every setting."
+	root.Description = "On a laptop, start with \"sluice up\". For a team, run \"sluice init\" on a server.\n" +
+		"\"sluice COMMAND --help\" explains a command, with examples."
+	root.CustomRootCommandHelpTemplate = rootTemplate
+	root.Metadata = map[string]any{helpGroups: func() []helpGroup { return commandGroups(root) }}
 	root.EnableShellCompletion = true
 	root.ConfigureShellCompletionCommand = configureCompletion
 	return root

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 // flagPrintConfig is the only flag of serve without a variable.
@@ -66,8 +67,9 @@ SLUICE_CLUSTER_PASSWORD or SLUICE_CLUSTER_TOKEN authenticates the relay to NATS.
 The relay reloads the token file when it changes or on SIGHUP, and disconnects
 clients whose token is gone.
 
-The access file (--access) gives tokens a fleet and narrower rights; see
-docs/reference/security.md. The relay reloads it when it changes. To check it first:
+The access file (--access) gives tokens a fleet and narrower rights, as
+docs/reference/security.md explains. The relay reloads it when it changes. To check
+it first:
 
    sluice serve --access access.toml --print-config
 
@@ -82,11 +84,13 @@ const exampleEvent = `{"aep":"0.1","id":"demo-0","type":"run.started",` +
 func (a *app) serveCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "serve",
-		Usage:       "run the relay",
+		Usage:       "run the relay with your own settings",
 		Description: serveHelp,
 		Flags:       serveFlags(),
 		Action:      a.runServe,
-		Metadata:    map[string]any{cmdline.OwnWarnings: true},
+		Metadata:    map[string]any{cmdline.OwnWarnings: true, helpGroups: settingGroups},
+
+		CustomHelpTemplate: serveTemplate,
 	}
 }
 
@@ -95,17 +99,17 @@ func (a *app) serveCommand() *cli.Command {
 func serveFlags() []cli.Flag {
 	var flags []cli.Flag
 	for _, v := range config.Variables() {
-		if v.Flag == "" {
-			continue
+		if v.Flag != "" {
+			flags = append(flags, settingFlag(v))
 		}
-		flags = append(flags, &cli.StringFlag{
-			Name:        v.Flag,
-			Usage:       v.Usage + " [" + v.Env + "]",
-			DefaultText: v.Default,
-		})
 	}
-	return append(
-		flags,
-		&cli.BoolFlag{Name: flagPrintConfig, Usage: "print the resulting configuration, secrets masked, and exit"},
-	)
+	return append(flags, printConfigFlag())
+}
+
+func settingFlag(v settings.Variable) cli.Flag {
+	return &cli.StringFlag{Name: v.Flag, Usage: v.Usage + " [" + v.Env + "]", DefaultText: v.Default}
+}
+
+func printConfigFlag() cli.Flag {
+	return &cli.BoolFlag{Name: flagPrintConfig, Usage: "print the resulting configuration, secrets masked, and exit"}
 }

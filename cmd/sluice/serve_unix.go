@@ -38,19 +38,21 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
+	warnings := append(cmdline.Warnings(cmd), a.Misspelled(cmd)...)
 	cfg, err := a.configure(cmd)
 	if err != nil {
+		cmdline.Warn(cmd, a.Misspelled(cmd)...) // one may be the cause
 		return cmdline.UsageError{Err: err}
 	}
 	if cmd.Bool(flagPrintConfig) {
-		cmdline.Warn(cmd, append(cmdline.Warnings(cmd), cfg.AccessDoubts()...)...)
+		cmdline.Warn(cmd, append(warnings, cfg.AccessDoubts()...)...)
 		_, err := fmt.Fprint(a.Stdout, cfg)
 		return err
 	}
 	a.SurviveClosedStdout()
 	log, flush := a.relayLogger(cfg)
 	defer flush()
-	for _, text := range cmdline.Warnings(cmd) {
+	for _, text := range warnings {
 		log.Warn(text)
 	}
 	warn(log, cfg)

@@ -2,7 +2,10 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/urfave/cli/v3"
@@ -66,4 +69,48 @@ func TestR922VariableFromAUTF16File(t *testing.T) {
 	if o := run(t, []string{"AEP_TOKEN=\xff\xfesecret\r"}, "serve"); o.served == nil || !regexp.MustCompile(`^\[AEP_TOKEN [^]]*UTF-16[^]]*UTF-8]$`).MatchString(fmt.Sprint(o.served.Warnings)) {
 		t.Errorf("stderr %q, configuration %v", o.Stderr, o.served)
 	}
+}
+
+func TestR1344MisspelledVariables(t *testing.T) {
+	for name, want := range map[string]string{
+		"SLUICE_TOKEN": "AEP_TOKEN", "SLUICE_TOKEN_FILE": "AEP_TOKEN_FILE", "SLUICE_PORT": "AEP_PORT", "AEP_HISTORY": "SLUICE_HISTORY",
+		"SLUICE_HISTROY": "SLUICE_HISTORY", "SLUICE_DATA_DIR": "SLUICE_DATA", "SLUICE_MAX_OWNERS": "MAX_OWNERS", "AEPWS_TOKNE": "AEPWS_TOKEN",
+	} {
+		warning := name + ` is not a setting and is ignored; did you mean ` + want + `\?`
+		wantStderr(t, `^[^\n]* level=WARN msg="`+warning+`"\n$`, []string{name + "=hidden"}, "serve")
+		wantStderr(t, `^sluice serve: warning: `+warning+`\n$`, []string{name + "=hidden"}, "serve", "--print-config")
+	}
+	wantStderr(t, `did you mean SLUICE_TLS_KEY\?\nsluice: `, []string{"SLUICE_TLS_CERT=c", "AEP_TLS_KEY=k"}, "serve")
+
+	nowhere := "unix:" + socketPath(t)
+	wantStderr(t, `^sluice sessions: warning: AEP_URL .* SLUICE_URL\?\n.* SLUICE_TOKEN .* AEP_TOKEN\?\nsluice: `,
+		[]string{"SLUICE_TOKEN=hidden", "AEP_URL=hidden", "SLUICE_HISTROY=1"}, "sessions", "--url", nowhere)
+}
+
+// Covers R1344.
+func TestNoFalseAlarmsAboutVariables(t *testing.T) {
+	variables := []string{
+		"SLUICE_TOKEN=", "SLUICE_PORT=tcp://10.0.0.1:8787", "SLUICE_ADMIN_PORT=tcp://10.0.0.1:8788", "SLUICE_SERVICE_HOST=10.0.0.1",
+		"SLUICE_SERVICE_PORT_TLS=443", "SLUICE_PORT_8787_TCP_ADDR=10.0.0.1", "SLUICE_VERSION=1", "FIREHOSE_STREAM=1", "MAX_THINKING_TOKENS=1",
+	}
+	for _, file := range []string{"Makefile", ".ci/agents", "docs/reference/cli.md"} {
+		text, err := os.ReadFile(filepath.Join(repository, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range regexp.MustCompile(`\b(SLUICE|AEP)_\w+[A-Z]\b`).FindAllString(string(text), -1) {
+			variables = append(variables, name+"=1")
+		}
+	}
+	slices.Sort(variables)
+	env := cmdtest.Env(slices.Compact(variables)...)
+	root := sluice(env)
+	if err := root.Run(t.Context(), []string{"sluice"}); err != nil { // links each command to its parent
+		t.Fatal(err)
+	}
+	eachCommand(root, "sluice", func(c *cli.Command, name string) {
+		if warnings := env.Misspelled(c); len(warnings) > 0 {
+			t.Errorf("%s: %q", name, warnings)
+		}
+	})
 }

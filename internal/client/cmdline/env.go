@@ -22,7 +22,7 @@ const (
 // immutable.
 type Env struct {
 	Lookup         func(string) (string, bool) // os.LookupEnv; nil for no variables
-	Environ        []string                    // os.Environ, for programs that a command starts
+	Environ        []string                    // os.Environ, for warnings and for programs that a command starts
 	Stdin          io.Reader                   // nil for os.Stdin
 	Stdout, Stderr io.Writer
 	// Exits is set if the process exits right after the command. Signals then stay
@@ -49,6 +49,10 @@ func (e *Env) Root(commands []*cli.Command) *cli.Command {
 		Action:         HelpOrUnknown,
 	})
 	e.warnOfTokenFiles(root)
+	_ = root.Walk(func(cmd *cli.Command) error { // the visitor never fails
+		warnFirst(cmd, e.Misspelled)
+		return nil
+	})
 	return root
 }
 

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 var update = flag.Bool("update", false, "rewrite the table in docs/reference/settings.md")
@@ -14,10 +16,10 @@ var update = flag.Bool("update", false, "rewrite the table in docs/reference/set
 // literal matches the variables, routes and addresses in a help text.
 var literal = regexp.MustCompile(`[A-Z]+_[A-Z_]+|(POST )?[\w.:]*/[\w/:]+|\*`)
 
-func settingsTable() string {
+func settingsTable(variables []settings.Variable) string {
 	var b strings.Builder
 	b.WriteString("\n| Variable and flag | Default | Meaning |\n|---|---|---|\n")
-	for _, v := range Variables() {
+	for _, v := range variables {
 		name := "`" + v.Env + "`"
 		if v.Flag != "" {
 			name += "<br>`--" + v.Flag + "`"
@@ -32,17 +34,23 @@ func TestSettingsPageIsCurrent(t *testing.T) {
 		path    = "../../../docs/reference/settings.md"
 		command = "go test ./internal/relay/config -update"
 		marker  = "<!-- The rest is generated: " + command + " -->\n"
+		first   = "<!-- This table is generated too. -->\n"
 	)
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	prose, table, _ := strings.Cut(string(page), marker)
+	prose, _, _ := strings.Cut(string(page), marker)
+	intro, rest, _ := strings.Cut(prose, first)
+	_, rest, _ = strings.Cut(rest, "\n## ")
+	main, more, protocols := Groups()
+	want := intro + first + settingsTable(main) + "\n## " + rest + marker +
+		"\n### The relay\n" + settingsTable(more) + "\n### Other protocols\n" + settingsTable(protocols)
 	if *update {
-		if err := os.WriteFile(path, []byte(prose+marker+settingsTable()), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	} else if table != settingsTable() {
+	} else if string(page) != want {
 		t.Errorf("%s is out of date: run %s", path, command)
 	}
 }
@@ -56,13 +64,13 @@ func TestOperationsPageShowsThePresets(t *testing.T) {
 		t.Fatalf("found no table of presets: %v", err)
 	}
 	for column, preset := range []string{"", "edge", "large-node"} {
-		var settings []string
+		var pairs []string
 		for _, row := range rows {
-			settings = append(settings, row[1]+"="+row[2+column])
+			pairs = append(pairs, row[1]+"="+row[2+column])
 		}
-		got := strings.Replace(mustRead(t, settings...).String(), EnvProfile+"=", EnvProfile+"="+preset, 1)
+		got := strings.Replace(mustRead(t, pairs...).String(), EnvProfile+"=", EnvProfile+"="+preset, 1)
 		if got != mustRead(t, EnvProfile+"="+preset).String() {
-			t.Errorf("preset %q differs from the page's %v", preset, settings)
+			t.Errorf("preset %q differs from the page's %v", preset, pairs)
 		}
 	}
 }
