@@ -14,20 +14,26 @@ var (
 	notText = regexp.MustCompile(`\n\t*//.*|" ?\+\s*"`)
 )
 
-// Users search the troubleshooting page for the message that they see.
+// Users search these pages for the message that they see.
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	tree := os.DirFS(root(t))
-	page, err := fs.ReadFile(tree, "docs/troubleshooting.md")
+	source := relaySource(t, tree)
+	for _, name := range []string{"docs/troubleshooting.md", "docs/reference/messages.md"} {
+		checkMessages(t, tree, name, source)
+	}
+}
+
+func checkMessages(t *testing.T, tree fs.FS, name string, source []byte) {
+	page, err := fs.ReadFile(tree, name)
 	tables := messageTable.FindAllString(string(page), -1)
 	if len(tables) == 0 {
-		t.Fatalf("found no table of messages: %v", err)
+		t.Fatalf("%s has no table of messages: %v", name, err)
 	}
-	source := relaySource(t, tree)
 	for row := range strings.Lines(strings.Join(tables, "")) {
 		for _, quoted := range inBackticks.FindAllStringSubmatch(strings.Split(row, "|")[1], -1) {
 			pattern := strings.ReplaceAll(regexp.QuoteMeta(quoted[1]), `\.\.\.`, ".*")
 			if !regexp.MustCompile(pattern).Match(source) {
-				t.Errorf("docs/troubleshooting.md quotes %s, which is not in the relay's source", quoted[0])
+				t.Errorf("%s quotes %s, which is not in the relay's source", name, quoted[0])
 			}
 		}
 	}
