@@ -451,6 +451,7 @@ func TestReport(t *testing.T) {
 		report Report
 		want   string
 	}{
+		{Report{Warnings: 1}, "nothing failed, 1 warning"},
 		{Report{Warnings: 2}, "nothing failed, 2 warnings"},
 		{Report{Findings: make([]Finding, 14), Failures: 1, Warnings: 2}, "1 of 14 checks failed, 2 warnings"},
 	} {

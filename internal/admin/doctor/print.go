@@ -28,11 +28,15 @@ func (f Finding) Line(color bool) string {
 
 // Summary returns the overall result.
 func (r Report) Summary() string {
+	warnings := fmt.Sprintf("%d warnings", r.Warnings)
+	if r.Warnings == 1 {
+		warnings = "1 warning"
+	}
 	switch {
 	case r.Failures > 0:
-		return fmt.Sprintf("%d of %d checks failed, %d warnings", r.Failures, len(r.Findings), r.Warnings)
+		return fmt.Sprintf("%d of %d checks failed, %s", r.Failures, len(r.Findings), warnings)
 	case r.Warnings > 0:
-		return fmt.Sprintf("nothing failed, %d warnings", r.Warnings)
+		return "nothing failed, " + warnings
 	}
 	return "all is well"
 }
