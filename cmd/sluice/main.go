@@ -40,6 +40,7 @@ func (a *app) main(ctx context.Context, args []string) int {
 func (a *app) command() *cli.Command {
 	root := a.Root(slices.Concat(
 		[]*cli.Command{a.serveCommand()},
+		a.teamCommands(),
 		adaptercmd.Commands(a.Env),
 		aepcmd.Commands(a.Env),
 		[]*cli.Command{a.doctorCommand()},

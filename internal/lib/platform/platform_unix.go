@@ -68,3 +68,12 @@ func EnableEscapes(*os.File) bool { return true }
 // Detached returns the attributes of a child process that outlives its parent
 // and gets no signals from the parent's terminal.
 func Detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+
+// CopyOwner gives f the owner and group of another file.
+func CopyOwner(f *os.File, other os.FileInfo) error {
+	stat, ok := other.Sys().(*syscall.Stat_t)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return f.Chown(int(stat.Uid), int(stat.Gid))
+}

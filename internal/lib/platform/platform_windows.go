@@ -106,3 +106,6 @@ func EnableEscapes(f *os.File) bool {
 func Detached() *windows.SysProcAttr {
 	return &windows.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
 }
+
+// CopyOwner does nothing: a new file inherits its directory's permissions.
+func CopyOwner(*os.File, os.FileInfo) error { return nil }

@@ -38,6 +38,14 @@ func TestUnit(t *testing.T) {
 	want("LimitNOFILE", "1048576")
 	want("ProtectSystem", "strict")
 	want("NoNewPrivileges", "yes")
+	// R1326: port 443 comes from the socket unit.
+	want("PrivateUsers", "yes")
+	want("CapabilityBoundingSet", "")
+	want("AmbientCapabilities", "")
+	// R1321: the later file wins.
+	if got := settings(unit, "EnvironmentFile"); !slices.Equal(got, []string{"-/etc/sluice/team.env", "-/etc/sluice/sluice.env"}) {
+		t.Errorf("EnvironmentFile: %q", got)
+	}
 	// Needed by the JSON library's machine code, on amd64.
 	want("MemoryDenyWriteExecute", "no")
 	stop := settings(unit, "TimeoutStopSec")

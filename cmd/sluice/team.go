@@ -1,0 +1,196 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/relay/team"
+)
+
+const initHelp = `Sets up the installed package as a relay for a team. Run it as root:
+
+   sluice init --domain relay.example.com
+
+It writes /etc/sluice/team.env, which turns on TLS and a history and serves only
+AEP, and an access file for "sluice invite". It overwrites nothing, starts
+nothing, and prints what to run next.
+
+The certificate comes from Let's Encrypt, whose terms of service you accept by
+starting the relay. The name must lead to port 443 of this machine.
+
+Exit codes: 0 done, 1 failed, 78 usage.`
+
+const inviteHelp = `Gives a person access to one fleet. Run it as root on the relay's machine:
+
+   sluice invite alice --fleet blue
+   sluice invite wall --fleet blue --may observe
+
+It prints her invitation for "sluice login", which holds her own token and one for
+her adapter that may only publish. The relay keeps only their hashes, so the
+invitation cannot be shown again. A running relay accepts it within a second.
+
+Exit codes: 0 done, 1 failed, 78 usage.`
+
+const revokeHelp = `Takes away the access of a person and her adapter. Run it as root on the relay's
+machine:
+
+   sluice revoke alice
+
+A running relay ends her connections within a second. Her events stay.
+
+Exit codes: 0 done, 1 failed or no such person, 78 usage.`
+
+// nextSteps stops the service first, because systemd refuses to start the socket
+// of a service that runs.
+const nextSteps = `
+The operator's token, which sees every fleet, is in %s.
+Starting the relay accepts the certificate authority's terms of service.
+
+Next, as root, start the relay, check it, and invite each person:
+
+   systemctl stop sluice && systemctl enable --now sluice-tls.socket sluice
+   sluice doctor --token-file %[1]s %s
+   sluice invite alice --fleet blue
+`
+
+const invitedText = `
+Send this line to %s privately. It holds two tokens and is not shown again.
+To use it, run this and paste it:
+
+   sluice login %s
+`
+
+// teamCommands returns the commands that edit the files of the packaged relay.
+func (a *app) teamCommands() []*cli.Command {
+	root := func() cli.Flag {
+		return &cli.StringFlag{Name: "root", Usage: "work on the files below `DIR`, as in DIR/etc/sluice", Value: "/", TakesFile: true}
+	}
+	commands := []*cli.Command{{
+		Name: "init", Usage: "set up this machine as a relay for a team", Description: initHelp, Action: onMachine(a.runInit),
+		Flags: []cli.Flag{&cli.StringFlag{Name: "domain", Usage: "the relay's public host `NAME` (required)"}, root()},
+	}, {
+		Name: "invite", Usage: "give a person access to a fleet", ArgsUsage: "NAME", Description: inviteHelp, Action: onMachine(a.runInvite),
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "fleet", Usage: "the fleet's `NAME`, new or in use (required)"},
+			&cli.StringSliceFlag{Name: "may", Usage: "her `RIGHTS`, comma-separated: observe, publish, control, operate", Value: []string{"observe", "control"}, DefaultText: "observe,control"},
+			&cli.StringFlag{Name: "address", Usage: "the `URL` at which she reaches the relay", DefaultText: "https:// and the relay's domain"},
+			root(),
+		},
+	}, {
+		Name: "revoke", Usage: "take a person's access away", ArgsUsage: "NAME", Description: revokeHelp, Action: onMachine(a.runRevoke),
+		Flags: []cli.Flag{&cli.StringFlag{Name: "fleet", Usage: "only in the fleet `NAME`", DefaultText: "every fleet"}, root()},
+	}}
+	for _, c := range commands {
+		c.Metadata = map[string]any{cmdline.OwnWarnings: true} // see onMachine
+	}
+	return commands
+}
+
+// onMachine makes an action of run. It refuses flags that are empty or repeated,
+// because either could select the wrong fleet or machine.
+func onMachine(run func(*cli.Command, team.Machine) error) cli.ActionFunc {
+	return func(_ context.Context, cmd *cli.Command) error {
+		if repeated := cmdline.Conflicting(cmd); len(repeated) > 0 {
+			return cmdline.UsageError{Err: fmt.Errorf("--%s is given more than once", repeated[0])}
+		}
+		if err := cmdline.NotEmpty(cmd, "root", "fleet", "address"); err != nil {
+			return cmdline.UsageError{Err: err}
+		}
+		root := cmd.String("root")
+		if info, err := os.Stat(root); err != nil || !info.IsDir() {
+			return cmdline.UsageError{Err: fmt.Errorf("--root: %q is not a directory", root)}
+		}
+		err := run(cmd, team.Machine{Root: root})
+		if _, usage := errors.AsType[cmdline.UsageError](err); usage || err == nil {
+			return err
+		}
+		if errors.Is(err, fs.ErrPermission) && os.Geteuid() > 0 {
+			err = fmt.Errorf("%w; run it as root, with sudo", err)
+		}
+		return fmt.Errorf("%s: %w", cmd.Name, err)
+	}
+}
+
+func (a *app) runInit(cmd *cli.Command, m team.Machine) error {
+	if cmd.NArg() > 0 {
+		return cmdline.UsageError{Err: fmt.Errorf("%w; give the host name with --domain", cmdline.NoArguments(cmd))}
+	}
+	domains, err := team.ParseDomain(cmd.String("domain"))
+	if err != nil {
+		return cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
+	}
+	setup, err := m.Init(domains)
+	if err != nil {
+		return err
+	}
+	cmdline.Warn(cmd, setup.Warnings...)
+	for _, path := range setup.Kept {
+		fmt.Fprintln(a.Stdout, "Kept ", path)
+	}
+	for _, path := range setup.Wrote {
+		fmt.Fprintln(a.Stdout, "Wrote", path)
+	}
+	_, err = fmt.Fprintf(a.Stdout, nextSteps, setup.TokenFile, setup.URL)
+	return err
+}
+
+func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
+	if cmd.NArg() != 1 || !cmd.IsSet("fleet") {
+		return cmdline.UsageError{Err: errors.New("invite takes one name and a fleet, as in: sluice invite alice --fleet blue")}
+	}
+	person, err := team.NewPerson(cmd.Args().First(), cmd.String("fleet"), cmd.StringSlice("may"))
+	if field, ok := errors.AsType[*auth.FieldError](err); ok && field.Field != "name" {
+		err = fmt.Errorf("--%w", err)
+	}
+	if err == nil && cmd.IsSet("address") {
+		err = checkAddress(cmd.String("address"))
+	}
+	if err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	invitation, err := m.Invite(person, strings.TrimRight(cmd.String("address"), "/"))
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintln(a.Stdout, invitation.Encode()); err != nil {
+		_, undoing := m.Revoke(person.Name, person.Fleet) // nobody has the tokens
+		return errors.Join(err, undoing)
+	}
+	fmt.Fprintf(a.Stderr, invitedText, person.Name, invitation.URL)
+	return nil
+}
+
+// checkAddress refuses an address that login would refuse.
+func checkAddress(address string) error {
+	if err := auth.CheckRelayURL(address); err != nil {
+		return fmt.Errorf("--address: %w", err)
+	}
+	if u, _ := url.Parse(address); u.Scheme != "https" && !auth.Loopback([]byte(u.Hostname())) {
+		return errors.New("--address: must start with https://, because saved tokens travel only over TLS or loopback")
+	}
+	return nil
+}
+
+func (a *app) runRevoke(cmd *cli.Command, m team.Machine) error {
+	name := cmd.Args().First()
+	if cmd.NArg() != 1 || name == "" {
+		return cmdline.UsageError{Err: errors.New("revoke takes one name, as in: sluice revoke alice")}
+	}
+	fleets, err := m.Revoke(name, cmd.String("fleet"))
+	if err != nil {
+		return err
+	}
+	slices.Sort(fleets)
+	_, err = fmt.Fprintf(a.Stdout, "%s no longer has access to %s.\n", name, strings.Join(fleets, ", "))
+	return err
+}

@@ -1,0 +1,191 @@
+package team
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+const teamText = `# The settings of a team's relay, from "sluice init". Those in sluice.env win.
+# To apply a change, run "systemctl restart sluice".
+
+# The certificate comes from Let's Encrypt, and port 443 from sluice-tls.socket.
+SLUICE_DOMAIN=%s
+SLUICE_ACCESS=` + accessFile + `
+SLUICE_SURFACES=aep
+SLUICE_HISTORY=1GiB
+# Routine events may wait this long and share a write. Questions never wait.
+SLUICE_DELAY=250ms
+`
+
+const accessText = `# Who may use the relay. "sluice invite" adds grants and "sluice revoke" removes
+# them. You may edit this file too: access.toml.example shows the other keys.
+# The relay applies a change within a second.
+`
+
+// unitDirs are where the unit may be, in the order in which systemd looks.
+var unitDirs = []string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
+
+// Setup says what [Machine.Init] has done.
+type Setup struct {
+	URL         string   // of the relay
+	TokenFile   string   // with the operator's token
+	Wrote, Kept []string // paths
+	Warnings    []string
+}
+
+// ParseDomain returns the host names in a value of SLUICE_DOMAIN, as the relay
+// reads them.
+func ParseDomain(value string) ([]string, error) {
+	cfg, err := configOf(environment(map[string]string{config.EnvDomain: value}, nil))
+	if wrong, ok := errors.AsType[*settings.VariableError](err); ok {
+		return nil, wrong.Err
+	}
+	if err == nil && len(cfg.TLS.Domains) == 0 {
+		err = errors.New("give the relay's host name, such as relay.example.com")
+	}
+	return cfg.TLS.Domains, err
+}
+
+func configOf(env map[string]string) (config.Config, error) {
+	return config.FromEnv(func(name string) (string, bool) {
+		value, ok := env[name]
+		return value, ok
+	})
+}
+
+// Init writes the files of a team's relay that are missing (R1321, R1322). The
+// domains are from [ParseDomain].
+func (m Machine) Init(domains []string) (Setup, error) {
+	if err := m.makeConfigDir(); err != nil {
+		return Setup{}, err
+	}
+	unlock, err := m.lock()
+	if err != nil {
+		return Setup{}, err
+	}
+	defer unlock()
+
+	text := fmt.Sprintf(teamText, strings.Join(domains, ","))
+	cfg, warnings, err := m.plan(parseVariables(text))
+	if err != nil {
+		return Setup{}, err
+	}
+	s := Setup{URL: "https://" + domains[0], TokenFile: m.path(cfg.TokenFile), Warnings: warnings}
+	own := func(*os.File) error { return nil }
+	if group, ok := m.group(); ok {
+		own = func(f *os.File) error { return f.Chown(-1, group) }
+	} else {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%q has no group sluice; the relay's user must be able to read these files", m.path("/etc/group")))
+	}
+	// The settings come last, so that they never name a missing file.
+	for _, f := range [][2]string{{cfg.TokenFile, newToken() + "\n"}, {cfg.AccessFile, accessText}, {teamFile, text}} {
+		path := m.path(f[0])
+		if _, err := os.Lstat(path); err == nil {
+			s.Kept = append(s.Kept, path)
+			continue
+		}
+		if err := put(path, []byte(f[1]), 0o640, own); err != nil {
+			return Setup{}, err
+		}
+		s.Wrote = append(s.Wrote, path)
+	}
+	return s, nil
+}
+
+// makeConfigDir creates /etc/sluice, so that the relay can enter it whatever the umask.
+func (m Machine) makeConfigDir() error {
+	dir := m.path(configDir)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o755)
+}
+
+// plan returns the relay's configuration once team.env has the wanted variables,
+// or why the relay would not start with the files that exist.
+func (m Machine) plan(wanted map[string]string) (cfg config.Config, warnings []string, err error) {
+	team, err := m.variables(teamFile)
+	if err != nil {
+		return cfg, nil, err
+	}
+	own, err := m.variables(ownFile)
+	if err != nil {
+		return cfg, nil, err
+	}
+	if team == nil {
+		team = wanted
+	}
+	env := environment(team, own)
+	if cfg, err = configOf(env); err != nil {
+		return cfg, nil, fmt.Errorf("the relay would not start with the settings in %q: %w", m.path(configDir), err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		file := teamFile
+		if _, ok := own[name]; ok {
+			file = ownFile
+		}
+		differs := fmt.Sprintf("%q sets %s to %q, not %q", m.path(file), name, env[name], wanted[name])
+		switch {
+		case name == config.EnvDomain && strings.Join(cfg.TLS.Domains, ",") != wanted[name], name == config.EnvAccess && cfg.AccessFile == "":
+			return cfg, nil, fmt.Errorf("%s; init overwrites nothing, so edit that file", differs)
+		case name != config.EnvDomain && env[name] != wanted[name]:
+			warnings = append(warnings, differs)
+		}
+	}
+	if cfg.TokenFile == "" {
+		return cfg, nil, fmt.Errorf("%q clears %s, which holds the operator's token", m.path(ownFile), settings.EnvTokenFile)
+	}
+	if !m.unitReadsTeamFile() {
+		warnings = append(warnings, fmt.Sprintf("no sluice.service under %q reads %s; install the package, or the units in docs/deploy", m.Root, teamFile))
+	}
+	return cfg, warnings, m.checkSecrets(cfg)
+}
+
+// checkSecrets fails if the token file or the access file exists and is invalid.
+func (m Machine) checkSecrets(cfg config.Config) error {
+	if _, err := auth.ReadTokenFile(m.path(cfg.TokenFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := auth.ReadAccessFile(m.path(cfg.AccessFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (m Machine) unitReadsTeamFile() bool {
+	for _, dir := range unitDirs {
+		if unit, err := os.ReadFile(m.path(dir + "/sluice.service")); err == nil {
+			return strings.Contains(string(unit), teamFile)
+		}
+	}
+	return false
+}
+
+// group returns the ID of the group that the unit runs the relay in.
+func (m Machine) group() (id int, ok bool) {
+	text, _ := os.ReadFile(m.path("/etc/group")) // without the file, there is no group
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Split(line, ":"); len(fields) > 2 && fields[0] == "sluice" {
+			id, err := strconv.Atoi(fields[2])
+			return id, err == nil
+		}
+	}
+	return 0, false
+}
+
+// newToken returns 260 random bits as text.
+func newToken() string { return rand.Text() + rand.Text() }

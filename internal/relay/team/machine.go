@@ -1,0 +1,106 @@
+package team
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/watch"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+// The files, as the relay sees them.
+const (
+	configDir  = "/etc/sluice"
+	teamFile   = configDir + "/team.env"
+	ownFile    = configDir + "/sluice.env" // overrides teamFile
+	accessFile = configDir + "/access.toml"
+	tokenFile  = configDir + "/tokens"
+)
+
+// lockTimeout is far above an edit's time, which is that of two syncs.
+const lockTimeout = 30 * time.Second
+
+// Machine is the file system that a relay is installed in.
+type Machine struct {
+	Root string // a directory; "/" for this machine
+}
+
+// path returns where a file of the relay is for this process.
+func (m Machine) path(name string) string { return filepath.Join(m.Root, filepath.FromSlash(name)) }
+
+// lock excludes other edits (TEAM-3).
+func (m Machine) lock() (unlock func(), err error) {
+	unlock, err = platform.LockPath(m.path(configDir), platform.Exclusive, lockTimeout)
+	if errors.Is(err, platform.ErrLocked) {
+		err = fmt.Errorf("%q is %w", m.path(configDir), err)
+	}
+	return unlock, err
+}
+
+// variables returns what an environment file sets, or nil if it is missing.
+func (m Machine) variables(name string) (map[string]string, error) {
+	text, err := watch.Read(m.path(name))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("%q: %w", m.path(name), err)
+	}
+	return parseVariables(string(text)), nil
+}
+
+// environment returns the variables that the unit gives the relay.
+func environment(team, own map[string]string) map[string]string {
+	env := map[string]string{settings.EnvTokenFile: tokenFile}
+	maps.Copy(env, team)
+	maps.Copy(env, own)
+	return env
+}
+
+// parseVariables reads the assignments of an environment file. It knows comments,
+// continued lines and quotes around a whole value, but no other escapes.
+func parseVariables(text string) map[string]string {
+	variables, start := map[string]string{}, ""
+	for line := range strings.Lines(text + "\n\n") { // which ends a continued last line
+		line = strings.TrimRight(line, "\r\n")
+		if start == "" && strings.IndexAny(strings.TrimSpace(line), "#;") == 0 {
+			continue
+		}
+		if continued, ok := strings.CutSuffix(line, `\`); ok {
+			start += continued
+			continue
+		}
+		name, value, ok := strings.Cut(start+line, "=")
+		start, name, value = "", strings.TrimSpace(name), strings.TrimSpace(value)
+		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
+			value = value[1 : n-1]
+		}
+		if ok && name != "" {
+			variables[name] = value
+		}
+	}
+	return variables
+}
+
+// put writes a file beside path, lets own set its owner, and renames it (TEAM-2).
+func put(path string, text []byte, mode fs.FileMode, own func(*os.File) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, own(f), f.Chmod(mode), f.Sync(), f.Close()); err == nil {
+		err = platform.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return platform.Sync(filepath.Dir(path))
+}
