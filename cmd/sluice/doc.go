@@ -1,5 +1,6 @@
 // Command sluice is the event relay and its client tools.
 //
+//	sluice up         run a relay for this machine, and open its board
 //	sluice serve      run the relay
 //	sluice login      save an invitation to a relay; logout forgets it
 //	sluice adapter    publish what coding agents do, and answer their questions
@@ -19,7 +20,7 @@
 //	sluice token      make and explain signed tokens
 //	sluice version    print the version
 //
-// It owns serve, doctor, token, version and the help. For serve, that means the
+// It owns up, serve, doctor, token, version and the help. For serve, that means the
 // precedence of settings (flag over environment over profile), the log handler
 // and signals. Package config interprets the settings and package relay runs the
 // relay. The other commands are in packages aepcmd, aepwscmd, synccmd, firehosecmd

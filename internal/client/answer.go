@@ -72,7 +72,7 @@ type Advice map[int]string
 func (r *Relay) AEPAdvice() Advice {
 	unauthorized := "it wants a token: set AEP_TOKEN or --token-file"
 	if r.Saved {
-		unauthorized = `it refuses the token of your login: run "sluice login" with a new invitation`
+		unauthorized = `it refuses the token of your login: run "sluice login" with a new invitation, or set AEP_TOKEN or --token-file`
 	} else if r.Token != "" {
 		unauthorized = "it wants another token: set AEP_TOKEN or --token-file"
 	}

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 // DefaultURL is the address of a relay with default settings.
@@ -36,6 +38,7 @@ type Relay struct {
 	Roots *x509.CertPool
 
 	socket    string      // path of a Unix socket, "" for TCP
+	startedBy string      // see StartedBy
 	tokenFile *SecretFile // overrides Token, unless nil
 }
 
@@ -78,11 +81,19 @@ func New(address, token string) (*Relay, error) {
 			if r.socket != "" {
 				return dialer.DialContext(ctx, "unix", r.socket)
 			}
-			return dialer.DialContext(ctx, network, addr)
+			conn, err := dialer.DialContext(ctx, network, addr)
+			if r.startedBy != "" && platform.ConnRefused(err) {
+				err = fmt.Errorf("%w; start it with %q", err, r.startedBy)
+			}
+			return conn, err
 		},
 	})}
 	return r, nil
 }
+
+// StartedBy names the command that starts the relay, for the error of a refused
+// connection. Call it right after New.
+func (r *Relay) StartedBy(command string) { r.startedBy = command }
 
 // plain formats a URL without the parts that may hold a secret.
 func plain(u *url.URL) string {

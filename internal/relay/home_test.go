@@ -23,7 +23,7 @@ func TestHomePageIsForBrowsersOnly(t *testing.T) {
 		{fixture.Start(t, map[string]string{"SLUICE_SURFACES": "sync"}), "sync", "which is off", "running and ready", 404},
 	} {
 		page := c.f.Do(t, "GET", c.f.Request("GET", "/about"))
-		for _, want := range []string{"running and ready", ": " + c.surfaces + "<", c.access, "Mission Control", "docs/quickstart.md"} {
+		for _, want := range []string{"running and ready", ": " + c.surfaces + "<", c.access, "Mission Control", "docs/reference/by-hand.md"} {
 			fixture.WantStatusText(t, c.surfaces, page, 200, want)
 		}
 		if strings.Contains(string(page.Body), fixture.Token) {

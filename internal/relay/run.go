@@ -29,6 +29,9 @@ type Control struct {
 	// Hurry is closed at the second termination signal, to skip the rest of the
 	// shutdown delay and drain window.
 	Hurry <-chan struct{}
+	// Started, unless nil, gets the plain address once the relay serves. It must not
+	// block.
+	Started func(net.Addr)
 }
 
 // Run serves until ctx ends and then shuts down. It writes the line that says
@@ -65,6 +68,9 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 	}
 	if _, err := io.WriteString(stdout, lines); err != nil {
 		log.Warn("cannot write to standard output", "error", err)
+	}
+	if ctl.Started != nil {
+		ctl.Started(r.server.DoorAddrs(plainDoor)[0])
 	}
 	for {
 		select {

@@ -87,8 +87,10 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(a.Stdout, change.Diff(), telemetry.diff())
-	a.printAdapterSettings(dir, cmd.String("project"), s)
+	if !a.brief {
+		fmt.Fprint(a.Stdout, change.Diff(), telemetry.diff())
+		a.printAdapterSettings(dir, cmd.String("project"), s)
+	}
 	if warning := s.TokenWarning(ctx); warning != "" {
 		fmt.Fprintf(a.Stdout, "%s\n\n", warning)
 	}

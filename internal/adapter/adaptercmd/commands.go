@@ -7,10 +7,13 @@ import (
 )
 
 // app gives the commands their environment.
-type app struct{ *cmdline.Env }
+type app struct {
+	*cmdline.Env
+	brief bool // "install" shows neither its change nor the settings
+}
 
 // Commands returns "sluice adapter".
 func Commands(env *cmdline.Env) []*cli.Command {
-	a := &app{env}
+	a := &app{Env: env}
 	return []*cli.Command{a.adapterCommand()}
 }

@@ -25,28 +25,29 @@ type layout struct {
 	gitBash      bool // runs commands with bash on Windows, not PowerShell
 	namesShell   bool // must be told to use PowerShell
 
-	program  string // tells the version, if a hook depends on it
-	nextStep string
-	exporter *exporter // nil if the telemetry cannot be pointed at the adapter
+	program   string // the command that starts the tool, if it has one
+	versioned bool   // a hook depends on the program's version
+	nextStep  string
+	exporter  *exporter // nil if the telemetry cannot be pointed at the adapter
 }
 
 var layouts = map[string]layout{
 	"claude-code": {
 		userDir: ".claude", userFile: "settings.json", dirVariable: "CLAUDE_CONFIG_DIR",
-		projectFile: ".claude/settings.local.json", strict: true, gitBash: true, program: "claude", exporter: claudeExporter,
+		projectFile: ".claude/settings.local.json", strict: true, gitBash: true, program: "claude", versioned: true, exporter: claudeExporter,
 	},
 	"codex": {
-		userDir: ".codex", userFile: "hooks.json", dirVariable: "CODEX_HOME",
+		program: "codex", userDir: ".codex", userFile: "hooks.json", dirVariable: "CODEX_HOME",
 		projectFile: ".codex/hooks.json", strict: true, exporter: codexExporter,
 		nextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
 			"Start Codex, type /hooks and trust each one.",
 	},
 	"gemini-cli": {
-		userDir: ".gemini", userFile: "settings.json", homeVariable: "GEMINI_CLI_HOME",
+		program: "gemini", userDir: ".gemini", userFile: "settings.json", homeVariable: "GEMINI_CLI_HOME",
 		projectFile: ".gemini/settings.json", milliseconds: true,
 	},
 	"qwen-code": {
-		userDir: ".qwen", userFile: "settings.json", dirVariable: "QWEN_HOME",
+		program: "qwen", userDir: ".qwen", userFile: "settings.json", dirVariable: "QWEN_HOME",
 		projectFile: ".qwen/settings.json", milliseconds: true, namesShell: true,
 	},
 	"vscode": {

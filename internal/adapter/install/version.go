@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,13 +19,8 @@ var versionTimeout = 5 * time.Second
 // Version returns the version of the tool on the PATH, such as "2.1.358". It is
 // "" if no hook depends on it, or if the tool does not tell it in time.
 func (t *Target) Version(ctx context.Context, path string) string {
-	if t.program == "" {
-		return ""
-	}
-	for _, dir := range filepath.SplitList(path) {
-		if program, err := exec.LookPath(filepath.Join(dir, t.program)); err == nil && filepath.IsAbs(dir) {
-			return askVersion(ctx, program)
-		}
+	if program := t.findProgram(path); program != "" && t.versioned {
+		return askVersion(ctx, program)
 	}
 	return ""
 }

@@ -85,6 +85,9 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 	}
 	note := func(text string) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), text) }
 	switch {
+	case errors.Is(err, signin.ErrNoBrowser) && relay.Saved:
+		file, _ := a.LoginsFile() // it has just been read
+		note(`no browser found: open the address yourself, and enter your login's "token" from ` + file)
 	case errors.Is(err, signin.ErrNoBrowser):
 		note("no browser found: open the address yourself, and enter your token if the board asks")
 	case err != nil:

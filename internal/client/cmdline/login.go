@@ -60,6 +60,9 @@ func (e *Env) RelayOrLogin(cmd *cli.Command, address, token string) (*client.Rel
 	if err != nil {
 		return nil, err
 	}
+	if login.Up {
+		r.StartedBy("sluice up")
+	}
 	if r.Roots == nil && login.CAFile != "" {
 		roots, err := client.LoadRoots(login.CAFile)
 		if err != nil {

@@ -57,6 +57,12 @@ func (w *World) OpenWindow(tool Tool, project string, args ...string) *Window {
 	return win
 }
 
+// Terminal runs sluice in a window, without the relay's URL and token.
+func (w *World) Terminal(args ...string) *Window {
+	w.Helper()
+	return w.OpenWindow(Tool{Name: "sluice", command: "sluice"}, Projects[0], args...)
+}
+
 // TrustCodexHooks trusts the installed hooks as a user does, in a window.
 func (w *World) TrustCodexHooks() {
 	w.Helper()

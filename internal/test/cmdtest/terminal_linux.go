@@ -39,3 +39,13 @@ func Terminal(t *testing.T) (keyboard, tty *os.File) {
 	t.Cleanup(func() { _ = tty.Close() })
 	return keyboard, tty
 }
+
+// Echoes reports whether a terminal shows what is typed.
+func Echoes(t *testing.T, tty *os.File) bool {
+	t.Helper()
+	var modes syscall.Termios
+	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, tty.Fd(), syscall.TCGETS, uintptr(unsafe.Pointer(&modes))); errno != 0 {
+		t.Fatal(errno)
+	}
+	return modes.Lflag&syscall.ECHO != 0
+}

@@ -1,0 +1,45 @@
+package main
+
+import "github.com/urfave/cli/v3"
+
+// Flags of up.
+const (
+	flagUpPort   = "port"
+	flagUpYes    = "yes"
+	flagUpNoOpen = "no-open"
+)
+
+const upHelp = `Runs a relay for this machine alone, until you press Ctrl-C:
+
+   sluice up
+
+It offers to install the adapter for the coding agents that it finds, once for
+each, and opens the board. It also saves a login, so that commands such as
+"sluice sessions" need no flags. A login to a team's relay stays the default.
+
+The tokens, the port and a history of up to 1 GiB and 7 days are kept in
+~/.local/state/sluice/up, so the next run goes on where this one ends.
+
+Without a terminal or a browser:
+
+   sluice up --yes --no-open
+
+The relay serves only the aep surface, on loopback, and ignores the variables of
+"sluice serve". For a relay that a phone or a team can reach, see "sluice init".
+
+Exit codes: 0 stopped by a signal; 1 the relay is already running, the port is
+taken or the relay failed; 78 invalid command line.`
+
+func (a *app) upCommand() *cli.Command {
+	return &cli.Command{
+		Name:        "up",
+		Usage:       "run a relay on this machine, connect your agents and open the board",
+		Description: upHelp,
+		Flags: []cli.Flag{
+			&cli.IntFlag{Name: flagUpPort, Usage: "listen on this `PORT`; 0 picks a free one", DefaultText: "the last run's, or 8787"},
+			&cli.BoolFlag{Name: flagUpYes, Aliases: []string{"y"}, Usage: "install the adapter without asking"},
+			&cli.BoolFlag{Name: flagUpNoOpen, Usage: "print the board's address instead of opening it"},
+		},
+		Action: a.runUp,
+	}
+}

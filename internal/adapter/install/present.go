@@ -1,0 +1,38 @@
+package install
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Present returns the user's settings file of each tool that is on this machine:
+// its program is on PATH, or the directory of that file exists.
+func Present(getenv func(string) string) (targets []*Target) {
+	for _, name := range Tools() {
+		t, err := Locate(name, "", getenv)
+		if err != nil {
+			continue
+		}
+		if _, err := os.Stat(filepath.Dir(t.Path)); err == nil || t.findProgram(getenv("PATH")) != "" {
+			targets = append(targets, t)
+		}
+	}
+	return targets
+}
+
+// Installed reports whether the file has hooks of the adapter.
+func (t *Target) Installed() bool {
+	f, err := readFile(t.Path)
+	return err == nil && t.hasHooks(f.text)
+}
+
+// findProgram returns the tool's program in a list of directories, or "".
+func (t *Target) findProgram(path string) string {
+	for _, dir := range filepath.SplitList(path) {
+		if program, err := exec.LookPath(filepath.Join(dir, t.program)); err == nil && t.program != "" && filepath.IsAbs(dir) {
+			return program
+		}
+	}
+	return ""
+}
