@@ -60,9 +60,7 @@ DESCRIPTION:
 // groupCommands divides the visible commands. One that no list names goes to more.
 func groupCommands(root *cli.Command) (first, more, protocols []*cli.Command) {
 	for _, name := range mainCommands {
-		if c := root.Command(name); c != nil {
-			first = append(first, c)
-		}
+		first = append(first, root.Command(name))
 	}
 	for _, c := range root.VisibleCommands() {
 		if slices.Contains(protocolCommands, c.Name) {

@@ -37,7 +37,7 @@ func TestEmit(t *testing.T) {
 	}
 	const rest = `, \d+\.\d\d s, \d+ events/s\n`
 	f("a file", cmdline.ExitOK, `^sluice emit: 3 events in, 0 refused`+rest+`$`, "", good)
-	f("files", cmdline.ExitRefused, `^.*/bad\.ndjson:3: invalid-event: aep is not .*\nsluice emit: 5 events in, 1 refused`+rest, "", good, bad)
+	f("files", cmdline.ExitRefused, `^.*/bad\.ndjson:3: invalid-event: id, .* are missing; .*aep is not .*\nsluice emit: 5 events in, 1 refused`+rest, "", good, bad)
 	f("standard input", cmdline.ExitRefused, `^stdin:2: invalid-json: .*\nsluice emit: 1 events in, 1 refused`+rest, event(5)+"x\n")
 	f("named standard input", cmdline.ExitOK, `4 events in`, event(6), good, "-")
 	f("nothing", cmdline.ExitOK, `^sluice emit: 0 events in, 0 refused`+rest, "", empty)

@@ -23,7 +23,8 @@ func TestValidateCommand(t *testing.T) {
 		}
 	}
 	const again = "warning: same source and id as line 1: a relay keeps the first only\n"
-	badLine := bad + `:2: member name "\u202e" must be 1 to 20 characters from a-z and 0-9` + "\n"
+	badLine := bad + `:2: aep, id, type, time, source and agent are missing; most types also need session and seq; ` +
+		`member name "\u202e" must be 1 to 20 characters from a-z and 0-9` + "\n"
 	f("good", "", cmdline.ExitOK, "", "files: 1, events: 1, bad lines: 0, warnings: 0 (", good)
 	f("bad", "", exitInvalid, badLine+bad+":3: "+again, "events: 2, bad lines: 1, warnings: 1", bad)
 	f("no warnings", "", exitInvalid, badLine, "events: 2, bad lines: 1, warnings: 0", "--no-warnings", bad)
