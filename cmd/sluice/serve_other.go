@@ -24,4 +24,4 @@ func runRelay(context.Context, config.Config, *slog.Logger, io.Writer, relayCont
 
 func (a *app) runServe(context.Context, *cli.Command) error { return errNeedsUnix }
 
-func (a *app) runUp(context.Context, *cli.Command) error { return errNeedsUnix }
+func (a *app) runUp(context.Context, *cli.Command, upSteps) error { return errNeedsUnix }

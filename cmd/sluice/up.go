@@ -1,6 +1,13 @@
 package main
 
-import "github.com/urfave/cli/v3"
+import (
+	"context"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
 
 // Flags of up.
 const (
@@ -30,7 +37,13 @@ The relay serves only the aep surface, on loopback, and ignores the variables of
 Exit codes: 0 stopped by a signal; 1 the relay is already running, the port is
 taken or the relay failed; 78 invalid command line.`
 
-func (a *app) upCommand() *cli.Command {
+// upSteps are what up needs of the packages that only main.go names.
+type upSteps struct {
+	offerAdapter func(ctx context.Context, env *cmdline.Env, cmd *cli.Command, login client.Login, offered []string) ([]string, error)
+	openBoard    func(context.Context, *cmdline.Env, client.Login) (opened bool, err error)
+}
+
+func (a *app) upCommand(steps upSteps) *cli.Command {
 	return &cli.Command{
 		Name:        "up",
 		Usage:       "run a relay on this machine, connect your agents and open the board",
@@ -40,6 +53,6 @@ func (a *app) upCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagUpYes, Aliases: []string{"y"}, Usage: "install the adapter without asking"},
 			&cli.BoolFlag{Name: flagUpNoOpen, Usage: "print the board's address instead of opening it"},
 		},
-		Action: a.runUp,
+		Action: func(ctx context.Context, cmd *cli.Command) error { return a.runUp(ctx, cmd, steps) },
 	}
 }

@@ -57,7 +57,7 @@ type upDir struct {
 type upState struct {
 	Version int      `json:"version"`
 	Port    int      `json:"port"`
-	Offered []string `json:"offered,omitempty"` // see adaptercmd.Offer
+	Offered []string `json:"offered,omitempty"` // the tools that are not asked about again
 }
 
 // openUpDir locks and reads the directory, and makes what it lacks.

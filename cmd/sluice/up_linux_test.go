@@ -159,7 +159,11 @@ func TestUpOffersTheAdapterOnceForEachTool(t *testing.T) {
 	if out := l.start(cmdtest.TerminalWith(t, ""), "up", upReady).stop(); strings.Contains(out, "Codex") || !strings.Contains(out, "Claude Code publishes here") {
 		t.Errorf("the next run says:\n%s", out)
 	}
-	l.start(nil, "up --yes", "Installed the hooks in "+l.home+"/.codex").stop()
+	l.write(l.home+"/browser", "#!/bin/sh\nexit 1\n")
+	out := l.start(nil, "up --yes --no-open", upReady, "BROWSER="+l.home+"/browser").stop()
+	if !strings.Contains(out, "Installed the hooks in "+l.home+"/.codex") || !strings.Contains(out, l.state("up/token")) || strings.Contains(out, "warning") { // R1314
+		t.Errorf("with --yes and --no-open, it says:\n%s", out)
+	}
 }
 
 // R1301

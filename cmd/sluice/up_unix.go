@@ -15,14 +15,12 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/adapter/adaptercmd"
-	"github.com/sluice-relay/sluice/internal/aep/signin"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // runUp runs the relay until a signal. Unlike serve, it ends with its terminal.
-func (a *app) runUp(ctx context.Context, cmd *cli.Command) error {
+func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
@@ -57,7 +55,7 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command) error {
 	}()
 	select {
 	case dir.state.Port = <-started:
-		if err = a.welcome(ctx, cmd, dir, loginsFile); err != nil {
+		if err = a.welcome(ctx, cmd, steps, dir, loginsFile); err != nil {
 			stop()
 		}
 	case <-ctx.Done():
@@ -69,7 +67,7 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command) error {
 }
 
 // welcome connects the user's commands, agents and browser to the running relay.
-func (a *app) welcome(ctx context.Context, cmd *cli.Command, dir *upDir, loginsFile string) error {
+func (a *app) welcome(ctx context.Context, cmd *cli.Command, steps upSteps, dir *upDir, loginsFile string) error {
 	login := dir.login()
 	defaultURL, err := saveUpLogin(loginsFile, login)
 	if err != nil {
@@ -84,28 +82,23 @@ func (a *app) welcome(ctx context.Context, cmd *cli.Command, dir *upDir, loginsF
 	}
 	a.WarnOfLoginOverrides(cmd)
 
-	offer := adaptercmd.Offer{Login: login, Default: defaultURL == login.URL, Yes: cmd.Bool(flagUpYes), Offered: dir.state.Offered}
-	if err := offer.Make(ctx, a.Env, cmd); err != nil && ctx.Err() == nil {
+	if dir.state.Offered, err = steps.offerAdapter(ctx, a.Env, cmd, login, dir.state.Offered); err != nil && ctx.Err() == nil {
 		cmdline.Warn(cmd, err.Error())
 	}
-	dir.state.Offered = offer.Offered
 	if err := dir.save(); err != nil || ctx.Err() != nil {
 		return err
 	}
 
-	board := login.URL + "/"
-	fmt.Fprintf(a.Stdout, "\nThe board is at %s\n", board)
-	err = signin.ErrNoBrowser
+	fmt.Fprintf(a.Stdout, "\nThe board is at %s/\n", login.URL)
+	var opened bool
 	if !cmd.Bool(flagUpNoOpen) {
-		err = signin.Browser{Environ: a.Environ}.Open(ctx, board, login.Token)
-	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	if err != nil {
-		if !errors.Is(err, signin.ErrNoBrowser) {
+		if opened, err = steps.openBoard(ctx, a.Env, login); ctx.Err() != nil {
+			return nil
+		} else if err != nil {
 			cmdline.Warn(cmd, err.Error())
 		}
+	}
+	if !opened {
 		fmt.Fprintf(a.Stdout, "Open it in a browser, and sign in with the token in %s.\n", filepath.Join(dir.path, upTokenFile))
 	}
 	fmt.Fprintln(a.Stdout, "Press Ctrl-C to stop the relay.")

@@ -115,3 +115,13 @@ func (a *app) showCode(_ context.Context, relay *client.Relay, token string) err
 	_, err = io.WriteString(a.Stdout, code)
 	return err
 }
+
+// OpenBoard signs the user's browser in to the board of a login's relay. It reports
+// whether it did; a missing browser is no error.
+func OpenBoard(ctx context.Context, env *cmdline.Env, login client.Login) (bool, error) {
+	err := signin.Browser{Environ: env.Environ}.Open(ctx, login.URL+"/", login.Token)
+	if errors.Is(err, signin.ErrNoBrowser) {
+		return false, nil
+	}
+	return err == nil, err
+}
