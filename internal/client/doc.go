@@ -9,6 +9,7 @@
 //   - Backoff chooses the wait between attempts. Reconnector also reports
 //     outages.
 //   - ReadFile, WriteFile and CursorFile keep positions between runs.
+//   - LoadLogins and ChangeLogins keep the addresses and tokens of a user's relays.
 //   - Inbox passes messages from a reading goroutine to a handling one.
 //   - Replay decides whether a replay has come to its end.
 //   - Clean makes a peer's text safe for a terminal.

@@ -4,9 +4,9 @@
 // of help, and [Exit], which turns an error into a line on stderr and an exit code.
 //
 // The commands of sluice also share an [Env]: variables, standard streams and
-// signals, the flags that name a relay and its token, input files, and the output
-// of the tail commands. A surface's command package exports Commands(*Env), and
-// cmd/sluice lists them.
+// signals, the flags and saved logins that name a relay and its token, input files,
+// and the output of the tail commands. A surface's command package exports
+// Commands(*Env), and cmd/sluice lists them.
 //
 // Thread rule: any goroutine; [ProtectStderr] runs before others start, and a
 // [TailOutput] belongs to one goroutine.
