@@ -38,6 +38,7 @@ type route struct {
 	paced     bool
 	pacedWith string
 	cors      bool // web pages may read it, so it answers preflights
+	public    bool // it needs no token
 	methods   methods
 }
 
@@ -57,6 +58,7 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
+		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},
 		// serveExport takes all methods, and words its refusals as OTLP does.
 		"/v1/logs": {}, "/v1/traces": {}, "/v1/metrics": {},
 	}
@@ -77,9 +79,12 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
 	grant, err := s.authenticate(x)
-	switch handle := routes[path].methods[method]; {
+	r := routes[path]
+	switch handle := r.methods[method]; {
 	case method == "GET" && path == "/healthz":
 		s.healthz(x, grant)
+	case r.public && handle != nil:
+		handle(s, x, grant)
 	case isExport(h):
 		s.serveExport(x, grant, err)
 	case isPreflight(h):

@@ -78,6 +78,7 @@ var homes = func() map[string]home {
 		"github.com/valyala/fasthttp":         {code: []string{"codec/http1"}},
 		"github.com/gobwas/ws":                {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
 		"github.com/klauspost/compress":       {code: []string{"codec/deflate", "internal/aep/history", "internal/aep/history/cluster"}},
+		"github.com/getkin/kin-openapi":       {tests: []string{"internal/aep/e2e/openapi"}},
 		"github.com/gobwas/httphead":          {code: []string{"codec/wsframe"}},
 		"go.opentelemetry.io/proto/otlp":      {code: []string{"codec/otlp"}, tests: []string{"internal", "bench"}},
 		"google.golang.org/protobuf":          {code: []string{"codec/otlp"}, tests: []string{"internal", "bench"}},

@@ -180,9 +180,9 @@ func TestR305DotDecides(t *testing.T) {
 	}
 }
 
-// TestR402UpgradeIsAuthorization: with the token, in either form, any role may
+// TestR402PlainTokenSendsCommands: with a plain token, in either form, any role may
 // command; nothing else is asked.
-func TestR402UpgradeIsAuthorization(t *testing.T) {
+func TestR402PlainTokenSendsCommands(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	target := openTarget(t, f, "s", `{"control":{"accepts":["control.pause"]}}`)
