@@ -59,19 +59,26 @@ func TestExampleAdaptersRetryAndReadersResume(t *testing.T) {
 	}
 }
 
+func TestExampleAgentIsCancelled(t *testing.T) {
+	r := programRunner(t, "AEP_TOKEN=secret")
+	r.Serve("sluice serve")
+	r.StartScript("node agent.mjs s", "ready for commands")
+	r.RunScript("sluice control cancel --session s --run r1 --wait")
+	r.Await("accepted\nrun.cancelled", r.Last)
+}
+
 func TestManualClientsAgentsReconnect(t *testing.T) {
-	for _, language := range []string{"JavaScript", "Python"} {
+	for language, script := range map[string]string{"JavaScript": "node agent.mjs s", "Python": "python3 agent.py s"} {
 		t.Run(language, func(t *testing.T) {
-			script := strings.TrimSpace(manual.ExampleUnder(t, "reference/commands.md", "An agent in "+language, "sh").Text)
 			if language == "Python" && exec.Command("python3", "-c", "import websockets").Run() != nil {
 				t.Skip("this test needs Python with websockets: run make test-clients")
 			}
-			r := programRunner(t, "AEP_TOKEN=secret", "SESSION="+script[strings.LastIndex(script, " ")+1:])
+			r := programRunner(t, "AEP_TOKEN=secret")
 			output := r.StartScript(script, "disconnected")
 			for i, step := range []struct{ command, want string }{
-				{"! node answer.mjs $SESSION maybe", "control.rejected invalid"},
-				{"node answer.mjs $SESSION allow", "control.accepted"},
-				{"! sluice control cancel --session $SESSION --run r1", "rejected"}, // the run has finished
+				{"! node answer.mjs s maybe", "control.rejected invalid"},
+				{"node answer.mjs s allow", "control.accepted"},
+				{"! sluice control cancel --session s --run r1", "rejected"}, // the run has finished
 			} {
 				r.Serve("sluice serve")
 				poll.Until(t, "the agent connects", func() bool { return strings.Count(r.Read(output), "ready for commands") > i })
@@ -102,7 +109,7 @@ func TestManualClientsPageResumes(t *testing.T) {
 	proxy, url := startProxy(r)
 	r.Save("page.js", strings.Replace(manual.Page(t, "examples/page.js"), "http://127.0.0.1:8787", url, 1))
 	r.Save("index.html", manual.Page(t, "examples/index.html")+pageReporter)
-	r.Start(manual.ExampleUnder(t, "reading.md", "A first page", "sh"))
+	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	log := r.Last
 
 	r.RunScript("python3 adapter.py earlier")
@@ -135,11 +142,11 @@ func TestManualClientsFirstPageResumes(t *testing.T) {
 	r := programRunner(t)
 	r.Serve("sluice serve")
 	proxy, url := startProxy(r)
-	page := manual.ExampleUnder(t, "reading.md", "A first page", "html").Text
+	page := manual.ExampleUnder(t, "reading.md", "In a browser", "html").Text
 	// The reporter joins the page's script, so that no event can come between them.
 	page = strings.Replace(page, "</script>", firstPageReporter, 1)
 	r.Save("live.html", strings.Replace(page, "http://127.0.0.1:8787", url, 1))
-	r.Start(manual.ExampleUnder(t, "reading.md", "A first page", "sh"))
+	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	log := r.Last
 
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/live.html"))

@@ -31,7 +31,7 @@ func TestManualClientsPageRenewsItsToken(t *testing.T) {
 	r.Save("access.toml", firstGrant+laterGrants)
 	r.Serve("sluice serve --access access.toml")
 	r.Save("index.html", renewingPage)
-	r.Start(manual.ExampleUnder(t, "reading.md", "A first page", "sh"))
+	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	log := r.Last
 
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))

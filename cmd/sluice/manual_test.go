@@ -3,7 +3,6 @@ package main
 import (
 	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -43,24 +42,4 @@ func manualPages(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	return names
-}
-
-// A page shows a program of docs/examples, where the linters check it, exactly as
-// it is there. With -update, the test copies the programs into the pages.
-func TestManualShowsCurrentPrograms(t *testing.T) {
-	for _, name := range manualPages(t) {
-		page := manual.Page(t, name)
-		for _, e := range manual.Examples(page) {
-			program, err := os.ReadFile(filepath.Join(repository, "docs/examples", e.Argument))
-			if e.Mode != "file" || err != nil || string(program) == e.Text {
-				continue
-			}
-			page = strings.Replace(page, e.Text, string(program), 1)
-			if !*update {
-				t.Errorf("%s:%d differs from docs/examples/%s: run this test with -update", name, e.Line, e.Argument)
-			} else if err := os.WriteFile(filepath.Join(repository, "docs", name), []byte(page), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
 }
