@@ -22,7 +22,7 @@ func sh(t *testing.T, dir, script string, env ...string) string {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir, cmd.Stderr = dir, &stderr
-	cmd.Env = slices.Concat(cmd.Environ(), []string{"GIT_CONFIG_GLOBAL=" + os.DevNull}, env)
+	cmd.Env = slices.Concat(cmd.Environ(), []string{"GIT_CONFIG_GLOBAL=" + os.DevNull, "XDG_STATE_HOME=" + t.TempDir()}, env)
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s%s", script, err, out, &stderr)
