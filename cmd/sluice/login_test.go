@@ -79,7 +79,7 @@ func TestLoginsAreKeptByAddress(t *testing.T) {
 	l.expect("", "sessions", 0, "")
 	l.expect("", "open", 0, blue.URL)
 	l.expect("", "sessions --url "+red.URL, cmdline.ExitFailed, "it wants a token")
-	l.expect("wrong", "sessions --token-file -", cmdline.ExitFailed, "another token")
+	l.expect("wrong", "sessions --token-file - --url "+blue.URL, cmdline.ExitFailed, "another token")
 	l.expect("", "adapter install codex --yes", 0, blue.URL+", with your login's adapter token")
 
 	l.expect(red.Encode(), "login "+red.URL, 0, "Logged in")
@@ -92,9 +92,9 @@ func TestLoginsAreKeptByAddress(t *testing.T) {
 		t.Errorf("after another login, the adapter has %+v", s)
 	}
 	l.expect("", "adapter install codex --yes", 0, red.URL+", with your login's")
-	l.expect("own", "adapter install codex --yes --token-file -", 0, red.URL+", with a token")
 
 	l.expect("", "login --switch "+blue.URL, 0, "")
+	l.expect("own", "adapter install codex --yes --token-file -", 0, red.URL+", with a token")
 	l.expect("", "open", 0, blue.URL)
 	l.expect("", "logout", 0, "Commands use "+red.URL)
 	l.expect("", "sessions --url "+blue.URL, cmdline.ExitFailed, "it wants a token")

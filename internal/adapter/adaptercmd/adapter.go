@@ -149,15 +149,15 @@ func (a *app) adapterSettings(cmd *cli.Command) (dir string, s adapter.Settings,
 func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 	installs := cmd.Name == "install"
 	address := cmp.Or(cmd.String(cmdline.FlagURL), a.Variable(cmdline.EnvURL))
-	if !installs {
-		address = cmp.Or(address, s.URL)
-	}
 	token, err := a.Token(cmd)
 	if err != nil {
 		return err
 	}
+	if !installs || token != "" {
+		address = cmp.Or(address, s.URL)
+	}
 	login, err := a.Login(address)
-	if err != nil && installs && (address == "" || token == "") {
+	if err != nil && installs && token == "" {
 		return err
 	}
 	relay, err := client.New(cmp.Or(address, login.URL, s.URL), "")

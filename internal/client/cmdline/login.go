@@ -52,8 +52,11 @@ func (e *Env) WarnOfLoginOverrides(cmd *cli.Command) {
 // RelayOrLogin is like [Env.RelayAt], but takes what is missing from a saved login
 // (R1302). Any error is a UsageError.
 func (e *Env) RelayOrLogin(cmd *cli.Command, address, token string) (*client.Relay, error) {
+	if address == "" && token != "" { // a login must not redirect a script's token
+		return e.RelayAt(cmd, address, token)
+	}
 	login, err := e.Login(address)
-	if err != nil && (address == "" || token == "") {
+	if err != nil && token == "" {
 		return nil, err
 	}
 	r, err := e.RelayAt(cmd, cmp.Or(login.URL, address), token)
