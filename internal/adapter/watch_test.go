@@ -82,6 +82,7 @@ func TestHereLetsGoAndAwayHolds(t *testing.T) {
 	}
 }
 
+// R1460
 func TestStatusIsCheckedBeforeAnAnswer(t *testing.T) {
 	old := watchInterval
 	watchInterval = time.Hour

@@ -38,6 +38,7 @@ func TestQuestionIsAskedAgainWhenItsHookLetsGo(t *testing.T) {
 	}
 }
 
+// R1461
 func TestNextCallClosesADialog(t *testing.T) {
 	r := newRig(t, codex)
 	id := r.fire("PermissionRequest", makeCall).Question

@@ -17,6 +17,7 @@ func (r *rig) lookAt(text string) Result {
 	return r.check(r.WatchStatus(func(string) []byte { return []byte(text) }, r.now))
 }
 
+// R1460
 func TestAnswerInTheWindowClosesTheQuestion(t *testing.T) {
 	r := newRig(t, claudeCode)
 	ask := func(members string) (string, time.Time) {
@@ -57,6 +58,7 @@ func TestSubagentsDialogIsWatchedAfterItsHook(t *testing.T) {
 	r.expect(r.look("busy", r.now), "attention.resolved")
 }
 
+// R1462
 func TestEscEndsTheRun(t *testing.T) {
 	const idle, ended = `"notification_type":"idle_prompt"`, "attention.resolved run.cancelled"
 	f := func(tool *Tool, types string, esc func(r *rig) Result) {
@@ -78,6 +80,7 @@ func TestEscEndsTheRun(t *testing.T) {
 	f(claudeCode, "attention.resolved", func(r *rig) Result { return r.look("idle", r.now.Add(-time.Hour)) })
 }
 
+// R1463
 func TestDeathOfTheProcessEndsItsSession(t *testing.T) {
 	r := newRig(t, claudeCode)
 	kill := func(dead Process) Result {
