@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
@@ -127,6 +130,23 @@ func TestLoginSavesNothingThatIsWrong(t *testing.T) {
 		l.expect("", "sessions --url "+good.URL, cmdline.ExitUsage, want)
 		l.expect(good.Token, "sessions --token-file - --url "+good.URL, 0, "")
 	}
+}
+
+// R1301: the relay takes a moment to notice what sluice invite has written.
+func TestLoginWaitsForANewInvitation(t *testing.T) {
+	invitation := invitingRelay(t)
+	target, err := url.Parse(invitation.URL)
+	fixture.NoError(t, err)
+	var requests atomic.Int64
+	late := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 {
+			r.Header.Set("Authorization", "Bearer unknown")
+		}
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+	}))
+	defer late.Close()
+	invitation.URL = late.URL
+	newLaptop(t).expect(invitation.Encode(), "login "+late.URL, 0, "Logged in")
 }
 
 // tokenLog is a server that records the tokens that it gets.

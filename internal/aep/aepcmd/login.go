@@ -23,6 +23,9 @@ const (
 	// loginTimeout bounds the check of an invitation. A relay may get its certificate
 	// during the first handshake.
 	loginTimeout = time.Minute
+	// A refused invitation is tried again, because the relay takes about a second to
+	// notice a new one (R604).
+	loginTries, loginRetry = 6, 500 * time.Millisecond
 )
 
 const loginHelp = `Saves the relay's address and the two tokens of your invitation, so that commands
@@ -134,11 +137,7 @@ func (a *app) acceptInvitation(ctx context.Context, cmd *cli.Command, address st
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	for _, token := range []string{invitation.Token, invitation.AdapterToken} {
-		_, err := publish.Rights(ctx, relay.WithSavedToken(token))
-		if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
-			err = errors.New("the relay refuses this invitation; it may have been revoked or replaced, so ask for a new one")
-		}
-		if err != nil {
+		if err := tryInvitedToken(ctx, relay.WithSavedToken(token)); err != nil {
 			return client.Login{}, fmt.Errorf("login to %s: %w", address, err)
 		}
 	}
@@ -147,6 +146,19 @@ func (a *app) acceptInvitation(ctx context.Context, cmd *cli.Command, address st
 		login.CAFile, err = filepath.Abs(file)
 	}
 	return login, err
+}
+
+// tryInvitedToken returns nil if the relay accepts r's token.
+func tryInvitedToken(ctx context.Context, r *client.Relay) error {
+	for try := 1; ; try++ {
+		_, err := publish.Rights(ctx, r)
+		if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Status != 401 {
+			return err
+		}
+		if try == loginTries || client.Pause(ctx, loginRetry) != nil {
+			return errors.New("the relay refuses this invitation; it may have been revoked or replaced, so ask for a new one")
+		}
+	}
 }
 
 func (a *app) readInvitation(ctx context.Context, cmd *cli.Command) (invitation auth.Invitation, err error) {
