@@ -59,8 +59,10 @@ Starting the relay accepts the certificate authority's terms of service.
 Next, as root, start the relay, check it, and invite each person:
 
    systemctl stop sluice && systemctl enable --now sluice-tls.socket sluice
-   sluice doctor --token-file %[1]s %s
+   sluice doctor --quick --token-file %[1]s %s
    sluice invite alice --fleet blue
+
+The check fails until the certificate arrives, which takes a few seconds.
 `
 
 const invitedText = `

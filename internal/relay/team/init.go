@@ -39,7 +39,7 @@ var unitDirs = []string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/
 // Setup says what [Machine.Init] has done.
 type Setup struct {
 	URL         string   // of the relay
-	TokenFile   string   // with the operator's token
+	TokenFile   string   // with the operator's token, as the relay sees it
 	Wrote, Kept []string // paths
 	Warnings    []string
 }
@@ -81,7 +81,7 @@ func (m Machine) Init(domains []string) (Setup, error) {
 	if err != nil {
 		return Setup{}, err
 	}
-	s := Setup{URL: "https://" + domains[0], TokenFile: m.path(cfg.TokenFile), Warnings: warnings}
+	s := Setup{URL: "https://" + domains[0], TokenFile: cfg.TokenFile, Warnings: warnings}
 	own := func(*os.File) error { return nil }
 	if group, ok := m.group(); ok {
 		own = func(f *os.File) error { return f.Chown(-1, group) }

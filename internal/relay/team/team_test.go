@@ -114,7 +114,7 @@ func TestR1321InitWritesTheSettingsOfATeam(t *testing.T) {
 	if got := parseVariables(contents(t, m)[teamFile]); !maps.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
-	if tokens, err := auth.ReadTokenFile(s.TokenFile); err != nil || len(tokens) != 1 || len(grants(t, m.path(accessFile))) > 0 {
+	if tokens, err := auth.ReadTokenFile(m.path(s.TokenFile)); err != nil || len(tokens) != 1 || len(grants(t, m.path(accessFile))) > 0 {
 		t.Errorf("%d tokens, %v", len(tokens), err)
 	}
 	if s, err := (Machine{t.TempDir()}).Init(domains); err != nil || len(s.Wrote) != 3 || len(s.Warnings) != 2 {
