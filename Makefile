@@ -118,9 +118,17 @@ dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs G
 	@GO='$(GO)' PGO='$(PGO)' VERSION='$(VERSION)' STAMP='$(STAMP)' PLATFORMS='$(PLATFORMS)' \
 		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' .ci/packaging/dist
 
+# Pebble, a certificate authority for tests, is built once, outside go.mod.
+PEBBLE_VERSION := v2.10.3
+PEBBLE := $(or $(SLUICE_PEBBLE),bench/out/pebble-$(PEBBLE_VERSION)/pebble)
+
+bench/out/pebble-%/pebble:
+	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
+
 .PHONY: test-install
-test-install: $(NFPM) ## install in every documented way and relay an event (needs git)
-	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' $(GO) test -count=1 -v -timeout 30m ./internal/test/install
+test-install: $(NFPM) $(PEBBLE) ## install in every documented way and relay an event (needs git)
+	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' SLUICE_PEBBLE='$(abspath $(PEBBLE))' \
+		$(GO) test -count=1 -v -timeout 30m ./internal/test/install
 
 # The programs are discarded, so optimization is off to save time.
 CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64
@@ -190,13 +198,6 @@ CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
 test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/aep/history/cluster
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) -run Cluster $(CLUSTER_TESTS)
-
-# Pebble, a certificate authority for tests, is built once, outside go.mod.
-PEBBLE_VERSION := v2.10.3
-PEBBLE := $(or $(SLUICE_PEBBLE),bench/out/pebble-$(PEBBLE_VERSION)/pebble)
-
-bench/out/pebble-%/pebble:
-	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
 
 .PHONY: test-acme
 test-acme: $(PEBBLE) ## run the tests that need a certificate authority (builds Pebble once)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/pebble"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -21,6 +22,19 @@ const (
 	quarter = 90 * 86400 // seconds
 	expiry  = "sluice_tls_certificate_expiry_timestamp_seconds"
 )
+
+// usingPebble returns the settings of a relay that uses the authority.
+func usingPebble(p *pebble.Authority, names, data string, more ...string) map[string]string {
+	return environment(append([]string{
+		"SLUICE_DOMAIN=" + names, "SLUICE_ACME_DIRECTORY=" + p.Directory, "SLUICE_CA_FILE=" + p.CAFile,
+		"SLUICE_TLS_PORT=" + p.RelayPort, "SLUICE_DATA=" + data, "AEP_TOKEN=" + fixture.Token,
+	}, more...)...)
+}
+
+// expecting verifies that the relay has the authority's certificate for name.
+func expecting(roots *x509.CertPool, name string) *tls.Config {
+	return &tls.Config{RootCAs: roots, ServerName: name}
+}
 
 func (r *rig) awaitServedBy(config *tls.Config) (leaf *x509.Certificate) {
 	r.t.Helper()
@@ -37,13 +51,13 @@ func (r *rig) awaitLog(text string) {
 
 func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
 	t.Parallel()
-	p, data := newPebble(t), t.TempDir()
-	roots := p.start(quarter)
-	r := startWith(t, p.settings("a.sluice.test,B.sluice.test", data))
+	p, data := pebble.New(t), t.TempDir()
+	roots := p.Start(quarter)
+	r := startWith(t, usingPebble(p, "a.sluice.test,B.sluice.test", data))
 	first := r.awaitServedBy(expecting(roots, "a.sluice.test"))
 	second := r.awaitServedBy(expecting(roots, "b.sluice.test"))
 	if r.metric("sluice_tls_handshakes_total", "completed") <= 2 {
-		t.Errorf("the authority has made no handshake:\n%s", p.log.String())
+		t.Errorf("the authority has made no handshake:\n%s", p.Log.String())
 	}
 	for _, name := range []string{"", "other.sluice.test"} {
 		if leaf, err := r.served(&tls.Config{ServerName: name, InsecureSkipVerify: true}); err != nil || !leaf.Equal(first) {
@@ -69,17 +83,17 @@ func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
 		t.Errorf("%d files, want the account and two certificates", files)
 	}
 
-	r = startWith(t, p.settings("a.sluice.test,b.sluice.test", data))
+	r = startWith(t, usingPebble(p, "a.sluice.test,b.sluice.test", data))
 	if leaf, err := r.served(expecting(roots, "b.sluice.test")); err != nil || !leaf.Equal(second) {
 		t.Errorf("the first handshake after a restart does not get the stored certificate: %v", err)
 	}
 	fixture.NoError(t, r.Shutdown())
-	if p.orders() != 2 {
-		t.Errorf("%d orders, want one for each name", p.orders())
+	if p.Orders() != 2 {
+		t.Errorf("%d orders, want one for each name", p.Orders())
 	}
 
-	other := newPebble(t)
-	r = startWith(t, other.settings("a.sluice.test", data))
+	other := pebble.New(t)
+	r = startWith(t, usingPebble(other, "a.sluice.test", data))
 	if _, err := r.served(expecting(roots, "a.sluice.test")); err == nil {
 		t.Error("the certificate of another directory URL is served")
 	}
@@ -87,32 +101,32 @@ func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
 
 func TestR965ACMEWaitsForTheAuthority(t *testing.T) {
 	t.Parallel()
-	p := newPebble(t)
-	r := startWith(t, p.settings("a.sluice.test", t.TempDir()))
+	p := pebble.New(t)
+	r := startWith(t, usingPebble(p, "a.sluice.test", t.TempDir()))
 	r.awaitLog("connection refused")
 	if _, err := r.served(&tls.Config{ServerName: "a.sluice.test", InsecureSkipVerify: true}); err == nil || relaytest.IsTimeout(err) {
 		t.Errorf("a handshake without a certificate: %v", err)
 	}
 	r.AwaitProbe(t, "GET", "/readyz", 200, "ready") // or a balancer would keep the authority out
-	r.awaitServedBy(expecting(p.start(quarter), "a.sluice.test"))
+	r.awaitServedBy(expecting(p.Start(quarter), "a.sluice.test"))
 }
 
 func TestR965ACMESaysWhyValidationFails(t *testing.T) {
 	t.Parallel()
-	p := newPebble(t)
-	p.start(quarter)
-	r := startWith(t, p.settings("a.sluice.test", t.TempDir(), "SLUICE_TLS_PORT=0"))
+	p := pebble.New(t)
+	p.Start(quarter)
+	r := startWith(t, usingPebble(p, "a.sluice.test", t.TempDir(), "SLUICE_TLS_PORT=0"))
 	r.awaitLog("retry_in=1m0s")
-	if log := r.Log.String(); !strings.Contains(log, "the authority says") || !strings.Contains(log, ":"+p.relayPort) {
+	if log := r.Log.String(); !strings.Contains(log, "the authority says") || !strings.Contains(log, ":"+p.RelayPort) {
 		t.Errorf("the log does not name the port that the authority tried:\n%s", log)
 	}
 }
 
 func TestR965ACMERenewsWithoutADisconnect(t *testing.T) {
 	t.Parallel()
-	p := newPebble(t)
-	roots := p.start(9)
-	r := startWith(t, p.settings("a.sluice.test", t.TempDir()))
+	p := pebble.New(t)
+	roots := p.Start(9)
+	r := startWith(t, usingPebble(p, "a.sluice.test", t.TempDir()))
 	poll.Until(t, "a certificate", func() bool { return r.metric(expiry, "") > 0 })
 	// On a busy machine, so short a certificate may expire before it is checked.
 	config := &tls.Config{RootCAs: roots, ServerName: "a.sluice.test", InsecureSkipVerify: true}
@@ -124,7 +138,7 @@ func TestR965ACMERenewsWithoutADisconnect(t *testing.T) {
 
 	first := state.PeerCertificates[0].NotAfter
 	poll.Until(t, "a renewal", func() bool { return r.metric(expiry, "") > float64(first.Unix()) })
-	p.stop()
+	p.Stop()
 	r.awaitLog("cannot renew the certificate")
 	if leaf, err := r.served(config); err != nil || !leaf.NotAfter.After(first) {
 		t.Errorf("the renewed certificate is not served: %v", err)

@@ -10,6 +10,12 @@ import (
 
 const release = "sluice_1.2.3_linux_" + runtime.GOARCH
 
+// Scripts that make the current directory a scratch root, and install into it.
+const (
+	emptyRoot = "mkdir -p etc var/lib/dpkg; touch etc/{passwd,group} var/lib/dpkg/status"
+	dpkg      = `PATH=$PATH:/usr/sbin:/sbin dpkg --root="$PWD" --log=/dev/null --force-script-chrootless --force-depends `
+)
+
 // makeDist builds the release files in a new clone and returns their directory.
 func makeDist(t *testing.T, repo, umask string) string {
 	t.Helper()
@@ -45,6 +51,7 @@ func TestDist(t *testing.T) {
 		checkProgram(t, filepath.Join(dir, "sluice"), version)
 	})
 	t.Run("deb", func(t *testing.T) { checkDeb(t, file, version) })
+	t.Run("team", func(t *testing.T) { isolateTeam(t, filepath.Join(dist, release+".deb")) })
 	t.Run("make install", func(t *testing.T) {
 		bin := t.TempDir()
 		sh(t, filepath.Dir(dist), "make install", "GOBIN="+bin)
@@ -71,9 +78,8 @@ func checkDeb(t *testing.T, file, version string) {
 	if _, err := exec.LookPath("dpkg"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs dpkg, and root to set the owners of files")
 	}
-	const dpkg = `PATH=$PATH:/usr/sbin:/sbin dpkg --root="$PWD" --log=/dev/null --force-script-chrootless --force-depends `
 	root := t.TempDir()
-	sh(t, root, "mkdir -p etc var/lib/dpkg; touch etc/{passwd,group} var/lib/dpkg/status")
+	sh(t, root, emptyRoot)
 	contains(t, sh(t, root, dpkg+`-i "$file.deb"`, file), "systemctl enable --now sluice")
 	contains(t, sh(t, root, "cat usr/lib/systemd/system/sluice.service"), "\nExecStart=/usr/bin/sluice serve\n")
 	group := sh(t, root, "grep ^sluice: etc/passwd | cut -d: -f4")

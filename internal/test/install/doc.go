@@ -1,5 +1,6 @@
 // Package install installs Sluice in each way that docs/reference/install.md
-// describes, and relays an event with the installed program.
+// describes, and relays an event with the installed program. It also sets up a team
+// from the .deb, as docs/team.md describes.
 //
 // The tests work on a tagged copy of the work tree and install only into
 // temporary directories. They take minutes on an empty build cache, so they run
