@@ -88,6 +88,7 @@ func TestToolsDeclareWhatTheyObey(t *testing.T) {
 	r.expectReplies(r.await("t", "PreToolUse"))
 }
 
+// R1443
 func TestSTEER1CancelStopsEveryCallUntilTheNextPrompt(t *testing.T) {
 	r := newSteeredRig(t, claudeCode)
 	r.expectRefusal(r.order(cancelCommand, `"run":"other"`), "invalid")
@@ -106,6 +107,7 @@ func TestSTEER1CancelStopsEveryCallUntilTheNextPrompt(t *testing.T) {
 	r.expect(r.expectReplies(r.await("c", "PostToolUse"), "c", wantStop), "tool.completed run.cancelled")
 }
 
+// R1443
 func TestCancelInterruptsAQuestion(t *testing.T) {
 	for _, cancelFirst := range []bool{false, true} {
 		r := newSteeredRig(t, claudeCode)
@@ -125,6 +127,7 @@ func TestCancelInterruptsAQuestion(t *testing.T) {
 	}
 }
 
+// R1443
 func TestSTEER1CancelStopsBackgroundSubagents(t *testing.T) {
 	r := newSteeredRig(t, claudeCode)
 	r.fire("SubagentStart", byChild)
@@ -166,6 +169,7 @@ func TestAHookThatTheUserAddedDoesNotPreventAPause(t *testing.T) {
 	}
 }
 
+// R1444
 func TestPauseHoldsCallsUntilResume(t *testing.T) {
 	for _, tool := range []*Tool{claudeCode, codex} {
 		r := newSteeredRig(t, tool)
@@ -190,6 +194,7 @@ func TestPauseHoldsCallsUntilResume(t *testing.T) {
 	}
 }
 
+// R1444
 func TestInterruptEndsAPause(t *testing.T) {
 	r := newSteeredRig(t, codex)
 	r.order(pauseCommand)
@@ -206,6 +211,7 @@ func TestShortHooksRefusePause(t *testing.T) {
 	r.expectRefusal(r.order(pauseCommand), "refused")
 }
 
+// R1444
 func TestSTEER2HeldCallNeverRunsWithoutResume(t *testing.T) {
 	for _, giveUp := range []func(*rig) Result{
 		func(r *rig) Result { return r.Expire("a", r.now) },
