@@ -63,6 +63,12 @@ func TestR1342DoctorWarnsAndSucceeds(t *testing.T) {
 	}
 }
 
+func TestDoctorKeepsATokenFileFromTheOutsider(t *testing.T) {
+	p, l := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret), newLaptop(t)
+	l.write(l.state("token"), cmdtest.Secret)
+	l.expect("", "doctor --quick --timeout 1m --admin off --token-file "+l.state("token")+" --url "+p.Addr, cmdline.ExitOK, "closed to outsiders: /stream")
+}
+
 func TestR1343FindingsWrapBetweenWords(t *testing.T) {
 	f := doctor.Finding{Check: "stream", Verdict: doctor.Fail, Seen: "the headers arrived, but no data", Advice: "set proxy_buffering off"}
 	const want = `fail  stream       the headers arrived,

@@ -86,7 +86,7 @@ func adviceDial(err error, local bool) string {
 	case errors.Is(err, syscall.EACCES):
 		return "this user may not open the socket: see its owner and mode"
 	case platform.ConnRefused(err) && local:
-		return "nothing listens there: start the relay (sluice serve), or give its port"
+		return "nothing listens there: start the relay (sluice up or sluice serve), or give its port"
 	case platform.ConnRefused(err):
 		return "nothing listens there: is the relay running and bound to this address (AEP_HOST, AEP_PORT)?"
 	}

@@ -21,9 +21,7 @@ const DefaultAEPWSPath = "/aep"
 
 // outsider returns a doctor for the same address that has no token.
 func (d *doctor) outsider() *doctor {
-	relay := *d.Relay
-	relay.Token = ""
-	return &doctor{Options: Options{Relay: &relay, Timeout: d.Timeout}, http: d.http}
+	return &doctor{Options: Options{Relay: d.Relay.WithToken(""), Timeout: d.Timeout}, http: d.http}
 }
 
 // checkOutsiderAEP tries the AEP routes one by one, because a proxy may add the
