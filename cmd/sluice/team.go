@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/team"
 )
@@ -177,7 +177,7 @@ func checkAddress(address string) error {
 	if err := auth.CheckRelayURL(address); err != nil {
 		return fmt.Errorf("--address: %w", err)
 	}
-	if u, _ := url.Parse(address); u.Scheme != "https" && !auth.Loopback([]byte(u.Hostname())) {
+	if _, err := client.LoginAddress(address); err != nil {
 		return errors.New("--address: must start with https://, because saved tokens travel only over TLS or loopback")
 	}
 	return nil
