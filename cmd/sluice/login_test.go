@@ -149,6 +149,14 @@ func TestLoginWaitsForANewInvitation(t *testing.T) {
 	newLaptop(t).expect(invitation.Encode(), "login "+late.URL, 0, "Logged in")
 }
 
+// R1302: an invited person's own token may not publish.
+func TestCommandsThatPublishUseTheAdapterToken(t *testing.T) {
+	l, invitation := newLaptop(t), invitingRelay(t)
+	l.expect(invitation.Encode(), "login "+invitation.URL, 0, "Logged in")
+	l.expect(cmdtest.Event, "emit", 0, "")
+	l.expect("", "demo --duration 1s", 0, "")
+}
+
 // tokenLog is a server that records the tokens that it gets.
 type tokenLog struct {
 	*httptest.Server
@@ -193,12 +201,14 @@ func TestSavedTokenGoesOnlyToItsAddress(t *testing.T) {
 		}
 	}
 	for _, line := range []string{
-		"tail", "tail --ws", "emit", "demo", "sessions", "sessions --watch", "sessions delete s", "timeline s",
+		"tail", "tail --ws", "sessions", "sessions --watch", "sessions delete s", "timeline s",
 		"control pause --session s", "forward --to " + other.URL, "doctor --quick --admin " + other.URL,
 	} {
 		f(line, cmdtest.Secret)
 	}
-	f("adapter install codex --dry-run", adapterSecret)
+	for _, line := range []string{"emit", "demo", "adapter install codex --dry-run"} {
+		f(line, adapterSecret)
+	}
 	f("doctor --last-hour --admin "+other.URL, "")
 	f("doctor --quick --admin off "+other.URL, "")
 	f("tail --url "+other.URL, "")

@@ -95,7 +95,7 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
-	relay, err := a.Relay(cmd)
+	relay, err := a.PublishingRelay(cmd)
 	if err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ type emission struct {
 
 // runEmit sends each input and prints a summary.
 func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
-	relay, err := a.Relay(cmd)
+	relay, err := a.PublishingRelay(cmd)
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ const (
 	// A refused invitation is tried again, because the relay takes about a second to
 	// notice a new one (R604).
 	loginTries, loginRetry = 6, 500 * time.Millisecond
+	// maxPastedBytes leaves room for white space.
+	maxPastedBytes = 4 * auth.MaxInvitationBytes
 )
 
 const loginHelp = `Saves the relay's address and the two tokens of your invitation, so that commands
@@ -164,12 +166,10 @@ func tryInvitedToken(ctx context.Context, r *client.Relay) error {
 func (a *app) readInvitation(ctx context.Context, cmd *cli.Command) (invitation auth.Invitation, err error) {
 	var text string
 	if cmdline.CanAsk(cmd) {
-		ctx, stop := a.UntilSignal(ctx)
-		text, err = a.AskSecret(ctx, cmd, "Paste your invitation (not shown):")
-		stop()
+		text, err = a.askForInvitation(ctx, cmd)
 	} else {
 		var piped []byte
-		piped, err = io.ReadAll(io.LimitReader(cmd.Root().Reader, 4*auth.MaxInvitationBytes)) // with room for white space
+		piped, err = io.ReadAll(io.LimitReader(cmd.Root().Reader, maxPastedBytes))
 		text = string(piped)
 	}
 	if err != nil {
@@ -179,6 +179,20 @@ func (a *app) readInvitation(ctx context.Context, cmd *cli.Command) (invitation 
 		return invitation, cmdline.UsageError{Err: fmt.Errorf(`%w; the relay's operator makes one with "sluice invite"`, err)}
 	}
 	return invitation, nil
+}
+
+// askForInvitation reads lines until the invitation is whole. Mail wraps long lines,
+// and those left unread would go to the shell and into its history.
+func (a *app) askForInvitation(ctx context.Context, cmd *cli.Command) (text string, err error) {
+	ctx, stop := a.UntilSignal(ctx)
+	defer stop()
+	for question := "Paste your invitation (not shown):"; ; question = "Paste its next line, or press Enter if there is none:" {
+		line, err := a.AskSecret(ctx, cmd, question)
+		text += line
+		if _, fault := auth.ParseInvitation(text); err != nil || line == "" || len(text) > maxPastedBytes || !errors.Is(fault, auth.ErrInvitationDamaged) {
+			return text, err
+		}
+	}
 }
 
 func (a *app) listLogins() error {

@@ -78,3 +78,17 @@ func (e *Env) RelayOrLogin(cmd *cli.Command, address, token string) (*client.Rel
 	}
 	return r, nil
 }
+
+// PublishingRelay is [Env.Relay] for a command that publishes. It takes a login's
+// adapter token, because an invited person's own may not publish (R1302).
+func (e *Env) PublishingRelay(cmd *cli.Command) (*client.Relay, error) {
+	r, err := e.Relay(cmd)
+	if err != nil || !r.Saved {
+		return r, err
+	}
+	login, err := e.Login(r.String())
+	if err != nil || login.Up {
+		return r, err
+	}
+	return r.WithSavedToken(login.AdapterToken), nil
+}
