@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"regexp"
 	"strconv"
 	"strings"
@@ -55,7 +56,12 @@ func (r *running) url() string {
 // stop presses Ctrl-C, and returns the output.
 func (r *running) stop() string {
 	r.t.Helper()
-	fixture.NoError(r.t, r.cmd.Process.Signal(syscall.SIGINT))
+	return r.stopWith(syscall.SIGINT)
+}
+
+func (r *running) stopWith(s syscall.Signal) string {
+	r.t.Helper()
+	fixture.NoError(r.t, r.cmd.Process.Signal(s))
 	if err := r.cmd.Wait(); err != nil {
 		r.t.Fatalf("%v:\n%s", err, r.output)
 	}
@@ -66,6 +72,14 @@ func (l *laptop) read(path string) string {
 	text, err := os.ReadFile(path)
 	fixture.NoError(l.t, err)
 	return string(text)
+}
+
+// R1310
+func TestUpStopsGracefullyWithItsTerminal(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("SIGHUP is ignored, as under nohup, and the command would inherit that")
+	}
+	newLaptop(t).start(nil, "up --port 0", upReady).stopWith(syscall.SIGHUP)
 }
 
 // R1310, R1311, R1312, R1314

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -48,6 +49,11 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error 
 
 	ctx, stop := a.UntilSignal(ctx)
 	defer stop()
+	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
+		var restore func()
+		ctx, restore = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer restore()
+	}
 	started, ended := make(chan int, 1), make(chan error, 1)
 	go func() {
 		defer stop()
