@@ -283,17 +283,18 @@ func TestARetryOnAnotherNodeCountsOnce(t *testing.T) {
 			t.Errorf("a live reader gets %d", got)
 		}
 
+		two.export("blue", chats("a", 5, 5)...) // by its clock, whichever node has won above
 		three := newHistoryRig(t, history.Config{Log: log})
 		release = log.Hold() // these two clocks are behind the session, so both nodes choose one seq
-		first, retry = one.startExport("blue", chats("a", 5, 5)...), three.startExport("blue", chats("a", 6, 6)...)
+		first, retry = one.startExport("blue", chats("a", 6, 6)...), three.startExport("blue", chats("a", 7, 7)...)
 		release()
 		first.wantSoon(" 200 ")
 		retry.wantSoon(" 200 ")
 		two.settle()
-		if got := reader.seqs(); len(got) != 2 || got[0] != got[1] {
+		if got := reader.seqs(); len(got) != 3 || got[1] != got[2] {
 			t.Errorf("the nodes chose %d", got)
 		}
-		two.wantTokens("blue", "a", 6)
+		two.wantTokens("blue", "a", 7)
 	})
 }
 
