@@ -253,7 +253,7 @@ test-slow: ## run what CI has no time for; do this before a release (about an ho
 	$(MAKE) dist
 
 .PHONY: test-mutations
-test-mutations: ## drop each access check in turn; the property test must fail (2 minutes)
+test-mutations: ## drop each access check in turn; the property test must fail (3 minutes)
 	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/aep/e2e/access -access.mutate
 
 .PHONY: check

@@ -194,7 +194,7 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	}
 	program := buildMutant(t)
 	run := func(name string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), program, "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=40", "-access.timeout=3s")
+		cmd := exec.CommandContext(t.Context(), program, "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=100", "-access.timeout=3s")
 		cmd.Env = append(os.Environ(), "ACCESS_MUTATION="+name)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
