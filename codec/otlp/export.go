@@ -77,7 +77,6 @@ type Result struct {
 
 // Request is the outcome of one attempt to reach a model.
 type Request struct {
-	ID      string // as an event's
 	Agent   string
 	Session string
 	Time    time.Time

@@ -122,7 +122,7 @@ func (m *mapper) request(record *logspb.LogRecord, t *tool, r *rule, session str
 	if status := attributes(record.Attributes).count(keyStatus); status >= 100 && status < 600 {
 		q.Status = int(status)
 	}
-	if q.ID, q.Time, err = m.identify(record, r.becomes, session, strconv.Itoa(q.Status)); err == nil {
+	if _, q.Time, err = m.identify(record, r.becomes, session, strconv.Itoa(q.Status)); err == nil {
 		m.Requests = append(m.Requests, q)
 	}
 	return err
