@@ -41,7 +41,7 @@ type node struct {
 }
 
 func newNode(ctx context.Context) (*node, error) {
-	cfg, err := config.FromEnv(func(string) (string, bool) { return "", false })
+	cfg, err := config.FromMap(nil)
 	if err != nil {
 		return nil, err
 	}

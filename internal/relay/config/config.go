@@ -118,6 +118,14 @@ type Config struct {
 	variables []settings.Variable // as they were read
 }
 
+// FromMap is [FromEnv] with only the given variables.
+func FromMap(variables map[string]string) (Config, error) {
+	return FromEnv(func(name string) (string, bool) {
+		value, ok := variables[name]
+		return value, ok
+	})
+}
+
 // FromEnv reads the configuration through lookup, which works like
 // os.LookupEnv. The profile supplies variables that are unset or empty. sockets
 // are the inherited listeners, if any; see [NamedTLS]. The error is a
@@ -173,7 +181,7 @@ func (c Config) Serves(name string) bool { return slices.Contains(c.Surfaces, na
 
 // Variables returns all settings with their default values, as they are listed.
 func Variables() []settings.Variable {
-	c, _ := FromEnv(func(string) (string, bool) { return "", false }) // the defaults are valid
+	c, _ := FromMap(nil) // the defaults are valid
 	return c.variables
 }
 

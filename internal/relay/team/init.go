@@ -47,7 +47,7 @@ type Setup struct {
 // ParseDomain returns the host names in a value of SLUICE_DOMAIN, as the relay
 // reads them.
 func ParseDomain(value string) ([]string, error) {
-	cfg, err := configOf(environment(map[string]string{config.EnvDomain: value}, nil))
+	cfg, err := config.FromMap(environment(map[string]string{config.EnvDomain: value}, nil))
 	if wrong, ok := errors.AsType[*settings.VariableError](err); ok {
 		return nil, wrong.Err
 	}
@@ -55,13 +55,6 @@ func ParseDomain(value string) ([]string, error) {
 		err = errors.New("give the relay's host name, such as relay.example.com")
 	}
 	return cfg.TLS.Domains, err
-}
-
-func configOf(env map[string]string) (config.Config, error) {
-	return config.FromEnv(func(name string) (string, bool) {
-		value, ok := env[name]
-		return value, ok
-	})
 }
 
 // Init writes the files of a team's relay that are missing (R1321, R1322). The
@@ -130,7 +123,7 @@ func (m Machine) plan(wanted map[string]string) (cfg config.Config, warnings []s
 		team = wanted
 	}
 	env := environment(team, own)
-	if cfg, err = configOf(env); err != nil {
+	if cfg, err = config.FromMap(env); err != nil {
 		return cfg, nil, fmt.Errorf("the relay would not start with the settings in %q: %w", m.path(configDir), err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {

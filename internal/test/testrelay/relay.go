@@ -74,7 +74,7 @@ func Start(tb testing.TB, settings ...string) *relay.Relay {
 		name, value, _ := strings.Cut(setting, "=")
 		env[name] = value
 	}
-	cfg, err := config.FromEnv(func(name string) (string, bool) { v, ok := env[name]; return v, ok })
+	cfg, err := config.FromMap(env)
 	must(tb, err)
 	r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
 	must(tb, err)
