@@ -102,11 +102,14 @@ func (l *Loop) Poll() (events int) {
 }
 
 // Run polls and turns until nothing is left to do or steps have been taken. It
-// reports whether nothing is left.
+// reports whether the loop came to rest. Another goroutine may have rung since.
 func (l *Loop) Run(steps int) bool {
-	for ; steps > 0 && l.Busy(); steps-- {
+	for ; l.Busy(); steps-- {
+		if steps <= 0 {
+			return false
+		}
 		l.Poll()
 		l.Turn(0)
 	}
-	return !l.Busy()
+	return true
 }

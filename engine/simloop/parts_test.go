@@ -2,6 +2,9 @@ package simloop
 
 import (
 	"errors"
+	"math"
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -165,6 +168,24 @@ func TestTurnGoesOn(t *testing.T) {
 	}
 	if !l.Run(2) || left != 0 {
 		t.Errorf("%d turns are left", left)
+	}
+}
+
+// A ring from another goroutine, after Run has found nothing to do, is no failure to rest.
+func TestRunRestsWhileOthersRing(t *testing.T) {
+	l := NewLoop(0, NewClock())
+	var done atomic.Bool
+	go func() {
+		defer done.Store(true)
+		for range 200_000 {
+			l.Ring()
+			runtime.Gosched()
+		}
+	}()
+	for ; !done.Load(); runtime.Gosched() {
+		if !l.Run(math.MaxInt) {
+			t.Fatal("Run gave up with steps left")
+		}
 	}
 }
 
