@@ -84,7 +84,10 @@ func (a *app) teamCommands() []*cli.Command {
 		Name: "invite", Usage: "give a person access to a fleet", ArgsUsage: "NAME", Description: inviteHelp, Action: onMachine(a.runInvite),
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "fleet", Usage: "the fleet's `NAME`, new or in use (required)"},
-			&cli.StringSliceFlag{Name: "may", Usage: "her `RIGHTS`, comma-separated: observe, publish, control, operate", Value: []string{"observe", "control"}, DefaultText: "observe,control"},
+			&cli.StringSliceFlag{
+				Name: "may", Usage: "her `RIGHTS`, comma-separated: observe, publish, control, operate",
+				Value: []string{"observe", "control"}, DefaultText: "observe,control", Config: cli.StringConfig{TrimSpace: true},
+			},
 			&cli.StringFlag{Name: "address", Usage: "the `URL` at which she reaches the relay", DefaultText: "https:// and the relay's domain"},
 			root(),
 		},

@@ -62,6 +62,9 @@ func TestTeamCommands(t *testing.T) {
 			t.Errorf("%s: an invitation to %q, %v", line, i.URL, err)
 		}
 	}
+	if o := run(t, nil, append(words("invite bob --fleet blue"), "--may", "observe, operate")...); o.Code != cmdline.ExitOK {
+		t.Errorf("rights with a space after the comma: %+v", o)
+	}
 	text, err := os.ReadFile(filepath.Join(dir, "access.toml"))
 	fixture.NoError(t, err)
 	for _, want := range []string{"\"alice\"\nfleet = \"blue\"\nmay = [\"observe\", \"control\"]\n", "\"wall\"\nfleet = \"blue\"\nmay = [\"observe\"]\n"} {

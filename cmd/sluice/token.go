@@ -64,7 +64,7 @@ func tokenNewFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "key", Usage: "the private key's `FILE` [" + envSigningKey + "]", TakesFile: true},
 		&cli.StringFlag{Name: "fleet", Usage: "the fleet's `NAME`", Value: auth.DefaultFleet},
-		&cli.StringSliceFlag{Name: "may", Usage: "`RIGHTS`, comma-separated: observe, publish, control, operate"},
+		&cli.StringSliceFlag{Name: "may", Usage: "`RIGHTS`, comma-separated: observe, publish, control, operate", Config: cli.StringConfig{TrimSpace: true}},
 		&cli.StringFlag{Name: "name", Usage: "the `NAME` for logs, metrics and limits", DefaultText: "the token's ID"},
 		&cli.StringFlag{Name: "filter", Usage: "restrict it to the events that match this `JSON` filter"},
 		&cli.StringFlag{Name: "capture", Usage: "the highest `LEVEL` it sees: none, metadata, redacted or full"},
