@@ -155,6 +155,7 @@ func TestCommandsThatPublishUseTheAdapterToken(t *testing.T) {
 	l.expect(invitation.Encode(), "login "+invitation.URL, 0, "Logged in")
 	l.expect(cmdtest.Event, "emit", 0, "")
 	l.expect("", "demo --duration 1s", 0, "")
+	l.expect("", "doctor --quick --publish --admin off", 0, "on the stream after")
 }
 
 // tokenLog is a server that records the tokens that it gets.
