@@ -33,6 +33,7 @@ func TestTokenKeyNewAndShow(t *testing.T) {
 	f("new --may observe --fleet Blue", cmdline.ExitUsage, "--fleet: must be")
 	f("new --may observe --fleet blue --fleet green", cmdline.ExitUsage, "^sluice: --fleet is given more than once[^\n]*\n$") // R923
 	f("new --may observe --may publish --fleet blue --fleet blue", cmdline.ExitOK, `^eyJ\S+\n$`)
+	f("new --may observe,\tpublish", cmdline.ExitOK, `^eyJ\S+\n$`)
 	f("new --may observe --key "+cmdtest.File(t, "key", "\xff\xfe-\x00"), cmdline.ExitUsage, "UTF-16")
 	f("new --filter  --may observe", cmdline.ExitUsage, "--filter is empty")
 	f("new --may observe --for 0s", cmdline.ExitUsage, "at least 1s")
