@@ -104,12 +104,8 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	publisher, err := a.ForPublishing(relay)
-	if err != nil {
-		return err
-	}
 	o := doctor.Options{
-		Relay: relay, Publisher: publisher, Timeout: cmd.Duration(flagDoctorTimeout), Admin: cmd.String(flagDoctorAdmin), AdminGiven: cmd.IsSet(flagDoctorAdmin),
+		Relay: relay, Timeout: cmd.Duration(flagDoctorTimeout), Admin: cmd.String(flagDoctorAdmin), AdminGiven: cmd.IsSet(flagDoctorAdmin),
 		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish), AEPWSPath: cmd.String(flagDoctorBinding),
 		Waiting: func(interval time.Duration) {
 			fmt.Fprintf(a.Stderr, "sluice doctor: waiting about %v for a heartbeat (--quick skips this check)\n", interval)

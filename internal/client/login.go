@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -123,3 +124,16 @@ func (r *Relay) WithSavedToken(token string) *Relay {
 	relay.Saved = true
 	return relay
 }
+
+// WithLogin returns the same relay with a login's tokens.
+func (r *Relay) WithLogin(login Login) *Relay {
+	relay := r.WithSavedToken(login.Token)
+	if !login.Up {
+		relay.publisher = r.WithSavedToken(login.AdapterToken)
+	}
+	return relay
+}
+
+// ForPublishing returns the relay with an invited login's adapter token, because the
+// person's own may not publish (R1302). Without such a login it returns r.
+func (r *Relay) ForPublishing() *Relay { return cmp.Or(r.publisher, r) }

@@ -40,6 +40,7 @@ type Relay struct {
 	socket    string      // path of a Unix socket, "" for TCP
 	startedBy string      // see StartedBy
 	tokenFile *SecretFile // overrides Token, unless nil
+	publisher *Relay      // see ForPublishing
 }
 
 // New returns the relay at an http, https or unix URL (unix:/path). A host
@@ -154,7 +155,7 @@ func (r *Relay) authorize(h http.Header) {
 // WithToken returns the same relay with another token. It shares r's connections.
 func (r *Relay) WithToken(token string) *Relay {
 	relay := *r
-	relay.Token, relay.tokenFile = token, nil
+	relay.Token, relay.tokenFile, relay.publisher = token, nil, nil
 	return &relay
 }
 

@@ -72,8 +72,6 @@ type Options struct {
 	Quick bool
 	// Publish allows a test event in a session of its own.
 	Publish bool
-	// Publisher is Relay with the token for that event; Relay if nil.
-	Publisher *client.Relay
 	// AEPWSPath is the path of the aepws surface; DefaultAEPWSPath if empty.
 	AEPWSPath string
 	// Admin is the admin listener's base URL; "" skips its checks.

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -109,7 +108,7 @@ func (d *doctor) awaitEvent(begin time.Time, id string, s *stream, w *socket) fi
 func (d *doctor) post(ctx context.Context, event []byte) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	request, err := cmp.Or(d.Publisher, d.Relay).Request(ctx, http.MethodPost, "/events", nil, bytes.NewReader(event))
+	request, err := d.Relay.ForPublishing().Request(ctx, http.MethodPost, "/events", nil, bytes.NewReader(event))
 	if err != nil {
 		return nil, err
 	}

@@ -95,10 +95,11 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
-	relay, err := a.PublishingRelay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
+	relay = relay.ForPublishing()
 	seed := cmd.Uint64(flagDemoSeed)
 	if !cmd.IsSet(flagDemoSeed) {
 		var b [8]byte

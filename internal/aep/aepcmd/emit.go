@@ -108,10 +108,11 @@ type emission struct {
 
 // runEmit sends each input and prints a summary.
 func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
-	relay, err := a.PublishingRelay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
+	relay = relay.ForPublishing()
 	e := &emission{app: a, relay: relay}
 	if e.options, err = a.emitOptions(cmd); err != nil {
 		return err

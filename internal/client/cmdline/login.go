@@ -74,29 +74,7 @@ func (e *Env) RelayOrLogin(cmd *cli.Command, address, token string) (*client.Rel
 		r.Trust(roots)
 	}
 	if token == "" && login.Token != "" {
-		r = r.WithSavedToken(login.Token)
+		r = r.WithLogin(login)
 	}
 	return r, nil
-}
-
-// PublishingRelay is [Env.Relay] for a command that publishes.
-func (e *Env) PublishingRelay(cmd *cli.Command) (*client.Relay, error) {
-	r, err := e.Relay(cmd)
-	if err != nil {
-		return nil, err
-	}
-	return e.ForPublishing(r)
-}
-
-// ForPublishing returns r with its login's adapter token, if it has one, because an
-// invited person's own may not publish (R1302).
-func (e *Env) ForPublishing(r *client.Relay) (*client.Relay, error) {
-	if !r.Saved {
-		return r, nil
-	}
-	login, err := e.Login(r.String())
-	if err != nil || login.Up {
-		return r, err
-	}
-	return r.WithSavedToken(login.AdapterToken), nil
 }
