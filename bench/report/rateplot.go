@@ -26,8 +26,8 @@ const ratePlotStyle = `svg{--ground:#fff;--ink:#1f2328;--grid:#d8dee4}` +
 	`.grid{stroke:var(--grid,#ddd)}.limit{stroke:var(--ink,#000);stroke-dasharray:2 3}`
 
 // RatePlot shows latency against rate on logarithmic axes, two panels to a row.
-// It is drawn here because the chart library has neither a numeric x axis nor a
-// dark scheme that follows the reader.
+// It is drawn here because the chart library has no dark scheme that follows
+// the reader.
 type RatePlot struct{ Panels []RatePanel }
 
 // RatePanel is one chart. All panels have the same axes.
