@@ -9,6 +9,17 @@ BENCHTIME ?= 1s
 COUNT    ?= 10
 TIMEOUT  ?= 10m
 
+# An old Go only says that go.mod is invalid. In the module, Go 1.21 and later
+# report the toolchain that they fetch for it, if they can.
+GO_NEEDED := $(shell awk -F '[ .]' '$$1 == "go" { print $$3 }' go.mod)
+GO_FOUND  := $(shell { $(GO) env GOVERSION || (cd / && $(GO) env GOVERSION); } 2>/dev/null)
+GO_RECENT := $(shell echo '$(GO_FOUND)' | awk -F . '$$2 + 0 >= $(GO_NEEDED) { print "yes" }')
+ifneq ($(filter-out help help-all clean,$(MAKECMDGOALS)),)
+ifneq ($(GO_RECENT),yes)
+$(error Sluice needs Go 1.$(GO_NEEDED) or later, but "$(GO)" is $(or $(GO_FOUND),not installed). Get it from https://go.dev/dl/)
+endif
+endif
+
 # How long "make soak" runs.
 SLUICE_SOAK ?= 10m
 
