@@ -3,17 +3,12 @@ package team
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/lib/platform"
-	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -102,70 +97,4 @@ func notFound(grants []*auth.Grant, name, fleet string) error {
 		names = []string{"nobody"}
 	}
 	return fmt.Errorf("%s; the access file lists %s", missing, strings.Join(names, ", "))
-}
-
-// edit replaces the access file with what change makes of it (R1324).
-func (m Machine) edit(change func(_ auth.AccessText, env map[string]string) (auth.AccessText, error)) error {
-	notSetUp := fmt.Errorf("the settings in %q name no access file; first run: sluice init --domain NAME", m.path(configDir))
-	unlock, err := m.lock()
-	if errors.Is(err, fs.ErrNotExist) {
-		return notSetUp
-	} else if err != nil {
-		return err
-	}
-	defer unlock()
-
-	team, err := m.variables(teamFile)
-	if err != nil {
-		return err
-	}
-	own, err := m.variables(ownFile)
-	if err != nil {
-		return err
-	}
-	env := environment(team, own)
-	if env[config.EnvAccess] == "" {
-		return notSetUp
-	}
-	path := m.path(env[config.EnvAccess])
-	text, err := watch.Read(path)
-	if err != nil {
-		return &auth.TokenFileError{Path: path, Err: err}
-	}
-	access, err := auth.ParseAccessText(path, text)
-	if err == nil {
-		access, err = change(access, env)
-	}
-	if err != nil {
-		return err
-	}
-	return m.replace(path, access.Bytes())
-}
-
-// replace gives a file new contents. It keeps owner, mode and symbolic links.
-func (m Machine) replace(path string, text []byte) error {
-	root, err := resolve(m.Root)
-	if err != nil {
-		return err
-	}
-	target, err := resolve(path)
-	if err != nil {
-		return err
-	}
-	if inside, err := filepath.Rel(root, target); err != nil || !filepath.IsLocal(inside) {
-		return fmt.Errorf("%q leads to %q, which is outside %q", path, target, m.Root)
-	}
-	info, err := os.Stat(target)
-	if err != nil {
-		return err
-	}
-	return put(target, text, info.Mode(), func(f *os.File) error { return platform.CopyOwner(f, info) })
-}
-
-func resolve(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	return filepath.EvalSymlinks(path)
 }
