@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -28,6 +30,15 @@ nothing, and prints what to run next.
 The certificate comes from Let's Encrypt, whose terms of service you accept by
 starting the relay. The name must lead to port 443 of this machine.
 
+To use your own certificate instead, name its files:
+
+   sluice init --domain relay.example.com --tls-cert /etc/sluice/fullchain.pem \
+     --tls-key /etc/sluice/key.pem
+
+The user sluice must be able to read them, and the service sees nothing in /home,
+/root or /tmp. They are not copied: the relay reloads them after a renewal. To
+check them again, repeat the command.
+
 Exit codes: 0 done, 1 failed, 78 usage.`
 
 const inviteHelp = `Gives a person access to one fleet. Run it as root on the relay's machine:
@@ -39,6 +50,9 @@ It prints her invitation for "sluice login", which holds her own token and one f
 her adapter that may only publish. The relay keeps only their hashes, so the
 invitation cannot be shown again. A running relay accepts it within a second.
 
+It warns if the fleet is new, or if the name differs from another only in case or
+Unicode form. "sluice people" lists the names in use.
+
 Exit codes: 0 done, 1 failed, 78 usage.`
 
 const revokeHelp = `Takes away the access of a person and her adapter. Run it as root on the relay's
@@ -46,24 +60,31 @@ machine:
 
    sluice revoke alice
 
-A running relay ends her connections within a second. Her events stay.
+A running relay ends her connections within a second. Her events stay. The name
+must match exactly; a warning lists other spellings of it that still have access.
 
 Exit codes: 0 done, 1 failed or no such person, 78 usage.`
 
 // nextSteps stops the service first, because systemd refuses to start the socket
 // of a service that runs.
 const nextSteps = `
-The operator's token, which sees every fleet, is in %s.
-Starting the relay accepts the certificate authority's terms of service.
+The operator's token, which sees every fleet, is in %[1]s.
+%[3]s
 
 Next, as root, start the relay, check it, and invite each person:
 
    systemctl stop sluice && systemctl enable --now sluice-tls.socket sluice
-   sluice doctor --quick --token-file %[1]s %s
+   sluice doctor --quick --token-file %[1]s %[2]s
    sluice invite alice --fleet blue
-
-The check fails until the certificate arrives, which takes a few seconds.
 `
+
+// What nextSteps says about the certificate.
+const (
+	acmeNote = `Starting the relay accepts the certificate authority's terms of service.
+The check below fails until the certificate arrives, which takes a few seconds.`
+	ownNote = `The relay reloads the certificate when its files change. After a renewal, the user
+sluice must still be able to read them.`
+)
 
 const invitedText = `
 Send this line to %s privately. It holds two tokens and is not shown again.
@@ -79,7 +100,12 @@ func (a *app) teamCommands() []*cli.Command {
 	}
 	commands := []*cli.Command{{
 		Name: "init", Usage: "set up this machine as a relay for a team", Description: initHelp, Action: onMachine(a.runInit),
-		Flags: []cli.Flag{&cli.StringFlag{Name: "domain", Usage: "the relay's public host `NAME` (required)"}, root()},
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "domain", Usage: "the relay's public host `NAME` (required)"},
+			&cli.StringFlag{Name: "tls-cert", Usage: "PEM `FILE` of your own certificate and its chain", DefaultText: "one from Let's Encrypt", TakesFile: true},
+			&cli.StringFlag{Name: "tls-key", Usage: "PEM `FILE` of the private key of --tls-cert", TakesFile: true},
+			root(),
+		},
 	}, {
 		Name: "invite", Usage: "give a person access to a fleet", ArgsUsage: "NAME", Description: inviteHelp, Action: onMachine(a.runInvite),
 		Flags: []cli.Flag{
@@ -94,6 +120,13 @@ func (a *app) teamCommands() []*cli.Command {
 	}, {
 		Name: "revoke", Usage: "take a person's access away", ArgsUsage: "NAME", Description: revokeHelp, Action: onMachine(a.runRevoke),
 		Flags: []cli.Flag{&cli.StringFlag{Name: "fleet", Usage: "only in the fleet `NAME`", DefaultText: "every fleet"}, root()},
+	}, {
+		Name: "people", Usage: "list who has access", Description: peopleHelp, Action: onMachine(a.runPeople),
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "fleet", Usage: "only the fleet `NAME`", DefaultText: "every fleet"},
+			&cli.BoolFlag{Name: "json", Usage: "print one JSON object per line"},
+			root(),
+		},
 	}}
 	for _, c := range commands {
 		c.Metadata = map[string]any{cmdline.OwnWarnings: true} // see onMachine
@@ -108,7 +141,7 @@ func onMachine(run func(*cli.Command, team.Machine) error) cli.ActionFunc {
 		if repeated := cmdline.Conflicting(cmd); len(repeated) > 0 {
 			return cmdline.UsageError{Err: fmt.Errorf("--%s is given more than once", repeated[0])}
 		}
-		if err := cmdline.NotEmpty(cmd, "root", "fleet", "address"); err != nil {
+		if err := cmdline.NotEmpty(cmd, "root", "fleet", "address", "tls-cert", "tls-key"); err != nil {
 			return cmdline.UsageError{Err: err}
 		}
 		root := cmd.String("root")
@@ -130,11 +163,11 @@ func (a *app) runInit(cmd *cli.Command, m team.Machine) error {
 	if cmd.NArg() > 0 {
 		return cmdline.UsageError{Err: fmt.Errorf("%w; give the host name with --domain", cmdline.NoArguments(cmd))}
 	}
-	domains, err := team.ParseDomain(cmd.String("domain"))
-	if err != nil {
-		return cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
+	setUp, note := initWithACME, acmeNote
+	if cmd.IsSet("tls-cert") || cmd.IsSet("tls-key") {
+		setUp, note = initWithCertificate, ownNote
 	}
-	setup, err := m.Init(domains)
+	setup, err := setUp(cmd, m)
 	if err != nil {
 		return err
 	}
@@ -145,8 +178,43 @@ func (a *app) runInit(cmd *cli.Command, m team.Machine) error {
 	for _, path := range setup.Wrote {
 		fmt.Fprintln(a.Stdout, "Wrote", path)
 	}
-	_, err = fmt.Fprintf(a.Stdout, nextSteps, setup.TokenFile, setup.URL)
+	_, err = fmt.Fprintf(a.Stdout, nextSteps, setup.TokenFile, setup.URL, note)
 	return err
+}
+
+func initWithACME(cmd *cli.Command, m team.Machine) (team.Setup, error) {
+	domains, err := team.ParseDomain(cmd.String("domain"))
+	if err != nil {
+		return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
+	}
+	return m.Init(domains)
+}
+
+func initWithCertificate(cmd *cli.Command, m team.Machine) (team.Setup, error) {
+	hosts, err := team.ParseHosts(cmd.String("domain"))
+	if err != nil {
+		return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
+	}
+	var paths [2]string
+	for i, flag := range []string{"tls-cert", "tls-key"} {
+		paths[i], err = relayPath(cmd.String(flag), m)
+		if err != nil {
+			return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flag, err)}
+		}
+	}
+	return m.InitWithCertificate(hosts, team.Certificate{File: paths[0], KeyFile: paths[1]})
+}
+
+// relayPath returns the path at which the relay finds a file. It keeps symbolic
+// links, which a renewal may point elsewhere.
+func relayPath(path string, m team.Machine) (_ string, err error) {
+	if path == "" {
+		return "", errors.New("is missing; give both --tls-cert and --tls-key, which may be the same file")
+	}
+	if m.Root == "/" && !filepath.IsAbs(path) {
+		path, err = filepath.Abs(path)
+	}
+	return path, cmp.Or(err, team.CheckPath(path))
 }
 
 func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
@@ -163,14 +231,15 @@ func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	invitation, err := m.Invite(person, strings.TrimRight(cmd.String("address"), "/"))
+	invitation, warnings, err := m.Invite(person, strings.TrimRight(cmd.String("address"), "/"))
 	if err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(a.Stdout, invitation.Encode()); err != nil {
-		_, undoing := m.Revoke(person.Name, person.Fleet) // nobody has the tokens
+		_, _, undoing := m.Revoke(person.Name, person.Fleet) // nobody has the tokens
 		return errors.Join(err, undoing)
 	}
+	cmdline.Warn(cmd, warnings...)
 	fmt.Fprintf(a.Stderr, invitedText, person.Name, invitation.URL)
 	return nil
 }
@@ -191,11 +260,12 @@ func (a *app) runRevoke(cmd *cli.Command, m team.Machine) error {
 	if cmd.NArg() != 1 || name == "" {
 		return cmdline.UsageError{Err: errors.New("revoke takes one name, as in: sluice revoke alice")}
 	}
-	fleets, err := m.Revoke(name, cmd.String("fleet"))
+	fleets, warnings, err := m.Revoke(name, cmd.String("fleet"))
 	if err != nil {
 		return err
 	}
 	slices.Sort(fleets)
 	_, err = fmt.Fprintf(a.Stdout, "%s no longer has access to %s.\n", name, strings.Join(fleets, ", "))
+	cmdline.Warn(cmd, warnings...)
 	return err
 }

@@ -5,11 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
 // R1321, R1323, R1325
@@ -32,16 +34,25 @@ func TestTeamCommands(t *testing.T) {
 		"init relay.sluice.test": "with --domain",
 		"init --domain https://relay.sluice.test":       "not a full host name",
 		"init --domain a.sluice.test --root /elsewhere": "--root is given more than once",
-		"invite alice":                                    "--fleet blue",
-		"invite alice bob --fleet blue":                   "one name",
-		"invite alice --fleet Blue":                       "--fleet: must be",
-		"invite alice --fleet blue --may all":             "--may: must list",
-		"invite alice --fleet b --address relay":          "--address: must be",
-		"invite alice --fleet b --address http://a.b":     "https://",
-		"invite a --fleet b --address http://a.localhost": "https://",
-		"revoke":                           "one name",
-		"revoke alice --fleet=":            "--fleet is empty",
-		"revoke alice --fleet a --fleet b": "--fleet is given more than once",
+		"invite alice":                                        "--fleet blue",
+		"invite alice bob --fleet blue":                       "one name",
+		"invite alice --fleet Blue":                           "--fleet: must be",
+		"invite alice --fleet blue --may all":                 "--may: must list",
+		"invite alice --fleet b --address relay":              "--address: must be",
+		"invite alice --fleet b --address http://a.b":         "https://",
+		"invite a --fleet b --address http://a.localhost":     "https://",
+		"init --domain a.test --tls-cert /c":                  "--tls-key: is missing",
+		"init --domain a.test --tls-key /k":                   "--tls-cert: is missing",
+		"init --domain a.test --tls-cert= --tls-key=":         "--tls-cert is empty",
+		"init --domain a.test --tls-cert c --tls-key /k":      "--tls-cert: must be the absolute path",
+		"init --domain a.test --tls-cert /c --tls-key /k\\":   "--tls-key: must be UTF-8 without",
+		"init --domain *.a.test --tls-cert /c --tls-key /k":   "is not a host name",
+		"init --domain a.test:443 --tls-cert /c --tls-key /k": "is not a host name",
+		"init --tls-cert /c --tls-key /k":                     "--domain: give",
+		"people alice":                                        "alice",
+		"revoke":                                              "one name",
+		"revoke alice --fleet=":                               "--fleet is empty",
+		"revoke alice --fleet a --fleet b":                    "--fleet is given more than once",
 	} {
 		f(line, cmdline.ExitUsage, want)
 	}
@@ -74,4 +85,30 @@ func TestTeamCommands(t *testing.T) {
 	}
 	f("revoke alice", cmdline.ExitOK, "alice no longer has access to blue")
 	f("revoke alice", cmdline.ExitFailed, "wall (blue)")
+}
+
+// R1520, R1523, R1524
+func TestTeamWithItsOwnCertificate(t *testing.T) {
+	root := t.TempDir()
+	testcert.NewCA().Issue(time.Now().AddDate(0, 0, 1), "relay.sluice.test").Write(root)
+	f := func(line, stdout, stderr string) {
+		t.Helper()
+		o := run(t, nil, append(strings.Fields(line), "--root", root)...)
+		if o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, stdout) || !strings.Contains(o.Stderr, stderr) || strings.Contains(o.Stdout, "terms") {
+			t.Errorf("%s: want %q and %q, got %+v", line, stdout, stderr, o)
+		}
+	}
+	f("init --domain relay.sluice.test --tls-cert /cert.pem --tls-key /key.pem", "enable --now sluice-tls.socket", "--ca-file")
+	f("people", "", "Nobody is invited")
+	f("invite Dana.Ito --fleet blue", "sluice_invitation_", "sluice login https://relay.sluice.test\n")
+	f("invite dana.ito --fleet blue --may observe", "", `looks like "Dana.Ito" (blue)`)
+	f("invite 伊藤 --fleet bleu", "", "the fleet bleu is new; the others are blue\n")
+	f("people", `NAME      FLEET  MAY              ADAPTER  EXPIRES
+Dana.Ito  blue   observe,control  yes      never
+dana.ito  blue   observe          yes      never
+伊藤      bleu   observe,control  yes      never
+`, "look alike")
+	f("people --fleet bleu --json", `{"name":"伊藤","fleet":"bleu","may":["observe","control"],"adapter":true}`+"\n", "")
+	f("people --fleet red", "", `nobody is in the fleet "red"`)
+	f("revoke dana.ito", "dana.ito no longer", `still has access: "Dana.Ito" (blue)`)
 }

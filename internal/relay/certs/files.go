@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,24 @@ func WatchFiles(w *watch.Watcher, certFile, keyFile string) (*Files, error) {
 func CheckFiles(certFile, keyFile string) error {
 	_, err := WatchFiles(&watch.Watcher{Log: slog.New(slog.DiscardHandler)}, certFile, keyFile)
 	return err
+}
+
+// CheckPair returns the chain in certPEM, or why a relay that serves it with keyPEM
+// would be refused today by a client that dials one of the hosts.
+func CheckPair(certPEM, keyPEM []byte, hosts []string) (chain []*x509.Certificate, _ error) {
+	cert, err := parsePair(certPEM, keyPEM)
+	if err != nil {
+		return nil, err
+	}
+	for _, host := range hosts {
+		if err := cert.Leaf.VerifyHostname(host); err != nil {
+			return nil, err
+		}
+	}
+	if err := checkDates(cert.Leaf); err != nil {
+		return nil, err
+	}
+	return x509.ParseCertificates(slices.Concat(cert.Certificate...))
 }
 
 // GetCertificate implements tls.Config.GetCertificate, for any server name.

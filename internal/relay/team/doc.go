@@ -1,10 +1,12 @@
 // Package team sets up the packaged relay for a team, and lets people in and out.
-// It does the work of sluice init, invite and revoke.
+// It does the work of sluice init, invite, revoke and people.
 //
 // It only edits the files in /etc/sluice of a [Machine]. It never talks to the
 // relay or to systemd: the relay watches its access file (R604), and has no route
 // that changes grants. To find that file and the relay's address, the package reads
-// the environment files as the unit does.
+// the environment files as the unit does. Whether the relay can read a certificate,
+// it works out from owners, modes and what the unit hides, because a disk image has
+// no relay to ask.
 //
 // Invariants:
 //

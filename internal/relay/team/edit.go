@@ -15,40 +15,50 @@ import (
 
 // edit replaces the access file with what change makes of it (R1324).
 func (m Machine) edit(change func(_ auth.AccessText, env map[string]string) (auth.AccessText, error)) error {
-	notSetUp := fmt.Errorf("the settings in %q name no access file; first run: sluice init --domain NAME", m.path(configDir))
 	unlock, err := m.lock()
 	if errors.Is(err, fs.ErrNotExist) {
-		return notSetUp
+		return m.notSetUp()
 	} else if err != nil {
 		return err
 	}
 	defer unlock()
 
-	team, err := m.variables(teamFile)
+	access, env, err := m.readAccess()
 	if err != nil {
 		return err
+	}
+	access, err = change(access, env)
+	if err != nil {
+		return err
+	}
+	return m.replace(m.path(env[config.EnvAccess]), access.Bytes())
+}
+
+// readAccess returns the access file, and the relay's variables, which name it.
+func (m Machine) readAccess() (access auth.AccessText, env map[string]string, _ error) {
+	team, err := m.variables(teamFile)
+	if err != nil {
+		return access, nil, err
 	}
 	own, err := m.variables(ownFile)
 	if err != nil {
-		return err
+		return access, nil, err
 	}
-	env := environment(team, own)
+	env = environment(team, own)
 	if env[config.EnvAccess] == "" {
-		return notSetUp
+		return access, nil, m.notSetUp()
 	}
 	path := m.path(env[config.EnvAccess])
 	text, err := watch.Read(path)
 	if err != nil {
-		return &auth.TokenFileError{Path: path, Err: err}
+		return access, nil, &auth.TokenFileError{Path: path, Err: err}
 	}
-	access, err := auth.ParseAccessText(path, text)
-	if err == nil {
-		access, err = change(access, env)
-	}
-	if err != nil {
-		return err
-	}
-	return m.replace(path, access.Bytes())
+	access, err = auth.ParseAccessText(path, text)
+	return access, env, err
+}
+
+func (m Machine) notSetUp() error {
+	return fmt.Errorf("the settings in %q name no access file; first run: sluice init --domain NAME", m.path(configDir))
 }
 
 // replace gives a file new contents. It keeps owner, mode and symbolic links.

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -19,8 +18,7 @@ import (
 const teamText = `# The settings of a team's relay, from "sluice init". Those in sluice.env win.
 # To apply a change, run "systemctl restart sluice".
 
-# The certificate comes from Let's Encrypt, and port 443 from sluice-tls.socket.
-SLUICE_DOMAIN=%s
+%s
 SLUICE_ACCESS=` + accessFile + `
 SLUICE_SURFACES=aep
 SLUICE_HISTORY=1GiB
@@ -28,10 +26,31 @@ SLUICE_HISTORY=1GiB
 SLUICE_DELAY=250ms
 `
 
+const acmeText = `# The certificate comes from Let's Encrypt, and port 443 from sluice-tls.socket.
+SLUICE_DOMAIN=%s`
+
+// ownText names the port so that a relay without its socket fails, as it does with
+// ACME, instead of serving on 127.0.0.1:8443.
+const ownText = `# The relay reloads these files when they change. Port 443 comes from sluice-tls.socket.
+SLUICE_TLS_CERT=%s
+SLUICE_TLS_KEY=%s
+SLUICE_TLS_PORT=443
+# The address in invitations. Only "sluice invite" reads it.
+` + envURL + `=%s`
+
+// envURL has the address of a relay without SLUICE_DOMAIN. It lacks the prefix of
+// the relay's settings, because it is not one.
+const envURL = "TEAM_URL"
+
 const accessText = `# Who may use the relay. "sluice invite" adds grants and "sluice revoke" removes
 # them. You may edit this file too: access.toml.example shows the other keys.
 # The relay applies a change within a second.
 `
+
+var errNoHost = errors.New("give the relay's host name, such as relay.example.com")
+
+// identity lists the variables that come from init's flags.
+var identity = []string{config.EnvDomain, config.EnvTLSCert, config.EnvTLSKey, envURL}
 
 // unitDirs are where the unit may be, in the order in which systemd looks.
 var unitDirs = []string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
@@ -52,7 +71,7 @@ func ParseDomain(value string) ([]string, error) {
 		return nil, wrong.Err
 	}
 	if err == nil && len(cfg.TLS.Domains) == 0 {
-		err = errors.New("give the relay's host name, such as relay.example.com")
+		err = errNoHost
 	}
 	return cfg.TLS.Domains, err
 }
@@ -60,6 +79,31 @@ func ParseDomain(value string) ([]string, error) {
 // Init writes the files of a team's relay that are missing (R1321, R1322). The
 // domains are from [ParseDomain].
 func (m Machine) Init(domains []string) (Setup, error) {
+	return m.setUp(relayURL(domains[0]), fmt.Sprintf(acmeText, strings.Join(domains, ",")))
+}
+
+// InitWithCertificate is Init for a relay that serves its own certificate (R1520).
+// The hosts are from [ParseHosts].
+func (m Machine) InitWithCertificate(hosts []string, c Certificate) (Setup, error) {
+	warnings, err := m.checkCertificate(c, hosts)
+	if err != nil {
+		return Setup{}, err
+	}
+	url := relayURL(hosts[0])
+	s, err := m.setUp(url, fmt.Sprintf(ownText, c.File, c.KeyFile, url))
+	s.Warnings = append(s.Warnings, warnings...)
+	return s, err
+}
+
+func relayURL(host string) string {
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return "https://" + host
+}
+
+// setUp writes the missing files. tlsText is the part of team.env about TLS.
+func (m Machine) setUp(url, tlsText string) (Setup, error) {
 	if err := m.makeConfigDir(); err != nil {
 		return Setup{}, err
 	}
@@ -69,15 +113,15 @@ func (m Machine) Init(domains []string) (Setup, error) {
 	}
 	defer unlock()
 
-	text := fmt.Sprintf(teamText, strings.Join(domains, ","))
+	text := fmt.Sprintf(teamText, tlsText)
 	cfg, warnings, err := m.plan(parseVariables(text))
 	if err != nil {
 		return Setup{}, err
 	}
-	s := Setup{URL: "https://" + domains[0], TokenFile: cfg.TokenFile, Warnings: warnings}
+	s := Setup{URL: url, TokenFile: cfg.TokenFile, Warnings: warnings}
 	own := func(*os.File) error { return nil }
-	if group, ok := m.group(); ok {
-		own = func(f *os.File) error { return f.Chown(-1, group) }
+	if user, ok := m.serviceUser(); ok {
+		own = func(f *os.File) error { return f.Chown(-1, user.groups[0]) }
 	} else {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%q has no group sluice; the relay's user must be able to read these files", m.path("/etc/group")))
 	}
@@ -132,10 +176,15 @@ func (m Machine) plan(wanted map[string]string) (cfg config.Config, warnings []s
 			file = ownFile
 		}
 		differs := fmt.Sprintf("%q sets %s to %q, not %q", m.path(file), name, env[name], wanted[name])
+		value := env[name]
+		if name == config.EnvDomain {
+			value = strings.Join(cfg.TLS.Domains, ",")
+		}
 		switch {
-		case name == config.EnvDomain && strings.Join(cfg.TLS.Domains, ",") != wanted[name], name == config.EnvAccess && cfg.AccessFile == "":
+		case value == wanted[name]:
+		case slices.Contains(identity, name), name == config.EnvAccess && cfg.AccessFile == "":
 			return cfg, nil, fmt.Errorf("%s; init overwrites nothing, so edit that file", differs)
-		case name != config.EnvDomain && env[name] != wanted[name]:
+		default:
 			warnings = append(warnings, differs)
 		}
 	}
@@ -166,18 +215,6 @@ func (m Machine) unitReadsTeamFile() bool {
 		}
 	}
 	return false
-}
-
-// group returns the ID of the group that the unit runs the relay in.
-func (m Machine) group() (id int, ok bool) {
-	text, _ := os.ReadFile(m.path("/etc/group")) // without the file, there is no group
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Split(line, ":"); len(fields) > 2 && fields[0] == "sluice" {
-			id, err := strconv.Atoi(fields[2])
-			return id, err == nil
-		}
-	}
-	return 0, false
 }
 
 // newToken returns 260 random bits as text.

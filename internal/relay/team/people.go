@@ -1,64 +1,81 @@
 package team
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
-const (
-	// adapterSuffix ends the name of an adapter's grant. No person's name has a slash.
-	adapterSuffix = "/adapter"
-	// maxListedNames bounds the names in an error.
-	maxListedNames = 20
-)
-
-var personName = regexp.MustCompile(`^[\pL\pN][\pL\pM\pN._@+-]{0,59}$`)
-
 // NewPerson returns the grant of a person who is to be invited. The error is a
 // [*auth.FieldError].
 func NewPerson(name, fleet string, may []string) (*auth.Grant, error) {
-	if !personName.MatchString(name) {
+	if !validName(name) {
 		return nil, &auth.FieldError{Field: "name", Err: errors.New("must be 1 to 60 letters, digits or . _ @ + -, and start with a letter or digit")}
 	}
 	return auth.GrantSpec{Name: name, Fleet: fleet, May: may}.Grant()
 }
 
 // Invite adds a person's grant and her adapter's, and returns their tokens
-// (R1323). An empty address stands for the relay's first domain.
-func (m Machine) Invite(person *auth.Grant, address string) (auth.Invitation, error) {
-	i := auth.Invitation{URL: address, Token: newToken(), AdapterToken: newToken()}
-	err := m.edit(func(a auth.AccessText, env map[string]string) (_ auth.AccessText, err error) {
+// (R1323). An empty address stands for the one that init was given.
+func (m Machine) Invite(person *auth.Grant, address string) (i auth.Invitation, warnings []string, err error) {
+	i = auth.Invitation{URL: address, Token: newToken(), AdapterToken: newToken()}
+	err = m.edit(func(a auth.AccessText, env map[string]string) (_ auth.AccessText, err error) {
 		if slices.ContainsFunc(a.Grants(), grantsOf(person.Name, person.Fleet)) {
 			return a, fmt.Errorf("%[1]s is already in the fleet %[2]s; for a new invitation, first run: sluice revoke %[1]s --fleet %[2]s", person.Name, person.Fleet)
 		}
+		i.URL = cmp.Or(i.URL, defaultAddress(env))
 		if i.URL == "" {
-			domains, err := ParseDomain(env[config.EnvDomain])
-			if err != nil {
-				return a, fmt.Errorf("the relay has no valid %s, so give its address with --address", config.EnvDomain)
-			}
-			i.URL = "https://" + domains[0]
+			return a, fmt.Errorf("the relay has no valid %s, so give its address with --address", config.EnvDomain)
 		}
 		if _, err := auth.ParseInvitation(i.Encode()); err != nil {
 			return a, err
 		}
-		if a, err = a.With(i.Token, person.Name, person.Fleet, person.May); err != nil {
+		warnings = likelyTypos(a.Grants(), person)
+		a, err = a.With(i.Token, person.Name, person.Fleet, person.May)
+		if err != nil {
 			return a, err
 		}
 		return a.With(i.AdapterToken, person.Name+adapterSuffix, person.Fleet, auth.Publish)
 	})
-	return i, err
+	return i, warnings, err
+}
+
+// defaultAddress returns the relay's URL according to its variables, or "".
+func defaultAddress(env map[string]string) string {
+	if domains, err := ParseDomain(env[config.EnvDomain]); err == nil {
+		return relayURL(domains[0])
+	}
+	return env[envURL]
+}
+
+// likelyTypos returns warnings about a new person's name and fleet (R1523).
+func likelyTypos(grants []*auth.Grant, person *auth.Grant) (warnings []string) {
+	if others := lookAlikes(grants, person.Name); others != "" {
+		warnings = append(warnings, fmt.Sprintf("%s looks like %s, but is another name; revoking one leaves the other", spell(person.Name), others))
+	}
+	fleets := map[string]bool{}
+	for _, g := range grants {
+		fleets[g.Fleet] = true
+	}
+	if !fleets[person.Fleet] && person.Fleet != auth.DefaultFleet {
+		warning := fmt.Sprintf("the fleet %s is new", person.Fleet)
+		if len(fleets) > 0 {
+			warning += "; the others are " + list(fleets)
+		}
+		warnings = append(warnings, warning)
+	}
+	return warnings
 }
 
 // Revoke removes the grants of a person and of her adapter from a fleet, or from
 // all if fleet is "" (R1325). It returns the fleets that she has left.
-func (m Machine) Revoke(name, fleet string) (fleets []string, err error) {
+func (m Machine) Revoke(name, fleet string) (fleets, warnings []string, err error) {
 	hers := grantsOf(name, fleet)
 	err = m.edit(func(a auth.AccessText, _ map[string]string) (auth.AccessText, error) {
 		for _, g := range a.Grants() {
@@ -69,9 +86,12 @@ func (m Machine) Revoke(name, fleet string) (fleets []string, err error) {
 		if fleets == nil {
 			return a, notFound(a.Grants(), name, fleet)
 		}
+		if others := lookAlikes(a.Grants(), name); others != "" {
+			warnings = []string{fmt.Sprintf("a look-alike name still has access: %s; if that is the same person, revoke it too", others)}
+		}
 		return a.Without(hers)
 	})
-	return fleets, err
+	return fleets, warnings, err
 }
 
 func grantsOf(name, fleet string) func(*auth.Grant) bool {
@@ -86,15 +106,55 @@ func notFound(grants []*auth.Grant, name, fleet string) error {
 	if fleet != "" {
 		missing += fmt.Sprintf(" to the fleet %q", fleet)
 	}
+	if others := lookAlikes(grants, name); others != "" {
+		return fmt.Errorf("%s, but a look-alike name has access: %s", missing, others)
+	}
 	people := map[string]bool{}
 	for _, g := range grants {
-		people[fmt.Sprintf("%s (%s)", strings.TrimSuffix(g.Name, adapterSuffix), g.Fleet)] = true
+		people[fmt.Sprintf("%s (%s)", personOf(g), g.Fleet)] = true
 	}
-	names := slices.Sorted(maps.Keys(people))
-	if more := len(names) - maxListedNames; more > 0 {
-		names = append(names[:maxListedNames], fmt.Sprintf("and %d more", more))
-	} else if len(names) == 0 {
-		names = []string{"nobody"}
+	return fmt.Errorf("%s; the access file lists %s", missing, cmp.Or(list(people), "nobody"))
+}
+
+// Person is somebody's access to one fleet, as sluice people prints it (R1524).
+type Person struct {
+	Name    string    `json:"name"`
+	Fleet   string    `json:"fleet"`
+	May     []string  `json:"may"`     // empty if only her adapter has a grant
+	Adapter bool      `json:"adapter"` // her adapter has a grant
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+// People returns those with access to a fleet, or to any if fleet is "". Names
+// that look alike are next to each other.
+func (m Machine) People(fleet string) (people []Person, warnings []string, _ error) {
+	access, _, err := m.readAccess()
+	if err != nil {
+		return nil, nil, err
 	}
-	return fmt.Errorf("%s; the access file lists %s", missing, strings.Join(names, ", "))
+	grants := slices.DeleteFunc(access.Grants(), func(g *auth.Grant) bool { return fleet != "" && g.Fleet != fleet })
+	folded, named := map[string]string{}, map[[2]string]bool{}
+	for _, g := range grants {
+		folded[personOf(g)] = fold(personOf(g))
+		named[[2]string{g.Name, g.Fleet}] = true
+	}
+	for _, g := range grants {
+		p := Person{Name: personOf(g), Fleet: g.Fleet, May: []string{}, Expires: g.Expires}
+		p.Adapter = named[[2]string{p.Name + adapterSuffix, p.Fleet}]
+		if g.Name == p.Name {
+			p.May = strings.Split(g.May.String(), ",")
+		} else if named[[2]string{p.Name, p.Fleet}] {
+			continue // her own grant stands for both
+		}
+		people = append(people, p)
+	}
+	slices.SortStableFunc(people, func(a, b Person) int {
+		return cmp.Or(cmp.Compare(folded[a.Name], folded[b.Name]), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Fleet, b.Fleet))
+	})
+	for i := 1; i < len(people); i++ {
+		if a, b := people[i-1].Name, people[i].Name; a != b && folded[a] == folded[b] {
+			warnings = append(warnings, fmt.Sprintf("%s and %s look alike, but are two names", spell(a), spell(b)))
+		}
+	}
+	return people, warnings, nil
 }

@@ -82,7 +82,13 @@ func invite(m Machine, name, fleet string) (auth.Invitation, error) {
 	if err != nil {
 		return auth.Invitation{}, err
 	}
-	return m.Invite(person, "")
+	i, _, err := m.Invite(person, "")
+	return i, err
+}
+
+func revoke(m Machine, name, fleet string) ([]string, error) {
+	fleets, _, err := m.Revoke(name, fleet)
+	return fleets, err
 }
 
 // grants returns the grants of an access file as "name fleet rights".
@@ -168,7 +174,7 @@ func TestARunningRelayFollowsInviteAndRevoke(t *testing.T) {
 	hers := r.Stream(t, "", relaytest.StreamOptions{Token: alice.Token})
 	his := r.Stream(t, "", relaytest.StreamOptions{Token: bob.Token})
 
-	_, err = m.Revoke("alice", "")
+	_, err = revoke(m, "alice", "")
 	fixture.NoError(t, err)
 	if last := hers.Block(); !strings.Contains(last.Raw, "token-revoked") {
 		t.Errorf("her stream ends with %q", last.Raw)
@@ -203,7 +209,7 @@ func TestR1324EditsKeepOwnerModeAndLink(t *testing.T) {
 	if info, err := old.Stat(); err != nil || info.Size() != int64(len(comment)) || len(grants(t, m.path(target))) != 2 {
 		t.Errorf("the link's target is not replaced by a rename: %v", err)
 	}
-	_, err = m.Revoke("alice", "blue")
+	_, err = revoke(m, "alice", "blue")
 	if got := contents(t, m)["/etc/sluice/link"]; err != nil || got != comment {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -252,8 +258,8 @@ func TestAFailedEditChangesNothing(t *testing.T) {
 		f(invite(m, "alice/adapter", "blue")):          "name: must be",
 		f(invite(installed(t), "bob", "blue")):         "sluice init",
 		f(invite(Machine{t.TempDir()}, "bob", "blue")): "sluice init",
-		f(m.Revoke("alcie", "")):                       "lists alice (blue)",
-		f(m.Revoke("alice", "green")):                  `no access to the fleet "green"`,
+		f(revoke(m, "alcie", "")):                      "lists alice (blue)",
+		f(revoke(m, "alice", "green")):                 `no access to the fleet "green"`,
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
@@ -268,7 +274,7 @@ func TestR1325RevokeTakesOneFleetOrAll(t *testing.T) {
 		fixture.NoError(t, err)
 	}
 	for _, c := range [][2]string{{"green", "green"}, {"", "blue red"}} {
-		if fleets, err := m.Revoke("alice", c[0]); err != nil || strings.Join(fleets, " ") != c[1] {
+		if fleets, err := revoke(m, "alice", c[0]); err != nil || strings.Join(fleets, " ") != c[1] {
 			t.Errorf("fleet %q: got %q, %v", c[0], fleets, err)
 		}
 	}

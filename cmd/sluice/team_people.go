@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/relay/team"
+)
+
+const peopleHelp = `Lists who has access, with fleet and rights. Run it as root on the relay's machine:
+
+   sluice people
+   sluice people --fleet blue --json
+
+It reads the access file, so it also shows grants that were written by hand, but
+not the operator's token or the holders of signed tokens. ADAPTER says whether
+the person's adapter has a token. It warns of names that look alike.
+
+Exit codes: 0 done, 1 failed, 78 usage.`
+
+func (a *app) runPeople(cmd *cli.Command, m team.Machine) error {
+	if err := cmdline.NoArguments(cmd); err != nil {
+		return err
+	}
+	people, warnings, err := m.People(cmd.String("fleet"))
+	if err != nil {
+		return err
+	}
+	var text []byte
+	switch {
+	case cmd.Bool("json"):
+		for _, p := range people {
+			line, err := json.Marshal(p)
+			if err != nil {
+				return err
+			}
+			text = append(termsafe.AppendJSON(text, line), '\n')
+		}
+	case len(people) > 0:
+		text = peopleTable(people, time.Now())
+	case cmd.IsSet("fleet"):
+		warnings = append(warnings, fmt.Sprintf("nobody is in the fleet %q", cmd.String("fleet")))
+	default:
+		_, _ = io.WriteString(a.Stderr, "Nobody is invited. To add somebody, run: sluice invite alice --fleet blue\n")
+	}
+	_, err = a.Stdout.Write(text)
+	cmdline.Warn(cmd, warnings...)
+	return err
+}
+
+// peopleTable aligns by columns on the screen, which text/tabwriter does not count.
+func peopleTable(people []team.Person, now time.Time) (text []byte) {
+	rows := [][5]string{{"NAME", "FLEET", "MAY", "ADAPTER", "EXPIRES"}}
+	for _, p := range people {
+		adapter, expires := "no", "never"
+		if p.Adapter {
+			adapter = "yes"
+		}
+		if !p.Expires.IsZero() {
+			expires = p.Expires.UTC().Format(time.RFC3339)
+			if !p.Expires.After(now) {
+				expires += " (expired)"
+			}
+		}
+		rows = append(rows, [5]string{render.Escape(p.Name), p.Fleet, cmp.Or(strings.Join(p.May, ","), "-"), adapter, expires})
+	}
+	var widths [4]int
+	for _, row := range rows {
+		for i := range widths {
+			widths[i] = max(widths[i], render.Columns(row[i]))
+		}
+	}
+	for _, row := range rows {
+		for i, width := range widths {
+			text = fmt.Appendf(text, "%s%*s", row[i], width-render.Columns(row[i])+2, "")
+		}
+		text = fmt.Appendln(text, row[len(widths)])
+	}
+	return text
+}
