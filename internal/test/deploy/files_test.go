@@ -52,8 +52,20 @@ func TestUnit(t *testing.T) {
 	if d, err := time.ParseDuration(strings.Join(stop, " ")); err != nil || d <= 10*time.Second {
 		t.Errorf("TimeoutStopSec %q (%v), want more than 10 s", stop, err)
 	}
-	// The code of a wrong setting; 2 is that of a crash.
-	want("RestartPreventExitStatus", "78")
+	// R1500: systemd never gives up on the service, which opens no socket by itself.
+	want("StartLimitIntervalSec", "0")
+	want("Restart", "on-failure")
+	want("Wants", "network-online.target")
+	for _, key := range []string{"RestartPreventExitStatus", "Requires", "Sockets", "Also"} {
+		if got := settings(unit, key); got != nil {
+			t.Errorf("%s: %q, want none", key, got)
+		}
+	}
+	for _, name := range []string{"sluice.socket", "sluice-tls.socket"} {
+		if got := settings(readDeploy(t, name), "WantedBy"); !slices.Equal(got, []string{"sockets.target sluice.service"}) {
+			t.Errorf("%s is wanted by %q", name, got)
+		}
+	}
 }
 
 // What the unit and its environment file set, or propose in a comment, exists,
