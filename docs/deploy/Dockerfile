@@ -1,5 +1,5 @@
-# Image of the sluice relay: one static binary and the certificate authorities,
-# run as an unprivileged user. From the top of the repository:
+# Image of the sluice relay: one static binary, its licenses and the certificate
+# authorities, run as an unprivileged user. From the top of the repository:
 #
 #   docker build -f docs/deploy/Dockerfile \
 #     --build-arg COMMIT="$(git rev-parse HEAD)" -t sluice .
@@ -34,9 +34,11 @@ ARG COMMIT=
 ARG TARGETARCH
 # Go finds the profile cmd/sluice/default.pgo by itself.
 RUN GOARCH=${TARGETARCH} go build -trimpath -buildvcs=false -ldflags "-s -X main.buildVersion=${VERSION} -X main.buildCommit=${COMMIT}" -o /sluice ./cmd/sluice && mkdir /data
+RUN GOARCH=${TARGETARCH} .ci/packaging/licenses >THIRD_PARTY_LICENSES
 
 FROM scratch
 COPY --from=build /sluice /sluice
+COPY --from=build /src/LICENSE /src/NOTICE /src/THIRD_PARTY_LICENSES /
 # For wss:// and https:// peers. To trust a private authority too, mount its
 # certificate as another file in /etc/ssl/certs.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt

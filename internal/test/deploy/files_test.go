@@ -181,6 +181,21 @@ func TestImageHasCertificateAuthorities(t *testing.T) {
 	}
 }
 
+// The final stage has the licenses, and the build gets the files that make them.
+func TestImageHasLicenses(t *testing.T) {
+	t.Parallel()
+	build, image, _ := strings.Cut(readDeploy(t, "Dockerfile"), "\nFROM scratch")
+	if !strings.Contains(build, " .ci/packaging/licenses >THIRD_PARTY_LICENSES\n") ||
+		!strings.Contains(image, "\nCOPY --from=build /src/LICENSE /src/NOTICE /src/THIRD_PARTY_LICENSES /\n") {
+		t.Error("the image lacks the licenses")
+	}
+	for _, name := range []string{"LICENSE", "NOTICE", ".ci/packaging/licenses"} {
+		if !strings.Contains(readDeploy(t, "Dockerfile.dockerignore"), "\n!"+name+"\n") {
+			t.Errorf("Dockerfile.dockerignore leaves out %s", name)
+		}
+	}
+}
+
 // The image is built as "make build" builds, by a Go that go.mod allows.
 func TestDockerfile(t *testing.T) {
 	t.Parallel()
