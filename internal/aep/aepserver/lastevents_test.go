@@ -217,6 +217,7 @@ func TestPagesWithoutHistory(t *testing.T) {
 	r.surface.MarkTime()
 	r.post(startOf("a", "new"))
 	r.get("/sessions?since=2999-01-01T00:00:00Z&limit=1", `"session":"new"`, `"more":false`)
+	r.get("/sessions?since=1999-01-01T00:00:00+00:00", `"session":"old"`) // R1554
 	r.get("/sessions?since=yesterday", " 400 ", "since must be")
 }
 
