@@ -68,7 +68,9 @@ func (f *follower) take(r *request, it *item, text []byte) error {
 	case isCursor:
 		f.moveTo(r, it.cursor)
 	case isCursorGap:
-		f.cursorGap(it.text)
+		if !r.muted {
+			f.cursorGap(it.text)
+		}
 		f.moveTo(r, it.cursor)
 	case isUp:
 		f.connected()
@@ -86,7 +88,8 @@ func (f *follower) take(r *request, it *item, text []byte) error {
 			f.sessionGap(it.session, it.at)
 		}
 	case isShed:
-		if f.notice(Notice{Kind: Shed, Count: it.n}); r.all {
+		f.notice(Notice{Kind: Shed, Count: it.n})
+		if r.all {
 			return errShed
 		}
 	case isClosing:

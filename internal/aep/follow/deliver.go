@@ -74,6 +74,10 @@ func (f *follower) takeEvent(r *request, text []byte, cursor string) error {
 	}
 	e, ok := f.parse(text)
 	switch {
+	case r.until != nil:
+		if ok && r.until(e) {
+			return errFound
+		}
 	case !ok:
 		f.malformed(text)
 	case r.muted:
@@ -93,7 +97,8 @@ func (f *follower) takeEvent(r *request, text []byte, cursor string) error {
 	}
 	f.moveTo(r, cursor)
 	if e.sequenced && !r.hasCursor() {
-		if f.dirty = true; len(r.from) > 0 && r.live {
+		f.dirty = true
+		if len(r.from) > 0 && r.live {
 			delete(f.positions.of, key{e.session, anySource}) // or each connection would start there
 		}
 		if f.positions.advance(e.key, e.at) && !f.saidForgotten {

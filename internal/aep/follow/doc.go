@@ -13,8 +13,9 @@
 //     source and session (position.go). If everything is wanted, it reads all
 //     that the relay holds again. Otherwise it resumes the newest positions that
 //     fit into one request, and reports that other sessions may be missing.
-//   - Positions become a cursor by reading the log once and leaving out what
-//     they cover. That converts a state file, and follows a relay's upgrade.
+//   - Positions become a cursor by reading the log and leaving out what they
+//     cover (convert.go). That converts a state file, and follows a relay's
+//     upgrade. Unless the past is wanted, it starts at the earliest position.
 //
 // Remembered events, positions and the size of an event are bounded.
 //

@@ -27,8 +27,9 @@ type follower struct {
 	start  request // that took the cursor from which Options.From goes on live
 
 	positions  positions
-	byPosition bool // events were read without a cursor, possibly in another run
-	fromLimit  int  // positions per request
+	byPosition bool      // events were read without a cursor, possibly in another run
+	fromLimit  int       // positions per request
+	alive      time.Time // see state.Alive
 
 	boot         string  // the relay's last boot ID
 	bootFromFile bool    // boot came from the state file
@@ -70,7 +71,7 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	if err := o.resolve(); err != nil {
 		return err
 	}
-	f := &follower{o: o, sink: markingSink{sink}, memory: newMemory(o.Remember), fromLimit: maxFrom, notBefore: o.NotBefore}
+	f := &follower{o: o, sink: markingSink{sink}, memory: newMemory(o.Remember), fromLimit: maxFrom, notBefore: o.NotBefore, alive: time.Now()}
 	if o.Since != "" {
 		f.notBefore, _ = ParseTime(o.Since)
 	}

@@ -47,8 +47,8 @@ func (f *follower) attempt(ctx context.Context) error {
 	case r.cursor != "":
 	case f.o.Since != "":
 		r.since = f.o.Since
-	case f.notBefore.Unix() > 0: // as an age, so that the relay's clock may differ
-		r.since = fmt.Sprintf("%ds", max(time.Since(f.notBefore), 0)/time.Second+1)
+	case f.notBefore.Unix() > 0:
+		r.since = ageOf(f.notBefore)
 	case f.o.All:
 		r.cursor = cursorStart
 	default:
@@ -56,6 +56,9 @@ func (f *follower) attempt(ctx context.Context) error {
 	}
 	return f.read(ctx, r)
 }
+
+// ageOf returns a time as an age, so that the relay's clock may differ. It rounds up.
+func ageOf(t time.Time) string { return fmt.Sprintf("%ds", max(time.Since(t), 0)/time.Second+1) }
 
 // hasCursors reports whether the relay's discovery document announces cursors.
 // Each attempt asks, because the relay may have been replaced.
@@ -80,15 +83,6 @@ func (f *follower) hasCursors(ctx context.Context) (bool, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	var discovery frame
 	return json.Unmarshal(body, &discovery) == nil && discovery.Capabilities.Experimental.Cursor, client.WithoutURL(err)
-}
-
-// convert replaces the positions with a cursor (R872).
-func (f *follower) convert(ctx context.Context) error {
-	err := f.read(ctx, &request{cursor: cmp.Or(f.cursor, cursorStart), covered: f.cover()})
-	if err == nil {
-		f.positions, f.byPosition, f.dirty = positions{}, false, true
-	}
-	return err
 }
 
 // startAtPositions replays Options.From. It takes its cursor first, so that no

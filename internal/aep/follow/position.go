@@ -143,14 +143,21 @@ func (f *follower) cover() *coverage {
 	return c
 }
 
+// positionOf returns a session's position, and whether it has one.
+func (c *coverage) positionOf(k key) (point, bool) {
+	upTo, ok := c.upTo[k]
+	if !ok {
+		upTo, ok = c.upTo[key{k.session, anySource}]
+	}
+	return upTo, ok
+}
+
 // check reports whether e was passed, and whether the replay has skipped from its
 // session's position to e. remembered says that e is known to be delivered.
 func (c *coverage) check(e *event, remembered bool) (passed, skips bool) {
-	upTo, ok := c.upTo[e.key]
+	upTo, ok := c.positionOf(e.key)
 	if !ok {
-		if upTo, ok = c.upTo[key{e.session, anySource}]; !ok {
-			return false, false
-		}
+		return false, false
 	}
 	exact, shown := c.exact[e.key]
 	if shown || len(c.exact) < 2*maxSessions {

@@ -30,6 +30,8 @@ type request struct {
 	named      bool // only the sessions that covered names are wanted
 	incomplete bool // sessions that from does not name may have events too
 
+	until func(event) bool // if set, a muted request ends at the first match
+
 	// Owned by the follower.
 	covered *coverage // nil unless it repeats what positions have passed
 	reached string    // the last cursor received

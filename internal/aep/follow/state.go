@@ -27,8 +27,9 @@ type state struct {
 	Boot string `json:"boot,omitempty"`
 	// Cursor is where to resume.
 	Cursor string `json:"cursor,omitempty"`
-	// Alive is set, to the time of writing, if events were read without a cursor.
-	// Sessions then has their positions, most recently active first.
+	// Alive is set if events were read without a cursor. Sessions then has their
+	// positions, most recently active first. Other sessions may have been missed
+	// since Alive, so it never advances.
 	Alive    time.Time    `json:"alive,omitzero"`
 	Sessions []stateTrack `json:"sessions,omitempty"`
 	// Recent has the newest identities, oldest first.
@@ -106,7 +107,8 @@ func (s *state) write(path string) error {
 func (f *follower) load(s *state) {
 	for _, st := range slices.Backward(s.Sessions) {
 		k := key{st.Session, st.Source}
-		if f.positions.advance(k, point{st.Epoch, st.Seq}); st.Unknown {
+		f.positions.advance(k, point{st.Epoch, st.Seq})
+		if st.Unknown {
 			f.positions.of[k].unknown = true
 		}
 		for _, a := range st.Above {
@@ -118,6 +120,9 @@ func (f *follower) load(s *state) {
 	}
 	f.cursor, f.byPosition, f.boot, f.bootFromFile = s.Cursor, !s.Alive.IsZero(), s.Boot, true
 	f.dated = s.Dated || f.byPosition
+	if f.byPosition {
+		f.alive = s.Alive
+	}
 	switch {
 	case f.o.NotBefore.IsZero() || s.NotBefore.IsZero():
 	case s.Filter == f.o.Filter:
@@ -140,7 +145,7 @@ func (f *follower) save() error {
 		s.NotBefore, s.Filter, s.Dated = f.notBefore, f.o.Filter, f.dated
 	}
 	if f.byPosition {
-		s.Alive = time.Now()
+		s.Alive = f.alive
 		for _, p := range f.positions.sorted() {
 			s.Sessions = append(s.Sessions, stateTrack{Session: p.session, Source: p.source, Unknown: p.unknown, Epoch: p.at.epoch, Seq: p.at.seq})
 		}
