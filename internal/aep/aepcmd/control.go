@@ -55,9 +55,10 @@ prints the decision: accepted or rejected.
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --option allow
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --values '{"1":"2"}'
 
---session takes a session's ID, a prefix of it, or its project. Without it, each
-command lists the sessions and open questions to choose from. Without --run,
-cancel stops the open run, or the subagents that have outlived the last one.
+--session takes a session's ID or its project. A prefix is enough only for a
+generated ID, such as a UUID or ULID. Without --session, each command lists the
+sessions and open questions to choose from. Without --run, cancel stops the open
+run, or the subagents that have outlived the last one.
 Without --attention, respond shows the one open question and asks.
 
 --filter lists the open sessions that have a matching event, asks, sends one
@@ -109,7 +110,7 @@ func (a *app) controlCommand() *cli.Command {
 
 // controlSubcommand builds a subcommand of control.
 func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.Command {
-	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "`NAME` of the session: its ID, a prefix of that, or its project"}}, flags...)
+	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "`NAME` of the session: its ID, its project, or a prefix of a generated ID"}}, flags...)
 	if typ != publish.TypeRespond {
 		flags = append(flags, &cli.StringFlag{Name: orderFilter, Usage: "send to each open session that has an event matching this `JSON` filter"})
 	}

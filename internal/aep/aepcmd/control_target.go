@@ -41,7 +41,7 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 	}
 	r, err := publish.Command(ctx, relay, first)
 	if errors.Is(err, publish.ErrUnclaimed) {
-		switch s, findErr := a.findSession(ctx, cmd, o.Session); {
+		switch s, findErr := a.findTarget(ctx, cmd, o.Session); {
 		case errors.Is(findErr, errNoSession), findErr == nil && s.Name == o.Session && s.Ended():
 		case findErr != nil:
 			return r, findErr
@@ -58,7 +58,8 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 
 // addressed returns o as a command to a listed session.
 func addressed(o publish.Order, s sessions.Session) publish.Order {
-	if o.Session = s.Name; !s.Ended() && !aep.OnlyReports(s.Name) {
+	o.Session = s.Name
+	if !s.Ended() && !aep.OnlyReports(s.Name) {
 		o.Reconnect = reconnectGrace
 	}
 	return o
@@ -91,7 +92,7 @@ func (a *app) runToCancel(ctx context.Context, cmd *cli.Command, s sessions.Sess
 
 // withOpenRun addresses a cancel to the run that runToCancel chooses.
 func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order) (publish.Order, error) {
-	s, err := a.findSession(ctx, cmd, o.Session)
+	s, err := a.findTarget(ctx, cmd, o.Session)
 	if err == nil {
 		o.Run, err = a.runToCancel(ctx, cmd, s)
 	}
@@ -110,7 +111,7 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	missing := func(why string) error {
 		return orderUsage(cmd, fmt.Errorf("--%s is missing, and %s", orderAttention, why))
 	}
-	s, err := a.findSession(ctx, cmd, o.Session)
+	s, err := a.findTarget(ctx, cmd, o.Session)
 	switch {
 	case errors.Is(err, errNoSession), err == nil && s.OpenQuestions == 0:
 		return o, a.offerSessions(ctx, cmd, cmp.Or(s.Name, o.Session), "--"+orderAttention+" is missing")
@@ -128,7 +129,8 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 		return o, missing("the question cannot be shown")
 	}
 	o = addressed(o, s)
-	switch o.Subject = open[0].ID; {
+	o.Subject = open[0].ID
+	switch {
 	case cmd.Bool(orderYes):
 		return o, nil
 	case !cmdline.CanAsk(cmd):

@@ -22,6 +22,7 @@ import (
 // cd1 in blog. ab2 accepts only answers.
 type steering struct {
 	t       *testing.T
+	addr    string
 	env     []string
 	stdin   io.Reader
 	targets map[string]*relaytest.ControlTarget
@@ -30,22 +31,28 @@ type steering struct {
 
 func newSteering(t *testing.T) *steering {
 	p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret)
-	s := &steering{t: t, env: []string{"SLUICE_URL=http://" + p.Addr, "AEP_TOKEN=" + cmdtest.Secret}, seq: 1000}
+	s := &steering{t: t, addr: p.Addr, env: []string{"SLUICE_URL=http://" + p.Addr, "AEP_TOKEN=" + cmdtest.Secret}, seq: 1000}
 	s.targets = map[string]*relaytest.ControlTarget{}
 	for _, a := range [][2]string{{"ab1", "shop"}, {"ab2", "shop"}, {"cd1", "blog"}} {
 		accepts := []string{"control.attention.respond", "control.cancel", "control.pause", aep.TypeInstruct}
 		if a[0] == "ab2" {
 			accepts = accepts[:1]
 		}
-		target, err := relaytest.StartControlTarget(relaytest.TargetConfig{Addr: p.Addr, Token: cmdtest.Secret, Session: a[0], Accepts: accepts})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = target.Close() })
-		s.targets[a[0]] = target
-		s.emit(a[0], "run.started", `"run":"r-`+a[0]+`","sluiceperson":"ann","sluiceproject":"`+a[1]+`"`)
+		s.startAgent(a[0], a[1], accepts...)
 	}
 	return s
+}
+
+// startAgent connects an agent that has an open run.
+func (s *steering) startAgent(session, project string, accepts ...string) {
+	s.t.Helper()
+	target, err := relaytest.StartControlTarget(relaytest.TargetConfig{Addr: s.addr, Token: cmdtest.Secret, Session: session, Accepts: accepts})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = target.Close() })
+	s.targets[session] = target
+	s.emit(session, "run.started", `"run":"r-`+session+`","sluiceperson":"ann","sluiceproject":"`+project+`"`)
 }
 
 // emit publishes an event whose ID is e1001, e1002 and so on.
@@ -81,11 +88,11 @@ func TestSessionsByShortName(t *testing.T) {
 	s.emit("old", "session.ended", `"sluiceproject":"blog"`)
 	s.emit("cd", "session.ended", `"sluiceproject":"other"`)
 	s.run("control pause --session blog", cmdline.ExitOK, "^accepted\n$", `"blog" is session cd1 in blog on laptop by ann\n$`)
-	s.run("control pause --json --session c", cmdline.ExitOK, `^\{.*control.accepted.*\}\n$`, "is session cd1")
+	s.run("control pause --json --session blog", cmdline.ExitOK, `^\{.*control.accepted.*\}\n$`, "is session cd1")
 	s.run("control pause --json --session cd", cmdline.ExitFailed, `^\{.*no-route.*\}\n$`, "no-route")
 	s.run("control cancel --session blog", cmdline.ExitOK, "^accepted\n$", "")
 	s.got("cd1", 3, `"run":"r-cd1"`)
-	for _, line := range []string{"control pause --session ab", "control cancel --session shop", "timeline shop"} {
+	for _, line := range []string{"timeline ab", "control cancel --session shop", "timeline shop"} {
 		s.run(line, cmdline.ExitUsage, "^$", `(?s)\nab2 .*\nab1 .*is ambiguous: it fits 2 sessions`)
 	}
 	s.got("ab1", 0, "")
@@ -93,6 +100,29 @@ func TestSessionsByShortName(t *testing.T) {
 	s.emit("ab1", "progress.status", `"subject":"paused"`)
 	s.run("sessions", cmdline.ExitOK, `^SESSION.* AGE +PROJECT +HOST +PERSON +LAST EVENT\nab1 +a +paused +0 +\w+ +shop +laptop +ann +progress`, "")
 	s.run("sessions --json", cmdline.ExitOK, `"state":"active".*"project":"shop","host":"laptop","person":"ann","run":"r-ab1","paused":true`, "")
+}
+
+// Covers R1550.
+func TestCommandMissesASessionWithALongerID(t *testing.T) {
+	const uuid = "ab2b8c1e-77aa-4d0e-9c55-0123456789ab.2"
+	s := newSteering(t)
+	s.emit("cd1", "attention.requested", pushQuestion)
+	const hint = `"cd" is only the start of "cd1"`
+	for _, command := range []string{"cancel --scope session", "cancel --run r-cd1", "pause", "resume", "say hello", "respond --attention e1004 --option allow"} {
+		s.run("control "+command+" --session cd", cmdline.ExitFailed, "^$", hint)
+	}
+	s.run("control cancel --session cd", cmdline.ExitUsage, "^$", hint)
+	s.run("control respond --session cd --option allow --yes", cmdline.ExitUsage, "^$", hint)
+	s.run("control pause --session ab", cmdline.ExitFailed, "^$", "no-route")
+	s.run("sessions delete cd", cmdline.ExitFailed, "", `no session "cd"`)
+	s.run("timeline cd", cmdline.ExitOK, "^session cd1 ", "")
+	s.got("cd1", 0, "")
+
+	s.startAgent(uuid, "docs", "control.cancel")
+	s.run("control cancel --session ab", cmdline.ExitUsage, "^$", "it fits 3 sessions")
+	s.run("sessions delete ab2b8c1e", cmdline.ExitFailed, "", "no session")
+	s.run("control cancel --session ab2b8c1e", cmdline.ExitOK, "^accepted\n$", "is session "+uuid)
+	s.got(uuid, 1, "control.cancel")
 }
 
 func TestControlByFilter(t *testing.T) {
@@ -179,17 +209,18 @@ func TestControlWithoutAList(t *testing.T) {
 	s.run("control pause --session cd --url "+front.URL, cmdline.ExitFailed, "^$", "no-route")
 }
 
+// Covers R1552.
 func TestForwardAnnouncesAQuestionOnce(t *testing.T) {
 	s, r := newSteering(t), newForwardRig(t, map[string]int{"e1005": http.StatusBadRequest})
 	s.env = append(s.env, r.env...)
 	const forward, again = "forward --no-follow --since all --rate 1000", `,"data":{"respond_via":["oob"]}`
 	s.emit("ab1", "attention.requested", pushQuestion)
 	s.emit("ab2", "attention.requested", pushQuestion)
-	s.run(forward, cmdline.ExitFailed, "", "could not deliver")
+	s.run(forward+" --format slack", cmdline.ExitFailed, "", "could not deliver")
 	s.emit("ab1", "attention.requested", `"cause":"e1004"`+again)
 	s.emit("ab2", "attention.requested", `"cause":"e1005"`+again)
-	s.run(forward, cmdline.ExitOK, "", `skipped attention.requested "e1006"`)
-	s.run(forward+" --type attention.* --session ab1", cmdline.ExitOK, "", "")
+	s.run(forward+" --format slack", cmdline.ExitOK, "", `skipped attention.requested "e1006"`)
+	s.run(forward+" --session ab1", cmdline.ExitOK, "", "")
 	if got := r.all(); got != "e1004 e1005 e1007 e1004 e1006" {
 		t.Errorf("received %s", got)
 	}

@@ -57,7 +57,7 @@ Network errors, 408, 425, 429 and 5xx are retried, as Retry-After asks. A
 redirect, 401, 403, 404, 405, 407 or 410 ends the command, and the next run
 retries the event. After any other 4xx, the event is set aside in
 FILE.undelivered, next to the state file. A 2xx whose body reports a failure
-is not a delivery.
+is not a delivery. For json, only "ok":false or "success":false reports one.
 
 Exit codes: 0 stopped by a signal, or --no-follow delivered everything;
 1 refused or failed; 78 invalid command line.`
@@ -130,12 +130,11 @@ func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 		if err != nil {
 			return o, fmt.Errorf("--%s %w", flagForwardBoard, err)
 		}
-		if o.Webhook = o.Webhook.WithBoard(board); dropped {
+		o.Webhook = o.Webhook.WithBoard(board)
+		if dropped {
 			o.Log("links have only the host and path of --" + flagForwardBoard + ", because the rest may hold a credential")
 		}
 	}
-	// A program that chose its events gets all that tail would print.
-	o.Repeats = o.Webhook.Format == "json" && slices.ContainsFunc([]string{flagTailType, flagTailSeverity, flagTailFilter}, cmd.IsSet)
 	if o.Interval, err = forwardInterval(cmd.String(flagForwardRate)); err != nil {
 		return o, err
 	}

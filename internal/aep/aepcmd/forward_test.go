@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -39,8 +40,11 @@ func newForwardRig(t *testing.T, refusals map[string]int) *forwardRig {
 
 // ServeHTTP gives each refusal once.
 func (r *forwardRig) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	var e struct{ ID string }
+	var e struct{ ID, Text string }
 	_ = json.NewDecoder(req.Body).Decode(&e)
+	if e.ID == "" { // Slack's format
+		e.ID = regexp.MustCompile(`\be\d{4}\b`).FindString(e.Text)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.received = append(r.received, e.ID+req.Header.Get("Authorization"))

@@ -23,14 +23,44 @@ var errNoSession = errors.New("no session")
 
 // findSession returns the one session that a name means: its ID, a prefix of that,
 // or its project. An ambiguous name is a usage error, after the candidates.
-func (a *app) findSession(ctx context.Context, cmd *cli.Command, name string) (s sessions.Session, err error) {
+func (a *app) findSession(ctx context.Context, cmd *cli.Command, name string) (sessions.Session, error) {
+	list, err := a.listFor(ctx, cmd, name)
+	if err != nil {
+		return sessions.Session{}, err
+	}
+	return a.chooseSession(cmd, list, name)
+}
+
+// findTarget is findSession for a command, where a prefix counts only for a
+// generated ID (R1550). Other IDs that start with the name still make it ambiguous.
+func (a *app) findTarget(ctx context.Context, cmd *cli.Command, name string) (sessions.Session, error) {
+	list, err := a.listFor(ctx, cmd, name)
+	if err != nil {
+		return sessions.Session{}, err
+	}
+	found := list.Named(name)
+	if len(found) > 0 && !slices.ContainsFunc(found, func(s sessions.Session) bool { return s.AnswersTo(name) }) {
+		fmt.Fprintf(a.Stderr, "%s: %q is only the start of %q; give the whole ID, unless it is a generated one such as a UUID\n",
+			cmd.FullName(), name, found[0].Name)
+		list = sessions.List{}
+	}
+	return a.chooseSession(cmd, list, name)
+}
+
+// listFor lists the sessions whose ID is name, or all if there are none.
+func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessions.List, error) {
 	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: name, Since: sinceEver, Limit: offeredSessions}, offerTimeout)
 	if err == nil && len(list.Sessions) == 0 {
 		list, err = a.fetchSessions(ctx, cmd, sessions.Query{Limit: sessions.MaxLimit}, sessionsTimeout)
 	}
 	if err != nil {
-		return s, fmt.Errorf("%w can be looked up: %w", errNoSession, err)
+		return list, fmt.Errorf("%w can be looked up: %w", errNoSession, err)
 	}
+	return list, nil
+}
+
+// chooseSession returns the one session of list that a name means.
+func (a *app) chooseSession(cmd *cli.Command, list sessions.List, name string) (s sessions.Session, err error) {
 	found := list.Named(name)
 	switch {
 	case len(found) == 0:

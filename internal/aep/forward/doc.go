@@ -11,8 +11,8 @@
 // Invariants:
 //
 //   - FORWARD-1: the state file passes an event only after the webhook accepted
-//     it or the file of undelivered events has it. A question that only repeats
-//     an accepted one is skipped.
+//     it or the file of undelivered events has it. Except in the json format, a
+//     question that only repeats an accepted one is skipped.
 //   - FORWARD-2: no error or log line holds the webhook's URL or token.
 //   - FORWARD-3: the webhook shares no client and no header with the relay, and
 //     its redirects are not followed.

@@ -24,8 +24,6 @@ type Options struct {
 	RetryFor time.Duration
 	// KeepGoing sets an event aside where a refusal would otherwise end Run.
 	KeepGoing bool
-	// Repeats also sends a question that asks an announced one again.
-	Repeats bool
 	// Log receives status lines that are safe for a terminal.
 	Log func(line string)
 }
@@ -71,7 +69,8 @@ type sender struct {
 func (s *sender) Event(text []byte) error {
 	e, _ := render.Parse(text)
 	name := client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID))
-	if !s.Repeats && s.announced.repeats(&e) {
+	// A program gets every selected event; a person is not asked twice (R1552).
+	if s.Webhook.Format != "json" && s.announced.repeats(&e) {
 		s.Log("skipped " + name + ": it repeats a question that was sent")
 		return nil
 	}
@@ -81,6 +80,9 @@ func (s *sender) Event(text []byte) error {
 		return err
 	case r.outcome == accepted:
 		s.Log("sent " + name)
+		if r.doubtful {
+			s.Log("warning: " + r.reason + `; that counts as delivered, unless the body has "ok":false or "success":false`)
+		}
 		if err := s.announced.add(&e); err != nil {
 			s.Log(fmt.Sprintf("after a restart, %s may be announced twice: %v", name, err))
 		}

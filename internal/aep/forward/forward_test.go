@@ -89,6 +89,29 @@ func TestAnswers(t *testing.T) {
 	}, "saved", 60)
 }
 
+// Covers R1551.
+func TestOwnWebhookMayAnswerAnything(t *testing.T) {
+	f := func(body string, sent, warns bool) {
+		t.Helper()
+		r := newRig(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusCreated)
+			_, _ = io.WriteString(w, body)
+		})
+		err := r.Event([]byte(question))
+		if err != nil || r.elapsed > 0 || r.incomplete == sent || strings.Contains(r.log, "warning: ") != warns || strings.Contains(r.log, secret) {
+			t.Errorf("%s: after %v: %q, %v", body, r.elapsed, r.log, err)
+		}
+	}
+	for _, body := range []string{`{"id":7,"error":"request timed out"}`, `{"error":{"message":"a"}}`, "Failure recorded in " + secret, "<html>"} {
+		f(body, true, true)
+	}
+	for _, body := range []string{"", "thanks", `{"id":7}`, `{"ok":true,"error":"a"}`, `{"data":{"ok":false}}`} {
+		f(body, true, false)
+	}
+	f(`{"ok":false}`, false, false)
+	f(`{"success":false,"error":"no such run"}`, false, false)
+}
+
 func TestRateLimit(t *testing.T) {
 	r := newRig(t, answers(200, 503, 200))
 	r.Interval = time.Hour

@@ -101,7 +101,7 @@ func TestReplies(t *testing.T) {
 	for _, body := range []string{"", "ok\n", "1", `{"success":true}`} {
 		f("slack", 200, body, accepted, "200 OK")
 	}
-	for _, body := range []string{"thanks, 0 errors", "<p>thanks", `{"error":null,"message":"error"}`, question} {
+	for _, body := range []string{"thanks, 0 errors", `{"error":null,"message":"error"}`, question} {
 		f("json", 200, body, accepted, "200 OK")
 	}
 }

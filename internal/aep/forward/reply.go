@@ -15,24 +15,43 @@ import (
 type reply struct {
 	reason string // neither concealed nor escaped; "" for a web page
 	failed bool   // it reports a failure, whatever the status is
+	// doubtful says that it only looks like a failure.
+	doubtful bool
 }
 
 // failureWords matches plain text that reports a failure.
 var failureWords = regexp.MustCompile(`(?i)^(error|failed|failure)\b|\bdelivery failed\b`)
 
-// readReply reads the answer to a message in the named format.
+// readReply reads the answer to a message in the named format. A webhook for json
+// is anybody's program, and may answer with what it has stored. So only an explicit
+// refusal is a failure there (R1551).
 func readReply(format string, body []byte) reply {
 	body = bytes.TrimSpace(body)
 	var object map[string]any
+	var r reply
 	if json.Unmarshal(body, &object) == nil && object != nil {
-		return readObject(object)
+		r = readObject(object)
+	} else {
+		r = readText(format, string(body))
 	}
-	text := string(body)
+	if format == "json" && !refuses(object) {
+		r.doubtful = r.failed
+		r.failed = false
+	}
+	return r
+}
+
+// refuses reports whether an object says that the request has failed. It may be nil.
+func refuses(object map[string]any) bool { return object["ok"] == false || object["success"] == false }
+
+// readText reads a body that is not a JSON object.
+func readText(format, text string) reply {
 	if strings.HasPrefix(text, "<") { // a login page, or a proxy's error
-		return reply{failed: format != "json"}
+		return reply{failed: true}
 	}
 	r := reply{failed: failureWords.MatchString(text)}
-	if r.reason, _, _ = strings.Cut(text, "\n"); format == "slack" && text != "" {
+	r.reason, _, _ = strings.Cut(text, "\n")
+	if format == "slack" && text != "" {
 		// Slack and Mattermost confirm with "ok", and Teams with "1".
 		r.failed = !strings.EqualFold(strings.Trim(text, `"`), "ok") && text != "1"
 	}
@@ -46,7 +65,7 @@ func readObject(object map[string]any) reply {
 	problem := cmp.Or(text(object, "error"), text(nested, "message"))
 	r := reply{
 		reason: client.Join(problem, cmp.Or(text(object, "message"), text(object, "description"), text(object, "detail"))),
-		failed: object["ok"] == false || object["success"] == false || problem != "" && object["ok"] != true && object["success"] != true,
+		failed: refuses(object) || problem != "" && object["ok"] != true && object["success"] != true,
 	}
 	if code, ok := object["code"].(float64); ok && r.reason != "" {
 		r.reason += "; code " + strconv.FormatFloat(code, 'f', -1, 64)

@@ -113,6 +113,7 @@ func outcomeOf(status int) outcome {
 type result struct {
 	outcome    outcome
 	reason     string // safe to log
+	doubtful   bool   // accepted, but the answer looks like a failure
 	retryAfter time.Duration
 }
 
@@ -134,10 +135,14 @@ func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result
 	if outcome == accepted && said.failed {
 		outcome, reason = said.outcome(), reason+", but does not confirm the delivery"
 	}
-	if said.reason != "" && outcome != accepted {
+	doubtful := outcome == accepted && said.doubtful
+	if doubtful {
+		reason += " with a body that looks like a failure"
+	}
+	if said.reason != "" && (outcome != accepted || doubtful) {
 		reason += " (" + w.conceal(said.reason) + ")"
 	}
-	return result{outcome, reason, client.RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
+	return result{outcome, reason, doubtful, client.RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
 }
 
 func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (*http.Response, error) {

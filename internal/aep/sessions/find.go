@@ -1,8 +1,10 @@
 package sessions
 
 import (
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -23,6 +25,24 @@ func (l List) Named(name string) []Session {
 		return steered
 	}
 	return matches.Sessions
+}
+
+// generatedID matches a UUID, a ULID or a long hexadecimal number at the start of an
+// ID, up to any suffix. It is compiled on first use, because every hook starts this program.
+var generatedID = sync.OnceValue(func() *regexp.Regexp {
+	const uuid, ulid, hex = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `[0-7][0-9a-hjkmnp-tv-z]{25}`, `[0-9a-f]{32,}`
+	return regexp.MustCompile(`(?i)^(` + uuid + `|` + ulid + `|` + hex + `)(?:$|[^0-9a-z])`)
+})
+
+// AnswersTo reports whether a command for this name may go to s (R1550). A prefix
+// of a chosen ID may be the whole ID of another session, as build-12 is of build-123.
+// The same holds for the suffix of a generated ID, and for a mere number.
+func (s Session) AnswersTo(name string) bool {
+	if s.Name == name || s.Project == name {
+		return true
+	}
+	match := generatedID().FindStringSubmatch(s.Name)
+	return match != nil && strings.HasPrefix(match[1], name) && strings.Trim(match[1], "0123456789") != ""
 }
 
 func (l List) where(match func(Session) bool) (found []Session) {
