@@ -149,7 +149,7 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 		return fmt.Errorf("doctor: interrupted: %w", err)
 	}
 	if asJSON {
-		enc := json.NewEncoder(a.Stdout)
+		enc := json.NewEncoder(a.JSONOut())
 		enc.SetIndent("", "  ")
 		enc.SetEscapeHTML(false)
 		if err := enc.Encode(report); err != nil {

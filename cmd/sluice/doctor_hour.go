@@ -18,7 +18,11 @@ func (a *app) runLastHour(ctx context.Context, o doctor.Options, asJSON bool) er
 	}
 	report, err := doctor.ReadLastHour(ctx, o)
 	if report != nil {
-		if err := writeLastHour(a.Stdout, report, asJSON); err != nil {
+		out := a.Stdout
+		if asJSON {
+			out = a.JSONOut()
+		}
+		if err := writeLastHour(out, report, asJSON); err != nil {
 			return fmt.Errorf("doctor: %w: %w", errUnwritten, err)
 		}
 	}

@@ -48,7 +48,7 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 	case err != nil:
 		return err
 	case cmd.Bool("json"):
-		return json.NewEncoder(a.Stdout).Encode(status)
+		return json.NewEncoder(a.JSONOut()).Encode(status)
 	}
 	a.printAdapterStatus(dir, status)
 	return nil

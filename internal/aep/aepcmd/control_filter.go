@@ -155,7 +155,7 @@ func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay
 func (a *app) printReport(cmd *cli.Command, s sessions.Session, r orderReport) {
 	if cmd.Bool(orderJSON) {
 		text, _ := json.Marshal(r) // strings cannot fail
-		fmt.Fprintf(a.Stdout, "%s\n", termsafe.AppendJSON(nil, text))
+		fmt.Fprintf(a.JSONOut(), "%s\n", termsafe.AppendJSON(nil, text))
 		return
 	}
 	fmt.Fprintf(a.Stdout, "%s: %s\n", describeSession(s), client.Join(client.Join(r.Result, r.End), r.Reason))

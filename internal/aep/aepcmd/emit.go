@@ -177,7 +177,7 @@ func (a *app) printCommand(text []byte) {
 		return // the relay routes JSON only
 	}
 	b.WriteByte('\n')
-	_, _ = a.Stdout.Write(b.Bytes()) // stdout may be closed
+	_, _ = a.JSONOut().Write(b.Bytes()) // stdout may be closed
 }
 
 func (e *emission) send(ctx context.Context, cmd *cli.Command, name string) error {

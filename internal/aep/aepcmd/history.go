@@ -155,7 +155,7 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	defer log.Close()
-	out := bufio.NewWriterSize(a.Stdout, 64<<10)
+	out := bufio.NewWriterSize(a.JSONOut(), 64<<10)
 	var incomplete error
 	err = history.Export(ctx, log, sel, func(r *history.Record) error {
 		_, err := out.Write(append(cmdline.AppendJSON(out.AvailableBuffer(), r.Text), '\n'))

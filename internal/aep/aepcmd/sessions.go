@@ -180,7 +180,7 @@ func (a *app) printSessionsJSON(list sessions.List) error {
 		}
 		out = append(termsafe.AppendJSON(out, text), '\n')
 	}
-	_, err := a.Stdout.Write(out)
+	_, err := a.JSONOut().Write(out)
 	return err
 }
 

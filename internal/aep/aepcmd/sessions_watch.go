@@ -75,10 +75,12 @@ func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 		l.down = false
 		fmt.Fprintln(l.env.Stderr, "sluice sessions: connected")
 	}
-	var out []byte
 	if l.json {
-		out = append(termsafe.AppendJSON(nil, cmdline.AppendJSON(nil, f.Text)), '\n')
-	} else if out, err = l.changes(f, time.Now()); len(out) == 0 {
+		_, err = l.env.JSONOut().Write(append(termsafe.AppendJSON(nil, cmdline.AppendJSON(nil, f.Text)), '\n'))
+		return err
+	}
+	out, err := l.changes(f, time.Now())
+	if len(out) == 0 {
 		return err
 	}
 	_, err = l.env.Stdout.Write(out)

@@ -80,7 +80,8 @@ with one relay and one tail at a time. It may start empty and may be a
 bind-mounted file. If emitters resend, tail skips the last 4,096 events that
 earlier runs printed. If tail is killed, the next run repeats the last second
 of output. A state file of an older release is converted: tail reads the
-relay's log once, and prints all that the file does not mark as seen.
+relay's log, and prints all that the file does not mark as seen. If it follows
+only live events, it leaves out what precedes the file's earliest position.
 
 Exit codes: 0 stopped by a signal or a closed pipe, or --no-follow finished;
 1 refused or failed; 78 invalid command line. An unreachable relay is retried
@@ -217,9 +218,9 @@ func (a *app) tailSink(cmd *cli.Command) *cmdline.TailOutput[[]byte, follow.Noti
 	o := cmdline.NewTailOutput[[]byte, follow.Notice](a.Env, cmd, cmd.Bool(flagTailUTC))
 	o.Format = func(dst, text []byte) []byte { return render.Lines(dst, text, o.Look) }
 	if cmd.Bool(flagTailJSON) {
-		o.Format = func(dst, text []byte) []byte {
+		o.UseJSON(func(dst, text []byte) []byte {
 			return append(bytes.TrimSuffix(cmdline.AppendJSON(dst, text), []byte("\n")), '\n')
-		}
+		})
 	}
 	return o
 }

@@ -109,7 +109,7 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	}
 	t := b.Timeline()
 	if cmd.Bool(flagTimelineJSON) {
-		out := json.NewEncoder(a.Stdout)
+		out := json.NewEncoder(a.JSONOut())
 		out.SetEscapeHTML(false)
 		return out.Encode(t)
 	}

@@ -146,7 +146,7 @@ func (v *validation) print(p validate.Problem) {
 	if v.json {
 		text, err := json.Marshal(p)
 		if err == nil {
-			_, err = v.Stdout.Write(append(text, '\n'))
+			_, err = v.JSONOut().Write(append(text, '\n'))
 		}
 		v.printed = err
 		return

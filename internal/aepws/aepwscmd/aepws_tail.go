@@ -12,7 +12,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
-	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 // Flags of aepws tail.
@@ -172,21 +171,14 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 
 func (a *app) aepwsSink(cmd *cli.Command) *cmdline.TailOutput[*aepwsclient.Event, aepwsclient.Notice] {
 	o := cmdline.NewTailOutput[*aepwsclient.Event, aepwsclient.Notice](a.Env, cmd, true)
-	line := func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, o.Look) }
+	o.Format = func(dst []byte, e *aepwsclient.Event) []byte { return append(aepwsclient.Line(dst, e, o.Look), '\n') }
 	if cmd.Bool(flagAEPWSJSON) {
-		line = aepwsJSON(o.OnTerminal)
+		o.UseJSON(aepwsJSON)
 	}
-	o.Format = func(dst []byte, e *aepwsclient.Event) []byte { return append(line(dst, e), '\n') }
 	return o
 }
 
-// aepwsJSON returns the --json format. On a terminal it escapes control
-// characters.
-func aepwsJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
-	return func(dst []byte, e *aepwsclient.Event) []byte {
-		if !onTerminal {
-			return cmdline.AppendJSON(dst, e.Text)
-		}
-		return termsafe.AppendJSON(dst, cmdline.AppendJSON(nil, e.Text))
-	}
+// aepwsJSON is the --json format.
+func aepwsJSON(dst []byte, e *aepwsclient.Event) []byte {
+	return append(cmdline.AppendJSON(dst, e.Text), '\n')
 }

@@ -96,19 +96,15 @@ func TestAEPWSRefused(t *testing.T) {
 	}
 }
 
-// With --json an event is printed as it was delivered, on one line; on a
-// terminal without what that would act on.
+// With --json an event is printed as it was delivered, on one line.
 func TestAEPWSJSON(t *testing.T) {
 	text := []byte("{\n\"payload\": 1.10,\"x\":\"\u202e\u009b\"}")
 	e := &aepwsclient.Event{Text: text}
-	if got := aepwsJSON(false)([]byte("_"), e); string(got) != "_{\"payload\":1.10,\"x\":\"\u202e\u009b\"}" {
+	if got := aepwsJSON([]byte("_"), e); string(got) != "_{\"payload\":1.10,\"x\":\"\u202e\u009b\"}\n" {
 		t.Errorf("%q", got)
 	}
-	if got := aepwsJSON(true)([]byte("_"), e); string(got) != `_{"payload":1.10,"x":"\u202e\u009b"}` {
-		t.Errorf("terminal: %q", got)
-	}
 	one := bytes.ReplaceAll(text, []byte("\n"), nil)
-	if got := aepwsJSON(false)(nil, &aepwsclient.Event{Text: one}); !bytes.Equal(got, one) {
+	if got := aepwsJSON(nil, &aepwsclient.Event{Text: one}); string(got) != string(one)+"\n" {
 		t.Errorf("changed: %q", got)
 	}
 }

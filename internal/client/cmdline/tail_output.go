@@ -28,7 +28,7 @@ type TailOutput[E any, N fmt.Stringer] struct {
 	// Format appends the output for an event, including any newline.
 	Format     func(dst []byte, event E) []byte
 	Look       render.Options
-	OnTerminal bool
+	onTerminal bool
 	out        *bufio.Writer
 	line       []byte
 	quiet      *time.Timer   // prints the hint of ExplainSilence; nil after EndSilence
@@ -38,9 +38,15 @@ type TailOutput[E any, N fmt.Stringer] struct {
 // NewTailOutput returns an output whose Format the caller must set.
 func NewTailOutput[E any, N fmt.Stringer](e *Env, cmd *cli.Command, utc bool) *TailOutput[E, N] {
 	return &TailOutput[E, N]{
-		env: e, command: cmd.FullName(), Look: Look(e.Stdout, utc), OnTerminal: Terminal(e.Stdout) != nil,
+		env: e, command: cmd.FullName(), Look: Look(e.Stdout, utc), onTerminal: Terminal(e.Stdout) != nil,
 		out: bufio.NewWriterSize(e.Stdout, 64<<10),
 	}
+}
+
+// UseJSON sets a Format whose output is JSON. Call it before the first event.
+func (o *TailOutput[E, N]) UseJSON(format func(dst []byte, event E) []byte) {
+	o.Format = format
+	o.out.Reset(o.env.JSONOut())
 }
 
 // ExplainSilence prints a hint unless an event, a notice or EndSilence comes
@@ -85,7 +91,7 @@ func (o *TailOutput[E, N]) Notice(n N) {
 
 // Flush writes the buffered lines and picks up a change of the terminal's width.
 func (o *TailOutput[E, N]) Flush() error {
-	if o.OnTerminal {
+	if o.onTerminal {
 		o.Look.Width = Look(o.env.Stdout, true).Width
 	}
 	return o.out.Flush()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 // Terminal returns the file behind w if it is a terminal that interprets escape
@@ -21,6 +22,16 @@ func Terminal(w io.Writer) *os.File {
 		return nil
 	}
 	return f
+}
+
+// JSONOut returns standard output for a command that prints JSON. On a terminal it
+// escapes control and direction characters; a pipe or file gets every byte (R1555).
+func (e *Env) JSONOut() io.Writer {
+	f, ok := e.Stdout.(*os.File)
+	if ok && (isatty.IsTerminal(f.Fd()) || isatty.IsCygwinTerminal(f.Fd())) {
+		return &termsafe.JSONWriter{Out: f}
+	}
+	return e.Stdout
 }
 
 // Height returns how many lines the terminal behind w has, 0 if that is unknown.

@@ -164,7 +164,7 @@ func (a *app) frameSink(cmd *cli.Command) frameSink {
 	case cmd.Bool(flagFirehoseRaw):
 		o.Format = rawFrame
 	case cmd.Bool(flagFirehoseJSON):
-		o.Format = jsonFrames()
+		o.UseJSON(jsonFrames())
 	default:
 		o.Format = func(dst []byte, f scannedFrame) []byte {
 			if kind := f.Kind(); kind == firehose.KindInfo || kind == firehose.KindError {

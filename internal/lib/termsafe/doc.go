@@ -7,7 +7,8 @@
 //     or must stay short.
 //   - AppendEscape writes a Go escape, for lines that people read. The Pen of
 //     internal/client/render adds colour and width to it.
-//   - AppendJSON writes a JSON escape, so the text decodes to the same value.
+//   - AppendJSON and JSONWriter write a JSON escape, so the text decodes to the
+//     same value. Commands get the writer from cmdline.Env.JSONOut.
 //
-// The package has no state and imports only the standard library.
+// The package has no shared state and imports only the standard library.
 package termsafe

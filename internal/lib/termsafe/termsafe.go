@@ -1,10 +1,8 @@
 package termsafe
 
 import (
-	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -73,28 +71,4 @@ func AppendEscape(dst []byte, r rune, size int, first byte) []byte {
 		dst = append(dst, hexDigits[r>>shift&15])
 	}
 	return dst
-}
-
-// AppendJSON appends JSON text with its control and invisible characters escaped
-// (\u202e). The text must be valid JSON, whose ASCII controls are escaped already.
-func AppendJSON(dst, text []byte) []byte {
-	done := 0
-	for at := 0; at < len(text); {
-		if text[at] < utf8.RuneSelf {
-			at++
-			continue
-		}
-		r, size := utf8.DecodeRune(text[at:])
-		if unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) {
-			dst = append(dst, text[done:at]...)
-			if high, low := utf16.EncodeRune(r); high != utf8.RuneError {
-				dst = fmt.Appendf(dst, `\u%04x\u%04x`, high, low)
-			} else {
-				dst = fmt.Appendf(dst, `\u%04x`, r)
-			}
-			done = at + size
-		}
-		at += size
-	}
-	return append(dst, text[done:]...)
 }

@@ -149,7 +149,7 @@ func (r *deviceRun) printManifest(m *synccrypt.Manifest) error {
 		return err
 	}
 	row[len(row)-1] = ',' // joins the two objects
-	return printJSON(r.out, json.RawMessage(append(row, aliases[1:]...)))
+	return printJSON(r.jsonOut(), json.RawMessage(append(row, aliases[1:]...)))
 }
 
 // contentType detects a file's type from its name or its first bytes, and

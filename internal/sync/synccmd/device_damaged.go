@@ -74,7 +74,7 @@ type damagedEvent struct {
 
 func (r *deviceRun) printDamaged(e devicestore.Damaged) error {
 	if r.cmd.Bool(flagDeviceJSON) {
-		return json.NewEncoder(r.out).Encode(damagedEvent{
+		return json.NewEncoder(r.jsonOut()).Encode(damagedEvent{
 			Event: e.Event, Relay: e.Relay, Reason: e.Reason, FirstAt: e.FirstAt, Retries: e.Tries, Gone: e.Gone, Accepted: e.Accepted,
 		})
 	}

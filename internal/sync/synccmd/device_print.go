@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
@@ -36,7 +34,7 @@ type rowJSON struct {
 
 // rowPrinter returns a function that formats a row, including the newline. Its
 // result is valid until the next call. With change, JSON includes the change
-// number.
+// number. With asJSON, it prepares r.out for JSON.
 func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte {
 	var line []byte
 	if !asJSON {
@@ -49,6 +47,7 @@ func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte
 			return line
 		}
 	}
+	r.jsonOut()
 	return func(row devicestore.Row) []byte {
 		o := rowJSON{Table: row.Table, ID: row.ID, HLC: row.HLC, Deleted: row.Deleted, Row: row.Data}
 		if row.Schema > 1 {
@@ -63,7 +62,7 @@ func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte
 		if enc.Encode(o) != nil { // unreachable: stored rows are valid JSON
 			return nil
 		}
-		return r.visible(b.Bytes())
+		return b.Bytes()
 	}
 }
 
@@ -102,36 +101,8 @@ func (r *deviceRun) writeRow(line func(devicestore.Row) []byte, row devicestore.
 	return err
 }
 
-// visible escapes control characters in JSON if standard output is a terminal.
-func (r *deviceRun) visible(text []byte) []byte {
-	if cmdline.Terminal(r.Stdout) == nil {
-		return text
-	}
-	return termsafe.AppendJSON(nil, text)
-}
-
-// visibleWriter is visible for a stream. Any write but the last may end inside
-// a character.
-type visibleWriter struct {
-	out  *deviceOutput
-	kept []byte // the beginning of a character, less than utf8.UTFMax bytes
-}
-
-// Write implements io.Writer.
-func (v *visibleWriter) Write(p []byte) (int, error) {
-	text := append(v.kept, p...)
-	whole := len(text)
-	for back := 1; back < utf8.UTFMax && back <= len(text); back++ {
-		if at := len(text) - back; utf8.RuneStart(text[at]) {
-			if !utf8.FullRune(text[at:]) {
-				whole = at
-			}
-			break
-		}
-	}
-	if _, err := v.out.Write(termsafe.AppendJSON(nil, text[:whole])); err != nil {
-		return 0, err
-	}
-	v.kept = append([]byte(nil), text[whole:]...)
-	return len(p), nil
+// jsonOut returns r.out, which from now on takes only JSON.
+func (r *deviceRun) jsonOut() *deviceOutput {
+	r.out.Writer = r.JSONOut()
+	return r.out
 }

@@ -168,7 +168,7 @@ func (r *deviceRun) get(context.Context) error {
 		if r.cmd.Bool(flagDeviceJSON) {
 			return r.writeRow(r.rowPrinter(true, false), row)
 		}
-		_, err = r.out.Write(append(r.visible(row.Data), '\n'))
+		_, err = r.jsonOut().Write(append(row.Data, '\n'))
 		return err
 	})
 }
@@ -194,12 +194,7 @@ func (r *deviceRun) export(context.Context) error {
 	if _, err := r.arguments(0, 0); err != nil {
 		return err
 	}
-	return r.with(func(d *device.Device) error {
-		if cmdline.Terminal(r.Stdout) == nil {
-			return d.Export(r.out)
-		}
-		return d.Export(&visibleWriter{out: r.out})
-	})
+	return r.with(func(d *device.Device) error { return d.Export(r.jsonOut()) })
 }
 
 func (r *deviceRun) purge(ctx context.Context) error {

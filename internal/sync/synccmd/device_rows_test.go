@@ -8,12 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
@@ -199,28 +197,5 @@ func TestRowLine(t *testing.T) {
 	row.Data = []byte(`{"not":"a manifest"}`)
 	if got := string(rowLine(nil, row, render.Options{})); !strings.HasSuffix(got, ` {"not":"a manifest"}`) {
 		t.Errorf("what is no manifest is told as %q", got)
-	}
-}
-
-// What a stream shows on a terminal is the same wherever its writes are cut.
-func TestVisibleWriter(t *testing.T) {
-	text := []byte("a\u202eé\U000E0001€\u009b\n")
-	want := string(termsafe.AppendJSON(nil, text))
-	if !strings.Contains(want, `\u202e`) || !utf8.ValidString(want) {
-		t.Fatalf("%q", want)
-	}
-	for i := range len(text) {
-		for j := i; j < len(text); j++ {
-			var out bytes.Buffer
-			v := &visibleWriter{out: &deviceOutput{Writer: &out}}
-			for _, part := range [][]byte{text[:i], text[i:j], text[j:]} {
-				if n, err := v.Write(part); n != len(part) || err != nil {
-					t.Fatal(n, err)
-				}
-			}
-			if out.String() != want {
-				t.Fatalf("cut at %d and %d: %q", i, j, out.String())
-			}
-		}
 	}
 }

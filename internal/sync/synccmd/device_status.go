@@ -59,7 +59,7 @@ func (r *deviceRun) status(context.Context) error {
 		}
 		s := statusFrom(dir, of)
 		if r.cmd.Bool(flagDeviceJSON) {
-			return printJSON(r.out, s)
+			return printJSON(r.jsonOut(), s)
 		}
 		_, err = r.out.Write(s.text(cmdline.Look(r.Stdout, true), time.Now()))
 		return err

@@ -73,7 +73,7 @@ func (r *deviceRun) syncNow(ctx context.Context, d *device.Device) error {
 			r.say("%s", reportText(relay))
 		}
 	case r.cmd.Bool(flagDeviceJSON):
-		printed = printJSON(r.out, reportOf(report))
+		printed = printJSON(r.jsonOut(), reportOf(report))
 	default:
 		for _, relay := range report.Relays {
 			if _, printed = fmt.Fprintln(r.out, render.Escape(reportText(relay))); printed != nil {

@@ -189,7 +189,7 @@ func (a *app) runSyncCheck(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		err = printJSON(a.Stdout, struct {
+		err = printJSON(a.JSONOut(), struct {
 			OK     bool               `json:"ok"`
 			Broken []syncstore.Broken `json:"broken"`
 		}{len(broken) == 0, append([]syncstore.Broken{}, broken...)})
@@ -250,7 +250,7 @@ func (a *app) runSyncBackup(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		return printJSON(a.Stdout, s)
+		return printJSON(a.JSONOut(), s)
 	}
 	_, err = fmt.Fprintf(a.Stdout, "%s: %s, last seq %d%s\n", render.Escape(file), sizeText(s.FileBytes), s.LastSeq, epochText(s.Epochs))
 	return err

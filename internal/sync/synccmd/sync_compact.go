@@ -66,7 +66,7 @@ func (a *app) runSyncCompact(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		return printJSON(a.Stdout, r)
+		return printJSON(a.JSONOut(), r)
 	}
 	_, err = fmt.Fprintf(a.Stdout, "deleted events: %d, reclaimed: %s\n", r.DeletedEvents, sizeText(r.ReclaimedBytes))
 	return err

@@ -30,7 +30,7 @@ func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		return printJSON(a.Stdout, s)
+		return printJSON(a.JSONOut(), s)
 	}
 	_, err = fmt.Fprint(a.Stdout, syncStatusText(s))
 	return err
