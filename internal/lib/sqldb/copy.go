@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,8 +14,9 @@ import (
 
 // CopyTo writes a compact, temporary copy beside path and moves it there, never
 // overwriting a file. Only the user may read it, since it may hold
-// secrets. The copy is removed if ctx ends or the final verify fails.
-func (c *Conn) CopyTo(ctx context.Context, path string, verify func() error) error {
+// secrets. The copy is removed if ctx ends or the final verify fails. If it is
+// in dataDir, it gets its directory's owner.
+func (c *Conn) CopyTo(ctx context.Context, path, dataDir string, verify func() error) error {
 	path, err := filepath.Abs(path) // "file:x" is a URI to SQLite
 	if err != nil {
 		return fmt.Errorf("store: backup: %w", err)
@@ -22,7 +24,7 @@ func (c *Conn) CopyTo(ctx context.Context, path string, verify func() error) err
 	if err := absent(path); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
+	f, err := createPart(path, dataDir)
 	if err != nil {
 		return fmt.Errorf("store: backup: %w", err)
 	}
@@ -44,6 +46,33 @@ func (c *Conn) CopyTo(ctx context.Context, path string, verify func() error) err
 		return errors.Join(fmt.Errorf("store: backup: %w", err), removeIfThere(part))
 	}
 	return nil
+}
+
+// createPart creates the temporary file for a copy at path.
+func createPart(path, dataDir string) (*os.File, error) {
+	if !within(filepath.Dir(path), dataDir) {
+		return os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
+	}
+	return platform.CreateOwned(path+"."+rand.Text()[:10]+".part", 0o600)
+}
+
+// within reports whether the absolute path dir is parent or lies below it.
+func within(dir, parent string) bool {
+	want, err := os.Stat(parent)
+	if err != nil {
+		return false
+	}
+	if real, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = real
+	}
+	for ; ; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && os.SameFile(info, want) {
+			return true
+		}
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+	}
 }
 
 // absent returns an error if path exists.

@@ -13,7 +13,7 @@ func TestCopyKeepsAFileThatAppearsMeanwhile(t *testing.T) {
 	wantErr(t, "open", err, nil)
 	defer c.Close()
 	path := filepath.Join(dir, "copy")
-	wantErr(t, "copy", c.CopyTo(t.Context(), path, func() error { return os.WriteFile(path, []byte("x"), 0o600) }), fs.ErrExist)
+	wantErr(t, "copy", c.CopyTo(t.Context(), path, dir, func() error { return os.WriteFile(path, []byte("x"), 0o600) }), fs.ErrExist)
 	if Size(path) != 1 {
 		t.Error("the file was overwritten")
 	}

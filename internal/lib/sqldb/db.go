@@ -60,6 +60,7 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 			return nil, err
 		}
 	}
+	Create(o.Path, 0o644) // SQLite's own mode
 	w, err := Open(Source(o.Path, o.Busy, "foreign_keys(ON)", "cache_size(-16384)", "temp_store(MEMORY)",
 		"synchronous("+cmp.Or(o.Synchronous, "FULL")+")",
 		fmt.Sprintf("wal_autocheckpoint(%d)", o.AutoCheckpointPages),

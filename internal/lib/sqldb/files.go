@@ -47,6 +47,14 @@ func Unused(path string) error {
 	return err
 }
 
+// Create makes an empty database unless the file exists; opening it reports any
+// error. It gets its directory's owner, which SQLite passes on to its own files.
+func Create(path string, mode fs.FileMode) {
+	if f, err := platform.CreateOwned(path, mode); err == nil {
+		_ = f.Close() // nothing was written
+	}
+}
+
 // MakeDir creates path and its parents with mode 0700, and syncs the new
 // directory entries: a database is durable only if its directory is.
 func MakeDir(path string) error {
@@ -58,11 +66,11 @@ func MakeDir(path string) error {
 	for at := path; ; at = filepath.Dir(at) {
 		_, err := os.Stat(at)
 		if !errors.Is(err, fs.ErrNotExist) || at == filepath.Dir(at) {
-			break // it exists, or MkdirAll reports the error
+			break // it exists, or MkdirOwned reports the error
 		}
 		named = append(named, filepath.Dir(at))
 	}
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := platform.MkdirOwned(path); err != nil {
 		return err
 	}
 	if len(named) > 0 {

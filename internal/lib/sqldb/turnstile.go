@@ -25,7 +25,10 @@ type Turnstile struct {
 
 // OpenTurnstile opens or creates the turnstile of the database at that path.
 func OpenTurnstile(database string) Turnstile {
-	file, _ := os.OpenFile(database+"-lock", os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := platform.CreateOwned(database+"-lock", 0o600)
+	if err != nil {
+		file, _ = os.OpenFile(database+"-lock", os.O_RDWR, 0)
+	}
 	return Turnstile{file}
 }
 

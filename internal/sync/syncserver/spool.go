@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const (
@@ -28,7 +30,7 @@ type spool struct {
 func (sp *spool) write(pieces [][]byte) error {
 	if sp.file == nil {
 		f, err := os.CreateTemp(sp.dir, "sync-spool-*")
-		if errors.Is(err, fs.ErrNotExist) && os.MkdirAll(sp.dir, 0o700) == nil {
+		if errors.Is(err, fs.ErrNotExist) && platform.MkdirOwned(sp.dir) == nil {
 			f, err = os.CreateTemp(sp.dir, "sync-spool-*")
 		}
 		if err != nil {

@@ -3,6 +3,7 @@ package syncstore
 import (
 	"context"
 	"errors"
+	"path/filepath"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
@@ -18,5 +19,5 @@ func (s *Store) Backup(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(db.CopyTo(context.Background(), path, func() error { return nil }), db.Close())
+	return errors.Join(db.CopyTo(context.Background(), path, filepath.Dir(s.cfg.Path), func() error { return nil }), db.Close())
 }

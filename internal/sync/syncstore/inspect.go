@@ -186,7 +186,7 @@ func (i *Inspector) current() error {
 // older schemas, so that a backup can precede a migration.
 func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
 	err := i.retryIfChanged(func() error {
-		err := i.db.CopyTo(ctx, path, func() error { return i.verify(nil) })
+		err := i.db.CopyTo(ctx, path, filepath.Dir(i.path), func() error { return i.verify(nil) })
 		if err != nil {
 			err = i.verify(err)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -90,10 +89,7 @@ func (l *Log) openFile() (err error) {
 	if err := errors.Join(schema.CheckOrphanWAL(path), sqldb.MakeDir(filepath.Dir(path))); err != nil {
 		return err
 	}
-	// SQLite would make the file readable by everyone. OpenDB reports any error.
-	if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
-		_ = f.Close()
-	}
+	sqldb.Create(path, 0o600) // SQLite would make the file readable by everyone
 	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, FreeBytes: l.cfg.freeBytes}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"

@@ -89,11 +89,15 @@ func (f *File) Close() error { return f.c.Close() }
 
 // Backup writes a consistent copy of the log at path to a new file (R851).
 func Backup(ctx context.Context, path, to string) error {
+	return copyLog(ctx, path, to, filepath.Dir(path))
+}
+
+func copyLog(ctx context.Context, path, to, dataDir string) error {
 	f, err := OpenFile(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.c.CopyTo(ctx, to, func() error { return nil }), f.Close())
+	return errors.Join(f.c.CopyTo(ctx, to, dataDir, func() error { return nil }), f.Close())
 }
 
 // Restore replaces the log at path with a copy of a backup, and returns its new
@@ -117,7 +121,7 @@ func Restore(ctx context.Context, backup, path string) (boot string, err error) 
 	part := path + "." + boot + ".part"
 	defer os.Remove(part)
 	for _, step := range []func() error{
-		func() error { return Backup(ctx, backup, part) },
+		func() error { return copyLog(ctx, backup, part, filepath.Dir(path)) },
 		func() error { return markRestored(part, boot) },
 		func() error { return unused(path) }, // a relay may have started meanwhile
 		func() error { return replace(part, path) },
