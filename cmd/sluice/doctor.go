@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 )
 
 // exitChecksFailed means that the checks ran and some failed.
@@ -43,12 +44,18 @@ compresses or disconnects streams and WebSockets.
 The checks aep, aepws, sync and firehose report what a client without a token
 reaches at this address; pass the public URL to see what outsiders see. With
 the admin listener, doctor also reports evicted sessions, dropped events and the
-expiry of the relay's own certificates.
+expiry of the relay's own certificates. With that listener, or a token that may
+operate the whole relay, it reports each file or key set that fails to reload.
 
 Check the local relay, or one behind a proxy:
 
    sluice doctor
    AEP_TOKEN=secret sluice doctor https://relay.example
+
+On the packaged relay's machine, as root, take the address, the operator's token and
+the admin listener from the service's settings, and check those settings too:
+
+   sluice doctor --service
 
 Skip the half-minute wait for a heartbeat:
 
@@ -83,6 +90,7 @@ func (a *app) doctorCommand() *cli.Command {
 		Description: doctorHelp,
 		Flags: append(
 			cmdline.RelayFlags(),
+			&cli.BoolFlag{Name: service.Flag, Usage: service.FlagUsage},
 			&cli.BoolFlag{Name: flagDoctorQuick, Usage: "skip the heartbeat check, which takes half a minute"},
 			&cli.BoolFlag{Name: flagDoctorPublish, Usage: "publish a test event and measure its latency"},
 			&cli.BoolFlag{Name: flagDoctorHour, Usage: "print the relay's last hour instead of running checks"},
@@ -100,7 +108,11 @@ func (a *app) doctorCommand() *cli.Command {
 }
 
 func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
-	relay, err := a.doctorRelay(cmd)
+	unit, err := serviceSettings(cmd)
+	if err != nil {
+		return err
+	}
+	relay, err := a.doctorRelay(cmd, unit)
 	if err != nil {
 		return err
 	}
@@ -111,6 +123,15 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 			fmt.Fprintf(a.Stderr, "sluice doctor: waiting about %v for a heartbeat (--quick skips this check)\n", interval)
 		},
 	}
+	if unit != nil {
+		o.Settings = func() ([]string, error) { return a.checkService(cmd.Root(), unit) }
+		if !o.AdminGiven {
+			o.Admin = strings.ToLower(dialable(setting(unit, "SLUICE_ADMIN")))
+			o.AdminGiven = true
+		}
+	} else if service.Exists() && (relay.Local() || strings.HasPrefix(a.TokenFile(cmd), service.Dir+"/")) {
+		fmt.Fprintf(a.Stderr, "sluice doctor: %s\n", service.Hint)
+	}
 	switch {
 	case o.Timeout < 100*time.Millisecond || o.Timeout > time.Minute:
 		return cmdline.UsageError{Err: fmt.Errorf("--%s is not between 100ms and 1m", flagDoctorTimeout)}
@@ -119,7 +140,8 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	case o.Admin == "off":
 		o.Admin = ""
 	case o.AdminGiven:
-		if o.Admin, err = doctor.ParseAdmin(o.Admin); err != nil {
+		o.Admin, err = doctor.ParseAdmin(o.Admin)
+		if err != nil && cmd.IsSet(flagDoctorAdmin) { // otherwise the check of the settings reports it
 			return cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagDoctorAdmin, err)}
 		}
 	case relay.Local():
@@ -170,16 +192,19 @@ func findingText(f doctor.Finding, look render.Options) string {
 	return f.Line(look.Color)
 }
 
-// doctorRelay returns the relay to examine: the argument's, or that of the flags.
-func (a *app) doctorRelay(cmd *cli.Command) (*client.Relay, error) {
+// doctorRelay returns the relay to examine: the argument's, or that of the flags,
+// or the service's unless unit is nil.
+func (a *app) doctorRelay(cmd *cli.Command, unit *service.Settings) (*client.Relay, error) {
 	address := cmd.Args().First()
 	switch {
 	case cmd.Args().Len() > 1:
 		return nil, cmdline.UsageError{Err: fmt.Errorf("%s takes one URL, got also %q", cmd.FullName(), cmd.Args().Get(1))}
+	case address != "" && cmd.IsSet(cmdline.FlagURL):
+		return nil, cmdline.UsageError{Err: fmt.Errorf("the relay is given twice, by --%s and as an argument", cmdline.FlagURL)}
+	case unit != nil:
+		return a.serviceRelay(cmd, unit)
 	case address == "":
 		return a.Relay(cmd)
-	case cmd.IsSet(cmdline.FlagURL):
-		return nil, cmdline.UsageError{Err: fmt.Errorf("the relay is given twice, by --%s and as an argument", cmdline.FlagURL)}
 	}
 	token, err := a.Token(cmd)
 	if err != nil {

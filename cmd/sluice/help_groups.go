@@ -102,6 +102,6 @@ func settingGroups() []helpGroup {
 	}
 	first, more, protocols := config.Groups()
 	return []helpGroup{
-		group("MAIN SETTINGS", first, printConfigFlag()), group("MORE SETTINGS", more, cli.HelpFlag), group("OTHER PROTOCOLS", protocols),
+		group("MAIN SETTINGS", first, modeFlags()...), group("MORE SETTINGS", more, cli.HelpFlag), group("OTHER PROTOCOLS", protocols),
 	}
 }

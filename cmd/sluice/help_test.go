@@ -156,7 +156,7 @@ func TestR1345HelpLeadsWithTheMainJob(t *testing.T) {
 		}
 	}
 	f("sluice", `MAIN COMMANDS:(\n   [^\n]+){10}\n\nMORE COMMANDS:.* emit .* completion .*OTHER PROTOCOLS:\n   sync .* device .* firehose .* aepws `)
-	f("sluice serve", `MAIN SETTINGS:\n   AEP_TOKEN=(([^\n]+\n){10})\nDESCRIPTION:.*MORE SETTINGS:.* --loops .*OTHER PROTOCOLS:\n   --max-owner-bytes .* --aepws-path `)
+	f("sluice serve", `MAIN SETTINGS:\n   AEP_TOKEN=(([^\n]+\n){12})\nDESCRIPTION:.*MORE SETTINGS:.* --loops .*OTHER PROTOCOLS:\n   --max-owner-bytes .* --aepws-path `)
 	for _, flag := range serveFlags() {
 		f("sluice serve", `\n   --`+flag.Names()[0]+" ")
 	}

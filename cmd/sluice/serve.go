@@ -5,11 +5,15 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
-// flagPrintConfig is the only flag of serve without a variable.
-const flagPrintConfig = "print-config"
+// Flags of serve that have no variable.
+const (
+	flagPrintConfig = "print-config"
+	flagCheck       = "check"
+)
 
 // serveHelp teaches the first minute: publish, watch, resume.
 const serveHelp = `Publish an event, and watch what is published:
@@ -71,7 +75,17 @@ The access file (--access) gives tokens a fleet and narrower rights, as
 docs/reference/security.md explains. The relay reloads it when it changes. To check
 it first:
 
-   sluice serve --access access.toml --print-config
+   sluice serve --access access.toml --check
+
+--check reads the settings and the files that they name, and tests the permissions
+of the data directory. It starts and changes nothing, and exits with 78 and the cause
+if the relay would not start. Before restarting the packaged relay, run as root:
+
+   sluice serve --service --check
+
+--service replaces the environment with what systemd gives the relay: the variables
+of sluice.service and its drop-ins, then /etc/sluice/team.env, then sluice.env. The
+check then also tests whether the service's user can use each file.
 
 On SIGTERM or SIGINT /readyz fails, and the relay keeps serving for
 --shutdown-delay. Then it sends what is queued, ends the streams over the window
@@ -94,8 +108,8 @@ func (a *app) serveCommand() *cli.Command {
 	}
 }
 
-// serveFlags returns --print-config and a flag for each variable that is not a
-// secret.
+// serveFlags returns a flag for each variable that is not a secret, and the
+// modeFlags.
 func serveFlags() []cli.Flag {
 	var flags []cli.Flag
 	for _, v := range config.Variables() {
@@ -103,13 +117,38 @@ func serveFlags() []cli.Flag {
 			flags = append(flags, settingFlag(v))
 		}
 	}
-	return append(flags, printConfigFlag())
+	return append(flags, modeFlags()...)
 }
 
 func settingFlag(v settings.Variable) cli.Flag {
 	return &cli.StringFlag{Name: v.Flag, Usage: v.Usage + " [" + v.Env + "]", DefaultText: v.Default}
 }
 
-func printConfigFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagPrintConfig, Usage: "print the resulting configuration, secrets masked, and exit"}
+// modeFlags returns the flags of serve that are not settings.
+func modeFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.BoolFlag{Name: flagPrintConfig, Usage: "print the resulting configuration, secrets masked, and exit"},
+		&cli.BoolFlag{Name: flagCheck, Usage: "check the configuration and its files, and exit"},
+		&cli.BoolFlag{Name: service.Flag, Usage: service.FlagUsage},
+	}
+}
+
+// serviceSettings returns the service's settings, or nil without --service.
+func serviceSettings(cmd *cli.Command) (*service.Settings, error) {
+	if !cmd.Bool(service.Flag) {
+		return nil, nil
+	}
+	unit, err := service.Load()
+	if err != nil {
+		return nil, cmdline.UsageError{Err: err}
+	}
+	return unit, nil
+}
+
+// within returns the program with the service's environment in place of its own.
+func (a *app) within(unit *service.Settings) *app {
+	env := *a.Env
+	env.Lookup = unit.Lookup
+	env.Environ = unit.Environ()
+	return &app{Env: &env, serve: a.serve}
 }

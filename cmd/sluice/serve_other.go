@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 )
 
 var errNeedsUnix = errors.New("the relay needs Linux or macOS: run it in WSL, in a container or on another host; all other commands work here")
@@ -23,5 +24,9 @@ func runRelay(context.Context, config.Config, *slog.Logger, io.Writer, relayCont
 }
 
 func (a *app) runServe(context.Context, *cli.Command) error { return errNeedsUnix }
+
+func (a *app) checkService(*cli.Command, *service.Settings) ([]string, error) {
+	return nil, errNeedsUnix
+}
 
 func (a *app) runUp(context.Context, *cli.Command, upSteps) error { return errNeedsUnix }

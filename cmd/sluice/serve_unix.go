@@ -7,20 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
 
-	"github.com/sluice-relay/sluice/internal/surface/settings"
-
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/service"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 // relayControl and runRelay keep package relay out of the builds for other systems.
@@ -38,16 +38,38 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
-	warnings := append(cmdline.Warnings(cmd), a.Misspelled(cmd)...)
-	cfg, err := a.configure(cmd)
+	unit, err := serviceSettings(cmd)
 	if err != nil {
-		cmdline.Warn(cmd, a.Misspelled(cmd)...) // one may be the cause
+		return err
+	}
+	var doubts []string // one may be the cause of an error
+	if unit != nil {
+		a = a.within(unit)
+		doubts = unit.Warnings
+	} else if service.Ignores(a.Variable) && !cmd.IsSet("data") {
+		doubts = []string{service.Hint}
+	}
+	doubts = append(doubts, a.Misspelled(cmd)...)
+	warnings := append(cmdline.Warnings(cmd), doubts...)
+	starts := !cmd.Bool(flagCheck) && !cmd.Bool(flagPrintConfig)
+	sockets := a.inheritedSockets
+	if unit != nil && !starts {
+		sockets = serviceSockets
+	}
+	cfg, err := a.configure(cmd, sockets)
+	if err != nil {
+		cmdline.Warn(cmd, doubts...)
+		if unit != nil {
+			err = service.WithRootHint(err)
+		}
 		return cmdline.UsageError{Err: err}
 	}
-	if cmd.Bool(flagPrintConfig) {
-		cmdline.Warn(cmd, append(warnings, cfg.AccessDoubts()...)...)
-		_, err := fmt.Fprint(a.Stdout, cfg)
-		return err
+	if !starts {
+		cmdline.Warn(cmd, warnings...)
+		return a.describe(cmd, cfg, unit)
+	}
+	if unit != nil {
+		applyRuntimeSettings(cfg)
 	}
 	a.SurviveClosedStdout()
 	log, flush := a.relayLogger(cfg)
@@ -60,6 +82,25 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	if wrong, ok := errors.AsType[*settings.VariableError](err); ok { // detected only at startup
 		return cmdline.UsageError{Err: wrong}
 	}
+	return err
+}
+
+// describe serves --check and --print-config.
+func (a *app) describe(cmd *cli.Command, cfg config.Config, unit *service.Settings) error {
+	if cmd.Bool(flagCheck) {
+		warnings, err := checkStart(cfg, unit)
+		cmdline.Warn(cmd, warnings...)
+		if err != nil {
+			return cmdline.UsageError{Err: err}
+		}
+	} else {
+		cmdline.Warn(cmd, cfg.AccessDoubts()...)
+	}
+	text := "The settings and their files are valid.\n"
+	if cmd.Bool(flagPrintConfig) {
+		text = cfg.String()
+	}
+	_, err := fmt.Fprint(a.Stdout, text)
 	return err
 }
 
@@ -89,9 +130,8 @@ func warn(log *slog.Logger, cfg config.Config) {
 	}
 }
 
-// configure reads the configuration; flags override the environment. It also
-// reads the files of secrets, so that a bad one prevents startup (R11).
-func (a *app) configure(cmd *cli.Command) (config.Config, error) {
+// configure reads the configuration; flags override the environment.
+func (a *app) configure(cmd *cli.Command, listeners func() ([]net.Listener, error)) (config.Config, error) {
 	over := map[string]string{}
 	flagOf := map[string]string{}
 	for _, v := range config.Variables() {
@@ -107,33 +147,34 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 			return config.Config{}, nameFlag(&settings.VariableError{Env: env, Err: cmdline.ErrNoFile}, flagOf)
 		}
 	}
-	sockets, err := netloop.InheritedListeners(a.Variable)
+	sockets, err := listeners()
 	if err != nil {
 		return config.Config{}, err
 	}
-	for i, name := range netloop.InheritedNames(a.Variable, len(sockets)) {
-		if name == config.KindTLS {
-			sockets[i] = config.NamedTLS{Listener: sockets[i]}
-		}
-	}
-	cfg, err := config.FromEnv(func(name string) (string, bool) {
+	cfg, err := readConfig(func(name string) (string, bool) {
 		if value, ok := over[name]; ok {
 			return value, true
 		}
 		return a.Lookup(name)
-	}, sockets...)
-	if err == nil {
-		err = cfg.CheckAccess()
-	}
-	if err == nil {
-		err = cfg.CheckCertificate()
-	}
+	}, sockets)
 	for _, name := range cfg.ServiceLinks {
 		if flagOf[name] != "" { // Kubernetes sets no flags
 			err = &settings.VariableError{Env: name, Err: settings.ErrNotNumber}
 		}
 	}
 	return cfg, nameFlag(err, flagOf)
+}
+
+// readConfig also reads the files of secrets, so that a bad one prevents startup (R11).
+func readConfig(lookup func(string) (string, bool), sockets []net.Listener) (config.Config, error) {
+	cfg, err := config.FromEnv(lookup, sockets...)
+	if err == nil {
+		err = cfg.CheckAccess()
+	}
+	if err == nil {
+		err = cfg.CheckCertificate()
+	}
+	return cfg, err
 }
 
 // nameFlag adds the flag's name to a variable's error if the value came from

@@ -8,18 +8,24 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
-// checkStores checks the data directory for the surfaces that store by default.
-func (r *Relay) checkStores() error {
-	var files []string
-	for _, m := range r.cfg.Modules {
-		if storer, ok := m.(surface.Storer); ok && r.cfg.Serves(m.Name()) {
+// storeFiles returns the files of the surfaces that store by default.
+func storeFiles(cfg config.Config) (files []string) {
+	for _, m := range cfg.Modules {
+		if storer, ok := m.(surface.Storer); ok && cfg.Serves(m.Name()) {
 			files = append(files, storer.File())
 		}
 	}
+	return files
+}
+
+// checkStores checks the data directory for the storeFiles.
+func (r *Relay) checkStores() error {
+	files := storeFiles(r.cfg)
 	if len(files) == 0 {
 		return nil
 	}
@@ -49,6 +55,18 @@ func (r *Relay) checkData(file string) error {
 // checkDataDir returns why files could not be written in dir, or nil. It does
 // not create dir: if that is missing, it tries the nearest parent that exists.
 func checkDataDir(dir string, files ...string) error {
+	probe, err := os.CreateTemp(nearestExisting(dir), ".sluice-probe-")
+	if err != nil {
+		return notWritable(dir, err)
+	}
+	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
+		return notWritable(dir, err)
+	}
+	return checkDataFiles(dir, files)
+}
+
+// nearestExisting returns dir, or else its nearest parent that exists.
+func nearestExisting(dir string) string {
 	existing := filepath.Clean(dir)
 	for existing != filepath.Dir(existing) {
 		if _, err := os.Lstat(existing); !errors.Is(err, fs.ErrNotExist) {
@@ -56,13 +74,11 @@ func checkDataDir(dir string, files ...string) error {
 		}
 		existing = filepath.Dir(existing)
 	}
-	probe, err := os.CreateTemp(existing, ".sluice-probe-")
-	if err != nil {
-		return notWritable(dir, err)
-	}
-	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
-		return notWritable(dir, err)
-	}
+	return existing
+}
+
+// checkDataFiles returns why one of the files that exist cannot be written, or nil.
+func checkDataFiles(dir string, files []string) error {
 	const readWrite = 0o6 // R_OK|W_OK of access(2)
 	for _, file := range files {
 		// Opening and closing a database would release this process's locks on it.

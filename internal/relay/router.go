@@ -116,6 +116,8 @@ func (r *Relay) serveOwn(x *serve.Exchange) {
 		r.routes.home.Serve(x)
 	case wantsHome(x.Head), isProbe(x.Head, "/about"):
 		r.serveAbout(x)
+	case isProbe(x.Head, "/readyz") && r.wantsReloads(x):
+		r.serveReloads(x)
 	case isProbe(x.Head, "/readyz"):
 		r.serveReady(x)
 	default:

@@ -17,7 +17,7 @@ import (
 )
 
 // Module is a surface that is not running yet. It may also implement [Checker],
-// [Storer], [Dormant] and [PathMasker].
+// [Storer], [Needy], [Dormant] and [PathMasker].
 type Module interface {
 	// Name is the surface's name in SLUICE_SURFACES, metrics and logs.
 	Name() string
@@ -32,6 +32,15 @@ type Checker interface {
 	// Check runs once all settings are read. served reports whether the surface
 	// is enabled, and others has the routes of the relay and the other surfaces.
 	Check(s *settings.Set, served bool, others []Route)
+}
+
+// Needy is a Module whose settings can make the start depend on files. Its methods
+// serve "serve --check", and change nothing.
+type Needy interface {
+	// CheckFiles reads the files that the settings name.
+	CheckFiles() error
+	// DataFiles returns the files in the data directory that must be writable.
+	DataFiles() []string
 }
 
 // Storer is a Module that stores by default. If the data directory is

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -132,8 +133,11 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 	return response, nil
 }
 
-// readMetrics returns the unlabelled samples, those of certificates with their
-// labels, and the sum of the panic counters.
+// labelledMetrics are the prefixes of the labelled series that checks use.
+var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric}
+
+// readMetrics returns the unlabelled samples, those of certificates and reloads with
+// their labels, and the sum of the panic counters.
 func readMetrics(text string) map[string]float64 {
 	m := map[string]float64{}
 	for line := range strings.Lines(text) {
@@ -149,7 +153,7 @@ func readMetrics(text string) map[string]float64 {
 		}
 		if strings.HasPrefix(name, "sluice_loop_panics_total{") {
 			m["sluice_loop_panics"] += number
-		} else if !strings.Contains(name, "{") || strings.HasPrefix(name, certificateMetrics) {
+		} else if !strings.Contains(name, "{") || slices.ContainsFunc(labelledMetrics, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			m[name] = number
 		}
 	}

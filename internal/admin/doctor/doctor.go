@@ -78,6 +78,8 @@ type Options struct {
 	Admin string
 	// AdminGiven reports whether the user set Admin explicitly.
 	AdminGiven bool
+	// Settings checks the settings of the relay's next start, unless nil.
+	Settings func() (warnings []string, err error)
 	// Each is called with each finding when it is made, unless nil.
 	Each func(Finding)
 	// Waiting is called before the wait for a heartbeat, unless nil.
@@ -143,6 +145,11 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	}
 	d := &doctor{Options: o, http: o.Relay.WithoutRedirects().HTTP, report: Report{Relay: o.Relay.String()}}
 	defer d.end()
+	if o.Settings != nil {
+		if err := d.run(ctx, "settings", func(context.Context) finding { return d.checkSettings() }); err != nil {
+			return d.report, err
+		}
+	}
 	for _, c := range []struct {
 		name  string
 		check func(context.Context) finding
@@ -166,6 +173,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},
 		{"certificate", d.checkCertificates},
+		{"reloads", d.checkReloads},
 		{"history", d.ifAEP(d.checkHistory)},
 		{"evictions", d.ifAEP(d.checkEvictions)},
 		{"events", d.ifAEP(d.checkEvents)},

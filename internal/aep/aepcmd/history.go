@@ -22,14 +22,20 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/lib/units"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 const historyHelp = `Work on the stored history itself. These commands need no running relay and no
-token. Run them as the relay's user.
+token. Run them as the relay's user or as root. What root creates in the data
+directory gets that directory's owner.
 
    sluice history export --since 2d > events.ndjson
-   sluice history backup /backups/history.db`
+   sluice history backup /backups/history.db
+
+For the packaged relay, add --service:
+
+   sluice history backup --service /backups/history.db`
 
 const historyExportHelp = `Write the stored events to standard output as NDJSON, in the log's order. Deleted
 sessions are left out; an event that was published twice appears twice.
@@ -65,7 +71,7 @@ func (a *app) historyCommand() *cli.Command {
 		Flags: []cli.Flag{&cli.StringFlag{
 			Name: "data", Usage: "the relay's data directory, or the file itself, as `PATH`", OnlyOnce: true,
 			DefaultText: "$" + settings.EnvData + ", or " + settings.DefaultData,
-		}},
+		}, &cli.BoolFlag{Name: service.Flag, Usage: service.FlagUsage}},
 		Commands: []*cli.Command{
 			{
 				Name: "export", Usage: "write the stored events as NDJSON", Description: historyExportHelp, Action: a.runHistoryExport,
@@ -89,15 +95,21 @@ func (a *app) findHistory(cmd *cli.Command) (path string, stream cluster.Config,
 	if err := cmdline.NotEmpty(cmd, "data"); err != nil {
 		return "", stream, cmdline.UsageError{Err: err}
 	}
-	if path = cmd.String("data"); path == "" {
-		stream, err = aep.ClusterConfig(func(name string) (string, bool) { return a.Variable(name), true })
+	path = cmd.String("data")
+	variable, hint, err := service.Choose(cmd.Bool(service.Flag), path != "", a.Variable)
+	if err != nil {
+		return "", stream, cmdline.UsageError{Err: err}
+	}
+	cmdline.Warn(cmd, hint...)
+	if path == "" {
+		stream, err = aep.ClusterConfig(func(name string) (string, bool) { return variable(name), true })
 		if err != nil {
 			return "", stream, cmdline.UsageError{Err: err}
 		} else if stream.URL != "" {
 			return "", stream, nil
 		}
 	}
-	path = cmp.Or(path, a.Variable(settings.EnvData), settings.DefaultData)
+	path = cmp.Or(path, variable(settings.EnvData), settings.DefaultData)
 	if info, err := os.Stat(path); err == nil && info.IsDir() || err != nil && filepath.Ext(path) != ".db" {
 		path = filepath.Join(path, historystore.FileName)
 	}

@@ -50,11 +50,12 @@ type digest [sha256.Size]byte
 
 type entry struct {
 	Files
-	failing atomic.Bool
+	// failure is why the current contents are not loaded, as last logged, or nil. It
+	// is written under Watcher.mu.
+	failure atomic.Pointer[string]
 
 	// Guarded by Watcher.mu.
 	loaded, polled digest
-	failure        string // why the current contents are not loaded, as last logged
 }
 
 // attempt is one reading of an entry, and the result of loading it.
@@ -95,9 +96,22 @@ func (w *Watcher) Watching() bool { return len(w.entries()) > 0 }
 func (w *Watcher) Failing() map[string]bool {
 	failing := map[string]bool{}
 	for _, e := range w.entries() {
-		failing[e.Kind] = failing[e.Kind] || e.failing.Load()
+		failing[e.Kind] = failing[e.Kind] || e.failure.Load() != nil
 	}
 	return failing
+}
+
+// Failure says why files of a kind failed to load.
+type Failure struct{ Kind, Cause string }
+
+// Failures returns the causes behind [Watcher.Failing]. It never blocks.
+func (w *Watcher) Failures() (failures []Failure) {
+	for _, e := range w.entries() {
+		if cause := e.failure.Load(); cause != nil {
+			failures = append(failures, Failure{e.Kind, *cause})
+		}
+	}
+	return failures
 }
 
 func (w *Watcher) entries() []*entry {
@@ -115,7 +129,7 @@ func (w *Watcher) reload(cause Cause) (loaded bool) {
 		a := e.read()
 		settled := a.sum == e.polled
 		e.polled = a.sum
-		if cause == Signal || settled && (a.sum != e.loaded || e.failure != "") {
+		if cause == Signal || settled && (a.sum != e.loaded || e.failure.Load() != nil) {
 			due = append(due, a)
 			loaded = a.load(cause) || loaded
 		}
@@ -156,15 +170,14 @@ func (a *attempt) load(cause Cause) bool {
 
 // report logs an attempt, unless it is a poll that has failed as before.
 func (w *Watcher) report(a *attempt, cause Cause) {
-	a.failing.Store(a.err != nil)
-	switch {
+	switch last := a.failure.Load(); {
 	case a.err == nil:
-		a.failure = ""
+		a.failure.Store(nil)
 		w.Log.Info("reloaded", append(a.attrs, "kind", a.Kind, "cause", string(cause))...)
-	case cause == Changed && a.failure == a.err.Error():
+	case cause == Changed && last != nil && *last == a.err.Error():
 		return
 	default:
-		a.failure = a.err.Error()
+		a.failure.Store(new(a.err.Error()))
 		w.Log.Error("reload failed, keeping the previous "+a.Kind, "error", a.err, "cause", string(cause))
 	}
 	if w.Reloaded != nil {

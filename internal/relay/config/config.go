@@ -185,6 +185,16 @@ func Variables() []settings.Variable {
 	return c.variables
 }
 
+// Value returns a variable's value as [Config.String] writes it.
+func (c Config) Value(env string) string {
+	for _, v := range c.variables {
+		if v.Env == env {
+			return v.Value
+		}
+	}
+	return ""
+}
+
 // String returns one NAME=value line per variable, secrets masked. Apart
 // from those the lines give the same configuration when read back.
 func (c Config) String() string {

@@ -1,6 +1,7 @@
 package synccmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/lib/units"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
@@ -46,8 +48,9 @@ be running or stopped:
    SYNC_ADMIN_TOKEN=secret sluice sync compact
 
 status, check and backup only read: they change nothing, and a relay's pushes do
-not wait for them. Run them as the relay's user. --data may also name a database
-file, such as a backup, or - to read one (gzipped or not) from standard input.
+not wait for them. Run them as the relay's user or as root, and with --service for
+the packaged relay. --data may also name a database file, such as a backup, or - to
+read one (gzipped or not) from standard input.
 
 To restore a backup: stop the relay, put the file in place of sync.db, remove
 sync.db-wal and sync.db-shm if they are there, start the relay. Devices that
@@ -104,6 +107,7 @@ func syncFlags() []cli.Flag {
 			Name: flagSyncData, Usage: "the relay's data `DIR`, a database file, or - for standard input [" + settings.EnvData + "]",
 			DefaultText: settings.DefaultData,
 		},
+		&cli.BoolFlag{Name: service.Flag, Usage: service.FlagUsage},
 		&cli.BoolFlag{Name: flagSyncJSON, Usage: "print one JSON object"},
 	}
 }
@@ -115,7 +119,7 @@ func syncSubcommand(name, usage, description string, run func(context.Context, *
 		Usage:       usage,
 		Description: description,
 		Flags:       append(syncFlags(), flags...),
-		Before:      inheritFlags(flagSyncData, flagSyncJSON),
+		Before:      inheritFlags(flagSyncData, service.Flag, flagSyncJSON),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 			defer stop()
@@ -140,15 +144,15 @@ func (a *app) syncBackupCommand() *cli.Command {
 // syncPath returns the database that the flag or the variable names.
 func (a *app) syncPath(cmd *cli.Command) (string, error) {
 	dir := cmd.String(flagSyncData)
-	switch {
-	case dir != "":
-	case cmd.IsSet(flagSyncData):
-		return "", cmdline.UsageError{Err: fmt.Errorf("--%s is empty", flagSyncData)}
-	default:
-		if dir = a.Variable(settings.EnvData); dir == "" {
-			dir = settings.DefaultData
-		}
+	if err := cmdline.NotEmpty(cmd, flagSyncData); err != nil {
+		return "", cmdline.UsageError{Err: err}
 	}
+	variable, hint, err := service.Choose(cmd.Bool(service.Flag), dir != "", a.Variable)
+	if err != nil {
+		return "", cmdline.UsageError{Err: err}
+	}
+	cmdline.Warn(cmd, hint...)
+	dir = cmp.Or(dir, variable(settings.EnvData), settings.DefaultData)
 	path := dir
 	if info, err := os.Stat(dir); err != nil || info.IsDir() {
 		path = filepath.Join(dir, syncstore.FileName)

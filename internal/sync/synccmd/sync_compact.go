@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
@@ -102,6 +103,8 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 		return r, cmdline.UsageError{Err: err}
 	case cmd.IsSet(flagSyncData):
 		return r, cmdline.UsageError{Err: fmt.Errorf("--%s requires --%s: a running relay compacts its own database", flagSyncData, flagSyncOffline)}
+	case cmd.Bool(service.Flag):
+		return r, cmdline.UsageError{Err: fmt.Errorf("--%s requires --%s: a running relay compacts its own database", service.Flag, flagSyncOffline)}
 	case timeout <= 0:
 		return r, cmdline.UsageError{Err: fmt.Errorf("--%s must be positive", flagSyncTimeout)}
 	case token == "":
