@@ -117,7 +117,7 @@ func TestR1511CheckActsAsTheServicesUser(t *testing.T) {
 	m.expect(check, cmdline.ExitUsage, "history.db", "permission denied")
 	m.must(os.Chown(m.path("data/history.db"), nobody, nobody))
 	m.expect(check, cmdline.ExitOK)
-	m.write("etc/sluice/sluice.env", "SLUICE_DOMAIN=relay.test")
+	m.write("etc/sluice/sluice.env", "SLUICE_DOMAIN=relay.test\nSLUICE_ACME_DIRECTORY=https://127.0.0.1:9/dir")
 	m.expect(check, cmdline.ExitOK, "sluice-tls.socket is not enabled")
 	m.must(os.Chmod(m.path("access.toml"), 0o600))
 	m.expect(check, cmdline.ExitUsage, "SLUICE_ACCESS: as the service's user", "permission denied")
