@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
@@ -26,12 +26,6 @@ const (
 	DefaultDirectory = autocert.DefaultACMEDirectory
 	// ChallengeProto is the ALPN name of the authority's handshakes.
 	ChallengeProto = acme.ALPNProto
-
-	// The wait between attempts doubles from firstWait to longestWait. It is at
-	// least refusedWait after a refusal, because authorities limit those.
-	firstWait   = time.Second
-	refusedWait = time.Minute
-	longestWait = 30 * time.Minute
 )
 
 var (
@@ -53,7 +47,6 @@ type ACMEConfig struct {
 
 // ACME holds a certificate for each name. Immutable after construction.
 type ACME struct {
-	cfg     ACMEConfig
 	domains []*domain
 }
 
@@ -68,9 +61,10 @@ func NewACME(cfg ACMEConfig) (*ACME, error) {
 	}
 	sum := sha256.Sum256([]byte(cfg.Directory))
 	dir := autocert.DirCache(filepath.Join(cfg.Dir, fmt.Sprintf("%s-%x", u.Hostname(), sum[:4])))
-	a := &ACME{cfg: cfg}
+	a := &ACME{}
+	issuer := newAuthority(cfg.Directory, cfg.Roots, dir)
 	for _, name := range cfg.Names {
-		d := &domain{name: name, dir: dir, log: cfg.Log}
+		d := &domain{name: name, dir: dir, log: cfg.Log, authority: issuer}
 		d.restore()
 		a.domains = append(a.domains, d)
 	}
@@ -85,7 +79,7 @@ func (a *ACME) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 		if i < 0 {
 			return nil, errNoChallenge
 		}
-		return a.domains[i].challenge(hello)
+		return a.domains[i].challenge()
 	}
 	candidates := a.domains
 	if i >= 0 {
@@ -112,38 +106,11 @@ func (a *ACME) Held() (held []Held) {
 }
 
 // Run obtains and renews the certificates until ctx ends (R965). Call it once the
-// listener accepts connections. Names take turns, so that they share one account.
+// listener accepts connections.
 func (a *ACME) Run(ctx context.Context) {
-	transport := newTransport(a.cfg.Roots)
-	pending := slices.Clone(a.domains)
-	for wait := time.Duration(0); len(pending) > 0; {
-		var failed []*domain
-		var errs []error
-		for _, d := range pending {
-			if err := d.obtain(ctx, a.cfg.Directory, transport); err != nil {
-				failed, errs = append(failed, d), append(errs, err)
-			}
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		pending, wait = failed, nextWait(wait, errors.Join(errs...))
-		for i, d := range failed {
-			a.cfg.Log.Warn("cannot obtain a certificate", "name", d.name, "error", errs[i], "retry_in", wait)
-		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return
-		}
+	var running sync.WaitGroup
+	for _, d := range a.domains {
+		running.Go(func() { d.run(ctx) })
 	}
-	<-ctx.Done()
-}
-
-func nextWait(previous time.Duration, cause error) time.Duration {
-	least := firstWait
-	if _, refused := errors.AsType[refusal](cause); refused {
-		least = refusedWait
-	}
-	return min(max(2*previous, least), longestWait)
+	running.Wait()
 }

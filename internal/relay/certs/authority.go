@@ -1,82 +1,153 @@
 package certs
 
 import (
-	"bytes"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
+	"encoding/pem"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/crypto/acme"
+	"golang.org/x/crypto/acme/autocert"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
 	requestTimeout   = 30 * time.Second
 	maxResponseBytes = 1 << 20 // a chain has a few kilobytes
+	maxNonceRetries  = 10
+	// longestRetryAfter covers limits that count a week's certificates.
+	longestRetryAfter = 8 * 24 * time.Hour
+	// accountFile has the name that autocert gave it.
+	accountFile = "acme_account+key"
 )
 
-// refusal is the authority's reason for refusing a request or a validation.
-type refusal string
-
-func (r refusal) Error() string { return fmt.Sprintf("the authority says: %.500s", string(r)) }
-
-// authority implements http.RoundTripper. It ends requests when the relay stops,
-// and reports the failures that autocert discards.
+// authority is the certificate authority, and the account that all names share.
 type authority struct {
-	running context.Context
-	next    http.RoundTripper
-	report  func(error)
+	// Immutable after construction.
+	directory string
+	http      *http.Client
+	dir       autocert.DirCache
+
+	mu sync.Mutex // held while the account is made or looked up
 }
 
-// newTransport keeps no connections, because requests come months apart.
-func newTransport(roots *x509.CertPool) http.RoundTripper {
-	return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+func newAuthority(directory string, roots *x509.CertPool, dir autocert.DirCache) *authority {
+	// It keeps no connections, because orders come months apart.
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+	return &authority{directory: directory, dir: dir, http: &http.Client{Transport: bounded{transport}, Timeout: requestTimeout}}
 }
+
+// bounded limits the size of responses.
+type bounded struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (a *authority) RoundTrip(request *http.Request) (*http.Response, error) {
-	ctx, cancel := context.WithTimeout(a.running, requestTimeout)
-	defer cancel()
-	response, err := a.next.RoundTrip(request.WithContext(ctx))
-	var body []byte
+func (b bounded) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := b.next.RoundTrip(request)
 	if err == nil {
-		body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-		_ = response.Body.Close()
+		response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
 	}
-	if err != nil {
-		if a.running.Err() == nil {
-			a.report(fmt.Errorf("%s: %w", request.URL.Host, err))
-		}
-		return nil, err
-	}
-	if problem := findProblem(response.StatusCode, body); problem != nil {
-		a.report(problem)
-	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
-	return response, nil
+	return response, err
 }
 
-// findProblem returns the error in a response (RFC 8555, sections 6.7 and 8), or nil.
-func findProblem(status int, body []byte) error {
-	type problem struct{ Type, Detail string }
-	var doc struct {
-		problem
-		Challenges []struct{ Error *problem }
+// signIn returns a client for the account, which it creates if necessary.
+func (a *authority) signIn(ctx context.Context) (*acme.Client, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	key, err := a.accountKeyLocked(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%s in %s: %w", accountFile, string(a.dir), err)
 	}
-	_ = json.Unmarshal(body, &doc) // a chain is not JSON, nor is a proxy's error page
-	for _, c := range doc.Challenges {
-		if c.Error != nil {
-			return refusal(c.Error.Detail)
+	c := &acme.Client{Key: key, DirectoryURL: a.directory, UserAgent: "sluice", HTTPClient: a.http, RetryBackoff: retryStaleNonce}
+	_, err = c.Register(ctx, &acme.Account{}, acme.AcceptTOS)
+	if errors.Is(err, acme.ErrAccountAlreadyExists) {
+		err = nil
+	}
+	return c, err
+}
+
+func (a *authority) accountKeyLocked(ctx context.Context) (*ecdsa.PrivateKey, error) {
+	text, err := a.dir.Get(ctx, accountFile)
+	if errors.Is(err, autocert.ErrCacheMiss) {
+		text = newKey()
+		err = a.dir.Put(ctx, accountFile, text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return parseKey(text)
+}
+
+// retryStaleNonce lets the library repeat a request only for a stale nonce, which is
+// routine, and the one 400 that it asks about. Other refusals must reach the log.
+func retryStaleNonce(attempt int, _ *http.Request, response *http.Response) time.Duration {
+	if response.StatusCode == http.StatusBadRequest && attempt <= maxNonceRetries {
+		return time.Millisecond
+	}
+	return 0
+}
+
+// newKey returns an ECDSA key as PEM. Its handshakes cost a third of RSA's.
+func newKey() []byte {
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // neither fails for this curve
+	der, _ := x509.MarshalECPrivateKey(key)
+	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
+}
+
+func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil, errCutShort
+	}
+	return x509.ParseECPrivateKey(block.Bytes)
+}
+
+// refusal is the authority's answer to a request or a validation.
+type refusal struct {
+	reason     string
+	retryAfter time.Duration // 0 if it names none
+}
+
+func (r refusal) Error() string { return fmt.Sprintf("the authority says: %.500s", r.reason) }
+
+// asRefusal returns the refusal within an error of package acme (RFC 8555, sections
+// 6.6, 6.7 and 8), or else err.
+func asRefusal(err error) error {
+	if failed, ok := errors.AsType[*acme.AuthorizationError](err); ok {
+		if len(failed.Errors) == 0 {
+			return refusal{reason: "the validation has failed"}
 		}
+		err = failed.Errors[0]
 	}
+	if failed, ok := errors.AsType[*acme.OrderError](err); ok {
+		if failed.Problem == nil {
+			return refusal{reason: "the order is " + failed.Status}
+		}
+		err = failed.Problem
+	}
+	problem, ok := errors.AsType[*acme.Error](err)
+	if !ok {
+		return err
+	}
+	now, dateErr := http.ParseTime(problem.Header.Get("Date")) // our clock may be wrong
+	if dateErr != nil {
+		now = time.Now()
+	}
+	wait := client.RetryAfterUpTo(problem.Header.Get("Retry-After"), now, longestRetryAfter)
+	status := fmt.Sprint(problem.StatusCode, " ", http.StatusText(problem.StatusCode))
 	switch {
-	case status < 400, strings.HasSuffix(doc.Type, ":badNonce"): // routine, and retried
-		return nil
-	case doc.Detail != "":
-		return refusal(doc.Detail)
+	case problem.ProblemType != "" && problem.Detail != "":
+		return refusal{problem.Detail, wait}
+	case wait > 0 || problem.StatusCode == http.StatusTooManyRequests:
+		return refusal{status, wait}
 	}
-	return fmt.Errorf("the authority answers %d %s", status, http.StatusText(status))
+	return errors.New("the authority answers " + status) // perhaps a proxy's error page
 }

@@ -128,24 +128,9 @@ func TestR965BackoffIsBounded(t *testing.T) {
 	if waits[0] != time.Second || waits[3] != 8*time.Second || waits[13] != 30*time.Minute {
 		t.Errorf("waits: %v", waits)
 	}
-	if got := nextWait(time.Second, errors.Join(os.ErrClosed, refusal("no"))); got != time.Minute {
+	if got := nextWait(time.Second, refusal{reason: "no"}); got != time.Minute {
 		t.Errorf("after a refusal: %v", got)
 	}
-}
-
-func TestFindProblem(t *testing.T) {
-	f := func(status int, body, want string) {
-		t.Helper()
-		if got := fmt.Sprint(findProblem(status, []byte(body))); got != want {
-			t.Errorf("%d %s: got %q, want %q", status, body, got, want)
-		}
-	}
-	f(200, "-----BEGIN CERTIFICATE-----", "<nil>")
-	f(200, `{"challenges":[{"status":"pending"}]}`, "<nil>")
-	f(200, `{"challenges":[{},{"error":{"detail":"no route"}}]}`, "the authority says: no route")
-	f(400, `{"type":"urn:ietf:params:acme:error:badNonce","detail":"stale"}`, "<nil>")
-	f(429, `{"detail":"too many"}`, "the authority says: too many")
-	f(502, "<html>", "the authority answers 502 Bad Gateway")
 }
 
 func newLocalACME(t *testing.T, dir string, log *relaytest.LogBuffer) *ACME {
@@ -164,7 +149,7 @@ func TestR966R967StoredCertificates(t *testing.T) {
 	dir := t.TempDir()
 	for _, d := range newLocalACME(t, dir, &log).domains {
 		days := map[string]int{"a.test": -1, "b.test": 30}[d.name]
-		if err := d.Put(t.Context(), d.name, stored(issue(days, d.name))); err != nil {
+		if err := d.dir.Put(t.Context(), d.name, stored(issue(days, d.name))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -187,7 +172,7 @@ func TestR967CertificateIsServedIfItCannotBeStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := newLocalACME(t, notDir, &log)
-	err := a.domains[0].Put(t.Context(), "a.test", stored(issue(30, "a.test")))
+	err := a.domains[0].take(stored(issue(30, "a.test")))
 	if err != nil || a.Held()[0].Leaf == nil || !strings.Contains(log.String(), "cannot store the certificate") {
 		t.Errorf("%v, log %s", err, log.String())
 	}

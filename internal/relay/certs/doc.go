@@ -9,14 +9,16 @@
 //
 //   - CERTS-1: GetCertificate never waits for a disk or a network. Handshakes share
 //     a few workers, and the authority's own handshake needs one of them.
-//   - CERTS-2: a valid certificate is replaced only by another valid one.
+//   - CERTS-2: a valid certificate is replaced only by another valid one, or by a
+//     newer one from the authority, whose clock counts.
 //   - CERTS-3: nothing that a client sends causes an order.
 //   - CERTS-4: a test binary accepts only an authority on loopback.
+//   - CERTS-5: a name places no order during its pause, in this run or a later one.
 //
-// Package autocert places the orders and times the renewals. It reports neither
-// why a validation failed nor that a renewal did, so authority.go reads both from
-// the responses. Its timers cannot be stopped: after [ACME.Run] has returned,
-// their requests fail at once.
+// Package acme speaks the protocol, and each name's goroutine decides when
+// (domain.go). Package autocert provides only the directory of files: its manager
+// hides refusals, ignores Retry-After, and discards a new certificate that the local
+// clock does not accept.
 //
 // Thread rule: any goroutine may call any method.
 //

@@ -4,133 +4,193 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
-	"net/http"
-	"strings"
 	"sync/atomic"
+	"time"
 
-	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
 )
 
-// challengeSuffix ends the cache keys of autocert's challenge certificates. It also
-// holds them in memory, so they stay off the disk (CERTS-1).
-const challengeSuffix = "+token"
+const (
+	// The wait between attempts doubles from firstWait to longestWait. It is at
+	// least refusedWait after a refusal, because authorities limit those.
+	firstWait   = time.Second
+	refusedWait = time.Minute
+	longestWait = 30 * time.Minute
+	// lostPause is the pause after an issuance whose certificate is not at hand.
+	lostPause = time.Hour
+	// renewalMargin is the most that is left of a certificate when it is renewed.
+	renewalMargin = 30 * 24 * time.Hour
+	// longestSleep makes up for a clock that is set, or a machine that was suspended.
+	longestSleep = time.Hour
+)
 
-// domain is one name and its certificate. It implements autocert.Cache, which is
-// how it learns of a renewal.
+// domain is one name and its certificate.
 type domain struct {
 	// Immutable after construction.
-	name string
-	dir  autocert.DirCache
-	log  *slog.Logger
+	name      string
+	dir       autocert.DirCache
+	log       *slog.Logger
+	authority *authority
+
+	// Owned by run.
+	state state
 
 	// Atomic.
-	current  atomic.Pointer[tls.Certificate]
-	manager  atomic.Pointer[autocert.Manager]
-	problem  atomic.Pointer[error] // the last one since the attempt began, or since the last certificate
-	renewing atomic.Bool           // obtain has succeeded
+	current atomic.Pointer[tls.Certificate]
+	proof   atomic.Pointer[tls.Certificate] // during a validation
 }
 
-// restore serves the stored certificate, if there is one that is still valid.
+// restore serves the stored certificate, unless it has expired.
 func (d *domain) restore() {
-	text, err := d.Get(context.Background(), d.name)
+	d.loadState()
+	text, err := d.dir.Get(context.Background(), d.name)
 	if errors.Is(err, autocert.ErrCacheMiss) {
 		return
 	}
 	var cert *tls.Certificate
 	if err == nil {
-		cert, err = parsePair(text, text)
+		cert, err = d.parse(text)
 	}
-	if err == nil {
+	if err == nil && time.Now().After(cert.Leaf.NotAfter) && !d.state.justIssued() {
 		err = checkDates(cert.Leaf)
 	}
 	if err != nil {
 		d.log.Warn("the stored certificate is not usable", "name", d.name, "dir", string(d.dir), "error", err)
 		return
 	}
-	d.current.Store(cert)
-	d.log.Info("certificate loaded", describe(cert.Leaf)...)
+	d.serve(cert, "certificate loaded")
 }
 
-// obtain orders a certificate unless one is stored, and starts its renewals. Each
-// attempt has a new manager, because one that has failed refuses for a minute.
-func (d *domain) obtain(ctx context.Context, directory string, transport http.RoundTripper) error {
-	m := &autocert.Manager{
-		Prompt: autocert.AcceptTOS, Cache: d, HostPolicy: autocert.HostWhitelist(d.name),
-		Client: &acme.Client{
-			DirectoryURL: directory, UserAgent: "sluice",
-			HTTPClient: &http.Client{Transport: &authority{ctx, transport, d.report}},
-		},
-	}
-	d.manager.Store(m)
-	d.problem.Store(nil)
-	// The cipher suite selects an ECDSA key, whose handshakes cost a third of RSA's.
-	cert, err := m.GetCertificate(&tls.ClientHelloInfo{ServerName: d.name, CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}})
+func (d *domain) parse(text []byte) (*tls.Certificate, error) {
+	cert, err := parsePair(text, text)
 	if err != nil {
-		if problem := d.problem.Load(); problem != nil {
-			return *problem
-		}
-		return err
+		return nil, err
 	}
-	d.current.CompareAndSwap(nil, cert)
-	d.renewing.Store(true)
+	return cert, cert.Leaf.VerifyHostname(d.name)
+}
+
+// serve uses a certificate even if our clock disagrees with its dates: only the
+// clients' clocks count, and another order would get the same dates.
+func (d *domain) serve(cert *tls.Certificate, message string) {
+	d.current.Store(cert)
+	d.log.Info(message, describe(cert.Leaf)...)
+	if err := checkDates(cert.Leaf); err != nil {
+		d.log.Warn("this machine's clock seems to be wrong; serving the certificate anyway", "name", d.name, "error", err)
+	}
+}
+
+// run obtains and renews the certificate until ctx ends.
+func (d *domain) run(ctx context.Context) {
+	d.logPause()
+	var wait time.Duration
+	for ctx.Err() == nil {
+		if left := d.untilDue(); left > 0 {
+			sleep(ctx, min(left, longestSleep))
+			continue
+		}
+		text, err := d.obtain(ctx)
+		if err == nil {
+			err = d.take(text)
+		}
+		if err == nil || ctx.Err() != nil {
+			wait = 0
+			continue
+		}
+		err = asRefusal(err)
+		wait = nextWait(wait, err)
+		d.fail(err, wait)
+		sleep(ctx, wait)
+	}
+}
+
+// untilDue returns the time until the next order (CERTS-5).
+func (d *domain) untilDue() time.Duration {
+	cert, pause := d.current.Load(), d.state.Pause
+	if cert == nil && d.state.Refusal == "" {
+		pause = min(pause, lostPause)
+	}
+	left := time.Until(d.state.Since.Add(pause))
+	if cert != nil {
+		margin := min(lifetime(cert)/3, renewalMargin)
+		left = max(left, time.Until(cert.Leaf.NotAfter.Add(-margin)))
+	}
+	return left
+}
+
+func lifetime(cert *tls.Certificate) time.Duration {
+	return cert.Leaf.NotAfter.Sub(cert.Leaf.NotBefore)
+}
+
+// logPause says why a start places no order.
+func (d *domain) logPause() {
+	left := d.untilDue().Round(time.Second)
+	switch {
+	case left <= 0:
+	case d.state.Refusal != "":
+		d.logFailure(refusal{reason: d.state.Refusal}, left)
+	case d.current.Load() == nil:
+		d.logFailure(fmt.Errorf("one was issued a moment ago; to order anyway, remove %s from %s", d.name+stateSuffix, string(d.dir)), left)
+	}
+}
+
+// take serves and stores a new key and chain, and begins the pause (R1526). A
+// certificate that cannot be stored is served all the same.
+func (d *domain) take(text []byte) error {
+	d.state = state{Since: time.Now(), Pause: lostPause}
+	defer d.saveState()
+	cert, err := d.parse(text)
+	if err != nil {
+		return fmt.Errorf("the authority has issued an unusable certificate: %w", err)
+	}
+	d.state.Pause = max(lifetime(cert)/3, firstWait)
+	if err := d.dir.Put(context.Background(), d.name, text); err != nil {
+		d.log.Error("cannot store the certificate, so a restart orders another one", "name", d.name, "error", err)
+	}
+	d.serve(cert, "certificate obtained")
 	return nil
 }
 
-// report notes why a request to the authority failed. During renewals, which
-// return no error to anyone, it logs each new cause.
-func (d *domain) report(err error) {
-	last := d.problem.Swap(&err)
-	if d.renewing.Load() && (last == nil || (*last).Error() != err.Error()) {
-		d.log.Warn("cannot renew the certificate", "name", d.name, "error", err)
+// fail logs a failed attempt, and begins the pause that the authority asks for (R1525).
+func (d *domain) fail(err error, wait time.Duration) {
+	r, _ := errors.AsType[refusal](err)
+	if r.retryAfter > 0 {
+		d.state.Since = time.Now()
+		d.state.Pause = r.retryAfter
+		d.state.Refusal = fmt.Sprintf("%.500s", r.reason)
+		d.saveState()
 	}
+	d.logFailure(err, max(wait, d.untilDue().Round(time.Second)))
+}
+
+func (d *domain) logFailure(err error, retryIn time.Duration) {
+	message := "cannot obtain a certificate"
+	if d.current.Load() != nil {
+		message = "cannot renew the certificate"
+	}
+	d.log.Warn(message, "name", d.name, "error", err, "retry_in", retryIn)
 }
 
 // challenge returns the certificate that proves control of the name.
-func (d *domain) challenge(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if m := d.manager.Load(); m != nil {
-		return m.GetCertificate(hello)
+func (d *domain) challenge() (*tls.Certificate, error) {
+	if proof := d.proof.Load(); proof != nil {
+		return proof, nil
 	}
 	return nil, errNoChallenge
 }
 
-// Get implements autocert.Cache. A damaged certificate counts as missing, so that
-// it is replaced.
-func (d *domain) Get(ctx context.Context, key string) ([]byte, error) {
-	if strings.HasSuffix(key, challengeSuffix) {
-		return nil, autocert.ErrCacheMiss
+func nextWait(previous time.Duration, cause error) time.Duration {
+	least := firstWait
+	if _, refused := errors.AsType[refusal](cause); refused {
+		least = refusedWait
 	}
-	text, err := d.dir.Get(ctx, key)
-	if err == nil && key == d.name {
-		if _, err := parsePair(text, text); err != nil {
-			return nil, autocert.ErrCacheMiss
-		}
-	}
-	return text, err
+	return min(max(2*previous, least), longestWait)
 }
 
-// Put implements autocert.Cache. A certificate that cannot be stored is served all
-// the same: after an error, autocert would order another one every hour.
-func (d *domain) Put(ctx context.Context, key string, text []byte) error {
-	switch {
-	case strings.HasSuffix(key, challengeSuffix):
-		return nil
-	case key != d.name:
-		return d.dir.Put(ctx, key, text)
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
-	cert, err := parsePair(text, text)
-	if err != nil {
-		return err
-	}
-	if err := d.dir.Put(ctx, key, text); err != nil {
-		d.log.Error("cannot store the certificate, so a restart orders another one", "name", d.name, "error", err)
-	}
-	d.current.Store(cert)
-	d.problem.Store(nil)
-	d.log.Info("certificate obtained", describe(cert.Leaf)...)
-	return nil
 }
-
-// Delete implements autocert.Cache, which deletes only challenges.
-func (*domain) Delete(context.Context, string) error { return nil }

@@ -79,8 +79,8 @@ func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
 		}
 		return err
 	}))
-	if files != 3 {
-		t.Errorf("%d files, want the account and two certificates", files)
+	if files != 5 {
+		t.Errorf("%d files, want the account, and two certificates with their states", files)
 	}
 
 	r = startWith(t, usingPebble(p, "a.sluice.test,b.sluice.test", data))
