@@ -62,7 +62,7 @@ var dialling = []string{
 var notDialling = []string{
 	"adapter away", "adapter here", "adapter hook", "adapter status", "adapter stop", "adapter uninstall",
 	"history backup", "history export", "history restore", "logout",
-	"init", "invite", "revoke",
+	"init", "invite", "people", "revoke",
 	"sync backup", "sync check", "sync status", "token key", "token new", "up", "validate", "version",
 }
 
