@@ -16,14 +16,13 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/acme"
-	"golang.org/x/crypto/acme/autocert"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
 	// DefaultDirectory is that of Let's Encrypt.
-	DefaultDirectory = autocert.DefaultACMEDirectory
+	DefaultDirectory = acme.LetsEncryptURL
 	// ChallengeProto is the ALPN name of the authority's handshakes.
 	ChallengeProto = acme.ALPNProto
 )
@@ -60,7 +59,7 @@ func NewACME(cfg ACMEConfig) (*ACME, error) {
 		return nil, errPublicInTest
 	}
 	sum := sha256.Sum256([]byte(cfg.Directory))
-	dir := autocert.DirCache(filepath.Join(cfg.Dir, fmt.Sprintf("%s-%x", u.Hostname(), sum[:4])))
+	dir := folder(filepath.Join(cfg.Dir, fmt.Sprintf("%s-%x", u.Hostname(), sum[:4])))
 	a := &ACME{}
 	issuer := newAuthority(cfg.Directory, cfg.Roots, dir)
 	for _, name := range cfg.Names {

@@ -10,12 +10,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"sync"
 	"time"
 
 	"golang.org/x/crypto/acme"
-	"golang.org/x/crypto/acme/autocert"
 
 	"github.com/sluice-relay/sluice/internal/client"
 )
@@ -26,8 +26,7 @@ const (
 	maxNonceRetries  = 10
 	// longestRetryAfter covers limits that count a week's certificates.
 	longestRetryAfter = 8 * 24 * time.Hour
-	// accountFile has the name that autocert gave it.
-	accountFile = "acme_account+key"
+	accountFile       = "acme_account+key"
 )
 
 // authority is the certificate authority, and the account that all names share.
@@ -35,12 +34,12 @@ type authority struct {
 	// Immutable after construction.
 	directory string
 	http      *http.Client
-	dir       autocert.DirCache
+	dir       folder
 
 	mu sync.Mutex // held while the account is made or looked up
 }
 
-func newAuthority(directory string, roots *x509.CertPool, dir autocert.DirCache) *authority {
+func newAuthority(directory string, roots *x509.CertPool, dir folder) *authority {
 	// It keeps no connections, because orders come months apart.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
 	return &authority{directory: directory, dir: dir, http: &http.Client{Transport: bounded{transport}, Timeout: requestTimeout}}
@@ -62,7 +61,7 @@ func (b bounded) RoundTrip(request *http.Request) (*http.Response, error) {
 func (a *authority) signIn(ctx context.Context) (*acme.Client, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	key, err := a.accountKeyLocked(ctx)
+	key, err := a.accountKeyLocked()
 	if err != nil {
 		return nil, fmt.Errorf("%s in %s: %w", accountFile, string(a.dir), err)
 	}
@@ -74,11 +73,11 @@ func (a *authority) signIn(ctx context.Context) (*acme.Client, error) {
 	return c, err
 }
 
-func (a *authority) accountKeyLocked(ctx context.Context) (*ecdsa.PrivateKey, error) {
-	text, err := a.dir.Get(ctx, accountFile)
-	if errors.Is(err, autocert.ErrCacheMiss) {
+func (a *authority) accountKeyLocked() (*ecdsa.PrivateKey, error) {
+	text, err := a.dir.read(accountFile)
+	if errors.Is(err, fs.ErrNotExist) {
 		text = newKey()
-		err = a.dir.Put(ctx, accountFile, text)
+		err = a.dir.write(accountFile, text)
 	}
 	if err != nil {
 		return nil, err

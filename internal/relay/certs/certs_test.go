@@ -149,7 +149,7 @@ func TestR966R967StoredCertificates(t *testing.T) {
 	dir := t.TempDir()
 	for _, d := range newLocalACME(t, dir, &log).domains {
 		days := map[string]int{"a.test": -1, "b.test": 30}[d.name]
-		if err := d.dir.Put(t.Context(), d.name, stored(issue(days, d.name))); err != nil {
+		if err := d.dir.write(d.name, stored(issue(days, d.name))); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -16,9 +16,9 @@
 //   - CERTS-5: a name places no order during its pause, in this run or a later one.
 //
 // Package acme speaks the protocol, and each name's goroutine decides when
-// (domain.go). Package autocert provides only the directory of files: its manager
-// hides refusals, ignores Retry-After, and discards a new certificate that the local
-// clock does not accept.
+// (domain.go). The files have the layout of package autocert, which is not used:
+// it hides refusals, ignores Retry-After, and discards a new certificate that the
+// local clock does not accept.
 //
 // Thread rule: any goroutine may call any method.
 //

@@ -5,11 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/crypto/acme/autocert"
 )
 
 const (
@@ -30,7 +29,7 @@ const (
 type domain struct {
 	// Immutable after construction.
 	name      string
-	dir       autocert.DirCache
+	dir       folder
 	log       *slog.Logger
 	authority *authority
 
@@ -45,8 +44,8 @@ type domain struct {
 // restore serves the stored certificate, unless it has expired.
 func (d *domain) restore() {
 	d.loadState()
-	text, err := d.dir.Get(context.Background(), d.name)
-	if errors.Is(err, autocert.ErrCacheMiss) {
+	text, err := d.dir.read(d.name)
+	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	var cert *tls.Certificate
@@ -145,7 +144,7 @@ func (d *domain) take(text []byte) error {
 		return fmt.Errorf("the authority has issued an unusable certificate: %w", err)
 	}
 	d.state.Pause = max(lifetime(cert)/3, firstWait)
-	if err := d.dir.Put(context.Background(), d.name, text); err != nil {
+	if err := d.dir.write(d.name, text); err != nil {
 		d.log.Error("cannot store the certificate, so a restart orders another one", "name", d.name, "error", err)
 	}
 	d.serve(cert, "certificate obtained")

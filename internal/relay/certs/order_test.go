@@ -208,7 +208,7 @@ func TestR1526R1527ALostCertificateIsReplacedAfterAnHour(t *testing.T) {
 	withIssuer(t, func(s *issuer) {
 		dir := s.runFor(time.Second).domains[0].dir
 		damage := func(file, text string) {
-			if err := dir.Put(context.Background(), file, []byte(text)); err != nil {
+			if err := dir.write(file, []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -1,12 +1,10 @@
 package certs
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"time"
-
-	"golang.org/x/crypto/acme/autocert"
 )
 
 const (
@@ -34,8 +32,8 @@ type state struct {
 func (s *state) justIssued() bool { return s.Refusal == "" && time.Since(s.Since) < s.Pause }
 
 func (d *domain) loadState() {
-	text, err := d.dir.Get(context.Background(), d.name+stateSuffix)
-	if errors.Is(err, autocert.ErrCacheMiss) {
+	text, err := d.dir.read(d.name + stateSuffix)
+	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	var s state
@@ -59,7 +57,7 @@ func (d *domain) saveState() {
 	d.state.Version = stateVersion
 	text, err := json.Marshal(&d.state)
 	if err == nil {
-		err = d.dir.Put(context.Background(), d.name+stateSuffix, text)
+		err = d.dir.write(d.name+stateSuffix, text)
 	}
 	if err != nil {
 		d.log.Error("cannot store the state of orders, so a restart may order too soon", "name", d.name, "error", err)
