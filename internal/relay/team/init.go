@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
@@ -114,7 +115,11 @@ func (m Machine) setUp(url, tlsText string) (Setup, error) {
 	defer unlock()
 
 	text := fmt.Sprintf(teamText, tlsText)
-	cfg, warnings, err := m.plan(parseVariables(text))
+	variables, err := service.ParseEnvironment(text)
+	if err != nil {
+		return Setup{}, err
+	}
+	cfg, warnings, err := m.plan(variables)
 	if err != nil {
 		return Setup{}, err
 	}

@@ -7,11 +7,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/lib/watch"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
@@ -53,7 +53,11 @@ func (m Machine) variables(name string) (map[string]string, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%q: %w", m.path(name), err)
 	}
-	return parseVariables(string(text)), nil
+	variables, err := service.ParseEnvironment(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", m.path(name), err)
+	}
+	return variables, nil
 }
 
 // environment returns the variables that the unit gives the relay.
@@ -62,31 +66,6 @@ func environment(team, own map[string]string) map[string]string {
 	maps.Copy(env, team)
 	maps.Copy(env, own)
 	return env
-}
-
-// parseVariables reads the assignments of an environment file. It knows comments,
-// continued lines and quotes around a whole value, but no other escapes.
-func parseVariables(text string) map[string]string {
-	variables, start := map[string]string{}, ""
-	for line := range strings.Lines(text + "\n\n") { // which ends a continued last line
-		line = strings.TrimRight(line, "\r\n")
-		if start == "" && strings.IndexAny(strings.TrimSpace(line), "#;") == 0 {
-			continue
-		}
-		if continued, ok := strings.CutSuffix(line, `\`); ok {
-			start += continued
-			continue
-		}
-		name, value, ok := strings.Cut(start+line, "=")
-		start, name, value = "", strings.TrimSpace(name), strings.TrimSpace(value)
-		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
-			value = value[1 : n-1]
-		}
-		if ok && name != "" {
-			variables[name] = value
-		}
-	}
-	return variables
 }
 
 // put writes a file beside path, lets own set its owner, and renames it (TEAM-2).

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -283,19 +284,7 @@ func TestR1325RevokeTakesOneFleetOrAll(t *testing.T) {
 	}
 }
 
-func TestParseVariables(t *testing.T) {
-	got := parseVariables("A=1\n #B=2\n;C=3\nno assignment\n D = \"4 \" \r\nE='5'\nA=6=7\nF=8\\\n9\nG=\"\nH=x\\")
-	if want := map[string]string{"A": "6=7", "D": "4 ", "E": "5", "F": "89", "G": `"`, "H": "x"}; !maps.Equal(got, want) {
-		t.Errorf("got %q", got)
-	}
-}
-
-func FuzzParseVariables(f *testing.F) {
-	f.Add(teamText)
-	f.Add("A='\\\n'\\")
-	f.Fuzz(func(t *testing.T, text string) {
-		if got := parseVariables(text + "\n\nLAST=1"); got["LAST"] != "1" {
-			t.Errorf("%q hides a later line: %q", text, got)
-		}
-	})
+func parseVariables(text string) map[string]string {
+	variables, _ := service.ParseEnvironment(text)
+	return variables
 }

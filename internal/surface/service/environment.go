@@ -17,6 +17,13 @@ const (
 
 var errNotText = errors.New("not UTF-8 text, so systemd may skip the whole file")
 
+// ParseEnvironment returns what an environment file sets, as systemd reads it.
+func ParseEnvironment(text string) (map[string]string, error) {
+	variables := map[string]string{}
+	_, err := parseEnvironment(text, variables)
+	return variables, err
+}
+
 // parseEnvironment adds the assignments of an environment file to variables. The
 // doubts name lines by number, because any may hold a secret.
 func parseEnvironment(text string, variables map[string]string) (doubts []string, err error) {
