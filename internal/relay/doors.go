@@ -127,7 +127,8 @@ func (r *Relay) crowded() bool {
 func (r *Relay) explainListen(err error) error {
 	const firstOpenPort = 1024
 	if t := r.cfg.TLS; errors.Is(err, syscall.EACCES) && t.Enabled() && len(t.Sockets) == 0 && t.Port < firstOpenPort {
-		return fmt.Errorf("%w: port %d needs CAP_NET_BIND_SERVICE or socket activation; or set %s and forward the port", err, t.Port, config.EnvTLSPort)
+		return fmt.Errorf("%w: for the packaged service, run \"systemctl enable --now sluice-tls.socket\"; "+
+			"otherwise port %d needs CAP_NET_BIND_SERVICE or socket activation, or set %s and forward the port", err, t.Port, config.EnvTLSPort)
 	}
 	return err
 }
