@@ -39,12 +39,18 @@ func contains(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// taggedRepository commits the work tree to a new repository and tags it.
-func taggedRepository(t *testing.T) string {
+// needMake skips a test outside "make test-install".
+func needMake(t *testing.T) {
 	t.Helper()
 	if os.Getenv("SLUICE_NFPM") == "" {
 		t.Skip("run make test-install")
 	}
+}
+
+// taggedRepository commits the work tree to a new repository and tags it.
+func taggedRepository(t *testing.T) string {
+	t.Helper()
+	needMake(t)
 	repo := t.TempDir()
 	sh(t, "../../..", `
 		git init -q --bare
