@@ -137,9 +137,9 @@ bench/out/pebble-%/pebble:
 	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
 
 .PHONY: test-install
-test-install: $(NFPM) $(PEBBLE) ## install in every documented way and relay an event (needs git)
+test-install: $(NFPM) $(PEBBLE) ## install in every documented way and run a team's server (needs git; for the server root, systemd-nspawn, apt, sudo)
 	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' SLUICE_PEBBLE='$(abspath $(PEBBLE))' \
-		$(GO) test -count=1 -v -timeout 30m ./internal/test/install
+		$(GO) test -count=1 -v -timeout 30m -run '$(value RUN)' ./internal/test/install
 
 # The programs are discarded, so optimization is off to save time.
 CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64

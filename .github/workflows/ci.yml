@@ -17,7 +17,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    # .ci/run installs Debian's packages, which takes root. The coding agents run in
+    # .ci/run installs Debian's packages, which takes root. The coding agents and systemd run in
     # namespaces, which Docker's default capabilities, seccomp and AppArmor forbid.
     # --init reaps the processes that tests kill. Use this only on a disposable runner.
     container:
@@ -27,6 +27,8 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+          # "make test-install" upgrades from the package of an earlier commit.
+          fetch-depth: 0
       # Debian's Node is too old for the coding agents.
       - uses: actions/setup-node@v6
         with:

@@ -51,7 +51,6 @@ func TestDist(t *testing.T) {
 		checkProgram(t, filepath.Join(dir, "sluice"), version)
 	})
 	t.Run("deb", func(t *testing.T) { checkDeb(t, file, version) })
-	t.Run("team", func(t *testing.T) { isolateTeam(t, filepath.Join(dist, release+".deb")) })
 	t.Run("make install", func(t *testing.T) {
 		bin := t.TempDir()
 		sh(t, filepath.Dir(dist), "make install", "GOBIN="+bin)
@@ -63,13 +62,43 @@ func TestDist(t *testing.T) {
 			t.Errorf("first:\n%s\nsecond:\n%s", first, second)
 		}
 	})
-	t.Run("without a tag", func(t *testing.T) {
-		sh(t, repo, "git tag -d v"+tagged)
-		dist, dir := makeDist(t, repo, "022"), t.TempDir()
+}
+
+// firstRelease is the commit of 1.0.0.
+const firstRelease = "922439a348828f6214ba34997b828f9922d2e58f"
+
+// makeFirstDist builds the release files of 1.0.0 with that commit's own packaging,
+// and returns their directory, or "" if this clone lacks the commit. The flags are
+// those of the tests, so most packages are already compiled.
+func makeFirstDist(t *testing.T) string {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", firstRelease).Run() != nil {
+		return ""
+	}
+	tree := t.TempDir()
+	sh(t, "../../..", `
+		git archive `+firstRelease+` | tar -xC "$tree"
+		make -C "$tree" dist NFPM="$SLUICE_NFPM" PLATFORMS=linux/`+runtime.GOARCH+` VERSION= COMMIT=`+firstRelease+` \
+			PGO=off GOFLAGS="$GOFLAGS -gcflags=all=-dwarf=false"`, "tree="+tree)
+	return filepath.Join(tree, "dist")
+}
+
+func TestDistWithoutATag(t *testing.T) {
+	repo := taggedRepository(t)
+	sh(t, repo, "git tag -d v"+tagged)
+	dist := makeDist(t, repo, "022")
+
+	t.Run("version", func(t *testing.T) {
 		newest := sh(t, dist, `awk '/^## [0-9]/ { print $2; exit }' ../CHANGELOG.md`)
-		name := "sluice_" + newest + "_linux_" + runtime.GOARCH
+		name := "sluice_" + sh(t, dist, "cd ..; .ci/packaging/version") + "_linux_" + runtime.GOARCH
+		contains(t, name, "sluice_"+newest+"+")
+		dir := t.TempDir()
 		sh(t, dir, `ls "$file.deb" "$file.rpm"; tar -xzf "$file.tar.gz"`, "file="+filepath.Join(dist, name))
-		checkProgram(t, filepath.Join(dir, name, "sluice"), newest+commit)
+		checkProgram(t, filepath.Join(dir, name, "sluice"), newest+" (commit "+sh(t, repo, "git rev-parse --short=12 HEAD")+")")
+	})
+	t.Run("team", func(t *testing.T) {
+		needSystemd(t)
+		isolate(t, "TestTeamFromThePackage", distVariable+"="+dist, firstDistVariable+"="+makeFirstDist(t))
 	})
 }
 

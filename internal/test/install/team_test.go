@@ -1,143 +1,317 @@
 package install
 
 import (
-	"fmt"
+	"cmp"
+	"context"
+	"errors"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/manual"
 	"github.com/sluice-relay/sluice/internal/test/pebble"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
-// debVariable names the package. It is set only inside the namespaces.
-const debVariable = "SLUICE_TEAM_DEB"
+// These name the directories of the packages. They are set only inside the namespaces.
+const distVariable, firstDistVariable = "SLUICE_TEAM_DIST", "SLUICE_TEAM_FIRST_DIST"
 
-// isolateTeam runs TestTeamFromThePackage in new namespaces. There port 443 and
-// /etc/hosts are its own, it reaches only loopback, and no process outlives it.
-func isolateTeam(t *testing.T, deb string) {
-	const unshare = "unshare --net --pid --fork --mount-proc --kill-child "
-	if exec.Command("sh", "-c", unshare+"sh -c 'dpkg --version && ip -V && curl -V && systemd-socket-activate --version'").Run() != nil {
-		t.Skip("needs root, namespaces, dpkg, ip, curl and systemd-socket-activate")
-	}
-	self, err := os.Executable()
-	fixture.NoError(t, err)
-	contains(t, sh(t, t.TempDir(), `
-		echo 127.0.0.1 localhost relay.sluice.test >hosts
-		`+unshare+`sh -c 'ip link set lo up && mount --bind hosts /etc/hosts &&
-			"$0" -test.v -test.timeout 5m -test.run TestTeamFromThePackage' "$self"`,
-		"self="+self, debVariable+"="+deb), "--- PASS: TestTeamFromThePackage")
-}
+const (
+	teamPage, installPage, upgradePage = "team.md", "reference/install.md", "reference/upgrading.md"
 
-// startUnits does what systemd does with the installed sluice-tls.socket and
-// sluice.service, but for the sandbox. The relay starts at the first connection.
-const startUnits = `
-	units=usr/lib/systemd/system
-	service() { sed -n "s/^$1=-\?//p" $units/sluice.service; }
-	socket() { sed -n "s/^$1=//p" $units/sluice-tls.socket; }
-	owner=$(grep "^$(service User):" etc/passwd | cut -d: -f3,4)
-	install -d -m "$(service StateDirectoryMode)" -o "${owner%:*}" -g "${owner#*:}" "var/lib/$(service StateDirectory)"
-	mkdir proc
-	variables=$(service Environment; for file in $(service EnvironmentFile); do grep '^[A-Z]' ".$file"; done)
-	exec systemd-socket-activate --listen="$(socket ListenStream)" --fdname="$(socket FileDescriptorName)" \
-		env $variables unshare --mount-proc=proc chroot --userspec="$owner" . $(service ExecStart)`
+	domain   = "relay.example.com" // as on those pages
+	relayURL = "https://" + domain
+
+	// pebbleDropIn chooses the authority, so that the pages' commands run unchanged.
+	pebbleDropIn = "/etc/systemd/system/sluice.service.d/pebble.conf"
+
+	// asOperator are the flags of a command that uses the operator's token.
+	asOperator = " --token-file /etc/sluice/tokens --url " + relayURL
+)
 
 // browser follows the address that sluice open gives it, and saves what it finds.
-const browser = `#!/bin/sh
-curl -fsSL -H 'Accept: text/html' --cacert "$SSL_CERT_FILE" -w '\n%{url_effective}\n' "$1" >page.part; mv page.part page
-`
+const browserPath, browser = "/opt/browser", `#!/bin/sh
+curl -fsSL -H 'Accept: text/html' -w '\n%{url_effective}\n' "$1" >page.part; mv page.part page`
 
-// R1321 to R1326: the steps of docs/team.md, with Pebble for Let's Encrypt.
+// R1321 to R1326, R1500: the steps of docs/team.md, with Pebble for Let's Encrypt.
 func TestTeamFromThePackage(t *testing.T) {
-	deb := os.Getenv(debVariable)
-	if deb == "" {
-		t.Skip("TestDist runs it in namespaces")
+	dist, firstDist := os.Getenv(distVariable), os.Getenv(firstDistVariable)
+	if dist == "" {
+		t.Skip("TestDistWithoutATag runs it in namespaces")
 	}
 	if os.Getppid() > 1 || sh(t, ".", "ip route") != "" {
 		t.Fatal("not in new namespaces")
 	}
-	authority, root, shared := pebble.New(t), t.TempDir(), t.TempDir()
+	authority := pebble.New(t)
 	authority.RelayPort = "443"
 	authority.Start(90 * 86400)
-	fixture.NoError(t, os.WriteFile(filepath.Join(shared, "roots.pem"), authority.RootPEM, 0o600))
-	fixture.NoError(t, os.WriteFile(filepath.Join(shared, "browser"), []byte(browser), 0o700))
-	os.Clearenv()
-	t.Setenv("PATH", root+"/usr/bin:/usr/bin:/bin:/usr/sbin:/sbin")
-	t.Setenv("SSL_CERT_FILE", filepath.Join(shared, "roots.pem"))
-	t.Setenv("BROWSER", filepath.Join(shared, "browser"))
-	const url = "https://relay.sluice.test"
-	sh(t, root, "chmod 755 .; "+emptyRoot)
 
-	// Five commands on the server. Only a private authority needs the second.
-	contains(t, sh(t, root, dpkg+"-i "+deb), "sluice init")
-	sh(t, root, fmt.Sprintf(`install -m 644 %s etc/pebble.pem
-		printf 'SLUICE_ACME_DIRECTORY=%s\nSLUICE_CA_FILE=/etc/pebble.pem\n' >>etc/sluice/sluice.env`, authority.CAFile, authority.Directory))
-	contains(t, sh(t, root, "sluice init --domain relay.sluice.test --root . 2>&1"),
-		"Kept  etc/sluice/tokens\nWrote etc/sluice/access.toml\nWrote etc/sluice/team.env\n", "sluice-tls.socket")
-	log := background(t, root, startUnits)
-	poll.Until(t, "a certificate", func() bool {
-		if c, err := net.Dial("tcp", "relay.sluice.test:443"); err == nil {
-			_ = c.Close()
+	t.Run("from set-up to removal", func(t *testing.T) {
+		s := newServer(t, authority, dist)
+		contains(t, s.follow(operator, teamPage, "Set up the server"), "Wrote /etc/sluice/team.env")
+		if log := s.journal(); strings.Contains(log, "WARN") {
+			t.Errorf("the relay warns:\n%s", log)
 		}
-		return strings.Contains(log.String(), "certificate obtained")
+		orders := authority.Orders()
+		s.join()
+		s.mistype()
+		s.run(operator, "for _ in 1 2 3 4 5 6; do sudo systemctl restart sluice; done")
+		s.serves("of-alice")
+		s.backUpAndRestore()
+		s.reboot()
+		s.serves("of-alice")
+		s.revoke()
+
+		s = s.move(newServer(t, authority, dist))
+		if more := authority.Orders() - orders; more != 0 {
+			t.Errorf("the relay ordered %d more certificates", more)
+		}
+		s.remove()
 	})
-	t.Log(sh(t, root, "sluice doctor --quick --token-file etc/sluice/tokens "+url))
-	if strings.Contains(log.String(), "WARN") {
-		t.Error("the relay warns")
-	}
 
-	// Two commands for each person, who then publishes and opens the board.
-	homes := map[string]string{"alice": t.TempDir(), "bob": t.TempDir()}
-	as := func(name, script string) string {
-		t.Helper()
-		return sh(t, homes[name], script, "HOME="+homes[name], "XDG_STATE_HOME=")
-	}
-	for name, fleet := range map[string]string{"alice": "blue", "bob": "green"} {
-		invitation := sh(t, root, "sluice invite "+name+" --fleet "+fleet+" --root .")
-		as(name, "sluice login "+url+" <<<"+invitation)
-		as(name, "sluice adapter install claude-code --yes --listen 127.0.0.1:"+testrelay.FixedPort(t)) // they share this machine
-		as(name, `sluice adapter hook claude-code <<<'{"hook_event_name":"SessionStart","session_id":"of-`+name+`","cwd":"/"}'`)
-		poll.Until(t, "the session of "+name, func() bool { return strings.Contains(as(name, "sluice sessions --json"), "of-"+name) })
-		as(name, "sluice open")
-		poll.Until(t, "the browser", func() bool { return as(name, "find . -name page") != "" })
-		invited, err := auth.ParseInvitation(invitation)
-		fixture.NoError(t, err)
-		contains(t, as(name, "cat page"), "<title>Sluice</title>", "\n"+url+"/#token="+invited.Token)
-	}
-	for name, other := range map[string]string{"alice": "bob", "bob": "alice"} {
-		if seen := as(name, "sluice sessions --json"); strings.Contains(seen, "of-"+other) {
-			t.Errorf("%s sees another fleet: %s", name, seen)
+	t.Run("upgrade from 1.0.0", func(t *testing.T) {
+		if firstDist == "" {
+			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", firstRelease)
 		}
+		s := newServer(t, authority, firstDist)
+		s.follow(operator, teamPage, "Set up the server")
+		s.publish("before")
+		s.run(operator, "sudo tee -a /etc/sluice/sluice.env <<<SLUICE_HISTORY_AGE=48h")
+		const files = "sudo cat /etc/sluice/{sluice.env,team.env,tokens,access.toml}"
+		before := s.run(operator, files)
+
+		s.download(dist)
+		contains(t, s.follow(operator, upgradePage, "Within 1.x"), "1 upgraded")
+		s.serves("before")
+		s.run(operator, "sudo cmp /usr/bin/sluice /proc/$(sudo systemctl show --value -p MainPID sluice)/exe")
+		if after := s.run(operator, files); after != before {
+			t.Errorf("the upgrade changed the settings:\n%s", after)
+		}
+		if state := s.run(operator, "systemctl is-enabled sluice.socket || true"); state != "disabled" {
+			t.Errorf("sluice.socket is %s", state)
+		}
+		// A start opens the socket only if the package has enabled it again.
+		s.run(operator, "sudo systemctl stop sluice-tls.socket sluice; sudo systemctl start sluice")
+		s.serves("before")
+		s.mistype()
+	})
+
+	t.Run("own certificate and a socket that is not enabled", func(t *testing.T) {
+		s := newServer(t, authority, cmp.Or(firstDist, dist))
+		s.run(operator, "sudo rm "+pebbleDropIn) // the relay refuses an authority without a domain
+		s.follow(operator, upgradePage, "Within 1.x")
+		s.run(operator, "sudo systemctl enable --now sluice")
+		s.download(dist)
+		s.follow(operator, upgradePage, "Within 1.x")
+		s.closedAfter("curl -fsS http://127.0.0.1:8787/readyz")
+		s.reboot()
+		s.closedAfter("curl -fsS http://127.0.0.1:8787/readyz")
+
+		s.useOwnCertificate()
+		s.run(operator, "sudo systemctl restart sluice")
+		s.closedAfter("sudo journalctl -u sluice | grep 'permission denied.*enable --now sluice-tls.socket'")
+		s.run(operator, "sudo systemctl stop sluice; sudo systemctl enable --now sluice-tls.socket sluice")
+		s.serves()
+		s.mistype()
+	})
+}
+
+// server is a machine with the steps of a relay's life.
+type server struct{ *machine }
+
+// newServer boots a machine that trusts the authority, and whose operator has the
+// packages of dist.
+func newServer(t *testing.T, authority *pebble.Authority, dist string) server {
+	s := server{newMachine(t)}
+	directoryCA, err := os.ReadFile(authority.CAFile)
+	fixture.NoError(t, err)
+	s.write("/etc/ssl/certs/ca-certificates.crt", string(directoryCA)+string(authority.RootPEM))
+	s.write(pebbleDropIn, "[Service]\nEnvironment=SLUICE_ACME_DIRECTORY="+authority.Directory)
+	s.write(browserPath, browser)
+	s.download(dist)
+	s.boot()
+	return s
+}
+
+// download gives the operator the packages of dist, in place of any others. As after
+// a default "make dist", one is for another architecture.
+func (s server) download(dist string) {
+	sh(s.t, filepath.Join(s.root, "home", operator), `
+		rm -f sluice_*; cp "$dist"/*.deb .
+		mkdir -p -m 755 other/DEBIAN
+		printf 'Package: sluice\nVersion: 1.0.0\nArchitecture: s390x\nMaintainer: test\nDescription: other\n' >other/DEBIAN/control
+		dpkg-deb --build other sluice_1.0.0_linux_s390x.deb`, "dist="+dist)
+}
+
+func (s server) journal() string { return s.run(operator, "sudo journalctl --no-pager -u sluice") }
+
+// serves waits until port 443 leads to a relay with a valid certificate, and returns
+// its sessions, among which must be those given.
+func (s server) serves(sessions ...string) string {
+	s.t.Helper()
+	out := s.await(operator, "sudo sluice sessions --json"+asOperator)
+	contains(s.t, out, sessions...)
+	return out
+}
+
+// closedAfter waits until a script succeeds, and checks that nothing listens on port 443.
+func (s server) closedAfter(script string) {
+	s.t.Helper()
+	s.await(operator, script)
+	c, err := net.Dial("tcp", "127.0.0.1:443")
+	if err == nil {
+		_ = c.Close()
 	}
-	contains(t, sh(t, root, "sluice sessions --json --token-file etc/sluice/tokens --url "+url), "of-alice", "of-bob")
-
-	tail := background(t, homes["alice"], "HOME=$PWD sluice tail --since all --json || echo exit $?")
-	poll.Until(t, "her event", func() bool { return strings.Contains(tail.String(), "of-alice") })
-	sh(t, root, "sluice revoke alice --root .")
-	poll.Until(t, "the end of her connection", func() bool { return strings.Contains(tail.String(), "exit 1") })
-	contains(t, as("bob", "sluice sessions --json"), "of-bob")
-
-	if left := sh(t, root, dpkg+"--purge sluice >&2; find etc -path '*sluice*'"); left != "" {
-		t.Errorf("a purge left %q", left)
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		s.t.Errorf("port 443 is not closed: %v", err)
 	}
 }
 
-// background starts a script and returns its output, which a failed test logs.
-func background(t *testing.T, dir, script string) *relaytest.LogBuffer {
-	out := &relaytest.LogBuffer{}
-	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
-	fixture.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // fails if it has ended
-		t.Log(out.String())
+func (s server) publish(session string) {
+	s.t.Helper()
+	s.run(operator, "sudo sluice emit"+asOperator+" <<<'"+relaytest.Event{Session: session}.JSON()+"'")
+}
+
+// join invites Alice and Bob, who each publish a session and see only their own.
+func (s server) join() {
+	t := s.t
+	invitations := regexp.MustCompile(`sluice_invitation_\S+`).FindAllString(s.follow(operator, teamPage, "Invite people"), -1)
+	if len(invitations) != 2 {
+		t.Fatalf("got %d invitations", len(invitations))
+	}
+	for i, name := range []string{alice, bob} {
+		s.write("/home/"+name+"/invitation", invitations[i])
+		s.follow(name, teamPage, "Join")
+		s.run(name, `sluice adapter hook claude-code <<<'{"hook_event_name":"SessionStart","session_id":"of-`+name+`","cwd":"/"}'`)
+		s.await(name, "sluice sessions --json | grep of-"+name)
+		s.run(name, "sluice adapter stop") // they share this machine, and so the adapter's port
+		invited, err := auth.ParseInvitation(invitations[i])
+		fixture.NoError(t, err)
+		contains(t, s.await(name, "cat page"), "<title>Sluice</title>", "\n"+relayURL+"/#token="+invited.Token)
+	}
+	for name, other := range map[string]string{alice: bob, bob: alice} {
+		if seen := s.run(name, "sluice sessions --json"); strings.Contains(seen, "of-"+other) {
+			t.Errorf("%s sees another fleet: %s", name, seen)
+		}
+	}
+	s.serves("of-alice", "of-bob")
+	contains(t, s.run(operator, "sudo sluice people"), alice, bob)
+}
+
+// mistype makes a typo in a setting, which the page's check finds. The operator
+// restarts all the same, while a client waits, and then corrects it.
+func (s server) mistype() {
+	t := s.t
+	const mainPID = "sudo systemctl show --value -p MainPID sluice"
+	before := s.run(operator, mainPID)
+	s.run(operator, "sudo tee -a /etc/sluice/sluice.env <<<SLUICE_HISTORY=2G")
+	out, err := s.try(operator, manual.ExampleUnder(t, teamPage, "Change a setting", "sh").Text)
+	if err == nil || !strings.Contains(out, "SLUICE_HISTORY") || s.run(operator, mainPID) != before {
+		t.Errorf("the check does not stop the restart: %v\n%s", err, out)
+	}
+
+	s.run(operator, "sudo systemctl restart sluice")
+	client, err := net.Dial("tcp", "127.0.0.1:443")
+	fixture.NoError(t, err)
+	defer client.Close()
+	// By default, systemd gives up after five starts.
+	s.await(operator, "(($(sudo journalctl -u sluice | grep -c status=78) > 5))")
+
+	s.run(operator, "sudo sed -i s/=2G$/=2GiB/ /etc/sluice/sluice.env")
+	s.follow(operator, teamPage, "Change a setting")
+	s.serves()
+}
+
+// backUpAndRestore loses files and events after a backup, and restores them while
+// a client keeps connecting.
+func (s server) backUpAndRestore() {
+	s.follow(operator, teamPage, "Back up")
+	s.publish("since-the-backup")
+	s.run(operator, "sudo rm -r /etc/sluice/team.env /var/lib/sluice/acme")
+
+	ctx, stopClient := context.WithCancel(s.t.Context())
+	go poll.Within(poll.Patience, func() bool {
+		if c, err := net.Dial("tcp", "127.0.0.1:443"); err == nil {
+			_ = c.Close()
+		}
+		return ctx.Err() != nil
 	})
-	return out
+	s.follow(operator, teamPage, "Restore")
+	stopClient()
+	if sessions := s.serves("of-alice", "of-bob"); strings.Contains(sessions, "since-the-backup") {
+		s.t.Errorf("the history was not restored: %s", sessions)
+	}
+	s.publish("since-the-restore")
+	s.ownsItsData()
+}
+
+func (s server) ownsItsData() {
+	s.t.Helper()
+	if files := s.run(operator, "sudo find /var/lib/sluice ! -user sluice"); files != "" {
+		s.t.Errorf("the relay does not own %s", files)
+	}
+}
+
+// revoke ends a connection of Alice, and leaves Bob's access.
+func (s server) revoke() {
+	out := &relaytest.LogBuffer{}
+	tail := s.command(s.t.Context(), alice, "sluice tail --since all --json || echo exit $?")
+	tail.Stdout = out
+	fixture.NoError(s.t, tail.Start())
+	poll.Until(s.t, "her event", func() bool { return strings.Contains(out.String(), "of-alice") })
+	s.follow(operator, teamPage, "Take access away")
+	poll.Until(s.t, "the end of her connection", func() bool { return strings.Contains(out.String(), "exit 1") })
+	fixture.NoError(s.t, tail.Wait())
+	contains(s.t, s.run(bob, "sluice sessions --json"), "of-bob")
+}
+
+// move takes the relay to a server where its user gets another ID. Bob's home moves
+// too, because the old machine is off afterwards.
+func (s server) move(to server) server {
+	stop, _, _ := strings.Cut(manual.ExampleUnder(s.t, teamPage, "Restore", "sh").Text, "\n")
+	s.run(operator, "sudo rm -r backup; "+stop)
+	s.follow(operator, teamPage, "Back up")
+	oldID := s.run(operator, "id -u sluice")
+	s.halt("poweroff")
+	sh(s.t, s.root, `cp -a --parents home/operator/backup home/bob "$to"`, "to="+to.root)
+
+	to.run(operator, "sudo groupadd -g "+oldID+" other; sudo useradd --system -u "+oldID+" -g other other")
+	to.follow(operator, teamPage, "Move to a new server")
+	to.serves("of-alice", "since-the-restore")
+	contains(s.t, to.run(bob, "sluice sessions --json"), "of-bob")
+	to.publish("since-the-move")
+	to.ownsItsData()
+	return to
+}
+
+// remove leaves nothing of Sluice on the server or in Bob's home.
+func (s server) remove() {
+	s.follow(bob, installPage, "On a person's machine")
+	s.follow(operator, installPage, "Removing everything")
+	left := s.run(operator, `
+		sudo find /etc /var/lib /home/bob /usr/bin /usr/lib/systemd -name '*sluice*' ! -name sluice.service.d
+		sudo grep -rl sluice /etc/passwd /etc/group /home/bob/.claude 2>/dev/null || true
+		ss -Hltn 'sport = 443'`)
+	if left != "" {
+		s.t.Errorf("left behind:\n%s", left)
+	}
+}
+
+// useOwnCertificate runs init with a certificate from an authority that the machine trusts.
+func (s server) useOwnCertificate() {
+	ca := testcert.NewCA()
+	pair := ca.Issue(time.Now().AddDate(0, 3, 0), domain)
+	s.write("/etc/ssl/certs/own.pem", string(ca.PEM))
+	s.write("/etc/sluice/cert.pem", string(pair.CertPEM))
+	s.write("/etc/sluice/key.pem", string(pair.KeyPEM))
+	s.run(operator, "sudo sluice init --domain "+domain+" --tls-cert /etc/sluice/cert.pem --tls-key /etc/sluice/key.pem")
 }
