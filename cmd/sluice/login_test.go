@@ -86,7 +86,7 @@ func TestLoginsAreKeptByAddress(t *testing.T) {
 	l.expect("", "adapter install codex --yes", 0, blue.URL+", with your login's adapter token")
 
 	l.expect(red.Encode(), "login "+red.URL, 0, "Logged in")
-	l.expect(red.Encode(), "login "+red.URL, 0, "Logged in")
+	l.expect(strings.Repeat("A long mail.\n", 500)+red.Encode()+"\nBob\n", "login "+red.URL, 0, "Logged in")
 	if got := l.expect("", "login", 0, ""); got != red.URL+" (default)\n"+blue.URL+"\n" {
 		t.Errorf("the list is %q", got)
 	}

@@ -193,19 +193,3 @@ func TestLoginDoesNotEchoTheInvitation(t *testing.T) {
 		t.Error("the echo stays off")
 	}
 }
-
-// R1301: lines that login leaves unread would go to the shell and its history.
-func TestLoginReadsAllLinesOfAWrappedInvitation(t *testing.T) {
-	l, invitation := newLaptop(t), invitingRelay(t)
-	f := func(typed string, code int, want string) {
-		t.Helper()
-		o := sluice.Run(t, cmdtest.TerminalWith(t, typed), l.variables, "login", invitation.URL)
-		if o.Code != code || !strings.Contains(o.Stdout+o.Stderr, want) {
-			t.Errorf("got %+v, want exit code %d and %q", o, code, want)
-		}
-	}
-	text := invitation.Encode()
-	f(text[:40]+"\n"+text[40:80]+"\n"+text[80:]+"\n", cmdline.ExitOK, "Logged in")
-	f(text[:40]+"\n\n", cmdline.ExitUsage, "damaged")
-	f("hello\n", cmdline.ExitUsage, "not an invitation")
-}

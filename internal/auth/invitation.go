@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -36,23 +37,62 @@ func (i Invitation) Encode() string {
 	return invitationPrefix + base64.RawURLEncoding.EncodeToString(text)
 }
 
-// ParseInvitation reads what [Invitation.Encode] wrote. It ignores white space,
-// which mail and terminals add when they wrap a line.
+// ParseInvitation returns the first whole invitation in a text. It ignores the text
+// around it, and what mail and chat put inside when they wrap, quote or escape it.
 func ParseInvitation(text string) (Invitation, error) {
-	encoded, ok := strings.CutPrefix(strings.Join(strings.Fields(trimSecret(text)), ""), invitationPrefix)
-	if !ok {
+	_, rest, found := strings.Cut(onlyBase64URL(text), invitationPrefix)
+	if !found {
 		return Invitation{}, NameEncoding([]byte(text), ErrNotInvitation)
 	}
-	var i Invitation
-	decoded, err := base64.RawURLEncoding.DecodeString(encoded)
-	if err != nil || json.Unmarshal(decoded, &i) != nil || checkToken(i.Token) != nil || checkToken(i.AdapterToken) != nil ||
-		i.Token == "" || i.AdapterToken == "" || CheckRelayURL(i.URL) != nil {
-		return Invitation{}, ErrInvitationDamaged
+	for encoded := range strings.SplitSeq(rest, invitationPrefix) {
+		i, whole := decodeInvitation(encoded)
+		if !whole {
+			continue
+		}
+		if len(i.Encode()) > MaxInvitationBytes {
+			return Invitation{}, fmt.Errorf("the invitation is longer than %d bytes", MaxInvitationBytes)
+		}
+		return i, nil
 	}
-	if len(i.Encode()) > MaxInvitationBytes {
-		return Invitation{}, fmt.Errorf("the invitation is longer than %d bytes", MaxInvitationBytes)
+	return Invitation{}, ErrInvitationDamaged
+}
+
+// decodeInvitation reads the JSON object at the start of a text in base64url. Only
+// the object's end tells where the following words begin.
+func decodeInvitation(encoded string) (i Invitation, whole bool) {
+	decoded, _ := base64.RawURLEncoding.DecodeString(encoded) // only a spare last character fails
+	if json.NewDecoder(bytes.NewReader(decoded)).Decode(&i) != nil {
+		return i, false
 	}
-	return i, nil
+	isToken := func(token string) bool { return token != "" && checkToken(token) == nil && !HasInvitation(token) }
+	return i, isToken(i.Token) && isToken(i.AdapterToken) && CheckRelayURL(i.URL) == nil
+}
+
+// HasInvitation reports whether a text holds an invitation, even a damaged one.
+func HasInvitation(text string) bool { return strings.Contains(onlyBase64URL(text), invitationPrefix) }
+
+// HideInvitations returns a message without the secret part of any invitation in it.
+func HideInvitations(message string) string {
+	parts := strings.Split(message, invitationPrefix)
+	for n := 1; n < len(parts); n++ {
+		if rest := strings.TrimLeftFunc(parts[n], isBase64URL); rest != parts[n] {
+			parts[n] = "..." + rest
+		}
+	}
+	return strings.Join(parts, invitationPrefix)
+}
+
+func onlyBase64URL(text string) string {
+	return strings.Map(func(r rune) rune {
+		if isBase64URL(r) {
+			return r
+		}
+		return -1
+	}, text)
+}
+
+func isBase64URL(r rune) bool {
+	return r == '-' || r == '_' || '0' <= r && r <= '9' || 'A' <= r && r <= 'Z' || 'a' <= r && r <= 'z'
 }
 
 // CheckRelayURL returns an error unless address can stand in an invitation.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/iotest"
 )
 
 var alice = Invitation{URL: "https://relay.example.com", Token: "her-own-token", AdapterToken: "her-adapters-token"}
@@ -14,7 +15,12 @@ func TestInvitationIsOneWordThatSurvivesWrapping(t *testing.T) {
 	if len(strings.Fields(text)) != 1 {
 		t.Errorf("%q is not one word", text)
 	}
-	for _, pasted := range []string{text, byteOrderMark + " " + text + "\r\n", text[:40] + "\n  " + text[40:]} {
+	for _, pasted := range []string{
+		text, byteOrderMark + " " + text + "\r\n", text[:40] + "\n  " + text[40:],
+		"\n```text\n" + text + "\n```\n", "Your invitation: \"" + text + "\".", strings.ReplaceAll(text, "_", `\_`),
+		"> " + text[:9] + "\n> " + text[9:40] + "\u200b" + text[40:], "It starts with " + invitationPrefix + ":\n" + text,
+		text[:50] + "\n" + text, text + "\nB", text + "\nBo", text + "\nBob", text + "\nBob?\nRegards",
+	} {
 		if got, err := ParseInvitation(pasted); got != alice || err != nil {
 			t.Errorf("%q: got %v, %v", pasted, got, err)
 		}
@@ -43,6 +49,28 @@ func TestInvitationThatIsNotWholeIsRefused(t *testing.T) {
 	if _, err := ParseInvitation(long.Encode()); err == nil {
 		t.Error("an invitation above the limit is accepted")
 	}
+}
+
+// R1537
+func TestClientsFileHoldsTokensOrAnInvitation(t *testing.T) {
+	text := alice.Encode()
+	f := func(file, want string, wantErr error) {
+		t.Helper()
+		tokens, err := ReadClientTokens("file", iotest.OneByteReader(strings.NewReader(file)))
+		if strings.Join(tokens, " ") != want || !errors.Is(err, wantErr) {
+			t.Errorf("%q: got %q, %v", file, tokens, err)
+		}
+	}
+	f(text, text, nil)
+	f(text[:40]+"\n"+text[40:], text, nil)
+	f("```\n"+text+"\n```\n", text, nil)
+	f("Hello Alice,\n\n"+text+"\n\nBob", text, nil)
+	f(text[:40], "", ErrInvitationDamaged)
+	f("# "+text+"\nplain\n", "plain", nil)
+	f("# "+text, "", ErrTokenFileEmpty)
+	f("plain\n"+text, "plain "+text, nil)
+	f("```", "```", nil)
+	f("two words", "", ErrTokenText)
 }
 
 func FuzzParseInvitation(f *testing.F) {

@@ -86,6 +86,39 @@ func ReadTokens(name string, r io.Reader) ([]string, error) {
 	return tokens, nil
 }
 
+// ReadClientTokenFile is [ReadTokenFile] for the file of [ReadClientTokens].
+func ReadClientTokenFile(path string) ([]string, error) {
+	text, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return ReadClientTokens(path, bytes.NewReader(text))
+}
+
+// ReadClientTokens is [ReadTokens] for a client, whose file may instead be a message
+// with an invitation. It returns that invitation as the only token (R1537).
+func ReadClientTokens(name string, r io.Reader) ([]string, error) {
+	var text strings.Builder
+	tokens, err := ReadTokens(name, io.TeeReader(r, &text))
+	if err == nil && !HasInvitation(tokens[0]) && !strings.HasPrefix(tokens[0], "```") {
+		return tokens, nil
+	}
+	if errors.Is(err, ErrTokenFileEmpty) || errors.Is(err, ErrTokenFileSize) {
+		return nil, err
+	}
+	if err != nil {
+		_, _ = io.CopyN(&text, r, maxTokenFileBytes) // err stands unless an invitation follows
+	}
+	invitation, fault := ParseInvitation(text.String())
+	switch {
+	case errors.Is(fault, ErrNotInvitation):
+		return tokens, err
+	case fault != nil:
+		return nil, &TokenFileError{Path: name, Err: fault}
+	}
+	return []string{invitation.Encode()}, nil
+}
+
 // EndsInsideLine reports whether the last line of text is unterminated, and only
 // the start of a line of previous. The start of a token would pass for a token.
 func EndsInsideLine(text, previous []byte) (inside bool) {

@@ -77,10 +77,17 @@ func (r *Relay) AEPAdvice() Advice {
 		unauthorized = "it wants another token: set AEP_TOKEN or --token-file"
 	}
 	return Advice{
-		http.StatusUnauthorized:    unauthorized,
+		http.StatusUnauthorized:    cmp.Or(r.ifRefused, unauthorized),
 		http.StatusNotFound:        "is there a relay at this address?",
 		http.StatusUpgradeRequired: "it does not speak AEP 0.1",
 	}
+}
+
+// WithTokenAdvice returns the same relay with other advice for a 401 in [Relay.AEPAdvice].
+func (r *Relay) WithTokenAdvice(advice string) *Relay {
+	relay := *r
+	relay.ifRefused = advice
+	return &relay
 }
 
 // ReadAnswer returns the start of an answer's body. A read error is ignored,

@@ -130,6 +130,7 @@ func (r *Relay) WithLogin(login Login) *Relay {
 	relay := r.WithSavedToken(login.Token)
 	if !login.Up {
 		relay.publisher = r.WithSavedToken(login.AdapterToken)
+		relay.publisher.publishes = true
 	}
 	return relay
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
@@ -29,8 +30,9 @@ type Relay struct {
 	// Token is the bearer token, "" for none. It is sent as a header, never in
 	// a URL.
 	Token string
-	// Saved is set if Token is a saved login's, which must go to no other address.
-	Saved bool
+	// Saved is set if Token is a saved login's or an invitation's, which must go to
+	// no other address. Invited tells the two apart.
+	Saved, Invited bool
 	// HTTP has no overall timeout, because streams do not end. Other requests use
 	// a context.
 	HTTP *http.Client
@@ -41,12 +43,20 @@ type Relay struct {
 	startedBy string      // see StartedBy
 	tokenFile *SecretFile // overrides Token, unless nil
 	publisher *Relay      // see ForPublishing
+	publishes bool        // this is another relay's publisher
+	ifRefused string      // see WithTokenAdvice
 }
 
 // New returns the relay at an http, https or unix URL (unix:/path). A host
-// without a scheme is taken as http. The error is ErrURL.
+// without a scheme is taken as http. The token may be an invitation, which
+// [InvitedLogin] then checks. Any other error is ErrURL.
 func New(address, token string) (*Relay, error) {
-	if address == "" {
+	switch {
+	case auth.HasInvitation(address):
+		return nil, fmt.Errorf(`%w: this is an invitation; paste it into "sluice login URL"`, ErrURL)
+	case auth.HasInvitation(token):
+		return newInvited(address, token)
+	case address == "":
 		address = DefaultURL
 	}
 	r := &Relay{Token: token}

@@ -26,12 +26,11 @@ const (
 	// A refused invitation is tried again, because the relay takes about a second to
 	// notice a new one (R604).
 	loginTries, loginRetry = 6, 500 * time.Millisecond
-	// maxPastedBytes leaves room for white space.
-	maxPastedBytes = 4 * auth.MaxInvitationBytes
 )
 
 const loginHelp = `Saves the relay's address and the two tokens of your invitation, so that commands
-need no flags. Paste the invitation when asked, or pass it on standard input:
+need no flags. Paste the invitation when asked, or pass it on standard input. The
+text around it is ignored:
 
    sluice login https://relay.example.com
    sluice login https://relay.example.com <invitation.txt
@@ -44,6 +43,9 @@ Your latest login is the default. List your logins, or make another the default:
 --url or SLUICE_URL selects another login for one command. A saved token goes only
 to its own address, over TLS or loopback. Logins are kept in
 ~/.local/state/sluice/logins.json, which an agent that runs as you can read.
+
+An invitation also works without a login, at its own address: on the board, in
+--token-file, and in AEP_TOKEN or AEP_TOKEN_FILE.
 
 Exit codes: 0 success; 1 the relay cannot be reached or refuses the invitation;
 78 invalid command line or invitation.`
@@ -104,8 +106,8 @@ func (a *app) runLogin(ctx context.Context, cmd *cli.Command) error {
 // one. Its errors quote no invitation.
 func (a *app) loginArguments(cmd *cli.Command) (path, address string, err error) {
 	address = cmd.Args().First()
-	switch _, notInvitation := auth.ParseInvitation(address); {
-	case cmd.NArg() > 1, !errors.Is(notInvitation, auth.ErrNotInvitation):
+	switch {
+	case cmd.NArg() > 1, auth.HasInvitation(address):
 		err = fmt.Errorf("%s takes only a URL; an invitation is never an argument, because other users can read those", cmd.FullName())
 	case cmd.NArg() == 1 && address == "":
 		err = errors.New("the URL is empty")
@@ -129,21 +131,24 @@ func (a *app) acceptInvitation(ctx context.Context, cmd *cli.Command, address st
 		return client.Login{}, err
 	}
 	defer relay.HTTP.CloseIdleConnections()
-	invitation, err := a.readInvitation(ctx, cmd)
+	text, err := a.readInvitation(ctx, cmd)
 	if err != nil {
-		return client.Login{}, err
+		return client.Login{}, fmt.Errorf("login: no invitation was read: %w", err)
 	}
-	if meant, _ := client.LoginAddress(invitation.URL); meant != address {
-		return client.Login{}, cmdline.UsageError{Err: fmt.Errorf("this invitation is for %s, not for %s; nothing was sent", invitation.URL, address)}
+	login, err := client.InvitedLogin(address, text)
+	if errors.Is(err, auth.ErrNotInvitation) || errors.Is(err, auth.ErrInvitationDamaged) {
+		err = fmt.Errorf(`%w; the relay's operator makes one with "sluice invite"`, err)
+	}
+	if err != nil {
+		return client.Login{}, cmdline.UsageError{Err: err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	for _, token := range []string{invitation.Token, invitation.AdapterToken} {
+	for _, token := range []string{login.Token, login.AdapterToken} {
 		if err := tryInvitedToken(ctx, relay.WithSavedToken(token)); err != nil {
 			return client.Login{}, fmt.Errorf("login to %s: %w", address, err)
 		}
 	}
-	login := client.Login{URL: address, Token: invitation.Token, AdapterToken: invitation.AdapterToken}
 	if file := a.CAFile(cmd); file != "" {
 		login.CAFile, err = filepath.Abs(file)
 	}
@@ -163,36 +168,28 @@ func tryInvitedToken(ctx context.Context, r *client.Relay) error {
 	}
 }
 
-func (a *app) readInvitation(ctx context.Context, cmd *cli.Command) (invitation auth.Invitation, err error) {
-	var text string
-	if cmdline.CanAsk(cmd) {
-		text, err = a.askForInvitation(ctx, cmd)
-	} else {
-		var piped []byte
-		piped, err = io.ReadAll(io.LimitReader(cmd.Root().Reader, maxPastedBytes))
-		text = string(piped)
+// readInvitation returns the text that should hold an invitation. On a terminal it
+// asks again until there is a whole one, or a later answer is empty (R1535).
+func (a *app) readInvitation(ctx context.Context, cmd *cli.Command) (string, error) {
+	if !cmdline.CanAsk(cmd) {
+		text, err := io.ReadAll(io.LimitReader(cmd.Root().Reader, cmdline.MaxPasteBytes))
+		return string(text), err
 	}
-	if err != nil {
-		return invitation, fmt.Errorf("login: no invitation was read: %w", err)
-	}
-	if invitation, err = auth.ParseInvitation(text); err != nil {
-		return invitation, cmdline.UsageError{Err: fmt.Errorf(`%w; the relay's operator makes one with "sluice invite"`, err)}
-	}
-	return invitation, nil
-}
-
-// askForInvitation reads lines until the invitation is whole. Mail wraps long lines,
-// and those left unread would go to the shell and into its history.
-func (a *app) askForInvitation(ctx context.Context, cmd *cli.Command) (text string, err error) {
 	ctx, stop := a.UntilSignal(ctx)
 	defer stop()
-	for question := "Paste your invitation (not shown):"; ; question = "Paste its next line, or press Enter if there is none:" {
-		line, err := a.AskSecret(ctx, cmd, question)
-		text += line
-		if _, fault := auth.ParseInvitation(text); err != nil || line == "" || len(text) > maxPastedBytes || !errors.Is(fault, auth.ErrInvitationDamaged) {
-			return text, err
+	var before string
+	return a.AskPaste(ctx, cmd, "Paste your invitation (not shown):", func(text string) string {
+		givesUp := before != "" && strings.TrimSpace(text) == strings.TrimSpace(before)
+		before = text
+		switch _, err := auth.ParseInvitation(text); {
+		case givesUp:
+		case errors.Is(err, auth.ErrNotInvitation):
+			return "That held no invitation. Paste it, or press Enter to give up:"
+		case errors.Is(err, auth.ErrInvitationDamaged):
+			return "The invitation is not whole. Paste the rest, or press Enter to give up:"
 		}
-	}
+		return ""
+	})
 }
 
 func (a *app) listLogins() error {

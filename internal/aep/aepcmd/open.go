@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/aep/signin"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -65,6 +67,7 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
+	tokens = slices.DeleteFunc(tokens, auth.HasInvitation) // after a token, it may be for another address
 	var login client.Login
 	if relay.Saved {
 		tokens = []string{relay.Token}
@@ -85,6 +88,8 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 	}
 	note := func(text string) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), text) }
 	switch {
+	case errors.Is(err, signin.ErrNoBrowser) && relay.Invited:
+		note("no browser found: open the address yourself, and paste your invitation there")
 	case errors.Is(err, signin.ErrNoBrowser) && relay.Saved:
 		file, _ := a.LoginsFile() // it has just been read
 		note(`no browser found: open the address yourself, and enter your login's "token" from ` + file)

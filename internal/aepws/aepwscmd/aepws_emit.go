@@ -69,6 +69,7 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
+	peer.Relay = peer.Relay.ForPublishing()
 	if err := cmdline.NotEmpty(cmd, flagAEPWSSource); err != nil {
 		return cmdline.UsageError{Err: err}
 	}

@@ -2,15 +2,12 @@ package cmdline
 
 import (
 	"bufio"
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v3"
-	"golang.org/x/term"
 )
 
 // CanAsk reports whether a command's standard input is a terminal.
@@ -34,30 +31,4 @@ func (e *Env) Ask(cmd *cli.Command, question string) string {
 func (e *Env) Confirm(cmd *cli.Command, question string) bool {
 	answer := strings.ToLower(e.Ask(cmd, question+" [y/N]"))
 	return answer == "y" || answer == "yes"
-}
-
-// AskSecret is Ask with the echo off. If ctx ends first, it restores the terminal.
-func (e *Env) AskSecret(ctx context.Context, cmd *cli.Command, question string) (string, error) {
-	fd := int(cmd.Root().Reader.(*os.File).Fd())
-	state, err := term.GetState(fd)
-	if err != nil {
-		return "", err
-	}
-	type line struct {
-		text []byte
-		err  error
-	}
-	lines := make(chan line, 1) // buffered, so that an abandoned reader can exit
-	fmt.Fprint(e.Stderr, question, " ")
-	go func() {
-		text, err := term.ReadPassword(fd)
-		lines <- line{text, err}
-	}()
-	defer fmt.Fprintln(e.Stderr)
-	select {
-	case l := <-lines:
-		return string(l.text), l.err
-	case <-ctx.Done():
-		return "", errors.Join(ctx.Err(), term.Restore(fd, state))
-	}
 }

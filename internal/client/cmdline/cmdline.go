@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // UsageError marks a mistake in the command line or the environment.
@@ -56,7 +58,7 @@ func Exit(stderr io.Writer, program string, err error, usage int) int {
 		code = usage
 	}
 	if text := err.Error(); text != "" {
-		_, _ = fmt.Fprintf(stderr, "%s: %s\n", program, text)
+		_, _ = fmt.Fprintf(stderr, "%s: %s\n", program, auth.HideInvitations(text))
 	}
 	return code
 }

@@ -52,6 +52,9 @@ func (e *Env) WarnOfLoginOverrides(cmd *cli.Command) {
 // RelayOrLogin is like [Env.RelayAt], but takes what is missing from a saved login
 // (R1302). Any error is a UsageError.
 func (e *Env) RelayOrLogin(cmd *cli.Command, address, token string) (*client.Relay, error) {
+	if invited, err := client.InvitedLogin(address, token); err == nil {
+		address = invited.URL // a login for it may name a certificate authority
+	}
 	if address == "" && token != "" { // a login must not redirect a script's token
 		return e.RelayAt(cmd, address, token)
 	}

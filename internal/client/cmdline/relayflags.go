@@ -140,9 +140,9 @@ func (e *Env) Tokens(cmd *cli.Command) (tokens []string, err error) {
 	var more []string
 	switch file := cmd.String(FlagTokenFile); {
 	case file == "-":
-		more, err = auth.ReadTokens("on standard input", cmd.Root().Reader)
+		more, err = auth.ReadClientTokens("on standard input", cmd.Root().Reader)
 	case file != "":
-		more, err = auth.ReadTokenFile(file)
+		more, err = auth.ReadClientTokenFile(file)
 	default:
 		token, refusal := e.TokenFrom(cmd, settings.EnvToken)
 		if refusal != nil {
@@ -150,7 +150,7 @@ func (e *Env) Tokens(cmd *cli.Command) (tokens []string, err error) {
 		}
 		tokens = strings.Fields(token)
 		if file := e.Variable(settings.EnvTokenFile); file != "" {
-			more, err = auth.ReadTokenFile(file)
+			more, err = auth.ReadClientTokenFile(file)
 		}
 	}
 	if err != nil {
@@ -161,12 +161,13 @@ func (e *Env) Tokens(cmd *cli.Command) (tokens []string, err error) {
 
 // TokenFrom returns the token of --token-file, else of the first of the
 // variables that is not empty, else "". An empty flag is an error: it is most
-// likely an unset shell variable.
+// likely an unset shell variable. The token may be an invitation, which
+// [client.New] unpacks.
 func (e *Env) TokenFrom(cmd *cli.Command, variables ...string) (string, error) {
 	if file := cmd.String(FlagTokenFile); file == "-" {
 		return stdinToken(cmd)
 	} else if file != "" {
-		return firstToken(auth.ReadTokenFile(file))
+		return firstToken(auth.ReadClientTokenFile(file))
 	}
 	if cmd.IsSet(FlagTokenFile) {
 		return "", fmt.Errorf("--%s %w", FlagTokenFile, ErrNoFile)
@@ -175,7 +176,13 @@ func (e *Env) TokenFrom(cmd *cli.Command, variables ...string) (string, error) {
 		switch value := e.Variable(name); {
 		case value == "":
 		case name == settings.EnvTokenFile:
-			return firstToken(auth.ReadTokenFile(value))
+			return firstToken(auth.ReadClientTokenFile(value))
+		case auth.HasInvitation(value):
+			invitation, err := auth.ParseInvitation(value)
+			if err != nil {
+				return "", fmt.Errorf("%s: %w", name, err)
+			}
+			return invitation.Encode(), nil
 		default:
 			return e.TokenVariable(name)
 		}
@@ -191,7 +198,7 @@ func stdinToken(cmd *cli.Command) (string, error) {
 	if publishes && (len(files) == 0 || slices.Contains(files, "-")) {
 		return "", fmt.Errorf("--%s: standard input cannot hold both the token and the events", FlagTokenFile)
 	}
-	return firstToken(auth.ReadTokens("on standard input", cmd.Root().Reader))
+	return firstToken(auth.ReadClientTokens("on standard input", cmd.Root().Reader))
 }
 
 func firstToken(tokens []string, err error) (string, error) {
@@ -203,10 +210,14 @@ func firstToken(tokens []string, err error) (string, error) {
 
 // TokenVariable returns the token in an environment variable, trimmed as the
 // relay trims it, or "" if the variable is unset. The error names the variable.
+// An invitation is an error, because the caller may send the token anywhere.
 func (e *Env) TokenVariable(name string) (string, error) {
 	token, err := auth.CleanSecret(e.Variable(name))
 	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		err = auth.ErrTokenText
+	}
+	if auth.HasInvitation(token) {
+		err = errors.New("this is an invitation, which works only at its relay's AEP routes")
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)

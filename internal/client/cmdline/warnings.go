@@ -106,7 +106,7 @@ func (e *Env) warnOfTokenFiles(cmd *cli.Command) {
 		if !definesFlag(cmd, FlagTokenFile) || e.TokenFile(cmd) == "" {
 			return nil
 		}
-		tokens, _ := auth.ReadTokenFile(e.TokenFile(cmd)) // the command reports the error
+		tokens, _ := auth.ReadClientTokenFile(e.TokenFile(cmd)) // the command reports the error
 		if doubt := auth.FirstTokenDoubt(tokens); doubt != "" {
 			return []string{fmt.Sprintf("token file %q: the first token, which is the one sent, %s", e.TokenFile(cmd), doubt)}
 		}
