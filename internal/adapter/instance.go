@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -26,6 +27,25 @@ type Instance struct {
 	PID     int    `json:"pid"`
 	Address string `json:"address"`
 	Key     string `json:"key"`
+	Build   Build  `json:"build"` // zero in 1.0.0 and earlier
+}
+
+// Build identifies a program by its file. Builds of many commits share a version,
+// and a digest of the file would delay the hook that starts the adapter.
+type Build struct {
+	SizeBytes    int64 `json:"size"`
+	ModifiedUnix int64 `json:"modified"`
+}
+
+// ThisBuild returns the build of this program, or the zero Build if its file is
+// gone. Call it before an upgrade can replace the file.
+func ThisBuild() Build {
+	program, _ := os.Executable() // Stat fails too
+	info, err := os.Stat(program)
+	if err != nil {
+		return Build{}
+	}
+	return Build{SizeBytes: info.Size(), ModifiedUnix: info.ModTime().Unix()}
 }
 
 // Find returns the adapter that runs in dir, or ErrNotRunning.

@@ -73,6 +73,7 @@ type server struct {
 func Run(ctx context.Context, cfg Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	build := ThisBuild()
 	s, err := newServer(cfg, stop)
 	if err != nil {
 		return err
@@ -87,7 +88,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer func() { _ = listener.Close() }()
-	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text()}
+	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build}
 	record := filepath.Join(cfg.Dir, instanceFile)
 	if err := errors.Join(saveHookKey(cfg.Dir, cfg.HookKey), client.WritePrivateJSON(record, s.self)); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/adapter/outbox"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -34,7 +35,7 @@ type Settings struct {
 	Listen string `json:"listen"`          // loopback address and port
 	// TokenFile is where Token came from. Each connection reads it again.
 	TokenFile string `json:"token_file,omitempty"`
-	// FromLogin is set if Token is a saved login's, which follows no redirect (R1303).
+	// FromLogin is set if Token is a saved login's or an invitation's, which follows no redirect (R1303).
 	FromLogin bool `json:"from_login,omitempty"`
 	// CAFile holds certificate authorities to trust besides the system's.
 	CAFile string `json:"ca_file,omitempty"`
@@ -112,24 +113,65 @@ func (s Settings) Validate() error {
 	return cmp.Or(s.validateOwner(), err)
 }
 
+// UseLogin sets the address and the publishing token of a login.
+func (s *Settings) UseLogin(login client.Login) {
+	s.URL = login.URL
+	s.Token = login.AdapterToken
+	s.TokenFile = ""
+	s.CAFile = cmp.Or(login.CAFile, s.CAFile)
+	s.FromLogin = true
+}
+
+// UnpackInvitation replaces an invitation that 1.0.0 saved as the token with its
+// publishing token, or with none if it is for another address (R1538).
+func (s *Settings) UnpackInvitation() {
+	if !auth.HasInvitation(s.Token) {
+		return
+	}
+	login, err := client.InvitedLogin(s.URL, s.Token)
+	if err != nil {
+		s.Token, s.TokenFile = "", ""
+		return
+	}
+	s.UseLogin(login)
+}
+
 // TokenWarning returns what is wrong with the token's rights, if the relay tells.
 func (s Settings) TokenWarning(ctx context.Context) string {
-	relay, err := client.New(s.URL, s.Token)
+	relay, err := s.relay()
 	if err != nil || s.Token == "" {
 		return ""
+	}
+	return outbox.TokenWarning(ctx, relay)
+}
+
+// Accepted reports whether the relay can be reached and accepts the token.
+func (s Settings) Accepted(ctx context.Context) bool {
+	relay, err := s.relay()
+	return err == nil && outbox.Accepted(ctx, relay)
+}
+
+// relay returns the relay for one question. Without a readable CAFile, it trusts
+// the system's authorities.
+func (s Settings) relay() (*client.Relay, error) {
+	relay, err := client.New(s.URL, s.Token)
+	if err != nil {
+		return nil, err
 	}
 	if roots, err := client.LoadRoots(s.CAFile); err == nil {
 		relay.Trust(roots)
 	}
-	return outbox.TokenWarning(ctx, s.withToken(relay))
+	return s.withToken(relay), nil
 }
 
 // withToken returns the relay with the token of the settings.
 func (s Settings) withToken(relay *client.Relay) *client.Relay {
 	if s.FromLogin {
-		return relay.WithSavedToken(s.Token)
+		return relay.WithSavedToken(s.Token).
+			WithTokenAdvice(`run "sluice login" with a new invitation, and then "sluice adapter install" again`)
 	}
-	return relay.WithTokenFile(s.TokenFile)
+	return relay.WithTokenFile(s.TokenFile).
+		WithTokenAdvice(`run "sluice adapter install" again, after "sluice login" or with --token-file`)
 }
 
 // Save writes the settings to a file in dir that only the user can read.

@@ -20,7 +20,7 @@ type Status struct {
 	AttentionCapture string       `json:"attention_capture"`
 	QuestionTimeout  Duration     `json:"question_timeout"`
 	Presence         Presence     `json:"presence,omitempty"`
-	TakesExports     bool         `json:"takes_exports"` // false in earlier releases
+	TakesExports     bool         `json:"takes_exports"` // the install of 1.0.0 restarts an adapter without it
 	Tools            []ToolStatus `json:"tools"`
 	Refused          []Refusal    `json:"refused,omitempty"`
 	Warnings         []string     `json:"warnings,omitempty"`

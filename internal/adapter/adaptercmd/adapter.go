@@ -9,11 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -135,7 +137,9 @@ func (a *app) adapterSettings(cmd *cli.Command) (dir string, s adapter.Settings,
 	if dir, err = a.adapterDir(cmd); err != nil {
 		return "", s, err
 	}
-	if s, err = adapter.LoadSettings(dir); err == nil && !cmd.Bool(flagDetached) {
+	s, err = adapter.LoadSettings(dir)
+	s.UnpackInvitation()
+	if err == nil && !cmd.Bool(flagDetached) {
 		err = a.overrideAdapterSettings(cmd, &s)
 	}
 	if err = cmp.Or(err, s.Validate()); err != nil {
@@ -153,6 +157,13 @@ func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 	if err != nil {
 		return err
 	}
+	var invited client.Login
+	if auth.HasInvitation(token) {
+		if invited, err = client.InvitedLogin(address, token); err != nil {
+			return err
+		}
+		address = invited.URL
+	}
 	if !installs || token != "" {
 		address = cmp.Or(address, s.URL)
 	}
@@ -168,7 +179,7 @@ func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 		s.URL, s.Token, s.TokenFile, s.CAFile, s.FromLogin = relay.String(), "", "", "", false // they were saved for another relay
 	}
 	if login.URL != "" && (installs || s.Token == "") {
-		s.Token, s.TokenFile, s.CAFile, s.FromLogin = login.AdapterToken, "", cmp.Or(login.CAFile, s.CAFile), true
+		s.UseLogin(login)
 	}
 	if _, err := a.Roots(cmd); err != nil {
 		return err
@@ -178,8 +189,13 @@ func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 			return err
 		}
 	}
-	if token != "" {
-		if s.Token, s.TokenFile, s.FromLogin = token, a.TokenFile(cmd), false; s.TokenFile != "" {
+	if invited.URL != "" {
+		s.UseLogin(invited) // and forgets the file, which also holds the person's token (R1538)
+	} else if token != "" {
+		s.Token = token
+		s.TokenFile = a.TokenFile(cmd)
+		s.FromLogin = false
+		if s.TokenFile != "" {
 			s.TokenFile, err = filepath.Abs(s.TokenFile)
 		}
 	}
@@ -233,7 +249,10 @@ func startDetachedAdapter(ctx context.Context, dir string) (adapter.Instance, er
 	if err != nil {
 		return adapter.Instance{}, err
 	}
-	return adapter.Start(ctx, dir, exec.Command(program, "adapter", "--"+flagDetached, "--"+flagStateDir, dir))
+	cmd := exec.Command(program, "adapter", "--"+flagDetached, "--"+flagStateDir, dir)
+	cmd.Dir = dir                                                  // for PWD in the environment
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), auth.HasInvitation) // an agent could read it there (R1538)
+	return adapter.Start(ctx, dir, cmd)
 }
 
 // restartAdapter makes a running adapter use the saved settings.

@@ -27,7 +27,7 @@ func (a *app) adapterInstallCommand() *cli.Command {
 		ArgsUsage: "TOOL",
 		Description: "TOOL is one of " + strings.Join(install.Tools(), ", ") + `.
 
-Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program. Unless flags or variables name others, the URL and token are those of your default login. The token needs only the right "publish".
+Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program; it then replaces a running adapter, whose unsent events are kept. Unless flags or variables name others, the URL and token are those of your default login. The token needs only the right "publish". Of an invitation in its place, only the address and the publishing token are kept.
 
    sluice adapter install claude-code --telemetry
    sluice adapter install claude-code --token-file adapter.token
@@ -97,7 +97,7 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if change.Empty() && telemetry.change == nil && s == saved {
 		fmt.Fprintf(a.Stdout, "The hooks are already installed in %s.\n", target.Path)
 		a.printInstallNotes(change, s)
-		return a.finishTelemetry(telemetry, nil)
+		return errors.Join(a.finishTelemetry(telemetry, nil), a.replaceOtherBuild(ctx, cmd, dir))
 	}
 	if ok, err := a.confirmChange(cmd); !ok {
 		return err
@@ -106,12 +106,9 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if err := a.saveAdapterSettings(ctx, dir, saved, s); err != nil {
 		return err
 	}
-	if telemetry.change != nil {
-		if err := a.replaceOldAdapter(ctx, dir); err != nil {
-			return err
-		}
-	}
-	return a.finishTelemetry(telemetry, a.installHooks(target, change, s))
+	err = a.finishTelemetry(telemetry, a.installHooks(target, change, s))
+	// This comes last, because the previous hooks may start the previous program.
+	return errors.Join(err, a.replaceOtherBuild(ctx, cmd, dir))
 }
 
 func (a *app) installHooks(target *install.Target, change *install.Change, s adapter.Settings) error {
@@ -248,8 +245,10 @@ func (a *app) printAdapterSettings(dir, projectDir string, s adapter.Settings) {
 	access := "with a token"
 	if s.Token == "" {
 		access = "without a token"
-	} else if s.FromLogin {
+	} else if login, _ := a.Login(s.URL); s.FromLogin && login.AdapterToken == s.Token {
 		access = "with your login's adapter token"
+	} else if s.FromLogin {
+		access = "with the invitation's adapter token"
 	}
 	if s.CAFile != "" {
 		access += ", trusting " + s.CAFile

@@ -35,6 +35,9 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	status, err := adapter.ReadStatus(ctx, dir)
+	if err == nil {
+		a.adviseInstall(ctx, dir, &status)
+	}
 	status.Warnings = append(status.Warnings, a.checkHooks(dir)...)
 	switch {
 	case errors.Is(err, adapter.ErrNotRunning):

@@ -1,7 +1,6 @@
 package adaptercmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -126,14 +125,6 @@ func (a *app) finishTelemetry(p telemetryPlan, hooksErr error) error {
 		fmt.Fprintln(a.Stdout, p.done)
 	}
 	return hooksErr
-}
-
-// replaceOldAdapter restarts an adapter of a release that takes no exports.
-func (a *app) replaceOldAdapter(ctx context.Context, dir string) error {
-	if status, err := adapter.ReadStatus(ctx, dir); err != nil || status.TakesExports {
-		return nil // the next hook starts one if necessary
-	}
-	return a.restartAdapter(ctx, dir)
 }
 
 // telemetryOf returns a tool's telemetry, or nil if install cannot set it up.

@@ -77,6 +77,9 @@ func (o *offer) run(ctx context.Context, cmd *cli.Command) error {
 			o.offered = append(o.offered, name)
 		}
 	}
+	if warning := buildWarning(dir, o.command("adapter install "+tools[0].Tool.Name)); warning != "" {
+		fmt.Fprintf(o.Stdout, "Warning: %s.\n", warning)
+	}
 	return errors.Join(failures...)
 }
 

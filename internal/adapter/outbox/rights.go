@@ -12,6 +12,14 @@ import (
 
 const rightsTimeout = 2 * time.Second
 
+// Accepted reports whether the relay accepts its token now.
+func Accepted(ctx context.Context, relay *client.Relay) bool {
+	ctx, cancel := context.WithTimeout(ctx, rightsTimeout)
+	defer cancel()
+	_, err := publish.Rights(ctx, relay)
+	return err == nil
+}
+
 // TokenWarning asks the relay for its token's rights, and returns a warning unless
 // they are exactly "publish". It returns "" if the relay does not tell.
 func TokenWarning(ctx context.Context, relay *client.Relay) string {

@@ -23,6 +23,7 @@ var formRules = []rule{
 
 	// No ordinary word contains these.
 	prefixed("", "ghp_ gho_ ghu_ ghs_ ghr_ github_pat_ AIza GOCSPX- GR1348941 AGE-SECRET-KEY- FLWSECK FLWPUBK", `[\w-]{10,}`),
+	prefixed("", "sluice_invitation_", `[\w-]{10,}`),
 	prefixed("", "glpat- glrt- glrtr- gldt- glptt- glcbt- glffct- glft- glimt- glagent- gloas- glsoat- glwt-", `[\w-]{10,}(?:\.[\w-]+)*`),
 	newRule(secret, "xox xapp-", `(?i)((?:xoxe.)?xox[a-z]-[\w-]{8,}|xapp-\d-[\w-]{5,})`),
 	prefixed("(?i)", "ATATT3 dop_v1_ doo_v1_ dor_v1_ shpat_ shpca_ shppa_ shpss_ dp.pt. dp.st. dp.sa. dp.ct. dt0c01. duffel_test_ duffel_live_ "+

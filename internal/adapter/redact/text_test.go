@@ -28,6 +28,7 @@ func TestTextReplacesSensitiveParts(t *testing.T) {
 		`{"token":"a","run":"rm"}`:          `{"token":§,"run":"rm"}`,
 		`{"Cookie":"a","b":"x\"y"}`:         `{"Cookie":§,"b":"§"}`,
 		`{"secrets": ["a", "b"]}`:           `{"secrets": §}`,
+		`cp sluice_invitation_eyJ1cmwiOi x`: `cp § x`,
 		`ababab`:                            `§`,
 		`/srv/me/a:/srv/me /srv/media`:      `~/a:~ /srv/media`,
 		`C:\Users\zoë\a`:                    `~\a`,

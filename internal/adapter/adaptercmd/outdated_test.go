@@ -1,0 +1,91 @@
+package adaptercmd
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+)
+
+func (s *simulatedTool) running() adapter.Instance {
+	s.T.Helper()
+	in, err := adapter.Find(filepath.Join(s.Dir, stateDir))
+	fixture.NoError(s.T, err)
+	return in
+}
+
+func (s *simulatedTool) awaitStatus(want string) (status string) {
+	s.T.Helper()
+	poll.Until(s.T, "the status has "+want, func() bool {
+		status = s.RunScript("sluice adapter status")
+		return strings.Contains(status, want)
+	})
+	return status
+}
+
+// R1540, R1541
+func TestOnlyInstallReplacesAnotherBuild(t *testing.T) {
+	s := installTool(t, "codex", "")
+	s.StopRelay()
+	s.notify("SessionStart")
+	s.notify("UserPromptSubmit")
+	old := s.running()
+	if out := s.RunScript("AEP_TOKEN= sluice adapter install codex; sluice adapter status"); strings.Contains(out, " build of") || s.running() != old {
+		t.Fatalf("the same build counts as another: %s", out)
+	}
+	f := func(build, want, flags string) {
+		t.Helper()
+		old = s.running()
+		s.Save(stateDir+"/running.json", fmt.Sprintf(`{"pid":%d,"address":%q,"key":%q%s}`, old.PID, old.Address, old.Key, build))
+		s.notify("PostCompact")
+		s.wantOutput("sluice adapter status", "the running adapter is "+want, `run "sluice adapter install codex" again`)
+		s.wantOutput("AEP_TOKEN= sluice adapter install codex --dry-run", "would be replaced")
+		if s.running().Key != old.Key {
+			t.Fatal("a hook, status or a dry run replaced the adapter")
+		}
+		s.wantOutput("AEP_TOKEN= sluice adapter install "+flags, "Replaced the running adapter")
+		if now := s.running(); now.Key == old.Key || now.Build != old.Build {
+			t.Fatalf("%+v runs after %+v", now, old)
+		}
+	}
+	f("", "an older build", "codex") // as 1.0.0 records itself
+	f(`,"build":{"size":1,"modified":9999999999}`, "another build", "claude-code --yes")
+	s.Serve("sluice serve")
+	if events := s.published("run.started"); strings.Count(events, `"type":"session.started"`) != 1 {
+		t.Errorf("the events from before the upgrade are %s", events)
+	}
+}
+
+// R1538, R1542
+func TestStatusAdvisesInstallAfterANewLogin(t *testing.T) {
+	s := installTool(t, "codex", "")
+	invite := func(name string) {
+		s.StopRelay()
+		s.Save("access.toml", fmt.Sprintf(`grant = [{name = "a", token = "%s", may = ["observe"]}, {name = "b", token = "%[1]s-adapter", may = ["publish"]}]`, name))
+		s.Serve("sluice serve")
+		s.Save("invitation", auth.Invitation{URL: s.Rewrite("http://127.0.0.1:8787"), Token: name, AdapterToken: name + "-adapter"}.Encode())
+	}
+	const login, install = `sluice login "$SLUICE_URL" <invitation`, "AEP_TOKEN= sluice adapter install codex --yes"
+	invite("first")
+	s.notify("SessionStart")
+	s.awaitStatus(`"sluice adapter install" again, after "sluice login" or with --token-file`)
+	s.RunScript(login)
+	s.awaitStatus(`not connected: the adapter does not have the token of your login; run "sluice adapter install codex" again`)
+	s.RunScript(install)
+	s.awaitStatus("codex        connected")
+
+	invite("second")
+	s.awaitStatus(`run "sluice login" with a new invitation, and then "sluice adapter install"`)
+	s.RunScript(`AEP_TOKEN=$(cat invitation) sluice adapter install codex --yes`)
+	if status := s.awaitStatus("codex        connected"); strings.Contains(status, "your login") {
+		t.Errorf("a login that is revoked is advised: %s", status)
+	}
+	if environ := s.RunScript(fmt.Sprintf("cat /proc/%d/environ 2>/dev/null || true", s.running().PID)); auth.HasInvitation(environ) {
+		t.Error("the adapter's environment has the invitation")
+	}
+}
