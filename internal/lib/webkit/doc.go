@@ -1,6 +1,6 @@
 // Package webkit holds what the board and the operator's page share: colours,
-// type and buttons (base.css), the modules that format values and update the
-// document, the icon, and the content security policy.
+// type and buttons (base.css), the modules that format values, update the
+// document and read a pasted token, the icon, and the content security policy.
 //
 // [Load] puts the shared files beside a page's own, so a module imports
 // "./dom.mjs" although that file lives here. The type check finds it through
@@ -8,6 +8,10 @@
 //
 // The scripts are plain modules with JSDoc types, so the browser runs the files
 // as committed and a build needs only Go. "make check-js" checks the types.
+//
+// The oldest browsers in docs/board.md follow from the newest features in use: subgrid
+// (Chrome), :has (Firefox) and the unit lh (Safari). Styles of scroll bars and of
+// selection, which older ones ignore, do not count.
 //
 // Client text reaches a document only as text nodes. [Policy] enforces this with
 // Trusted Types, and allows nothing inline or foreign.

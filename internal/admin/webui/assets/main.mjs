@@ -2,6 +2,7 @@
 
 import { dialog } from "./actions.mjs";
 import { Failure, request, setToken, token } from "./api.mjs";
+import { readCredential } from "./credential.mjs";
 import { find, keepPlace, setText } from "./dom.mjs";
 import { clock, zone } from "./format.mjs";
 import { showHealth } from "./health.mjs";
@@ -107,10 +108,10 @@ async function poll() {
 
 find("#token-form").onsubmit = (event) => {
 	event.preventDefault();
-	const value = tokenInput.value.trim();
+	const given = readCredential(tokenInput.value);
 	tokenInput.value = "";
-	if (!/^[ -~]+$/.test(value)) return lock("A token has only printable ASCII characters.");
-	setToken(value);
+	if (given.token === undefined) return lock(given.problem);
+	setToken(given.token);
 	setState("loading");
 	void poll();
 };

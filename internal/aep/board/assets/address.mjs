@@ -23,9 +23,10 @@ export function addressOf({ session, fleet }, question) {
 
 /** Removes the token from the address and from the tab's history, and returns it. */
 export function takeToken() {
-	const p = parameters();
-	const token = p.get("token");
+	// A plus in a token is a plus, as in base64 (R1543). In the other values it stands for a space.
+	const token = new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B")).get("token");
 	if (token === null) return "";
+	const p = parameters();
 	p.delete("token");
 	const rest = String(p);
 	history.replaceState(null, "", location.pathname + location.search + (rest && `#${rest}`));

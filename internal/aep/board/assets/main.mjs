@@ -2,6 +2,7 @@
 
 import { takeToken } from "./address.mjs";
 import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
+import { readCredential } from "./credential.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
 import { drawPage, markLost, navigate } from "./page.mjs";
@@ -9,7 +10,7 @@ import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
 import { askForToken, onSignIn, showAccount } from "./signin.mjs";
-import { isWellFormed, setToken, token } from "./token.mjs";
+import { setToken, token } from "./token.mjs";
 import { placeKey, record } from "./wire.mjs";
 
 /** @import {AgentEvent, Refusal, Row, Snapshot} from "./wire.mjs" */
@@ -69,9 +70,14 @@ function failed(refusal) {
 
 /** @param {string} reason */
 function refused(reason) {
+	signOut(reason && `The token was refused: ${reason}`);
+}
+
+/** @param {string} problem */
+function signOut(problem) {
 	disconnect();
 	relay.live = false;
-	askForToken(reason);
+	askForToken(problem);
 	paintNow();
 }
 
@@ -83,18 +89,25 @@ function start() {
 	void connect({ opened, received, lost: markLost, refused });
 }
 
-/** Reports whether the address has brought another token. */
+/** Takes a token from the address. A bad one signs nobody out. @returns {"new" | "bad" | "none"} */
 function adoptToken() {
-	const given = takeToken();
-	if (!isWellFormed(given) || given === token) return false;
-	setToken(given);
-	return true;
+	const text = takeToken();
+	if (!text) return "none";
+	const given = readCredential(text);
+	if (given.token === undefined) {
+		if (token) return "none";
+		signOut(given.problem);
+		return "bad";
+	}
+	if (given.token === token) return "none";
+	setToken(given.token);
+	return "new";
 }
 
 onPaint(drawPage);
 onSignIn(start);
-addEventListener("hashchange", () => (adoptToken() ? location.reload() : navigate()));
+addEventListener("hashchange", () => (adoptToken() === "new" ? location.reload() : navigate()));
 setInterval(() => document.hidden || repaint(), 1000); // ages, and closed cards
-adoptToken();
+const adopted = adoptToken();
 navigate();
-start();
+if (adopted !== "bad") start();

@@ -1,6 +1,7 @@
 // Chooses what the page shows, and draws all of it.
 
 import { addressed } from "./address.mjs";
+import { ownAddress } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
 import { showFleet } from "./fleet.mjs";
 import { clock } from "./format.mjs";
@@ -95,6 +96,5 @@ for (const id of ["inbox", "fleet"]) {
 		find(`#${id}-title`).focus({ preventScroll: true });
 	};
 }
-const relayURL = new URL(".", location.href).href.replace(/\/$/, "");
-for (const element of document.querySelectorAll(".relay-url")) setText(element, `--url ${relayURL}`);
+for (const element of document.querySelectorAll(".relay-url")) setText(element, `--url ${ownAddress()}`);
 history.scrollRestoration = "manual";

@@ -1,16 +1,17 @@
 // The sign-in form, and signing out.
 
+import { readCredential } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
-import { forgetToken, isKept, isWellFormed, keepToken, setToken, token } from "./token.mjs";
+import { forgetToken, isKept, keepToken, setToken, token } from "./token.mjs";
 
 /** @param {string} selector */
 const input = (selector) => /** @type {HTMLInputElement} */ (find(selector));
 
-/** Drops the token, and asks for one. @param {string} reason */
-export function askForToken(reason) {
+/** Drops the token, and asks for one. @param {string} problem */
+export function askForToken(problem) {
 	forgetToken();
 	find("#sign-in").hidden = false;
-	setText(find("#token-error"), reason && `The token was refused: ${reason}`);
+	setText(find("#token-error"), problem);
 	showAccount();
 	input("#token").focus();
 }
@@ -24,10 +25,10 @@ export function showAccount() {
 export function onSignIn(signedIn) {
 	find("#sign-in").onsubmit = (event) => {
 		event.preventDefault();
-		const value = input("#token").value.trim();
+		const given = readCredential(input("#token").value);
 		input("#token").value = "";
-		if (!isWellFormed(value)) return askForToken("it may have only printable ASCII characters");
-		setToken(value);
+		if (given.token === undefined) return askForToken(given.problem);
+		setToken(given.token);
 		if (input("#token-keep").checked) keepToken(true);
 		find("#sign-in").hidden = true;
 		signedIn();

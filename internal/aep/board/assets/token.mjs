@@ -17,9 +17,6 @@ export let token = stored(() => sessionStorage.getItem(key) ?? localStorage.getI
 /** Reports whether the token outlives the tab. */
 export const isKept = () => token !== "" && stored(() => localStorage.getItem(key)) === token;
 
-/** Reports whether a request can carry the text as a token. @param {string} value */
-export const isWellFormed = (value) => /^[ -~]+$/.test(value);
-
 /** Uses a token in this tab. Another one that the device keeps stays. @param {string} value */
 export function setToken(value) {
 	token = value;

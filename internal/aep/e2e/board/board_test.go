@@ -22,9 +22,10 @@ const grants = `grant = [
 	{name = "blue", token = "secret-blue", fleet = "blue", may = ["observe", "publish", "control"]},
 	{name = "green", token = "secret-green", fleet = "green", may = ["observe", "publish", "control"]},
 	{name = "wall", token = "secret-wall", fleet = "blue", may = ["observe"]},
+	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
-// Covers R1140.
+// Covers R1140, R1539 and R1543.
 func TestBoard(t *testing.T) {
 	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
 	files, err := filepath.Glob("testdata/*.mjs")
@@ -77,6 +78,7 @@ func TestBoard(t *testing.T) {
 	run("twoHundredAgents", access)
 	run("fleetsAreApart", access, plain)
 	run("signingIn", access)
+	run("joiningWithAnInvitation", access)
 	run("relayWithoutToken")
 	run("relayIsKilled", access)
 }

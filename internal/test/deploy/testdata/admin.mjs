@@ -221,6 +221,9 @@ async function tokenForm() {
 	await page.locator("#token-error", { hasText: /token/ }).waitFor();
 	await enter("secret-wall");
 	await page.locator("#token-error", { hasText: /does not have the right "operate"/ }).waitFor();
+	const invitation = { url: foreign, token: "secret-ops", adapter_token: "secret-wall" }; // R1539
+	await enter(`sluice_invitation_${Buffer.from(JSON.stringify(invitation)).toString("base64url")}`);
+	await page.locator("#token-error", { hasText: `This invitation is for ${foreign}.` }).waitFor();
 	await enter("secret-ops");
 	await awaitState("live");
 	await page.reload();

@@ -12,7 +12,7 @@ export async function fleetsAreApart() {
 		const page = await openTab("");
 		const frames = [""];
 		page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => frames.push(String(payload))));
-		await page.getByLabel("Token", { exact: true }).fill(`secret-${name}`);
+		await page.getByLabel("Invitation or token").fill(`secret-${name}`);
 		await page.keyboard.press("Enter");
 		await awaitConnection(page, "live");
 		return { name, page, frames, agent: await connect({ token: `secret-${name}` }) };
@@ -50,7 +50,7 @@ export async function signingIn() {
 	assert.deepEqual(await profile.storageState(), { cookies: [], origins: [] }, "the token outlives the tab");
 
 	const second = await openTab("", profile);
-	const field = second.getByLabel("Token", { exact: true });
+	const field = second.getByLabel("Invitation or token");
 	await type(field, "secret-wrong");
 	await second.keyboard.press("Enter");
 	await awaitText(second, "refused");
@@ -69,8 +69,38 @@ export async function signingIn() {
 	await wall.getByRole("region", { name: "Timeline" }).waitFor();
 	assert.equal(await button(wall, commandButtons).count(), 0);
 	await press(button(wall, "Sign out"));
-	await wall.getByLabel("Token", { exact: true }).waitFor();
+	await wall.getByLabel("Invitation or token").waitFor();
 	assert.deepEqual(await profile.storageState(), { cookies: [], origins: [] });
+}
+
+/** @param {string} url */
+const invitation = (url) =>
+	`sluice_invitation_${Buffer.from(JSON.stringify({ url, token: "secret-blue", adapter_token: "secret-adapter" })).toString("base64url")}`;
+
+export async function joiningWithAnInvitation() {
+	const question = (await connect()).start("s1").ask(permission("make"));
+	const own = invitation(`${relay}/`);
+	const page = await openTab("");
+	const paste = async (/** @type {string} */ text) => {
+		await page.getByLabel("Invitation or token").fill(text);
+		await page.keyboard.press("Enter");
+	};
+	page.on("request", (request) => assert.doesNotMatch(request.headers().authorization ?? "", /sluice_invitation_|secret-adapter/));
+	for (const other of [foreign, `${relay}/other`]) {
+		await paste(invitation(other));
+		await awaitText(page, `This invitation is for ${other}. Open`);
+	}
+	await paste(own.slice(0, -1));
+	await awaitText(page, "incomplete or damaged");
+	await checkAccessible(page);
+	await paste(`It starts with sluice_invitation_:\n> \`${own.slice(0, 70)}\n> ${own.slice(70)}\`\nGrüße, Bob`);
+	await button(card(page, question), "Allow").waitFor();
+	assert.deepEqual(await page.evaluate(() => Object.values(sessionStorage)), ["secret-blue"]);
+
+	await awaitText(await openTab(`token=${invitation(foreign)}`), `This invitation is for ${foreign}.`);
+	for (const token of [own, "secret+plus/=", "secret%2Bplus%2F%3D"]) {
+		assert.equal((await openBoard(`token=${token}`)).url(), `${relay}/`);
+	}
 }
 
 export async function relayWithoutToken() {
