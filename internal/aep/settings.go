@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -52,8 +53,8 @@ const (
 var clusterName = regexp.MustCompile(`^[\w-]{1,32}$`)
 
 // domainName matches one token of a subject, or nothing. A counted repeat would
-// take 10 MB to compile, in every command.
-var domainName = regexp.MustCompile(`^[^.*>\pZ\pC]*$`)
+// take 10 MB to compile.
+var domainName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^.*>\pZ\pC]*$`) })
 
 // Module implements surface.Module, and holds the surface's settings (R10).
 type Module struct {
@@ -206,7 +207,7 @@ func (c *Cluster) check(s *settings.Set) {
 		s.Fail(envClusterUser, errors.New(why))
 	case !clusterName.MatchString(c.Name):
 		s.Fail(envClusterName, fmt.Errorf("%s is not 1 to 32 letters, digits, hyphens and underscores", settings.Quote(c.Name)))
-	case len(c.Domain) > 255 || !domainName.MatchString(c.Domain):
+	case len(c.Domain) > 255 || !domainName().MatchString(c.Domain):
 		s.Fail(envClusterDomain, fmt.Errorf("%s is not a JetStream domain: use up to 255 characters, without dots, spaces, * and >", settings.Quote(c.Domain)))
 	case c.Enabled() && c.Password.IsSet() && c.User == "":
 		s.Fail(envClusterPassword, errors.New("needs "+envClusterUser))

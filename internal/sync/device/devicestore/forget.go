@@ -55,7 +55,7 @@ func (t *tx) forget(l *relayState) error {
 // (D25). Errors: ErrOwnerChanged if the owner is not from, ErrTooMany if a
 // relay has MaxOldOwners still to close, ErrInvalid.
 func (s *Store) Rekey(from, to string) error {
-	if !ownerForm.MatchString(to) || from == to {
+	if !ownerForm().MatchString(to) || from == to {
 		return fmt.Errorf("%w: owner of %d bytes, or the same", ErrInvalid, len(to))
 	}
 	return s.write(func(t *tx) error {

@@ -126,13 +126,13 @@ type Store struct {
 	closed bool
 }
 
-var ownerForm = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+var ownerForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`) })
 
 // Create creates a device's database and, if needed, its directory, readable
 // only by the user. It reuses a file left by an interrupted Create. Errors:
 // fs.ErrExist for any other existing file, ErrInvalid, and file system errors.
 func Create(path, owner, device string, o Options) (*Store, error) {
-	if !ownerForm.MatchString(owner) {
+	if !ownerForm().MatchString(owner) {
 		return nil, fmt.Errorf("%w: owner of %d bytes", ErrInvalid, len(owner))
 	}
 	if !synccrypt.ValidDeviceID(device) {
