@@ -36,21 +36,16 @@ func Pause(ctx context.Context, d time.Duration) error {
 // a date relative to now. It returns at most MaxRetryAfter, and 0 for an
 // invalid or empty value.
 func RetryAfter(value string, now time.Time) time.Duration {
-	return RetryAfterUpTo(value, now, MaxRetryAfter)
-}
-
-// RetryAfterUpTo is RetryAfter with another limit.
-func RetryAfterUpTo(value string, now time.Time, most time.Duration) time.Duration {
 	seconds, err := strconv.ParseInt(value, 10, 64)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
-		return most
+		return MaxRetryAfter
 	case err == nil:
-		return time.Duration(min(max(seconds, 0), int64(most/time.Second))) * time.Second
+		return time.Duration(min(max(seconds, 0), int64(MaxRetryAfter/time.Second))) * time.Second
 	}
 	at, err := http.ParseTime(value)
 	if err != nil {
 		return 0
 	}
-	return min(max(at.Sub(now), 0), most)
+	return min(max(at.Sub(now), 0), MaxRetryAfter)
 }

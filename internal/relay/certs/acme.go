@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/acme"
 
@@ -25,6 +26,10 @@ const (
 	DefaultDirectory = acme.LetsEncryptURL
 	// ChallengeProto is the ALPN name of the authority's handshakes.
 	ChallengeProto = acme.ALPNProto
+
+	// stagger separates the names' first requests, because authorities also limit
+	// requests per second.
+	stagger = 250 * time.Millisecond
 )
 
 var (
@@ -60,10 +65,10 @@ func NewACME(cfg ACMEConfig) (*ACME, error) {
 	}
 	sum := sha256.Sum256([]byte(cfg.Directory))
 	dir := folder(filepath.Join(cfg.Dir, fmt.Sprintf("%s-%x", u.Hostname(), sum[:4])))
+	shared := &account{directory: cfg.Directory, dir: dir, http: newHTTPClient(cfg.Roots)}
 	a := &ACME{}
-	issuer := newAuthority(cfg.Directory, cfg.Roots, dir)
 	for _, name := range cfg.Names {
-		d := &domain{name: name, dir: dir, log: cfg.Log, authority: issuer}
+		d := &domain{name: name, dir: dir, account: shared, log: cfg.Log}
 		d.restore()
 		a.domains = append(a.domains, d)
 	}
@@ -75,10 +80,12 @@ func NewACME(cfg ACMEConfig) (*ACME, error) {
 func (a *ACME) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	i := slices.IndexFunc(a.domains, func(d *domain) bool { return strings.EqualFold(d.name, hello.ServerName) })
 	if slices.Equal(hello.SupportedProtos, []string{ChallengeProto}) {
-		if i < 0 {
-			return nil, errNoChallenge
+		if i >= 0 {
+			if cert := a.domains[i].challenge.Load(); cert != nil {
+				return cert, nil
+			}
 		}
-		return a.domains[i].challenge()
+		return nil, errNoChallenge
 	}
 	candidates := a.domains
 	if i >= 0 {
@@ -105,11 +112,11 @@ func (a *ACME) Held() (held []Held) {
 }
 
 // Run obtains and renews the certificates until ctx ends (R965). Call it once the
-// listener accepts connections.
+// listener accepts connections. No name waits for another (R1528).
 func (a *ACME) Run(ctx context.Context) {
-	var running sync.WaitGroup
-	for _, d := range a.domains {
-		running.Go(func() { d.run(ctx) })
+	var names sync.WaitGroup
+	for i, d := range a.domains {
+		names.Go(func() { d.run(ctx, time.Duration(i)*stagger) })
 	}
-	running.Wait()
+	names.Wait()
 }

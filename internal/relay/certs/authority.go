@@ -1,134 +1,102 @@
 package certs
 
 import (
-	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"net/http"
-	"sync"
+	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/crypto/acme"
-
-	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
 	requestTimeout   = 30 * time.Second
 	maxResponseBytes = 1 << 20 // a chain has a few kilobytes
-	maxNonceRetries  = 10
-	// longestRetryAfter covers limits that count a week's certificates.
-	longestRetryAfter = 8 * 24 * time.Hour
-	accountFile       = "acme_account+key"
+	// maxAskedWait is the longest period of a rate limit at Let's Encrypt.
+	maxAskedWait = 7 * 24 * time.Hour
+	// maxBadNonces bounds the repeats of one request (RFC 8555, section 6.5).
+	maxBadNonces = 10
 )
 
-// authority is the certificate authority, and the account that all names share.
-type authority struct {
-	// Immutable after construction.
-	directory string
-	http      *http.Client
-	dir       folder
-
-	mu sync.Mutex // held while the account is made or looked up
+// newHTTPClient keeps no connections, because requests come months apart.
+func newHTTPClient(roots *x509.CertPool) *http.Client {
+	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+	return &http.Client{Transport: transport{next}, Timeout: requestTimeout}
 }
 
-func newAuthority(directory string, roots *x509.CertPool, dir folder) *authority {
-	// It keeps no connections, because orders come months apart.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
-	return &authority{directory: directory, dir: dir, http: &http.Client{Transport: bounded{transport}, Timeout: requestTimeout}}
-}
-
-// bounded limits the size of responses.
-type bounded struct{ next http.RoundTripper }
+// transport implements http.RoundTripper. It bounds a response, and turns its
+// Retry-After into seconds, because package acme compares a date with our clock.
+type transport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (b bounded) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := b.next.RoundTrip(request)
-	if err == nil {
-		response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
-	}
-	return response, err
-}
-
-// signIn returns a client for the account, which it creates if necessary.
-func (a *authority) signIn(ctx context.Context) (*acme.Client, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	key, err := a.accountKeyLocked()
-	if err != nil {
-		return nil, fmt.Errorf("%s in %s: %w", accountFile, string(a.dir), err)
-	}
-	c := &acme.Client{Key: key, DirectoryURL: a.directory, UserAgent: "sluice", HTTPClient: a.http, RetryBackoff: retryStaleNonce}
-	_, err = c.Register(ctx, &acme.Account{}, acme.AcceptTOS)
-	if errors.Is(err, acme.ErrAccountAlreadyExists) {
-		err = nil
-	}
-	return c, err
-}
-
-func (a *authority) accountKeyLocked() (*ecdsa.PrivateKey, error) {
-	text, err := a.dir.read(accountFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		text = newKey()
-		err = a.dir.write(accountFile, text)
-	}
+func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}
-	return parseKey(text)
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	_ = response.Body.Close()
+	if err != nil {
+		return nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	response.Header.Set("Retry-After", strconv.Itoa(int(askedWait(response.Header).Seconds())))
+	return response, nil
 }
 
-// retryStaleNonce lets the library repeat a request only for a stale nonce, which is
-// routine, and the one 400 that it asks about. Other refusals must reach the log.
-func retryStaleNonce(attempt int, _ *http.Request, response *http.Response) time.Duration {
-	if response.StatusCode == http.StatusBadRequest && attempt <= maxNonceRetries {
+// askedWait returns the wait in Retry-After (RFC 9110, section 10.2.3), or 0.
+func askedWait(h http.Header) time.Duration {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return min(time.Duration(seconds)*time.Second, maxAskedWait)
+	}
+	until, err := http.ParseTime(value)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return min(max(until.Sub(now), 0), maxAskedWait)
+}
+
+// repeatBadNonce implements acme.Client.RetryBackoff, which gets a 400 only for a
+// bad nonce. Any other failure ends the attempt, so that it is logged at once.
+func repeatBadNonce(n int, _ *http.Request, response *http.Response) time.Duration {
+	if response.StatusCode == http.StatusBadRequest && n <= maxBadNonces {
 		return time.Millisecond
 	}
 	return 0
 }
 
-// newKey returns an ECDSA key as PEM. Its handshakes cost a third of RSA's.
-func newKey() []byte {
-	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // neither fails for this curve
-	der, _ := x509.MarshalECPrivateKey(key)
-	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
-}
-
-func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil, errCutShort
-	}
-	return x509.ParseECPrivateKey(block.Bytes)
-}
-
-// refusal is the authority's answer to a request or a validation.
+// refusal is the authority's reason for refusing a request or a validation.
 type refusal struct {
-	reason     string
-	retryAfter time.Duration // 0 if it names none
+	reason string
+	status int       // of the response
+	final  bool      // the authority itself has answered, and not a proxy's error page
+	until  time.Time // the end of the wait that it asks for; zero for none
 }
 
-func (r refusal) Error() string { return fmt.Sprintf("the authority says: %.500s", r.reason) }
+func (r refusal) Error() string { return r.reason }
 
-// asRefusal returns the refusal within an error of package acme (RFC 8555, sections
-// 6.6, 6.7 and 8), or else err.
+// asRefusal returns the refusal in an error of package acme, or else the error.
 func asRefusal(err error) error {
 	if failed, ok := errors.AsType[*acme.AuthorizationError](err); ok {
 		if len(failed.Errors) == 0 {
-			return refusal{reason: "the validation has failed"}
+			return refusal{reason: "the authority has refused the validation without a reason", final: true}
 		}
 		err = failed.Errors[0]
 	}
 	if failed, ok := errors.AsType[*acme.OrderError](err); ok {
 		if failed.Problem == nil {
-			return refusal{reason: "the order is " + failed.Status}
+			return refusal{reason: fmt.Sprintf("the authority says that the order is %.50s", failed.Status), final: true}
 		}
 		err = failed.Problem
 	}
@@ -136,17 +104,29 @@ func asRefusal(err error) error {
 	if !ok {
 		return err
 	}
-	now, dateErr := http.ParseTime(problem.Header.Get("Date")) // our clock may be wrong
-	if dateErr != nil {
-		now = time.Now()
+	r := refusal{status: problem.StatusCode, final: problem.ProblemType != "" || problem.StatusCode < 500}
+	r.reason = fmt.Sprintf("the authority says: %.500s", describeProblem(problem))
+	if problem.ProblemType == "" && problem.StatusCode != 0 {
+		r.reason = fmt.Sprintf("the authority answers %d %s: %.200s", r.status, http.StatusText(r.status), problem.Detail)
 	}
-	wait := client.RetryAfterUpTo(problem.Header.Get("Retry-After"), now, longestRetryAfter)
-	status := fmt.Sprint(problem.StatusCode, " ", http.StatusText(problem.StatusCode))
-	switch {
-	case problem.ProblemType != "" && problem.Detail != "":
-		return refusal{problem.Detail, wait}
-	case wait > 0 || problem.StatusCode == http.StatusTooManyRequests:
-		return refusal{status, wait}
+	wait := askedWait(problem.Header)
+	if wait == 0 && r.status == http.StatusTooManyRequests {
+		wait = refusedWait
 	}
-	return errors.New("the authority answers " + status) // perhaps a proxy's error page
+	if wait > 0 {
+		r.until = time.Now().Add(wait)
+	}
+	return r
+}
+
+// describeProblem returns the text of a problem document (RFC 8555, section 6.7).
+func describeProblem(p *acme.Error) string {
+	text := p.Detail
+	for _, sub := range p.Subproblems {
+		text += "; " + sub.Detail
+	}
+	if p.ProblemType != "" {
+		text += " (" + strings.TrimPrefix(p.ProblemType, "urn:ietf:params:acme:error:") + ")"
+	}
+	return strings.TrimSpace(text)
 }

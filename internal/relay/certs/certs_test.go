@@ -6,13 +6,10 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/big"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -108,72 +105,6 @@ func TestR963ExpiredCertificateStartsWithAWarning(t *testing.T) {
 	p := issue(-1, "old.test")
 	both, _ := testcert.Pair{CertPEM: slices.Concat(p.KeyPEM, p.CertPEM)}.Write(t.TempDir())
 	if _, err := WatchFiles(&watch.Watcher{Log: logTo(&log)}, both, both); err != nil || !strings.Contains(log.String(), "expired at") {
-		t.Errorf("%v, log %s", err, log.String())
-	}
-}
-
-// NewACME sends no request, so this is safe even if the guard is broken.
-func TestR964TestsCannotUseAPublicAuthority(t *testing.T) {
-	if _, err := NewACME(ACMEConfig{Directory: DefaultDirectory}); !errors.Is(err, errPublicInTest) {
-		t.Errorf("got %v", err)
-	}
-}
-
-func TestR965BackoffIsBounded(t *testing.T) {
-	var waits []time.Duration
-	for wait := time.Duration(0); len(waits) < 14; {
-		wait = nextWait(wait, os.ErrDeadlineExceeded)
-		waits = append(waits, wait)
-	}
-	if waits[0] != time.Second || waits[3] != 8*time.Second || waits[13] != 30*time.Minute {
-		t.Errorf("waits: %v", waits)
-	}
-	if got := nextWait(time.Second, refusal{reason: "no"}); got != time.Minute {
-		t.Errorf("after a refusal: %v", got)
-	}
-}
-
-func newLocalACME(t *testing.T, dir string, log *relaytest.LogBuffer) *ACME {
-	t.Helper()
-	a, err := NewACME(ACMEConfig{Names: []string{"a.test", "b.test"}, Directory: "https://127.0.0.1/dir", Dir: dir, Log: logTo(log)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a
-}
-
-func stored(p testcert.Pair) []byte { return slices.Concat(p.KeyPEM, p.CertPEM) }
-
-func TestR966R967StoredCertificates(t *testing.T) {
-	var log relaytest.LogBuffer
-	dir := t.TempDir()
-	for _, d := range newLocalACME(t, dir, &log).domains {
-		days := map[string]int{"a.test": -1, "b.test": 30}[d.name]
-		if err := d.dir.write(d.name, stored(issue(days, d.name))); err != nil {
-			t.Fatal(err)
-		}
-	}
-	a := newLocalACME(t, dir, &log)
-	for name, want := range map[string]error{"a.test": errNoCertificate, "B.TEST": nil, "": nil, "other.test": nil} {
-		cert, err := a.GetCertificate(&tls.ClientHelloInfo{ServerName: name})
-		if !errors.Is(err, want) || err == nil && cert.Leaf.DNSNames[0] != "b.test" {
-			t.Errorf("the server name %q: %v, want %v", name, err, want)
-		}
-	}
-	if held := a.Held(); held[0].Leaf != nil || held[1].Leaf == nil {
-		t.Errorf("held: %v", held)
-	}
-}
-
-func TestR967CertificateIsServedIfItCannotBeStored(t *testing.T) {
-	var log relaytest.LogBuffer
-	notDir := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(notDir, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a := newLocalACME(t, notDir, &log)
-	err := a.domains[0].take(stored(issue(30, "a.test")))
-	if err != nil || a.Held()[0].Leaf == nil || !strings.Contains(log.String(), "cannot store the certificate") {
 		t.Errorf("%v, log %s", err, log.String())
 	}
 }

@@ -9,16 +9,15 @@
 //
 //   - CERTS-1: GetCertificate never waits for a disk or a network. Handshakes share
 //     a few workers, and the authority's own handshake needs one of them.
-//   - CERTS-2: a valid certificate is replaced only by another valid one, or by a
-//     newer one from the authority, whose clock counts.
+//   - CERTS-2: a valid certificate is replaced only by another valid one, or by one
+//     that the authority has just issued, whose clock is the better one.
 //   - CERTS-3: nothing that a client sends causes an order.
 //   - CERTS-4: a test binary accepts only an authority on loopback.
-//   - CERTS-5: a name places no order during its pause, in this run or a later one.
 //
-// Package acme speaks the protocol, and each name's goroutine decides when
-// (domain.go). The files have the layout of package autocert, which is not used:
-// it hides refusals, ignores Retry-After, and discards a new certificate that the
-// local clock does not accept.
+// Each name has a goroutine that decides when to order (domain.go), and package
+// acme makes the requests (order.go). The manager of package autocert does not fit:
+// it sleeps through a rate limit without a word, hides why a validation failed, and
+// discards a certificate that a wrong clock makes invalid. The files keep its layout.
 //
 // Thread rule: any goroutine may call any method.
 //

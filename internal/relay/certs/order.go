@@ -2,9 +2,10 @@ package certs
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
+	"crypto/x509/pkix"
 	"errors"
 	"net/http"
 	"slices"
@@ -13,111 +14,122 @@ import (
 	"golang.org/x/crypto/acme"
 )
 
-// orderTimeout bounds one attempt, with its validation.
-const orderTimeout = 5 * time.Minute
+const (
+	// attemptTimeout bounds the polling of an authority that never decides.
+	attemptTimeout = 5 * time.Minute
+	// maxCommonNameBytes is ub-common-name of RFC 5280.
+	maxCommonNameBytes = 64
+)
 
-// obtain finishes the name's unfinished order or places a new one, and returns the key
-// and the chain as PEM.
-func (d *domain) obtain(ctx context.Context) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+var errNoALPN = refusal{reason: "the authority does not offer the challenge tls-alpn-01", final: true}
+
+// fetch returns the chain of the pending order, or else of a new one. Without a chain
+// or an error, the pending order has come to nothing.
+func (d *domain) fetch(ctx context.Context) (chain [][]byte, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	c, err := d.authority.signIn(ctx)
+	client, err := d.account.signIn(ctx)
 	if err != nil {
 		return nil, err
 	}
-	order, err := d.unfinishedOrder(ctx, c)
-	if err == nil && order == nil {
-		order, err = d.placeOrder(ctx, c)
+	if d.state.Order.URL != "" {
+		return collect(ctx, client, d.state.Order)
 	}
-	if err != nil {
-		return nil, err
-	}
-	chain, err := d.fetchChain(ctx, c, order)
-	if err != nil {
-		return nil, err
-	}
-	text := []byte(d.state.Key)
-	for _, der := range chain {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-	}
-	return text, nil
+	return d.order(ctx, client)
 }
 
-// unfinishedOrder returns the order that may have been issued already, or nil.
-func (d *domain) unfinishedOrder(ctx context.Context, c *acme.Client) (*acme.Order, error) {
-	if d.state.Order == "" {
-		return nil, nil
-	}
-	order, err := c.WaitOrder(ctx, d.state.Order)
-	_, invalid := errors.AsType[*acme.OrderError](err)
-	problem, refused := errors.AsType[*acme.Error](err)
-	unknown := refused && problem.StatusCode < 500 && problem.StatusCode != http.StatusTooManyRequests
-	if invalid || unknown {
-		return nil, nil
-	}
-	return order, err
-}
-
-// placeOrder returns an order that is ready, and notes it with a new key (R1526).
-func (d *domain) placeOrder(ctx context.Context, c *acme.Client) (*acme.Order, error) {
-	order, err := c.AuthorizeOrder(ctx, acme.DomainIDs(d.name))
+// order places an order and follows it to its end (RFC 8555, section 7.4).
+func (d *domain) order(ctx context.Context, client *acme.Client) (chain [][]byte, _ error) {
+	order, err := client.AuthorizeOrder(ctx, acme.DomainIDs(d.name))
 	if err != nil {
 		return nil, err
-	}
-	url := order.URI
-	for _, authorization := range order.AuthzURLs {
-		if err := d.proveControl(ctx, c, authorization); err != nil {
-			return nil, err
-		}
 	}
 	if order.Status != acme.StatusReady {
-		if order, err = c.WaitOrder(ctx, url); err != nil {
+		for _, url := range order.AuthzURLs {
+			if err := d.prove(ctx, client, url); err != nil {
+				return nil, err
+			}
+		}
+		ready, err := client.WaitOrder(ctx, order.URI)
+		if err != nil {
 			return nil, err
 		}
+		order.FinalizeURL = ready.FinalizeURL
 	}
-	d.state.Order = url
-	d.state.Key = string(newKey())
+	request, keyPEM, err := d.newRequest()
+	if err != nil {
+		return nil, err
+	}
+	// From here on a certificate may exist, even if the relay never hears of it.
+	d.state.Order = pendingOrder{URL: order.URI, KeyPEM: string(keyPEM), At: time.Now()}
 	d.saveState()
-	return order, nil
+	chain, _, err = client.CreateCertFromOrder(ctx, order, request, true)
+	return chain, err
 }
 
-// proveControl answers an authorization's TLS-ALPN-01 challenge.
-func (d *domain) proveControl(ctx context.Context, c *acme.Client, url string) error {
-	authorization, err := c.GetAuthorization(ctx, url)
+// prove shows the authority that the relay controls the name (RFC 8737).
+func (d *domain) prove(ctx context.Context, client *acme.Client, url string) error {
+	authorization, err := client.GetAuthorization(ctx, url)
 	if err != nil || authorization.Status == acme.StatusValid {
 		return err
 	}
-	i := slices.IndexFunc(authorization.Challenges, func(c *acme.Challenge) bool { return c.Type == "tls-alpn-01" })
-	if i < 0 {
-		return refusal{reason: "it offers no tls-alpn-01 challenge"}
+	if authorization.Status == acme.StatusPending {
+		i := slices.IndexFunc(authorization.Challenges, func(c *acme.Challenge) bool { return c.Type == "tls-alpn-01" })
+		if i < 0 {
+			return errNoALPN
+		}
+		cert, err := client.TLSALPN01ChallengeCert(authorization.Challenges[i].Token, d.name)
+		if err != nil {
+			return err
+		}
+		d.challenge.Store(&cert)
+		defer d.challenge.Store(nil)
+		if _, err := client.Accept(ctx, authorization.Challenges[i]); err != nil {
+			return err
+		}
 	}
-	challenge := authorization.Challenges[i]
-	proof, err := c.TLSALPN01ChallengeCert(challenge.Token, d.name)
-	if err != nil {
-		return err
-	}
-	d.proof.Store(&proof)
-	defer d.proof.Store(nil)
-	if _, err := c.Accept(ctx, challenge); err != nil {
-		return err
-	}
-	_, err = c.WaitAuthorization(ctx, url)
+	_, err = client.WaitAuthorization(ctx, url)
 	return err
 }
 
-// fetchChain has a ready order issued, and downloads the certificate.
-func (d *domain) fetchChain(ctx context.Context, c *acme.Client, order *acme.Order) ([][]byte, error) {
-	if order.Status == acme.StatusValid {
-		return c.FetchCert(ctx, order.CertURL, true)
-	}
-	key, err := parseKey([]byte(d.state.Key))
+// newRequest returns a certificate request and its key. A renewal keeps the key,
+// which clients may have pinned.
+func (d *domain) newRequest() (request, keyPEM []byte, _ error) {
+	key, err := newKey()
 	if err != nil {
+		return nil, nil, err
+	}
+	if cert := d.current.Load(); cert != nil {
+		if old, ok := cert.PrivateKey.(*ecdsa.PrivateKey); ok {
+			key = old
+		}
+	}
+	template := &x509.CertificateRequest{DNSNames: []string{d.name}}
+	if len(d.name) <= maxCommonNameBytes {
+		template.Subject = pkix.Name{CommonName: d.name}
+	}
+	request, err = x509.CreateCertificateRequest(rand.Reader, template, key)
+	if err != nil {
+		return nil, nil, err
+	}
+	keyPEM, err = encodeKey(key)
+	return request, keyPEM, err
+}
+
+// collect returns the chain of an interrupted order, or nil if it will have none.
+func collect(ctx context.Context, client *acme.Client, pending pendingOrder) (chain [][]byte, _ error) {
+	if time.Since(pending.At).Abs() > issuedWait {
+		return nil, nil
+	}
+	order, err := client.GetOrder(ctx, pending.URL)
+	if problem, ok := errors.AsType[*acme.Error](err); ok && problem.StatusCode/100 == 4 && problem.StatusCode != http.StatusTooManyRequests {
+		return nil, nil // the authority has forgotten it
+	}
+	if err == nil && order.Status == acme.StatusProcessing {
+		order, err = client.WaitOrder(ctx, pending.URL)
+	}
+	if err != nil || order.Status != acme.StatusValid {
 		return nil, err
 	}
-	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: []string{d.name}}, key)
-	if err != nil {
-		return nil, err
-	}
-	chain, _, err := c.CreateOrderCert(ctx, order.FinalizeURL, request, true)
-	return chain, err
+	return client.FetchCert(ctx, order.CertURL, true)
 }

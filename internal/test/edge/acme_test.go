@@ -80,7 +80,7 @@ func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
 		return err
 	}))
 	if files != 5 {
-		t.Errorf("%d files, want the account, and two certificates with their states", files)
+		t.Errorf("%d files, want the account, and a certificate and a state for each name", files)
 	}
 
 	r = startWith(t, usingPebble(p, "a.sluice.test,b.sluice.test", data))
