@@ -13,7 +13,8 @@
 //     together, stay within a number of words.
 //   - Contracts: a test cites every rule of docs/protocols. A page defines a rule
 //     by starting a list item or table row with its number in bold. "make rules"
-//     prints all citations.
+//     prints all citations. docs/protocols/README.md says which page has which
+//     rules; -update rewrites its table.
 //   - doc.go: every package has one, with a package comment. Its invariants are
 //     named PACKAGE-n, so that they cannot be mistaken for rules.
 //
