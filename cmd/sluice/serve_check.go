@@ -106,6 +106,9 @@ func checkAsService(cfg config.Config, unit *service.Settings) (warnings []strin
 	if t := cfg.TLS; t.Enabled() && len(t.Sockets) == 0 && t.Port > 0 && t.Port < firstOpenPort && !unit.Privileged() {
 		warnings = append(warnings, fmt.Sprintf("the relay cannot open port %d itself, and sluice-tls.socket is not enabled", t.Port))
 	}
+	if err := thisNetwork(unit.Privileged()).checkListeners(cfg); err != nil {
+		return warnings, err
+	}
 	name, id, unknown := unit.User()
 	asUser := func(check func() error) (err error) {
 		if unknown == nil && id.User == os.Geteuid() {
