@@ -223,18 +223,15 @@ func forwardInterval(rate string) (time.Duration, error) {
 	return per / time.Duration(n), nil
 }
 
-// forwardSince returns the time of the oldest wanted event. It rounds down,
-// because some emitters write whole seconds.
+// forwardSince returns the time of the oldest wanted event. It rounds an age
+// down, because some emitters write whole seconds.
 func forwardSince(text string) (time.Time, error) {
 	if text == "all" {
 		return time.Unix(0, 0), nil
 	}
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, nil
-	}
-	age, err := units.ParseDuration(cmp.Or(text, "0s"), time.Second)
-	if err != nil || age < 0 {
+	t, ok := units.ParseTime(cmp.Or(text, "0s"), time.Now(), units.Ages{Bare: time.Second, RoundDown: time.Second})
+	if !ok {
 		return time.Time{}, fmt.Errorf("--%s %q is neither all nor an age such as 10m, nor an RFC 3339 time", flagTailSince, text)
 	}
-	return time.Now().Add(-age).Truncate(time.Second), nil
+	return t, nil
 }

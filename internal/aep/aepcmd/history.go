@@ -139,16 +139,15 @@ func selectionOf(cmd *cli.Command) (sel history.Selection, err error) {
 	sel.Fleets, sel.Sessions = cmd.StringSlice("fleet"), cmd.StringSlice("session")
 	timeOf := func(flag string) time.Time {
 		text := cmd.String(flag)
-		if ago, err := units.ParseDuration(text, 0); err == nil {
-			return time.Now().Add(-ago)
-		}
-		t, bad := time.Parse(time.RFC3339, text)
-		if bad != nil && cmd.IsSet(flag) {
+		t, ok := units.ParseTime(text, time.Now(), units.Ages{})
+		if !ok && cmd.IsSet(flag) {
 			err = cmdline.UsageError{Err: fmt.Errorf("--%s %q is neither a time such as 2026-11-30T08:00:00Z nor an age such as 2d", flag, text)}
 		}
 		return t
 	}
-	if sel.Since, sel.Until = timeOf("since"), timeOf("until"); !sel.Until.IsZero() && !sel.Since.Before(sel.Until) {
+	sel.Since = timeOf("since")
+	sel.Until = timeOf("until")
+	if !sel.Until.IsZero() && !sel.Since.Before(sel.Until) {
 		err = cmdline.UsageError{Err: errors.New("--since must be earlier than --until")}
 	}
 	if slices.Contains(sel.Fleets, "") || slices.Contains(sel.Sessions, "") {

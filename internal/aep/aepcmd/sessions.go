@@ -11,10 +11,10 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/aep/follow"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Flags of sessions.
@@ -107,7 +107,7 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s must be from 1 to %d (fixed limit)", flagSessionsLimit, sessions.MaxLimit)}
 	}
 	since := cmd.String(flagSessionsSince)
-	if _, ok := follow.ParseTime(since); !ok && cmd.IsSet(flagSessionsSince) {
+	if _, ok := units.ParseTime(since, time.Now(), units.Ages{}); !ok && cmd.IsSet(flagSessionsSince) {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s %q is neither an age such as 2d nor an RFC 3339 time", flagSessionsSince, since)}
 	}
 	query := sessions.Query{Since: since, Limit: limit}

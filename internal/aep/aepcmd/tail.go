@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Flags of tail.
@@ -188,14 +190,16 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	if err != nil {
 		return o, err
 	}
-	if o.Delay = cmd.String(flagTailDelay); cmd.IsSet(flagTailDelay) {
+	o.Delay = cmd.String(flagTailDelay)
+	if cmd.IsSet(flagTailDelay) {
 		if _, err := aep.ParseDelay(o.Delay); err != nil {
 			return o, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is %w", flagTailDelay, o.Delay, err)}
 		}
 	}
 	for _, text := range cmd.StringSlice(flagTailSince) {
-		if _, ok := follow.ParseTime(text); ok {
-			if o.Since = text; len(cmd.StringSlice(flagTailSince)) > 1 {
+		if _, ok := units.ParseTime(text, time.Now(), units.Ages{}); ok {
+			o.Since = text
+			if len(cmd.StringSlice(flagTailSince)) > 1 {
 				return o, cmdline.UsageError{Err: fmt.Errorf("--%s %s cannot be combined with another --%s", flagTailSince, text, flagTailSince)}
 			}
 			break
@@ -204,7 +208,8 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 		if err != nil {
 			return o, cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagTailSince, err)}
 		}
-		if o.All = o.All || all; !all {
+		o.All = o.All || all
+		if !all {
 			o.From = append(o.From, p)
 		}
 	}

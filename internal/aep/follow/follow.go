@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // maxTries bounds consecutive attempts without progress under Options.Once.
@@ -73,7 +74,7 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	}
 	f := &follower{o: o, sink: markingSink{sink}, memory: newMemory(o.Remember), fromLimit: maxFrom, notBefore: o.NotBefore, alive: time.Now()}
 	if o.Since != "" {
-		f.notBefore, _ = ParseTime(o.Since)
+		f.notBefore, _ = units.ParseTime(o.Since, time.Now(), units.Ages{})
 	}
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	if err := f.begin(); err != nil {

@@ -90,7 +90,7 @@ func (o *Options) resolve() error {
 	if starts > 1 {
 		return fmt.Errorf("%w: everything, positions, a cursor and a time exclude each other", ErrOptions)
 	}
-	if _, ok := ParseTime(o.Since); !ok && o.Since != "" {
+	if _, ok := units.ParseTime(o.Since, time.Now(), units.Ages{}); !ok && o.Since != "" {
 		return fmt.Errorf("%w: %q is neither an RFC 3339 time nor an age such as 2d", ErrOptions, o.Since)
 	}
 	for _, p := range o.From {
@@ -139,15 +139,6 @@ func (s Selection) Filter() (string, error) {
 		return "", fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	return string(text), nil
-}
-
-// ParseTime reads a value of Options.Since.
-func ParseTime(text string) (t time.Time, ok bool) {
-	if age, err := units.ParseDuration(text, 0); err == nil {
-		return time.Now().Add(-age), age >= 0
-	}
-	t, err := time.Parse(time.RFC3339, text)
-	return t, err == nil
 }
 
 // ParseSince reads "all" or "SESSION:EPOCH:SEQ", where the session may hold
