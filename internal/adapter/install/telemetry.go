@@ -40,6 +40,17 @@ type exporter struct {
 	remove   func(text string, r *receipt) (string, error)
 }
 
+// exporterOf returns the editor of a format, or nil if there is none.
+func exporterOf(format TelemetryFormat) *exporter {
+	switch format {
+	case ClaudeEnv:
+		return claudeExporter
+	case CodexOTelTable:
+		return codexExporter
+	}
+	return nil
+}
+
 // Telemetry is the place where a tool's telemetry is configured. That is always a
 // file of the user, because the tools ignore such settings in a project.
 type Telemetry struct {

@@ -77,7 +77,7 @@ func FuzzTelemetryRoundTrip(f *testing.F) {
 		f.Add("codex", text)
 	}
 	f.Fuzz(func(t *testing.T, tool, text string) {
-		if layouts[tool].exporter == nil || strings.Contains(text, "sluice") || strings.Contains(text, "hook") {
+		if exporterOf(layouts[tool].Telemetry) == nil || strings.Contains(text, "sluice") || strings.Contains(text, "hook") {
 			return
 		}
 		r := newTelemetryRig(t, tool, text)

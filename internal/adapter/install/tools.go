@@ -14,45 +14,55 @@ import (
 
 // layout says where and how a tool stores its hooks.
 type layout struct {
-	userDir, userFile string // below the home directory
-	projectFile       string
-	homeVariable      string // replaces the home directory
-	dirVariable       string // replaces the home directory and userDir
+	UserDir, UserFile string // below the home directory
+	ProjectFile       string
+	HomeVariable      string // replaces the home directory
+	DirVariable       string // replaces the home directory and UserDir
 
-	flat         bool // lists handlers without matcher groups
-	milliseconds bool // the unit of timeouts, otherwise seconds
-	strict       bool // documents plain JSON only
-	gitBash      bool // runs commands with bash on Windows, not PowerShell
-	namesShell   bool // must be told to use PowerShell
+	Flat         bool // lists handlers without matcher groups
+	Milliseconds bool // the unit of timeouts, otherwise seconds
+	Strict       bool // documents plain JSON only
+	GitBash      bool // runs commands with bash on Windows, not PowerShell
+	NamesShell   bool // must be told to use PowerShell
 
 	program   string // the command that starts the tool, if it has one
 	versioned bool   // a hook depends on the program's version
-	nextStep  string
-	exporter  *exporter // nil if the telemetry cannot be pointed at the adapter
+	NextStep  string
+	Telemetry TelemetryFormat
 }
+
+// TelemetryFormat is the way in which a tool's settings configure its telemetry.
+type TelemetryFormat int
+
+// The formats that an installation can edit.
+const (
+	NoTelemetry    TelemetryFormat = iota // it cannot be pointed at the adapter
+	ClaudeEnv                             // variables in "env" of settings.json
+	CodexOTelTable                        // a table in config.toml
+)
 
 var layouts = map[string]layout{
 	"claude-code": {
-		userDir: ".claude", userFile: "settings.json", dirVariable: "CLAUDE_CONFIG_DIR",
-		projectFile: ".claude/settings.local.json", strict: true, gitBash: true, program: "claude", versioned: true, exporter: claudeExporter,
+		UserDir: ".claude", UserFile: "settings.json", DirVariable: "CLAUDE_CONFIG_DIR",
+		ProjectFile: ".claude/settings.local.json", Strict: true, GitBash: true, program: "claude", versioned: true, Telemetry: ClaudeEnv,
 	},
 	"codex": {
-		program: "codex", userDir: ".codex", userFile: "hooks.json", dirVariable: "CODEX_HOME",
-		projectFile: ".codex/hooks.json", strict: true, exporter: codexExporter,
-		nextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
+		program: "codex", UserDir: ".codex", UserFile: "hooks.json", DirVariable: "CODEX_HOME",
+		ProjectFile: ".codex/hooks.json", Strict: true, Telemetry: CodexOTelTable,
+		NextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
 			"Start Codex, type /hooks and trust each one.",
 	},
 	"gemini-cli": {
-		program: "gemini", userDir: ".gemini", userFile: "settings.json", homeVariable: "GEMINI_CLI_HOME",
-		projectFile: ".gemini/settings.json", milliseconds: true,
+		program: "gemini", UserDir: ".gemini", UserFile: "settings.json", HomeVariable: "GEMINI_CLI_HOME",
+		ProjectFile: ".gemini/settings.json", Milliseconds: true,
 	},
 	"qwen-code": {
-		program: "qwen", userDir: ".qwen", userFile: "settings.json", dirVariable: "QWEN_HOME",
-		projectFile: ".qwen/settings.json", milliseconds: true, namesShell: true,
+		program: "qwen", UserDir: ".qwen", UserFile: "settings.json", DirVariable: "QWEN_HOME",
+		ProjectFile: ".qwen/settings.json", Milliseconds: true, NamesShell: true,
 	},
 	"vscode": {
-		userDir: ".copilot/hooks", userFile: "sluice.json",
-		projectFile: ".github/hooks/sluice.json", flat: true,
+		UserDir: ".copilot/hooks", UserFile: "sluice.json",
+		ProjectFile: ".github/hooks/sluice.json", Flat: true,
 	},
 }
 
@@ -65,15 +75,16 @@ type Target struct {
 	Path string // absolute
 
 	layout
-	project bool
-	windows bool
+	exporter *exporter // nil if the telemetry cannot be pointed at the adapter
+	project  bool
+	windows  bool
 }
 
 // Locate returns a tool's settings file for a project directory, or for the
 // user if project is "".
 func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 	l, known := layouts[tool]
-	t := &Target{Tool: hooks.Lookup(tool), layout: l, project: project != "", windows: runtime.GOOS == "windows"}
+	t := &Target{Tool: hooks.Lookup(tool), layout: l, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows"}
 	if !known || t.Tool == nil {
 		return nil, fmt.Errorf("cannot install hooks for %q; choose one of %s", tool, strings.Join(Tools(), ", "))
 	}
@@ -81,13 +92,13 @@ func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 	if t.windows {
 		homeVariable = "USERPROFILE"
 	}
-	switch home := cmp.Or(getenv(l.homeVariable), getenv(homeVariable)); {
+	switch home := cmp.Or(getenv(l.HomeVariable), getenv(homeVariable)); {
 	case t.project:
-		t.Path = filepath.Join(project, l.projectFile)
-	case getenv(l.dirVariable) != "":
-		t.Path = filepath.Join(getenv(l.dirVariable), l.userFile)
+		t.Path = filepath.Join(project, l.ProjectFile)
+	case getenv(l.DirVariable) != "":
+		t.Path = filepath.Join(getenv(l.DirVariable), l.UserFile)
 	case home != "":
-		t.Path = filepath.Join(home, l.userDir, l.userFile)
+		t.Path = filepath.Join(home, l.UserDir, l.UserFile)
 	default:
 		return nil, fmt.Errorf("cannot find the settings of %s: %s is not set", t.Tool.Title, homeVariable)
 	}
@@ -101,7 +112,7 @@ func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 
 // notes returns what the user needs to know after installing.
 func (t *Target) notes(d *document) (notes []string) {
-	if t.strict && !d.root.value.IsStandard() {
+	if t.Strict && !d.root.value.IsStandard() {
 		notes = append(notes, "Warning: the file has comments or trailing commas, which "+t.Tool.Title+" may reject.")
 	}
 	for _, n := range d.root.members("disableAllHooks") {
@@ -110,10 +121,10 @@ func (t *Target) notes(d *document) (notes []string) {
 		}
 	}
 	if t.project {
-		notes = append(notes, "The hooks only work on this machine, so do not commit "+t.projectFile+" with them.")
+		notes = append(notes, "The hooks only work on this machine, so do not commit "+t.ProjectFile+" with them.")
 	}
-	if t.nextStep != "" {
-		notes = append(notes, t.nextStep)
+	if t.NextStep != "" {
+		notes = append(notes, t.NextStep)
 	}
 	return notes
 }
