@@ -26,7 +26,7 @@ func FindOrigin(tool string, getenv func(string) string) hooks.Origin {
 			break
 		}
 		if args, ok := toolArgs(tool, platform.ProcessArgs(pid)); ok {
-			return hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: tool == "codex" && codexIsHeadless(args)}
+			return hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: tool == "codex" && hooks.CodexIsHeadless(args)}
 		}
 		pid = p.Parent
 	}
@@ -85,18 +85,4 @@ func toolArgs(tool string, line []string) ([]string, bool) {
 		}
 	}
 	return nil, false
-}
-
-// codexValueFlags are the flags before a subcommand that take a separate value.
-var codexValueFlags = strings.Fields(`-a --ask-for-approval -c --config -C --cd -i --image -m --model -p --profile
-	-s --sandbox --add-dir --disable --enable --local-provider`)
-
-// codexIsHeadless reports whether Codex's arguments start a run without a window.
-func codexIsHeadless(args []string) bool {
-	for i, arg := range args {
-		if !strings.HasPrefix(arg, "-") && (i == 0 || !slices.Contains(codexValueFlags, args[i-1])) {
-			return arg == "exec" || arg == "e" || arg == "review"
-		}
-	}
-	return false
 }

@@ -6,12 +6,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 func TestToolsProcessIsRecognized(t *testing.T) {
 	f := func(tool, line string, found, headless bool) {
 		t.Helper()
-		if args, ok := toolArgs(tool, strings.Fields(line)); ok != found || codexIsHeadless(args) != headless {
+		if args, ok := toolArgs(tool, strings.Fields(line)); ok != found || hooks.CodexIsHeadless(args) != headless {
 			t.Errorf("%s: arguments %q, found %v", line, args, ok)
 		}
 	}
@@ -48,7 +50,7 @@ func FuzzToolArgs(f *testing.F) {
 	f.Add("node --flag /bin/codex -m x exec")
 	f.Fuzz(func(t *testing.T, line string) {
 		words := strings.Split(line, " ")
-		if args, ok := toolArgs("codex", words); len(args) >= len(words) || !ok && codexIsHeadless(args) {
+		if args, ok := toolArgs("codex", words); len(args) >= len(words) || !ok && hooks.CodexIsHeadless(args) {
 			t.Errorf("arguments %q, found %v", args, ok)
 		}
 	})

@@ -1,5 +1,10 @@
 package hooks
 
+import (
+	"slices"
+	"strings"
+)
+
 // codex is Annex A.2. A failed tool call also arrives as PostToolUse.
 var codex = &Tool{
 	Name:    "codex",
@@ -35,4 +40,18 @@ func codexInterrupt(c *call) {
 		by = "policy"
 	}
 	c.endRun("run.cancelled", object{"by": by})
+}
+
+// codexValueFlags are the flags before a subcommand that take a separate value.
+var codexValueFlags = strings.Fields(`-a --ask-for-approval -c --config -C --cd -i --image -m --model -p --profile
+	-s --sandbox --add-dir --disable --enable --local-provider`)
+
+// CodexIsHeadless reports whether Codex's arguments start a run without a window.
+func CodexIsHeadless(args []string) bool {
+	for i, arg := range args {
+		if !strings.HasPrefix(arg, "-") && (i == 0 || !slices.Contains(codexValueFlags, args[i-1])) {
+			return arg == "exec" || arg == "e" || arg == "review"
+		}
+	}
+	return false
 }

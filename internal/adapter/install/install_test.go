@@ -267,7 +267,7 @@ func TestCommandsAreQuoted(t *testing.T) {
 		"codex":       `& 'C:/Jo''s tools/sluice.exe' adapter`,
 		"claude-code": `'C:/Jo'\''s tools/sluice.exe' adapter`,
 	} {
-		target := Target{layout: layouts[tool], windows: true}
+		target := Target{Layout: layouts[tool], windows: true}
 		if got := target.commandLine([]string{`C:\Jo's tools\sluice.exe`, "adapter"}); got != want {
 			t.Errorf("%s: got %s, want %s", tool, got, want)
 		}

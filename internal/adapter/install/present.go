@@ -30,7 +30,7 @@ func (t *Target) Installed() bool {
 // findProgram returns the tool's program in a list of directories, or "".
 func (t *Target) findProgram(path string) string {
 	for _, dir := range filepath.SplitList(path) {
-		if program, err := exec.LookPath(filepath.Join(dir, t.program)); err == nil && t.program != "" && filepath.IsAbs(dir) {
+		if program, err := exec.LookPath(filepath.Join(dir, t.Program)); err == nil && t.Program != "" && filepath.IsAbs(dir) {
 			return program
 		}
 	}

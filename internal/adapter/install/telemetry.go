@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 // exportPath ends the URL of a tool's exports. The mark tells it from the URL of
@@ -41,11 +43,11 @@ type exporter struct {
 }
 
 // exporterOf returns the editor of a format, or nil if there is none.
-func exporterOf(format TelemetryFormat) *exporter {
+func exporterOf(format hooks.TelemetryFormat) *exporter {
 	switch format {
-	case ClaudeEnv:
+	case hooks.ClaudeEnv:
 		return claudeExporter
-	case CodexOTelTable:
+	case hooks.CodexOTelTable:
 		return codexExporter
 	}
 	return nil

@@ -12,52 +12,23 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
-// layout says where and how a tool stores its hooks.
-type layout struct {
-	UserDir, UserFile string // below the home directory
-	ProjectFile       string
-	HomeVariable      string // replaces the home directory
-	DirVariable       string // replaces the home directory and UserDir
-
-	Flat         bool // lists handlers without matcher groups
-	Milliseconds bool // the unit of timeouts, otherwise seconds
-	Strict       bool // documents plain JSON only
-	GitBash      bool // runs commands with bash on Windows, not PowerShell
-	NamesShell   bool // must be told to use PowerShell
-
-	program   string // the command that starts the tool, if it has one
-	versioned bool   // a hook depends on the program's version
-	NextStep  string
-	Telemetry TelemetryFormat
-}
-
-// TelemetryFormat is the way in which a tool's settings configure its telemetry.
-type TelemetryFormat int
-
-// The formats that an installation can edit.
-const (
-	NoTelemetry    TelemetryFormat = iota // it cannot be pointed at the adapter
-	ClaudeEnv                             // variables in "env" of settings.json
-	CodexOTelTable                        // a table in config.toml
-)
-
-var layouts = map[string]layout{
+var layouts = map[string]hooks.Layout{
 	"claude-code": {
 		UserDir: ".claude", UserFile: "settings.json", DirVariable: "CLAUDE_CONFIG_DIR",
-		ProjectFile: ".claude/settings.local.json", Strict: true, GitBash: true, program: "claude", versioned: true, Telemetry: ClaudeEnv,
+		ProjectFile: ".claude/settings.local.json", Strict: true, GitBash: true, Program: "claude", Versioned: true, Telemetry: hooks.ClaudeEnv,
 	},
 	"codex": {
-		program: "codex", UserDir: ".codex", UserFile: "hooks.json", DirVariable: "CODEX_HOME",
-		ProjectFile: ".codex/hooks.json", Strict: true, Telemetry: CodexOTelTable,
+		Program: "codex", UserDir: ".codex", UserFile: "hooks.json", DirVariable: "CODEX_HOME",
+		ProjectFile: ".codex/hooks.json", Strict: true, Telemetry: hooks.CodexOTelTable,
 		NextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
 			"Start Codex, type /hooks and trust each one.",
 	},
 	"gemini-cli": {
-		program: "gemini", UserDir: ".gemini", UserFile: "settings.json", HomeVariable: "GEMINI_CLI_HOME",
+		Program: "gemini", UserDir: ".gemini", UserFile: "settings.json", HomeVariable: "GEMINI_CLI_HOME",
 		ProjectFile: ".gemini/settings.json", Milliseconds: true,
 	},
 	"qwen-code": {
-		program: "qwen", UserDir: ".qwen", UserFile: "settings.json", DirVariable: "QWEN_HOME",
+		Program: "qwen", UserDir: ".qwen", UserFile: "settings.json", DirVariable: "QWEN_HOME",
 		ProjectFile: ".qwen/settings.json", Milliseconds: true, NamesShell: true,
 	},
 	"vscode": {
@@ -74,7 +45,7 @@ type Target struct {
 	Tool *hooks.Tool
 	Path string // absolute
 
-	layout
+	hooks.Layout
 	exporter *exporter // nil if the telemetry cannot be pointed at the adapter
 	project  bool
 	windows  bool
@@ -84,7 +55,7 @@ type Target struct {
 // user if project is "".
 func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 	l, known := layouts[tool]
-	t := &Target{Tool: hooks.Lookup(tool), layout: l, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows"}
+	t := &Target{Tool: hooks.Lookup(tool), Layout: l, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows"}
 	if !known || t.Tool == nil {
 		return nil, fmt.Errorf("cannot install hooks for %q; choose one of %s", tool, strings.Join(Tools(), ", "))
 	}

@@ -19,7 +19,7 @@ var versionTimeout = 5 * time.Second
 // Version returns the version of the tool on the PATH, such as "2.1.358". It is
 // "" if no hook depends on it, or if the tool does not tell it in time.
 func (t *Target) Version(ctx context.Context, path string) string {
-	if program := t.findProgram(path); program != "" && t.versioned {
+	if program := t.findProgram(path); program != "" && t.Versioned {
 		return askVersion(ctx, program)
 	}
 	return ""
@@ -59,7 +59,7 @@ func (t *Target) versionNotes(e Endpoint) (notes []string) {
 	version := e.Version
 	found := "this is " + version
 	if version == "" {
-		found = fmt.Sprintf("%q gave no version", t.program+" --version")
+		found = fmt.Sprintf("%q gave no version", t.Program+" --version")
 	}
 	for _, hook := range t.Tool.Hooks {
 		if hook.Rewakes {

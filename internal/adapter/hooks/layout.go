@@ -1,0 +1,30 @@
+package hooks
+
+// Layout says where and how a tool stores its hooks.
+type Layout struct {
+	UserDir, UserFile string // below the home directory
+	ProjectFile       string
+	HomeVariable      string // replaces the home directory
+	DirVariable       string // replaces the home directory and UserDir
+
+	Flat         bool // lists handlers without matcher groups
+	Milliseconds bool // the unit of timeouts, otherwise seconds
+	Strict       bool // documents plain JSON only
+	GitBash      bool // runs commands with bash on Windows, not PowerShell
+	NamesShell   bool // must be told to use PowerShell
+
+	Program   string // the command that starts the tool, if it has one
+	Versioned bool   // a hook depends on the program's version
+	NextStep  string
+	Telemetry TelemetryFormat
+}
+
+// TelemetryFormat is the way in which a tool's settings configure its telemetry.
+type TelemetryFormat int
+
+// The formats that an installation can edit.
+const (
+	NoTelemetry    TelemetryFormat = iota // it cannot be pointed at the adapter
+	ClaudeEnv                             // variables in "env" of settings.json
+	CodexOTelTable                        // a table in config.toml
+)
