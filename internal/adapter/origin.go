@@ -17,7 +17,12 @@ const maxAncestors = 3
 
 // FindOrigin describes the process of the tool whose hook runs this program.
 func FindOrigin(tool string, getenv func(string) string) hooks.Origin {
-	if tool == "claude-code" {
+	described := hooks.Lookup(tool)
+	if described == nil {
+		return hooks.Origin{}
+	}
+	program := described.Program
+	if program.ClaudeVariables {
 		return claudeOrigin(getenv)
 	}
 	for pid, n := os.Getppid(), 0; n < maxAncestors; n++ {
@@ -25,8 +30,9 @@ func FindOrigin(tool string, getenv func(string) string) hooks.Origin {
 		if err != nil {
 			break
 		}
-		if args, ok := toolArgs(tool, platform.ProcessArgs(pid)); ok {
-			return hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: tool == "codex" && hooks.CodexIsHeadless(args)}
+		if args, ok := toolArgs(program, platform.ProcessArgs(pid)); ok {
+			headless := program.IsHeadless != nil && program.IsHeadless(args)
+			return hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: headless}
 		}
 		pid = p.Parent
 	}
@@ -51,25 +57,14 @@ func claudeOrigin(getenv func(string) string) (origin hooks.Origin) {
 	return origin
 }
 
-// programs tells a tool's own process by the name of its program or script, or
-// by a part of its path. A mere parent will not do: it may be a wrapper that
-// ends with the hook.
-var programs = map[string]struct {
-	name  string
-	paths []string
-}{
-	"codex":      {"codex", []string{"codex-x86_64-", "codex-aarch64-"}},
-	"gemini-cli": {"gemini", []string{"/@google/gemini-cli/"}},
-	"qwen-code":  {"qwen", []string{"/@qwen-code/qwen-code/"}},
-	"opencode":   {"opencode", []string{"/opencode-ai/bin/"}},
-}
-
 // toolArgs returns the tool's arguments if a command line runs the tool, by
 // itself or as an interpreter's script.
-func toolArgs(tool string, line []string) ([]string, bool) {
-	program, known := programs[tool]
+func toolArgs(program hooks.Program, line []string) ([]string, bool) {
+	if program.Name == "" {
+		return nil, false
+	}
 	for i, word := range line {
-		if !known || word == "-c" { // a shell's command follows
+		if word == "-c" { // a shell's command follows
 			break
 		}
 		if strings.HasPrefix(word, "-") {
@@ -77,7 +72,7 @@ func toolArgs(tool string, line []string) ([]string, bool) {
 		}
 		word = filepath.ToSlash(word)
 		inPath := func(part string) bool { return strings.Contains(word, part) }
-		if strings.TrimSuffix(filepath.Base(word), ".exe") == program.name || slices.ContainsFunc(program.paths, inPath) {
+		if strings.TrimSuffix(filepath.Base(word), ".exe") == program.Name || slices.ContainsFunc(program.Paths, inPath) {
 			return line[i+1:], true
 		}
 		if i > 0 {

@@ -10,10 +10,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
+var codexProgram = hooks.Lookup("codex").Program
+
 func TestToolsProcessIsRecognized(t *testing.T) {
 	f := func(tool, line string, found, headless bool) {
 		t.Helper()
-		if args, ok := toolArgs(tool, strings.Fields(line)); ok != found || hooks.CodexIsHeadless(args) != headless {
+		if args, ok := toolArgs(hooks.Lookup(tool).Program, strings.Fields(line)); ok != found || codexProgram.IsHeadless(args) != headless {
 			t.Errorf("%s: arguments %q, found %v", line, args, ok)
 		}
 	}
@@ -50,7 +52,7 @@ func FuzzToolArgs(f *testing.F) {
 	f.Add("node --flag /bin/codex -m x exec")
 	f.Fuzz(func(t *testing.T, line string) {
 		words := strings.Split(line, " ")
-		if args, ok := toolArgs("codex", words); len(args) >= len(words) || !ok && hooks.CodexIsHeadless(args) {
+		if args, ok := toolArgs(codexProgram, words); len(args) >= len(words) || !ok && codexProgram.IsHeadless(args) {
 			t.Errorf("arguments %q, found %v", args, ok)
 		}
 	})

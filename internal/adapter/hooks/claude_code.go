@@ -4,9 +4,14 @@ import "time"
 
 // claudeCode is Annex A.1.
 var claudeCode = &Tool{
-	Name:  "claude-code",
-	Title: "Claude Code",
-	can:   abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
+	Name:    "claude-code",
+	Title:   "Claude Code",
+	Program: Program{Name: "claude", ClaudeVariables: true},
+	Layout: Layout{
+		UserDir: ".claude", UserFile: "settings.json", DirVariable: "CLAUDE_CONFIG_DIR",
+		ProjectFile: ".claude/settings.local.json", Strict: true, GitBash: true, Telemetry: ClaudeEnv,
+	},
+	can: abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},

@@ -9,6 +9,13 @@ import (
 var codex = &Tool{
 	Name:    "codex",
 	Title:   "Codex",
+	Program: Program{Name: "codex", Paths: []string{"codex-x86_64-", "codex-aarch64-"}, IsHeadless: codexIsHeadless},
+	Layout: Layout{
+		UserDir: ".codex", UserFile: "hooks.json", DirVariable: "CODEX_HOME",
+		ProjectFile: ".codex/hooks.json", Strict: true, Telemetry: CodexOTelTable,
+		NextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
+			"Start Codex, type /hooks and trust each one.",
+	},
 	turnKey: "turn_id",
 
 	subagentThreads: true,
@@ -46,8 +53,8 @@ func codexInterrupt(c *call) {
 var codexValueFlags = strings.Fields(`-a --ask-for-approval -c --config -C --cd -i --image -m --model -p --profile
 	-s --sandbox --add-dir --disable --enable --local-provider`)
 
-// CodexIsHeadless reports whether Codex's arguments start a run without a window.
-func CodexIsHeadless(args []string) bool {
+// codexIsHeadless reports whether Codex's arguments start a run without a window.
+func codexIsHeadless(args []string) bool {
 	for i, arg := range args {
 		if !strings.HasPrefix(arg, "-") && (i == 0 || !slices.Contains(codexValueFlags, args[i-1])) {
 			return arg == "exec" || arg == "e" || arg == "review"

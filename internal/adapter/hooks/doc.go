@@ -1,10 +1,13 @@
 // Package hooks turns the hooks of coding tools into AEP events, and answers
 // into hook replies. It follows AEP-0002, Annex A.
 //
-// A [Tool] is a table with one mapping per hook. A [Mapper] applies the table
-// and tracks sessions, runs, tool calls and questions. It does no I/O, reads no
-// clock and is not safe for concurrent use. Its drafts have full content, so
-// the caller must redact them.
+// A [Tool] describes a coding tool: its [Program], the [Layout] of its settings,
+// and a table with one mapping per hook. To add a tool, describe it in a file of
+// its own and list it in [Tools].
+//
+// A [Mapper] applies the table and tracks sessions, runs, tool calls and
+// questions. It does no I/O, reads no clock and is not safe for concurrent use.
+// Its drafts have full content, so the caller must redact them.
 //
 // # Invariants
 //

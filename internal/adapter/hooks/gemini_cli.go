@@ -7,8 +7,13 @@ import (
 
 // geminiCLI is Annex A.3. No hook can answer a permission prompt.
 var geminiCLI = &Tool{
-	Name:  "gemini-cli",
-	Title: "Gemini CLI",
+	Name:    "gemini-cli",
+	Title:   "Gemini CLI",
+	Program: Program{Name: "gemini", Paths: []string{"/@google/gemini-cli/"}},
+	Layout: Layout{
+		UserDir: ".gemini", UserFile: "settings.json", HomeVariable: "GEMINI_CLI_HOME",
+		ProjectFile: ".gemini/settings.json", Milliseconds: true,
+	},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},

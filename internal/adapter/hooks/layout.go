@@ -1,6 +1,7 @@
 package hooks
 
-// Layout says where and how a tool stores its hooks.
+// Layout says where and how a tool stores its hooks. It is zero for a tool whose
+// hooks cannot be installed.
 type Layout struct {
 	UserDir, UserFile string // below the home directory
 	ProjectFile       string
@@ -13,9 +14,7 @@ type Layout struct {
 	GitBash      bool // runs commands with bash on Windows, not PowerShell
 	NamesShell   bool // must be told to use PowerShell
 
-	Program   string // the command that starts the tool, if it has one
-	Versioned bool   // a hook depends on the program's version
-	NextStep  string
+	NextStep  string // what the user must do after installing
 	Telemetry TelemetryFormat
 }
 

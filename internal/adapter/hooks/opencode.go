@@ -17,6 +17,7 @@ const maxTodos = 256
 var openCode = &Tool{
 	Name:      "opencode",
 	Title:     "OpenCode",
+	Program:   Program{Name: "opencode", Paths: []string{"/opencode-ai/bin/"}},
 	turnKey:   "turn_id",
 	normalize: normalizeOpenCode,
 	Hooks: []Hook{

@@ -4,8 +4,13 @@ import "time"
 
 // qwenCode is Annex A.4.
 var qwenCode = &Tool{
-	Name:  "qwen-code",
-	Title: "Qwen Code",
+	Name:    "qwen-code",
+	Title:   "Qwen Code",
+	Program: Program{Name: "qwen", Paths: []string{"/@qwen-code/qwen-code/"}},
+	Layout: Layout{
+		UserDir: ".qwen", UserFile: "settings.json", DirVariable: "QWEN_HOME",
+		ProjectFile: ".qwen/settings.json", Milliseconds: true, NamesShell: true,
+	},
 	// After 60 s it shows its dialog, and ignores the hook without ending it.
 	MaxWait: 59 * time.Second,
 	Hooks: []Hook{

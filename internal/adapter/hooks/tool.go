@@ -6,11 +6,14 @@ import (
 	"time"
 )
 
-// Tool describes the hooks of one coding tool.
+// Tool describes one coding tool: its program, its settings files and its hooks.
 type Tool struct {
 	Name  string // the agent in events, such as "claude-code"
 	Title string // the product's name
-	Hooks []Hook
+
+	Program Program
+	Layout  Layout
+	Hooks   []Hook
 	// MaxWait, if set, limits the wait of a question whatever its hook's timeout.
 	MaxWait time.Duration
 
@@ -23,6 +26,18 @@ type Tool struct {
 	subagentThreads bool
 	// can says how commands steer the tool.
 	can abilities
+}
+
+// Program says how to find a tool on the PATH and among a hook's ancestors. A
+// mere parent will not do: it may be a wrapper that ends with the hook.
+type Program struct {
+	Name  string   // the command that starts the tool, or "" if it has none
+	Paths []string // parts of the path of its program or script under another name
+	// IsHeadless, if set, reports whether arguments start a run without a window.
+	IsHeadless func(args []string) bool
+	// ClaudeVariables is set if CLAUDE_PID and related variables describe the
+	// process to its hooks, which then need not search for it.
+	ClaudeVariables bool
 }
 
 // Hook is one row of a tool's table.

@@ -5,8 +5,12 @@ import "cmp"
 // vsCode is Annex A.5, without its optional control commands. No hook reports
 // a failure or the end of a session.
 var vsCode = &Tool{
-	Name:      "vscode",
-	Title:     "VS Code",
+	Name:  "vscode",
+	Title: "VS Code",
+	Layout: Layout{
+		UserDir: ".copilot/hooks", UserFile: "sluice.json",
+		ProjectFile: ".github/hooks/sluice.json", Flat: true,
+	},
 	normalize: normalizeVSCode,
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},

@@ -79,7 +79,7 @@ func (e editor) set(hook hooks.Hook, h handler) error {
 		return err
 	case len(e.entriesFor(hook)) > 0:
 		return e.update(hook, h, func(old handler) bool { return old != h })
-	case e.target.Flat:
+	case e.target.Tool.Layout.Flat:
 		return e.add(list, "", h)
 	}
 	return e.add(list, "", map[string][]handler{"hooks": {h}})

@@ -60,10 +60,10 @@ func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 	if hook.Rewakes {
 		h.Command += " " + rewakeFlag
 	}
-	if t.Milliseconds {
+	if t.Tool.Layout.Milliseconds {
 		h.Timeout = timeout.Milliseconds()
 	}
-	if t.windows && t.NamesShell {
+	if t.windows && t.Tool.Layout.NamesShell {
 		h.Shell = "powershell"
 	}
 	return h
@@ -71,7 +71,7 @@ func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 
 // commandLine quotes words for the shell that the tool runs its hooks with.
 func (t *Target) commandLine(words []string) string {
-	powerShell := t.windows && !t.GitBash
+	powerShell := t.windows && !t.Tool.Layout.GitBash
 	escape := strings.NewReplacer(`'`, `'\''`)
 	if powerShell {
 		escape = strings.NewReplacer(`'`, `''`, `‘`, `‘‘`, `’`, `’’`)

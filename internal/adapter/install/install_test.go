@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 // rig is a target in an empty project directory.
@@ -267,14 +269,14 @@ func TestCommandsAreQuoted(t *testing.T) {
 		"codex":       `& 'C:/Jo''s tools/sluice.exe' adapter`,
 		"claude-code": `'C:/Jo'\''s tools/sluice.exe' adapter`,
 	} {
-		target := Target{Layout: layouts[tool], windows: true}
+		target := Target{Tool: hooks.Lookup(tool), windows: true}
 		if got := target.commandLine([]string{`C:\Jo's tools\sluice.exe`, "adapter"}); got != want {
 			t.Errorf("%s: got %s, want %s", tool, got, want)
 		}
 	}
 	if runtime.GOOS != "windows" {
 		const path = `/a b/it's "$HOME" \ é;*`
-		got, err := exec.Command("sh", "-c", new(Target).commandLine([]string{"printf", "%s", path})).Output()
+		got, err := exec.Command("sh", "-c", (&Target{Tool: &hooks.Tool{}}).commandLine([]string{"printf", "%s", path})).Output()
 		if err != nil || string(got) != path {
 			t.Errorf("the shell read %q, %v", got, err)
 		}

@@ -29,8 +29,12 @@ func (t *Target) Installed() bool {
 
 // findProgram returns the tool's program in a list of directories, or "".
 func (t *Target) findProgram(path string) string {
+	name := t.Tool.Program.Name
+	if name == "" {
+		return ""
+	}
 	for _, dir := range filepath.SplitList(path) {
-		if program, err := exec.LookPath(filepath.Join(dir, t.Program)); err == nil && t.Program != "" && filepath.IsAbs(dir) {
+		if program, err := exec.LookPath(filepath.Join(dir, name)); err == nil && filepath.IsAbs(dir) {
 			return program
 		}
 	}

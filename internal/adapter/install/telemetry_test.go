@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 var testExport = Export{Address: "127.0.0.1:8790", Key: keyPrefix + "key"}
@@ -77,7 +79,8 @@ func FuzzTelemetryRoundTrip(f *testing.F) {
 		f.Add("codex", text)
 	}
 	f.Fuzz(func(t *testing.T, tool, text string) {
-		if exporterOf(layouts[tool].Telemetry) == nil || strings.Contains(text, "sluice") || strings.Contains(text, "hook") {
+		described := hooks.Lookup(tool)
+		if described == nil || exporterOf(described.Layout.Telemetry) == nil || strings.Contains(text, "sluice") || strings.Contains(text, "hook") {
 			return
 		}
 		r := newTelemetryRig(t, tool, text)

@@ -3,7 +3,6 @@ package install
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -12,40 +11,24 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
-var layouts = map[string]hooks.Layout{
-	"claude-code": {
-		UserDir: ".claude", UserFile: "settings.json", DirVariable: "CLAUDE_CONFIG_DIR",
-		ProjectFile: ".claude/settings.local.json", Strict: true, GitBash: true, Program: "claude", Versioned: true, Telemetry: hooks.ClaudeEnv,
-	},
-	"codex": {
-		Program: "codex", UserDir: ".codex", UserFile: "hooks.json", DirVariable: "CODEX_HOME",
-		ProjectFile: ".codex/hooks.json", Strict: true, Telemetry: hooks.CodexOTelTable,
-		NextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
-			"Start Codex, type /hooks and trust each one.",
-	},
-	"gemini-cli": {
-		Program: "gemini", UserDir: ".gemini", UserFile: "settings.json", HomeVariable: "GEMINI_CLI_HOME",
-		ProjectFile: ".gemini/settings.json", Milliseconds: true,
-	},
-	"qwen-code": {
-		Program: "qwen", UserDir: ".qwen", UserFile: "settings.json", DirVariable: "QWEN_HOME",
-		ProjectFile: ".qwen/settings.json", Milliseconds: true, NamesShell: true,
-	},
-	"vscode": {
-		UserDir: ".copilot/hooks", UserFile: "sluice.json",
-		ProjectFile: ".github/hooks/sluice.json", Flat: true,
-	},
+// Tools returns the sorted names of the tools whose hooks can be installed.
+func Tools() (names []string) {
+	for _, tool := range hooks.Tools() {
+		if installable(tool) {
+			names = append(names, tool.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
-// Tools returns the sorted names of the tools whose hooks can be installed.
-func Tools() []string { return slices.Sorted(maps.Keys(layouts)) }
+func installable(tool *hooks.Tool) bool { return tool != nil && tool.Layout != hooks.Layout{} }
 
 // Target is one settings file of one tool.
 type Target struct {
 	Tool *hooks.Tool
 	Path string // absolute
 
-	hooks.Layout
 	exporter *exporter // nil if the telemetry cannot be pointed at the adapter
 	project  bool
 	windows  bool
@@ -54,11 +37,12 @@ type Target struct {
 // Locate returns a tool's settings file for a project directory, or for the
 // user if project is "".
 func Locate(tool, project string, getenv func(string) string) (*Target, error) {
-	l, known := layouts[tool]
-	t := &Target{Tool: hooks.Lookup(tool), Layout: l, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows"}
-	if !known || t.Tool == nil {
+	described := hooks.Lookup(tool)
+	if !installable(described) {
 		return nil, fmt.Errorf("cannot install hooks for %q; choose one of %s", tool, strings.Join(Tools(), ", "))
 	}
+	l := described.Layout
+	t := &Target{Tool: described, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows"}
 	homeVariable := "HOME"
 	if t.windows {
 		homeVariable = "USERPROFILE"
@@ -83,7 +67,7 @@ func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 
 // notes returns what the user needs to know after installing.
 func (t *Target) notes(d *document) (notes []string) {
-	if t.Strict && !d.root.value.IsStandard() {
+	if t.Tool.Layout.Strict && !d.root.value.IsStandard() {
 		notes = append(notes, "Warning: the file has comments or trailing commas, which "+t.Tool.Title+" may reject.")
 	}
 	for _, n := range d.root.members("disableAllHooks") {
@@ -92,10 +76,10 @@ func (t *Target) notes(d *document) (notes []string) {
 		}
 	}
 	if t.project {
-		notes = append(notes, "The hooks only work on this machine, so do not commit "+t.ProjectFile+" with them.")
+		notes = append(notes, "The hooks only work on this machine, so do not commit "+t.Tool.Layout.ProjectFile+" with them.")
 	}
-	if t.NextStep != "" {
-		notes = append(notes, t.NextStep)
+	if t.Tool.Layout.NextStep != "" {
+		notes = append(notes, t.Tool.Layout.NextStep)
 	}
 	return notes
 }

@@ -47,7 +47,7 @@ func TestInstallReplacesEveryHTTPHook(t *testing.T) {
 func TestRowsDecideTheEntries(t *testing.T) {
 	r := newRig(t, "claude-code")
 	r.endpoint.Command = []string{"s", "adapter", "hook", "claude-code"}
-	r.target.Tool = &hooks.Tool{Name: "claude-code", Hooks: []hooks.Hook{
+	r.target.Tool = &hooks.Tool{Name: "claude-code", Program: r.target.Tool.Program, Layout: r.target.Tool.Layout, Hooks: []hooks.Hook{
 		{Name: "Dialog", Blocks: true, MayWait: 12 * time.Hour, StatusMessage: "waiting"},
 		{Name: "Stop"},
 		{Name: "Stop", Rewakes: true, MayWait: time.Hour},

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 const maxVersionBytes = 4 << 10
@@ -19,7 +21,8 @@ var versionTimeout = 5 * time.Second
 // Version returns the version of the tool on the PATH, such as "2.1.358". It is
 // "" if no hook depends on it, or if the tool does not tell it in time.
 func (t *Target) Version(ctx context.Context, path string) string {
-	if program := t.findProgram(path); program != "" && t.Versioned {
+	versioned := slices.ContainsFunc(t.Tool.Hooks, func(h hooks.Hook) bool { return h.Since != "" })
+	if program := t.findProgram(path); program != "" && versioned {
 		return askVersion(ctx, program)
 	}
 	return ""
@@ -59,7 +62,7 @@ func (t *Target) versionNotes(e Endpoint) (notes []string) {
 	version := e.Version
 	found := "this is " + version
 	if version == "" {
-		found = fmt.Sprintf("%q gave no version", t.Program+" --version")
+		found = fmt.Sprintf("%q gave no version", t.Tool.Program.Name+" --version")
 	}
 	for _, hook := range t.Tool.Hooks {
 		if hook.Rewakes {
