@@ -55,14 +55,6 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	return t.dst
 }
 
-// shownState is the state, unless a pause matters more.
-func (s Session) shownState() string {
-	if s.Paused && s.State != "waiting" {
-		return "paused"
-	}
-	return s.State
-}
-
 type table struct {
 	dst     []byte
 	o       render.Options

@@ -1,0 +1,51 @@
+package sessions
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// Session is one element of the list, or a row of a watch. A row has no Events,
+// Position or LastEvent.
+type Session struct {
+	Name          string            `json:"session"`
+	Fleet         string            `json:"fleet,omitempty"` // "" for the default fleet
+	Agent         string            `json:"agent"`
+	State         string            `json:"state"`
+	Events        int               `json:"events"`
+	Position      json.RawMessage   `json:"position"`
+	LastEvent     json.RawMessage   `json:"last_event"`
+	OpenQuestions int               `json:"open_questions"`
+	Questions     []json.RawMessage `json:"questions"`
+	Connected     bool              `json:"connected"`
+	render.Origin
+	Run    string `json:"run,omitempty"` // the open one
+	Paused bool   `json:"paused,omitempty"`
+
+	// An older relay sends none of these.
+	Since    time.Time `json:"since,omitzero"` // of the state
+	Heard    *bool     `json:"heard,omitempty"`
+	Label    string    `json:"label,omitempty"`
+	Tool     string    `json:"tool,omitempty"`
+	Commands []string  `json:"commands,omitempty"`
+	Parent   string    `json:"parent,omitempty"`
+	Usage    Usage     `json:"usage,omitzero"`
+}
+
+// Usage is what a session's agent has reported.
+type Usage struct {
+	InputTokens  int64   `json:"input_tokens,omitempty"`
+	OutputTokens int64   `json:"output_tokens,omitempty"`
+	Cost         float64 `json:"cost,omitempty"`
+	Currency     string  `json:"currency,omitempty"`
+}
+
+// shownState is the state, unless a pause matters more.
+func (s Session) shownState() string {
+	if s.Paused && s.State != "waiting" {
+		return "paused"
+	}
+	return s.State
+}
