@@ -76,25 +76,12 @@ func TestR1351ResponsesAreAsDescribed(t *testing.T) {
 
 // sessions fills in every member of a session, in two fleets, and reads them.
 func (c checker) sessions() {
-	var events []string
-	for i, e := range []relaytest.Event{
-		{Type: "session.started", Data: `{"label":"a job","parent":{"session":"p"}}`},
-		{Type: "run.started", Data: `{"gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":2,"cost":{"total":0.5,"currency":"USD"}}`},
-		{Type: "tool.requested", Data: `{"tool":{"name":"search"}}`},
-		{Type: "progress.status", Subject: "paused"},
-		{Type: "attention.requested", Severity: "notice", Capture: "full", Data: `{"kind":"permission","prompt":"Go on?"}`},
-	} {
-		e.Session, e.Seq, e.Run, e.Extra = "s", uint64(i), "r", `"sluiceproject":"shop","sluiceperson":"alice","n":1,"b":true`
-		events = append(events, e.JSON())
-	}
+	events := fullSession()
 	huge := relaytest.Event{Session: "huge", Extra: fmt.Sprintf(`"pad":%q`, strings.Repeat("x", 20_000))}
 	c.want(202, publish(append(events, huge.JSON())...))
 	c.as("blue").want(202, publish(events...))
-	for _, token := range []string{plain, "blue"} {
-		agent := &fixture.Relay{Addr: c.relay.Addr, Token: token}
-		agent.Socket(c.t, `{"type":"hello","versions":["0.1"],"role":"emitter","identity":{"agent":"probe"},
-			"capabilities":{"control":{"accepts":["control.cancel"]},"experimental":{"sessions":["s"]}}}`)
-	}
+	c.claimFullSession(plain)
+	c.claimFullSession("blue")
 	c.relay.Socket(c.t, "")
 
 	c.want(200, call("GET /connections"))

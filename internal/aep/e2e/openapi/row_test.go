@@ -1,0 +1,178 @@
+package openapi
+
+import (
+	"encoding/json"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// The relay's encoder, both schemas and the board's typedef have exactly the
+// members of sessions.Session. Covers R57 and R1100.
+func TestRowHasTheSameMembersEverywhere(t *testing.T) {
+	listed := structMembers(reflect.TypeFor[sessions.Session]())
+	watched := slices.DeleteFunc(slices.Clone(listed), func(name string) bool {
+		return name == "events" || name == "position" || name == "last_event"
+	})
+	frame := append(slices.Clone(watched), "type")
+	same := func(place string, got, want []string) {
+		t.Helper()
+		for _, name := range want {
+			if !slices.Contains(got, name) {
+				t.Errorf("%s lacks the member %q of sessions.Session", place, name)
+			}
+		}
+		for _, name := range got {
+			if !slices.Contains(want, name) {
+				t.Errorf("%s has the member %q, which sessions.Session does not have there", place, name)
+			}
+		}
+	}
+
+	accessFile := (&fixture.Issuer{T: t, Dir: t.TempDir()}).Write("access.toml", access)
+	for _, history := range []string{"", "64MiB"} {
+		f := fixture.Start(t, map[string]string{"AEP_TOKEN": plain, "SLUICE_ACCESS": accessFile, "SLUICE_HISTORY": history})
+		f.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
+		c := checker{t: t, doc: load(t, f), relay: f, token: "blue", seen: map[string]bool{}}
+		c.want(202, publish(fullSession()...))
+		c.claimFullSession("blue")
+
+		c = c.as(plain) // which reads all fleets, so rows name theirs
+		same("a watch with history="+history, objectMembers(c.firstRow()), frame)
+		for _, line := range []string{"GET /sessions", "GET /sessions?since=1h"} {
+			same(line+" with history="+history, objectMembers(c.onlySession(line)), listed)
+		}
+	}
+
+	schemas := load(t, fixture.Start(t, nil)).Components.Schemas
+	same("the schema Session", schemaMembers(schemas["Session"]), listed)
+	same("the schema Row", schemaMembers(schemas["Row"]), frame)
+	same("the typedef Row in wire.mjs", typedefMembers(t), append(watched, "twin")) // which the page sets
+}
+
+// fullSession returns the events of a session "s" that fill in every member that
+// follows from events.
+func fullSession() (events []string) {
+	for i, e := range []relaytest.Event{
+		{Type: "session.started", Data: `{"label":"a job","parent":{"session":"p"}}`},
+		{Type: "run.started", Data: `{"gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":2,"cost":{"total":0.5,"currency":"USD"}}`},
+		{Type: "tool.requested", Data: `{"tool":{"name":"search"}}`},
+		{Type: "progress.status", Subject: "paused"},
+		{Type: "attention.requested", Severity: "notice", Capture: "full", Data: `{"kind":"permission","prompt":"Go on?"}`},
+	} {
+		e.Session, e.Seq, e.Run, e.Extra = "s", uint64(i), "r", `"sluiceproject":"shop","sluiceperson":"alice","n":1,"b":true`
+		events = append(events, e.JSON())
+	}
+	return events
+}
+
+// claimFullSession connects the agent of fullSession, which fills in the rest.
+func (c checker) claimFullSession(token string) {
+	agent := &fixture.Relay{Addr: c.relay.Addr, Token: token}
+	socket := agent.Socket(c.t, `{"type":"hello","versions":["0.1"],"role":"emitter","identity":{"agent":"probe"},
+		"capabilities":{"control":{"accepts":["control.cancel"]},"experimental":{"sessions":["s"]}}}`)
+	socket.Say(`{"type":"ping"}`)
+	socket.Frame("pong")
+}
+
+// firstRow returns the first row of a new watch.
+func (c checker) firstRow() map[string]any {
+	s, err := relaytest.OpenStream(c.relay.Addr, "/sessions?watch=1", relaytest.StreamOptions{Token: c.token})
+	fixture.NoError(c.t, err)
+	defer s.Close()
+	for {
+		block, err := s.Next(poll.Patience)
+		fixture.NoError(c.t, err)
+		if block.Data == "" {
+			continue
+		}
+		var frame map[string]any
+		fixture.NoError(c.t, json.Unmarshal([]byte(block.Data), &frame))
+		switch frame["type"] {
+		case sessions.Row:
+			return frame
+		case sessions.SnapshotEnd:
+			c.t.Fatal("the snapshot has no row")
+		}
+	}
+}
+
+// onlySession returns the element of a list that must have one.
+func (c checker) onlySession(line string) map[string]any {
+	var list struct{ Sessions []map[string]any }
+	fixture.NoError(c.t, json.Unmarshal(c.want(200, call(line)).Body, &list))
+	if len(list.Sessions) != 1 {
+		c.t.Fatalf("%s lists %v, want one session", line, list.Sessions)
+	}
+	return list.Sessions[0]
+}
+
+// The following functions list a row's members, and those of its usage as
+// "usage.cost" and so on. The other objects in a row are events and positions.
+
+const usage = "usage"
+
+func inUsage(names []string) (members []string) {
+	for _, name := range names {
+		members = append(members, usage+"."+name)
+	}
+	return members
+}
+
+func structMembers(t reflect.Type) (members []string) {
+	for _, field := range reflect.VisibleFields(t) {
+		if field.Anonymous {
+			continue
+		}
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		members = append(members, name)
+		if name == usage {
+			members = append(members, inUsage(structMembers(field.Type))...)
+		}
+	}
+	return members
+}
+
+func objectMembers(object map[string]any) (members []string) {
+	for name, value := range object {
+		members = append(members, name)
+		if inner, ok := value.(map[string]any); ok && name == usage {
+			members = append(members, inUsage(objectMembers(inner))...)
+		}
+	}
+	return members
+}
+
+func schemaMembers(schema *openapi3.SchemaRef) (members []string) {
+	for name, inner := range schema.Value.Properties {
+		members = append(members, name)
+		if name == usage {
+			members = append(members, inUsage(schemaMembers(inner))...)
+		}
+	}
+	return members
+}
+
+func typedefMembers(t *testing.T) []string {
+	source, err := os.ReadFile("../../board/assets/wire.mjs")
+	fixture.NoError(t, err)
+	names := func(typedef, member string) (found []string) {
+		body := fixture.Submatch(t, typedef, string(source))
+		for _, match := range regexp.MustCompile(member).FindAllStringSubmatch(body, -1) {
+			found = append(found, match[1])
+		}
+		return found
+	}
+	row := names(`(?s)@typedef \{object\} Row\b(.*?)\*/`, `@property \{.*\} \[?(\w+)`)
+	return append(row, inUsage(names(`@typedef \{\{(.*)\}\} Usage\b`, `(\w+)\??:`))...)
+}
