@@ -24,7 +24,7 @@ type column struct {
 
 // columns are in the order of importance. The first three always appear.
 var columns = [...]column{
-	{"STATE", 7, func(s *Session, _ time.Time) string { return s.shownState() }},
+	{"STATE", 7, func(s *Session, _ time.Time) string { return s.ShownState() }},
 	{"FOR", 4, func(s *Session, now time.Time) string { return age(s.Since, now) }},
 	{"SESSION", 16, func(s *Session, _ time.Time) string { return s.Name }},
 	{"PROJECT", 11, func(s *Session, _ time.Time) string { return s.Project }},
@@ -46,7 +46,7 @@ const (
 // nil until there is a snapshot or an outage to show.
 func (v *View) Screen(o render.Options, height int, now time.Time) (lines []string) {
 	put := func(style render.Style, text string) { lines = append(lines, styled(o, style, text)) }
-	rows := withoutTwins(v.Rows())
+	rows := v.Shown()
 	switch {
 	case v.outage != "" && len(rows) > 0:
 		put(render.Alarm, "OUT OF DATE: "+v.outage)
@@ -69,7 +69,7 @@ func (v *View) Screen(o render.Options, height int, now time.Time) (lines []stri
 	widths := layOut(shown, o.Width, now)
 	lines = append(lines, tableLine(o, render.Bold, widths, func(c column) string { return c.title }, "DOING"))
 	for _, s := range shown {
-		style := stateStyles[s.shownState()]
+		style := stateStyles[s.ShownState()]
 		if v.outage != "" || s.silent() {
 			style = render.Dim
 		}
@@ -130,8 +130,8 @@ func (c Change) Line() string {
 	if c.New == nil {
 		return c.Old.line("removed", "")
 	}
-	line := c.New.line(c.New.shownState(), c.New.doing())
-	if c.Old != nil && line == c.Old.line(c.Old.shownState(), c.Old.doing()) {
+	line := c.New.line(c.New.ShownState(), c.New.doing())
+	if c.Old != nil && line == c.Old.line(c.Old.ShownState(), c.Old.doing()) {
 		return ""
 	}
 	return line
@@ -185,7 +185,7 @@ func plural(sessions int) string {
 func byState(rows []*Session) string {
 	counts := map[string]int{}
 	for _, s := range rows {
-		counts[s.shownState()]++
+		counts[s.ShownState()]++
 	}
 	var parts []string
 	for _, state := range shownStates {

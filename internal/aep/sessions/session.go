@@ -8,7 +8,10 @@ import (
 )
 
 // Session is one element of the list, or a row of a watch. A row has no Events,
-// Position or LastEvent.
+// Position or LastEvent. Clients, tests and benchmarks all decode into this type.
+//
+// To add a member, declare it here, in the relay's encoder, both schemas of
+// openapi.json and the board's wire.mjs, and fill it in TestRowHasTheSameMembersEverywhere.
 type Session struct {
 	Name          string            `json:"session"`
 	Fleet         string            `json:"fleet,omitempty"` // "" for the default fleet
@@ -42,8 +45,8 @@ type Usage struct {
 	Currency     string  `json:"currency,omitempty"`
 }
 
-// shownState is the state, unless a pause matters more.
-func (s Session) shownState() string {
+// ShownState is the state, unless a pause matters more.
+func (s Session) ShownState() string {
 	if s.Paused && s.State != "waiting" {
 		return "paused"
 	}

@@ -34,7 +34,7 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	rows, gists := make([]row, len(l.Sessions)), make([]string, len(l.Sessions))
 	for i, s := range l.Sessions {
 		last, _ := render.Parse(s.LastEvent)
-		rows[i] = row{s.Name, s.Agent, s.shownState(), strconv.Itoa(s.OpenQuestions), age(last.Time, now), s.Project, s.Host, s.Person}
+		rows[i] = row{s.Name, s.Agent, s.ShownState(), strconv.Itoa(s.OpenQuestions), age(last.Time, now), s.Project, s.Host, s.Person}
 		if s.Fleet != "" {
 			rows[i][1] += " (" + s.Fleet + ")"
 		}

@@ -75,6 +75,9 @@ func (v *View) Outage(text string) { v.outage, v.arriving = text, nil }
 // Rows returns the rows, which are shared and immutable, the most urgent first.
 func (v *View) Rows() []*Session { return slices.SortedFunc(maps.Values(v.rows), byUrgency) }
 
+// Shown is Rows with each pair of twins as one row (R1246).
+func (v *View) Shown() []*Session { return withoutTwins(v.Rows()) }
+
 // byUrgency puts first who has waited longest. Other sessions go by project and
 // name, so that they stay in place.
 func byUrgency(a, b *Session) int {
@@ -85,11 +88,11 @@ func byUrgency(a, b *Session) int {
 	return cmp.Or(order, cmp.Compare(a.Project, b.Project), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Fleet, b.Fleet))
 }
 
-// shownStates are the results of shownState, the most urgent first.
+// shownStates are the results of ShownState, the most urgent first.
 var shownStates = []string{"waiting", "paused", "active", "idle", "ended"}
 
 func (s *Session) rank() int {
-	rank := 2 * slices.Index(shownStates, s.shownState())
+	rank := 2 * slices.Index(shownStates, s.ShownState())
 	if rank < 0 {
 		rank = 2 * len(shownStates)
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 )
 
 // Event is an event that the relay holds.
@@ -16,11 +18,8 @@ type Event struct {
 
 // Summary is a line of "sluice sessions --json".
 type Summary struct {
-	Session, Agent, State string
-	Paused                bool
-
-	Questions []Event // the open ones
-	JSON      string  `json:"-"` // the whole line
+	sessions.Session        // with the State that the table shows
+	JSON             string `json:"-"` // the whole line
 }
 
 // Events returns what "sluice tail" shows: the events of the given types, or all.
@@ -37,17 +36,15 @@ func (w *World) Events(types ...string) (events []Event) {
 }
 
 // Sessions returns what "sluice sessions" shows.
-func (w *World) Sessions() (sessions []Summary) {
+func (w *World) Sessions() (list []Summary) {
 	w.Helper()
 	for _, line := range w.jsonLines("sessions", "--json") {
 		s := Summary{JSON: line}
 		w.must(json.Unmarshal([]byte(line), &s))
-		if s.Paused && s.State != "waiting" {
-			s.State = "paused" // as in the table
-		}
-		sessions = append(sessions, s)
+		s.State = s.ShownState()
+		list = append(list, s)
 	}
-	return sessions
+	return list
 }
 
 // jsonLines runs sluice and leaves out its messages.
@@ -103,7 +100,7 @@ func (s Session) AwaitEvent(typ string) (next Event) {
 func (s Session) Summary() Summary {
 	s.w.Helper()
 	for _, line := range s.w.Sessions() {
-		if line.Session == s.ID {
+		if line.Name == s.ID {
 			return line
 		}
 	}
@@ -116,12 +113,23 @@ func (s Session) AwaitState(state string) {
 	s.w.Await("the state "+state+" of "+s.ID, func() bool { return s.Summary().State == state })
 }
 
+// openQuestions returns the questions that "sluice sessions" lists, oldest first.
+func (s Session) openQuestions() (open []Event) {
+	s.w.Helper()
+	for _, text := range s.Summary().Questions {
+		var q Event
+		s.w.must(json.Unmarshal(text, &q))
+		open = append(open, q)
+	}
+	return open
+}
+
 // AwaitQuestion waits until "sluice sessions" shows an open question, and returns its event.
 func (s Session) AwaitQuestion() (question Event) {
 	s.w.Helper()
 	var open []Event
 	s.w.Await("a question of "+s.ID, func() bool {
-		open = s.Summary().Questions
+		open = s.openQuestions()
 		return len(open) > 0
 	})
 	for _, e := range s.Events("attention.requested") {
@@ -140,7 +148,7 @@ func (s Session) Answer(flags ...string) Event {
 	q := s.AwaitQuestion()
 	s.w.Sluice(append([]string{"control", "respond", "--session", s.ID, "--attention", q.ID}, flags...)...)
 	s.w.Await("the question to close", func() bool {
-		return !slices.ContainsFunc(s.Summary().Questions, func(open Event) bool { return open.ID == q.ID })
+		return !slices.ContainsFunc(s.openQuestions(), func(open Event) bool { return open.ID == q.ID })
 	})
 	return q
 }

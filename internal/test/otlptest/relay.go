@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
 )
@@ -22,24 +23,12 @@ const Planted = "PLANTED"
 // Relay is a relay and a token that may observe it.
 type Relay struct{ URL, Token string }
 
-// Row is a row of the board.
-type Row struct {
-	Session, Agent, Project, Host, Person string
-
-	Usage struct {
-		Input    int `json:"input_tokens"`
-		Output   int `json:"output_tokens"`
-		Cost     float64
-		Currency string
-	}
-}
-
 // Rows returns the snapshot that the board starts with, sorted by session.
-func (r Relay) Rows(tb testing.TB) []Row {
+func (r Relay) Rows(tb testing.TB) []sessions.Session {
 	tb.Helper()
-	rows := decode[Row](tb, r.get(tb, watch))
-	slices.SortFunc(rows, func(a, b Row) int { return strings.Compare(a.Session, b.Session) })
-	return slices.DeleteFunc(rows, func(row Row) bool { return row.Session == "" })
+	rows := decode[sessions.Session](tb, r.get(tb, watch))
+	slices.SortFunc(rows, func(a, b sessions.Session) int { return strings.Compare(a.Name, b.Name) })
+	return slices.DeleteFunc(rows, func(row sessions.Session) bool { return row.Name == "" })
 }
 
 const (
@@ -86,7 +75,8 @@ func (r Relay) Await(tb testing.TB, usage func() scriptmodel.Usage, ends ...stri
 		}
 		var input, output int
 		for _, row := range r.Rows(tb) {
-			input, output = input+row.Usage.Input, output+row.Usage.Output
+			input += int(row.Usage.InputTokens)
+			output += int(row.Usage.OutputTokens)
 		}
 		if input != want.Input || output != want.Output {
 			return fmt.Errorf("the rows have %d input and %d output tokens, want %+v", input, output, want)

@@ -28,7 +28,7 @@ func (f fleet) expect(what string, s agenttest.Session, state string) {
 	right := poll.Within(2*poll.Patience, func() bool {
 		time.Sleep(200 * time.Millisecond) // leaves the processor to the agents
 		for _, line := range f.Sessions() {
-			shown[line.Session] = line.State
+			shown[line.Name] = line.State
 		}
 		return maps.Equal(shown, f.states)
 	})

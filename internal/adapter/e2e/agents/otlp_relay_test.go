@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
 	"github.com/sluice-relay/sluice/internal/test/otlptest"
@@ -93,12 +94,12 @@ func TestAgentsExportToTheRelay(t *testing.T) {
 		for _, disturb := range []func(){proxy.Replay, restart, proxy.Replay} {
 			disturb()
 			otlpRelay.Await(w.T, w.Model.Usage, append(runs, end, end)...)
-			if now := otlpRelay.Rows(w.T); !slices.Equal(now, rows) {
+			if now := otlpRelay.Rows(w.T); !slices.EqualFunc(now, rows, sameOwnerAndUsage) {
 				w.Errorf("the rows changed from %+v to %+v", rows, now)
 			}
 		}
 		otlpRelay.CheckPrivate(w.T, w.Path("data"), log+w.Relay.Output())
-		if stored := w.Sluice("history", "export", "--data", "data"); strings.Contains(stored, otlptest.Planted) || !strings.Contains(stored, rows[0].Session) {
+		if stored := w.Sluice("history", "export", "--data", "data"); strings.Contains(stored, otlptest.Planted) || !strings.Contains(stored, rows[0].Name) {
 			w.Errorf("the history holds:\n%s", stored)
 		}
 	}, agenttest.ClaudeCode, agenttest.Codex, agenttest.GeminiCLI)
@@ -150,4 +151,8 @@ func claudeCost(w *agenttest.World, p *agenttest.Process) float64 {
 		w.Fatalf("Claude Code printed no cost: %v", err)
 	}
 	return result.Cost
+}
+
+func sameOwnerAndUsage(a, b sessions.Session) bool {
+	return a.Name == b.Name && a.Agent == b.Agent && a.Origin == b.Origin && a.Usage == b.Usage
 }

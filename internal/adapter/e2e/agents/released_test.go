@@ -47,7 +47,7 @@ func TestReleasedHooksKeepWorking(t *testing.T) {
 			w.Error("the tool reports a failed hook")
 		}
 
-		if out, err := w.TrySluice("control", "pause", "--session", w.Sessions()[0].Session); err == nil || !strings.Contains(out, "adapter.log") {
+		if out, err := w.TrySluice("control", "pause", "--session", w.Sessions()[0].Name); err == nil || !strings.Contains(out, "adapter.log") {
 			w.Errorf("hooks that may wait only 3 s did not refuse a pause: %s", out)
 		}
 

@@ -1,7 +1,6 @@
 package agents
 
 import (
-	"encoding/json"
 	"net/http"
 	"regexp"
 	"strings"
@@ -13,27 +12,21 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
 )
 
-type rowUsage struct {
-	Input  int `json:"input_tokens"`
-	Output int `json:"output_tokens"`
-	Cost   float64
-}
-
 // usageGap returns the tokens that the model has reported and the session lacks,
 // with the session's cost.
-func usageGap(w *agenttest.World, s agenttest.Session) rowUsage {
-	var row struct{ Usage rowUsage }
-	if err := json.Unmarshal([]byte(s.Summary().JSON), &row); err != nil {
-		w.Fatal(err)
-	}
+func usageGap(w *agenttest.World, s agenttest.Session) (input, output int, cost float64) {
+	used := s.Summary().Usage
 	model := w.Model.Usage()
-	return rowUsage{model.Input - row.Usage.Input, model.Output - row.Usage.Output, row.Usage.Cost}
+	return model.Input - int(used.InputTokens), model.Output - int(used.OutputTokens), used.Cost
 }
 
 // awaitUsageGap waits until the only session lacks just these tokens.
 func awaitUsageGap(w *agenttest.World, s agenttest.Session, input, output int) {
 	w.Helper()
-	w.Await("the model's totals", func() bool { gap := usageGap(w, s); return gap.Input == input && gap.Output == output })
+	w.Await("the model's totals", func() bool {
+		in, out, _ := usageGap(w, s)
+		return in == input && out == output
+	})
 	if n := len(w.Sessions()); n != 1 {
 		w.Errorf("%d sessions", n)
 	}
@@ -59,7 +52,7 @@ func TestAdapterAddsUsageOfClaudeCode(t *testing.T) {
 		s := w.NextSession()
 		s.AwaitEvent("delegation.subagent.stopped")
 		awaitUsageGap(w, s, before.Input, before.Output)
-		if cost := usageGap(w, s).Cost; cost <= 0 {
+		if _, _, cost := usageGap(w, s); cost <= 0 {
 			w.Errorf("the cost is %v", cost)
 		}
 		s.AwaitState("ended")
@@ -78,7 +71,7 @@ func TestAdapterAddsUsageAndFailureOfCodex(t *testing.T) {
 		w.Await("the first request, and that for a title, which names no session", func() bool {
 			return strings.Contains(w.Shell("sluice adapter status"), "1 request added, 1 without a session") && len(s.Events(aep.TypeUsage)) == 1
 		})
-		before := usageGap(w, s)
+		input, output, _ := usageGap(w, s)
 
 		spawn := scriptmodel.Call{Namespace: "multi_agent_v1", Name: "spawn_agent", Input: map[string]any{"message": w.Model.Script()}}
 		var retried atomic.Bool
@@ -94,7 +87,7 @@ func TestAdapterAddsUsageAndFailureOfCodex(t *testing.T) {
 		if e := s.AwaitEvent("run.failed"); !strings.Contains(e.JSON, "api_error_400") || len(s.Events("run.failed", "run.cancelled")) != 1 {
 			w.Errorf("the first failure is %s", e.JSON)
 		}
-		awaitUsageGap(w, s, before.Input, before.Output)
+		awaitUsageGap(w, s, input, output)
 
 		w.Shell("sluice adapter uninstall codex --yes") // Codex has since written to the file
 		if text := w.Read(".codex/config.toml"); strings.Contains(text, "otel") || !strings.Contains(text, strings.TrimSpace(original[strings.Index(original, "[model_"):])) {

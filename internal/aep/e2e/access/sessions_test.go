@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 )
 
 // stored returns the events of a session that a history keeps.
@@ -90,12 +92,11 @@ func (w *world) listSessions(g *grant) {
 			More     bool
 			Next     string
 			Sessions []struct {
-				Fleet, Session, Agent, State string
-				Events                       int
-				Position                     position
-				Last                         message `json:"last_event"`
-				Questions                    []message
-				Connected                    bool
+				sessions.Session
+				// In place of its undecoded members.
+				Position  position  `json:"position"`
+				Last      message   `json:"last_event"`
+				Questions []message `json:"questions"`
 			}
 		}
 		if !w.admitted(g, w.get(g, target+page, &body)) {
@@ -103,7 +104,7 @@ func (w *world) listSessions(g *grant) {
 		}
 		var got []string
 		for _, s := range body.Sessions {
-			got = append(got, fmt.Sprintln(cmp.Or(s.Fleet, "default"), s.Session, s.Agent, s.State, s.Events, s.Position.Seq,
+			got = append(got, fmt.Sprintln(cmp.Or(s.Fleet, "default"), s.Name, s.Agent, s.State, s.Events, s.Position.Seq,
 				s.Last, s.Questions, s.Connected))
 		}
 		w.equal("the list", got, want[:min(limit, len(want))])

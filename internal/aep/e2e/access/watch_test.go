@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 )
 
 // watch is a client's view of the rows. They arrive late and may skip states, so the
@@ -78,14 +80,14 @@ func (w *world) watchSocket(c *client) {
 // takeRow applies a frame of the client's watch.
 func (c *client) takeRow(text []byte) {
 	var m struct {
-		Type, Fleet, Session, Agent, State string
-		Questions                          []message
+		sessions.Frame
+		Questions []message `json:"questions"`
 	}
 	w, v := c.w, c.watch
 	if w.check(json.Unmarshal(text, &m)); v == nil {
 		w.fail("%s does not watch, but received %s", c.name, text)
 	}
-	switch key := cmp.Or(m.Fleet, "default") + " " + m.Session; m.Type {
+	switch key := cmp.Or(m.Fleet, "default") + " " + m.Name; m.Type {
 	case "snapshot":
 		v.rows, v.complete = map[string]string{}, false
 	case "snapshot.end":

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -16,14 +17,14 @@ import (
 
 // watchFrame is any frame that a watcher gets.
 type watchFrame struct {
-	Type, ID, Session, Fleet, State, Run string
-	Now                                  time.Time
-	May, Commands                        []string
-	Open, Connected                      bool
+	sessions.Frame
+	ID   string
+	May  []string
+	Open bool
 }
 
 func (m watchFrame) String() string {
-	return strings.Join(strings.Fields(fmt.Sprintln(m.Type, m.Fleet, m.Session, m.State, m.Run)), " ")
+	return strings.Join(strings.Fields(fmt.Sprintln(m.Type, m.Fleet, m.Name, m.State, m.Run)), " ")
 }
 
 // watcher reads a watch over either transport.
