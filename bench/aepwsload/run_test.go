@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -63,7 +63,7 @@ func TestRunFails(t *testing.T) {
 		"is not complete": {"AEPWS_RETENTION_EVENTS=100", func(s *suite) error { return s.replays(t.Context()) }},
 		"404":             {"SLUICE_SURFACES=aep", func(s *suite) error { return s.beats(t.Context()) }},
 	} {
-		p := Program{Relay: func(env ...string) (*faults.Process, error) { return program.Relay(append(env, c.env)...) }}
+		p := Program{Relay: func(env ...string) (*process.Relay, error) { return program.Relay(append(env, c.env)...) }}
 		var progress bytes.Buffer
 		if err := c.run(&suite{p: p, o: small, Sheet: harness.Sheet{Progress: &progress}}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", c.env, err, want)

@@ -163,7 +163,7 @@ func (s *suite) floorSide(_ context.Context, f Fan) (*side, error) {
 		t.close()
 		return nil, errors.Join(err, p.stop())
 	}
-	return &side{pid: p.cmd.Process.Pid, t: t, all: all, parts: func(n int) { t.parts = n }, stop: p.stop}, nil
+	return &side{pid: p.PID(), t: t, all: all, parts: func(n int) { t.parts = n }, stop: p.stop}, nil
 }
 
 // measure runs one round. The floor sends each burst in one write, then repeats

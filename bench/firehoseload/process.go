@@ -1,7 +1,6 @@
 package firehoseload
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -9,10 +8,9 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
+	"github.com/sluice-relay/sluice/internal/test/process"
 )
 
 // Program says how to start the child processes.
@@ -36,28 +34,24 @@ func (p Program) start(env ...string) (*harness.Relay, error) {
 
 // child is a floor or source process.
 type child struct {
-	cmd   *exec.Cmd
-	addr  string
-	lines *bufio.Reader
-	in    io.WriteCloser
+	*process.Process
+	addr string
+	in   io.WriteCloser
 }
 
 // startChild starts a process and reads its address.
 func startChild(cmd *exec.Cmd) (*child, error) {
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
 	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
+	p, err := process.Start(cmd)
+	if err != nil {
 		return nil, err
 	}
-	c := &child{cmd: cmd, lines: bufio.NewReader(out), in: in}
-	line, err := c.line()
+	c := &child{Process: p, in: in}
+	line, err := c.ReadLine()
 	addr, found := strings.CutPrefix(line, listening)
 	if err != nil || !found {
 		return nil, errors.Join(fmt.Errorf("firehoseload: %s says %q: %v", cmd.Path, line, err), c.stop())
@@ -66,24 +60,10 @@ func startChild(cmd *exec.Cmd) (*child, error) {
 	return c, nil
 }
 
-// line reads a line of output. It kills the process after ioTimeout.
-func (c *child) line() (string, error) {
-	timer := time.AfterFunc(ioTimeout, func() { _ = c.cmd.Process.Kill() })
-	defer timer.Stop()
-	line, err := c.lines.ReadString('\n')
-	return strings.TrimSpace(line), err
-}
-
-// stop ends the process, by force if it does not end by itself.
+// stop closes the standard input, and shuts the process down.
 func (c *child) stop() error {
 	_ = c.in.Close()
-	_ = c.cmd.Process.Signal(syscall.SIGTERM)
-	timer := time.AfterFunc(ioTimeout, func() { _ = c.cmd.Process.Kill() })
-	defer timer.Stop()
-	if err := c.cmd.Wait(); err != nil {
-		return fmt.Errorf("firehoseload: %s: %w", c.cmd.Path, err)
-	}
-	return nil
+	return c.Stop()
 }
 
 // writes returns a process's count of write system calls (syscw in proc(5)).

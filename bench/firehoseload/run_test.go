@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -101,7 +101,7 @@ func TestRunFails(t *testing.T) {
 		"429": "FIREHOSE_MAX_CONSUMERS=1", // of the consumers
 		"413": "FIREHOSE_MAX_FRAME_BYTES=1024",
 	} {
-		p.Relay = func(all ...string) (*faults.Process, error) { return start(append(all, env)...) }
+		p.Relay = func(all ...string) (*process.Relay, error) { return start(append(all, env)...) }
 		sample, err := newSample()
 		if err != nil {
 			t.Fatal(err)

@@ -49,7 +49,7 @@ func (s *suite) upstream(ctx context.Context, verify string) (perSecond, micros 
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, r.CloseChecked()) }()
-	if line, err := src.line(); err != nil || line != connected {
+	if line, err := src.ReadLine(); err != nil || line != connected {
 		return 0, 0, fmt.Errorf("firehoseload: the relay did not connect to the source: %q, %v", line, err)
 	}
 	witness, err := s.consumersOf(r.Addr, 1)

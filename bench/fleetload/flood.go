@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 const (
@@ -133,7 +133,7 @@ func (s *stage) floodStep(ctx context.Context, f *Flood, rate float64) error {
 
 // published returns how many events the relay has accepted from a grant.
 func (s *stage) published(grant string) (count float64, err error) {
-	page, err := faults.Get(s.process.Admin, "/metrics", connectTimeout)
+	page, err := relaytest.Get(s.process.Admin, "/metrics", connectTimeout)
 	if err != nil {
 		return 0, err
 	}

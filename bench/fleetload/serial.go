@@ -13,7 +13,8 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // Serial measures the CPU time of an event in the steps that only one core can do
@@ -126,12 +127,12 @@ type profiles struct {
 // fetch adds a profile.
 func (p *profiles) fetch(admin, dir string, length time.Duration) error {
 	const ingested = "sluice_ingested_events_total"
-	relay := faults.Process{Admin: admin}
+	relay := process.Relay{Admin: admin}
 	before, err := relay.Metric(ingested)
 	if err != nil {
 		return err
 	}
-	r, err := faults.Get(admin, fmt.Sprint("/debug/pprof/profile?seconds=", int(length.Seconds())), length+time.Minute)
+	r, err := relaytest.Get(admin, fmt.Sprint("/debug/pprof/profile?seconds=", int(length.Seconds())), length+time.Minute)
 	if err != nil {
 		return err
 	}

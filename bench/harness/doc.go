@@ -3,7 +3,7 @@
 // their figures.
 //
 // It never decides what is measured. The AEP suite (bench/scenario) also runs
-// rival servers and stores every round as JSON, so it has its own process type
+// rival servers and stores every round as JSON, so it has its own launcher
 // and report.
 //
 // Thread rule: a Sheet belongs to one goroutine. Any goroutine may use a Relay.

@@ -9,26 +9,26 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 )
 
 // metricTimeout allows for 10,000 connections to open on a busy machine.
 const metricTimeout = 90 * time.Second
 
 // Launcher starts a relay process with settings given as NAME=value.
-type Launcher func(env ...string) (*faults.Process, error)
+type Launcher func(env ...string) (*process.Relay, error)
 
 // Command returns the Launcher that runs path with args. The overrides take
 // precedence over a suite's own settings.
 func Command(path string, args []string, overrides ...string) Launcher {
-	return func(env ...string) (*faults.Process, error) {
-		return faults.Start(path, args, append(env, overrides...)...)
+	return func(env ...string) (*process.Relay, error) {
+		return process.StartRelay(path, args, append(env, overrides...)...)
 	}
 }
 
 // Relay is a relay process with a temporary data directory.
 type Relay struct {
-	*faults.Process
+	*process.Relay
 	dir string
 }
 

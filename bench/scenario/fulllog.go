@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/units"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // FullLog measures starting on a full SQLite log, and reading from it.
@@ -63,7 +63,7 @@ func (l FullLog) serve(ctx context.Context, launch harness.Launcher, f func(*har
 	}
 	defer func() { err = errors.Join(err, relay.CloseChecked()) }()
 	for len(relay.Problems()) == 0 {
-		res, err := faults.Get(relay.Addr, "/readyz", loadTimeout)
+		res, err := relaytest.Get(relay.Addr, "/readyz", loadTimeout)
 		if err == nil && res.Status == http.StatusOK {
 			return f(relay)
 		}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 const (
@@ -35,7 +35,7 @@ func lookUpSessions(ctx context.Context, relay *harness.Relay, sheet *harness.Sh
 	var millis, kib []float64
 	for some := range slices.Chunk(names, len(names)/samples+1) {
 		before, start := bytesRead(relay.PID()), time.Now()
-		res, err := faults.Get(relay.Addr, "/sessions/events?last=100&session="+url.QueryEscape(some[0]), loadTimeout)
+		res, err := relaytest.Get(relay.Addr, "/sessions/events?last=100&session="+url.QueryEscape(some[0]), loadTimeout)
 		if err != nil {
 			return err
 		}

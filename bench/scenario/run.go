@@ -100,7 +100,7 @@ func (r *runner) open(ctx context.Context) (err error) {
 // close undoes open.
 func (r *runner) close() {
 	r.client.Close()
-	r.ended = !r.server.alive()
+	r.ended = !r.server.process.Alive()
 	r.server.stop()
 }
 
@@ -216,7 +216,7 @@ func (r *runner) finish(err error) []report.Result {
 	}
 	note := err.Error()
 	if r.ended {
-		note += "; the server has ended: " + r.server.log.String()
+		note += "; the server has ended: " + r.server.process.Tail()
 	}
 	for _, l := range r.step.s.Loads {
 		if l.Name == "" || r.has(l.Name) {

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,20 +12,15 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"sync"
-	"syscall"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
-const (
-	startTimeout = 20 * time.Second
-	stopTimeout  = 5 * time.Second
-	// logBytes is how much of the end of a server's log is kept.
-	logBytes = 8 << 10
-)
+// stopTimeout is how long a server may take to shut down before it is killed.
+const stopTimeout = 5 * time.Second
 
 // ErrUnavailable means that a server is not installed, or cannot run on this
 // machine (exit code 3).
@@ -41,13 +35,11 @@ type site struct {
 
 // server is a server in its own process.
 type server struct {
-	addr, admin string      // host:port
-	tls         *tls.Config // for its clients, nil without TLS
-	dir, cert   string      // as in site
-	front       *server     // the proxy that listens on addr, if any
-	cmd         *exec.Cmd
-	log         *tail
-	exited      chan struct{}
+	addr, admin string           // host:port
+	tls         *tls.Config      // for its clients, nil without TLS
+	dir, cert   string           // as in site
+	front       *server          // the proxy that listens on addr, if any
+	process     *process.Process // nil until it is started
 }
 
 // start runs a server and waits until it accepts connections.
@@ -86,53 +78,25 @@ func start(ctx context.Context, o *Options, t target, secure bool, env []string)
 }
 
 // spawn starts the process.
-func (s *server) spawn(args, env []string) error {
-	s.cmd, s.log = exec.Command(args[0], args[1:]...), &tail{}
-	for _, v := range os.Environ() { // do not inherit relay settings
-		if !strings.HasPrefix(v, "AEP_") && !strings.HasPrefix(v, "SLUICE_") {
-			s.cmd.Env = append(s.cmd.Env, v)
-		}
-	}
-	s.cmd.Env = append(s.cmd.Env, env...)
-	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
-	if err := s.cmd.Start(); errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
+func (s *server) spawn(args, env []string) (err error) {
+	s.process, err = process.Start(process.Command(args[0], args[1:], env...))
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
 		return fmt.Errorf("%w: %s is not installed", ErrUnavailable, args[0])
-	} else if err != nil {
-		return err
 	}
-	s.exited = make(chan struct{})
-	go func() {
-		_ = s.cmd.Wait()
-		close(s.exited)
-	}()
-	return nil
+	return err
 }
 
 // await waits until the server accepts.
 func (s *server) await(ctx context.Context, network, addr string) error {
 	const unavailable = 3
-	for end := time.Now().Add(startTimeout); ; {
-		c, err := net.DialTimeout(network, addr, time.Second)
-		if err == nil {
-			return c.Close()
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.exited:
-			if s.cmd.ProcessState.ExitCode() == unavailable {
-				return fmt.Errorf("%w: %s", ErrUnavailable, s.log)
-			}
-			return fmt.Errorf("scenario: %s ended: %s", s.cmd.Path, s.log)
-		case <-time.After(10 * time.Millisecond):
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("scenario: %s does not listen: %w: %s", s.cmd.Path, err, s.log)
-		}
+	err := s.process.AwaitListener(ctx, network, addr)
+	if err != nil && s.process.ExitCode() == unavailable {
+		return fmt.Errorf("%w: %s", ErrUnavailable, s.process.Tail())
 	}
+	return err
 }
 
-func (s *server) pid() int { return s.cmd.Process.Pid }
+func (s *server) pid() int { return s.process.PID() }
 
 // sum adds up a gauge over the server's process and its proxy's.
 func sum[T ~int64](s *server, gauge func(pid int) (T, error)) (T, error) {
@@ -144,31 +108,14 @@ func sum[T ~int64](s *server, gauge func(pid int) (T, error)) (T, error) {
 	return own + front, err
 }
 
-// alive reports whether the process still runs.
-func (s *server) alive() bool {
-	select {
-	case <-s.exited:
-		return false
-	default:
-		return true
-	}
-}
-
 // stop shuts the process down, and kills it after a timeout.
 func (s *server) stop() {
 	defer func() { _ = os.RemoveAll(s.dir) }()
 	if s.front != nil {
 		s.front.stop()
 	}
-	if s.exited == nil {
-		return
-	}
-	_ = s.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-s.exited:
-	case <-time.After(stopTimeout):
-		_ = s.cmd.Process.Kill()
-		<-s.exited
+	if s.process != nil {
+		_ = s.process.StopWithin(stopTimeout) // a rival may exit with any code
 	}
 }
 
@@ -204,7 +151,7 @@ func (s *server) gauges() (g gauges, err error) {
 // liveHeap returns the bytes that the relay has in use.
 func (s *server) liveHeap() (float64, error) {
 	for range 2 { // the second collection empties the pools
-		if _, err := faults.Get(s.admin, "/debug/pprof/heap?gc=1", loadTimeout); err != nil {
+		if _, err := relaytest.Get(s.admin, "/debug/pprof/heap?gc=1", loadTimeout); err != nil {
 			return 0, err
 		}
 	}
@@ -223,26 +170,4 @@ func freePorts(n int) (ports []int, err error) {
 		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
 	return ports, nil
-}
-
-// tail keeps the last bytes written to it. Any goroutine.
-type tail struct {
-	mu   sync.Mutex
-	last []byte
-}
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.last = append(t.last, p...)
-	if over := len(t.last) - logBytes; over > 0 {
-		t.last = append(t.last[:0], t.last[over:]...)
-	}
-	return len(p), nil
-}
-
-func (t *tail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return string(bytes.TrimSpace(t.last))
 }

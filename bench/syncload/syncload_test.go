@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 // TestLoads: each load does against a relay what it says, and counts it.
 func TestLoads(t *testing.T) {
 	p := testrelay.SpawnKilled(t, "SLUICE_DATA="+t.TempDir())
-	r := &harness.Relay{Process: p}
+	r := &harness.Relay{Relay: p}
 	ctx := t.Context()
 	// In which each owner's device has to be there.
 	perSecond, h, err := push(ctx, r.Addr, "o", 2, 3*time.Second)

@@ -24,7 +24,7 @@ import (
 // procStatus returns a number from /proc, in KiB for memory.
 func procStatus(t *testing.T, p *cmdtest.Relay, field string) int {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
 		t.Skipf("no /proc here: %v", err)
 	}
@@ -44,7 +44,7 @@ func procStatus(t *testing.T, p *cmdtest.Relay, field string) int {
 // cpuTime returns the processor time that the process has used.
 func cpuTime(t *testing.T, p *cmdtest.Relay) time.Duration {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {
 		t.Skipf("no /proc here: %v", err)
 	}
@@ -101,7 +101,7 @@ func TestR460ToR464Signal(t *testing.T) {
 	}
 	p.Post(t, relaytest.Padded("s1", 0, "info", 300).JSON()+"\n")
 	for range 3 {
-		if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		if err := p.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -191,7 +191,7 @@ func TestFewDescriptors(t *testing.T) {
 		}
 		return nil
 	})
-	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	if code := p.Exit(t); code != 0 {

@@ -68,7 +68,7 @@ func TestProfileOfARunningRelay(t *testing.T) {
 			}
 		}
 		check("at start")
-		if err := p.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := p.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
 		poll.Until(t, "the log shows the reload", func() bool {

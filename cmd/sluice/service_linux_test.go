@@ -137,7 +137,7 @@ func TestDoctorReportsSettingsAndReloads(t *testing.T) {
 
 	m.write("access.toml", "[[grant]]\nexpires =\n")
 	m.write("tokens", "")
-	m.must(p.Cmd.Process.Signal(syscall.SIGHUP))
+	m.must(p.Signal(syscall.SIGHUP))
 	poll.Until(t, "both reloads to fail", func() bool {
 		out := run(t, nil, strings.Fields(remote+m.path("operator"))...).Stdout
 		return strings.Contains(out, "cannot load the token file") && strings.Contains(out, "cannot load the access file")
@@ -172,7 +172,7 @@ func TestRootLeavesTheDataToItsOwner(t *testing.T) {
 	p := cmdtest.Serve(t, "SLUICE_DATA="+m.path("data"), "SLUICE_HISTORY=1MiB")
 	p.Post(t, cmdtest.Event)
 	owned("data", nobody, 5) // with -wal, -shm and -lock
-	m.must(p.Cmd.Process.Signal(syscall.SIGKILL))
+	m.must(p.Signal(syscall.SIGKILL))
 	p.Exit(t)
 	m.must(os.Remove(m.path("data/history.db-shm")))
 

@@ -162,7 +162,7 @@ func TestRotateToken(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := p.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
 		for token, code := range want {
@@ -223,7 +223,7 @@ func TestRotateToken(t *testing.T) {
 			break
 		}
 	}
-	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	if code := p.Exit(t); code != 0 {
@@ -246,8 +246,8 @@ func TestHangupNeverKills(t *testing.T) {
 					return
 				default:
 					// An error is that the process is gone.
-					_ = p.Cmd.Process.Signal(syscall.SIGHUP)
-					_ = p.Cmd.Process.Signal(syscall.SIGINT)
+					_ = p.Signal(syscall.SIGHUP)
+					_ = p.Signal(syscall.SIGINT)
 				}
 			}
 		}()

@@ -41,7 +41,7 @@ func TestHistoryCommands(t *testing.T) {
 	f("backup", cmdline.ExitUsage, "^$", "name one FILE")
 	f("backup copy.db", cmdline.ExitFailed, "^$", "exists")
 	f("restore copy.db", cmdline.ExitFailed, "^$", "stop the relay first")
-	if err := p.Cmd.Process.Signal(syscall.SIGKILL); err != nil {
+	if err := p.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	p.Exit(t)

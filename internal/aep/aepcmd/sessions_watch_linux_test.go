@@ -74,8 +74,7 @@ func TestWatchFollowsARelayAcrossARestart(t *testing.T) {
 	lines(`^\d\d:\d\d:\d\d waiting asks.*: a question$`)
 	frames(`^\{"type":"row","session":"demo",`)
 
-	_ = p.Cmd.Process.Kill()
-	_ = p.Cmd.Wait()
+	p.Kill()
 	screen(`OUT OF DATE`)
 	lines(`^sluice sessions: connection lost`)
 	cmdtest.Serve(t, "AEP_PORT="+p.Addr[strings.LastIndexByte(p.Addr, ':')+1:])

@@ -201,8 +201,7 @@ func TestTailRestart(t *testing.T) {
 	if line, err := lines.ReadString('\n'); err != nil || line != first+"\n" {
 		t.Fatalf("%q, %v", line, err)
 	}
-	_ = p.Cmd.Process.Kill()
-	_ = p.Cmd.Wait()
+	p.Kill()
 	http.DefaultClient.CloseIdleConnections() // the next relay has the same address
 	next := cmdtest.Serve(t, port)
 	second := relaytest.Event{Session: "t", Seq: 7}.JSON()

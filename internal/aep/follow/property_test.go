@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
@@ -28,7 +28,7 @@ type published struct {
 type world struct {
 	tb    testing.TB
 	env   []string
-	relay *faults.Process
+	relay *process.Relay
 	proxy *cutter
 	rand  *rand.Rand
 	run   int

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -20,7 +20,7 @@ type agent struct {
 	t *testing.T
 }
 
-func newAgent(t *testing.T, p *faults.Process) *agent {
+func newAgent(t *testing.T, p *process.Relay) *agent {
 	t.Helper()
 	w, err := relaytest.DialWS(p.Addr, "/socket", relaytest.WSOptions{Token: testToken})
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
@@ -305,7 +305,7 @@ func restarts(t *testing.T, n int, socket *Socket) {
 	env := []string{"AEP_PORT=" + testrelay.FixedPort(t), "AEP_BUFFER=" + strconv.Itoa(n)}
 	c := &collector{seen: make([]bool, n)}
 	var followers sync.WaitGroup
-	start := func() *faults.Process {
+	start := func() *process.Relay {
 		p := testrelay.SpawnKilled(t, env...)
 		open := make(chan struct{})
 		followers.Go(func() { c.follow(p.Addr, open) })

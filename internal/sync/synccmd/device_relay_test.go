@@ -67,8 +67,7 @@ func TestDeviceTwoRelays(t *testing.T) {
 	data := t.TempDir()
 	port := "AEP_PORT=" + testrelay.FixedPort(t)
 	down, other := syncRelay(t, data, port)
-	_ = down.Cmd.Process.Kill()
-	_ = down.Cmd.Wait()
+	down.Kill()
 	one := restored(t, "one", url, other)
 	mustDevice(t, one, "", "put", "notes", "a", `{"n":1}`)
 	o := deviceIn(t, one, "", "sync")
@@ -262,8 +261,7 @@ func TestDeviceRekeyUnready(t *testing.T) {
 	p, url := syncRelay(t, t.TempDir())
 	dir := restored(t, "one", url)
 	mustDevice(t, dir, "", "put", "notes", "a", `{"n":1}`, "--sync")
-	_ = p.Cmd.Process.Kill()
-	_ = p.Cmd.Wait()
+	p.Kill()
 	old := statusOf(t, dir).Owner
 	wantDevice(t, "unready", deviceIn(t, dir, "", "rekey"), cmdline.ExitFailed, "^$", "was not re-keyed.*--force")
 	if owner := statusOf(t, dir).Owner; owner != old {

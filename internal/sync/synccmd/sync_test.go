@@ -242,10 +242,10 @@ func TestSyncBesideProcess(t *testing.T) {
 	wantSync(t, "live", runSync(t, env, "backup", copied), cmdline.ExitOK, "last seq 10, epoch 1 to 10 of ", "")
 	wantSync(t, "live", runSync(t, env, "compact", "--offline"), cmdline.ExitFailed, "", "leave out --offline")
 	wantSync(t, "live", runSync(t, env, "compact"), cmdline.ExitOK, "deleted events: 9, reclaimed: ", "")
-	if err := p.Cmd.Process.Signal(syscall.SIGKILL); err != nil {
+	if err := p.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	_ = p.Cmd.Wait()
+	p.Exit(t)
 	if info, err := os.Stat(filepath.Join(dir, syncstore.FileName+"-wal")); err != nil || info.Size() == 0 {
 		t.Fatalf("no log is left: %v", err)
 	}
@@ -259,7 +259,7 @@ func TestSyncBesideProcess(t *testing.T) {
 	}
 	q := cmdtest.Serve(t, settings.EnvData+"="+dir)
 	wantSync(t, "restored", runSync(t, env, "status"), cmdline.ExitOK, "events 10, of streams 1;", "")
-	if err := q.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := q.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	if code := q.Exit(t); code != cmdline.ExitOK {

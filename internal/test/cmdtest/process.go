@@ -1,11 +1,8 @@
 package cmdtest
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"errors"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -60,6 +57,7 @@ func Command(tb testing.TB, variables []string, args ...string) (*exec.Cmd, *byt
 	cmd := command(Context(tb), tb, variables, Binary(tb), args...)
 	stderr := new(bytes.Buffer)
 	cmd.Stderr = stderr
+	tb.Cleanup(func() { _ = cmd.Wait() }) // fails if the test has waited already
 	return cmd, stderr
 }
 
@@ -68,13 +66,12 @@ func command(ctx context.Context, tb testing.TB, variables []string, name string
 	// An empty home directory keeps the developer's saved logins out.
 	own := []string{AsProgram, "AEP_TOKEN=", "AEP_TOKEN_FILE=", "XDG_STATE_HOME=", "HOME=" + tb.TempDir()}
 	cmd.Env = slices.Concat(os.Environ(), own, variables)
-	tb.Cleanup(func() { _ = cmd.Wait() }) // fails if the test has waited already
 	return cmd
 }
 
 // Relay is "sluice serve" in a process of its own.
 type Relay struct {
-	Cmd  *exec.Cmd
+	*process.Process
 	Addr string
 }
 
@@ -90,20 +87,10 @@ func ServeAfter(tb testing.TB, setup string, settings ...string) *Relay {
 	tb.Helper()
 	settings = append([]string{"AEP_PORT=0", "AEP_HOST=127.0.0.1", "SLUICE_ADMIN=off"}, settings...)
 	cmd := command(tb.Context(), tb, settings, "/bin/sh", "-c", setup+` exec "$0" serve`, Binary(tb))
-	cmd.Stderr = io.Discard
-	out, err := cmd.StdoutPipe()
+	r, err := process.StartRelayCommand(cmd)
 	must(tb, err)
-	must(tb, cmd.Start())
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		tb.Fatalf("R12: no line on standard output: %v", err)
-	}
-	addr, ok := strings.CutPrefix(line, "aep-relay listening on ")
-	if !ok {
-		tb.Fatalf("R12: first line is %q", line)
-	}
-	addr, _, _ = strings.Cut(addr, ",")
-	return &Relay{Cmd: cmd, Addr: addr}
+	tb.Cleanup(r.Kill)
+	return &Relay{Process: r.Process, Addr: r.Addr}
 }
 
 // Post publishes a body of NDJSON.
@@ -125,13 +112,6 @@ func (r *Relay) Post(tb testing.TB, body string) {
 // has not ended in order within 5 s says so by that (R464).
 func (r *Relay) Exit(tb testing.TB) int {
 	tb.Helper()
-	late := time.AfterFunc(poll.Patience, func() { _ = r.Cmd.Process.Kill() })
-	err := r.Cmd.Wait()
-	if !late.Stop() {
-		tb.Fatalf("still running after %v", poll.Patience)
-	}
-	if _, failed := errors.AsType[*exec.ExitError](err); !failed {
-		must(tb, err)
-	}
-	return r.Cmd.ProcessState.ExitCode()
+	must(tb, r.Wait())
+	return r.ExitCode()
 }

@@ -49,7 +49,7 @@ func TestChaos(t *testing.T) {
 			t.Logf("%5d x %s", n, f.Name)
 		}
 	}
-	must(t, "R281, R334: after all left", p.AwaitBaseline(base, patience))
+	must(t, "R281, R334: after all left", faults.AwaitBaseline(p, base, patience))
 }
 
 // TestEachFault commits each fault some times alone, so that one which harms is
@@ -70,7 +70,7 @@ func TestEachFault(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if err := p.AwaitBaseline(base, patience); err != nil {
+		if err := faults.AwaitBaseline(p, base, patience); err != nil {
 			t.Fatalf("after %q: %v", f.Name, err)
 		}
 		for _, line := range p.Problems() {

@@ -11,8 +11,6 @@
 //
 // Other tests and the benchmarks can use:
 //
-//   - Process: a relay as a child process, with numbers from /proc and the admin
-//     listener.
 //   - Seal: events that carry their own SHA-256, so that a reader can detect any
 //     change.
 //   - Publisher: posts batches and remembers what was acknowledged.
@@ -27,9 +25,9 @@
 // It never imports a package of the relay outside its tests, and never imports
 // testing outside them: the driver returns errors, tests judge them.
 //
-// Thread rule: a Process may be used by any goroutine; a Consumer, View,
-// Publisher or Rand by one at a time, except that Consumer.Reset and Close may
-// be called by any goroutine to end a read.
+// Thread rule: a Consumer, View, Publisher or Rand is used by one goroutine at
+// a time, except that any goroutine may call Consumer.Reset and Close to end a
+// read.
 //
 // Invariants:
 //

@@ -9,6 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // Health is the body of GET /healthz (R50).
@@ -19,10 +23,10 @@ type Health struct {
 	Connections int  `json:"connections"`
 }
 
-// Health asks for /healthz.
-func (p *Process) Health() (Health, error) {
+// HealthOf asks for /healthz.
+func HealthOf(p *process.Relay) (Health, error) {
 	var h Health
-	r, err := Get(p.Addr, "/healthz", adminTimeout)
+	r, err := relaytest.Get(p.Addr, "/healthz", poll.Patience)
 	if err != nil {
 		return h, err
 	}
@@ -32,9 +36,9 @@ func (p *Process) Health() (Health, error) {
 	return h, nil
 }
 
-// Boot returns the id of this run (R55).
-func (p *Process) Boot() (string, error) {
-	r, err := Get(p.Addr, "/events", adminTimeout)
+// BootOf returns the id of this run (R55).
+func BootOf(p *process.Relay) (string, error) {
+	r, err := relaytest.Get(p.Addr, "/events", poll.Patience)
 	if err != nil {
 		return "", err
 	}
@@ -72,28 +76,28 @@ func (g Gauges) Over(base Gauges) string {
 	return strings.Join(over, "; ")
 }
 
-// Gauges reads the relay's current resource counts.
-func (p *Process) Gauges() (Gauges, error) {
-	h, err := p.Health()
+// GaugesOf reads the relay's current resource counts.
+func GaugesOf(p *process.Relay) (Gauges, error) {
+	h, err := HealthOf(p)
 	if err != nil {
 		return Gauges{}, err
 	}
-	page, err := p.page("/metrics")
+	page, err := p.Page("/metrics")
 	if err != nil {
 		return Gauges{}, err
 	}
-	g := Gauges{Subscribers: h.Subscribers, Sockets: h.Connections, Descriptors: p.descriptors()}
+	g := Gauges{Subscribers: h.Subscribers, Sockets: h.Connections, Descriptors: descriptors(p)}
 	for name, at := range map[string]*int{
 		"sluice_connections": &g.Connections, "sluice_claims": &g.Claims,
 		"sluice_held_bytes": &g.HeldBytes,
 	} {
-		v, err := metric(page, name)
+		v, err := process.MetricIn(page, name)
 		if err != nil {
 			return Gauges{}, err
 		}
 		*at = int(v)
 	}
-	g.Goroutines, err = p.goroutines()
+	g.Goroutines, err = goroutines(p)
 	return g, err
 }
 
@@ -102,8 +106,8 @@ func (p *Process) Gauges() (Gauges, error) {
 var pooled = [][]byte{[]byte("ants/v2.(*goWorker)"), []byte("net/http.(*conn)"), []byte("net/http.(*connReader)")}
 
 // goroutines counts all but pooled ones.
-func (p *Process) goroutines() (int, error) {
-	page, err := p.page("/debug/pprof/goroutine?debug=1")
+func goroutines(p *process.Relay) (int, error) {
+	page, err := p.Page("/debug/pprof/goroutine?debug=1")
 	if err != nil {
 		return 0, err
 	}
@@ -126,10 +130,10 @@ func (p *Process) goroutines() (int, error) {
 }
 
 // AwaitBaseline waits until nothing is over base.
-func (p *Process) AwaitBaseline(base Gauges, timeout time.Duration) error {
+func AwaitBaseline(p *process.Relay, base Gauges, timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
 	for {
-		g, err := p.Gauges()
+		g, err := GaugesOf(p)
 		if err != nil {
 			return err
 		}
@@ -145,7 +149,7 @@ func (p *Process) AwaitBaseline(base Gauges, timeout time.Duration) error {
 }
 
 // descriptors counts its open descriptors, 0 without /proc.
-func (p *Process) descriptors() int {
+func descriptors(p *process.Relay) int {
 	list, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.PID()))
 	if err != nil {
 		return 0

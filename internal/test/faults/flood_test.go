@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
@@ -72,7 +73,7 @@ func TestFlood(t *testing.T) {
 	healthy.await(t, "the consumer that reads: all of the flood", events)
 	pub.Close()
 	awaitShed(t, p)
-	h, err := p.Health()
+	h, err := faults.HealthOf(p)
 	must(t, "health", err)
 	_, peak, err := p.Memory()
 	must(t, "memory", err)
@@ -88,7 +89,7 @@ func TestFlood(t *testing.T) {
 	}
 	// A quarter of the flood is 50 MB: more than anyone may owe.
 	poll.Until(t, "R422: those who get warnings are cut", func() bool {
-		h, err := p.Health()
+		h, err := faults.HealthOf(p)
 		must(t, "health", err)
 		return !full || h.Subscribers <= floodStalled/2+1
 	})
@@ -96,7 +97,7 @@ func TestFlood(t *testing.T) {
 }
 
 // awaitShed waits until the relay has found a consumer stalled and shed for it.
-func awaitShed(t *testing.T, p *faults.Process) {
+func awaitShed(t *testing.T, p *process.Relay) {
 	t.Helper()
 	poll.Until(t, "R420: events are shed", func() bool {
 		shed, err := p.Metric("sluice_shed_events_total")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
@@ -20,7 +21,7 @@ const (
 
 // herd is consumers that come, are dropped at once and all come back.
 type herd struct {
-	p       *faults.Process
+	p       *process.Relay
 	seed    uint64
 	members []*herdMember
 	pubs    []*faults.Publisher
@@ -36,7 +37,7 @@ type herdMember struct {
 	r       *faults.Rand
 }
 
-func newHerd(p *faults.Process, seed uint64, n int) *herd {
+func newHerd(p *process.Relay, seed uint64, n int) *herd {
 	h := &herd{p: p, seed: seed}
 	for i := range herdSessions {
 		h.pubs = append(h.pubs, faults.NewPublisher(p.Addr, fmt.Sprintf("herd%d", i)))
@@ -162,7 +163,7 @@ func TestReconnectHerd(t *testing.T) {
 	for _, pub := range h.pubs {
 		pub.Close()
 	}
-	must(t, "R281, R334: after all left", p.AwaitBaseline(base, patience))
+	must(t, "R281, R334: after all left", faults.AwaitBaseline(p, base, patience))
 }
 
 // probe asks for /healthz again and again, each time on a connection of its own.
@@ -173,7 +174,7 @@ type probe struct {
 	error error
 }
 
-func startProbe(p *faults.Process) *probe {
+func startProbe(p *process.Relay) *probe {
 	pr := &probe{stop: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(pr.done)
@@ -181,7 +182,7 @@ func startProbe(p *faults.Process) *probe {
 		defer tick.Stop()
 		for {
 			begin := time.Now()
-			if _, err := p.Health(); err != nil {
+			if _, err := faults.HealthOf(p); err != nil {
 				pr.error = err
 				return
 			}

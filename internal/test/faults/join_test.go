@@ -37,5 +37,5 @@ func TestJoinRace(t *testing.T) {
 			t.Errorf("R166: consumer %d was told %d times that its position is gone, the buffers hold all", i, c.Gaps())
 		}
 	}
-	must(t, "after all left", p.AwaitBaseline(base, patience))
+	must(t, "after all left", faults.AwaitBaseline(p, base, patience))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
@@ -53,7 +54,7 @@ func TestLeak(t *testing.T) {
 		t.Logf("%d cycles in %v", tenth, time.Since(begin))
 	}
 	h.end()
-	must(t, "return to the baseline", p.AwaitBaseline(base, patience))
+	must(t, "return to the baseline", faults.AwaitBaseline(p, base, patience))
 	last := settled(t, p)
 	t.Logf("%d KiB after the first %d cycles, %d KiB after %d", first>>10, tenth, last>>10, 10*tenth)
 	if last > first+first/leakShare+leakSlack && !slow.Race {
@@ -63,7 +64,7 @@ func TestLeak(t *testing.T) {
 
 // settled returns the live heap. Resident memory varies by several MiB with the
 // timing of the last collections.
-func settled(t *testing.T, p *faults.Process) int64 {
+func settled(t *testing.T, p *process.Relay) int64 {
 	t.Helper()
 	must(t, "collect", p.Collect())
 	must(t, "collect", p.Collect()) // empties the pools

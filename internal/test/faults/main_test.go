@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 
 // startRelay starts a relay. When the test ends it is stopped, which must
 // succeed, and its log must not hold an error (R14).
-func startRelay(tb testing.TB, env ...string) *faults.Process {
+func startRelay(tb testing.TB, env ...string) *process.Relay {
 	tb.Helper()
 	p, err := testrelay.Spawn(env...)
 	if err != nil {
@@ -39,7 +40,7 @@ func startRelay(tb testing.TB, env ...string) *faults.Process {
 	return p
 }
 
-func endRelay(tb testing.TB, p *faults.Process) {
+func endRelay(tb testing.TB, p *process.Relay) {
 	tb.Helper()
 	if err := p.Stop(); err != nil {
 		tb.Errorf("R464: %v", err)
@@ -47,7 +48,7 @@ func endRelay(tb testing.TB, p *faults.Process) {
 	checkLog(tb, p)
 }
 
-func checkLog(tb testing.TB, p *faults.Process) {
+func checkLog(tb testing.TB, p *process.Relay) {
 	tb.Helper()
 	for _, line := range p.Problems() {
 		tb.Errorf("R14: log of the relay: %s", line)
@@ -63,9 +64,9 @@ func must(tb testing.TB, what string, err error) {
 }
 
 // gauges reads the baseline.
-func gauges(tb testing.TB, p *faults.Process) faults.Gauges {
+func gauges(tb testing.TB, p *process.Relay) faults.Gauges {
 	tb.Helper()
-	g, err := p.Gauges()
+	g, err := faults.GaugesOf(p)
 	must(tb, "gauges", err)
 	return g
 }

@@ -19,7 +19,7 @@ func TestPortAfterKill(t *testing.T) {
 	must(t, "start", err)
 	boots := map[string]bool{}
 	for round := range 6 {
-		boot, err := p.Boot()
+		boot, err := faults.BootOf(p)
 		must(t, "boot id", err)
 		if boots[boot] {
 			t.Errorf("R55: boot id %s was drawn twice", boot)

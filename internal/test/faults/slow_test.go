@@ -88,7 +88,7 @@ func TestSlowloris(t *testing.T) {
 	for _, c := range all {
 		_ = c.nc.Close()
 	}
-	must(t, "after all left", p.AwaitBaseline(base, patience))
+	must(t, "after all left", faults.AwaitBaseline(p, base, patience))
 }
 
 // sendOctets sends one octet to each about twice a second.

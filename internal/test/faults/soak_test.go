@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -38,7 +39,7 @@ type soak struct {
 	restart atomic.Bool
 
 	mu     sync.Mutex
-	relay  *faults.Process
+	relay  *process.Relay
 	firsts map[string][]uint64 // boot id -> first event of each session in that run
 	lives  [][]int64           // memory samples of each run, one a second
 }
@@ -84,7 +85,7 @@ func TestSoak(t *testing.T) {
 	beside.Wait()
 	s.fleet.end(t)
 	if err := s.fleet.failure.get(); err == nil {
-		must(t, "R281, R334: after all left", s.relay.AwaitBaseline(base, 2*patience))
+		must(t, "R281, R334: after all left", faults.AwaitBaseline(s.relay, base, 2*patience))
 	}
 	endRelay(t, s.relay)
 	s.checkMemory(time.Minute)
@@ -164,7 +165,7 @@ func (s *soak) publish(i int, pub *faults.Publisher) error {
 func (s *soak) begin() {
 	p, err := testrelay.Spawn("AEP_PORT="+s.port, "AEP_BUFFER=2000", "AEP_BUFFER_BYTES=33554432")
 	must(s.t, "start", err)
-	boot, err := p.Boot()
+	boot, err := faults.BootOf(p)
 	must(s.t, "boot id", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -85,7 +85,7 @@ func TestPublisherVanishes(t *testing.T) {
 		}
 	}
 	h.end()
-	must(t, "R71: connections of those who vanished", p.AwaitBaseline(watcher.over(base), patience))
+	must(t, "R71: connections of those who vanished", faults.AwaitBaseline(p, watcher.over(base), patience))
 	whole, none := 0, 0
 	for session, most := range kept {
 		n := replay(t, p.Addr, session)

@@ -44,6 +44,11 @@ func Do(addr, method, request string, timeout time.Duration) (*Response, error) 
 	return c.ReadResponse(method, timeout)
 }
 
+// Get asks addr for a path on a connection of its own.
+func Get(addr, path string, timeout time.Duration) (*Response, error) {
+	return Do(addr, "GET", "GET "+path+" HTTP/1.1\r\nHost: "+addr+"\r\nConnection: close\r\n\r\n", timeout)
+}
+
 // WithToken is target with the token as a query parameter (R40).
 func WithToken(target, token string) string {
 	sep := "?"

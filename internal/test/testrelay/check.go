@@ -5,14 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // timeout bounds waits that only run out when a test fails.
 const timeout = time.Minute
 
 // CheckLog fails the test if the relay has logged an error.
-func CheckLog(tb testing.TB, p *faults.Process) {
+func CheckLog(tb testing.TB, p *process.Relay) {
 	tb.Helper()
 	if lines := p.Problems(); len(lines) > 0 {
 		tb.Fatalf("log of the relay: %s", strings.Join(lines, "\n"))
@@ -20,9 +21,9 @@ func CheckLog(tb testing.TB, p *faults.Process) {
 }
 
 // Readiness returns the status and body of the relay's /readyz.
-func Readiness(tb testing.TB, p *faults.Process) (int, string) {
+func Readiness(tb testing.TB, p *process.Relay) (int, string) {
 	tb.Helper()
-	r, err := faults.Get(p.Admin, "/readyz", timeout)
+	r, err := relaytest.Get(p.Admin, "/readyz", timeout)
 	must(tb, err)
 	return r.Status, string(r.Body)
 }

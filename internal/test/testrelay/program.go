@@ -1,7 +1,6 @@
 package testrelay
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -9,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/test/process"
 )
 
 // MainWithProgram builds cmd/sluice, stores its path in program and runs
@@ -32,11 +31,11 @@ func MainWithProgram(m *testing.M, program *string) int {
 	return m.Run()
 }
 
-// Exec is like faults.Start, but kills the relay when the test ends. Under
+// Exec is like process.StartRelay, but kills the relay when the test ends. Under
 // package overtls, Addr is the TLS listener.
-func Exec(tb testing.TB, name string, args []string, settings ...string) *faults.Process {
+func Exec(tb testing.TB, name string, args []string, settings ...string) *process.Relay {
 	tb.Helper()
-	p, err := faults.Start(name, args, append(overtls.Settings(tb), settings...)...)
+	p, err := process.StartRelay(name, args, append(overtls.Settings(tb), settings...)...)
 	must(tb, err)
 	tb.Cleanup(p.Kill)
 	p.Addr = overtls.Addr(tb, p.Addr, p.TLSAddr)
@@ -49,9 +48,11 @@ func StartFails(tb testing.TB, program, dir string, settings ...string) string {
 	tb.Helper()
 	cmd := exec.Command(program, "serve", "--port", "0", "--admin", "off", "--data", dir)
 	cmd.Env = append(os.Environ(), settings...)
-	out, err := cmd.CombinedOutput()
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
-		tb.Errorf("the relay started, or failed otherwise: %v\n%s", err, out)
+	p, err := process.Start(cmd)
+	must(tb, err)
+	err = p.Wait()
+	if err != nil || p.ExitCode() != 1 {
+		tb.Errorf("the relay started, or failed otherwise: exit code %d, %v\n%s", p.ExitCode(), err, p.Tail())
 	}
-	return string(out)
+	return p.Tail()
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 )
 
 // asRelay is set for a test binary that is to be a relay.
@@ -45,18 +45,18 @@ func Serve() int {
 // relay when it is run.
 func Environ() string { return asRelay + "=1" }
 
-// Spawn starts a relay process with settings as NAME=value, like faults.Start.
+// Spawn starts a relay process with settings as NAME=value, like process.StartRelay.
 // The caller must stop it.
-func Spawn(settings ...string) (*faults.Process, error) {
+func Spawn(settings ...string) (*process.Relay, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	return faults.Start(self, nil, append([]string{Environ()}, settings...)...)
+	return process.StartRelay(self, nil, append([]string{Environ()}, settings...)...)
 }
 
 // SpawnKilled is Spawn for a relay that is killed when the test ends.
-func SpawnKilled(tb testing.TB, settings ...string) *faults.Process {
+func SpawnKilled(tb testing.TB, settings ...string) *process.Relay {
 	tb.Helper()
 	p, err := Spawn(settings...)
 	must(tb, err)

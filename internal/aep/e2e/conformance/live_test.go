@@ -1,12 +1,8 @@
 package conformance
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -14,13 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
 	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -102,47 +96,21 @@ func need(t *testing.T, name string) string {
 // the address that its first line names (R12). The relay must end in order.
 func startRelay(t *testing.T, env []string) string {
 	t.Helper()
-	// Its own context, ended by a cleanup: that of the test ends before the
-	// cleanups run, and so before the control target has left.
-	ctx, stop := context.WithCancel(context.Background())
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, need(t, "SLUICE_BIN"), "serve", "--port", "0", "--host", "127.0.0.1", "--admin", "off")
+	cmd := exec.Command(need(t, "SLUICE_BIN"), "serve", "--port", "0", "--host", "127.0.0.1", "--admin", "off")
 	cmd.Env = append(append([]string{}, env...), overtls.Settings(t)...) // nil would mean that of the test
-	cmd.Stderr = &stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = time.Minute // its own limits are 5 s each (R464)
-	stdout, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
+	r, err := process.StartRelayCommand(cmd)
 	if err != nil {
-		stop()
 		t.Fatal(err)
 	}
-	lines := bufio.NewReader(stdout)
-	first, err := lines.ReadString('\n')
 	t.Cleanup(func() {
-		stop()
-		_, _ = io.Copy(io.Discard, lines)
-		// Wait reports the ended context even where the process did well.
-		_ = cmd.Wait()
-		if code := cmd.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("R464: exit %d after SIGTERM: %v\n%s", code, cmd.ProcessState, stderr.String())
+		if err := r.Stop(); err != nil {
+			t.Errorf("R464: after SIGTERM: %v", err)
 		}
 	})
-	after, found := strings.CutPrefix(first, "aep-relay listening on ")
-	if err != nil || !found {
-		t.Fatalf("R12: first line %q, %v\n%s", first, err, stderr.String())
+	if _, _, err := net.SplitHostPort(r.Addr); err != nil {
+		t.Fatalf("R12: the first line names no address: %v", err)
 	}
-	addr, _, _ := strings.Cut(after, " ")
-	addr = strings.TrimRight(addr, ",;\n")
-	if _, _, err := net.SplitHostPort(addr); err != nil {
-		t.Fatalf("R12: %q names no address: %v", first, err)
-	}
-	if overtls.On(t) {
-		return overtls.Addr(t, addr, faults.ReadTLSAddr(lines))
-	}
-	return addr
+	return overtls.Addr(t, r.Addr, r.TLSAddr)
 }
 
 // startTarget connects the cooperating target that the control checks need.

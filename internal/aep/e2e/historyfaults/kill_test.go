@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/follow"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/roundrobin"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -48,7 +48,7 @@ type bed struct {
 	stop       func()
 	settings   []string
 	ports      []string
-	relays     []*faults.Process
+	relays     []*process.Relay
 	followers  []*follower
 	publishers sync.WaitGroup
 }
@@ -59,7 +59,7 @@ func newBed(t *testing.T, nodes int, settings ...string) *bed {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	b := &bed{load: load{t: t, ctx: ctx, proxy: ln.Addr().String()}, settings: settings, relays: make([]*faults.Process, nodes)}
+	b := &bed{load: load{t: t, ctx: ctx, proxy: ln.Addr().String()}, settings: settings, relays: make([]*process.Relay, nodes)}
 	var backends []string
 	for i := range nodes {
 		b.ports = append(b.ports, testrelay.FixedPort(t))

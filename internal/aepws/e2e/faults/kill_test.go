@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -72,7 +72,7 @@ func (l *lives) tooLittle(total int) bool {
 	return l.again() == 0 || len(l.ledger.acked) < 10*total || l.retention > 0 && l.gaps == 0 && total >= 10
 }
 
-func (l *lives) start(t *testing.T) *faults.Process {
+func (l *lives) start(t *testing.T) *process.Relay {
 	t.Helper()
 	if l.retention == 0 {
 		return start(t, l.dir)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -22,19 +22,19 @@ var program string
 func TestMain(m *testing.M) { os.Exit(testrelay.MainWithProgram(m, &program)) }
 
 // start runs the program on a data directory.
-func start(t *testing.T, dir string, settings ...string) *faults.Process {
+func start(t *testing.T, dir string, settings ...string) *process.Relay {
 	t.Helper()
 	return startAs(t, program, []string{"serve"}, dir, settings...)
 }
 
 // startAs runs a command that becomes the program.
-func startAs(t *testing.T, name string, args []string, dir string, settings ...string) *faults.Process {
+func startAs(t *testing.T, name string, args []string, dir string, settings ...string) *process.Relay {
 	t.Helper()
 	return testrelay.Exec(t, name, args, append([]string{"SLUICE_SURFACES=aepws", "SLUICE_DATA=" + dir}, settings...)...)
 }
 
 // stop ends a relay that is well, in an orderly way.
-func stop(t *testing.T, p *faults.Process) {
+func stop(t *testing.T, p *process.Relay) {
 	t.Helper()
 	if err := p.Stop(); err != nil {
 		t.Error(err)

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -18,7 +18,7 @@ import (
 func TestOverlap(t *testing.T) {
 	const each = 300
 	dir := filepath.Join(t.TempDir(), "data")
-	relays := []*faults.Process{start(t, dir), start(t, dir)}
+	relays := []*process.Relay{start(t, dir), start(t, dir)}
 	var followers []*follower
 	var publishers []*client
 	for _, p := range relays {
@@ -81,7 +81,7 @@ func TestOverlapCursors(t *testing.T) {
 // B58: a dead letter reaches the subscribers of both relays. Also covers B62.
 func TestOverlapDeadLetters(t *testing.T) {
 	dir := t.TempDir()
-	relays := []*faults.Process{start(t, dir), start(t, dir)}
+	relays := []*process.Relay{start(t, dir), start(t, dir)}
 	var watchers []*client
 	for _, p := range relays {
 		a := join(t, p.Addr, "watcher")

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -34,7 +34,7 @@ type link struct {
 	upstream  string
 	persist   time.Duration // FIREHOSE_CURSOR_PERSIST_MS
 	settings  []string
-	p         *faults.Process
+	p         *process.Relay
 	kills     int
 }
 

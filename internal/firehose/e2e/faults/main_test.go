@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -27,7 +27,7 @@ const publishToken = "publish-token-of-the-tests"
 const countFromOne = "FIREHOSE_SEQ_FLOOR=auto"
 
 // start runs the program on a data directory.
-func start(t *testing.T, dir string, settings ...string) *faults.Process {
+func start(t *testing.T, dir string, settings ...string) *process.Relay {
 	t.Helper()
 	return testrelay.Exec(t, program, []string{"serve"}, append([]string{
 		"SLUICE_SURFACES=aep,firehose", "SLUICE_DATA=" + dir, "FIREHOSE_PUBLISH_TOKEN=" + publishToken,
@@ -38,7 +38,7 @@ func start(t *testing.T, dir string, settings ...string) *faults.Process {
 func database(dir string) string { return filepath.Join(dir, "firehose.db") }
 
 // metric reads a metric.
-func metric(t *testing.T, p *faults.Process, name string) float64 {
+func metric(t *testing.T, p *process.Relay, name string) float64 {
 	t.Helper()
 	v, err := p.Metric(name)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -19,7 +19,7 @@ func TestOverlapNeverRepeatsANumber(t *testing.T) {
 	// The first pair finds no database, the second what the first has left.
 	for round := range 2 {
 		before := book.top()
-		pair := []*faults.Process{start(t, dir, settings...), start(t, dir, settings...)}
+		pair := []*process.Relay{start(t, dir, settings...), start(t, dir, settings...)}
 		var crowds []*crowd
 		for i, p := range pair {
 			pub := newPublisher(p.Addr)

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // startFilled starts a relay whose owner "o" has so many events of 20 kB.
-func startFilled(t *testing.T, dir string, events int) (*faults.Process, *api) {
+func startFilled(t *testing.T, dir string, events int) (*process.Relay, *api) {
 	t.Helper()
 	p := start(t, dir)
 	a := newAPI(p.Addr)

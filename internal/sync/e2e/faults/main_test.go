@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) { os.Exit(testrelay.MainWithProgram(m, &program)) }
 const adminToken = "admin"
 
 // start runs the program on a data directory.
-func start(t *testing.T, dir string, settings ...string) *faults.Process {
+func start(t *testing.T, dir string, settings ...string) *process.Relay {
 	t.Helper()
 	return testrelay.Exec(t, program, []string{"serve"}, append([]string{
 		"SLUICE_SURFACES=aep,sync", "SLUICE_DATA=" + dir, "SYNC_ADMIN_TOKEN=" + adminToken, "MAX_OWNERS=0",

@@ -17,8 +17,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
-	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -40,7 +40,7 @@ type site struct {
 	settings []string
 	own      bool // in a process of its own
 	relay    *relay.Relay
-	process  *faults.Process
+	process  *process.Relay
 	addr     atomic.Pointer[string]
 	http     *http.Client
 }

@@ -1,4 +1,4 @@
-package faults
+package process
 
 import (
 	"bytes"
@@ -6,48 +6,45 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// adminTimeout bounds an admin request. It only expires when something is
-// wrong.
-const adminTimeout = 60 * time.Second
-
 // Metric reads one metric that has no labels.
-func (p *Process) Metric(name string) (float64, error) {
-	page, err := p.page("/metrics")
+func (r *Relay) Metric(name string) (float64, error) {
+	page, err := r.Page("/metrics")
 	if err != nil {
 		return 0, err
 	}
-	return metric(page, name)
+	return MetricIn(page, name)
 }
 
-func metric(page []byte, name string) (float64, error) {
+// MetricIn is like Metric for a page of metrics that was read before.
+func MetricIn(page []byte, name string) (float64, error) {
 	for line := range bytes.Lines(page) {
 		if rest, ok := bytes.CutPrefix(line, []byte(name+" ")); ok {
 			return strconv.ParseFloat(string(bytes.TrimSpace(rest)), 64)
 		}
 	}
-	return 0, fmt.Errorf("faults: no metric %s", name)
+	return 0, fmt.Errorf("process: no metric %s", name)
 }
 
 // Collect makes the relay collect its garbage, so that what is left is in use.
-func (p *Process) Collect() error {
-	_, err := p.page("/debug/pprof/heap?gc=1")
+func (r *Relay) Collect() error {
+	_, err := r.Page("/debug/pprof/heap?gc=1")
 	return err
 }
 
-func (p *Process) page(path string) ([]byte, error) {
-	r, err := Get(p.Admin, path, adminTimeout)
+// Page returns a page of the admin listener, which must answer 200.
+func (r *Relay) Page(path string) ([]byte, error) {
+	res, err := relaytest.Get(r.Admin, path, patience)
 	if err != nil {
 		return nil, err
 	}
-	if r.Status != 200 {
-		return nil, fmt.Errorf("faults: %s answered %d %q", path, r.Status, r.Body)
+	if res.Status != 200 {
+		return nil, fmt.Errorf("process: %s answered %d %q", path, res.Status, res.Body)
 	}
-	return r.Body, nil
+	return res.Body, nil
 }
 
 // Memory returns the current and peak resident memory in bytes.
@@ -69,12 +66,7 @@ func (p *Process) Memory() (now, peak int64, err error) {
 		*at = kib << 10
 	}
 	if now == 0 || peak == 0 {
-		return 0, 0, fmt.Errorf("faults: no memory in /proc/%d/status", p.PID())
+		return 0, 0, fmt.Errorf("process: no memory in /proc/%d/status", p.PID())
 	}
 	return now, peak, nil
-}
-
-// Get asks addr for a path on a connection of its own.
-func Get(addr, path string, timeout time.Duration) (*relaytest.Response, error) {
-	return relaytest.Do(addr, "GET", "GET "+path+" HTTP/1.1\r\nHost: "+addr+"\r\nConnection: close\r\n\r\n", timeout)
 }
