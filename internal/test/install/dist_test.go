@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/released"
 )
 
 const release = "sluice_1.2.3_linux_" + runtime.GOARCH
@@ -64,21 +66,17 @@ func TestDist(t *testing.T) {
 	})
 }
 
-// firstRelease is the commit of 1.0.0.
-const firstRelease = "922439a348828f6214ba34997b828f9922d2e58f"
-
 // makeFirstDist builds the release files of 1.0.0 with that commit's own packaging,
 // and returns their directory, or "" if this clone lacks the commit. The flags are
 // those of the tests, so most packages are already compiled.
 func makeFirstDist(t *testing.T) string {
 	t.Helper()
-	if exec.Command("git", "cat-file", "-e", firstRelease).Run() != nil {
+	if _, err := released.Find(released.V100); err != nil {
 		return ""
 	}
-	tree := t.TempDir()
+	tree := released.Tree(t, released.V100)
 	sh(t, "../../..", `
-		git archive `+firstRelease+` | tar -xC "$tree"
-		make -C "$tree" dist NFPM="$SLUICE_NFPM" PLATFORMS=linux/`+runtime.GOARCH+` VERSION= COMMIT=`+firstRelease+` \
+		make -C "$tree" dist NFPM="$SLUICE_NFPM" PLATFORMS=linux/`+runtime.GOARCH+` VERSION= COMMIT=`+released.V100+` \
 			PGO=off GOFLAGS="$GOFLAGS -gcflags=all=-dwarf=false"`, "tree="+tree)
 	return filepath.Join(tree, "dist")
 }

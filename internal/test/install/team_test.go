@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/pebble"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/released"
 	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
@@ -80,7 +81,7 @@ func TestTeamFromThePackage(t *testing.T) {
 
 	t.Run("upgrade from 1.0.0", func(t *testing.T) {
 		if firstDist == "" {
-			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", firstRelease)
+			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V100)
 		}
 		s := newServer(t, authority, firstDist)
 		s.follow(operator, teamPage, "Set up the server")

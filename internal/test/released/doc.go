@@ -1,0 +1,9 @@
+// Package released gives tests the source and the program of a released commit,
+// so that they can check upgrades and mixed versions against the real thing.
+//
+// It reads the commits from the git repository around the working directory, and
+// never fetches one. Programs are kept in bench/out/released until "make clean".
+//
+// Thread rule: any goroutine that may use its testing.TB. Several test binaries
+// may ask for the same program at once.
+package released

@@ -1,0 +1,98 @@
+package released
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// V100 is the commit of version 1.0.0.
+const V100 = "922439a348828f6214ba34997b828f9922d2e58f"
+
+// building keeps parallel tests from building the same program twice.
+var building sync.Mutex
+
+// Program returns the path of the program of a commit, which may be abbreviated.
+// The first call builds it. It skips the test if git or the commit is missing.
+func Program(tb testing.TB, commit string) string {
+	tb.Helper()
+	hash, err := Find(commit)
+	if err != nil {
+		tb.Skip(err)
+	}
+	dir := filepath.Join(root(tb), "bench", "out", "released", hash+"-"+runtime.GOOS+"-"+runtime.GOARCH)
+	program := filepath.Join(dir, "sluice")
+
+	building.Lock()
+	defer building.Unlock()
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	must(tb, os.MkdirAll(dir, 0o755))
+	// Build beside the result and rename, so that nobody runs half a file.
+	scratch, err := os.MkdirTemp(dir, "build")
+	must(tb, err)
+	defer os.RemoveAll(scratch)
+	built := filepath.Join(scratch, "sluice")
+	// With the Makefile's GOFLAGS, unchanged packages are already compiled. The
+	// program outlives this run, so it must not take this run's tags.
+	build := exec.Command("go", "build", "-pgo=off", "-buildvcs=false", "-tags=", "-ldflags=-s", "-o", built, "./cmd/sluice")
+	build.Dir = Tree(tb, hash)
+	build.Env = append(build.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	run(tb, build)
+	must(tb, os.Rename(built, program))
+	return program
+}
+
+// Find returns the full hash of a commit. The error says what to do if git or
+// the commit is missing.
+func Find(commit string) (string, error) {
+	hash, err := exec.Command("git", "rev-parse", "--verify", "--quiet", commit+"^{commit}").Output()
+	if errors.Is(err, exec.ErrNotFound) {
+		return "", errors.New("the commit " + commit + " cannot be read: install git")
+	}
+	if err != nil {
+		return "", errors.New("git does not find the commit " + commit + ": use a clone, and run git fetch --unshallow")
+	}
+	return strings.TrimSpace(string(hash)), nil
+}
+
+// Tree returns a temporary directory with the files of a commit that [Find] has
+// found.
+func Tree(tb testing.TB, commit string) string {
+	tb.Helper()
+	tree, archive := tb.TempDir(), filepath.Join(tb.TempDir(), "tree.tar")
+	run(tb, exec.Command("git", "-C", root(tb), "archive", "-o", archive, commit))
+	run(tb, exec.Command("tar", "-xf", archive, "-C", tree))
+	return tree
+}
+
+// root returns the top directory of the repository.
+func root(tb testing.TB) string {
+	tb.Helper()
+	return run(tb, exec.Command("git", "rev-parse", "--show-toplevel"))
+}
+
+// run returns the trimmed standard output of a command that must succeed.
+func run(tb testing.TB, cmd *exec.Cmd) string {
+	tb.Helper()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		tb.Fatalf("%s: %v\n%s", cmd, err, &stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
