@@ -27,7 +27,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-          # "make test-install" upgrades from the package of an earlier commit.
+          # "make test-install" and "make test-cluster" build an earlier commit.
           fetch-depth: 0
       # Debian's Node is too old for the coding agents.
       - uses: actions/setup-node@v6
