@@ -25,6 +25,7 @@ var beforeAll = stream.Sequence{Seq: -1}
 // activity derives a session's state from its events (R58). It compares their
 // positions, so they may come in any order and more than once.
 type activity struct {
+	origin  origin
 	endedAt stream.Sequence // of the last session.ended
 	latest  stream.Sequence // of the last event other than control.*
 	work    *work           // nil unless a run, question, tool call or pause follows endedAt
@@ -42,7 +43,6 @@ type work struct {
 	unpaused  stream.Sequence // of the last event that ends a pause
 	settled   stream.Sequence // of the last closing that did not fit
 	textBytes int             // of the marks
-	timed     bool            // see occurrenceOf
 }
 
 // mark is an event that opens or closes a run, a question or a tool call.
@@ -53,20 +53,25 @@ type mark struct {
 	event    *aep.Event // of a question or a tool call, unless it is too large
 }
 
-func newActivity() activity { return activity{endedAt: beforeAll, latest: beforeAll} }
+func newActivity(session string) activity {
+	return activity{origin: originOf(session), endedAt: beforeAll, latest: beforeAll}
+}
 
 func positionOf(ev *aep.Event) stream.Sequence {
 	seq, _ := ev.Seq()
 	return stream.Sequence{Epoch: ev.Epoch(), Seq: seq}
 }
 
-func questionKey(id string) uint64 { return maphash.String(keySeeds[0], id) }
+// markSeeds are random, so that clients cannot construct colliding keys.
+var markSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
+func questionKey(id string) uint64 { return maphash.String(markSeeds[0], id) }
 
 // runKey also reports whether ev names a run.
 func runKey(ev *aep.Event) (uint64, bool) {
 	run, ok := ev.Lookup("run")
 	var buf [64]byte
-	return maphash.Bytes(keySeeds[1], run.AppendString(buf[:0])), ok
+	return maphash.Bytes(markSeeds[1], run.AppendString(buf[:0])), ok
 }
 
 // runName returns a copy, or "" if the name is too long: a part would name no run.
@@ -81,8 +86,7 @@ func runName(ev *aep.Event) string {
 
 // add takes an event. seen says that an earlier one had the same position.
 func (a *activity) add(ev *aep.Event, seen bool) {
-	at, timed := occurrenceOf(ev)
-	m, typ := mark{at: at}, ev.Type()
+	m, typ := mark{at: a.occurrenceOf(ev)}, ev.Type()
 	// A command may be acknowledged after the end, and usage reported.
 	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage {
 		return
@@ -99,7 +103,8 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 		m.key, _ = runKey(ev)
 		if w := a.begin(); !w.isClosed(m, seen) {
 			m.name = runName(ev)
-			if w.runs, _ = putMark(w.runs, m, maxOpenRuns); isLatest {
+			w.runs, _ = putMark(w.runs, m, maxOpenRuns)
+			if isLatest {
 				w.lastRun = m.key
 			}
 			w.measure()
@@ -115,7 +120,6 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	case "run.finished", "run.failed", "run.cancelled":
 		m.key, _ = runKey(ev)
 		a.begin().close(m)
-		a.work.timed = timed
 		raise(&a.work.runEnded, m.at)
 		if typ == "run.cancelled" {
 			raise(&a.work.unpaused, m.at)

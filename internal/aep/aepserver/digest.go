@@ -1,7 +1,9 @@
 package aepserver
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
@@ -59,25 +61,69 @@ type digest struct {
 	content
 }
 
-// digestOf folds a session's entries, which are in order and not empty.
-func digestOf(entries []*stream.Entry) digest {
-	st, last := story{activity: newActivity()}, entries[len(entries)-1]
+// digestOf folds a session's events, which are in order and not empty.
+func digestOf(events []*aep.Event) digest {
+	last := events[len(events)-1]
+	st := story{activity: newActivity(last.Session())}
 	source := ""
-	for i, e := range entries {
-		ev := eventOf(e)
-		if i > 0 && e.Sequence == entries[i-1].Sequence && !aep.OnlyReports(e.Session) {
+	for i, ev := range events {
+		if i > 0 && positionOf(ev) == positionOf(events[i-1]) && !st.origin.reports {
 			st.activity.add(ev, false)
 			continue
 		}
 		st.add(ev, false, true)
-		if st.count(ev, usageOf(ev)); ev.Source() != source {
+		st.count(ev, usageOf(ev))
+		if ev.Source() != source {
 			source = ev.Source()
 			st.learnHost(ev, true)
 		}
 	}
-	d := digest{session: last.Session, events: len(entries), position: last.Sequence, content: st.content()}
-	d.agent = listedAgent(eventOf(last))
+	d := digest{session: last.Session(), events: len(events), position: positionOf(last), content: st.content()}
+	d.agent = listedAgent(last)
 	return d
+}
+
+// describe returns the JSON members of a session in the plain list, or nil if it is not
+// listed. held are its buffered events that match the filter, in order. The state and
+// the questions are the summary's if the reader may have it, because the buffer may
+// have lost what decides them (R844). lasting says that only an event can change them.
+func (t *summaries) describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, lasting bool) {
+	d, stored := t.digest(name, filter)
+	switch {
+	case len(held) > 0:
+		last := held[len(held)-1]
+		if !stored {
+			d = digestOf(held)
+		} else if d.open == 0 && d.events < len(held) {
+			whole := d
+			d = digestOf(held)
+			d.facts, d.usage = whole.facts, whole.usage
+		}
+		d.agent = listedAgent(last)
+		d.events = len(held)
+		d.position = positionOf(last)
+		members = d.text(last, ceiling)
+	case d.open > 0:
+		d.events = 0
+		members = d.text(nil, ceiling)
+	}
+	mayLapse := d.heard && originOf(name).reports
+	return members, !mayLapse
+}
+
+// listed returns a session's element of a list: its members, and what changes without
+// an event. A reader who may not have the summary learns only whether the session is
+// claimed (R1109).
+func (t *summaries) listed(name string, members []byte, filter *aep.Filter, cl claim) []byte {
+	b := append(append(make([]byte, 0, len(members)+256), '{'), members...)
+	c, stored := t.presence(name, filter)
+	c.setClaim(cl)
+	b = strconv.AppendBool(append(b, `,"connected":`...), c.connected)
+	b = appendText(b, "fleet", t.fleet)
+	if stored {
+		b = c.appendPresence(b)
+	}
+	return append(b, '}')
 }
 
 // lastQuestion returns nil if none is open, or if it is too large.
@@ -88,12 +134,13 @@ func (d *digest) lastQuestion() *aep.Event {
 	return nil
 }
 
-// text returns the JSON members that follow from the session's events. last may be nil.
+// text returns the JSON members that follow from the session's events. If last is
+// nil, the latest open question takes its place.
 func (d *digest) text(last *aep.Event, ceiling aep.Ceiling) []byte {
 	b := jsontext.AppendQuoted([]byte(`"session":`), d.session)
 	b = jsontext.AppendQuoted(append(b, `,"agent":`...), d.agent)
 	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s`,
-		d.state, d.events, positionText(d.session, d.position), listedText(last, ceiling))
+		d.state, d.events, positionText(d.session, d.position), listedText(cmp.Or(last, d.lastQuestion()), ceiling))
 	return d.appendDetails(d.appendQuestions(b, ceiling), ceiling)
 }
 
@@ -122,9 +169,4 @@ func textAt(ev *aep.Event, ceiling aep.Ceiling) []byte {
 // positionText returns an entry for the from parameter (R174).
 func positionText(name string, at stream.Sequence) []byte {
 	return fmt.Appendf(jsontext.AppendQuoted([]byte(`{"session":`), name), `,"epoch":%d,"seq":%d}`, at.Epoch, at.Seq)
-}
-
-func eventOf(e *stream.Entry) *aep.Event {
-	ev, _ := unwrap(e.Event)
-	return ev
 }

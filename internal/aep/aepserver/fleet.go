@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
@@ -16,11 +15,11 @@ import (
 // use and lasts until the relay stops. Any goroutine.
 type fleet struct {
 	// Immutable after construction.
-	name    string
-	key     fleetKey
-	buffers *session.Buffers
+	name      string
+	key       fleetKey
+	buffers   *session.Buffers
+	summaries *summaries
 
-	summaries summaries
 	claims    claims
 	opening   opening
 	exports   fleetExports
@@ -42,7 +41,7 @@ type fleets struct {
 	byName sync.Map
 	list   atomic.Pointer[[]*fleet] // append-only; the default fleet is first
 
-	signals rowSignals
+	summaries *summarySet // immutable
 }
 
 func (t *fleets) all() []*fleet {
@@ -60,16 +59,25 @@ func (t *fleets) find(name string) *fleet {
 
 // addLocked lists the fleet before publishers can find it, so that a reader of
 // all fleets misses none that has events.
-func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
+func (s *Surface) addLocked(name string, buffers *session.Buffers) *fleet {
+	t := &s.fleets
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
 	f.exports.slots, f.exports.latest = newExportSlots(), map[string]*sessionTurn{}
-	buffers.ExpectSkips(aep.OnlyReports)
-	f.summaries.byName, f.summaries.emitters, f.summaries.signals = map[string]*summary{}, map[string]*emitter{}, &t.signals
+	buffers.ExpectSkips(func(session string) bool { return originOf(session).skipsSeq() })
+	f.summaries = t.summaries.newTable(f.shownName(), func(shareBytes int64) { s.warnOfForgottenQuestions(f, shareBytes) })
 	list := append(t.all(), f)
 	t.list.Store(&list)
 	t.byName.Store(name, f)
 	return f
+}
+
+// shownName returns the name that lists show: none for the default fleet.
+func (f *fleet) shownName() string {
+	if f.name == auth.DefaultFleet {
+		return ""
+	}
+	return f.name
 }
 
 // fleet returns the named fleet, creating it if necessary. The error is a
@@ -86,7 +94,7 @@ func (s *Surface) fleet(name string) (*fleet, error) {
 	if most := s.cfg.Auth.MaxFleets(); s.placesTaken(name) >= most {
 		return nil, fmt.Errorf("relay would hold more than %d fleets (max_fleets in SLUICE_ACCESS)", most)
 	}
-	return s.fleets.addLocked(name, s.buffersFor(name)), nil
+	return s.addLocked(name, s.buffersFor(name)), nil
 }
 
 // storedFleet is fleet without the limit, for events that the history has
@@ -100,7 +108,7 @@ func (s *Surface) storedFleet(name string) *fleet {
 	if f := s.fleets.find(name); f != nil {
 		return f
 	}
-	return s.fleets.addLocked(name, s.buffersFor(name))
+	return s.addLocked(name, s.buffersFor(name))
 }
 
 // placesTaken returns how many places a new fleet cannot have. The fleets that
@@ -161,4 +169,13 @@ func (s *Surface) Buffered() (sessions int, events, bytes int64) {
 		bytes += f.buffers.Bytes()
 	}
 	return sessions, events, bytes
+}
+
+// SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
+func (s *Surface) SummaryBytes() int64 { return s.fleets.summaries.bytes() }
+
+// knows reports whether the fleet has a summary or a buffer of a session.
+func (f *fleet) knows(name string) bool {
+	_, ok := f.summaries.extentOf(name)
+	return ok || f.buffers.Knows(name)
 }

@@ -6,7 +6,6 @@ import (
 	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // heardFor is how long an event shows that its source is alive: three of the
@@ -33,18 +32,6 @@ func (em *emitter) bytes() int64 {
 func sourceOf(ev *aep.Event) string {
 	source := ev.Source()
 	return source[:min(len(source), maxFactBytes)]
-}
-
-// storedAt returns when an entry was stored, in Unix milliseconds. Without a history
-// it may be a second early, because reading the clock would slow ingest.
-func (s *Surface) storedAt(e *stream.Entry) int64 {
-	if stored, ok := e.Event.(*storedEvent); ok && stored.after.Time != 0 {
-		return stored.after.Time
-	}
-	if millis := s.times.now.Load(); millis != 0 {
-		return millis
-	}
-	return time.Now().UnixMilli()
 }
 
 // hear notes an event that belongs to no session, such as a heartbeat.

@@ -134,3 +134,27 @@ func (s *Surface) resumeWaiting(w *worker) {
 		w.Loop().Schedule(&w.retry, w.Loop().Now().Add(roomRetry))
 	}
 }
+
+// storedAt returns when an entry was stored, in Unix milliseconds. Without a history
+// it may be a second early, because reading the clock would slow ingest.
+func (s *Surface) storedAt(e *stream.Entry) int64 {
+	if stored, ok := e.Event.(*storedEvent); ok && stored.after.Time != 0 {
+		return stored.after.Time
+	}
+	if millis := s.times.now.Load(); millis != 0 {
+		return millis
+	}
+	return time.Now().UnixMilli()
+}
+
+// summarize adds a new entry to its session's summary. It precedes the entry's
+// append, so the summaries have all that is before a cursor, and a deletion that
+// removes the entry from its buffer finds it here too.
+func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
+	w := write{event: ev, pos: s.cfg.Events.Next(), millis: s.storedAt(e)}
+	if stored, ok := e.Event.(*storedEvent); ok {
+		w.stored = placeOf(stored.after)
+	}
+	w.knownID = originOf(e.Session).countsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID())
+	f.summaries.add(w)
+}

@@ -118,10 +118,7 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 					r.evict()
 				}
 				if random.IntN(60) == 0 { // as at the bound
-					f := r.surface.storedFleet("blue")
-					r.surface.summaryBudget.used.Add(1 << 40)
-					r.surface.shrinkSummaries(f, 0)
-					r.surface.summaryBudget.used.Add(-1 << 40)
+					r.crowdOutSummary()
 				}
 			}
 			slices.Sort(want)
@@ -129,6 +126,18 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 				t.Errorf("seed %d: got %v, want %v", seed, got, want)
 			}
 		})
+	}
+}
+
+// crowdOutSummary fills the memory for summaries until that of session s is dropped.
+func (r pagingRig) crowdOutSummary() {
+	table, at := r.surface.storedFleet("blue").summaries, placeOf(r.surface.store.head())
+	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
+	r.surface.fleets.summaries.setHistoryBytes(0)
+	for i := 0; table.highestSeq("s") > 0; i++ {
+		name := fmt.Sprint("crowd", i)
+		table.add(write{event: parsed(r.t, ofSession(name, question)), stored: at})
+		defer table.delete(name)
 	}
 }
 
@@ -158,8 +167,8 @@ func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
 		for seq := range indexSampling {
 			r.store(typed(seq, "progress.status", ""))
 		}
-		budget, index := &r.surface.summaryBudget, r.surface.store.(journalStore).j.IndexBytes()
-		if got, want := budget.limit()+index, budget.historyBytes.Load()/16; index == 0 || got != want {
+		budget, index := r.surface.fleets.summaries, r.surface.store.(journalStore).j.IndexBytes()
+		if got, want := budget.limit()+index, int64(1<<30)/16; index == 0 || got != want {
 			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
 		}
 	})

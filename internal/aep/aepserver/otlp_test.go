@@ -1,6 +1,7 @@
 package aepserver
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -49,14 +50,15 @@ func (r *rig) export(name string, spans ...string) {
 // wantTokens checks the total of a session's row.
 func (r *rig) wantTokens(fleet, session string, want int64) {
 	r.t.Helper()
-	var got int64
-	if f := r.surface.fleets.find(fleet); f != nil {
-		f.summaries.mu.Lock()
-		defer f.summaries.mu.Unlock()
-		if m := f.summaries.byName[session+aep.ReportedSuffix]; m != nil && m.ledger != nil {
-			got = m.ledger.amounts[0]
+	var row struct {
+		Usage struct {
+			InputTokens int64 `json:"input_tokens"`
 		}
 	}
+	if f := r.surface.fleets.find(fleet); f != nil {
+		_ = json.Unmarshal([]byte(frameOf(r.surface, f, session+aep.ReportedSuffix, aep.NoCeiling)), &row)
+	}
+	got := row.Usage.InputTokens
 	if got != want {
 		r.t.Errorf("session %s of fleet %s has %d tokens, want %d", session, fleet, got, want)
 	}

@@ -28,7 +28,7 @@ func reportedKey(session, id string) uint64 {
 
 // add does nothing for other sessions.
 func (t *reportedIDs) add(session, id string) {
-	if !aep.OnlyReports(session) {
+	if !originOf(session).countsByID() {
 		return
 	}
 	t.mu.Lock()
@@ -64,7 +64,7 @@ func (f *fleet) holdsReported(session, source, id string) bool {
 // numberedTwice reports whether ev is a record that is held under another seq, because
 // two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.
 func (f *fleet) numberedTwice(ev *aep.Event) bool {
-	if !aep.OnlyReports(ev.Session()) || !f.holdsReported(ev.Session(), ev.Source(), ev.ID()) {
+	if !originOf(ev.Session()).countsByID() || !f.holdsReported(ev.Session(), ev.Source(), ev.ID()) {
 		return false
 	}
 	held := f.buffers.Entry(ev.Session(), positionOf(ev))

@@ -130,12 +130,7 @@ func (f *fleet) highestSeq(name string) (seq int64) {
 		seq = positionOf(ev).Seq
 		return true
 	})
-	f.summaries.mu.Lock()
-	defer f.summaries.mu.Unlock()
-	if m := f.summaries.byName[name]; m != nil {
-		seq = max(seq, m.highest().Seq)
-	}
-	return seq
+	return max(seq, f.summaries.highestSeq(name))
 }
 
 func (e *export) admit(events []*aep.Event) *exportRefusal {

@@ -7,8 +7,21 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// This file has what sets apart the summary of a session that only reports
-// (aep.OnlyReports).
+// origin says who numbers a session's events: its agent, or the relay, for a session
+// that only reports through OpenTelemetry (R1240). Its methods name all that follows
+// from that outside this package.
+type origin struct{ reports bool }
+
+func originOf(session string) origin { return origin{aep.OnlyReports(session)} }
+
+// skipsSeq reports whether seq is a clock, so that a skip is no loss, and no agent resends.
+func (o origin) skipsSeq() bool { return o.reports }
+
+// countsByID reports whether an event's id tells a resend, and not its position (R1242).
+func (o origin) countsByID() bool { return o.reports }
+
+// takesCommands reports whether a claim on the session can be steered.
+func (o origin) takesCommands() bool { return !o.reports }
 
 const (
 	// reportsFor is how long such a session counts as heard from. It has no
@@ -22,21 +35,22 @@ const (
 // occurrenceOf orders a session's events for its activity. Spans are numbered when
 // they end, so in a session that only reports the time in microseconds takes the
 // epoch's place (R1243).
-func occurrenceOf(ev *aep.Event) (at stream.Sequence, timed bool) {
-	if at = positionOf(ev); !aep.OnlyReports(ev.Session()) {
-		return at, false
+func (a *activity) occurrenceOf(ev *aep.Event) stream.Sequence {
+	at := positionOf(ev)
+	if !a.origin.reports {
+		return at
 	}
 	at.Epoch = at.Seq // the relay's clock
 	if t, ok := ev.Time(); ok {
 		at.Epoch = max(t.UnixMicro(), 0)
 	}
-	return at, true
+	return at
 }
 
 // worksOn reports whether a session that only reports has an event after its last
 // run. That belongs to a run whose span has not come yet. a.work is not nil.
 func (a *activity) worksOn() bool {
-	return a.work.timed && a.latest.Epoch-a.work.runEnded.Epoch > spanSlack.Microseconds()
+	return a.origin.reports && a.latest.Epoch-a.work.runEnded.Epoch > spanSlack.Microseconds()
 }
 
 // seeReport is see for a session that only reports, which has one range. Two nodes may
@@ -57,12 +71,12 @@ func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
 
 // lapsed reports whether a session only reports, and has been silent for too long.
 func (m *summary) lapsed(now int64) bool {
-	return now-m.millis >= reportsFor.Milliseconds() && aep.OnlyReports(m.name)
+	return now-m.millis >= reportsFor.Milliseconds() && m.origin.reports
 }
 
 // heard implements R1102 and R1244.
 func (m *summary) heard(now int64) bool {
-	if aep.OnlyReports(m.name) { // its source may be that of many others
+	if m.origin.reports { // its source may be that of many others
 		return !m.lapsed(now)
 	}
 	return m.emitter.heard(now)
@@ -80,7 +94,11 @@ func (m *summary) stateAt(now int64) (state string, since int64) {
 func (m *summary) contentAt(now int64) content {
 	c := m.content()
 	state, since := m.stateAt(now)
-	if c.agent, c.state, c.since, c.heard = m.agent, state, since/1000, m.heard(now); m.lapsed(now) {
+	c.agent = m.agent
+	c.state = state
+	c.since = since / 1000
+	c.heard = m.heard(now)
+	if m.lapsed(now) {
 		c.run, c.tool = "", ""
 	}
 	return c
@@ -92,5 +110,5 @@ func (t *summaries) beganBefore(name string, filter *aep.Filter, at stream.Seque
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[name]
-	return m != nil && aep.OnlyReports(name) && filter.MatchCommon(name, m.common) && m.seen[0].from.Less(at)
+	return m != nil && m.origin.reports && filter.MatchCommon(name, m.common) && m.seen[0].from.Less(at)
 }

@@ -35,7 +35,7 @@ func TestReportedUsageCountsOnceForEachID(t *testing.T) {
 	r := newRowRig(t)
 	r.write(reportedTokens("a", 1000, 1))
 	size := r.surface.SummaryBytes()
-	for i := range 2 * maxSeenRanges {
+	for i := range 2 * ruleMaxSeenRanges {
 		r.write(reportedTokens(fmt.Sprint(i), 2000+100*i, 0))
 	}
 	if grown := r.surface.SummaryBytes() - size; grown != 0 {
@@ -46,9 +46,7 @@ func TestReportedUsageCountsOnceForEachID(t *testing.T) {
 	r.wantReported(`"input_tokens":1111}`)
 	r.write(reportedTokens("b", 2050, 10), reportedTokens("c", 99_000, 100), reportedTokens("d", 800, 1000))
 	r.wantReported(`"input_tokens":1111}`)
-	if d, _ := r.f.summaries.digest("s.otel", new(aep.Filter)); d.events != 4+2*maxSeenRanges {
-		t.Errorf("the summary counts %d events", d.events)
-	}
+	r.get("/sessions?since=1d", fmt.Sprintf(`"events":%d,`, 4+2*ruleMaxSeenRanges))
 	r.get("/sessions?filter="+url.QueryEscape(`{"id":["a","d"]}`), `"input_tokens":1001}`)
 }
 
@@ -83,14 +81,14 @@ func TestReportedSessionLapses(t *testing.T) {
 		r := newRowRig(t)
 		r.surface.noteChanges(true)
 		r.write(reported("a", 100, "tool.requested", 0, `,"data":{"tool":{"name":"Bash"}}`), typed(0, "run.started", ""))
-		time.Sleep(reportsFor - time.Second)
+		time.Sleep(ruleReportsFor - time.Second)
 		r.write(typed(1, "progress.status", "")) // of the same source
 		r.wantChanges(true, "s", "s.otel")
 		r.wantReported(`"state":"active"`, `"heard":true`, `"tool":"Bash"`)
 		time.Sleep(time.Second)
 		r.wantChanges(true, "s.otel")
 		r.wantReported(`"state":"idle"`, `"since":"2000-01-01T00:10:00Z","heard":false`, `!"tool":"Bash"`)
-		time.Sleep(reportsFor)
+		time.Sleep(ruleReportsFor)
 		r.want(`"state":"active"`)
 		r.write(reportedTokens("b", 200, 1))
 		r.wantReported(`"state":"active"`, `"since":"2000-01-01T00:20:00Z","heard":true`)

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -84,7 +83,7 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 // Emitters count from 0 or 1. With a history, the claim may have been made on
 // another node or before this start.
 func (s *Surface) mayBeResent(f *fleet, r *fanout.Resume, p stream.Pos) bool {
-	if aep.OnlyReports(r.Last.Session) { // the relay is its emitter
+	if originOf(r.Last.Session).skipsSeq() { // the relay is its emitter
 		return false
 	}
 	_, claimants := f.claims.target(r.Last.Session)

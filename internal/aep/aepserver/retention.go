@@ -83,6 +83,13 @@ func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, 
 	}
 }
 
+func (s *Surface) warnOfForgottenQuestions(f *fleet, shareBytes int64) {
+	if _, ok := f.lines.questions.Allow(time.Now()); ok {
+		s.cfg.Log.Warn("open questions fill the memory for summaries, forgetting the oldest; end the sessions that nobody answers",
+			"limit", shareBytes, "fleet", f.name)
+	}
+}
+
 // typicalEventBytes is what an event of 600 bytes counts in a buffer.
 const typicalEventBytes = 1000
 

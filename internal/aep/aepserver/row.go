@@ -8,17 +8,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// rowKey names a session.
-type rowKey struct {
-	fleet   *fleet
-	session string
-}
-
-// row is what a watcher sees of a session (R1100). It is a value that never changes
+// summaryRow is what a watcher sees of a session (R1100). It is a value that never changes
 // and shares nothing that does. Two rows with equal content have the same text.
-type row struct {
-	rowKey
-	common aep.Common // decides which grants see the row
+type summaryRow struct {
+	session, fleetName string
+	common             aep.Common // decides which grants see the row
 	content
 }
 
@@ -40,14 +34,14 @@ type content struct {
 
 // within reports whether a grant's filter, which may be nil, matches all of the
 // session's events (R846).
-func (r *row) within(filter *aep.Filter) bool {
+func (r *summaryRow) within(filter *aep.Filter) bool {
 	return filter == nil || filter.MatchCommon(r.session, r.common)
 }
 
 // appendFrame appends the row's frame as a reader with this ceiling gets it.
-func (r *row) appendFrame(b []byte, ceiling aep.Ceiling) []byte {
+func (r *summaryRow) appendFrame(b []byte, ceiling aep.Ceiling) []byte {
 	b = jsontext.AppendQuoted(append(b, `{"type":"row","session":`...), r.session)
-	b = appendText(append(b, fleetText(r.fleet)...), "agent", r.agent)
+	b = appendText(appendText(b, "fleet", r.fleetName), "agent", r.agent)
 	b = r.appendPresence(appendText(b, "state", r.state))
 	b = r.appendDetails(appendFlag(b, "connected", r.connected), ceiling)
 	if r.open > 0 {
@@ -55,6 +49,46 @@ func (r *row) appendFrame(b []byte, ceiling aep.Ceiling) []byte {
 	}
 	return append(b, '}')
 }
+
+// removalText returns the message of R1124.
+func (r *summaryRow) removalText() []byte {
+	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), r.session)
+	return append(appendText(b, "fleet", r.fleetName), '}')
+}
+
+// values returns what a filter of rows tests.
+func (r *summaryRow) values() aep.RowValues {
+	return aep.RowValues{r.state, r.agent, r.project, r.host, r.person}
+}
+
+// waits reports whether the row has an open question.
+func (r *summaryRow) waits() bool { return r.open > 0 }
+
+// asksAs reports whether two rows have the same open questions.
+func (r *summaryRow) asksAs(o *summaryRow) bool {
+	return r.open == o.open && r.questions == o.questions
+}
+
+// selectedAs reports whether every watch that selects one of two rows selects both.
+func (r *summaryRow) selectedAs(o *summaryRow) bool {
+	return r.values() == o.values() && r.common == o.common
+}
+
+// row returns a session's row without its claim, and false if it has none.
+func (t *summaries) row(name string) (_ summaryRow, ok bool) {
+	now := time.Now().UnixMilli()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	if m == nil || !m.hasRow {
+		return summaryRow{}, false
+	}
+	return summaryRow{m.name, t.fleet, m.common, m.contentAt(now)}, true
+}
+
+// rowNames lists the sessions with a row: those with a question, then the others, then
+// the ended ones, each with the most recently written first.
+func (t *summaries) rowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
 
 // The following methods append members, each after a comma.
 
@@ -114,33 +148,8 @@ func appendFlag(b []byte, name string, set bool) []byte {
 // setClaim completes what a summary says.
 func (c *content) setClaim(cl claim) { c.claim, c.heard = cl, c.heard || cl.connected }
 
-// rowOf returns a session's row, and false if it has none. Off the loops.
-func (s *Surface) rowOf(key rowKey) (r row, ok bool) {
-	t := &key.fleet.summaries
-	t.mu.Lock()
-	if m := t.byName[key.session]; m != nil && m.hasRow {
-		r, ok = m.row(key.fleet, time.Now().UnixMilli()), true
-	}
-	t.mu.Unlock()
-	if ok {
-		r.setClaim(s.claimOn(r.rowKey))
-	}
-	return r, ok
-}
-
-// rowsOf returns a fleet's rows: those with a question, then the others, then the
-// ended ones, each with the most recently written first. Off the loops.
-func (s *Surface) rowsOf(f *fleet) (rows []row) {
-	// One lock for each row, so that ingest never waits for the whole list.
-	for _, name := range f.summaries.sweep(time.Now().UnixMilli(), true) {
-		if r, ok := s.rowOf(rowKey{f, name}); ok {
-			rows = append(rows, r)
-		}
-	}
-	return rows
-}
-
-// row returns all but the claim.
-func (m *summary) row(f *fleet, now int64) row {
-	return row{rowKey{f, m.name}, m.common, m.contentAt(now)}
+// claim is what a row says about the sockets that claim its session.
+type claim struct {
+	connected bool
+	commands  string // a JSON array, or "" for none
 }

@@ -9,12 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// claim is what a row says about the sockets that claim its session.
-type claim struct {
-	connected bool
-	commands  string // a JSON array, or "" for none
-}
-
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
 func (f *fleet) localClaim(session string) (c claim) {
 	var hello *aep.Hello
@@ -24,17 +18,19 @@ func (f *fleet) localClaim(session string) (c claim) {
 		}
 		return hello == nil
 	})
-	if hello != nil && !aep.OnlyReports(session) {
+	if hello != nil && originOf(session).takesCommands() {
 		c.commands = commandsText(hello.Accepts)
 	}
 	return c
 }
 
-// commandsText returns as many of the commands among types as fit in maxFactBytes.
+const maxCommandsBytes = 1024
+
+// commandsText returns as many of the commands among types as fit in maxCommandsBytes.
 func commandsText(types []string) string {
 	b := make([]byte, 0, 256)
 	for _, typ := range types {
-		if aep.ClassOf(typ) == aep.ClassCommand && len(b)+len(typ) < maxFactBytes {
+		if aep.ClassOf(typ) == aep.ClassCommand && len(b)+len(typ) < maxCommandsBytes {
 			b = jsontext.AppendQuoted(append(b, ','), typ)
 		}
 	}

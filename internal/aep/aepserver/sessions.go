@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -25,17 +24,9 @@ type listing struct {
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
 }
 
-// text adds what changes without an event. A reader who may not have the summary
-// learns only whether the session is claimed (R1109).
+// text adds what changes without an event.
 func (l listing) text(filter *aep.Filter, remote remoteClaims) []byte {
-	b := append(append(make([]byte, 0, len(l.summary)+256), '{'), l.summary...)
-	c, stored := l.fleet.summaries.presence(l.Name, filter)
-	c.setClaim(l.fleet.claim(l.Name, remote))
-	b = strconv.AppendBool(append(b, `,"connected":`...), c.connected)
-	if b = append(b, fleetText(l.fleet)...); stored {
-		b = c.appendPresence(b)
-	}
-	return append(b, '}')
+	return l.fleet.summaries.listed(l.Name, l.summary, filter, l.fleet.claim(l.Name, remote))
 }
 
 // sessions implements GET /sessions (R57, R842).
@@ -72,7 +63,8 @@ type lister struct {
 	query
 	s           *Surface
 	known, read map[session.Info]listing
-	entries     []*stream.Entry
+	entries     []*stream.Entry // scratch, as is events
+	events      []*aep.Event
 }
 
 func (s *Surface) newLister(ln *lane, q query) *lister {
@@ -84,8 +76,7 @@ func (s *Surface) newLister(ln *lane, q query) *lister {
 	return r
 }
 
-// describe completes a listing. The state and the questions are the summary's if
-// the reader may have it, because the buffer may have lost what decides them (R844).
+// describe completes a listing.
 func (r *lister) describe(l listing) listing {
 	if cached, ok := r.known[l.Info]; ok {
 		r.read[l.Info] = cached
@@ -96,24 +87,13 @@ func (r *lister) describe(l listing) listing {
 		e := slices.MaxFunc(r.entries, func(a, b *stream.Entry) int { return cmp.Compare(a.Pos(), b.Pos()) })
 		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.cursorOf(e)
 	}
-	d, stored := l.fleet.summaries.digest(l.Name, r.filter)
-	switch {
-	case len(r.entries) > 0:
-		last := r.entries[len(r.entries)-1]
-		if !stored {
-			d = digestOf(r.entries)
-		} else if d.open == 0 && d.events < len(r.entries) {
-			whole := d
-			d = digestOf(r.entries)
-			d.facts, d.usage = whole.facts, whole.usage
-		}
-		d.agent, d.events, d.position = listedAgent(eventOf(last)), len(r.entries), last.Sequence
-		l.summary = d.text(eventOf(last), r.ceiling)
-	case d.open > 0:
-		d.events = 0
-		l.summary = d.text(d.lastQuestion(), r.ceiling)
+	r.events = r.events[:0]
+	for _, e := range r.entries {
+		r.events = append(r.events, eventOf(e))
 	}
-	if mayLapse := d.heard && aep.OnlyReports(l.Name); l.Events > 0 && !mayLapse {
+	var lasting bool
+	l.summary, lasting = l.fleet.summaries.describe(l.Name, r.events, r.filter, r.ceiling)
+	if l.Events > 0 && lasting {
 		r.read[l.Info] = l
 	}
 	return l
@@ -124,7 +104,7 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 	var list []listing
 	for _, f := range r.fleets {
 		waiting := map[string]stream.Pos{}
-		f.summaries.each(r.filter, true, func(m *summary) { waiting[m.name] = m.pos })
+		f.summaries.each(r.filter, true, func(m lastWrite) { waiting[m.session] = m.pos })
 		for _, info := range f.buffers.List() {
 			list = append(list, listing{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
@@ -213,10 +193,11 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 	for _, info := range f.buffers.List() {
 		unlisted[info.Name] = info
 	}
-	forgottenBatch, forgottenMillis := f.summaries.each(r.filter, false, func(m *summary) {
-		_, buffered := unlisted[m.name]
-		if delete(unlisted, m.name); isRecent(m.written.batch, m.millis) && (m.written.batch >= firstBatch || buffered || m.waits()) {
-			add(listing{Info: session.Info{Name: m.name}, fleet: f, written: history.Cursor{Batch: m.written.batch, Index: m.written.index}})
+	forgottenBatch, forgottenMillis := f.summaries.each(r.filter, false, func(m lastWrite) {
+		_, buffered := unlisted[m.session]
+		delete(unlisted, m.session)
+		if isRecent(m.at.batch, m.millis) && (m.at.batch >= firstBatch || buffered || m.waits) {
+			add(listing{Info: session.Info{Name: m.session}, fleet: f, written: history.Cursor{Batch: m.at.batch, Index: m.at.index}})
 		}
 	})
 	for _, info := range unlisted {
@@ -247,5 +228,5 @@ func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte,
 	if last != nil && !q.filter.Match(last) { // it may be older than the summary
 		last = nil
 	}
-	return d.text(cmp.Or(last, d.lastQuestion()), q.ceiling), err
+	return d.text(last, q.ceiling), err
 }

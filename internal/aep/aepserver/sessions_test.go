@@ -133,12 +133,12 @@ func TestLastEventsContinueWithoutGap(t *testing.T) {
 // Covers R60.
 func TestSessionQueriesAreBounded(t *testing.T) {
 	r := newQueryRig(t)
-	for seq := range maxListedQuestions + 1 {
+	for seq := range ruleMaxListedQuestions + 1 {
 		r.post(typed(seq, "attention.requested", ""))
 	}
-	r.post(notice(20, maxListedEventBytes))
+	r.post(notice(20, ruleMaxListedEventBytes))
 	r.get("/sessions", `"open_questions":11,"questions":[`+typed(1, "attention.requested", ""), `"capture":"none"`)
-	r.post(typed(21, "progress.status", `,"pad":"`+strings.Repeat("x", maxListedEventBytes)+`"`))
+	r.post(typed(21, "progress.status", `,"pad":"`+strings.Repeat("x", ruleMaxListedEventBytes)+`"`))
 	r.get("/sessions", `"last_event":null`)
 	if p := (page{limit: 5}); !p.add(make([]byte, maxQueryBytes+1)) || p.add([]byte("1")) || !p.more {
 		t.Error("a page must take a large first element and then stop")

@@ -50,6 +50,10 @@ type summary struct {
 	extent
 }
 
+func newSummary(session string) *summary {
+	return &summary{name: strings.Clone(session), story: story{activity: newActivity(session)}}
+}
+
 // place is the part of a cursor that orders events.
 type place struct {
 	batch uint64
@@ -90,14 +94,16 @@ func (m *summary) add(ev *aep.Event, at place, knownID bool) (latest bool) {
 	} else {
 		m.common = m.common.With(ev)
 	}
-	if latest = m.events == 0 || m.highest().Less(position); latest {
-		if m.last = at; m.agent != ev.Agent() {
+	latest = m.events == 0 || m.highest().Less(position)
+	if latest {
+		m.last = at
+		if m.agent != ev.Agent() {
 			m.agent = strings.Clone(listedAgent(ev))
 		}
 	} else {
 		m.noteLate(at.batch)
 	}
-	if !aep.OnlyReports(m.name) {
+	if !m.origin.reports {
 		m.story.add(ev, m.see(position), latest)
 	} else if !m.seeReport(position, knownID) {
 		m.story.add(ev, false, latest)

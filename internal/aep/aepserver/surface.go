@@ -45,23 +45,22 @@ type Config struct {
 // read by any goroutine.
 type Surface struct {
 	// Immutable after construction.
-	cfg           Config
-	refusalLines  *refusalLimits
-	store         store
-	progress      chan struct{} // wakes a sink that waits for the loops
-	parkedBodies  *serve.Budget
-	workers       []*worker
-	waker         *fanout.Waker
-	fleets        fleets
-	sockets       registry
-	retention     retention
-	queries       queries
-	exports       exports
-	summaryBudget summaryBudget
-	routing       routing
-	watches       watches
-	applied       applied
-	times         times // without a history
+	cfg          Config
+	refusalLines *refusalLimits
+	store        store
+	progress     chan struct{} // wakes a sink that waits for the loops
+	parkedBodies *serve.Budget
+	workers      []*worker
+	waker        *fanout.Waker
+	fleets       fleets
+	sockets      registry
+	retention    retention
+	queries      queries
+	exports      exports
+	routing      routing
+	watches      watches
+	applied      applied
+	times        times // without a history
 
 	// Atomic.
 	boot       atomic.Pointer[bootTexts]
@@ -128,8 +127,8 @@ func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.store = memoryStore{s}
-	s.fleets.signals.urgent = make(chan struct{}, 1)
-	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
+	s.fleets.summaries = newSummarySet()
+	s.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
 	s.watches.wake = make(chan struct{}, 1)

@@ -139,3 +139,8 @@ func unwrap(e stream.Event) (*aep.Event, fleetKey) {
 	}
 	return nil, defaultFleetKey
 }
+
+func eventOf(e *stream.Entry) *aep.Event {
+	ev, _ := unwrap(e.Event)
+	return ev
+}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -100,16 +99,6 @@ func appendMessage(dst []byte, wire int, json []byte) []byte {
 		return http1.AppendChunk(dst, sse.AppendEvent(nil, "", json, nil))
 	}
 	return sse.AppendEvent(dst, "", json, nil)
-}
-
-// removalFrame returns the WebSocket frame of R1124.
-func (k rowKey) removalFrame() []byte {
-	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), k.session)
-	return text(append(append(b, fleetText(k.fleet)...), '}'))
-}
-
-func (r *row) values() aep.RowValues {
-	return aep.RowValues{r.state, r.agent, r.project, r.host, r.person}
 }
 
 // rowSelector selects the changes that a watch gets. It implements fanout.Selector.

@@ -24,7 +24,7 @@ type sentRow struct {
 // update applies the changes of some sessions, and appends their entries.
 func (t *rowTable) update(list []*stream.Entry, s *Surface, f *fleet, names []string, urgent bool) []*stream.Entry {
 	for _, name := range names {
-		if r, ok := s.rowOf(rowKey{f, name}); ok {
+		if r, ok := s.rowOf(f, name); ok {
 			list = t.put(list, r, urgent)
 		} else {
 			list = t.remove(list, name, urgent)
@@ -56,7 +56,8 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 	change := &rowChange{from: from.row, to: to.row}
 	for level := len(ceilings) - 1; level >= 0; level-- { // asReceived last
 		t.text = to.appendFrame(t.text[:0], ceilings[level])
-		if to.texts[level] = maphash.Bytes(keySeeds[0], t.text); to.texts[level] == from.texts[level] {
+		to.texts[level] = maphash.Bytes(keySeeds[0], t.text)
+		if to.texts[level] == from.texts[level] {
 			change.same |= 1 << level
 		}
 	}
@@ -64,13 +65,13 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 	to.entry = stream.NewEntry(&rowChange{to: to.row}, frame)
 	t.rows[to.session], t.snapshot = to, nil
 	if from.row == nil {
-		return append(list, change.entry(frame, urgent || to.open > 0))
+		return append(list, change.entry(frame, urgent || to.waits()))
 	}
-	urgent = urgent || from.open != to.open || from.questions != to.questions
-	moved := from.values() != to.values() || from.common != to.common
+	urgent = urgent || !from.asksAs(&to.summaryRow)
+	moved := !from.selectedAs(&to.summaryRow)
 	if moved {
 		removal := &rowChange{from: from.row, to: to.row, removal: true}
-		list = append(list, removal.entry(to.removalFrame(), urgent))
+		list = append(list, removal.entry(text(to.removalText()), urgent))
 	}
 	if moved || from.texts != to.texts {
 		list = append(list, change.entry(frame, urgent))
@@ -85,7 +86,7 @@ func (t *rowTable) remove(list []*stream.Entry, name string, urgent bool) []*str
 	}
 	delete(t.rows, name)
 	t.snapshot = nil
-	return append(list, (&rowChange{from: from, removal: true}).entry(from.removalFrame(), urgent || from.open > 0))
+	return append(list, (&rowChange{from: from, removal: true}).entry(text(from.removalText()), urgent || from.waits()))
 }
 
 // current returns the table's snapshot, the same one until the table changes.

@@ -16,6 +16,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
+// The limits of summaries, as the rules state them.
+const (
+	ruleMaxFactBytes, ruleMaxKeptCallBytes, ruleMaxCountedRuns = 1024, 2 << 10, 16
+	ruleEndedRowFor, ruleSilentRowFor, ruleMaxEndedRows        = time.Hour, 24 * time.Hour, 1000
+	ruleMaxSeenRanges, ruleReportsFor, ruleMinSummaryBytes     = 32, 10 * time.Minute, 8 << 20
+	ruleMaxListedQuestions, ruleMaxListedEventBytes            = 10, 16 << 10
+)
+
 // rowRig writes to the default fleet and reads its rows.
 type rowRig struct {
 	queryRig
@@ -36,7 +44,7 @@ func (r rowRig) write(events ...string) {
 
 // frameOf returns a session's row as text, or "" if it has none.
 func frameOf(s *Surface, f *fleet, session string, ceiling aep.Ceiling) string {
-	r, ok := s.rowOf(rowKey{f, session})
+	r, ok := s.rowOf(f, session)
 	if !ok {
 		return ""
 	}
@@ -75,7 +83,7 @@ func (r rowRig) want(parts ...string) {
 
 func (r rowRig) wantChanges(tick bool, want ...string) {
 	r.t.Helper()
-	names, all := r.surface.takeChanges(r.f, tick)
+	names, all := r.f.summaries.takeChanges(tick)
 	if slices.Sort(names); all || !slices.Equal(names, want) {
 		r.t.Errorf("changed: %q (all: %t), want %q", names, all, want)
 	}
@@ -107,8 +115,8 @@ func TestRowHasItsMembers(t *testing.T) {
 		question := typed(3, "attention.requested", `,"sluiceproject":"till"`)
 		r.write(question, typed(2, "session.started", `,"sluiceproject":"late","data":{"label":"late"}`))
 		r.want(`"state":"waiting","since":"2000-01-01T00:01:00Z"`, `"project":"till"`, "!late", `"open_questions":1,"questions":[`+question+`]}`)
-		r.write(typed(4, "session.started", `,"data":{"label":"`+strings.Repeat("é", maxFactBytes)+`","parent":{"session":"s"}}`))
-		r.want(`"label":"`+strings.Repeat("é", maxFactBytes/2)+`..."`, `"parent":"s0"`)
+		r.write(typed(4, "session.started", `,"data":{"label":"`+strings.Repeat("é", ruleMaxFactBytes)+`","parent":{"session":"s"}}`))
+		r.want(`"label":"`+strings.Repeat("é", ruleMaxFactBytes/2)+`..."`, `"parent":"s0"`)
 		wantParts(t, r.get(`/sessions?filter={"type":"session.started"}`), `"parent":"s0"`, `!"since"`, `!"heard"`)
 	})
 }
@@ -145,15 +153,10 @@ func TestRowNamesTheCurrentTool(t *testing.T) {
 	f(toolEvent(5, "tool.requested", "other", "Read"), "Read")
 	f(typed(6, "run.cancelled", `,"run":"other"`), "Task")
 	f(toolEvent(7, "tool.denied", "r", "Task"), "")
-	f(strings.Replace(toolEvent(8, "tool.requested", "r", "Write"), `"tool":`, `"args":"`+strings.Repeat("x", maxKeptCallBytes)+`","tool":`, 1), "Write")
+	f(strings.Replace(toolEvent(8, "tool.requested", "r", "Write"), `"tool":`, `"args":"`+strings.Repeat("x", ruleMaxKeptCallBytes)+`","tool":`, 1), "Write")
 	f(toolEvent(9, "tool.denied", "r", "Bash"), "Write")
 	f(toolEvent(10, "tool.completed", "r", "Write"), "")
-	for seq := range 2 * maxOpenTools {
-		r.write(toolEvent(11+seq, "tool.requested", "r", "Read"))
-	}
-	if n := len(r.f.summaries.byName["s"].work.tools); n != maxOpenTools {
-		t.Errorf("%d open calls", n)
-	}
+	f(toolEvent(11, "tool.requested", "r", "Read"), "Read")
 	f(typed(100, "session.ended", ""), "")
 }
 
@@ -180,13 +183,10 @@ func TestUsageCountsOnceInAnyOrder(t *testing.T) {
 // Covers R58, R1106.
 func TestUsageChangesNoStateAndIsBounded(t *testing.T) {
 	r := newRowRig(t)
-	for seq := range 2 * maxCountedRuns {
+	for seq := range 2 * ruleMaxCountedRuns {
 		r.write(usageEvent(seq, "run.finished", fmt.Sprintf(`,"run":"r%d"`, seq), 0, "0"))
 	}
 	r.want(`"state":"idle"`, `"usage":{"output_tokens":32}`)
-	if n := len(r.f.summaries.byName["s"].ledger.runs); n != maxCountedRuns {
-		t.Errorf("%d runs", n)
-	}
 	r.write(typed(40, "session.ended", ""), usageEvent(41, aep.TypeUsage, "", 5, "2"),
 		strings.Replace(usageEvent(42, aep.TypeUsage, "", 5, "300"), "USD", "JPY", 1))
 	r.want(`"state":"ended"`, `"usage":{"input_tokens":10,"output_tokens":34,"cost":2,"currency":"USD"}`)
@@ -257,9 +257,6 @@ func TestHeardFollowsEventsHeartbeatsAndClaims(t *testing.T) {
 		r.write(ofSession("sibling", typed(0, "session.started", "")))
 		after(80*time.Second, true, "sibling")
 		after(10*time.Second, false, "s", "sibling")
-		if n := len(r.f.summaries.emitters); n != 1 {
-			t.Errorf("%d sources are remembered", n)
-		}
 
 		agent := r.upgrade()
 		agent.say(helloAccepting("s", `"control.cancel","nonsense","x.acme.control.say"`))
@@ -292,19 +289,19 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 			}
 		}
 		r.write(sentBy("a", "waits", "attention.requested"), sentBy("a", "open", "session.started"), sentBy("a", "over", "session.ended"))
-		time.Sleep(endedRowFor - time.Second)
+		time.Sleep(ruleEndedRowFor - time.Second)
 		wantRows("waits", "open", "over")
 		r.surface.noteChanges(true)
 		time.Sleep(time.Second)
 		r.wantChanges(true, "over")
 		wantRows("waits", "open")
-		time.Sleep(silentRowFor)
+		time.Sleep(ruleSilentRowFor)
 		r.wantChanges(true, "open")
 		wantRows("waits")
-		for i := range maxEndedRows + 1 {
+		for i := range ruleMaxEndedRows + 1 {
 			r.write(sentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.surface.rowsOf(r.f); len(rows) != 1+maxEndedRows || rows[maxEndedRows].session != "1" {
+		if rows := r.surface.rowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].session != "1" {
 			t.Errorf("%d rows", len(rows))
 		}
 	})
@@ -316,40 +313,22 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r.wantChanges(true)
 	r.surface.noteChanges(true)
 	r.write(sentBy("a", "routine", "session.started"))
-	if r.wantChanges(false); len(r.surface.urgentChanges()) != 0 {
+	if r.wantChanges(false); len(r.surface.fleets.summaries.urgentChanges()) != 0 {
 		t.Error("a routine event is urgent")
 	}
 	r.write(typed(1, "attention.resolved", `,"subject":"e0"`))
-	if r.wantChanges(false, "s"); len(r.surface.urgentChanges()) != 1 {
+	if r.wantChanges(false, "s"); len(r.surface.fleets.summaries.urgentChanges()) != 1 {
 		t.Error("the end of a question is not urgent")
 	}
 	r.surface.dropSession(r.f, "s")
 	r.wantChanges(true, "routine", "s")
-	for i := range maxChanges + 1 {
-		r.f.summaries.noteLocked(&summary{name: fmt.Sprint(i)}, false)
-	}
-	if names, all := r.surface.takeChanges(r.f, true); !all || len(names) != maxChanges {
-		t.Errorf("%d changes, all: %t", len(names), all)
-	}
 }
 
-// Covers R845.
-func TestSummariesGiveBackWhatTheyTook(t *testing.T) {
-	r := newRowRig(t)
-	for _, name := range []string{"s", "t"} {
-		for i, text := range []string{
-			typed(0, "session.started", `,"sluiceperson":"ann","data":{"label":"L"}`), typed(1, "run.started", `,"run":"r"`),
-			toolEvent(2, "tool.requested", "r", "Bash"), usageEvent(3, aep.TypeUsage, `,"run":"r"`, 1, "1"),
-		} {
-			before := r.surface.SummaryBytes()
-			r.write(ofSession(name, strings.Replace(text, `"x"`, fmt.Sprintf(`"aep://h/%d"`, i/2), 1)))
-			if name == "s" && r.surface.SummaryBytes() <= before { // t shares its sources
-				t.Errorf("nothing is counted for %s", text)
-			}
-		}
+func parsed(t testing.TB, text string) *aep.Event {
+	t.Helper()
+	ev, err := parseRecord(new(aep.Scanner), &history.Record{Text: []byte(text)})
+	if err != nil {
+		t.Fatal(err)
 	}
-	r.surface.dropSession(r.f, "s")
-	if r.surface.dropSession(r.f, "t"); r.surface.SummaryBytes() != 0 || len(r.f.summaries.emitters) != 0 {
-		t.Errorf("%d bytes and %d sources are left", r.surface.SummaryBytes(), len(r.f.summaries.emitters))
-	}
+	return ev
 }

@@ -3,43 +3,19 @@ package aepserver
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-const (
-	// The history's index and the summaries together get 1/summaryShare of its size.
-	// For the demo's sessions they take about 1.7 % and 4.4 %.
-	summaryShare    = 16
-	minSummaryBytes = 8 << 20
-	// minFleetSummaryBytes is the least that a fleet's share can be.
-	minFleetSummaryBytes = 256 << 10
-)
-
-// summaryBudget is the memory of all fleets' summaries. A fleet may use what the
-// others leave, and is sure of an equal share (R845). Any goroutine.
-type summaryBudget struct {
-	historyBytes, indexBytes, used atomic.Int64
-	serial                         atomic.Uint32
-}
-
-func (b *summaryBudget) limit() int64 {
-	return max(b.historyBytes.Load()/summaryShare-b.indexBytes.Load(), minSummaryBytes)
-}
-
-func (b *summaryBudget) exceeded() bool { return b.used.Load() > b.limit() }
-
-// SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
-func (s *Surface) SummaryBytes() int64 { return s.summaryBudget.used.Load() }
-
 // summaries is the table of one fleet's summaries. Any goroutine.
 type summaries struct {
-	signals *rowSignals // immutable
+	// Immutable after construction.
+	set    *summarySet
+	fleet  string
+	forgot func(shareBytes int64)
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
@@ -97,36 +73,38 @@ func (t *summaries) oldestLocked() *summary {
 	return cmp.Or(t.quiet.oldest, t.ended.oldest, t.waiting.oldest)
 }
 
-// summarize adds a new entry to its session's summary. It precedes the entry's
-// append, so the summaries have all that is before a cursor, and a deletion that
-// removes the entry from its buffer finds it here too.
-func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
-	knownID := aep.OnlyReports(e.Session) && f.holdsReported(e.Session, ev.Source(), ev.ID())
-	if !f.summaries.add(&s.summaryBudget, e, ev, knownID, s.cfg.Events.Next(), s.storedAt(e)) || !s.summaryBudget.exceeded() {
-		return
-	}
-	all := s.fleets.all()
-	share := max(s.summaryBudget.limit()/int64(len(all)), minFleetSummaryBytes)
-	s.shrinkSummaries(f, share)
-	for i := 0; i < len(all) && s.summaryBudget.exceeded(); i++ {
-		s.shrinkSummaries(all[i], share)
+// write is an event on its way into the log.
+type write struct {
+	event *aep.Event
+	// stored is its place in the history, or zero without one.
+	stored  place
+	pos     stream.Pos // the live log's next position
+	millis  int64      // when it was stored
+	knownID bool       // the fleet has its id; see [origin.countsByID]
+}
+
+// add adds an event to its session's summary.
+func (t *summaries) add(w write) {
+	if t.apply(w) && t.set.exceeded() {
+		t.set.makeRoom(t)
 	}
 }
 
-// add reports whether the table has grown.
-func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, knownID bool, next stream.Pos, millis int64) (grown bool) {
-	at := place{batch: uint64(next)}
-	stored, durable := e.Event.(*storedEvent)
-	if durable {
-		at = placeOf(stored.after)
+// apply reports whether the table has grown.
+func (t *summaries) apply(w write) (grown bool) {
+	ev, at, millis := w.event, w.stored, w.millis
+	durable := at != place{}
+	if !durable {
+		at.batch = uint64(w.pos)
 	}
 	used := usageOf(ev)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m, state := t.byName[e.Session], ""
+	m, state := t.byName[ev.Session()], ""
 	if m == nil {
-		m = &summary{name: strings.Clone(e.Session), story: story{activity: newActivity()}, extent: extent{first: at.batch, forgotten: t.forgottenBatch}}
-		m.written.index = budget.serial.Add(1)
+		m = newSummary(ev.Session())
+		m.extent = extent{first: at.batch, forgotten: t.forgottenBatch}
+		m.written.index = t.set.serial.Add(1)
 		t.byName[m.name] = m
 	} else {
 		state, m.since = m.stateAt(millis)
@@ -136,69 +114,69 @@ func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, k
 		at.index = m.written.index // tells apart the sessions that two loops write at once
 	}
 	asked, events := len(m.questions()), m.events
-	growth := t.hearSessionLocked(m, ev, m.add(ev, at, knownID), millis)
+	growth := t.hearSessionLocked(m, ev, m.add(ev, at, w.knownID), millis)
 	if m.events > events {
 		m.count(ev, used)
 	}
-	m.pos, m.millis, m.hasRow, m.wasHeard = next, max(m.millis, millis), true, true
+	m.pos = w.pos
+	m.millis = max(m.millis, millis)
+	m.hasRow, m.wasHeard = true, true
 	if m.state() != state {
 		m.since = millis
 	}
 	t.listOf(m).push(m)
 	t.noteLocked(m, len(m.questions()) != asked)
 	size := m.bytes()
-	growth, m.size = growth+size-int64(m.size), int32(size)
+	growth += size - int64(m.size)
+	m.size = int32(size)
 	if growth != 0 {
 		t.bytes += growth
-		budget.used.Add(growth)
+		t.set.used.Add(growth)
 	}
 	return growth > 0
 }
 
-// shrinkSummaries drops the least recently written summaries of a fleet that is over
-// its share. Those with an open question go last.
-func (s *Surface) shrinkSummaries(f *fleet, share int64) {
-	t, questions := &f.summaries, 0
+// shrink drops the least recently written summaries while the table is over its share.
+// Those with an open question go last.
+func (t *summaries) shrink(share int64) {
+	questions := 0
 	t.mu.Lock()
-	for t.bytes > share && s.summaryBudget.exceeded() {
+	for t.bytes > share && t.set.exceeded() {
 		m := t.oldestLocked()
 		questions += len(m.questions())
-		t.forgottenBatch, t.forgottenMillis = max(t.forgottenBatch, m.written.batch), max(t.forgottenMillis, m.millis)
-		t.removeLocked(&s.summaryBudget, m)
+		t.forgottenBatch = max(t.forgottenBatch, m.written.batch)
+		t.forgottenMillis = max(t.forgottenMillis, m.millis)
+		t.removeLocked(m)
 	}
 	t.mu.Unlock()
-	if questions == 0 {
-		return
-	}
-	if _, ok := f.lines.questions.Allow(time.Now()); ok {
-		s.cfg.Log.Warn("open questions fill the memory for summaries, forgetting the oldest; end the sessions that nobody answers",
-			"limit", share, "fleet", f.name)
+	if questions > 0 {
+		t.forgot(share)
 	}
 }
 
-func (t *summaries) removeLocked(budget *summaryBudget, m *summary) {
+func (t *summaries) removeLocked(m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
 	freed := int64(m.size) + t.releaseLocked(m.emitter)
 	t.bytes -= freed
-	budget.used.Add(-freed)
+	t.set.used.Add(-freed)
 	if m.hasRow {
 		t.noteLocked(m, m.waits())
 	}
 }
 
-func (t *summaries) delete(budget *summaryBudget, name string) {
+func (t *summaries) delete(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if m := t.byName[name]; m != nil {
-		t.removeLocked(budget, m)
+		t.removeLocked(m)
 	}
 }
 
-func (t *summaries) clear(budget *summaryBudget) {
+func (t *summaries) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	budget.used.Add(-t.bytes)
+	t.set.used.Add(-t.bytes)
 	clear(t.byName)
 	clear(t.emitters)
 	t.waiting, t.ended, t.quiet = summaryList{}, summaryList{}, summaryList{}
@@ -242,23 +220,36 @@ func (t *summaries) presence(name string, filter *aep.Filter) (c content, ok boo
 	return content{since: since / 1000, heard: m.heard(now)}, true
 }
 
+// highestSeq returns the seq of a session's highest position, or 0.
+func (t *summaries) highestSeq(name string) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.byName[name]; m != nil {
+		return m.highest().Seq
+	}
+	return 0
+}
+
+// lastWrite describes the latest write to a summary.
+type lastWrite struct {
+	session string
+	at      place
+	pos     stream.Pos // in the live log, or a little earlier
+	millis  int64
+	waits   bool // the session has an open question
+}
+
 // each visits, under the lock, the summaries of which the filter matches all events.
 // It returns the batch and the time of the latest write that the table has forgotten.
-func (t *summaries) each(filter *aep.Filter, onlyWaiting bool, visit func(*summary)) (batch uint64, millis int64) {
+func (t *summaries) each(filter *aep.Filter, onlyWaiting bool, visit func(lastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, m := range []*summary{t.waiting.newest, t.quiet.newest, t.ended.newest} {
 		for ; m != nil && (m.waits() || !onlyWaiting); m = m.older {
 			if filter.MatchCommon(m.name, m.common) {
-				visit(m)
+				visit(lastWrite{m.name, m.written, m.pos, m.millis, m.waits()})
 			}
 		}
 	}
 	return t.forgottenBatch, t.forgottenMillis
-}
-
-// knows reports whether the fleet has a summary or a buffer of a session.
-func (f *fleet) knows(name string) bool {
-	_, ok := f.summaries.extentOf(name)
-	return ok || f.buffers.Knows(name)
 }

@@ -1,7 +1,6 @@
 package aepserver
 
 import (
-	"sync/atomic"
 	"time"
 )
 
@@ -16,12 +15,6 @@ const (
 // maxChanges bounds one fleet's set of changed sessions.
 const maxChanges = 1 << 15
 
-// rowSignals connect all fleets' summaries with the goroutine that sends rows.
-type rowSignals struct {
-	watched atomic.Bool
-	urgent  chan struct{} // holds one signal: a question has opened or closed
-}
-
 // changes are the sessions of one fleet whose rows may have changed. Guarded by the
 // table's mu.
 type changes struct {
@@ -29,40 +22,21 @@ type changes struct {
 	all             bool // any row may have changed; the sets are incomplete
 }
 
-// noteChanges starts or stops the noting of changed sessions. Start it before
-// reading rows. Off the loops, one goroutine at a time.
-func (s *Surface) noteChanges(on bool) {
-	if s.fleets.signals.watched.Swap(on) == on {
-		return
-	}
-	if s.mirrorClaims(on); on {
-		return
-	}
-	for _, f := range s.fleets.all() {
-		f.summaries.mu.Lock()
-		f.summaries.changes = changes{}
-		f.summaries.mu.Unlock()
-	}
-}
-
-// urgentChanges is signalled when takeChanges has something that must not wait for
-// the tick.
-func (s *Surface) urgentChanges() <-chan struct{} { return s.fleets.signals.urgent }
-
-// takeChanges returns the sessions of f whose rows may have changed, appeared or
+// takeChanges returns the sessions whose rows may have changed, appeared or
 // gone since it last returned them. On a tick it returns all of them, and applies
 // the passing of time; otherwise only those whose questions have changed. If all is
-// true, names is incomplete, and the caller must compare the whole of rowsOf. Off the
+// true, names is incomplete, and the caller must compare all rows. Off the
 // loops.
-func (s *Surface) takeChanges(f *fleet, tick bool) (names []string, all bool) {
-	t := &f.summaries
+func (t *summaries) takeChanges(tick bool) (names []string, all bool) {
 	if tick {
 		t.sweep(time.Now().UnixMilli(), false)
 	}
 	t.mu.Lock()
 	taken := changes{urgent: t.changes.urgent}
-	if t.changes.urgent = nil; tick {
-		taken.routine, taken.all, t.changes = t.changes.routine, t.changes.all, changes{}
+	t.changes.urgent = nil
+	if tick {
+		taken.routine, taken.all = t.changes.routine, t.changes.all
+		t.changes = changes{}
 	}
 	t.mu.Unlock()
 	for name := range taken.urgent {
@@ -77,7 +51,7 @@ func (s *Surface) takeChanges(f *fleet, tick bool) (names []string, all bool) {
 
 // note says that a session's row may have changed for a reason other than its events.
 func (t *summaries) note(name string) {
-	if !t.signals.watched.Load() {
+	if !t.set.isWatched() {
 		return
 	}
 	t.mu.Lock()
@@ -95,14 +69,14 @@ func (t *summaries) noteAll() {
 }
 
 func (t *summaries) noteLocked(m *summary, urgent bool) {
-	if !t.signals.watched.Load() {
+	if !t.set.isWatched() {
 		return
 	}
 	set := &t.changes.routine
 	if urgent {
 		set = &t.changes.urgent
 		select {
-		case t.signals.urgent <- struct{}{}:
+		case t.set.urgent <- struct{}{}:
 		default:
 		}
 	}

@@ -1,0 +1,82 @@
+package aepserver
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// Covers R845.
+func TestOpenQuestionsAreForgottenLast(t *testing.T) {
+	r := newQueryRig(t)
+	s := r.surface
+	loud, calm := s.storedFleet(auth.DefaultFleet), s.storedFleet("calm")
+	write := func(f *fleet, name, typ string) {
+		s.ingest(f, f.entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
+	}
+	kept := func(f *fleet, name string) bool {
+		_, ok := f.summaries.extentOf(name + strings.Repeat("n", 1000))
+		return ok
+	}
+	write(calm, "quiet", "session.started")
+	write(loud, "quiet", "session.started")
+	write(loud, "waits", "attention.requested")
+	for i := range 4000 {
+		write(loud, fmt.Sprint(i), "session.started")
+	}
+	if kept(loud, "quiet") || !kept(loud, "waits") || !kept(loud, "3999") {
+		t.Error("the oldest summary without a question must go first")
+	}
+	r.get("/sessions?since=1d&limit=1", `"incomplete":true`)
+	for i := range 2000 {
+		write(loud, fmt.Sprint("q", i), "attention.requested")
+	}
+	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || s.SummaryBytes() > ruleMinSummaryBytes {
+		t.Errorf("the wrong summaries are kept, in %d bytes", s.SummaryBytes())
+	}
+	if s.dropSessions(); s.SummaryBytes() != 0 {
+		t.Errorf("%d bytes are left", s.SummaryBytes())
+	}
+}
+
+// Covers R844, R846.
+func TestOpenQuestionsOutliveTheirBuffers(t *testing.T) {
+	r := newQueryRig(t)
+	question := typed(0, "attention.requested", `,"team":"x","run":"r"`)
+	r.post(question, typed(1, "progress.status", `,"team":"x"`))
+	evict := func(prefix string) {
+		for i := range 20 {
+			r.post(startOf("b", fmt.Sprint(prefix, i)))
+		}
+	}
+	evict("a")
+	want := `"state":"waiting","events":0,"position":{"session":"s","epoch":0,"seq":1},"last_event":` + question + `,"open_questions":1`
+	for _, filter := range []string{`{}`, `{"team":"x"}`, `{"agent":"a","severity":"info","epoch":0,"session":"s"}`} {
+		r.get("/sessions?filter="+filter, want)
+	}
+	for _, filter := range []string{`{"team":"y"}`, `{"run":"r"}`, `{"type":"attention.*"}`, `{"session":"t"}`, `{"severity":"warning"}`} {
+		r.get("/sessions?filter="+filter, `"sessions":[]`)
+		r.get("/sessions?since=1d&filter="+filter, `"sessions":[]`)
+	}
+	r.post(typed(2, "progress.status", ""))
+	r.get("/sessions", `"state":"waiting","events":1`, question)
+	r.get(`/sessions?since=1d&filter={"type":"progress.status"}`, `"state":"active","events":1`)
+	r.post(typed(3, "attention.answered", `,"subject":"e0"`))
+	evict("b")
+	r.post(question)
+	r.get("/sessions?limit=1", `"session":"s","agent":"a","state":"active"`)
+}
+
+func BenchmarkSummarize(b *testing.B) {
+	s := newRig(b, 1<<20).surface
+	f := s.storedFleet(auth.DefaultFleet)
+	ev := parsed(b, typed(0, "progress.status", ""))
+	e := f.storedEntry(ev, history.Cursor{})
+	b.ReportAllocs()
+	for b.Loop() {
+		s.summarize(f, e, ev)
+	}
+}
