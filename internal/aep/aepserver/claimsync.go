@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // Claims are not in the log. A node with watchers asks the others once a tick for
@@ -48,7 +50,7 @@ type claimLog struct {
 
 // noteClaim follows each change of a session's claimants. Any goroutine.
 func (s *Surface) noteClaim(f *fleet, session string) {
-	f.summaries.note(session)
+	f.summaries.Note(session)
 	l := &s.routing.claimLog
 	if !l.on.Load() {
 		return
@@ -92,7 +94,7 @@ func (s *Surface) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 		if !told[key] {
 			c := key.fleet.localClaim(key.session)
 			told[key] = true
-			a.News.Changed = append(a.News.Changed, claimChange{key.fleet.name, key.session, c.connected, c.commands})
+			a.News.Changed = append(a.News.Changed, claimChange{key.fleet.name, key.session, c.Connected, c.Commands})
 		}
 	}
 }
@@ -155,13 +157,13 @@ func (s *Surface) askForClaims(m *claimMirror) {
 	answers, _ := s.routing.askAll(request) // the missing ones expire
 	if m.apply(answers, s.watchTick()+claimsLastFor) {
 		for _, f := range s.fleets.all() {
-			f.summaries.noteAll()
+			f.summaries.NoteAll()
 		}
 	}
 	for _, a := range answers {
 		for _, c := range a.News.Changed {
 			if f := s.fleets.find(c.Fleet); f != nil {
-				f.summaries.note(c.Session)
+				f.summaries.Note(c.Session)
 			}
 		}
 	}
@@ -201,9 +203,9 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 }
 
 // claimOn describes a session's claimants on all nodes, for its row.
-func (s *Surface) claimOn(key rowKey) claim {
+func (s *Surface) claimOn(key rowKey) summary.Claim {
 	c, m := key.fleet.localClaim(key.session), s.routing.mirror.Load()
-	if c.connected || m == nil {
+	if c.Connected || m == nil {
 		return c
 	}
 	remote := claimKeyOf(key.fleet.name, key.session)
@@ -211,7 +213,7 @@ func (s *Surface) claimOn(key rowKey) claim {
 	defer m.mu.RUnlock()
 	for _, n := range m.nodes {
 		if commands, ok := n.claims[remote]; ok {
-			c = claim{true, max(c.commands, commands)} // the same in any order
+			c = summary.Claim{true, max(c.Commands, commands)} // the same in any order
 		}
 	}
 	return c

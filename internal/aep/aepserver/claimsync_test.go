@@ -17,7 +17,7 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 		want := func(after time.Duration, changed bool, parts ...string) {
 			c.t.Helper()
 			c.pass(after)
-			if names, all := f.summaries.takeChanges(true); changed != (all || slices.Contains(names, "s")) {
+			if names, all := f.summaries.TakeChanges(true); changed != (all || slices.Contains(names, "s")) {
 				c.t.Errorf("changed: %q (all: %t)", names, all)
 			}
 			wantParts(c.t, frameOf(s, f, "s", aep.NoCeiling), parts...)

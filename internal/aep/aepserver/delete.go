@@ -137,7 +137,7 @@ func (d *deletion) finish(erasure string) []byte {
 // it off the loops.
 func (s *Surface) dropSession(f *fleet, name string) {
 	before := f.buffers.Delete(name)
-	f.summaries.delete(name)
+	f.summaries.Delete(name)
 	f.exports.ids.delete(name)
 	s.cfg.Events.Withdraw(before, func(e *stream.Entry) bool {
 		if e.Session != name {
@@ -153,7 +153,7 @@ func (s *Surface) dropSessions() {
 	for _, f := range s.fleets.all() {
 		f.buffers.Clear()
 		f.exports.ids.clear()
-		f.summaries.clear()
+		f.summaries.Clear()
 	}
 	s.cfg.Events.Withdraw(s.cfg.Events.Next(), func(*stream.Entry) bool { return true })
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -18,7 +19,7 @@ type fleet struct {
 	name      string
 	key       fleetKey
 	buffers   *session.Buffers
-	summaries *summaries
+	summaries *summary.Table
 
 	claims    claims
 	opening   opening
@@ -41,7 +42,7 @@ type fleets struct {
 	byName sync.Map
 	list   atomic.Pointer[[]*fleet] // append-only; the default fleet is first
 
-	summaries *summarySet // immutable
+	summaries *summary.Set // immutable
 }
 
 func (t *fleets) all() []*fleet {
@@ -64,8 +65,8 @@ func (s *Surface) addLocked(name string, buffers *session.Buffers) *fleet {
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
 	f.exports.slots, f.exports.latest = newExportSlots(), map[string]*sessionTurn{}
-	buffers.ExpectSkips(func(session string) bool { return originOf(session).skipsSeq() })
-	f.summaries = t.summaries.newTable(f.shownName(), func(shareBytes int64) { s.warnOfForgottenQuestions(f, shareBytes) })
+	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
+	f.summaries = t.summaries.NewTable(f.shownName(), func(shareBytes int64) { s.warnOfForgottenQuestions(f, shareBytes) })
 	list := append(t.all(), f)
 	t.list.Store(&list)
 	t.byName.Store(name, f)
@@ -172,10 +173,10 @@ func (s *Surface) Buffered() (sessions int, events, bytes int64) {
 }
 
 // SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
-func (s *Surface) SummaryBytes() int64 { return s.fleets.summaries.bytes() }
+func (s *Surface) SummaryBytes() int64 { return s.fleets.summaries.Bytes() }
 
 // knows reports whether the fleet has a summary or a buffer of a session.
 func (f *fleet) knows(name string) bool {
-	_, ok := f.summaries.extentOf(name)
+	_, ok := f.summaries.ExtentOf(name)
 	return ok || f.buffers.Knows(name)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
@@ -27,7 +28,7 @@ func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
 		s.noteOutcome(f, ev, f.buffers.Insert(e, key))
 	} else {
 		if ev.Class() == aep.ClassLiveness {
-			f.summaries.hear(ev, s.storedAt(e))
+			f.summaries.Hear(ev, s.storedAt(e))
 		}
 		s.cfg.Events.Append(e)
 	}
@@ -151,10 +152,10 @@ func (s *Surface) storedAt(e *stream.Entry) int64 {
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
 func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
-	w := write{event: ev, pos: s.cfg.Events.Next(), millis: s.storedAt(e)}
+	w := summary.Write{Event: ev, Pos: s.cfg.Events.Next(), Millis: s.storedAt(e)}
 	if stored, ok := e.Event.(*storedEvent); ok {
-		w.stored = placeOf(stored.after)
+		w.Stored = summary.PlaceOf(stored.after)
 	}
-	w.knownID = originOf(e.Session).countsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID())
-	f.summaries.add(w)
+	w.KnownID = summary.OriginOf(e.Session).CountsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID())
+	f.summaries.Add(w)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -56,7 +57,7 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 		case len(p.events) == 0:
 		case len(found.events) == 0:
 			found, members, next.fleet = p, fleetText(f), f.name
-			if !p.more && f.summaries.beganBefore(name, q.filter, p.events[len(p.events)-1].Sequence) {
+			if !p.more && f.summaries.BeganBefore(name, q.filter, p.events[len(p.events)-1].Sequence) {
 				members += `,"incomplete":true`
 			}
 		default:
@@ -66,12 +67,12 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 	if others != nil {
 		members += `,"other_fleets":[` + strings.Join(others, ",") + "]"
 	}
-	at := beforeAll
+	at := summary.BeforeAll
 	if n := len(found.events); n > 0 {
-		at, next.below, next.at.batch = found.events[0].Sequence, found.events[n-1].eventKey, found.restBatch
+		at, next.below, next.at.Batch = found.events[0].Sequence, found.events[n-1].eventKey, found.restBatch
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s%s}`,
-		s.Boot(), found.join(), positionText(name, at), found.more, members, next.members(found.more)), nil
+		s.Boot(), found.join(), summary.PositionText(name, at), found.more, members, next.members(found.more)), nil
 }
 
 // collect fills a page from a session's buffer, which may have events that the
@@ -94,7 +95,7 @@ func (s *Surface) collect(ln *lane, p *eventPage, f *fleet, name string) error {
 	}
 	high := p.upTo.Batch
 	if !p.resume.isFirst() && sameLog {
-		high = p.resume.at.batch
+		high = p.resume.at.Batch
 	}
 	if high > head.Batch { // the previous page came from another node
 		if err := js.inJobs(p.grant.Fleet, true, func(context.Context) (bool, error) { return false, nil }); err != nil {
@@ -108,10 +109,10 @@ func (s *Surface) collect(ln *lane, p *eventPage, f *fleet, name string) error {
 // lookUp reads a session's batches from high downwards. It stops once the page is
 // full and reaches down to an event that is above all that was stored before it.
 func (js journalStore) lookUp(p *eventPage, f *fleet, name string, high uint64) error {
-	x, ordered := f.summaries.extentOf(name)
-	low := x.first
-	if x.forgotten >= max(js.j.First(), 1) {
-		low, ordered = 0, ordered && !js.j.Lists(name, x.forgotten)
+	x, ordered := f.summaries.ExtentOf(name)
+	low := x.First
+	if x.Forgotten >= max(js.j.First(), 1) {
+		low, ordered = 0, ordered && !js.j.Lists(name, x.Forgotten)
 	} else if !ordered {
 		return nil
 	}
@@ -124,7 +125,7 @@ func (js journalStore) lookUp(p *eventPage, f *fleet, name string, high uint64) 
 			return
 		}
 		p.add(ev, r.After)
-		if at := positionOf(ev); ordered && x.inOrder(r.After.Batch) && (aboveBatch == 0 || at.Less(above)) {
+		if at := summary.PositionOf(ev); ordered && x.InOrder(r.After.Batch) && (aboveBatch == 0 || at.Less(above)) {
 			above, aboveBatch = at, r.After.Batch
 		}
 	}
@@ -147,7 +148,7 @@ type eventKey struct {
 func keyOf(ev *aep.Event) eventKey {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(ev.Source() + "\xff" + ev.ID()))
-	return eventKey{positionOf(ev), h.Sum64()}
+	return eventKey{summary.PositionOf(ev), h.Sum64()}
 }
 
 func (k eventKey) compare(o eventKey) int {
@@ -171,25 +172,25 @@ type eventPage struct {
 
 type pagedEvent struct {
 	eventKey
-	at   place
+	at   summary.Place
 	text []byte
 }
 
 // add takes an event that matches the filter. Of duplicates, the first stored stays.
 func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
-	e := pagedEvent{eventKey: keyOf(ev), at: placeOf(after)}
+	e := pagedEvent{eventKey: keyOf(ev), at: summary.PlaceOf(after)}
 	if p.upTo.Before(after) || !p.resume.isFirst() && e.compare(p.resume.below) >= 0 {
 		return
 	}
 	if p.more && e.compare(p.rest) <= 0 {
-		p.restBatch = max(p.restBatch, e.at.batch)
+		p.restBatch = max(p.restBatch, e.at.Batch)
 		return
 	}
 	i, duplicate := slices.BinarySearchFunc(p.events, e, func(a, b pagedEvent) int { return b.compare(a.eventKey) })
-	if duplicate && e.at.compare(p.events[i].at) >= 0 {
+	if duplicate && e.at.Compare(p.events[i].at) >= 0 {
 		return
 	}
-	e.text = textAt(ev, p.ceiling)
+	e.text = summary.TextAt(ev, p.ceiling)
 	if p.size += len(e.text); duplicate {
 		p.size -= len(p.events[i].text)
 		p.events[i] = e
@@ -199,13 +200,13 @@ func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	for n := len(p.events); n > p.count || n > 1 && p.size > maxQueryBytes; n-- {
 		out := p.events[n-1]
 		p.events, p.size = slices.Delete(p.events, n-1, n), p.size-len(out.text)
-		p.more, p.rest, p.restBatch = true, out.eventKey, max(p.restBatch, out.at.batch)
+		p.more, p.rest, p.restBatch = true, out.eventKey, max(p.restBatch, out.at.Batch)
 	}
 }
 
 // join returns the events as the elements of a JSON array, the oldest first.
 func (p *eventPage) join() []byte {
-	slices.SortFunc(p.events, func(a, b pagedEvent) int { return cmp.Or(a.Compare(b.Sequence), a.at.compare(b.at)) })
+	slices.SortFunc(p.events, func(a, b pagedEvent) int { return cmp.Or(a.Compare(b.Sequence), a.at.Compare(b.at)) })
 	b := make([]byte, 0, p.size+len(p.events))
 	for i, e := range p.events {
 		if i > 0 {

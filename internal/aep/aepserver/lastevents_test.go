@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // countingLog counts the batches that are read.
@@ -131,13 +132,13 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 
 // crowdOutSummary fills the memory for summaries until that of session s is dropped.
 func (r pagingRig) crowdOutSummary() {
-	table, at := r.surface.storedFleet("blue").summaries, placeOf(r.surface.store.head())
+	table, at := r.surface.storedFleet("blue").summaries, summary.PlaceOf(r.surface.store.head())
 	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
-	r.surface.fleets.summaries.setHistoryBytes(0)
-	for i := 0; table.highestSeq("s") > 0; i++ {
+	r.surface.fleets.summaries.SetHistoryBytes(0)
+	for i := 0; table.HighestSeq("s") > 0; i++ {
 		name := fmt.Sprint("crowd", i)
-		table.add(write{event: parsed(r.t, ofSession(name, question)), stored: at})
-		defer table.delete(name)
+		table.Add(summary.Write{Event: parsed(r.t, ofSession(name, question)), Stored: at})
+		defer table.Delete(name)
 	}
 }
 
@@ -168,7 +169,7 @@ func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
 			r.store(typed(seq, "progress.status", ""))
 		}
 		budget, index := r.surface.fleets.summaries, r.surface.store.(journalStore).j.IndexBytes()
-		if got, want := budget.limit()+index, int64(1<<30)/16; index == 0 || got != want {
+		if got, want := budget.Limit()+index, int64(1<<30)/16; index == 0 || got != want {
 			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
 		}
 	})
@@ -231,7 +232,7 @@ func TestPagesWithoutHistory(t *testing.T) {
 }
 
 func FuzzPageToken(f *testing.F) {
-	f.Add(pageToken{cursor: history.Oldest, at: place{1, 2}, fleet: "blue"}.String())
+	f.Add(pageToken{cursor: history.Oldest, at: summary.Place{1, 2}, fleet: "blue"}.String())
 	f.Fuzz(func(t *testing.T, text string) {
 		if token, ok := parsePageToken(text); ok && text != "" {
 			if again, _ := parsePageToken(token.String()); again != token {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // minReportedIDs is how many of its latest ids a fleet is sure to remember. It keeps up
@@ -28,7 +29,7 @@ func reportedKey(session, id string) uint64 {
 
 // add does nothing for other sessions.
 func (t *reportedIDs) add(session, id string) {
-	if !originOf(session).countsByID() {
+	if !summary.OriginOf(session).CountsByID() {
 		return
 	}
 	t.mu.Lock()
@@ -64,9 +65,9 @@ func (f *fleet) holdsReported(session, source, id string) bool {
 // numberedTwice reports whether ev is a record that is held under another seq, because
 // two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.
 func (f *fleet) numberedTwice(ev *aep.Event) bool {
-	if !originOf(ev.Session()).countsByID() || !f.holdsReported(ev.Session(), ev.Source(), ev.ID()) {
+	if !summary.OriginOf(ev.Session()).CountsByID() || !f.holdsReported(ev.Session(), ev.Source(), ev.ID()) {
 		return false
 	}
-	held := f.buffers.Entry(ev.Session(), positionOf(ev))
+	held := f.buffers.Entry(ev.Session(), summary.PositionOf(ev))
 	return held == nil || eventOf(held).ID() != ev.ID()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -127,10 +128,10 @@ func (c *ExportCounts) recount(rejected map[uint64]bool) {
 func (f *fleet) highestSeq(name string) (seq int64) {
 	f.buffers.Contains(name, 1, func(held stream.Event) bool {
 		ev, _ := unwrap(held)
-		seq = positionOf(ev).Seq
+		seq = summary.PositionOf(ev).Seq
 		return true
 	})
-	return max(seq, f.summaries.highestSeq(name))
+	return max(seq, f.summaries.HighestSeq(name))
 }
 
 func (e *export) admit(events []*aep.Event) *exportRefusal {

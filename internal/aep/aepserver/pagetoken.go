@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // pageToken says where the next page of a query begins (R841). It grants nothing.
@@ -15,7 +16,7 @@ type pageToken struct {
 	cursor history.Cursor // of the first page
 	// at is the write to the last listed session, or else the highest batch that
 	// holds an event of a later page.
-	at    place
+	at    summary.Place
 	below eventKey // the earliest listed event
 	fleet string   // whose events are listed
 }
@@ -33,7 +34,7 @@ func (t pageToken) members(more bool) string {
 
 func (t pageToken) String() string {
 	var b []byte
-	for _, n := range [pageTokenNumbers]uint64{t.at.batch, uint64(t.at.index), uint64(t.below.Epoch), uint64(t.below.Seq), t.below.id} {
+	for _, n := range [pageTokenNumbers]uint64{t.at.Batch, uint64(t.at.Index), uint64(t.below.Epoch), uint64(t.below.Seq), t.below.id} {
 		b = binary.AppendUvarint(b, n)
 	}
 	return t.cursor.String() + "." + base64.RawURLEncoding.EncodeToString(append(b, t.fleet...))
@@ -56,7 +57,7 @@ func parsePageToken(text string) (t pageToken, ok bool) {
 		b = b[size:]
 	}
 	below := eventKey{stream.Sequence{Epoch: int64(n[2]), Seq: int64(n[3])}, n[4]}
-	return pageToken{cursor, place{n[0], uint32(n[1])}, below, string(b)}, true
+	return pageToken{cursor, summary.Place{n[0], uint32(n[1])}, below, string(b)}, true
 }
 
 func (t pageToken) isFirst() bool { return t.cursor.Kind == 0 }

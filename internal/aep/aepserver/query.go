@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -106,7 +107,7 @@ func fleetText(f *fleet) string {
 
 // held returns a session's buffered entries that match, in order. It reuses buf.
 func (s *Surface) held(buf []*stream.Entry, f *fleet, name string, filter *aep.Filter) []*stream.Entry {
-	replay, _, _ := f.buffers.Start(name, beforeAll, s.cfg.Events.Next())
+	replay, _, _ := f.buffers.Start(name, summary.BeforeAll, s.cfg.Events.Next())
 	entries := buf[:0]
 	for gap, done := false, false; !done; {
 		read := len(entries)

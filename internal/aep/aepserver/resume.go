@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // maxReplayers bounds replayers. Beyond it an arbitrary reader is forgotten.
@@ -83,7 +84,7 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 // Emitters count from 0 or 1. With a history, the claim may have been made on
 // another node or before this start.
 func (s *Surface) mayBeResent(f *fleet, r *fanout.Resume, p stream.Pos) bool {
-	if originOf(r.Last.Session).skipsSeq() { // the relay is its emitter
+	if summary.OriginOf(r.Last.Session).SkipsSeq() { // the relay is its emitter
 		return false
 	}
 	_, claimants := f.claims.target(r.Last.Session)

@@ -6,20 +6,21 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
-func (f *fleet) localClaim(session string) (c claim) {
+func (f *fleet) localClaim(session string) (c summary.Claim) {
 	var hello *aep.Hello
 	f.claims.eachOf(session, func(k *socket) bool {
-		if c.connected = true; k.claimed.filter == nil || k.reachableBy(nil, session, f.firstEvent(session)) {
+		if c.Connected = true; k.claimed.filter == nil || k.reachableBy(nil, session, f.firstEvent(session)) {
 			hello = k.greeting.Load()
 		}
 		return hello == nil
 	})
-	if hello != nil && originOf(session).takesCommands() {
-		c.commands = commandsText(hello.Accepts)
+	if hello != nil && summary.OriginOf(session).TakesCommands() {
+		c.Commands = commandsText(hello.Accepts)
 	}
 	return c
 }
@@ -61,13 +62,13 @@ func (a *nodeAnswer) listClaims(fleets []*fleet, onlyKnown bool) {
 		})
 		for _, name := range names {
 			c := f.localClaim(name)
-			if !c.connected || onlyKnown && !f.knows(name) {
+			if !c.Connected || onlyKnown && !f.knows(name) {
 				continue
 			}
-			if _, ok := index[c.commands]; !ok {
-				index[c.commands], a.Commands = len(a.Commands), append(a.Commands, c.commands)
+			if _, ok := index[c.Commands]; !ok {
+				index[c.Commands], a.Commands = len(a.Commands), append(a.Commands, c.Commands)
 			}
-			a.Connected, a.Accepts = append(a.Connected, claimKeyOf(f.name, name)), append(a.Accepts, index[c.commands])
+			a.Connected, a.Accepts = append(a.Connected, claimKeyOf(f.name, name)), append(a.Accepts, index[c.Commands])
 		}
 	}
 }
@@ -101,10 +102,10 @@ func (s *Surface) claimsElsewhere(g *auth.Grant) remoteClaims {
 }
 
 // claim describes a session's claimants, here or on another node.
-func (f *fleet) claim(session string, elsewhere remoteClaims) claim {
+func (f *fleet) claim(session string, elsewhere remoteClaims) summary.Claim {
 	c := f.localClaim(session)
-	if !c.connected && len(elsewhere) > 0 {
-		c.commands, c.connected = elsewhere[claimKeyOf(f.name, session)]
+	if !c.Connected && len(elsewhere) > 0 {
+		c.Commands, c.Connected = elsewhere[claimKeyOf(f.name, session)]
 	}
 	return c
 }

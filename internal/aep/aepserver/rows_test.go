@@ -48,7 +48,7 @@ func frameOf(s *Surface, f *fleet, session string, ceiling aep.Ceiling) string {
 	if !ok {
 		return ""
 	}
-	return string(r.appendFrame(nil, ceiling))
+	return string(r.AppendFrame(nil, ceiling))
 }
 
 // wantParts checks that text has each part, except those that begin with "!".
@@ -83,7 +83,7 @@ func (r rowRig) want(parts ...string) {
 
 func (r rowRig) wantChanges(tick bool, want ...string) {
 	r.t.Helper()
-	names, all := r.f.summaries.takeChanges(tick)
+	names, all := r.f.summaries.TakeChanges(tick)
 	if slices.Sort(names); all || !slices.Equal(names, want) {
 		r.t.Errorf("changed: %q (all: %t), want %q", names, all, want)
 	}
@@ -282,7 +282,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 			t.Helper()
 			var names []string
 			for _, row := range r.surface.rowsOf(r.f) {
-				names = append(names, row.session)
+				names = append(names, row.Session)
 			}
 			if !slices.Equal(names, want) {
 				t.Errorf("the rows are %q, want %q", names, want)
@@ -301,7 +301,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		for i := range ruleMaxEndedRows + 1 {
 			r.write(sentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.surface.rowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].session != "1" {
+		if rows := r.surface.rowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" {
 			t.Errorf("%d rows", len(rows))
 		}
 	})
@@ -313,11 +313,11 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r.wantChanges(true)
 	r.surface.noteChanges(true)
 	r.write(sentBy("a", "routine", "session.started"))
-	if r.wantChanges(false); len(r.surface.fleets.summaries.urgentChanges()) != 0 {
+	if r.wantChanges(false); len(r.surface.fleets.summaries.UrgentChanges()) != 0 {
 		t.Error("a routine event is urgent")
 	}
 	r.write(typed(1, "attention.resolved", `,"subject":"e0"`))
-	if r.wantChanges(false, "s"); len(r.surface.fleets.summaries.urgentChanges()) != 1 {
+	if r.wantChanges(false, "s"); len(r.surface.fleets.summaries.UrgentChanges()) != 1 {
 		t.Error("the end of a question is not urgent")
 	}
 	r.surface.dropSession(r.f, "s")

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -19,14 +20,14 @@ import (
 type listing struct {
 	session.Info // Events is 0 unless the listing comes from a buffer
 	fleet        *fleet
-	summary      []byte         // nil if no event matches
+	members      []byte         // nil if no event matches
 	latest       stream.Pos     // of the matching events
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
 }
 
 // text adds what changes without an event.
 func (l listing) text(filter *aep.Filter, remote remoteClaims) []byte {
-	return l.fleet.summaries.listed(l.Name, l.summary, filter, l.fleet.claim(l.Name, remote))
+	return l.fleet.summaries.Listed(l.Name, l.members, filter, l.fleet.claim(l.Name, remote))
 }
 
 // sessions implements GET /sessions (R57, R842).
@@ -92,7 +93,7 @@ func (r *lister) describe(l listing) listing {
 		r.events = append(r.events, eventOf(e))
 	}
 	var lasting bool
-	l.summary, lasting = l.fleet.summaries.describe(l.Name, r.events, r.filter, r.ceiling)
+	l.members, lasting = l.fleet.summaries.Describe(l.Name, r.events, r.filter, r.ceiling)
 	if l.Events > 0 && lasting {
 		r.read[l.Info] = l
 	}
@@ -104,7 +105,7 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 	var list []listing
 	for _, f := range r.fleets {
 		waiting := map[string]stream.Pos{}
-		f.summaries.each(r.filter, true, func(m lastWrite) { waiting[m.session] = m.pos })
+		f.summaries.Each(r.filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
 		for _, info := range f.buffers.List() {
 			list = append(list, listing{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
@@ -126,7 +127,7 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 		if !filtered {
 			l = r.describe(l)
 		}
-		if l.summary != nil && !p.add(l.text(r.filter, remote)) {
+		if l.members != nil && !p.add(l.text(r.filter, remote)) {
 			break
 		}
 	}
@@ -149,18 +150,18 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 			}
 		}
 	})
-	slices.SortFunc(list, func(a, b listing) int { return placeOf(b.written).compare(placeOf(a.written)) })
+	slices.SortFunc(list, func(a, b listing) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
 	p := page{limit: q.count}
 	step := func(ctx context.Context) (more bool, err error) {
 		if len(list) == 0 {
 			return false, nil
 		}
 		l := list[0]
-		if list = list[1:]; l.summary == nil {
-			l.summary, err = s.storedText(ctx, l, q)
+		if list = list[1:]; l.members == nil {
+			l.members, err = s.storedText(ctx, l, q)
 		}
-		if l.summary != nil && p.add(l.text(q.filter, remote)) {
-			next.at = placeOf(l.written)
+		if l.members != nil && p.add(l.text(q.filter, remote)) {
+			next.at = summary.PlaceOf(l.written)
 		}
 		return !p.more, err
 	}
@@ -179,7 +180,7 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 // from a buffer are complete.
 func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listing, complete bool) {
 	add := func(l listing) {
-		if r.resume.isFirst() || placeOf(l.written).compare(r.resume.at) < 0 {
+		if r.resume.isFirst() || summary.PlaceOf(l.written).Compare(r.resume.at) < 0 {
 			list = append(list, l)
 		}
 	}
@@ -193,15 +194,15 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 	for _, info := range f.buffers.List() {
 		unlisted[info.Name] = info
 	}
-	forgottenBatch, forgottenMillis := f.summaries.each(r.filter, false, func(m lastWrite) {
-		_, buffered := unlisted[m.session]
-		delete(unlisted, m.session)
-		if isRecent(m.at.batch, m.millis) && (m.at.batch >= firstBatch || buffered || m.waits) {
-			add(listing{Info: session.Info{Name: m.session}, fleet: f, written: history.Cursor{Batch: m.at.batch, Index: m.at.index}})
+	forgottenBatch, forgottenMillis := f.summaries.Each(r.filter, false, func(m summary.LastWrite) {
+		_, buffered := unlisted[m.Session]
+		delete(unlisted, m.Session)
+		if isRecent(m.At.Batch, m.Millis) && (m.At.Batch >= firstBatch || buffered || m.Waits) {
+			add(listing{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}})
 		}
 	})
 	for _, info := range unlisted {
-		if l := r.describe(listing{Info: info, fleet: f}); l.summary != nil && isRecent(l.written.Batch, l.written.Time) {
+		if l := r.describe(listing{Info: info, fleet: f}); l.members != nil && isRecent(l.written.Batch, l.written.Time) {
 			add(l)
 		}
 	}
@@ -211,15 +212,15 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 // storedText describes a session by its summary, or returns nil if that has gone.
 // With a history, call it in a job.
 func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte, err error) {
-	d, ok := l.fleet.summaries.digest(l.Name, q.filter)
+	d, ok := l.fleet.summaries.Digest(l.Name, q.filter)
 	if !ok {
 		return nil, nil
 	}
 	var last *aep.Event
-	if e := l.fleet.buffers.Entry(l.Name, d.position); e != nil {
+	if e := l.fleet.buffers.Entry(l.Name, d.Position); e != nil {
 		last = eventOf(e)
 	} else if js, ok := s.store.(journalStore); ok {
-		err = js.j.EventBefore(ctx, history.Cursor{Batch: d.last.batch, Index: d.last.index}, func(r *history.Record) {
+		err = js.j.EventBefore(ctx, history.Cursor{Batch: d.Last.Batch, Index: d.Last.Index}, func(r *history.Record) {
 			if r.Fleet == l.fleet.name && r.Session == l.Name { // the log may just have been replaced
 				last, _ = parseRecord(new(aep.Scanner), r) // nil after an error
 			}
@@ -228,5 +229,5 @@ func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte,
 	if last != nil && !q.filter.Match(last) { // it may be older than the summary
 		last = nil
 	}
-	return d.text(last, q.ceiling), err
+	return d.Text(last, q.ceiling), err
 }

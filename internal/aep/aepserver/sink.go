@@ -51,7 +51,7 @@ func (k *sink) Reset(state history.State) {
 		}
 	}
 	k.s.dropSessions()
-	k.s.fleets.summaries.setHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
+	k.s.fleets.summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.setBoot(state.Boot)
 	k.s.applied.mu.Lock()
 	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
@@ -115,7 +115,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	if k.applied++; k.applied%indexSampling == 0 {
-		k.s.fleets.summaries.setIndexBytes(k.s.store.(journalStore).j.IndexBytes())
+		k.s.fleets.summaries.SetIndexBytes(k.s.store.(journalStore).j.IndexBytes())
 	}
 	var f *fleet
 	for i := range records {

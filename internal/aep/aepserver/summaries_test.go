@@ -18,7 +18,7 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 		s.ingest(f, f.entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
 	kept := func(f *fleet, name string) bool {
-		_, ok := f.summaries.extentOf(name + strings.Repeat("n", 1000))
+		_, ok := f.summaries.ExtentOf(name + strings.Repeat("n", 1000))
 		return ok
 	}
 	write(calm, "quiet", "session.started")

@@ -55,7 +55,7 @@ func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
 	r := c.subject()
 	own := rowScope(r.fleet)
 	dst = append(dst, own, rowScope(nil))
-	for i, value := range r.values() {
+	for i, value := range r.Values() {
 		key := rowValueKey(i, value)
 		dst = append(dst, own^key, rowScope(nil)^key)
 	}
@@ -87,7 +87,7 @@ func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 	if wire := int(f % rowWires); wire != wireSocket {
 		return appendMessage(dst, wire, socketText(base))
 	}
-	return wsframe.AppendText(dst, c.to.appendFrame(nil, ceilings[f/rowWires]))
+	return wsframe.AppendText(dst, c.to.AppendFrame(nil, ceilings[f/rowWires]))
 }
 
 // appendMessage appends JSON as a WebSocket frame or as an unnamed SSE message.
@@ -137,7 +137,7 @@ func (s *rowSelector) Match(e stream.Event) bool {
 }
 
 func (s *rowSelector) selects(r *row) bool {
-	return r != nil && (s.fleet == nil || s.fleet == r.fleet) && s.filter.Match(r.values()) && r.within(s.events)
+	return r != nil && (s.fleet == nil || s.fleet == r.fleet) && s.filter.Match(r.Values()) && r.Within(s.events)
 }
 
 // Candidates implements fanout.Selector.

@@ -37,7 +37,7 @@ func (t *rowTable) update(list []*stream.Entry, s *Surface, f *fleet, names []st
 func (t *rowTable) replace(list []*stream.Entry, rows []row) []*stream.Entry {
 	kept := make(map[string]bool, len(rows))
 	for _, r := range rows {
-		list, kept[r.session] = t.put(list, r, false), true
+		list, kept[r.Session] = t.put(list, r, false), true
 	}
 	for name := range t.rows {
 		if !kept[name] {
@@ -48,14 +48,14 @@ func (t *rowTable) replace(list []*stream.Entry, rows []row) []*stream.Entry {
 }
 
 func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.Entry {
-	from := t.rows[next.session]
+	from := t.rows[next.Session]
 	if from.row != nil && *from.row == next {
 		return list
 	}
 	to := sentRow{row: new(next)}
 	change := &rowChange{from: from.row, to: to.row}
 	for level := len(ceilings) - 1; level >= 0; level-- { // asReceived last
-		t.text = to.appendFrame(t.text[:0], ceilings[level])
+		t.text = to.AppendFrame(t.text[:0], ceilings[level])
 		to.texts[level] = maphash.Bytes(keySeeds[0], t.text)
 		if to.texts[level] == from.texts[level] {
 			change.same |= 1 << level
@@ -63,15 +63,15 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 	}
 	frame := text(t.text)
 	to.entry = stream.NewEntry(&rowChange{to: to.row}, frame)
-	t.rows[to.session], t.snapshot = to, nil
+	t.rows[to.Session], t.snapshot = to, nil
 	if from.row == nil {
-		return append(list, change.entry(frame, urgent || to.waits()))
+		return append(list, change.entry(frame, urgent || to.Waits()))
 	}
-	urgent = urgent || !from.asksAs(&to.summaryRow)
-	moved := !from.selectedAs(&to.summaryRow)
+	urgent = urgent || !from.AsksAs(&to.Row)
+	moved := !from.SelectedAs(&to.Row)
 	if moved {
 		removal := &rowChange{from: from.row, to: to.row, removal: true}
-		list = append(list, removal.entry(text(to.removalText()), urgent))
+		list = append(list, removal.entry(text(to.RemovalText()), urgent))
 	}
 	if moved || from.texts != to.texts {
 		list = append(list, change.entry(frame, urgent))
@@ -86,7 +86,7 @@ func (t *rowTable) remove(list []*stream.Entry, name string, urgent bool) []*str
 	}
 	delete(t.rows, name)
 	t.snapshot = nil
-	return append(list, (&rowChange{from: from, removal: true}).entry(text(from.removalText()), urgent || from.waits()))
+	return append(list, (&rowChange{from: from, removal: true}).entry(text(from.RemovalText()), urgent || from.Waits()))
 }
 
 // current returns the table's snapshot, the same one until the table changes.

@@ -103,7 +103,7 @@ func (s *Surface) serveWatches() {
 		case <-tick.C:
 			tick.Reset(s.watchTick())
 			s.sendChanges(true)
-		case <-s.fleets.summaries.urgentChanges():
+		case <-s.fleets.summaries.UrgentChanges():
 			s.sendChanges(false)
 			time.Sleep(passGap)
 		case <-t.wake:
@@ -148,7 +148,7 @@ func (s *Surface) sendChanges(tick bool) {
 			delete(t.tables, f)
 			continue
 		}
-		switch names, incomplete := f.summaries.takeChanges(tick || table == nil); {
+		switch names, incomplete := f.summaries.TakeChanges(tick || table == nil); {
 		case table == nil:
 			table = &rowTable{rows: map[string]sentRow{}}
 			t.tables[f] = table

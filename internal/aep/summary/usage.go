@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"math"

@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"fmt"
@@ -49,7 +49,7 @@ func TestSummariesIgnoreOrderAndResends(t *testing.T) {
 		random.Shuffle(len(arrivals), func(i, j int) { arrivals[i], arrivals[j] = arrivals[j], arrivals[i] })
 		m := newSummary("s")
 		for _, ev := range arrivals {
-			m.add(ev, place{}, false)
+			m.add(ev, Place{}, false)
 		}
 		var open []string
 		for _, q := range m.questions() {
@@ -65,7 +65,7 @@ func TestSummariesIgnoreOrderAndResends(t *testing.T) {
 func TestOneSummaryIsBounded(t *testing.T) {
 	m := newSummary("s")
 	add := func(seq int, typ, members string) {
-		m.add(scanned(t, eventText(seq, typ, members)), place{batch: uint64(seq)}, false)
+		m.add(scanned(t, eventText(seq, typ, members)), Place{Batch: uint64(seq)}, false)
 	}
 	for seq := 0; seq < 800; seq += 4 {
 		add(seq, "attention.requested", "")

@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"strings"
@@ -34,14 +34,14 @@ func sourceOf(ev *aep.Event) string {
 	return source[:min(len(source), maxFactBytes)]
 }
 
-// hear notes an event that belongs to no session, such as a heartbeat.
-func (t *summaries) hear(ev *aep.Event, millis int64) {
+// Hear notes an event that belongs to no session, such as a heartbeat.
+func (t *Table) Hear(ev *aep.Event, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.hearLocked(ev, millis)
 }
 
-func (t *summaries) hearLocked(ev *aep.Event, millis int64) {
+func (t *Table) hearLocked(ev *aep.Event, millis int64) {
 	if em := t.emitters[sourceOf(ev)]; em != nil {
 		em.millis = max(em.millis, millis)
 	}
@@ -49,7 +49,7 @@ func (t *summaries) hearLocked(ev *aep.Event, millis int64) {
 
 // hearSessionLocked notes an event of m. A session's emitter is that of its latest
 // event. It returns by how many bytes the emitters have grown.
-func (t *summaries) hearSessionLocked(m *summary, ev *aep.Event, latest bool, millis int64) (growth int64) {
+func (t *Table) hearSessionLocked(m *summary, ev *aep.Event, latest bool, millis int64) (growth int64) {
 	if source := sourceOf(ev); m.emitter == nil || m.emitter.source != source {
 		if m.learnHost(ev, latest); !latest {
 			t.hearLocked(ev, millis)
@@ -68,7 +68,7 @@ func (t *summaries) hearSessionLocked(m *summary, ev *aep.Event, latest bool, mi
 }
 
 // releaseLocked ends a reference to em, which may be nil, and returns the bytes freed.
-func (t *summaries) releaseLocked(em *emitter) int64 {
+func (t *Table) releaseLocked(em *emitter) int64 {
 	if em == nil {
 		return 0
 	}

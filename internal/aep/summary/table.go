@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"cmp"
@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// summaries is the table of one fleet's summaries. Any goroutine.
-type summaries struct {
+// Table is the table of one fleet's summaries. Any goroutine.
+type Table struct {
 	// Immutable after construction.
-	set    *summarySet
+	set    *Set
 	fleet  string
 	forgot func(shareBytes int64)
 
@@ -54,7 +54,7 @@ func (l *summaryList) remove(m *summary) {
 	}
 }
 
-func (t *summaries) listOf(m *summary) *summaryList {
+func (t *Table) listOf(m *summary) *summaryList {
 	switch {
 	case m.hasEnded():
 		return &t.ended
@@ -66,36 +66,36 @@ func (t *summaries) listOf(m *summary) *summaryList {
 
 // oldestLocked returns the least recently written summary, one with an open question
 // only if there is no other.
-func (t *summaries) oldestLocked() *summary {
+func (t *Table) oldestLocked() *summary {
 	if q, e := t.quiet.oldest, t.ended.oldest; q != nil && e != nil && e.pos < q.pos {
 		return e
 	}
 	return cmp.Or(t.quiet.oldest, t.ended.oldest, t.waiting.oldest)
 }
 
-// write is an event on its way into the log.
-type write struct {
-	event *aep.Event
-	// stored is its place in the history, or zero without one.
-	stored  place
-	pos     stream.Pos // the live log's next position
-	millis  int64      // when it was stored
-	knownID bool       // the fleet has its id; see [origin.countsByID]
+// Write is an event on its way into the log.
+type Write struct {
+	Event *aep.Event
+	// Stored is its place in the history, or zero without one.
+	Stored  Place
+	Pos     stream.Pos // the live log's next position
+	Millis  int64      // when it was stored
+	KnownID bool       // the fleet has its id; see [origin.countsByID]
 }
 
-// add adds an event to its session's summary.
-func (t *summaries) add(w write) {
+// Add adds an event to its session's summary.
+func (t *Table) Add(w Write) {
 	if t.apply(w) && t.set.exceeded() {
 		t.set.makeRoom(t)
 	}
 }
 
 // apply reports whether the table has grown.
-func (t *summaries) apply(w write) (grown bool) {
-	ev, at, millis := w.event, w.stored, w.millis
-	durable := at != place{}
+func (t *Table) apply(w Write) (grown bool) {
+	ev, at, millis := w.Event, w.Stored, w.Millis
+	durable := at != Place{}
 	if !durable {
-		at.batch = uint64(w.pos)
+		at.Batch = uint64(w.Pos)
 	}
 	used := usageOf(ev)
 	t.mu.Lock()
@@ -103,22 +103,22 @@ func (t *summaries) apply(w write) (grown bool) {
 	m, state := t.byName[ev.Session()], ""
 	if m == nil {
 		m = newSummary(ev.Session())
-		m.extent = extent{first: at.batch, forgotten: t.forgottenBatch}
-		m.written.index = t.set.serial.Add(1)
+		m.Extent = Extent{First: at.Batch, Forgotten: t.forgottenBatch}
+		m.written.Index = t.set.serial.Add(1)
 		t.byName[m.name] = m
 	} else {
 		state, m.since = m.stateAt(millis)
 		t.listOf(m).remove(m)
 	}
 	if !durable {
-		at.index = m.written.index // tells apart the sessions that two loops write at once
+		at.Index = m.written.Index // tells apart the sessions that two loops write at once
 	}
 	asked, events := len(m.questions()), m.events
-	growth := t.hearSessionLocked(m, ev, m.add(ev, at, w.knownID), millis)
+	growth := t.hearSessionLocked(m, ev, m.add(ev, at, w.KnownID), millis)
 	if m.events > events {
 		m.count(ev, used)
 	}
-	m.pos = w.pos
+	m.pos = w.Pos
 	m.millis = max(m.millis, millis)
 	m.hasRow, m.wasHeard = true, true
 	if m.state() != state {
@@ -138,13 +138,13 @@ func (t *summaries) apply(w write) (grown bool) {
 
 // shrink drops the least recently written summaries while the table is over its share.
 // Those with an open question go last.
-func (t *summaries) shrink(share int64) {
+func (t *Table) shrink(share int64) {
 	questions := 0
 	t.mu.Lock()
 	for t.bytes > share && t.set.exceeded() {
 		m := t.oldestLocked()
 		questions += len(m.questions())
-		t.forgottenBatch = max(t.forgottenBatch, m.written.batch)
+		t.forgottenBatch = max(t.forgottenBatch, m.written.Batch)
 		t.forgottenMillis = max(t.forgottenMillis, m.millis)
 		t.removeLocked(m)
 	}
@@ -154,7 +154,7 @@ func (t *summaries) shrink(share int64) {
 	}
 }
 
-func (t *summaries) removeLocked(m *summary) {
+func (t *Table) removeLocked(m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
 	freed := int64(m.size) + t.releaseLocked(m.emitter)
@@ -165,7 +165,7 @@ func (t *summaries) removeLocked(m *summary) {
 	}
 }
 
-func (t *summaries) delete(name string) {
+func (t *Table) Delete(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if m := t.byName[name]; m != nil {
@@ -173,7 +173,7 @@ func (t *summaries) delete(name string) {
 	}
 }
 
-func (t *summaries) clear() {
+func (t *Table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.set.used.Add(-t.bytes)
@@ -183,19 +183,19 @@ func (t *summaries) clear() {
 	t.bytes, t.forgottenBatch, t.forgottenMillis, t.changes = 0, 0, 0, changes{all: true}
 }
 
-// extentOf also reports whether the session has a summary.
-func (t *summaries) extentOf(name string) (x extent, ok bool) {
+// ExtentOf also reports whether the session has a summary.
+func (t *Table) ExtentOf(name string) (x Extent, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[name]
 	if m == nil {
-		return extent{forgotten: t.forgottenBatch}, false
+		return Extent{Forgotten: t.forgottenBatch}, false
 	}
-	return extent{m.first, m.forgotten, slices.Clone(m.late)}, true
+	return Extent{m.First, m.Forgotten, slices.Clone(m.late)}, true
 }
 
-// digest returns a session's summary if the filter matches all its events (R846).
-func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) {
+// Digest returns a session's summary if the filter matches all its events (R846).
+func (t *Table) Digest(name string, filter *aep.Filter) (d Digest, ok bool) {
 	now := time.Now().UnixMilli()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -203,12 +203,12 @@ func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) 
 	if m == nil || !filter.MatchCommon(name, m.common) {
 		return d, false
 	}
-	d = digest{name, m.events, m.highest(), m.last, m.contentAt(now)}
+	d = Digest{name, m.events, m.highest(), m.last, m.contentAt(now)}
 	return d, true
 }
 
 // presence returns since and heard, on the same condition as digest.
-func (t *summaries) presence(name string, filter *aep.Filter) (c content, ok bool) {
+func (t *Table) presence(name string, filter *aep.Filter) (c content, ok bool) {
 	now := time.Now().UnixMilli()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -220,8 +220,8 @@ func (t *summaries) presence(name string, filter *aep.Filter) (c content, ok boo
 	return content{since: since / 1000, heard: m.heard(now)}, true
 }
 
-// highestSeq returns the seq of a session's highest position, or 0.
-func (t *summaries) highestSeq(name string) int64 {
+// HighestSeq returns the seq of a session's highest position, or 0.
+func (t *Table) HighestSeq(name string) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if m := t.byName[name]; m != nil {
@@ -230,24 +230,24 @@ func (t *summaries) highestSeq(name string) int64 {
 	return 0
 }
 
-// lastWrite describes the latest write to a summary.
-type lastWrite struct {
-	session string
-	at      place
-	pos     stream.Pos // in the live log, or a little earlier
-	millis  int64
-	waits   bool // the session has an open question
+// LastWrite describes the latest write to a summary.
+type LastWrite struct {
+	Session string
+	At      Place
+	Pos     stream.Pos // in the live log, or a little earlier
+	Millis  int64
+	Waits   bool // the session has an open question
 }
 
-// each visits, under the lock, the summaries of which the filter matches all events.
+// Each visits, under the lock, the summaries of which the filter matches all events.
 // It returns the batch and the time of the latest write that the table has forgotten.
-func (t *summaries) each(filter *aep.Filter, onlyWaiting bool, visit func(lastWrite)) (batch uint64, millis int64) {
+func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, m := range []*summary{t.waiting.newest, t.quiet.newest, t.ended.newest} {
 		for ; m != nil && (m.waits() || !onlyWaiting); m = m.older {
 			if filter.MatchCommon(m.name, m.common) {
-				visit(lastWrite{m.name, m.written, m.pos, m.millis, m.waits()})
+				visit(LastWrite{m.name, m.written, m.pos, m.millis, m.waits()})
 			}
 		}
 	}

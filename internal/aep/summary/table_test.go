@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"fmt"
@@ -32,16 +32,16 @@ func scanned(t testing.TB, text string) *aep.Event {
 
 // tableRig is a table of a relay without a history.
 type tableRig struct {
-	*summaries
+	*Table
 	t testing.TB
 }
 
 func newTableRig(t testing.TB) tableRig {
-	return tableRig{newSummarySet().newTable("", func(int64) {}), t}
+	return tableRig{NewSet().NewTable("", func(int64) {}), t}
 }
 
 func (r tableRig) write(text string) {
-	r.add(write{event: scanned(r.t, text), pos: 1, millis: time.Now().UnixMilli()})
+	r.Add(Write{Event: scanned(r.t, text), Pos: 1, Millis: time.Now().UnixMilli()})
 }
 
 // Covers R1104, R1106.
@@ -63,7 +63,7 @@ func TestOnlyTheSourcesOfSessionsAreRemembered(t *testing.T) {
 	r := newTableRig(t)
 	r.write(eventText(0, "session.started", ""))
 	r.write(inSession("sibling", eventText(0, "session.started", "")))
-	r.hear(scanned(t, `{"aep":"0.1","id":"h","type":"agent.heartbeat","time":"t","source":"stranger","agent":"a"}`), 1)
+	r.Hear(scanned(t, `{"aep":"0.1","id":"h","type":"agent.heartbeat","time":"t","source":"stranger","agent":"a"}`), 1)
 	if n := len(r.emitters); n != 1 {
 		t.Errorf("%d sources are remembered", n)
 	}
@@ -71,11 +71,11 @@ func TestOnlyTheSourcesOfSessionsAreRemembered(t *testing.T) {
 
 func TestChangesAreBounded(t *testing.T) {
 	r := newTableRig(t)
-	r.set.noteChanges(true)
+	r.set.NoteChanges(true)
 	for i := range maxChanges + 1 {
 		r.noteLocked(&summary{name: fmt.Sprint(i)}, false)
 	}
-	if names, all := r.takeChanges(true); !all || len(names) != maxChanges {
+	if names, all := r.TakeChanges(true); !all || len(names) != maxChanges {
 		t.Errorf("%d changes, all: %t", len(names), all)
 	}
 }
@@ -90,16 +90,16 @@ func TestSummariesGiveBackWhatTheyTook(t *testing.T) {
 			eventText(2, "tool.requested", `,"run":"r","data":{"tool":{"name":"Bash"}}`),
 			eventText(3, aep.TypeUsage, `,"run":"r","data":{"gen_ai.usage.input_tokens":1,"cost":{"total":1,"currency":"USD"}}`),
 		} {
-			before := r.set.bytes()
+			before := r.set.Bytes()
 			r.write(inSession(name, strings.Replace(text, `"x"`, fmt.Sprintf(`"aep://h/%d"`, i/2), 1)))
-			if name == "s" && r.set.bytes() <= before { // t shares its sources
+			if name == "s" && r.set.Bytes() <= before { // t shares its sources
 				t.Errorf("nothing is counted for %s", text)
 			}
 		}
 	}
-	r.delete("s")
-	r.delete("t")
-	if r.set.bytes() != 0 || len(r.emitters) != 0 {
-		t.Errorf("%d bytes and %d sources are left", r.set.bytes(), len(r.emitters))
+	r.Delete("s")
+	r.Delete("t")
+	if r.set.Bytes() != 0 || len(r.emitters) != 0 {
+		t.Errorf("%d bytes and %d sources are left", r.set.Bytes(), len(r.emitters))
 	}
 }

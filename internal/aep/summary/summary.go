@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"cmp"
@@ -34,10 +34,10 @@ type summary struct {
 	agent  string // of the last event
 	events int    // distinct positions, or ids (R1242)
 	seen   []seenRange
-	last   place // of the event with the highest position, in a history
+	last   Place // of the event with the highest position, in a history
 
 	// Of the latest write.
-	written place
+	written Place
 	pos     stream.Pos // in the live log, or a little earlier
 	millis  int64
 
@@ -47,48 +47,48 @@ type summary struct {
 	wasHeard bool  // at the last sweep or write
 	size     int32 // bytes() after the latest write
 
-	extent
+	Extent
 }
 
 func newSummary(session string) *summary {
 	return &summary{name: strings.Clone(session), story: story{activity: newActivity(session)}}
 }
 
-// place is the part of a cursor that orders events.
-type place struct {
-	batch uint64
-	index uint32
+// Place is the part of a cursor that orders events.
+type Place struct {
+	Batch uint64
+	Index uint32
 }
 
-func placeOf(c history.Cursor) place { return place{c.Batch, c.Index} }
+func PlaceOf(c history.Cursor) Place { return Place{c.Batch, c.Index} }
 
-func (p place) compare(q place) int {
-	return cmp.Or(cmp.Compare(p.batch, q.batch), cmp.Compare(p.index, q.index))
+func (p Place) Compare(q Place) int {
+	return cmp.Or(cmp.Compare(p.Batch, q.Batch), cmp.Compare(p.Index, q.Index))
 }
 
 // seenRange is the positions from one to another, both included.
 type seenRange struct{ from, to stream.Sequence }
 
-// extent says where a session's events are in the history.
-type extent struct {
-	first uint64 // the batch in which its summary begins
-	// forgotten is the last batch that may hold events of an earlier summary, or 0.
-	forgotten uint64
+// Extent says where a session's events are in the history.
+type Extent struct {
+	First uint64 // the batch in which its summary begins
+	// Forgotten is the last batch that may hold events of an earlier summary, or 0.
+	Forgotten uint64
 	// late covers the batches with events that did not raise the highest position.
 	late []batchRange
 }
 
 type batchRange struct{ from, to uint64 }
 
-// inOrder reports whether the session's events in a batch are above all earlier ones.
-func (x *extent) inOrder(batch uint64) bool {
+// InOrder reports whether the session's events in a batch are above all earlier ones.
+func (x *Extent) InOrder(batch uint64) bool {
 	return !slices.ContainsFunc(x.late, func(r batchRange) bool { return r.from <= batch && batch <= r.to })
 }
 
 // add takes an event that is stored at a place, and reports whether its position is
 // the highest. knownID matters only for a session that only reports.
-func (m *summary) add(ev *aep.Event, at place, knownID bool) (latest bool) {
-	position := positionOf(ev)
+func (m *summary) add(ev *aep.Event, at Place, knownID bool) (latest bool) {
+	position := PositionOf(ev)
 	if m.events == 0 {
 		m.common = aep.CommonOf(ev)
 	} else {
@@ -101,7 +101,7 @@ func (m *summary) add(ev *aep.Event, at place, knownID bool) (latest bool) {
 			m.agent = strings.Clone(listedAgent(ev))
 		}
 	} else {
-		m.noteLate(at.batch)
+		m.noteLate(at.Batch)
 	}
 	if !m.origin.reports {
 		m.story.add(ev, m.see(position), latest)
@@ -119,7 +119,7 @@ func listedAgent(ev *aep.Event) string {
 func (m *summary) highest() stream.Sequence { return m.seen[len(m.seen)-1].to }
 
 func (m *summary) noteLate(batch uint64) {
-	if n := len(m.late); n > 0 && m.late[n-1].to == m.written.batch {
+	if n := len(m.late); n > 0 && m.late[n-1].to == m.written.Batch {
 		m.late[n-1].to = batch
 	} else if m.late = append(m.late, batchRange{batch, batch}); n == maxLateRanges {
 		m.late[1].from = m.late[0].from

@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"cmp"
@@ -52,22 +52,22 @@ func (st *story) content() content {
 	return c
 }
 
-// digest is what the list shows of a session (R57), from its summary or its buffer.
-type digest struct {
+// Digest is what the list shows of a session (R57), from its summary or its buffer.
+type Digest struct {
 	session  string
 	events   int
-	position stream.Sequence
-	last     place // of a summary's last event
+	Position stream.Sequence
+	Last     Place // of a summary's last event
 	content
 }
 
 // digestOf folds a session's events, which are in order and not empty.
-func digestOf(events []*aep.Event) digest {
+func digestOf(events []*aep.Event) Digest {
 	last := events[len(events)-1]
 	st := story{activity: newActivity(last.Session())}
 	source := ""
 	for i, ev := range events {
-		if i > 0 && positionOf(ev) == positionOf(events[i-1]) && !st.origin.reports {
+		if i > 0 && PositionOf(ev) == PositionOf(events[i-1]) && !st.origin.reports {
 			st.activity.add(ev, false)
 			continue
 		}
@@ -78,17 +78,17 @@ func digestOf(events []*aep.Event) digest {
 			st.learnHost(ev, true)
 		}
 	}
-	d := digest{session: last.Session(), events: len(events), position: positionOf(last), content: st.content()}
+	d := Digest{session: last.Session(), events: len(events), Position: PositionOf(last), content: st.content()}
 	d.agent = listedAgent(last)
 	return d
 }
 
-// describe returns the JSON members of a session in the plain list, or nil if it is not
+// Describe returns the JSON members of a session in the plain list, or nil if it is not
 // listed. held are its buffered events that match the filter, in order. The state and
 // the questions are the summary's if the reader may have it, because the buffer may
 // have lost what decides them (R844). lasting says that only an event can change them.
-func (t *summaries) describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, lasting bool) {
-	d, stored := t.digest(name, filter)
+func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, lasting bool) {
+	d, stored := t.Digest(name, filter)
 	switch {
 	case len(held) > 0:
 		last := held[len(held)-1]
@@ -101,24 +101,24 @@ func (t *summaries) describe(name string, held []*aep.Event, filter *aep.Filter,
 		}
 		d.agent = listedAgent(last)
 		d.events = len(held)
-		d.position = positionOf(last)
-		members = d.text(last, ceiling)
+		d.Position = PositionOf(last)
+		members = d.Text(last, ceiling)
 	case d.open > 0:
 		d.events = 0
-		members = d.text(nil, ceiling)
+		members = d.Text(nil, ceiling)
 	}
-	mayLapse := d.heard && originOf(name).reports
+	mayLapse := d.heard && OriginOf(name).reports
 	return members, !mayLapse
 }
 
-// listed returns a session's element of a list: its members, and what changes without
+// Listed returns a session's element of a list: its members, and what changes without
 // an event. A reader who may not have the summary learns only whether the session is
 // claimed (R1109).
-func (t *summaries) listed(name string, members []byte, filter *aep.Filter, cl claim) []byte {
+func (t *Table) Listed(name string, members []byte, filter *aep.Filter, cl Claim) []byte {
 	b := append(append(make([]byte, 0, len(members)+256), '{'), members...)
 	c, stored := t.presence(name, filter)
-	c.setClaim(cl)
-	b = strconv.AppendBool(append(b, `,"connected":`...), c.connected)
+	c.SetClaim(cl)
+	b = strconv.AppendBool(append(b, `,"connected":`...), c.Connected)
 	b = appendText(b, "fleet", t.fleet)
 	if stored {
 		b = c.appendPresence(b)
@@ -127,20 +127,20 @@ func (t *summaries) listed(name string, members []byte, filter *aep.Filter, cl c
 }
 
 // lastQuestion returns nil if none is open, or if it is too large.
-func (d *digest) lastQuestion() *aep.Event {
+func (d *Digest) lastQuestion() *aep.Event {
 	if open := d.listedQuestions(); len(open) > 0 {
 		return open[len(open)-1]
 	}
 	return nil
 }
 
-// text returns the JSON members that follow from the session's events. If last is
+// Text returns the JSON members that follow from the session's events. If last is
 // nil, the latest open question takes its place.
-func (d *digest) text(last *aep.Event, ceiling aep.Ceiling) []byte {
+func (d *Digest) Text(last *aep.Event, ceiling aep.Ceiling) []byte {
 	b := jsontext.AppendQuoted([]byte(`"session":`), d.session)
 	b = jsontext.AppendQuoted(append(b, `,"agent":`...), d.agent)
 	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s`,
-		d.state, d.events, positionText(d.session, d.position), listedText(cmp.Or(last, d.lastQuestion()), ceiling))
+		d.state, d.events, PositionText(d.session, d.Position), listedText(cmp.Or(last, d.lastQuestion()), ceiling))
 	return d.appendDetails(d.appendQuestions(b, ceiling), ceiling)
 }
 
@@ -149,7 +149,7 @@ func (d *digest) text(last *aep.Event, ceiling aep.Ceiling) []byte {
 func listedText(ev *aep.Event, ceiling aep.Ceiling) []byte {
 	if ev != nil {
 		for _, c := range [...]aep.Ceiling{ceiling, aep.CeilingAt(aep.LevelNone)} {
-			if text := textAt(ev, c); len(text) <= maxListedEventBytes {
+			if text := TextAt(ev, c); len(text) <= maxListedEventBytes {
 				return text
 			}
 		}
@@ -157,16 +157,16 @@ func listedText(ev *aep.Event, ceiling aep.Ceiling) []byte {
 	return []byte("null")
 }
 
-// textAt returns the text that a subscriber with this ceiling receives: shared,
+// TextAt returns the text that a subscriber with this ceiling receives: shared,
 // immutable.
-func textAt(ev *aep.Event, ceiling aep.Ceiling) []byte {
+func TextAt(ev *aep.Event, ceiling aep.Ceiling) []byte {
 	if to, rewrite := aep.ResultLevel(ev.Capture(), ev.HasData(), ceiling); rewrite {
 		return ev.AppendDownlevel(nil, to)
 	}
 	return ev.Text()
 }
 
-// positionText returns an entry for the from parameter (R174).
-func positionText(name string, at stream.Sequence) []byte {
+// PositionText returns an entry for the from parameter (R174).
+func PositionText(name string, at stream.Sequence) []byte {
 	return fmt.Appendf(jsontext.AppendQuoted([]byte(`{"session":`), name), `,"epoch":%d,"seq":%d}`, at.Epoch, at.Seq)
 }

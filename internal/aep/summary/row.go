@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"strconv"
@@ -8,11 +8,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// summaryRow is what a watcher sees of a session (R1100). It is a value that never changes
+// Row is what a watcher sees of a session (R1100). It is a value that never changes
 // and shares nothing that does. Two rows with equal content have the same text.
-type summaryRow struct {
-	session, fleetName string
-	common             aep.Common // decides which grants see the row
+type Row struct {
+	Session, fleet string
+	common         aep.Common // decides which grants see the row
 	content
 }
 
@@ -21,7 +21,7 @@ type content struct {
 	agent, state string
 	since        int64 // Unix seconds
 	heard        bool
-	claim
+	Claim
 	facts
 	run, tool string
 	paused    bool
@@ -32,63 +32,63 @@ type content struct {
 	questions [maxListedQuestions]*aep.Event
 }
 
-// within reports whether a grant's filter, which may be nil, matches all of the
+// Within reports whether a grant's filter, which may be nil, matches all of the
 // session's events (R846).
-func (r *summaryRow) within(filter *aep.Filter) bool {
-	return filter == nil || filter.MatchCommon(r.session, r.common)
+func (r *Row) Within(filter *aep.Filter) bool {
+	return filter == nil || filter.MatchCommon(r.Session, r.common)
 }
 
-// appendFrame appends the row's frame as a reader with this ceiling gets it.
-func (r *summaryRow) appendFrame(b []byte, ceiling aep.Ceiling) []byte {
-	b = jsontext.AppendQuoted(append(b, `{"type":"row","session":`...), r.session)
-	b = appendText(appendText(b, "fleet", r.fleetName), "agent", r.agent)
+// AppendFrame appends the row's frame as a reader with this ceiling gets it.
+func (r *Row) AppendFrame(b []byte, ceiling aep.Ceiling) []byte {
+	b = jsontext.AppendQuoted(append(b, `{"type":"row","session":`...), r.Session)
+	b = appendText(appendText(b, "fleet", r.fleet), "agent", r.agent)
 	b = r.appendPresence(appendText(b, "state", r.state))
-	b = r.appendDetails(appendFlag(b, "connected", r.connected), ceiling)
+	b = r.appendDetails(appendFlag(b, "connected", r.Connected), ceiling)
 	if r.open > 0 {
 		b = r.appendQuestions(b, ceiling)
 	}
 	return append(b, '}')
 }
 
-// removalText returns the message of R1124.
-func (r *summaryRow) removalText() []byte {
-	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), r.session)
-	return append(appendText(b, "fleet", r.fleetName), '}')
+// RemovalText returns the message of R1124.
+func (r *Row) RemovalText() []byte {
+	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), r.Session)
+	return append(appendText(b, "fleet", r.fleet), '}')
 }
 
-// values returns what a filter of rows tests.
-func (r *summaryRow) values() aep.RowValues {
+// Values returns what a filter of rows tests.
+func (r *Row) Values() aep.RowValues {
 	return aep.RowValues{r.state, r.agent, r.project, r.host, r.person}
 }
 
-// waits reports whether the row has an open question.
-func (r *summaryRow) waits() bool { return r.open > 0 }
+// Waits reports whether the row has an open question.
+func (r *Row) Waits() bool { return r.open > 0 }
 
-// asksAs reports whether two rows have the same open questions.
-func (r *summaryRow) asksAs(o *summaryRow) bool {
+// AsksAs reports whether two rows have the same open questions.
+func (r *Row) AsksAs(o *Row) bool {
 	return r.open == o.open && r.questions == o.questions
 }
 
-// selectedAs reports whether every watch that selects one of two rows selects both.
-func (r *summaryRow) selectedAs(o *summaryRow) bool {
-	return r.values() == o.values() && r.common == o.common
+// SelectedAs reports whether every watch that selects one of two rows selects both.
+func (r *Row) SelectedAs(o *Row) bool {
+	return r.Values() == o.Values() && r.common == o.common
 }
 
-// row returns a session's row without its claim, and false if it has none.
-func (t *summaries) row(name string) (_ summaryRow, ok bool) {
+// Row returns a session's row without its claim, and false if it has none.
+func (t *Table) Row(name string) (_ Row, ok bool) {
 	now := time.Now().UnixMilli()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[name]
 	if m == nil || !m.hasRow {
-		return summaryRow{}, false
+		return Row{}, false
 	}
-	return summaryRow{m.name, t.fleet, m.common, m.contentAt(now)}, true
+	return Row{m.name, t.fleet, m.common, m.contentAt(now)}, true
 }
 
-// rowNames lists the sessions with a row: those with a question, then the others, then
+// RowNames lists the sessions with a row: those with a question, then the others, then
 // the ended ones, each with the most recently written first.
-func (t *summaries) rowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
+func (t *Table) RowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
 
 // The following methods append members, each after a comma.
 
@@ -96,8 +96,8 @@ func (t *summaries) rowNames() []string { return t.sweep(time.Now().UnixMilli(),
 func (c *content) appendPresence(b []byte) []byte {
 	b = time.Unix(c.since, 0).UTC().AppendFormat(append(b, `,"since":"`...), time.RFC3339)
 	b = strconv.AppendBool(append(b, `","heard":`...), c.heard)
-	if c.commands != "" {
-		b = append(append(b, `,"commands":`...), c.commands...)
+	if c.Commands != "" {
+		b = append(append(b, `,"commands":`...), c.Commands...)
 	}
 	return b
 }
@@ -145,11 +145,11 @@ func appendFlag(b []byte, name string, set bool) []byte {
 	return append(append(append(b, `,"`...), name...), `":true`...)
 }
 
-// setClaim completes what a summary says.
-func (c *content) setClaim(cl claim) { c.claim, c.heard = cl, c.heard || cl.connected }
+// SetClaim completes what a summary says.
+func (c *content) SetClaim(cl Claim) { c.Claim, c.heard = cl, c.heard || cl.Connected }
 
-// claim is what a row says about the sockets that claim its session.
-type claim struct {
-	connected bool
-	commands  string // a JSON array, or "" for none
+// Claim is what a row says about the sockets that claim its session.
+type Claim struct {
+	Connected bool
+	Commands  string // a JSON array, or "" for none
 }

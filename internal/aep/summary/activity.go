@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"hash/maphash"
@@ -19,13 +19,13 @@ const (
 	maxQuestionBytes = 4 * maxListedEventBytes
 )
 
-// beforeAll is below the position of every event.
-var beforeAll = stream.Sequence{Seq: -1}
+// BeforeAll is below the position of every event.
+var BeforeAll = stream.Sequence{Seq: -1}
 
 // activity derives a session's state from its events (R58). It compares their
 // positions, so they may come in any order and more than once.
 type activity struct {
-	origin  origin
+	origin  Origin
 	endedAt stream.Sequence // of the last session.ended
 	latest  stream.Sequence // of the last event other than control.*
 	work    *work           // nil unless a run, question, tool call or pause follows endedAt
@@ -54,10 +54,10 @@ type mark struct {
 }
 
 func newActivity(session string) activity {
-	return activity{origin: originOf(session), endedAt: beforeAll, latest: beforeAll}
+	return activity{origin: OriginOf(session), endedAt: BeforeAll, latest: BeforeAll}
 }
 
-func positionOf(ev *aep.Event) stream.Sequence {
+func PositionOf(ev *aep.Event) stream.Sequence {
 	seq, _ := ev.Seq()
 	return stream.Sequence{Epoch: ev.Epoch(), Seq: seq}
 }
@@ -157,7 +157,7 @@ func raise(position *stream.Sequence, at stream.Sequence) {
 
 func (a *activity) begin() *work {
 	if a.work == nil {
-		a.work = &work{runEnded: beforeAll, paused: beforeAll, unpaused: beforeAll, settled: beforeAll}
+		a.work = &work{runEnded: BeforeAll, paused: BeforeAll, unpaused: BeforeAll, settled: BeforeAll}
 	}
 	return a.work
 }
@@ -233,7 +233,7 @@ func (m *mark) textBytes() int {
 func putMark(list []mark, m mark, limit int) (_ []mark, dropped stream.Sequence) {
 	if i := slices.IndexFunc(list, func(o mark) bool { return o.key == m.key }); i >= 0 {
 		if !list[i].at.Less(m.at) {
-			return list, beforeAll
+			return list, BeforeAll
 		}
 		list = slices.Delete(list, i, i+1)
 	}
@@ -242,7 +242,7 @@ func putMark(list []mark, m mark, limit int) (_ []mark, dropped stream.Sequence)
 		i--
 	}
 	if list = slices.Insert(list, i, m); len(list) <= limit {
-		return list, beforeAll
+		return list, BeforeAll
 	}
 	dropped = list[0].at
 	return slices.Delete(list, 0, 1), dropped
@@ -268,7 +268,7 @@ func (a *activity) questions() []mark {
 	return a.work.questions
 }
 
-func (a *activity) hasEnded() bool { return a.endedAt != beforeAll && a.endedAt == a.latest }
+func (a *activity) hasEnded() bool { return a.endedAt != BeforeAll && a.endedAt == a.latest }
 
 func (a *activity) state() string {
 	switch {

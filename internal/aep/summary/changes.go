@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"time"
@@ -22,12 +22,12 @@ type changes struct {
 	all             bool // any row may have changed; the sets are incomplete
 }
 
-// takeChanges returns the sessions whose rows may have changed, appeared or
+// TakeChanges returns the sessions whose rows may have changed, appeared or
 // gone since it last returned them. On a tick it returns all of them, and applies
 // the passing of time; otherwise only those whose questions have changed. If all is
 // true, names is incomplete, and the caller must compare all rows. Off the
 // loops.
-func (t *summaries) takeChanges(tick bool) (names []string, all bool) {
+func (t *Table) TakeChanges(tick bool) (names []string, all bool) {
 	if tick {
 		t.sweep(time.Now().UnixMilli(), false)
 	}
@@ -49,9 +49,9 @@ func (t *summaries) takeChanges(tick bool) (names []string, all bool) {
 	return names, taken.all
 }
 
-// note says that a session's row may have changed for a reason other than its events.
-func (t *summaries) note(name string) {
-	if !t.set.isWatched() {
+// Note says that a session's row may have changed for a reason other than its events.
+func (t *Table) Note(name string) {
+	if !t.set.IsWatched() {
 		return
 	}
 	t.mu.Lock()
@@ -61,15 +61,15 @@ func (t *summaries) note(name string) {
 	}
 }
 
-// noteAll is note for every session.
-func (t *summaries) noteAll() {
+// NoteAll is note for every session.
+func (t *Table) NoteAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.changes.all = true
 }
 
-func (t *summaries) noteLocked(m *summary, urgent bool) {
-	if !t.set.isWatched() {
+func (t *Table) noteLocked(m *summary, urgent bool) {
+	if !t.set.IsWatched() {
 		return
 	}
 	set := &t.changes.routine
@@ -95,7 +95,7 @@ func (t *summaries) noteLocked(m *summary, urgent bool) {
 //
 // A write gives a summary a row and puts it at the newest end of its list, so the
 // summaries with a row are the newest of each list.
-func (t *summaries) sweep(now int64, list bool) (names []string) {
+func (t *Table) sweep(now int64, list bool) (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, l := range [...]struct {

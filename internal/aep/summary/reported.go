@@ -1,4 +1,4 @@
-package aepserver
+package summary
 
 import (
 	"time"
@@ -7,21 +7,21 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// origin says who numbers a session's events: its agent, or the relay, for a session
+// Origin says who numbers a session's events: its agent, or the relay, for a session
 // that only reports through OpenTelemetry (R1240). Its methods name all that follows
 // from that outside this package.
-type origin struct{ reports bool }
+type Origin struct{ reports bool }
 
-func originOf(session string) origin { return origin{aep.OnlyReports(session)} }
+func OriginOf(session string) Origin { return Origin{aep.OnlyReports(session)} }
 
-// skipsSeq reports whether seq is a clock, so that a skip is no loss, and no agent resends.
-func (o origin) skipsSeq() bool { return o.reports }
+// SkipsSeq reports whether seq is a clock, so that a skip is no loss, and no agent resends.
+func (o Origin) SkipsSeq() bool { return o.reports }
 
-// countsByID reports whether an event's id tells a resend, and not its position (R1242).
-func (o origin) countsByID() bool { return o.reports }
+// CountsByID reports whether an event's id tells a resend, and not its position (R1242).
+func (o Origin) CountsByID() bool { return o.reports }
 
-// takesCommands reports whether a claim on the session can be steered.
-func (o origin) takesCommands() bool { return !o.reports }
+// TakesCommands reports whether a claim on the session can be steered.
+func (o Origin) TakesCommands() bool { return !o.reports }
 
 const (
 	// reportsFor is how long such a session counts as heard from. It has no
@@ -36,7 +36,7 @@ const (
 // they end, so in a session that only reports the time in microseconds takes the
 // epoch's place (R1243).
 func (a *activity) occurrenceOf(ev *aep.Event) stream.Sequence {
-	at := positionOf(ev)
+	at := PositionOf(ev)
 	if !a.origin.reports {
 		return at
 	}
@@ -104,9 +104,9 @@ func (m *summary) contentAt(now int64) content {
 	return c
 }
 
-// beganBefore reports whether a session only reports, and has had an event below a
+// BeganBefore reports whether a session only reports, and has had an event below a
 // position. Its seq cannot show that (R1241). The condition of digest applies.
-func (t *summaries) beganBefore(name string, filter *aep.Filter, at stream.Sequence) bool {
+func (t *Table) BeganBefore(name string, filter *aep.Filter, at stream.Sequence) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[name]

@@ -1,0 +1,89 @@
+package summary
+
+import "sync/atomic"
+
+const (
+	// The history's index and the summaries together get 1/summaryShare of its size.
+	// For the demo's sessions they take about 1.7 % and 4.4 %.
+	summaryShare    = 16
+	minSummaryBytes = 8 << 20
+	// minFleetSummaryBytes is the least that a fleet's share can be.
+	minFleetSummaryBytes = 256 << 10
+)
+
+// Set is all fleets' tables and the memory that they share. A fleet may use what
+// the others leave, and is sure of an equal share (R845). Any goroutine.
+type Set struct {
+	urgent chan struct{} // holds one signal: a question has opened or closed
+
+	// Atomic.
+	tables                         atomic.Pointer[[]*Table] // append-only
+	historyBytes, indexBytes, used atomic.Int64
+	serial                         atomic.Uint32
+	watched                        atomic.Bool
+}
+
+func NewSet() *Set {
+	s := &Set{urgent: make(chan struct{}, 1)}
+	s.tables.Store(new([]*Table))
+	return s
+}
+
+// NewTable adds a fleet's table. fleet is the name that its rows show, or "" for none.
+// forgot is told when open questions do not fit into the fleet's share. One goroutine
+// at a time.
+func (s *Set) NewTable(fleet string, forgot func(shareBytes int64)) *Table {
+	t := &Table{set: s, fleet: fleet, forgot: forgot, byName: map[string]*summary{}, emitters: map[string]*emitter{}}
+	s.tables.Store(new(append(s.all(), t)))
+	return t
+}
+
+func (s *Set) all() []*Table { return *s.tables.Load() }
+
+// Bytes estimates the memory of all summaries.
+func (s *Set) Bytes() int64 { return s.used.Load() }
+
+// SetHistoryBytes gives the size of the history, from which the limit follows.
+func (s *Set) SetHistoryBytes(n int64) { s.historyBytes.Store(n) }
+
+// SetIndexBytes gives the memory of the history's index, which counts against the limit.
+func (s *Set) SetIndexBytes(n int64) { s.indexBytes.Store(n) }
+
+// Limit returns the most bytes that all summaries may take.
+func (s *Set) Limit() int64 {
+	return max(s.historyBytes.Load()/summaryShare-s.indexBytes.Load(), minSummaryBytes)
+}
+
+func (s *Set) exceeded() bool { return s.used.Load() > s.Limit() }
+
+// makeRoom shrinks the tables that are over their share, first the one that has grown.
+func (s *Set) makeRoom(grown *Table) {
+	all := s.all()
+	share := max(s.Limit()/int64(len(all)), minFleetSummaryBytes)
+	grown.shrink(share)
+	for i := 0; i < len(all) && s.exceeded(); i++ {
+		all[i].shrink(share)
+	}
+}
+
+// NoteChanges starts or stops the noting of changed sessions, and reports whether that
+// is a change. Start it before reading rows. One goroutine at a time.
+func (s *Set) NoteChanges(on bool) (changed bool) {
+	if s.watched.Swap(on) == on {
+		return false
+	}
+	if !on {
+		for _, t := range s.all() {
+			t.mu.Lock()
+			t.changes = changes{}
+			t.mu.Unlock()
+		}
+	}
+	return true
+}
+
+// UrgentChanges is signalled when a table has a change that must not wait for the tick.
+func (s *Set) UrgentChanges() <-chan struct{} { return s.urgent }
+
+// IsWatched reports whether changes are noted.
+func (s *Set) IsWatched() bool { return s.watched.Load() }
