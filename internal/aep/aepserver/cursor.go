@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/sse"
-	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -58,53 +56,6 @@ func (c cursorFramer) AppendFrame(dst []byte, e *stream.Entry, f stream.Form, ba
 		at = history.Cursor{}
 	}
 	return appendCursorEvent(dst, int(f%wires), socketText(base), at)
-}
-
-// appendCursorEvent appends an event as a reader with a cursor gets it. On a
-// stream it is unnamed, and has no id if at is zero (R834).
-func appendCursorEvent(dst []byte, wire int, text []byte, at history.Cursor) []byte {
-	if wire == wireSocket {
-		return wsframe.AppendText(dst, text)
-	}
-	return appendBlock(dst, wire, "", text, at)
-}
-
-// appendCursor appends a frame that only moves the reader's cursor.
-func appendCursor(dst []byte, wire int, at history.Cursor) []byte {
-	if wire == wireSocket {
-		return wsframe.AppendText(dst, append(at.Append([]byte(`{"type":"cursor","cursor":"`)), `"}`...))
-	}
-	block := append(at.Append([]byte("id: ")), "\n\n"...)
-	if wire == wireCursorChunked {
-		return http1.AppendChunk(dst, block)
-	}
-	return append(dst, block...)
-}
-
-// appendGap appends the notice of R832.
-func appendGap(dst []byte, wire int, why history.Gap, next history.Cursor) []byte {
-	notice := append(next.Append([]byte(`{"type":"gap","reason":"`+why+`","cursor":"`)), `"}`...)
-	if wire == wireSocket {
-		return wsframe.AppendText(dst, notice)
-	}
-	return appendBlock(dst, wire, "gap", notice, next)
-}
-
-func appendBlock(dst []byte, wire int, name string, data []byte, at history.Cursor) []byte {
-	var id []byte
-	if at.Kind != 0 {
-		var buf [64]byte
-		id = at.Append(buf[:0])
-	}
-	if wire != wireCursorChunked {
-		return sse.AppendEvent(dst, name, data, id)
-	}
-	// Build the block behind dst, and then the chunk behind that, to save a buffer.
-	start := len(dst)
-	dst = sse.AppendEvent(dst, name, data, id)
-	end := len(dst)
-	dst = http1.AppendChunk(dst, dst[start:end])
-	return append(dst[:start], dst[end:]...)
 }
 
 // getFate implements GET /cursor (R839).

@@ -139,8 +139,8 @@ func (s *Surface) resumeWaiting(w *worker) {
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history
 // it may be a second early, because reading the clock would slow ingest.
 func (s *Surface) storedAt(e *stream.Entry) int64 {
-	if stored, ok := e.Event.(*storedEvent); ok && stored.after.Time != 0 {
-		return stored.after.Time
+	if millis := placeAfter(e).Time; millis != 0 {
+		return millis
 	}
 	if millis := s.times.now.Load(); millis != 0 {
 		return millis
@@ -153,9 +153,7 @@ func (s *Surface) storedAt(e *stream.Entry) int64 {
 // removes the entry from its buffer finds it here too.
 func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
 	w := summary.Write{Event: ev, Pos: s.cfg.Events.Next(), Millis: s.storedAt(e)}
-	if stored, ok := e.Event.(*storedEvent); ok {
-		w.Stored = summary.PlaceOf(stored.after)
-	}
+	w.Stored = summary.PlaceOf(placeAfter(e))
 	w.KnownID = summary.OriginOf(e.Session).CountsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID())
 	f.summaries.Add(w)
 }

@@ -95,7 +95,7 @@ type entryRun struct {
 func (r *entryRun) prepare(f *fleet, events []*aep.Event) {
 	n := min(len(events), len(r.entries))
 	for i, ev := range events[:n] {
-		r.entries[i], r.keys[i] = f.entry(ev), dedupeKey(ev)
+		r.entries[i], r.keys[i] = f.key.entry(ev), dedupeKey(ev)
 	}
 	if n > 1 {
 		f.buffers.Warm(r.entries[:n], r.keys[:n])

@@ -23,8 +23,10 @@ type reportedIDs struct {
 	clock      uint64
 }
 
+var idSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
 func reportedKey(session, id string) uint64 {
-	return maphash.String(keySeeds[0], session) ^ maphash.String(keySeeds[1], id)
+	return maphash.String(idSeeds[0], session) ^ maphash.String(idSeeds[1], id)
 }
 
 // add does nothing for other sessions.

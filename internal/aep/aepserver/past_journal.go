@@ -38,12 +38,7 @@ type window struct {
 
 func (js journalStore) head() history.Cursor { return js.j.Head() }
 
-func (journalStore) cursorOf(e *stream.Entry) history.Cursor {
-	if stored, ok := e.Event.(*storedEvent); ok {
-		return stored.after
-	}
-	return e.Event.(*rowChange).after
-}
+func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return placeAfter(e) }
 
 // locate searches the live window, whose entries are in the order of their places.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {

@@ -118,12 +118,6 @@ func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
 // Keeps implements fanout.Archive.
 func (*cursorReader) Keeps(e *stream.Entry) bool { return isStored(e) }
 
-// isStored reports whether e is neither a live-only event (R805) nor a row.
-func isStored(e *stream.Entry) bool {
-	ev := eventOf(e)
-	return ev != nil && ev.Class() == aep.ClassOrdinary
-}
-
 // sendPlace tells the peer how far it has been served, so that a narrow filter
 // does not fall behind the log. r may be nil.
 func (r *cursorReader) sendPlace() {

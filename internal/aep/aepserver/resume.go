@@ -39,6 +39,8 @@ type pastReplay struct {
 	expires time.Time  // zero until it affects a resume
 }
 
+var readerSeed = maphash.MakeSeed()
+
 // reader identifies a client across connections, as far as the relay can.
 type reader struct {
 	addr              netip.Addr
@@ -93,5 +95,5 @@ func (s *Surface) mayBeResent(f *fleet, r *fanout.Resume, p stream.Pos) bool {
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {
-	return reader{addr, req.userAgent, maphash.String(keySeeds[0], req.filter.Canonical())}
+	return reader{addr, req.userAgent, maphash.String(readerSeed, req.filter.Canonical())}
 }

@@ -38,7 +38,7 @@ func newRowRig(t *testing.T) rowRig {
 
 func (r rowRig) write(events ...string) {
 	for _, text := range events {
-		r.surface.ingest(r.f, r.f.entry(parsed(r.t, text)))
+		r.surface.ingest(r.f, r.f.key.entry(parsed(r.t, text)))
 	}
 }
 

@@ -138,23 +138,13 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if f.numberedTwice(ev) {
 			continue
 		}
-		for e := f.storedEntry(ev, r.After); !k.s.ingest(f, e); {
+		for e := f.key.storedEntry(ev, r.After); !k.s.ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return
 			}
 		}
 		k.s.applied.place = r.After
 	}
-}
-
-func parseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
-	if ev, ok := r.Parsed.(*aep.Event); ok {
-		return ev, nil
-	}
-	if err := sc.Scan(r.Text); err != nil {
-		return nil, err
-	}
-	return sc.Event()
 }
 
 func (k *sink) logSkipped(r *history.Record, err error) {

@@ -35,11 +35,6 @@ const (
 
 var sonicAPI = sonic.Config{CaseSensitive: true, ValidateString: true, CopyString: true}.Froze()
 
-// text returns a JSON text as one WebSocket text frame.
-func text(json []byte) []byte {
-	return wsframe.AppendText(make([]byte, 0, wsframe.HeaderLen(len(json))+len(json)), json)
-}
-
 // subscription extends a fanout.Sub with the socket's own data.
 type subscription struct {
 	fanout.Sub  // its Data is the subscription

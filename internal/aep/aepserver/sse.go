@@ -139,7 +139,7 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 		req.start = s.startOf(cmp.Or(lastID, cursor), since, w.Loop().Now())
 		return req, ""
 	}
-	req.userAgent = maphash.Bytes(keySeeds[0], h.Header("User-Agent"))
+	req.userAgent = maphash.Bytes(readerSeed, h.Header("User-Agent"))
 	if entries == 0 && !all {
 		// Last-Event-ID applies only in this case (R276 to R278).
 		if name, epoch, seq, ok := sse.ParseLastEventID(h.Header("Last-Event-ID")); ok {

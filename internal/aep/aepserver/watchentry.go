@@ -6,8 +6,6 @@ import (
 	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -17,6 +15,8 @@ import (
 // rowWires is the number of wire formats of a row. Its form is the index of its
 // ceiling times that, plus the wire.
 const rowWires = wirePlain + 1
+
+var rowSeeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
 
 // levelSet has a bit for each index of ceilings.
 type levelSet uint8
@@ -40,6 +40,9 @@ func (c *rowChange) entry(frame []byte, urgent bool) *stream.Entry {
 	e.SizeBytes += entryBytes + int32(unsafe.Sizeof(*c)+unsafe.Sizeof(row{}))
 	return e
 }
+
+// After gives the entry its place in the live window.
+func (c *rowChange) After() history.Cursor { return c.after }
 
 // subject returns the row that a reader must select to get the change.
 func (c *rowChange) subject() *row {
@@ -65,13 +68,13 @@ func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
 // rowScope returns the key of a fleet's rows, or of all if f is nil.
 func rowScope(f *fleet) uint64 {
 	if f == nil {
-		return maphash.String(keySeeds[1], "rows")
+		return maphash.String(rowSeeds[1], "rows")
 	}
-	return maphash.String(keySeeds[2], f.name)
+	return maphash.String(rowSeeds[2], f.name)
 }
 
 func rowValueKey(attribute int, value string) uint64 {
-	return maphash.String(keySeeds[3], value) + uint64(attribute)
+	return maphash.String(rowSeeds[3], value) + uint64(attribute)
 }
 
 // Resolve implements stream.Event.
@@ -88,17 +91,6 @@ func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 		return appendMessage(dst, wire, socketText(base))
 	}
 	return wsframe.AppendText(dst, c.to.AppendFrame(nil, ceilings[f/rowWires]))
-}
-
-// appendMessage appends JSON as a WebSocket frame or as an unnamed SSE message.
-func appendMessage(dst []byte, wire int, json []byte) []byte {
-	switch wire {
-	case wireSocket:
-		return wsframe.AppendText(dst, json)
-	case wireChunked:
-		return http1.AppendChunk(dst, sse.AppendEvent(nil, "", json, nil))
-	}
-	return sse.AppendEvent(dst, "", json, nil)
 }
 
 // rowSelector selects the changes that a watch gets. It implements fanout.Selector.

@@ -56,7 +56,7 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 	change := &rowChange{from: from.row, to: to.row}
 	for level := len(ceilings) - 1; level >= 0; level-- { // asReceived last
 		t.text = to.AppendFrame(t.text[:0], ceilings[level])
-		to.texts[level] = maphash.Bytes(keySeeds[0], t.text)
+		to.texts[level] = maphash.Bytes(rowSeeds[0], t.text)
 		if to.texts[level] == from.texts[level] {
 			change.same |= 1 << level
 		}

@@ -1,19 +1,12 @@
 package aepserver
 
 import (
-	"encoding/binary"
-	"hash/maphash"
-
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/codec/wsframe"
-	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// A form combines a capture ceiling and a wire format. Each ceiling resolves to
+// The wire formats. A form combines one with a capture ceiling. Each ceiling resolves to
 // one of three levels, so an event has at most nine frames (R197), and seven more
 // for readers with a cursor.
 const (
@@ -40,6 +33,7 @@ const (
 	ceilingRedacted // resolves to one of the others
 )
 
+// ceilings are the distinct ceilings, in the order of their forms. Shared, immutable.
 var ceilings = [...]aep.Ceiling{
 	asReceived:      aep.NoCeiling,
 	atNone:          aep.CeilingAt(aep.LevelNone),
@@ -92,68 +86,4 @@ func (l *logged) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 		return wsframe.AppendText(dst, ev.AppendDownlevel(nil, to))
 	}
 	return appendSSE(dst, ev, socketText(base), f%wires == wireChunked)
-}
-
-// socketText returns the payload of a whole unmasked frame.
-func socketText(frame []byte) []byte {
-	switch frame[1] & 0x7f {
-	case 127:
-		return frame[10:]
-	case 126:
-		return frame[4:]
-	}
-	return frame[2:]
-}
-
-// appendSSE appends one event as an SSE message, whole in one chunk where the
-// stream is chunked (R272, R272a, R273).
-func appendSSE(dst []byte, ev *aep.Event, text []byte, chunked bool) []byte {
-	var id []byte
-	if seq, ok := ev.Seq(); ok {
-		id, _ = sse.AppendID(nil, ev.Session(), ev.Epoch(), seq)
-	}
-	if !chunked {
-		return sse.AppendEvent(dst, ev.Type(), text, id)
-	}
-	return http1.AppendChunk(dst, sse.AppendEvent(nil, ev.Type(), text, id))
-}
-
-// entryBytes is the overhead per event: the stream.Entry and its slot.
-const entryBytes = 128
-
-func newEntry(ev *aep.Event) *stream.Entry {
-	e := stream.NewEntry((*logged)(ev), ev.Frame())
-	e.Session = ev.Session()
-	if seq, ok := ev.Seq(); ok {
-		e.Sequence, e.Sequenced = stream.Sequence{Epoch: ev.Epoch(), Seq: seq}, true
-	}
-	e.Droppable = ev.Severity() <= aep.SeverityInfo
-	e.Urgent, e.Awaited = ev.Urgent(), ev.Awaited()
-	e.SizeBytes = int32(min(ev.SizeBytes()+entryBytes, 1<<31-1))
-	return e
-}
-
-// keySeeds are random, so that clients cannot construct colliding dedupe keys.
-var keySeeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
-
-// dedupeKey hashes the pair (source, id) (R161). Each part has seeds of its own,
-// so two different pairs have the same key only by chance.
-func dedupeKey(ev *aep.Event) session.Key { return dedupeKeyOf(ev.Source(), ev.ID()) }
-
-func dedupeKeyOf(source, id string) (k session.Key) {
-	binary.LittleEndian.PutUint64(k[:8], maphash.String(keySeeds[0], source)^maphash.String(keySeeds[1], id))
-	binary.LittleEndian.PutUint64(k[8:], maphash.String(keySeeds[2], source)^maphash.String(keySeeds[3], id))
-	return k
-}
-
-// selector is a filter as the engine sees it.
-type selector struct{ *aep.Filter }
-
-var _ fanout.Selector = selector{}
-
-// Match implements fanout.Selector: the filter sees the event as received
-// (R225).
-func (s selector) Match(e stream.Event) bool {
-	ev, _ := unwrap(e)
-	return ev != nil && s.Filter.Match(ev)
 }

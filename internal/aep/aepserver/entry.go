@@ -1,0 +1,134 @@
+package aepserver
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// entryBytes is the overhead per event: the stream.Entry and its slot.
+const entryBytes = 128
+
+func newEntry(ev *aep.Event) *stream.Entry {
+	e := stream.NewEntry((*logged)(ev), ev.Frame())
+	e.Session = ev.Session()
+	if seq, ok := ev.Seq(); ok {
+		e.Sequence, e.Sequenced = stream.Sequence{Epoch: ev.Epoch(), Seq: seq}, true
+	}
+	e.Droppable = ev.Severity() <= aep.SeverityInfo
+	e.Urgent, e.Awaited = ev.Urgent(), ev.Awaited()
+	e.SizeBytes = int32(min(ev.SizeBytes()+entryBytes, 1<<31-1))
+	return e
+}
+
+// fleetKey identifies a fleet in events and in the index.
+type fleetKey uint64
+
+const defaultFleetKey fleetKey = 0
+
+// nthFleetKey spreads fleet numbers over all bits. The factor is odd, so keys are
+// distinct.
+func nthFleetKey(n int) fleetKey { return fleetKey(n) * 0x9e3779b97f4a7c15 }
+
+// fleetEvent is an event of a fleet other than the default one, whose events stay
+// unwrapped so that a relay without fleets does no extra work.
+type fleetEvent struct {
+	*logged
+	key fleetKey
+}
+
+// storedEvent is an event of any fleet on a relay with a history.
+type storedEvent struct {
+	fleetEvent
+	after history.Cursor
+}
+
+// The sizes of the two.
+const (
+	fleetEventBytes  = 16
+	storedEventBytes = 48
+)
+
+// entry returns a new entry for an event of the fleet.
+func (k fleetKey) entry(ev *aep.Event) *stream.Entry {
+	e := newEntry(ev)
+	if k != defaultFleetKey {
+		e.Event = &fleetEvent{(*logged)(ev), k}
+		e.SizeBytes += min(fleetEventBytes, 1<<31-1-e.SizeBytes)
+	}
+	return e
+}
+
+// storedEntry is entry for an event with a place in the history.
+func (k fleetKey) storedEntry(ev *aep.Event, after history.Cursor) *stream.Entry {
+	e := newEntry(ev)
+	e.Event = &storedEvent{fleetEvent{(*logged)(ev), k}, after}
+	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
+	return e
+}
+
+// AppendKeys implements stream.Event. Each key appears twice: as it is, for
+// readers of all fleets, and combined with the fleet's key.
+func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
+	start := len(dst)
+	dst = e.logged.AppendKeys(dst)
+	if e.key == defaultFleetKey {
+		return dst
+	}
+	for _, key := range dst[start:] {
+		dst = append(dst, key^uint64(e.key))
+	}
+	return append(dst, uint64(e.key))
+}
+
+// unwrap returns an event of the log and its fleet, or nil for a row.
+func unwrap(e stream.Event) (*aep.Event, fleetKey) {
+	if l, ok := e.(*logged); ok {
+		return (*aep.Event)(l), defaultFleetKey
+	}
+	if s, ok := e.(*storedEvent); ok {
+		return (*aep.Event)(s.logged), s.key
+	}
+	if f, ok := e.(*fleetEvent); ok {
+		return (*aep.Event)(f.logged), f.key
+	}
+	return nil, defaultFleetKey
+}
+
+func eventOf(e *stream.Entry) *aep.Event {
+	ev, _ := unwrap(e.Event)
+	return ev
+}
+
+// isStored reports whether e is neither a live-only event (R805) nor a row.
+func isStored(e *stream.Entry) bool {
+	ev := eventOf(e)
+	return ev != nil && ev.Class() == aep.ClassOrdinary
+}
+
+func parseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
+	if ev, ok := r.Parsed.(*aep.Event); ok {
+		return ev, nil
+	}
+	if err := sc.Scan(r.Text); err != nil {
+		return nil, err
+	}
+	return sc.Event()
+}
+
+// placedRow is an entry's content that is no event, but has a place.
+type placedRow interface {
+	// After returns the place of the last event before it, if there is a history.
+	After() history.Cursor
+}
+
+// placeAfter returns the place in the history that follows an entry, or zero without one.
+func placeAfter(e *stream.Entry) history.Cursor {
+	switch content := e.Event.(type) {
+	case *storedEvent:
+		return content.after
+	case placedRow:
+		return content.After()
+	}
+	return history.Cursor{}
+}

@@ -1,0 +1,96 @@
+package aepserver
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// text returns a JSON text as one WebSocket text frame.
+func text(json []byte) []byte {
+	return wsframe.AppendText(make([]byte, 0, wsframe.HeaderLen(len(json))+len(json)), json)
+}
+
+// socketText returns the payload of a whole unmasked frame.
+func socketText(frame []byte) []byte {
+	switch frame[1] & 0x7f {
+	case 127:
+		return frame[10:]
+	case 126:
+		return frame[4:]
+	}
+	return frame[2:]
+}
+
+// appendSSE appends one event as an SSE message, whole in one chunk where the
+// stream is chunked (R272, R272a, R273).
+func appendSSE(dst []byte, ev *aep.Event, text []byte, chunked bool) []byte {
+	var id []byte
+	if seq, ok := ev.Seq(); ok {
+		id, _ = sse.AppendID(nil, ev.Session(), ev.Epoch(), seq)
+	}
+	if !chunked {
+		return sse.AppendEvent(dst, ev.Type(), text, id)
+	}
+	return http1.AppendChunk(dst, sse.AppendEvent(nil, ev.Type(), text, id))
+}
+
+// appendCursorEvent appends an event as a reader with a cursor gets it. On a
+// stream it is unnamed, and has no id if at is zero (R834).
+func appendCursorEvent(dst []byte, wire int, text []byte, at history.Cursor) []byte {
+	if wire == wireSocket {
+		return wsframe.AppendText(dst, text)
+	}
+	return appendBlock(dst, wire, "", text, at)
+}
+
+// appendCursor appends a frame that only moves the reader's cursor.
+func appendCursor(dst []byte, wire int, at history.Cursor) []byte {
+	if wire == wireSocket {
+		return wsframe.AppendText(dst, append(at.Append([]byte(`{"type":"cursor","cursor":"`)), `"}`...))
+	}
+	block := append(at.Append([]byte("id: ")), "\n\n"...)
+	if wire == wireCursorChunked {
+		return http1.AppendChunk(dst, block)
+	}
+	return append(dst, block...)
+}
+
+// appendGap appends the notice of R832.
+func appendGap(dst []byte, wire int, why history.Gap, next history.Cursor) []byte {
+	notice := append(next.Append([]byte(`{"type":"gap","reason":"`+why+`","cursor":"`)), `"}`...)
+	if wire == wireSocket {
+		return wsframe.AppendText(dst, notice)
+	}
+	return appendBlock(dst, wire, "gap", notice, next)
+}
+
+func appendBlock(dst []byte, wire int, name string, data []byte, at history.Cursor) []byte {
+	var id []byte
+	if at.Kind != 0 {
+		var buf [64]byte
+		id = at.Append(buf[:0])
+	}
+	if wire != wireCursorChunked {
+		return sse.AppendEvent(dst, name, data, id)
+	}
+	// Build the block behind dst, and then the chunk behind that, to save a buffer.
+	start := len(dst)
+	dst = sse.AppendEvent(dst, name, data, id)
+	end := len(dst)
+	dst = http1.AppendChunk(dst, dst[start:end])
+	return append(dst[:start], dst[end:]...)
+}
+
+// appendMessage appends JSON as a WebSocket frame or as an unnamed SSE message.
+func appendMessage(dst []byte, wire int, json []byte) []byte {
+	switch wire {
+	case wireSocket:
+		return wsframe.AppendText(dst, json)
+	case wireChunked:
+		return http1.AppendChunk(dst, sse.AppendEvent(nil, "", json, nil))
+	}
+	return sse.AppendEvent(dst, "", json, nil)
+}

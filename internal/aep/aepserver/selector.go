@@ -1,0 +1,61 @@
+package aepserver
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// selector is a filter as the engine sees it.
+type selector struct{ *aep.Filter }
+
+// Match implements fanout.Selector: the filter sees the event as received
+// (R225).
+func (s selector) Match(e stream.Event) bool {
+	ev, _ := unwrap(e)
+	return ev != nil && s.Filter.Match(ev)
+}
+
+var _ fanout.Selector = selector{}
+
+// fleetSelector is a filter on the events of one fleet. It does not refer to a
+// grant, so grants with equal rights share groups.
+type fleetSelector struct {
+	filter    *aep.Filter
+	key       fleetKey
+	canonical string
+}
+
+// Match implements fanout.Selector.
+func (s *fleetSelector) Match(e stream.Event) bool {
+	ev, key := unwrap(e)
+	return key == s.key && ev != nil && s.filter.Match(ev)
+}
+
+// Candidates implements fanout.Selector with the keys of fleetEvent.AppendKeys.
+func (s *fleetSelector) Candidates() [][]uint64 {
+	sets := s.filter.Candidates()
+	if sets == nil && s.key != defaultFleetKey {
+		return [][]uint64{{uint64(s.key)}}
+	}
+	for _, set := range sets {
+		for i := range set {
+			set[i] ^= uint64(s.key)
+		}
+	}
+	return sets
+}
+
+// Canonical implements fanout.Selector.
+func (s *fleetSelector) Canonical() string { return s.canonical }
+
+// selectorOf returns a filter on the events of all fleets.
+func selectorOf(filter *aep.Filter) fanout.Selector { return selector{filter} }
+
+// selectorIn returns a filter on the events of one fleet.
+func selectorIn(key fleetKey, fleet string, filter *aep.Filter) fanout.Selector {
+	return &fleetSelector{filter, key, fleet + filter.Canonical()}
+}
+
+// permitOf returns a grant's filter as the limit of what a replay reveals.
+func permitOf(filter *aep.Filter) fanout.Permit { return selector{filter} }
