@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
 // AppendGap implements fanout.Owner (R322).
@@ -72,7 +73,7 @@ func (k *socket) stopDelivery(reason, detail string) []byte {
 	for _, p := range k.peer.Member().Delivered() {
 		delivered = append(delivered, aep.Delivered{IDRaw: idRawOf(p.Sub), Session: p.Session, Epoch: p.Epoch, Seq: p.Seq})
 	}
-	return text(aep.AppendClosingDetail(nil, reason, detail, delivered))
+	return entry.TextFrame(aep.AppendClosingDetail(nil, reason, detail, delivered))
 }
 
 // OnTimer implements serve.StreamHandler: it sends pings and enforces the
@@ -87,7 +88,7 @@ func (k *socket) OnTimer() {
 		k.disconnect(cutSilent, 1001, "timeout", serve.CloseTimeout)
 	default:
 		now := k.peer.Now()
-		k.peer.Urgent(text(aep.AppendPing(nil, now.UnixMilli())))
+		k.peer.Urgent(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())))
 		k.peer.Urgent(wsframe.AppendPing(nil, nil))
 		k.reader().sendPlace()
 		// Wake up in time for the silence timeout.

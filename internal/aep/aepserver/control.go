@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -71,7 +72,7 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte, denied denial) {
 		d.reject(commandRefusal{denied.code(), denied.reason})
 		return
 	}
-	d.Frame = text(msg)
+	d.Frame = entry.TextFrame(msg)
 	switch {
 	case k.s.routing.cluster == nil:
 		d.audit(k.s.findClaimants(d.grant, d.command))

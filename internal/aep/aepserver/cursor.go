@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -49,13 +50,13 @@ type cursorFramer struct{ s *Surface }
 // AppendFrame implements stream.Framer.
 func (c cursorFramer) AppendFrame(dst []byte, e *stream.Entry, f stream.Form, base []byte) []byte {
 	at := c.s.store.cursorOf(e)
-	if f == formTrailer {
-		return appendCursor(dst, wireSocket, at)
+	if f == entry.FormTrailer {
+		return entry.AppendCursor(dst, entry.WireSocket, at)
 	}
-	if !isStored(e) {
+	if !entry.IsStored(e) {
 		at = history.Cursor{}
 	}
-	return appendCursorEvent(dst, int(f%wires), socketText(base), at)
+	return entry.AppendCursorEvent(dst, int(f%entry.Wires), entry.SocketText(base), at)
 }
 
 // getFate implements GET /cursor (R839).

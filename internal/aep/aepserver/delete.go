@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -143,7 +144,7 @@ func (s *Surface) dropSession(f *fleet, name string) {
 		if e.Session != name {
 			return false
 		}
-		_, key := unwrap(e.Event)
+		_, key := entry.Unwrap(e.Event)
 		return key == f.key
 	})
 }

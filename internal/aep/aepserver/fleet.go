@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
@@ -17,7 +18,7 @@ import (
 type fleet struct {
 	// Immutable after construction.
 	name      string
-	key       fleetKey
+	key       entry.FleetKey
 	buffers   *session.Buffers
 	summaries *summary.Table
 
@@ -62,7 +63,7 @@ func (t *fleets) find(name string) *fleet {
 // all fleets misses none that has events.
 func (s *Surface) addLocked(name string, buffers *session.Buffers) *fleet {
 	t := &s.fleets
-	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
+	f := &fleet{name: name, key: entry.NthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
 	f.exports.slots, f.exports.latest = newExportSlots(), map[string]*sessionTurn{}
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })

@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
@@ -13,7 +14,7 @@ import (
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
 func (s *Surface) ingest(f *fleet, e *stream.Entry) bool {
-	return s.ingestKeyed(f, e, dedupeKey(eventOf(e)))
+	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)))
 }
 
 // ingestKeyed is ingest for a caller that has the event's dedupeKey.
@@ -22,7 +23,7 @@ func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	if ev := eventOf(e); ev.Class() == aep.ClassOrdinary {
+	if ev := entry.EventOf(e); ev.Class() == aep.ClassOrdinary {
 		s.summarize(f, e, ev)
 		f.exports.ids.add(e.Session, ev.ID())
 		s.noteOutcome(f, ev, f.buffers.Insert(e, key))
@@ -72,10 +73,10 @@ func (s *Surface) reserve(size int64) bool {
 
 // hasRoom reports whether the log would take a small event now. Any goroutine.
 func (s *Surface) hasRoom() bool {
-	if !s.reserve(entryBytes) {
+	if !s.reserve(entry.OverheadBytes) {
 		return false
 	}
-	s.reserved.Add(-entryBytes)
+	s.reserved.Add(-entry.OverheadBytes)
 	return true
 }
 
@@ -139,7 +140,7 @@ func (s *Surface) resumeWaiting(w *worker) {
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history
 // it may be a second early, because reading the clock would slow ingest.
 func (s *Surface) storedAt(e *stream.Entry) int64 {
-	if millis := placeAfter(e).Time; millis != 0 {
+	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
 	}
 	if millis := s.times.now.Load(); millis != 0 {
@@ -153,7 +154,7 @@ func (s *Surface) storedAt(e *stream.Entry) int64 {
 // removes the entry from its buffer finds it here too.
 func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
 	w := summary.Write{Event: ev, Pos: s.cfg.Events.Next(), Millis: s.storedAt(e)}
-	w.Stored = summary.PlaceOf(placeAfter(e))
+	w.Stored = summary.PlaceOf(entry.PlaceAfter(e))
 	w.KnownID = summary.OriginOf(e.Session).CountsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID())
 	f.summaries.Add(w)
 }

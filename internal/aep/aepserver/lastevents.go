@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -86,7 +87,7 @@ func (s *Surface) collect(ln *lane, p *eventPage, f *fleet, name string) error {
 	}
 	s.inTurn(ln, func() {
 		for _, e := range slices.Backward(s.held(nil, f, name, p.filter)) {
-			p.add(eventOf(e), s.store.cursorOf(e))
+			p.add(entry.EventOf(e), s.store.cursorOf(e))
 		}
 	})
 	js, ok := s.store.(journalStore)
@@ -120,7 +121,7 @@ func (js journalStore) lookUp(p *eventPage, f *fleet, name string, high uint64) 
 	var above stream.Sequence // the unread events are below it, unless aboveBatch is 0
 	var aboveBatch uint64
 	visit := func(r *history.Record) {
-		ev, err := parseRecord(&scanner, r)
+		ev, err := entry.ParseRecord(&scanner, r)
 		if err != nil || !p.filter.Match(ev) {
 			return
 		}

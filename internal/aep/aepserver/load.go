@@ -1,6 +1,9 @@
 package aepserver
 
-import "github.com/sluice-relay/sluice/engine/stream"
+import (
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+)
 
 // sourceSamples bounds the entries that TopSource looks at.
 const sourceSamples = 1024
@@ -24,7 +27,7 @@ type Source struct {
 // a position on. Share is 0 if there are none. Any goroutine.
 func (s *Surface) TopSource(from stream.Pos) Source {
 	type key struct {
-		fleet          fleetKey
+		fleet          entry.FleetKey
 		agent, session string // no session stands for all of the agent's
 	}
 	log := s.cfg.Events
@@ -37,7 +40,7 @@ func (s *Surface) TopSource(from stream.Pos) Source {
 		if err != nil || e.Session == "" || !e.Sequenced { // not in a buffer
 			continue
 		}
-		event, fleet := unwrap(e.Event)
+		event, fleet := entry.Unwrap(e.Event)
 		k := key{fleet, event.Agent(), ""}
 		bytes[key{fleet, k.agent, e.Session}] += float64(e.SizeBytes)
 		total += float64(e.SizeBytes)

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
 // clockEvents is how many events are ingested between two readings of the clock.
@@ -95,7 +96,7 @@ type entryRun struct {
 func (r *entryRun) prepare(f *fleet, events []*aep.Event) {
 	n := min(len(events), len(r.entries))
 	for i, ev := range events[:n] {
-		r.entries[i], r.keys[i] = f.key.entry(ev), dedupeKey(ev)
+		r.entries[i], r.keys[i] = f.key.Entry(ev), entry.DedupeKey(ev)
 	}
 	if n > 1 {
 		f.buffers.Warm(r.entries[:n], r.keys[:n])

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -69,7 +70,7 @@ func (s *Surface) RecentSessions(fleet string, n int) (list []RecentSession, tot
 	}
 	var scanner aep.Scanner
 	for i := range list {
-		r, ev := &list[i], eventOf(list[i].Last)
+		r, ev := &list[i], entry.EventOf(list[i].Last)
 		r.Agent, r.Type = ev.Agent(), ev.Type()
 		if len(ev.Text()) <= maxRescanBytes && scanner.Scan(ev.Text()) == nil {
 			at, _ := scanner.StringMember("time")

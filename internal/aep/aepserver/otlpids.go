@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
@@ -61,7 +62,7 @@ func (t *reportedIDs) clear() {
 // holdsReported reports whether the fleet has an event of a session that comes from
 // OpenTelemetry, in its buffer or among the latest ids.
 func (f *fleet) holdsReported(session, source, id string) bool {
-	return f.exports.ids.has(session, id) || f.buffers.Holds(session, dedupeKeyOf(source, id))
+	return f.exports.ids.has(session, id) || f.buffers.Holds(session, entry.DedupeKeyOf(source, id))
 }
 
 // numberedTwice reports whether ev is a record that is held under another seq, because
@@ -71,5 +72,5 @@ func (f *fleet) numberedTwice(ev *aep.Event) bool {
 		return false
 	}
 	held := f.buffers.Entry(ev.Session(), summary.PositionOf(ev))
-	return held == nil || eventOf(held).ID() != ev.ID()
+	return held == nil || entry.EventOf(held).ID() != ev.ID()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -91,7 +92,7 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		}
 		seq, reason := max(now, highest[name]+1), ""
 		text = m.AppendJSON(text[:0], name, seq)
-		if ev, err := parseRecord(&scanner, &history.Record{Text: text}); err != nil {
+		if ev, err := entry.ParseRecord(&scanner, &history.Record{Text: text}); err != nil {
 			reason = "a record makes no valid event: " + err.Error()
 		} else if reason = e.s.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
 			forbidden = &exportRefusal{status: 403, reason: reason, from: senderOfEvent(ev)}
@@ -127,7 +128,7 @@ func (c *ExportCounts) recount(rejected map[uint64]bool) {
 // highestSeq returns the seq of a session's highest position, or 0.
 func (f *fleet) highestSeq(name string) (seq int64) {
 	f.buffers.Contains(name, 1, func(held stream.Event) bool {
-		ev, _ := unwrap(held)
+		ev, _ := entry.Unwrap(held)
 		seq = summary.PositionOf(ev).Seq
 		return true
 	})

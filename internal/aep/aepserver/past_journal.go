@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
@@ -38,7 +39,7 @@ type window struct {
 
 func (js journalStore) head() history.Cursor { return js.j.Head() }
 
-func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return placeAfter(e) }
+func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return entry.PlaceAfter(e) }
 
 // locate searches the live window, whose entries are in the order of their places.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
@@ -118,7 +119,7 @@ func (p *journalPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 func (p *journalPast) more(r *cursorReader) {
 	p.page = nil
 	r.hold(0)
-	page := &logPage{r: r, at: r.at, parses: r.filter.Canonical() != everything || formOf(r.ceiling, wireSocket) != 0}
+	page := &logPage{r: r, at: r.at, parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0}
 	ahead := !r.checked && p.js.head().Before(r.at) // the cursor may come from another node
 	p.js.job(r.grant.Fleet, ahead, func(ctx context.Context, err error) {
 		if r.closed.Load() {
@@ -183,7 +184,7 @@ func (p *logPage) read(ctx context.Context, reader *history.Reader) error {
 	defer func() { p.r.s.pageBytes.Add(int64(cap(p.bytes))) }() // until the loop takes it
 	_, err := reader.Read(ctx, p)
 	if p.at = reader.Cursor(); p.at != p.told {
-		p.add(appendCursor(p.bytes, p.r.wire, p.at))
+		p.add(entry.AppendCursor(p.bytes, p.r.wire, p.at))
 	}
 	p.r.s.pagesRead.Add(1)
 	return err
@@ -201,7 +202,7 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 		if named := p.r.filter.Sessions(); len(named) > 0 && len(named) <= 8 && !slices.Contains(named, rec.Session) {
 			return true // a shortcut
 		}
-		ev, err := parseRecord(&p.scanner, rec)
+		ev, err := entry.ParseRecord(&p.scanner, rec)
 		if err != nil {
 			p.Gap(history.Damaged, rec.After)
 			return true
@@ -217,7 +218,7 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 	if p.bytes == nil && !p.parses && p.limit == maxPageBytes {
 		p.bytes = pageBuffers.Get().(*pageBuffer)[:0]
 	}
-	if p.add(appendCursorEvent(p.bytes, p.r.wire, text, rec.After)); p.r.wire != wireSocket {
+	if p.add(entry.AppendCursorEvent(p.bytes, p.r.wire, text, rec.After)); p.r.wire != entry.WireSocket {
 		p.told = rec.After
 	}
 	return len(p.bytes) < p.limit

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
@@ -53,7 +54,7 @@ func (p *memoryPast) more(r *cursorReader) {
 	case r.at.Kind == history.AtTime:
 		p.quiet = r.at == history.Oldest
 		r.at = p.m.cursorAt(r.s.times.at(r.at.Time) - 1)
-		p.frame = appendCursor(nil, r.wire, r.at)
+		p.frame = entry.AppendCursor(nil, r.wire, r.at)
 	case !p.m.knows(r.at):
 		r.at, p.quiet = p.m.cursorAt(r.s.times.at(r.at.Time)-1), true
 		p.frame = r.gap(nil, history.Restored, r.at)
@@ -99,7 +100,7 @@ func (p *memoryPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 	switch {
 	case !ok:
 		p.merge, p.quiet, r.at = nil, false, p.m.cursorAt(p.before-1)
-		p.frame = appendCursor(nil, r.wire, r.at)
+		p.frame = entry.AppendCursor(nil, r.wire, r.at)
 	case found.Gap:
 		// A deleted session is no gap. One that was forgotten meanwhile is.
 		if slices.ContainsFunc(p.fleets, func(f *fleet) bool { return f.buffers.Knows(found.Session) }) {

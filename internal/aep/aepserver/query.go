@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -115,7 +116,7 @@ func (s *Surface) held(buf []*stream.Entry, f *fleet, name string, filter *aep.F
 			entries = entries[read:] // the earlier ones have been trimmed too
 		}
 	}
-	return slices.DeleteFunc(entries, func(e *stream.Entry) bool { return !filter.Match(eventOf(e)) })
+	return slices.DeleteFunc(entries, func(e *stream.Entry) bool { return !filter.Match(entry.EventOf(e)) })
 }
 
 // page collects the elements of a JSON array, within a count and maxQueryBytes.

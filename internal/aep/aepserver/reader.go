@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -54,11 +55,11 @@ func (s *Surface) newReader(p *serve.Peer, w *worker, g *auth.Grant, filter *aep
 	if from.Kind == 0 {
 		r.at = s.store.head()
 		r.first = r.gap(nil, history.Unreadable, r.at)
-	} else if wire == wireSocket {
-		r.first = appendCursor(nil, wire, from)
+	} else if wire == entry.WireSocket {
+		r.first = entry.AppendCursor(nil, wire, from)
 	}
-	if wire == wireSocket {
-		r.Trailer = formWithTrailer
+	if wire == entry.WireSocket {
+		r.Trailer = entry.FormWithTrailer
 	}
 	return r
 }
@@ -66,7 +67,7 @@ func (s *Surface) newReader(p *serve.Peer, w *worker, g *auth.Grant, filter *aep
 // gap appends a gap notice and counts it. Any goroutine.
 func (r *cursorReader) gap(dst []byte, why history.Gap, next history.Cursor) []byte {
 	r.s.cursorGaps.Add(1)
-	return appendGap(dst, r.wire, why, next)
+	return entry.AppendGap(dst, r.wire, why, next)
 }
 
 // Next implements fanout.Archive.
@@ -98,7 +99,7 @@ func (r *cursorReader) Next() fanout.Step {
 // Reopen implements fanout.Archive.
 func (r *cursorReader) Reopen(e *stream.Entry, owed bool) {
 	r.checked = true
-	if r.at = r.placeAt(e); owed && (isStored(e) || r.at.Kind == history.InMemory) {
+	if r.at = r.placeAt(e); owed && (entry.IsStored(e) || r.at.Kind == history.InMemory) {
 		r.at = r.at.Back()
 	}
 }
@@ -109,14 +110,14 @@ func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
 		return r.at
 	}
 	at := r.s.store.cursorOf(e)
-	if eventOf(e) == nil && at.Before(r.at) { // a row has the place of an earlier event
+	if entry.EventOf(e) == nil && at.Before(r.at) { // a row has the place of an earlier event
 		return r.at
 	}
 	return at
 }
 
 // Keeps implements fanout.Archive.
-func (*cursorReader) Keeps(e *stream.Entry) bool { return isStored(e) }
+func (*cursorReader) Keeps(e *stream.Entry) bool { return entry.IsStored(e) }
 
 // sendPlace tells the peer how far it has been served, so that a narrow filter
 // does not fall behind the log. r may be nil.
@@ -125,7 +126,7 @@ func (r *cursorReader) sendPlace() {
 		return
 	}
 	if e, ok := r.peer.Member().Passed(); ok {
-		r.peer.Send(appendCursor(nil, r.wire, r.placeAt(e)))
+		r.peer.Send(entry.AppendCursor(nil, r.wire, r.placeAt(e)))
 	}
 }
 

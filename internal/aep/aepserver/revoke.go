@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -18,7 +19,7 @@ func (k *socket) EndIfRevoked() {
 	}
 	why := tokenFault(err)
 	k.s.cut(k.peer, "websocket", why)
-	refusal := text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: err.Error()}))
+	refusal := entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: err.Error()}))
 	k.closeWith(1008, why, serve.CloseTimeout, refusal, k.stopDelivery(why, ""))
 }
 
@@ -58,7 +59,7 @@ func (k *socket) onRefresh() {
 			if code, detail := k.renew(next, err); code != "" {
 				k.refuse(&aep.ErrorFrame{Code: code, IDRaw: idRaw, Detail: detail})
 			} else {
-				k.peer.Reply(text(aep.AppendRefreshed(nil, idRaw, next.Expires)))
+				k.peer.Reply(entry.TextFrame(aep.AppendRefreshed(nil, idRaw, next.Expires)))
 			}
 			k.wake(forAnswer)
 		})

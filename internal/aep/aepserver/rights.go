@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -78,7 +79,7 @@ func (f *fleet) firstEvent(session string) *aep.Event {
 			return nil
 		}
 	}
-	ev, _ := unwrap(e.Event)
+	ev, _ := entry.Unwrap(e.Event)
 	return ev
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -33,7 +34,7 @@ func (r *roster) frame(idRaw []byte) []byte {
 			Detail: fmt.Sprintf("the roster is larger than %d bytes (fixed limit)", maxRosterBytes),
 		})
 	}
-	return text(reply)
+	return entry.TextFrame(reply)
 }
 
 // onRoster lists the claims, in a cluster those of all nodes (R380 to R383).
@@ -80,7 +81,7 @@ func (s *Surface) localRoster(g *auth.Grant) (list roster) {
 func (s *Surface) clusterRoster(g *auth.Grant, idRaw []byte) (frame []byte) {
 	answers, err := s.routing.collect(requestFor(opRoster, g))
 	if err != nil {
-		return text(aep.AppendError(nil, &aep.ErrorFrame{Code: codeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
+		return entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: codeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
 	}
 	list := s.localRoster(g)
 	for _, a := range answers {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -38,7 +39,7 @@ func newRowRig(t *testing.T) rowRig {
 
 func (r rowRig) write(events ...string) {
 	for _, text := range events {
-		r.surface.ingest(r.f, r.f.key.entry(parsed(r.t, text)))
+		r.surface.ingest(r.f, r.f.key.Entry(parsed(r.t, text)))
 	}
 }
 
@@ -326,7 +327,7 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 
 func parsed(t testing.TB, text string) *aep.Event {
 	t.Helper()
-	ev, err := parseRecord(new(aep.Scanner), &history.Record{Text: []byte(text)})
+	ev, err := entry.ParseRecord(new(aep.Scanner), &history.Record{Text: []byte(text)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -90,7 +91,7 @@ func (r *lister) describe(l listing) listing {
 	}
 	r.events = r.events[:0]
 	for _, e := range r.entries {
-		r.events = append(r.events, eventOf(e))
+		r.events = append(r.events, entry.EventOf(e))
 	}
 	var lasting bool
 	l.members, lasting = l.fleet.summaries.Describe(l.Name, r.events, r.filter, r.ceiling)
@@ -218,11 +219,11 @@ func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte,
 	}
 	var last *aep.Event
 	if e := l.fleet.buffers.Entry(l.Name, d.Position); e != nil {
-		last = eventOf(e)
+		last = entry.EventOf(e)
 	} else if js, ok := s.store.(journalStore); ok {
 		err = js.j.EventBefore(ctx, history.Cursor{Batch: d.Last.Batch, Index: d.Last.Index}, func(r *history.Record) {
 			if r.Fleet == l.fleet.name && r.Session == l.Name { // the log may just have been replaced
-				last, _ = parseRecord(new(aep.Scanner), r) // nil after an error
+				last, _ = entry.ParseRecord(new(aep.Scanner), r) // nil after an error
 			}
 		})
 	}

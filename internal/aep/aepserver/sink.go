@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
@@ -129,7 +130,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			k.s.dropSession(f, r.Session)
 			continue
 		}
-		ev, err := parseRecord(&k.scanner, r)
+		ev, err := entry.ParseRecord(&k.scanner, r)
 		if err != nil {
 			k.logSkipped(r, err)
 			k.Skipped(r.After)
@@ -138,7 +139,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if f.numberedTwice(ev) {
 			continue
 		}
-		for e := f.key.storedEntry(ev, r.After); !k.s.ingest(f, e); {
+		for e := f.key.StoredEntry(ev, r.After); !k.s.ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -100,14 +101,14 @@ func (k *socket) OnBinary([]byte) {
 // fail sends an error frame and closes.
 func (k *socket) fail(why string, f *aep.ErrorFrame, code int, reason string) {
 	k.s.cut(k.peer, "websocket", why)
-	k.peer.Reply(text(aep.AppendError(nil, f)))
+	k.peer.Reply(entry.TextFrame(aep.AppendError(nil, f)))
 	k.peer.CloseSocket(code, reason, serve.CloseTimeout)
 }
 
 // refuse sends an error frame.
 func (k *socket) refuse(f *aep.ErrorFrame) {
 	k.peer.NoteRefusal("aep error "+f.Code, "")
-	k.peer.Reply(text(aep.AppendError(nil, f)))
+	k.peer.Reply(entry.TextFrame(aep.AppendError(nil, f)))
 }
 
 // refuseEvent sends an error frame and logs whose event is dropped. from is empty
@@ -206,7 +207,7 @@ func (k *socket) helloReply() []byte {
 		return k.s.boot.Load().hello
 	}
 	may := strings.Split(k.grant.May.String(), ",")
-	return text(aep.AppendHelloReply(nil, aep.AppendGrantedCapabilities(nil, buffer, k.s.Boot(), may)))
+	return entry.TextFrame(aep.AppendHelloReply(nil, aep.AppendGrantedCapabilities(nil, buffer, k.s.Boot(), may)))
 }
 
 func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
@@ -244,6 +245,6 @@ func (k *socket) onFrame(typ, msg []byte) {
 		if k.greeting.Load().Cursor { // R838
 			pong = append(k.s.store.head().Append(append(pong[:len(pong)-1], `,"cursor":"`...)), `"}`...)
 		}
-		k.peer.Reply(text(pong))
+		k.peer.Reply(entry.TextFrame(pong))
 	}
 }

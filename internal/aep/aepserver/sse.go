@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -220,16 +221,16 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		st.fleet.streams.Add(1)
 		p.SetTimer(pingInterval)
 	}
-	wire := wirePlain
+	wire := entry.WirePlain
 	if p.Chunked() {
-		wire = wireChunked
+		wire = entry.WireChunked
 	}
 	if req.rows != nil {
 		return st.beginWatch(req, wire)
 	}
 	opening := sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())
 	if req.cursor {
-		st.subscribeAtCursor(req, wire+wireCursorChunked-wireChunked)
+		st.subscribeAtCursor(req, wire+entry.WireCursorChunked-entry.WireChunked)
 		if req.start.Kind != 0 { // otherwise the gap's id must come first
 			opening = append(req.start.Append(append(opening[:len(opening)-1], "id: "...)), "\n\n"...)
 		}
@@ -251,7 +252,7 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 		st.reader.end = s.store.head()
 	}
 	selects, _ := s.confine(st.grant, st.fleet, req.filter, fanout.Plan{})
-	sub := &fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
+	sub := &fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
 	st.peer.Subscribe(sub, fanout.Plan{}, nil)
 }
 
@@ -264,7 +265,7 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 		}
 	}
 	selects, plan := st.s.confine(st.grant, st.fleet, req.filter, req.plan)
-	p.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
+	p.Subscribe(&fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}

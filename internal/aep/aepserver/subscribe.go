@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
 func (k *socket) onSubscribe(msg []byte) {
@@ -30,7 +31,7 @@ func (k *socket) onSubscribe(msg []byte) {
 	delay := k.s.delayOf(k.grant, req.Delay)
 	k.s.logDelayWarning(k.peer, k.grant, delay)
 	sub.DelayMillis = delayMillis(delay)
-	k.peer.Subscribe(&sub.Sub, plan, text(delay.AppendTo(aep.AppendSubscribed(nil, req.IDRaw))))
+	k.peer.Subscribe(&sub.Sub, plan, entry.TextFrame(delay.AppendTo(aep.AppendSubscribed(nil, req.IDRaw))))
 }
 
 func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {
@@ -140,11 +141,11 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	filter, ceiling = narrow(k.grant, filter, ceiling)
 	selects, plan := k.s.confine(k.grant, k.fleet, filter, planOf(positions, all))
 	sub.Sub = fanout.Sub{
-		ID: ids[:len(id)], Selector: selects, Form: formOf(ceiling, wireSocket), Track: !withCursor, Data: sub,
+		ID: ids[:len(id)], Selector: selects, Form: entry.FormOf(ceiling, entry.WireSocket), Track: !withCursor, Data: sub,
 	}
 	if withCursor {
 		start := k.s.startOf(req.Cursor, req.Since, k.peer.Now())
-		sub.Cursor = &k.s.newReader(k.peer, k.w, k.grant, filter, ceiling, wireSocket, start).Cursor
+		sub.Cursor = &k.s.newReader(k.peer, k.w, k.grant, filter, ceiling, entry.WireSocket, start).Cursor
 	}
 	return sub, plan, nil
 }
@@ -153,7 +154,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 func (k *socket) onUnsubscribe() {
 	raw, _ := k.w.scanner.RawMember("id")
 	idRaw := append([]byte(nil), raw...)
-	ack := text(aep.AppendUnsubscribed(nil, idRaw))
+	ack := entry.TextFrame(aep.AppendUnsubscribed(nil, idRaw))
 	id, err := aep.ParseSubscriptionID(idRaw)
 	switch {
 	case err == nil && k.remove(id):

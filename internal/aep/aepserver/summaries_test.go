@@ -15,7 +15,7 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	s := r.surface
 	loud, calm := s.storedFleet(auth.DefaultFleet), s.storedFleet("calm")
 	write := func(f *fleet, name, typ string) {
-		s.ingest(f, f.key.entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
+		s.ingest(f, f.key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
 	kept := func(f *fleet, name string) bool {
 		_, ok := f.summaries.ExtentOf(name + strings.Repeat("n", 1000))
@@ -74,7 +74,7 @@ func BenchmarkSummarize(b *testing.B) {
 	s := newRig(b, 1<<20).surface
 	f := s.storedFleet(auth.DefaultFleet)
 	ev := parsed(b, typed(0, "progress.status", ""))
-	e := f.key.storedEntry(ev, history.Cursor{})
+	e := f.key.StoredEntry(ev, history.Cursor{})
 	b.ReportAllocs()
 	for b.Loop() {
 		s.summarize(f, e, ev)

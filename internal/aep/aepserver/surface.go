@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -151,7 +152,7 @@ func (s *Surface) setBoot(id string) {
 		id:        id,
 		hash:      history.Hash(id),
 		discovery: aep.AppendDiscovery(nil, s.cfg.BufferEvents, id),
-		hello:     text(aep.AppendHelloReply(nil, aep.AppendCapabilities(nil, s.cfg.BufferEvents, id))),
+		hello:     entry.TextFrame(aep.AppendHelloReply(nil, aep.AppendCapabilities(nil, s.cfg.BufferEvents, id))),
 		opened:    []byte(`{"type":"open","boot":` + strconv.Quote(id) + `}`),
 	})
 }

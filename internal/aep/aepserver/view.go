@@ -4,6 +4,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -26,10 +27,10 @@ func (s *Surface) confine(g *auth.Grant, own *fleet, filter *aep.Filter, plan fa
 		return sources
 	}
 	if g.Filter != nil {
-		plan.Permit = permitOf(g.Filter)
+		plan.Permit = entry.PermitOf(g.Filter)
 	}
 	if g.AllFleets {
-		return selectorOf(filter), plan
+		return entry.SelectorOf(filter), plan
 	}
-	return selectorIn(own.key, own.name, filter), plan
+	return entry.SelectorIn(own.key, own.name, filter), plan
 }

@@ -41,7 +41,7 @@ func ingestInto(t testing.TB, s *Surface, name string, e relaytest.Event) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f, err := s.fleet(name); err != nil || !s.ingest(f, f.key.entry(ev)) {
+	if f, err := s.fleet(name); err != nil || !s.ingest(f, f.key.Entry(ev)) {
 		t.Fatalf("fleet %s did not take the event: %v", name, err)
 	}
 	s.ring()

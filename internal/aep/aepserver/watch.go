@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -62,7 +63,7 @@ func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 func (st *eventStream) pingWatch() bool {
 	v := st.s.worker(st.peer.Worker()).watchers[st.peer]
 	if v != nil {
-		st.peer.Urgent(appendMessage(nil, v.wire, aep.AppendPing(nil, st.peer.Now().UnixMilli())))
+		st.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, st.peer.Now().UnixMilli())))
 		st.peer.SetTimer(watchPingInterval)
 	}
 	return v != nil
@@ -83,7 +84,7 @@ func (k *socket) onWatch(msg []byte) {
 	k.s.logDelayWarning(k.peer, k.grant, next.delay)
 	v := k.w.watchers[k.peer]
 	if v == nil {
-		v = k.s.newWatcher(k.peer, wireSocket, &k.grant)
+		v = k.s.newWatcher(k.peer, entry.WireSocket, &k.grant)
 	}
 	v.set(next, nil)
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // rowWires is the number of wire formats of a row. Its form is the index of its
 // ceiling times that, plus the wire.
-const rowWires = wirePlain + 1
+const rowWires = entry.WirePlain + 1
 
 var rowSeeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
 
@@ -37,7 +38,7 @@ type rowChange struct {
 func (c *rowChange) entry(frame []byte, urgent bool) *stream.Entry {
 	e := stream.NewEntry(c, frame)
 	e.Urgent, e.Awaited = urgent, urgent
-	e.SizeBytes += entryBytes + int32(unsafe.Sizeof(*c)+unsafe.Sizeof(row{}))
+	e.SizeBytes += entry.OverheadBytes + int32(unsafe.Sizeof(*c)+unsafe.Sizeof(row{}))
 	return e
 }
 
@@ -87,10 +88,10 @@ func (c *rowChange) Resolve(f stream.Form) (form, base stream.Form) {
 
 // AppendFrame implements stream.Event.
 func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
-	if wire := int(f % rowWires); wire != wireSocket {
-		return appendMessage(dst, wire, socketText(base))
+	if wire := int(f % rowWires); wire != entry.WireSocket {
+		return entry.AppendMessage(dst, wire, entry.SocketText(base))
 	}
-	return wsframe.AppendText(dst, c.to.AppendFrame(nil, ceilings[f/rowWires]))
+	return wsframe.AppendText(dst, c.to.AppendFrame(nil, entry.Ceilings[f/rowWires]))
 }
 
 // rowSelector selects the changes that a watch gets. It implements fanout.Selector.
@@ -106,7 +107,7 @@ type rowSelector struct {
 // newRowSelector limits a watch to its grant. own is the grant's fleet.
 func newRowSelector(g *auth.Grant, own *fleet, filter aep.RowFilter, events *aep.Filter, ceiling aep.Ceiling) *rowSelector {
 	events, ceiling = narrow(g, events, ceiling)
-	s := &rowSelector{events: events, filter: filter, level: int(formOf(ceiling, wireSocket) / wires)}
+	s := &rowSelector{events: events, filter: filter, level: int(entry.FormOf(ceiling, entry.WireSocket) / entry.Wires)}
 	var name string
 	if !g.AllFleets {
 		s.fleet, name = own, own.name

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -118,9 +119,9 @@ func (v *watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 		Selector:    v.selector,
 		Form:        stream.Form(v.selector.level*rowWires + v.wire),
 		DelayMillis: delayMillis(aep.Delay{InForce: max(v.delay.InForce, v.s.watchTick()/holdShare)}),
-		Begin:       appendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.idRaw, time.Now(), strings.Split(may.String(), ","), open)),
+		Begin:       entry.AppendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.idRaw, time.Now(), strings.Split(may.String(), ","), open)),
 		Snapshot:    parts,
-		End:         appendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),
+		End:         entry.AppendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),
 		Next:        next,
 		Lapsed:      v.request,
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
 // rowTable holds one fleet's rows as the live window has them. Owned by the
@@ -17,8 +18,8 @@ type rowTable struct {
 
 type sentRow struct {
 	*row
-	entry *stream.Entry         // for snapshots; it is not in the log
-	texts [len(ceilings)]uint64 // hashes of the row's text at each ceiling
+	entry *stream.Entry               // for snapshots; it is not in the log
+	texts [len(entry.Ceilings)]uint64 // hashes of the row's text at each ceiling
 }
 
 // update applies the changes of some sessions, and appends their entries.
@@ -54,14 +55,14 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 	}
 	to := sentRow{row: new(next)}
 	change := &rowChange{from: from.row, to: to.row}
-	for level := len(ceilings) - 1; level >= 0; level-- { // asReceived last
-		t.text = to.AppendFrame(t.text[:0], ceilings[level])
+	for level := len(entry.Ceilings) - 1; level >= 0; level-- { // asReceived last
+		t.text = to.AppendFrame(t.text[:0], entry.Ceilings[level])
 		to.texts[level] = maphash.Bytes(rowSeeds[0], t.text)
 		if to.texts[level] == from.texts[level] {
 			change.same |= 1 << level
 		}
 	}
-	frame := text(t.text)
+	frame := entry.TextFrame(t.text)
 	to.entry = stream.NewEntry(&rowChange{to: to.row}, frame)
 	t.rows[to.Session], t.snapshot = to, nil
 	if from.row == nil {
@@ -71,7 +72,7 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 	moved := !from.SelectedAs(&to.Row)
 	if moved {
 		removal := &rowChange{from: from.row, to: to.row, removal: true}
-		list = append(list, removal.entry(text(to.RemovalText()), urgent))
+		list = append(list, removal.entry(entry.TextFrame(to.RemovalText()), urgent))
 	}
 	if moved || from.texts != to.texts {
 		list = append(list, change.entry(frame, urgent))
@@ -86,7 +87,7 @@ func (t *rowTable) remove(list []*stream.Entry, name string, urgent bool) []*str
 	}
 	delete(t.rows, name)
 	t.snapshot = nil
-	return append(list, (&rowChange{from: from, removal: true}).entry(text(from.RemovalText()), urgent || from.Waits()))
+	return append(list, (&rowChange{from: from, removal: true}).entry(entry.TextFrame(from.RemovalText()), urgent || from.Waits()))
 }
 
 // current returns the table's snapshot, the same one until the table changes.

@@ -1,4 +1,4 @@
-package aepserver
+package entry
 
 import (
 	"math"
@@ -41,12 +41,12 @@ func TestR197OneTextALevel(t *testing.T) {
 		log := stream.NewLog(16, math.MaxInt64)
 		e := newEntry(ev)
 		log.Append(e)
-		for wire := range wires {
+		for wire := range Wires {
 			seen := map[*byte]string{}
 			for i, group := range c.equal {
 				var first *byte
 				for _, name := range strings.Split(group, "|") {
-					frame := e.Frame(formOf(ceiling[name], wire))
+					frame := e.Frame(FormOf(ceiling[name], wire))
 					if first == nil {
 						first = &frame[0]
 					}
@@ -58,7 +58,7 @@ func TestR197OneTextALevel(t *testing.T) {
 					t.Errorf("level %s, wire %d: ceilings %q and %q have one text", c.capture, wire, other, group)
 				}
 				seen[first] = group
-				if verbatim := first == &ev.Frame()[0]; verbatim != (wire == wireSocket && i == 0) {
+				if verbatim := first == &ev.Frame()[0]; verbatim != (wire == WireSocket && i == 0) {
 					t.Errorf("level %s, wire %d, ceilings %q: the text it came with: %v", c.capture, wire, group, verbatim)
 				}
 			}

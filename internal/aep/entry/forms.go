@@ -1,4 +1,4 @@
-package aepserver
+package entry
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -10,19 +10,19 @@ import (
 // one of three levels, so an event has at most nine frames (R197), and seven more
 // for readers with a cursor.
 const (
-	wireSocket        = iota // WebSocket text frame
-	wireChunked              // SSE, one HTTP chunk per message
-	wirePlain                // SSE for HTTP/1.0
-	wireCursorChunked        // these two are built by cursorFramer
+	WireSocket        = iota // WebSocket text frame
+	WireChunked              // SSE, one HTTP chunk per message
+	WirePlain                // SSE for HTTP/1.0
+	WireCursorChunked        // these two are built by cursorFramer
 	wireCursorPlain
-	wires
+	Wires
 )
 
 // The cursor frame that follows an event on a socket is asked for as
 // formWithTrailer. It resolves to formTrailer, the only free slot of an entry.
 const (
-	formWithTrailer = stream.Form(len(ceilings) * wires)
-	formTrailer     = stream.Form(stream.MaxForms - 1)
+	FormWithTrailer = stream.Form(len(Ceilings) * Wires)
+	FormTrailer     = stream.Form(stream.MaxForms - 1)
 )
 
 // The ceiling, or the resolved level, within a form.
@@ -33,20 +33,20 @@ const (
 	ceilingRedacted // resolves to one of the others
 )
 
-// ceilings are the distinct ceilings, in the order of their forms. Shared, immutable.
-var ceilings = [...]aep.Ceiling{
+// Ceilings are the distinct ceilings, in the order of their forms. Shared, immutable.
+var Ceilings = [...]aep.Ceiling{
 	asReceived:      aep.NoCeiling,
 	atNone:          aep.CeilingAt(aep.LevelNone),
 	atMetadata:      aep.CeilingAt(aep.LevelMetadata),
 	ceilingRedacted: aep.CeilingAt(aep.LevelRedacted),
 }
 
-// formOf returns the form for a ceiling and a wire format. The ceiling full is
+// FormOf returns the form for a ceiling and a wire format. The ceiling full is
 // the same as no ceiling (R242).
-func formOf(c aep.Ceiling, wire int) stream.Form {
-	for i, known := range ceilings {
+func FormOf(c aep.Ceiling, wire int) stream.Form {
+	for i, known := range Ceilings {
 		if c == known {
-			return stream.Form(i*wires + wire)
+			return stream.Form(i*Wires + wire)
 		}
 	}
 	return stream.Form(wire)
@@ -60,30 +60,30 @@ func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).Appe
 
 // Resolve implements stream.Event (R242).
 func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
-	if f == formWithTrailer {
-		return formTrailer, 0
+	if f == FormWithTrailer {
+		return FormTrailer, 0
 	}
 	ev := (*aep.Event)(l)
-	wire, ceiling := f%wires, f/wires
+	wire, ceiling := f%Wires, f/Wires
 	level := stream.Form(asReceived)
-	if to, rewrite := aep.ResultLevel(ev.Capture(), ev.HasData(), ceilings[ceiling]); rewrite {
+	if to, rewrite := aep.ResultLevel(ev.Capture(), ev.HasData(), Ceilings[ceiling]); rewrite {
 		level = atMetadata
 		if to == aep.LevelNone {
 			level = atNone
 		}
 	}
-	return level*wires + wire, level * wires
+	return level*Wires + wire, level * Wires
 }
 
 // AppendFrame implements stream.Event.
 func (l *logged) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 	ev := (*aep.Event)(l)
-	if f%wires == wireSocket {
+	if f%Wires == WireSocket {
 		to := aep.LevelMetadata
-		if f/wires == atNone {
+		if f/Wires == atNone {
 			to = aep.LevelNone
 		}
 		return wsframe.AppendText(dst, ev.AppendDownlevel(nil, to))
 	}
-	return appendSSE(dst, ev, socketText(base), f%wires == wireChunked)
+	return appendSSE(dst, ev, SocketText(base), f%Wires == WireChunked)
 }

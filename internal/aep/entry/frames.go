@@ -1,4 +1,4 @@
-package aepserver
+package entry
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -8,13 +8,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// text returns a JSON text as one WebSocket text frame.
-func text(json []byte) []byte {
+// TextFrame returns a JSON text as one WebSocket text frame.
+func TextFrame(json []byte) []byte {
 	return wsframe.AppendText(make([]byte, 0, wsframe.HeaderLen(len(json))+len(json)), json)
 }
 
-// socketText returns the payload of a whole unmasked frame.
-func socketText(frame []byte) []byte {
+// SocketText returns the payload of a whole unmasked frame.
+func SocketText(frame []byte) []byte {
 	switch frame[1] & 0x7f {
 	case 127:
 		return frame[10:]
@@ -37,31 +37,31 @@ func appendSSE(dst []byte, ev *aep.Event, text []byte, chunked bool) []byte {
 	return http1.AppendChunk(dst, sse.AppendEvent(nil, ev.Type(), text, id))
 }
 
-// appendCursorEvent appends an event as a reader with a cursor gets it. On a
+// AppendCursorEvent appends an event as a reader with a cursor gets it. On a
 // stream it is unnamed, and has no id if at is zero (R834).
-func appendCursorEvent(dst []byte, wire int, text []byte, at history.Cursor) []byte {
-	if wire == wireSocket {
+func AppendCursorEvent(dst []byte, wire int, text []byte, at history.Cursor) []byte {
+	if wire == WireSocket {
 		return wsframe.AppendText(dst, text)
 	}
 	return appendBlock(dst, wire, "", text, at)
 }
 
-// appendCursor appends a frame that only moves the reader's cursor.
-func appendCursor(dst []byte, wire int, at history.Cursor) []byte {
-	if wire == wireSocket {
+// AppendCursor appends a frame that only moves the reader's cursor.
+func AppendCursor(dst []byte, wire int, at history.Cursor) []byte {
+	if wire == WireSocket {
 		return wsframe.AppendText(dst, append(at.Append([]byte(`{"type":"cursor","cursor":"`)), `"}`...))
 	}
 	block := append(at.Append([]byte("id: ")), "\n\n"...)
-	if wire == wireCursorChunked {
+	if wire == WireCursorChunked {
 		return http1.AppendChunk(dst, block)
 	}
 	return append(dst, block...)
 }
 
-// appendGap appends the notice of R832.
-func appendGap(dst []byte, wire int, why history.Gap, next history.Cursor) []byte {
+// AppendGap appends the notice of R832.
+func AppendGap(dst []byte, wire int, why history.Gap, next history.Cursor) []byte {
 	notice := append(next.Append([]byte(`{"type":"gap","reason":"`+why+`","cursor":"`)), `"}`...)
-	if wire == wireSocket {
+	if wire == WireSocket {
 		return wsframe.AppendText(dst, notice)
 	}
 	return appendBlock(dst, wire, "gap", notice, next)
@@ -73,7 +73,7 @@ func appendBlock(dst []byte, wire int, name string, data []byte, at history.Curs
 		var buf [64]byte
 		id = at.Append(buf[:0])
 	}
-	if wire != wireCursorChunked {
+	if wire != WireCursorChunked {
 		return sse.AppendEvent(dst, name, data, id)
 	}
 	// Build the block behind dst, and then the chunk behind that, to save a buffer.
@@ -84,12 +84,12 @@ func appendBlock(dst []byte, wire int, name string, data []byte, at history.Curs
 	return append(dst[:start], dst[end:]...)
 }
 
-// appendMessage appends JSON as a WebSocket frame or as an unnamed SSE message.
-func appendMessage(dst []byte, wire int, json []byte) []byte {
+// AppendMessage appends JSON as a WebSocket frame or as an unnamed SSE message.
+func AppendMessage(dst []byte, wire int, json []byte) []byte {
 	switch wire {
-	case wireSocket:
+	case WireSocket:
 		return wsframe.AppendText(dst, json)
-	case wireChunked:
+	case WireChunked:
 		return http1.AppendChunk(dst, sse.AppendEvent(nil, "", json, nil))
 	}
 	return sse.AppendEvent(dst, "", json, nil)

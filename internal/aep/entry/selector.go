@@ -1,4 +1,4 @@
-package aepserver
+package entry
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -12,7 +12,7 @@ type selector struct{ *aep.Filter }
 // Match implements fanout.Selector: the filter sees the event as received
 // (R225).
 func (s selector) Match(e stream.Event) bool {
-	ev, _ := unwrap(e)
+	ev, _ := Unwrap(e)
 	return ev != nil && s.Filter.Match(ev)
 }
 
@@ -22,13 +22,13 @@ var _ fanout.Selector = selector{}
 // grant, so grants with equal rights share groups.
 type fleetSelector struct {
 	filter    *aep.Filter
-	key       fleetKey
+	key       FleetKey
 	canonical string
 }
 
 // Match implements fanout.Selector.
 func (s *fleetSelector) Match(e stream.Event) bool {
-	ev, key := unwrap(e)
+	ev, key := Unwrap(e)
 	return key == s.key && ev != nil && s.filter.Match(ev)
 }
 
@@ -49,13 +49,13 @@ func (s *fleetSelector) Candidates() [][]uint64 {
 // Canonical implements fanout.Selector.
 func (s *fleetSelector) Canonical() string { return s.canonical }
 
-// selectorOf returns a filter on the events of all fleets.
-func selectorOf(filter *aep.Filter) fanout.Selector { return selector{filter} }
+// SelectorOf returns a filter on the events of all fleets.
+func SelectorOf(filter *aep.Filter) fanout.Selector { return selector{filter} }
 
-// selectorIn returns a filter on the events of one fleet.
-func selectorIn(key fleetKey, fleet string, filter *aep.Filter) fanout.Selector {
+// SelectorIn returns a filter on the events of one fleet.
+func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector {
 	return &fleetSelector{filter, key, fleet + filter.Canonical()}
 }
 
-// permitOf returns a grant's filter as the limit of what a replay reveals.
-func permitOf(filter *aep.Filter) fanout.Permit { return selector{filter} }
+// PermitOf returns a grant's filter as the limit of what a replay reveals.
+func PermitOf(filter *aep.Filter) fanout.Permit { return selector{filter} }

@@ -1,4 +1,4 @@
-package aepserver
+package entry
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -6,8 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// entryBytes is the overhead per event: the stream.Entry and its slot.
-const entryBytes = 128
+// OverheadBytes is the overhead per event: the stream.Entry and its slot.
+const OverheadBytes = 128
 
 func newEntry(ev *aep.Event) *stream.Entry {
 	e := stream.NewEntry((*logged)(ev), ev.Frame())
@@ -17,24 +17,24 @@ func newEntry(ev *aep.Event) *stream.Entry {
 	}
 	e.Droppable = ev.Severity() <= aep.SeverityInfo
 	e.Urgent, e.Awaited = ev.Urgent(), ev.Awaited()
-	e.SizeBytes = int32(min(ev.SizeBytes()+entryBytes, 1<<31-1))
+	e.SizeBytes = int32(min(ev.SizeBytes()+OverheadBytes, 1<<31-1))
 	return e
 }
 
-// fleetKey identifies a fleet in events and in the index.
-type fleetKey uint64
+// FleetKey identifies a fleet in events and in the index.
+type FleetKey uint64
 
-const defaultFleetKey fleetKey = 0
+const defaultFleetKey FleetKey = 0
 
-// nthFleetKey spreads fleet numbers over all bits. The factor is odd, so keys are
+// NthFleetKey spreads fleet numbers over all bits. The factor is odd, so keys are
 // distinct.
-func nthFleetKey(n int) fleetKey { return fleetKey(n) * 0x9e3779b97f4a7c15 }
+func NthFleetKey(n int) FleetKey { return FleetKey(n) * 0x9e3779b97f4a7c15 }
 
 // fleetEvent is an event of a fleet other than the default one, whose events stay
 // unwrapped so that a relay without fleets does no extra work.
 type fleetEvent struct {
 	*logged
-	key fleetKey
+	key FleetKey
 }
 
 // storedEvent is an event of any fleet on a relay with a history.
@@ -49,8 +49,8 @@ const (
 	storedEventBytes = 48
 )
 
-// entry returns a new entry for an event of the fleet.
-func (k fleetKey) entry(ev *aep.Event) *stream.Entry {
+// Entry returns a new entry for an event of the fleet.
+func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 	e := newEntry(ev)
 	if k != defaultFleetKey {
 		e.Event = &fleetEvent{(*logged)(ev), k}
@@ -59,8 +59,8 @@ func (k fleetKey) entry(ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// storedEntry is entry for an event with a place in the history.
-func (k fleetKey) storedEntry(ev *aep.Event, after history.Cursor) *stream.Entry {
+// StoredEntry is entry for an event with a place in the history.
+func (k FleetKey) StoredEntry(ev *aep.Event, after history.Cursor) *stream.Entry {
 	e := newEntry(ev)
 	e.Event = &storedEvent{fleetEvent{(*logged)(ev), k}, after}
 	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
@@ -81,8 +81,8 @@ func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	return append(dst, uint64(e.key))
 }
 
-// unwrap returns an event of the log and its fleet, or nil for a row.
-func unwrap(e stream.Event) (*aep.Event, fleetKey) {
+// Unwrap returns an event of the log and its fleet, or nil for a row.
+func Unwrap(e stream.Event) (*aep.Event, FleetKey) {
 	if l, ok := e.(*logged); ok {
 		return (*aep.Event)(l), defaultFleetKey
 	}
@@ -95,18 +95,18 @@ func unwrap(e stream.Event) (*aep.Event, fleetKey) {
 	return nil, defaultFleetKey
 }
 
-func eventOf(e *stream.Entry) *aep.Event {
-	ev, _ := unwrap(e.Event)
+func EventOf(e *stream.Entry) *aep.Event {
+	ev, _ := Unwrap(e.Event)
 	return ev
 }
 
-// isStored reports whether e is neither a live-only event (R805) nor a row.
-func isStored(e *stream.Entry) bool {
-	ev := eventOf(e)
+// IsStored reports whether e is neither a live-only event (R805) nor a row.
+func IsStored(e *stream.Entry) bool {
+	ev := EventOf(e)
 	return ev != nil && ev.Class() == aep.ClassOrdinary
 }
 
-func parseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
+func ParseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
 	if ev, ok := r.Parsed.(*aep.Event); ok {
 		return ev, nil
 	}
@@ -116,18 +116,18 @@ func parseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
 	return sc.Event()
 }
 
-// placedRow is an entry's content that is no event, but has a place.
-type placedRow interface {
+// Row is an entry's content that is no event, but has a place.
+type Row interface {
 	// After returns the place of the last event before it, if there is a history.
 	After() history.Cursor
 }
 
-// placeAfter returns the place in the history that follows an entry, or zero without one.
-func placeAfter(e *stream.Entry) history.Cursor {
+// PlaceAfter returns the place in the history that follows an entry, or zero without one.
+func PlaceAfter(e *stream.Entry) history.Cursor {
 	switch content := e.Event.(type) {
 	case *storedEvent:
 		return content.after
-	case placedRow:
+	case Row:
 		return content.After()
 	}
 	return history.Cursor{}

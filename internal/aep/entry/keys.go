@@ -1,4 +1,4 @@
-package aepserver
+package entry
 
 import (
 	"encoding/binary"
@@ -11,11 +11,11 @@ import (
 // keySeeds are random, so that clients cannot construct colliding dedupe keys.
 var keySeeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
 
-// dedupeKey hashes the pair (source, id) (R161). Each part has seeds of its own,
+// DedupeKey hashes the pair (source, id) (R161). Each part has seeds of its own,
 // so two different pairs have the same key only by chance.
-func dedupeKey(ev *aep.Event) session.Key { return dedupeKeyOf(ev.Source(), ev.ID()) }
+func DedupeKey(ev *aep.Event) session.Key { return DedupeKeyOf(ev.Source(), ev.ID()) }
 
-func dedupeKeyOf(source, id string) (k session.Key) {
+func DedupeKeyOf(source, id string) (k session.Key) {
 	binary.LittleEndian.PutUint64(k[:8], maphash.String(keySeeds[0], source)^maphash.String(keySeeds[1], id))
 	binary.LittleEndian.PutUint64(k[8:], maphash.String(keySeeds[2], source)^maphash.String(keySeeds[3], id))
 	return k
