@@ -74,9 +74,8 @@ func (m *Module) Off(h *surface.Host) report.Source {
 }
 
 func (m *Module) attach(h *surface.Host) *running {
-	r := &running{cfg: m, host: h, Surface: aepserver.New(aepserver.Config{
-		Auth: h.Auth, Guard: h.Guard, Log: h.Log, Events: h.Events, Buffers: h.Buffers,
-		Rate:           limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
+	cfg := aepserver.Config{
+		Guard:          h.Guard,
 		BufferEvents:   h.Buffers.Config().EventsPerSession,
 		MaxBodyBytes:   m.MaxBodyBytes,
 		MaxBatchEvents: m.MaxBatchEvents,
@@ -85,8 +84,14 @@ func (m *Module) attach(h *surface.Host) *running {
 		WatchTick:      m.WatchTick,
 		MinDelay:       m.MinDelay,
 		Boot:           bootID(),
-		Started:        h.Started,
-	})}
+	}
+	cfg.Auth = h.Auth
+	cfg.Log = h.Log
+	cfg.Events = h.Events
+	cfg.Buffers = h.Buffers
+	cfg.Rate = limit.NewRate(m.IngestRate, m.IngestBurst, h.Started)
+	cfg.Started = h.Started
+	r := &running{cfg: m, host: h, Surface: aepserver.New(cfg)}
 	r.Attach(h.Workers)
 	return r
 }

@@ -13,6 +13,7 @@ import (
 // check is a step of admission.
 type check uint8
 
+// The checks, in their order.
 const (
 	checkRights check = iota + 1
 	checkAddressRate
@@ -30,26 +31,26 @@ type denial struct {
 // admit decides whether g may send valid events to f now, all or none (R643,
 // R646, R649). It takes them from the allowance of the client's address and of
 // the grant and its fleet. The caller counts and answers a denial. Any goroutine.
-func (s *Surface) admit(g *auth.Grant, f *fleet, client netip.Addr, now time.Time, events ...*aep.Event) denial {
+func (h *fleetHub) admit(g *auth.Grant, f *fleet, client netip.Addr, now time.Time, events ...*aep.Event) denial {
 	for line, ev := range events {
-		if reason := s.rightsRefusal(g, f, ev); reason != "" {
+		if reason := h.rightsRefusal(g, f, ev); reason != "" {
 			return denial{failed: checkRights, reason: reason, line: line}
 		}
 	}
-	if d := s.chargeAddress(client, len(events), now); d.failed != 0 {
+	if d := h.chargeAddress(client, len(events), now); d.failed != 0 {
 		return d
 	}
 	if wait, ok := g.AllowEvents(len(events), now); !ok {
 		return denial{failed: checkGrantRate, reason: g.RateReason(), retryAfter: wait}
 	}
-	return s.chargeFleet(f, events, now)
+	return h.chargeFleet(f, events, now)
 }
 
 // chargeFleet takes the bytes that a history would store from the fleet's
 // allowance (R856). Commands stay possible while a fleet floods.
-func (s *Surface) chargeFleet(f *fleet, events []*aep.Event, now time.Time) denial {
+func (h *fleetHub) chargeFleet(f *fleet, events []*aep.Event, now time.Time) denial {
 	const burst = 2 * time.Second
-	rate, bytes := s.cfg.Auth.FleetLimits(f.name).BytesPerSecond, 0
+	rate, bytes := h.Auth.FleetLimits(f.name).BytesPerSecond, 0
 	if rate == 0 {
 		return denial{}
 	}
@@ -70,11 +71,11 @@ func (s *Surface) chargeFleet(f *fleet, events []*aep.Event, now time.Time) deni
 }
 
 // rightsRefusal returns why g may not send ev, or "".
-func (s *Surface) rightsRefusal(g *auth.Grant, f *fleet, ev *aep.Event) string {
+func (h *fleetHub) rightsRefusal(g *auth.Grant, f *fleet, ev *aep.Event) string {
 	switch {
 	case ev.Class() != aep.ClassCommand:
 		return f.publishRefusal(g, ev)
-	case !s.cfg.Auth.Enabled():
+	case !h.Auth.Enabled():
 		return "a relay without a token routes no commands"
 	case !g.Can(auth.Control):
 		return missingRight(auth.Control)
@@ -86,18 +87,18 @@ func (s *Surface) rightsRefusal(g *auth.Grant, f *fleet, ev *aep.Event) string {
 
 // chargeAddress takes n events from an address's allowance. The zero address has
 // no limit.
-func (s *Surface) chargeAddress(client netip.Addr, n int, now time.Time) denial {
-	if ok, wait := s.cfg.Rate.Allow(client, n, now); !ok {
-		return denial{failed: checkAddressRate, reason: s.cfg.Rate.Reason(), retryAfter: wait}
+func (h *fleetHub) chargeAddress(client netip.Addr, n int, now time.Time) denial {
+	if ok, wait := h.Rate.Allow(client, n, now); !ok {
+		return denial{failed: checkAddressRate, reason: h.Rate.Reason(), retryAfter: wait}
 	}
 	return denial{}
 }
 
 // countDenial counts a request or an event that is dropped.
-func (s *Surface) countDenial(d denial) {
+func (h *fleetHub) countDenial(d denial) {
 	if d.failed == checkRights {
-		s.refused.Add(1)
+		h.refused.Add(1)
 	} else {
-		s.overRate.Add(1)
+		h.overRate.Add(1)
 	}
 }

@@ -25,7 +25,7 @@ func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 	unknown := func(at fanout.From) bool {
 		held := func(f *fleet) bool { return f.buffers.Locate(at.Session, at.After) != 0 }
 		// Whether it waits must not tell a grant about events outside its filter.
-		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.fleetsOf(g), held))
+		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.hub.fleetsOf(g), held))
 	}
 	return plan.Resume != nil && unknown(plan.Resume.Last) || slices.ContainsFunc(plan.From, unknown)
 }

@@ -3,7 +3,6 @@ package aepserver
 import (
 	"container/list"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -22,8 +21,7 @@ const probeTimeout = 5 * time.Second
 // probes: it sends a ping, and takes the claims of a socket that stays silent
 // out of the shared map until that socket is heard again.
 type claimed struct {
-	// Immutable: the filter of the socket's grant, for other loops to read.
-	filter *aep.Filter
+	claimant // what other loops see
 
 	// Owned by the loop.
 	sessions  map[string]*list.Element
@@ -31,9 +29,6 @@ type claimed struct {
 	heardAt   time.Time // Peer.LastHeard at the unanswered ping; else zero
 	deadline  loop.Timer
 	suspended bool
-
-	// Atomic: a probe is on its way to the loop, or unanswered.
-	probing atomic.Bool
 }
 
 // claim adds or refreshes a claim (R145). Consumers have none. Beyond
@@ -43,7 +38,10 @@ func (k *socket) claim(session string) {
 		return
 	}
 	if k.claimed == nil {
-		k.claimed = &claimed{filter: k.grant.Filter, sessions: make(map[string]*list.Element)}
+		k.claimed = &claimed{
+			claimant: claimant{hello: k.greeting.Load(), filter: k.grant.Filter, conn: k},
+			sessions: make(map[string]*list.Element),
+		}
 		k.claimed.deadline.Fire = k.onProbeTimeout
 	}
 	c := k.claimed
@@ -66,7 +64,7 @@ func (k *socket) claim(session string) {
 // grant does not allow.
 func (k *socket) claimListed(h *aep.Hello) (refused int) {
 	for _, session := range h.Sessions {
-		if k.mayClaim(session) {
+		if k.fleet.mayClaim(k.grant, h.Agent, session) {
 			k.claim(session)
 		} else {
 			refused++
@@ -79,25 +77,28 @@ func (k *socket) claimListed(h *aep.Hello) (refused int) {
 // all nodes.
 func (k *socket) enterClaim(session string) {
 	k.s.routing.announce(k.fleet.name, session)
-	if k.fleet.claims.add(session, k) > 1 {
-		k.fleet.probeClaimants(session, k)
+	if k.fleet.claims.add(session, k.claimant()) > 1 {
+		k.fleet.claims.probe(session, k.claimant())
 	}
 	k.s.noteClaim(k.fleet, session)
 }
 
 // leaveClaim takes a claim out of the shared map.
 func (k *socket) leaveClaim(session string) {
-	k.fleet.claims.remove(session, k)
+	k.fleet.claims.remove(session, k.claimant())
 	k.s.noteClaim(k.fleet, session)
 }
 
-// probeClaimants pings the claimants of a session, except one that is known to
-// be alive.
-func (f *fleet) probeClaimants(session string, alive *socket) {
-	for _, k := range f.claims.startProbes(session, alive) {
-		k.w.Loop().PostOrLater(k.probe) // at most one waits for each socket
+// claimant returns nil if the socket has claimed nothing.
+func (k *socket) claimant() *claimant {
+	if k.claimed == nil {
+		return nil
 	}
+	return &k.claimed.claimant
 }
+
+// Probe is part of a claimant. At most one waits for each socket. Any goroutine.
+func (k *socket) Probe() { k.w.Loop().PostOrLater(k.probe) }
 
 func (k *socket) probe() {
 	c := k.claimed

@@ -4,6 +4,8 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 const (
@@ -12,6 +14,22 @@ const (
 	// claimants leave the list, so later probes reach those behind them.
 	maxProbes = 8
 )
+
+// claimant is a socket that claims sessions. Any goroutine.
+type claimant struct {
+	// Immutable after construction.
+	hello  *aep.Hello
+	filter *aep.Filter // of its grant; may be nil
+	conn   interface {
+		// Probe pings the socket, which then clears probing if it answers.
+		Probe()
+		// PostCommand sends it a command. done may run on any goroutine.
+		PostCommand(frame []byte, done func(sent bool))
+	}
+
+	// Atomic: a probe is on its way to the loop, or unanswered.
+	probing atomic.Bool
+}
 
 // claims says which sockets claim a session (R141 to R147): one lock-sharded
 // map keyed by session. Any goroutine.
@@ -25,7 +43,7 @@ type claims struct {
 type claimShard struct {
 	mu sync.Mutex
 	// Guarded by mu.
-	sessions map[string][]*socket
+	sessions map[string][]*claimant
 }
 
 func (c *claims) shard(session string) *claimShard {
@@ -34,12 +52,12 @@ func (c *claims) shard(session string) *claimShard {
 }
 
 // add makes a claim and returns how many the session has.
-func (c *claims) add(session string, k *socket) int {
+func (c *claims) add(session string, k *claimant) int {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.sessions == nil {
-		sh.sessions = make(map[string][]*socket)
+		sh.sessions = make(map[string][]*claimant)
 	}
 	sh.sessions[session] = append(sh.sessions[session], k)
 	c.count.Add(1)
@@ -47,22 +65,22 @@ func (c *claims) add(session string, k *socket) int {
 }
 
 // startProbes marks and returns the claimants of a session that are not being
-// probed yet, leaving out one socket.
-func (c *claims) startProbes(session string, except *socket) (started []*socket) {
+// probed yet, leaving out one.
+func (c *claims) startProbes(session string, except *claimant) (started []*claimant) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	list := sh.sessions[session]
 	for _, k := range list[:min(len(list), maxProbes)] {
-		// k.claimed does not change while k is in the map.
-		if k != except && k.claimed.probing.CompareAndSwap(false, true) {
+		if k != except && k.probing.CompareAndSwap(false, true) {
 			started = append(started, k)
 		}
 	}
 	return started
 }
 
-func (c *claims) remove(session string, k *socket) {
+// remove ends a claim.
+func (c *claims) remove(session string, k *claimant) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -85,7 +103,7 @@ func (c *claims) remove(session string, k *socket) {
 
 // target returns the only claimant of a session, and how many there are (R391,
 // R392). Its cost does not grow with the number of connections (R401).
-func (c *claims) target(session string) (k *socket, count int) {
+func (c *claims) target(session string) (k *claimant, count int) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -98,7 +116,7 @@ func (c *claims) target(session string) (k *socket, count int) {
 
 // each calls f for every claim until it returns false, and reports whether it
 // never did. f must not use the claims.
-func (c *claims) each(f func(session string, k *socket) bool) bool {
+func (c *claims) each(f func(session string, k *claimant) bool) bool {
 	for i := range c.shards {
 		if !c.shards[i].each(f) {
 			return false
@@ -107,7 +125,7 @@ func (c *claims) each(f func(session string, k *socket) bool) bool {
 	return true
 }
 
-func (sh *claimShard) each(f func(session string, k *socket) bool) bool {
+func (sh *claimShard) each(f func(session string, k *claimant) bool) bool {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for session, list := range sh.sessions {
@@ -122,7 +140,7 @@ func (sh *claimShard) each(f func(session string, k *socket) bool) bool {
 
 // eachOf calls f for the claimants of one session until it returns false. f must
 // not use the claims.
-func (c *claims) eachOf(session string, f func(k *socket) bool) {
+func (c *claims) eachOf(session string, f func(k *claimant) bool) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -133,82 +151,12 @@ func (c *claims) eachOf(session string, f func(k *socket) bool) {
 	}
 }
 
-// registryStride is how many sockets a listing visits while it holds the lock that
-// loops need for each hello and close: about 0.1 ms.
-const registryStride = 1024
-
-// registry lists the sockets that finished hello. Any goroutine.
-type registry struct {
-	mu sync.Mutex
-	// Guarded by mu: a list, linked by the sockets' prev and next.
-	first *socket
-	count int
-}
-
-// add lists a socket that is not listed.
-func (r *registry) add(k *socket) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if k.next = r.first; k.next != nil {
-		k.next.prev = k
-	}
-	r.first = k
-	r.count++
-}
-
-// remove takes a socket off the list. One that is not listed is left alone.
-func (r *registry) remove(k *socket) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if k.prev != nil || r.first == k {
-		r.unlinkLocked(k)
-		r.count--
+// probe pings the claimants of a session, except one that is known to be alive.
+func (c *claims) probe(session string, alive *claimant) {
+	for _, k := range c.startProbes(session, alive) {
+		k.conn.Probe()
 	}
 }
 
-func (r *registry) unlinkLocked(k *socket) {
-	if k.prev != nil {
-		k.prev.next = k.next
-	} else {
-		r.first = k.next
-	}
-	if k.next != nil {
-		k.next.prev = k.prev
-	}
-	k.prev, k.next = nil, nil
-}
-
-// greeted lists the sockets, the newest first. Those that come or go meanwhile may
-// be missing.
-func (r *registry) greeted() []*socket {
-	r.mu.Lock()
-	count := r.count
-	r.mu.Unlock()
-	list, place := make([]*socket, 0, count), &socket{isPlace: true}
-	r.add(place)
-	defer r.remove(place)
-	for more := true; more; {
-		list, more = r.listAfter(place, list)
-	}
-	return list
-}
-
-// listAfter appends up to registryStride sockets that follow place, and moves place
-// behind them. It reports whether others follow.
-func (r *registry) listAfter(place *socket, list []*socket) (_ []*socket, more bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	last := place
-	for n := 0; n < registryStride && last.next != nil; n++ {
-		if last = last.next; !last.isPlace {
-			list = append(list, last)
-		}
-	}
-	if last.next == nil {
-		return list, false
-	}
-	r.unlinkLocked(place)
-	place.prev, place.next = last, last.next
-	place.next.prev, last.next = place, place
-	return list, true
-}
+// len returns the number of claims.
+func (c *claims) len() int64 { return c.count.Load() }

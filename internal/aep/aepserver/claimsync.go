@@ -87,7 +87,7 @@ func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []row
 func (s *Surface) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 	var changed []rowKey
 	if a.News, changed = s.routing.claimLog.since(known); a.News.Full {
-		a.listClaims(s.fleets.all(), false)
+		a.listClaims(s.hub.all(), false)
 	}
 	told := map[rowKey]bool{}
 	for _, key := range changed {
@@ -156,13 +156,13 @@ func (s *Surface) askForClaims(m *claimMirror) {
 	}
 	answers, _ := s.routing.askAll(request) // the missing ones expire
 	if m.apply(answers, s.watchTick()+claimsLastFor) {
-		for _, f := range s.fleets.all() {
+		for _, f := range s.hub.all() {
 			f.summaries.NoteAll()
 		}
 	}
 	for _, a := range answers {
 		for _, c := range a.News.Changed {
-			if f := s.fleets.find(c.Fleet); f != nil {
+			if f := s.hub.find(c.Fleet); f != nil {
 				f.summaries.Note(c.Session)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 // Covers R1105, R1108.
 func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 	withCluster(t, func(c *simCluster) {
-		s, f := c.a.surface, c.a.surface.storedFleet("blue")
+		s, f := c.a.surface, c.a.surface.hub.storedFleet("blue")
 		want := func(after time.Duration, changed bool, parts ...string) {
 			c.t.Helper()
 			c.pass(after)
@@ -57,7 +57,7 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 // Covers R1108.
 func TestClaimLogIsBounded(t *testing.T) {
 	s := newRig(t, 1<<20).surface
-	l, f := &s.routing.claimLog, s.fleets.all()[0]
+	l, f := &s.routing.claimLog, s.hub.all()[0]
 	first, _ := l.since(nil)
 	for i := range maxLoggedClaims + 1 {
 		s.noteClaim(f, fmt.Sprint(i))

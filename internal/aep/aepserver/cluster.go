@@ -159,7 +159,7 @@ func (s *Surface) serveNode(data []byte, reply func([]byte)) {
 	case r.Op == opRoster:
 		a.Roster = s.localRoster(g)
 	case r.Op == opConnected:
-		a.listClaims(s.fleetsOf(g), true)
+		a.listClaims(s.hub.fleetsOf(g), true)
 	case r.Op == opClaims:
 		s.answerClaims(&a, r.Known)
 	default:
@@ -260,9 +260,9 @@ const announcePause = 50 * time.Millisecond
 
 func (s *Surface) probeAnnounced(claims map[string][]string) {
 	for name, sessions := range claims {
-		if f := s.fleets.find(name); f != nil {
+		if f := s.hub.find(name); f != nil {
 			for _, session := range sessions {
-				f.probeClaimants(session, nil)
+				f.claims.probe(session, nil)
 			}
 		}
 	}

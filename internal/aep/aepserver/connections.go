@@ -63,7 +63,8 @@ type connectionJSON struct {
 // visibleSockets returns the sockets and claims that g may see (R648).
 func (s *Surface) visibleSockets(g *auth.Grant) ([]*socket, map[*socket][]string) {
 	list, sessions := s.sockets.greeted(), make(map[*socket][]string)
-	s.eachClaim(g, func(session string, k *socket) bool {
+	s.hub.eachClaim(g, func(session string, c *claimant) bool {
+		k := c.conn.(*socket)
 		sessions[k] = append(sessions[k], session)
 		return true
 	})

@@ -42,8 +42,8 @@ type claimants struct {
 	Unsupported bool
 	Uptime      time.Duration // of the claimant's node when it answered
 
-	socket *socket // if it is on this node
-	node   string  // otherwise
+	local *claimant // if it is on this node
+	node  string    // otherwise
 }
 
 // dispatch is a command on its way through the node that received it: find the
@@ -67,7 +67,7 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte, denied denial) {
 	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), command: command{Session: ev.Session(), Type: ev.Type()}}
 	if denied.failed != 0 {
 		if denied.failed == checkGrantRate {
-			k.s.overRate.Add(1)
+			k.s.hub.countDenial(denied)
 		}
 		d.reject(commandRefusal{denied.code(), denied.reason})
 		return
@@ -86,13 +86,13 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte, denied denial) {
 // findClaimants returns the claimants on this node that g may command. Any
 // goroutine.
 func (s *Surface) findClaimants(g *auth.Grant, c command) (found claimants) {
-	for _, f := range s.fleetsOf(g) {
+	for _, f := range s.hub.fleetsOf(g) {
 		first := f.firstEvent(c.Session)
-		f.claims.eachOf(c.Session, func(k *socket) bool {
+		f.claims.eachOf(c.Session, func(k *claimant) bool {
 			if k.reachableBy(g.Filter, c.Session, first) {
-				h := k.greeting.Load()
+				h := k.hello
 				found = claimants{
-					Count: found.Count + 1, Fleet: f.name, socket: k,
+					Count: found.Count + 1, Fleet: f.name, local: k,
 					Unsupported: h.AcceptsDeclared && !slices.Contains(h.Accepts, c.Type),
 				}
 			}
@@ -148,7 +148,7 @@ func (s *Surface) checkClaimants(g *auth.Grant, session string, found claimants)
 // too (R647). Otherwise, while an agent is offline, any fleet could receive its
 // commands by claiming its session's name.
 func (s *Surface) heldElsewhere(g *auth.Grant, claimed, session string) bool {
-	return slices.ContainsFunc(s.fleetsOf(g), func(f *fleet) bool {
+	return slices.ContainsFunc(s.hub.fleetsOf(g), func(f *fleet) bool {
 		return f.name != claimed && f.firstEvent(session) != nil
 	})
 }
@@ -166,7 +166,7 @@ func (d *dispatch) audit(found claimants) {
 		d.reject(d.why)
 		return
 	}
-	if s.submitOne(submission{w: d.k.w, fleet: s.storedFleet(found.Fleet), from: d}, d.ev) != finished {
+	if s.submitOne(submission{w: d.k.w, fleet: s.hub.storedFleet(found.Fleet), from: d}, d.ev) != finished {
 		d.wait()
 	}
 }
@@ -174,11 +174,11 @@ func (d *dispatch) audit(found claimants) {
 // probe pings the claimants of an ambiguous session on all nodes.
 func (d *dispatch) probe(found claimants) {
 	s, session := d.k.s, strings.Clone(d.Session) // the queue must not keep the event alive
-	for _, f := range s.fleetsOf(d.grant) {
-		f.probeClaimants(session, d.k)
+	for _, f := range s.hub.fleetsOf(d.grant) {
+		f.claims.probe(session, d.k.claimant())
 		s.routing.announce(f.name, session)
 	}
-	if s.fleets.find(found.Fleet) == nil { // it has only claims, on other nodes
+	if s.hub.find(found.Fleet) == nil { // it has only claims, on other nodes
 		s.routing.announce(found.Fleet, session)
 	}
 }
@@ -195,17 +195,17 @@ func (d *dispatch) onStored(_ *aep.Event, err error) {
 	if d.waited {
 		d.recheck()
 	}
-	switch target := d.target.socket; {
+	switch target := d.target.local; {
 	case d.why.Code != "":
 		d.conclude(d.why)
 	case d.target.node != "":
 		if !k.askNodes(d.forwardToNode) {
 			d.conclude(commandRefusal{aep.CodeLimitExceeded, tooManyAsking})
 		}
-	case target.w == k.w:
-		d.conclude(target.sendCommand(d.Frame))
+	case target.conn.(*socket).w == k.w:
+		d.conclude(outcomeOf(target.conn.(*socket).peer.Command(d.Frame)))
 	default:
-		target.postCommand(d.Frame, func(why commandRefusal) { k.w.onLoop(func() { d.conclude(why) }) })
+		target.conn.PostCommand(d.Frame, func(sent bool) { k.w.onLoop(func() { d.conclude(outcomeOf(sent)) }) })
 	}
 }
 
@@ -216,7 +216,7 @@ func (d *dispatch) recheck() {
 	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
 		d.why = commandRefusal{aep.CodeUnauthorized, err.Error()}
 	} else if d.why.Code == "" && d.target.node == "" {
-		d.target.socket, d.why = s.confirmClaimant(d.grant, d.command, d.target.Fleet)
+		d.target.local, d.why = s.confirmClaimant(d.grant, d.command, d.target.Fleet)
 	}
 }
 
@@ -253,34 +253,34 @@ func (s *Surface) deliverForwarded(g *auth.Grant, c command, target claimants, d
 		if k, why := s.confirmClaimant(g, c, target.Fleet); why.Code != "" {
 			done(why)
 		} else {
-			k.postCommand(c.Frame, done)
+			k.conn.PostCommand(c.Frame, func(sent bool) { done(outcomeOf(sent)) })
 		}
 	}
 }
 
 // confirmClaimant checks again that the session has one claimant here, in the fleet
 // that has the audit copy. Any goroutine.
-func (s *Surface) confirmClaimant(g *auth.Grant, c command, fleet string) (*socket, commandRefusal) {
+func (s *Surface) confirmClaimant(g *auth.Grant, c command, fleet string) (*claimant, commandRefusal) {
 	found := s.findClaimants(g, c)
 	why := s.checkClaimants(g, c.Session, found)
 	if why.Code == "" && found.Fleet != fleet {
 		why = targetGone
 	}
-	return found.socket, why
+	return found.local, why
 }
 
-// sendCommand sends k a command (R397). Only on k's loop.
-func (k *socket) sendCommand(frame []byte) commandRefusal {
-	if !k.peer.Command(frame) {
+// outcomeOf returns the outcome of writing a command to its target.
+func outcomeOf(sent bool) commandRefusal {
+	if !sent {
 		return targetGone
 	}
 	return commandRefusal{}
 }
 
-// postCommand is sendCommand for any goroutine. done may run on any, too.
-func (k *socket) postCommand(frame []byte, done func(commandRefusal)) {
-	if k.w.Loop().Post(func() { done(k.sendCommand(frame)) }) != nil {
-		done(targetGone)
+// PostCommand is part of a claimant (R397). Any goroutine, also for done.
+func (k *socket) PostCommand(frame []byte, done func(sent bool)) {
+	if k.w.Loop().Post(func() { done(k.peer.Command(frame)) }) != nil {
+		done(false)
 	}
 }
 

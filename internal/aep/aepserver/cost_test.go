@@ -2,7 +2,6 @@ package aepserver
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -10,62 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
-
-// patience bounds a wait for what comes at once. It is used up only when a test
-// fails.
-const patience = time.Minute
-
-// TestR401TargetLocksOneShard: looking for the target of a command waits for
-// nobody but the shard of its session: neither for other sessions nor for the
-// list of sockets, so that its cost does not grow with their number.
-// Also covers W28.
-func TestR401TargetLocksOneShard(t *testing.T) {
-	s := newRig(t, 1<<20).surface
-	f := new(fleet)
-	want, one, other := &socket{}, &socket{}, &socket{}
-	for i := range 10_000 {
-		f.claims.add(fmt.Sprint("s", i), other)
-		s.sockets.add(&socket{})
-	}
-	f.claims.add("target", want)
-	f.claims.add("twice", one)
-	f.claims.add("twice", other)
-	for _, c := range []struct {
-		session string
-		target  *socket
-		count   int
-	}{{"target", want, 1}, {"twice", nil, 2}, {"nobody", nil, 0}} {
-		mine := f.claims.shard(c.session)
-		for i := range f.claims.shards {
-			if sh := &f.claims.shards[i]; sh != mine {
-				sh.mu.Lock()
-			}
-		}
-		s.sockets.mu.Lock()
-		found := make(chan bool, 1)
-		go func() {
-			target, count := f.claims.target(c.session)
-			found <- target == c.target && count == c.count
-		}()
-		select {
-		case ok := <-found:
-			if !ok {
-				t.Errorf("%s: not the right target", c.session)
-			}
-		case <-time.After(patience):
-			t.Fatalf("%s: the search waits for other sessions", c.session)
-		}
-		s.sockets.mu.Unlock()
-		for i := range f.claims.shards {
-			if sh := &f.claims.shards[i]; sh != mine {
-				sh.mu.Unlock()
-			}
-		}
-	}
-	if n := testing.AllocsPerRun(100, func() { f.claims.target("target") }); n != 0 {
-		t.Errorf("%v allocations for a search", n)
-	}
-}
 
 // TestR471ResumeCost: a resume that delivers one event costs about as much in a
 // buffer of 400,000 events as in one of 400. A scan would cost a thousand times

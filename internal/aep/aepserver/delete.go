@@ -10,8 +10,6 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -42,7 +40,7 @@ func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
 	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
 	fleetName, _ := http1.QueryValue(x.Head.RawQuery, "fleet")
 	fleetName = cmp.Or(fleetName, g.Fleet)
-	switch f, reason := s.fleets.find(fleetName), s.deletionRefusal(x.Head, g, fleetName, name); {
+	switch f, reason := s.hub.find(fleetName), s.deletionRefusal(x.Head, g, fleetName, name); {
 	case reason != "":
 		forbid(x, -1, reason)
 	case name == "" || len(name) > maxDeletedNameBytes:
@@ -82,7 +80,7 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 // which of g's other fleets do.
 func (s *Surface) whereHeld(g *auth.Grant, f *fleet, name string) string {
 	var others []string
-	for _, other := range s.fleetsOf(g) {
+	for _, other := range s.hub.fleetsOf(g) {
 		if other != f && other.knows(name) {
 			others = append(others, strconv.Quote(other.name))
 		}
@@ -92,7 +90,7 @@ func (s *Surface) whereHeld(g *auth.Grant, f *fleet, name string) string {
 
 func (m memoryStore) deleteSession(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	m.s.runQuery(x, g, func(*lane) []byte {
-		m.s.dropSession(d.fleet, d.session)
+		m.s.hub.dropSession(d.fleet, d.session)
 		return d.finish(`"history":"none"`)
 	})
 }
@@ -131,30 +129,4 @@ func erasure(log history.State, now time.Time) string {
 func (d *deletion) finish(erasure string) []byte {
 	d.log.Info("session deleted")
 	return fmt.Appendf(nil, "{%s,%s}", d.members, erasure)
-}
-
-// dropSession removes a session from f's buffers and summaries and from the live
-// window, the copies of its commands included. It reads the whole window, so call
-// it off the loops.
-func (s *Surface) dropSession(f *fleet, name string) {
-	before := f.buffers.Delete(name)
-	f.summaries.Delete(name)
-	f.exports.ids.delete(name)
-	s.cfg.Events.Withdraw(before, func(e *stream.Entry) bool {
-		if e.Session != name {
-			return false
-		}
-		_, key := entry.Unwrap(e.Event)
-		return key == f.key
-	})
-}
-
-// dropSessions is dropSession for every session of every fleet.
-func (s *Surface) dropSessions() {
-	for _, f := range s.fleets.all() {
-		f.buffers.Clear()
-		f.exports.ids.clear()
-		f.summaries.Clear()
-	}
-	s.cfg.Events.Withdraw(s.cfg.Events.Next(), func(*stream.Entry) bool { return true })
 }

@@ -10,7 +10,7 @@ import (
 // Covers R58, R847.
 func TestListedFacts(t *testing.T) {
 	r, seq := newQueryRig(t), 0
-	fleet := r.surface.storedFleet(auth.DefaultFleet)
+	fleet := r.surface.hub.storedFleet(auth.DefaultFleet)
 	f := func(typ, members, state, facts string) {
 		t.Helper()
 		text := strings.Replace(typed(seq, typ, members), `"x"`, `"aep://laptop/agent/a"`, 1)

@@ -54,11 +54,11 @@ func TestReachOfFleetsIsLogged(t *testing.T) {
 	small := auth.FleetLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}
 	limitFleets(r, map[string]auth.FleetLimits{"blue": small, "red": small})
 	r.surface.cfg.Log = slog.New(slog.NewTextHandler(lines, nil))
-	r.surface.LogReach(2 << 20)
+	r.surface.hub.LogReach(2 << 20)
 	wantInOrder(t, lines.String(), "WARN", "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "INFO", "fleets=default")
 
 	lines.Reset()
-	r.surface.LogReach(small.BufferBytes)
+	r.surface.hub.LogReach(small.BufferBytes)
 	if strings.Contains(lines.String(), "WARN") {
 		t.Errorf("a warning for buffers as large as the history:\n%s", lines)
 	}

@@ -3,11 +3,9 @@ package aepserver
 import (
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
-	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
@@ -23,16 +21,7 @@ func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	if ev := entry.EventOf(e); ev.Class() == aep.ClassOrdinary {
-		s.summarize(f, e, ev)
-		f.exports.ids.add(e.Session, ev.ID())
-		s.noteOutcome(f, ev, f.buffers.Insert(e, key))
-	} else {
-		if ev.Class() == aep.ClassLiveness {
-			f.summaries.Hear(ev, s.storedAt(e))
-		}
-		s.cfg.Events.Append(e)
-	}
+	s.hub.insert(f, e, key, s.storedAt(e))
 	return true
 }
 
@@ -147,14 +136,4 @@ func (s *Surface) storedAt(e *stream.Entry) int64 {
 		return millis
 	}
 	return time.Now().UnixMilli()
-}
-
-// summarize adds a new entry to its session's summary. It precedes the entry's
-// append, so the summaries have all that is before a cursor, and a deletion that
-// removes the entry from its buffer finds it here too.
-func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
-	w := summary.Write{Event: ev, Pos: s.cfg.Events.Next(), Millis: s.storedAt(e)}
-	w.Stored = summary.PlaceOf(entry.PlaceAfter(e))
-	w.KnownID = summary.OriginOf(e.Session).CountsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID())
-	f.summaries.Add(w)
 }

@@ -29,7 +29,10 @@ func (js journalStore) catchUp(done func(error)) {
 // (R807).
 func (js journalStore) submit(sub submission) progress {
 	w, f, from, first, count := sub.w, sub.fleet, sub.from, sub.events[0], len(sub.events)
-	opened := js.s.openSessions(f, sub.events)
+	var opened []string
+	if js.s.cfg.Auth.Enabled() {
+		opened = f.beginSessions(sub.events)
+	}
 	add := js.j.Submit
 	if sub.pipelined {
 		add = js.j.Enqueue
@@ -43,7 +46,7 @@ func (js journalStore) submit(sub submission) progress {
 			*receipt = js.head()
 		}
 		w.onLoop(func() {
-			f.opening.release(opened)
+			f.endOpening(opened)
 			if err == nil {
 				js.s.ingested.Add(int64(count))
 			}
@@ -51,7 +54,7 @@ func (js journalStore) submit(sub submission) progress {
 		})
 	})
 	if err != nil {
-		f.opening.release(opened)
+		f.endOpening(opened)
 		from.onStored(first, err)
 		return finished
 	}

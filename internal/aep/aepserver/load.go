@@ -10,7 +10,7 @@ const sourceSamples = 1024
 
 // BufferLimit returns the sum of the fleets' byte limits. Any goroutine.
 func (s *Surface) BufferLimit() (bytes int64) {
-	for _, f := range s.fleets.all() {
+	for _, f := range s.hub.all() {
 		bytes += f.buffers.ByteLimit()
 	}
 	return bytes
@@ -54,7 +54,7 @@ func (s *Surface) TopSource(from stream.Pos) Source {
 			source.Session, source.SessionShare = k.session, n/total
 		}
 	}
-	for _, f := range s.fleets.all() {
+	for _, f := range s.hub.all() {
 		if f.key == top.fleet {
 			source.Fleet = f.name
 		}

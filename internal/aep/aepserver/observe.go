@@ -54,36 +54,31 @@ func reasonOf(c fanout.Cut) string {
 
 // Counters are what the surface has counted since it was made.
 type Counters struct {
-	EventsIn      int64
-	EventsRefused int64
-	RateRefused   int64            // requests and events over an address's rate
-	Cuts          map[string]int64 // has an entry for every reason
-	Claims        int64            // gauge
-	Watches       int64            // gauge
-	Snapshots     int64            // sent to watches
-
-	SessionsEvicted  int64
-	SessionsReturned int64 // evicted sessions that were written again
-	EventsTrimmed    int64 // events dropped from replay for the byte limit
-	CursorGaps       int64 // notices sent to readers with a cursor
-	PagesRead        int64 // from the history, for them
-	IDConflicts      int64 // events that reused an id with other content
-	Exported         ExportCounts
+	hubCounters
+	EventsIn   int64
+	Cuts       map[string]int64 // has an entry for every reason
+	Claims     int64            // gauge
+	Watches    int64            // gauge
+	Snapshots  int64            // sent to watches
+	CursorGaps int64            // notices sent to readers with a cursor
+	PagesRead  int64            // from the history, for them
+	Exported   ExportCounts
 }
 
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		CursorGaps: s.cursorGaps.Load(),
-		Watches:    s.watches.count.Load(), Snapshots: s.watches.snapshots.Load(),
-		PagesRead: s.pagesRead.Load(), Exported: s.exports.totals(),
-		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
-		Cuts:            make(map[string]int64, len(cutReasons)),
-		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
-		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),
+		hubCounters: s.hub.counters(),
+		EventsIn:    s.ingested.Load(),
+		Cuts:        make(map[string]int64, len(cutReasons)),
+		Watches:     s.watches.count.Load(),
+		Snapshots:   s.watches.snapshots.Load(),
+		CursorGaps:  s.cursorGaps.Load(),
+		PagesRead:   s.pagesRead.Load(),
+		Exported:    s.exports.totals(),
 	}
-	for _, f := range s.fleets.all() {
-		c.Claims += f.claims.count.Load()
+	for _, f := range s.hub.all() {
+		c.Claims += f.claims.len()
 	}
 	for i, reason := range cutReasons {
 		c.Cuts[reason] = s.cuts[i].Load()

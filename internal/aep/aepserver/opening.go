@@ -19,17 +19,15 @@ type openingSession struct {
 	holds int
 }
 
-// openSessions notes the sessions that events begin, and returns them for release.
-func (s *Surface) openSessions(f *fleet, events []*aep.Event) (opened []string) {
-	if !s.cfg.Auth.Enabled() {
-		return nil
-	}
+// beginSessions notes the sessions that events begin, and returns them for endOpening.
+func (f *fleet) beginSessions(events []*aep.Event) (opened []string) {
 	var last string
 	for _, ev := range events {
 		if ev.Class() != aep.ClassOrdinary || ev.Session() == last {
 			continue
 		}
-		if last = ev.Session(); f.buffers.First(last) == nil {
+		last = ev.Session()
+		if f.buffers.First(last) == nil {
 			f.opening.hold(ev)
 			opened = append(opened, last)
 		}
@@ -50,7 +48,9 @@ func (o *opening) hold(ev *aep.Event) {
 	o.sessions[ev.Session()] = session
 }
 
-func (o *opening) release(names []string) {
+// endOpening follows beginSessions once the events are stored or refused.
+func (f *fleet) endOpening(names []string) {
+	o := &f.opening
 	for _, name := range names {
 		o.mu.Lock()
 		if session := o.sessions[name]; session.holds > 1 {

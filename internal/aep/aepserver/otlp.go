@@ -139,7 +139,7 @@ func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *export
 		return unavailableExport(restoringReason)
 	}
 	var err error
-	if e.fleet, err = s.fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
+	if e.fleet, err = s.hub.fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
 		return &exportRefusal{status: 403, reason: err.Error()}
 	}
 	return nil

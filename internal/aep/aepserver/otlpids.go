@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
@@ -62,7 +63,7 @@ func (t *reportedIDs) clear() {
 // holdsReported reports whether the fleet has an event of a session that comes from
 // OpenTelemetry, in its buffer or among the latest ids.
 func (f *fleet) holdsReported(session, source, id string) bool {
-	return f.exports.ids.has(session, id) || f.buffers.Holds(session, entry.DedupeKeyOf(source, id))
+	return f.ids.has(session, id) || f.buffers.Holds(session, entry.DedupeKeyOf(source, id))
 }
 
 // numberedTwice reports whether ev is a record that is held under another seq, because
@@ -73,4 +74,14 @@ func (f *fleet) numberedTwice(ev *aep.Event) bool {
 	}
 	held := f.buffers.Entry(ev.Session(), summary.PositionOf(ev))
 	return held == nil || entry.EventOf(held).ID() != ev.ID()
+}
+
+// highestSeq returns the seq of a session's highest position, or 0.
+func (f *fleet) highestSeq(name string) (seq int64) {
+	f.buffers.Contains(name, 1, func(held stream.Event) bool {
+		ev, _ := entry.Unwrap(held)
+		seq = summary.PositionOf(ev).Seq
+		return true
+	})
+	return max(seq, f.summaries.HighestSeq(name))
 }

@@ -29,6 +29,7 @@ type exports struct {
 	// Guarded by mu.
 	heldBytes int64
 	counts    ExportCounts
+	fleets    map[*fleet]*fleetExports
 }
 
 // newExportSlots leaves half of the processors to the loops. More than four decoders
@@ -57,7 +58,6 @@ type fleetExports struct {
 	// slots is like exports.slots, and is taken first. So a fleet has few exports in
 	// the shared queue, however many it sends. Immutable.
 	slots chan struct{}
-	ids   reportedIDs
 
 	heldBytes int64 // guarded by exports.mu
 
@@ -65,11 +65,21 @@ type fleetExports struct {
 	latest map[string]*sessionTurn // by the tool's id; guarded by mu
 }
 
+// of returns the state of a fleet's exports.
+func (t *exports) of(f *fleet) *fleetExports {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.fleets[f] == nil {
+		t.fleets[f] = &fleetExports{slots: newExportSlots(), latest: map[string]*sessionTurn{}}
+	}
+	return t.fleets[f]
+}
+
 // hold reserves n more bytes for the export. It succeeds while the fleet's other exports
 // hold less than is free. So one fleet gets half of the budget, and an export of any
 // size fits some time (R1230).
 func (e *export) hold(n int64) bool {
-	t, own := &e.s.exports, &e.fleet.exports
+	t, own := &e.s.exports, e.s.exports.of(e.fleet)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if own.heldBytes-e.held >= exportBudgetBytes-(t.heldBytes-e.held) {
@@ -83,10 +93,10 @@ func (e *export) hold(n int64) bool {
 }
 
 func (e *export) release() {
-	t := &e.s.exports
+	t, own := &e.s.exports, e.s.exports.of(e.fleet)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	e.fleet.exports.heldBytes -= e.held
+	own.heldBytes -= e.held
 	t.heldBytes -= e.held
 	e.held = 0
 }
@@ -97,7 +107,7 @@ func exportsFull() *exportRefusal {
 
 // compute calls work, which must not wait, when the export has a slot.
 func (e *export) compute(work func()) {
-	own, shared := e.fleet.exports.slots, e.s.exports.slots
+	own, shared := e.s.exports.of(e.fleet).slots, e.s.exports.slots
 	own <- struct{}{}
 	shared <- struct{}{}
 	defer func() {

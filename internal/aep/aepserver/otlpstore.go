@@ -8,10 +8,8 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/otlp"
-	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
-	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -32,7 +30,7 @@ func (e *export) prepare() (events []*aep.Event, r *exportRefusal) {
 	if r != nil || len(mapped) == 0 {
 		return nil, r
 	}
-	e.turn = e.fleet.exports.awaitTurn(mapped)
+	e.turn = e.s.exports.of(e.fleet).awaitTurn(mapped)
 	caughtUp := make(chan error, 1)
 	e.s.store.catchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
 	if err := <-caughtUp; err != nil {
@@ -67,6 +65,8 @@ func (e *export) decode() ([]otlp.Event, *exportRefusal) {
 	return result.Events, nil
 }
 
+type recordID struct{ session, id string }
+
 // number leaves out the events whose ids are held or that the grant does not allow, and
 // gives the others their seq (R1225, R1226). It needs the sessions' turn.
 func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
@@ -77,13 +77,13 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		forbidden *exportRefusal
 		now       = e.w.Loop().Now().UnixMicro()
 		highest   = map[string]int64{}
-		numbered  = map[uint64]bool{}
-		rejected  = map[uint64]bool{} // has all records that are not duplicates
+		numbered  = map[recordID]bool{}
+		rejected  = map[recordID]bool{} // has all records that are not duplicates
 	)
 	for i := range mapped {
 		m := &mapped[i]
 		name := m.Session + aep.ReportedSuffix
-		key, record := reportedKey(name, m.ID), reportedKey(name, cmp.Or(m.Cause, m.ID)) // a span's start is the cause of its end
+		key, record := recordID{name, m.ID}, recordID{name, cmp.Or(m.Cause, m.ID)} // a span's start is the cause of its end
 		if numbered[key] || e.fleet.holdsReported(name, m.Source, m.ID) {
 			continue
 		}
@@ -94,7 +94,7 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		text = m.AppendJSON(text[:0], name, seq)
 		if ev, err := entry.ParseRecord(&scanner, &history.Record{Text: text}); err != nil {
 			reason = "a record makes no valid event: " + err.Error()
-		} else if reason = e.s.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
+		} else if reason = e.s.hub.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
 			forbidden = &exportRefusal{status: 403, reason: reason, from: senderOfEvent(ev)}
 		} else {
 			events, numbered[key], highest[name] = append(events, ev), true, seq
@@ -114,7 +114,7 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 
 // recount divides the mapped records: those with an entry are rejected or stay mapped, and
 // the others are duplicates.
-func (c *ExportCounts) recount(rejected map[uint64]bool) {
+func (c *ExportCounts) recount(rejected map[recordID]bool) {
 	c.Duplicate, c.Mapped = c.Mapped-int64(len(rejected)), 0
 	for _, is := range rejected {
 		if is {
@@ -125,25 +125,15 @@ func (c *ExportCounts) recount(rejected map[uint64]bool) {
 	}
 }
 
-// highestSeq returns the seq of a session's highest position, or 0.
-func (f *fleet) highestSeq(name string) (seq int64) {
-	f.buffers.Contains(name, 1, func(held stream.Event) bool {
-		ev, _ := entry.Unwrap(held)
-		seq = summary.PositionOf(ev).Seq
-		return true
-	})
-	return max(seq, f.summaries.HighestSeq(name))
-}
-
 func (e *export) admit(events []*aep.Event) *exportRefusal {
-	d := e.s.admit(e.grant, e.fleet, e.client, e.w.Loop().Now(), events...)
+	d := e.s.hub.admit(e.grant, e.fleet, e.client, e.w.Loop().Now(), events...)
 	if d.failed == 0 {
 		return nil
 	}
 	r := &exportRefusal{status: 403, reason: d.reason, retryAfter: d.retryAfter, from: senderOfEvent(events[d.line])}
 	if d.failed != checkRights {
 		r.status = 429
-		e.s.countDenial(d)
+		e.s.hub.countDenial(d)
 	}
 	return r
 }
@@ -185,7 +175,7 @@ func (e *export) onStored(ev *aep.Event, err error) {
 // finish releases what the export holds, counts it and answers. Loop only.
 func (e *export) finish(r *exportRefusal) {
 	e.w.Loop().Cancel(&e.timeout)
-	e.fleet.exports.endTurn(e.turn)
+	e.s.exports.of(e.fleet).endTurn(e.turn)
 	e.release()
 	if r == nil {
 		e.s.exports.count(e.counts)
@@ -193,7 +183,7 @@ func (e *export) finish(r *exportRefusal) {
 		return
 	}
 	if r.status != 429 && r.status != 503 { // else the records come again
-		e.s.refused.Add(1)
+		e.s.hub.countRefusal()
 		e.s.exports.count(ExportCounts{Rejected: e.counts.Rejected})
 	}
 	e.refuse(r)

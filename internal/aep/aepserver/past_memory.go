@@ -60,7 +60,7 @@ func (p *memoryPast) more(r *cursorReader) {
 		p.frame = r.gap(nil, history.Restored, r.at)
 	default:
 		p.before = log.Next()
-		p.fleets = r.s.fleetsOf(r.grant) // after before, so that no new fleet is missed
+		p.fleets = r.s.hub.fleetsOf(r.grant) // after before, so that no new fleet is missed
 		var sources []*session.Buffers
 		for _, f := range p.fleets {
 			sources = append(sources, f.buffers)
@@ -74,7 +74,7 @@ func (p *memoryPast) more(r *cursorReader) {
 // checkUnlisted reports the losses that a Merge does not know of.
 func (p *memoryPast) checkUnlisted(r *cursorReader) {
 	if slices.ContainsFunc(p.fleets, func(f *fleet) bool {
-		return max(uint64(f.buffers.Forgotten()), f.conflictAt.Load()) > r.at.Batch
+		return uint64(f.lastUnlistedLoss()) > r.at.Batch
 	}) {
 		p.gap(r)
 	}

@@ -18,7 +18,7 @@ import (
 // 4).
 func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	if !grant.Can(auth.Publish) {
-		s.refused.Add(1)
+		s.hub.countRefusal()
 		s.logPost(x, grant, sender{}, missingRight(auth.Publish))
 		forbid(x, -1, missingRight(auth.Publish))
 		return
@@ -39,7 +39,7 @@ func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 		s.tooLarge(x, grant, sender{})
 		return
 	}
-	f, err := s.fleet(grant.Fleet)
+	f, err := s.hub.fleet(grant.Fleet)
 	if err != nil {
 		s.logPost(x, grant, sender{}, err.Error())
 		unavailable(x, err.Error())
@@ -329,7 +329,7 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 	default:
 		return false
 	}
-	b.s.refused.Add(1)
+	b.s.hub.countRefusal()
 	b.s.logPost(x, b.grant, b.sender(), f.detail)
 	respond(x, status, jsonCORSFields, answer)
 	return true
@@ -338,11 +338,11 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 // denied refuses the request unless all its events are admitted. It runs at the
 // end, because a session may get an owner while the body arrives.
 func (b *body) denied(x *serve.Exchange) bool {
-	d := b.s.admit(b.grant, b.fleet, x.ClientAddr(), x.Now(), b.events...)
+	d := b.s.hub.admit(b.grant, b.fleet, x.ClientAddr(), x.Now(), b.events...)
 	if d.failed == 0 {
 		return false
 	}
-	b.s.countDenial(d)
+	b.s.hub.countDenial(d)
 	b.s.logPost(x, b.grant, senderOfEvent(b.events[d.line]), d.reason)
 	if d.failed == checkRights {
 		forbid(x, d.line, d.reason)

@@ -28,7 +28,7 @@ func (k *socket) onEvent(msg []byte) {
 	if err != nil {
 		f := &aep.ErrorFrame{Code: aep.CodeInvalidEvent, Detail: err.Error()}
 		f.Cause, f.HasCause = sc.StringMember("id") // R340
-		k.s.refused.Add(1)
+		k.s.hub.countRefusal()
 		k.refuseEvent(senderOf(sc), f)
 		return
 	}
@@ -43,9 +43,9 @@ func (k *socket) onEvent(msg []byte) {
 		return
 	}
 	client, now := k.peer.ClientAddr(), k.peer.Now()
-	d := k.s.admit(k.grant, k.fleet, client, now, ev)
+	d := k.s.hub.admit(k.grant, k.fleet, client, now, ev)
 	if d.failed == checkRights { // unlike a request, a forbidden message counts against its address
-		d = cmp.Or(k.s.chargeAddress(client, 1, now), d)
+		d = cmp.Or(k.s.hub.chargeAddress(client, 1, now), d)
 	}
 	if isCommand && d.failed != checkAddressRate {
 		k.onCommand(ev, msg, d)
@@ -60,7 +60,7 @@ func (k *socket) publish(ev *aep.Event, d denial) {
 	case checkGrantRate:
 		k.throttle(ev, d)
 	case checkRights, checkAddressRate:
-		k.s.countDenial(d)
+		k.s.hub.countDenial(d)
 		k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: d.code(), Cause: ev.ID(), HasCause: true, Detail: d.reason})
 	default:
 		k.grant.Count(auth.Published, 1)
@@ -87,13 +87,13 @@ func (k *socket) throttle(ev *aep.Event, d denial) {
 	k.after(min(d.retryAfter, throttleCheck), func() {
 		switch {
 		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
-			k.s.countDenial(d)
+			k.s.hub.countDenial(d)
 			k.logRefusal(senderOfEvent(ev), "the connection ended while events were waiting: "+d.reason)
 		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
-			k.s.countDenial(d)
+			k.s.hub.countDenial(d)
 			k.abandon(ev, d.reason)
 		default:
-			again := k.s.admit(k.grant, k.fleet, netip.Addr{}, k.peer.Now(), ev) // its address is charged already
+			again := k.s.hub.admit(k.grant, k.fleet, netip.Addr{}, k.peer.Now(), ev) // its address is charged already
 			if k.publish(ev, again); again.failed != checkGrantRate {
 				k.wake(forRate)
 			}

@@ -90,7 +90,7 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return q, false
 	}
-	q = query{grant: g, fleets: s.fleetsOf(g), count: count, resume: resume}
+	q = query{grant: g, fleets: s.hub.fleetsOf(g), count: count, resume: resume}
 	q.filter, q.ceiling = narrow(g, filter, ceiling)
 	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
 		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *fleet) bool { return f.name != name })
@@ -142,7 +142,7 @@ func (s *Surface) laneOf(g *auth.Grant) (*lane, error) {
 	if g.AllFleets {
 		return &s.queries.lane, nil
 	}
-	f, err := s.fleet(g.Fleet)
+	f, err := s.hub.fleet(g.Fleet)
 	if err != nil {
 		return nil, err
 	}

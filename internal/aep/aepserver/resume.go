@@ -47,6 +47,15 @@ type reader struct {
 	userAgent, filter uint64 // hashes of User-Agent and the canonical filter
 }
 
+// replayersOf returns a fleet's own, so that no fleet makes another's be forgotten.
+func (s *Surface) replayersOf(f *fleet) *replayers {
+	r, ok := s.replayers.Load(f)
+	if !ok {
+		r, _ = s.replayers.LoadOrStore(f, new(replayers))
+	}
+	return r.(*replayers)
+}
+
 func (r *replayers) add(who reader, before stream.Pos) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -37,55 +38,55 @@ func (r *retentionLines) init() {
 }
 
 // noteOutcome reports what buffering ev has cost. Any goroutine.
-func (s *Surface) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
-	r := &s.retention
+func (h *fleetHub) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
+	r := &h.retention
 	if o.Evicted {
-		s.warnOfSessionLimit(f, &f.lines.evicted,
+		h.warnOfSessionLimit(f, &f.lines.evicted,
 			"session limit reached, evicting sessions from replay; raise %s to keep more", r.evicted.Add(1))
 	}
 	if o.Returned {
 		r.returned.Add(1)
-		s.warnOfSessionLimit(f, &f.lines.returned,
+		h.warnOfSessionLimit(f, &f.lines.returned,
 			"active sessions are evicted from replay; raise %s above the number of sessions in use", r.evicted.Load())
 	}
 	if o.Trimmed > 0 {
 		total := r.trimmed.Add(int64(o.Trimmed))
 		if _, ok := f.lines.trimmed.Allow(time.Now()); ok {
 			setting := "AEP_BUFFER_BYTES"
-			if f.name != auth.DefaultFleet || s.cfg.Auth.FleetLimits(f.name).BufferBytes != 0 {
+			if f.name != auth.DefaultFleet || h.Auth.FleetLimits(f.name).BufferBytes != 0 {
 				setting = "buffer_bytes in SLUICE_ACCESS"
 			}
-			s.cfg.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",
+			h.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",
 				"limit", f.buffers.ByteLimit(), "trimmed", total, "fleet", f.name)
 		}
 	}
 	if o.Conflicts > 0 {
 		r.conflicts.Add(1)
-		f.conflictAt.Store(uint64(s.cfg.Events.Next() - 1))
+		f.conflictAt.Store(uint64(h.Events.Next() - 1))
 	}
 	if o.Conflicts != 1 {
 		return
 	}
 	if skipped, ok := f.lines.conflicts.Allow(time.Now()); ok {
-		s.cfg.Log.Warn("event reuses an id with other content and is missing from replay; give each event its own id",
+		h.Log.Warn("event reuses an id with other content and is missing from replay; give each event its own id",
 			"session", ev.Session(), "event_source", fmt.Sprintf("%.200s", ev.Source()), "id", fmt.Sprintf("%.200s", ev.ID()),
 			"lines_left_out", skipped, "fleet", f.name)
 	}
 }
 
-func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, evicted int64) {
+func (h *fleetHub) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, evicted int64) {
 	if _, ok := lines.Allow(time.Now()); ok {
 		setting := "AEP_MAX_SESSIONS"
-		if s.cfg.Auth.FleetLimits(f.name).MaxSessions != 0 {
+		if h.Auth.FleetLimits(f.name).MaxSessions != 0 {
 			setting = "max_sessions in SLUICE_ACCESS"
 		}
-		s.cfg.Log.Warn(fmt.Sprintf(format, setting), "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
+		h.Log.Warn(fmt.Sprintf(format, setting), "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
 	}
 }
 
-func (s *Surface) warnOfForgottenQuestions(f *fleet, shareBytes int64) {
+func (h *fleetHub) warnOfForgottenQuestions(f *fleet, shareBytes int64) {
 	if _, ok := f.lines.questions.Allow(time.Now()); ok {
-		s.cfg.Log.Warn("open questions fill the memory for summaries, forgetting the oldest; end the sessions that nobody answers",
+		h.Log.Warn("open questions fill the memory for summaries, forgetting the oldest; end the sessions that nobody answers",
 			"limit", shareBytes, "fleet", f.name)
 	}
 }
@@ -95,11 +96,11 @@ const typicalEventBytes = 1000
 
 // LogReach says how much of a history the buffers of the named fleets hold, in one
 // line for those with equal bounds. It warns where that is less (R858).
-func (s *Surface) LogReach(historyBytes int64) {
+func (h *fleetHub) LogReach(historyBytes int64) {
 	var bounds []session.Config
 	fleets := map[session.Config][]string{}
-	for _, name := range slices.Sorted(maps.Keys(s.cfg.Auth.NamedFleets())) {
-		c := s.boundsOf(name)
+	for _, name := range slices.Sorted(maps.Keys(h.Auth.NamedFleets())) {
+		c := h.boundsOf(name)
 		if fleets[c] == nil {
 			bounds = append(bounds, c)
 		}
@@ -107,11 +108,17 @@ func (s *Surface) LogReach(historyBytes int64) {
 	}
 	for _, c := range bounds {
 		events := min(float64(c.EventsPerSession)*float64(c.Sessions), float64(cmp.Or(c.Bytes, math.MaxInt64))/typicalEventBytes)
-		log := s.cfg.Log.Info
+		log := h.Log.Info
 		if events < float64(historyBytes)/typicalEventBytes {
-			log = s.cfg.Log.Warn
+			log = h.Log.Warn
 		}
 		log("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", strings.Join(fleets[c], ","),
 			"about_events", int64(events), "buffer_bytes", units.FormatSize(c.Bytes), "buffer", c.EventsPerSession, "max_sessions", c.Sessions)
 	}
+}
+
+// lastUnlistedLoss returns the latest position that the buffers may have lost without
+// a trace that a merge of them would find, or 0.
+func (f *fleet) lastUnlistedLoss() stream.Pos {
+	return max(f.buffers.Forgotten(), stream.Pos(f.conflictAt.Load()))
 }

@@ -53,9 +53,9 @@ func newRig(t testing.TB, budget int64) *rig {
 	events := stream.NewLog(1<<12, 64<<20)
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events)
 	r.surface = New(Config{
-		Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers,
+		hubConfig:    hubConfig{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now()},
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
-		Boot: "boot", Started: r.clock.Now(),
+		Boot: "boot",
 	})
 	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget, Compress: fanout.CompressOn}, r.loop.Loop, set)

@@ -68,8 +68,8 @@ func (k *socket) onRoster() {
 
 // localRoster returns this node's claims that g may see. Any goroutine.
 func (s *Surface) localRoster(g *auth.Grant) (list roster) {
-	s.eachClaim(g, func(session string, k *socket) bool {
-		h := k.greeting.Load()
+	s.hub.eachClaim(g, func(session string, k *claimant) bool {
+		h := k.hello
 		return list.add(len(`{"session":""}`)+len(session)+len(h.Agent)+len(h.Instance)+len(h.Control)+len(h.Emits),
 			aep.RosterEntry{Session: session, Agent: h.Agent, Instance: h.Instance, Control: h.Control, Emits: h.Emits})
 	})

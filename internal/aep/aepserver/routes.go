@@ -198,7 +198,7 @@ func (s *Surface) discover(x *serve.Exchange, grant *auth.Grant) {
 
 // bufferEventsOf returns how many events a session keeps in g's fleet.
 func (s *Surface) bufferEventsOf(g *auth.Grant) int {
-	if f := s.fleets.find(g.Fleet); f != nil {
+	if f := s.hub.find(g.Fleet); f != nil {
 		return f.buffers.Config().EventsPerSession
 	}
 	return cmp.Or(s.cfg.Auth.FleetLimits(g.Fleet).BufferEvents, s.cfg.BufferEvents)

@@ -13,9 +13,9 @@ import (
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
 func (f *fleet) localClaim(session string) (c summary.Claim) {
 	var hello *aep.Hello
-	f.claims.eachOf(session, func(k *socket) bool {
-		if c.Connected = true; k.claimed.filter == nil || k.reachableBy(nil, session, f.firstEvent(session)) {
-			hello = k.greeting.Load()
+	f.claims.eachOf(session, func(k *claimant) bool {
+		if c.Connected = true; k.filter == nil || k.reachableBy(nil, session, f.firstEvent(session)) {
+			hello = k.hello
 		}
 		return hello == nil
 	})
@@ -56,7 +56,7 @@ func (a *nodeAnswer) listClaims(fleets []*fleet, onlyKnown bool) {
 	index := map[string]int{}
 	for _, f := range fleets {
 		var names []string
-		f.claims.each(func(session string, _ *socket) bool {
+		f.claims.each(func(session string, _ *claimant) bool {
 			names = append(names, session)
 			return true
 		})

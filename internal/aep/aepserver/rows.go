@@ -25,7 +25,7 @@ func (s *Surface) rowOf(f *fleet, session string) (row, bool) {
 
 // noteChanges starts or stops following what changes rows. One goroutine at a time.
 func (s *Surface) noteChanges(on bool) {
-	if s.fleets.summaries.NoteChanges(on) {
+	if s.hub.summaries.NoteChanges(on) {
 		s.mirrorClaims(on)
 	}
 }

@@ -34,7 +34,7 @@ type rowRig struct {
 func newRowRig(t *testing.T) rowRig {
 	t.Helper()
 	r := newQueryRig(t)
-	return rowRig{r, r.surface.storedFleet(auth.DefaultFleet)}
+	return rowRig{r, r.surface.hub.storedFleet(auth.DefaultFleet)}
 }
 
 func (r rowRig) write(events ...string) {
@@ -204,12 +204,12 @@ func TestRowsSurviveARestart(t *testing.T) {
 		}
 		r.startPost("blue", events...)
 		r.startPost("blue", events...)
-		before := frameOf(r.surface, r.surface.storedFleet("blue"), "s", aep.NoCeiling)
+		before := frameOf(r.surface, r.surface.hub.storedFleet("blue"), "s", aep.NoCeiling)
 		wantParts(t, before, `"heard":true`, `"label":"L"`, `"usage":{"input_tokens":8,"output_tokens":1,"cost":2,`)
 		time.Sleep(time.Hour)
 		next := newHistoryRig(t, history.Config{Log: log})
 		next.settle()
-		wantParts(t, frameOf(next.surface, next.surface.storedFleet("blue"), "s", aep.NoCeiling),
+		wantParts(t, frameOf(next.surface, next.surface.hub.storedFleet("blue"), "s", aep.NoCeiling),
 			strings.Replace(before, `"heard":true`, `"heard":false`, 1))
 	})
 }
@@ -314,14 +314,14 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r.wantChanges(true)
 	r.surface.noteChanges(true)
 	r.write(sentBy("a", "routine", "session.started"))
-	if r.wantChanges(false); len(r.surface.fleets.summaries.UrgentChanges()) != 0 {
+	if r.wantChanges(false); len(r.surface.hub.summaries.UrgentChanges()) != 0 {
 		t.Error("a routine event is urgent")
 	}
 	r.write(typed(1, "attention.resolved", `,"subject":"e0"`))
-	if r.wantChanges(false, "s"); len(r.surface.fleets.summaries.UrgentChanges()) != 1 {
+	if r.wantChanges(false, "s"); len(r.surface.hub.summaries.UrgentChanges()) != 1 {
 		t.Error("the end of a question is not urgent")
 	}
-	r.surface.dropSession(r.f, "s")
+	r.surface.hub.dropSession(r.f, "s")
 	r.wantChanges(true, "routine", "s")
 }
 

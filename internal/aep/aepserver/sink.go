@@ -51,8 +51,8 @@ func (k *sink) Reset(state history.State) {
 			w.endPeers(false)
 		}
 	}
-	k.s.dropSessions()
-	k.s.fleets.summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
+	k.s.hub.dropSessions()
+	k.s.hub.summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.setBoot(state.Boot)
 	k.s.applied.mu.Lock()
 	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
@@ -79,7 +79,7 @@ func (k *sink) Skipped(end history.Cursor) {
 // noteLoss makes replays from the buffers mark the loss (R817).
 func (k *sink) noteLoss() {
 	k.lastLoss = k.s.cfg.Events.Next()
-	for _, f := range k.s.fleets.all() {
+	for _, f := range k.s.hub.all() {
 		f.buffers.NoteLoss(k.lastLoss)
 	}
 }
@@ -116,18 +116,18 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	if k.applied++; k.applied%indexSampling == 0 {
-		k.s.fleets.summaries.SetIndexBytes(k.s.store.(journalStore).j.IndexBytes())
+		k.s.hub.summaries.SetIndexBytes(k.s.store.(journalStore).j.IndexBytes())
 	}
 	var f *fleet
 	for i := range records {
 		r := &records[i]
 		if f == nil || f.name != r.Fleet {
-			f = k.s.storedFleet(r.Fleet)
+			f = k.s.hub.storedFleet(r.Fleet)
 			f.buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
 			f.buffers.ExpectRewinds()      // R855
 		}
 		if r.Kind == history.KindDelete {
-			k.s.dropSession(f, r.Session)
+			k.s.hub.dropSession(f, r.Session)
 			continue
 		}
 		ev, err := entry.ParseRecord(&k.scanner, r)

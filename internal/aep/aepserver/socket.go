@@ -73,7 +73,7 @@ type socket struct {
 
 // upgrade implements GET /socket.
 func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
-	f, err := s.fleet(grant.Fleet)
+	f, err := s.hub.fleet(grant.Fleet)
 	if err != nil {
 		unavailable(x, err.Error())
 		return

@@ -74,7 +74,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 
 func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	fields, gzip := negotiateStream(x)
-	f, err := s.fleet(grant.Fleet)
+	f, err := s.hub.fleet(grant.Fleet)
 	if err != nil {
 		retryLater(x, 503, err.Error())
 		return
@@ -251,7 +251,7 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	if !req.live {
 		st.reader.end = s.store.head()
 	}
-	selects, _ := s.confine(st.grant, st.fleet, req.filter, fanout.Plan{})
+	selects, _ := s.hub.confine(st.grant, st.fleet, req.filter, fanout.Plan{})
 	sub := &fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
 	st.peer.Subscribe(sub, fanout.Plan{}, nil)
 }
@@ -260,14 +260,14 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 	p := st.peer
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
-			resent := slices.ContainsFunc(st.s.fleetsOf(st.grant), func(f *fleet) bool { return st.s.mayBeResent(f, r, at) })
-			return resent || st.fleet.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
+			resent := slices.ContainsFunc(st.s.hub.fleetsOf(st.grant), func(f *fleet) bool { return st.s.mayBeResent(f, r, at) })
+			return resent || st.s.replayersOf(st.fleet).covers(req.reader(p.ClientAddr()), at, p.Now())
 		}
 	}
-	selects, plan := st.s.confine(st.grant, st.fleet, req.filter, req.plan)
+	selects, plan := st.s.hub.confine(st.grant, st.fleet, req.filter, req.plan)
 	p.Subscribe(&fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
-		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
+		st.s.replayersOf(st.fleet).add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}
 }
 

@@ -139,7 +139,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	ids := id + string(req.IDRaw) // one allocation for both
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}
 	filter, ceiling = narrow(k.grant, filter, ceiling)
-	selects, plan := k.s.confine(k.grant, k.fleet, filter, planOf(positions, all))
+	selects, plan := k.s.hub.confine(k.grant, k.fleet, filter, planOf(positions, all))
 	sub.Sub = fanout.Sub{
 		ID: ids[:len(id)], Selector: selects, Form: entry.FormOf(ceiling, entry.WireSocket), Track: !withCursor, Data: sub,
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -13,7 +13,7 @@ import (
 func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	r := newQueryRig(t)
 	s := r.surface
-	loud, calm := s.storedFleet(auth.DefaultFleet), s.storedFleet("calm")
+	loud, calm := s.hub.storedFleet(auth.DefaultFleet), s.hub.storedFleet("calm")
 	write := func(f *fleet, name, typ string) {
 		s.ingest(f, f.key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
@@ -37,7 +37,7 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || s.SummaryBytes() > ruleMinSummaryBytes {
 		t.Errorf("the wrong summaries are kept, in %d bytes", s.SummaryBytes())
 	}
-	if s.dropSessions(); s.SummaryBytes() != 0 {
+	if s.hub.dropSessions(); s.SummaryBytes() != 0 {
 		t.Errorf("%d bytes are left", s.SummaryBytes())
 	}
 }
@@ -72,11 +72,11 @@ func TestOpenQuestionsOutliveTheirBuffers(t *testing.T) {
 
 func BenchmarkSummarize(b *testing.B) {
 	s := newRig(b, 1<<20).surface
-	f := s.storedFleet(auth.DefaultFleet)
+	f := s.hub.storedFleet(auth.DefaultFleet)
 	ev := parsed(b, typed(0, "progress.status", ""))
-	e := f.key.StoredEntry(ev, history.Cursor{})
+	w := summary.Write{Event: ev, Pos: 1, Millis: 1}
 	b.ReportAllocs()
 	for b.Loop() {
-		s.summarize(f, e, ev)
+		f.summaries.Add(w)
 	}
 }

@@ -2,8 +2,8 @@ package aepserver
 
 import (
 	"bytes"
-	"log/slog"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,11 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/engine/session"
-	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
-	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -23,12 +20,8 @@ import (
 // Config is what the surface needs to know. All fields are required, except
 // that a nil Guard lets every origin pass.
 type Config struct {
-	Auth    *auth.Auth
-	Guard   *auth.Guard
-	Log     *slog.Logger
-	Events  *stream.Log
-	Rate    *limit.Rate      // ingest limit per client address, or nil
-	Buffers *session.Buffers // of the default fleet; other fleets inherit its bounds
+	hubConfig
+	Guard *auth.Guard
 
 	BufferEvents   int   // advertised (R55)
 	MaxBodyBytes   int64 // of one POST /events
@@ -38,7 +31,6 @@ type Config struct {
 	MinDelay       time.Duration // of all subscriptions; likewise
 	WatchTick      time.Duration // 0 for DefaultWatchTick
 	Boot           string        // id of this start (R55), until a history sets its own
-	Started        time.Time
 }
 
 // Surface is the AEP relay's behaviour: routes, ingest, streams, sockets. It
@@ -47,15 +39,15 @@ type Config struct {
 type Surface struct {
 	// Immutable after construction.
 	cfg          Config
+	hub          *fleetHub
+	replayers    sync.Map // by fleet
 	refusalLines *refusalLimits
 	store        store
 	progress     chan struct{} // wakes a sink that waits for the loops
 	parkedBodies *serve.Budget
 	workers      []*worker
 	waker        *fanout.Waker
-	fleets       fleets
 	sockets      registry
-	retention    retention
 	queries      queries
 	exports      exports
 	routing      routing
@@ -72,8 +64,6 @@ type Surface struct {
 	waiting    atomic.Int64           // loops on which ingest waits for room
 	reserved   atomic.Int64           // bytes of events that are being appended
 	ingested   atomic.Int64
-	refused    atomic.Int64
-	overRate   atomic.Int64
 	cuts       cutCounters
 	cursorGaps atomic.Int64
 	pagesRead  atomic.Int64 // from the history, for readers with a cursor
@@ -128,12 +118,13 @@ func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.store = memoryStore{s}
-	s.fleets.summaries = summary.NewSet()
-	s.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
+	s.hub = newHub(&s.cfg.hubConfig)
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
 	s.watches.wake = make(chan struct{}, 1)
 	s.exports.slots = newExportSlots()
+	s.exports.fleets = map[*fleet]*fleetExports{}
+	s.watches.byFleet = map[*fleet]int64{}
 	s.setBoot(cfg.Boot)
 	return s
 }
@@ -199,7 +190,7 @@ type Counts struct {
 }
 
 // Counts returns the current numbers of all fleets. Any goroutine.
-func (s *Surface) Counts() Counts { return s.count(s.fleets.all()) }
+func (s *Surface) Counts() Counts { return s.count(s.hub.all()) }
 
 // CountsFor returns the numbers of the fleets that g sees. They cannot be
 // narrowed by a filter, so a filtered grant gets only the uptime and false, as
@@ -208,7 +199,7 @@ func (s *Surface) CountsFor(g *auth.Grant) (Counts, bool) {
 	if g.Filter != nil || !g.Can(auth.Observe) && !g.Can(auth.Operate) {
 		return s.count(nil), false
 	}
-	return s.count(s.fleetsOf(g)), true
+	return s.count(s.hub.fleetsOf(g)), true
 }
 
 func (s *Surface) count(fleets []*fleet) Counts {
@@ -222,3 +213,27 @@ func (s *Surface) count(fleets []*fleet) Counts {
 	}
 	return c
 }
+
+// SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
+func (s *Surface) SummaryBytes() int64 { return s.hub.summaries.Bytes() }
+
+// SessionLimit returns the sum of the fleets' session limits. Any goroutine.
+func (s *Surface) SessionLimit() (sessions int) {
+	for _, f := range s.hub.all() {
+		sessions += f.buffers.SessionLimit()
+	}
+	return sessions
+}
+
+// Buffered returns what the session buffers of all fleets hold. Any goroutine.
+func (s *Surface) Buffered() (sessions int, events, bytes int64) {
+	for _, f := range s.hub.all() {
+		sessions += f.buffers.Sessions()
+		events += f.buffers.Events()
+		bytes += f.buffers.Bytes()
+	}
+	return sessions, events, bytes
+}
+
+// LogReach says how much of a history the buffers hold (R858).
+func (s *Surface) LogReach(historyBytes int64) { s.hub.LogReach(historyBytes) }

@@ -19,9 +19,9 @@ func narrow(g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling) (*aep.Filter
 
 // confine limits a subscription to the fleets that g sees, and what its replay
 // reveals to g's filter. own is g's fleet; filter comes from narrow.
-func (s *Surface) confine(g *auth.Grant, own *fleet, filter *aep.Filter, plan fanout.Plan) (fanout.Selector, fanout.Plan) {
+func (h *fleetHub) confine(g *auth.Grant, own *fleet, filter *aep.Filter, plan fanout.Plan) (fanout.Selector, fanout.Plan) {
 	plan.Sources = func() (sources []*session.Buffers) {
-		for _, f := range s.fleetsOf(g) {
+		for _, f := range h.fleetsOf(g) {
 			sources = append(sources, f.buffers)
 		}
 		return sources

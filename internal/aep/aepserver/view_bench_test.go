@@ -33,7 +33,7 @@ func newAudience(b *testing.B, specs ...auth.GrantSpec) *audience {
 	events, tokens := stream.NewLog(1<<12, 64<<20), auth.New()
 	loadObservers(b, tokens, &auth.Access{}, specs...)
 	buffers := session.New(session.Config{EventsPerSession: 10, Sessions: benchGrants}, events)
-	a.surface = New(Config{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers})
+	a.surface = New(Config{hubConfig: hubConfig{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers}})
 	set := fanout.NewSet(a.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	a.worker = serve.NewWorker(serve.Config{Handler: a.surface, Budget: serve.NewBudget(64 << 20)}, a.loop.Loop, set)
 	a.surface.Attach([]*serve.Worker{a.worker})

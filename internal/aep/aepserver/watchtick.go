@@ -33,11 +33,11 @@ type watches struct {
 
 	// Atomic.
 	count     atomic.Int64
-	allFleets atomic.Int64 // those that see every fleet; each fleet counts its own
 	snapshots atomic.Int64 // begun so far
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
+	byFleet  map[*fleet]int64 // how many see only this fleet; for nil, all fleets
 	running  bool
 	requests []snapshotRequest
 
@@ -59,14 +59,18 @@ func (s *Surface) watchTick() time.Duration { return cmp.Or(s.cfg.WatchTick, Def
 
 // countWatch adds n watches of a fleet, or of all if f is nil. Any goroutine.
 func (t *watches) countWatch(f *fleet, n int64) {
-	if f == nil {
-		t.allFleets.Add(n)
-	} else {
-		f.watches.Add(n)
-	}
+	t.mu.Lock()
+	t.byFleet[f] += n
+	t.mu.Unlock()
 	if t.count.Add(n) == 0 {
 		t.signal()
 	}
+}
+
+func (t *watches) watched(f *fleet) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byFleet[f] > 0
 }
 
 func (t *watches) signal() {
@@ -103,7 +107,7 @@ func (s *Surface) serveWatches() {
 		case <-tick.C:
 			tick.Reset(s.watchTick())
 			s.sendChanges(true)
-		case <-s.fleets.summaries.UrgentChanges():
+		case <-s.hub.summaries.UrgentChanges():
 			s.sendChanges(false)
 			time.Sleep(passGap)
 		case <-t.wake:
@@ -141,10 +145,10 @@ func (s *Surface) endWatches() bool {
 func (s *Surface) sendChanges(tick bool) {
 	t := &s.watches
 	var list []*stream.Entry
-	all := t.allFleets.Load() > 0
-	for _, f := range s.fleets.all() {
+	all := t.watched(nil)
+	for _, f := range s.hub.all() {
 		table := t.tables[f]
-		if !all && f.watches.Load() == 0 {
+		if !all && !t.watched(f) {
 			delete(t.tables, f)
 			continue
 		}
@@ -224,7 +228,7 @@ func (s *Surface) sendSnapshots() (ticked bool) {
 
 // snapshotOf returns the rows of a fleet, or of all if only is nil.
 func (s *Surface) snapshotOf(only *fleet) (parts []*fanout.Snapshot) {
-	for _, f := range s.fleets.all() {
+	for _, f := range s.hub.all() {
 		if table := s.watches.tables[f]; table != nil && (only == nil || only == f) {
 			parts = append(parts, table.current())
 		}

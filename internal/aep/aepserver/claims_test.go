@@ -1,0 +1,58 @@
+package aepserver
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// patience bounds a wait for what comes at once. It is used up only when a test
+// fails.
+const patience = time.Minute
+
+// TestR401TargetLocksOneShard: looking for the target of a command waits for
+// nobody but the shard of its session, so that its cost does not grow with their number.
+// Also covers W28.
+func TestR401TargetLocksOneShard(t *testing.T) {
+	f := new(fleet)
+	want, one, other := &claimant{}, &claimant{}, &claimant{}
+	for i := range 10_000 {
+		f.claims.add(fmt.Sprint("s", i), other)
+	}
+	f.claims.add("target", want)
+	f.claims.add("twice", one)
+	f.claims.add("twice", other)
+	for _, c := range []struct {
+		session string
+		target  *claimant
+		count   int
+	}{{"target", want, 1}, {"twice", nil, 2}, {"nobody", nil, 0}} {
+		mine := f.claims.shard(c.session)
+		for i := range f.claims.shards {
+			if sh := &f.claims.shards[i]; sh != mine {
+				sh.mu.Lock()
+			}
+		}
+		found := make(chan bool, 1)
+		go func() {
+			target, count := f.claims.target(c.session)
+			found <- target == c.target && count == c.count
+		}()
+		select {
+		case ok := <-found:
+			if !ok {
+				t.Errorf("%s: not the right target", c.session)
+			}
+		case <-time.After(patience):
+			t.Fatalf("%s: the search waits for other sessions", c.session)
+		}
+		for i := range f.claims.shards {
+			if sh := &f.claims.shards[i]; sh != mine {
+				sh.mu.Unlock()
+			}
+		}
+	}
+	if n := testing.AllocsPerRun(100, func() { f.claims.target("target") }); n != 0 {
+		t.Errorf("%v allocations for a search", n)
+	}
+}

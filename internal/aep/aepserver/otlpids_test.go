@@ -1,0 +1,44 @@
+package aepserver
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// Covers R1227.
+func TestReportedIDsAreBounded(t *testing.T) {
+	var ids reportedIDs
+	const n = 2*minReportedIDs + 1
+	for i := range n {
+		ids.add("a.otel", strconv.Itoa(i))
+	}
+	ids.add("a", "0")
+	if ids.has("a.otel", "0") || !ids.has("a.otel", strconv.Itoa(n-minReportedIDs)) || ids.has("b.otel", strconv.Itoa(n-1)) || ids.has("a", "0") {
+		t.Errorf("wrong ids among %d and %d", len(ids.young), len(ids.old))
+	}
+}
+
+// Covers R1227.
+func TestTheBufferRemembersAnIDThatManyHaveFollowed(t *testing.T) {
+	events := stream.NewLog(16, 1<<20)
+	buffers := session.New(session.Config{EventsPerSession: 10, Sessions: 10}, events)
+	h := newHub(&hubConfig{Auth: auth.New(), Events: events, Buffers: buffers})
+	const text = `{"aep":"0.1","id":"e","type":"run.started","time":"t","source":"x","agent":"a","session":"a.otel","seq":1}`
+	ev, err := entry.ParseRecord(new(aep.Scanner), &history.Record{Text: []byte(text)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := h.find(auth.DefaultFleet)
+	h.insert(f, f.key.Entry(ev), entry.DedupeKey(ev), 1)
+	f.ids.clear()
+	if !f.holdsReported("a.otel", "x", "e") || f.holdsReported("a.otel", "x", "other") {
+		t.Error("the buffer does not decide")
+	}
+}
