@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -75,6 +76,10 @@ func (m *Module) Off(h *surface.Host) report.Source {
 
 func (m *Module) attach(h *surface.Host) *running {
 	cfg := aepserver.Config{
+		Config: hub.Config{
+			Auth: h.Auth, Log: h.Log, Events: h.Events, Buffers: h.Buffers, Started: h.Started,
+			Rate: limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
+		},
 		Guard:          h.Guard,
 		BufferEvents:   h.Buffers.Config().EventsPerSession,
 		MaxBodyBytes:   m.MaxBodyBytes,
@@ -85,12 +90,6 @@ func (m *Module) attach(h *surface.Host) *running {
 		MinDelay:       m.MinDelay,
 		Boot:           bootID(),
 	}
-	cfg.Auth = h.Auth
-	cfg.Log = h.Log
-	cfg.Events = h.Events
-	cfg.Buffers = h.Buffers
-	cfg.Rate = limit.NewRate(m.IngestRate, m.IngestBurst, h.Started)
-	cfg.Started = h.Started
 	r := &running{cfg: m, host: h, Surface: aepserver.New(cfg)}
 	r.Attach(h.Workers)
 	return r

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -23,9 +24,9 @@ func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 		return false
 	}
 	unknown := func(at fanout.From) bool {
-		held := func(f *fleet) bool { return f.buffers.Locate(at.Session, at.After) != 0 }
+		held := func(f *hub.Fleet) bool { return f.Buffers.Locate(at.Session, at.After) != 0 }
 		// Whether it waits must not tell a grant about events outside its filter.
-		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.hub.fleetsOf(g), held))
+		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.hub.FleetsOf(g), held))
 	}
 	return plan.Resume != nil && unknown(plan.Resume.Last) || slices.ContainsFunc(plan.From, unknown)
 }

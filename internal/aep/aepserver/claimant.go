@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // probeTimeout is how long a socket that shares a session with another may
@@ -21,7 +22,7 @@ const probeTimeout = 5 * time.Second
 // probes: it sends a ping, and takes the claims of a socket that stays silent
 // out of the shared map until that socket is heard again.
 type claimed struct {
-	claimant // what other loops see
+	hub.Claimant // what other loops see
 
 	// Owned by the loop.
 	sessions  map[string]*list.Element
@@ -39,7 +40,7 @@ func (k *socket) claim(session string) {
 	}
 	if k.claimed == nil {
 		k.claimed = &claimed{
-			claimant: claimant{hello: k.greeting.Load(), filter: k.grant.Filter, conn: k},
+			Claimant: hub.Claimant{Hello: k.greeting.Load(), Filter: k.grant.Filter, Conn: k},
 			sessions: make(map[string]*list.Element),
 		}
 		k.claimed.deadline.Fire = k.onProbeTimeout
@@ -64,7 +65,7 @@ func (k *socket) claim(session string) {
 // grant does not allow.
 func (k *socket) claimListed(h *aep.Hello) (refused int) {
 	for _, session := range h.Sessions {
-		if k.fleet.mayClaim(k.grant, h.Agent, session) {
+		if k.fleet.MayClaim(k.grant, h.Agent, session) {
 			k.claim(session)
 		} else {
 			refused++
@@ -76,25 +77,25 @@ func (k *socket) claimListed(h *aep.Hello) (refused int) {
 // enterClaim adds a claim to the shared map and probes the other claimants, on
 // all nodes.
 func (k *socket) enterClaim(session string) {
-	k.s.routing.announce(k.fleet.name, session)
-	if k.fleet.claims.add(session, k.claimant()) > 1 {
-		k.fleet.claims.probe(session, k.claimant())
+	k.s.routing.announce(k.fleet.Name, session)
+	if k.fleet.Claims.Add(session, k.claimant()) > 1 {
+		k.fleet.Claims.Probe(session, k.claimant())
 	}
 	k.s.noteClaim(k.fleet, session)
 }
 
 // leaveClaim takes a claim out of the shared map.
 func (k *socket) leaveClaim(session string) {
-	k.fleet.claims.remove(session, k.claimant())
+	k.fleet.Claims.Remove(session, k.claimant())
 	k.s.noteClaim(k.fleet, session)
 }
 
 // claimant returns nil if the socket has claimed nothing.
-func (k *socket) claimant() *claimant {
+func (k *socket) claimant() *hub.Claimant {
 	if k.claimed == nil {
 		return nil
 	}
-	return &k.claimed.claimant
+	return &k.claimed.Claimant
 }
 
 // Probe is part of a claimant. At most one waits for each socket. Any goroutine.
@@ -132,7 +133,7 @@ func (k *socket) heard() {
 	}
 	k.w.Loop().Cancel(&c.deadline)
 	c.heardAt = time.Time{}
-	c.probing.Store(false)
+	c.Probing.Store(false)
 	if c.suspended {
 		c.suspended = false
 		for session := range c.sessions {

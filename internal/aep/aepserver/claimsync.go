@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
@@ -49,8 +50,8 @@ type claimLog struct {
 }
 
 // noteClaim follows each change of a session's claimants. Any goroutine.
-func (s *Surface) noteClaim(f *fleet, session string) {
-	f.summaries.Note(session)
+func (s *Surface) noteClaim(f *hub.Fleet, session string) {
+	f.Summaries.Note(session)
 	l := &s.routing.claimLog
 	if !l.on.Load() {
 		return
@@ -87,14 +88,14 @@ func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []row
 func (s *Surface) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 	var changed []rowKey
 	if a.News, changed = s.routing.claimLog.since(known); a.News.Full {
-		a.listClaims(s.hub.all(), false)
+		a.listClaims(s.hub.All(), false)
 	}
 	told := map[rowKey]bool{}
 	for _, key := range changed {
 		if !told[key] {
-			c := key.fleet.localClaim(key.session)
+			c := localClaim(key.fleet, key.session)
 			told[key] = true
-			a.News.Changed = append(a.News.Changed, claimChange{key.fleet.name, key.session, c.Connected, c.Commands})
+			a.News.Changed = append(a.News.Changed, claimChange{key.fleet.Name, key.session, c.Connected, c.Commands})
 		}
 	}
 }
@@ -156,14 +157,14 @@ func (s *Surface) askForClaims(m *claimMirror) {
 	}
 	answers, _ := s.routing.askAll(request) // the missing ones expire
 	if m.apply(answers, s.watchTick()+claimsLastFor) {
-		for _, f := range s.hub.all() {
-			f.summaries.NoteAll()
+		for _, f := range s.hub.All() {
+			f.Summaries.NoteAll()
 		}
 	}
 	for _, a := range answers {
 		for _, c := range a.News.Changed {
-			if f := s.hub.find(c.Fleet); f != nil {
-				f.summaries.Note(c.Session)
+			if f := s.hub.Find(c.Fleet); f != nil {
+				f.Summaries.Note(c.Session)
 			}
 		}
 	}
@@ -204,11 +205,11 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 
 // claimOn describes a session's claimants on all nodes, for its row.
 func (s *Surface) claimOn(key rowKey) summary.Claim {
-	c, m := key.fleet.localClaim(key.session), s.routing.mirror.Load()
+	c, m := localClaim(key.fleet, key.session), s.routing.mirror.Load()
 	if c.Connected || m == nil {
 		return c
 	}
-	remote := claimKeyOf(key.fleet.name, key.session)
+	remote := claimKeyOf(key.fleet.Name, key.session)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, n := range m.nodes {

@@ -13,11 +13,11 @@ import (
 // Covers R1105, R1108.
 func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 	withCluster(t, func(c *simCluster) {
-		s, f := c.a.surface, c.a.surface.hub.storedFleet("blue")
+		s, f := c.a.surface, c.a.surface.hub.StoredFleet("blue")
 		want := func(after time.Duration, changed bool, parts ...string) {
 			c.t.Helper()
 			c.pass(after)
-			if names, all := f.summaries.TakeChanges(true); changed != (all || slices.Contains(names, "s")) {
+			if names, all := f.Summaries.TakeChanges(true); changed != (all || slices.Contains(names, "s")) {
 				c.t.Errorf("changed: %q (all: %t)", names, all)
 			}
 			wantParts(c.t, frameOf(s, f, "s", aep.NoCeiling), parts...)
@@ -31,7 +31,7 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 		if c.b.surface.routing.claimLog.on.Load() {
 			c.t.Error("claims are exchanged while nobody watches")
 		}
-		wantParts(c.t, string(listing{Info: f.buffers.List()[0], fleet: f}.text(new(aep.Filter), s.claimsElsewhere(&auth.Grant{Fleet: "blue"}))),
+		wantParts(c.t, string(listing{Info: f.Buffers.List()[0], fleet: f}.text(new(aep.Filter), s.claimsElsewhere(&auth.Grant{Fleet: "blue"}))),
 			`"connected":true`, `"commands":["control.pause"]`)
 		s.noteChanges(true)
 		defer s.noteChanges(false)
@@ -57,7 +57,7 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 // Covers R1108.
 func TestClaimLogIsBounded(t *testing.T) {
 	s := newRig(t, 1<<20).surface
-	l, f := &s.routing.claimLog, s.hub.all()[0]
+	l, f := &s.routing.claimLog, s.hub.All()[0]
 	first, _ := l.since(nil)
 	for i := range maxLoggedClaims + 1 {
 		s.noteClaim(f, fmt.Sprint(i))

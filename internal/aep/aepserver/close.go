@@ -129,5 +129,5 @@ func (k *socket) OnClose() {
 	k.w.closeWatcher(k.peer)
 	k.subs = nil
 	k.grant.Disconnect()
-	k.fleet.open.Add(-1)
+	k.fleet.Open.Add(-1)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -52,7 +53,7 @@ type routing struct {
 
 	mu sync.Mutex
 	// Guarded by mu.
-	asking      map[*fleet]int
+	asking      map[*hub.Fleet]int
 	unannounced map[string][]string // sessions by fleet
 	queuedBytes int
 	announcing  bool
@@ -62,7 +63,7 @@ type routing struct {
 // before serving. The surface needs a journal too.
 func (s *Surface) Join(c Cluster) {
 	r := &s.routing
-	r.cluster, r.listing, r.asking = c, make(chan struct{}, maxListing), make(map[*fleet]int)
+	r.cluster, r.listing, r.asking = c, make(chan struct{}, maxListing), make(map[*hub.Fleet]int)
 	c.Serve(s.serveNode)
 }
 
@@ -159,7 +160,7 @@ func (s *Surface) serveNode(data []byte, reply func([]byte)) {
 	case r.Op == opRoster:
 		a.Roster = s.localRoster(g)
 	case r.Op == opConnected:
-		a.listClaims(s.hub.fleetsOf(g), true)
+		a.listClaims(s.hub.FleetsOf(g), true)
 	case r.Op == opClaims:
 		s.answerClaims(&a, r.Known)
 	default:
@@ -191,7 +192,7 @@ var tooManyAsking = fmt.Sprintf("more than %d commands and roster requests are w
 
 // countAsking changes the number of a fleet's requests, unless it would exceed
 // maxAsking.
-func (r *routing) countAsking(f *fleet, delta int) (ok bool) {
+func (r *routing) countAsking(f *hub.Fleet, delta int) (ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ok = r.asking[f]+delta <= maxAsking; ok {
@@ -260,9 +261,9 @@ const announcePause = 50 * time.Millisecond
 
 func (s *Surface) probeAnnounced(claims map[string][]string) {
 	for name, sessions := range claims {
-		if f := s.hub.find(name); f != nil {
+		if f := s.hub.Find(name); f != nil {
 			for _, session := range sessions {
-				f.claims.probe(session, nil)
+				f.Claims.Probe(session, nil)
 			}
 		}
 	}

@@ -181,7 +181,7 @@ func TestRefusalsAcrossNodes(t *testing.T) {
 		c.wantAnswer("red", pauseText, "no-route")
 		c.wantAnswer("bob", pauseText, "no-route")
 		c.wantAnswer("blue", pauseText+strings.Repeat(" ", 4096), "limit-exceeded", "4096 bytes (max_payload")
-		blue := c.a.surface.hub.find("blue")
+		blue := c.a.surface.hub.Find("blue")
 		for _, text := range []string{pauseText, `{"type":"roster"}`} {
 			for reason, fault := range map[string]*atomic.Bool{"node c did not answer": &c.c.mute, "no contact": &c.a.cutOff} {
 				fault.Store(true)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -63,13 +64,13 @@ type connectionJSON struct {
 // visibleSockets returns the sockets and claims that g may see (R648).
 func (s *Surface) visibleSockets(g *auth.Grant) ([]*socket, map[*socket][]string) {
 	list, sessions := s.sockets.greeted(), make(map[*socket][]string)
-	s.hub.eachClaim(g, func(session string, c *claimant) bool {
-		k := c.conn.(*socket)
+	s.hub.EachClaim(g, func(session string, c *hub.Claimant) bool {
+		k := c.Conn.(*socket)
 		sessions[k] = append(sessions[k], session)
 		return true
 	})
 	return slices.DeleteFunc(list, func(k *socket) bool {
-		return !g.Sees(k.fleet.name) || g.Filter != nil && sessions[k] == nil
+		return !g.Sees(k.fleet.Name) || g.Filter != nil && sessions[k] == nil
 	}), sessions
 }
 
@@ -100,8 +101,8 @@ func (s *Surface) connectionsBody(g *auth.Grant, c Counts) ([]byte, error) {
 func encodeConnection(k *socket, sessions []string) ([]byte, error) {
 	h := k.greeting.Load()
 	c := connectionJSON{Role: h.Role, Identity: h.Identity, Sessions: sessions, Subscriptions: int64(k.subscriptions.Load())}
-	if k.fleet.name != auth.DefaultFleet {
-		c.Fleet = k.fleet.name
+	if k.fleet.Name != auth.DefaultFleet {
+		c.Fleet = k.fleet.Name
 	}
 	if sessions == nil {
 		c.Sessions = []string{}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -42,8 +43,8 @@ type claimants struct {
 	Unsupported bool
 	Uptime      time.Duration // of the claimant's node when it answered
 
-	local *claimant // if it is on this node
-	node  string    // otherwise
+	local *hub.Claimant // if it is on this node
+	node  string        // otherwise
 }
 
 // dispatch is a command on its way through the node that received it: find the
@@ -63,13 +64,13 @@ type dispatch struct {
 
 // onCommand routes a command to the one connection that claims its session
 // (R390 to R394), unless it is denied. msg is the message as received: borrowed.
-func (k *socket) onCommand(ev *aep.Event, msg []byte, denied denial) {
+func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
 	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), command: command{Session: ev.Session(), Type: ev.Type()}}
-	if denied.failed != 0 {
-		if denied.failed == checkGrantRate {
-			k.s.hub.countDenial(denied)
+	if denied.Failed != 0 {
+		if denied.Failed == hub.CheckGrantRate {
+			k.s.hub.CountDenial(denied)
 		}
-		d.reject(commandRefusal{denied.code(), denied.reason})
+		d.reject(commandRefusal{codeOf(denied), denied.Reason})
 		return
 	}
 	d.Frame = entry.TextFrame(msg)
@@ -86,13 +87,13 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte, denied denial) {
 // findClaimants returns the claimants on this node that g may command. Any
 // goroutine.
 func (s *Surface) findClaimants(g *auth.Grant, c command) (found claimants) {
-	for _, f := range s.hub.fleetsOf(g) {
-		first := f.firstEvent(c.Session)
-		f.claims.eachOf(c.Session, func(k *claimant) bool {
-			if k.reachableBy(g.Filter, c.Session, first) {
-				h := k.hello
+	for _, f := range s.hub.FleetsOf(g) {
+		first := f.FirstEvent(c.Session)
+		f.Claims.EachOf(c.Session, func(k *hub.Claimant) bool {
+			if k.ReachableBy(g.Filter, c.Session, first) {
+				h := k.Hello
 				found = claimants{
-					Count: found.Count + 1, Fleet: f.name, local: k,
+					Count: found.Count + 1, Fleet: f.Name, local: k,
 					Unsupported: h.AcceptsDeclared && !slices.Contains(h.Accepts, c.Type),
 				}
 			}
@@ -148,8 +149,8 @@ func (s *Surface) checkClaimants(g *auth.Grant, session string, found claimants)
 // too (R647). Otherwise, while an agent is offline, any fleet could receive its
 // commands by claiming its session's name.
 func (s *Surface) heldElsewhere(g *auth.Grant, claimed, session string) bool {
-	return slices.ContainsFunc(s.hub.fleetsOf(g), func(f *fleet) bool {
-		return f.name != claimed && f.firstEvent(session) != nil
+	return slices.ContainsFunc(s.hub.FleetsOf(g), func(f *hub.Fleet) bool {
+		return f.Name != claimed && f.FirstEvent(session) != nil
 	})
 }
 
@@ -166,7 +167,7 @@ func (d *dispatch) audit(found claimants) {
 		d.reject(d.why)
 		return
 	}
-	if s.submitOne(submission{w: d.k.w, fleet: s.hub.storedFleet(found.Fleet), from: d}, d.ev) != finished {
+	if s.submitOne(submission{w: d.k.w, fleet: s.hub.StoredFleet(found.Fleet), from: d}, d.ev) != finished {
 		d.wait()
 	}
 }
@@ -174,11 +175,11 @@ func (d *dispatch) audit(found claimants) {
 // probe pings the claimants of an ambiguous session on all nodes.
 func (d *dispatch) probe(found claimants) {
 	s, session := d.k.s, strings.Clone(d.Session) // the queue must not keep the event alive
-	for _, f := range s.hub.fleetsOf(d.grant) {
-		f.claims.probe(session, d.k.claimant())
-		s.routing.announce(f.name, session)
+	for _, f := range s.hub.FleetsOf(d.grant) {
+		f.Claims.Probe(session, d.k.claimant())
+		s.routing.announce(f.Name, session)
 	}
-	if s.hub.find(found.Fleet) == nil { // it has only claims, on other nodes
+	if s.hub.Find(found.Fleet) == nil { // it has only claims, on other nodes
 		s.routing.announce(found.Fleet, session)
 	}
 }
@@ -202,10 +203,10 @@ func (d *dispatch) onStored(_ *aep.Event, err error) {
 		if !k.askNodes(d.forwardToNode) {
 			d.conclude(commandRefusal{aep.CodeLimitExceeded, tooManyAsking})
 		}
-	case target.conn.(*socket).w == k.w:
-		d.conclude(outcomeOf(target.conn.(*socket).peer.Command(d.Frame)))
+	case target.Conn.(*socket).w == k.w:
+		d.conclude(outcomeOf(target.Conn.(*socket).peer.Command(d.Frame)))
 	default:
-		target.conn.PostCommand(d.Frame, func(sent bool) { k.w.onLoop(func() { d.conclude(outcomeOf(sent)) }) })
+		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.onLoop(func() { d.conclude(outcomeOf(sent)) }) })
 	}
 }
 
@@ -253,14 +254,14 @@ func (s *Surface) deliverForwarded(g *auth.Grant, c command, target claimants, d
 		if k, why := s.confirmClaimant(g, c, target.Fleet); why.Code != "" {
 			done(why)
 		} else {
-			k.conn.PostCommand(c.Frame, func(sent bool) { done(outcomeOf(sent)) })
+			k.Conn.PostCommand(c.Frame, func(sent bool) { done(outcomeOf(sent)) })
 		}
 	}
 }
 
 // confirmClaimant checks again that the session has one claimant here, in the fleet
 // that has the audit copy. Any goroutine.
-func (s *Surface) confirmClaimant(g *auth.Grant, c command, fleet string) (*claimant, commandRefusal) {
+func (s *Surface) confirmClaimant(g *auth.Grant, c command, fleet string) (*hub.Claimant, commandRefusal) {
 	found := s.findClaimants(g, c)
 	why := s.checkClaimants(g, c.Session, found)
 	if why.Code == "" && found.Fleet != fleet {
@@ -305,7 +306,7 @@ func (d *dispatch) finish(why commandRefusal) {
 func (d *dispatch) reject(why commandRefusal) {
 	d.grant.Count(auth.Refused, 1)
 	if skipped, ok := d.k.s.refusalLines.ofGrant(d.grant).Allow(d.k.w.Loop().Now()); ok {
-		d.log(d.k.fleet.name, why, skipped)
+		d.log(d.k.fleet.Name, why, skipped)
 	}
 	d.finish(why)
 }

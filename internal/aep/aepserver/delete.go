@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -19,7 +20,7 @@ const maxDeletedNameBytes = 1024
 
 // deletion is a permitted DELETE /sessions.
 type deletion struct {
-	fleet   *fleet
+	fleet   *hub.Fleet
 	session string
 	members string       // of the response: what the relay held when the request came
 	log     *slog.Logger // says who asked for what
@@ -40,7 +41,7 @@ func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
 	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
 	fleetName, _ := http1.QueryValue(x.Head.RawQuery, "fleet")
 	fleetName = cmp.Or(fleetName, g.Fleet)
-	switch f, reason := s.hub.find(fleetName), s.deletionRefusal(x.Head, g, fleetName, name); {
+	switch f, reason := s.hub.Find(fleetName), s.deletionRefusal(x.Head, g, fleetName, name); {
 	case reason != "":
 		forbid(x, -1, reason)
 	case name == "" || len(name) > maxDeletedNameBytes:
@@ -51,7 +52,7 @@ func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
 	default:
 		return &deletion{
 			fleet: f, session: name, members: s.whereHeld(g, f, name),
-			log: s.cfg.Log.With("grant", g.Name, "fleet", f.name, "session", clipForLog(name), "client", x.ClientAddr().String()),
+			log: s.cfg.Log.With("grant", g.Name, "fleet", f.Name, "session", clipForLog(name), "client", x.ClientAddr().String()),
 		}
 	}
 	return nil
@@ -67,7 +68,7 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 	case s.cfg.Auth.Enabled() && tokenInURL:
 		return "to delete a session, send the token in the Authorization header, not in the URL"
 	case !g.Can(auth.Operate):
-		return missingRight(auth.Operate)
+		return hub.MissingRight(auth.Operate)
 	case !g.Sees(fleet):
 		return "the token can delete only sessions of fleet " + g.Fleet
 	case g.Filter != nil && !g.Filter.MatchesWholeSession(session):
@@ -78,19 +79,19 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 
 // whereHeld returns the JSON members that say whether f knows a session, and
 // which of g's other fleets do.
-func (s *Surface) whereHeld(g *auth.Grant, f *fleet, name string) string {
+func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string) string {
 	var others []string
-	for _, other := range s.hub.fleetsOf(g) {
-		if other != f && other.knows(name) {
-			others = append(others, strconv.Quote(other.name))
+	for _, other := range s.hub.FleetsOf(g) {
+		if other != f && other.Knows(name) {
+			others = append(others, strconv.Quote(other.Name))
 		}
 	}
-	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.name, f.knows(name), strings.Join(others, ","))
+	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.Name, f.Knows(name), strings.Join(others, ","))
 }
 
 func (m memoryStore) deleteSession(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	m.s.runQuery(x, g, func(*lane) []byte {
-		m.s.hub.dropSession(d.fleet, d.session)
+		m.s.hub.DropSession(d.fleet, d.session)
 		return d.finish(`"history":"none"`)
 	})
 }
@@ -108,7 +109,7 @@ func (js journalStore) deleteSession(x *serve.Exchange, _ *auth.Grant, d *deleti
 		}
 		respond(x, 200, queryFields, d.finish(erasure(js.j.State(), w.Loop().Now())))
 	}
-	marker := []history.Record{{Kind: history.KindDelete, Fleet: d.fleet.name, Session: d.session}}
+	marker := []history.Record{{Kind: history.KindDelete, Fleet: d.fleet.Name, Session: d.session}}
 	if err := js.j.Submit(marker, func(err error) { w.onLoop(func() { answer(err) }) }); err != nil {
 		unavailable(x, err.Error())
 	}

@@ -6,22 +6,23 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
-func (s *Surface) ingest(f *fleet, e *stream.Entry) bool {
+func (s *Surface) ingest(f *hub.Fleet, e *stream.Entry) bool {
 	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)))
 }
 
 // ingestKeyed is ingest for a caller that has the event's dedupeKey.
-func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
+func (s *Surface) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	s.hub.insert(f, e, key, s.storedAt(e))
+	s.hub.Insert(f, e, key, s.storedAt(e))
 	return true
 }
 

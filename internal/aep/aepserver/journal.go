@@ -3,6 +3,7 @@ package aepserver
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // journalStore is the store of a relay with a history. The journal appends
@@ -16,8 +17,8 @@ type journalStore struct {
 // before serving.
 func (s *Surface) UseJournal(j *history.Journal) { s.store = journalStore{s, j} }
 
-func (js journalStore) hasRoom(f *fleet) bool { return js.j.HasRoom(f.name) }
-func (journalStore) durable() bool            { return true }
+func (js journalStore) hasRoom(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }
+func (journalStore) durable() bool                { return true }
 
 func (js journalStore) catchUp(done func(error)) {
 	if err := js.j.Barrier(done); err != nil {
@@ -31,7 +32,7 @@ func (js journalStore) submit(sub submission) progress {
 	w, f, from, first, count := sub.w, sub.fleet, sub.from, sub.events[0], len(sub.events)
 	var opened []string
 	if js.s.cfg.Auth.Enabled() {
-		opened = f.beginSessions(sub.events)
+		opened = f.BeginSessions(sub.events)
 	}
 	add := js.j.Submit
 	if sub.pipelined {
@@ -39,14 +40,14 @@ func (js journalStore) submit(sub submission) progress {
 	} else if _, ok := from.(*dispatch); ok {
 		add = js.j.SubmitAhead // R868
 	}
-	records, receipt := recordsOf(f.name, sub.events), sub.receipt
+	records, receipt := recordsOf(f.Name, sub.events), sub.receipt
 	records[count-1].Receipt = receipt
 	err := add(records, func(err error) {
 		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
 			*receipt = js.head()
 		}
 		w.onLoop(func() {
-			f.endOpening(opened)
+			f.EndOpening(opened)
 			if err == nil {
 				js.s.ingested.Add(int64(count))
 			}
@@ -54,7 +55,7 @@ func (js journalStore) submit(sub submission) progress {
 		})
 	})
 	if err != nil {
-		f.endOpening(opened)
+		f.EndOpening(opened)
 		from.onStored(first, err)
 		return finished
 	}

@@ -270,7 +270,7 @@ func TestASessionHasAnOwnerWhileItsFirstEventWaits(t *testing.T) {
 		r.startPost("bob", startOf("bob", "s")).wantSoon("HTTP/1.1 403")
 		release()
 		first.wantSoon("HTTP/1.1 202")
-		if r.surface.hub.find("blue").firstEvent("s") != nil {
+		if r.surface.hub.Find("blue").FirstEvent("s") != nil {
 			t.Error("the stored event is still held")
 		}
 	})

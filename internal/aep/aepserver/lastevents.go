@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -45,7 +46,7 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 	var members string
 	var others []string
 	for _, f := range q.fleets {
-		if !q.resume.isFirst() && f.name != q.resume.fleet {
+		if !q.resume.isFirst() && f.Name != q.resume.fleet {
 			continue
 		}
 		p := eventPage{query: q, upTo: next.cursor}
@@ -57,12 +58,12 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 			return nil, err
 		case len(p.events) == 0:
 		case len(found.events) == 0:
-			found, members, next.fleet = p, fleetText(f), f.name
-			if !p.more && f.summaries.BeganBefore(name, q.filter, p.events[len(p.events)-1].Sequence) {
+			found, members, next.fleet = p, fleetText(f), f.Name
+			if !p.more && f.Summaries.BeganBefore(name, q.filter, p.events[len(p.events)-1].Sequence) {
 				members += `,"incomplete":true`
 			}
 		default:
-			others = append(others, strconv.Quote(f.name))
+			others = append(others, strconv.Quote(f.Name))
 		}
 	}
 	if others != nil {
@@ -78,7 +79,7 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
-func (s *Surface) collect(ln *lane, p *eventPage, f *fleet, name string) error {
+func (s *Surface) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) error {
 	head := s.store.head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log
@@ -109,8 +110,8 @@ func (s *Surface) collect(ln *lane, p *eventPage, f *fleet, name string) error {
 
 // lookUp reads a session's batches from high downwards. It stops once the page is
 // full and reaches down to an event that is above all that was stored before it.
-func (js journalStore) lookUp(p *eventPage, f *fleet, name string, high uint64) error {
-	x, ordered := f.summaries.ExtentOf(name)
+func (js journalStore) lookUp(p *eventPage, f *hub.Fleet, name string, high uint64) error {
+	x, ordered := f.Summaries.ExtentOf(name)
 	low := x.First
 	if x.Forgotten >= max(js.j.First(), 1) {
 		low, ordered = 0, ordered && !js.j.Lists(name, x.Forgotten)
@@ -130,7 +131,7 @@ func (js journalStore) lookUp(p *eventPage, f *fleet, name string, high uint64) 
 			above, aboveBatch = at, r.After.Batch
 		}
 	}
-	lookup := js.j.NewLookup(f.name, name, low, high)
+	lookup := js.j.NewLookup(f.Name, name, low, high)
 	return js.inJobs(p.grant.Fleet, false, func(ctx context.Context) (bool, error) {
 		more, err := lookup.Step(ctx, visit)
 		if more && p.more && aboveBatch != 0 && !p.events[len(p.events)-1].Less(above) {

@@ -132,9 +132,9 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 
 // crowdOutSummary fills the memory for summaries until that of session s is dropped.
 func (r pagingRig) crowdOutSummary() {
-	table, at := r.surface.hub.storedFleet("blue").summaries, summary.PlaceOf(r.surface.store.head())
+	table, at := r.surface.hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.surface.store.head())
 	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
-	r.surface.hub.summaries.SetHistoryBytes(0)
+	r.surface.hub.Summaries.SetHistoryBytes(0)
 	for i := 0; table.HighestSeq("s") > 0; i++ {
 		name := fmt.Sprint("crowd", i)
 		table.Add(summary.Write{Event: parsed(r.t, ofSession(name, question)), Stored: at})
@@ -168,7 +168,7 @@ func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
 		for seq := range indexSampling {
 			r.store(typed(seq, "progress.status", ""))
 		}
-		budget, index := r.surface.hub.summaries, r.surface.store.(journalStore).j.IndexBytes()
+		budget, index := r.surface.hub.Summaries, r.surface.store.(journalStore).j.IndexBytes()
 		if got, want := budget.Limit()+index, int64(1<<30)/16; index == 0 || got != want {
 			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
 		}

@@ -10,8 +10,8 @@ const sourceSamples = 1024
 
 // BufferLimit returns the sum of the fleets' byte limits. Any goroutine.
 func (s *Surface) BufferLimit() (bytes int64) {
-	for _, f := range s.hub.all() {
-		bytes += f.buffers.ByteLimit()
+	for _, f := range s.hub.All() {
+		bytes += f.Buffers.ByteLimit()
 	}
 	return bytes
 }
@@ -54,9 +54,9 @@ func (s *Surface) TopSource(from stream.Pos) Source {
 			source.Session, source.SessionShare = k.session, n/total
 		}
 	}
-	for _, f := range s.hub.all() {
-		if f.key == top.fleet {
-			source.Fleet = f.name
+	for _, f := range s.hub.All() {
+		if f.Key == top.fleet {
+			source.Fleet = f.Name
 		}
 	}
 	return source

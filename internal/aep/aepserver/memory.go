@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // clockEvents is how many events are ingested between two readings of the clock.
@@ -20,7 +21,7 @@ var errInternal = errors.New("internal error")
 // their submitter's loop, normally before submit returns.
 type memoryStore struct{ s *Surface }
 
-func (memoryStore) hasRoom(*fleet) bool      { return true } // submit waits for the log
+func (memoryStore) hasRoom(*hub.Fleet) bool  { return true } // submit waits for the log
 func (memoryStore) durable() bool            { return false }
 func (memoryStore) catchUp(done func(error)) { done(nil) }
 
@@ -93,12 +94,12 @@ type entryRun struct {
 
 // prepare makes the entries and keys of as many events as fit, and announces them to
 // the buffers.
-func (r *entryRun) prepare(f *fleet, events []*aep.Event) {
+func (r *entryRun) prepare(f *hub.Fleet, events []*aep.Event) {
 	n := min(len(events), len(r.entries))
 	for i, ev := range events[:n] {
-		r.entries[i], r.keys[i] = f.key.Entry(ev), entry.DedupeKey(ev)
+		r.entries[i], r.keys[i] = f.Key.Entry(ev), entry.DedupeKey(ev)
 	}
 	if n > 1 {
-		f.buffers.Warm(r.entries[:n], r.keys[:n])
+		f.Buffers.Warm(r.entries[:n], r.keys[:n])
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // Reasons for which the relay ends a consumer: a fixed set, so that they can be
@@ -54,7 +55,7 @@ func reasonOf(c fanout.Cut) string {
 
 // Counters are what the surface has counted since it was made.
 type Counters struct {
-	hubCounters
+	hub.Counters
 	EventsIn   int64
 	Cuts       map[string]int64 // has an entry for every reason
 	Claims     int64            // gauge
@@ -68,17 +69,17 @@ type Counters struct {
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		hubCounters: s.hub.counters(),
-		EventsIn:    s.ingested.Load(),
-		Cuts:        make(map[string]int64, len(cutReasons)),
-		Watches:     s.watches.count.Load(),
-		Snapshots:   s.watches.snapshots.Load(),
-		CursorGaps:  s.cursorGaps.Load(),
-		PagesRead:   s.pagesRead.Load(),
-		Exported:    s.exports.totals(),
+		Counters:   s.hub.Counters(),
+		EventsIn:   s.ingested.Load(),
+		Cuts:       make(map[string]int64, len(cutReasons)),
+		Watches:    s.watches.count.Load(),
+		Snapshots:  s.watches.snapshots.Load(),
+		CursorGaps: s.cursorGaps.Load(),
+		PagesRead:  s.pagesRead.Load(),
+		Exported:   s.exports.totals(),
 	}
-	for _, f := range s.hub.all() {
-		c.Claims += f.claims.len()
+	for _, f := range s.hub.All() {
+		c.Claims += f.Claims.Len()
 	}
 	for i, reason := range cutReasons {
 		c.Cuts[reason] = s.cuts[i].Load()

@@ -60,10 +60,10 @@ type RecentSession struct {
 // RecentSessions returns the n most recently written sessions of a fleet, or of
 // all fleets for "", and how many sessions there are. Any goroutine.
 func (s *Surface) RecentSessions(fleet string, n int) (list []RecentSession, total int) {
-	for _, f := range s.hub.fleetsOf(&auth.Grant{Fleet: fleet, AllFleets: fleet == ""}) {
-		total += f.buffers.Sessions()
-		for _, u := range f.buffers.Recent(n) {
-			list = append(list, RecentSession{Usage: u, Fleet: f.name})
+	for _, f := range s.hub.FleetsOf(&auth.Grant{Fleet: fleet, AllFleets: fleet == ""}) {
+		total += f.Buffers.Sessions()
+		for _, u := range f.Buffers.Recent(n) {
+			list = append(list, RecentSession{Usage: u, Fleet: f.Name})
 		}
 		slices.SortFunc(list, func(a, b RecentSession) int { return cmp.Compare(b.Written, a.Written) })
 		list = list[:min(len(list), n)]

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -83,7 +84,7 @@ type export struct {
 	signal otlp.Signal
 	client netip.Addr
 	grant  *auth.Grant // nil if the token is refused
-	fleet  *fleet
+	fleet  *hub.Fleet
 
 	// Owned by the loop.
 	x       *serve.Exchange
@@ -128,7 +129,7 @@ func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *export
 	case guardErr != nil:
 		return &exportRefusal{status: 403, reason: guardErr.Error()}
 	case !e.grant.Can(auth.Publish):
-		return &exportRefusal{status: 403, reason: missingRight(auth.Publish)}
+		return &exportRefusal{status: 403, reason: hub.MissingRight(auth.Publish)}
 	case !knownType:
 		return &exportRefusal{status: 415, reason: "Content-Type must be application/x-protobuf or application/json"}
 	case h.ContentLength > s.maxExportBytes():
@@ -139,7 +140,7 @@ func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *export
 		return unavailableExport(restoringReason)
 	}
 	var err error
-	if e.fleet, err = s.hub.fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
+	if e.fleet, err = s.hub.Fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
 		return &exportRefusal{status: 403, reason: err.Error()}
 	}
 	return nil

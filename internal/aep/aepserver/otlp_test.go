@@ -55,7 +55,7 @@ func (r *rig) wantTokens(fleet, session string, want int64) {
 			InputTokens int64 `json:"input_tokens"`
 		}
 	}
-	if f := r.surface.hub.find(fleet); f != nil {
+	if f := r.surface.hub.Find(fleet); f != nil {
 		_ = json.Unmarshal([]byte(frameOf(r.surface, f, session+aep.ReportedSuffix, aep.NoCeiling)), &row)
 	}
 	got := row.Usage.InputTokens
@@ -179,7 +179,7 @@ func TestARetryWaitsForItsFirstAttempt(t *testing.T) {
 		if c := r.surface.Counters(); c.Exported != (ExportCounts{Mapped: 4, Duplicate: 4}) || c.IDConflicts != 0 {
 			t.Errorf("counters: %+v", c)
 		}
-		if n, turns := r.surface.exports.heldBytes, r.surface.exports.of(r.surface.hub.find("blue")).latest; n != 0 || len(turns) != 0 {
+		if n, turns := r.surface.exports.heldBytes, r.surface.exports.of(r.surface.hub.Find("blue")).latest; n != 0 || len(turns) != 0 {
 			t.Errorf("%d bytes and %d turns are still held", n, len(turns))
 		}
 	})
@@ -224,16 +224,16 @@ func TestIDsOutlastTheBufferAndARestart(t *testing.T) {
 		r.wantTokens("blue", "a", 1100)
 
 		r = r.restart(t, log) // its clock is behind the session
-		highest, reader := r.surface.hub.find("blue").highestSeq("a.otel"), r.joinAs("wall", `{"type":"subscribe"}`)
+		highest, reader := r.surface.hub.Find("blue").HighestSeq("a.otel"), r.joinAs("wall", `{"type":"subscribe"}`)
 		r.export("blue", chats("a", 1, 1101)...)
 		r.wantTokens("blue", "a", 1101)
 		if got := reader.seqs(); !slices.Equal(got, []int64{highest + 1}) {
 			t.Errorf("after %d: %d", highest, got)
 		}
 
-		f := r.surface.hub.find("blue")
+		f := r.surface.hub.Find("blue")
 		r.export("blue", chats("b", 1, 2)...)
-		r.surface.hub.dropSession(f, "b.otel")
+		r.surface.hub.DropSession(f, "b.otel")
 		r.export("blue", chats("b", 1, 1)...)
 		r.wantTokens("blue", "b", 1)
 	})
@@ -307,7 +307,7 @@ func TestExportsNeverHoldALoop(t *testing.T) {
 func TestFleetsShareDecodersAndMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newRightsRig(t).surface
-		exportOf := func(name string) *export { return &export{s: s, fleet: s.hub.storedFleet(name)} }
+		exportOf := func(name string) *export { return &export{s: s, fleet: s.hub.StoredFleet(name)} }
 		started, proceed := make(chan string, 100), make(chan struct{})
 		for _, name := range append(slices.Repeat([]string{"red"}, 50), "blue") {
 			go exportOf(name).compute(func() {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 const (
@@ -29,7 +30,7 @@ type exports struct {
 	// Guarded by mu.
 	heldBytes int64
 	counts    ExportCounts
-	fleets    map[*fleet]*fleetExports
+	fleets    map[*hub.Fleet]*fleetExports
 }
 
 // newExportSlots leaves half of the processors to the loops. More than four decoders
@@ -66,7 +67,7 @@ type fleetExports struct {
 }
 
 // of returns the state of a fleet's exports.
-func (t *exports) of(f *fleet) *fleetExports {
+func (t *exports) of(f *hub.Fleet) *fleetExports {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fleets[f] == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -84,17 +85,17 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		m := &mapped[i]
 		name := m.Session + aep.ReportedSuffix
 		key, record := recordID{name, m.ID}, recordID{name, cmp.Or(m.Cause, m.ID)} // a span's start is the cause of its end
-		if numbered[key] || e.fleet.holdsReported(name, m.Source, m.ID) {
+		if numbered[key] || e.fleet.HoldsReported(name, m.Source, m.ID) {
 			continue
 		}
 		if _, ok := highest[name]; !ok {
-			highest[name] = e.fleet.highestSeq(name)
+			highest[name] = e.fleet.HighestSeq(name)
 		}
 		seq, reason := max(now, highest[name]+1), ""
 		text = m.AppendJSON(text[:0], name, seq)
 		if ev, err := entry.ParseRecord(&scanner, &history.Record{Text: text}); err != nil {
 			reason = "a record makes no valid event: " + err.Error()
-		} else if reason = e.s.hub.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
+		} else if reason = e.s.hub.RightsRefusal(e.grant, e.fleet, ev); reason != "" {
 			forbidden = &exportRefusal{status: 403, reason: reason, from: senderOfEvent(ev)}
 		} else {
 			events, numbered[key], highest[name] = append(events, ev), true, seq
@@ -126,14 +127,14 @@ func (c *ExportCounts) recount(rejected map[recordID]bool) {
 }
 
 func (e *export) admit(events []*aep.Event) *exportRefusal {
-	d := e.s.hub.admit(e.grant, e.fleet, e.client, e.w.Loop().Now(), events...)
-	if d.failed == 0 {
+	d := e.s.hub.Admit(e.grant, e.fleet, e.client, e.w.Loop().Now(), events...)
+	if d.Failed == 0 {
 		return nil
 	}
-	r := &exportRefusal{status: 403, reason: d.reason, retryAfter: d.retryAfter, from: senderOfEvent(events[d.line])}
-	if d.failed != checkRights {
+	r := &exportRefusal{status: 403, reason: d.Reason, retryAfter: d.RetryAfter, from: senderOfEvent(events[d.Line])}
+	if d.Failed != hub.CheckRights {
 		r.status = 429
-		e.s.hub.countDenial(d)
+		e.s.hub.CountDenial(d)
 	}
 	return r
 }
@@ -183,7 +184,7 @@ func (e *export) finish(r *exportRefusal) {
 		return
 	}
 	if r.status != 429 && r.status != 503 { // else the records come again
-		e.s.hub.countRefusal()
+		e.s.hub.CountRefusal()
 		e.s.exports.count(ExportCounts{Rejected: e.counts.Rejected})
 	}
 	e.refuse(r)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // cursorAt returns the place after a position of this run. Its time is the run's
@@ -42,7 +43,7 @@ type memoryPast struct {
 	frame  []byte         // to send next
 	merge  *session.Merge // nil while it rests
 	before stream.Pos     // where merge ends
-	fleets []*fleet
+	fleets []*hub.Fleet
 	quiet  bool // a gap would be the second in a row, or precede the oldest event
 }
 
@@ -60,10 +61,10 @@ func (p *memoryPast) more(r *cursorReader) {
 		p.frame = r.gap(nil, history.Restored, r.at)
 	default:
 		p.before = log.Next()
-		p.fleets = r.s.hub.fleetsOf(r.grant) // after before, so that no new fleet is missed
+		p.fleets = r.s.hub.FleetsOf(r.grant) // after before, so that no new fleet is missed
 		var sources []*session.Buffers
 		for _, f := range p.fleets {
-			sources = append(sources, f.buffers)
+			sources = append(sources, f.Buffers)
 		}
 		p.merge = session.MergeAll(sources, stream.Pos(r.at.Batch+1), p.before, r.filter.Sessions())
 		p.checkUnlisted(r)
@@ -73,8 +74,8 @@ func (p *memoryPast) more(r *cursorReader) {
 
 // checkUnlisted reports the losses that a Merge does not know of.
 func (p *memoryPast) checkUnlisted(r *cursorReader) {
-	if slices.ContainsFunc(p.fleets, func(f *fleet) bool {
-		return uint64(f.lastUnlistedLoss()) > r.at.Batch
+	if slices.ContainsFunc(p.fleets, func(f *hub.Fleet) bool {
+		return uint64(f.LastUnlistedLoss()) > r.at.Batch
 	}) {
 		p.gap(r)
 	}
@@ -103,7 +104,7 @@ func (p *memoryPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 		p.frame = entry.AppendCursor(nil, r.wire, r.at)
 	case found.Gap:
 		// A deleted session is no gap. One that was forgotten meanwhile is.
-		if slices.ContainsFunc(p.fleets, func(f *fleet) bool { return f.buffers.Knows(found.Session) }) {
+		if slices.ContainsFunc(p.fleets, func(f *hub.Fleet) bool { return f.Buffers.Knows(found.Session) }) {
 			p.gap(r)
 		} else {
 			p.checkUnlisted(r)

@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -18,9 +19,9 @@ import (
 // 4).
 func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	if !grant.Can(auth.Publish) {
-		s.hub.countRefusal()
-		s.logPost(x, grant, sender{}, missingRight(auth.Publish))
-		forbid(x, -1, missingRight(auth.Publish))
+		s.hub.CountRefusal()
+		s.logPost(x, grant, sender{}, hub.MissingRight(auth.Publish))
+		forbid(x, -1, hub.MissingRight(auth.Publish))
 		return
 	}
 	h := x.Head
@@ -39,7 +40,7 @@ func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 		s.tooLarge(x, grant, sender{})
 		return
 	}
-	f, err := s.hub.fleet(grant.Fleet)
+	f, err := s.hub.Fleet(grant.Fleet)
 	if err != nil {
 		s.logPost(x, grant, sender{}, err.Error())
 		unavailable(x, err.Error())
@@ -85,7 +86,7 @@ type body struct {
 	x        *serve.Exchange
 	w        *worker
 	grant    *auth.Grant
-	fleet    *fleet
+	fleet    *hub.Fleet
 	ndjson   bool
 	declared int64 // size after decoding, -1 if unknown
 
@@ -329,7 +330,7 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 	default:
 		return false
 	}
-	b.s.hub.countRefusal()
+	b.s.hub.CountRefusal()
 	b.s.logPost(x, b.grant, b.sender(), f.detail)
 	respond(x, status, jsonCORSFields, answer)
 	return true
@@ -338,16 +339,16 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 // denied refuses the request unless all its events are admitted. It runs at the
 // end, because a session may get an owner while the body arrives.
 func (b *body) denied(x *serve.Exchange) bool {
-	d := b.s.hub.admit(b.grant, b.fleet, x.ClientAddr(), x.Now(), b.events...)
-	if d.failed == 0 {
+	d := b.s.hub.Admit(b.grant, b.fleet, x.ClientAddr(), x.Now(), b.events...)
+	if d.Failed == 0 {
 		return false
 	}
-	b.s.hub.countDenial(d)
-	b.s.logPost(x, b.grant, senderOfEvent(b.events[d.line]), d.reason)
-	if d.failed == checkRights {
-		forbid(x, d.line, d.reason)
+	b.s.hub.CountDenial(d)
+	b.s.logPost(x, b.grant, senderOfEvent(b.events[d.Line]), d.Reason)
+	if d.Failed == hub.CheckRights {
+		forbid(x, d.Line, d.Reason)
 	} else {
-		respond(x, 429, retryFields(d.retryAfter), []byte(d.reason+"\n"))
+		respond(x, 429, retryFields(d.RetryAfter), []byte(d.Reason+"\n"))
 	}
 	return true
 }

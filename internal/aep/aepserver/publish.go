@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -28,7 +29,7 @@ func (k *socket) onEvent(msg []byte) {
 	if err != nil {
 		f := &aep.ErrorFrame{Code: aep.CodeInvalidEvent, Detail: err.Error()}
 		f.Cause, f.HasCause = sc.StringMember("id") // R340
-		k.s.hub.countRefusal()
+		k.s.hub.CountRefusal()
 		k.refuseEvent(senderOf(sc), f)
 		return
 	}
@@ -43,11 +44,11 @@ func (k *socket) onEvent(msg []byte) {
 		return
 	}
 	client, now := k.peer.ClientAddr(), k.peer.Now()
-	d := k.s.hub.admit(k.grant, k.fleet, client, now, ev)
-	if d.failed == checkRights { // unlike a request, a forbidden message counts against its address
-		d = cmp.Or(k.s.hub.chargeAddress(client, 1, now), d)
+	d := k.s.hub.Admit(k.grant, k.fleet, client, now, ev)
+	if d.Failed == hub.CheckRights { // unlike a request, a forbidden message counts against its address
+		d = cmp.Or(k.s.hub.ChargeAddress(client, 1, now), d)
 	}
-	if isCommand && d.failed != checkAddressRate {
+	if isCommand && d.Failed != hub.CheckAddressRate {
 		k.onCommand(ev, msg, d)
 	} else {
 		k.publish(ev, d)
@@ -55,13 +56,13 @@ func (k *socket) onEvent(msg []byte) {
 }
 
 // publish submits, holds or refuses an event, as its admission says.
-func (k *socket) publish(ev *aep.Event, d denial) {
-	switch d.failed {
-	case checkGrantRate:
+func (k *socket) publish(ev *aep.Event, d hub.Denial) {
+	switch d.Failed {
+	case hub.CheckGrantRate:
 		k.throttle(ev, d)
-	case checkRights, checkAddressRate:
-		k.s.hub.countDenial(d)
-		k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: d.code(), Cause: ev.ID(), HasCause: true, Detail: d.reason})
+	case hub.CheckRights, hub.CheckAddressRate:
+		k.s.hub.CountDenial(d)
+		k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: codeOf(d), Cause: ev.ID(), HasCause: true, Detail: d.Reason})
 	default:
 		k.grant.Count(auth.Published, 1)
 		if ev.Class() == aep.ClassOrdinary {
@@ -71,9 +72,9 @@ func (k *socket) publish(ev *aep.Event, d denial) {
 	}
 }
 
-// code returns the code of the error frame that reports d.
-func (d denial) code() string {
-	if d.failed == checkRights {
+// codeOf returns the code of the error frame that reports d.
+func codeOf(d hub.Denial) string {
+	if d.Failed == hub.CheckRights {
 		return aep.CodeUnauthorized
 	}
 	return aep.CodeLimitExceeded
@@ -82,19 +83,19 @@ func (d denial) code() string {
 // throttle holds an event and further input until the grant's rate admits the
 // event (R649). Held input uses memory that all fleets share, so where reads
 // cannot pause, a sender more than one largest message ahead is disconnected.
-func (k *socket) throttle(ev *aep.Event, d denial) {
+func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	k.wait(forRate, nil)
-	k.after(min(d.retryAfter, throttleCheck), func() {
+	k.after(min(d.RetryAfter, throttleCheck), func() {
 		switch {
 		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
-			k.s.hub.countDenial(d)
-			k.logRefusal(senderOfEvent(ev), "the connection ended while events were waiting: "+d.reason)
+			k.s.hub.CountDenial(d)
+			k.logRefusal(senderOfEvent(ev), "the connection ended while events were waiting: "+d.Reason)
 		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
-			k.s.hub.countDenial(d)
-			k.abandon(ev, d.reason)
+			k.s.hub.CountDenial(d)
+			k.abandon(ev, d.Reason)
 		default:
-			again := k.s.hub.admit(k.grant, k.fleet, netip.Addr{}, k.peer.Now(), ev) // its address is charged already
-			if k.publish(ev, again); again.failed != checkGrantRate {
+			again := k.s.hub.Admit(k.grant, k.fleet, netip.Addr{}, k.peer.Now(), ev) // its address is charged already
+			if k.publish(ev, again); again.Failed != hub.CheckGrantRate {
 				k.wake(forRate)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -61,7 +62,7 @@ type lane struct {
 // query holds the parameters that both routes take.
 type query struct {
 	grant   *auth.Grant
-	fleets  []*fleet
+	fleets  []*hub.Fleet
 	filter  *aep.Filter
 	ceiling aep.Ceiling
 	count   int
@@ -90,29 +91,29 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return q, false
 	}
-	q = query{grant: g, fleets: s.hub.fleetsOf(g), count: count, resume: resume}
-	q.filter, q.ceiling = narrow(g, filter, ceiling)
+	q = query{grant: g, fleets: s.hub.FleetsOf(g), count: count, resume: resume}
+	q.filter, q.ceiling = hub.Narrow(g, filter, ceiling)
 	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
-		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *fleet) bool { return f.name != name })
+		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *hub.Fleet) bool { return f.Name != name })
 	}
 	return q, true
 }
 
 // fleetText returns the JSON member that names f, or "" for the default fleet.
-func fleetText(f *fleet) string {
-	if f.name == auth.DefaultFleet {
+func fleetText(f *hub.Fleet) string {
+	if f.Name == auth.DefaultFleet {
 		return ""
 	}
-	return `,"fleet":` + strconv.Quote(f.name)
+	return `,"fleet":` + strconv.Quote(f.Name)
 }
 
 // held returns a session's buffered entries that match, in order. It reuses buf.
-func (s *Surface) held(buf []*stream.Entry, f *fleet, name string, filter *aep.Filter) []*stream.Entry {
-	replay, _, _ := f.buffers.Start(name, summary.BeforeAll, s.cfg.Events.Next())
+func (s *Surface) held(buf []*stream.Entry, f *hub.Fleet, name string, filter *aep.Filter) []*stream.Entry {
+	replay, _, _ := f.Buffers.Start(name, summary.BeforeAll, s.cfg.Events.Next())
 	entries := buf[:0]
 	for gap, done := false, false; !done; {
 		read := len(entries)
-		if entries, gap, _, done = f.buffers.Next(&replay, entries, entriesPerLock, math.MaxInt); gap {
+		if entries, gap, _, done = f.Buffers.Next(&replay, entries, entriesPerLock, math.MaxInt); gap {
 			entries = entries[read:] // the earlier ones have been trimmed too
 		}
 	}
@@ -142,7 +143,7 @@ func (s *Surface) laneOf(g *auth.Grant) (*lane, error) {
 	if g.AllFleets {
 		return &s.queries.lane, nil
 	}
-	f, err := s.hub.fleet(g.Fleet)
+	f, err := s.hub.Fleet(g.Fleet)
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func TestPageSaysThatAReportedSessionBeganEarlier(t *testing.T) {
 	r.write(reportedTokens("a", 100, 1), reportedTokens("b", 200, 1))
 	const page = "/sessions/events?session=s.otel"
 	wantParts(t, r.get(page), "!incomplete")
-	r.f.buffers.Delete("s.otel") // as an eviction does, it leaves the summary
+	r.f.Buffers.Delete("s.otel") // as an eviction does, it leaves the summary
 	r.write(reportedTokens("c", 300, 1), reportedTokens("d", 400, 1))
 	wantParts(t, r.get(page), `"incomplete":true`)
 	if text := r.get(page + "&last=1"); strings.Contains(text, "incomplete") {

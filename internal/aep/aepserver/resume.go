@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
@@ -48,7 +49,7 @@ type reader struct {
 }
 
 // replayersOf returns a fleet's own, so that no fleet makes another's be forgotten.
-func (s *Surface) replayersOf(f *fleet) *replayers {
+func (s *Surface) replayersOf(f *hub.Fleet) *replayers {
 	r, ok := s.replayers.Load(f)
 	if !ok {
 		r, _ = s.replayers.LoadOrStore(f, new(replayers))
@@ -94,13 +95,13 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 // restart, agents resend their last event to claim their session (R145).
 // Emitters count from 0 or 1. With a history, the claim may have been made on
 // another node or before this start.
-func (s *Surface) mayBeResent(f *fleet, r *fanout.Resume, p stream.Pos) bool {
+func (s *Surface) mayBeResent(f *hub.Fleet, r *fanout.Resume, p stream.Pos) bool {
 	if summary.OriginOf(r.Last.Session).SkipsSeq() { // the relay is its emitter
 		return false
 	}
-	_, claimants := f.claims.target(r.Last.Session)
+	_, claimants := f.Claims.Target(r.Last.Session)
 	claimed := claimants > 0 || s.store.durable()
-	return claimed && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.buffers.Began(r.Last.Session)
+	return claimed && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.Buffers.Began(r.Last.Session)
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/surface"
-
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -19,7 +17,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -53,7 +53,7 @@ func newRig(t testing.TB, budget int64) *rig {
 	events := stream.NewLog(1<<12, 64<<20)
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events)
 	r.surface = New(Config{
-		hubConfig:    hubConfig{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now()},
+		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now()},
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
 		Boot: "boot",
 	})

@@ -287,7 +287,7 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 	r := newRightsRig(t)
 	log := r.recordWarnings()
 	for i := range r.surface.cfg.Auth.MaxFleets() {
-		r.surface.hub.storedFleet(fmt.Sprint("f", i))
+		r.surface.hub.StoredFleet(fmt.Sprint("f", i))
 	}
 	wantInOrder(t, r.answerToPost("red", startOf("ann", "a")), " 503 ")
 	wantInOrder(t, log.String(), "events refused", "max_fleets")

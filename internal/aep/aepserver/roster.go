@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -68,8 +69,8 @@ func (k *socket) onRoster() {
 
 // localRoster returns this node's claims that g may see. Any goroutine.
 func (s *Surface) localRoster(g *auth.Grant) (list roster) {
-	s.hub.eachClaim(g, func(session string, k *claimant) bool {
-		h := k.hello
+	s.hub.EachClaim(g, func(session string, k *hub.Claimant) bool {
+		h := k.Hello
 		return list.add(len(`{"session":""}`)+len(session)+len(h.Agent)+len(h.Instance)+len(h.Control)+len(h.Emits),
 			aep.RosterEntry{Session: session, Agent: h.Agent, Instance: h.Instance, Control: h.Control, Emits: h.Emits})
 	})

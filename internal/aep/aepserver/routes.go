@@ -198,8 +198,8 @@ func (s *Surface) discover(x *serve.Exchange, grant *auth.Grant) {
 
 // bufferEventsOf returns how many events a session keeps in g's fleet.
 func (s *Surface) bufferEventsOf(g *auth.Grant) int {
-	if f := s.hub.find(g.Fleet); f != nil {
-		return f.buffers.Config().EventsPerSession
+	if f := s.hub.Find(g.Fleet); f != nil {
+		return f.Buffers.Config().EventsPerSession
 	}
 	return cmp.Or(s.cfg.Auth.FleetLimits(g.Fleet).BufferEvents, s.cfg.BufferEvents)
 }

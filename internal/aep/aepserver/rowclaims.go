@@ -6,16 +6,17 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
-func (f *fleet) localClaim(session string) (c summary.Claim) {
+func localClaim(f *hub.Fleet, session string) (c summary.Claim) {
 	var hello *aep.Hello
-	f.claims.eachOf(session, func(k *claimant) bool {
-		if c.Connected = true; k.filter == nil || k.reachableBy(nil, session, f.firstEvent(session)) {
-			hello = k.hello
+	f.Claims.EachOf(session, func(k *hub.Claimant) bool {
+		if c.Connected = true; k.Filter == nil || k.ReachableBy(nil, session, f.FirstEvent(session)) {
+			hello = k.Hello
 		}
 		return hello == nil
 	})
@@ -52,23 +53,23 @@ func claimKeyOf(fleet, session string) claimKey {
 
 // listClaims adds this node's claims in some fleets to an answer, or only those on
 // sessions that a list could show.
-func (a *nodeAnswer) listClaims(fleets []*fleet, onlyKnown bool) {
+func (a *nodeAnswer) listClaims(fleets []*hub.Fleet, onlyKnown bool) {
 	index := map[string]int{}
 	for _, f := range fleets {
 		var names []string
-		f.claims.each(func(session string, _ *claimant) bool {
+		f.Claims.Each(func(session string, _ *hub.Claimant) bool {
 			names = append(names, session)
 			return true
 		})
 		for _, name := range names {
-			c := f.localClaim(name)
-			if !c.Connected || onlyKnown && !f.knows(name) {
+			c := localClaim(f, name)
+			if !c.Connected || onlyKnown && !f.Knows(name) {
 				continue
 			}
 			if _, ok := index[c.Commands]; !ok {
 				index[c.Commands], a.Commands = len(a.Commands), append(a.Commands, c.Commands)
 			}
-			a.Connected, a.Accepts = append(a.Connected, claimKeyOf(f.name, name)), append(a.Accepts, index[c.Commands])
+			a.Connected, a.Accepts = append(a.Connected, claimKeyOf(f.Name, name)), append(a.Accepts, index[c.Commands])
 		}
 	}
 }
@@ -101,11 +102,11 @@ func (s *Surface) claimsElsewhere(g *auth.Grant) remoteClaims {
 	return set
 }
 
-// claim describes a session's claimants, here or on another node.
-func (f *fleet) claim(session string, elsewhere remoteClaims) summary.Claim {
-	c := f.localClaim(session)
+// claimOn describes a session's claimants, here or on another node.
+func (elsewhere remoteClaims) claimOn(f *hub.Fleet, session string) summary.Claim {
+	c := localClaim(f, session)
 	if !c.Connected && len(elsewhere) > 0 {
-		c.Commands, c.Connected = elsewhere[claimKeyOf(f.name, session)]
+		c.Commands, c.Connected = elsewhere[claimKeyOf(f.Name, session)]
 	}
 	return c
 }

@@ -1,22 +1,25 @@
 package aepserver
 
-import "github.com/sluice-relay/sluice/internal/aep/summary"
+import (
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
 
 // rowKey names a session.
 type rowKey struct {
-	fleet   *fleet
+	fleet   *hub.Fleet
 	session string
 }
 
 // row is a session's row with its claim.
 type row struct {
-	fleet *fleet
+	fleet *hub.Fleet
 	summary.Row
 }
 
 // rowOf returns a session's row, and false if it has none. Off the loops.
-func (s *Surface) rowOf(f *fleet, session string) (row, bool) {
-	r, ok := f.summaries.Row(session)
+func (s *Surface) rowOf(f *hub.Fleet, session string) (row, bool) {
+	r, ok := f.Summaries.Row(session)
 	if ok {
 		r.SetClaim(s.claimOn(rowKey{f, session}))
 	}
@@ -25,16 +28,16 @@ func (s *Surface) rowOf(f *fleet, session string) (row, bool) {
 
 // noteChanges starts or stops following what changes rows. One goroutine at a time.
 func (s *Surface) noteChanges(on bool) {
-	if s.hub.summaries.NoteChanges(on) {
+	if s.hub.Summaries.NoteChanges(on) {
 		s.mirrorClaims(on)
 	}
 }
 
 // rowsOf returns a fleet's rows: those with a question, then the others, then the
 // ended ones, each with the most recently written first. Off the loops.
-func (s *Surface) rowsOf(f *fleet) (rows []row) {
+func (s *Surface) rowsOf(f *hub.Fleet) (rows []row) {
 	// One lock for each row, so that ingest never waits for the whole list.
-	for _, name := range f.summaries.RowNames() {
+	for _, name := range f.Summaries.RowNames() {
 		if r, ok := s.rowOf(f, name); ok {
 			rows = append(rows, r)
 		}

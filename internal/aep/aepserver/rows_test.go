@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -28,23 +29,23 @@ const (
 // rowRig writes to the default fleet and reads its rows.
 type rowRig struct {
 	queryRig
-	f *fleet
+	f *hub.Fleet
 }
 
 func newRowRig(t *testing.T) rowRig {
 	t.Helper()
 	r := newQueryRig(t)
-	return rowRig{r, r.surface.hub.storedFleet(auth.DefaultFleet)}
+	return rowRig{r, r.surface.hub.StoredFleet(auth.DefaultFleet)}
 }
 
 func (r rowRig) write(events ...string) {
 	for _, text := range events {
-		r.surface.ingest(r.f, r.f.key.Entry(parsed(r.t, text)))
+		r.surface.ingest(r.f, r.f.Key.Entry(parsed(r.t, text)))
 	}
 }
 
 // frameOf returns a session's row as text, or "" if it has none.
-func frameOf(s *Surface, f *fleet, session string, ceiling aep.Ceiling) string {
+func frameOf(s *Surface, f *hub.Fleet, session string, ceiling aep.Ceiling) string {
 	r, ok := s.rowOf(f, session)
 	if !ok {
 		return ""
@@ -84,7 +85,7 @@ func (r rowRig) want(parts ...string) {
 
 func (r rowRig) wantChanges(tick bool, want ...string) {
 	r.t.Helper()
-	names, all := r.f.summaries.TakeChanges(tick)
+	names, all := r.f.Summaries.TakeChanges(tick)
 	if slices.Sort(names); all || !slices.Equal(names, want) {
 		r.t.Errorf("changed: %q (all: %t), want %q", names, all, want)
 	}
@@ -204,12 +205,12 @@ func TestRowsSurviveARestart(t *testing.T) {
 		}
 		r.startPost("blue", events...)
 		r.startPost("blue", events...)
-		before := frameOf(r.surface, r.surface.hub.storedFleet("blue"), "s", aep.NoCeiling)
+		before := frameOf(r.surface, r.surface.hub.StoredFleet("blue"), "s", aep.NoCeiling)
 		wantParts(t, before, `"heard":true`, `"label":"L"`, `"usage":{"input_tokens":8,"output_tokens":1,"cost":2,`)
 		time.Sleep(time.Hour)
 		next := newHistoryRig(t, history.Config{Log: log})
 		next.settle()
-		wantParts(t, frameOf(next.surface, next.surface.hub.storedFleet("blue"), "s", aep.NoCeiling),
+		wantParts(t, frameOf(next.surface, next.surface.hub.StoredFleet("blue"), "s", aep.NoCeiling),
 			strings.Replace(before, `"heard":true`, `"heard":false`, 1))
 	})
 }
@@ -314,14 +315,14 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r.wantChanges(true)
 	r.surface.noteChanges(true)
 	r.write(sentBy("a", "routine", "session.started"))
-	if r.wantChanges(false); len(r.surface.hub.summaries.UrgentChanges()) != 0 {
+	if r.wantChanges(false); len(r.surface.hub.Summaries.UrgentChanges()) != 0 {
 		t.Error("a routine event is urgent")
 	}
 	r.write(typed(1, "attention.resolved", `,"subject":"e0"`))
-	if r.wantChanges(false, "s"); len(r.surface.hub.summaries.UrgentChanges()) != 1 {
+	if r.wantChanges(false, "s"); len(r.surface.hub.Summaries.UrgentChanges()) != 1 {
 		t.Error("the end of a question is not urgent")
 	}
-	r.surface.hub.dropSession(r.f, "s")
+	r.surface.hub.DropSession(r.f, "s")
 	r.wantChanges(true, "routine", "s")
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -20,7 +21,7 @@ import (
 // listing is one session of the list.
 type listing struct {
 	session.Info // Events is 0 unless the listing comes from a buffer
-	fleet        *fleet
+	fleet        *hub.Fleet
 	members      []byte         // nil if no event matches
 	latest       stream.Pos     // of the matching events
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
@@ -28,7 +29,7 @@ type listing struct {
 
 // text adds what changes without an event.
 func (l listing) text(filter *aep.Filter, remote remoteClaims) []byte {
-	return l.fleet.summaries.Listed(l.Name, l.members, filter, l.fleet.claim(l.Name, remote))
+	return l.fleet.Summaries.Listed(l.Name, l.members, filter, remote.claimOn(l.fleet, l.Name))
 }
 
 // sessions implements GET /sessions (R57, R842).
@@ -94,7 +95,7 @@ func (r *lister) describe(l listing) listing {
 		r.events = append(r.events, entry.EventOf(e))
 	}
 	var lasting bool
-	l.members, lasting = l.fleet.summaries.Describe(l.Name, r.events, r.filter, r.ceiling)
+	l.members, lasting = l.fleet.Summaries.Describe(l.Name, r.events, r.filter, r.ceiling)
 	if l.Events > 0 && lasting {
 		r.read[l.Info] = l
 	}
@@ -106,8 +107,8 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 	var list []listing
 	for _, f := range r.fleets {
 		waiting := map[string]stream.Pos{}
-		f.summaries.Each(r.filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
-		for _, info := range f.buffers.List() {
+		f.Summaries.Each(r.filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
+		for _, info := range f.Buffers.List() {
 			list = append(list, listing{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
 		}
@@ -179,7 +180,7 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 // appendSince appends a fleet's sessions that belong on this page or a later one, and
 // reports whether it has all the summaries since then. Only the listings that come
 // from a buffer are complete.
-func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listing, complete bool) {
+func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []listing, complete bool) {
 	add := func(l listing) {
 		if r.resume.isFirst() || summary.PlaceOf(l.written).Compare(r.resume.at) < 0 {
 			list = append(list, l)
@@ -192,10 +193,10 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 		firstBatch, isRecent = js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }
 	}
 	unlisted := map[string]session.Info{}
-	for _, info := range f.buffers.List() {
+	for _, info := range f.Buffers.List() {
 		unlisted[info.Name] = info
 	}
-	forgottenBatch, forgottenMillis := f.summaries.Each(r.filter, false, func(m summary.LastWrite) {
+	forgottenBatch, forgottenMillis := f.Summaries.Each(r.filter, false, func(m summary.LastWrite) {
 		_, buffered := unlisted[m.Session]
 		delete(unlisted, m.Session)
 		if isRecent(m.At.Batch, m.Millis) && (m.At.Batch >= firstBatch || buffered || m.Waits) {
@@ -213,16 +214,16 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 // storedText describes a session by its summary, or returns nil if that has gone.
 // With a history, call it in a job.
 func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte, err error) {
-	d, ok := l.fleet.summaries.Digest(l.Name, q.filter)
+	d, ok := l.fleet.Summaries.Digest(l.Name, q.filter)
 	if !ok {
 		return nil, nil
 	}
 	var last *aep.Event
-	if e := l.fleet.buffers.Entry(l.Name, d.Position); e != nil {
+	if e := l.fleet.Buffers.Entry(l.Name, d.Position); e != nil {
 		last = entry.EventOf(e)
 	} else if js, ok := s.store.(journalStore); ok {
 		err = js.j.EventBefore(ctx, history.Cursor{Batch: d.Last.Batch, Index: d.Last.Index}, func(r *history.Record) {
-			if r.Fleet == l.fleet.name && r.Session == l.Name { // the log may just have been replaced
+			if r.Fleet == l.fleet.Name && r.Session == l.Name { // the log may just have been replaced
 				last, _ = entry.ParseRecord(new(aep.Scanner), r) // nil after an error
 			}
 		})

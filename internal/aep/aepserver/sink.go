@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 const (
@@ -51,8 +52,8 @@ func (k *sink) Reset(state history.State) {
 			w.endPeers(false)
 		}
 	}
-	k.s.hub.dropSessions()
-	k.s.hub.summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
+	k.s.hub.DropSessions()
+	k.s.hub.Summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.setBoot(state.Boot)
 	k.s.applied.mu.Lock()
 	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
@@ -79,8 +80,8 @@ func (k *sink) Skipped(end history.Cursor) {
 // noteLoss makes replays from the buffers mark the loss (R817).
 func (k *sink) noteLoss() {
 	k.lastLoss = k.s.cfg.Events.Next()
-	for _, f := range k.s.hub.all() {
-		f.buffers.NoteLoss(k.lastLoss)
+	for _, f := range k.s.hub.All() {
+		f.Buffers.NoteLoss(k.lastLoss)
 	}
 }
 
@@ -116,18 +117,18 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	if k.applied++; k.applied%indexSampling == 0 {
-		k.s.hub.summaries.SetIndexBytes(k.s.store.(journalStore).j.IndexBytes())
+		k.s.hub.Summaries.SetIndexBytes(k.s.store.(journalStore).j.IndexBytes())
 	}
-	var f *fleet
+	var f *hub.Fleet
 	for i := range records {
 		r := &records[i]
-		if f == nil || f.name != r.Fleet {
-			f = k.s.hub.storedFleet(r.Fleet)
-			f.buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
-			f.buffers.ExpectRewinds()      // R855
+		if f == nil || f.Name != r.Fleet {
+			f = k.s.hub.StoredFleet(r.Fleet)
+			f.Buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
+			f.Buffers.ExpectRewinds()      // R855
 		}
 		if r.Kind == history.KindDelete {
-			k.s.hub.dropSession(f, r.Session)
+			k.s.hub.DropSession(f, r.Session)
 			continue
 		}
 		ev, err := entry.ParseRecord(&k.scanner, r)
@@ -136,10 +137,10 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			k.Skipped(r.After)
 			continue
 		}
-		if f.numberedTwice(ev) {
+		if f.NumberedTwice(ev) {
 			continue
 		}
-		for e := f.key.StoredEntry(ev, r.After); !k.s.ingest(f, e); {
+		for e := f.Key.StoredEntry(ev, r.After); !k.s.ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return
 			}

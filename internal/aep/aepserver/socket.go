@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -50,7 +51,7 @@ type socket struct {
 	s     *Surface
 	w     *worker
 	peer  *serve.Peer
-	fleet *fleet // that it publishes to and claims in
+	fleet *hub.Fleet // that it publishes to and claims in
 
 	// Owned by the loop.
 	grant         *auth.Grant
@@ -73,7 +74,7 @@ type socket struct {
 
 // upgrade implements GET /socket.
 func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
-	f, err := s.hub.fleet(grant.Fleet)
+	f, err := s.hub.Fleet(grant.Fleet)
 	if err != nil {
 		unavailable(x, err.Error())
 		return
@@ -83,10 +84,10 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}
-	f.open.Add(1) // before the 101, so that a connected client is always counted
+	f.Open.Add(1) // before the 101, so that a connected client is always counted
 	if k.peer = x.UpgradeWith(k, serve.UpgradeOptions{Protocol: wsframe.FirstSubprotocol, Deflate: true}); k.peer == nil {
 		grant.Disconnect()
-		f.open.Add(-1)
+		f.Open.Add(-1)
 		return
 	}
 	k.peer.SetLimit(helloLimitBytes)

@@ -18,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -74,7 +75,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 
 func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	fields, gzip := negotiateStream(x)
-	f, err := s.hub.fleet(grant.Fleet)
+	f, err := s.hub.Fleet(grant.Fleet)
 	if err != nil {
 		retryLater(x, 503, err.Error())
 		return
@@ -120,7 +121,7 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 		return req, refusal
 	}
 	named := req.filter.Sessions() // only the client's own filter asks for a replay
-	req.filter, req.ceiling = narrow(grant, req.filter, req.ceiling)
+	req.filter, req.ceiling = hub.Narrow(grant, req.filter, req.ceiling)
 	positions, all, entries, err := aep.ParseFromQuery([]byte(get("from")), s.cfg.MaxFrom)
 	switch {
 	case errors.Is(err, aep.ErrFromTooLarge):
@@ -207,7 +208,7 @@ type eventStream struct {
 	s       *Surface
 	peer    *serve.Peer
 	grant   *auth.Grant
-	fleet   *fleet
+	fleet   *hub.Fleet
 	reader  *cursorReader // nil without a cursor
 	live    bool
 	notices bool // open, replay-exhausted and shed also go out as events
@@ -218,7 +219,7 @@ type eventStream struct {
 func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	st.peer = p
 	if st.live {
-		st.fleet.streams.Add(1)
+		st.fleet.Streams.Add(1)
 		p.SetTimer(pingInterval)
 	}
 	wire := entry.WirePlain
@@ -251,7 +252,7 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	if !req.live {
 		st.reader.end = s.store.head()
 	}
-	selects, _ := s.hub.confine(st.grant, st.fleet, req.filter, fanout.Plan{})
+	selects, _ := s.hub.Confine(st.grant, st.fleet, req.filter, fanout.Plan{})
 	sub := &fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
 	st.peer.Subscribe(sub, fanout.Plan{}, nil)
 }
@@ -260,11 +261,11 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 	p := st.peer
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
-			resent := slices.ContainsFunc(st.s.hub.fleetsOf(st.grant), func(f *fleet) bool { return st.s.mayBeResent(f, r, at) })
+			resent := slices.ContainsFunc(st.s.hub.FleetsOf(st.grant), func(f *hub.Fleet) bool { return st.s.mayBeResent(f, r, at) })
 			return resent || st.s.replayersOf(st.fleet).covers(req.reader(p.ClientAddr()), at, p.Now())
 		}
 	}
-	selects, plan := st.s.hub.confine(st.grant, st.fleet, req.filter, req.plan)
+	selects, plan := st.s.hub.Confine(st.grant, st.fleet, req.filter, req.plan)
 	p.Subscribe(&fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.s.replayersOf(st.fleet).add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
@@ -376,6 +377,6 @@ func (st *eventStream) OnClose() {
 	st.grant.Disconnect()
 	if st.live {
 		st.live = false
-		st.fleet.streams.Add(-1)
+		st.fleet.Streams.Add(-1)
 	}
 }

@@ -3,11 +3,11 @@ package aepserver
 import (
 	"sync"
 
-	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/aep/history"
-
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -17,7 +17,7 @@ type store interface {
 	// submit stores the events in order, and tells their submitter once.
 	submit(submission) progress
 	// hasRoom reports whether submit would accept events of f now.
-	hasRoom(f *fleet) bool
+	hasRoom(f *hub.Fleet) bool
 	// deleteSession carries out a permitted deletion and answers its request.
 	deleteSession(*serve.Exchange, *auth.Grant, *deletion)
 	// durable reports whether events outlast this process. If so, other nodes may
@@ -43,7 +43,7 @@ type store interface {
 // copy of a command.
 type submission struct {
 	w      *worker
-	fleet  *fleet
+	fleet  *hub.Fleet
 	events []*aep.Event // not empty; borrowed until return, but transferred if blocked
 	from   submitter
 	// pipelined marks a socket's event. More may follow in the same read, and none

@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 func (k *socket) onSubscribe(msg []byte) {
@@ -40,7 +41,7 @@ func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {
 
 func (k *socket) countSubscriptions(n int32) {
 	k.subscriptions.Add(n)
-	k.fleet.subscriptions.Add(int64(n))
+	k.fleet.Subscriptions.Add(int64(n))
 }
 
 // find returns the subscription with that ID, nil if there is none. There are
@@ -138,8 +139,8 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	}
 	ids := id + string(req.IDRaw) // one allocation for both
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}
-	filter, ceiling = narrow(k.grant, filter, ceiling)
-	selects, plan := k.s.hub.confine(k.grant, k.fleet, filter, planOf(positions, all))
+	filter, ceiling = hub.Narrow(k.grant, filter, ceiling)
+	selects, plan := k.s.hub.Confine(k.grant, k.fleet, filter, planOf(positions, all))
 	sub.Sub = fanout.Sub{
 		ID: ids[:len(id)], Selector: selects, Form: entry.FormOf(ceiling, entry.WireSocket), Track: !withCursor, Data: sub,
 	}

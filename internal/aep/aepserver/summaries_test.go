@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -13,12 +14,12 @@ import (
 func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	r := newQueryRig(t)
 	s := r.surface
-	loud, calm := s.hub.storedFleet(auth.DefaultFleet), s.hub.storedFleet("calm")
-	write := func(f *fleet, name, typ string) {
-		s.ingest(f, f.key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
+	loud, calm := s.hub.StoredFleet(auth.DefaultFleet), s.hub.StoredFleet("calm")
+	write := func(f *hub.Fleet, name, typ string) {
+		s.ingest(f, f.Key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
-	kept := func(f *fleet, name string) bool {
-		_, ok := f.summaries.ExtentOf(name + strings.Repeat("n", 1000))
+	kept := func(f *hub.Fleet, name string) bool {
+		_, ok := f.Summaries.ExtentOf(name + strings.Repeat("n", 1000))
 		return ok
 	}
 	write(calm, "quiet", "session.started")
@@ -37,7 +38,7 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || s.SummaryBytes() > ruleMinSummaryBytes {
 		t.Errorf("the wrong summaries are kept, in %d bytes", s.SummaryBytes())
 	}
-	if s.hub.dropSessions(); s.SummaryBytes() != 0 {
+	if s.hub.DropSessions(); s.SummaryBytes() != 0 {
 		t.Errorf("%d bytes are left", s.SummaryBytes())
 	}
 }
@@ -72,11 +73,11 @@ func TestOpenQuestionsOutliveTheirBuffers(t *testing.T) {
 
 func BenchmarkSummarize(b *testing.B) {
 	s := newRig(b, 1<<20).surface
-	f := s.hub.storedFleet(auth.DefaultFleet)
+	f := s.hub.StoredFleet(auth.DefaultFleet)
 	ev := parsed(b, typed(0, "progress.status", ""))
 	w := summary.Write{Event: ev, Pos: 1, Millis: 1}
 	b.ReportAllocs()
 	for b.Loop() {
-		f.summaries.Add(w)
+		f.Summaries.Add(w)
 	}
 }

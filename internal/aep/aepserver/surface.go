@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -20,7 +21,7 @@ import (
 // Config is what the surface needs to know. All fields are required, except
 // that a nil Guard lets every origin pass.
 type Config struct {
-	hubConfig
+	hub.Config
 	Guard *auth.Guard
 
 	BufferEvents   int   // advertised (R55)
@@ -39,7 +40,7 @@ type Config struct {
 type Surface struct {
 	// Immutable after construction.
 	cfg          Config
-	hub          *fleetHub
+	hub          *hub.Hub
 	replayers    sync.Map // by fleet
 	refusalLines *refusalLimits
 	store        store
@@ -118,13 +119,13 @@ func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.store = memoryStore{s}
-	s.hub = newHub(&s.cfg.hubConfig)
+	s.hub = hub.New(&s.cfg.Config)
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
 	s.watches.wake = make(chan struct{}, 1)
 	s.exports.slots = newExportSlots()
-	s.exports.fleets = map[*fleet]*fleetExports{}
-	s.watches.byFleet = map[*fleet]int64{}
+	s.exports.fleets = map[*hub.Fleet]*fleetExports{}
+	s.watches.byFleet = map[*hub.Fleet]int64{}
 	s.setBoot(cfg.Boot)
 	return s
 }
@@ -190,7 +191,7 @@ type Counts struct {
 }
 
 // Counts returns the current numbers of all fleets. Any goroutine.
-func (s *Surface) Counts() Counts { return s.count(s.hub.all()) }
+func (s *Surface) Counts() Counts { return s.count(s.hub.All()) }
 
 // CountsFor returns the numbers of the fleets that g sees. They cannot be
 // narrowed by a filter, so a filtered grant gets only the uptime and false, as
@@ -199,38 +200,38 @@ func (s *Surface) CountsFor(g *auth.Grant) (Counts, bool) {
 	if g.Filter != nil || !g.Can(auth.Observe) && !g.Can(auth.Operate) {
 		return s.count(nil), false
 	}
-	return s.count(s.hub.fleetsOf(g)), true
+	return s.count(s.hub.FleetsOf(g)), true
 }
 
-func (s *Surface) count(fleets []*fleet) Counts {
+func (s *Surface) count(fleets []*hub.Fleet) Counts {
 	c := Counts{UptimeS: int64(time.Since(s.cfg.Started) / time.Second)}
 	for _, f := range fleets {
-		live := f.streams.Load()
-		c.Sessions += f.buffers.Sessions()
+		live := f.Streams.Load()
+		c.Sessions += f.Buffers.Sessions()
 		c.Streams += live
-		c.Subscribers += live + f.subscriptions.Load()
-		c.Connections += f.open.Load()
+		c.Subscribers += live + f.Subscriptions.Load()
+		c.Connections += f.Open.Load()
 	}
 	return c
 }
 
 // SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
-func (s *Surface) SummaryBytes() int64 { return s.hub.summaries.Bytes() }
+func (s *Surface) SummaryBytes() int64 { return s.hub.Summaries.Bytes() }
 
 // SessionLimit returns the sum of the fleets' session limits. Any goroutine.
 func (s *Surface) SessionLimit() (sessions int) {
-	for _, f := range s.hub.all() {
-		sessions += f.buffers.SessionLimit()
+	for _, f := range s.hub.All() {
+		sessions += f.Buffers.SessionLimit()
 	}
 	return sessions
 }
 
 // Buffered returns what the session buffers of all fleets hold. Any goroutine.
 func (s *Surface) Buffered() (sessions int, events, bytes int64) {
-	for _, f := range s.hub.all() {
-		sessions += f.buffers.Sessions()
-		events += f.buffers.Events()
-		bytes += f.buffers.Bytes()
+	for _, f := range s.hub.All() {
+		sessions += f.Buffers.Sessions()
+		events += f.Buffers.Events()
+		bytes += f.Buffers.Bytes()
 	}
 	return sessions, events, bytes
 }

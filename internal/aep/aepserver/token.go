@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -47,7 +48,7 @@ func forbid(x *serve.Exchange, line int, reason string) {
 // permitted reports whether g has a right. If not, it answers 403 (R641).
 func permitted(x *serve.Exchange, g *auth.Grant, r auth.Right) bool {
 	if !g.Can(r) {
-		forbid(x, -1, missingRight(r))
+		forbid(x, -1, hub.MissingRight(r))
 	}
 	return g.Can(r)
 }
@@ -59,6 +60,6 @@ func (k *socket) mayObserve() bool {
 		return true
 	}
 	idRaw, _ := k.w.scanner.RawMember("id")
-	k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: missingRight(auth.Observe)})
+	k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: hub.MissingRight(auth.Observe)})
 	return false
 }

@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/surface"
-
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -33,7 +33,7 @@ func newAudience(b *testing.B, specs ...auth.GrantSpec) *audience {
 	events, tokens := stream.NewLog(1<<12, 64<<20), auth.New()
 	loadObservers(b, tokens, &auth.Access{}, specs...)
 	buffers := session.New(session.Config{EventsPerSession: 10, Sessions: benchGrants}, events)
-	a.surface = New(Config{hubConfig: hubConfig{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers}})
+	a.surface = New(Config{Config: hub.Config{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers}})
 	set := fanout.NewSet(a.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	a.worker = serve.NewWorker(serve.Config{Handler: a.surface, Budget: serve.NewBudget(64 << 20)}, a.loop.Loop, set)
 	a.surface.Attach([]*serve.Worker{a.worker})

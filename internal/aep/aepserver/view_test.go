@@ -41,7 +41,7 @@ func ingestInto(t testing.TB, s *Surface, name string, e relaytest.Event) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f, err := s.hub.fleet(name); err != nil || !s.ingest(f, f.key.Entry(ev)) {
+	if f, err := s.hub.Fleet(name); err != nil || !s.ingest(f, f.Key.Entry(ev)) {
 		t.Fatalf("fleet %s did not take the event: %v", name, err)
 	}
 	s.ring()
@@ -243,7 +243,7 @@ func TestNamedFleetKeepsItsPlace(t *testing.T) {
 		fleet string
 		fits  bool
 	}{{"first", true}, {"second", false}, {"named", true}} {
-		if _, err := s.hub.fleet(c.fleet); (err == nil) != c.fits {
+		if _, err := s.hub.Fleet(c.fleet); (err == nil) != c.fits {
 			t.Errorf("fleet %q: error %v, want it to fit: %v", c.fleet, err, c.fits)
 		}
 	}

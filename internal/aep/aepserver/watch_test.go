@@ -152,7 +152,7 @@ func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
 		wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(stream.Received()))), `data: {"type":"snapshot"`, `"session":"a"`,
 			`data: {"type":"snapshot.end"}`, `"session":"b"`, `data: {"type":"ping"`, `data: {"type":"ping"`, ": token-revoked")
 		socket.Reset()
-		if r.settle(); r.surface.Counters().Watches != 0 || r.surface.hub.summaries.IsWatched() {
+		if r.settle(); r.surface.Counters().Watches != 0 || r.surface.hub.Summaries.IsWatched() {
 			t.Error("ingest still notes changes")
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -67,11 +68,11 @@ func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
 }
 
 // rowScope returns the key of a fleet's rows, or of all if f is nil.
-func rowScope(f *fleet) uint64 {
+func rowScope(f *hub.Fleet) uint64 {
 	if f == nil {
 		return maphash.String(rowSeeds[1], "rows")
 	}
-	return maphash.String(rowSeeds[2], f.name)
+	return maphash.String(rowSeeds[2], f.Name)
 }
 
 func rowValueKey(attribute int, value string) uint64 {
@@ -97,7 +98,7 @@ func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 // rowSelector selects the changes that a watch gets. It implements fanout.Selector.
 // It does not refer to a grant, so equal viewers share groups and snapshots.
 type rowSelector struct {
-	fleet     *fleet      // nil for all
+	fleet     *hub.Fleet  // nil for all
 	events    *aep.Filter // must match all of the session's events (R1125)
 	filter    aep.RowFilter
 	level     int // in ceilings
@@ -105,12 +106,12 @@ type rowSelector struct {
 }
 
 // newRowSelector limits a watch to its grant. own is the grant's fleet.
-func newRowSelector(g *auth.Grant, own *fleet, filter aep.RowFilter, events *aep.Filter, ceiling aep.Ceiling) *rowSelector {
-	events, ceiling = narrow(g, events, ceiling)
+func newRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events *aep.Filter, ceiling aep.Ceiling) *rowSelector {
+	events, ceiling = hub.Narrow(g, events, ceiling)
 	s := &rowSelector{events: events, filter: filter, level: int(entry.FormOf(ceiling, entry.WireSocket) / entry.Wires)}
 	var name string
 	if !g.AllFleets {
-		s.fleet, name = own, own.name
+		s.fleet, name = own, own.Name
 	}
 	// No fleet's name has a space, so no selector of events begins like this.
 	s.canonical = "rows " + strconv.Itoa(s.level) + strconv.Quote(name) + filter.Canonical() + events.Canonical()

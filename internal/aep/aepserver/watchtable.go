@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // rowTable holds one fleet's rows as the live window has them. Owned by the
@@ -23,7 +24,7 @@ type sentRow struct {
 }
 
 // update applies the changes of some sessions, and appends their entries.
-func (t *rowTable) update(list []*stream.Entry, s *Surface, f *fleet, names []string, urgent bool) []*stream.Entry {
+func (t *rowTable) update(list []*stream.Entry, s *Surface, f *hub.Fleet, names []string, urgent bool) []*stream.Entry {
 	for _, name := range names {
 		if r, ok := s.rowOf(f, name); ok {
 			list = t.put(list, r, urgent)

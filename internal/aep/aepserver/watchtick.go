@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // DefaultWatchTick is the time between two rows of one session (R1123).
@@ -37,28 +38,28 @@ type watches struct {
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
-	byFleet  map[*fleet]int64 // how many see only this fleet; for nil, all fleets
+	byFleet  map[*hub.Fleet]int64 // how many see only this fleet; for nil, all fleets
 	running  bool
 	requests []snapshotRequest
 
 	// Owned by the goroutine.
-	tables     map[*fleet]*rowTable // of the fleets that are watched
-	coversAll  bool                 // at the last pass, every fleet had a table
-	tickedAt   time.Time            // when a tick last had a change
-	snapshotAt time.Time            // the earliest time for the next round
+	tables     map[*hub.Fleet]*rowTable // of the fleets that are watched
+	coversAll  bool                     // at the last pass, every fleet had a table
+	tickedAt   time.Time                // when a tick last had a change
+	snapshotAt time.Time                // the earliest time for the next round
 }
 
 // snapshotRequest is valid while its watcher has the same generation.
 type snapshotRequest struct {
 	watcher    *watcher
 	generation int
-	fleet      *fleet // nil for all
+	fleet      *hub.Fleet // nil for all
 }
 
 func (s *Surface) watchTick() time.Duration { return cmp.Or(s.cfg.WatchTick, DefaultWatchTick) }
 
 // countWatch adds n watches of a fleet, or of all if f is nil. Any goroutine.
-func (t *watches) countWatch(f *fleet, n int64) {
+func (t *watches) countWatch(f *hub.Fleet, n int64) {
 	t.mu.Lock()
 	t.byFleet[f] += n
 	t.mu.Unlock()
@@ -67,7 +68,7 @@ func (t *watches) countWatch(f *fleet, n int64) {
 	}
 }
 
-func (t *watches) watched(f *fleet) bool {
+func (t *watches) watched(f *hub.Fleet) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.byFleet[f] > 0
@@ -98,7 +99,7 @@ func (s *Surface) requestSnapshot(r snapshotRequest) {
 func (s *Surface) serveWatches() {
 	t := &s.watches
 	s.noteChanges(true)
-	t.tables, t.coversAll, t.tickedAt = map[*fleet]*rowTable{}, false, time.Time{}
+	t.tables, t.coversAll, t.tickedAt = map[*hub.Fleet]*rowTable{}, false, time.Time{}
 	tick, rested := time.NewTimer(s.watchTick()), time.NewTimer(time.Until(t.snapshotAt))
 	defer tick.Stop()
 	defer rested.Stop()
@@ -107,7 +108,7 @@ func (s *Surface) serveWatches() {
 		case <-tick.C:
 			tick.Reset(s.watchTick())
 			s.sendChanges(true)
-		case <-s.hub.summaries.UrgentChanges():
+		case <-s.hub.Summaries.UrgentChanges():
 			s.sendChanges(false)
 			time.Sleep(passGap)
 		case <-t.wake:
@@ -127,7 +128,7 @@ func (s *Surface) endWatches() bool {
 		return false
 	}
 	s.noteChanges(false)
-	t.tables, t.coversAll = map[*fleet]*rowTable{}, false
+	t.tables, t.coversAll = map[*hub.Fleet]*rowTable{}, false
 	t.mu.Lock()
 	ended := len(t.requests) == 0 || t.count.Load() == 0
 	if ended {
@@ -146,13 +147,13 @@ func (s *Surface) sendChanges(tick bool) {
 	t := &s.watches
 	var list []*stream.Entry
 	all := t.watched(nil)
-	for _, f := range s.hub.all() {
+	for _, f := range s.hub.All() {
 		table := t.tables[f]
 		if !all && !t.watched(f) {
 			delete(t.tables, f)
 			continue
 		}
-		switch names, incomplete := f.summaries.TakeChanges(tick || table == nil); {
+		switch names, incomplete := f.Summaries.TakeChanges(tick || table == nil); {
 		case table == nil:
 			table = &rowTable{rows: map[string]sentRow{}}
 			t.tables[f] = table
@@ -206,7 +207,7 @@ func (s *Surface) sendSnapshots() (ticked bool) {
 		snapshotRequest
 		parts []*fanout.Snapshot
 	}
-	next, byFleet, byLoop := s.cfg.Events.Next(), map[*fleet][]*fanout.Snapshot{}, map[*worker][]start{}
+	next, byFleet, byLoop := s.cfg.Events.Next(), map[*hub.Fleet][]*fanout.Snapshot{}, map[*worker][]start{}
 	for _, r := range requests {
 		if byFleet[r.fleet] == nil {
 			byFleet[r.fleet] = s.snapshotOf(r.fleet)
@@ -227,8 +228,8 @@ func (s *Surface) sendSnapshots() (ticked bool) {
 }
 
 // snapshotOf returns the rows of a fleet, or of all if only is nil.
-func (s *Surface) snapshotOf(only *fleet) (parts []*fanout.Snapshot) {
-	for _, f := range s.hub.all() {
+func (s *Surface) snapshotOf(only *hub.Fleet) (parts []*fanout.Snapshot) {
+	for _, f := range s.hub.All() {
 		if table := s.watches.tables[f]; table != nil && (only == nil || only == f) {
 			parts = append(parts, table.current())
 		}

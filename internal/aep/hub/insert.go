@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -8,18 +8,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// insert appends a new entry of fleet f to the log and, if it is an ordinary event,
+// Insert appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). key is its entry.DedupeKey, and
 // millis when it was stored. The caller has made room in the log. Any goroutine.
-func (h *fleetHub) insert(f *fleet, e *stream.Entry, key session.Key, millis int64) {
+func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64) {
 	ev := entry.EventOf(e)
 	switch ev.Class() {
 	case aep.ClassOrdinary:
 		h.summarize(f, e, ev, millis)
 		f.ids.add(e.Session, ev.ID())
-		h.noteOutcome(f, ev, f.buffers.Insert(e, key))
+		h.noteOutcome(f, ev, f.Buffers.Insert(e, key))
 	case aep.ClassLiveness:
-		f.summaries.Hear(ev, millis)
+		f.Summaries.Hear(ev, millis)
 		h.Events.Append(e)
 	default:
 		h.Events.Append(e)
@@ -29,38 +29,38 @@ func (h *fleetHub) insert(f *fleet, e *stream.Entry, key session.Key, millis int
 // summarize adds a new entry to its session's summary. It precedes the entry's
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
-func (h *fleetHub) summarize(f *fleet, e *stream.Entry, ev *aep.Event, millis int64) {
-	f.summaries.Add(summary.Write{
+func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64) {
+	f.Summaries.Add(summary.Write{
 		Event:   ev,
 		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
 		Pos:     h.Events.Next(),
 		Millis:  millis,
-		KnownID: summary.OriginOf(e.Session).CountsByID() && f.holdsReported(e.Session, ev.Source(), ev.ID()),
+		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
 	})
 }
 
-// dropSession removes a session from f's buffers and summaries and from the live
+// DropSession removes a session from f's buffers and summaries and from the live
 // window, the copies of its commands included. It reads the whole window, so call
 // it off the loops.
-func (h *fleetHub) dropSession(f *fleet, name string) {
-	before := f.buffers.Delete(name)
-	f.summaries.Delete(name)
+func (h *Hub) DropSession(f *Fleet, name string) {
+	before := f.Buffers.Delete(name)
+	f.Summaries.Delete(name)
 	f.ids.delete(name)
 	h.Events.Withdraw(before, func(e *stream.Entry) bool {
 		if e.Session != name {
 			return false
 		}
 		_, key := entry.Unwrap(e.Event)
-		return key == f.key
+		return key == f.Key
 	})
 }
 
-// dropSessions is dropSession for every session of every fleet.
-func (h *fleetHub) dropSessions() {
-	for _, f := range h.all() {
-		f.buffers.Clear()
+// DropSessions is dropSession for every session of every fleet.
+func (h *Hub) DropSessions() {
+	for _, f := range h.All() {
+		f.Buffers.Clear()
 		f.ids.clear()
-		f.summaries.Clear()
+		f.Summaries.Clear()
 	}
 	h.Events.Withdraw(h.Events.Next(), func(*stream.Entry) bool { return true })
 }

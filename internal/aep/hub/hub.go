@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"log/slog"
@@ -13,8 +13,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// hubConfig is what the hub, and the packages above it, know of the relay.
-type hubConfig struct {
+// Config is what the hub, and the packages above it, know of the relay.
+type Config struct {
 	Auth    *auth.Auth
 	Log     *slog.Logger
 	Events  *stream.Log
@@ -23,30 +23,30 @@ type hubConfig struct {
 	Started time.Time
 }
 
-// fleetHub is the table of fleets. Lookups take no lock. Any goroutine.
-type fleetHub struct {
+// Hub is the table of fleets. Lookups take no lock. Any goroutine.
+type Hub struct {
 	// Immutable after construction.
-	*hubConfig
-	summaries *summary.Set
+	*Config
+	Summaries *summary.Set
 
 	mu     sync.Mutex // held while a fleet is added
 	byName sync.Map
-	list   atomic.Pointer[[]*fleet] // append-only; the default fleet is first
+	list   atomic.Pointer[[]*Fleet] // append-only; the default fleet is first
 
 	// Atomic.
 	refused, overRate atomic.Int64
 	retention         retention
 }
 
-// newHub returns a hub with the default fleet.
-func newHub(cfg *hubConfig) *fleetHub {
-	h := &fleetHub{hubConfig: cfg, summaries: summary.NewSet()}
-	h.storedFleet(auth.DefaultFleet)
+// New returns a hub with the default fleet.
+func New(cfg *Config) *Hub {
+	h := &Hub{Config: cfg, Summaries: summary.NewSet()}
+	h.StoredFleet(auth.DefaultFleet)
 	return h
 }
 
-// hubCounters are what the hub has counted since it was made.
-type hubCounters struct {
+// Counters are what the hub has counted since it was made.
+type Counters struct {
 	EventsRefused    int64
 	RateRefused      int64 // requests and events over an address's rate
 	SessionsEvicted  int64
@@ -55,9 +55,9 @@ type hubCounters struct {
 	IDConflicts      int64 // events that reused an id with other content
 }
 
-// counters returns the current values.
-func (h *fleetHub) counters() hubCounters {
-	return hubCounters{
+// Counters returns the current values.
+func (h *Hub) Counters() Counters {
+	return Counters{
 		EventsRefused:    h.refused.Load(),
 		RateRefused:      h.overRate.Load(),
 		SessionsEvicted:  h.retention.evicted.Load(),
@@ -67,5 +67,5 @@ func (h *fleetHub) counters() hubCounters {
 	}
 }
 
-// countRefusal counts a request or an event that is dropped as invalid or forbidden.
-func (h *fleetHub) countRefusal() { h.refused.Add(1) }
+// CountRefusal counts a request or an event that is dropped as invalid or forbidden.
+func (h *Hub) CountRefusal() { h.refused.Add(1) }

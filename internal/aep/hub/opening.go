@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"sync"
@@ -19,15 +19,15 @@ type openingSession struct {
 	holds int
 }
 
-// beginSessions notes the sessions that events begin, and returns them for endOpening.
-func (f *fleet) beginSessions(events []*aep.Event) (opened []string) {
+// BeginSessions notes the sessions that events begin, and returns them for endOpening.
+func (f *Fleet) BeginSessions(events []*aep.Event) (opened []string) {
 	var last string
 	for _, ev := range events {
 		if ev.Class() != aep.ClassOrdinary || ev.Session() == last {
 			continue
 		}
 		last = ev.Session()
-		if f.buffers.First(last) == nil {
+		if f.Buffers.First(last) == nil {
 			f.opening.hold(ev)
 			opened = append(opened, last)
 		}
@@ -48,8 +48,8 @@ func (o *opening) hold(ev *aep.Event) {
 	o.sessions[ev.Session()] = session
 }
 
-// endOpening follows beginSessions once the events are stored or refused.
-func (f *fleet) endOpening(names []string) {
+// EndOpening follows beginSessions once the events are stored or refused.
+func (f *Fleet) EndOpening(names []string) {
 	o := &f.opening
 	for _, name := range names {
 		o.mu.Lock()

@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"cmp"
@@ -38,7 +38,7 @@ func (r *retentionLines) init() {
 }
 
 // noteOutcome reports what buffering ev has cost. Any goroutine.
-func (h *fleetHub) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
+func (h *Hub) noteOutcome(f *Fleet, ev *aep.Event, o session.Outcome) {
 	r := &h.retention
 	if o.Evicted {
 		h.warnOfSessionLimit(f, &f.lines.evicted,
@@ -53,11 +53,11 @@ func (h *fleetHub) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
 		total := r.trimmed.Add(int64(o.Trimmed))
 		if _, ok := f.lines.trimmed.Allow(time.Now()); ok {
 			setting := "AEP_BUFFER_BYTES"
-			if f.name != auth.DefaultFleet || h.Auth.FleetLimits(f.name).BufferBytes != 0 {
+			if f.Name != auth.DefaultFleet || h.Auth.FleetLimits(f.Name).BufferBytes != 0 {
 				setting = "buffer_bytes in SLUICE_ACCESS"
 			}
 			h.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",
-				"limit", f.buffers.ByteLimit(), "trimmed", total, "fleet", f.name)
+				"limit", f.Buffers.ByteLimit(), "trimmed", total, "fleet", f.Name)
 		}
 	}
 	if o.Conflicts > 0 {
@@ -70,24 +70,24 @@ func (h *fleetHub) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
 	if skipped, ok := f.lines.conflicts.Allow(time.Now()); ok {
 		h.Log.Warn("event reuses an id with other content and is missing from replay; give each event its own id",
 			"session", ev.Session(), "event_source", fmt.Sprintf("%.200s", ev.Source()), "id", fmt.Sprintf("%.200s", ev.ID()),
-			"lines_left_out", skipped, "fleet", f.name)
+			"lines_left_out", skipped, "fleet", f.Name)
 	}
 }
 
-func (h *fleetHub) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, evicted int64) {
+func (h *Hub) warnOfSessionLimit(f *Fleet, lines *limit.Log, format string, evicted int64) {
 	if _, ok := lines.Allow(time.Now()); ok {
 		setting := "AEP_MAX_SESSIONS"
-		if h.Auth.FleetLimits(f.name).MaxSessions != 0 {
+		if h.Auth.FleetLimits(f.Name).MaxSessions != 0 {
 			setting = "max_sessions in SLUICE_ACCESS"
 		}
-		h.Log.Warn(fmt.Sprintf(format, setting), "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
+		h.Log.Warn(fmt.Sprintf(format, setting), "limit", f.Buffers.SessionLimit(), "evicted", evicted, "fleet", f.Name)
 	}
 }
 
-func (h *fleetHub) warnOfForgottenQuestions(f *fleet, shareBytes int64) {
+func (h *Hub) warnOfForgottenQuestions(f *Fleet, shareBytes int64) {
 	if _, ok := f.lines.questions.Allow(time.Now()); ok {
 		h.Log.Warn("open questions fill the memory for summaries, forgetting the oldest; end the sessions that nobody answers",
-			"limit", shareBytes, "fleet", f.name)
+			"limit", shareBytes, "fleet", f.Name)
 	}
 }
 
@@ -96,7 +96,7 @@ const typicalEventBytes = 1000
 
 // LogReach says how much of a history the buffers of the named fleets hold, in one
 // line for those with equal bounds. It warns where that is less (R858).
-func (h *fleetHub) LogReach(historyBytes int64) {
+func (h *Hub) LogReach(historyBytes int64) {
 	var bounds []session.Config
 	fleets := map[session.Config][]string{}
 	for _, name := range slices.Sorted(maps.Keys(h.Auth.NamedFleets())) {
@@ -117,8 +117,8 @@ func (h *fleetHub) LogReach(historyBytes int64) {
 	}
 }
 
-// lastUnlistedLoss returns the latest position that the buffers may have lost without
+// LastUnlistedLoss returns the latest position that the buffers may have lost without
 // a trace that a merge of them would find, or 0.
-func (f *fleet) lastUnlistedLoss() stream.Pos {
-	return max(f.buffers.Forgotten(), stream.Pos(f.conflictAt.Load()))
+func (f *Fleet) LastUnlistedLoss() stream.Pos {
+	return max(f.Buffers.Forgotten(), stream.Pos(f.conflictAt.Load()))
 }

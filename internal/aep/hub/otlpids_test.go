@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"strconv"
@@ -29,16 +29,16 @@ func TestReportedIDsAreBounded(t *testing.T) {
 func TestTheBufferRemembersAnIDThatManyHaveFollowed(t *testing.T) {
 	events := stream.NewLog(16, 1<<20)
 	buffers := session.New(session.Config{EventsPerSession: 10, Sessions: 10}, events)
-	h := newHub(&hubConfig{Auth: auth.New(), Events: events, Buffers: buffers})
+	h := New(&Config{Auth: auth.New(), Events: events, Buffers: buffers})
 	const text = `{"aep":"0.1","id":"e","type":"run.started","time":"t","source":"x","agent":"a","session":"a.otel","seq":1}`
 	ev, err := entry.ParseRecord(new(aep.Scanner), &history.Record{Text: []byte(text)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := h.find(auth.DefaultFleet)
-	h.insert(f, f.key.Entry(ev), entry.DedupeKey(ev), 1)
+	f := h.Find(auth.DefaultFleet)
+	h.Insert(f, f.Key.Entry(ev), entry.DedupeKey(ev), 1)
 	f.ids.clear()
-	if !f.holdsReported("a.otel", "x", "e") || f.holdsReported("a.otel", "x", "other") {
+	if !f.HoldsReported("a.otel", "x", "e") || f.HoldsReported("a.otel", "x", "other") {
 		t.Error("the buffer does not decide")
 	}
 }

@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"hash/maphash"
@@ -15,12 +15,12 @@ const (
 	maxProbes = 8
 )
 
-// claimant is a socket that claims sessions. Any goroutine.
-type claimant struct {
+// Claimant is a socket that claims sessions. Any goroutine.
+type Claimant struct {
 	// Immutable after construction.
-	hello  *aep.Hello
-	filter *aep.Filter // of its grant; may be nil
-	conn   interface {
+	Hello  *aep.Hello
+	Filter *aep.Filter // of its grant; may be nil
+	Conn   interface {
 		// Probe pings the socket, which then clears probing if it answers.
 		Probe()
 		// PostCommand sends it a command. done may run on any goroutine.
@@ -28,12 +28,12 @@ type claimant struct {
 	}
 
 	// Atomic: a probe is on its way to the loop, or unanswered.
-	probing atomic.Bool
+	Probing atomic.Bool
 }
 
-// claims says which sockets claim a session (R141 to R147): one lock-sharded
+// Claims says which sockets claim a session (R141 to R147): one lock-sharded
 // map keyed by session. Any goroutine.
-type claims struct {
+type Claims struct {
 	seed   maphash.Seed
 	once   sync.Once
 	shards [claimShards]claimShard
@@ -43,21 +43,21 @@ type claims struct {
 type claimShard struct {
 	mu sync.Mutex
 	// Guarded by mu.
-	sessions map[string][]*claimant
+	sessions map[string][]*Claimant
 }
 
-func (c *claims) shard(session string) *claimShard {
+func (c *Claims) shard(session string) *claimShard {
 	c.once.Do(func() { c.seed = maphash.MakeSeed() })
 	return &c.shards[maphash.String(c.seed, session)%claimShards]
 }
 
-// add makes a claim and returns how many the session has.
-func (c *claims) add(session string, k *claimant) int {
+// Add makes a claim and returns how many the session has.
+func (c *Claims) Add(session string, k *Claimant) int {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.sessions == nil {
-		sh.sessions = make(map[string][]*claimant)
+		sh.sessions = make(map[string][]*Claimant)
 	}
 	sh.sessions[session] = append(sh.sessions[session], k)
 	c.count.Add(1)
@@ -66,21 +66,21 @@ func (c *claims) add(session string, k *claimant) int {
 
 // startProbes marks and returns the claimants of a session that are not being
 // probed yet, leaving out one.
-func (c *claims) startProbes(session string, except *claimant) (started []*claimant) {
+func (c *Claims) startProbes(session string, except *Claimant) (started []*Claimant) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	list := sh.sessions[session]
 	for _, k := range list[:min(len(list), maxProbes)] {
-		if k != except && k.probing.CompareAndSwap(false, true) {
+		if k != except && k.Probing.CompareAndSwap(false, true) {
 			started = append(started, k)
 		}
 	}
 	return started
 }
 
-// remove ends a claim.
-func (c *claims) remove(session string, k *claimant) {
+// Remove ends a claim.
+func (c *Claims) Remove(session string, k *Claimant) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -101,9 +101,9 @@ func (c *claims) remove(session string, k *claimant) {
 	}
 }
 
-// target returns the only claimant of a session, and how many there are (R391,
+// Target returns the only claimant of a session, and how many there are (R391,
 // R392). Its cost does not grow with the number of connections (R401).
-func (c *claims) target(session string) (k *claimant, count int) {
+func (c *Claims) Target(session string) (k *Claimant, count int) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -114,9 +114,9 @@ func (c *claims) target(session string) (k *claimant, count int) {
 	return nil, len(list)
 }
 
-// each calls f for every claim until it returns false, and reports whether it
+// Each calls f for every claim until it returns false, and reports whether it
 // never did. f must not use the claims.
-func (c *claims) each(f func(session string, k *claimant) bool) bool {
+func (c *Claims) Each(f func(session string, k *Claimant) bool) bool {
 	for i := range c.shards {
 		if !c.shards[i].each(f) {
 			return false
@@ -125,7 +125,7 @@ func (c *claims) each(f func(session string, k *claimant) bool) bool {
 	return true
 }
 
-func (sh *claimShard) each(f func(session string, k *claimant) bool) bool {
+func (sh *claimShard) each(f func(session string, k *Claimant) bool) bool {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for session, list := range sh.sessions {
@@ -138,9 +138,9 @@ func (sh *claimShard) each(f func(session string, k *claimant) bool) bool {
 	return true
 }
 
-// eachOf calls f for the claimants of one session until it returns false. f must
+// EachOf calls f for the claimants of one session until it returns false. f must
 // not use the claims.
-func (c *claims) eachOf(session string, f func(k *claimant) bool) {
+func (c *Claims) EachOf(session string, f func(k *Claimant) bool) {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -151,12 +151,12 @@ func (c *claims) eachOf(session string, f func(k *claimant) bool) {
 	}
 }
 
-// probe pings the claimants of a session, except one that is known to be alive.
-func (c *claims) probe(session string, alive *claimant) {
+// Probe pings the claimants of a session, except one that is known to be alive.
+func (c *Claims) Probe(session string, alive *Claimant) {
 	for _, k := range c.startProbes(session, alive) {
-		k.conn.Probe()
+		k.Conn.Probe()
 	}
 }
 
-// len returns the number of claims.
-func (c *claims) len() int64 { return c.count.Load() }
+// Len returns the number of claims.
+func (c *Claims) Len() int64 { return c.count.Load() }

@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -6,19 +6,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// missingRight returns the reason for refusing a token without a right.
-func missingRight(r auth.Right) string { return "the token does not have the right to " + r.String() }
+// MissingRight returns the reason for refusing a token without a right.
+func MissingRight(r auth.Right) string { return "the token does not have the right to " + r.String() }
 
-// firstEvent returns the lowest buffered event of a session, else the first that
+// FirstEvent returns the lowest buffered event of a session, else the first that
 // waits for the history, or nil. It decides whose the session is (R644):
 // publishers write every attribute, so a later event or a command proves nothing.
-func (f *fleet) firstEvent(session string) *aep.Event {
-	e := f.buffers.First(session)
+func (f *Fleet) FirstEvent(session string) *aep.Event {
+	e := f.Buffers.First(session)
 	if e == nil {
 		if ev := f.opening.first(session); ev != nil {
 			return ev
 		}
-		if e = f.buffers.First(session); e == nil { // it may just have been stored
+		if e = f.Buffers.First(session); e == nil { // it may just have been stored
 			return nil
 		}
 	}
@@ -27,10 +27,10 @@ func (f *fleet) firstEvent(session string) *aep.Event {
 }
 
 // publishRefusal returns why g may not publish ev, or "" (R643).
-func (f *fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
+func (f *Fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 	switch {
 	case !g.Can(auth.Publish):
-		return missingRight(auth.Publish)
+		return MissingRight(auth.Publish)
 	case g.Filter == nil:
 	case !g.Filter.Match(ev):
 		return "the event does not match the token's filter"
@@ -43,11 +43,11 @@ func (f *fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 }
 
 // isForeign reports whether a session is in use outside a grant's filter.
-func (f *fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
-	if first := f.firstEvent(session); first != nil {
+func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
+	if first := f.FirstEvent(session); first != nil {
 		return !filter.MatchOwner(first)
 	}
-	f.claims.eachOf(session, func(k *claimant) bool {
+	f.Claims.EachOf(session, func(k *Claimant) bool {
 		foreign = !k.claimWithin(filter, session)
 		return !foreign
 	})
@@ -56,52 +56,52 @@ func (f *fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 
 // claimWithin reports whether k's claim on a session without buffered events is
 // within a grant's filter. The caller holds the claim's lock.
-func (k *claimant) claimWithin(filter *aep.Filter, session string) bool {
-	own := k.filter
-	return own != nil && own.Canonical() == filter.Canonical() || filter.MatchClaim(session, k.hello.Agent)
+func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
+	own := k.Filter
+	return own != nil && own.Canonical() == filter.Canonical() || filter.MatchClaim(session, k.Hello.Agent)
 }
 
-// mayClaim reports whether an agent may claim a session by listing it in its hello
+// MayClaim reports whether an agent may claim a session by listing it in its hello
 // (R645).
-func (f *fleet) mayClaim(g *auth.Grant, agent, session string) bool {
+func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	filter := g.Filter
 	switch {
 	case !g.Can(auth.Publish):
 		return false
 	case filter == nil:
 		return true
-	case f.firstEvent(session) == nil && !filter.MatchClaim(session, agent):
+	case f.FirstEvent(session) == nil && !filter.MatchClaim(session, agent):
 		return false
 	}
 	return !f.isForeign(filter, session)
 }
 
-// reachableBy reports whether a command under a grant's filter, which may be nil,
+// ReachableBy reports whether a command under a grant's filter, which may be nil,
 // can use k's claim. first is the session's firstEvent. The caller holds the
 // claim's lock.
-func (k *claimant) reachableBy(filter *aep.Filter, session string, first *aep.Event) bool {
+func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Event) bool {
 	if first == nil {
 		return filter == nil || k.claimWithin(filter, session)
 	}
-	own := k.filter // k may have claimed the name before its owner used it
+	own := k.Filter // k may have claimed the name before its owner used it
 	return (filter == nil || filter.MatchOwner(first)) && (own == nil || own.MatchOwner(first))
 }
 
 // visibleTo reports whether lists show k's claim under a grant's filter, which
 // may be nil (R648). The caller holds the claim's lock.
-func (k *claimant) visibleTo(filter *aep.Filter, f *fleet, session string) bool {
+func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool {
 	if filter == nil {
 		return true
 	}
-	first := f.firstEvent(session)
-	return k.reachableBy(filter, session, first) && (!filter.TestsKind() || first != nil && filter.Match(first))
+	first := f.FirstEvent(session)
+	return k.ReachableBy(filter, session, first) && (!filter.TestsKind() || first != nil && filter.Match(first))
 }
 
-// eachClaim calls visit for every claim that g may see, until it returns false.
+// EachClaim calls visit for every claim that g may see, until it returns false.
 // visit must not use the claims. Any goroutine.
-func (h *fleetHub) eachClaim(g *auth.Grant, visit func(session string, k *claimant) bool) {
-	for _, f := range h.fleetsOf(g) {
-		if !f.claims.each(func(session string, k *claimant) bool {
+func (h *Hub) EachClaim(g *auth.Grant, visit func(session string, k *Claimant) bool) {
+	for _, f := range h.FleetsOf(g) {
+		if !f.Claims.Each(func(session string, k *Claimant) bool {
 			return !k.visibleTo(g.Filter, f, session) || visit(session, k)
 		}) {
 			return

@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"fmt"
@@ -14,28 +14,28 @@ const patience = time.Minute
 // nobody but the shard of its session, so that its cost does not grow with their number.
 // Also covers W28.
 func TestR401TargetLocksOneShard(t *testing.T) {
-	f := new(fleet)
-	want, one, other := &claimant{}, &claimant{}, &claimant{}
+	f := new(Fleet)
+	want, one, other := &Claimant{}, &Claimant{}, &Claimant{}
 	for i := range 10_000 {
-		f.claims.add(fmt.Sprint("s", i), other)
+		f.Claims.Add(fmt.Sprint("s", i), other)
 	}
-	f.claims.add("target", want)
-	f.claims.add("twice", one)
-	f.claims.add("twice", other)
+	f.Claims.Add("target", want)
+	f.Claims.Add("twice", one)
+	f.Claims.Add("twice", other)
 	for _, c := range []struct {
 		session string
-		target  *claimant
+		target  *Claimant
 		count   int
 	}{{"target", want, 1}, {"twice", nil, 2}, {"nobody", nil, 0}} {
-		mine := f.claims.shard(c.session)
-		for i := range f.claims.shards {
-			if sh := &f.claims.shards[i]; sh != mine {
+		mine := f.Claims.shard(c.session)
+		for i := range f.Claims.shards {
+			if sh := &f.Claims.shards[i]; sh != mine {
 				sh.mu.Lock()
 			}
 		}
 		found := make(chan bool, 1)
 		go func() {
-			target, count := f.claims.target(c.session)
+			target, count := f.Claims.Target(c.session)
 			found <- target == c.target && count == c.count
 		}()
 		select {
@@ -46,13 +46,13 @@ func TestR401TargetLocksOneShard(t *testing.T) {
 		case <-time.After(patience):
 			t.Fatalf("%s: the search waits for other sessions", c.session)
 		}
-		for i := range f.claims.shards {
-			if sh := &f.claims.shards[i]; sh != mine {
+		for i := range f.Claims.shards {
+			if sh := &f.Claims.shards[i]; sh != mine {
 				sh.mu.Unlock()
 			}
 		}
 	}
-	if n := testing.AllocsPerRun(100, func() { f.claims.target("target") }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { f.Claims.Target("target") }); n != 0 {
 		t.Errorf("%v allocations for a search", n)
 	}
 }

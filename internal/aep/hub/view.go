@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -8,21 +8,21 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// narrow limits the filter and ceiling that a client asks for to its grant
+// Narrow limits the filter and ceiling that a client asks for to its grant
 // (R622).
-func narrow(g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling) (*aep.Filter, aep.Ceiling) {
+func Narrow(g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling) (*aep.Filter, aep.Ceiling) {
 	if g.Capture != aep.NoCeiling && (ceiling == aep.NoCeiling || g.Capture < ceiling) {
 		ceiling = g.Capture
 	}
 	return filter.And(g.Filter), ceiling
 }
 
-// confine limits a subscription to the fleets that g sees, and what its replay
+// Confine limits a subscription to the fleets that g sees, and what its replay
 // reveals to g's filter. own is g's fleet; filter comes from narrow.
-func (h *fleetHub) confine(g *auth.Grant, own *fleet, filter *aep.Filter, plan fanout.Plan) (fanout.Selector, fanout.Plan) {
+func (h *Hub) Confine(g *auth.Grant, own *Fleet, filter *aep.Filter, plan fanout.Plan) (fanout.Selector, fanout.Plan) {
 	plan.Sources = func() (sources []*session.Buffers) {
-		for _, f := range h.fleetsOf(g) {
-			sources = append(sources, f.buffers)
+		for _, f := range h.FleetsOf(g) {
+			sources = append(sources, f.Buffers)
 		}
 		return sources
 	}
@@ -32,5 +32,5 @@ func (h *fleetHub) confine(g *auth.Grant, own *fleet, filter *aep.Filter, plan f
 	if g.AllFleets {
 		return entry.SelectorOf(filter), plan
 	}
-	return entry.SelectorIn(own.key, own.name, filter), plan
+	return entry.SelectorIn(own.Key, own.Name, filter), plan
 }

@@ -1,4 +1,4 @@
-package aepserver
+package hub
 
 import (
 	"hash/maphash"
@@ -60,28 +60,28 @@ func (t *reportedIDs) clear() {
 	t.young, t.old = nil, nil
 }
 
-// holdsReported reports whether the fleet has an event of a session that comes from
+// HoldsReported reports whether the fleet has an event of a session that comes from
 // OpenTelemetry, in its buffer or among the latest ids.
-func (f *fleet) holdsReported(session, source, id string) bool {
-	return f.ids.has(session, id) || f.buffers.Holds(session, entry.DedupeKeyOf(source, id))
+func (f *Fleet) HoldsReported(session, source, id string) bool {
+	return f.ids.has(session, id) || f.Buffers.Holds(session, entry.DedupeKeyOf(source, id))
 }
 
-// numberedTwice reports whether ev is a record that is held under another seq, because
+// NumberedTwice reports whether ev is a record that is held under another seq, because
 // two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.
-func (f *fleet) numberedTwice(ev *aep.Event) bool {
-	if !summary.OriginOf(ev.Session()).CountsByID() || !f.holdsReported(ev.Session(), ev.Source(), ev.ID()) {
+func (f *Fleet) NumberedTwice(ev *aep.Event) bool {
+	if !summary.OriginOf(ev.Session()).CountsByID() || !f.HoldsReported(ev.Session(), ev.Source(), ev.ID()) {
 		return false
 	}
-	held := f.buffers.Entry(ev.Session(), summary.PositionOf(ev))
+	held := f.Buffers.Entry(ev.Session(), summary.PositionOf(ev))
 	return held == nil || entry.EventOf(held).ID() != ev.ID()
 }
 
-// highestSeq returns the seq of a session's highest position, or 0.
-func (f *fleet) highestSeq(name string) (seq int64) {
-	f.buffers.Contains(name, 1, func(held stream.Event) bool {
+// HighestSeq returns the seq of a session's highest position, or 0.
+func (f *Fleet) HighestSeq(name string) (seq int64) {
+	f.Buffers.Contains(name, 1, func(held stream.Event) bool {
 		ev, _ := entry.Unwrap(held)
 		seq = summary.PositionOf(ev).Seq
 		return true
 	})
-	return max(seq, f.summaries.HighestSeq(name))
+	return max(seq, f.Summaries.HighestSeq(name))
 }

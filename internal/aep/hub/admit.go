@@ -1,0 +1,104 @@
+package hub
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+// Check is a step of admission.
+type Check uint8
+
+// The checks, in their order.
+const (
+	CheckRights Check = iota + 1
+	CheckAddressRate
+	CheckGrantRate // or its fleet's
+)
+
+// Denial is why events are not admitted. The zero value admits them.
+type Denial struct {
+	Failed     Check
+	Reason     string        // for the client
+	Line       int           // index of the event that failed checkRights
+	RetryAfter time.Duration // after a check of a rate
+}
+
+// Admit decides whether g may send valid events to f now, all or none (R643,
+// R646, R649). It takes them from the allowance of the client's address and of
+// the grant and its fleet. The caller counts and answers a denial. Any goroutine.
+func (h *Hub) Admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events ...*aep.Event) Denial {
+	for line, ev := range events {
+		if reason := h.RightsRefusal(g, f, ev); reason != "" {
+			return Denial{Failed: CheckRights, Reason: reason, Line: line}
+		}
+	}
+	if d := h.ChargeAddress(client, len(events), now); d.Failed != 0 {
+		return d
+	}
+	if wait, ok := g.AllowEvents(len(events), now); !ok {
+		return Denial{Failed: CheckGrantRate, Reason: g.RateReason(), RetryAfter: wait}
+	}
+	return h.chargeFleet(f, events, now)
+}
+
+// chargeFleet takes the bytes that a history would store from the fleet's
+// allowance (R856). Commands stay possible while a fleet floods.
+func (h *Hub) chargeFleet(f *Fleet, events []*aep.Event, now time.Time) Denial {
+	const burst = 2 * time.Second
+	rate, bytes := h.Auth.FleetLimits(f.Name).BytesPerSecond, 0
+	if rate == 0 {
+		return Denial{}
+	}
+	for _, ev := range events {
+		if ev.Class() == aep.ClassOrdinary {
+			bytes += len(ev.Text())
+		}
+	}
+	if bytes == 0 {
+		return Denial{}
+	}
+	cost := time.Duration(min(float64(bytes)/float64(rate)*float64(time.Second), 1<<60))
+	if ok, wait := f.written.Allow(struct{}{}, cost, burst, now); !ok {
+		reason := fmt.Sprintf("too many bytes for this fleet: the limit is %s per second (bytes_per_second)", units.FormatSize(rate))
+		return Denial{Failed: CheckGrantRate, Reason: reason, RetryAfter: wait}
+	}
+	return Denial{}
+}
+
+// RightsRefusal returns why g may not send ev, or "".
+func (h *Hub) RightsRefusal(g *auth.Grant, f *Fleet, ev *aep.Event) string {
+	switch {
+	case ev.Class() != aep.ClassCommand:
+		return f.publishRefusal(g, ev)
+	case !h.Auth.Enabled():
+		return "a relay without a token routes no commands"
+	case !g.Can(auth.Control):
+		return MissingRight(auth.Control)
+	case g.Filter != nil && !g.Filter.MatchType(ev):
+		return "the command's type does not match the token's filter"
+	}
+	return ""
+}
+
+// ChargeAddress takes n events from an address's allowance. The zero address has
+// no limit.
+func (h *Hub) ChargeAddress(client netip.Addr, n int, now time.Time) Denial {
+	if ok, wait := h.Rate.Allow(client, n, now); !ok {
+		return Denial{Failed: CheckAddressRate, Reason: h.Rate.Reason(), RetryAfter: wait}
+	}
+	return Denial{}
+}
+
+// CountDenial counts a request or an event that is dropped.
+func (h *Hub) CountDenial(d Denial) {
+	if d.Failed == CheckRights {
+		h.refused.Add(1)
+	} else {
+		h.overRate.Add(1)
+	}
+}
