@@ -33,10 +33,10 @@ func (r *running) restore(ctx context.Context) error {
 		return err
 	}
 	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers()})
-	r.UseJournal(h.journal)
+	sink := r.UseJournal(h.journal)
 	r.history.Store(h)
 	began := time.Now()
-	if err := h.journal.Start(ctx, r.Sink()); err != nil {
+	if err := h.journal.Start(ctx, sink); err != nil {
 		return fmt.Errorf("read the history back: %w", err)
 	}
 	sessions, events, _ := r.Buffered()

@@ -2,7 +2,6 @@ package aepserver
 
 import (
 	"slices"
-	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -11,8 +10,6 @@ import (
 )
 
 const (
-	// catchUpRetry is how long a subscription waits after the history did not answer.
-	catchUpRetry = time.Second
 	// maxParkedBodyBytes bounds the bodies of waiting GET requests, which need none.
 	maxParkedBodyBytes = 1 << 20
 )
@@ -55,7 +52,7 @@ func (p *parkedStream) Serve(x *serve.Exchange) {
 		refuseToken(x, ended, true)
 	case p.err != nil:
 		retryLater(x, 503, p.err.Error())
-	case p.s.restoring.Load():
+	case p.s.store.Restoring():
 		retryLater(x, 503, restoringReason)
 	default:
 		p.s.openStream(x, p.grant, p.req)

@@ -139,7 +139,7 @@ func (s *Surface) runMirror(m *claimMirror, asked chan<- struct{}) {
 	close(asked)
 	tick := time.NewTicker(s.watchTick())
 	defer tick.Stop()
-	for !s.shut.Load() {
+	for !s.store.IsShut() {
 		select {
 		case <-m.stop:
 			return

@@ -11,6 +11,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
+const (
+	// reasonReset ends streams and sockets before the history is read back.
+	reasonReset     = "history-reset"
+	restoringReason = "the relay is reading its history back"
+)
+
 // AppendGap implements fanout.Owner (R322).
 func (k *socket) AppendGap(dst []byte, sub *fanout.Sub, session string, at stream.Sequence) []byte {
 	return wsframe.AppendText(dst, aep.AppendReplayExhausted(nil, idRawOf(sub), session, at.Epoch, at.Seq))
@@ -130,4 +136,20 @@ func (k *socket) OnClose() {
 	k.subs = nil
 	k.grant.Disconnect()
 	k.fleet.Open.Add(-1)
+}
+
+// endPeers ends the surface's streams and sockets on w's loop. Loop only.
+func endPeers(w *serve.Worker, onlyWithCursor bool, done func()) {
+	w.WalkPeers(func(h serve.StreamHandler) {
+		switch h := h.(type) {
+		case *socket:
+			if !onlyWithCursor || h.reader() != nil {
+				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, restoringReason))
+			}
+		case *eventStream:
+			if !onlyWithCursor || h.reader != nil {
+				h.endWith(reasonReset)
+			}
+		}
+	}, done)
 }

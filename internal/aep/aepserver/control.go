@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 // Error codes of a relay with history or in a cluster (R403, R404).
@@ -167,7 +168,7 @@ func (d *dispatch) audit(found claimants) {
 		d.reject(d.why)
 		return
 	}
-	if s.submitOne(submission{w: d.k.w, fleet: s.hub.StoredFleet(found.Fleet), from: d}, d.ev) != finished {
+	if s.store.submitOne(submission{w: d.k.w.storeWorker, fleet: s.hub.StoredFleet(found.Fleet), from: d, ahead: true}, d.ev) != finished {
 		d.wait()
 	}
 }
@@ -184,10 +185,10 @@ func (d *dispatch) probe(found claimants) {
 	}
 }
 
-// onStored implements submitter. It forwards the command, even if the sender has
+// OnStored implements submitter. It forwards the command, even if the sender has
 // disconnected meanwhile. After a wait, it checks the sender's token and the claim
 // again (R403).
-func (d *dispatch) onStored(_ *aep.Event, err error) {
+func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	k := d.k
 	if err != nil {
 		d.reject(commandRefusal{codeUnavailable, "cannot store the command's audit copy: " + err.Error()})
@@ -321,6 +322,6 @@ func (d *dispatch) conclude(why commandRefusal) {
 // log writes the command's line of the trail (R652).
 func (d *dispatch) log(fleet string, why commandRefusal, skipped int64) {
 	d.k.s.cfg.Log.Info("command", "grant", d.grant.Name, "fleet", fleet,
-		"type", clipForLog(d.Type), "id", clipForLog(d.ev.ID()), "session", clipForLog(d.Session),
+		"type", termsafe.ForLog(d.Type), "id", termsafe.ForLog(d.ev.ID()), "session", termsafe.ForLog(d.Session),
 		"outcome", cmp.Or(why.Code, "routed"), "client", d.client.String(), "lines_left_out", skipped)
 }

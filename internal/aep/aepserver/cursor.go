@@ -1,14 +1,11 @@
 package aepserver
 
 import (
-	"context"
 	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -44,21 +41,6 @@ func parseSince(text string, now time.Time) (t time.Time, ok bool) {
 	return t, err == nil
 }
 
-// cursorFramer implements stream.Framer for the forms that carry a cursor.
-type cursorFramer struct{ s *Surface }
-
-// AppendFrame implements stream.Framer.
-func (c cursorFramer) AppendFrame(dst []byte, e *stream.Entry, f stream.Form, base []byte) []byte {
-	at := c.s.store.cursorOf(e)
-	if f == entry.FormTrailer {
-		return entry.AppendCursor(dst, entry.WireSocket, at)
-	}
-	if !entry.IsStored(e) {
-		at = history.Cursor{}
-	}
-	return entry.AppendCursorEvent(dst, int(f%entry.Wires), entry.SocketText(base), at)
-}
-
 // getFate implements GET /cursor (R839).
 func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) || !g.Can(auth.Observe) && !permitted(x, g, auth.Publish) {
@@ -81,25 +63,4 @@ func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 			respond(x, 200, queryFields, []byte(`{"state":"`+fate+`"}`))
 		})
 	})
-}
-
-func (js journalStore) fate(fleet string, at history.Cursor, done func(history.Fate, error)) {
-	js.job(fleet, true, func(ctx context.Context, err error) {
-		var fate history.Fate
-		if err == nil {
-			fate, err = js.j.Fate(ctx, at)
-		}
-		done(fate, err)
-	})
-}
-
-func (m memoryStore) fate(_ string, at history.Cursor, done func(history.Fate, error)) {
-	switch {
-	case !m.knows(at):
-		done(history.Lost, nil)
-	case stream.Pos(at.Batch) < m.s.cfg.Events.Oldest():
-		done(history.Expired, nil)
-	default:
-		done(history.Held, nil)
-	}
 }

@@ -122,7 +122,7 @@ func (r *rig) turnWindow() {
 
 // restart returns a new node in place of r.
 func (r *rig) restart(t *testing.T, log history.Log) *rig {
-	_ = r.surface.store.(journalStore).j.Close(t.Context())
+	_ = r.journal.Close(t.Context())
 	return newHistoryRig(t, history.Config{Log: log})
 }
 
@@ -197,7 +197,7 @@ func TestCursorIsNeverRefused(t *testing.T) {
 func TestSinceGoesByTheTimeOfStoring(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		r.store("blue", "a0")
-		r.surface.MarkTime()
+		r.surface.store.MarkTime()
 		time.Sleep(time.Hour)
 		between := time.Now().UTC().Format(time.RFC3339)
 		east := time.Now().In(time.FixedZone("", 2*60*60)).Format(time.RFC3339)
@@ -309,7 +309,7 @@ func TestStalledReadersShareABoundOnPages(t *testing.T) {
 			w.send("GET /stream?access_token=t-blue&cursor=start HTTP/1.0\r\nHost: x\r\n\r\n")
 		}
 		r.settle()
-		if held := r.surface.pageBytes.Load(); held < pagesBytes || held > pagesBytes+2*maxPageBytes+readers*2*minPageBytes {
+		if held := r.surface.Counters().PageBytes; held < storePagesBytes || held > storePagesBytes+2*storeMaxPageBytes+readers*2*storeMinPageBytes {
 			t.Errorf("the pages have %d bytes", held)
 		}
 		late := r.cursorStream("blue", "cursor=start")
@@ -319,8 +319,8 @@ func TestStalledReadersShareABoundOnPages(t *testing.T) {
 		if got := strings.Count(string(late.Received()), "data: "); got != len(events) {
 			t.Errorf("a reader with small pages got %d events", got)
 		}
-		if r.finish(); r.surface.pageBytes.Load() != 0 {
-			t.Errorf("%d bytes were not given back", r.surface.pageBytes.Load())
+		if r.finish(); r.surface.Counters().PageBytes != 0 {
+			t.Errorf("%d bytes were not given back", r.surface.Counters().PageBytes)
 		}
 	})
 }

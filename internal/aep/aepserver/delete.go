@@ -6,13 +6,12 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 // maxDeletedNameBytes is the longest session that an event can have (R109).
@@ -28,8 +27,35 @@ type deletion struct {
 
 // deleteSession implements DELETE /sessions (R808, R820 to R822). Loop only.
 func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
-	if d := s.parseDeletion(x, g); d != nil {
-		s.store.deleteSession(x, g, d)
+	switch d := s.parseDeletion(x, g); {
+	case d == nil:
+	case s.store.durable():
+		s.deleteDurably(x, d)
+	default:
+		s.runInLane(x, g, func(ln *lane) (body []byte, err error) {
+			s.inTurn(ln, func() {
+				err = s.store.delete(d.fleet, d.session, func(erasure string, _ error) { body = d.finish(erasure) })
+			})
+			return body, err
+		})
+	}
+}
+
+func (s *Surface) deleteDurably(x *serve.Exchange, d *deletion) {
+	x.Keep()
+	w := s.worker(x.Worker())
+	err := s.store.delete(d.fleet, d.session, func(erasure string, err error) {
+		w.onLoop(func() {
+			if err != nil {
+				d.log.Warn("session deletion not confirmed", "error", err)
+				unavailable(x, err.Error())
+				return
+			}
+			respond(x, 200, queryFields, d.finish(erasure))
+		})
+	})
+	if err != nil {
+		unavailable(x, err.Error())
 	}
 }
 
@@ -52,7 +78,7 @@ func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
 	default:
 		return &deletion{
 			fleet: f, session: name, members: s.whereHeld(g, f, name),
-			log: s.cfg.Log.With("grant", g.Name, "fleet", f.Name, "session", clipForLog(name), "client", x.ClientAddr().String()),
+			log: s.cfg.Log.With("grant", g.Name, "fleet", f.Name, "session", termsafe.ForLog(name), "client", x.ClientAddr().String()),
 		}
 	}
 	return nil
@@ -87,43 +113,6 @@ func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string) string {
 		}
 	}
 	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.Name, f.Knows(name), strings.Join(others, ","))
-}
-
-func (m memoryStore) deleteSession(x *serve.Exchange, g *auth.Grant, d *deletion) {
-	m.s.runQuery(x, g, func(*lane) []byte {
-		m.s.hub.DropSession(d.fleet, d.session)
-		return d.finish(`"history":"none"`)
-	})
-}
-
-// deleteSession appends a marker, even for a session that memory no longer holds.
-// Every relay drops the session when it reads the marker.
-func (js journalStore) deleteSession(x *serve.Exchange, _ *auth.Grant, d *deletion) {
-	x.Keep()
-	w := js.s.worker(x.Worker())
-	answer := func(err error) {
-		if err != nil {
-			d.log.Warn("session deletion not confirmed", "error", err)
-			unavailable(x, err.Error())
-			return
-		}
-		respond(x, 200, queryFields, d.finish(erasure(js.j.State(), w.Loop().Now())))
-	}
-	marker := []history.Record{{Kind: history.KindDelete, Fleet: d.fleet.Name, Session: d.session}}
-	if err := js.j.Submit(marker, func(err error) { w.onLoop(func() { answer(err) }) }); err != nil {
-		unavailable(x, err.Error())
-	}
-}
-
-// erasure returns the JSON members that say when deleted events leave the disk.
-func erasure(log history.State, now time.Time) string {
-	switch {
-	case !log.CarriesTransient: // only a cluster's stream does
-		return `"history":"file"`
-	case log.MaxAge == 0:
-		return `"history":"cluster"`
-	}
-	return fmt.Sprintf(`"history":"cluster","expires":%q`, now.Add(log.MaxAge).UTC().Format(time.RFC3339))
 }
 
 // finish logs the deletion and returns the body of the response.

@@ -12,12 +12,12 @@ import (
 // ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
-func (s *Surface) ingest(f *hub.Fleet, e *stream.Entry) bool {
+func (s *eventStore) ingest(f *hub.Fleet, e *stream.Entry) bool {
 	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)))
 }
 
 // ingestKeyed is ingest for a caller that has the event's dedupeKey.
-func (s *Surface) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
+func (s *eventStore) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
@@ -30,10 +30,10 @@ func (s *Surface) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bo
 // loop that follows it: ingest waits for loops, never the reverse. Half the
 // window is kept for members that are catching up. Concurrent ingests count
 // too. An event of any size fits once all loops have read everything.
-func (s *Surface) reserve(size int64) bool {
+func (s *eventStore) reserve(size int64) bool {
 	ahead := s.reserved.Add(size)
-	entries, bytes := s.cfg.Events.Capacity()
-	next, total := s.cfg.Events.Next(), s.cfg.Events.TotalBytes()
+	entries, bytes := s.hub.Events.Capacity()
+	next, total := s.hub.Events.Next(), s.hub.Events.TotalBytes()
 	fits := func(at stream.Pos, passed int64) bool {
 		return int64(next-at) < int64(entries/2) && total-passed+ahead <= max(bytes/2, size)
 	}
@@ -62,7 +62,7 @@ func (s *Surface) reserve(size int64) bool {
 }
 
 // hasRoom reports whether the log would take a small event now. Any goroutine.
-func (s *Surface) hasRoom() bool {
+func (s *eventStore) hasRoom() bool {
 	if !s.reserve(entry.OverheadBytes) {
 		return false
 	}
@@ -72,13 +72,13 @@ func (s *Surface) hasRoom() bool {
 
 // ring wakes the loops that may have a match for the new events. Any goroutine,
 // after ingest.
-func (s *Surface) ring() { s.waker.Ring() }
+func (s *eventStore) ring() { s.waker.Ring() }
 
 // roomRetry is how often a loop polls for room in the log.
 const roomRetry = 50 * time.Millisecond
 
 // whenRoom calls f on w's loop once the log has room. Loop only.
-func (s *Surface) whenRoom(w *worker, f func()) {
+func (s *eventStore) whenRoom(w *storeWorker, f func()) {
 	if len(w.room) == 0 {
 		w.waits.Store(true)
 		s.waiting.Add(1)
@@ -90,7 +90,7 @@ func (s *Surface) whenRoom(w *worker, f func()) {
 }
 
 // onProgress is called by a loop whose cursor has moved.
-func (s *Surface) onProgress() {
+func (s *eventStore) onProgress() {
 	select {
 	case s.progress <- struct{}{}:
 	default:
@@ -109,7 +109,7 @@ func (s *Surface) onProgress() {
 
 // resumeWaiting resumes the publishers that wait for room, and schedules a
 // retry if any remain. Loop only.
-func (s *Surface) resumeWaiting(w *worker) {
+func (s *eventStore) resumeWaiting(w *storeWorker) {
 	if len(w.room) == 0 {
 		return
 	}
@@ -129,7 +129,7 @@ func (s *Surface) resumeWaiting(w *worker) {
 
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history
 // it may be a second early, because reading the clock would slow ingest.
-func (s *Surface) storedAt(e *stream.Entry) int64 {
+func (s *eventStore) storedAt(e *stream.Entry) int64 {
 	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
 	}
@@ -137,4 +137,17 @@ func (s *Surface) storedAt(e *stream.Entry) int64 {
 		return millis
 	}
 	return time.Now().UnixMilli()
+}
+
+// appendRows appends entries of an entry.Row while the window has room, and returns the others.
+func (s *eventStore) appendRows(list []*stream.Entry) []*stream.Entry {
+	s.applied.mu.Lock()
+	defer s.applied.mu.Unlock()
+	for ; len(list) > 0 && s.reserve(int64(list[0].SizeBytes)); list = list[1:] {
+		e := list[0]
+		e.Event.(entry.Row).Follow(s.applied.place)
+		s.hub.Events.Append(e)
+		s.reserved.Add(-int64(e.SizeBytes))
+	}
+	return list
 }

@@ -1,6 +1,9 @@
 package aepserver
 
 import (
+	"fmt"
+	"time"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -9,15 +12,18 @@ import (
 // journalStore is the store of a relay with a history. The journal appends
 // events to the durable log, and its sink ingests them from there (R803).
 type journalStore struct {
-	s *Surface
+	s *eventStore
 	j *history.Journal
 }
 
-// UseJournal sends all events through j, which must apply them to Sink. Call it
-// before serving.
-func (s *Surface) UseJournal(j *history.Journal) { s.store = journalStore{s, j} }
+// useJournal sends all events through j, and returns the sink with which to start it.
+// Call it after attach and before serving.
+func (s *eventStore) useJournal(j *history.Journal) history.Sink {
+	s.backend = journalStore{s, j}
+	return &sink{s: s, j: j}
+}
 
-func (js journalStore) hasRoom(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }
+func (js journalStore) accepts(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }
 func (journalStore) durable() bool                { return true }
 
 func (js journalStore) catchUp(done func(error)) {
@@ -31,13 +37,13 @@ func (js journalStore) catchUp(done func(error)) {
 func (js journalStore) submit(sub submission) progress {
 	w, f, from, first, count := sub.w, sub.fleet, sub.from, sub.events[0], len(sub.events)
 	var opened []string
-	if js.s.cfg.Auth.Enabled() {
+	if js.s.hub.Auth.Enabled() {
 		opened = f.BeginSessions(sub.events)
 	}
 	add := js.j.Submit
 	if sub.pipelined {
 		add = js.j.Enqueue
-	} else if _, ok := from.(*dispatch); ok {
+	} else if sub.ahead {
 		add = js.j.SubmitAhead // R868
 	}
 	records, receipt := recordsOf(f.Name, sub.events), sub.receipt
@@ -51,12 +57,12 @@ func (js journalStore) submit(sub submission) progress {
 			if err == nil {
 				js.s.ingested.Add(int64(count))
 			}
-			from.onStored(first, err)
+			from.OnStored(first, err)
 		})
 	})
 	if err != nil {
 		f.EndOpening(opened)
-		from.onStored(first, err)
+		from.OnStored(first, err)
 		return finished
 	}
 	if sub.pipelined {
@@ -78,7 +84,7 @@ func recordsOf(fleet string, events []*aep.Event) []history.Record {
 
 // flushSoon flushes j after the loop's current reads, so that a burst forms one
 // batch even if it takes several reads.
-func (w *worker) flushSoon(j *history.Journal) {
+func (w *storeWorker) flushSoon(j *history.Journal) {
 	if w.flushDue {
 		return
 	}
@@ -87,4 +93,22 @@ func (w *worker) flushSoon(j *history.Journal) {
 		w.flushDue = false
 		j.Flush()
 	})
+}
+
+// delete appends a marker, even for a session that memory no longer holds. Every relay
+// drops the session when it reads the marker.
+func (js journalStore) delete(f *hub.Fleet, session string, done func(string, error)) error {
+	marker := []history.Record{{Kind: history.KindDelete, Fleet: f.Name, Session: session}}
+	return js.j.Submit(marker, func(err error) { done(erasure(js.j.State(), time.Now()), err) })
+}
+
+// erasure returns the JSON members that say when deleted events leave the disk.
+func erasure(log history.State, now time.Time) string {
+	switch {
+	case !log.CarriesTransient: // only a cluster's stream does
+		return `"history":"file"`
+	case log.MaxAge == 0:
+		return `"history":"cluster"`
+	}
+	return fmt.Sprintf(`"history":"cluster","expires":%q`, now.Add(log.MaxAge).UTC().Format(time.RFC3339))
 }

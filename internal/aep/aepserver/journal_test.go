@@ -15,6 +15,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
+// The store's limits.
+const (
+	storeMaxPageBytes, storeMinPageBytes, storePagesBytes = 1 << 20, 16 << 10, 64 << 20
+	storeIndexSampling                                    = 256
+	storeRoomRetry                                        = 50 * time.Millisecond
+)
+
 // withHistory runs a test on a node with an empty log, in simulated time.
 func withHistory(t *testing.T, test func(*testing.T, *rig, *historytest.Memory)) {
 	t.Helper()
@@ -30,8 +37,8 @@ func newHistoryRig(t *testing.T, cfg history.Config) *rig {
 	r := newRightsRig(t)
 	cfg.Logger = r.surface.cfg.Log
 	j := history.New(cfg)
-	r.surface.UseJournal(j)
-	if err := j.Start(t.Context(), r.surface.Sink()); err != nil {
+	r.journal = j
+	if err := j.Start(t.Context(), r.surface.UseJournal(j)); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = j.Close(t.Context()) })
@@ -39,12 +46,12 @@ func newHistoryRig(t *testing.T, cfg history.Config) *rig {
 }
 
 // settle lets the journal and the loop take turns for a simulated second.
-func (r *rig) settle() { r.alternate(func() { r.pass(roomRetry) }) }
+func (r *rig) settle() { r.alternate(func() { r.pass(storeRoomRetry) }) }
 
 // alternate runs the journal for a second of the bubble's clock, and loop between its steps.
 func (r *rig) alternate(loop func()) {
 	for range 20 {
-		time.Sleep(roomRetry)
+		time.Sleep(storeRoomRetry)
 		synctest.Wait()
 		loop()
 	}
@@ -127,7 +134,7 @@ func TestAnOutageRefusesRequestsAndHoldsSockets(t *testing.T) {
 			time.Sleep(13 * time.Second)
 			post.wantSoon("HTTP/1.1 503", "Retry-After: 1")
 			w.wantSilence()
-			if n := r.surface.store.(journalStore).j.Stats().WaitingBytes; n > 3*maxUnstoredBytes/2 {
+			if n := r.journal.Stats().WaitingBytes; n > 3*maxUnstoredBytes/2 {
 				t.Errorf("one socket has %d bytes in the journal", n)
 			}
 			release()
@@ -205,7 +212,7 @@ func TestConsumersResumeOnAnotherNode(t *testing.T) {
 				node.startStream("blue", "from="+url.QueryEscape(from), ""),
 				node.startStream("blue", "live=0&from="+url.QueryEscape(from), ""),
 				node.startStream("blue", "", "Last-Event-ID: s:0:2\r\n"))
-			wantInOrder(t, node.answerToGet("blue", "/events"), r.surface.store.(journalStore).j.State().Boot)
+			wantInOrder(t, node.answerToGet("blue", "/events"), r.journal.State().Boot)
 		}
 		finite := behind.dial()
 		finite.send("GET /stream?live=0&from=all&access_token=t-red HTTP/1.1\r\nHost: x\r\n\r\n")

@@ -2,7 +2,6 @@ package aepserver
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -91,54 +90,23 @@ func (s *Surface) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) err
 			p.add(entry.EventOf(e), s.store.cursorOf(e))
 		}
 	})
-	js, ok := s.store.(journalStore)
-	if !ok || s.shut.Load() {
-		return nil
-	}
 	high := p.upTo.Batch
 	if !p.resume.isFirst() && sameLog {
 		high = p.resume.at.Batch
 	}
-	if high > head.Batch { // the previous page came from another node
-		if err := js.inJobs(p.grant.Fleet, true, func(context.Context) (bool, error) { return false, nil }); err != nil {
-			return err
-		}
-		high = min(high, js.head().Batch)
-	}
-	return js.lookUp(p, f, name, high)
-}
-
-// lookUp reads a session's batches from high downwards. It stops once the page is
-// full and reaches down to an event that is above all that was stored before it.
-func (js journalStore) lookUp(p *eventPage, f *hub.Fleet, name string, high uint64) error {
-	x, ordered := f.Summaries.ExtentOf(name)
-	low := x.First
-	if x.Forgotten >= max(js.j.First(), 1) {
-		low, ordered = 0, ordered && !js.j.Lists(name, x.Forgotten)
-	} else if !ordered {
-		return nil
-	}
-	var scanner aep.Scanner
-	var above stream.Sequence // the unread events are below it, unless aboveBatch is 0
-	var aboveBatch uint64
-	visit := func(r *history.Record) {
-		ev, err := entry.ParseRecord(&scanner, r)
-		if err != nil || !p.filter.Match(ev) {
-			return
-		}
-		p.add(ev, r.After)
-		if at := summary.PositionOf(ev); ordered && x.InOrder(r.After.Batch) && (aboveBatch == 0 || at.Less(above)) {
-			above, aboveBatch = at, r.After.Batch
-		}
-	}
-	lookup := js.j.NewLookup(f.Name, name, low, high)
-	return js.inJobs(p.grant.Fleet, false, func(ctx context.Context) (bool, error) {
-		more, err := lookup.Step(ctx, visit)
-		if more && p.more && aboveBatch != 0 && !p.events[len(p.events)-1].Less(above) {
-			more, p.restBatch = false, max(p.restBatch, aboveBatch)
-		}
-		return more, err
+	rest, err := s.store.readBack(readBack{
+		turn: p.grant.Fleet, fleet: f, session: name, high: high,
+		visit: func(ev *aep.Event, after history.Cursor) bool {
+			if !p.filter.Match(ev) {
+				return false
+			}
+			p.add(ev, after)
+			return true
+		},
+		enough: func(below stream.Sequence) bool { return p.more && !p.events[len(p.events)-1].Less(below) },
 	})
+	p.restBatch = max(p.restBatch, rest)
+	return err
 }
 
 // eventKey orders the events of a session. Events with equal keys are duplicates.

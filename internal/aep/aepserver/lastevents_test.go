@@ -44,7 +44,7 @@ func withPaging(t *testing.T, test func(*testing.T, pagingRig)) {
 
 func (r pagingRig) submit(records ...history.Record) {
 	done := make(chan error, 1)
-	if err := r.surface.store.(journalStore).j.Submit(records, func(err error) { done <- err }); err != nil || <-done != nil {
+	if err := r.journal.Submit(records, func(err error) { done <- err }); err != nil || <-done != nil {
 		r.t.Fatal("not stored", err)
 	}
 }
@@ -165,10 +165,10 @@ func TestLastEventsReadOnlyTheirBatches(t *testing.T) {
 // Covers R845.
 func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
 	withPaging(t, func(t *testing.T, r pagingRig) {
-		for seq := range indexSampling {
+		for seq := range storeIndexSampling {
 			r.store(typed(seq, "progress.status", ""))
 		}
-		budget, index := r.surface.hub.Summaries, r.surface.store.(journalStore).j.IndexBytes()
+		budget, index := r.surface.hub.Summaries, r.journal.IndexBytes()
 		if got, want := budget.Limit()+index, int64(1<<30)/16; index == 0 || got != want {
 			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
 		}
@@ -224,7 +224,7 @@ func TestPagesWithoutHistory(t *testing.T) {
 		r.get(target+"&page="+p.Next, want, `"more":false`, p.Cursor)
 		r.get(target+"&page=x", " 400 ", "page must be")
 	}
-	r.surface.MarkTime()
+	r.surface.store.MarkTime()
 	r.post(startOf("a", "new"))
 	r.get("/sessions?since=2999-01-01T00:00:00Z&limit=1", `"session":"new"`, `"more":false`)
 	r.get("/sessions?since=1999-01-01T00:00:00+00:00", `"session":"old"`) // R1554

@@ -15,15 +15,22 @@ import (
 // clockEvents is how many events are ingested between two readings of the clock.
 const clockEvents = 16
 
+// errInternal says that a panic has stopped a submission or a query.
 var errInternal = errors.New("internal error")
 
 // memoryStore is the store of a relay without a history. It ingests events on
 // their submitter's loop, normally before submit returns.
-type memoryStore struct{ s *Surface }
+type memoryStore struct{ s *eventStore }
 
-func (memoryStore) hasRoom(*hub.Fleet) bool  { return true } // submit waits for the log
+func (memoryStore) accepts(*hub.Fleet) bool  { return true } // submit waits for the log
 func (memoryStore) durable() bool            { return false }
 func (memoryStore) catchUp(done func(error)) { done(nil) }
+
+func (m memoryStore) delete(f *hub.Fleet, session string, done func(string, error)) error {
+	m.s.hub.DropSession(f, session)
+	done(`"history":"none"`, nil)
+	return nil
+}
 
 // submit ingests what fits now and the rest later, even if the publisher
 // disconnects meanwhile (R71, R79).
@@ -38,7 +45,7 @@ func (m memoryStore) submit(sub submission) progress {
 		m.s.ring()
 	}
 	if err != nil || n == len(sub.events) {
-		sub.from.onStored(sub.events[0], err)
+		sub.from.OnStored(sub.events[0], err)
 		return finished
 	}
 	clear(sub.events[:n])

@@ -56,27 +56,23 @@ func reasonOf(c fanout.Cut) string {
 // Counters are what the surface has counted since it was made.
 type Counters struct {
 	hub.Counters
-	EventsIn   int64
-	Cuts       map[string]int64 // has an entry for every reason
-	Claims     int64            // gauge
-	Watches    int64            // gauge
-	Snapshots  int64            // sent to watches
-	CursorGaps int64            // notices sent to readers with a cursor
-	PagesRead  int64            // from the history, for them
-	Exported   ExportCounts
+	storeCounters
+	Cuts      map[string]int64 // has an entry for every reason
+	Claims    int64            // gauge
+	Watches   int64            // gauge
+	Snapshots int64            // sent to watches
+	Exported  ExportCounts
 }
 
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		Counters:   s.hub.Counters(),
-		EventsIn:   s.ingested.Load(),
-		Cuts:       make(map[string]int64, len(cutReasons)),
-		Watches:    s.watches.count.Load(),
-		Snapshots:  s.watches.snapshots.Load(),
-		CursorGaps: s.cursorGaps.Load(),
-		PagesRead:  s.pagesRead.Load(),
-		Exported:   s.exports.totals(),
+		Counters:      s.hub.Counters(),
+		storeCounters: s.store.Counters(),
+		Cuts:          make(map[string]int64, len(cutReasons)),
+		Watches:       s.watches.count.Load(),
+		Snapshots:     s.watches.snapshots.Load(),
+		Exported:      s.exports.totals(),
 	}
 	for _, f := range s.hub.All() {
 		c.Claims += f.Claims.Len()
@@ -110,4 +106,4 @@ func (s *Surface) DroppedBytes() int64 { return s.dropped.Load() }
 
 // Ready reports whether ingest would succeed now: the log has room. Any
 // goroutine.
-func (s *Surface) Ready() bool { return s.hasRoom() }
+func (s *Surface) Ready() bool { return s.store.hasRoom() }

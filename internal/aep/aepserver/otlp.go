@@ -136,7 +136,7 @@ func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *export
 		return s.exportTooLarge()
 	case e.signal == otlp.Metrics:
 		return nil
-	case s.restoring.Load():
+	case s.store.Restoring():
 		return unavailableExport(restoringReason)
 	}
 	var err error

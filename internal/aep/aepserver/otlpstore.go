@@ -37,7 +37,7 @@ func (e *export) prepare() (events []*aep.Event, r *exportRefusal) {
 	if err := <-caughtUp; err != nil {
 		return nil, unavailableExport(err.Error())
 	}
-	if e.s.restoring.Load() {
+	if e.s.store.Restoring() {
 		return nil, unavailableExport(restoringReason)
 	}
 	e.compute(func() {
@@ -146,20 +146,20 @@ func (e *export) submit(events []*aep.Event, r *exportRefusal) {
 		e.finish(r)
 	case len(events) == 0:
 		e.finish(nil)
-	case e.s.shut.Load():
+	case e.s.store.IsShut():
 		e.finish(unavailableExport("shutting down"))
 	default:
 		e.grant.Count(auth.Published, len(events))
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
-		e.s.store.submit(submission{w: e.w, fleet: e.fleet, events: events, from: e, pipelined: true})
+		e.s.store.submit(submission{w: e.w.storeWorker, fleet: e.fleet, events: events, from: e, pipelined: true})
 	}
 }
 
-// onStored implements submitter.
-func (e *export) onStored(ev *aep.Event, err error) {
+// OnStored implements submitter.
+func (e *export) OnStored(ev *aep.Event, err error) {
 	switch status := 503; {
-	case err == nil && e.s.shut.Load() && !e.s.store.durable():
+	case err == nil && e.s.store.IsShut() && !e.s.store.durable():
 		e.finish(unavailableExport("shutting down")) // streams may have missed the events
 	case err == nil:
 		e.finish(nil)

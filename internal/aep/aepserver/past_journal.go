@@ -24,6 +24,9 @@ const (
 	pagesBytes   = 64 << 20
 )
 
+// catchUpRetry is how long a reader waits after the history did not answer.
+const catchUpRetry = time.Second
+
 // pageBuffer holds a typical page of an unfiltered reader.
 type pageBuffer [256 << 10]byte
 
@@ -43,7 +46,7 @@ func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return entry.Plac
 
 // locate searches the live window, whose entries are in the order of their places.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
-	w, log := js.s.window.Load(), js.s.cfg.Events
+	w, log := js.s.window.Load(), js.s.hub.Events
 	if at.Kind != history.AtRecord && at.Kind != history.AtStart || at.Before(w.floor) {
 		return 0
 	}
@@ -151,9 +154,9 @@ func (p *journalPast) take(r *cursorReader, page *logPage, failed bool) {
 	}
 }
 
-func (s *Surface) logUnread(err error) {
+func (s *eventStore) logUnread(err error) {
 	if skipped, ok := s.lines.Allow(time.Now()); ok && !s.shut.Load() {
-		s.cfg.Log.Warn("cannot read the history for a consumer; trying again", "error", err, "lines_left_out", skipped)
+		s.hub.Log.Warn("cannot read the history for a consumer; trying again", "error", err, "lines_left_out", skipped)
 	}
 }
 
@@ -228,4 +231,14 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 func (p *logPage) Gap(why history.Gap, next history.Cursor) {
 	p.add(p.r.gap(p.bytes, why, next))
 	p.told = next
+}
+
+func (js journalStore) fate(fleet string, at history.Cursor, done func(history.Fate, error)) {
+	js.job(fleet, true, func(ctx context.Context, err error) {
+		var fate history.Fate
+		if err == nil {
+			fate, err = js.j.Fate(ctx, at)
+		}
+		done(fate, err)
+	})
 }

@@ -2,10 +2,6 @@ package aepserver
 
 import (
 	"slices"
-	"sort"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/session"
@@ -18,19 +14,19 @@ import (
 // cursorAt returns the place after a position of this run. Its time is the run's
 // start, from which a relay with a history would go on.
 func (m memoryStore) cursorAt(p stream.Pos) history.Cursor {
-	return history.Cursor{Kind: history.InMemory, Batch: uint64(p), Time: m.s.cfg.Started.UnixMilli(), Log: m.s.boot.Load().hash}
+	return history.Cursor{Kind: history.InMemory, Batch: uint64(p), Time: m.s.hub.Started.UnixMilli(), Log: m.s.boot.Load().hash}
 }
 
-func (m memoryStore) head() history.Cursor                    { return m.cursorAt(m.s.cfg.Events.Next() - 1) }
+func (m memoryStore) head() history.Cursor                    { return m.cursorAt(m.s.hub.Events.Next() - 1) }
 func (m memoryStore) cursorOf(e *stream.Entry) history.Cursor { return m.cursorAt(e.Pos()) }
 
 // knows reports whether at is a place in this run.
 func (m memoryStore) knows(at history.Cursor) bool {
-	return at == m.cursorAt(stream.Pos(at.Batch)) && stream.Pos(at.Batch) < m.s.cfg.Events.Next()
+	return at == m.cursorAt(stream.Pos(at.Batch)) && stream.Pos(at.Batch) < m.s.hub.Events.Next()
 }
 
 func (m memoryStore) locate(at history.Cursor, _ bool) stream.Pos {
-	if next := stream.Pos(at.Batch + 1); m.knows(at) && next >= m.s.cfg.Events.Oldest() {
+	if next := stream.Pos(at.Batch + 1); m.knows(at) && next >= m.s.hub.Events.Oldest() {
 		return next
 	}
 	return 0
@@ -50,7 +46,7 @@ type memoryPast struct {
 func (m memoryStore) past(*cursorReader) past { return &memoryPast{m: m} }
 
 func (p *memoryPast) more(r *cursorReader) {
-	log := r.s.cfg.Events
+	log := r.s.hub.Events
 	switch {
 	case r.at.Kind == history.AtTime:
 		p.quiet = r.at == history.Oldest
@@ -115,51 +111,13 @@ func (p *memoryPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 	return step, false
 }
 
-// maxTimes bounds the table of times: 18 hours in which every second has events.
-const maxTimes = 1 << 16
-
-// times maps times to positions of the live log, to the second. When it is full,
-// its older half becomes coarser. Any goroutine.
-type times struct {
-	now atomic.Int64 // Unix milliseconds at the last MarkTime, or 0
-
-	mu sync.Mutex
-	// Guarded by mu.
-	marks []timeMark
-	next  stream.Pos // the log's, at the last mark; 0 before it
-}
-
-// timeMark says that the events from first to the next mark were there by a time.
-type timeMark struct {
-	millis int64
-	first  stream.Pos
-}
-
-// MarkTime lets readers without a history find this moment. Call it every second.
-func (s *Surface) MarkTime() {
-	t := &s.times
-	t.now.Store(time.Now().UnixMilli())
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	next := s.cfg.Events.Next()
-	if next == max(t.next, 1) {
-		return
+func (m memoryStore) fate(_ string, at history.Cursor, done func(history.Fate, error)) {
+	switch {
+	case !m.knows(at):
+		done(history.Lost, nil)
+	case stream.Pos(at.Batch) < m.s.hub.Events.Oldest():
+		done(history.Expired, nil)
+	default:
+		done(history.Held, nil)
 	}
-	if len(t.marks) == maxTimes {
-		for i := range maxTimes / 4 {
-			t.marks[i] = timeMark{t.marks[2*i+1].millis, t.marks[2*i].first}
-		}
-		t.marks = slices.Delete(t.marks, maxTimes/4, maxTimes/2)
-	}
-	t.marks, t.next = append(t.marks, timeMark{time.Now().UnixMilli(), max(t.next, 1)}), next
-}
-
-// at returns a position from which the log has all that was stored since a time.
-func (t *times) at(millis int64) stream.Pos {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].millis >= millis }); i < len(t.marks) {
-		return t.marks[i].first
-	}
-	return max(t.next, 1)
 }

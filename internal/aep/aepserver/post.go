@@ -293,17 +293,17 @@ func (b *body) End(x *serve.Exchange) {
 	case err != nil: // while the body arrived
 		b.s.logPost(x, b.grant, b.sender(), err.Error())
 		refuseToken(x, err, true)
-	case b.s.restoring.Load(): // the owners of sessions are not known
+	case b.s.store.Restoring(): // the owners of sessions are not known
 		unavailable(x, restoringReason)
 	case b.verdict(x) || b.denied(x):
-	case b.s.shut.Load():
+	case b.s.store.IsShut():
 		unavailable(x, "shutting down")
 	case len(b.events) == 0:
 		respond(x, 202, nil, nil)
 	default:
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
-		b.s.store.submit(submission{w: b.w, fleet: b.fleet, events: b.events, from: b, receipt: &b.receipt})
+		b.s.store.submit(submission{w: b.w.storeWorker, fleet: b.fleet, events: b.events, from: b, receipt: &b.receipt})
 	}
 }
 
@@ -361,10 +361,10 @@ func (b *body) jsonLine(f fault) int {
 	return -1
 }
 
-// onStored implements submitter: it answers the request (R78, R803, R807).
-func (b *body) onStored(ev *aep.Event, err error) {
+// OnStored implements submitter: it answers the request (R78, R803, R807).
+func (b *body) OnStored(ev *aep.Event, err error) {
 	switch x := b.x; {
-	case err == nil && b.s.shut.Load() && !b.s.store.durable():
+	case err == nil && b.s.store.IsShut() && !b.s.store.durable():
 		// Streams may have missed the events, and no later replay has them.
 		unavailable(x, "shutting down")
 	case err == nil:

@@ -38,7 +38,7 @@ func (k *socket) onEvent(msg []byte) {
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
 		k.wait(forStored, msg)
 		return
-	case !isCommand && !k.s.store.hasRoom(k.fleet):
+	case !isCommand && !k.s.store.accepts(k.fleet):
 		k.wait(forRoom, msg)
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
@@ -106,7 +106,7 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	k.unstoredBytes += unstoredSize(ev)
-	if k.s.submitOne(submission{w: k.w, fleet: k.fleet, from: k, pipelined: true}, ev) == blocked {
+	if k.s.store.submitOne(submission{w: k.w.storeWorker, fleet: k.fleet, from: k, pipelined: true}, ev) == blocked {
 		k.wait(forStored, nil)
 	}
 }
@@ -114,9 +114,9 @@ func (k *socket) submit(ev *aep.Event) {
 // unstoredSize is what ev adds to socket.unstoredBytes.
 func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }
 
-// onStored implements submitter. After a failure it closes the socket, so that no
+// OnStored implements submitter. After a failure it closes the socket, so that no
 // pong can acknowledge the event.
-func (k *socket) onStored(ev *aep.Event, err error) {
+func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)
 	switch {
 	case err == nil:
@@ -127,7 +127,7 @@ func (k *socket) onStored(ev *aep.Event, err error) {
 	case errors.Is(err, history.ErrFull): // since onEvent looked
 		k.wait(forRoom, nil)
 		k.whenStoreHasRoom(func() {
-			k.wait(forStored, nil) // onStored ends or replaces this wait
+			k.wait(forStored, nil) // OnStored ends or replaces this wait
 			k.submit(ev)
 		})
 	case errors.Is(err, errInternal):

@@ -2,10 +2,8 @@ package aepserver
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"sync"
@@ -31,7 +29,6 @@ const (
 	maxUnsentBytes  = 64 << 20 // of the responses of one lane
 	maxQueries      = 256      // running or waiting in one lane
 	entriesPerLock  = 128
-	readsPerJob     = 64 // of the history
 )
 
 var queryFields = []http1.Field{jsonType, corsField, {Name: "Cache-Control", Value: "no-store"}}
@@ -151,15 +148,6 @@ func (s *Surface) laneOf(g *auth.Grant) (*lane, error) {
 	return ln.(*lane), nil
 }
 
-// runQuery answers x with the body that build returns. It calls build off the
-// loop, through inTurn. Loop only.
-func (s *Surface) runQuery(x *serve.Exchange, g *auth.Grant, build func(*lane) []byte) {
-	s.runInLane(x, g, func(ln *lane) (body []byte, _ error) {
-		s.inTurn(ln, func() { body = build(ln) })
-		return body, nil
-	})
-}
-
 // inTurn calls read with the lane's mu held while no other query reads memory,
 // unless the relay is shutting down.
 func (s *Surface) inTurn(ln *lane, read func()) {
@@ -167,31 +155,9 @@ func (s *Surface) inTurn(ln *lane, read func()) {
 	defer ln.mu.Unlock()
 	s.queries.running.Lock()
 	defer s.queries.running.Unlock()
-	if !s.shut.Load() {
+	if !s.store.IsShut() {
 		read()
 	}
-}
-
-// inJobs calls step in jobs of the history, and waits until it returns false.
-func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Context) (more bool, err error)) (err error) {
-	for more := true; more && err == nil; barrier = false {
-		done := make(chan error, 1)
-		js.job(fleet, barrier, func(ctx context.Context, err error) {
-			defer func() {
-				if r := recover(); r != nil {
-					js.s.cfg.Log.Error("panic in a session query", "panic", r, "stack", string(debug.Stack()))
-					err = errInternal
-				}
-				done <- err
-			}()
-			for i := 0; i < readsPerJob && more && err == nil; i++ {
-				more, err = step(ctx)
-			}
-		})
-		err = <-done
-		more = more && !js.s.shut.Load()
-	}
-	return err
 }
 
 // runInLane answers x with the result of build, which it calls off the loop. An error
@@ -223,7 +189,7 @@ func (s *Surface) answerQuery(x *serve.Exchange, ln *lane, body []byte, err erro
 	ln.pending.Add(-1)
 	size := min(int64(len(body)), maxUnsentBytes) // one event may be larger
 	switch {
-	case s.shut.Load():
+	case s.store.IsShut():
 		unavailable(x, "shutting down")
 	case err != nil:
 		unavailable(x, "cannot read the history: "+err.Error())

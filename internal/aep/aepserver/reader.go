@@ -18,21 +18,21 @@ import (
 type cursorReader struct {
 	// Immutable after construction.
 	fanout.Cursor
-	s       *Surface
-	w       *worker
+	s       *eventStore
+	w       *storeWorker
 	peer    *serve.Peer
 	grant   *auth.Grant // as it was when it subscribed
 	filter  *aep.Filter // narrowed to the grant, as is ceiling
 	ceiling aep.Ceiling
 	wire    int
-	end     history.Cursor // of a finite replay; otherwise zero
+	end     history.Cursor // of a finite replay; otherwise zero. Set it before subscribing.
 
 	// Owned by the loop.
 	at      history.Cursor // while it reads the past: all up to here is in a step
 	checked bool           // at is known to be a place in this log
 	first   []byte         // a frame to send before all else
 	past    past           // nil unless it reads the past
-	held    int            // its part of Surface.pageBytes
+	held    int            // its part of the store's pageBytes
 
 	// Atomic.
 	closed atomic.Bool // its jobs need not run
@@ -49,11 +49,11 @@ type past interface {
 
 // newReader returns a reader for a subscription. from is zero if the client's
 // cursor is unreadable.
-func (s *Surface) newReader(p *serve.Peer, w *worker, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *cursorReader {
+func (s *eventStore) newReader(p *serve.Peer, w *storeWorker, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *cursorReader {
 	r := &cursorReader{s: s, w: w, peer: p, grant: g, filter: filter, ceiling: ceiling, wire: wire, at: from}
 	r.Archive, r.Framer = r, cursorFramer{s}
 	if from.Kind == 0 {
-		r.at = s.store.head()
+		r.at = s.head()
 		r.first = r.gap(nil, history.Unreadable, r.at)
 	} else if wire == entry.WireSocket {
 		r.first = entry.AppendCursor(nil, wire, from)
@@ -82,15 +82,15 @@ func (r *cursorReader) Next() fanout.Step {
 		}
 	}
 	if r.checked && r.end.Kind != 0 && r.at.Kind != history.AtTime && !r.at.Before(r.end) {
-		return fanout.Step{Live: r.s.cfg.Events.Next()} // beyond the replay's end
+		return fanout.Step{Live: r.s.hub.Events.Next()} // beyond the replay's end
 	}
-	if p := r.s.store.locate(r.at, r.checked); p != 0 {
+	if p := r.s.locate(r.at, r.checked); p != 0 {
 		r.past = nil
 		r.hold(0)
 		return fanout.Step{Live: p}
 	}
 	if r.past == nil {
-		r.past = r.s.store.past(r)
+		r.past = r.s.past(r)
 	}
 	r.past.more(r)
 	return fanout.Step{}
@@ -99,7 +99,8 @@ func (r *cursorReader) Next() fanout.Step {
 // Reopen implements fanout.Archive.
 func (r *cursorReader) Reopen(e *stream.Entry, owed bool) {
 	r.checked = true
-	if r.at = r.placeAt(e); owed && (entry.IsStored(e) || r.at.Kind == history.InMemory) {
+	r.at = r.placeAt(e)
+	if owed && (entry.IsStored(e) || r.at.Kind == history.InMemory) {
 		r.at = r.at.Back()
 	}
 }
@@ -109,7 +110,7 @@ func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
 	if e == nil {
 		return r.at
 	}
-	at := r.s.store.cursorOf(e)
+	at := r.s.cursorOf(e)
 	if entry.EventOf(e) == nil && at.Before(r.at) { // a row has the place of an earlier event
 		return r.at
 	}
@@ -142,4 +143,19 @@ func (r *cursorReader) close() {
 func (r *cursorReader) hold(bytes int) {
 	r.s.pageBytes.Add(int64(bytes - r.held))
 	r.held = bytes
+}
+
+// cursorFramer implements stream.Framer for the forms that carry a cursor.
+type cursorFramer struct{ s *eventStore }
+
+// AppendFrame implements stream.Framer.
+func (c cursorFramer) AppendFrame(dst []byte, e *stream.Entry, f stream.Form, base []byte) []byte {
+	at := c.s.cursorOf(e)
+	if f == entry.FormTrailer {
+		return entry.AppendCursor(dst, entry.WireSocket, at)
+	}
+	if !entry.IsStored(e) {
+		at = history.Cursor{}
+	}
+	return entry.AppendCursorEvent(dst, int(f%entry.Wires), entry.SocketText(base), at)
 }

@@ -93,12 +93,7 @@ func senderOfEvent(ev *aep.Event) sender {
 
 // clipped shortens the values to what a log line shows.
 func (from sender) clipped() sender {
-	return sender{clipForLog(from.source), clipForLog(from.agent), clipForLog(from.session)}
-}
-
-func clipForLog(s string) string {
-	const maxBytes = 128
-	return termsafe.Truncate(s, maxBytes, "...")
+	return sender{termsafe.ForLog(from.source), termsafe.ForLog(from.agent), termsafe.ForLog(from.session)}
 }
 
 // refusalLimits limits the log lines about refusals. Senders are spread over

@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface"
@@ -39,6 +40,7 @@ type rig struct {
 	clock   *simloop.Clock
 	loop    *simloop.Loop
 	surface *Surface
+	journal *history.Journal // nil without a history
 	worker  *serve.Worker
 	budget  *serve.Budget
 	wires   []*wire

@@ -95,7 +95,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
-	case s.restoring.Load():
+	case s.store.Restoring():
 		retryLater(x, 503, restoringReason)
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {

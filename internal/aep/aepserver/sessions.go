@@ -159,7 +159,8 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 			return false, nil
 		}
 		l := list[0]
-		if list = list[1:]; l.members == nil {
+		list = list[1:]
+		if l.members == nil {
 			l.members, err = s.storedText(ctx, l, q)
 		}
 		if l.members != nil && p.add(l.text(q.filter, remote)) {
@@ -167,11 +168,7 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 		}
 		return !p.more, err
 	}
-	if js, ok := s.store.(journalStore); !ok {
-		for more := true; more; {
-			more, _ = step(context.Background()) // only a history can fail
-		}
-	} else if err := js.inJobs(q.grant.Fleet, false, step); err != nil {
+	if err := s.store.inSteps(q.grant.Fleet, step); err != nil {
 		return nil, err
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.Boot(), p.join(), p.more, members, next.members(p.more)), nil
@@ -186,12 +183,7 @@ func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []li
 			list = append(list, l)
 		}
 	}
-	var firstBatch uint64
-	firstPos := uint64(r.s.times.at(millis))
-	isRecent := func(batch uint64, _ int64) bool { return batch >= firstPos }
-	if js, ok := r.s.store.(journalStore); ok {
-		firstBatch, isRecent = js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }
-	}
+	recent := r.s.store.since(millis)
 	unlisted := map[string]session.Info{}
 	for _, info := range f.Buffers.List() {
 		unlisted[info.Name] = info
@@ -199,20 +191,20 @@ func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []li
 	forgottenBatch, forgottenMillis := f.Summaries.Each(r.filter, false, func(m summary.LastWrite) {
 		_, buffered := unlisted[m.Session]
 		delete(unlisted, m.Session)
-		if isRecent(m.At.Batch, m.Millis) && (m.At.Batch >= firstBatch || buffered || m.Waits) {
+		if recent.includes(m.At.Batch, m.Millis) && (m.At.Batch >= recent.firstBatch || buffered || m.Waits) {
 			add(listing{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}})
 		}
 	})
 	for _, info := range unlisted {
-		if l := r.describe(listing{Info: info, fleet: f}); l.members != nil && isRecent(l.written.Batch, l.written.Time) {
+		if l := r.describe(listing{Info: info, fleet: f}); l.members != nil && recent.includes(l.written.Batch, l.written.Time) {
 			add(l)
 		}
 	}
-	return list, forgottenBatch < max(firstBatch, 1) || !isRecent(forgottenBatch, forgottenMillis)
+	return list, forgottenBatch < max(recent.firstBatch, 1) || !recent.includes(forgottenBatch, forgottenMillis)
 }
 
 // storedText describes a session by its summary, or returns nil if that has gone.
-// With a history, call it in a job.
+// Call it in a step of the store.
 func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte, err error) {
 	d, ok := l.fleet.Summaries.Digest(l.Name, q.filter)
 	if !ok {
@@ -221,12 +213,8 @@ func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte,
 	var last *aep.Event
 	if e := l.fleet.Buffers.Entry(l.Name, d.Position); e != nil {
 		last = entry.EventOf(e)
-	} else if js, ok := s.store.(journalStore); ok {
-		err = js.j.EventBefore(ctx, history.Cursor{Batch: d.Last.Batch, Index: d.Last.Index}, func(r *history.Record) {
-			if r.Fleet == l.fleet.Name && r.Session == l.Name { // the log may just have been replaced
-				last, _ = entry.ParseRecord(new(aep.Scanner), r) // nil after an error
-			}
-		})
+	} else {
+		last, err = s.store.eventBefore(ctx, l.fleet, l.Name, d.Last)
 	}
 	if last != nil && !q.filter.Match(last) { // it may be older than the summary
 		last = nil

@@ -195,7 +195,7 @@ func TestWaitingSessionQueriesAreRefusedAtShutdown(t *testing.T) {
 	r := newQueryRig(t)
 	r.surface.queries.mu.Lock()
 	w := r.ask("GET /sessions")
-	r.surface.shut.Store(true)
+	r.surface.store.Shut()
 	r.surface.queries.mu.Unlock()
 	r.awaitQueries()
 	w.wantResponse(" 503 ", "shutting down")

@@ -7,17 +7,14 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 const (
-	// reasonReset ends streams and sockets before the history is read back.
-	reasonReset     = "history-reset"
-	restoringReason = "the relay is reading its history back"
 	// resetTimeout bounds the wait for a loop that may have stopped.
 	resetTimeout = 5 * time.Second
 	// indexSampling is the number of batches between readings of the index's size.
@@ -26,7 +23,8 @@ const (
 
 // sink applies the history to the surface's memory (R801). Owned by the journal.
 type sink struct {
-	s        *Surface
+	s        *eventStore
+	j        *history.Journal
 	scanner  aep.Scanner
 	lastLoss stream.Pos // where events of the history were last missing, or 0
 	applied  int        // batches
@@ -39,24 +37,20 @@ type applied struct {
 	place history.Cursor
 }
 
-// Sink returns what the surface's journal applies its records to. Call it after
-// Attach.
-func (s *Surface) Sink() history.Sink { return &sink{s: s} }
-
 // Reset implements history.Sink. Peers end first, and no new ones are admitted
 // until Restored, or they would receive the read-back as live events.
 func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
 	for _, w := range k.s.workers {
 		if w.Conns() > 0 {
-			w.endPeers(false)
+			k.endPeers(w, false)
 		}
 	}
 	k.s.hub.DropSessions()
 	k.s.hub.Summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.setBoot(state.Boot)
 	k.s.applied.mu.Lock()
-	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
+	k.s.window.Store(&window{k.s.hub.Events.Next(), state.Start()})
 	k.s.applied.place = state.Start()
 	k.s.applied.mu.Unlock()
 	k.lastLoss = 0
@@ -69,17 +63,17 @@ func (k *sink) Reset(state history.State) {
 // event. When they resume, they meet the damage in the log and get its gap (R832).
 func (k *sink) Skipped(end history.Cursor) {
 	k.noteLoss()
-	k.s.window.Store(&window{k.s.cfg.Events.Next(), end})
+	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
 	for _, w := range k.s.workers {
 		if !k.s.restoring.Load() && w.Conns() > 0 {
-			w.endPeers(true)
+			k.endPeers(w, true)
 		}
 	}
 }
 
 // noteLoss makes replays from the buffers mark the loss (R817).
 func (k *sink) noteLoss() {
-	k.lastLoss = k.s.cfg.Events.Next()
+	k.lastLoss = k.s.hub.Events.Next()
 	for _, f := range k.s.hub.All() {
 		f.Buffers.NoteLoss(k.lastLoss)
 	}
@@ -88,23 +82,10 @@ func (k *sink) noteLoss() {
 // Restored implements history.Sink.
 func (k *sink) Restored() { k.s.restoring.Store(false) }
 
-// endPeers ends the surface's streams and sockets on w's loop, and waits for that.
-func (w *worker) endPeers(onlyWithCursor bool) {
+// endPeers ends the streams and sockets on w's loop, and waits for that.
+func (k *sink) endPeers(w *storeWorker, onlyWithCursor bool) {
 	ended := make(chan struct{})
-	w.Loop().PostOrLater(func() {
-		w.WalkPeers(func(h serve.StreamHandler) {
-			switch h := h.(type) {
-			case *socket:
-				if !onlyWithCursor || h.reader() != nil {
-					h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, restoringReason))
-				}
-			case *eventStream:
-				if !onlyWithCursor || h.reader != nil {
-					h.endWith(reasonReset)
-				}
-			}
-		}, func() { close(ended) })
-	})
+	w.Loop().PostOrLater(func() { k.s.hooks.endPeers(w.Worker, onlyWithCursor, func() { close(ended) }) })
 	select {
 	case <-ended:
 	case <-time.After(resetTimeout):
@@ -116,8 +97,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	defer k.s.ring()
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
-	if k.applied++; k.applied%indexSampling == 0 {
-		k.s.hub.Summaries.SetIndexBytes(k.s.store.(journalStore).j.IndexBytes())
+	k.applied++
+	if k.applied%indexSampling == 0 {
+		k.s.hub.Summaries.SetIndexBytes(k.j.IndexBytes())
 	}
 	var f *hub.Fleet
 	for i := range records {
@@ -151,8 +133,8 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 
 func (k *sink) logSkipped(r *history.Record, err error) {
 	if skipped, ok := k.s.lines.Allow(time.Now()); ok {
-		k.s.cfg.Log.Error("skipping an invalid event in the history", "error", err,
-			"session", clipForLog(r.Session), "fleet", clipForLog(r.Fleet), "lines_left_out", skipped)
+		k.s.hub.Log.Error("skipping an invalid event in the history", "error", err,
+			"session", termsafe.ForLog(r.Session), "fleet", termsafe.ForLog(r.Fleet), "lines_left_out", skipped)
 	}
 }
 

@@ -248,7 +248,7 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 
 func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	s := st.s
-	st.reader = s.newReader(st.peer, s.worker(st.peer.Worker()), st.grant, req.filter, req.ceiling, wire, req.start)
+	st.reader = s.store.newReader(st.peer, s.worker(st.peer.Worker()).storeWorker, st.grant, req.filter, req.ceiling, wire, req.start)
 	if !req.live {
 		st.reader.end = s.store.head()
 	}

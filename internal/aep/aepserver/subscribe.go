@@ -146,7 +146,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	}
 	if withCursor {
 		start := k.s.startOf(req.Cursor, req.Since, k.peer.Now())
-		sub.Cursor = &k.s.newReader(k.peer, k.w, k.grant, filter, ceiling, entry.WireSocket, start).Cursor
+		sub.Cursor = &k.s.store.newReader(k.peer, k.w.storeWorker, k.grant, filter, ceiling, entry.WireSocket, start).Cursor
 	}
 	return sub, plan, nil
 }

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -34,65 +32,41 @@ type Config struct {
 	Boot           string        // id of this start (R55), until a history sets its own
 }
 
-// Surface is the AEP relay's behaviour: routes, ingest, streams, sockets. It
+// Surface is the AEP relay's behaviour: routes, streams and sockets. It
 // implements serve.Handler. Serve is called on the loops; the counters may be
 // read by any goroutine.
 type Surface struct {
 	// Immutable after construction.
 	cfg          Config
 	hub          *hub.Hub
-	replayers    sync.Map // by fleet
-	refusalLines *refusalLimits
-	store        store
-	progress     chan struct{} // wakes a sink that waits for the loops
-	parkedBodies *serve.Budget
-	workers      []*worker
-	waker        *fanout.Waker
-	sockets      registry
+	store        *eventStore
 	queries      queries
 	exports      exports
 	routing      routing
 	watches      watches
-	applied      applied
-	times        times // without a history
+	refusalLines *refusalLimits
+	parkedBodies *serve.Budget
+	workers      []*worker
+
+	// Each has its own lock.
+	sockets   registry
+	replayers sync.Map // by fleet
+	lines     limit.Log
 
 	// Atomic.
-	boot       atomic.Pointer[bootTexts]
-	window     atomic.Pointer[window] // with a history
-	restoring  atomic.Bool            // the history is being read back
-	shut       atomic.Bool            // requests are not acknowledged any more
-	sealed     atomic.Bool            // pings are not answered any more either
-	waiting    atomic.Int64           // loops on which ingest waits for room
-	reserved   atomic.Int64           // bytes of events that are being appended
-	ingested   atomic.Int64
-	cuts       cutCounters
-	cursorGaps atomic.Int64
-	pagesRead  atomic.Int64 // from the history, for readers with a cursor
-	pageBytes  atomic.Int64 // the memory of those that are not sent yet
-	dropped    atomic.Int64 // bytes owed to connections that were ended
-
-	// Atomic. How far every loop had read the log when reserve last looked.
-	slowestAt     atomic.Uint64
-	slowestPassed atomic.Int64
-
-	lines limit.Log
+	boot    atomic.Pointer[bootTexts]
+	sealed  atomic.Bool // pings are not answered any more
+	cuts    cutCounters
+	dropped atomic.Int64 // bytes owed to connections that were ended
 }
 
 // worker is what the surface has per loop. Owned by that loop.
 type worker struct {
-	*serve.Worker
+	*storeWorker
 	scanner  aep.Scanner
 	hello    parseCache[aep.Hello]
 	filter   parseCache[aep.Filter]
-	ring     func()       // Surface.ring
-	room     []func()     // callbacks waiting for room in the log
-	waits    atomic.Bool  // room is not empty; read by other loops
-	retry    loop.Timer   // polls for room
-	spare    []*aep.Event // empty; see submitOne
-	run      entryRun     // empty; see ingestSome
-	results  results      // has its own lock
 	watchers map[*serve.Peer]*watcher
-	flushDue bool // a flush of the journal is posted
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -118,22 +92,19 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
-	s.store = memoryStore{s}
 	s.hub = hub.New(&s.cfg.Config)
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
-	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
+	s.parkedBodies = serve.NewBudget(maxParkedBodyBytes)
 	s.watches.wake = make(chan struct{}, 1)
 	s.exports.slots = newExportSlots()
 	s.exports.fleets = map[*hub.Fleet]*fleetExports{}
 	s.watches.byFleet = map[*hub.Fleet]int64{}
-	s.setBoot(cfg.Boot)
+	s.store = newStore(s.hub, cfg.Boot, storeHooks{endPeers: endPeers, onBoot: s.setBoot})
 	return s
 }
 
-// bootTexts are the boot id and the answers that contain it. Immutable.
+// bootTexts are the answers that contain the boot id. Immutable.
 type bootTexts struct {
-	id        string
-	hash      uint32 // see history.Cursor.Log
 	discovery []byte
 	hello     []byte // text frame
 	opened    []byte // data of the notice that opens a stream
@@ -141,8 +112,6 @@ type bootTexts struct {
 
 func (s *Surface) setBoot(id string) {
 	s.boot.Store(&bootTexts{
-		id:        id,
-		hash:      history.Hash(id),
 		discovery: aep.AppendDiscovery(nil, s.cfg.BufferEvents, id),
 		hello:     entry.TextFrame(aep.AppendHelloReply(nil, aep.AppendCapabilities(nil, s.cfg.BufferEvents, id))),
 		opened:    []byte(`{"type":"open","boot":` + strconv.Quote(id) + `}`),
@@ -150,17 +119,17 @@ func (s *Surface) setBoot(id string) {
 }
 
 // Boot returns the id of this start, or of the history (R55, R804). Any goroutine.
-func (s *Surface) Boot() string { return s.boot.Load().id }
+func (s *Surface) Boot() string { return s.store.Boot() }
 
 // SealRequests stops acknowledging requests: unfinished ones get 503. Streams
 // are about to end, so a 202 could no longer promise delivery. Events
 // acknowledged earlier are already in the log. Any goroutine.
-func (s *Surface) SealRequests() { s.shut.Store(true) }
+func (s *Surface) SealRequests() { s.store.Shut() }
 
 // Seal is SealRequests, and also stops answering pings on sockets, because a
 // pong acknowledges the events before it. Any goroutine.
 func (s *Surface) Seal() {
-	s.shut.Store(true)
+	s.store.Shut()
 	s.sealed.Store(true)
 }
 
@@ -168,16 +137,17 @@ func (s *Surface) Seal() {
 // serving.
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
-	var sets []*fanout.Set
-	for _, w := range workers {
-		sets = append(sets, w.Set())
-		own := &worker{Worker: w, ring: s.ring, watchers: map[*serve.Peer]*watcher{}}
-		own.retry.Fire = func() { s.resumeWaiting(own) }
-		s.workers[w.Loop().ID] = own
-		w.Set().OnProgress = s.onProgress
+	for _, w := range s.store.attach(workers) {
+		s.workers[w.Loop().ID] = &worker{storeWorker: w, watchers: map[*serve.Peer]*watcher{}}
 	}
-	s.waker = fanout.NewWaker(sets)
 }
+
+// UseJournal sends all events through j, and returns the sink with which to start it.
+// Call it after Attach and before serving.
+func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.useJournal(j) }
+
+// MarkTime lets readers without a history find this moment. Call it every second.
+func (s *Surface) MarkTime() { s.store.MarkTime() }
 
 func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID] }
 

@@ -59,8 +59,8 @@ func (k *socket) after(d time.Duration, f func()) {
 // whenStoreHasRoom calls f on the loop once the store accepts the fleet's events,
 // or the socket has closed.
 func (k *socket) whenStoreHasRoom(f func()) {
-	k.s.whenRoom(k.w, func() {
-		if k.s.store.hasRoom(k.fleet) || k.peer.Gone() {
+	k.s.store.whenRoom(k.w.storeWorker, func() {
+		if k.s.store.accepts(k.fleet) || k.peer.Gone() {
 			f()
 		} else {
 			k.whenStoreHasRoom(f)

@@ -15,10 +15,14 @@ func TestLargeEventWakesTheLoopsThatItWaitsFor(t *testing.T) {
 		t.Fatal("an event without a match woke the loop")
 	}
 	_, window := r.surface.cfg.Events.Capacity()
-	if r.surface.reserve(window) {
+	f := r.surface.hub.Find(auth.DefaultFleet)
+	large := f.Key.Entry(parsed(t, typed(0, "progress.status", "")))
+	large.SizeBytes = int32(window)
+	if r.surface.store.ingest(f, large) {
 		t.Fatal("an event may overtake the loop")
 	}
-	if r.run(); !r.surface.reserve(window) {
+	r.run()
+	if !r.surface.store.ingest(f, large) {
 		t.Error("the loop did not make room")
 	}
 }

@@ -43,7 +43,10 @@ func (c *rowChange) entry(frame []byte, urgent bool) *stream.Entry {
 	return e
 }
 
-// After gives the entry its place in the live window.
+// Follow implements entry.Row.
+func (c *rowChange) Follow(after history.Cursor) { c.after = after }
+
+// After implements entry.Row.
 func (c *rowChange) After() history.Cursor { return c.after }
 
 // subject returns the row that a reader must select to get the change.

@@ -169,25 +169,12 @@ func (s *Surface) sendChanges(tick bool) {
 	if t.coversAll = all; tick && len(list) > 0 {
 		t.tickedAt = time.Now()
 	}
-	for len(list) > 0 && !s.shut.Load() {
-		list = s.appendRows(list)
-		if s.ring(); len(list) > 0 {
+	for len(list) > 0 && !s.store.IsShut() {
+		list = s.store.appendRows(list)
+		if s.store.ring(); len(list) > 0 {
 			time.Sleep(passGap) // for the loops to make room
 		}
 	}
-}
-
-// appendRows appends entries while the window has room, and returns the others.
-func (s *Surface) appendRows(list []*stream.Entry) []*stream.Entry {
-	s.applied.mu.Lock()
-	defer s.applied.mu.Unlock()
-	for ; len(list) > 0 && s.reserve(int64(list[0].SizeBytes)); list = list[1:] {
-		e := list[0]
-		e.Event.(*rowChange).after = s.applied.place
-		s.cfg.Events.Append(e)
-		s.reserved.Add(-int64(e.SizeBytes))
-	}
-	return list
 }
 
 // sendSnapshots answers the requests. If no tick has had a change for a tick's

@@ -120,6 +120,8 @@ func ParseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
 type Row interface {
 	// After returns the place of the last event before it, if there is a history.
 	After() history.Cursor
+	// Follow sets that place, before the entry is appended.
+	Follow(history.Cursor)
 }
 
 // PlaceAfter returns the place in the history that follows an entry, or zero without one.

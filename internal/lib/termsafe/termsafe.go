@@ -72,3 +72,9 @@ func AppendEscape(dst []byte, r rune, size int, first byte) []byte {
 	}
 	return dst
 }
+
+// ForLog shortens a value from a client to what a log line shows.
+func ForLog(text string) string {
+	const maxBytes = 128
+	return Truncate(text, maxBytes, "...")
+}

@@ -1,0 +1,101 @@
+package aepserver
+
+import (
+	"context"
+	"runtime/debug"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// readsPerJob bounds the steps of one job, so that other fleets get their turn.
+const readsPerJob = 64
+
+func (js journalStore) inSteps(fleet string, step func(context.Context) (bool, error)) error {
+	return js.inJobs(fleet, false, step)
+}
+
+func (js journalStore) since(millis int64) period {
+	return period{js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }}
+}
+
+func (js journalStore) eventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (ev *aep.Event, err error) {
+	err = js.j.EventBefore(ctx, history.Cursor{Batch: at.Batch, Index: at.Index}, func(r *history.Record) {
+		if r.Fleet == f.Name && r.Session == session { // the log may just have been replaced
+			ev, _ = entry.ParseRecord(new(aep.Scanner), r) // nil after an error
+		}
+	})
+	return ev, err
+}
+
+func (js journalStore) readBack(q readBack) (uint64, error) {
+	if js.s.shut.Load() {
+		return 0, nil
+	}
+	if q.high > js.head().Batch {
+		if err := js.inJobs(q.turn, true, func(context.Context) (bool, error) { return false, nil }); err != nil {
+			return 0, err
+		}
+		q.high = min(q.high, js.head().Batch)
+	}
+	return js.lookUp(q)
+}
+
+// lookUp stops once its caller has enough, and it has reached down to an event that is
+// above all that was stored before it.
+func (js journalStore) lookUp(q readBack) (rest uint64, err error) {
+	x, ordered := q.fleet.Summaries.ExtentOf(q.session)
+	low := x.First
+	if x.Forgotten >= max(js.j.First(), 1) {
+		low, ordered = 0, ordered && !js.j.Lists(q.session, x.Forgotten)
+	} else if !ordered {
+		return 0, nil
+	}
+	var scanner aep.Scanner
+	var above stream.Sequence // the unread events are below it, unless aboveBatch is 0
+	var aboveBatch uint64
+	visit := func(r *history.Record) {
+		ev, err := entry.ParseRecord(&scanner, r)
+		if err != nil || !q.visit(ev, r.After) {
+			return
+		}
+		if at := summary.PositionOf(ev); ordered && x.InOrder(r.After.Batch) && (aboveBatch == 0 || at.Less(above)) {
+			above, aboveBatch = at, r.After.Batch
+		}
+	}
+	lookup := js.j.NewLookup(q.fleet.Name, q.session, low, q.high)
+	err = js.inJobs(q.turn, false, func(ctx context.Context) (bool, error) {
+		more, err := lookup.Step(ctx, visit)
+		if more && aboveBatch != 0 && q.enough(above) {
+			more, rest = false, aboveBatch
+		}
+		return more, err
+	})
+	return rest, err
+}
+
+// inJobs calls step in jobs of the history, and waits until it returns false.
+func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Context) (more bool, err error)) (err error) {
+	for more := true; more && err == nil; barrier = false {
+		done := make(chan error, 1)
+		js.job(fleet, barrier, func(ctx context.Context, err error) {
+			defer func() {
+				if r := recover(); r != nil {
+					js.s.hub.Log.Error("panic in a session query", "panic", r, "stack", string(debug.Stack()))
+					err = errInternal
+				}
+				done <- err
+			}()
+			for i := 0; i < readsPerJob && more && err == nil; i++ {
+				more, err = step(ctx)
+			}
+		})
+		err = <-done
+		more = more && !js.s.shut.Load()
+	}
+	return err
+}

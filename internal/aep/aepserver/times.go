@@ -1,0 +1,60 @@
+package aepserver
+
+import (
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// maxTimes bounds the table of times: 18 hours in which every second has events.
+const maxTimes = 1 << 16
+
+// times maps times to positions of the live log, to the second. When it is full,
+// its older half becomes coarser. Any goroutine.
+type times struct {
+	now atomic.Int64 // Unix milliseconds at the last MarkTime, or 0
+
+	mu sync.Mutex
+	// Guarded by mu.
+	marks []timeMark
+	next  stream.Pos // the log's, at the last mark; 0 before it
+}
+
+// timeMark says that the events from first to the next mark were there by a time.
+type timeMark struct {
+	millis int64
+	first  stream.Pos
+}
+
+// MarkTime lets readers without a history find this moment. Call it every second.
+func (s *eventStore) MarkTime() {
+	t := &s.times
+	t.now.Store(time.Now().UnixMilli())
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next := s.hub.Events.Next()
+	if next == max(t.next, 1) {
+		return
+	}
+	if len(t.marks) == maxTimes {
+		for i := range maxTimes / 4 {
+			t.marks[i] = timeMark{t.marks[2*i+1].millis, t.marks[2*i].first}
+		}
+		t.marks = slices.Delete(t.marks, maxTimes/4, maxTimes/2)
+	}
+	t.marks, t.next = append(t.marks, timeMark{time.Now().UnixMilli(), max(t.next, 1)}), next
+}
+
+// at returns a position from which the log has all that was stored since a time.
+func (t *times) at(millis int64) stream.Pos {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].millis >= millis }); i < len(t.marks) {
+		return t.marks[i].first
+	}
+	return max(t.next, 1)
+}

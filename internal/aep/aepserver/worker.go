@@ -1,0 +1,67 @@
+package aepserver
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+// storeWorker is what the store has for each loop. Owned by that loop.
+type storeWorker struct {
+	*serve.Worker
+	ring     func()       // the store's
+	room     []func()     // callbacks waiting for room in the log
+	waits    atomic.Bool  // room is not empty; read by other loops
+	retry    loop.Timer   // polls for room
+	spare    []*aep.Event // empty; see submitOne
+	run      entryRun     // empty; see ingestSome
+	results  results      // has its own lock
+	flushDue bool         // a flush of the journal is posted
+}
+
+// attach returns a worker for each of the loops' own, in the same order. Call it once,
+// before serving.
+func (s *eventStore) attach(workers []*serve.Worker) []*storeWorker {
+	var sets []*fanout.Set
+	for _, w := range workers {
+		own := &storeWorker{Worker: w, ring: s.ring}
+		own.retry.Fire = func() { s.resumeWaiting(own) }
+		w.Set().OnProgress = s.onProgress
+		s.workers = append(s.workers, own)
+		sets = append(sets, w.Set())
+	}
+	s.waker = fanout.NewWaker(sets)
+	return s.workers
+}
+
+// results carries answers from other goroutines to a loop in order, with one
+// post for many. The journal's budget and the other loops' mailboxes bound it.
+type results struct {
+	mu    sync.Mutex
+	queue []func()
+}
+
+// onLoop runs f on w's loop. Any goroutine.
+func (w *storeWorker) onLoop(f func()) {
+	w.results.mu.Lock()
+	w.results.queue = append(w.results.queue, f)
+	first := len(w.results.queue) == 1
+	w.results.mu.Unlock()
+	if first {
+		w.Loop().PostOrLater(w.runResults)
+	}
+}
+
+func (w *storeWorker) runResults() {
+	w.results.mu.Lock()
+	queue := w.results.queue
+	w.results.queue = nil
+	w.results.mu.Unlock()
+	for _, f := range queue {
+		w.Loop().Contain(f)
+	}
+}
