@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -17,7 +18,7 @@ const (
 // mayBeAhead reports whether a consumer resumes from an event that this node may
 // not have applied yet. Replaying at once would report a gap that is none (R803).
 func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
-	if !s.store.durable() {
+	if !s.store.Durable() {
 		return false
 	}
 	unknown := func(at fanout.From) bool {
@@ -39,7 +40,7 @@ type parkedStream struct {
 func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	p := &parkedStream{s: s, grant: grant, req: req}
 	resume := x.Park(p, s.parkedBodies)
-	s.store.catchUp(func(err error) {
+	s.store.CatchUp(func(err error) {
 		p.err = err
 		resume()
 	})
@@ -67,12 +68,12 @@ func (k *socket) waitsToCatchUp(msg []byte, plan fanout.Plan) bool {
 		return false
 	}
 	k.wait(forCatchUp, msg)
-	k.s.store.catchUp(func(err error) {
-		k.w.onLoop(func() {
+	k.s.store.CatchUp(func(err error) {
+		k.w.OnLoop(func() {
 			if k.caughtUp = err == nil; k.caughtUp {
 				k.wake(forCatchUp)
 			} else {
-				k.after(catchUpRetry, func() { k.wake(forCatchUp) })
+				k.after(store.CatchUpRetry, func() { k.wake(forCatchUp) })
 			}
 		})
 	})

@@ -96,7 +96,7 @@ func (k *socket) OnTimer() {
 		now := k.peer.Now()
 		k.peer.Urgent(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())))
 		k.peer.Urgent(wsframe.AppendPing(nil, nil))
-		k.reader().sendPlace()
+		k.reader().SendPlace()
 		// Wake up in time for the silence timeout.
 		next := min(k.w.pingInterval(k.peer), max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
 		k.peer.SetTimer(next)
@@ -131,7 +131,7 @@ func (k *socket) OnClose() {
 	k.s.sockets.remove(k)
 	k.countSubscriptions(-k.subscriptions.Load())
 	k.releaseClaims()
-	k.reader().close()
+	k.reader().Close()
 	k.w.closeWatcher(k.peer)
 	k.subs = nil
 	k.grant.Disconnect()

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
@@ -168,7 +169,7 @@ func (d *dispatch) audit(found claimants) {
 		d.reject(d.why)
 		return
 	}
-	if s.store.submitOne(submission{w: d.k.w.storeWorker, fleet: s.hub.StoredFleet(found.Fleet), from: d, ahead: true}, d.ev) != finished {
+	if s.store.SubmitOne(store.Submission{Worker: d.k.w.Worker, Fleet: s.hub.StoredFleet(found.Fleet), From: d, Ahead: true}, d.ev) != store.Finished {
 		d.wait()
 	}
 }
@@ -207,7 +208,7 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	case target.Conn.(*socket).w == k.w:
 		d.conclude(outcomeOf(target.Conn.(*socket).peer.Command(d.Frame)))
 	default:
-		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.onLoop(func() { d.conclude(outcomeOf(sent)) }) })
+		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.OnLoop(func() { d.conclude(outcomeOf(sent)) }) })
 	}
 }
 

@@ -24,7 +24,7 @@ func (s *Surface) startOf(cursor, since string, now time.Time) history.Cursor {
 		}
 		return history.Cursor{}
 	case "now":
-		return s.store.head()
+		return s.store.Head()
 	case "start":
 		return history.Oldest
 	}
@@ -54,8 +54,8 @@ func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 	}
 	x.Keep()
 	w := s.worker(x.Worker())
-	s.store.fate(g.Fleet, at, func(fate history.Fate, err error) {
-		w.onLoop(func() {
+	s.store.Fate(g.Fleet, at, func(fate history.Fate, err error) {
+		w.OnLoop(func() {
 			if err != nil {
 				retryLater(x, 503, err.Error())
 				return

@@ -345,7 +345,7 @@ func TestCursorReadersShareTheirBytes(t *testing.T) {
 		r.worker.Shutdown()
 		r.settle()
 		for _, w := range streams {
-			wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+event+"\nid: "+r.surface.store.head().String())
+			wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+event+"\nid: "+r.surface.store.Head().String())
 		}
 	})
 }

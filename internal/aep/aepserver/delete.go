@@ -29,12 +29,12 @@ type deletion struct {
 func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	switch d := s.parseDeletion(x, g); {
 	case d == nil:
-	case s.store.durable():
+	case s.store.Durable():
 		s.deleteDurably(x, d)
 	default:
 		s.runInLane(x, g, func(ln *lane) (body []byte, err error) {
 			s.inTurn(ln, func() {
-				err = s.store.delete(d.fleet, d.session, func(erasure string, _ error) { body = d.finish(erasure) })
+				err = s.store.Delete(d.fleet, d.session, func(erasure string, _ error) { body = d.finish(erasure) })
 			})
 			return body, err
 		})
@@ -44,8 +44,8 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 func (s *Surface) deleteDurably(x *serve.Exchange, d *deletion) {
 	x.Keep()
 	w := s.worker(x.Worker())
-	err := s.store.delete(d.fleet, d.session, func(erasure string, err error) {
-		w.onLoop(func() {
+	err := s.store.Delete(d.fleet, d.session, func(erasure string, err error) {
+		w.OnLoop(func() {
 			if err != nil {
 				d.log.Warn("session deletion not confirmed", "error", err)
 				unavailable(x, err.Error())

@@ -14,7 +14,7 @@ func TestListedFacts(t *testing.T) {
 	f := func(typ, members, state, facts string) {
 		t.Helper()
 		text := strings.Replace(typed(seq, typ, members), `"x"`, `"aep://laptop/agent/a"`, 1)
-		r.surface.store.ingest(fleet, fleet.Key.Entry(parsed(t, text)))
+		r.surface.store.Ingest(fleet, fleet.Key.Entry(parsed(t, text)))
 		seq++
 		r.get("/sessions", `"state":"`+state+`"`, `],"project":"shop","host":"laptop","person":"ann",`+facts+`"connected"`)
 	}

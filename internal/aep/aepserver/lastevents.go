@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -40,7 +41,7 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 // lastEventsBody reads the first fleet that has a matching event, and names the
 // others (R671).
 func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error) {
-	next := pageToken{cursor: cmp.Or(q.resume.cursor, s.store.head())}
+	next := pageToken{cursor: cmp.Or(q.resume.cursor, s.store.Head())}
 	var found eventPage
 	var members string
 	var others []string
@@ -79,7 +80,7 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
 func (s *Surface) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) error {
-	head := s.store.head()
+	head := s.store.Head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log
 	if !sameLog {
@@ -87,23 +88,23 @@ func (s *Surface) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) err
 	}
 	s.inTurn(ln, func() {
 		for _, e := range slices.Backward(s.held(nil, f, name, p.filter)) {
-			p.add(entry.EventOf(e), s.store.cursorOf(e))
+			p.add(entry.EventOf(e), s.store.CursorOf(e))
 		}
 	})
 	high := p.upTo.Batch
 	if !p.resume.isFirst() && sameLog {
 		high = p.resume.at.Batch
 	}
-	rest, err := s.store.readBack(readBack{
-		turn: p.grant.Fleet, fleet: f, session: name, high: high,
-		visit: func(ev *aep.Event, after history.Cursor) bool {
+	rest, err := s.store.ReadBack(store.ReadBack{
+		Turn: p.grant.Fleet, Fleet: f, Session: name, High: high,
+		Visit: func(ev *aep.Event, after history.Cursor) bool {
 			if !p.filter.Match(ev) {
 				return false
 			}
 			p.add(ev, after)
 			return true
 		},
-		enough: func(below stream.Sequence) bool { return p.more && !p.events[len(p.events)-1].Less(below) },
+		Enough: func(below stream.Sequence) bool { return p.more && !p.events[len(p.events)-1].Less(below) },
 	})
 	p.restBatch = max(p.restBatch, rest)
 	return err

@@ -132,7 +132,7 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 
 // crowdOutSummary fills the memory for summaries until that of session s is dropped.
 func (r pagingRig) crowdOutSummary() {
-	table, at := r.surface.hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.surface.store.head())
+	table, at := r.surface.hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.surface.store.Head())
 	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
 	r.surface.hub.Summaries.SetHistoryBytes(0)
 	for i := 0; table.HighestSeq("s") > 0; i++ {

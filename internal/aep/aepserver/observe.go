@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 // Reasons for which the relay ends a consumer: a fixed set, so that they can be
@@ -56,7 +57,7 @@ func reasonOf(c fanout.Cut) string {
 // Counters are what the surface has counted since it was made.
 type Counters struct {
 	hub.Counters
-	storeCounters
+	store.Traffic
 	Cuts      map[string]int64 // has an entry for every reason
 	Claims    int64            // gauge
 	Watches   int64            // gauge
@@ -67,12 +68,12 @@ type Counters struct {
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		Counters:      s.hub.Counters(),
-		storeCounters: s.store.Counters(),
-		Cuts:          make(map[string]int64, len(cutReasons)),
-		Watches:       s.watches.count.Load(),
-		Snapshots:     s.watches.snapshots.Load(),
-		Exported:      s.exports.totals(),
+		Counters:  s.hub.Counters(),
+		Traffic:   s.store.Traffic(),
+		Cuts:      make(map[string]int64, len(cutReasons)),
+		Watches:   s.watches.count.Load(),
+		Snapshots: s.watches.snapshots.Load(),
+		Exported:  s.exports.totals(),
 	}
 	for _, f := range s.hub.All() {
 		c.Claims += f.Claims.Len()
@@ -106,4 +107,4 @@ func (s *Surface) DroppedBytes() int64 { return s.dropped.Load() }
 
 // Ready reports whether ingest would succeed now: the log has room. Any
 // goroutine.
-func (s *Surface) Ready() bool { return s.store.hasRoom() }
+func (s *Surface) Ready() bool { return s.store.HasRoom() }

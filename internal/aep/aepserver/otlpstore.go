@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -18,8 +19,8 @@ import (
 // them.
 func (e *export) run() {
 	var events []*aep.Event
-	refusal := &exportRefusal{status: 500, reason: errInternal.Error()} // after a panic
-	defer e.w.onLoop(func() { e.submit(events, refusal) })
+	refusal := &exportRefusal{status: 500, reason: store.ErrInternal.Error()} // after a panic
+	defer e.w.OnLoop(func() { e.submit(events, refusal) })
 	defer e.w.Loop().Recover()
 	events, refusal = e.prepare()
 }
@@ -33,7 +34,7 @@ func (e *export) prepare() (events []*aep.Event, r *exportRefusal) {
 	}
 	e.turn = e.s.exports.of(e.fleet).awaitTurn(mapped)
 	caughtUp := make(chan error, 1)
-	e.s.store.catchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
+	e.s.store.CatchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
 	if err := <-caughtUp; err != nil {
 		return nil, unavailableExport(err.Error())
 	}
@@ -152,21 +153,21 @@ func (e *export) submit(events []*aep.Event, r *exportRefusal) {
 		e.grant.Count(auth.Published, len(events))
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
-		e.s.store.submit(submission{w: e.w.storeWorker, fleet: e.fleet, events: events, from: e, pipelined: true})
+		e.s.store.Submit(store.Submission{Worker: e.w.Worker, Fleet: e.fleet, Events: events, From: e, Pipelined: true})
 	}
 }
 
 // OnStored implements submitter.
 func (e *export) OnStored(ev *aep.Event, err error) {
 	switch status := 503; {
-	case err == nil && e.s.store.IsShut() && !e.s.store.durable():
+	case err == nil && e.s.store.IsShut() && !e.s.store.Durable():
 		e.finish(unavailableExport("shutting down")) // streams may have missed the events
 	case err == nil:
 		e.finish(nil)
 	default:
 		if errors.Is(err, history.ErrTooLarge) {
 			status = 413
-		} else if errors.Is(err, errInternal) {
+		} else if errors.Is(err, store.ErrInternal) {
 			status = 500
 		}
 		e.finish(&exportRefusal{status: status, reason: err.Error(), from: senderOfEvent(ev)})

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -303,7 +304,7 @@ func (b *body) End(x *serve.Exchange) {
 	default:
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
-		b.s.store.submit(submission{w: b.w.storeWorker, fleet: b.fleet, events: b.events, from: b, receipt: &b.receipt})
+		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Receipt: &b.receipt})
 	}
 }
 
@@ -364,12 +365,12 @@ func (b *body) jsonLine(f fault) int {
 // OnStored implements submitter: it answers the request (R78, R803, R807).
 func (b *body) OnStored(ev *aep.Event, err error) {
 	switch x := b.x; {
-	case err == nil && b.s.store.IsShut() && !b.s.store.durable():
+	case err == nil && b.s.store.IsShut() && !b.s.store.Durable():
 		// Streams may have missed the events, and no later replay has them.
 		unavailable(x, "shutting down")
 	case err == nil:
 		respond(x, 202, []http1.Field{{Name: cursorHeader, Value: b.receipt.String()}}, nil)
-	case errors.Is(err, errInternal):
+	case errors.Is(err, store.ErrInternal):
 		respond(x, 500, textCORSFields, []byte(err.Error()+"\n"))
 	case x.Alive():
 		b.s.logPost(x, b.grant, senderOfEvent(ev), err.Error())

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -38,7 +39,7 @@ func (k *socket) onEvent(msg []byte) {
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
 		k.wait(forStored, msg)
 		return
-	case !isCommand && !k.s.store.accepts(k.fleet):
+	case !isCommand && !k.s.store.Accepts(k.fleet):
 		k.wait(forRoom, msg)
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
@@ -106,7 +107,7 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	k.unstoredBytes += unstoredSize(ev)
-	if k.s.store.submitOne(submission{w: k.w.storeWorker, fleet: k.fleet, from: k, pipelined: true}, ev) == blocked {
+	if k.s.store.SubmitOne(store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Pipelined: true}, ev) == store.Blocked {
 		k.wait(forStored, nil)
 	}
 }
@@ -130,7 +131,7 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 			k.wait(forStored, nil) // OnStored ends or replaces this wait
 			k.submit(ev)
 		})
-	case errors.Is(err, errInternal):
+	case errors.Is(err, store.ErrInternal):
 		k.peer.Abort()
 	default:
 		k.abandon(ev, err.Error())

@@ -100,7 +100,7 @@ func (s *Surface) mayBeResent(f *hub.Fleet, r *fanout.Resume, p stream.Pos) bool
 		return false
 	}
 	_, claimants := f.Claims.Target(r.Last.Session)
-	claimed := claimants > 0 || s.store.durable()
+	claimed := claimants > 0 || s.store.Durable()
 	return claimed && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.Buffers.Began(r.Last.Session)
 }
 

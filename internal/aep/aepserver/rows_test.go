@@ -40,7 +40,7 @@ func newRowRig(t *testing.T) rowRig {
 
 func (r rowRig) write(events ...string) {
 	for _, text := range events {
-		r.surface.store.ingest(r.f, r.f.Key.Entry(parsed(r.t, text)))
+		r.surface.store.Ingest(r.f, r.f.Key.Entry(parsed(r.t, text)))
 	}
 }
 

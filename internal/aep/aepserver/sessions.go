@@ -88,7 +88,7 @@ func (r *lister) describe(l listing) listing {
 	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.filter)
 	if len(r.entries) > 0 {
 		e := slices.MaxFunc(r.entries, func(a, b *stream.Entry) int { return cmp.Compare(a.Pos(), b.Pos()) })
-		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.cursorOf(e)
+		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.CursorOf(e)
 	}
 	r.events = r.events[:0]
 	for _, e := range r.entries {
@@ -140,7 +140,7 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error) {
 	ln.reading.Lock()
 	defer ln.reading.Unlock()
-	remote, next := s.claimsFor(ln, q.grant), pageToken{cursor: cmp.Or(q.resume.cursor, s.store.head())}
+	remote, next := s.claimsFor(ln, q.grant), pageToken{cursor: cmp.Or(q.resume.cursor, s.store.Head())}
 	var list []listing
 	var members string
 	s.inTurn(ln, func() {
@@ -168,7 +168,7 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 		}
 		return !p.more, err
 	}
-	if err := s.store.inSteps(q.grant.Fleet, step); err != nil {
+	if err := s.store.InSteps(q.grant.Fleet, step); err != nil {
 		return nil, err
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.Boot(), p.join(), p.more, members, next.members(p.more)), nil
@@ -183,7 +183,7 @@ func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []li
 			list = append(list, l)
 		}
 	}
-	recent := r.s.store.since(millis)
+	recent := r.s.store.Since(millis)
 	unlisted := map[string]session.Info{}
 	for _, info := range f.Buffers.List() {
 		unlisted[info.Name] = info
@@ -191,16 +191,16 @@ func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []li
 	forgottenBatch, forgottenMillis := f.Summaries.Each(r.filter, false, func(m summary.LastWrite) {
 		_, buffered := unlisted[m.Session]
 		delete(unlisted, m.Session)
-		if recent.includes(m.At.Batch, m.Millis) && (m.At.Batch >= recent.firstBatch || buffered || m.Waits) {
+		if recent.Includes(m.At.Batch, m.Millis) && (m.At.Batch >= recent.FirstBatch || buffered || m.Waits) {
 			add(listing{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}})
 		}
 	})
 	for _, info := range unlisted {
-		if l := r.describe(listing{Info: info, fleet: f}); l.members != nil && recent.includes(l.written.Batch, l.written.Time) {
+		if l := r.describe(listing{Info: info, fleet: f}); l.members != nil && recent.Includes(l.written.Batch, l.written.Time) {
 			add(l)
 		}
 	}
-	return list, forgottenBatch < max(recent.firstBatch, 1) || !recent.includes(forgottenBatch, forgottenMillis)
+	return list, forgottenBatch < max(recent.FirstBatch, 1) || !recent.Includes(forgottenBatch, forgottenMillis)
 }
 
 // storedText describes a session by its summary, or returns nil if that has gone.
@@ -214,7 +214,7 @@ func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte,
 	if e := l.fleet.Buffers.Entry(l.Name, d.Position); e != nil {
 		last = entry.EventOf(e)
 	} else {
-		last, err = s.store.eventBefore(ctx, l.fleet, l.Name, d.Last)
+		last, err = s.store.EventBefore(ctx, l.fleet, l.Name, d.Last)
 	}
 	if last != nil && !q.filter.Match(last) { // it may be older than the summary
 		last = nil

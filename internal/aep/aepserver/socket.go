@@ -244,7 +244,7 @@ func (k *socket) onFrame(typ, msg []byte) {
 		t, _ := k.w.scanner.RawMember("t")
 		pong := aep.AppendPong(nil, t)
 		if k.greeting.Load().Cursor { // R838
-			pong = append(k.s.store.head().Append(append(pong[:len(pong)-1], `,"cursor":"`...)), `"}`...)
+			pong = append(k.s.store.Head().Append(append(pong[:len(pong)-1], `,"cursor":"`...)), `"}`...)
 		}
 		k.peer.Reply(entry.TextFrame(pong))
 	}

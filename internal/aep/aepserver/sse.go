@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -66,7 +67,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
 	}
-	if s.store.durable() && !req.live || s.mayBeAhead(grant, req.plan) {
+	if s.store.Durable() && !req.live || s.mayBeAhead(grant, req.plan) {
 		s.parkStream(x, grant, req)
 		return
 	}
@@ -209,7 +210,7 @@ type eventStream struct {
 	peer    *serve.Peer
 	grant   *auth.Grant
 	fleet   *hub.Fleet
-	reader  *cursorReader // nil without a cursor
+	reader  *store.Reader // nil without a cursor
 	live    bool
 	notices bool // open, replay-exhausted and shed also go out as events
 	ending  bool // the timer is now the shutdown deadline
@@ -248,9 +249,9 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 
 func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	s := st.s
-	st.reader = s.store.newReader(st.peer, s.worker(st.peer.Worker()).storeWorker, st.grant, req.filter, req.ceiling, wire, req.start)
+	st.reader = s.store.NewReader(st.peer, s.worker(st.peer.Worker()).Worker, st.grant, req.filter, req.ceiling, wire, req.start)
 	if !req.live {
-		st.reader.end = s.store.head()
+		st.reader.End = s.store.Head()
 	}
 	selects, _ := s.hub.Confine(st.grant, st.fleet, req.filter, fanout.Plan{})
 	sub := &fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
@@ -314,7 +315,7 @@ func (st *eventStream) WantsShedEarly() bool { return st.notices }
 
 // Replayed implements fanout.Owner: live=0 ends here (R275).
 func (st *eventStream) Replayed() {
-	st.reader.sendPlace()
+	st.reader.SendPlace()
 	st.peer.Send(st.comment("replay-complete"))
 	st.peer.EndStream()
 }
@@ -349,7 +350,7 @@ func (st *eventStream) OnTimer() {
 		return
 	}
 	st.peer.Urgent(st.comment("ping"))
-	st.reader.sendPlace()
+	st.reader.SendPlace()
 	st.peer.SetTimer(pingInterval)
 }
 
@@ -372,7 +373,7 @@ func (st *eventStream) OnDrained() {
 
 // OnClose implements serve.StreamHandler (R281).
 func (st *eventStream) OnClose() {
-	st.reader.close()
+	st.reader.Close()
 	st.s.worker(st.peer.Worker()).closeWatcher(st.peer)
 	st.grant.Disconnect()
 	if st.live {

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 func (k *socket) onSubscribe(msg []byte) {
@@ -61,7 +62,7 @@ func (k *socket) remove(id string) bool {
 		if s := *at; s.ID == id {
 			*at, s.next = s.next, nil // the engine may keep it for a while
 			k.filterBytes -= s.filterBytes
-			s.reader().close()
+			s.reader().Close()
 			return true
 		}
 	}
@@ -69,15 +70,15 @@ func (k *socket) remove(id string) bool {
 }
 
 // reader returns the subscription's reader, or nil if it has no cursor. s may be nil.
-func (s *subscription) reader() *cursorReader {
+func (s *subscription) reader() *store.Reader {
 	if s == nil || s.Cursor == nil {
 		return nil
 	}
-	return s.Cursor.Archive.(*cursorReader)
+	return s.Cursor.Archive.(*store.Reader)
 }
 
 // reader returns the socket's one reader with a cursor, or nil.
-func (k *socket) reader() *cursorReader {
+func (k *socket) reader() *store.Reader {
 	s := k.subs
 	for s != nil && s.Cursor == nil {
 		s = s.next
@@ -146,7 +147,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	}
 	if withCursor {
 		start := k.s.startOf(req.Cursor, req.Since, k.peer.Now())
-		sub.Cursor = &k.s.store.newReader(k.peer, k.w.storeWorker, k.grant, filter, ceiling, entry.WireSocket, start).Cursor
+		sub.Cursor = &k.s.store.NewReader(k.peer, k.w.Worker, k.grant, filter, ceiling, entry.WireSocket, start).Cursor
 	}
 	return sub, plan, nil
 }

@@ -16,7 +16,7 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	s := r.surface
 	loud, calm := s.hub.StoredFleet(auth.DefaultFleet), s.hub.StoredFleet("calm")
 	write := func(f *hub.Fleet, name, typ string) {
-		s.store.ingest(f, f.Key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
+		s.store.Ingest(f, f.Key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
 	kept := func(f *hub.Fleet, name string) bool {
 		_, ok := f.Summaries.ExtentOf(name + strings.Repeat("n", 1000))

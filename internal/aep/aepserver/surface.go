@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -39,7 +40,7 @@ type Surface struct {
 	// Immutable after construction.
 	cfg          Config
 	hub          *hub.Hub
-	store        *eventStore
+	store        *store.Store
 	queries      queries
 	exports      exports
 	routing      routing
@@ -62,7 +63,7 @@ type Surface struct {
 
 // worker is what the surface has per loop. Owned by that loop.
 type worker struct {
-	*storeWorker
+	*store.Worker
 	scanner  aep.Scanner
 	hello    parseCache[aep.Hello]
 	filter   parseCache[aep.Filter]
@@ -99,7 +100,7 @@ func New(cfg Config) *Surface {
 	s.exports.slots = newExportSlots()
 	s.exports.fleets = map[*hub.Fleet]*fleetExports{}
 	s.watches.byFleet = map[*hub.Fleet]int64{}
-	s.store = newStore(s.hub, cfg.Boot, storeHooks{endPeers: endPeers, onBoot: s.setBoot})
+	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
 	return s
 }
 
@@ -137,14 +138,14 @@ func (s *Surface) Seal() {
 // serving.
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
-	for _, w := range s.store.attach(workers) {
-		s.workers[w.Loop().ID] = &worker{storeWorker: w, watchers: map[*serve.Peer]*watcher{}}
+	for _, w := range s.store.Attach(workers) {
+		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*watcher{}}
 	}
 }
 
 // UseJournal sends all events through j, and returns the sink with which to start it.
 // Call it after Attach and before serving.
-func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.useJournal(j) }
+func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.UseJournal(j) }
 
 // MarkTime lets readers without a history find this moment. Call it every second.
 func (s *Surface) MarkTime() { s.store.MarkTime() }

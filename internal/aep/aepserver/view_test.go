@@ -41,10 +41,10 @@ func ingestInto(t testing.TB, s *Surface, name string, e relaytest.Event) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f, err := s.hub.Fleet(name); err != nil || !s.store.ingest(f, f.Key.Entry(ev)) {
+	if f, err := s.hub.Fleet(name); err != nil || !s.store.Ingest(f, f.Key.Entry(ev)) {
 		t.Fatalf("fleet %s did not take the event: %v", name, err)
 	}
-	s.store.ring()
+	s.store.Ring()
 }
 
 // viewRig has the fleets default, blue and green, and an observer named after

@@ -48,7 +48,7 @@ func (k *socket) PostponeAck() bool {
 		k.wait(forStored, nil)
 		return true
 	}
-	return k.ending && k.s.store.durable()
+	return k.ending && k.s.store.Durable()
 }
 
 // after calls f on the loop after d, even if the socket has closed.
@@ -59,8 +59,8 @@ func (k *socket) after(d time.Duration, f func()) {
 // whenStoreHasRoom calls f on the loop once the store accepts the fleet's events,
 // or the socket has closed.
 func (k *socket) whenStoreHasRoom(f func()) {
-	k.s.store.whenRoom(k.w.storeWorker, func() {
-		if k.s.store.accepts(k.fleet) || k.peer.Gone() {
+	k.s.store.WhenRoom(k.w.Worker, func() {
+		if k.s.store.Accepts(k.fleet) || k.peer.Gone() {
 			f()
 		} else {
 			k.whenStoreHasRoom(f)

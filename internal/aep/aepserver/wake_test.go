@@ -18,11 +18,11 @@ func TestLargeEventWakesTheLoopsThatItWaitsFor(t *testing.T) {
 	f := r.surface.hub.Find(auth.DefaultFleet)
 	large := f.Key.Entry(parsed(t, typed(0, "progress.status", "")))
 	large.SizeBytes = int32(window)
-	if r.surface.store.ingest(f, large) {
+	if r.surface.store.Ingest(f, large) {
 		t.Fatal("an event may overtake the loop")
 	}
 	r.run()
-	if !r.surface.store.ingest(f, large) {
+	if !r.surface.store.Ingest(f, large) {
 		t.Error("the loop did not make room")
 	}
 }

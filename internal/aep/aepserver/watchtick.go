@@ -170,8 +170,8 @@ func (s *Surface) sendChanges(tick bool) {
 		t.tickedAt = time.Now()
 	}
 	for len(list) > 0 && !s.store.IsShut() {
-		list = s.store.appendRows(list)
-		if s.store.ring(); len(list) > 0 {
+		list = s.store.AppendRows(list)
+		if s.store.Ring(); len(list) > 0 {
 			time.Sleep(passGap) // for the loops to make room
 		}
 	}

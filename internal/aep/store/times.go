@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"slices"
@@ -31,7 +31,7 @@ type timeMark struct {
 }
 
 // MarkTime lets readers without a history find this moment. Call it every second.
-func (s *eventStore) MarkTime() {
+func (s *Store) MarkTime() {
 	t := &s.times
 	t.now.Store(time.Now().UnixMilli())
 	t.mu.Lock()

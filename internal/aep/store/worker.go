@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"sync"
@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
-// storeWorker is what the store has for each loop. Owned by that loop.
-type storeWorker struct {
+// Worker is what the store has for each loop. Owned by that loop.
+type Worker struct {
 	*serve.Worker
-	ring     func()       // the store's
+	ringAll  func()       // the store's
 	room     []func()     // callbacks waiting for room in the log
 	waits    atomic.Bool  // room is not empty; read by other loops
 	retry    loop.Timer   // polls for room
@@ -23,12 +23,12 @@ type storeWorker struct {
 	flushDue bool         // a flush of the journal is posted
 }
 
-// attach returns a worker for each of the loops' own, in the same order. Call it once,
+// Attach returns a worker for each of the loops' own, in the same order. Call it once,
 // before serving.
-func (s *eventStore) attach(workers []*serve.Worker) []*storeWorker {
+func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 	var sets []*fanout.Set
 	for _, w := range workers {
-		own := &storeWorker{Worker: w, ring: s.ring}
+		own := &Worker{Worker: w, ringAll: s.Ring}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
 		s.workers = append(s.workers, own)
@@ -45,8 +45,8 @@ type results struct {
 	queue []func()
 }
 
-// onLoop runs f on w's loop. Any goroutine.
-func (w *storeWorker) onLoop(f func()) {
+// OnLoop runs f on w's loop. Any goroutine.
+func (w *Worker) OnLoop(f func()) {
 	w.results.mu.Lock()
 	w.results.queue = append(w.results.queue, f)
 	first := len(w.results.queue) == 1
@@ -56,7 +56,7 @@ func (w *storeWorker) onLoop(f func()) {
 	}
 }
 
-func (w *storeWorker) runResults() {
+func (w *Worker) runResults() {
 	w.results.mu.Lock()
 	queue := w.results.queue
 	w.results.queue = nil

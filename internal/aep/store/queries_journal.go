@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"context"
@@ -15,15 +15,15 @@ import (
 // readsPerJob bounds the steps of one job, so that other fleets get their turn.
 const readsPerJob = 64
 
-func (js journalStore) inSteps(fleet string, step func(context.Context) (bool, error)) error {
+func (js journalStore) InSteps(fleet string, step func(context.Context) (bool, error)) error {
 	return js.inJobs(fleet, false, step)
 }
 
-func (js journalStore) since(millis int64) period {
-	return period{js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }}
+func (js journalStore) Since(millis int64) Period {
+	return Period{js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }}
 }
 
-func (js journalStore) eventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (ev *aep.Event, err error) {
+func (js journalStore) EventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (ev *aep.Event, err error) {
 	err = js.j.EventBefore(ctx, history.Cursor{Batch: at.Batch, Index: at.Index}, func(r *history.Record) {
 		if r.Fleet == f.Name && r.Session == session { // the log may just have been replaced
 			ev, _ = entry.ParseRecord(new(aep.Scanner), r) // nil after an error
@@ -32,26 +32,26 @@ func (js journalStore) eventBefore(ctx context.Context, f *hub.Fleet, session st
 	return ev, err
 }
 
-func (js journalStore) readBack(q readBack) (uint64, error) {
+func (js journalStore) ReadBack(q ReadBack) (uint64, error) {
 	if js.s.shut.Load() {
 		return 0, nil
 	}
-	if q.high > js.head().Batch {
-		if err := js.inJobs(q.turn, true, func(context.Context) (bool, error) { return false, nil }); err != nil {
+	if q.High > js.Head().Batch {
+		if err := js.inJobs(q.Turn, true, func(context.Context) (bool, error) { return false, nil }); err != nil {
 			return 0, err
 		}
-		q.high = min(q.high, js.head().Batch)
+		q.High = min(q.High, js.Head().Batch)
 	}
 	return js.lookUp(q)
 }
 
 // lookUp stops once its caller has enough, and it has reached down to an event that is
 // above all that was stored before it.
-func (js journalStore) lookUp(q readBack) (rest uint64, err error) {
-	x, ordered := q.fleet.Summaries.ExtentOf(q.session)
+func (js journalStore) lookUp(q ReadBack) (rest uint64, err error) {
+	x, ordered := q.Fleet.Summaries.ExtentOf(q.Session)
 	low := x.First
 	if x.Forgotten >= max(js.j.First(), 1) {
-		low, ordered = 0, ordered && !js.j.Lists(q.session, x.Forgotten)
+		low, ordered = 0, ordered && !js.j.Lists(q.Session, x.Forgotten)
 	} else if !ordered {
 		return 0, nil
 	}
@@ -60,17 +60,17 @@ func (js journalStore) lookUp(q readBack) (rest uint64, err error) {
 	var aboveBatch uint64
 	visit := func(r *history.Record) {
 		ev, err := entry.ParseRecord(&scanner, r)
-		if err != nil || !q.visit(ev, r.After) {
+		if err != nil || !q.Visit(ev, r.After) {
 			return
 		}
 		if at := summary.PositionOf(ev); ordered && x.InOrder(r.After.Batch) && (aboveBatch == 0 || at.Less(above)) {
 			above, aboveBatch = at, r.After.Batch
 		}
 	}
-	lookup := js.j.NewLookup(q.fleet.Name, q.session, low, q.high)
-	err = js.inJobs(q.turn, false, func(ctx context.Context) (bool, error) {
+	lookup := js.j.NewLookup(q.Fleet.Name, q.Session, low, q.High)
+	err = js.inJobs(q.Turn, false, func(ctx context.Context) (bool, error) {
 		more, err := lookup.Step(ctx, visit)
-		if more && aboveBatch != 0 && q.enough(above) {
+		if more && aboveBatch != 0 && q.Enough(above) {
 			more, rest = false, aboveBatch
 		}
 		return more, err
@@ -86,7 +86,7 @@ func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Cont
 			defer func() {
 				if r := recover(); r != nil {
 					js.s.hub.Log.Error("panic in a session query", "panic", r, "stack", string(debug.Stack()))
-					err = errInternal
+					err = ErrInternal
 				}
 				done <- err
 			}()

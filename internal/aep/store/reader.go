@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"sync/atomic"
@@ -12,20 +12,20 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// cursorReader is a subscription that reads from a cursor (R830). It implements
+// Reader is a subscription that reads from a cursor (R830). It implements
 // fanout.Archive: it reads the store's past until its place is in the live window.
 // Owned by its loop.
-type cursorReader struct {
+type Reader struct {
 	// Immutable after construction.
 	fanout.Cursor
-	s       *eventStore
-	w       *storeWorker
+	s       *Store
+	w       *Worker
 	peer    *serve.Peer
 	grant   *auth.Grant // as it was when it subscribed
 	filter  *aep.Filter // narrowed to the grant, as is ceiling
 	ceiling aep.Ceiling
 	wire    int
-	end     history.Cursor // of a finite replay; otherwise zero. Set it before subscribing.
+	End     history.Cursor // of a finite replay; otherwise zero. Set it before subscribing.
 
 	// Owned by the loop.
 	at      history.Cursor // while it reads the past: all up to here is in a step
@@ -42,18 +42,18 @@ type cursorReader struct {
 type past interface {
 	// next takes a step. If resting is set instead, the reader's place is final for
 	// now, and the reader may go on in the window.
-	next(*cursorReader) (step fanout.Step, resting bool)
+	next(*Reader) (step fanout.Step, resting bool)
 	// more is called after a rest if the window does not reach back far enough.
-	more(*cursorReader)
+	more(*Reader)
 }
 
-// newReader returns a reader for a subscription. from is zero if the client's
+// NewReader returns a reader for a subscription. from is zero if the client's
 // cursor is unreadable.
-func (s *eventStore) newReader(p *serve.Peer, w *storeWorker, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *cursorReader {
-	r := &cursorReader{s: s, w: w, peer: p, grant: g, filter: filter, ceiling: ceiling, wire: wire, at: from}
+func (s *Store) NewReader(p *serve.Peer, w *Worker, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *Reader {
+	r := &Reader{s: s, w: w, peer: p, grant: g, filter: filter, ceiling: ceiling, wire: wire, at: from}
 	r.Archive, r.Framer = r, cursorFramer{s}
 	if from.Kind == 0 {
-		r.at = s.head()
+		r.at = s.Head()
 		r.first = r.gap(nil, history.Unreadable, r.at)
 	} else if wire == entry.WireSocket {
 		r.first = entry.AppendCursor(nil, wire, from)
@@ -65,13 +65,13 @@ func (s *eventStore) newReader(p *serve.Peer, w *storeWorker, g *auth.Grant, fil
 }
 
 // gap appends a gap notice and counts it. Any goroutine.
-func (r *cursorReader) gap(dst []byte, why history.Gap, next history.Cursor) []byte {
+func (r *Reader) gap(dst []byte, why history.Gap, next history.Cursor) []byte {
 	r.s.cursorGaps.Add(1)
 	return entry.AppendGap(dst, r.wire, why, next)
 }
 
 // Next implements fanout.Archive.
-func (r *cursorReader) Next() fanout.Step {
+func (r *Reader) Next() fanout.Step {
 	if frame := r.first; frame != nil {
 		r.first = nil
 		return fanout.Step{Frame: frame}
@@ -81,7 +81,7 @@ func (r *cursorReader) Next() fanout.Step {
 			return step
 		}
 	}
-	if r.checked && r.end.Kind != 0 && r.at.Kind != history.AtTime && !r.at.Before(r.end) {
+	if r.checked && r.End.Kind != 0 && r.at.Kind != history.AtTime && !r.at.Before(r.End) {
 		return fanout.Step{Live: r.s.hub.Events.Next()} // beyond the replay's end
 	}
 	if p := r.s.locate(r.at, r.checked); p != 0 {
@@ -97,7 +97,7 @@ func (r *cursorReader) Next() fanout.Step {
 }
 
 // Reopen implements fanout.Archive.
-func (r *cursorReader) Reopen(e *stream.Entry, owed bool) {
+func (r *Reader) Reopen(e *stream.Entry, owed bool) {
 	r.checked = true
 	r.at = r.placeAt(e)
 	if owed && (entry.IsStored(e) || r.at.Kind == history.InMemory) {
@@ -106,11 +106,11 @@ func (r *cursorReader) Reopen(e *stream.Entry, owed bool) {
 }
 
 // placeAt returns the place after e, or where the past ended if e is nil.
-func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
+func (r *Reader) placeAt(e *stream.Entry) history.Cursor {
 	if e == nil {
 		return r.at
 	}
-	at := r.s.cursorOf(e)
+	at := r.s.CursorOf(e)
 	if entry.EventOf(e) == nil && at.Before(r.at) { // a row has the place of an earlier event
 		return r.at
 	}
@@ -118,11 +118,11 @@ func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
 }
 
 // Keeps implements fanout.Archive.
-func (*cursorReader) Keeps(e *stream.Entry) bool { return entry.IsStored(e) }
+func (*Reader) Keeps(e *stream.Entry) bool { return entry.IsStored(e) }
 
-// sendPlace tells the peer how far it has been served, so that a narrow filter
+// SendPlace tells the peer how far it has been served, so that a narrow filter
 // does not fall behind the log. r may be nil.
-func (r *cursorReader) sendPlace() {
+func (r *Reader) SendPlace() {
 	if r == nil {
 		return
 	}
@@ -131,8 +131,8 @@ func (r *cursorReader) sendPlace() {
 	}
 }
 
-// close cancels the reader's job. r may be nil.
-func (r *cursorReader) close() {
+// Close cancels the reader's job. r may be nil.
+func (r *Reader) Close() {
 	if r != nil {
 		r.closed.Store(true)
 		r.hold(0)
@@ -140,17 +140,17 @@ func (r *cursorReader) close() {
 }
 
 // hold accounts for the memory of the reader's page.
-func (r *cursorReader) hold(bytes int) {
+func (r *Reader) hold(bytes int) {
 	r.s.pageBytes.Add(int64(bytes - r.held))
 	r.held = bytes
 }
 
 // cursorFramer implements stream.Framer for the forms that carry a cursor.
-type cursorFramer struct{ s *eventStore }
+type cursorFramer struct{ s *Store }
 
 // AppendFrame implements stream.Framer.
 func (c cursorFramer) AppendFrame(dst []byte, e *stream.Entry, f stream.Form, base []byte) []byte {
-	at := c.s.cursorOf(e)
+	at := c.s.CursorOf(e)
 	if f == entry.FormTrailer {
 		return entry.AppendCursor(dst, entry.WireSocket, at)
 	}

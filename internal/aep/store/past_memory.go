@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"slices"
@@ -17,8 +17,8 @@ func (m memoryStore) cursorAt(p stream.Pos) history.Cursor {
 	return history.Cursor{Kind: history.InMemory, Batch: uint64(p), Time: m.s.hub.Started.UnixMilli(), Log: m.s.boot.Load().hash}
 }
 
-func (m memoryStore) head() history.Cursor                    { return m.cursorAt(m.s.hub.Events.Next() - 1) }
-func (m memoryStore) cursorOf(e *stream.Entry) history.Cursor { return m.cursorAt(e.Pos()) }
+func (m memoryStore) Head() history.Cursor                    { return m.cursorAt(m.s.hub.Events.Next() - 1) }
+func (m memoryStore) CursorOf(e *stream.Entry) history.Cursor { return m.cursorAt(e.Pos()) }
 
 // knows reports whether at is a place in this run.
 func (m memoryStore) knows(at history.Cursor) bool {
@@ -43,9 +43,9 @@ type memoryPast struct {
 	quiet  bool // a gap would be the second in a row, or precede the oldest event
 }
 
-func (m memoryStore) past(*cursorReader) past { return &memoryPast{m: m} }
+func (m memoryStore) past(*Reader) past { return &memoryPast{m: m} }
 
-func (p *memoryPast) more(r *cursorReader) {
+func (p *memoryPast) more(r *Reader) {
 	log := r.s.hub.Events
 	switch {
 	case r.at.Kind == history.AtTime:
@@ -69,7 +69,7 @@ func (p *memoryPast) more(r *cursorReader) {
 }
 
 // checkUnlisted reports the losses that a Merge does not know of.
-func (p *memoryPast) checkUnlisted(r *cursorReader) {
+func (p *memoryPast) checkUnlisted(r *Reader) {
 	if slices.ContainsFunc(p.fleets, func(f *hub.Fleet) bool {
 		return uint64(f.LastUnlistedLoss()) > r.at.Batch
 	}) {
@@ -77,13 +77,13 @@ func (p *memoryPast) checkUnlisted(r *cursorReader) {
 	}
 }
 
-func (p *memoryPast) gap(r *cursorReader) {
+func (p *memoryPast) gap(r *Reader) {
 	if !p.quiet {
 		p.frame, p.quiet = r.gap(nil, history.Trimmed, r.at), true
 	}
 }
 
-func (p *memoryPast) next(r *cursorReader) (step fanout.Step, resting bool) {
+func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
 	if p.frame != nil {
 		step.Frame, p.frame = p.frame, nil
 		return step, false
@@ -106,12 +106,12 @@ func (p *memoryPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 			p.checkUnlisted(r)
 		}
 	case found.Entry != nil:
-		step.Entry, p.quiet, r.at = found.Entry, false, p.m.cursorOf(found.Entry)
+		step.Entry, p.quiet, r.at = found.Entry, false, p.m.CursorOf(found.Entry)
 	}
 	return step, false
 }
 
-func (m memoryStore) fate(_ string, at history.Cursor, done func(history.Fate, error)) {
+func (m memoryStore) Fate(_ string, at history.Cursor, done func(history.Fate, error)) {
 	switch {
 	case !m.knows(at):
 		done(history.Lost, nil)

@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"context"
@@ -24,8 +24,8 @@ const (
 	pagesBytes   = 64 << 20
 )
 
-// catchUpRetry is how long a reader waits after the history did not answer.
-const catchUpRetry = time.Second
+// CatchUpRetry is how long a reader waits after the history did not answer.
+const CatchUpRetry = time.Second
 
 // pageBuffer holds a typical page of an unfiltered reader.
 type pageBuffer [256 << 10]byte
@@ -40,9 +40,9 @@ type window struct {
 	floor history.Cursor
 }
 
-func (js journalStore) head() history.Cursor { return js.j.Head() }
+func (js journalStore) Head() history.Cursor { return js.j.Head() }
 
-func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return entry.PlaceAfter(e) }
+func (journalStore) CursorOf(e *stream.Entry) history.Cursor { return entry.PlaceAfter(e) }
 
 // locate searches the live window, whose entries are in the order of their places.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
@@ -50,7 +50,7 @@ func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 	if at.Kind != history.AtRecord && at.Kind != history.AtStart || at.Before(w.floor) {
 		return 0
 	}
-	checked = checked || at == js.head()
+	checked = checked || at == js.Head()
 	lowest, overtaken := max(log.Oldest(), w.from), false
 	// The search visits both neighbours of the place, so it meets the place's batch.
 	i := sort.Search(int(log.Next()-lowest), func(i int) bool {
@@ -59,7 +59,7 @@ func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 			overtaken = true
 			return true
 		}
-		after := js.cursorOf(e)
+		after := js.CursorOf(e)
 		checked = checked || at.Kind == after.Kind && at.Batch == after.Batch && at.Check == after.Check && at.Check != 0
 		return at.Before(after)
 	})
@@ -82,7 +82,7 @@ func (js journalStore) job(fleet string, barrier bool, f func(context.Context, e
 		}
 	}
 	if barrier {
-		js.catchUp(schedule)
+		js.CatchUp(schedule)
 	} else {
 		schedule(nil)
 	}
@@ -97,13 +97,13 @@ type journalPast struct {
 	retry  loop.Timer
 }
 
-func (js journalStore) past(r *cursorReader) past {
+func (js journalStore) past(r *Reader) past {
 	p := &journalPast{js: js, reader: js.j.NewReader(r.at, r.filter.Sessions())}
 	p.retry.Fire = func() { p.more(r) }
 	return p
 }
 
-func (p *journalPast) next(r *cursorReader) (step fanout.Step, resting bool) {
+func (p *journalPast) next(r *Reader) (step fanout.Step, resting bool) {
 	switch page := p.page; {
 	case page == nil:
 		return fanout.Step{Wait: true}, false
@@ -119,17 +119,17 @@ func (p *journalPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 	}
 }
 
-func (p *journalPast) more(r *cursorReader) {
+func (p *journalPast) more(r *Reader) {
 	p.page = nil
 	r.hold(0)
 	page := &logPage{r: r, at: r.at, parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0}
-	ahead := !r.checked && p.js.head().Before(r.at) // the cursor may come from another node
+	ahead := !r.checked && p.js.Head().Before(r.at) // the cursor may come from another node
 	p.js.job(r.grant.Fleet, ahead, func(ctx context.Context, err error) {
 		if r.closed.Load() {
 			return
 		}
 		failed := true // also after a panic
-		defer func() { r.w.onLoop(func() { p.take(r, page, failed) }) }()
+		defer func() { r.w.OnLoop(func() { p.take(r, page, failed) }) }()
 		defer r.w.Loop().Recover()
 		if err == nil {
 			err = page.read(ctx, p.reader)
@@ -141,12 +141,12 @@ func (p *journalPast) more(r *cursorReader) {
 }
 
 // take continues the reader after a job. What a failed job has read is valid too.
-func (p *journalPast) take(r *cursorReader, page *logPage, failed bool) {
+func (p *journalPast) take(r *Reader, page *logPage, failed bool) {
 	r.s.pageBytes.Add(-int64(cap(page.bytes)))
 	switch l := r.w.Loop(); {
 	case r.closed.Load():
 	case failed && len(page.ends) == 0:
-		l.Schedule(&p.retry, l.Now().Add(catchUpRetry))
+		l.Schedule(&p.retry, l.Now().Add(CatchUpRetry))
 	default:
 		p.page = page
 		r.hold(cap(page.bytes))
@@ -154,7 +154,7 @@ func (p *journalPast) take(r *cursorReader, page *logPage, failed bool) {
 	}
 }
 
-func (s *eventStore) logUnread(err error) {
+func (s *Store) logUnread(err error) {
 	if skipped, ok := s.lines.Allow(time.Now()); ok && !s.shut.Load() {
 		s.hub.Log.Warn("cannot read the history for a consumer; trying again", "error", err, "lines_left_out", skipped)
 	}
@@ -165,7 +165,7 @@ const everything = "{}"
 
 // logPage is the frames of one page. It implements history.Visitor.
 type logPage struct {
-	r      *cursorReader
+	r      *Reader
 	parses bool // an event must be parsed for the filter or the ceiling
 
 	scanner aep.Scanner
@@ -233,7 +233,7 @@ func (p *logPage) Gap(why history.Gap, next history.Cursor) {
 	p.told = next
 }
 
-func (js journalStore) fate(fleet string, at history.Cursor, done func(history.Fate, error)) {
+func (js journalStore) Fate(fleet string, at history.Cursor, done func(history.Fate, error)) {
 	js.job(fleet, true, func(ctx context.Context, err error) {
 		var fate history.Fate
 		if err == nil {

@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"errors"
@@ -15,79 +15,79 @@ import (
 // clockEvents is how many events are ingested between two readings of the clock.
 const clockEvents = 16
 
-// errInternal says that a panic has stopped a submission or a query.
-var errInternal = errors.New("internal error")
+// ErrInternal says that a panic has stopped a submission or a query.
+var ErrInternal = errors.New("internal error")
 
 // memoryStore is the store of a relay without a history. It ingests events on
 // their submitter's loop, normally before submit returns.
-type memoryStore struct{ s *eventStore }
+type memoryStore struct{ s *Store }
 
-func (memoryStore) accepts(*hub.Fleet) bool  { return true } // submit waits for the log
-func (memoryStore) durable() bool            { return false }
-func (memoryStore) catchUp(done func(error)) { done(nil) }
+func (memoryStore) Accepts(*hub.Fleet) bool  { return true } // submit waits for the log
+func (memoryStore) Durable() bool            { return false }
+func (memoryStore) CatchUp(done func(error)) { done(nil) }
 
-func (m memoryStore) delete(f *hub.Fleet, session string, done func(string, error)) error {
+func (m memoryStore) Delete(f *hub.Fleet, session string, done func(string, error)) error {
 	m.s.hub.DropSession(f, session)
 	done(`"history":"none"`, nil)
 	return nil
 }
 
-// submit ingests what fits now and the rest later, even if the publisher
+// Submit ingests what fits now and the rest later, even if the publisher
 // disconnects meanwhile (R71, R79).
-func (m memoryStore) submit(sub submission) progress {
-	n, full, err := m.ingestSome(sub.w.Loop(), &sub)
+func (m memoryStore) Submit(sub Submission) Progress {
+	n, full, err := m.ingestSome(sub.Worker.Loop(), &sub)
 	m.s.ingested.Add(int64(n))
-	if sub.pipelined {
+	if sub.Pipelined {
 		// Ring once per read. Otherwise another loop would start on the first event
 		// and need an extra write for each consumer.
-		sub.w.AfterInput(sub.w.ring)
+		sub.Worker.AfterInput(sub.Worker.ringAll)
 	} else {
-		m.s.ring()
+		m.s.Ring()
 	}
-	if err != nil || n == len(sub.events) {
-		sub.from.OnStored(sub.events[0], err)
-		return finished
+	if err != nil || n == len(sub.Events) {
+		sub.From.OnStored(sub.Events[0], err)
+		return Finished
 	}
-	clear(sub.events[:n])
+	clear(sub.Events[:n])
 	rest := sub
-	rest.events = sub.events[n:]
-	if proceed := func() { m.submit(rest) }; full {
-		m.s.whenRoom(sub.w, proceed)
+	rest.Events = sub.Events[n:]
+	if proceed := func() { m.Submit(rest) }; full {
+		m.s.WhenRoom(sub.Worker, proceed)
 	} else {
-		sub.w.Loop().Later(proceed)
+		sub.Worker.Loop().Later(proceed)
 	}
-	return blocked
+	return Blocked
 }
 
 // ingestSome ingests events until the loop's time budget is used up or the log is
 // full, and returns how many are in.
-func (m memoryStore) ingestSome(l *loop.Loop, sub *submission) (n int, full bool, err error) {
+func (m memoryStore) ingestSome(l *loop.Loop, sub *Submission) (n int, full bool, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			l.CountPanic(r)
-			err = errInternal
+			err = ErrInternal
 		}
 	}()
 	var deadline time.Time
-	if len(sub.events) > clockEvents {
+	if len(sub.Events) > clockEvents {
 		deadline = l.Now().Add(loop.PassBudget)
 	}
-	run := &sub.w.run
-	defer clear(run.entries[:min(len(sub.events), len(run.entries))])
-	for ; n < len(sub.events); n++ {
+	run := &sub.Worker.run
+	defer clear(run.entries[:min(len(sub.Events), len(run.entries))])
+	for ; n < len(sub.Events); n++ {
 		if n > 0 && n%clockEvents == 0 && !l.Now().Before(deadline) {
 			break
 		}
 		at := n % len(run.entries)
 		if at == 0 {
-			run.prepare(sub.fleet, sub.events[n:])
+			run.prepare(sub.Fleet, sub.Events[n:])
 		}
 		e := run.entries[at]
-		if !m.s.ingestKeyed(sub.fleet, e, run.keys[at]) {
+		if !m.s.ingestKeyed(sub.Fleet, e, run.keys[at]) {
 			return n, true, nil
 		}
-		if sub.receipt != nil && n == len(sub.events)-1 {
-			*sub.receipt = m.cursorOf(e)
+		if sub.Receipt != nil && n == len(sub.Events)-1 {
+			*sub.Receipt = m.CursorOf(e)
 		}
 	}
 	return n, false, nil

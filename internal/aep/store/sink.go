@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"cmp"
@@ -23,7 +23,7 @@ const (
 
 // sink applies the history to the surface's memory (R801). Owned by the journal.
 type sink struct {
-	s        *eventStore
+	s        *Store
 	j        *history.Journal
 	scanner  aep.Scanner
 	lastLoss stream.Pos // where events of the history were last missing, or 0
@@ -83,9 +83,9 @@ func (k *sink) noteLoss() {
 func (k *sink) Restored() { k.s.restoring.Store(false) }
 
 // endPeers ends the streams and sockets on w's loop, and waits for that.
-func (k *sink) endPeers(w *storeWorker, onlyWithCursor bool) {
+func (k *sink) endPeers(w *Worker, onlyWithCursor bool) {
 	ended := make(chan struct{})
-	w.Loop().PostOrLater(func() { k.s.hooks.endPeers(w.Worker, onlyWithCursor, func() { close(ended) }) })
+	w.Loop().PostOrLater(func() { k.s.hooks.EndPeers(w.Worker, onlyWithCursor, func() { close(ended) }) })
 	select {
 	case <-ended:
 	case <-time.After(resetTimeout):
@@ -94,7 +94,7 @@ func (k *sink) endPeers(w *storeWorker, onlyWithCursor bool) {
 
 // Apply implements history.Sink.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
-	defer k.s.ring()
+	defer k.s.Ring()
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	k.applied++
@@ -122,7 +122,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if f.NumberedTwice(ev) {
 			continue
 		}
-		for e := f.Key.StoredEntry(ev, r.After); !k.s.ingest(f, e); {
+		for e := f.Key.StoredEntry(ev, r.After); !k.s.Ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return
 			}
@@ -140,7 +140,7 @@ func (k *sink) logSkipped(r *history.Record, err error) {
 
 // awaitRoom waits until the loops may have caught up. It returns false if ctx ends.
 func (k *sink) awaitRoom(ctx context.Context) bool {
-	k.s.ring()
+	k.s.Ring()
 	select {
 	case <-k.s.progress:
 	case <-time.After(roomRetry):

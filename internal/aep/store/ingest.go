@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"time"
@@ -9,15 +9,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
+// Ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
-func (s *eventStore) ingest(f *hub.Fleet, e *stream.Entry) bool {
+func (s *Store) Ingest(f *hub.Fleet, e *stream.Entry) bool {
 	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)))
 }
 
 // ingestKeyed is ingest for a caller that has the event's dedupeKey.
-func (s *eventStore) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
+func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
@@ -30,7 +30,7 @@ func (s *eventStore) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key)
 // loop that follows it: ingest waits for loops, never the reverse. Half the
 // window is kept for members that are catching up. Concurrent ingests count
 // too. An event of any size fits once all loops have read everything.
-func (s *eventStore) reserve(size int64) bool {
+func (s *Store) reserve(size int64) bool {
 	ahead := s.reserved.Add(size)
 	entries, bytes := s.hub.Events.Capacity()
 	next, total := s.hub.Events.Next(), s.hub.Events.TotalBytes()
@@ -61,8 +61,8 @@ func (s *eventStore) reserve(size int64) bool {
 	return room
 }
 
-// hasRoom reports whether the log would take a small event now. Any goroutine.
-func (s *eventStore) hasRoom() bool {
+// HasRoom reports whether the log would take a small event now. Any goroutine.
+func (s *Store) HasRoom() bool {
 	if !s.reserve(entry.OverheadBytes) {
 		return false
 	}
@@ -70,15 +70,15 @@ func (s *eventStore) hasRoom() bool {
 	return true
 }
 
-// ring wakes the loops that may have a match for the new events. Any goroutine,
+// Ring wakes the loops that may have a match for the new events. Any goroutine,
 // after ingest.
-func (s *eventStore) ring() { s.waker.Ring() }
+func (s *Store) Ring() { s.waker.Ring() }
 
 // roomRetry is how often a loop polls for room in the log.
 const roomRetry = 50 * time.Millisecond
 
-// whenRoom calls f on w's loop once the log has room. Loop only.
-func (s *eventStore) whenRoom(w *storeWorker, f func()) {
+// WhenRoom calls f on w's loop once the log has room. Loop only.
+func (s *Store) WhenRoom(w *Worker, f func()) {
 	if len(w.room) == 0 {
 		w.waits.Store(true)
 		s.waiting.Add(1)
@@ -90,12 +90,12 @@ func (s *eventStore) whenRoom(w *storeWorker, f func()) {
 }
 
 // onProgress is called by a loop whose cursor has moved.
-func (s *eventStore) onProgress() {
+func (s *Store) onProgress() {
 	select {
 	case s.progress <- struct{}{}:
 	default:
 	}
-	if s.waiting.Load() == 0 || !s.hasRoom() {
+	if s.waiting.Load() == 0 || !s.HasRoom() {
 		return
 	}
 	for _, w := range s.workers {
@@ -109,11 +109,11 @@ func (s *eventStore) onProgress() {
 
 // resumeWaiting resumes the publishers that wait for room, and schedules a
 // retry if any remain. Loop only.
-func (s *eventStore) resumeWaiting(w *storeWorker) {
+func (s *Store) resumeWaiting(w *Worker) {
 	if len(w.room) == 0 {
 		return
 	}
-	if s.hasRoom() {
+	if s.HasRoom() {
 		list := w.room
 		w.room = nil
 		w.waits.Store(false)
@@ -129,7 +129,7 @@ func (s *eventStore) resumeWaiting(w *storeWorker) {
 
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history
 // it may be a second early, because reading the clock would slow ingest.
-func (s *eventStore) storedAt(e *stream.Entry) int64 {
+func (s *Store) storedAt(e *stream.Entry) int64 {
 	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
 	}
@@ -139,8 +139,8 @@ func (s *eventStore) storedAt(e *stream.Entry) int64 {
 	return time.Now().UnixMilli()
 }
 
-// appendRows appends entries of an entry.Row while the window has room, and returns the others.
-func (s *eventStore) appendRows(list []*stream.Entry) []*stream.Entry {
+// AppendRows appends entries of an entry.Row while the window has room, and returns the others.
+func (s *Store) AppendRows(list []*stream.Entry) []*stream.Entry {
 	s.applied.mu.Lock()
 	defer s.applied.mu.Unlock()
 	for ; len(list) > 0 && s.reserve(int64(list[0].SizeBytes)); list = list[1:] {

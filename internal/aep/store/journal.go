@@ -1,4 +1,4 @@
-package aepserver
+package store
 
 import (
 	"fmt"
@@ -12,47 +12,47 @@ import (
 // journalStore is the store of a relay with a history. The journal appends
 // events to the durable log, and its sink ingests them from there (R803).
 type journalStore struct {
-	s *eventStore
+	s *Store
 	j *history.Journal
 }
 
-// useJournal sends all events through j, and returns the sink with which to start it.
+// UseJournal sends all events through j, and returns the sink with which to start it.
 // Call it after attach and before serving.
-func (s *eventStore) useJournal(j *history.Journal) history.Sink {
+func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
 	return &sink{s: s, j: j}
 }
 
-func (js journalStore) accepts(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }
-func (journalStore) durable() bool                { return true }
+func (js journalStore) Accepts(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }
+func (journalStore) Durable() bool                { return true }
 
-func (js journalStore) catchUp(done func(error)) {
+func (js journalStore) CatchUp(done func(error)) {
 	if err := js.j.Barrier(done); err != nil {
 		done(err)
 	}
 }
 
-// submit does not wait for the append. It fails at once if the journal is full
+// Submit does not wait for the append. It fails at once if the journal is full
 // (R807).
-func (js journalStore) submit(sub submission) progress {
-	w, f, from, first, count := sub.w, sub.fleet, sub.from, sub.events[0], len(sub.events)
+func (js journalStore) Submit(sub Submission) Progress {
+	w, f, from, first, count := sub.Worker, sub.Fleet, sub.From, sub.Events[0], len(sub.Events)
 	var opened []string
 	if js.s.hub.Auth.Enabled() {
-		opened = f.BeginSessions(sub.events)
+		opened = f.BeginSessions(sub.Events)
 	}
 	add := js.j.Submit
-	if sub.pipelined {
+	if sub.Pipelined {
 		add = js.j.Enqueue
-	} else if sub.ahead {
+	} else if sub.Ahead {
 		add = js.j.SubmitAhead // R868
 	}
-	records, receipt := recordsOf(f.Name, sub.events), sub.receipt
+	records, receipt := recordsOf(f.Name, sub.Events), sub.Receipt
 	records[count-1].Receipt = receipt
 	err := add(records, func(err error) {
 		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
-			*receipt = js.head()
+			*receipt = js.Head()
 		}
-		w.onLoop(func() {
+		w.OnLoop(func() {
 			f.EndOpening(opened)
 			if err == nil {
 				js.s.ingested.Add(int64(count))
@@ -63,12 +63,12 @@ func (js journalStore) submit(sub submission) progress {
 	if err != nil {
 		f.EndOpening(opened)
 		from.OnStored(first, err)
-		return finished
+		return Finished
 	}
-	if sub.pipelined {
+	if sub.Pipelined {
 		w.flushSoon(js.j)
 	}
-	return queued
+	return Queued
 }
 
 func recordsOf(fleet string, events []*aep.Event) []history.Record {
@@ -84,7 +84,7 @@ func recordsOf(fleet string, events []*aep.Event) []history.Record {
 
 // flushSoon flushes j after the loop's current reads, so that a burst forms one
 // batch even if it takes several reads.
-func (w *storeWorker) flushSoon(j *history.Journal) {
+func (w *Worker) flushSoon(j *history.Journal) {
 	if w.flushDue {
 		return
 	}
@@ -95,9 +95,9 @@ func (w *storeWorker) flushSoon(j *history.Journal) {
 	})
 }
 
-// delete appends a marker, even for a session that memory no longer holds. Every relay
+// Delete appends a marker, even for a session that memory no longer holds. Every relay
 // drops the session when it reads the marker.
-func (js journalStore) delete(f *hub.Fleet, session string, done func(string, error)) error {
+func (js journalStore) Delete(f *hub.Fleet, session string, done func(string, error)) error {
 	marker := []history.Record{{Kind: history.KindDelete, Fleet: f.Name, Session: session}}
 	return js.j.Submit(marker, func(err error) { done(erasure(js.j.State(), time.Now()), err) })
 }

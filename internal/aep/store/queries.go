@@ -1,0 +1,64 @@
+package store
+
+import (
+	"context"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// queryBackend is what lists of sessions and of their events need of a backend. Its
+// methods block, so call them off the loops.
+type queryBackend interface {
+	// InSteps calls step, in a fleet's turn, until it returns false.
+	InSteps(fleet string, step func(context.Context) (more bool, err error)) error
+	// Since returns the period that begins at a time in Unix milliseconds.
+	Since(millis int64) Period
+	// EventBefore returns the session's stored event that a place follows, or nil. Call it
+	// in a step.
+	EventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (*aep.Event, error)
+	// ReadBack reads a session's stored events, the newest batch first. If it stops early,
+	// no batch above rest has an unread event.
+	ReadBack(ReadBack) (rest uint64, err error)
+}
+
+// Period is the time from some moment on.
+type Period struct {
+	// FirstBatch is the oldest batch that is still stored, or 0 without a history.
+	FirstBatch uint64
+	// Includes reports whether a write with that batch and time is in the period.
+	Includes func(batch uint64, millis int64) bool
+}
+
+// ReadBack asks for the stored events of a session.
+type ReadBack struct {
+	Turn    string // the fleet in whose turn it reads
+	Fleet   *hub.Fleet
+	Session string
+	High    uint64 // the first batch to read; it may come from a node that is ahead
+	// Visit takes an event, and reports whether it counts.
+	Visit func(ev *aep.Event, after history.Cursor) bool
+	// Enough reports whether the events below a position are not wanted.
+	Enough func(below stream.Sequence) bool
+}
+
+func (memoryStore) InSteps(_ string, step func(context.Context) (bool, error)) (err error) {
+	for more := true; more && err == nil; {
+		more, err = step(context.Background())
+	}
+	return err
+}
+
+func (m memoryStore) Since(millis int64) Period {
+	first := uint64(m.s.times.at(millis))
+	return Period{Includes: func(batch uint64, _ int64) bool { return batch >= first }}
+}
+
+func (memoryStore) EventBefore(context.Context, *hub.Fleet, string, summary.Place) (*aep.Event, error) {
+	return nil, nil
+}
+
+func (memoryStore) ReadBack(ReadBack) (uint64, error) { return 0, nil }
