@@ -54,7 +54,7 @@ func (p *parkedStream) Serve(x *serve.Exchange) {
 	case p.err != nil:
 		retryLater(x, 503, p.err.Error())
 	case p.s.store.Restoring():
-		retryLater(x, 503, restoringReason)
+		retryLater(x, 503, store.RestoringReason)
 	default:
 		p.s.openStream(x, p.grant, p.req)
 	}

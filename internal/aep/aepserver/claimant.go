@@ -53,12 +53,12 @@ func (k *socket) claim(session string) {
 	if len(c.sessions) >= maxClaims {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
-		k.leaveClaim(last)
+		k.s.router.leaveClaim(k.fleet, last, k.claimant())
 	}
 	// The name lies in the event's text; a claim must not keep that alive.
 	name := strings.Clone(session)
 	c.sessions[name] = c.recent.PushFront(name)
-	k.enterClaim(name)
+	k.s.router.enterClaim(k.fleet, name, k.claimant())
 }
 
 // claimListed claims the sessions of a hello and returns how many of them the
@@ -72,22 +72,6 @@ func (k *socket) claimListed(h *aep.Hello) (refused int) {
 		}
 	}
 	return refused
-}
-
-// enterClaim adds a claim to the shared map and probes the other claimants, on
-// all nodes.
-func (k *socket) enterClaim(session string) {
-	k.s.routing.announce(k.fleet.Name, session)
-	if k.fleet.Claims.Add(session, k.claimant()) > 1 {
-		k.fleet.Claims.Probe(session, k.claimant())
-	}
-	k.s.noteClaim(k.fleet, session)
-}
-
-// leaveClaim takes a claim out of the shared map.
-func (k *socket) leaveClaim(session string) {
-	k.fleet.Claims.Remove(session, k.claimant())
-	k.s.noteClaim(k.fleet, session)
 }
 
 // claimant returns nil if the socket has claimed nothing.
@@ -137,14 +121,14 @@ func (k *socket) heard() {
 	if c.suspended {
 		c.suspended = false
 		for session := range c.sessions {
-			k.enterClaim(session)
+			k.s.router.enterClaim(k.fleet, session, k.claimant())
 		}
 	}
 }
 
 func (k *socket) withdrawClaims() {
 	for session := range k.claimed.sessions {
-		k.leaveClaim(session)
+		k.s.router.leaveClaim(k.fleet, session, k.claimant())
 	}
 }
 

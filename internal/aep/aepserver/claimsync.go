@@ -45,14 +45,29 @@ type claimLog struct {
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	id, next uint64
-	changed  []rowKey // the last ones before next
+	changed  []sessionKey // the last ones before next
 	askedAt  time.Time
 }
 
+// enterClaim adds a claim and probes the other claimants, on all nodes.
+func (r *router) enterClaim(f *hub.Fleet, session string, k *hub.Claimant) {
+	r.announce(f.Name, session)
+	if f.Claims.Add(session, k) > 1 {
+		f.Claims.Probe(session, k)
+	}
+	r.noteClaim(f, session)
+}
+
+// leaveClaim ends a claim.
+func (r *router) leaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
+	f.Claims.Remove(session, k)
+	r.noteClaim(f, session)
+}
+
 // noteClaim follows each change of a session's claimants. Any goroutine.
-func (s *Surface) noteClaim(f *hub.Fleet, session string) {
+func (r *router) noteClaim(f *hub.Fleet, session string) {
 	f.Summaries.Note(session)
-	l := &s.routing.claimLog
+	l := &r.claimLog
 	if !l.on.Load() {
 		return
 	}
@@ -66,11 +81,11 @@ func (s *Surface) noteClaim(f *hub.Fleet, session string) {
 	if len(l.changed) == maxLoggedClaims {
 		l.changed = slices.Delete(l.changed, 0, maxLoggedClaims/2)
 	}
-	l.changed, l.next = append(l.changed, rowKey{f, session}), l.next+1
+	l.changed, l.next = append(l.changed, sessionKey{f, session}), l.next+1
 }
 
 // since returns what follows the place that known has for this log.
-func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []rowKey) {
+func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []sessionKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.askedAt = time.Now(); !l.on.Swap(true) {
@@ -85,12 +100,12 @@ func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []row
 }
 
 // answerClaims reads the claims after the log, so a change in between comes again.
-func (s *Surface) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
-	var changed []rowKey
-	if a.News, changed = s.routing.claimLog.since(known); a.News.Full {
-		a.listClaims(s.hub.All(), false)
+func (r *router) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
+	var changed []sessionKey
+	if a.News, changed = r.claimLog.since(known); a.News.Full {
+		a.listClaims(r.hub.All(), false)
 	}
-	told := map[rowKey]bool{}
+	told := map[sessionKey]bool{}
 	for _, key := range changed {
 		if !told[key] {
 			c := localClaim(key.fleet, key.session)
@@ -117,8 +132,7 @@ type mirroredNode struct {
 
 // mirrorClaims starts or stops asking the other nodes, if there are any. Starting
 // waits briefly for their first answers. Calls must alternate.
-func (s *Surface) mirrorClaims(on bool) {
-	r := &s.routing
+func (r *router) mirrorClaims(on bool) {
 	switch {
 	case r.cluster == nil:
 	case !on:
@@ -126,7 +140,7 @@ func (s *Surface) mirrorClaims(on bool) {
 	default:
 		m, asked := &claimMirror{stop: make(chan struct{}), nodes: map[string]*mirroredNode{}}, make(chan struct{})
 		r.mirror.Store(m)
-		go s.runMirror(m, asked)
+		go r.runMirror(m, asked)
 		select {
 		case <-asked:
 		case <-time.After(firstClaimsWait):
@@ -134,36 +148,36 @@ func (s *Surface) mirrorClaims(on bool) {
 	}
 }
 
-func (s *Surface) runMirror(m *claimMirror, asked chan<- struct{}) {
-	s.askForClaims(m)
+func (r *router) runMirror(m *claimMirror, asked chan<- struct{}) {
+	r.askForClaims(m)
 	close(asked)
-	tick := time.NewTicker(s.watchTick())
+	tick := time.NewTicker(r.tick)
 	defer tick.Stop()
-	for !s.store.IsShut() {
+	for !r.store.IsShut() {
 		select {
 		case <-m.stop:
 			return
 		case <-tick.C:
-			s.askForClaims(m)
+			r.askForClaims(m)
 		}
 	}
 }
 
 // askForClaims updates the mirror, and notes the rows that this may change. It blocks.
-func (s *Surface) askForClaims(m *claimMirror) {
+func (r *router) askForClaims(m *claimMirror) {
 	request := &nodeRequest{Op: opClaims, Known: map[uint64]uint64{}}
 	for _, n := range m.nodes {
 		request.Known[n.log] = n.next
 	}
-	answers, _ := s.routing.askAll(request) // the missing ones expire
-	if m.apply(answers, s.watchTick()+claimsLastFor) {
-		for _, f := range s.hub.All() {
+	answers, _ := r.askAll(request) // the missing ones expire
+	if m.apply(answers, r.tick+claimsLastFor) {
+		for _, f := range r.hub.All() {
 			f.Summaries.NoteAll()
 		}
 	}
 	for _, a := range answers {
 		for _, c := range a.News.Changed {
-			if f := s.hub.Find(c.Fleet); f != nil {
+			if f := r.hub.Find(c.Fleet); f != nil {
 				f.Summaries.Note(c.Session)
 			}
 		}
@@ -204,12 +218,12 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 }
 
 // claimOn describes a session's claimants on all nodes, for its row.
-func (s *Surface) claimOn(key rowKey) summary.Claim {
-	c, m := localClaim(key.fleet, key.session), s.routing.mirror.Load()
+func (r *router) claimOn(f *hub.Fleet, session string) summary.Claim {
+	c, m := localClaim(f, session), r.mirror.Load()
 	if c.Connected || m == nil {
 		return c
 	}
-	remote := claimKeyOf(key.fleet.Name, key.session)
+	remote := claimKeyOf(f.Name, session)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, n := range m.nodes {
@@ -218,4 +232,10 @@ func (s *Surface) claimOn(key rowKey) summary.Claim {
 		}
 	}
 	return c
+}
+
+// sessionKey names a session.
+type sessionKey struct {
+	fleet   *hub.Fleet
+	session string
 }

@@ -1,13 +1,11 @@
 package aepserver
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Covers R1105, R1108.
@@ -28,13 +26,14 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 		c.a.startPost("blue", typed(0, "session.started", ""))
 		agent := connect(c.b, `"control.pause"`)
 		c.pass(2 * time.Second)
-		if c.b.surface.routing.claimLog.on.Load() {
+		if c.b.asked.Load() > 0 {
 			c.t.Error("claims are exchanged while nobody watches")
 		}
-		wantParts(c.t, string(listing{Info: f.Buffers.List()[0], fleet: f}.text(new(aep.Filter), s.claimsElsewhere(&auth.Grant{Fleet: "blue"}))),
-			`"connected":true`, `"commands":["control.pause"]`)
-		s.noteChanges(true)
-		defer s.noteChanges(false)
+		list := c.a.dial()
+		list.send("GET /sessions?access_token=t-blue HTTP/1.1\r\nHost: x\r\n\r\n")
+		wantParts(c.t, list.wantSoon(), `"connected":true`, `"commands":["control.pause"]`)
+		s.watches.noteChanges(true)
+		defer s.watches.noteChanges(false)
 		want(0, true, pause)
 		want(2*time.Second, false, pause)
 
@@ -52,24 +51,4 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 		c.c.dead.Store(false) // as good as a new node
 		want(time.Second, true, cancel)
 	})
-}
-
-// Covers R1108.
-func TestClaimLogIsBounded(t *testing.T) {
-	s := newRig(t, 1<<20).surface
-	l, f := &s.routing.claimLog, s.hub.All()[0]
-	first, _ := l.since(nil)
-	for i := range maxLoggedClaims + 1 {
-		s.noteClaim(f, fmt.Sprint(i))
-	}
-	behind, _ := l.since(map[uint64]uint64{first.Log: first.Next})
-	near, changed := l.since(map[uint64]uint64{first.Log: maxLoggedClaims})
-	if !first.Full || !behind.Full || near.Full || len(changed) != 1 || changed[0].session != fmt.Sprint(maxLoggedClaims) {
-		t.Errorf("%+v, %+v, then %+v with %v", first, behind, near, changed)
-	}
-	l.askedAt = l.askedAt.Add(-2 * claimLogFor)
-	s.noteClaim(f, "unlogged")
-	if later, _ := l.since(map[uint64]uint64{near.Log: near.Next}); !later.Full || l.changed != nil {
-		t.Errorf("after a pause: %+v", later)
-	}
 }

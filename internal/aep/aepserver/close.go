@@ -9,12 +9,12 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 const (
 	// reasonReset ends streams and sockets before the history is read back.
-	reasonReset     = "history-reset"
-	restoringReason = "the relay is reading its history back"
+	reasonReset = "history-reset"
 )
 
 // AppendGap implements fanout.Owner (R322).
@@ -144,7 +144,7 @@ func endPeers(w *serve.Worker, onlyWithCursor bool, done func()) {
 		switch h := h.(type) {
 		case *socket:
 			if !onlyWithCursor || h.reader() != nil {
-				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, restoringReason))
+				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, store.RestoringReason))
 			}
 		case *eventStream:
 			if !onlyWithCursor || h.reader != nil {

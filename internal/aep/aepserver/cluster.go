@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -42,8 +43,13 @@ type nodeGone interface {
 	NodeGone()
 }
 
-// routing is the surface's state for requests to other nodes.
-type routing struct {
+// router finds the claimants of sessions, here and on other nodes. Any goroutine.
+type router struct {
+	// Immutable after construction.
+	hub   *hub.Hub
+	store *store.Store
+	tick  time.Duration // between two requests for the other nodes' claims
+
 	// Immutable after Join; nil outside a cluster.
 	cluster Cluster
 	listing chan struct{} // semaphore
@@ -59,13 +65,21 @@ type routing struct {
 	announcing  bool
 }
 
-// Join makes the surface a node of a cluster. Call it once, after Attach and
-// before serving. The surface needs a journal too.
-func (s *Surface) Join(c Cluster) {
-	r := &s.routing
-	r.cluster, r.listing, r.asking = c, make(chan struct{}, maxListing), make(map[*hub.Fleet]int)
-	c.Serve(s.serveNode)
+// newRouter returns the router of a single node. tick is that of the watches.
+func newRouter(h *hub.Hub, s *store.Store, tick time.Duration) *router {
+	return &router{hub: h, store: s, tick: tick}
 }
+
+// join makes this a node of a cluster. Call it once, before serving.
+func (r *router) join(c Cluster) {
+	r.cluster = c
+	r.listing = make(chan struct{}, maxListing)
+	r.asking = make(map[*hub.Fleet]int)
+	c.Serve(r.serveNode)
+}
+
+// inCluster reports whether there may be other nodes.
+func (r *router) inCluster() bool { return r.cluster != nil }
 
 // The operations of a nodeRequest.
 const (
@@ -144,33 +158,33 @@ func decodeAnswer(node string, data []byte) (nodeAnswer, error) {
 }
 
 // serveNode answers another node. It runs off the loops.
-func (s *Surface) serveNode(data []byte, reply func([]byte)) {
+func (r *router) serveNode(data []byte, reply func([]byte)) {
 	var a nodeAnswer
-	switch r, g, err := decodeRequest(data); {
+	switch req, g, err := decodeRequest(data); {
 	case err != nil:
 		a.Failure = err.Error()
-	case r.Op == opFind:
-		a.Found = s.findClaimants(g, r.Command)
-		a.Found.Uptime = time.Since(s.cfg.Started)
-	case r.Op == opDeliver:
-		s.deliverForwarded(g, r.Command, r.Target, func(why commandRefusal) { reply(encodeGob(&nodeAnswer{Refusal: why})) })
+	case req.Op == opFind:
+		a.Found = r.findClaimants(g, req.Command)
+		a.Found.Uptime = time.Since(r.hub.Started)
+	case req.Op == opDeliver:
+		r.deliverForwarded(g, req.Command, req.Target, func(why commandRefusal) { reply(encodeGob(&nodeAnswer{Refusal: why})) })
 		return
-	case r.Op == opProbe:
-		s.probeAnnounced(r.Claims)
-	case r.Op == opRoster:
-		a.Roster = s.localRoster(g)
-	case r.Op == opConnected:
-		a.listClaims(s.hub.FleetsOf(g), true)
-	case r.Op == opClaims:
-		s.answerClaims(&a, r.Known)
+	case req.Op == opProbe:
+		r.probeAnnounced(req.Claims)
+	case req.Op == opRoster:
+		a.Roster = r.localRoster(g)
+	case req.Op == opConnected:
+		a.listClaims(r.hub.FleetsOf(g), true)
+	case req.Op == opClaims:
+		r.answerClaims(&a, req.Known)
 	default:
-		a.Failure = fmt.Sprintf("unknown operation %q", r.Op)
+		a.Failure = fmt.Sprintf("unknown operation %q", req.Op)
 	}
 	reply(encodeGob(&a))
 }
 
 // askAll returns the other nodes' answers, and an error if any is missing. It blocks.
-func (r *routing) askAll(request *nodeRequest) (answers []nodeAnswer, failed error) {
+func (r *router) askAll(request *nodeRequest) (answers []nodeAnswer, failed error) {
 	raw, failed := r.cluster.AskAll(encodeGob(request))
 	for _, node := range slices.Sorted(maps.Keys(raw)) {
 		a, err := decodeAnswer(node, raw[node])
@@ -182,17 +196,18 @@ func (r *routing) askAll(request *nodeRequest) (answers []nodeAnswer, failed err
 }
 
 // collect is askAll for requests with large answers.
-func (r *routing) collect(request *nodeRequest) ([]nodeAnswer, error) {
+func (r *router) collect(request *nodeRequest) ([]nodeAnswer, error) {
 	r.listing <- struct{}{}
 	defer func() { <-r.listing }()
 	return r.askAll(request)
 }
 
+// tooManyAsking is the reason for a refusal after countAsking.
 var tooManyAsking = fmt.Sprintf("more than %d commands and roster requests are waiting for other nodes (fixed limit)", maxAsking)
 
 // countAsking changes the number of a fleet's requests, unless it would exceed
 // maxAsking.
-func (r *routing) countAsking(f *hub.Fleet, delta int) (ok bool) {
+func (r *router) countAsking(f *hub.Fleet, delta int) (ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ok = r.asking[f]+delta <= maxAsking; ok {
@@ -201,26 +216,10 @@ func (r *routing) countAsking(f *hub.Fleet, delta int) (ok bool) {
 	return ok
 }
 
-// askNodes runs ask off the loop, and then its result on the loop. It returns
-// false, and runs neither, if too many of the fleet's requests are waiting.
-func (k *socket) askNodes(ask func() (then func())) bool {
-	if !k.s.routing.countAsking(k.fleet, 1) {
-		return false
-	}
-	go func() {
-		then := ask()
-		k.w.Loop().PostOrLater(func() {
-			k.s.routing.countAsking(k.fleet, -1)
-			then()
-		})
-	}()
-	return true
-}
-
 // announce makes the other nodes probe their claimants of a session (R392). It
 // does not block. An announcement may be lost: a command that is refused as
 // ambiguous repeats it.
-func (r *routing) announce(fleet, session string) {
+func (r *router) announce(fleet, session string) {
 	if r.cluster == nil {
 		return
 	}
@@ -242,7 +241,7 @@ func (r *routing) announce(fleet, session string) {
 }
 
 // sendAnnouncements sends one batch at a time until none is left.
-func (r *routing) sendAnnouncements() {
+func (r *router) sendAnnouncements() {
 	for {
 		r.mu.Lock()
 		batch := r.unannounced
@@ -259,9 +258,9 @@ func (r *routing) sendAnnouncements() {
 // announcePause keeps a burst of new sessions from costing a request each.
 const announcePause = 50 * time.Millisecond
 
-func (s *Surface) probeAnnounced(claims map[string][]string) {
+func (r *router) probeAnnounced(claims map[string][]string) {
 	for name, sessions := range claims {
-		if f := s.hub.Find(name); f != nil {
+		if f := r.hub.Find(name); f != nil {
 			for _, session := range sessions {
 				f.Claims.Probe(session, nil)
 			}

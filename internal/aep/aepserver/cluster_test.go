@@ -14,6 +14,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 )
 
+const ruleMaxAsking, ruleMaxForwardDelay = 1024, 20 * time.Second // R403, R404
+
 // simNode is a rig that implements Cluster by calling the other rigs.
 type simNode struct {
 	*rig
@@ -23,6 +25,7 @@ type simNode struct {
 	cutOff, mute atomic.Bool  // it misses its heartbeats; its answers are lost
 	dead         atomic.Bool  // it is listed, but nothing receives its requests
 	delay        atomic.Int64 // of the requests that it receives
+	asked        atomic.Int64 // requests that it has received
 }
 
 func (n *simNode) Serve(handle func([]byte, func([]byte))) { n.handle = handle }
@@ -43,6 +46,7 @@ func (n *simNode) Ask(id string, request []byte) ([]byte, error) {
 	if n.all[id].dead.Load() {
 		return nil, deadNode{errors.New("no responders")}
 	}
+	n.all[id].asked.Add(1)
 	answer := make(chan []byte, 1)
 	time.Sleep(time.Duration(n.all[id].delay.Load()))
 	n.all[id].handle(request, func(data []byte) { answer <- data })
@@ -152,7 +156,7 @@ func TestChangesWhileTheAuditCopyIsStored(t *testing.T) {
 				change(c, agent, sender)
 				c.pass(tick)
 				release()
-				c.pass(2 * maxForwardDelay)
+				c.pass(2 * ruleMaxForwardDelay)
 				wantInOrder(c.t, sender.answers(), code)
 				if got := strings.Count(agent.answers(), pauseText); got != deliveries {
 					c.t.Errorf("%d deliveries, want %d", got, deliveries)
@@ -170,7 +174,7 @@ func TestChangesWhileTheAuditCopyIsStored(t *testing.T) {
 	})
 	f("append times out", "unavailable", 0, func(c *simCluster, _, _ *wire) { c.pass(13 * time.Second) })
 	f("node is cut off", "unavailable", 0, func(c *simCluster, _, _ *wire) { c.b.cutOff.Store(true) })
-	f("forward is late", "unavailable", 0, func(c *simCluster, _, _ *wire) { c.b.delay.Store(int64(maxForwardDelay)) })
+	f("forward is late", "unavailable", 0, func(c *simCluster, _, _ *wire) { c.b.delay.Store(int64(ruleMaxForwardDelay)) })
 	f("answer is lost", "unconfirmed", 1, func(c *simCluster, _, _ *wire) { c.b.mute.Store(true) })
 }
 
@@ -188,9 +192,9 @@ func TestRefusalsAcrossNodes(t *testing.T) {
 				c.wantAnswer("blue", text, "unavailable", reason)
 				fault.Store(false)
 			}
-			c.a.surface.routing.countAsking(blue, maxAsking)
+			c.a.surface.router.countAsking(blue, ruleMaxAsking)
 			c.wantAnswer("blue", text, "limit-exceeded", "waiting for other nodes")
-			c.a.surface.routing.countAsking(blue, -maxAsking)
+			c.a.surface.router.countAsking(blue, -ruleMaxAsking)
 		}
 		reader.wantFrames("audit copies")
 		c.send("ann", pauseText).wantFrames("within the filter")
@@ -282,18 +286,5 @@ func TestCommandPassesEventsThatCannotBeStored(t *testing.T) {
 		r.joinAs("blue", pauseText)
 		agent.wantSoon(pauseText)
 		wantInOrder(t, reader.answers(), "control.pause")
-	})
-}
-
-func FuzzNodeMessages(f *testing.F) {
-	f.Add(encodeGob(&nodeRequest{Op: opFind, Filter: `{"agent":"ann"}`}))
-	f.Add(encodeGob(&nodeAnswer{Failure: "unknown operation"}))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if r, g, err := decodeRequest(data); err == nil && r.Filter != "" && g.Filter == nil {
-			t.Errorf("filter %q is ignored", r.Filter)
-		}
-		if a, err := decodeAnswer("b", data); err == nil && a.Failure != "" {
-			t.Errorf("failure %q is ignored", a.Failure)
-		}
 	})
 }

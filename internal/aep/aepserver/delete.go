@@ -33,7 +33,7 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 		s.deleteDurably(x, d)
 	default:
 		s.runInLane(x, g, func(ln *lane) (body []byte, err error) {
-			s.inTurn(ln, func() {
+			s.queries.inTurn(ln, func() {
 				err = s.store.Delete(d.fleet, d.session, func(erasure string, _ error) { body = d.finish(erasure) })
 			})
 			return body, err

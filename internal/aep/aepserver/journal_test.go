@@ -277,6 +277,7 @@ func TestASessionHasAnOwnerWhileItsFirstEventWaits(t *testing.T) {
 		r.startPost("bob", startOf("bob", "s")).wantSoon("HTTP/1.1 403")
 		release()
 		first.wantSoon("HTTP/1.1 202")
+		r.surface.hub.Find("blue").Buffers.Delete("s") // which leaves only an event that is held
 		if r.surface.hub.Find("blue").FirstEvent("s") != nil {
 			t.Error("the stored event is still held")
 		}

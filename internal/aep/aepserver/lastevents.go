@@ -9,38 +9,19 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
-	"github.com/sluice-relay/sluice/internal/auth"
 )
-
-// lastEvents implements GET /sessions/events (R59, R840).
-func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
-	q, ok := s.parseQuery(x, g, "last", defaultLast)
-	if !ok {
-		return
-	}
-	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
-	if name == "" {
-		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
-		return
-	}
-	s.runInLane(x, g, func(ln *lane) ([]byte, error) {
-		ln.reading.Lock()
-		defer ln.reading.Unlock()
-		return s.lastEventsBody(ln, name, q)
-	})
-}
 
 // lastEventsBody reads the first fleet that has a matching event, and names the
 // others (R671).
-func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error) {
+func (s *queries) lastEventsBody(ln *lane, name string, q query) ([]byte, error) {
+	ln.reading.Lock()
+	defer ln.reading.Unlock()
 	next := pageToken{cursor: cmp.Or(q.resume.cursor, s.store.Head())}
 	var found eventPage
 	var members string
@@ -74,12 +55,12 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 		at, next.below, next.at.Batch = found.events[0].Sequence, found.events[n-1].eventKey, found.restBatch
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s%s}`,
-		s.Boot(), found.join(), summary.PositionText(name, at), found.more, members, next.members(found.more)), nil
+		s.store.Boot(), found.join(), summary.PositionText(name, at), found.more, members, next.members(found.more)), nil
 }
 
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
-func (s *Surface) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) error {
+func (s *queries) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) error {
 	head := s.store.Head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log

@@ -230,14 +230,3 @@ func TestPagesWithoutHistory(t *testing.T) {
 	r.get("/sessions?since=1999-01-01T00:00:00+00:00", `"session":"old"`) // R1554
 	r.get("/sessions?since=yesterday", " 400 ", "since must be")
 }
-
-func FuzzPageToken(f *testing.F) {
-	f.Add(pageToken{cursor: history.Oldest, at: summary.Place{1, 2}, fleet: "blue"}.String())
-	f.Fuzz(func(t *testing.T, text string) {
-		if token, ok := parsePageToken(text); ok && text != "" {
-			if again, _ := parsePageToken(token.String()); again != token {
-				t.Errorf("%+v becomes %+v", token, again)
-			}
-		}
-	})
-}

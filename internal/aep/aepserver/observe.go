@@ -68,13 +68,12 @@ type Counters struct {
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		Counters:  s.hub.Counters(),
-		Traffic:   s.store.Traffic(),
-		Cuts:      make(map[string]int64, len(cutReasons)),
-		Watches:   s.watches.count.Load(),
-		Snapshots: s.watches.snapshots.Load(),
-		Exported:  s.exports.totals(),
+		Counters: s.hub.Counters(),
+		Traffic:  s.store.Traffic(),
+		Cuts:     make(map[string]int64, len(cutReasons)),
+		Exported: s.exports.totals(),
 	}
+	c.Watches, c.Snapshots = s.watches.counts()
 	for _, f := range s.hub.All() {
 		c.Claims += f.Claims.Len()
 	}

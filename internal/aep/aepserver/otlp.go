@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -13,12 +12,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
-
-// exportPieceBytes is the size of the pieces in which a body is kept, so that no loop
-// copies a large one to grow it.
-const exportPieceBytes = 64 << 10
 
 func isExport(h *http1.Head) bool {
 	_, ok := otlp.SignalOf(string(h.Path))
@@ -63,19 +59,7 @@ func (f exportFormat) refusalFor(r *exportRefusal) http1.Response {
 	return res
 }
 
-// exportRefusal is why nothing of an export is stored.
-type exportRefusal struct {
-	status     int
-	reason     string // is logged, so it must not quote the body
-	retryAfter time.Duration
-	from       sender
-}
-
-func unavailableExport(reason string) *exportRefusal {
-	return &exportRefusal{status: 503, reason: reason}
-}
-
-// export is one OTLP request. It implements serve.Body and submitter.
+// export is one OTLP request. It implements serve.Body.
 type export struct {
 	// Immutable after construction.
 	s      *Surface
@@ -91,13 +75,7 @@ type export struct {
 	size    int64
 	taken   int64 // of the budget for bodies
 	timeout loop.Timer
-
-	// Owned by the loop, but by prepare while that runs.
-	pieces [][]byte
-	held   int64 // of the budget for exports
-	turn   *sessionTurn
-	counts ExportCounts
-	reason string // why the first record was rejected
+	job     *exportJob // nil for metrics
 }
 
 // serveExport runs the checks that need only the head. grant and err are the results
@@ -112,6 +90,12 @@ func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
 	if r := e.checkHead(x.Head, err, known); r != nil {
 		e.refuse(r)
 		return
+	}
+	if e.signal != otlp.Metrics {
+		e.job = s.exports.newExport(exportOrigin{
+			worker: e.w.Worker, grant: e.grant, fleet: e.fleet, client: e.client, signal: e.signal, encoding: format.encoding,
+			maxEvents: s.cfg.MaxBatchEvents, answer: e.answer, dropped: e.logRefusal,
+		})
 	}
 	x.RefuseWith(format.refusal)
 	x.ReadBody(e)
@@ -137,7 +121,7 @@ func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *export
 	case e.signal == otlp.Metrics:
 		return nil
 	case s.store.Restoring():
-		return unavailableExport(restoringReason)
+		return unavailableExport(store.RestoringReason)
 	}
 	var err error
 	if e.fleet, err = s.hub.Fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
@@ -146,7 +130,7 @@ func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *export
 	return nil
 }
 
-func (s *Surface) maxExportBytes() int64 { return min(s.cfg.MaxBodyBytes, exportBudgetBytes/2) }
+func (s *Surface) maxExportBytes() int64 { return min(s.cfg.MaxBodyBytes, maxExportBodyBytes) }
 
 func (s *Surface) exportTooLarge() *exportRefusal {
 	limit := "AEP_MAX_BODY"
@@ -158,7 +142,8 @@ func (s *Surface) exportTooLarge() *exportRefusal {
 
 // Data implements serve.Body. The bytes are already inflated.
 func (e *export) Data(x *serve.Exchange, p []byte) {
-	switch e.size += int64(len(p)); {
+	e.size += int64(len(p))
+	switch {
 	case e.size > e.s.maxExportBytes():
 		e.refuse(e.s.exportTooLarge())
 	case e.signal == otlp.Metrics:
@@ -166,11 +151,7 @@ func (e *export) Data(x *serve.Exchange, p []byte) {
 		e.refuse(unavailableExport(e.w.BudgetReason()))
 	default:
 		e.taken += int64(len(p))
-		if last := len(e.pieces) - 1; last >= 0 && len(e.pieces[last])+len(p) <= exportPieceBytes {
-			e.pieces[last] = append(e.pieces[last], p...)
-		} else {
-			e.pieces = append(e.pieces, slices.Clone(p))
-		}
+		e.job.add(p)
 	}
 }
 
@@ -181,15 +162,16 @@ func (e *export) End(x *serve.Exchange) {
 	case err != nil: // while the body arrived
 		e.refuse(&exportRefusal{status: 401, reason: err.Error()})
 	case e.signal == otlp.Metrics:
-		e.accept()
-	case !e.hold(e.size):
-		e.refuse(exportsFull())
+		e.answer(nil, 0, "")
 	default:
+		if r := e.job.start(e.size); r != nil {
+			e.refuse(r)
+			return
+		}
 		e.Done() // the budget for exports has taken over
 		x.Keep()
 		e.timeout.Fire = e.onTimeout
 		e.w.Loop().Schedule(&e.timeout, x.Now().Add(history.DefaultWait))
-		go e.run()
 	}
 }
 
@@ -205,9 +187,15 @@ func (e *export) onTimeout() {
 	e.refuse(unavailableExport(fmt.Sprintf("the export was not stored within %s (fixed limit)", history.DefaultWait)))
 }
 
-// accept answers 200, with a partial success if records were rejected.
-func (e *export) accept() {
-	res := e.format.response(200, otlp.AppendResponse(nil, e.signal, e.format.encoding, int(e.counts.Rejected), e.reason))
+// answer refuses the export, or answers 200, with a partial success if records were
+// rejected.
+func (e *export) answer(r *exportRefusal, rejected int, reason string) {
+	e.w.Loop().Cancel(&e.timeout)
+	if r != nil {
+		e.refuse(r)
+		return
+	}
+	res := e.format.response(200, otlp.AppendResponse(nil, e.signal, e.format.encoding, rejected, reason))
 	res.KeepAlive = true
 	e.x.Respond(&res)
 }
@@ -215,8 +203,17 @@ func (e *export) accept() {
 // refuse logs the refusal, answers and closes.
 func (e *export) refuse(r *exportRefusal) {
 	if e.grant != nil && r.status != 405 {
-		e.s.logRefusal(e.grant, r.from, "otlp", e.client, e.w.Loop().Now(), r.reason)
+		e.logRefusal(r)
 	}
 	res := e.format.refusalFor(r)
 	e.x.Respond(&res)
+}
+
+// logRefusal may be called by any goroutine.
+func (e *export) logRefusal(r *exportRefusal) {
+	var from sender
+	if r.event != nil {
+		from = senderOfEvent(r.event)
+	}
+	e.s.logRefusal(e.grant, from, "otlp", e.client, e.w.Loop().Now(), r.reason)
 }

@@ -179,8 +179,8 @@ func TestARetryWaitsForItsFirstAttempt(t *testing.T) {
 		if c := r.surface.Counters(); c.Exported != (ExportCounts{Mapped: 4, Duplicate: 4}) || c.IDConflicts != 0 {
 			t.Errorf("counters: %+v", c)
 		}
-		if n, turns := r.surface.exports.heldBytes, r.surface.exports.of(r.surface.hub.Find("blue")).latest; n != 0 || len(turns) != 0 {
-			t.Errorf("%d bytes and %d turns are still held", n, len(turns))
+		if n, turns := r.surface.exports.held(); n != 0 || turns != 0 {
+			t.Errorf("%d bytes and %d turns are still held", n, turns)
 		}
 	})
 }
@@ -286,52 +286,18 @@ func TestARetryOnAnotherNodeCountsOnce(t *testing.T) {
 // Covers R1230.
 func TestExportsNeverHoldALoop(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
-		slots := r.surface.exports.slots
-		for range cap(slots) { // every decoder is busy, for as long as the test likes
-			slots <- struct{}{}
+		proceed := make(chan struct{})
+		for range 4 { // every decoder is busy, for as long as the test likes
+			go r.surface.exports.compute(r.surface.hub.StoredFleet("red"), func() { <-proceed })
 		}
+		synctest.Wait()
 		spans := chats("a", 1, 500)
 		waiting, broken := r.startExport("blue", spans...), r.startExport("blue", "not JSON")
 		r.startPost("blue", notice(1, 0)).wantSoon(" 202 ")
 		waiting.wantSilence()
 		broken.wantSilence() // so the loop has not looked at it
-		for range cap(slots) {
-			<-slots
-		}
+		close(proceed)
 		waiting.wantSoon(" 200 ")
 		broken.wantSoon(" 400 ", `"code":3`)
-	})
-}
-
-// Covers R1230.
-func TestFleetsShareDecodersAndMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newRightsRig(t).surface
-		exportOf := func(name string) *export { return &export{s: s, fleet: s.hub.StoredFleet(name)} }
-		started, proceed := make(chan string, 100), make(chan struct{})
-		for _, name := range append(slices.Repeat([]string{"red"}, 50), "blue") {
-			go exportOf(name).compute(func() {
-				started <- name
-				<-proceed
-			})
-			synctest.Wait()
-		}
-		if len(started) != cap(s.exports.slots) {
-			t.Errorf("%d exports compute at once", len(started))
-		}
-		for len(started) > 0 {
-			<-started
-		}
-		proceed <- struct{}{}
-		if next := <-started; next != "blue" {
-			t.Error("a fleet waits behind another's backlog")
-		}
-		close(proceed)
-
-		for exportOf("red").hold(1 << 20) {
-		}
-		if held := s.exports.heldBytes; held > exportBudgetBytes/2+2<<20 || !exportOf("blue").hold(exportBudgetBytes/2) {
-			t.Errorf("one fleet holds %d bytes, and leaves another no room", held)
-		}
 	})
 }

@@ -2,11 +2,14 @@ package aepserver
 
 import (
 	"fmt"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 const (
@@ -18,19 +21,29 @@ const (
 	exportEventBytes = 2 << 10
 )
 
+// maxExportBodyBytes is the largest body that the budget allows.
+const maxExportBodyBytes = exportBudgetBytes / 2
+
 // ExportCounts say what has become of OTLP records (R1231).
 type ExportCounts struct{ Mapped, Dropped, Duplicate, Rejected int64 }
 
 // exports is what all fleets' exports share. Any goroutine.
 type exports struct {
-	// slots has an element for each export that computes. Immutable.
-	slots chan struct{}
+	// Immutable after construction.
+	hub   *hub.Hub
+	store *store.Store
+	slots chan struct{} // has an element for each export that computes
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	heldBytes int64
 	counts    ExportCounts
 	fleets    map[*hub.Fleet]*fleetExports
+}
+
+// newExports returns the intake of a node.
+func newExports(h *hub.Hub, s *store.Store) *exports {
+	return &exports{hub: h, store: s, slots: newExportSlots(), fleets: map[*hub.Fleet]*fleetExports{}}
 }
 
 // newExportSlots leaves half of the processors to the loops. More than four decoders
@@ -48,6 +61,7 @@ func (t *exports) count(c ExportCounts) {
 	t.counts.Rejected += c.Rejected
 }
 
+// totals returns the counts since the start.
 func (t *exports) totals() ExportCounts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -79,8 +93,8 @@ func (t *exports) of(f *hub.Fleet) *fleetExports {
 // hold reserves n more bytes for the export. It succeeds while the fleet's other exports
 // hold less than is free. So one fleet gets half of the budget, and an export of any
 // size fits some time (R1230).
-func (e *export) hold(n int64) bool {
-	t, own := &e.s.exports, e.s.exports.of(e.fleet)
+func (e *exportJob) hold(n int64) bool {
+	t, own := e.intake, e.intake.of(e.fleet)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if own.heldBytes-e.held >= exportBudgetBytes-(t.heldBytes-e.held) {
@@ -93,8 +107,8 @@ func (e *export) hold(n int64) bool {
 	return true
 }
 
-func (e *export) release() {
-	t, own := &e.s.exports, e.s.exports.of(e.fleet)
+func (e *exportJob) release() {
+	t, own := e.intake, e.intake.of(e.fleet)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own.heldBytes -= e.held
@@ -106,9 +120,9 @@ func exportsFull() *exportRefusal {
 	return unavailableExport(fmt.Sprintf("too many exports are waiting: this fleet has used its share of %d bytes (fixed limit)", exportBudgetBytes))
 }
 
-// compute calls work, which must not wait, when the export has a slot.
-func (e *export) compute(work func()) {
-	own, shared := e.s.exports.of(e.fleet).slots, e.s.exports.slots
+// compute calls work, which must not wait, when the fleet has a slot.
+func (t *exports) compute(f *hub.Fleet, work func()) {
+	own, shared := t.of(f).slots, t.slots
 	own <- struct{}{}
 	shared <- struct{}{}
 	defer func() {
@@ -116,6 +130,20 @@ func (e *export) compute(work func()) {
 		<-own
 	}()
 	work()
+}
+
+// held returns the memory of the exports that are not stored yet, and the number of their
+// sessions.
+func (t *exports) held() (bytes int64, sessions int) {
+	t.mu.Lock()
+	bytes, fleets := t.heldBytes, slices.Collect(maps.Values(t.fleets))
+	t.mu.Unlock()
+	for _, own := range fleets {
+		own.mu.Lock()
+		sessions += len(own.latest)
+		own.mu.Unlock()
+	}
+	return bytes, sessions
 }
 
 // sessionTurn is an export's sole right to number the events of its sessions. It lasts

@@ -5,6 +5,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/otlp"
@@ -15,33 +18,104 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
+// exportPieceBytes is the size of the pieces in which a body is kept, so that no loop
+// copies a large one to grow it.
+const exportPieceBytes = 64 << 10
+
+// exportRefusal is why nothing of an export is stored.
+type exportRefusal struct {
+	status     int
+	reason     string // is logged, so it must not quote the body
+	retryAfter time.Duration
+	event      *aep.Event // the one that is to blame, or nil
+}
+
+// unavailableExport returns a refusal that exporters retry.
+func unavailableExport(reason string) *exportRefusal {
+	return &exportRefusal{status: 503, reason: reason}
+}
+
+// exportOrigin is where an export comes from.
+type exportOrigin struct {
+	worker   *store.Worker
+	grant    *auth.Grant
+	fleet    *hub.Fleet
+	client   netip.Addr
+	signal   otlp.Signal
+	encoding otlp.Encoding
+	// maxEvents is the most records about agents that it may have.
+	maxEvents int
+	// answer gets the outcome, once, on the loop: a refusal, or else nil with the number of
+	// rejected records and the first one's reason.
+	answer func(r *exportRefusal, rejected int, reason string)
+	// dropped is told, on any goroutine, of forbidden events that others are stored without.
+	dropped func(*exportRefusal)
+}
+
+// exportJob is one export on its way into the store. It implements store.Submitter.
+type exportJob struct {
+	// Immutable after construction.
+	exportOrigin
+	intake *exports
+
+	// Owned by the loop, but by prepare while that runs.
+	pieces [][]byte
+	held   int64 // of the budget for exports
+	turn   *sessionTurn
+	counts ExportCounts
+	reason string // why the first record was rejected
+}
+
+// newExport returns an export without a body. It holds nothing until it starts.
+func (t *exports) newExport(from exportOrigin) *exportJob {
+	return &exportJob{exportOrigin: from, intake: t}
+}
+
+// add appends to the body. p is borrowed until return. Loop only.
+func (e *exportJob) add(p []byte) {
+	if last := len(e.pieces) - 1; last >= 0 && len(e.pieces[last])+len(p) <= exportPieceBytes {
+		e.pieces[last] = append(e.pieces[last], p...)
+	} else {
+		e.pieces = append(e.pieces, slices.Clone(p))
+	}
+}
+
+// start has a whole body of that size stored, or returns why not. Loop only.
+func (e *exportJob) start(bytes int64) *exportRefusal {
+	if !e.hold(bytes) {
+		return exportsFull()
+	}
+	go e.run()
+	return nil
+}
+
 // run prepares the export's events on a goroutine of its own, and has the loop submit
 // them.
-func (e *export) run() {
+func (e *exportJob) run() {
 	var events []*aep.Event
 	refusal := &exportRefusal{status: 500, reason: store.ErrInternal.Error()} // after a panic
-	defer e.w.OnLoop(func() { e.submit(events, refusal) })
-	defer e.w.Loop().Recover()
+	defer e.worker.OnLoop(func() { e.submit(events, refusal) })
+	defer e.worker.Loop().Recover()
 	events, refusal = e.prepare()
 }
 
 // prepare returns the events that are new, numbered and admitted. It blocks.
-func (e *export) prepare() (events []*aep.Event, r *exportRefusal) {
+func (e *exportJob) prepare() (events []*aep.Event, r *exportRefusal) {
 	var mapped []otlp.Event
-	e.compute(func() { mapped, r = e.decode() })
+	e.intake.compute(e.fleet, func() { mapped, r = e.decode() })
 	if r != nil || len(mapped) == 0 {
 		return nil, r
 	}
-	e.turn = e.s.exports.of(e.fleet).awaitTurn(mapped)
+	e.turn = e.intake.of(e.fleet).awaitTurn(mapped)
 	caughtUp := make(chan error, 1)
-	e.s.store.CatchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
+	e.intake.store.CatchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
 	if err := <-caughtUp; err != nil {
 		return nil, unavailableExport(err.Error())
 	}
-	if e.s.store.Restoring() {
-		return nil, unavailableExport(restoringReason)
+	if e.intake.store.Restoring() {
+		return nil, unavailableExport(store.RestoringReason)
 	}
-	e.compute(func() {
+	e.intake.compute(e.fleet, func() {
 		if events, r = e.number(mapped); r == nil {
 			r = e.admit(events)
 		}
@@ -50,11 +124,11 @@ func (e *export) prepare() (events []*aep.Event, r *exportRefusal) {
 }
 
 // decode maps the body and drops it.
-func (e *export) decode() ([]otlp.Event, *exportRefusal) {
+func (e *exportJob) decode() ([]otlp.Event, *exportRefusal) {
 	body := bytes.Join(e.pieces, nil)
 	e.pieces = nil
-	result, err := otlp.Map(e.signal, e.format.encoding, body)
-	switch most := e.s.cfg.MaxBatchEvents; {
+	result, err := otlp.Map(e.signal, e.encoding, body)
+	switch most := e.maxEvents; {
 	case err != nil:
 		return nil, &exportRefusal{status: 400, reason: err.Error()}
 	case result.Mapped > most:
@@ -71,13 +145,13 @@ type recordID struct{ session, id string }
 
 // number leaves out the events whose ids are held or that the grant does not allow, and
 // gives the others their seq (R1225, R1226). It needs the sessions' turn.
-func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
+func (e *exportJob) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 	var (
 		scanner   aep.Scanner
 		text      []byte
 		events    []*aep.Event
 		forbidden *exportRefusal
-		now       = e.w.Loop().Now().UnixMicro()
+		now       = e.worker.Loop().Now().UnixMicro()
 		highest   = map[string]int64{}
 		numbered  = map[recordID]bool{}
 		rejected  = map[recordID]bool{} // has all records that are not duplicates
@@ -96,8 +170,8 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		text = m.AppendJSON(text[:0], name, seq)
 		if ev, err := entry.ParseRecord(&scanner, &history.Record{Text: text}); err != nil {
 			reason = "a record makes no valid event: " + err.Error()
-		} else if reason = e.s.hub.RightsRefusal(e.grant, e.fleet, ev); reason != "" {
-			forbidden = &exportRefusal{status: 403, reason: reason, from: senderOfEvent(ev)}
+		} else if reason = e.intake.hub.RightsRefusal(e.grant, e.fleet, ev); reason != "" {
+			forbidden = &exportRefusal{status: 403, reason: reason, event: ev}
 		} else {
 			events, numbered[key], highest[name] = append(events, ev), true, seq
 		}
@@ -110,7 +184,7 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 	if len(events) == 0 && e.counts.Duplicate == 0 {
 		return nil, forbidden
 	}
-	e.s.logRefusal(e.grant, forbidden.from, "otlp", e.client, e.w.Loop().Now(), forbidden.reason)
+	e.dropped(forbidden)
 	return events, nil
 }
 
@@ -127,40 +201,40 @@ func (c *ExportCounts) recount(rejected map[recordID]bool) {
 	}
 }
 
-func (e *export) admit(events []*aep.Event) *exportRefusal {
-	d := e.s.hub.Admit(e.grant, e.fleet, e.client, e.w.Loop().Now(), events...)
+func (e *exportJob) admit(events []*aep.Event) *exportRefusal {
+	d := e.intake.hub.Admit(e.grant, e.fleet, e.client, e.worker.Loop().Now(), events...)
 	if d.Failed == 0 {
 		return nil
 	}
-	r := &exportRefusal{status: 403, reason: d.Reason, retryAfter: d.RetryAfter, from: senderOfEvent(events[d.Line])}
+	r := &exportRefusal{status: 403, reason: d.Reason, retryAfter: d.RetryAfter, event: events[d.Line]}
 	if d.Failed != hub.CheckRights {
 		r.status = 429
-		e.s.hub.CountDenial(d)
+		e.intake.hub.CountDenial(d)
 	}
 	return r
 }
 
 // submit hands the result of prepare to the store. Loop only.
-func (e *export) submit(events []*aep.Event, r *exportRefusal) {
+func (e *exportJob) submit(events []*aep.Event, r *exportRefusal) {
 	switch {
 	case r != nil:
 		e.finish(r)
 	case len(events) == 0:
 		e.finish(nil)
-	case e.s.store.IsShut():
+	case e.intake.store.IsShut():
 		e.finish(unavailableExport("shutting down"))
 	default:
 		e.grant.Count(auth.Published, len(events))
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
-		e.s.store.Submit(store.Submission{Worker: e.w.Worker, Fleet: e.fleet, Events: events, From: e, Pipelined: true})
+		e.intake.store.Submit(store.Submission{Worker: e.worker, Fleet: e.fleet, Events: events, From: e, Pipelined: true})
 	}
 }
 
 // OnStored implements submitter.
-func (e *export) OnStored(ev *aep.Event, err error) {
+func (e *exportJob) OnStored(ev *aep.Event, err error) {
 	switch status := 503; {
-	case err == nil && e.s.store.IsShut() && !e.s.store.Durable():
+	case err == nil && e.intake.store.IsShut() && !e.intake.store.Durable():
 		e.finish(unavailableExport("shutting down")) // streams may have missed the events
 	case err == nil:
 		e.finish(nil)
@@ -170,23 +244,22 @@ func (e *export) OnStored(ev *aep.Event, err error) {
 		} else if errors.Is(err, store.ErrInternal) {
 			status = 500
 		}
-		e.finish(&exportRefusal{status: status, reason: err.Error(), from: senderOfEvent(ev)})
+		e.finish(&exportRefusal{status: status, reason: err.Error(), event: ev})
 	}
 }
 
 // finish releases what the export holds, counts it and answers. Loop only.
-func (e *export) finish(r *exportRefusal) {
-	e.w.Loop().Cancel(&e.timeout)
-	e.s.exports.of(e.fleet).endTurn(e.turn)
+func (e *exportJob) finish(r *exportRefusal) {
+	e.intake.of(e.fleet).endTurn(e.turn)
 	e.release()
 	if r == nil {
-		e.s.exports.count(e.counts)
-		e.accept()
+		e.intake.count(e.counts)
+		e.answer(nil, int(e.counts.Rejected), e.reason)
 		return
 	}
 	if r.status != 429 && r.status != 503 { // else the records come again
-		e.s.hub.CountRefusal()
-		e.s.exports.count(ExportCounts{Rejected: e.counts.Rejected})
+		e.intake.hub.CountRefusal()
+		e.intake.count(ExportCounts{Rejected: e.counts.Rejected})
 	}
-	e.refuse(r)
+	e.answer(r, 0, "")
 }

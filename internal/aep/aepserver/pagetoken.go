@@ -60,4 +60,5 @@ func parsePageToken(text string) (t pageToken, ok bool) {
 	return pageToken{cursor, summary.Place{n[0], uint32(n[1])}, below, string(b)}, true
 }
 
+// isFirst reports whether t is the zero token, that of a first page.
 func (t pageToken) isFirst() bool { return t.cursor.Kind == 0 }

@@ -295,7 +295,7 @@ func (b *body) End(x *serve.Exchange) {
 		b.s.logPost(x, b.grant, b.sender(), err.Error())
 		refuseToken(x, err, true)
 	case b.s.store.Restoring(): // the owners of sessions are not known
-		unavailable(x, restoringReason)
+		unavailable(x, store.RestoringReason)
 	case b.verdict(x) || b.denied(x):
 	case b.s.store.IsShut():
 		unavailable(x, "shutting down")

@@ -1,7 +1,6 @@
 package aepserver
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -9,6 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
+
+const maxRosterBytes = 1 << 20 // R381
 
 // roster is a list of claims. It has no entries once Bytes exceeds maxRosterBytes.
 type roster struct {
@@ -38,38 +39,9 @@ func (r *roster) frame(idRaw []byte) []byte {
 	return entry.TextFrame(reply)
 }
 
-// onRoster lists the claims, in a cluster those of all nodes (R380 to R383).
-func (k *socket) onRoster() {
-	raw, _ := k.w.scanner.RawMember("id")
-	idRaw, g := bytes.Clone(raw), k.grant
-	if k.greeting.Load().Role == aep.RoleEmitter {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "a connection with the role emitter cannot request the roster"})
-		return
-	}
-	if k.s.routing.cluster == nil {
-		list := k.s.localRoster(g)
-		k.peer.Reply(list.frame(idRaw))
-		return
-	}
-	asked := k.askNodes(func() func() {
-		frame := k.s.clusterRoster(g, idRaw)
-		return func() {
-			if !k.peer.Gone() {
-				k.peer.Reply(frame)
-			}
-			k.wake(forAnswer)
-		}
-	})
-	if !asked {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: tooManyAsking})
-		return
-	}
-	k.wait(forAnswer, nil)
-}
-
 // localRoster returns this node's claims that g may see. Any goroutine.
-func (s *Surface) localRoster(g *auth.Grant) (list roster) {
-	s.hub.EachClaim(g, func(session string, k *hub.Claimant) bool {
+func (r *router) localRoster(g *auth.Grant) (list roster) {
+	r.hub.EachClaim(g, func(session string, k *hub.Claimant) bool {
 		h := k.Hello
 		return list.add(len(`{"session":""}`)+len(session)+len(h.Agent)+len(h.Instance)+len(h.Control)+len(h.Emits),
 			aep.RosterEntry{Session: session, Agent: h.Agent, Instance: h.Instance, Control: h.Control, Emits: h.Emits})
@@ -77,14 +49,18 @@ func (s *Surface) localRoster(g *auth.Grant) (list roster) {
 	return list
 }
 
-// clusterRoster returns the reply to a roster request. A partial list would show
-// connected agents as gone, so a missing answer is an error. It blocks.
-func (s *Surface) clusterRoster(g *auth.Grant, idRaw []byte) (frame []byte) {
-	answers, err := s.routing.collect(requestFor(opRoster, g))
+// rosterFrame returns the reply to a roster request. A partial list would show
+// connected agents as gone, so a missing answer is an error. In a cluster it blocks.
+func (r *router) rosterFrame(g *auth.Grant, idRaw []byte) (frame []byte) {
+	var answers []nodeAnswer
+	var err error
+	if r.inCluster() {
+		answers, err = r.collect(requestFor(opRoster, g))
+	}
 	if err != nil {
 		return entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: codeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
 	}
-	list := s.localRoster(g)
+	list := r.localRoster(g)
 	for _, a := range answers {
 		list.add(a.Roster.Bytes, a.Roster.Entries...)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface"
 )
@@ -96,7 +97,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		// An upgrade that is refused ends its connection (R300).
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
 	case s.store.Restoring():
-		retryLater(x, 503, restoringReason)
+		retryLater(x, 503, store.RestoringReason)
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
 			s.upgrade(x, grant)

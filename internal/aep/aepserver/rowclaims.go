@@ -90,11 +90,11 @@ func (set remoteClaims) add(a *nodeAnswer) {
 // claimsElsewhere asks the other nodes, if any, for the session list. That list
 // must work during a failure, so a node that does not answer has no claims. It
 // blocks.
-func (s *Surface) claimsElsewhere(g *auth.Grant) remoteClaims {
-	if s.routing.cluster == nil {
+func (r *router) claimsElsewhere(g *auth.Grant) remoteClaims {
+	if r.cluster == nil {
 		return nil
 	}
-	answers, _ := s.routing.collect(requestFor(opConnected, g))
+	answers, _ := r.collect(requestFor(opConnected, g))
 	set := make(remoteClaims)
 	for i := range answers {
 		set.add(&answers[i])

@@ -5,12 +5,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// rowKey names a session.
-type rowKey struct {
-	fleet   *hub.Fleet
-	session string
-}
-
 // row is a session's row with its claim.
 type row struct {
 	fleet *hub.Fleet
@@ -18,27 +12,27 @@ type row struct {
 }
 
 // rowOf returns a session's row, and false if it has none. Off the loops.
-func (s *Surface) rowOf(f *hub.Fleet, session string) (row, bool) {
+func (t *watches) rowOf(f *hub.Fleet, session string) (row, bool) {
 	r, ok := f.Summaries.Row(session)
 	if ok {
-		r.SetClaim(s.claimOn(rowKey{f, session}))
+		r.SetClaim(t.router.claimOn(f, session))
 	}
 	return row{f, r}, ok
 }
 
 // noteChanges starts or stops following what changes rows. One goroutine at a time.
-func (s *Surface) noteChanges(on bool) {
-	if s.hub.Summaries.NoteChanges(on) {
-		s.mirrorClaims(on)
+func (t *watches) noteChanges(on bool) {
+	if t.hub.Summaries.NoteChanges(on) {
+		t.router.mirrorClaims(on)
 	}
 }
 
 // rowsOf returns a fleet's rows: those with a question, then the others, then the
 // ended ones, each with the most recently written first. Off the loops.
-func (s *Surface) rowsOf(f *hub.Fleet) (rows []row) {
+func (t *watches) rowsOf(f *hub.Fleet) (rows []row) {
 	// One lock for each row, so that ingest never waits for the whole list.
 	for _, name := range f.Summaries.RowNames() {
-		if r, ok := s.rowOf(f, name); ok {
+		if r, ok := t.rowOf(f, name); ok {
 			rows = append(rows, r)
 		}
 	}

@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -18,8 +16,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// listing is one session of the list.
-type listing struct {
+// listed is one session of the list.
+type listed struct {
 	session.Info // Events is 0 unless the listing comes from a buffer
 	fleet        *hub.Fleet
 	members      []byte         // nil if no event matches
@@ -28,50 +26,36 @@ type listing struct {
 }
 
 // text adds what changes without an event.
-func (l listing) text(filter *aep.Filter, remote remoteClaims) []byte {
+func (l listed) text(filter *aep.Filter, remote remoteClaims) []byte {
 	return l.fleet.Summaries.Listed(l.Name, l.members, filter, remote.claimOn(l.fleet, l.Name))
 }
 
-// sessions implements GET /sessions (R57, R842).
-func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
-	q, ok := s.parseQuery(x, g, "limit", defaultSessions)
-	if !ok {
-		return
-	}
-	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
-	switch since, valid := parseSince(text, x.Now()); {
-	case text == "" && q.resume.isFirst():
-		s.runInLane(x, g, func(ln *lane) (body []byte, _ error) {
-			remote := s.claimsFor(ln, g)
-			s.inTurn(ln, func() { body = s.bufferedSessions(s.newLister(ln, q), remote) })
-			return body, nil
-		})
-	case text == "" || !valid:
-		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
-	default:
-		s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.sessionsSince(ln, q, since.UnixMilli()) })
-	}
+// plainSessions returns the body of GET /sessions without since, or nil at shutdown.
+func (s *queries) plainSessions(ln *lane, q query) (body []byte) {
+	remote := s.claimsFor(ln, q.grant)
+	s.inTurn(ln, func() { body = s.bufferedSessions(s.newLister(ln, q), remote) })
+	return body
 }
 
 // claimsFor asks the other nodes. Only the queries of the same lane wait with it.
-func (s *Surface) claimsFor(ln *lane, g *auth.Grant) remoteClaims {
+func (s *queries) claimsFor(ln *lane, g *auth.Grant) remoteClaims {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	return s.claimsElsewhere(g)
+	return s.router.claimsElsewhere(g)
 }
 
 // lister describes sessions as plain /sessions does. It reads only the buffers that
 // have changed since the lane's previous list. It needs the lane's mu.
 type lister struct {
 	query
-	s           *Surface
-	known, read map[session.Info]listing
+	s           *queries
+	known, read map[session.Info]listed
 	entries     []*stream.Entry // scratch, as is events
 	events      []*aep.Event
 }
 
-func (s *Surface) newLister(ln *lane, q query) *lister {
-	r := &lister{query: q, s: s, known: ln.summaries, read: make(map[session.Info]listing, len(ln.summaries))}
+func (s *queries) newLister(ln *lane, q query) *lister {
+	r := &lister{query: q, s: s, known: ln.summaries, read: make(map[session.Info]listed, len(ln.summaries))}
 	if view := q.ceiling.String() + " " + q.filter.Canonical(); view != ln.view {
 		r.known, ln.view = nil, view
 	}
@@ -80,7 +64,7 @@ func (s *Surface) newLister(ln *lane, q query) *lister {
 }
 
 // describe completes a listing.
-func (r *lister) describe(l listing) listing {
+func (r *lister) describe(l listed) listed {
 	if cached, ok := r.known[l.Info]; ok {
 		r.read[l.Info] = cached
 		return cached
@@ -103,17 +87,17 @@ func (r *lister) describe(l listing) listing {
 }
 
 // bufferedSessions lists the sessions that have a buffer or an open question.
-func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
-	var list []listing
+func (s *queries) bufferedSessions(r *lister, remote remoteClaims) []byte {
+	var list []listed
 	for _, f := range r.fleets {
 		waiting := map[string]stream.Pos{}
 		f.Summaries.Each(r.filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
 		for _, info := range f.Buffers.List() {
-			list = append(list, listing{Info: info, fleet: f, latest: waiting[info.Name]})
+			list = append(list, listed{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
 		}
 		for name, pos := range waiting {
-			list = append(list, listing{Info: session.Info{Name: name, Written: pos}, fleet: f, latest: pos})
+			list = append(list, listed{Info: session.Info{Name: name, Written: pos}, fleet: f, latest: pos})
 		}
 	}
 	filtered := r.grant.Filter != nil
@@ -123,7 +107,7 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 			list[i].Written = list[i].latest
 		}
 	}
-	slices.SortFunc(list, func(a, b listing) int { return cmp.Compare(b.Written, a.Written) })
+	slices.SortFunc(list, func(a, b listed) int { return cmp.Compare(b.Written, a.Written) })
 	p := page{limit: r.count}
 	for _, l := range list {
 		if !filtered {
@@ -133,15 +117,15 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 			break
 		}
 	}
-	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.Boot(), p.join(), p.more)
+	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.store.Boot(), p.join(), p.more)
 }
 
 // sessionsSince lists a page of the sessions that were written since a time.
-func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error) {
+func (s *queries) sessionsSince(ln *lane, q query, millis int64) ([]byte, error) {
 	ln.reading.Lock()
 	defer ln.reading.Unlock()
 	remote, next := s.claimsFor(ln, q.grant), pageToken{cursor: cmp.Or(q.resume.cursor, s.store.Head())}
-	var list []listing
+	var list []listed
 	var members string
 	s.inTurn(ln, func() {
 		r := s.newLister(ln, q)
@@ -152,7 +136,7 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 			}
 		}
 	})
-	slices.SortFunc(list, func(a, b listing) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
+	slices.SortFunc(list, func(a, b listed) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
 	p := page{limit: q.count}
 	step := func(ctx context.Context) (more bool, err error) {
 		if len(list) == 0 {
@@ -171,14 +155,14 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 	if err := s.store.InSteps(q.grant.Fleet, step); err != nil {
 		return nil, err
 	}
-	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.Boot(), p.join(), p.more, members, next.members(p.more)), nil
+	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.store.Boot(), p.join(), p.more, members, next.members(p.more)), nil
 }
 
 // appendSince appends a fleet's sessions that belong on this page or a later one, and
 // reports whether it has all the summaries since then. Only the listings that come
 // from a buffer are complete.
-func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []listing, complete bool) {
-	add := func(l listing) {
+func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []listed, complete bool) {
+	add := func(l listed) {
 		if r.resume.isFirst() || summary.PlaceOf(l.written).Compare(r.resume.at) < 0 {
 			list = append(list, l)
 		}
@@ -192,11 +176,11 @@ func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []li
 		_, buffered := unlisted[m.Session]
 		delete(unlisted, m.Session)
 		if recent.Includes(m.At.Batch, m.Millis) && (m.At.Batch >= recent.FirstBatch || buffered || m.Waits) {
-			add(listing{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}})
+			add(listed{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}})
 		}
 	})
 	for _, info := range unlisted {
-		if l := r.describe(listing{Info: info, fleet: f}); l.members != nil && recent.Includes(l.written.Batch, l.written.Time) {
+		if l := r.describe(listed{Info: info, fleet: f}); l.members != nil && recent.Includes(l.written.Batch, l.written.Time) {
 			add(l)
 		}
 	}
@@ -205,7 +189,7 @@ func (r *lister) appendSince(list []listing, f *hub.Fleet, millis int64) (_ []li
 
 // storedText describes a session by its summary, or returns nil if that has gone.
 // Call it in a step of the store.
-func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte, err error) {
+func (s *queries) storedText(ctx context.Context, l listed, q query) (_ []byte, err error) {
 	d, ok := l.fleet.Summaries.Digest(l.Name, q.filter)
 	if !ok {
 		return nil, nil

@@ -22,10 +22,12 @@ type queryRig struct {
 
 func newQueryRig(t *testing.T) queryRig {
 	t.Helper()
-	r := queryRig{newRig(t, 1<<20), make(chan func(), maxQueries)}
+	r := queryRig{newRig(t, 1<<20), make(chan func(), ruleMaxQueries)}
 	r.loop.BindHop(func(f func()) { r.hops <- f })
 	return r
 }
+
+const ruleMaxQueries, ruleMaxUnsentBytes = 256, 64 << 20 // R60
 
 // ask sends a request without waiting for the response.
 func (r queryRig) ask(request string, headers ...string) *wire {
@@ -34,8 +36,25 @@ func (r queryRig) ask(request string, headers ...string) *wire {
 	return w
 }
 
+// lane returns that of the readers of all fleets.
+func (r queryRig) lane() *lane {
+	ln, _ := r.surface.queries.laneOf(&auth.Grant{AllFleets: true})
+	return ln
+}
+
+// holdTurn keeps queries from reading until release is called.
+func (r queryRig) holdTurn() (release func()) {
+	held, released := make(chan struct{}), make(chan struct{})
+	go r.surface.queries.inTurn(r.lane(), func() {
+		close(held)
+		<-released
+	})
+	<-held
+	return func() { close(released) }
+}
+
 func (r queryRig) awaitQueries() {
-	for r.surface.queries.pending.Load() > 0 {
+	for ln := r.lane(); ln.count() > 0; {
 		(<-r.hops)()
 		r.run()
 	}
@@ -140,20 +159,16 @@ func TestSessionQueriesAreBounded(t *testing.T) {
 	r.get("/sessions", `"open_questions":11,"questions":[`+typed(1, "attention.requested", ""), `"capture":"none"`)
 	r.post(typed(21, "progress.status", `,"pad":"`+strings.Repeat("x", ruleMaxListedEventBytes)+`"`))
 	r.get("/sessions", `"last_event":null`)
-	if p := (page{limit: 5}); !p.add(make([]byte, maxQueryBytes+1)) || p.add([]byte("1")) || !p.more {
-		t.Error("a page must take a large first element and then stop")
-	}
 
-	qs := &r.surface.queries
-	qs.mu.Lock()
-	for range maxQueries {
+	release := r.holdTurn()
+	for range ruleMaxQueries {
 		r.ask("GET /sessions").Reset()
 	}
 	r.ask("GET /sessions").wantResponse(" 503 ", "256 session queries")
 	r.post(notice(22, 0)) // the loop and ingest do not wait
-	qs.mu.Unlock()
+	release()
 	r.awaitQueries()
-	if !qs.unsent.Take(maxUnsentBytes) {
+	if _, err := r.lane().hold(ruleMaxUnsentBytes); err != nil {
 		t.Fatal("responses have not released their bytes")
 	}
 	r.get("/sessions", " 503 ", "Retry-After: 1", "67108864 bytes")
@@ -193,10 +208,10 @@ func TestSessionQueriesAreRefused(t *testing.T) {
 // A long queue must not outlast the drain time. Covers R60.
 func TestWaitingSessionQueriesAreRefusedAtShutdown(t *testing.T) {
 	r := newQueryRig(t)
-	r.surface.queries.mu.Lock()
+	release := r.holdTurn()
 	w := r.ask("GET /sessions")
 	r.surface.store.Shut()
-	r.surface.queries.mu.Unlock()
+	release()
 	r.awaitQueries()
 	w.wantResponse(" 503 ", "shutting down")
 }
@@ -212,7 +227,7 @@ func TestSessionQueriesOfOneFleetLeaveRoomForAnother(t *testing.T) {
 	}
 	r.surface.cfg.Auth.Load(nil, &access)
 	const request = "GET /sessions?access_token=%s-token-of-the-test"
-	for range maxQueries {
+	for range ruleMaxQueries {
 		r.ask(fmt.Sprintf(request, "blue"))
 	}
 	r.ask(fmt.Sprintf(request, "blue")).wantResponse(" 503 ")
@@ -220,7 +235,7 @@ func TestSessionQueriesOfOneFleetLeaveRoomForAnother(t *testing.T) {
 	if got := green.text(); got != "" {
 		t.Fatalf("the query was not queued: %s", got)
 	}
-	for range maxQueries + 1 {
+	for range ruleMaxQueries + 1 {
 		(<-r.hops)()
 		r.run()
 	}

@@ -32,7 +32,6 @@ const (
 	maxFilterBytes    = 64 << 10 // of one filter
 	maxAllFilterBytes = 1 << 20  // of a connection
 	maxClaims         = 10_000   // R146
-	maxRosterBytes    = 1 << 20  // R381
 )
 
 var sonicAPI = sonic.Config{CaseSensitive: true, ValidateString: true, CopyString: true}.Froze()

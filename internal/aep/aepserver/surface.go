@@ -2,6 +2,7 @@ package aepserver
 
 import (
 	"bytes"
+	"cmp"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -41,10 +42,10 @@ type Surface struct {
 	cfg          Config
 	hub          *hub.Hub
 	store        *store.Store
-	queries      queries
-	exports      exports
-	routing      routing
-	watches      watches
+	queries      *queries
+	exports      *exports
+	router       *router
+	watches      *watches
 	refusalLines *refusalLimits
 	parkedBodies *serve.Budget
 	workers      []*worker
@@ -92,15 +93,14 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 // New returns the surface. Attach must be called before it serves.
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
-	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
+	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits(), parkedBodies: serve.NewBudget(maxParkedBodyBytes)}
+	tick := cmp.Or(cfg.WatchTick, DefaultWatchTick)
 	s.hub = hub.New(&s.cfg.Config)
-	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
-	s.parkedBodies = serve.NewBudget(maxParkedBodyBytes)
-	s.watches.wake = make(chan struct{}, 1)
-	s.exports.slots = newExportSlots()
-	s.exports.fleets = map[*hub.Fleet]*fleetExports{}
-	s.watches.byFleet = map[*hub.Fleet]int64{}
 	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
+	s.router = newRouter(s.hub, s.store, tick)
+	s.queries = newQueries(s.hub, s.store, s.router)
+	s.watches = newWatches(s.hub, s.store, s.router, tick)
+	s.exports = newExports(s.hub, s.store)
 	return s
 }
 
@@ -146,6 +146,10 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 // UseJournal sends all events through j, and returns the sink with which to start it.
 // Call it after Attach and before serving.
 func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.UseJournal(j) }
+
+// Join makes the surface a node of a cluster. Call it once, after Attach and
+// before serving. The surface needs a journal too.
+func (s *Surface) Join(c Cluster) { s.router.join(c) }
 
 // MarkTime lets readers without a history find this moment. Call it every second.
 func (s *Surface) MarkTime() { s.store.MarkTime() }
@@ -209,3 +213,6 @@ func (s *Surface) Buffered() (sessions int, events, bytes int64) {
 
 // LogReach says how much of a history the buffers hold (R858).
 func (s *Surface) LogReach(historyBytes int64) { s.hub.LogReach(historyBytes) }
+
+// DefaultWatchTick is the time between two rows of one session (R1123).
+const DefaultWatchTick = time.Second

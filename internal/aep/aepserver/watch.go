@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -63,7 +64,7 @@ func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 func (st *eventStream) pingWatch() bool {
 	v := st.s.worker(st.peer.Worker()).watchers[st.peer]
 	if v != nil {
-		st.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, st.peer.Now().UnixMilli())))
+		v.ping()
 		st.peer.SetTimer(watchPingInterval)
 	}
 	return v != nil
@@ -112,16 +113,43 @@ func (k *socket) parseWatch(req *aep.Subscribe) (watch, *aep.ErrorFrame) {
 		return invalid(err.Error())
 	}
 	selector := newRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
-	return watch{selector, k.s.delayOf(k.grant, req.Delay), id, req.IDRaw}, nil
+	return watch{selector: selector, delay: k.s.delayOf(k.grant, req.Delay), id: id, idRaw: req.IDRaw}, nil
 }
 
 // endWatch ends the socket's watch if it has that id, and reports whether it did.
 // ack may be nil.
 func (k *socket) endWatch(id string, ack []byte) bool {
 	v := k.w.watchers[k.peer]
-	if v == nil || v.selector == nil || v.id != id {
+	if v == nil || !v.has(id) {
 		return false
 	}
 	v.set(watch{}, ack)
 	return true
+}
+
+// watchPingInterval lets a page notice a silent connection within 15 s (R1129).
+const watchPingInterval = 14 * time.Second
+
+// closeWatcher ends the watch of a closed connection, if it has one.
+func (w *worker) closeWatcher(p *serve.Peer) {
+	if v := w.watchers[p]; v != nil {
+		v.set(watch{}, nil)
+		delete(w.watchers, p)
+	}
+}
+
+// pingInterval returns the time between a connection's heartbeats.
+func (w *worker) pingInterval(p *serve.Peer) time.Duration {
+	if w.watchers[p] != nil {
+		return watchPingInterval
+	}
+	return pingInterval
+}
+
+// newWatcher registers a connection until closeWatcher.
+func (s *Surface) newWatcher(p *serve.Peer, wire int, grant **auth.Grant) *watcher {
+	v := s.watches.watcherOf(p, wire, grant)
+	s.worker(p.Worker()).watchers[p] = v
+	p.SetTimer(watchPingInterval)
+	return v
 }

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// watchPingInterval lets a page notice a silent connection within 15 s (R1129).
-	watchPingInterval = 14 * time.Second
 	// requestGap is the least time between one connection's snapshots (R1128).
 	requestGap = 250 * time.Millisecond
 	// A routine row waits for up to 1/holdShare of a tick. A tick's rows then share
@@ -27,8 +25,8 @@ const (
 // because requestGap does. Owned by its loop.
 type watcher struct {
 	// Immutable after construction.
-	s     *Surface
-	w     *worker
+	s     *watches
+	loop  *loop.Loop
 	peer  *serve.Peer
 	wire  int
 	grant **auth.Grant // the connection's, which a refresh replaces
@@ -48,43 +46,33 @@ type watch struct {
 	idRaw    []byte
 }
 
-// newWatcher registers a connection until closeWatcher.
-func (s *Surface) newWatcher(p *serve.Peer, wire int, grant **auth.Grant) *watcher {
-	v := &watcher{s: s, w: s.worker(p.Worker()), peer: p, wire: wire, grant: grant}
+// watcherOf returns the watcher of a connection, without a watch. Loop only.
+func (t *watches) watcherOf(p *serve.Peer, wire int, grant **auth.Grant) *watcher {
+	v := &watcher{s: t, loop: p.Worker().Loop(), peer: p, wire: wire, grant: grant}
 	v.ask.Fire = v.request
-	v.w.watchers[p] = v
-	p.SetTimer(watchPingInterval)
 	return v
 }
 
-// closeWatcher ends the watch of a closed connection, if it has one.
-func (w *worker) closeWatcher(p *serve.Peer) {
-	if v := w.watchers[p]; v != nil {
-		v.set(watch{}, nil)
-		delete(w.watchers, p)
-	}
-}
+// has reports whether the watcher has a watch with that id.
+func (v *watcher) has(id string) bool { return v.selector != nil && v.id == id }
 
-// pingInterval returns the time between a connection's heartbeats.
-func (w *worker) pingInterval(p *serve.Peer) time.Duration {
-	if w.watchers[p] != nil {
-		return watchPingInterval
-	}
-	return pingInterval
+// ping sends a heartbeat that a page can see (R1129).
+func (v *watcher) ping() {
+	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
 }
 
 // set replaces the watch. ack, which may be nil, follows the last frame of the
 // earlier one.
 func (v *watcher) set(next watch, ack []byte) {
 	if next.selector != nil { // first, so that the fleet stays watched
-		v.s.watches.countWatch(next.selector.fleet, 1)
+		v.s.countWatch(next.selector.fleet, 1)
 	}
 	if v.selector != nil {
-		v.s.watches.countWatch(v.selector.fleet, -1)
+		v.s.countWatch(v.selector.fleet, -1)
 	}
 	v.watch = next
 	v.generation++
-	v.w.Loop().Cancel(&v.ask)
+	v.loop.Cancel(&v.ask)
 	if !v.peer.Gone() {
 		v.peer.Member().StopMirror(ack)
 	}
@@ -97,7 +85,7 @@ func (v *watcher) set(next watch, ack []byte) {
 func (v *watcher) request() {
 	now := v.peer.Now()
 	if due := v.askedAt.Add(requestGap); now.Before(due) {
-		v.w.Loop().Schedule(&v.ask, due)
+		v.loop.Schedule(&v.ask, due)
 		return
 	}
 	v.askedAt = now
@@ -110,15 +98,15 @@ func (v *watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 	if generation != v.generation {
 		return
 	}
-	may, open := (*v.grant).May, !v.s.cfg.Auth.Enabled()
+	may, open := (*v.grant).May, !v.s.hub.Auth.Enabled()
 	if open {
 		may = auth.Observe
 	}
-	v.s.watches.snapshots.Add(1)
+	v.s.snapshots.Add(1)
 	v.peer.Member().StartMirror(&fanout.Mirror{
 		Selector:    v.selector,
 		Form:        stream.Form(v.selector.level*rowWires + v.wire),
-		DelayMillis: delayMillis(aep.Delay{InForce: max(v.delay.InForce, v.s.watchTick()/holdShare)}),
+		DelayMillis: uint16(max(v.delay.InForce, v.s.tick/holdShare) / time.Millisecond),
 		Begin:       entry.AppendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.idRaw, time.Now(), strings.Split(may.String(), ","), open)),
 		Snapshot:    parts,
 		End:         entry.AppendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),

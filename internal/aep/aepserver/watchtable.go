@@ -24,7 +24,7 @@ type sentRow struct {
 }
 
 // update applies the changes of some sessions, and appends their entries.
-func (t *rowTable) update(list []*stream.Entry, s *Surface, f *hub.Fleet, names []string, urgent bool) []*stream.Entry {
+func (t *rowTable) update(list []*stream.Entry, s *watches, f *hub.Fleet, names []string, urgent bool) []*stream.Entry {
 	for _, name := range names {
 		if r, ok := s.rowOf(f, name); ok {
 			list = t.put(list, r, urgent)

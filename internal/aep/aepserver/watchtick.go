@@ -1,19 +1,17 @@
 package aepserver
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
-
-// DefaultWatchTick is the time between two rows of one session (R1123).
-const DefaultWatchTick = time.Second
 
 const (
 	// passGap is the least time between passes, so that a flood of questions is sent
@@ -30,7 +28,12 @@ const (
 // watches is the node's state of all watches. While there are any, one goroutine
 // turns changed sessions into entries, and answers requests for snapshots.
 type watches struct {
-	wake chan struct{} // a request has come, or the last watch has ended
+	// Immutable after construction.
+	hub    *hub.Hub
+	store  *store.Store
+	router *router
+	tick   time.Duration
+	wake   chan struct{} // a request has come, or the last watch has ended
 
 	// Atomic.
 	count     atomic.Int64
@@ -49,14 +52,21 @@ type watches struct {
 	snapshotAt time.Time                // the earliest time for the next round
 }
 
+// newWatches returns the watches of a node. tick is the time between two rows of one
+// session (R1123).
+func newWatches(h *hub.Hub, s *store.Store, r *router, tick time.Duration) *watches {
+	return &watches{hub: h, store: s, router: r, tick: tick, wake: make(chan struct{}, 1), byFleet: map[*hub.Fleet]int64{}}
+}
+
+// counts returns the number of watches, and of the snapshots begun so far.
+func (t *watches) counts() (watches, snapshots int64) { return t.count.Load(), t.snapshots.Load() }
+
 // snapshotRequest is valid while its watcher has the same generation.
 type snapshotRequest struct {
 	watcher    *watcher
 	generation int
 	fleet      *hub.Fleet // nil for all
 }
-
-func (s *Surface) watchTick() time.Duration { return cmp.Or(s.cfg.WatchTick, DefaultWatchTick) }
 
 // countWatch adds n watches of a fleet, or of all if f is nil. Any goroutine.
 func (t *watches) countWatch(f *hub.Fleet, n int64) {
@@ -83,51 +93,49 @@ func (t *watches) signal() {
 
 // requestSnapshot has the watcher started on its loop. The watch must be counted
 // first. Any goroutine.
-func (s *Surface) requestSnapshot(r snapshotRequest) {
-	t := &s.watches
+func (t *watches) requestSnapshot(r snapshotRequest) {
 	t.mu.Lock()
 	t.requests = append(t.requests, r)
 	idle := !t.running
 	t.running = true
 	t.mu.Unlock()
-	if t.signal(); idle {
-		go s.serveWatches()
+	t.signal()
+	if idle {
+		go t.serveWatches()
 	}
 }
 
 // serveWatches runs until nobody watches.
-func (s *Surface) serveWatches() {
-	t := &s.watches
-	s.noteChanges(true)
+func (t *watches) serveWatches() {
+	t.noteChanges(true)
 	t.tables, t.coversAll, t.tickedAt = map[*hub.Fleet]*rowTable{}, false, time.Time{}
-	tick, rested := time.NewTimer(s.watchTick()), time.NewTimer(time.Until(t.snapshotAt))
+	tick, rested := time.NewTimer(t.tick), time.NewTimer(time.Until(t.snapshotAt))
 	defer tick.Stop()
 	defer rested.Stop()
-	for !s.endWatches() {
+	for !t.endWatches() {
 		select {
 		case <-tick.C:
-			tick.Reset(s.watchTick())
-			s.sendChanges(true)
-		case <-s.hub.Summaries.UrgentChanges():
-			s.sendChanges(false)
+			tick.Reset(t.tick)
+			t.sendChanges(true)
+		case <-t.hub.Summaries.UrgentChanges():
+			t.sendChanges(false)
 			time.Sleep(passGap)
 		case <-t.wake:
 			rested.Reset(time.Until(t.snapshotAt))
 		case <-rested.C:
-			if s.sendSnapshots() {
-				tick.Reset(s.watchTick())
+			if t.sendSnapshots() {
+				tick.Reset(t.tick)
 			}
 		}
 	}
 }
 
 // endWatches reports whether nobody watches. If so, it has freed the tables.
-func (s *Surface) endWatches() bool {
-	t := &s.watches
+func (t *watches) endWatches() bool {
 	if t.count.Load() > 0 {
 		return false
 	}
-	s.noteChanges(false)
+	t.noteChanges(false)
 	t.tables, t.coversAll = map[*hub.Fleet]*rowTable{}, false
 	t.mu.Lock()
 	ended := len(t.requests) == 0 || t.count.Load() == 0
@@ -136,18 +144,17 @@ func (s *Surface) endWatches() bool {
 	}
 	t.mu.Unlock()
 	if !ended {
-		s.noteChanges(true)
+		t.noteChanges(true)
 	}
 	return ended
 }
 
 // sendChanges brings the tables up to date, and appends the changes to the live
 // window: all of them on a tick, otherwise only those of questions.
-func (s *Surface) sendChanges(tick bool) {
-	t := &s.watches
+func (t *watches) sendChanges(tick bool) {
 	var list []*stream.Entry
 	all := t.watched(nil)
-	for _, f := range s.hub.All() {
+	for _, f := range t.hub.All() {
 		table := t.tables[f]
 		if !all && !t.watched(f) {
 			delete(t.tables, f)
@@ -157,21 +164,23 @@ func (s *Surface) sendChanges(tick bool) {
 		case table == nil:
 			table = &rowTable{rows: map[string]sentRow{}}
 			t.tables[f] = table
-			if added := table.replace(nil, s.rowsOf(f)); t.coversAll { // otherwise nobody follows f yet
+			if added := table.replace(nil, t.rowsOf(f)); t.coversAll { // otherwise nobody follows f yet
 				list = append(list, added...)
 			}
 		case incomplete:
-			list = table.replace(list, s.rowsOf(f))
+			list = table.replace(list, t.rowsOf(f))
 		default:
-			list = table.update(list, s, f, names, !tick)
+			list = table.update(list, t, f, names, !tick)
 		}
 	}
-	if t.coversAll = all; tick && len(list) > 0 {
+	t.coversAll = all
+	if tick && len(list) > 0 {
 		t.tickedAt = time.Now()
 	}
-	for len(list) > 0 && !s.store.IsShut() {
-		list = s.store.AppendRows(list)
-		if s.store.Ring(); len(list) > 0 {
+	for len(list) > 0 && !t.store.IsShut() {
+		list = t.store.AppendRows(list)
+		t.store.Ring()
+		if len(list) > 0 {
 			time.Sleep(passGap) // for the loops to make room
 		}
 	}
@@ -179,8 +188,8 @@ func (s *Surface) sendChanges(tick bool) {
 
 // sendSnapshots answers the requests. If no tick has had a change for a tick's
 // time, it begins with one, so that the snapshots are fresh, and reports that.
-func (s *Surface) sendSnapshots() (ticked bool) {
-	t, began := &s.watches, time.Now()
+func (t *watches) sendSnapshots() (ticked bool) {
+	began := time.Now()
 	t.mu.Lock()
 	requests := t.requests
 	t.requests = nil
@@ -188,22 +197,22 @@ func (s *Surface) sendSnapshots() (ticked bool) {
 	if len(requests) == 0 {
 		return false
 	}
-	ticked = began.Sub(t.tickedAt) >= s.watchTick()
-	s.sendChanges(ticked)
+	ticked = began.Sub(t.tickedAt) >= t.tick
+	t.sendChanges(ticked)
 	type start struct {
 		snapshotRequest
 		parts []*fanout.Snapshot
 	}
-	next, byFleet, byLoop := s.cfg.Events.Next(), map[*hub.Fleet][]*fanout.Snapshot{}, map[*worker][]start{}
+	next, byFleet, byLoop := t.hub.Events.Next(), map[*hub.Fleet][]*fanout.Snapshot{}, map[*loop.Loop][]start{}
 	for _, r := range requests {
 		if byFleet[r.fleet] == nil {
-			byFleet[r.fleet] = s.snapshotOf(r.fleet)
+			byFleet[r.fleet] = t.snapshotOf(r.fleet)
 		}
-		byLoop[r.watcher.w] = append(byLoop[r.watcher.w], start{r, byFleet[r.fleet]})
+		byLoop[r.watcher.loop] = append(byLoop[r.watcher.loop], start{r, byFleet[r.fleet]})
 	}
-	for w, starts := range byLoop {
+	for l, starts := range byLoop {
 		for some := range slices.Chunk(starts, startsAtOnce) {
-			w.Loop().PostOrLater(func() {
+			l.PostOrLater(func() {
 				for _, r := range some {
 					r.watcher.start(r.generation, r.parts, next)
 				}
@@ -215,9 +224,9 @@ func (s *Surface) sendSnapshots() (ticked bool) {
 }
 
 // snapshotOf returns the rows of a fleet, or of all if only is nil.
-func (s *Surface) snapshotOf(only *hub.Fleet) (parts []*fanout.Snapshot) {
-	for _, f := range s.hub.All() {
-		if table := s.watches.tables[f]; table != nil && (only == nil || only == f) {
+func (t *watches) snapshotOf(only *hub.Fleet) (parts []*fanout.Snapshot) {
+	for _, f := range t.hub.All() {
+		if table := t.tables[f]; table != nil && (only == nil || only == f) {
 			parts = append(parts, table.current())
 		}
 	}

@@ -105,6 +105,9 @@ func (s *Store) setBoot(id string) {
 // Boot returns the id of this start, or of the history (R55, R804).
 func (s *Store) Boot() string { return s.boot.Load().id }
 
+// RestoringReason is what clients are told while the history is being read back.
+const RestoringReason = "the relay is reading its history back"
+
 // Restoring reports whether the history is being read back.
 func (s *Store) Restoring() bool { return s.restoring.Load() }
 

@@ -1,0 +1,216 @@
+package aepserver
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+)
+
+// dispatch is a command on its way through the node that received it: find the
+// claimant, store the audit copy, forward, log. It is owned by the sender's loop.
+// Once it has to wait for other nodes or the store, the sender's input waits for
+// its outcome, which keeps commands in order.
+type dispatch struct {
+	command
+	k      *socket
+	grant  *auth.Grant
+	ev     *aep.Event
+	client netip.Addr
+	target claimants
+	why    commandRefusal // no target, or one that does not support the command
+	waited bool
+}
+
+// onCommand routes a command to the one connection that claims its session
+// (R390 to R394), unless it is denied. msg is the message as received: borrowed.
+func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
+	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), command: command{Session: ev.Session(), Type: ev.Type()}}
+	if denied.Failed != 0 {
+		if denied.Failed == hub.CheckGrantRate {
+			k.s.hub.CountDenial(denied)
+		}
+		d.reject(commandRefusal{Code: codeOf(denied), Detail: denied.Reason})
+		return
+	}
+	d.Frame = entry.TextFrame(msg)
+	switch {
+	case !k.s.router.inCluster():
+		d.audit(k.s.router.findClaimants(d.grant, d.command))
+	case k.askNodes(d.findInCluster):
+		d.wait()
+	default:
+		d.reject(commandRefusal{Code: aep.CodeLimitExceeded, Detail: tooManyAsking})
+	}
+}
+
+// findInCluster runs off the loop.
+func (d *dispatch) findInCluster() (then func()) {
+	found, why := d.k.s.router.findInCluster(d.grant, d.command)
+	if why.Code != "" {
+		return func() { d.reject(why) }
+	}
+	return func() { d.audit(found) }
+}
+
+// audit submits the audit copy (R398) of a command that has a target, even one that
+// does not support it. The copy comes first, so that subscribers see a command
+// before its answer.
+func (d *dispatch) audit(found claimants) {
+	s := d.k.s
+	if found.Count > 1 {
+		s.router.probeAll(d.grant, d.Session, found, d.k.claimant())
+	}
+	d.target, d.why = found, s.router.checkClaimants(d.grant, d.Session, found)
+	if d.why.Code != "" && d.why.Code != aep.CodeUnsupported {
+		d.reject(d.why)
+		return
+	}
+	if s.store.SubmitOne(store.Submission{Worker: d.k.w.Worker, Fleet: s.hub.StoredFleet(found.Fleet), From: d, Ahead: true}, d.ev) != store.Finished {
+		d.wait()
+	}
+}
+
+// OnStored implements submitter. It forwards the command, even if the sender has
+// disconnected meanwhile. After a wait, it checks the sender's token and the claim
+// again (R403).
+func (d *dispatch) OnStored(_ *aep.Event, err error) {
+	k := d.k
+	if err != nil {
+		d.reject(commandRefusal{Code: codeUnavailable, Detail: "cannot store the command's audit copy: " + err.Error()})
+		return
+	}
+	if d.waited {
+		d.recheck()
+	}
+	switch target := d.target.claimant(); {
+	case d.why.Code != "":
+		d.conclude(d.why)
+	case d.target.isRemote():
+		if !k.askNodes(d.forwardToNode) {
+			d.conclude(commandRefusal{Code: aep.CodeLimitExceeded, Detail: tooManyAsking})
+		}
+	case target.Conn.(*socket).w == k.w:
+		d.conclude(outcomeOf(target.Conn.(*socket).peer.Command(d.Frame)))
+	default:
+		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.OnLoop(func() { d.conclude(outcomeOf(sent)) }) })
+	}
+}
+
+// recheck refuses a command whose token has ended, or whose target on this node has
+// changed. Another node checks its own claims.
+func (d *dispatch) recheck() {
+	s := d.k.s
+	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
+		d.why = commandRefusal{Code: aep.CodeUnauthorized, Detail: err.Error()}
+	} else if d.why.Code == "" && !d.target.isRemote() {
+		var found claimants
+		found, d.why = s.router.confirmClaimant(d.grant, d.command, d.target.Fleet)
+		if d.why.Code == "" {
+			d.target = found
+		}
+	}
+}
+
+// forwardToNode runs off the loop.
+func (d *dispatch) forwardToNode() (then func()) {
+	why := d.k.s.router.forward(d.grant, d.command, d.target)
+	return func() { d.conclude(why) }
+}
+
+// PostCommand is part of a claimant (R397). Any goroutine, also for done.
+func (k *socket) PostCommand(frame []byte, done func(sent bool)) {
+	if k.w.Loop().Post(func() { done(k.peer.Command(frame)) }) != nil {
+		done(false)
+	}
+}
+
+func (d *dispatch) wait() {
+	d.waited = true
+	d.k.wait(forAnswer, nil)
+}
+
+// finish reports a refusal to the sender and nobody else (R396), and resumes its
+// input.
+func (d *dispatch) finish(why commandRefusal) {
+	if why.Code != "" && !d.k.peer.Gone() {
+		d.k.refuse(&aep.ErrorFrame{Code: why.Code, Cause: d.ev.ID(), HasCause: true, Detail: why.Detail})
+	}
+	if d.waited {
+		d.k.wake(forAnswer)
+	}
+}
+
+// reject ends a command that has no audit copy. Only such commands can be left out
+// of the trail.
+func (d *dispatch) reject(why commandRefusal) {
+	d.grant.Count(auth.Refused, 1)
+	if skipped, ok := d.k.s.refusalLines.ofGrant(d.grant).Allow(d.k.w.Loop().Now()); ok {
+		d.log(d.k.fleet.Name, why, skipped)
+	}
+	d.finish(why)
+}
+
+// conclude ends a command that has an audit copy.
+func (d *dispatch) conclude(why commandRefusal) {
+	d.grant.Count(auth.Commands, 1)
+	d.log(d.target.Fleet, why, 0)
+	d.finish(why)
+}
+
+// log writes the command's line of the trail (R652).
+func (d *dispatch) log(fleet string, why commandRefusal, skipped int64) {
+	d.k.s.cfg.Log.Info("command", "grant", d.grant.Name, "fleet", fleet,
+		"type", termsafe.ForLog(d.Type), "id", termsafe.ForLog(d.ev.ID()), "session", termsafe.ForLog(d.Session),
+		"outcome", cmp.Or(why.Code, "routed"), "client", d.client.String(), "lines_left_out", skipped)
+}
+
+// askNodes runs ask off the loop, and then its result on the loop. It returns
+// false, and runs neither, if too many of the fleet's requests are waiting.
+func (k *socket) askNodes(ask func() (then func())) bool {
+	if !k.s.router.countAsking(k.fleet, 1) {
+		return false
+	}
+	go func() {
+		then := ask()
+		k.w.Loop().PostOrLater(func() {
+			k.s.router.countAsking(k.fleet, -1)
+			then()
+		})
+	}()
+	return true
+}
+
+// onRoster lists the claims, in a cluster those of all nodes (R380 to R383).
+func (k *socket) onRoster() {
+	raw, _ := k.w.scanner.RawMember("id")
+	idRaw, g := bytes.Clone(raw), k.grant
+	if k.greeting.Load().Role == aep.RoleEmitter {
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "a connection with the role emitter cannot request the roster"})
+		return
+	}
+	if !k.s.router.inCluster() {
+		k.peer.Reply(k.s.router.rosterFrame(g, idRaw))
+		return
+	}
+	asked := k.askNodes(func() func() {
+		frame := k.s.router.rosterFrame(g, idRaw)
+		return func() {
+			if !k.peer.Gone() {
+				k.peer.Reply(frame)
+			}
+			k.wake(forAnswer)
+		}
+	})
+	if !asked {
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: tooManyAsking})
+		return
+	}
+	k.wait(forAnswer, nil)
+}

@@ -1,0 +1,124 @@
+package aepserver
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// The counts of GET /sessions and GET /sessions/events (R60).
+const (
+	defaultSessions = 1000
+	defaultLast     = 100
+	maxQueryCount   = 10_000
+)
+
+var queryFields = []http1.Field{jsonType, corsField, {Name: "Cache-Control", Value: "no-store"}}
+
+// parseQuery reads the fleet, the filter, the ceiling and the named count, and
+// narrows them to the grant. If it returns false, it has refused the request.
+func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string, count int) (q query, ok bool) {
+	if !s.guarded(x) || refuseRepeated(x, "filter", "capture", "session", "fleet", "since", "page") {
+		return q, false
+	}
+	filter, ceiling, refusal := s.worker(x.Worker()).parseView(x.Head)
+	if text, _ := http1.QueryValue(x.Head.RawQuery, countName); text != "" {
+		var err error
+		if count, err = strconv.Atoi(text); err != nil || count < 1 || count > maxQueryCount {
+			refusal = fmt.Sprintf("%s must be a whole number from 1 to %d (fixed limit)", countName, maxQueryCount)
+		}
+	}
+	token, _ := http1.QueryValue(x.Head.RawQuery, "page")
+	resume, valid := parsePageToken(token)
+	if !valid {
+		refusal = "page must be the value of next in the previous response"
+	}
+	if refusal != "" {
+		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
+		return q, false
+	}
+	q = query{grant: g, fleets: s.hub.FleetsOf(g), count: count, resume: resume}
+	q.filter, q.ceiling = hub.Narrow(g, filter, ceiling)
+	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
+		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *hub.Fleet) bool { return f.Name != name })
+	}
+	return q, true
+}
+
+// sessions implements GET /sessions (R57, R842).
+func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
+	q, ok := s.parseQuery(x, g, "limit", defaultSessions)
+	if !ok {
+		return
+	}
+	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
+	switch since, valid := parseSince(text, x.Now()); {
+	case text == "" && q.resume.isFirst():
+		s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.queries.plainSessions(ln, q), nil })
+	case text == "" || !valid:
+		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
+	default:
+		s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.queries.sessionsSince(ln, q, since.UnixMilli()) })
+	}
+}
+
+// lastEvents implements GET /sessions/events (R59, R840).
+func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
+	q, ok := s.parseQuery(x, g, "last", defaultLast)
+	if !ok {
+		return
+	}
+	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
+	if name == "" {
+		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
+		return
+	}
+	s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.queries.lastEventsBody(ln, name, q) })
+}
+
+// runInLane answers x with the result of build, which it calls off the loop. An error
+// is a message for the client. Loop only.
+func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*lane) ([]byte, error)) {
+	ln, err := s.queries.laneOf(g)
+	if err == nil {
+		err = ln.enter()
+	}
+	if err != nil {
+		unavailable(x, err.Error())
+		return
+	}
+	x.Keep()
+	l := x.Loop()
+	go func() {
+		var body []byte
+		defer l.Later(func() { s.answerQuery(x, ln, body, err) })
+		defer l.Recover()
+		body, err = build(ln)
+	}()
+}
+
+// answerQuery sends a query's body, which is nil after a panic or at shutdown.
+// Loop only.
+func (s *Surface) answerQuery(x *serve.Exchange, ln *lane, body []byte, err error) {
+	ln.leave()
+	switch {
+	case s.store.IsShut():
+		unavailable(x, "shutting down")
+	case err != nil:
+		unavailable(x, "cannot read the history: "+err.Error())
+	case body == nil:
+		respond(x, 500, textCORSFields, []byte("cannot read the sessions\n"))
+	default:
+		release, err := ln.hold(len(body))
+		if err != nil {
+			unavailable(x, err.Error())
+			return
+		}
+		x.Lend(&http1.Response{Status: 200, Fields: queryFields, Body: body, KeepAlive: true}, release)
+	}
+}

@@ -1,0 +1,42 @@
+package aepserver
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+// Covers R1230.
+func TestFleetsShareDecodersAndMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, fleets := newExports(nil, nil), map[string]*hub.Fleet{"red": {}, "blue": {}}
+		exportOf := func(name string) *exportJob { return in.newExport(exportOrigin{fleet: fleets[name]}) }
+		started, proceed := make(chan string, 100), make(chan struct{})
+		for _, name := range append(slices.Repeat([]string{"red"}, 50), "blue") {
+			go in.compute(fleets[name], func() {
+				started <- name
+				<-proceed
+			})
+			synctest.Wait()
+		}
+		if len(started) != cap(in.slots) {
+			t.Errorf("%d exports compute at once", len(started))
+		}
+		for len(started) > 0 {
+			<-started
+		}
+		proceed <- struct{}{}
+		if next := <-started; next != "blue" {
+			t.Error("a fleet waits behind another's backlog")
+		}
+		close(proceed)
+
+		for exportOf("red").hold(1 << 20) {
+		}
+		if held := in.heldBytes; held > exportBudgetBytes/2+2<<20 || !exportOf("blue").hold(exportBudgetBytes/2) {
+			t.Errorf("one fleet holds %d bytes, and leaves another no room", held)
+		}
+	})
+}
