@@ -53,12 +53,12 @@ func (k *socket) claim(session string) {
 	if len(c.sessions) >= maxClaims {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
-		k.s.router.leaveClaim(k.fleet, last, k.claimant())
+		k.s.router.LeaveClaim(k.fleet, last, k.claimant())
 	}
 	// The name lies in the event's text; a claim must not keep that alive.
 	name := strings.Clone(session)
 	c.sessions[name] = c.recent.PushFront(name)
-	k.s.router.enterClaim(k.fleet, name, k.claimant())
+	k.s.router.EnterClaim(k.fleet, name, k.claimant())
 }
 
 // claimListed claims the sessions of a hello and returns how many of them the
@@ -121,14 +121,14 @@ func (k *socket) heard() {
 	if c.suspended {
 		c.suspended = false
 		for session := range c.sessions {
-			k.s.router.enterClaim(k.fleet, session, k.claimant())
+			k.s.router.EnterClaim(k.fleet, session, k.claimant())
 		}
 	}
 }
 
 func (k *socket) withdrawClaims() {
 	for session := range k.claimed.sessions {
-		k.s.router.leaveClaim(k.fleet, session, k.claimant())
+		k.s.router.LeaveClaim(k.fleet, session, k.claimant())
 	}
 }
 

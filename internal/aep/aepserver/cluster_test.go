@@ -192,9 +192,9 @@ func TestRefusalsAcrossNodes(t *testing.T) {
 				c.wantAnswer("blue", text, "unavailable", reason)
 				fault.Store(false)
 			}
-			c.a.surface.router.countAsking(blue, ruleMaxAsking)
+			c.a.surface.router.CountAsking(blue, ruleMaxAsking)
 			c.wantAnswer("blue", text, "limit-exceeded", "waiting for other nodes")
-			c.a.surface.router.countAsking(blue, -ruleMaxAsking)
+			c.a.surface.router.CountAsking(blue, -ruleMaxAsking)
 		}
 		reader.wantFrames("audit copies")
 		c.send("ann", pauseText).wantFrames("within the filter")

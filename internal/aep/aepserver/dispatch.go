@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -18,41 +19,41 @@ import (
 // Once it has to wait for other nodes or the store, the sender's input waits for
 // its outcome, which keeps commands in order.
 type dispatch struct {
-	command
+	control.Command
 	k      *socket
 	grant  *auth.Grant
 	ev     *aep.Event
 	client netip.Addr
-	target claimants
-	why    commandRefusal // no target, or one that does not support the command
+	target control.Claimants
+	why    control.Refusal // no target, or one that does not support the command
 	waited bool
 }
 
 // onCommand routes a command to the one connection that claims its session
 // (R390 to R394), unless it is denied. msg is the message as received: borrowed.
 func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
-	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), command: command{Session: ev.Session(), Type: ev.Type()}}
+	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), Command: control.Command{Session: ev.Session(), Type: ev.Type()}}
 	if denied.Failed != 0 {
 		if denied.Failed == hub.CheckGrantRate {
 			k.s.hub.CountDenial(denied)
 		}
-		d.reject(commandRefusal{Code: codeOf(denied), Detail: denied.Reason})
+		d.reject(control.Refusal{Code: codeOf(denied), Detail: denied.Reason})
 		return
 	}
 	d.Frame = entry.TextFrame(msg)
 	switch {
-	case !k.s.router.inCluster():
-		d.audit(k.s.router.findClaimants(d.grant, d.command))
+	case !k.s.router.InCluster():
+		d.audit(k.s.router.FindClaimants(d.grant, d.Command))
 	case k.askNodes(d.findInCluster):
 		d.wait()
 	default:
-		d.reject(commandRefusal{Code: aep.CodeLimitExceeded, Detail: tooManyAsking})
+		d.reject(control.Refusal{Code: aep.CodeLimitExceeded, Detail: control.TooManyAsking})
 	}
 }
 
 // findInCluster runs off the loop.
 func (d *dispatch) findInCluster() (then func()) {
-	found, why := d.k.s.router.findInCluster(d.grant, d.command)
+	found, why := d.k.s.router.FindInCluster(d.grant, d.Command)
 	if why.Code != "" {
 		return func() { d.reject(why) }
 	}
@@ -62,12 +63,12 @@ func (d *dispatch) findInCluster() (then func()) {
 // audit submits the audit copy (R398) of a command that has a target, even one that
 // does not support it. The copy comes first, so that subscribers see a command
 // before its answer.
-func (d *dispatch) audit(found claimants) {
+func (d *dispatch) audit(found control.Claimants) {
 	s := d.k.s
 	if found.Count > 1 {
-		s.router.probeAll(d.grant, d.Session, found, d.k.claimant())
+		s.router.ProbeAll(d.grant, d.Session, found, d.k.claimant())
 	}
-	d.target, d.why = found, s.router.checkClaimants(d.grant, d.Session, found)
+	d.target, d.why = found, s.router.CheckClaimants(d.grant, d.Session, found)
 	if d.why.Code != "" && d.why.Code != aep.CodeUnsupported {
 		d.reject(d.why)
 		return
@@ -83,23 +84,23 @@ func (d *dispatch) audit(found claimants) {
 func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	k := d.k
 	if err != nil {
-		d.reject(commandRefusal{Code: codeUnavailable, Detail: "cannot store the command's audit copy: " + err.Error()})
+		d.reject(control.Refusal{Code: control.CodeUnavailable, Detail: "cannot store the command's audit copy: " + err.Error()})
 		return
 	}
 	if d.waited {
 		d.recheck()
 	}
-	switch target := d.target.claimant(); {
+	switch target := d.target.Claimant(); {
 	case d.why.Code != "":
 		d.conclude(d.why)
-	case d.target.isRemote():
+	case d.target.IsRemote():
 		if !k.askNodes(d.forwardToNode) {
-			d.conclude(commandRefusal{Code: aep.CodeLimitExceeded, Detail: tooManyAsking})
+			d.conclude(control.Refusal{Code: aep.CodeLimitExceeded, Detail: control.TooManyAsking})
 		}
 	case target.Conn.(*socket).w == k.w:
-		d.conclude(outcomeOf(target.Conn.(*socket).peer.Command(d.Frame)))
+		d.conclude(control.OutcomeOf(target.Conn.(*socket).peer.Command(d.Frame)))
 	default:
-		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.OnLoop(func() { d.conclude(outcomeOf(sent)) }) })
+		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.OnLoop(func() { d.conclude(control.OutcomeOf(sent)) }) })
 	}
 }
 
@@ -108,10 +109,10 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 func (d *dispatch) recheck() {
 	s := d.k.s
 	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
-		d.why = commandRefusal{Code: aep.CodeUnauthorized, Detail: err.Error()}
-	} else if d.why.Code == "" && !d.target.isRemote() {
-		var found claimants
-		found, d.why = s.router.confirmClaimant(d.grant, d.command, d.target.Fleet)
+		d.why = control.Refusal{Code: aep.CodeUnauthorized, Detail: err.Error()}
+	} else if d.why.Code == "" && !d.target.IsRemote() {
+		var found control.Claimants
+		found, d.why = s.router.ConfirmClaimant(d.grant, d.Command, d.target.Fleet)
 		if d.why.Code == "" {
 			d.target = found
 		}
@@ -120,7 +121,7 @@ func (d *dispatch) recheck() {
 
 // forwardToNode runs off the loop.
 func (d *dispatch) forwardToNode() (then func()) {
-	why := d.k.s.router.forward(d.grant, d.command, d.target)
+	why := d.k.s.router.Forward(d.grant, d.Command, d.target)
 	return func() { d.conclude(why) }
 }
 
@@ -138,7 +139,7 @@ func (d *dispatch) wait() {
 
 // finish reports a refusal to the sender and nobody else (R396), and resumes its
 // input.
-func (d *dispatch) finish(why commandRefusal) {
+func (d *dispatch) finish(why control.Refusal) {
 	if why.Code != "" && !d.k.peer.Gone() {
 		d.k.refuse(&aep.ErrorFrame{Code: why.Code, Cause: d.ev.ID(), HasCause: true, Detail: why.Detail})
 	}
@@ -149,7 +150,7 @@ func (d *dispatch) finish(why commandRefusal) {
 
 // reject ends a command that has no audit copy. Only such commands can be left out
 // of the trail.
-func (d *dispatch) reject(why commandRefusal) {
+func (d *dispatch) reject(why control.Refusal) {
 	d.grant.Count(auth.Refused, 1)
 	if skipped, ok := d.k.s.refusalLines.ofGrant(d.grant).Allow(d.k.w.Loop().Now()); ok {
 		d.log(d.k.fleet.Name, why, skipped)
@@ -158,14 +159,14 @@ func (d *dispatch) reject(why commandRefusal) {
 }
 
 // conclude ends a command that has an audit copy.
-func (d *dispatch) conclude(why commandRefusal) {
+func (d *dispatch) conclude(why control.Refusal) {
 	d.grant.Count(auth.Commands, 1)
 	d.log(d.target.Fleet, why, 0)
 	d.finish(why)
 }
 
 // log writes the command's line of the trail (R652).
-func (d *dispatch) log(fleet string, why commandRefusal, skipped int64) {
+func (d *dispatch) log(fleet string, why control.Refusal, skipped int64) {
 	d.k.s.cfg.Log.Info("command", "grant", d.grant.Name, "fleet", fleet,
 		"type", termsafe.ForLog(d.Type), "id", termsafe.ForLog(d.ev.ID()), "session", termsafe.ForLog(d.Session),
 		"outcome", cmp.Or(why.Code, "routed"), "client", d.client.String(), "lines_left_out", skipped)
@@ -174,13 +175,13 @@ func (d *dispatch) log(fleet string, why commandRefusal, skipped int64) {
 // askNodes runs ask off the loop, and then its result on the loop. It returns
 // false, and runs neither, if too many of the fleet's requests are waiting.
 func (k *socket) askNodes(ask func() (then func())) bool {
-	if !k.s.router.countAsking(k.fleet, 1) {
+	if !k.s.router.CountAsking(k.fleet, 1) {
 		return false
 	}
 	go func() {
 		then := ask()
 		k.w.Loop().PostOrLater(func() {
-			k.s.router.countAsking(k.fleet, -1)
+			k.s.router.CountAsking(k.fleet, -1)
 			then()
 		})
 	}()
@@ -195,12 +196,12 @@ func (k *socket) onRoster() {
 		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "a connection with the role emitter cannot request the roster"})
 		return
 	}
-	if !k.s.router.inCluster() {
-		k.peer.Reply(k.s.router.rosterFrame(g, idRaw))
+	if !k.s.router.InCluster() {
+		k.peer.Reply(k.s.router.RosterFrame(g, idRaw))
 		return
 	}
 	asked := k.askNodes(func() func() {
-		frame := k.s.router.rosterFrame(g, idRaw)
+		frame := k.s.router.RosterFrame(g, idRaw)
 		return func() {
 			if !k.peer.Gone() {
 				k.peer.Reply(frame)
@@ -209,7 +210,7 @@ func (k *socket) onRoster() {
 		}
 	})
 	if !asked {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: tooManyAsking})
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: control.TooManyAsking})
 		return
 	}
 	k.wait(forAnswer, nil)

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -35,14 +36,14 @@ type queries struct {
 	// Immutable after construction.
 	hub    *hub.Hub
 	store  *store.Store
-	router *router
+	router *control.Router
 
 	lanes   sync.Map   // by *hub.Fleet, which is nil for readers of all fleets
 	running sync.Mutex // taken after a lane's mu, so that the lanes take turns
 }
 
 // newQueries returns the queries of a node.
-func newQueries(h *hub.Hub, s *store.Store, r *router) *queries {
+func newQueries(h *hub.Hub, s *store.Store, r *control.Router) *queries {
 	return &queries{hub: h, store: s, router: r}
 }
 

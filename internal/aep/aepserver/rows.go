@@ -15,7 +15,7 @@ type row struct {
 func (t *watches) rowOf(f *hub.Fleet, session string) (row, bool) {
 	r, ok := f.Summaries.Row(session)
 	if ok {
-		r.SetClaim(t.router.claimOn(f, session))
+		r.SetClaim(t.router.ClaimOn(f, session))
 	}
 	return row{f, r}, ok
 }
@@ -23,7 +23,7 @@ func (t *watches) rowOf(f *hub.Fleet, session string) (row, bool) {
 // noteChanges starts or stops following what changes rows. One goroutine at a time.
 func (t *watches) noteChanges(on bool) {
 	if t.hub.Summaries.NoteChanges(on) {
-		t.router.mirrorClaims(on)
+		t.router.MirrorClaims(on)
 	}
 }
 

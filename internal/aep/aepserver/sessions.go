@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -26,8 +27,8 @@ type listed struct {
 }
 
 // text adds what changes without an event.
-func (l listed) text(filter *aep.Filter, remote remoteClaims) []byte {
-	return l.fleet.Summaries.Listed(l.Name, l.members, filter, remote.claimOn(l.fleet, l.Name))
+func (l listed) text(filter *aep.Filter, remote control.RemoteClaims) []byte {
+	return l.fleet.Summaries.Listed(l.Name, l.members, filter, remote.ClaimOn(l.fleet, l.Name))
 }
 
 // plainSessions returns the body of GET /sessions without since, or nil at shutdown.
@@ -38,10 +39,10 @@ func (s *queries) plainSessions(ln *lane, q query) (body []byte) {
 }
 
 // claimsFor asks the other nodes. Only the queries of the same lane wait with it.
-func (s *queries) claimsFor(ln *lane, g *auth.Grant) remoteClaims {
+func (s *queries) claimsFor(ln *lane, g *auth.Grant) control.RemoteClaims {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	return s.router.claimsElsewhere(g)
+	return s.router.ClaimsElsewhere(g)
 }
 
 // lister describes sessions as plain /sessions does. It reads only the buffers that
@@ -87,7 +88,7 @@ func (r *lister) describe(l listed) listed {
 }
 
 // bufferedSessions lists the sessions that have a buffer or an open question.
-func (s *queries) bufferedSessions(r *lister, remote remoteClaims) []byte {
+func (s *queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byte {
 	var list []listed
 	for _, f := range r.fleets {
 		waiting := map[string]stream.Pos{}

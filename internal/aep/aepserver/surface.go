@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -44,7 +45,7 @@ type Surface struct {
 	store        *store.Store
 	queries      *queries
 	exports      *exports
-	router       *router
+	router       *control.Router
 	watches      *watches
 	refusalLines *refusalLimits
 	parkedBodies *serve.Budget
@@ -97,7 +98,7 @@ func New(cfg Config) *Surface {
 	tick := cmp.Or(cfg.WatchTick, DefaultWatchTick)
 	s.hub = hub.New(&s.cfg.Config)
 	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
-	s.router = newRouter(s.hub, s.store, tick)
+	s.router = control.New(s.hub, s.store, tick)
 	s.queries = newQueries(s.hub, s.store, s.router)
 	s.watches = newWatches(s.hub, s.store, s.router, tick)
 	s.exports = newExports(s.hub, s.store)
@@ -149,7 +150,7 @@ func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.U
 
 // Join makes the surface a node of a cluster. Call it once, after Attach and
 // before serving. The surface needs a journal too.
-func (s *Surface) Join(c Cluster) { s.router.join(c) }
+func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }
 
 // MarkTime lets readers without a history find this moment. Call it every second.
 func (s *Surface) MarkTime() { s.store.MarkTime() }

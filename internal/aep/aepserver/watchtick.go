@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 )
@@ -31,7 +32,7 @@ type watches struct {
 	// Immutable after construction.
 	hub    *hub.Hub
 	store  *store.Store
-	router *router
+	router *control.Router
 	tick   time.Duration
 	wake   chan struct{} // a request has come, or the last watch has ended
 
@@ -54,7 +55,7 @@ type watches struct {
 
 // newWatches returns the watches of a node. tick is the time between two rows of one
 // session (R1123).
-func newWatches(h *hub.Hub, s *store.Store, r *router, tick time.Duration) *watches {
+func newWatches(h *hub.Hub, s *store.Store, r *control.Router, tick time.Duration) *watches {
 	return &watches{hub: h, store: s, router: r, tick: tick, wake: make(chan struct{}, 1), byFleet: map[*hub.Fleet]int64{}}
 }
 

@@ -1,4 +1,4 @@
-package aepserver
+package control
 
 import (
 	"math/rand/v2"
@@ -49,8 +49,8 @@ type claimLog struct {
 	askedAt  time.Time
 }
 
-// enterClaim adds a claim and probes the other claimants, on all nodes.
-func (r *router) enterClaim(f *hub.Fleet, session string, k *hub.Claimant) {
+// EnterClaim adds a claim and probes the other claimants, on all nodes.
+func (r *Router) EnterClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	r.announce(f.Name, session)
 	if f.Claims.Add(session, k) > 1 {
 		f.Claims.Probe(session, k)
@@ -58,14 +58,14 @@ func (r *router) enterClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	r.noteClaim(f, session)
 }
 
-// leaveClaim ends a claim.
-func (r *router) leaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
+// LeaveClaim ends a claim.
+func (r *Router) LeaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	f.Claims.Remove(session, k)
 	r.noteClaim(f, session)
 }
 
 // noteClaim follows each change of a session's claimants. Any goroutine.
-func (r *router) noteClaim(f *hub.Fleet, session string) {
+func (r *Router) noteClaim(f *hub.Fleet, session string) {
 	f.Summaries.Note(session)
 	l := &r.claimLog
 	if !l.on.Load() {
@@ -100,7 +100,7 @@ func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []ses
 }
 
 // answerClaims reads the claims after the log, so a change in between comes again.
-func (r *router) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
+func (r *Router) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 	var changed []sessionKey
 	if a.News, changed = r.claimLog.since(known); a.News.Full {
 		a.listClaims(r.hub.All(), false)
@@ -127,12 +127,12 @@ type claimMirror struct {
 type mirroredNode struct {
 	log, next  uint64
 	answeredAt time.Time
-	claims     remoteClaims
+	claims     RemoteClaims
 }
 
-// mirrorClaims starts or stops asking the other nodes, if there are any. Starting
+// MirrorClaims starts or stops asking the other nodes, if there are any. Starting
 // waits briefly for their first answers. Calls must alternate.
-func (r *router) mirrorClaims(on bool) {
+func (r *Router) MirrorClaims(on bool) {
 	switch {
 	case r.cluster == nil:
 	case !on:
@@ -148,7 +148,7 @@ func (r *router) mirrorClaims(on bool) {
 	}
 }
 
-func (r *router) runMirror(m *claimMirror, asked chan<- struct{}) {
+func (r *Router) runMirror(m *claimMirror, asked chan<- struct{}) {
 	r.askForClaims(m)
 	close(asked)
 	tick := time.NewTicker(r.tick)
@@ -164,7 +164,7 @@ func (r *router) runMirror(m *claimMirror, asked chan<- struct{}) {
 }
 
 // askForClaims updates the mirror, and notes the rows that this may change. It blocks.
-func (r *router) askForClaims(m *claimMirror) {
+func (r *Router) askForClaims(m *claimMirror) {
 	request := &nodeRequest{Op: opClaims, Known: map[uint64]uint64{}}
 	for _, n := range m.nodes {
 		request.Known[n.log] = n.next
@@ -192,7 +192,7 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 		n := m.nodes[a.node]
 		if a.News.Full {
 			others = others || len(a.Connected) > 0 || n != nil && len(n.claims) > 0
-			n = &mirroredNode{log: a.News.Log, claims: remoteClaims{}}
+			n = &mirroredNode{log: a.News.Log, claims: RemoteClaims{}}
 			n.claims.add(&a)
 			m.nodes[a.node] = n
 		}
@@ -217,8 +217,8 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 	return others
 }
 
-// claimOn describes a session's claimants on all nodes, for its row.
-func (r *router) claimOn(f *hub.Fleet, session string) summary.Claim {
+// ClaimOn describes a session's claimants on all nodes, for its row.
+func (r *Router) ClaimOn(f *hub.Fleet, session string) summary.Claim {
 	c, m := localClaim(f, session), r.mirror.Load()
 	if c.Connected || m == nil {
 		return c

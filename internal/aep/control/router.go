@@ -1,4 +1,4 @@
-package aepserver
+package control
 
 import (
 	"bytes"
@@ -43,8 +43,8 @@ type nodeGone interface {
 	NodeGone()
 }
 
-// router finds the claimants of sessions, here and on other nodes. Any goroutine.
-type router struct {
+// Router finds the claimants of sessions, here and on other nodes. Any goroutine.
+type Router struct {
 	// Immutable after construction.
 	hub   *hub.Hub
 	store *store.Store
@@ -65,21 +65,21 @@ type router struct {
 	announcing  bool
 }
 
-// newRouter returns the router of a single node. tick is that of the watches.
-func newRouter(h *hub.Hub, s *store.Store, tick time.Duration) *router {
-	return &router{hub: h, store: s, tick: tick}
+// New returns the router of a single node. tick is that of the watches.
+func New(h *hub.Hub, s *store.Store, tick time.Duration) *Router {
+	return &Router{hub: h, store: s, tick: tick}
 }
 
-// join makes this a node of a cluster. Call it once, before serving.
-func (r *router) join(c Cluster) {
+// Join makes this a node of a cluster. Call it once, before serving.
+func (r *Router) Join(c Cluster) {
 	r.cluster = c
 	r.listing = make(chan struct{}, maxListing)
 	r.asking = make(map[*hub.Fleet]int)
 	c.Serve(r.serveNode)
 }
 
-// inCluster reports whether there may be other nodes.
-func (r *router) inCluster() bool { return r.cluster != nil }
+// InCluster reports whether there may be other nodes.
+func (r *Router) InCluster() bool { return r.cluster != nil }
 
 // The operations of a nodeRequest.
 const (
@@ -102,8 +102,8 @@ type nodeRequest struct {
 	AllFleets bool
 	Filter    string
 
-	Command command
-	Target  claimants           // opDeliver: the node's answer to opFind
+	Command Command
+	Target  Claimants           // opDeliver: the node's answer to opFind
 	Claims  map[string][]string // opProbe: sessions by fleet
 	Known   map[uint64]uint64   // opClaims: Next by Log, of the nodes' last claimNews
 }
@@ -111,8 +111,8 @@ type nodeRequest struct {
 type nodeAnswer struct {
 	node      string
 	Failure   string // the request was not understood
-	Found     claimants
-	Refusal   commandRefusal
+	Found     Claimants
+	Refusal   Refusal
 	Roster    roster
 	Connected []claimKey
 	Accepts   []int    // for each of Connected, an index into Commands
@@ -158,16 +158,16 @@ func decodeAnswer(node string, data []byte) (nodeAnswer, error) {
 }
 
 // serveNode answers another node. It runs off the loops.
-func (r *router) serveNode(data []byte, reply func([]byte)) {
+func (r *Router) serveNode(data []byte, reply func([]byte)) {
 	var a nodeAnswer
 	switch req, g, err := decodeRequest(data); {
 	case err != nil:
 		a.Failure = err.Error()
 	case req.Op == opFind:
-		a.Found = r.findClaimants(g, req.Command)
+		a.Found = r.FindClaimants(g, req.Command)
 		a.Found.Uptime = time.Since(r.hub.Started)
 	case req.Op == opDeliver:
-		r.deliverForwarded(g, req.Command, req.Target, func(why commandRefusal) { reply(encodeGob(&nodeAnswer{Refusal: why})) })
+		r.deliverForwarded(g, req.Command, req.Target, func(why Refusal) { reply(encodeGob(&nodeAnswer{Refusal: why})) })
 		return
 	case req.Op == opProbe:
 		r.probeAnnounced(req.Claims)
@@ -184,7 +184,7 @@ func (r *router) serveNode(data []byte, reply func([]byte)) {
 }
 
 // askAll returns the other nodes' answers, and an error if any is missing. It blocks.
-func (r *router) askAll(request *nodeRequest) (answers []nodeAnswer, failed error) {
+func (r *Router) askAll(request *nodeRequest) (answers []nodeAnswer, failed error) {
 	raw, failed := r.cluster.AskAll(encodeGob(request))
 	for _, node := range slices.Sorted(maps.Keys(raw)) {
 		a, err := decodeAnswer(node, raw[node])
@@ -196,18 +196,18 @@ func (r *router) askAll(request *nodeRequest) (answers []nodeAnswer, failed erro
 }
 
 // collect is askAll for requests with large answers.
-func (r *router) collect(request *nodeRequest) ([]nodeAnswer, error) {
+func (r *Router) collect(request *nodeRequest) ([]nodeAnswer, error) {
 	r.listing <- struct{}{}
 	defer func() { <-r.listing }()
 	return r.askAll(request)
 }
 
-// tooManyAsking is the reason for a refusal after countAsking.
-var tooManyAsking = fmt.Sprintf("more than %d commands and roster requests are waiting for other nodes (fixed limit)", maxAsking)
+// TooManyAsking is the reason for a refusal after countAsking.
+var TooManyAsking = fmt.Sprintf("more than %d commands and roster requests are waiting for other nodes (fixed limit)", maxAsking)
 
-// countAsking changes the number of a fleet's requests, unless it would exceed
+// CountAsking changes the number of a fleet's requests, unless it would exceed
 // maxAsking.
-func (r *router) countAsking(f *hub.Fleet, delta int) (ok bool) {
+func (r *Router) CountAsking(f *hub.Fleet, delta int) (ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ok = r.asking[f]+delta <= maxAsking; ok {
@@ -219,7 +219,7 @@ func (r *router) countAsking(f *hub.Fleet, delta int) (ok bool) {
 // announce makes the other nodes probe their claimants of a session (R392). It
 // does not block. An announcement may be lost: a command that is refused as
 // ambiguous repeats it.
-func (r *router) announce(fleet, session string) {
+func (r *Router) announce(fleet, session string) {
 	if r.cluster == nil {
 		return
 	}
@@ -241,7 +241,7 @@ func (r *router) announce(fleet, session string) {
 }
 
 // sendAnnouncements sends one batch at a time until none is left.
-func (r *router) sendAnnouncements() {
+func (r *Router) sendAnnouncements() {
 	for {
 		r.mu.Lock()
 		batch := r.unannounced
@@ -258,7 +258,7 @@ func (r *router) sendAnnouncements() {
 // announcePause keeps a burst of new sessions from costing a request each.
 const announcePause = 50 * time.Millisecond
 
-func (r *router) probeAnnounced(claims map[string][]string) {
+func (r *Router) probeAnnounced(claims map[string][]string) {
 	for name, sessions := range claims {
 		if f := r.hub.Find(name); f != nil {
 			for _, session := range sessions {

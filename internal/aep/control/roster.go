@@ -1,4 +1,4 @@
-package aepserver
+package control
 
 import (
 	"fmt"
@@ -40,7 +40,7 @@ func (r *roster) frame(idRaw []byte) []byte {
 }
 
 // localRoster returns this node's claims that g may see. Any goroutine.
-func (r *router) localRoster(g *auth.Grant) (list roster) {
+func (r *Router) localRoster(g *auth.Grant) (list roster) {
 	r.hub.EachClaim(g, func(session string, k *hub.Claimant) bool {
 		h := k.Hello
 		return list.add(len(`{"session":""}`)+len(session)+len(h.Agent)+len(h.Instance)+len(h.Control)+len(h.Emits),
@@ -49,16 +49,16 @@ func (r *router) localRoster(g *auth.Grant) (list roster) {
 	return list
 }
 
-// rosterFrame returns the reply to a roster request. A partial list would show
+// RosterFrame returns the reply to a roster request. A partial list would show
 // connected agents as gone, so a missing answer is an error. In a cluster it blocks.
-func (r *router) rosterFrame(g *auth.Grant, idRaw []byte) (frame []byte) {
+func (r *Router) RosterFrame(g *auth.Grant, idRaw []byte) (frame []byte) {
 	var answers []nodeAnswer
 	var err error
-	if r.inCluster() {
+	if r.InCluster() {
 		answers, err = r.collect(requestFor(opRoster, g))
 	}
 	if err != nil {
-		return entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: codeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
+		return entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: CodeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
 	}
 	list := r.localRoster(g)
 	for _, a := range answers {

@@ -1,4 +1,4 @@
-package aepserver
+package control
 
 import (
 	"crypto/sha256"
@@ -74,10 +74,10 @@ func (a *nodeAnswer) listClaims(fleets []*hub.Fleet, onlyKnown bool) {
 	}
 }
 
-// remoteClaims has the sessions that are claimed on other nodes, with their commands.
-type remoteClaims map[claimKey]string
+// RemoteClaims has the sessions that are claimed on other nodes, with their commands.
+type RemoteClaims map[claimKey]string
 
-func (set remoteClaims) add(a *nodeAnswer) {
+func (set RemoteClaims) add(a *nodeAnswer) {
 	for i, key := range a.Connected {
 		commands := ""
 		if i < len(a.Accepts) && uint(a.Accepts[i]) < uint(len(a.Commands)) { // an older node sends none
@@ -87,23 +87,23 @@ func (set remoteClaims) add(a *nodeAnswer) {
 	}
 }
 
-// claimsElsewhere asks the other nodes, if any, for the session list. That list
+// ClaimsElsewhere asks the other nodes, if any, for the session list. That list
 // must work during a failure, so a node that does not answer has no claims. It
 // blocks.
-func (r *router) claimsElsewhere(g *auth.Grant) remoteClaims {
+func (r *Router) ClaimsElsewhere(g *auth.Grant) RemoteClaims {
 	if r.cluster == nil {
 		return nil
 	}
 	answers, _ := r.collect(requestFor(opConnected, g))
-	set := make(remoteClaims)
+	set := make(RemoteClaims)
 	for i := range answers {
 		set.add(&answers[i])
 	}
 	return set
 }
 
-// claimOn describes a session's claimants, here or on another node.
-func (elsewhere remoteClaims) claimOn(f *hub.Fleet, session string) summary.Claim {
+// ClaimOn describes a session's claimants, here or on another node.
+func (elsewhere RemoteClaims) ClaimOn(f *hub.Fleet, session string) summary.Claim {
 	c := localClaim(f, session)
 	if !c.Connected && len(elsewhere) > 0 {
 		c.Commands, c.Connected = elsewhere[claimKeyOf(f.Name, session)]
