@@ -32,8 +32,8 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 		list := c.a.dial()
 		list.send("GET /sessions?access_token=t-blue HTTP/1.1\r\nHost: x\r\n\r\n")
 		wantParts(c.t, list.wantSoon(), `"connected":true`, `"commands":["control.pause"]`)
-		s.watches.noteChanges(true)
-		defer s.watches.noteChanges(false)
+		s.watches.NoteChanges(true)
+		defer s.watches.NoteChanges(false)
 		want(0, true, pause)
 		want(2*time.Second, false, pause)
 

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
@@ -32,8 +33,8 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	case s.store.Durable():
 		s.deleteDurably(x, d)
 	default:
-		s.runInLane(x, g, func(ln *lane) (body []byte, err error) {
-			s.queries.inTurn(ln, func() {
+		s.runInLane(x, g, func(ln *listing.Lane) (body []byte, err error) {
+			s.queries.InTurn(ln, func() {
 				err = s.store.Delete(d.fleet, d.session, func(erasure string, _ error) { body = d.finish(erasure) })
 			})
 			return body, err

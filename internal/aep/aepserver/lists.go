@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -22,7 +23,7 @@ var queryFields = []http1.Field{jsonType, corsField, {Name: "Cache-Control", Val
 
 // parseQuery reads the fleet, the filter, the ceiling and the named count, and
 // narrows them to the grant. If it returns false, it has refused the request.
-func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string, count int) (q query, ok bool) {
+func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string, count int) (q listing.Query, ok bool) {
 	if !s.guarded(x) || refuseRepeated(x, "filter", "capture", "session", "fleet", "since", "page") {
 		return q, false
 	}
@@ -34,7 +35,7 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 		}
 	}
 	token, _ := http1.QueryValue(x.Head.RawQuery, "page")
-	resume, valid := parsePageToken(token)
+	resume, valid := listing.ParsePageToken(token)
 	if !valid {
 		refusal = "page must be the value of next in the previous response"
 	}
@@ -42,10 +43,10 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return q, false
 	}
-	q = query{grant: g, fleets: s.hub.FleetsOf(g), count: count, resume: resume}
-	q.filter, q.ceiling = hub.Narrow(g, filter, ceiling)
+	q = listing.Query{Grant: g, Fleets: s.hub.FleetsOf(g), Count: count, Resume: resume}
+	q.Filter, q.Ceiling = hub.Narrow(g, filter, ceiling)
 	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
-		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *hub.Fleet) bool { return f.Name != name })
+		q.Fleets = slices.DeleteFunc(slices.Clone(q.Fleets), func(f *hub.Fleet) bool { return f.Name != name })
 	}
 	return q, true
 }
@@ -58,12 +59,12 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	}
 	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
 	switch since, valid := parseSince(text, x.Now()); {
-	case text == "" && q.resume.isFirst():
-		s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.queries.plainSessions(ln, q), nil })
+	case text == "" && q.Resume.IsFirst():
+		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) { return s.queries.PlainSessions(ln, q), nil })
 	case text == "" || !valid:
 		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
 	default:
-		s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.queries.sessionsSince(ln, q, since.UnixMilli()) })
+		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) { return s.queries.SessionsSince(ln, q, since.UnixMilli()) })
 	}
 }
 
@@ -78,15 +79,15 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
 		return
 	}
-	s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.queries.lastEventsBody(ln, name, q) })
+	s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
 }
 
 // runInLane answers x with the result of build, which it calls off the loop. An error
 // is a message for the client. Loop only.
-func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*lane) ([]byte, error)) {
-	ln, err := s.queries.laneOf(g)
+func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*listing.Lane) ([]byte, error)) {
+	ln, err := s.queries.LaneOf(g)
 	if err == nil {
-		err = ln.enter()
+		err = ln.Enter()
 	}
 	if err != nil {
 		unavailable(x, err.Error())
@@ -104,8 +105,8 @@ func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*lane) 
 
 // answerQuery sends a query's body, which is nil after a panic or at shutdown.
 // Loop only.
-func (s *Surface) answerQuery(x *serve.Exchange, ln *lane, body []byte, err error) {
-	ln.leave()
+func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Lane, body []byte, err error) {
+	ln.Leave()
 	switch {
 	case s.store.IsShut():
 		unavailable(x, "shutting down")
@@ -114,7 +115,7 @@ func (s *Surface) answerQuery(x *serve.Exchange, ln *lane, body []byte, err erro
 	case body == nil:
 		respond(x, 500, textCORSFields, []byte("cannot read the sessions\n"))
 	default:
-		release, err := ln.hold(len(body))
+		release, err := ln.Hold(len(body))
 		if err != nil {
 			unavailable(x, err.Error())
 			return

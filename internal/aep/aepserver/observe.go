@@ -73,7 +73,7 @@ func (s *Surface) Counters() Counters {
 		Cuts:     make(map[string]int64, len(cutReasons)),
 		Exported: s.exports.totals(),
 	}
-	c.Watches, c.Snapshots = s.watches.counts()
+	c.Watches, c.Snapshots = s.watches.Counts()
 	for _, f := range s.hub.All() {
 		c.Claims += f.Claims.Len()
 	}

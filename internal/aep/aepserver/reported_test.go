@@ -79,7 +79,7 @@ func TestReportedStateGoesByTime(t *testing.T) {
 func TestReportedSessionLapses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRowRig(t)
-		r.surface.watches.noteChanges(true)
+		r.surface.watches.NoteChanges(true)
 		r.write(reported("a", 100, "tool.requested", 0, `,"data":{"tool":{"name":"Bash"}}`), typed(0, "run.started", ""))
 		time.Sleep(ruleReportsFor - time.Second)
 		r.write(typed(1, "progress.status", "")) // of the same source

@@ -46,7 +46,7 @@ func (r rowRig) write(events ...string) {
 
 // frameOf returns a session's row as text, or "" if it has none.
 func frameOf(s *Surface, f *hub.Fleet, session string, ceiling aep.Ceiling) string {
-	r, ok := s.watches.rowOf(f, session)
+	r, ok := s.watches.RowOf(f, session)
 	if !ok {
 		return ""
 	}
@@ -250,7 +250,7 @@ func TestHeardFollowsEventsHeartbeatsAndClaims(t *testing.T) {
 			r.want(fmt.Sprintf(`"heard":%t`, heard))
 		}
 		r.write(typed(0, "session.started", ""))
-		r.surface.watches.noteChanges(true)
+		r.surface.watches.NoteChanges(true)
 		after(89*time.Second, true)
 		r.write(heartbeat("stranger"))
 		after(time.Second, false, "s")
@@ -283,7 +283,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		wantRows := func(want ...string) {
 			t.Helper()
 			var names []string
-			for _, row := range r.surface.watches.rowsOf(r.f) {
+			for _, row := range r.surface.watches.RowsOf(r.f) {
 				names = append(names, row.Session)
 			}
 			if !slices.Equal(names, want) {
@@ -293,7 +293,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		r.write(sentBy("a", "waits", "attention.requested"), sentBy("a", "open", "session.started"), sentBy("a", "over", "session.ended"))
 		time.Sleep(ruleEndedRowFor - time.Second)
 		wantRows("waits", "open", "over")
-		r.surface.watches.noteChanges(true)
+		r.surface.watches.NoteChanges(true)
 		time.Sleep(time.Second)
 		r.wantChanges(true, "over")
 		wantRows("waits", "open")
@@ -303,7 +303,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		for i := range ruleMaxEndedRows + 1 {
 			r.write(sentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.surface.watches.rowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" {
+		if rows := r.surface.watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" {
 			t.Errorf("%d rows", len(rows))
 		}
 	})
@@ -313,7 +313,7 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r := newRowRig(t)
 	r.write(typed(0, "attention.requested", ""))
 	r.wantChanges(true)
-	r.surface.watches.noteChanges(true)
+	r.surface.watches.NoteChanges(true)
 	r.write(sentBy("a", "routine", "session.started"))
 	if r.wantChanges(false); len(r.surface.hub.Summaries.UrgentChanges()) != 0 {
 		t.Error("a routine event is urgent")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -37,15 +38,15 @@ func (r queryRig) ask(request string, headers ...string) *wire {
 }
 
 // lane returns that of the readers of all fleets.
-func (r queryRig) lane() *lane {
-	ln, _ := r.surface.queries.laneOf(&auth.Grant{AllFleets: true})
+func (r queryRig) lane() *listing.Lane {
+	ln, _ := r.surface.queries.LaneOf(&auth.Grant{AllFleets: true})
 	return ln
 }
 
 // holdTurn keeps queries from reading until release is called.
 func (r queryRig) holdTurn() (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
-	go r.surface.queries.inTurn(r.lane(), func() {
+	go r.surface.queries.InTurn(r.lane(), func() {
 		close(held)
 		<-released
 	})
@@ -54,7 +55,7 @@ func (r queryRig) holdTurn() (release func()) {
 }
 
 func (r queryRig) awaitQueries() {
-	for ln := r.lane(); ln.count() > 0; {
+	for ln := r.lane(); ln.Count() > 0; {
 		(<-r.hops)()
 		r.run()
 	}
@@ -168,7 +169,7 @@ func TestSessionQueriesAreBounded(t *testing.T) {
 	r.post(notice(22, 0)) // the loop and ingest do not wait
 	release()
 	r.awaitQueries()
-	if _, err := r.lane().hold(ruleMaxUnsentBytes); err != nil {
+	if _, err := r.lane().Hold(ruleMaxUnsentBytes); err != nil {
 		t.Fatal("responses have not released their bytes")
 	}
 	r.get("/sessions", " 503 ", "Retry-After: 1", "67108864 bytes")

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
@@ -43,10 +44,10 @@ type Surface struct {
 	cfg          Config
 	hub          *hub.Hub
 	store        *store.Store
-	queries      *queries
+	queries      *listing.Queries
 	exports      *exports
 	router       *control.Router
-	watches      *watches
+	watches      *listing.Watches
 	refusalLines *refusalLimits
 	parkedBodies *serve.Budget
 	workers      []*worker
@@ -69,7 +70,7 @@ type worker struct {
 	scanner  aep.Scanner
 	hello    parseCache[aep.Hello]
 	filter   parseCache[aep.Filter]
-	watchers map[*serve.Peer]*watcher
+	watchers map[*serve.Peer]*listing.Watcher
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -99,8 +100,8 @@ func New(cfg Config) *Surface {
 	s.hub = hub.New(&s.cfg.Config)
 	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
 	s.router = control.New(s.hub, s.store, tick)
-	s.queries = newQueries(s.hub, s.store, s.router)
-	s.watches = newWatches(s.hub, s.store, s.router, tick)
+	s.queries = listing.NewQueries(s.hub, s.store, s.router)
+	s.watches = listing.NewWatches(s.hub, s.store, s.router, tick)
 	s.exports = newExports(s.hub, s.store)
 	return s
 }
@@ -140,7 +141,7 @@ func (s *Surface) Seal() {
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
 	for _, w := range s.store.Attach(workers) {
-		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*watcher{}}
+		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*listing.Watcher{}}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -54,8 +55,8 @@ func stateRefusal(f *aep.RowFilter) string {
 // beginWatch is begin for a stream of rows.
 func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 	st.s.logDelayWarning(st.peer, st.grant, req.delay)
-	selector := newRowSelector(st.grant, st.fleet, *req.rows, req.filter, req.ceiling)
-	st.s.newWatcher(st.peer, wire, &st.grant).set(watch{selector: selector, delay: req.delay}, nil)
+	selector := listing.NewRowSelector(st.grant, st.fleet, *req.rows, req.filter, req.ceiling)
+	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: selector, Delay: req.delay}, nil)
 	return st.appendDelay(st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())), req.delay)
 }
 
@@ -64,7 +65,7 @@ func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 func (st *eventStream) pingWatch() bool {
 	v := st.s.worker(st.peer.Worker()).watchers[st.peer]
 	if v != nil {
-		v.ping()
+		v.Ping()
 		st.peer.SetTimer(watchPingInterval)
 	}
 	return v != nil
@@ -82,24 +83,24 @@ func (k *socket) onWatch(msg []byte) {
 		k.refuse(refusal)
 		return
 	}
-	k.s.logDelayWarning(k.peer, k.grant, next.delay)
+	k.s.logDelayWarning(k.peer, k.grant, next.Delay)
 	v := k.w.watchers[k.peer]
 	if v == nil {
 		v = k.s.newWatcher(k.peer, entry.WireSocket, &k.grant)
 	}
-	v.set(next, nil)
+	v.Set(next, nil)
 }
 
-func (k *socket) parseWatch(req *aep.Subscribe) (watch, *aep.ErrorFrame) {
-	invalid := func(detail string) (watch, *aep.ErrorFrame) {
-		return watch{}, &aep.ErrorFrame{Code: aep.CodeInvalidFilter, Detail: detail}
+func (k *socket) parseWatch(req *aep.Subscribe) (listing.Watch, *aep.ErrorFrame) {
+	invalid := func(detail string) (listing.Watch, *aep.ErrorFrame) {
+		return listing.Watch{}, &aep.ErrorFrame{Code: aep.CodeInvalidFilter, Detail: detail}
 	}
 	id, err := aep.ParseSubscriptionID(req.IDRaw)
 	if err != nil {
 		return invalid(err.Error())
 	}
 	if len(req.Filter) > maxFilterBytes {
-		return watch{}, &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Detail: fmt.Sprintf("filter is larger than %d bytes (fixed limit)", maxFilterBytes)}
+		return listing.Watch{}, &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Detail: fmt.Sprintf("filter is larger than %d bytes (fixed limit)", maxFilterBytes)}
 	}
 	filter, err := aep.ParseRowFilter(req.Filter)
 	if err != nil {
@@ -112,18 +113,18 @@ func (k *socket) parseWatch(req *aep.Subscribe) (watch, *aep.ErrorFrame) {
 	if err != nil {
 		return invalid(err.Error())
 	}
-	selector := newRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
-	return watch{selector: selector, delay: k.s.delayOf(k.grant, req.Delay), id: id, idRaw: req.IDRaw}, nil
+	selector := listing.NewRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
+	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay), Id: id, IdRaw: req.IDRaw}, nil
 }
 
 // endWatch ends the socket's watch if it has that id, and reports whether it did.
 // ack may be nil.
 func (k *socket) endWatch(id string, ack []byte) bool {
 	v := k.w.watchers[k.peer]
-	if v == nil || !v.has(id) {
+	if v == nil || !v.Has(id) {
 		return false
 	}
-	v.set(watch{}, ack)
+	v.Set(listing.Watch{}, ack)
 	return true
 }
 
@@ -133,7 +134,7 @@ const watchPingInterval = 14 * time.Second
 // closeWatcher ends the watch of a closed connection, if it has one.
 func (w *worker) closeWatcher(p *serve.Peer) {
 	if v := w.watchers[p]; v != nil {
-		v.set(watch{}, nil)
+		v.Set(listing.Watch{}, nil)
 		delete(w.watchers, p)
 	}
 }
@@ -147,8 +148,8 @@ func (w *worker) pingInterval(p *serve.Peer) time.Duration {
 }
 
 // newWatcher registers a connection until closeWatcher.
-func (s *Surface) newWatcher(p *serve.Peer, wire int, grant **auth.Grant) *watcher {
-	v := s.watches.watcherOf(p, wire, grant)
+func (s *Surface) newWatcher(p *serve.Peer, wire int, grant **auth.Grant) *listing.Watcher {
+	v := s.watches.WatcherOf(p, wire, grant)
 	s.worker(p.Worker()).watchers[p] = v
 	p.SetTimer(watchPingInterval)
 	return v

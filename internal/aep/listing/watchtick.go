@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"slices"
@@ -26,9 +26,9 @@ const (
 	startsAtOnce = 128
 )
 
-// watches is the node's state of all watches. While there are any, one goroutine
+// Watches is the node's state of all watches. While there are any, one goroutine
 // turns changed sessions into entries, and answers requests for snapshots.
-type watches struct {
+type Watches struct {
 	// Immutable after construction.
 	hub    *hub.Hub
 	store  *store.Store
@@ -53,24 +53,24 @@ type watches struct {
 	snapshotAt time.Time                // the earliest time for the next round
 }
 
-// newWatches returns the watches of a node. tick is the time between two rows of one
+// NewWatches returns the watches of a node. tick is the time between two rows of one
 // session (R1123).
-func newWatches(h *hub.Hub, s *store.Store, r *control.Router, tick time.Duration) *watches {
-	return &watches{hub: h, store: s, router: r, tick: tick, wake: make(chan struct{}, 1), byFleet: map[*hub.Fleet]int64{}}
+func NewWatches(h *hub.Hub, s *store.Store, r *control.Router, tick time.Duration) *Watches {
+	return &Watches{hub: h, store: s, router: r, tick: tick, wake: make(chan struct{}, 1), byFleet: map[*hub.Fleet]int64{}}
 }
 
-// counts returns the number of watches, and of the snapshots begun so far.
-func (t *watches) counts() (watches, snapshots int64) { return t.count.Load(), t.snapshots.Load() }
+// Counts returns the number of watches, and of the snapshots begun so far.
+func (t *Watches) Counts() (watches, snapshots int64) { return t.count.Load(), t.snapshots.Load() }
 
 // snapshotRequest is valid while its watcher has the same generation.
 type snapshotRequest struct {
-	watcher    *watcher
+	watcher    *Watcher
 	generation int
 	fleet      *hub.Fleet // nil for all
 }
 
 // countWatch adds n watches of a fleet, or of all if f is nil. Any goroutine.
-func (t *watches) countWatch(f *hub.Fleet, n int64) {
+func (t *Watches) countWatch(f *hub.Fleet, n int64) {
 	t.mu.Lock()
 	t.byFleet[f] += n
 	t.mu.Unlock()
@@ -79,13 +79,13 @@ func (t *watches) countWatch(f *hub.Fleet, n int64) {
 	}
 }
 
-func (t *watches) watched(f *hub.Fleet) bool {
+func (t *Watches) watched(f *hub.Fleet) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.byFleet[f] > 0
 }
 
-func (t *watches) signal() {
+func (t *Watches) signal() {
 	select {
 	case t.wake <- struct{}{}:
 	default:
@@ -94,7 +94,7 @@ func (t *watches) signal() {
 
 // requestSnapshot has the watcher started on its loop. The watch must be counted
 // first. Any goroutine.
-func (t *watches) requestSnapshot(r snapshotRequest) {
+func (t *Watches) requestSnapshot(r snapshotRequest) {
 	t.mu.Lock()
 	t.requests = append(t.requests, r)
 	idle := !t.running
@@ -107,8 +107,8 @@ func (t *watches) requestSnapshot(r snapshotRequest) {
 }
 
 // serveWatches runs until nobody watches.
-func (t *watches) serveWatches() {
-	t.noteChanges(true)
+func (t *Watches) serveWatches() {
+	t.NoteChanges(true)
 	t.tables, t.coversAll, t.tickedAt = map[*hub.Fleet]*rowTable{}, false, time.Time{}
 	tick, rested := time.NewTimer(t.tick), time.NewTimer(time.Until(t.snapshotAt))
 	defer tick.Stop()
@@ -132,11 +132,11 @@ func (t *watches) serveWatches() {
 }
 
 // endWatches reports whether nobody watches. If so, it has freed the tables.
-func (t *watches) endWatches() bool {
+func (t *Watches) endWatches() bool {
 	if t.count.Load() > 0 {
 		return false
 	}
-	t.noteChanges(false)
+	t.NoteChanges(false)
 	t.tables, t.coversAll = map[*hub.Fleet]*rowTable{}, false
 	t.mu.Lock()
 	ended := len(t.requests) == 0 || t.count.Load() == 0
@@ -145,14 +145,14 @@ func (t *watches) endWatches() bool {
 	}
 	t.mu.Unlock()
 	if !ended {
-		t.noteChanges(true)
+		t.NoteChanges(true)
 	}
 	return ended
 }
 
 // sendChanges brings the tables up to date, and appends the changes to the live
 // window: all of them on a tick, otherwise only those of questions.
-func (t *watches) sendChanges(tick bool) {
+func (t *Watches) sendChanges(tick bool) {
 	var list []*stream.Entry
 	all := t.watched(nil)
 	for _, f := range t.hub.All() {
@@ -165,11 +165,11 @@ func (t *watches) sendChanges(tick bool) {
 		case table == nil:
 			table = &rowTable{rows: map[string]sentRow{}}
 			t.tables[f] = table
-			if added := table.replace(nil, t.rowsOf(f)); t.coversAll { // otherwise nobody follows f yet
+			if added := table.replace(nil, t.RowsOf(f)); t.coversAll { // otherwise nobody follows f yet
 				list = append(list, added...)
 			}
 		case incomplete:
-			list = table.replace(list, t.rowsOf(f))
+			list = table.replace(list, t.RowsOf(f))
 		default:
 			list = table.update(list, t, f, names, !tick)
 		}
@@ -189,7 +189,7 @@ func (t *watches) sendChanges(tick bool) {
 
 // sendSnapshots answers the requests. If no tick has had a change for a tick's
 // time, it begins with one, so that the snapshots are fresh, and reports that.
-func (t *watches) sendSnapshots() (ticked bool) {
+func (t *Watches) sendSnapshots() (ticked bool) {
 	began := time.Now()
 	t.mu.Lock()
 	requests := t.requests
@@ -225,7 +225,7 @@ func (t *watches) sendSnapshots() (ticked bool) {
 }
 
 // snapshotOf returns the rows of a fleet, or of all if only is nil.
-func (t *watches) snapshotOf(only *hub.Fleet) (parts []*fanout.Snapshot) {
+func (t *Watches) snapshotOf(only *hub.Fleet) (parts []*fanout.Snapshot) {
 	for _, f := range t.hub.All() {
 		if table := t.tables[f]; table != nil && (only == nil || only == f) {
 			parts = append(parts, table.current())

@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"strings"
@@ -21,80 +21,80 @@ const (
 	holdShare = 10
 )
 
-// watcher is a connection that has asked for rows. It outlasts a socket's watch,
+// Watcher is a connection that has asked for rows. It outlasts a socket's watch,
 // because requestGap does. Owned by its loop.
-type watcher struct {
+type Watcher struct {
 	// Immutable after construction.
-	s     *watches
+	s     *Watches
 	loop  *loop.Loop
 	peer  *serve.Peer
 	wire  int
 	grant **auth.Grant // the connection's, which a refresh replaces
 
 	// Owned by the loop.
-	watch
+	Watch
 	generation int // of watch
 	askedAt    time.Time
 	ask        loop.Timer
 }
 
-// watch is what a watcher has asked for. Its selector is nil if it has ended.
-type watch struct {
-	selector *rowSelector
-	delay    aep.Delay
-	id       string
-	idRaw    []byte
+// Watch is what a watcher has asked for. Its selector is nil if it has ended.
+type Watch struct {
+	Selector *RowSelector
+	Delay    aep.Delay
+	Id       string
+	IdRaw    []byte
 }
 
-// watcherOf returns the watcher of a connection, without a watch. Loop only.
-func (t *watches) watcherOf(p *serve.Peer, wire int, grant **auth.Grant) *watcher {
-	v := &watcher{s: t, loop: p.Worker().Loop(), peer: p, wire: wire, grant: grant}
+// WatcherOf returns the watcher of a connection, without a watch. Loop only.
+func (t *Watches) WatcherOf(p *serve.Peer, wire int, grant **auth.Grant) *Watcher {
+	v := &Watcher{s: t, loop: p.Worker().Loop(), peer: p, wire: wire, grant: grant}
 	v.ask.Fire = v.request
 	return v
 }
 
-// has reports whether the watcher has a watch with that id.
-func (v *watcher) has(id string) bool { return v.selector != nil && v.id == id }
+// Has reports whether the watcher has a watch with that id.
+func (v *Watcher) Has(id string) bool { return v.Selector != nil && v.Id == id }
 
-// ping sends a heartbeat that a page can see (R1129).
-func (v *watcher) ping() {
+// Ping sends a heartbeat that a page can see (R1129).
+func (v *Watcher) Ping() {
 	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
 }
 
-// set replaces the watch. ack, which may be nil, follows the last frame of the
+// Set replaces the watch. ack, which may be nil, follows the last frame of the
 // earlier one.
-func (v *watcher) set(next watch, ack []byte) {
-	if next.selector != nil { // first, so that the fleet stays watched
-		v.s.countWatch(next.selector.fleet, 1)
+func (v *Watcher) Set(next Watch, ack []byte) {
+	if next.Selector != nil { // first, so that the fleet stays watched
+		v.s.countWatch(next.Selector.fleet, 1)
 	}
-	if v.selector != nil {
-		v.s.countWatch(v.selector.fleet, -1)
+	if v.Selector != nil {
+		v.s.countWatch(v.Selector.fleet, -1)
 	}
-	v.watch = next
+	v.Watch = next
 	v.generation++
 	v.loop.Cancel(&v.ask)
 	if !v.peer.Gone() {
 		v.peer.Member().StopMirror(ack)
 	}
-	if v.selector != nil {
+	if v.Selector != nil {
 		v.request()
 	}
 }
 
 // request asks for a snapshot, now or after requestGap.
-func (v *watcher) request() {
+func (v *Watcher) request() {
 	now := v.peer.Now()
 	if due := v.askedAt.Add(requestGap); now.Before(due) {
 		v.loop.Schedule(&v.ask, due)
 		return
 	}
 	v.askedAt = now
-	v.s.requestSnapshot(snapshotRequest{v, v.generation, v.selector.fleet})
+	v.s.requestSnapshot(snapshotRequest{v, v.generation, v.Selector.fleet})
 }
 
 // start sends a snapshot and then the changes from next on, unless the watch has
 // been replaced since it asked.
-func (v *watcher) start(generation int, parts []*fanout.Snapshot, next stream.Pos) {
+func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Pos) {
 	if generation != v.generation {
 		return
 	}
@@ -104,10 +104,10 @@ func (v *watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 	}
 	v.s.snapshots.Add(1)
 	v.peer.Member().StartMirror(&fanout.Mirror{
-		Selector:    v.selector,
-		Form:        stream.Form(v.selector.level*rowWires + v.wire),
-		DelayMillis: uint16(max(v.delay.InForce, v.s.tick/holdShare) / time.Millisecond),
-		Begin:       entry.AppendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.idRaw, time.Now(), strings.Split(may.String(), ","), open)),
+		Selector:    v.Selector,
+		Form:        stream.Form(v.Selector.level*rowWires + v.wire),
+		DelayMillis: uint16(max(v.Delay.InForce, v.s.tick/holdShare) / time.Millisecond),
+		Begin:       entry.AppendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.IdRaw, time.Now(), strings.Split(may.String(), ","), open)),
 		Snapshot:    parts,
 		End:         entry.AppendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),
 		Next:        next,

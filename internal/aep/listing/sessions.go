@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"cmp"
@@ -31,15 +31,15 @@ func (l listed) text(filter *aep.Filter, remote control.RemoteClaims) []byte {
 	return l.fleet.Summaries.Listed(l.Name, l.members, filter, remote.ClaimOn(l.fleet, l.Name))
 }
 
-// plainSessions returns the body of GET /sessions without since, or nil at shutdown.
-func (s *queries) plainSessions(ln *lane, q query) (body []byte) {
-	remote := s.claimsFor(ln, q.grant)
-	s.inTurn(ln, func() { body = s.bufferedSessions(s.newLister(ln, q), remote) })
+// PlainSessions returns the body of GET /sessions without since, or nil at shutdown.
+func (s *Queries) PlainSessions(ln *Lane, q Query) (body []byte) {
+	remote := s.claimsFor(ln, q.Grant)
+	s.InTurn(ln, func() { body = s.bufferedSessions(s.newLister(ln, q), remote) })
 	return body
 }
 
 // claimsFor asks the other nodes. Only the queries of the same lane wait with it.
-func (s *queries) claimsFor(ln *lane, g *auth.Grant) control.RemoteClaims {
+func (s *Queries) claimsFor(ln *Lane, g *auth.Grant) control.RemoteClaims {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	return s.router.ClaimsElsewhere(g)
@@ -48,16 +48,16 @@ func (s *queries) claimsFor(ln *lane, g *auth.Grant) control.RemoteClaims {
 // lister describes sessions as plain /sessions does. It reads only the buffers that
 // have changed since the lane's previous list. It needs the lane's mu.
 type lister struct {
-	query
-	s           *queries
+	Query
+	s           *Queries
 	known, read map[session.Info]listed
 	entries     []*stream.Entry // scratch, as is events
 	events      []*aep.Event
 }
 
-func (s *queries) newLister(ln *lane, q query) *lister {
-	r := &lister{query: q, s: s, known: ln.summaries, read: make(map[session.Info]listed, len(ln.summaries))}
-	if view := q.ceiling.String() + " " + q.filter.Canonical(); view != ln.view {
+func (s *Queries) newLister(ln *Lane, q Query) *lister {
+	r := &lister{Query: q, s: s, known: ln.summaries, read: make(map[session.Info]listed, len(ln.summaries))}
+	if view := q.Ceiling.String() + " " + q.Filter.Canonical(); view != ln.view {
 		r.known, ln.view = nil, view
 	}
 	ln.summaries = r.read
@@ -70,7 +70,7 @@ func (r *lister) describe(l listed) listed {
 		r.read[l.Info] = cached
 		return cached
 	}
-	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.filter)
+	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.Filter)
 	if len(r.entries) > 0 {
 		e := slices.MaxFunc(r.entries, func(a, b *stream.Entry) int { return cmp.Compare(a.Pos(), b.Pos()) })
 		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.CursorOf(e)
@@ -80,7 +80,7 @@ func (r *lister) describe(l listed) listed {
 		r.events = append(r.events, entry.EventOf(e))
 	}
 	var lasting bool
-	l.members, lasting = l.fleet.Summaries.Describe(l.Name, r.events, r.filter, r.ceiling)
+	l.members, lasting = l.fleet.Summaries.Describe(l.Name, r.events, r.Filter, r.Ceiling)
 	if l.Events > 0 && lasting {
 		r.read[l.Info] = l
 	}
@@ -88,11 +88,11 @@ func (r *lister) describe(l listed) listed {
 }
 
 // bufferedSessions lists the sessions that have a buffer or an open question.
-func (s *queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byte {
+func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byte {
 	var list []listed
-	for _, f := range r.fleets {
+	for _, f := range r.Fleets {
 		waiting := map[string]stream.Pos{}
-		f.Summaries.Each(r.filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
+		f.Summaries.Each(r.Filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
 		for _, info := range f.Buffers.List() {
 			list = append(list, listed{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
@@ -101,7 +101,7 @@ func (s *queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 			list = append(list, listed{Info: session.Info{Name: name, Written: pos}, fleet: f, latest: pos})
 		}
 	}
-	filtered := r.grant.Filter != nil
+	filtered := r.Grant.Filter != nil
 	if filtered { // the order must not reveal hidden events
 		for i, l := range list {
 			list[i] = r.describe(l)
@@ -109,28 +109,28 @@ func (s *queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 		}
 	}
 	slices.SortFunc(list, func(a, b listed) int { return cmp.Compare(b.Written, a.Written) })
-	p := page{limit: r.count}
+	p := page{limit: r.Count}
 	for _, l := range list {
 		if !filtered {
 			l = r.describe(l)
 		}
-		if l.members != nil && !p.add(l.text(r.filter, remote)) {
+		if l.members != nil && !p.add(l.text(r.Filter, remote)) {
 			break
 		}
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.store.Boot(), p.join(), p.more)
 }
 
-// sessionsSince lists a page of the sessions that were written since a time.
-func (s *queries) sessionsSince(ln *lane, q query, millis int64) ([]byte, error) {
+// SessionsSince lists a page of the sessions that were written since a time.
+func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error) {
 	ln.reading.Lock()
 	defer ln.reading.Unlock()
-	remote, next := s.claimsFor(ln, q.grant), pageToken{cursor: cmp.Or(q.resume.cursor, s.store.Head())}
+	remote, next := s.claimsFor(ln, q.Grant), PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
 	var list []listed
 	var members string
-	s.inTurn(ln, func() {
+	s.InTurn(ln, func() {
 		r := s.newLister(ln, q)
-		for _, f := range q.fleets {
+		for _, f := range q.Fleets {
 			var complete bool
 			if list, complete = r.appendSince(list, f, millis); !complete {
 				members = `,"incomplete":true`
@@ -138,7 +138,7 @@ func (s *queries) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 		}
 	})
 	slices.SortFunc(list, func(a, b listed) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
-	p := page{limit: q.count}
+	p := page{limit: q.Count}
 	step := func(ctx context.Context) (more bool, err error) {
 		if len(list) == 0 {
 			return false, nil
@@ -148,12 +148,12 @@ func (s *queries) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 		if l.members == nil {
 			l.members, err = s.storedText(ctx, l, q)
 		}
-		if l.members != nil && p.add(l.text(q.filter, remote)) {
+		if l.members != nil && p.add(l.text(q.Filter, remote)) {
 			next.at = summary.PlaceOf(l.written)
 		}
 		return !p.more, err
 	}
-	if err := s.store.InSteps(q.grant.Fleet, step); err != nil {
+	if err := s.store.InSteps(q.Grant.Fleet, step); err != nil {
 		return nil, err
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.store.Boot(), p.join(), p.more, members, next.members(p.more)), nil
@@ -164,7 +164,7 @@ func (s *queries) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 // from a buffer are complete.
 func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []listed, complete bool) {
 	add := func(l listed) {
-		if r.resume.isFirst() || summary.PlaceOf(l.written).Compare(r.resume.at) < 0 {
+		if r.Resume.IsFirst() || summary.PlaceOf(l.written).Compare(r.Resume.at) < 0 {
 			list = append(list, l)
 		}
 	}
@@ -173,7 +173,7 @@ func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []lis
 	for _, info := range f.Buffers.List() {
 		unlisted[info.Name] = info
 	}
-	forgottenBatch, forgottenMillis := f.Summaries.Each(r.filter, false, func(m summary.LastWrite) {
+	forgottenBatch, forgottenMillis := f.Summaries.Each(r.Filter, false, func(m summary.LastWrite) {
 		_, buffered := unlisted[m.Session]
 		delete(unlisted, m.Session)
 		if recent.Includes(m.At.Batch, m.Millis) && (m.At.Batch >= recent.FirstBatch || buffered || m.Waits) {
@@ -190,8 +190,8 @@ func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []lis
 
 // storedText describes a session by its summary, or returns nil if that has gone.
 // Call it in a step of the store.
-func (s *queries) storedText(ctx context.Context, l listed, q query) (_ []byte, err error) {
-	d, ok := l.fleet.Summaries.Digest(l.Name, q.filter)
+func (s *Queries) storedText(ctx context.Context, l listed, q Query) (_ []byte, err error) {
+	d, ok := l.fleet.Summaries.Digest(l.Name, q.Filter)
 	if !ok {
 		return nil, nil
 	}
@@ -201,8 +201,8 @@ func (s *queries) storedText(ctx context.Context, l listed, q query) (_ []byte, 
 	} else {
 		last, err = s.store.EventBefore(ctx, l.fleet, l.Name, d.Last)
 	}
-	if last != nil && !q.filter.Match(last) { // it may be older than the summary
+	if last != nil && !q.Filter.Match(last) { // it may be older than the summary
 		last = nil
 	}
-	return d.Text(last, q.ceiling), err
+	return d.Text(last, q.Ceiling), err
 }

@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"bytes"
@@ -29,10 +29,10 @@ const (
 	entriesPerLock = 128
 )
 
-// queries lists sessions and their events. Queries read memory one at a time, outside the
+// Queries lists sessions and their events. Queries read memory one at a time, outside the
 // shared job pool and byte budget, so that dashboards cannot starve publishers or other
 // surfaces. Any goroutine.
-type queries struct {
+type Queries struct {
 	// Immutable after construction.
 	hub    *hub.Hub
 	store  *store.Store
@@ -42,13 +42,13 @@ type queries struct {
 	running sync.Mutex // taken after a lane's mu, so that the lanes take turns
 }
 
-// newQueries returns the queries of a node.
-func newQueries(h *hub.Hub, s *store.Store, r *control.Router) *queries {
-	return &queries{hub: h, store: s, router: r}
+// NewQueries returns the queries of a node.
+func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
+	return &Queries{hub: h, store: s, router: r}
 }
 
-// lane holds the queries of one fleet, so that no fleet uses up another's limits.
-type lane struct {
+// Lane holds the queries of one fleet, so that no fleet uses up another's limits.
+type Lane struct {
 	pending atomic.Int64
 	unsent  *serve.Budget
 
@@ -61,14 +61,14 @@ type lane struct {
 	view      string
 }
 
-// query holds the parameters that both routes take.
-type query struct {
-	grant   *auth.Grant
-	fleets  []*hub.Fleet
-	filter  *aep.Filter
-	ceiling aep.Ceiling
-	count   int
-	resume  pageToken // zero for the first page
+// Query holds the parameters that both routes take.
+type Query struct {
+	Grant   *auth.Grant
+	Fleets  []*hub.Fleet
+	Filter  *aep.Filter
+	Ceiling aep.Ceiling
+	Count   int
+	Resume  PageToken // zero for the first page
 }
 
 // fleetText returns the JSON member that names f, or "" for the default fleet.
@@ -80,7 +80,7 @@ func fleetText(f *hub.Fleet) string {
 }
 
 // held returns a session's buffered entries that match, in order. It reuses buf.
-func (s *queries) held(buf []*stream.Entry, f *hub.Fleet, name string, filter *aep.Filter) []*stream.Entry {
+func (s *Queries) held(buf []*stream.Entry, f *hub.Fleet, name string, filter *aep.Filter) []*stream.Entry {
 	replay, _, _ := f.Buffers.Start(name, summary.BeforeAll, s.hub.Events.Next())
 	entries := buf[:0]
 	for gap, done := false, false; !done; {
@@ -110,36 +110,36 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
-// laneOf returns the lane for g's queries. The error is a message for the client.
-func (s *queries) laneOf(g *auth.Grant) (_ *lane, err error) {
+// LaneOf returns the lane for g's queries. The error is a message for the client.
+func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 	var f *hub.Fleet
 	if !g.AllFleets {
 		if f, err = s.hub.Fleet(g.Fleet); err != nil {
 			return nil, err
 		}
 	}
-	ln, _ := s.lanes.LoadOrStore(f, &lane{unsent: serve.NewBudget(maxUnsentBytes)})
-	return ln.(*lane), nil
+	ln, _ := s.lanes.LoadOrStore(f, &Lane{unsent: serve.NewBudget(maxUnsentBytes)})
+	return ln.(*Lane), nil
 }
 
-// enter counts a query until leave. The error is a message for the client.
-func (ln *lane) enter() error {
+// Enter counts a query until leave. The error is a message for the client.
+func (ln *Lane) Enter() error {
 	if ln.pending.Add(1) > maxQueries {
-		ln.leave()
+		ln.Leave()
 		return fmt.Errorf("more than %d session queries are waiting (fixed limit)", maxQueries)
 	}
 	return nil
 }
 
-// leave ends a query.
-func (ln *lane) leave() { ln.pending.Add(-1) }
+// Leave ends a query.
+func (ln *Lane) Leave() { ln.pending.Add(-1) }
 
-// count returns how many queries run or wait in the lane.
-func (ln *lane) count() int64 { return ln.pending.Load() }
+// Count returns how many queries run or wait in the lane.
+func (ln *Lane) Count() int64 { return ln.pending.Load() }
 
-// hold counts a response as unsent until release is called. The error is a message for
+// Hold counts a response as unsent until release is called. The error is a message for
 // the client.
-func (ln *lane) hold(bytes int) (release func(), err error) {
+func (ln *Lane) Hold(bytes int) (release func(), err error) {
 	size := min(int64(bytes), maxUnsentBytes) // one event may be larger
 	if !ln.unsent.Take(size) {
 		return nil, fmt.Errorf("unread responses to session queries exceed %d bytes (fixed limit)", maxUnsentBytes)
@@ -147,9 +147,9 @@ func (ln *lane) hold(bytes int) (release func(), err error) {
 	return func() { ln.unsent.Give(size) }, nil
 }
 
-// inTurn calls read with the lane's mu held while no other query reads memory,
+// InTurn calls read with the lane's mu held while no other query reads memory,
 // unless the relay is shutting down.
-func (s *queries) inTurn(ln *lane, read func()) {
+func (s *Queries) InTurn(ln *Lane, read func()) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	s.running.Lock()

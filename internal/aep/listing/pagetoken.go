@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"encoding/base64"
@@ -10,9 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// pageToken says where the next page of a query begins (R841). It grants nothing.
+// PageToken says where the next page of a query begins (R841). It grants nothing.
 // As text it is the cursor, a dot, and the other fields in URL-safe base64.
-type pageToken struct {
+type PageToken struct {
 	cursor history.Cursor // of the first page
 	// at is the write to the last listed session, or else the highest batch that
 	// holds an event of a later page.
@@ -24,7 +24,7 @@ type pageToken struct {
 const pageTokenNumbers = 5
 
 // members returns the JSON members that end a page.
-func (t pageToken) members(more bool) string {
+func (t PageToken) members(more bool) string {
 	text := `,"cursor":"` + t.cursor.String() + `"`
 	if more {
 		text += `,"next":"` + t.String() + `"`
@@ -32,7 +32,7 @@ func (t pageToken) members(more bool) string {
 	return text
 }
 
-func (t pageToken) String() string {
+func (t PageToken) String() string {
 	var b []byte
 	for _, n := range [pageTokenNumbers]uint64{t.at.Batch, uint64(t.at.Index), uint64(t.below.Epoch), uint64(t.below.Seq), t.below.id} {
 		b = binary.AppendUvarint(b, n)
@@ -40,8 +40,8 @@ func (t pageToken) String() string {
 	return t.cursor.String() + "." + base64.RawURLEncoding.EncodeToString(append(b, t.fleet...))
 }
 
-// parsePageToken returns the zero token for "".
-func parsePageToken(text string) (t pageToken, ok bool) {
+// ParsePageToken returns the zero token for "".
+func ParsePageToken(text string) (t PageToken, ok bool) {
 	head, rest, _ := strings.Cut(text, ".")
 	cursor := history.ParseCursor(head)
 	b, err := base64.RawURLEncoding.DecodeString(rest)
@@ -57,8 +57,8 @@ func parsePageToken(text string) (t pageToken, ok bool) {
 		b = b[size:]
 	}
 	below := eventKey{stream.Sequence{Epoch: int64(n[2]), Seq: int64(n[3])}, n[4]}
-	return pageToken{cursor, summary.Place{n[0], uint32(n[1])}, below, string(b)}, true
+	return PageToken{cursor, summary.Place{n[0], uint32(n[1])}, below, string(b)}, true
 }
 
-// isFirst reports whether t is the zero token, that of a first page.
-func (t pageToken) isFirst() bool { return t.cursor.Kind == 0 }
+// IsFirst reports whether t is the zero token, that of a first page.
+func (t PageToken) IsFirst() bool { return t.cursor.Kind == 0 }

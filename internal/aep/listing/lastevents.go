@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"cmp"
@@ -17,22 +17,22 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// lastEventsBody reads the first fleet that has a matching event, and names the
+// LastEvents reads the first fleet that has a matching event, and names the
 // others (R671).
-func (s *queries) lastEventsBody(ln *lane, name string, q query) ([]byte, error) {
+func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
 	ln.reading.Lock()
 	defer ln.reading.Unlock()
-	next := pageToken{cursor: cmp.Or(q.resume.cursor, s.store.Head())}
+	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
 	var found eventPage
 	var members string
 	var others []string
-	for _, f := range q.fleets {
-		if !q.resume.isFirst() && f.Name != q.resume.fleet {
+	for _, f := range q.Fleets {
+		if !q.Resume.IsFirst() && f.Name != q.Resume.fleet {
 			continue
 		}
-		p := eventPage{query: q, upTo: next.cursor}
+		p := eventPage{Query: q, upTo: next.cursor}
 		if len(found.events) > 0 {
-			p.count = 1
+			p.Count = 1
 		}
 		switch err := s.collect(ln, &p, f, name); {
 		case err != nil:
@@ -40,7 +40,7 @@ func (s *queries) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 		case len(p.events) == 0:
 		case len(found.events) == 0:
 			found, members, next.fleet = p, fleetText(f), f.Name
-			if !p.more && f.Summaries.BeganBefore(name, q.filter, p.events[len(p.events)-1].Sequence) {
+			if !p.more && f.Summaries.BeganBefore(name, q.Filter, p.events[len(p.events)-1].Sequence) {
 				members += `,"incomplete":true`
 			}
 		default:
@@ -60,26 +60,26 @@ func (s *queries) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
-func (s *queries) collect(ln *lane, p *eventPage, f *hub.Fleet, name string) error {
+func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, name string) error {
 	head := s.store.Head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log
 	if !sameLog {
 		p.upTo = head
 	}
-	s.inTurn(ln, func() {
-		for _, e := range slices.Backward(s.held(nil, f, name, p.filter)) {
+	s.InTurn(ln, func() {
+		for _, e := range slices.Backward(s.held(nil, f, name, p.Filter)) {
 			p.add(entry.EventOf(e), s.store.CursorOf(e))
 		}
 	})
 	high := p.upTo.Batch
-	if !p.resume.isFirst() && sameLog {
-		high = p.resume.at.Batch
+	if !p.Resume.IsFirst() && sameLog {
+		high = p.Resume.at.Batch
 	}
 	rest, err := s.store.ReadBack(store.ReadBack{
-		Turn: p.grant.Fleet, Fleet: f, Session: name, High: high,
+		Turn: p.Grant.Fleet, Fleet: f, Session: name, High: high,
 		Visit: func(ev *aep.Event, after history.Cursor) bool {
-			if !p.filter.Match(ev) {
+			if !p.Filter.Match(ev) {
 				return false
 			}
 			p.add(ev, after)
@@ -110,7 +110,7 @@ func (k eventKey) compare(o eventKey) int {
 // eventPage keeps the highest of the events that it is given, in any order, within
 // the query's count and maxQueryBytes.
 type eventPage struct {
-	query
+	Query
 	upTo history.Cursor // later events are left to the stream
 
 	events []pagedEvent // the highest first
@@ -131,7 +131,7 @@ type pagedEvent struct {
 // add takes an event that matches the filter. Of duplicates, the first stored stays.
 func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	e := pagedEvent{eventKey: keyOf(ev), at: summary.PlaceOf(after)}
-	if p.upTo.Before(after) || !p.resume.isFirst() && e.compare(p.resume.below) >= 0 {
+	if p.upTo.Before(after) || !p.Resume.IsFirst() && e.compare(p.Resume.below) >= 0 {
 		return
 	}
 	if p.more && e.compare(p.rest) <= 0 {
@@ -142,14 +142,14 @@ func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	if duplicate && e.at.Compare(p.events[i].at) >= 0 {
 		return
 	}
-	e.text = summary.TextAt(ev, p.ceiling)
+	e.text = summary.TextAt(ev, p.Ceiling)
 	if p.size += len(e.text); duplicate {
 		p.size -= len(p.events[i].text)
 		p.events[i] = e
 	} else {
 		p.events = slices.Insert(p.events, i, e)
 	}
-	for n := len(p.events); n > p.count || n > 1 && p.size > maxQueryBytes; n-- {
+	for n := len(p.events); n > p.Count || n > 1 && p.size > maxQueryBytes; n-- {
 		out := p.events[n-1]
 		p.events, p.size = slices.Delete(p.events, n-1, n), p.size-len(out.text)
 		p.more, p.rest, p.restBatch = true, out.eventKey, max(p.restBatch, out.at.Batch)

@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"hash/maphash"
@@ -18,15 +18,15 @@ type rowTable struct {
 }
 
 type sentRow struct {
-	*row
+	*FleetRow
 	entry *stream.Entry               // for snapshots; it is not in the log
 	texts [len(entry.Ceilings)]uint64 // hashes of the row's text at each ceiling
 }
 
 // update applies the changes of some sessions, and appends their entries.
-func (t *rowTable) update(list []*stream.Entry, s *watches, f *hub.Fleet, names []string, urgent bool) []*stream.Entry {
+func (t *rowTable) update(list []*stream.Entry, s *Watches, f *hub.Fleet, names []string, urgent bool) []*stream.Entry {
 	for _, name := range names {
-		if r, ok := s.rowOf(f, name); ok {
+		if r, ok := s.RowOf(f, name); ok {
 			list = t.put(list, r, urgent)
 		} else {
 			list = t.remove(list, name, urgent)
@@ -36,7 +36,7 @@ func (t *rowTable) update(list []*stream.Entry, s *watches, f *hub.Fleet, names 
 }
 
 // replace makes rows the whole table, and appends the entries for that.
-func (t *rowTable) replace(list []*stream.Entry, rows []row) []*stream.Entry {
+func (t *rowTable) replace(list []*stream.Entry, rows []FleetRow) []*stream.Entry {
 	kept := make(map[string]bool, len(rows))
 	for _, r := range rows {
 		list, kept[r.Session] = t.put(list, r, false), true
@@ -49,13 +49,13 @@ func (t *rowTable) replace(list []*stream.Entry, rows []row) []*stream.Entry {
 	return list
 }
 
-func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.Entry {
+func (t *rowTable) put(list []*stream.Entry, next FleetRow, urgent bool) []*stream.Entry {
 	from := t.rows[next.Session]
-	if from.row != nil && *from.row == next {
+	if from.FleetRow != nil && *from.FleetRow == next {
 		return list
 	}
-	to := sentRow{row: new(next)}
-	change := &rowChange{from: from.row, to: to.row}
+	to := sentRow{FleetRow: new(next)}
+	change := &rowChange{from: from.FleetRow, to: to.FleetRow}
 	for level := len(entry.Ceilings) - 1; level >= 0; level-- { // asReceived last
 		t.text = to.AppendFrame(t.text[:0], entry.Ceilings[level])
 		to.texts[level] = maphash.Bytes(rowSeeds[0], t.text)
@@ -64,15 +64,15 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 		}
 	}
 	frame := entry.TextFrame(t.text)
-	to.entry = stream.NewEntry(&rowChange{to: to.row}, frame)
+	to.entry = stream.NewEntry(&rowChange{to: to.FleetRow}, frame)
 	t.rows[to.Session], t.snapshot = to, nil
-	if from.row == nil {
+	if from.FleetRow == nil {
 		return append(list, change.entry(frame, urgent || to.Waits()))
 	}
 	urgent = urgent || !from.AsksAs(&to.Row)
 	moved := !from.SelectedAs(&to.Row)
 	if moved {
-		removal := &rowChange{from: from.row, to: to.row, removal: true}
+		removal := &rowChange{from: from.FleetRow, to: to.FleetRow, removal: true}
 		list = append(list, removal.entry(entry.TextFrame(to.RemovalText()), urgent))
 	}
 	if moved || from.texts != to.texts {
@@ -82,7 +82,7 @@ func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.En
 }
 
 func (t *rowTable) remove(list []*stream.Entry, name string, urgent bool) []*stream.Entry {
-	from := t.rows[name].row
+	from := t.rows[name].FleetRow
 	if from == nil {
 		return list
 	}

@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"testing"
@@ -15,10 +15,10 @@ func TestPageIsBounded(t *testing.T) {
 }
 
 func FuzzPageToken(f *testing.F) {
-	f.Add(pageToken{cursor: history.Oldest, at: summary.Place{Batch: 1, Index: 2}, fleet: "blue"}.String())
+	f.Add(PageToken{cursor: history.Oldest, at: summary.Place{Batch: 1, Index: 2}, fleet: "blue"}.String())
 	f.Fuzz(func(t *testing.T, text string) {
-		if token, ok := parsePageToken(text); ok && text != "" {
-			if again, _ := parsePageToken(token.String()); again != token {
+		if token, ok := ParsePageToken(text); ok && text != "" {
+			if again, _ := ParsePageToken(token.String()); again != token {
 				t.Errorf("%+v becomes %+v", token, again)
 			}
 		}

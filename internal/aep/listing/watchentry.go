@@ -1,4 +1,4 @@
-package aepserver
+package listing
 
 import (
 	"hash/maphash"
@@ -26,7 +26,7 @@ type levelSet uint8
 // rowChange is a change of a row as the engine sees it. It is in the live window but
 // is no event: unwrap returns nil for it. Immutable once appended.
 type rowChange struct {
-	from, to *row // either may be nil
+	from, to *FleetRow // either may be nil
 	// A removal is for those who select from but not to. Otherwise it sends to, unless
 	// the reader has selected from and its text is the same.
 	removal bool
@@ -39,7 +39,7 @@ type rowChange struct {
 func (c *rowChange) entry(frame []byte, urgent bool) *stream.Entry {
 	e := stream.NewEntry(c, frame)
 	e.Urgent, e.Awaited = urgent, urgent
-	e.SizeBytes += entry.OverheadBytes + int32(unsafe.Sizeof(*c)+unsafe.Sizeof(row{}))
+	e.SizeBytes += entry.OverheadBytes + int32(unsafe.Sizeof(*c)+unsafe.Sizeof(FleetRow{}))
 	return e
 }
 
@@ -50,7 +50,7 @@ func (c *rowChange) Follow(after history.Cursor) { c.after = after }
 func (c *rowChange) After() history.Cursor { return c.after }
 
 // subject returns the row that a reader must select to get the change.
-func (c *rowChange) subject() *row {
+func (c *rowChange) subject() *FleetRow {
 	if c.removal {
 		return c.from
 	}
@@ -98,9 +98,9 @@ func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 	return wsframe.AppendText(dst, c.to.AppendFrame(nil, entry.Ceilings[f/rowWires]))
 }
 
-// rowSelector selects the changes that a watch gets. It implements fanout.Selector.
+// RowSelector selects the changes that a watch gets. It implements fanout.Selector.
 // It does not refer to a grant, so equal viewers share groups and snapshots.
-type rowSelector struct {
+type RowSelector struct {
 	fleet     *hub.Fleet  // nil for all
 	events    *aep.Filter // must match all of the session's events (R1125)
 	filter    aep.RowFilter
@@ -108,10 +108,10 @@ type rowSelector struct {
 	canonical string
 }
 
-// newRowSelector limits a watch to its grant. own is the grant's fleet.
-func newRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events *aep.Filter, ceiling aep.Ceiling) *rowSelector {
+// NewRowSelector limits a watch to its grant. own is the grant's fleet.
+func NewRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events *aep.Filter, ceiling aep.Ceiling) *RowSelector {
 	events, ceiling = hub.Narrow(g, events, ceiling)
-	s := &rowSelector{events: events, filter: filter, level: int(entry.FormOf(ceiling, entry.WireSocket) / entry.Wires)}
+	s := &RowSelector{events: events, filter: filter, level: int(entry.FormOf(ceiling, entry.WireSocket) / entry.Wires)}
 	var name string
 	if !g.AllFleets {
 		s.fleet, name = own, own.Name
@@ -122,7 +122,7 @@ func newRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events 
 }
 
 // Match implements fanout.Selector.
-func (s *rowSelector) Match(e stream.Event) bool {
+func (s *RowSelector) Match(e stream.Event) bool {
 	switch c, ok := e.(*rowChange); {
 	case !ok:
 		return false
@@ -133,12 +133,12 @@ func (s *rowSelector) Match(e stream.Event) bool {
 	}
 }
 
-func (s *rowSelector) selects(r *row) bool {
+func (s *RowSelector) selects(r *FleetRow) bool {
 	return r != nil && (s.fleet == nil || s.fleet == r.fleet) && s.filter.Match(r.Values()) && r.Within(s.events)
 }
 
 // Candidates implements fanout.Selector.
-func (s *rowSelector) Candidates() (sets [][]uint64) {
+func (s *RowSelector) Candidates() (sets [][]uint64) {
 	scope := rowScope(s.fleet)
 	for i := len(s.filter) - 1; i >= 0; i-- { // a state selects least
 		if s.filter[i] == nil {
@@ -157,4 +157,4 @@ func (s *rowSelector) Candidates() (sets [][]uint64) {
 }
 
 // Canonical implements fanout.Selector.
-func (s *rowSelector) Canonical() string { return s.canonical }
+func (s *RowSelector) Canonical() string { return s.canonical }

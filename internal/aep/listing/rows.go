@@ -1,0 +1,40 @@
+package listing
+
+import (
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// FleetRow is a session's row with its claim.
+type FleetRow struct {
+	fleet *hub.Fleet
+	summary.Row
+}
+
+// RowOf returns a session's row, and false if it has none. Off the loops.
+func (t *Watches) RowOf(f *hub.Fleet, session string) (FleetRow, bool) {
+	r, ok := f.Summaries.Row(session)
+	if ok {
+		r.SetClaim(t.router.ClaimOn(f, session))
+	}
+	return FleetRow{f, r}, ok
+}
+
+// NoteChanges starts or stops following what changes rows. One goroutine at a time.
+func (t *Watches) NoteChanges(on bool) {
+	if t.hub.Summaries.NoteChanges(on) {
+		t.router.MirrorClaims(on)
+	}
+}
+
+// RowsOf returns a fleet's rows: those with a question, then the others, then the
+// ended ones, each with the most recently written first. Off the loops.
+func (t *Watches) RowsOf(f *hub.Fleet) (rows []FleetRow) {
+	// One lock for each row, so that ingest never waits for the whole list.
+	for _, name := range f.Summaries.RowNames() {
+		if r, ok := t.RowOf(f, name); ok {
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
