@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
@@ -62,7 +63,7 @@ type Counters struct {
 	Claims    int64            // gauge
 	Watches   int64            // gauge
 	Snapshots int64            // sent to watches
-	Exported  ExportCounts
+	Exported  otlpintake.Counts
 }
 
 // Counters returns the current values. Any goroutine.
@@ -71,7 +72,7 @@ func (s *Surface) Counters() Counters {
 		Counters: s.hub.Counters(),
 		Traffic:  s.store.Traffic(),
 		Cuts:     make(map[string]int64, len(cutReasons)),
-		Exported: s.exports.totals(),
+		Exported: s.exports.Totals(),
 	}
 	c.Watches, c.Snapshots = s.watches.Counts()
 	for _, f := range s.hub.All() {

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -43,18 +44,18 @@ func (f exportFormat) refusal(status int, reason string) http1.Response {
 	if status == 408 { // which exporters do not retry
 		status = 503
 	}
-	return f.refusalFor(&exportRefusal{status: status, reason: reason})
+	return f.refusalFor(&otlpintake.Refusal{Status: status, Reason: reason})
 }
 
-func (f exportFormat) refusalFor(r *exportRefusal) http1.Response {
-	res := f.response(r.status, otlp.AppendStatus(nil, f.encoding, r.status, r.reason))
-	switch r.status {
+func (f exportFormat) refusalFor(r *otlpintake.Refusal) http1.Response {
+	res := f.response(r.Status, otlp.AppendStatus(nil, f.encoding, r.Status, r.Reason))
+	switch r.Status {
 	case 401:
 		res.Fields = append(res.Fields, http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
 	case 405:
 		res.Fields = append(res.Fields, http1.Field{Name: "Allow", Value: "POST"})
 	case 429, 503:
-		res.Fields = append(res.Fields, retryAfterField(max(r.retryAfter, time.Second)))
+		res.Fields = append(res.Fields, retryAfterField(max(r.RetryAfter, time.Second)))
 	}
 	return res
 }
@@ -75,7 +76,7 @@ type export struct {
 	size    int64
 	taken   int64 // of the budget for bodies
 	timeout loop.Timer
-	job     *exportJob // nil for metrics
+	job     *otlpintake.Export // nil for metrics
 }
 
 // serveExport runs the checks that need only the head. grant and err are the results
@@ -92,52 +93,52 @@ func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
 		return
 	}
 	if e.signal != otlp.Metrics {
-		e.job = s.exports.newExport(exportOrigin{
-			worker: e.w.Worker, grant: e.grant, fleet: e.fleet, client: e.client, signal: e.signal, encoding: format.encoding,
-			maxEvents: s.cfg.MaxBatchEvents, answer: e.answer, dropped: e.logRefusal,
+		e.job = s.exports.NewExport(otlpintake.Origin{
+			Worker: e.w.Worker, Grant: e.grant, Fleet: e.fleet, Client: e.client, Signal: e.signal, Encoding: format.encoding,
+			MaxEvents: s.cfg.MaxBatchEvents, Answer: e.answer, Dropped: e.logRefusal,
 		})
 	}
 	x.RefuseWith(format.refusal)
 	x.ReadBody(e)
 }
 
-func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *exportRefusal {
+func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *otlpintake.Refusal {
 	s := e.s
 	switch guardErr := s.checkGuard(h); {
 	case errors.Is(authErr, auth.ErrBusy):
-		return unavailableExport(authErr.Error())
+		return otlpintake.Unavailable(authErr.Error())
 	case authErr != nil:
-		return &exportRefusal{status: 401, reason: authErr.Error()}
+		return &otlpintake.Refusal{Status: 401, Reason: authErr.Error()}
 	case string(h.Method) != "POST":
-		return &exportRefusal{status: 405, reason: "OTLP exports are sent with POST"}
+		return &otlpintake.Refusal{Status: 405, Reason: "OTLP exports are sent with POST"}
 	case guardErr != nil:
-		return &exportRefusal{status: 403, reason: guardErr.Error()}
+		return &otlpintake.Refusal{Status: 403, Reason: guardErr.Error()}
 	case !e.grant.Can(auth.Publish):
-		return &exportRefusal{status: 403, reason: hub.MissingRight(auth.Publish)}
+		return &otlpintake.Refusal{Status: 403, Reason: hub.MissingRight(auth.Publish)}
 	case !knownType:
-		return &exportRefusal{status: 415, reason: "Content-Type must be application/x-protobuf or application/json"}
+		return &otlpintake.Refusal{Status: 415, Reason: "Content-Type must be application/x-protobuf or application/json"}
 	case h.ContentLength > s.maxExportBytes():
 		return s.exportTooLarge()
 	case e.signal == otlp.Metrics:
 		return nil
 	case s.store.Restoring():
-		return unavailableExport(store.RestoringReason)
+		return otlpintake.Unavailable(store.RestoringReason)
 	}
 	var err error
 	if e.fleet, err = s.hub.Fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
-		return &exportRefusal{status: 403, reason: err.Error()}
+		return &otlpintake.Refusal{Status: 403, Reason: err.Error()}
 	}
 	return nil
 }
 
-func (s *Surface) maxExportBytes() int64 { return min(s.cfg.MaxBodyBytes, maxExportBodyBytes) }
+func (s *Surface) maxExportBytes() int64 { return min(s.cfg.MaxBodyBytes, otlpintake.MaxBodyBytes) }
 
-func (s *Surface) exportTooLarge() *exportRefusal {
+func (s *Surface) exportTooLarge() *otlpintake.Refusal {
 	limit := "AEP_MAX_BODY"
 	if s.maxExportBytes() < s.cfg.MaxBodyBytes {
 		limit = "fixed limit"
 	}
-	return &exportRefusal{status: 413, reason: fmt.Sprintf("the export is larger than %d bytes (%s); send smaller batches", s.maxExportBytes(), limit)}
+	return &otlpintake.Refusal{Status: 413, Reason: fmt.Sprintf("the export is larger than %d bytes (%s); send smaller batches", s.maxExportBytes(), limit)}
 }
 
 // Data implements serve.Body. The bytes are already inflated.
@@ -148,10 +149,10 @@ func (e *export) Data(x *serve.Exchange, p []byte) {
 		e.refuse(e.s.exportTooLarge())
 	case e.signal == otlp.Metrics:
 	case !x.TakeBudget(int64(len(p))):
-		e.refuse(unavailableExport(e.w.BudgetReason()))
+		e.refuse(otlpintake.Unavailable(e.w.BudgetReason()))
 	default:
 		e.taken += int64(len(p))
-		e.job.add(p)
+		e.job.Add(p)
 	}
 }
 
@@ -160,11 +161,11 @@ func (e *export) Data(x *serve.Exchange, p []byte) {
 func (e *export) End(x *serve.Exchange) {
 	switch err := e.s.cfg.Auth.Ended(e.grant, x.Now()); {
 	case err != nil: // while the body arrived
-		e.refuse(&exportRefusal{status: 401, reason: err.Error()})
+		e.refuse(&otlpintake.Refusal{Status: 401, Reason: err.Error()})
 	case e.signal == otlp.Metrics:
 		e.answer(nil, 0, "")
 	default:
-		if r := e.job.start(e.size); r != nil {
+		if r := e.job.Start(e.size); r != nil {
 			e.refuse(r)
 			return
 		}
@@ -184,12 +185,12 @@ func (e *export) Done() {
 // onTimeout answers, but leaves the export on its way, so that a retry waits behind it
 // and finds its records (R1226).
 func (e *export) onTimeout() {
-	e.refuse(unavailableExport(fmt.Sprintf("the export was not stored within %s (fixed limit)", history.DefaultWait)))
+	e.refuse(otlpintake.Unavailable(fmt.Sprintf("the export was not stored within %s (fixed limit)", history.DefaultWait)))
 }
 
 // answer refuses the export, or answers 200, with a partial success if records were
 // rejected.
-func (e *export) answer(r *exportRefusal, rejected int, reason string) {
+func (e *export) answer(r *otlpintake.Refusal, rejected int, reason string) {
 	e.w.Loop().Cancel(&e.timeout)
 	if r != nil {
 		e.refuse(r)
@@ -201,8 +202,8 @@ func (e *export) answer(r *exportRefusal, rejected int, reason string) {
 }
 
 // refuse logs the refusal, answers and closes.
-func (e *export) refuse(r *exportRefusal) {
-	if e.grant != nil && r.status != 405 {
+func (e *export) refuse(r *otlpintake.Refusal) {
+	if e.grant != nil && r.Status != 405 {
 		e.logRefusal(r)
 	}
 	res := e.format.refusalFor(r)
@@ -210,10 +211,10 @@ func (e *export) refuse(r *exportRefusal) {
 }
 
 // logRefusal may be called by any goroutine.
-func (e *export) logRefusal(r *exportRefusal) {
+func (e *export) logRefusal(r *otlpintake.Refusal) {
 	var from sender
-	if r.event != nil {
-		from = senderOfEvent(r.event)
+	if r.Event != nil {
+		from = senderOfEvent(r.Event)
 	}
-	e.s.logRefusal(e.grant, from, "otlp", e.client, e.w.Loop().Now(), r.reason)
+	e.s.logRefusal(e.grant, from, "otlp", e.client, e.w.Loop().Now(), r.Reason)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -109,7 +110,7 @@ func TestExportsAreCountedInRecords(t *testing.T) {
 		wantInOrder(t, r.startExport("blue", tool, like(3, "other"), malformed).text(), " 200 ", `"rejectedSpans":"1"`, "span id")
 		r.export("blue", tool)
 		wantInOrder(t, r.startExport("ann", like(4, "execute_tool")).text(), " 403 ")
-		if c := r.surface.Counters(); c.EventsIn != 2 || c.Exported != (ExportCounts{Mapped: 1, Dropped: 1, Duplicate: 1, Rejected: 2}) {
+		if c := r.surface.Counters(); c.EventsIn != 2 || c.Exported != (otlpintake.Counts{Mapped: 1, Dropped: 1, Duplicate: 1, Rejected: 2}) {
 			t.Errorf("%d events of %+v", c.EventsIn, c.Exported)
 		}
 	})
@@ -176,10 +177,10 @@ func TestARetryWaitsForItsFirstAttempt(t *testing.T) {
 		more.wantSoon("HTTP/1.1 200")
 		r.wantTokens("blue", "a", 3)
 		r.wantTokens("blue", "b", 1)
-		if c := r.surface.Counters(); c.Exported != (ExportCounts{Mapped: 4, Duplicate: 4}) || c.IDConflicts != 0 {
+		if c := r.surface.Counters(); c.Exported != (otlpintake.Counts{Mapped: 4, Duplicate: 4}) || c.IDConflicts != 0 {
 			t.Errorf("counters: %+v", c)
 		}
-		if n, turns := r.surface.exports.held(); n != 0 || turns != 0 {
+		if n, turns := r.surface.exports.Held(); n != 0 || turns != 0 {
 			t.Errorf("%d bytes and %d turns are still held", n, turns)
 		}
 	})
@@ -288,7 +289,7 @@ func TestExportsNeverHoldALoop(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		proceed := make(chan struct{})
 		for range 4 { // every decoder is busy, for as long as the test likes
-			go r.surface.exports.compute(r.surface.hub.StoredFleet("red"), func() { <-proceed })
+			go r.surface.exports.Compute(r.surface.hub.StoredFleet("red"), func() { <-proceed })
 		}
 		synctest.Wait()
 		spans := chats("a", 1, 500)

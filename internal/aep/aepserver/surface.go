@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
@@ -45,7 +46,7 @@ type Surface struct {
 	hub          *hub.Hub
 	store        *store.Store
 	queries      *listing.Queries
-	exports      *exports
+	exports      *otlpintake.Intake
 	router       *control.Router
 	watches      *listing.Watches
 	refusalLines *refusalLimits
@@ -102,7 +103,7 @@ func New(cfg Config) *Surface {
 	s.router = control.New(s.hub, s.store, tick)
 	s.queries = listing.NewQueries(s.hub, s.store, s.router)
 	s.watches = listing.NewWatches(s.hub, s.store, s.router, tick)
-	s.exports = newExports(s.hub, s.store)
+	s.exports = otlpintake.New(s.hub, s.store)
 	return s
 }
 

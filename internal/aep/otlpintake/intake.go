@@ -1,4 +1,4 @@
-package aepserver
+package otlpintake
 
 import (
 	"fmt"
@@ -21,14 +21,14 @@ const (
 	exportEventBytes = 2 << 10
 )
 
-// maxExportBodyBytes is the largest body that the budget allows.
-const maxExportBodyBytes = exportBudgetBytes / 2
+// MaxBodyBytes is the largest body that the budget allows.
+const MaxBodyBytes = exportBudgetBytes / 2
 
-// ExportCounts say what has become of OTLP records (R1231).
-type ExportCounts struct{ Mapped, Dropped, Duplicate, Rejected int64 }
+// Counts say what has become of OTLP records (R1231).
+type Counts struct{ Mapped, Dropped, Duplicate, Rejected int64 }
 
-// exports is what all fleets' exports share. Any goroutine.
-type exports struct {
+// Intake is what all fleets' exports share. Any goroutine.
+type Intake struct {
 	// Immutable after construction.
 	hub   *hub.Hub
 	store *store.Store
@@ -37,13 +37,13 @@ type exports struct {
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	heldBytes int64
-	counts    ExportCounts
+	counts    Counts
 	fleets    map[*hub.Fleet]*fleetExports
 }
 
-// newExports returns the intake of a node.
-func newExports(h *hub.Hub, s *store.Store) *exports {
-	return &exports{hub: h, store: s, slots: newExportSlots(), fleets: map[*hub.Fleet]*fleetExports{}}
+// New returns the intake of a node.
+func New(h *hub.Hub, s *store.Store) *Intake {
+	return &Intake{hub: h, store: s, slots: newExportSlots(), fleets: map[*hub.Fleet]*fleetExports{}}
 }
 
 // newExportSlots leaves half of the processors to the loops. More than four decoders
@@ -52,7 +52,7 @@ func newExportSlots() chan struct{} {
 	return make(chan struct{}, min(max(runtime.GOMAXPROCS(0)/2, 1), 4))
 }
 
-func (t *exports) count(c ExportCounts) {
+func (t *Intake) count(c Counts) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.counts.Mapped += c.Mapped
@@ -61,8 +61,8 @@ func (t *exports) count(c ExportCounts) {
 	t.counts.Rejected += c.Rejected
 }
 
-// totals returns the counts since the start.
-func (t *exports) totals() ExportCounts {
+// Totals returns the counts since the start.
+func (t *Intake) Totals() Counts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.counts
@@ -81,7 +81,7 @@ type fleetExports struct {
 }
 
 // of returns the state of a fleet's exports.
-func (t *exports) of(f *hub.Fleet) *fleetExports {
+func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fleets[f] == nil {
@@ -93,8 +93,8 @@ func (t *exports) of(f *hub.Fleet) *fleetExports {
 // hold reserves n more bytes for the export. It succeeds while the fleet's other exports
 // hold less than is free. So one fleet gets half of the budget, and an export of any
 // size fits some time (R1230).
-func (e *exportJob) hold(n int64) bool {
-	t, own := e.intake, e.intake.of(e.fleet)
+func (e *Export) hold(n int64) bool {
+	t, own := e.intake, e.intake.of(e.Fleet)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if own.heldBytes-e.held >= exportBudgetBytes-(t.heldBytes-e.held) {
@@ -107,8 +107,8 @@ func (e *exportJob) hold(n int64) bool {
 	return true
 }
 
-func (e *exportJob) release() {
-	t, own := e.intake, e.intake.of(e.fleet)
+func (e *Export) release() {
+	t, own := e.intake, e.intake.of(e.Fleet)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own.heldBytes -= e.held
@@ -116,12 +116,12 @@ func (e *exportJob) release() {
 	e.held = 0
 }
 
-func exportsFull() *exportRefusal {
-	return unavailableExport(fmt.Sprintf("too many exports are waiting: this fleet has used its share of %d bytes (fixed limit)", exportBudgetBytes))
+func exportsFull() *Refusal {
+	return Unavailable(fmt.Sprintf("too many exports are waiting: this fleet has used its share of %d bytes (fixed limit)", exportBudgetBytes))
 }
 
-// compute calls work, which must not wait, when the fleet has a slot.
-func (t *exports) compute(f *hub.Fleet, work func()) {
+// Compute calls work, which must not wait, when the fleet has a slot.
+func (t *Intake) Compute(f *hub.Fleet, work func()) {
 	own, shared := t.of(f).slots, t.slots
 	own <- struct{}{}
 	shared <- struct{}{}
@@ -132,9 +132,9 @@ func (t *exports) compute(f *hub.Fleet, work func()) {
 	work()
 }
 
-// held returns the memory of the exports that are not stored yet, and the number of their
+// Held returns the memory of the exports that are not stored yet, and the number of their
 // sessions.
-func (t *exports) held() (bytes int64, sessions int) {
+func (t *Intake) Held() (bytes int64, sessions int) {
 	t.mu.Lock()
 	bytes, fleets := t.heldBytes, slices.Collect(maps.Values(t.fleets))
 	t.mu.Unlock()

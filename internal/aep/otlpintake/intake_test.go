@@ -1,4 +1,4 @@
-package aepserver
+package otlpintake
 
 import (
 	"slices"
@@ -11,11 +11,11 @@ import (
 // Covers R1230.
 func TestFleetsShareDecodersAndMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in, fleets := newExports(nil, nil), map[string]*hub.Fleet{"red": {}, "blue": {}}
-		exportOf := func(name string) *exportJob { return in.newExport(exportOrigin{fleet: fleets[name]}) }
+		in, fleets := New(nil, nil), map[string]*hub.Fleet{"red": {}, "blue": {}}
+		exportOf := func(name string) *Export { return in.NewExport(Origin{Fleet: fleets[name]}) }
 		started, proceed := make(chan string, 100), make(chan struct{})
 		for _, name := range append(slices.Repeat([]string{"red"}, 50), "blue") {
-			go in.compute(fleets[name], func() {
+			go in.Compute(fleets[name], func() {
 				started <- name
 				<-proceed
 			})

@@ -1,4 +1,4 @@
-package aepserver
+package otlpintake
 
 import (
 	"bytes"
@@ -22,57 +22,57 @@ import (
 // copies a large one to grow it.
 const exportPieceBytes = 64 << 10
 
-// exportRefusal is why nothing of an export is stored.
-type exportRefusal struct {
-	status     int
-	reason     string // is logged, so it must not quote the body
-	retryAfter time.Duration
-	event      *aep.Event // the one that is to blame, or nil
+// Refusal is why nothing of an export is stored.
+type Refusal struct {
+	Status     int
+	Reason     string // is logged, so it must not quote the body
+	RetryAfter time.Duration
+	Event      *aep.Event // the one that is to blame, or nil
 }
 
-// unavailableExport returns a refusal that exporters retry.
-func unavailableExport(reason string) *exportRefusal {
-	return &exportRefusal{status: 503, reason: reason}
+// Unavailable returns a refusal that exporters retry.
+func Unavailable(reason string) *Refusal {
+	return &Refusal{Status: 503, Reason: reason}
 }
 
-// exportOrigin is where an export comes from.
-type exportOrigin struct {
-	worker   *store.Worker
-	grant    *auth.Grant
-	fleet    *hub.Fleet
-	client   netip.Addr
-	signal   otlp.Signal
-	encoding otlp.Encoding
-	// maxEvents is the most records about agents that it may have.
-	maxEvents int
-	// answer gets the outcome, once, on the loop: a refusal, or else nil with the number of
+// Origin is where an export comes from.
+type Origin struct {
+	Worker   *store.Worker
+	Grant    *auth.Grant
+	Fleet    *hub.Fleet
+	Client   netip.Addr
+	Signal   otlp.Signal
+	Encoding otlp.Encoding
+	// MaxEvents is the most records about agents that it may have.
+	MaxEvents int
+	// Answer gets the outcome, once, on the loop: a refusal, or else nil with the number of
 	// rejected records and the first one's reason.
-	answer func(r *exportRefusal, rejected int, reason string)
-	// dropped is told, on any goroutine, of forbidden events that others are stored without.
-	dropped func(*exportRefusal)
+	Answer func(r *Refusal, rejected int, reason string)
+	// Dropped is told, on any goroutine, of forbidden events that others are stored without.
+	Dropped func(*Refusal)
 }
 
-// exportJob is one export on its way into the store. It implements store.Submitter.
-type exportJob struct {
+// Export is one export on its way into the store. It implements store.Submitter.
+type Export struct {
 	// Immutable after construction.
-	exportOrigin
-	intake *exports
+	Origin
+	intake *Intake
 
 	// Owned by the loop, but by prepare while that runs.
 	pieces [][]byte
 	held   int64 // of the budget for exports
 	turn   *sessionTurn
-	counts ExportCounts
+	counts Counts
 	reason string // why the first record was rejected
 }
 
-// newExport returns an export without a body. It holds nothing until it starts.
-func (t *exports) newExport(from exportOrigin) *exportJob {
-	return &exportJob{exportOrigin: from, intake: t}
+// NewExport returns an export without a body. It holds nothing until it starts.
+func (t *Intake) NewExport(from Origin) *Export {
+	return &Export{Origin: from, intake: t}
 }
 
-// add appends to the body. p is borrowed until return. Loop only.
-func (e *exportJob) add(p []byte) {
+// Add appends to the body. p is borrowed until return. Loop only.
+func (e *Export) Add(p []byte) {
 	if last := len(e.pieces) - 1; last >= 0 && len(e.pieces[last])+len(p) <= exportPieceBytes {
 		e.pieces[last] = append(e.pieces[last], p...)
 	} else {
@@ -80,8 +80,8 @@ func (e *exportJob) add(p []byte) {
 	}
 }
 
-// start has a whole body of that size stored, or returns why not. Loop only.
-func (e *exportJob) start(bytes int64) *exportRefusal {
+// Start has a whole body of that size stored, or returns why not. Loop only.
+func (e *Export) Start(bytes int64) *Refusal {
 	if !e.hold(bytes) {
 		return exportsFull()
 	}
@@ -91,31 +91,31 @@ func (e *exportJob) start(bytes int64) *exportRefusal {
 
 // run prepares the export's events on a goroutine of its own, and has the loop submit
 // them.
-func (e *exportJob) run() {
+func (e *Export) run() {
 	var events []*aep.Event
-	refusal := &exportRefusal{status: 500, reason: store.ErrInternal.Error()} // after a panic
-	defer e.worker.OnLoop(func() { e.submit(events, refusal) })
-	defer e.worker.Loop().Recover()
+	refusal := &Refusal{Status: 500, Reason: store.ErrInternal.Error()} // after a panic
+	defer e.Worker.OnLoop(func() { e.submit(events, refusal) })
+	defer e.Worker.Loop().Recover()
 	events, refusal = e.prepare()
 }
 
 // prepare returns the events that are new, numbered and admitted. It blocks.
-func (e *exportJob) prepare() (events []*aep.Event, r *exportRefusal) {
+func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	var mapped []otlp.Event
-	e.intake.compute(e.fleet, func() { mapped, r = e.decode() })
+	e.intake.Compute(e.Fleet, func() { mapped, r = e.decode() })
 	if r != nil || len(mapped) == 0 {
 		return nil, r
 	}
-	e.turn = e.intake.of(e.fleet).awaitTurn(mapped)
+	e.turn = e.intake.of(e.Fleet).awaitTurn(mapped)
 	caughtUp := make(chan error, 1)
 	e.intake.store.CatchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
 	if err := <-caughtUp; err != nil {
-		return nil, unavailableExport(err.Error())
+		return nil, Unavailable(err.Error())
 	}
 	if e.intake.store.Restoring() {
-		return nil, unavailableExport(store.RestoringReason)
+		return nil, Unavailable(store.RestoringReason)
 	}
-	e.intake.compute(e.fleet, func() {
+	e.intake.Compute(e.Fleet, func() {
 		if events, r = e.number(mapped); r == nil {
 			r = e.admit(events)
 		}
@@ -124,19 +124,19 @@ func (e *exportJob) prepare() (events []*aep.Event, r *exportRefusal) {
 }
 
 // decode maps the body and drops it.
-func (e *exportJob) decode() ([]otlp.Event, *exportRefusal) {
+func (e *Export) decode() ([]otlp.Event, *Refusal) {
 	body := bytes.Join(e.pieces, nil)
 	e.pieces = nil
-	result, err := otlp.Map(e.signal, e.encoding, body)
-	switch most := e.maxEvents; {
+	result, err := otlp.Map(e.Signal, e.Encoding, body)
+	switch most := e.MaxEvents; {
 	case err != nil:
-		return nil, &exportRefusal{status: 400, reason: err.Error()}
+		return nil, &Refusal{Status: 400, Reason: err.Error()}
 	case result.Mapped > most:
-		return nil, &exportRefusal{status: 413, reason: fmt.Sprintf("the export has more than %d records about agents (AEP_MAX_BATCH); send smaller batches", most)}
+		return nil, &Refusal{Status: 413, Reason: fmt.Sprintf("the export has more than %d records about agents (AEP_MAX_BATCH); send smaller batches", most)}
 	case !e.hold(int64(len(result.Events)) * exportEventBytes):
 		return nil, exportsFull()
 	}
-	e.counts = ExportCounts{Mapped: int64(result.Mapped), Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
+	e.counts = Counts{Mapped: int64(result.Mapped), Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
 	e.reason = result.Message
 	return result.Events, nil
 }
@@ -145,13 +145,13 @@ type recordID struct{ session, id string }
 
 // number leaves out the events whose ids are held or that the grant does not allow, and
 // gives the others their seq (R1225, R1226). It needs the sessions' turn.
-func (e *exportJob) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
+func (e *Export) number(mapped []otlp.Event) ([]*aep.Event, *Refusal) {
 	var (
 		scanner   aep.Scanner
 		text      []byte
 		events    []*aep.Event
-		forbidden *exportRefusal
-		now       = e.worker.Loop().Now().UnixMicro()
+		forbidden *Refusal
+		now       = e.Worker.Loop().Now().UnixMicro()
 		highest   = map[string]int64{}
 		numbered  = map[recordID]bool{}
 		rejected  = map[recordID]bool{} // has all records that are not duplicates
@@ -160,18 +160,18 @@ func (e *exportJob) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		m := &mapped[i]
 		name := m.Session + aep.ReportedSuffix
 		key, record := recordID{name, m.ID}, recordID{name, cmp.Or(m.Cause, m.ID)} // a span's start is the cause of its end
-		if numbered[key] || e.fleet.HoldsReported(name, m.Source, m.ID) {
+		if numbered[key] || e.Fleet.HoldsReported(name, m.Source, m.ID) {
 			continue
 		}
 		if _, ok := highest[name]; !ok {
-			highest[name] = e.fleet.HighestSeq(name)
+			highest[name] = e.Fleet.HighestSeq(name)
 		}
 		seq, reason := max(now, highest[name]+1), ""
 		text = m.AppendJSON(text[:0], name, seq)
 		if ev, err := entry.ParseRecord(&scanner, &history.Record{Text: text}); err != nil {
 			reason = "a record makes no valid event: " + err.Error()
-		} else if reason = e.intake.hub.RightsRefusal(e.grant, e.fleet, ev); reason != "" {
-			forbidden = &exportRefusal{status: 403, reason: reason, event: ev}
+		} else if reason = e.intake.hub.RightsRefusal(e.Grant, e.Fleet, ev); reason != "" {
+			forbidden = &Refusal{Status: 403, Reason: reason, Event: ev}
 		} else {
 			events, numbered[key], highest[name] = append(events, ev), true, seq
 		}
@@ -184,13 +184,13 @@ func (e *exportJob) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 	if len(events) == 0 && e.counts.Duplicate == 0 {
 		return nil, forbidden
 	}
-	e.dropped(forbidden)
+	e.Dropped(forbidden)
 	return events, nil
 }
 
 // recount divides the mapped records: those with an entry are rejected or stay mapped, and
 // the others are duplicates.
-func (c *ExportCounts) recount(rejected map[recordID]bool) {
+func (c *Counts) recount(rejected map[recordID]bool) {
 	c.Duplicate, c.Mapped = c.Mapped-int64(len(rejected)), 0
 	for _, is := range rejected {
 		if is {
@@ -201,41 +201,41 @@ func (c *ExportCounts) recount(rejected map[recordID]bool) {
 	}
 }
 
-func (e *exportJob) admit(events []*aep.Event) *exportRefusal {
-	d := e.intake.hub.Admit(e.grant, e.fleet, e.client, e.worker.Loop().Now(), events...)
+func (e *Export) admit(events []*aep.Event) *Refusal {
+	d := e.intake.hub.Admit(e.Grant, e.Fleet, e.Client, e.Worker.Loop().Now(), events...)
 	if d.Failed == 0 {
 		return nil
 	}
-	r := &exportRefusal{status: 403, reason: d.Reason, retryAfter: d.RetryAfter, event: events[d.Line]}
+	r := &Refusal{Status: 403, Reason: d.Reason, RetryAfter: d.RetryAfter, Event: events[d.Line]}
 	if d.Failed != hub.CheckRights {
-		r.status = 429
+		r.Status = 429
 		e.intake.hub.CountDenial(d)
 	}
 	return r
 }
 
 // submit hands the result of prepare to the store. Loop only.
-func (e *exportJob) submit(events []*aep.Event, r *exportRefusal) {
+func (e *Export) submit(events []*aep.Event, r *Refusal) {
 	switch {
 	case r != nil:
 		e.finish(r)
 	case len(events) == 0:
 		e.finish(nil)
 	case e.intake.store.IsShut():
-		e.finish(unavailableExport("shutting down"))
+		e.finish(Unavailable("shutting down"))
 	default:
-		e.grant.Count(auth.Published, len(events))
+		e.Grant.Count(auth.Published, len(events))
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
-		e.intake.store.Submit(store.Submission{Worker: e.worker, Fleet: e.fleet, Events: events, From: e, Pipelined: true})
+		e.intake.store.Submit(store.Submission{Worker: e.Worker, Fleet: e.Fleet, Events: events, From: e, Pipelined: true})
 	}
 }
 
 // OnStored implements submitter.
-func (e *exportJob) OnStored(ev *aep.Event, err error) {
+func (e *Export) OnStored(ev *aep.Event, err error) {
 	switch status := 503; {
 	case err == nil && e.intake.store.IsShut() && !e.intake.store.Durable():
-		e.finish(unavailableExport("shutting down")) // streams may have missed the events
+		e.finish(Unavailable("shutting down")) // streams may have missed the events
 	case err == nil:
 		e.finish(nil)
 	default:
@@ -244,22 +244,22 @@ func (e *exportJob) OnStored(ev *aep.Event, err error) {
 		} else if errors.Is(err, store.ErrInternal) {
 			status = 500
 		}
-		e.finish(&exportRefusal{status: status, reason: err.Error(), event: ev})
+		e.finish(&Refusal{Status: status, Reason: err.Error(), Event: ev})
 	}
 }
 
 // finish releases what the export holds, counts it and answers. Loop only.
-func (e *exportJob) finish(r *exportRefusal) {
-	e.intake.of(e.fleet).endTurn(e.turn)
+func (e *Export) finish(r *Refusal) {
+	e.intake.of(e.Fleet).endTurn(e.turn)
 	e.release()
 	if r == nil {
 		e.intake.count(e.counts)
-		e.answer(nil, int(e.counts.Rejected), e.reason)
+		e.Answer(nil, int(e.counts.Rejected), e.reason)
 		return
 	}
-	if r.status != 429 && r.status != 503 { // else the records come again
+	if r.Status != 429 && r.Status != 503 { // else the records come again
 		e.intake.hub.CountRefusal()
-		e.intake.count(ExportCounts{Rejected: e.counts.Rejected})
+		e.intake.count(Counts{Rejected: e.counts.Rejected})
 	}
-	e.answer(r, 0, "")
+	e.Answer(r, 0, "")
 }
