@@ -42,6 +42,7 @@ type Config struct {
 // read by any goroutine.
 type Surface struct {
 	// Immutable after construction.
+	listing.Overview
 	cfg          Config
 	hub          *hub.Hub
 	store        *store.Store
@@ -99,6 +100,7 @@ func New(cfg Config) *Surface {
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits(), parkedBodies: serve.NewBudget(maxParkedBodyBytes)}
 	tick := cmp.Or(cfg.WatchTick, DefaultWatchTick)
 	s.hub = hub.New(&s.cfg.Config)
+	s.Overview = listing.NewOverview(s.hub)
 	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
 	s.router = control.New(s.hub, s.store, tick)
 	s.queries = listing.NewQueries(s.hub, s.store, s.router)
@@ -191,27 +193,6 @@ func (s *Surface) count(fleets []*hub.Fleet) Counts {
 		c.Connections += f.Open.Load()
 	}
 	return c
-}
-
-// SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
-func (s *Surface) SummaryBytes() int64 { return s.hub.Summaries.Bytes() }
-
-// SessionLimit returns the sum of the fleets' session limits. Any goroutine.
-func (s *Surface) SessionLimit() (sessions int) {
-	for _, f := range s.hub.All() {
-		sessions += f.Buffers.SessionLimit()
-	}
-	return sessions
-}
-
-// Buffered returns what the session buffers of all fleets hold. Any goroutine.
-func (s *Surface) Buffered() (sessions int, events, bytes int64) {
-	for _, f := range s.hub.All() {
-		sessions += f.Buffers.Sessions()
-		events += f.Buffers.Events()
-		bytes += f.Buffers.Bytes()
-	}
-	return sessions, events, bytes
 }
 
 // LogReach says how much of a history the buffers hold (R858).

@@ -228,7 +228,7 @@ func (r *Router) ClaimOn(f *hub.Fleet, session string) summary.Claim {
 	defer m.mu.RUnlock()
 	for _, n := range m.nodes {
 		if commands, ok := n.claims[remote]; ok {
-			c = summary.Claim{true, max(c.Commands, commands)} // the same in any order
+			c = summary.Claim{Connected: true, Commands: max(c.Commands, commands)} // the same in any order
 		}
 	}
 	return c

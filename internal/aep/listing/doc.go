@@ -9,6 +9,8 @@
 // differences to the log (watchentry.go). It alone appends rows, so its tables and the
 // log's next position form a snapshot.
 //
+// An [Overview] has the operator's figures.
+//
 // It parses no request and writes no header, and package summary decides what a row says.
 //
 // Thread rule: a Watcher belongs to its loop. Queries block, so no loop runs them.
