@@ -26,7 +26,7 @@ type serialStep struct {
 var serialSteps = []serialStep{
 	{title: "the log's lock", methods: []string{"engine/stream.(*Log).Append"}},
 	{title: "the wake-up router's lock", methods: []string{"engine/fanout.(*router).routeLocked"}},
-	{title: "the lock of a fleet's session summaries", methods: []string{"internal/aep/aepserver.(*summaries).add"}},
+	{title: "the lock of a fleet's session summaries", methods: []string{"internal/aep/summary.(*Table).Add"}},
 	{title: "the lock for evicting from a fleet's replay buffers", methods: []string{
 		"engine/session.(*Buffers).trimBytes", "engine/session.(*Buffers).putNew",
 	}},

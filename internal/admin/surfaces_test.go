@@ -6,6 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aepws"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
@@ -23,7 +25,11 @@ func surfaceMetrics() (m report.Metrics) {
 	m.Refusals(map[string]int64{"cap": 5})
 	m.Commits("sync", 905, 906*time.Second)
 	aep.Metrics(&m,
-		aepserver.Counters{EventsIn: 108, EventsRefused: 109, RateRefused: 6, Cuts: map[string]int64{"hard": 1, "stalled": 2}, Claims: 121, CursorGaps: 191, PagesRead: 192},
+		aepserver.Counters{
+			Counters: hub.Counters{EventsRefused: 109, RateRefused: 6},
+			Traffic:  store.Traffic{EventsIn: 108, CursorGaps: 191, PagesRead: 192},
+			Cuts:     map[string]int64{"hard": 1, "stalled": 2}, Claims: 121,
+		},
 		aep.Usage{
 			Counts:         aepserver.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},
 			BufferedEvents: 114, BufferedBytes: 115, BufferLimit: 902,

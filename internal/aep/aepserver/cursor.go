@@ -34,11 +34,7 @@ func (s *Surface) startOf(cursor, since string, now time.Time) history.Cursor {
 // parseSince reads an RFC 3339 time, or how long ago with a unit. A space stands
 // for the plus of an offset, since that is how a query decodes it (R1554).
 func parseSince(text string, now time.Time) (t time.Time, ok bool) {
-	if ago, err := units.ParseDuration(text, 0); err == nil {
-		return now.Add(-ago), true
-	}
-	t, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "+", 1))
-	return t, err == nil
+	return units.ParseTime(strings.Replace(text, " ", "+", 1), now, units.Ages{})
 }
 
 // getFate implements GET /cursor (R839).

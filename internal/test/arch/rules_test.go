@@ -42,8 +42,9 @@ var onlyOurs = map[string][]string{
 // never lists what a package may not even reach through others of ours.
 // "net" means the package alone; netip is arithmetic.
 var never = map[string][]string{
-	"engine/fanout": {"net", "net/http", gnet, "codec"},
-	"engine/stream": {"net", "net/http"},
+	"engine/fanout":        {"net", "net/http", gnet, "codec"},
+	"engine/stream":        {"net", "net/http"},
+	"internal/aep/summary": {"net", "engine/loop", "engine/serve", "internal/auth"},
 }
 
 // protocols are the surfaces' servers; protocolNever is what none of them imports.
@@ -121,7 +122,7 @@ func check(g graph) []string {
 		}
 		p := g[name]
 		for _, imported := range slices.Sorted(maps.Keys(p.imports)) {
-			for _, rule := range []func(string, string, bool) string{checkArrow, checkOnly, checkProtocol, checkFloors, checkTestOnly, checkHome} {
+			for _, rule := range []func(string, string, bool) string{checkArrow, checkOnly, checkProtocol, checkFloors, checkServerOrder, checkTestOnly, checkHome} {
 				if broken := rule(name, imported, false); broken != "" {
 					report("%s imports %s (%s): %s", name, imported, p.imports[imported], broken)
 				}
@@ -161,7 +162,7 @@ func checkOnly(name, imported string, _ bool) string {
 
 // checkProtocol keeps the servers off the network.
 func checkProtocol(name, imported string, _ bool) string {
-	if !withinAny(name, protocols) {
+	if !withinAny(name, protocols) && !slices.Contains(serverOrder, name) {
 		return ""
 	}
 	for _, banned := range protocolNever {

@@ -21,27 +21,33 @@ type mutation struct{ name, code, without string }
 const allFleets = "allFleets"
 
 var mutations = map[string][]mutation{
-	"internal/aep/aepserver/view.go": {
+	"internal/aep/hub/view.go": {
 		{"capture ceiling", "«g.Capture != aep.NoCeiling»", "false"},
 		{"capture ceiling when none is asked for", "«ceiling == aep.NoCeiling»", "false"},
 		{"capture ceiling when more is asked for", "«g.Capture < ceiling»", "false"},
 		{"filter", "filter.And(«g.Filter»)", "nil"},
-		{"fleet of a replay", "s.fleetsOf(«g»)", allFleets},
+		{"fleet of a replay", "FleetsOf(«g»)", allFleets},
 		{"fleet of a subscription", "if «g.AllFleets»", "true"},
-		{"fleet of a group", "«own.name» + filter", `""`},
-		{"fleet of a match", "«key == s.key»", "true"},
-		{"fleet of an event", "«f.key != defaultFleetKey»", "false"},
 	},
-	"internal/aep/aepserver/watchentry.go": {
-		{"view of a watch", "narrow(«g»,", allFleets},
+	"internal/aep/entry/selector.go": {
+		{"fleet of a group", "«fleet» + filter", `""`},
+		{"fleet of a match", "«key == s.key»", "true"},
+	},
+	"internal/aep/entry/entry.go": {
+		{"fleet of an event", "«k != defaultFleetKey»", "false"},
+	},
+	"internal/aep/listing/watchentry.go": {
+		{"view of a watch", "Narrow(«g»,", allFleets},
 		{"fleet of a watch", "«!g.AllFleets»", "false"},
 		{"fleet of a group of watches", "«strconv.Quote(name)»", `""`},
 		{"filter of a group of watches", "«events.Canonical()»", `""`},
-		{"filter of a row", "«r.within(s.events)»", "true"},
+		{"filter of a row", "«r.Within(s.events)»", "true"},
 		{"reader of a removal", "«s.selects(c.from)» &&", "true"},
-		{"ceiling of a row", "«ceilings[f/rowWires]»", "aep.NoCeiling"},
+		{"ceiling of a row", "«entry.Ceilings[f/rowWires]»", "aep.NoCeiling"},
 	},
-	"internal/aep/aepserver/watchtable.go": {{"row that leaves a grant", "«from.common != to.common»", "false"}},
+	"internal/aep/summary/row.go": {
+		{"row that leaves a grant", "«r.common == o.common»", "true"},
+	},
 	"engine/fanout/snapshot.go": {
 		{"selector of a shared page", "«mi.Selector.Canonical()»", `""`},
 		{"filter of a snapshot", "«mi.Selector.Match(e.Event)»", "true"},
@@ -51,30 +57,42 @@ var mutations = map[string][]mutation{
 		{"filter of Last-Event-ID", "«!t.permit.Match(e.Event)»", "false"},
 		{"ambiguous Last-Event-ID", "«len(holders) > 1»", "false"},
 	},
-	"internal/aep/aepserver/fleet.go":     {{"buffers per fleet", "«name == auth.DefaultFleet» &&", "true"}},
-	"internal/aep/aepserver/sse.go":       {{"view of a stream", "narrow(«grant»,", allFleets}},
-	"internal/aep/aepserver/subscribe.go": {{"view of a subscription", "narrow(«k.grant»,", allFleets}},
-	"internal/aep/aepserver/query.go": {
-		{"fleet of a session query", "s.fleetsOf(«g»)", allFleets},
-		{"view of a session query", "narrow(«g»,", allFleets},
+	"internal/aep/hub/fleet.go": {
+		{"buffers per fleet", "«name == auth.DefaultFleet» &&", "true"},
 	},
-	"internal/aep/aepserver/summaries.go": {
+	"internal/aep/aepserver/sse.go": {
+		{"view of a stream", "Narrow(«grant»,", allFleets},
+	},
+	"internal/aep/aepserver/subscribe.go": {
+		{"view of a subscription", "Narrow(«k.grant»,", allFleets},
+	},
+	"internal/aep/aepserver/lists.go": {
+		{"fleet of a session query", "FleetsOf(«g»)", allFleets},
+		{"view of a session query", "Narrow(«g»,", allFleets},
+	},
+	"internal/aep/summary/table.go": {
 		{"filter of a stored summary", "«!filter.MatchCommon(name, m.common)» {\n\t\treturn d,", "false"},
 	},
-	"internal/aep/aepserver/digest.go":     {{"ceiling of listed events", "ev.HasData(), «ceiling»)", "aep.NoCeiling"}},
-	"internal/aep/aepserver/lastevents.go": {{"filter of stored events", "«!p.filter.Match(ev)»", "false"}},
-	"internal/aep/history/lookup.go":       {{"fleet of stored events", "«r.Fleet == l.fleet»", "true"}},
-	"internal/aep/aepserver/past_journal.go": {
+	"internal/aep/summary/digest.go": {
+		{"ceiling of listed events", "ev.HasData(), «ceiling»)", "aep.NoCeiling"},
+	},
+	"internal/aep/listing/lastevents.go": {
+		{"filter of stored events", "«!p.Filter.Match(ev)»", "false"},
+	},
+	"internal/aep/history/lookup.go": {
+		{"fleet of stored events", "«r.Fleet == l.fleet»", "true"},
+	},
+	"internal/aep/store/past_journal.go": {
 		{"fleet of a page", "«!p.r.grant.Sees(rec.Fleet)»", "false"},
 		{"filter of a page", "«!p.r.filter.Match(ev)»", "false"},
 		{"ceiling of a page", "ev.HasData(), «p.r.ceiling»)", "aep.NoCeiling"},
 	},
-	"internal/aep/aepserver/sessions.go": {
+	"internal/aep/listing/sessions.go": {
 		{"view of cached summaries", "«view != ln.view»", "false"},
-		{"order of the session list", "«r.grant.Filter != nil»", "false"},
+		{"order of the session list", "«r.Grant.Filter != nil»", "false"},
 	},
 	"internal/aep/aepserver/surface.go": {
-		{"fleet of counts", "s.fleetsOf(«g»)", allFleets},
+		{"fleet of counts", "FleetsOf(«g»)", allFleets},
 		{"filter of counts", "«g.Filter != nil»", "false"},
 		{"right to counts", "«!g.Can(auth.Observe)»", "false"},
 	},
@@ -85,39 +103,49 @@ var mutations = map[string][]mutation{
 		{"right to stream", "permitted(x, grant, «auth.Observe») &&", "grant.May"},
 	},
 	"internal/aep/aepserver/connections.go": {
-		{"fleet of connections", "«!g.Sees(k.fleet.name)»", "false"},
+		{"fleet of connections", "«!g.Sees(k.fleet.Name)»", "false"},
 		{"filter of connections", "«sessions[k] == nil»", "false"},
 	},
-	"internal/aep/aepserver/admit.go": {
+	"internal/aep/hub/admit.go": {
 		{"right to control", "«!g.Can(auth.Control)»", "false"},
 		{"type of a command", "«!g.Filter.MatchType(ev)»", "false"},
 	},
-	"internal/aep/aepserver/post.go":    {{"refusal of a POST", "«d.failed == 0»", "true"}},
-	"internal/aep/aepserver/publish.go": {{"refusal on a socket", "k.publish(ev, «d»)", "denial{}"}},
-	"internal/aep/aepserver/rights.go": {
+	"internal/aep/aepserver/post.go": {
+		{"refusal of a POST", "«d.Failed == 0»", "true"},
+	},
+	"internal/aep/aepserver/publish.go": {
+		{"refusal on a socket", "k.publish(ev, «d»)", "hub.Denial{}"},
+	},
+	"internal/aep/aepserver/token.go": {
 		{"right to observe on a socket", "«k.grant.Can(auth.Observe)»", "true"},
-		{"right to publish", "«!g.Can(auth.Publish)»", "false"},
+	},
+	"internal/aep/hub/rights.go": {
+		{"right to publish", "«!g.Can(auth.Publish)»:\n\t\treturn Missing", "false"},
 		{"filter of a publisher", "«!g.Filter.Match(ev)»", "false"},
 		{"owner of a buffered session", "«!filter.MatchOwner(first)»", "false"},
 		{"owner of a claimed session", "«!k.claimWithin(filter, session)»", "false"},
-		{"right to claim", "«!k.grant.Can(auth.Publish)»", "false"},
-		{"filter of a new claim", "«k.fleet.firstEvent(session) == nil»", "false"},
-		{"owner of a listed session", "«!k.fleet.isForeign(filter, session)»", "true"},
+		{"right to claim", "«!g.Can(auth.Publish)»:\n\t\treturn false", "false"},
+		{"filter of a new claim", "«f.FirstEvent(session) == nil»", "false"},
+		{"owner of a listed session", "«!f.isForeign(filter, session)»", "true"},
 		{"reach of an unused session", "«filter == nil» || k.claimWithin", "true"},
 		{"reach of a buffered session", "«filter == nil» || filter.MatchOwner", "true"},
 		{"filter of a claimant", "«own == nil»", "true"},
 		{"kind of a listed session", "«!filter.TestsKind()»", "true"},
-		{"fleet of listed claims", "s.fleetsOf(«g»)", allFleets},
+		{"fleet of listed claims", "FleetsOf(«g»)", allFleets},
 		{"filter of listed claims", "k.visibleTo(«g.Filter»,", "nil"},
 	},
-	"internal/aep/aepserver/control.go": {
-		{"fleet of a target", "fleetsOf(«g») {\n\t\tfirst", allFleets},
-		{"filter of a target", "reachableBy(«g.Filter»,", "nil"},
-		{"ambiguous command", "«f.name != claimed»", "false"},
-		{"fleet of an ambiguity", "fleetsOf(«g»), func", allFleets},
-		{"fleet of an audit copy", "storedFleet(«found.Fleet»)", "d.k.fleet.name"},
+	"internal/aep/control/command.go": {
+		{"fleet of a target", "FleetsOf(«g») {\n\t\tfirst", allFleets},
+		{"filter of a target", "ReachableBy(«g.Filter»,", "nil"},
+		{"ambiguous command", "«f.Name != claimed»", "false"},
+		{"fleet of an ambiguity", "FleetsOf(«g»), func", allFleets},
 	},
-	"internal/aep/aepserver/roster.go": {{"view of the roster", "eachClaim(«g»,", allFleets}},
+	"internal/aep/aepserver/dispatch.go": {
+		{"fleet of an audit copy", "StoredFleet(«found.Fleet»)", "d.k.fleet.Name"},
+	},
+	"internal/aep/control/roster.go": {
+		{"view of the roster", "EachClaim(«g»,", allFleets},
+	},
 	"internal/aep/aepserver/revoke.go": {
 		{"view of a refresh", "«!k.grant.SameView(next)»", "false"},
 		{"rights of a refresh", "«k.grant.May&^auth.Operate != next.May&^auth.Operate»", "false"},
