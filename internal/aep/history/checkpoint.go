@@ -1,0 +1,105 @@
+package history
+
+import (
+	"context"
+	"errors"
+)
+
+// Errors of [Checkpoints]. A checkpoint that cannot be read gives [ErrDamaged].
+var (
+	// ErrNoCheckpoint means that none is stored, or that none is complete.
+	ErrNoCheckpoint = errors.New("the history has no checkpoint")
+	// ErrBehind means that another relay has saved a later state. Nothing has changed.
+	ErrBehind = errors.New("another relay's checkpoint is ahead")
+	// ErrSuperseded means that another relay has begun a checkpoint of its own.
+	ErrSuperseded = errors.New("another relay has replaced the checkpoint")
+)
+
+// ItemKind says what an item holds. The values are stored.
+type ItemKind uint8
+
+// The kinds of items.
+const (
+	ItemMark     ItemKind = iota + 1 // the place in the log for which the others are valid
+	ItemSegment                      // a part of the index
+	ItemDeletion                     // a session's latest deletion marker
+	ItemSummary                      // a session's summary
+	ItemIDs                          // a run of a fleet's ids from OpenTelemetry
+)
+
+// ItemKey names an item. Its strings may have any bytes.
+type ItemKey struct {
+	Kind        ItemKind
+	Fleet, Name string
+}
+
+// Item is one piece of the state that a relay derives from the log. A checkpoint is a
+// set of items.
+type Item struct {
+	ItemKey
+	// Data is opaque, and has its own checksum. nil removes the item. Shared, immutable.
+	Data []byte
+
+	// Only an [Archive] keeps these, to find summaries by them.
+	Class  uint8  // below Classes
+	At     Cursor // the latest write; only Batch and Index count
+	Millis int64  // its time
+}
+
+// Classes is the number of values of Item.Class.
+const Classes = 3
+
+// Part is a step of saving a checkpoint. The parts of one save come in order, from one
+// goroutine. A save may be abandoned after any part.
+type Part struct {
+	Items []Item // an item replaces any earlier one with its key
+	First bool   // it begins a save
+	Last  bool   // it ends the save, and has the mark
+	Whole bool   // the save has all items, not only those that have changed
+
+	// Number is the mark's: the save covers the log up to this batch. Items may be newer,
+	// but none reflects a batch above AsOf.
+	Number, AsOf uint64
+	// Deleted is the last batch with a deletion marker since the previous save, or 0.
+	Deleted uint64
+	// Lineage is that of the checkpoint that the relay has loaded or begun.
+	Lineage uint64
+}
+
+// Turn says what a relay should save.
+type Turn uint8
+
+// The answers of Checkpoints.Turn.
+const (
+	SaveChanges Turn = iota // what has changed since its last save, whenever it likes
+	SaveWhole               // all items, now
+	SaveNothing             // another node saves; this one's next save is whole
+)
+
+// Checkpoints stores a checkpoint beside a Log's batches. A Log may implement it.
+type Checkpoints interface {
+	// Load returns the items of the latest complete save and of all that it builds on,
+	// each key once, in any order, and none with nil Data.
+	Load(ctx context.Context) ([]Item, error)
+	// Turn does not block. The Journal asks about once a second, and before each save.
+	Turn() Turn
+	// Save stores a part. Appends must not wait for more than a few milliseconds.
+	Save(ctx context.Context, p Part) error
+}
+
+// Archive is Checkpoints whose summaries and segments are read when they are needed, so
+// Load leaves them out. It changes items in place: a part shows at once.
+type Archive interface {
+	Checkpoints
+	// Clear removes all items, and begins a lineage.
+	Clear(ctx context.Context, lineage uint64) error
+	// Get returns an item, whose Data is nil if there is none.
+	Get(key ItemKey) (Item, error)
+	// Summaries returns up to limit of a fleet's summaries in a class that were last
+	// written before a place, the newest first.
+	Summaries(fleet string, class uint8, before Cursor, limit int) ([]Item, error)
+	// Oldest is the reverse: those written after a place, the oldest first, without Data.
+	Oldest(fleet string, class uint8, after Cursor, limit int) ([]Item, error)
+	// SummaryBytes returns the size of each fleet's summaries. It reads a whole index.
+	SummaryBytes() (map[string]int64, error)
+}
