@@ -54,6 +54,9 @@ needs. STATE is one of:
    ended    the session has ended
    active   none of the above
 
+A session "may lack events" after the relay's history was restored or damaged.
+Its cost is then a lower bound.
+
 --watch keeps the list on the screen, one line a session, until Ctrl-C:
 
    sluice sessions --watch

@@ -29,11 +29,11 @@ var columns = [...]column{
 	{"SESSION", 16, func(s *Session, _ time.Time) string { return s.Name }},
 	{"PROJECT", 11, func(s *Session, _ time.Time) string { return s.Project }},
 	{"FLEET", 10, func(s *Session, _ time.Time) string { return s.Fleet }},
-	{"COST", 10, func(s *Session, _ time.Time) string { return money(s.Usage.Cost, s.Usage.Currency) }},
+	{"COST", 10, func(s *Session, _ time.Time) string { return s.bound(money(s.Usage.Cost, s.Usage.Currency)) }},
 	{"PERSON", 10, func(s *Session, _ time.Time) string { return s.Person }},
 	{"HOST", 12, func(s *Session, _ time.Time) string { return s.Host }},
 	{"AGENT", 12, func(s *Session, _ time.Time) string { return s.Agent }},
-	{"TOKENS", 6, func(s *Session, _ time.Time) string { return count(s.Usage.tokens()) }},
+	{"TOKENS", 7, func(s *Session, _ time.Time) string { return s.bound(count(s.Usage.tokens())) }},
 }
 
 const (
@@ -159,6 +159,7 @@ func (s *Session) doing() string {
 		}
 	}
 	add(s.silent(), "(not heard from)")
+	add(s.Incomplete, "(may lack events)")
 	if open := s.Open(); len(open) > 0 {
 		p, others := aep.ReadPrompt(open[0].Data), s.OpenQuestions-len(s.Questions)+len(open)-1
 		add(others > 0, fmt.Sprintf("(1 of %d)", others+1))
@@ -199,19 +200,31 @@ func byState(rows []*Session) string {
 // totals returns the cost in each currency and the tokens, each after a semicolon.
 func totals(rows []*Session) (text string) {
 	tokens, costs := 0.0, map[string]float64{}
+	lead := "; "
 	for _, s := range rows {
+		if s.Incomplete {
+			lead = "; at least "
+		}
 		tokens += s.Usage.tokens()
 		costs[s.Usage.Currency] += s.Usage.Cost
 	}
 	for _, currency := range slices.Sorted(maps.Keys(costs)) {
 		if costs[currency] > 0 {
-			text += "; " + money(costs[currency], currency)
+			text += lead + money(costs[currency], currency)
 		}
 	}
 	if tokens > 0 {
-		text += "; " + count(tokens) + " tokens"
+		text += lead + count(tokens) + " tokens"
 	}
 	return text
+}
+
+// bound marks an amount of an incomplete session as a lower bound.
+func (s *Session) bound(amount string) string {
+	if s.Incomplete && amount != "" {
+		return "≥" + amount
+	}
+	return amount
 }
 
 func (u Usage) tokens() float64 { return float64(u.InputTokens) + float64(u.OutputTokens) }

@@ -35,6 +35,8 @@ type Session struct {
 	Commands []string  `json:"commands,omitempty"`
 	Parent   string    `json:"parent,omitempty"`
 	Usage    Usage     `json:"usage,omitzero"`
+	// Incomplete says that the relay may have lost events, so Usage is a lower bound.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Usage is what a session's agent has reported.

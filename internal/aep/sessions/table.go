@@ -50,9 +50,20 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	}
 	for i, s := range l.Sessions {
 		t.row(stateStyles[rows[i][2]], rows[i], s.Phrase(), gists[i])
+		if s.Incomplete {
+			t.line(t.o.Width, render.Dim, "  ! "+s.lossNote())
+		}
 		t.questions(s)
 	}
 	return t.dst
+}
+
+// lossNote describes an incomplete session.
+func (s Session) lossNote() string {
+	if cost := money(s.Usage.Cost, s.Usage.Currency); cost != "" {
+		return "may lack events; cost at least " + cost
+	}
+	return "may lack events"
 }
 
 type table struct {

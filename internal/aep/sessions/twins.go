@@ -40,6 +40,7 @@ func withoutTwins(all []*Session) (kept []*Session) {
 		if p.latest != nil {
 			both := *p.latest
 			both.Usage = both.Usage.plus(p.twin.Usage.beyond(p.counted))
+			both.Incomplete = both.Incomplete || p.twin.Incomplete
 			replaced[p.latest], replaced[p.twin] = &both, nil
 		}
 	}

@@ -144,3 +144,21 @@ func FuzzFrames(f *testing.F) {
 		checkScreen(t, &v, int(width)+1, 5)
 	})
 }
+
+// Covers R1640.
+func TestIncompleteSessionShowsItsCostAsALowerBound(t *testing.T) {
+	var v View
+	apply(t, &v, snapshot, rowOf("a", "idle", 0, `,"incomplete":true,"usage":{"cost":13,"currency":"USD"}`),
+		rowOf("b", "idle", 0, `,"usage":{"cost":1,"currency":"USD"}`), snapshotEnd)
+	want := `2 sessions: 2 idle; at least $14.00
+STATE  FOR  SESSION  COST     AGENT  DOING
+idle   10m  a        ≥$13.00  coder  (may lack events)
+idle   10m  b        $1.00    coder`
+	if got := strings.Join(v.Screen(render.Options{Width: 80}, 23, ourClock), "\n"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	list := List{Sessions: []Session{*v.Rows()[0], *v.Rows()[1]}}
+	if text := string(list.AppendTable(nil, render.Options{}, ourClock)); strings.Count(text, "at least") != 1 || !strings.Contains(text, "at least $13.00") {
+		t.Errorf("the table is\n%s", text)
+	}
+}

@@ -21,6 +21,7 @@ type content struct {
 	agent, state string
 	since        int64 // Unix seconds
 	heard        bool
+	incomplete   bool
 	Claim
 	facts
 	run, tool string
@@ -83,7 +84,9 @@ func (t *Table) Row(name string) (_ Row, ok bool) {
 	if m == nil || !m.hasRow {
 		return Row{}, false
 	}
-	return Row{m.name, t.fleet, m.common, m.contentAt(now)}, true
+	c := m.contentAt(now)
+	c.incomplete = t.isIncomplete(m)
+	return Row{m.name, t.fleet, m.common, c}, true
 }
 
 // RowNames lists the sessions with a row: those with a question, then the others, then
@@ -99,7 +102,7 @@ func (c *content) appendPresence(b []byte) []byte {
 	if c.Commands != "" {
 		b = append(append(b, `,"commands":`...), c.Commands...)
 	}
-	return b
+	return appendFlag(b, "incomplete", c.incomplete)
 }
 
 // appendDetails leaves out what the ceiling would remove from the events (R1107).

@@ -163,7 +163,7 @@ func (t *Table) Digest(name string, filter *aep.Filter) (d Digest, ok bool) {
 	return d, true
 }
 
-// presence returns since and heard, on the same condition as digest.
+// presence returns what appendPresence needs, on the same condition as digest.
 func (t *Table) presence(name string, filter *aep.Filter) (c content, ok bool) {
 	now := time.Now().UnixMilli()
 	t.mu.Lock()
@@ -173,7 +173,7 @@ func (t *Table) presence(name string, filter *aep.Filter) (c content, ok bool) {
 		return c, false
 	}
 	_, since := m.stateAt(now)
-	return content{since: since / 1000, heard: m.heard(now)}, true
+	return content{since: since / 1000, heard: m.heard(now), incomplete: t.isIncomplete(m)}, true
 }
 
 // HighestSeq returns the seq of a session's highest position, or 0.

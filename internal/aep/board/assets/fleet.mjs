@@ -140,7 +140,7 @@ function showRow(item, row) {
 	const state = stateOf(row);
 	setText(find(".name", item), nameOf(row));
 	showState(find(".state", item), state, state === "active" ? row.tool : "");
-	setText(find(".who", item), joined(!row.heard && state === "waiting" && "not heard from", row.parent && "subagent", ownerOf(row)));
+	setText(find(".who", item), joined(!row.heard && state === "waiting" && "not heard from", row.incomplete && "may lack events", row.parent && "subagent", ownerOf(row)));
 	setText(find(".amount", item), spending([row]).cost);
 	setText(find("time", item), age(row.since));
 }

@@ -76,6 +76,7 @@ function showFacts(place, row) {
 	const facts = Object.entries({
 		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Person: row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
 		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session, Telemetry: row?.twin,
+		History: row?.incomplete && "may lack events",
 		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),
 	}).filter(([, value]) => value);
 	renderList(find("#facts"), "fact", facts, byIndex, (element, [name, value]) => {

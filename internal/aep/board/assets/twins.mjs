@@ -35,7 +35,7 @@ export function listed() {
 	for (const [twin, found] of byTwin) {
 		const parts = found.sort((a, b) => b.part - a.part).map(({ row }) => row);
 		shown.delete(placeKey(twin));
-		shown.set(placeKey(parts[0]), { ...parts[0], usage: usageOf(parts[0], parts, twin), twin: twin.session });
+		shown.set(placeKey(parts[0]), { ...parts[0], usage: usageOf(parts[0], parts, twin), incomplete: parts[0].incomplete || twin.incomplete, twin: twin.session });
 	}
 	return shown;
 }

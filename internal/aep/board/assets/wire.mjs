@@ -29,6 +29,7 @@
  * @property {string} state
  * @property {string} since
  * @property {boolean} heard
+ * @property {boolean} [incomplete] the relay may have lost some of its events
  * @property {boolean} [connected]
  * @property {boolean} [paused]
  * @property {string} [project]

@@ -28,7 +28,9 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 	same := func(place string, got, want []string) {
 		t.Helper()
 		for _, name := range want {
-			if !slices.Contains(got, name) {
+			// Only a loss in the history makes a relay send "incomplete".
+			isExempt := name == "incomplete" && strings.Contains(place, "history=")
+			if !slices.Contains(got, name) && !isExempt {
 				t.Errorf("%s lacks the member %q of sessions.Session", place, name)
 			}
 		}
