@@ -30,6 +30,12 @@ nothing, and prints what to run next.
 The certificate comes from Let's Encrypt, whose terms of service you accept by
 starting the relay. The name must lead to port 443 of this machine.
 
+The history keeps 1GiB of events for at most 7 days. To keep more:
+
+   sluice init --domain relay.example.com --history 20GiB --history-age 90d
+
+To change either later, edit /etc/sluice/team.env and restart the relay.
+
 To use your own certificate instead, name its files:
 
    sluice init --domain relay.example.com --tls-cert /etc/sluice/fullchain.pem \
@@ -104,6 +110,8 @@ func (a *app) teamCommands() []*cli.Command {
 			&cli.StringFlag{Name: "domain", Usage: "the relay's public host `NAME` (required)"},
 			&cli.StringFlag{Name: "tls-cert", Usage: "PEM `FILE` of your own certificate and its chain", DefaultText: "one from Let's Encrypt", TakesFile: true},
 			&cli.StringFlag{Name: "tls-key", Usage: "PEM `FILE` of the private key of --tls-cert", TakesFile: true},
+			&cli.StringFlag{Name: "history", Usage: "maximum `SIZE` of the event history", DefaultText: team.DefaultHistorySize},
+			&cli.StringFlag{Name: "history-age", Usage: "maximum `AGE` of its events", DefaultText: team.DefaultHistoryAge},
 			root(),
 		},
 	}, {
@@ -141,7 +149,7 @@ func onMachine(run func(*cli.Command, team.Machine) error) cli.ActionFunc {
 		if repeated := cmdline.Conflicting(cmd); len(repeated) > 0 {
 			return cmdline.UsageError{Err: fmt.Errorf("--%s is given more than once", repeated[0])}
 		}
-		if err := cmdline.NotEmpty(cmd, "root", "fleet", "address", "tls-cert", "tls-key"); err != nil {
+		if err := cmdline.NotEmpty(cmd, "root", "fleet", "address", "tls-cert", "tls-key", "history", "history-age"); err != nil {
 			return cmdline.UsageError{Err: err}
 		}
 		root := cmd.String("root")
@@ -167,7 +175,11 @@ func (a *app) runInit(cmd *cli.Command, m team.Machine) error {
 	if cmd.IsSet("tls-cert") || cmd.IsSet("tls-key") {
 		setUp, note = initWithCertificate, ownNote
 	}
-	setup, err := setUp(cmd, m)
+	history, err := historyLimits(cmd)
+	if err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	setup, err := setUp(cmd, m, history)
 	if err != nil {
 		return err
 	}
@@ -182,15 +194,26 @@ func (a *app) runInit(cmd *cli.Command, m team.Machine) error {
 	return err
 }
 
-func initWithACME(cmd *cli.Command, m team.Machine) (team.Setup, error) {
+func historyLimits(cmd *cli.Command) (team.History, error) {
+	h := team.History{Size: cmd.String("history"), Age: cmd.String("history-age")}
+	if err := team.CheckHistorySize(cmp.Or(h.Size, team.DefaultHistorySize)); err != nil {
+		return h, fmt.Errorf("--history: %w", err)
+	}
+	if err := team.CheckHistoryAge(cmp.Or(h.Age, team.DefaultHistoryAge)); err != nil {
+		return h, fmt.Errorf("--history-age: %w", err)
+	}
+	return h, nil
+}
+
+func initWithACME(cmd *cli.Command, m team.Machine, h team.History) (team.Setup, error) {
 	domains, err := team.ParseDomain(cmd.String("domain"))
 	if err != nil {
 		return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
 	}
-	return m.Init(domains)
+	return m.Init(domains, h)
 }
 
-func initWithCertificate(cmd *cli.Command, m team.Machine) (team.Setup, error) {
+func initWithCertificate(cmd *cli.Command, m team.Machine, h team.History) (team.Setup, error) {
 	hosts, err := team.ParseHosts(cmd.String("domain"))
 	if err != nil {
 		return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
@@ -202,7 +225,7 @@ func initWithCertificate(cmd *cli.Command, m team.Machine) (team.Setup, error) {
 			return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flag, err)}
 		}
 	}
-	return m.InitWithCertificate(hosts, team.Certificate{File: paths[0], KeyFile: paths[1]})
+	return m.InitWithCertificate(hosts, team.Certificate{File: paths[0], KeyFile: paths[1]}, h)
 }
 
 // relayPath returns the path at which the relay finds a file. It keeps symbolic

@@ -87,6 +87,34 @@ func TestTeamCommands(t *testing.T) {
 	f("revoke alice", cmdline.ExitFailed, "wall (blue)")
 }
 
+// R1654
+func TestInitSetsTheLimitsOfTheHistory(t *testing.T) {
+	root := t.TempDir()
+	f := func(code int, want string, flags ...string) {
+		t.Helper()
+		o := run(t, nil, append([]string{"init", "--domain", "relay.sluice.test", "--root", root}, flags...)...)
+		if o.Code != code || !strings.Contains(o.Stdout+o.Stderr, want) {
+			t.Errorf("%q: want exit %d and %q: %+v", flags, code, want, o)
+		}
+	}
+	f(cmdline.ExitUsage, "--history is empty", "--history=")
+	f(cmdline.ExitUsage, "not a size", "--history=20G")
+	f(cmdline.ExitUsage, "at least 1MiB", "--history=20")
+	f(cmdline.ExitUsage, "--history: ", "--history=1GiB\nAEP_TOKEN=x")
+	f(cmdline.ExitUsage, "--history-age: ", "--history-age=5s")
+	f(cmdline.ExitUsage, "needs a unit", "--history-age=90")
+	f(cmdline.ExitUsage, "--history-age: ", "--history-age=3months")
+	f(cmdline.ExitOK, "Wrote", "--history=20GiB", "--history-age=90d")
+	f(cmdline.ExitOK, "Kept", "--history=20480MiB", "--history-age=2160h")
+	f(cmdline.ExitOK, "Kept")
+	f(cmdline.ExitFailed, "overwrites nothing", "--history=5GiB")
+	f(cmdline.ExitFailed, "overwrites nothing", "--history-age=7d")
+	text, err := os.ReadFile(filepath.Join(root, "etc", "sluice", "team.env"))
+	if err != nil || !strings.Contains(string(text), "\nSLUICE_HISTORY=20GiB\nSLUICE_HISTORY_AGE=90d\n") {
+		t.Errorf("team.env: %v\n%s", err, text)
+	}
+}
+
 // R1520, R1523, R1524
 func TestTeamWithItsOwnCertificate(t *testing.T) {
 	root := t.TempDir()

@@ -22,7 +22,7 @@ const teamText = `# The settings of a team's relay, from "sluice init". Those in
 %s
 SLUICE_ACCESS=` + accessFile + `
 SLUICE_SURFACES=aep
-SLUICE_HISTORY=1GiB
+%s
 # Routine events may wait this long and share a write. Questions never wait.
 SLUICE_DELAY=250ms
 `
@@ -50,7 +50,7 @@ const accessText = `# Who may use the relay. "sluice invite" adds grants and "sl
 
 var errNoHost = errors.New("give the relay's host name, such as relay.example.com")
 
-// identity lists the variables that come from init's flags.
+// identity lists the variables that say which relay this is.
 var identity = []string{config.EnvDomain, config.EnvTLSCert, config.EnvTLSKey, envURL}
 
 // unitDirs are where the unit may be, in the order in which systemd looks.
@@ -79,19 +79,19 @@ func ParseDomain(value string) ([]string, error) {
 
 // Init writes the files of a team's relay that are missing (R1321, R1322). The
 // domains are from [ParseDomain].
-func (m Machine) Init(domains []string) (Setup, error) {
-	return m.setUp(relayURL(domains[0]), fmt.Sprintf(acmeText, strings.Join(domains, ",")))
+func (m Machine) Init(domains []string, h History) (Setup, error) {
+	return m.setUp(relayURL(domains[0]), fmt.Sprintf(acmeText, strings.Join(domains, ",")), h)
 }
 
 // InitWithCertificate is Init for a relay that serves its own certificate (R1520).
 // The hosts are from [ParseHosts].
-func (m Machine) InitWithCertificate(hosts []string, c Certificate) (Setup, error) {
+func (m Machine) InitWithCertificate(hosts []string, c Certificate, h History) (Setup, error) {
 	warnings, err := m.checkCertificate(c, hosts)
 	if err != nil {
 		return Setup{}, err
 	}
 	url := relayURL(hosts[0])
-	s, err := m.setUp(url, fmt.Sprintf(ownText, c.File, c.KeyFile, url))
+	s, err := m.setUp(url, fmt.Sprintf(ownText, c.File, c.KeyFile, url), h)
 	s.Warnings = append(s.Warnings, warnings...)
 	return s, err
 }
@@ -104,7 +104,7 @@ func relayURL(host string) string {
 }
 
 // setUp writes the missing files. tlsText is the part of team.env about TLS.
-func (m Machine) setUp(url, tlsText string) (Setup, error) {
+func (m Machine) setUp(url, tlsText string, h History) (Setup, error) {
 	if err := m.makeConfigDir(); err != nil {
 		return Setup{}, err
 	}
@@ -114,12 +114,12 @@ func (m Machine) setUp(url, tlsText string) (Setup, error) {
 	}
 	defer unlock()
 
-	text := fmt.Sprintf(teamText, tlsText)
+	text := fmt.Sprintf(teamText, tlsText, h.text())
 	variables, err := service.ParseEnvironment(text)
 	if err != nil {
 		return Setup{}, err
 	}
-	cfg, warnings, err := m.plan(variables)
+	cfg, warnings, err := m.plan(variables, h)
 	if err != nil {
 		return Setup{}, err
 	}
@@ -159,7 +159,7 @@ func (m Machine) makeConfigDir() error {
 
 // plan returns the relay's configuration once team.env has the wanted variables,
 // or why the relay would not start with the files that exist.
-func (m Machine) plan(wanted map[string]string) (cfg config.Config, warnings []string, err error) {
+func (m Machine) plan(wanted map[string]string, h History) (cfg config.Config, warnings []string, err error) {
 	team, err := m.variables(teamFile)
 	if err != nil {
 		return cfg, nil, err
@@ -172,7 +172,8 @@ func (m Machine) plan(wanted map[string]string) (cfg config.Config, warnings []s
 		team = wanted
 	}
 	env := environment(team, own)
-	if cfg, err = config.FromMap(env); err != nil {
+	cfg, err = config.FromMap(env)
+	if err != nil {
 		return cfg, nil, fmt.Errorf("the relay would not start with the settings in %q: %w", m.path(configDir), err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
@@ -186,8 +187,8 @@ func (m Machine) plan(wanted map[string]string) (cfg config.Config, warnings []s
 			value = strings.Join(cfg.TLS.Domains, ",")
 		}
 		switch {
-		case value == wanted[name]:
-		case slices.Contains(identity, name), name == config.EnvAccess && cfg.AccessFile == "":
+		case value == wanted[name], sameLimit(name, value, wanted[name]):
+		case slices.Contains(identity, name), h.sets(name), name == config.EnvAccess && cfg.AccessFile == "":
 			return cfg, nil, fmt.Errorf("%s; init overwrites nothing, so edit that file", differs)
 		default:
 			warnings = append(warnings, differs)
