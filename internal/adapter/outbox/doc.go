@@ -16,6 +16,10 @@
 // says that the cursor is lost, the whole log is sent again. Without a cursor, a
 // new boot id, or none, has that effect.
 //
+// Open questions, and the events that end a question, a run, a pause or a session,
+// also stay in kept.json, which outlives the segments (kept.go). Each connection
+// resends the questions, and the endings follow a lost cursor.
+//
 // Thread rule: all methods may be called from any goroutine. The one mutex is
 // never held during network I/O, a sync or Config.OnCommand.
 //

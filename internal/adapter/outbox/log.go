@@ -136,6 +136,7 @@ func (o *Outbox) writeLocked(s *session, line []byte) error {
 	if fresh {
 		o.addLocked(g)
 	}
+	o.keepLocked(keptIn(line, g.number, g.end.bytes, time.Now()))
 	s.active, g.end = g, g.end.after(line)
 	o.status.LogBytes += int64(len(line))
 	return nil
@@ -181,6 +182,7 @@ func (o *Outbox) sweep(now time.Time) {
 			o.removeLocked(g, fmt.Errorf("not delivered within %d days (fixed limit)", maxUnsentDays))
 		}
 	}
+	o.sweepKeptLocked(now)
 }
 
 // removeLocked deletes a segment, unless it is already gone. The reason is logged

@@ -67,6 +67,9 @@ type Outbox struct {
 	status   Status // without Sessions and Pending
 	closed   bool
 	reader   *reader // of the latest connection
+
+	kept        []keptEvent // oldest first
+	keptUnsaved bool        // kept.json is out of date
 }
 
 // Open loads the log and starts sending. It does not wait for the relay. The

@@ -140,7 +140,7 @@ func (r *rig) awaitSent(n int64) {
 	}
 }
 
-// wantHeld compares the relay's buffers with want.
+// wantHeld compares the relay's buffers with want. Sessions may come in any order.
 func (r *rig) wantHeld(want []string) {
 	r.t.Helper()
 	s, err := relaytest.OpenStream(r.addr(), relaytest.WithToken("/stream?from=all&live=0", token), relaytest.StreamOptions{})
@@ -154,6 +154,13 @@ func (r *rig) wantHeld(want []string) {
 			got = append(got, b.Data)
 		}
 	}
+	bySession := func(a, b string) int {
+		var x, y Event
+		r.must(errors.Join(json.Unmarshal([]byte(a), &x), json.Unmarshal([]byte(b), &y)))
+		return strings.Compare(x.Session, y.Session)
+	}
+	slices.SortStableFunc(got, bySession)
+	want = slices.SortedStableFunc(slices.Values(want), bySession)
 	if !slices.Equal(got, want) {
 		r.t.Fatalf("the relay holds %q, want %q", got, want)
 	}

@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -95,8 +94,8 @@ func (o *Outbox) claims() (names []string) {
 	return names
 }
 
-// reader is the endless input of one call of publish.Run: the unacknowledged
-// events, then new ones as they are appended.
+// reader is the endless input of one call of publish.Run: the kept events that
+// are due, the unacknowledged events, then new ones as they are appended.
 type reader struct {
 	// Immutable after construction.
 	o      *Outbox
@@ -111,7 +110,9 @@ type reader struct {
 	started bool   // the relay's hello has arrived
 	marks   []mark // bounded by the batches that package publish holds
 	settled int64
-	awaited mark // see Probe
+	awaited mark     // see Probe
+	resend  [][]byte // kept events that Read has yet to take
+	resent  int64    // how many of the first lines are kept events
 }
 
 // mark says how much of a segment is acknowledged once a line is settled.
@@ -145,6 +146,12 @@ func (r *reader) start(boot string, cursors bool) error {
 	if lost || !cursors {
 		o.state.Cursor = ""
 	}
+	o.state.OwesEndings = o.state.OwesEndings || lost
+	r.resend = o.resendLocked()
+	r.resent = int64(len(r.resend))
+	if r.resent == 0 {
+		o.state.OwesEndings = false
+	}
 	r.started, o.state.Boot, o.unsaved = true, boot, true
 	o.reader, o.status.Connected, o.status.Error = r, true, ""
 	o.changed.Broadcast()
@@ -165,7 +172,8 @@ func (o *Outbox) lost(ctx context.Context, boot string, cursors bool) (bool, err
 	case client.Refused(err):
 		lost = newBoot
 	case err != nil:
-		if o.unanswered++; o.unanswered < maxUnanswered || ctx.Err() != nil {
+		o.unanswered++
+		if o.unanswered < maxUnanswered || ctx.Err() != nil {
 			return false, fmt.Errorf("cannot ask whether the relay has the delivered events: %w", err)
 		}
 		lost = true
@@ -179,6 +187,9 @@ func (o *Outbox) lost(ctx context.Context, boot string, cursors bool) (bool, err
 // Read blocks until there are events to send or the attempt ends.
 func (r *reader) Read(p []byte) (int, error) {
 	for r.buffer.Len() == 0 {
+		if r.fillKept() {
+			break
+		}
 		g, from, to := r.next()
 		if g == nil {
 			return 0, r.ctx.Err()
@@ -193,6 +204,23 @@ func (r *reader) Read(p []byte) (int, error) {
 	return r.buffer.Read(p)
 }
 
+// fillKept waits for the relay's hello, buffers the kept events that are due, and
+// reports whether there were any.
+func (r *reader) fillKept() bool {
+	r.o.mu.Lock()
+	defer r.o.mu.Unlock()
+	for !r.started && r.ctx.Err() == nil {
+		r.o.changed.Wait()
+	}
+	for _, text := range r.resend {
+		r.buffer.Write(text)
+		r.buffer.WriteByte('\n')
+		r.lines++
+	}
+	r.resend = nil
+	return r.buffer.Len() > 0
+}
+
 // next waits for unread events and takes those of the oldest segment, which
 // keeps each session in order. It returns nil when the attempt ends.
 func (r *reader) next() (g *segment, from, to position) {
@@ -200,7 +228,7 @@ func (r *reader) next() (g *segment, from, to position) {
 	defer r.o.mu.Unlock()
 	for r.ctx.Err() == nil {
 		for _, g := range r.o.segments {
-			if r.started && g.read != g.end {
+			if g.read != g.end {
 				from, g.read = g.read, g.end
 				return g, from, g.end
 			}
@@ -225,7 +253,7 @@ func (r *reader) fill(g *segment, from, to position) error {
 	damaged := to.events - from.events
 	for line := range bytes.Lines(wholeLines(text)) {
 		from = from.after(line)
-		if line[0] == '{' && utf8.Valid(line) && json.Valid(line) {
+		if isEventLine(line) {
 			r.buffer.Write(line)
 			r.lines++
 			damaged--
@@ -246,6 +274,9 @@ func (r *reader) fill(g *segment, from, to position) error {
 // settleLocked acknowledges the events up to a line (OUTBOX-2).
 func (r *reader) settleLocked(line int64) {
 	r.settled, r.o.unsaved = line, true
+	if r.ctx.Err() == nil && line >= r.resent {
+		r.o.state.OwesEndings = false
+	}
 	for r.ctx.Err() == nil && len(r.marks) > 0 && r.marks[0].line <= line {
 		r.marks[0].segment.acked = r.marks[0].end
 		r.marks = r.marks[1:]

@@ -16,17 +16,17 @@ func TestNewBootGetsOpenSessionsOfAnIdleAgent(t *testing.T) {
 	r := newRig(t)
 	r.update(func() { r.limits.segmentBytes = 1000 })
 	want := r.progress("open", 30)
-	r.add(Event{Type: sessionEnded, Session: "ended"})
+	want = append(want, r.add(Event{Type: sessionEnded, Session: "ended"})) // R1651
 	r.add(Event{Type: "agent.heartbeat"})
 	r.startRelay()
 	r.awaitSent(32)
 	r.sweep(time.Now())
 	r.startRelay()
-	r.awaitSent(62)
+	r.awaitSent(63)
 	r.wantHeld(want)
 
 	r.reopen(func() { r.startRelay() })
-	r.awaitSent(30)
+	r.awaitSent(31)
 	r.wantHeld(want)
 }
 

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -34,6 +35,8 @@ type state struct {
 	Acked  map[int64]int64 `json:"acked"`            // bytes by segment number, as last saved
 	Number int64           `json:"number"`           // the highest epoch or segment number used
 	Ended  []uint64        `json:"ended"`            // hashes of session names, oldest first
+
+	OwesEndings bool `json:"owes_endings,omitempty"` // from a loss until they are acknowledged
 }
 
 // nextNumber returns a new epoch or segment number. It follows the clock, so it
@@ -77,8 +80,10 @@ func (o *Outbox) maintain(ctx context.Context) {
 	}
 }
 
-// save writes state.json if it is out of date.
-func (o *Outbox) save() error {
+// save writes the files that are out of date.
+func (o *Outbox) save() error { return errors.Join(o.saveKept(), o.saveState()) }
+
+func (o *Outbox) saveState() error {
 	o.mu.Lock()
 	if !o.unsaved {
 		o.mu.Unlock()
@@ -114,8 +119,9 @@ func (o *Outbox) load() error {
 	if err != nil {
 		return err
 	}
+	var found []keptEvent
 	for _, entry := range entries {
-		if unfinished, _ := filepath.Match(stateFile+".*.new", entry.Name()); unfinished {
+		if unfinished, _ := filepath.Match("*.json.*.new", entry.Name()); unfinished {
 			_ = os.Remove(filepath.Join(o.cfg.Dir, entry.Name())) // left by a kill during save
 		}
 		number, err := strconv.ParseInt(strings.TrimSuffix(entry.Name(), segmentSuffix), 10, 64)
@@ -126,18 +132,22 @@ func (o *Outbox) load() error {
 		if err != nil {
 			return err
 		}
-		if err := o.loadSegmentLocked(number, info.ModTime()); err != nil {
+		text, err := o.loadSegmentLocked(number, info.ModTime())
+		if err != nil {
 			return err
 		}
+		found = append(found, keptIn(text, number, 0, info.ModTime())...)
 	}
+	o.loadKeptLocked(found)
 	return nil
 }
 
-func (o *Outbox) loadSegmentLocked(number int64, written time.Time) error {
+// loadSegmentLocked adds a segment and returns its intact text.
+func (o *Outbox) loadSegmentLocked(number int64, written time.Time) ([]byte, error) {
 	o.state.Number, o.unsaved = max(o.state.Number, number), true
 	all, err := os.ReadFile(o.path(number))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	text, last := intact(all)
 	if torn := all[len(text):]; len(torn) > 0 {
@@ -146,7 +156,7 @@ func (o *Outbox) loadSegmentLocked(number int64, written time.Time) error {
 	}
 	if len(text) == 0 {
 		o.removeFile(number)
-		return nil
+		return nil, nil
 	}
 	s := o.sessionLocked(last.Session)
 	s.written, s.open = written, o.state.opens(last)
@@ -155,7 +165,7 @@ func (o *Outbox) loadSegmentLocked(number int64, written time.Time) error {
 	}
 	acked := wholeLines(text[:min(max(o.state.Acked[number], 0), int64(len(text)))])
 	o.addLocked(&segment{number: number, session: s, acked: position{}.after(acked), end: position{}.after(text)})
-	return nil
+	return text, nil
 }
 
 // intact returns a segment's text up to its last whole event, and that event.
@@ -169,6 +179,11 @@ func intact(text []byte) ([]byte, Event) {
 		text = before
 	}
 	return nil, Event{}
+}
+
+// isEventLine reports whether a line is safe to send.
+func isEventLine(line []byte) bool {
+	return len(line) > 0 && line[0] == '{' && utf8.Valid(line) && json.Valid(line)
 }
 
 func wholeLines(text []byte) []byte { return text[:bytes.LastIndexByte(text, '\n')+1] }
