@@ -48,7 +48,7 @@ func (a *app) command() *cli.Command {
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
 			a.compressCommand(), a.cursorsCommand(), a.otlpCommand(),
-			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.adminCommand(),
+			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.restartCommand(), a.adminCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {

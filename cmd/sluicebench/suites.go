@@ -10,11 +10,9 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/aepwsload"
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/otlpload"
 	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 const adminHelp = `Measures the CPU use of a relay with 19,000 consumers: with the admin
@@ -81,16 +79,11 @@ func (a *app) historyCommand() *cli.Command {
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			cost := sheetOptions(cmd, scenario.StandardHistoryCost, scenario.QuickHistoryCost)
 			cost.NATS, cost.OnlyLog, cost.Log.Dir = cmd.String(flagNATS), cmd.Bool("only-log"), cmd.String("data")
-			if cmd.IsSet("size") {
-				size, err := units.ParseSize(cmd.String("size"))
-				if err != nil || size < 1<<20 {
-					return cmdline.UsageError{Err: fmt.Errorf("--size must be a size of at least 1MiB, not %q", cmd.String("size"))}
-				}
-				cost.Log.Bytes = size
+			size, err := logSize(cmd, "size", cost.Log.Bytes)
+			if err != nil {
+				return err
 			}
-			if path := cmd.String("base"); path != "" {
-				cost.Log.Base = harness.Command(path, []string{"serve"}, cmd.StringSlice(flagEnv)...)
-			}
+			cost.Log.Bytes, cost.Log.Base = size, baseLauncher(cmd)
 			return cost.Run(ctx, launcher(cmd), out, a.stderr)
 		},
 		&cli.StringFlag{Name: flagNATS, Usage: "`PATH` to nats-server"},

@@ -1,6 +1,7 @@
 package released
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -14,6 +15,14 @@ type skipRecorder struct {
 func (r skipRecorder) Skip(args ...any) {
 	*r.reason = args[0].(error).Error()
 	r.SkipNow()
+}
+
+// "make bench-restart" runs this test to build its base.
+func TestProgramBuildsTheRelease(t *testing.T) {
+	out, err := exec.Command(Program(t, V100), "--help").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "serve") {
+		t.Errorf("--help: %v\n%s", err, out)
+	}
 }
 
 func TestProgramSkipsWithTheRemedy(t *testing.T) {
