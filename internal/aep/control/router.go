@@ -202,7 +202,7 @@ func (r *Router) collect(request *nodeRequest) ([]nodeAnswer, error) {
 	return r.askAll(request)
 }
 
-// TooManyAsking is the reason for a refusal after countAsking.
+// TooManyAsking is the reason for a refusal after CountAsking.
 var TooManyAsking = fmt.Sprintf("more than %d commands and roster requests are waiting for other nodes (fixed limit)", maxAsking)
 
 // CountAsking changes the number of a fleet's requests, unless it would exceed

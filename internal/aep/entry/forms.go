@@ -13,13 +13,13 @@ const (
 	WireSocket        = iota // WebSocket text frame
 	WireChunked              // SSE, one HTTP chunk per message
 	WirePlain                // SSE for HTTP/1.0
-	WireCursorChunked        // these two are built by cursorFramer
+	WireCursorChunked        // these two are built by package store
 	wireCursorPlain
 	Wires
 )
 
 // The cursor frame that follows an event on a socket is asked for as
-// formWithTrailer. It resolves to formTrailer, the only free slot of an entry.
+// FormWithTrailer. It resolves to FormTrailer, the only free slot of an entry.
 const (
 	FormWithTrailer = stream.Form(len(Ceilings) * Wires)
 	FormTrailer     = stream.Form(stream.MaxForms - 1)
