@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/released"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -106,8 +107,7 @@ func TestR810UnknownFormatStopsTheRelay(t *testing.T) {
 	}
 }
 
-// SLUICE_RELEASED may name the program of the previous release. Without it, this
-// version with the history off stands in.
+// The released program runs with the history off.
 func TestR810UpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
 	env := historyEnv(t)
 	env["SLUICE_SURFACES"] = "aep,aepws"
@@ -125,15 +125,9 @@ func TestR810UpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
 		}
 	}
 	runReleased := func() {
-		if program := os.Getenv("SLUICE_RELEASED"); program != "" {
-			p := testrelay.Exec(t, program, []string{"serve"}, "AEP_PORT=0", "SLUICE_ADMIN=127.0.0.1:0", "SLUICE_SURFACES=aep,aepws", "SLUICE_DATA="+env["SLUICE_DATA"])
-			defer p.Kill()
-			checkAndPublish(&fixture.Relay{Addr: p.Addr})
-			return
-		}
-		f := fixture.Start(t, map[string]string{"SLUICE_SURFACES": "aep,aepws", "SLUICE_DATA": env["SLUICE_DATA"]})
-		checkAndPublish(f)
-		fixture.NoError(t, f.Shutdown())
+		p := testrelay.Exec(t, released.Program(t, released.V100), []string{"serve"}, "SLUICE_SURFACES=aep,aepws", "SLUICE_DATA="+env["SLUICE_DATA"])
+		defer p.Kill()
+		checkAndPublish(&fixture.Relay{Addr: p.Addr})
 	}
 	var events []string
 	for seq := range uint64(2) {
