@@ -66,7 +66,7 @@ func (r *Router) LeaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 
 // noteClaim follows each change of a session's claimants. Any goroutine.
 func (r *Router) noteClaim(f *hub.Fleet, session string) {
-	f.Summaries.Note(session)
+	r.ReportClaim(f, session)
 	l := &r.claimLog
 	if !l.on.Load() {
 		return
@@ -149,6 +149,7 @@ func (r *Router) MirrorClaims(on bool) {
 }
 
 func (r *Router) runMirror(m *claimMirror, asked chan<- struct{}) {
+	defer r.forgetRemoteClaims()
 	r.askForClaims(m)
 	close(asked)
 	tick := time.NewTicker(r.tick)
@@ -172,13 +173,14 @@ func (r *Router) askForClaims(m *claimMirror) {
 	answers, _ := r.askAll(request) // the missing ones expire
 	if m.apply(answers, r.tick+claimsLastFor) {
 		for _, f := range r.hub.All() {
+			r.reportAllClaims(f)
 			f.Summaries.NoteAll()
 		}
 	}
 	for _, a := range answers {
 		for _, c := range a.News.Changed {
 			if f := r.hub.Find(c.Fleet); f != nil {
-				f.Summaries.Note(c.Session)
+				r.ReportClaim(f, c.Session)
 			}
 		}
 	}
@@ -219,8 +221,15 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 
 // ClaimOn describes a session's claimants on all nodes, for its row.
 func (r *Router) ClaimOn(f *hub.Fleet, session string) summary.Claim {
-	c, m := localClaim(f, session), r.mirror.Load()
-	if c.Connected || m == nil {
+	if c := localClaim(f, session); c.Connected {
+		return c
+	}
+	return r.mirror.Load().claimOn(f, session)
+}
+
+// claimOn describes a session's claimants on other nodes. m may be nil.
+func (m *claimMirror) claimOn(f *hub.Fleet, session string) (c summary.Claim) {
+	if m == nil {
 		return c
 	}
 	remote := claimKeyOf(f.Name, session)

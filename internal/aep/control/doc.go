@@ -7,6 +7,8 @@
 //   - roster.go, rowclaims.go: what do they claim, for a roster or a list?
 //   - claimsync.go: what has changed, once a tick while somebody watches?
 //
+// It also tells the summaries which sessions are claimed (protect.go).
+//
 // Nodes of different versions exchange these messages as gob, so fields may be added
 // but not renamed.
 //

@@ -14,10 +14,14 @@ type FleetRow struct {
 // RowOf returns a session's row, and false if it has none. Off the loops.
 func (t *Watches) RowOf(f *hub.Fleet, session string) (FleetRow, bool) {
 	r, ok := f.Summaries.Row(session)
-	if ok {
-		r.SetClaim(t.router.ClaimOn(f, session))
+	if !ok {
+		return FleetRow{}, false
 	}
-	return FleetRow{f, r}, ok
+	r.SetClaim(t.router.ClaimOn(f, session))
+	if r.Connected && !r.Protected { // another node had the claim before the first event
+		t.router.ReportClaim(f, session)
+	}
+	return FleetRow{f, r}, true
 }
 
 // NoteChanges starts or stops following what changes rows. One goroutine at a time.
@@ -28,7 +32,7 @@ func (t *Watches) NoteChanges(on bool) {
 }
 
 // RowsOf returns a fleet's rows: those with a question, then the others, then the
-// ended ones, each with the most recently written first. Off the loops.
+// ended ones, in the order of [summary.Table.RowNames]. Off the loops.
 func (t *Watches) RowsOf(f *hub.Fleet) (rows []FleetRow) {
 	// One lock for each row, so that ingest never waits for the whole list.
 	for _, name := range f.Summaries.RowNames() {

@@ -49,19 +49,7 @@ func (t *Table) TakeChanges(tick bool) (names []string, all bool) {
 	return names, taken.all
 }
 
-// Note says that a session's row may have changed for a reason other than its events.
-func (t *Table) Note(name string) {
-	if !t.set.IsWatched() {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if m := t.byName[name]; m != nil && m.hasRow {
-		t.noteLocked(m, false)
-	}
-}
-
-// NoteAll is note for every session.
+// NoteAll says that any row may have changed for a reason other than its events.
 func (t *Table) NoteAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,33 +81,54 @@ func (t *Table) noteLocked(m *summary, urgent bool) {
 // sweep notes the rows that time has changed, and takes away those that are too old
 // or too many. If list is set, it returns the names of the others.
 //
-// A write gives a summary a row and puts it at the newest end of its list, so the
-// summaries with a row are the newest of each list.
+// Only a list's window, its newest summaries, can have rows. The window of the
+// unclaimed ones has the room that the claimed ones leave (R1641).
 func (t *Table) sweep(now int64, list bool) (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, l := range [...]struct {
-		newest *summary
-		room   int
-		after  int64
-	}{
-		{t.waiting.newest, maxRows, 0},
-		{t.quiet.newest, maxRows, now - silentRowFor.Milliseconds()},
-		{t.ended.newest, maxEndedRows, now - endedRowFor.Milliseconds()},
-	} {
-		for m, room := l.newest, l.room; m != nil; m, room = m.older, room-1 {
-			hasRow, heard := room > 0 && m.millis > l.after, m.heard(now)
-			if !hasRow && !m.hasRow {
-				break
+	sweepList := func(l *summaryList, window int) (rows int) {
+		for m := l.newest; m != nil && (window > 0 || m.inWindow); m = m.older {
+			m.inWindow = window > 0
+			window--
+			t.refreshLocked(m, now)
+			if !m.hasRow {
+				continue
 			}
-			if hasRow != m.hasRow || heard != m.wasHeard {
-				m.hasRow, m.wasHeard = hasRow, heard
-				t.noteLocked(m, false)
-			}
-			if hasRow && list {
+			rows++
+			if list {
 				names = append(names, m.name)
 			}
 		}
+		return rows
 	}
+	claimed := sweepList(&t.claimedWaiting, maxRows)
+	sweepList(&t.waiting, maxRows-claimed)
+	claimed = sweepList(&t.claimedQuiet, maxRows)
+	sweepList(&t.quiet, maxRows-claimed)
+	sweepList(&t.ended, maxEndedRows)
 	return names
+}
+
+// refreshLocked notes a summary whose row has come, gone or changed with time.
+func (t *Table) refreshLocked(m *summary, now int64) {
+	hasRow := m.inWindow && m.isRecent(now)
+	if !hasRow && !m.hasRow {
+		return
+	}
+	heard := m.heard(now)
+	if hasRow != m.hasRow || heard != m.wasHeard {
+		m.hasRow, m.wasHeard = hasRow, heard
+		t.noteLocked(m, false)
+	}
+}
+
+// isRecent reports whether a summary is young enough for a row.
+func (m *summary) isRecent(now int64) bool {
+	switch {
+	case m.hasEnded():
+		return now-m.millis < endedRowFor.Milliseconds()
+	case m.waits():
+		return true
+	}
+	return now-m.millis < silentRowFor.Milliseconds()
 }

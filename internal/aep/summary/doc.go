@@ -8,6 +8,7 @@
 //   - activity.go, toolcalls.go: open runs, questions and calls, and from them the state.
 //   - facts.go, usage.go: names, tokens and cost.
 //   - heard.go: whether the session's source is alive.
+//   - claims.go, lists.go: which summaries and rows go first when there are too many.
 //   - reported.go: all that sets apart a session that only reports. See [Origin].
 //
 // A [Digest] is what a list shows, and a [Row] what a watch sends. While somebody

@@ -2,11 +2,25 @@ package summary
 
 import "cmp"
 
-// summaryList links summaries in the order of their latest writes.
+// lists has each of a table's summaries once, by its state and its claim. An ended
+// session's claim does not count, because a socket keeps it until it closes.
+type lists struct {
+	waiting, ended, quiet        summaryList // quiet has the other states
+	claimedWaiting, claimedQuiet summaryList
+}
+
+// all returns the lists, those of waiting sessions first.
+func (l *lists) all() [5]*summaryList {
+	return [...]*summaryList{&l.claimedWaiting, &l.waiting, &l.claimedQuiet, &l.quiet, &l.ended}
+}
+
+// summaryList links summaries in the order in which they were last written, claimed
+// or released.
 type summaryList struct{ oldest, newest *summary }
 
 func (l *summaryList) push(m *summary) {
 	m.older, m.newer = l.newest, nil
+	m.inWindow = true
 	if l.newest == nil {
 		l.oldest = m
 	} else {
@@ -29,20 +43,25 @@ func (l *summaryList) remove(m *summary) {
 }
 
 func (t *Table) listOf(m *summary) *summaryList {
+	claimed := t.isClaimedLocked(m)
 	switch {
 	case m.hasEnded():
 		return &t.ended
+	case m.waits() && claimed:
+		return &t.claimedWaiting
 	case m.waits():
 		return &t.waiting
+	case claimed:
+		return &t.claimedQuiet
 	}
 	return &t.quiet
 }
 
-// oldestLocked returns the least recently written summary, one with an open question
-// only if there is no other.
+// oldestLocked returns the least recently written summary. Those with an open question
+// come after the others, and the claimed ones last (R1641).
 func (t *Table) oldestLocked() *summary {
 	if q, e := t.quiet.oldest, t.ended.oldest; q != nil && e != nil && e.pos < q.pos {
 		return e
 	}
-	return cmp.Or(t.quiet.oldest, t.ended.oldest, t.waiting.oldest)
+	return cmp.Or(t.quiet.oldest, t.ended.oldest, t.waiting.oldest, t.claimedQuiet.oldest, t.claimedWaiting.oldest)
 }

@@ -13,6 +13,7 @@ import (
 type Row struct {
 	Session, fleet string
 	common         aep.Common // decides which grants see the row
+	Protected      bool       // the table counts the session as claimed
 	content
 }
 
@@ -86,11 +87,11 @@ func (t *Table) Row(name string) (_ Row, ok bool) {
 	}
 	c := m.contentAt(now)
 	c.incomplete = t.isIncomplete(m)
-	return Row{m.name, t.fleet, m.common, c}, true
+	return Row{m.name, t.fleet, m.common, t.isClaimedLocked(m), c}, true
 }
 
 // RowNames lists the sessions with a row: those with a question, then the others, then
-// the ended ones, each with the most recently written first.
+// the ended ones, each with the claimed ones first, and in the order of their lists.
 func (t *Table) RowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
 
 // The following methods append members, each after a comma.

@@ -44,6 +44,8 @@ type summary struct {
 	emitter  *emitter
 	since    int64 // when the state last changed, in Unix milliseconds
 	suspect  bool  // see Table.isIncomplete
+	claim    claimState
+	inWindow bool // see Table.sweep
 	hasRow   bool
 	wasHeard bool  // at the last sweep or write
 	size     int32 // bytes() after the latest write

@@ -18,11 +18,12 @@ type Table struct {
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
-	byName                map[string]*summary
-	waiting, ended, quiet summaryList         // by state; quiet has the others
-	emitters              map[string]*emitter // by source
-	changes               changes
-	bytes                 int64
+	byName map[string]*summary
+	lists
+	claims   map[string]struct{} // the claimed sessions, with or without a summary
+	emitters map[string]*emitter // by source
+	changes  changes
+	bytes    int64
 	// The latest write to a summary that was dropped for room.
 	forgottenBatch  uint64
 	forgottenMillis int64
@@ -93,7 +94,7 @@ func (t *Table) apply(w Write) (grown bool) {
 }
 
 // shrink drops the least recently written summaries while the table is over its share.
-// Those with an open question go last.
+// Those with an open question or a claim go last.
 func (t *Table) shrink(share int64) {
 	questions := 0
 	t.mu.Lock()
@@ -135,7 +136,7 @@ func (t *Table) Clear() {
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
 	clear(t.emitters)
-	t.waiting, t.ended, t.quiet = summaryList{}, summaryList{}, summaryList{}
+	t.lists = lists{}
 	t.bytes, t.forgottenBatch, t.forgottenMillis, t.changes = 0, 0, 0, changes{all: true}
 }
 
@@ -200,8 +201,8 @@ type LastWrite struct {
 func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, m := range []*summary{t.waiting.newest, t.quiet.newest, t.ended.newest} {
-		for ; m != nil && (m.waits() || !onlyWaiting); m = m.older {
+	for _, l := range t.all() {
+		for m := l.newest; m != nil && (m.waits() || !onlyWaiting); m = m.older {
 			if filter.MatchCommon(m.name, m.common) {
 				visit(LastWrite{m.name, m.written, m.pos, m.millis, m.waits()})
 			}
