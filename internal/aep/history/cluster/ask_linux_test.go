@@ -26,7 +26,7 @@ func TestAskAllNodes(t *testing.T) {
 		if nodes[id], err = newNodes(conn, "test", id, "v1", time.Hour); err != nil {
 			t.Fatal(err)
 		}
-		nodes["a"].heard(nodes[id].beat(0), time.Now())
+		nodes["a"].heard(nodes[id].beat(0, offer{}), time.Now())
 	}
 	a, b := nodes["a"], nodes["b"]
 	a.answerTimeout = time.Minute
@@ -47,13 +47,13 @@ func TestAskAllNodes(t *testing.T) {
 	b.Serve(func(_ []byte, reply func([]byte)) { reply(noise) })
 	wantFailure("max_payload")
 
-	overtaken := b.beat(0)
+	overtaken := b.beat(0, offer{})
 	b.Leave()
 	poll.Until(t, "b has left", func() bool { return len(a.List()) <= 2 })
 	a.heard(overtaken, time.Now())
 	wantListed(t, a, "a starting")
 
-	a.heard(offlineNodes("killed").beat(0), time.Now())
+	a.heard(offlineNodes("killed").beat(0, offer{}), time.Now())
 	wantFailure("node killed did not answer")
 
 	wantGone := func(want bool) {
@@ -77,7 +77,7 @@ func TestNodeThatStartsAfterHeartbeatsExpiredWaitsForThem(t *testing.T) {
 	other.awaitExpiry(other.state().Last)
 	n, now := openRig(t, cfg).Nodes(), time.Now()
 	for i := range silentBeats + 1 {
-		n.heard(n.beat(0), now.Add(time.Duration(i)*cfg.Heartbeat))
+		n.heard(n.beat(0, offer{}), now.Add(time.Duration(i)*cfg.Heartbeat))
 		if err := n.Check(); (err == nil) != (i == silentBeats) {
 			t.Errorf("Check after %d intervals: %v", i, err)
 		}

@@ -5,6 +5,8 @@
 //
 //   - Log: a history.Log in one stream with one subject. A group is a message,
 //     and a batch of several groups is published atomically.
+//   - Checkpoints: chains of messages in the same stream, which one node writes
+//     and renews before the stream drops them.
 //   - Nodes: the list of live nodes, made from the heartbeats in the stream, and
 //     requests between nodes.
 //
@@ -23,5 +25,6 @@
 // failover.
 //
 // Thread rule: a Log may be used from any goroutine. Its methods wait for the
-// network, so a loop never calls them. One mutex guards the list of nodes.
+// network, so a loop never calls them. One mutex guards the list of nodes, and
+// one the turns at saving; the second may be held while the first is taken.
 package cluster

@@ -50,6 +50,7 @@ func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint6
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer l.shown.Store(nil)
+	l.turns.restart(from)
 	f := follower{Log: l, deliver: deliver, fail: fail, next: from, identity: l.shown.Load()}
 	for trusted := false; ctx.Err() == nil; {
 		if l.nc.IsClosed() {
@@ -102,6 +103,7 @@ func (f *follower) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
+	f.turns.caughtUp(info)
 	aged := info.Config.MaxAge > 0 && f.last.stored.Sub(f.durable.stored) > info.Config.MaxAge/2
 	if aged || f.durable.number < max(info.State.FirstSeq, 1) {
 		_, _ = f.anchor(ctx) // tried again at the next comparison
@@ -157,6 +159,7 @@ func (f *follower) accept(ctx context.Context, m message) {
 	case kindHeartbeat:
 		f.nodes.heard(m.data, m.stored)
 	}
+	f.turns.observe(m, kind, f.cfg.TransientAge)
 	f.next, f.last = m.number+1, m.mark
 	if kind == kindDurable || kind == kindAnchor {
 		f.durable = m.mark

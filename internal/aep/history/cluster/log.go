@@ -39,6 +39,9 @@ type Log struct {
 	shown atomic.Pointer[identity]
 	twin  atomic.Pointer[time.Time] // when two streams last stored one heartbeat
 
+	turns turns
+	draft *draft // owned by the caller of Save
+
 	stop    context.CancelFunc
 	beating sync.WaitGroup
 	closing sync.Once
@@ -126,16 +129,21 @@ func (l *Log) State(ctx context.Context) (history.State, error) {
 	}
 	id := identify(info)
 	l.shown.CompareAndSwap(nil, &id)
+	return history.State{
+		Boot: id.boot(), First: info.State.FirstSeq, Last: info.State.LastSeq,
+		MaxPartBytes: l.partBytes(info),
+		MaxBytes:     max(info.Config.MaxBytes, 0), MaxAge: info.Config.MaxAge,
+		CarriesTransient: true,
+	}, nil
+}
+
+// partBytes returns the limit on the data of a message.
+func (l *Log) partBytes(info *jetstream.StreamInfo) int {
 	payload := l.nc.MaxPayload()
 	if limit := int64(info.Config.MaxMsgSize); limit > 0 {
 		payload = min(payload, limit)
 	}
-	return history.State{
-		Boot: id.boot(), First: info.State.FirstSeq, Last: info.State.LastSeq,
-		MaxPartBytes: int(min(maxPartBytes, payload-headerRoom)),
-		MaxBytes:     max(info.Config.MaxBytes, 0), MaxAge: info.Config.MaxAge,
-		CarriesTransient: true,
-	}, nil
+	return int(min(maxPartBytes, payload-headerRoom))
 }
 
 // Close leaves the node list and disconnects.

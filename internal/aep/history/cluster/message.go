@@ -18,10 +18,11 @@ const (
 
 // Values of headerKind.
 const (
-	kindDurable   = "durable"
-	kindTransient = "transient"
-	kindHeartbeat = "heartbeat"
-	kindAnchor    = "anchor"
+	kindDurable    = "durable"
+	kindTransient  = "transient"
+	kindHeartbeat  = "heartbeat"
+	kindAnchor     = "anchor"
+	kindCheckpoint = "checkpoint"
 )
 
 func expires(kind string) bool { return kind == kindTransient || kind == kindHeartbeat }

@@ -32,8 +32,15 @@ type Node struct {
 // presence is the payload of a heartbeat, and an entry of the list.
 type presence struct {
 	Node
+	offer
 	Leaving bool          `json:"leaving,omitempty"`
 	heardAt time.Duration // Nodes.uptime at this heartbeat
+}
+
+// offer is what a heartbeat says about checkpoints. Version 1.0.0 ignores it.
+type offer struct {
+	Saves    bool   `json:"saves,omitempty"`    // the node can save them
+	Unusable uint64 `json:"unusable,omitempty"` // the head of a chain that it could not start from
 }
 
 // Nodes is the list of live nodes, and sends requests to them (R816). Any
@@ -81,8 +88,8 @@ func (n *Nodes) subjectOf(id string) string { return n.prefix + ".node." + id }
 func (n *Nodes) leaveSubject() string       { return n.prefix + ".leave" }
 
 // beat returns the payload of this node's next heartbeat.
-func (n *Nodes) beat(reached uint64) []byte {
-	p := presence{Node: Node{ID: n.id, Host: n.host, Version: n.version, Reached: reached}, Leaving: n.leaving.Load()}
+func (n *Nodes) beat(reached uint64, o offer) []byte {
+	p := presence{Node: Node{ID: n.id, Host: n.host, Version: n.version, Reached: reached}, offer: o, Leaving: n.leaving.Load()}
 	payload, _ := json.Marshal(p) // cannot fail for this type
 	return payload
 }
@@ -150,6 +157,18 @@ func (n *Nodes) List() []Node {
 		}
 	}
 	slices.SortFunc(list, func(a, b Node) int { return strings.Compare(a.ID, b.ID) })
+	return list
+}
+
+// savers returns the other live nodes that can save checkpoints.
+func (n *Nodes) savers() (list []presence) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.known {
+		if p.Saves && !p.Self && !p.Leaving {
+			list = append(list, *p)
+		}
+	}
 	return list
 }
 

@@ -16,7 +16,7 @@ func offlineNodes(id string) *Nodes {
 func (n *Nodes) round(ids ...string) {
 	time.Sleep(n.interval)
 	for _, id := range ids {
-		n.heard(offlineNodes(id).beat(7), time.Now())
+		n.heard(offlineNodes(id).beat(7, offer{}), time.Now())
 	}
 }
 
@@ -75,7 +75,7 @@ func TestFailoverRefusesRequestsAndKeepsTheList(t *testing.T) {
 		wantListed(t, n, "a b")
 
 		for i := range maxNodes {
-			n.heard(offlineNodes(fmt.Sprint(i)).beat(0), time.Now())
+			n.heard(offlineNodes(fmt.Sprint(i)).beat(0, offer{}), time.Now())
 		}
 		wantRefusal(true)
 	})

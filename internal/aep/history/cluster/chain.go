@@ -1,0 +1,168 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+const (
+	linkVersion = 1
+	sumBytes    = 4
+	// maxBlockBytes bounds the items of one history.Part before compression.
+	maxBlockBytes = 256 << 20
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	linkBytes  = sumBytes + binary.Size(link{})
+)
+
+// link begins each message of a chain: a whole save, and the later saves of the same
+// node. The fields are stored in this order (R1620).
+type link struct {
+	Version     uint8
+	Last        bool     // the message ends a save
+	Deleted     bool     // a session was deleted after the whole save
+	Writer      [12]byte // the node's id
+	Head        uint64   // the number of the chain's first message; 0 in that one
+	Previous    uint64   // the number of the message before; 0 in the first
+	PreviousSum uint32   // its checksum, because a restore can use a number again
+	Number      uint64   // the save covers the log up to this batch
+
+	// These tell a node that has not read the head when to renew the chain.
+	WholeBytes int64
+	SinceBytes int64 // stored without a lifetime since the head
+	Age        time.Duration
+}
+
+// seal returns the data of a message, and its checksum.
+func (k link) seal(piece []byte) (data []byte, sum uint32) {
+	k.Version = linkVersion
+	data, _ = binary.Append(make([]byte, sumBytes, linkBytes+len(piece)), binary.BigEndian, k) // cannot fail for this type
+	data = append(data, piece...)
+	sum = crc32.Checksum(data[sumBytes:], castagnoli)
+	binary.BigEndian.PutUint32(data, sum)
+	return data, sum
+}
+
+// piece is an intact message of a chain. Its Head is never 0.
+type piece struct {
+	link
+	mark
+	sum  uint32
+	data []byte
+}
+
+// openPiece reverses seal.
+func openPiece(m message) (piece, error) {
+	if m.header.Get(headerKind) != kindCheckpoint || len(m.data) < linkBytes {
+		return piece{}, damaged("message %d is not part of it", m.number)
+	}
+	p := piece{mark: m.mark, sum: binary.BigEndian.Uint32(m.data), data: m.data[linkBytes:]}
+	if p.sum != crc32.Checksum(m.data[sumBytes:], castagnoli) {
+		return piece{}, damaged("message %d has a wrong checksum", m.number)
+	}
+	_, _ = binary.Decode(m.data[sumBytes:], binary.BigEndian, &p.link) // the length is checked
+	if p.Version != linkVersion {
+		return piece{}, damaged("message %d has the unknown version %d", m.number, p.Version)
+	}
+	if max(p.Previous, p.Number) >= m.number || p.Head > p.Previous || p.Head == 0 && p.Previous != 0 {
+		return piece{}, damaged("message %d is out of place", m.number)
+	}
+	if p.Head == 0 {
+		p.Head = m.number
+	}
+	return p, nil
+}
+
+func damaged(format string, args ...any) error {
+	return fmt.Errorf("%w: the checkpoint: %s", history.ErrDamaged, fmt.Sprintf(format, args...))
+}
+
+// appendBlock appends the items to dst as one compressed block.
+func appendBlock(dst []byte, items []history.Item) ([]byte, error) {
+	var plain []byte
+	for _, item := range items {
+		plain = append(plain, byte(item.Kind))
+		plain = appendField(plain, item.Fleet)
+		plain = appendField(plain, item.Name)
+		if item.Data == nil {
+			plain = append(plain, 0)
+		} else {
+			plain = appendField(append(plain, 1), item.Data)
+		}
+	}
+	if len(plain) > maxBlockBytes {
+		return nil, fmt.Errorf("a part is larger than %d bytes (fixed limit)", maxBlockBytes)
+	}
+	//lint:ignore SA1019 s2 is the stored format.
+	return appendField(dst, s2.Encode(nil, plain)), nil
+}
+
+func appendField[T string | []byte](dst []byte, field T) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(field))), field...)
+}
+
+// cutField reverses appendField. If data is too short, both results are nil.
+func cutField(data []byte) (field, rest []byte) {
+	size, n := binary.Uvarint(data)
+	if n <= 0 || size > uint64(len(data)-n) {
+		return nil, nil
+	}
+	return data[n:][:size], data[n:][size:]
+}
+
+// decodeBlocks returns the items that are left after all blocks.
+func decodeBlocks(data []byte) ([]history.Item, error) {
+	latest := make(map[history.ItemKey][]byte)
+	for len(data) > 0 {
+		var block []byte
+		block, data = cutField(data)
+		if size, err := s2.DecodedLen(block); err != nil || size > maxBlockBytes {
+			return nil, damaged("a block has a wrong length")
+		}
+		plain, err := s2.Decode(nil, block)
+		if err != nil {
+			return nil, damaged("%v", err)
+		}
+		if !applyItems(latest, plain) {
+			return nil, damaged("an item is cut short")
+		}
+	}
+	items := make([]history.Item, 0, len(latest))
+	for key, data := range latest {
+		items = append(items, history.Item{ItemKey: key, Data: data})
+	}
+	return items, nil
+}
+
+// applyItems reports whether plain consists of whole items.
+func applyItems(latest map[history.ItemKey][]byte, plain []byte) bool {
+	for len(plain) > 0 {
+		fleet, rest := cutField(plain[1:])
+		name, rest := cutField(rest)
+		if len(rest) == 0 {
+			return false
+		}
+		key := history.ItemKey{Kind: history.ItemKind(plain[0]), Fleet: string(fleet), Name: string(name)}
+		if rest[0] == 0 {
+			delete(latest, key)
+			plain = rest[1:]
+			continue
+		}
+		var data []byte
+		data, plain = cutField(rest[1:])
+		if data == nil {
+			return false
+		}
+		latest[key] = bytes.Clone(data) // one item must not keep its block in memory
+	}
+	return true
+}

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/nats-io/nats.go"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+func item(name string, data []byte) history.Item {
+	return history.Item{ItemKey: history.ItemKey{Kind: history.ItemSummary, Fleet: "f\x00", Name: name}, Data: data}
+}
+
+func byKey(items []history.Item) map[history.ItemKey][]byte {
+	m := make(map[history.ItemKey][]byte)
+	for _, item := range items {
+		m[item.ItemKey] = item.Data
+	}
+	return m
+}
+
+// R1620
+func FuzzChain(f *testing.F) {
+	blocks, _ := appendBlock(nil, []history.Item{item("a", []byte("one")), item("b", []byte{}), item("c", nil)})
+	sealed, _ := link{Last: true}.seal(blocks)
+	f.Add(blocks)
+	f.Add(sealed)
+	f.Add([]byte("\x04\x01f\x01a\x01\x01x"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		m := message{mark{number: 9}, nats.Header{headerKind: {kindCheckpoint}}, data}
+		if p, err := openPiece(m); err == nil && (p.Previous >= 9 || !bytes.HasSuffix(data, p.data)) {
+			t.Fatalf("opened %+v", p)
+		}
+		for _, blocks := range [][]byte{data, appendField(nil, s2.EncodeBetter(nil, data))} {
+			items, err := decodeBlocks(blocks)
+			if err != nil {
+				if !errors.Is(err, history.ErrDamaged) {
+					t.Fatal(err)
+				}
+				continue
+			}
+			again, _ := appendBlock(nil, items)
+			if got, err := decodeBlocks(again); err != nil || !reflect.DeepEqual(byKey(got), byKey(items)) {
+				t.Fatalf("decoded %v with error %v, want %v", got, err, items)
+			}
+		}
+	})
+}

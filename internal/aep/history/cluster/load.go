@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// searchBytes is the size of one request in the search for a checkpoint.
+const searchBytes = 128 << 10
+
+var _ history.Checkpoints = (*Log)(nil)
+
+// Load returns the items of the chain that covers the most of the log (R1621).
+func (l *Log) Load(ctx context.Context) ([]history.Item, error) {
+	l.turns.load(0)
+	info, err := l.lookUp(ctx)
+	if err != nil {
+		return nil, l.readError(err)
+	}
+	s := search{Log: l, first: max(info.State.FirstSeq, 1)}
+	if err := s.visit(ctx, s.first, info.State.LastSeq); err != nil {
+		return nil, l.readError(err)
+	}
+	if s.best.number == 0 {
+		return nil, cmp.Or(s.damage, history.ErrNoCheckpoint)
+	}
+	l.turns.load(s.best.Head)
+	data, err := l.readChain(ctx, s.best)
+	if err != nil {
+		return nil, err
+	}
+	return decodeBlocks(data)
+}
+
+// search looks for the end of the best save. A save is stored after the batches that it
+// covers, so the search ends there: it reads about as much as Follow will.
+type search struct {
+	*Log
+	first  uint64 // of the stream
+	best   piece
+	damage error
+}
+
+// visit searches a range of numbers. NATS reads only forwards, and most numbers of a
+// quiet stream have expired, so it halves the range and takes the later half first.
+func (s *search) visit(ctx context.Context, from, to uint64) error {
+	from = max(from, s.best.Number+1)
+	if from > to {
+		return nil
+	}
+	messages, err := s.fetch(ctx, from, int(min(to-from+1, maxFetchMessages)), searchBytes)
+	if err != nil || len(messages) == 0 {
+		return err
+	}
+	for _, m := range messages {
+		s.consider(m)
+	}
+	last := messages[len(messages)-1].number
+	if last >= to {
+		return nil
+	}
+	middle := last + (to-last)/2
+	if err := s.visit(ctx, middle+1, to); err != nil {
+		return err
+	}
+	return s.visit(ctx, last+1, middle)
+}
+
+func (s *search) consider(m message) {
+	if m.header.Get(headerKind) != kindCheckpoint {
+		return
+	}
+	p, err := openPiece(m)
+	if err != nil {
+		s.damage = err
+		return
+	}
+	better := cmp.Or(cmp.Compare(p.Number, s.best.Number), cmp.Compare(p.number, s.best.number)) > 0
+	if p.Last && p.Head >= s.first && better {
+		s.best = p
+	}
+}
+
+// readChain returns the data of the chain that ends with p.
+func (l *Log) readChain(ctx context.Context, p piece) ([]byte, error) {
+	pieces := [][]byte{p.data}
+	for p.Previous != 0 {
+		messages, err := l.fetch(ctx, p.Previous, 1, maxFetchBytes)
+		if err != nil {
+			return nil, l.readError(err)
+		}
+		if hasHole(messages, p.Previous) {
+			return nil, l.explainHole(ctx, p)
+		}
+		previous, err := openPiece(messages[0])
+		if err != nil {
+			return nil, err
+		}
+		if previous.sum != p.PreviousSum {
+			return nil, damaged("message %d was replaced", p.Previous)
+		}
+		p = previous
+		pieces = append(pieces, p.data)
+	}
+	slices.Reverse(pieces)
+	return bytes.Join(pieces, nil), nil
+}
+
+// explainHole returns the error for a chain that lacks the message before p.
+func (l *Log) explainHole(ctx context.Context, p piece) error {
+	info, err := l.lookUp(ctx)
+	switch {
+	case err != nil:
+		return l.readError(err)
+	case info.State.FirstSeq > p.Head:
+		return history.ErrNoCheckpoint
+	}
+	return damaged("message %d is missing", p.Previous)
+}
