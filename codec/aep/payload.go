@@ -70,6 +70,23 @@ func (e *Event) DataString(path ...string) string {
 	return viewedString(raw)
 }
 
+// AnswersByControl reports whether a question asks for its answer as a command: its
+// respond_via has "control", or names no way. It is false without a payload.
+func (e *Event) AnswersByControl() bool {
+	via := firstMember(e.fromData(), "respond_via")
+	if kindOf(via) != '[' {
+		return e.hasData
+	}
+	isEmpty := true
+	for ways := jsontext.ElementsOf(via); ways.Next(); {
+		if viewedString(ways.Value) == "control" {
+			return true
+		}
+		isEmpty = false
+	}
+	return isEmpty
+}
+
 // fromData returns text that begins with the payload, or nil. More may follow it.
 func (e *Event) fromData() []byte {
 	switch {

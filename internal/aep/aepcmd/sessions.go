@@ -49,10 +49,16 @@ questions appear below their session, with the ID that "sluice control respond"
 needs. STATE is one of:
 
    waiting  a question is open
+   stale    the agent is not connected, and each open question has expired, or
+            wants a command although the agent is not heard from
+   silent   not heard from: not connected, and nothing sent for 90 s
    paused   the agent is held until "sluice control resume"
    idle     all runs have ended
    ended    the session has ended
    active   none of the above
+
+--state and --json use the relay's states, in which a stale session is waiting,
+and a silent or paused one is active or idle.
 
 A session "may lack events" after the relay's history was restored or damaged.
 Its cost is then a lower bound.

@@ -298,12 +298,12 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		r.wantChanges(true, "over")
 		wantRows("waits", "open")
 		time.Sleep(ruleSilentRowFor)
-		r.wantChanges(true, "open")
-		wantRows("waits")
+		r.wantChanges(true, "open", "waits")
+		wantRows()
 		for i := range ruleMaxEndedRows + 1 {
 			r.write(sentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.surface.watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" {
+		if rows := r.surface.watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" { // "waits" is heard again
 			t.Errorf("%d rows", len(rows))
 		}
 	})

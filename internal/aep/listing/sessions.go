@@ -27,8 +27,8 @@ type listed struct {
 }
 
 // text adds what changes without an event.
-func (l listed) text(filter *aep.Filter, remote control.RemoteClaims) []byte {
-	return l.fleet.Summaries.Listed(l.Name, l.members, filter, remote.ClaimOn(l.fleet, l.Name))
+func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.RemoteClaims) []byte {
+	return l.fleet.Summaries.Listed(l.Name, l.members, filter, ceiling, remote.ClaimOn(l.fleet, l.Name))
 }
 
 // PlainSessions returns the body of GET /sessions without since, or nil at shutdown.
@@ -114,7 +114,7 @@ func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 		if !filtered {
 			l = r.describe(l)
 		}
-		if l.members != nil && !p.add(l.text(r.Filter, remote)) {
+		if l.members != nil && !p.add(l.text(r.Filter, r.Ceiling, remote)) {
 			break
 		}
 	}
@@ -148,7 +148,7 @@ func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error)
 		if l.members == nil {
 			l.members, err = s.storedText(ctx, l, q)
 		}
-		if l.members != nil && p.add(l.text(q.Filter, remote)) {
+		if l.members != nil && p.add(l.text(q.Filter, q.Ceiling, remote)) {
 			next.at = summary.PlaceOf(l.written)
 		}
 		return !p.more, err

@@ -160,8 +160,9 @@ func (s *Session) doing() string {
 	}
 	add(s.silent(), "(not heard from)")
 	add(s.Incomplete, "(may lack events)")
-	if open := s.Open(); len(open) > 0 {
+	if open := s.staleLast(); len(open) > 0 {
 		p, others := aep.ReadPrompt(open[0].Data), s.OpenQuestions-len(s.Questions)+len(open)-1
+		add(s.isStale(open[0]) && s.ShownState() != "stale", "(stale)")
 		add(others > 0, fmt.Sprintf("(1 of %d)", others+1))
 		add(p.Incomplete, "(incomplete)")
 		p.Before = strings.TrimPrefix(p.Before, "Permission requested: ") // leaves more of the command

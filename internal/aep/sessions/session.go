@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -37,6 +38,10 @@ type Session struct {
 	Usage    Usage     `json:"usage,omitzero"`
 	// Incomplete says that the relay may have lost events, so Usage is a lower bound.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// StaleQuestions counts the open questions that nobody seems to wait for, and Stale
+	// has the IDs of the listed ones.
+	StaleQuestions int      `json:"stale_questions,omitempty"`
+	Stale          []string `json:"stale,omitempty"`
 }
 
 // Usage is what a session's agent has reported.
@@ -47,10 +52,32 @@ type Usage struct {
 	Currency     string  `json:"currency,omitempty"`
 }
 
-// ShownState is the state, unless a pause matters more.
+// ShownState is the state, unless stale questions, silence or a pause matter more.
 func (s Session) ShownState() string {
-	if s.Paused && s.State != "waiting" {
+	switch {
+	case s.State == "waiting" && s.StaleQuestions > 0 && s.StaleQuestions >= s.OpenQuestions:
+		return "stale"
+	case s.State == "waiting" || s.Ended():
+		return s.State
+	case s.silent():
+		return "silent"
+	case s.Paused:
 		return "paused"
 	}
 	return s.State
+}
+
+func (s Session) isStale(q render.Event) bool { return slices.Contains(s.Stale, q.ID) }
+
+// staleLast is Open with the stale questions after the others.
+func (s Session) staleLast() []render.Event {
+	var live, stale []render.Event
+	for _, q := range s.Open() {
+		if s.isStale(q) {
+			stale = append(stale, q)
+		} else {
+			live = append(live, q)
+		}
+	}
+	return append(live, stale...)
 }

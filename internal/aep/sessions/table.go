@@ -15,7 +15,10 @@ const (
 	minEventColumns = 32 // with less room, the last event gets its own line
 )
 
-var stateStyles = map[string]render.Style{"active": render.Green, "waiting": render.Yellow, "paused": render.Cyan, "ended": render.Dim}
+var stateStyles = map[string]render.Style{
+	"active": render.Green, "waiting": render.Yellow, "paused": render.Cyan,
+	"stale": render.Dim, "silent": render.Dim, "ended": render.Dim,
+}
 
 // row holds a session's cells, except for the last event.
 type row [8]string
@@ -34,13 +37,16 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	rows, gists := make([]row, len(l.Sessions)), make([]string, len(l.Sessions))
 	for i, s := range l.Sessions {
 		last, _ := render.Parse(s.LastEvent)
-		rows[i] = row{s.Name, s.Agent, s.ShownState(), strconv.Itoa(s.OpenQuestions), age(last.Time, now), s.Project, s.Host, s.Person}
+		rows[i] = row{s.Name, s.Agent, s.ShownState(), s.questionCount(), age(last.Time, now), s.Project, s.Host, s.Person}
 		if s.Fleet != "" {
 			rows[i][1] += " (" + s.Fleet + ")"
 		}
 		gists[i] = cmp.Or(last.Type, "-")
 		if summary := last.Summary(); summary != "" {
 			gists[i] += " " + summary
+		}
+		if s.silent() {
+			gists[i] = "(not heard from) " + gists[i]
 		}
 		t.measure(rows[i])
 	}
@@ -56,6 +62,18 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 		t.questions(s)
 	}
 	return t.dst
+}
+
+// questionCount counts the stale questions apart, as in "1+2 stale".
+func (s Session) questionCount() string {
+	switch live := s.OpenQuestions - s.StaleQuestions; {
+	case s.StaleQuestions == 0:
+		return strconv.Itoa(live)
+	case live <= 0:
+		return fmt.Sprintf("%d stale", s.StaleQuestions)
+	default:
+		return fmt.Sprintf("%d+%d stale", live, s.StaleQuestions)
+	}
 }
 
 // lossNote describes an incomplete session.
@@ -124,12 +142,15 @@ func (t *table) questions(s Session) {
 			hidden--
 		}
 	}
-	for _, q := range s.Open() {
+	for _, q := range s.staleLast() {
 		rows, brief := q.Question()
 		if brief {
 			rows = []render.Row{{Text: strings.TrimSuffix(q.Summary(), " id="+q.ID)}}
 		} else if q.Data == nil { // as the relay lists a large question (R60)
 			rows[0].Text = "the list does not have this question's text: see sluice timeline"
+		}
+		if s.isStale(q) {
+			t.line(t.o.Width, render.Dim, "  stale, probably nobody waits for it:")
 		}
 		t.dst = render.AppendRows(t.dst, t.o, "  ? ", append(rows, render.IDRow(q.ID)))
 	}

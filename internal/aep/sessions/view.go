@@ -89,7 +89,7 @@ func byUrgency(a, b *Session) int {
 }
 
 // shownStates are the results of ShownState, the most urgent first.
-var shownStates = []string{"waiting", "paused", "active", "idle", "ended"}
+var shownStates = []string{"waiting", "paused", "active", "idle", "stale", "silent", "ended"}
 
 func (s *Session) rank() int {
 	rank := 2 * slices.Index(shownStates, s.ShownState())

@@ -162,3 +162,31 @@ idle   10m  b        $1.00    coder`
 		t.Errorf("the table is\n%s", text)
 	}
 }
+
+// Covers R1643.
+func TestStaleQuestionsAreSetApart(t *testing.T) {
+	const two = `,"open_questions":2,"stale_questions":1,"stale":["old"],"questions":[` +
+		`{"type":"attention.requested","id":"old","data":{"prompt":"Old?"}},{"type":"attention.requested","id":"new","data":{"prompt":"New?"}}]`
+	var v View
+	apply(t, &v, snapshot, rowOf("dead", "waiting", 0, asks("Anybody?")+`,"heard":false,"stale_questions":1,"stale":["q"]`),
+		rowOf("gone", "active", 0, `,"heard":false`), rowOf("both", "waiting", 5, two), rowOf("works", "active", 0, ""), snapshotEnd)
+	want := `4 sessions: 1 waiting, 1 active, 1 stale, 1 silent
+STATE    FOR  SESSION  AGENT  DOING
+waiting  5m   both     coder  (1 of 2) New?
+active   10m  works    coder
+stale    10m  dead     coder  (not heard from) Anybody?
+silent   10m  gone     coder  (not heard from)`
+	if got := strings.Join(v.Screen(render.Options{Width: 80}, 23, ourClock), "\n"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	var list List
+	for _, s := range v.Rows() {
+		list.Sessions = append(list.Sessions, *s)
+	}
+	text := string(list.AppendTable(nil, render.Options{}, ourClock))
+	for part, n := range map[string]int{"1+1 stale": 1, " 1 stale": 1, "(not heard from)": 2, "nobody waits for it": 2} {
+		if strings.Count(text, part) != n || strings.Index(text, "Old?") < strings.Index(text, "New?") {
+			t.Errorf("want %q %d times, and the stale question last, in\n%s", part, n, text)
+		}
+	}
+}

@@ -116,8 +116,10 @@ func (t *Table) refreshLocked(m *summary, now int64) {
 		return
 	}
 	heard := m.heard(now)
-	if hasRow != m.hasRow || heard != m.wasHeard {
+	hasExpired := m.expiryMillis != 0 && m.expiryMillis <= now
+	if hasRow != m.hasRow || heard != m.wasHeard || hasExpired {
 		m.hasRow, m.wasHeard = hasRow, heard
+		m.expiryMillis = 0 // the next row sets it
 		t.noteLocked(m, false)
 	}
 }
@@ -128,7 +130,7 @@ func (m *summary) isRecent(now int64) bool {
 	case m.hasEnded():
 		return now-m.millis < endedRowFor.Milliseconds()
 	case m.waits():
-		return true
+		return m.claim == claimPresent || now-m.lastHeard() < silentRowFor.Milliseconds()
 	}
 	return now-m.millis < silentRowFor.Milliseconds()
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // claimState caches whether a table's claims have a summary's session, so that a write
@@ -35,6 +36,9 @@ func (t *Table) SetClaimed(name string, claimed bool) {
 	from := t.listOf(m)
 	t.putClaimLocked(name, claimed)
 	m.claim = claimUnknown
+	if !claimed {
+		m.releasedMillis = time.Now().UnixMilli()
+	}
 	if to := t.listOf(m); to != from {
 		from.remove(m)
 		to.push(m)

@@ -114,14 +114,14 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 // Listed returns a session's element of a list: its members, and what changes without
 // an event. A reader who may not have the summary learns only whether the session is
 // claimed (R1109).
-func (t *Table) Listed(name string, members []byte, filter *aep.Filter, cl Claim) []byte {
+func (t *Table) Listed(name string, members []byte, filter *aep.Filter, ceiling aep.Ceiling, cl Claim) []byte {
 	b := append(append(make([]byte, 0, len(members)+256), '{'), members...)
 	c, stored := t.presence(name, filter)
 	c.SetClaim(cl)
 	b = strconv.AppendBool(append(b, `,"connected":`...), c.Connected)
 	b = appendText(b, "fleet", t.fleet)
 	if stored {
-		b = c.appendPresence(b)
+		b = c.appendPresence(b, ceiling)
 	}
 	return append(b, '}')
 }

@@ -29,6 +29,7 @@ type content struct {
 	paused    bool
 	usage     usage
 	open      int
+	stale     staleQuestions
 	// questions are the last few open ones, oldest first, with nil for one that is
 	// too large. See listedQuestions.
 	questions [maxListedQuestions]*aep.Event
@@ -44,7 +45,7 @@ func (r *Row) Within(filter *aep.Filter) bool {
 func (r *Row) AppendFrame(b []byte, ceiling aep.Ceiling) []byte {
 	b = jsontext.AppendQuoted(append(b, `{"type":"row","session":`...), r.Session)
 	b = appendText(appendText(b, "fleet", r.fleet), "agent", r.agent)
-	b = r.appendPresence(appendText(b, "state", r.state))
+	b = r.appendPresence(appendText(b, "state", r.state), ceiling)
 	b = r.appendDetails(appendFlag(b, "connected", r.Connected), ceiling)
 	if r.open > 0 {
 		b = r.appendQuestions(b, ceiling)
@@ -87,6 +88,7 @@ func (t *Table) Row(name string) (_ Row, ok bool) {
 	}
 	c := m.contentAt(now)
 	c.incomplete = t.isIncomplete(m)
+	c.stale, m.expiryMillis = t.staleLocked(m, now)
 	return Row{m.name, t.fleet, m.common, t.isClaimedLocked(m), c}, true
 }
 
@@ -97,13 +99,13 @@ func (t *Table) RowNames() []string { return t.sweep(time.Now().UnixMilli(), tru
 // The following methods append members, each after a comma.
 
 // appendPresence appends what does not follow from the session's events alone.
-func (c *content) appendPresence(b []byte) []byte {
+func (c *content) appendPresence(b []byte, ceiling aep.Ceiling) []byte {
 	b = time.Unix(c.since, 0).UTC().AppendFormat(append(b, `,"since":"`...), time.RFC3339)
 	b = strconv.AppendBool(append(b, `","heard":`...), c.heard)
 	if c.Commands != "" {
 		b = append(append(b, `,"commands":`...), c.Commands...)
 	}
-	return appendFlag(b, "incomplete", c.incomplete)
+	return c.stale.appendMembers(appendFlag(b, "incomplete", c.incomplete), ceiling)
 }
 
 // appendDetails leaves out what the ceiling would remove from the events (R1107).
@@ -150,7 +152,13 @@ func appendFlag(b []byte, name string, set bool) []byte {
 }
 
 // SetClaim completes what a summary says.
-func (c *content) SetClaim(cl Claim) { c.Claim, c.heard = cl, c.heard || cl.Connected }
+func (c *content) SetClaim(cl Claim) {
+	c.Claim = cl
+	if cl.Connected {
+		c.heard = true
+		c.stale = staleQuestions{}
+	}
+}
 
 // Claim is what a row says about the sockets that claim its session.
 type Claim struct {

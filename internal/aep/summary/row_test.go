@@ -12,7 +12,7 @@ func (r tableRig) want(name string, cl Claim, text string, has bool) {
 	r.t.Helper()
 	row, _ := r.Row(name)
 	row.SetClaim(cl)
-	for _, got := range [][]byte{row.AppendFrame(nil, aep.NoCeiling), r.Listed(name, nil, new(aep.Filter), cl)} {
+	for _, got := range [][]byte{row.AppendFrame(nil, aep.NoCeiling), r.Listed(name, nil, new(aep.Filter), aep.NoCeiling, cl)} {
 		if strings.Contains(string(got), text) != has {
 			r.t.Errorf("want %s: %t, in %s", text, has, got)
 		}

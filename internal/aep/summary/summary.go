@@ -50,6 +50,10 @@ type summary struct {
 	wasHeard bool  // at the last sweep or write
 	size     int32 // bytes() after the latest write
 
+	// In Unix milliseconds, or 0. Only this process knows them.
+	releasedMillis int64 // when its last claim ended
+	expiryMillis   int64 // when a question of its latest row expires
+
 	Extent
 }
 

@@ -174,7 +174,8 @@ func (t *Table) presence(name string, filter *aep.Filter) (c content, ok bool) {
 		return c, false
 	}
 	_, since := m.stateAt(now)
-	return content{since: since / 1000, heard: m.heard(now), incomplete: t.isIncomplete(m)}, true
+	stale, _ := t.staleLocked(m, now)
+	return content{stale: stale, since: since / 1000, heard: m.heard(now), incomplete: t.isIncomplete(m)}, true
 }
 
 // HighestSeq returns the seq of a session's highest position, or 0.

@@ -38,7 +38,7 @@ export function showCard(card, question) {
 	setText(find(".who", card), joined(fleetName(row.fleet), ownerOf(row)));
 	setText(find(".task", card), (row.project && row.label) || "");
 	const waited = age(event.time);
-	setText(find("time", card), question.closedAt ? "Closed" : joined(waited && `${waited} ago`, expiry(event)));
+	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && "Stale", waited && `${waited} ago`, expiry(event)));
 
 	const outcome = outcomeOf(question);
 	const problem = question.closedAt ? "" : problemOf(question.attempts.at(-1));
@@ -51,6 +51,7 @@ export function showCard(card, question) {
 	if (card.dataset.step === "answer") card.classList.remove("confirming");
 	card.dataset.tone = outcome?.tone ?? "";
 	card.classList.toggle("closed", question.closedAt > 0);
+	card.classList.toggle("stale", question.stale === true);
 	// Only a card that has had buttons keeps their room.
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");

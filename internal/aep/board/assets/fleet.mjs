@@ -14,10 +14,10 @@ import { age, capital, count, fleetName, joined, nameOf, number, ownerOf } from 
 /** @import {Row} from "./wire.mjs" */
 /** @typedef {{key: string, project: string, title: string, rows: Row[], spent: Spending}} Group */
 
-const states = ["waiting", "active", "idle", "paused", "silent", "ended"];
-const rareStates = ["paused", "silent"];
+const states = ["waiting", "active", "idle", "paused", "stale", "silent", "ended"];
+const rareStates = ["paused", "stale", "silent"];
 // Active and idle share a rank, or rows would change places with every run.
-const ranks = new Map([["waiting", 0], ["silent", 2], ["ended", 3]]);
+const ranks = new Map([["waiting", 0], ["stale", 2], ["silent", 2], ["ended", 3]]);
 const rowBudget = 40; // shared by the groups, until the user asks for more
 const fewestRows = 3;
 const moreRows = 50;
@@ -140,7 +140,7 @@ function showRow(item, row) {
 	const state = stateOf(row);
 	setText(find(".name", item), nameOf(row));
 	showState(find(".state", item), state, state === "active" ? row.tool : "");
-	setText(find(".who", item), joined(!row.heard && state === "waiting" && "not heard from", row.incomplete && "may lack events", row.parent && "subagent", ownerOf(row)));
+	setText(find(".who", item), joined(!row.heard && row.state === "waiting" && "not heard from", row.incomplete && "may lack events", row.parent && "subagent", ownerOf(row)));
 	setText(find(".amount", item), spending([row]).cost);
 	setText(find("time", item), age(row.since));
 }

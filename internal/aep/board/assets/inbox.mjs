@@ -1,15 +1,15 @@
 // The list of questions: all of them, or those of one session. New ones join
-// at the end, and closed ones stay for a while to show their outcome.
+// at the end, before the stale ones, and closed ones stay for a while to show their outcome.
 
 import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow } from "./paint.mjs";
 import { questions, unlisted } from "./questions.mjs";
-import { rows } from "./rows.mjs";
+import { awaited, rows } from "./rows.mjs";
 import { isHeld, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
-import { count, number } from "./words.mjs";
+import { count, joined, number } from "./words.mjs";
 
 /** @import {Question} from "./questions.mjs" */
 /** @import {Place} from "./wire.mjs" */
@@ -50,6 +50,7 @@ export function showInbox(only) {
 	sweep();
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
+	all.sort((a, b) => Number(a.stale ?? false) - Number(b.stale ?? false));
 	const linked = all.find(({ event }) => event.id === only?.question);
 	const shown = (linked ? [linked, ...all.filter((question) => question !== linked)] : all).slice(0, limit);
 	renderList(list, "question", shown, (question) => question.key, (card, question) => {
@@ -60,8 +61,9 @@ export function showInbox(only) {
 	const sessions = key ? [rows.get(key)] : [...rows.values()];
 	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
 	const behind = open - all.filter(({ closedAt }) => !closedAt).length;
-	setText(find("#inbox-count"), open ? count(open, "open question") : "");
-	find("#inbox-clear").hidden = all.length + open > 0;
+	const live = sessions.reduce((sum, row) => sum + awaited(row), 0);
+	setText(find("#inbox-count"), joined(live && count(live, "open question"), open > live && `${number(open - live)} stale`));
+	find("#inbox-clear").hidden = live > 0 || all.some(({ stale }) => !stale);
 	find("#inbox-more").hidden = all.length <= limit;
 	setText(find("#inbox-more"), `Show more (${number(Math.max(all.length - limit, 0))})`);
 	const hasBacklog = behind > 0 && sessions.some(unlisted);

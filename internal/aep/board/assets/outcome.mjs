@@ -63,7 +63,8 @@ function closed(question) {
 const accepted = { tone: "pending", text: "Accepted. Waiting for the agent to act…" };
 
 /** Says why this page cannot answer an open question, if so. @param {Question} question */
-function obstacle({ event, row }) {
+function obstacle({ event, row, stale }) {
+	if (stale) return row.heard ? "The question has expired, and its agent is not connected." : "The agent is no longer heard from. Probably nobody waits for this answer.";
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
 	if (!event.data) return "The question cannot be shown here. Answer in the agent’s terminal.";

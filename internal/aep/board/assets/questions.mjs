@@ -18,6 +18,7 @@ import { count, nameOf } from "./words.mjs";
  * @property {AgentEvent} event
  * @property {Row} row its session, as last seen
  * @property {number} closedAt by performance.now(); 0 while it is open
+ * @property {boolean} [stale] as its row last listed it
  * @property {Command[]} attempts this page's latest answers
  * @property {Ending} [ending] what a request has found, if live events could be another fleet's
  * @property {boolean} [lookedUp] its ending has been requested
@@ -56,7 +57,7 @@ export function syncQuestions() {
 			if (!event) continue;
 			// With the position, an agent that reuses an ID cannot inherit the card of another text.
 			const key = keyOf(row.fleet, row.session, event.id, event.source, `${event.epoch}:${event.seq}`);
-			if (!questions.has(key) && !listed.has(key)) fresh.push({ key, event, row, closedAt: 0, attempts: [] });
+			if (!questions.has(key) && !listed.has(key)) fresh.push({ key, event, row, closedAt: 0, attempts: [], stale: row.stale?.includes(event.id) });
 			listed.add(key);
 		}
 	}
@@ -66,8 +67,9 @@ export function syncQuestions() {
 		questions.set(question.key, question);
 		if (!question.event.data) void fetchText(question);
 	}
-	if (fresh.length > 1) announce(count(fresh.length, "new question"));
-	else if (fresh.length) announce(`New question from ${fresh[0].row.project || nameOf(fresh[0].row)}: ${readPrompt(fresh[0].event).ask.slice(0, 200)}`);
+	const news = fresh.filter(({ stale }) => !stale);
+	if (news.length > 1) announce(count(news.length, "new question"));
+	else if (news.length) announce(`New question from ${news[0].row.project || nameOf(news[0].row)}: ${readPrompt(news[0].event).ask.slice(0, 200)}`);
 }
 
 /** Returns how many open questions a row has no room for. @param {Row | undefined} row */
@@ -78,6 +80,7 @@ function update(question, isListed) {
 	const row = rows.get(placeKey(question.row));
 	const hasEnded = Object.keys(endingOf(question)).length > 0;
 	question.row = row ?? question.row;
+	if (isListed || row?.connected) question.stale = row?.stale?.includes(question.event.id);
 	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
 	else if (!question.closedAt) Object.assign(question, { closedAt: performance.now(), ending: hasNamesake(question.row) ? {} : undefined });
 	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;

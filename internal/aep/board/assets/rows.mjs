@@ -45,8 +45,12 @@ export function fleetOf(session) {
 	return rows.has(placeKey({ session })) ? undefined : [...rows.values()].find((row) => row.session === session)?.fleet;
 }
 
+/** Returns how many of a row's open questions are not stale. @param {Row | undefined} row */
+export const awaited = (row) => (row?.open_questions ?? 0) - (row?.stale_questions ?? 0);
+
 /** Returns the state to show. "silent" keeps a vanished agent from looking busy. @param {Row} row */
 export function stateOf(row) {
+	if (row.stale_questions && !awaited(row)) return "stale";
 	if (row.state === "ended" || row.state === "waiting") return row.state;
 	if (!row.heard) return "silent";
 	return row.paused ? "paused" : row.state;

@@ -43,6 +43,8 @@
  * @property {Usage} [usage]
  * @property {string} [twin] set by the page: the same session, as OpenTelemetry reports it
  * @property {number} [open_questions]
+ * @property {number} [stale_questions] how many of them nobody seems to wait for
+ * @property {string[]} [stale] the IDs of the listed ones among those
  * @property {(AgentEvent | null)[]} [questions]
  */
 

@@ -25,7 +25,7 @@ const grants = `grant = [
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
-// Covers R1140, R1539 and R1543.
+// Covers R1140, R1539, R1543 and R1643.
 func TestBoard(t *testing.T) {
 	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
 	files, err := filepath.Glob("testdata/*.mjs")
@@ -71,6 +71,7 @@ func TestBoard(t *testing.T) {
 	run("answersByKeyboard", access)
 	run("outcomesOfAnswers", access)
 	run("questionsStayUnderTheFinger", access)
+	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
 	run("sessionIsSteered", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")

@@ -47,13 +47,25 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 		f.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
 		c := checker{t: t, doc: load(t, f), relay: f, token: "blue", seen: map[string]bool{}}
 		c.want(202, publish(fullSession()...))
-		c.claimFullSession("blue")
 
+		// A claim adds some members, and takes away those of stale questions.
 		c = c.as(plain) // which reads all fleets, so rows name theirs
-		same("a watch with history="+history, objectMembers(c.firstRow()), frame)
-		for _, line := range []string{"GET /sessions", "GET /sessions?since=1h"} {
-			same(line+" with history="+history, objectMembers(c.onlySession(line)), listed)
+		lines := []string{"GET /sessions", "GET /sessions?since=1h"}
+		unclaimed := map[string][]string{}
+		for _, line := range lines {
+			unclaimed[line] = objectMembers(c.onlySession(line))
 		}
+		inRow := objectMembers(c.firstRow())
+		c.claimFullSession("blue")
+		for _, line := range lines {
+			same(line+" with history="+history, append(unclaimed[line], objectMembers(c.onlySession(line))...), listed)
+		}
+		poll.Until(t, "a row with the claim", func() bool { // a snapshot may be a tick old
+			row := c.firstRow()
+			inRow = append(inRow, objectMembers(row)...)
+			return row["connected"] == true
+		})
+		same("a watch with history="+history, inRow, frame)
 	}
 
 	schemas := load(t, fixture.Start(t, nil)).Components.Schemas
@@ -70,7 +82,7 @@ func fullSession() (events []string) {
 		{Type: "run.started", Data: `{"gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":2,"cost":{"total":0.5,"currency":"USD"}}`},
 		{Type: "tool.requested", Data: `{"tool":{"name":"search"}}`},
 		{Type: "progress.status", Subject: "paused"},
-		{Type: "attention.requested", Severity: "notice", Capture: "full", Data: `{"kind":"permission","prompt":"Go on?"}`},
+		{Type: "attention.requested", Severity: "notice", Capture: "full", Data: `{"kind":"permission","prompt":"Go on?","expires_at":"2020-01-01T00:00:00Z"}`},
 	} {
 		e.Session, e.Seq, e.Run, e.Extra = "s", uint64(i), "r", `"sluiceproject":"shop","sluiceperson":"alice","n":1,"b":true`
 		events = append(events, e.JSON())

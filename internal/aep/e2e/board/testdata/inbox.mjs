@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, button, card, checkAccessible, hasFocus, openBoard, press, stopClock, tabTo, type } from "./tab.mjs";
+import { awaitText, button, card, checkAccessible, hasFocus, openBoard, press, row, stopClock, tabTo, type } from "./tab.mjs";
 
 /** @type {(page: import("./tab.mjs").Page, count: number) => Promise<void>} */
 const awaitTitle = (page, count) => until(async () => Number(/\d+/.exec(await page.title()) ?? 0) === count);
@@ -199,4 +199,34 @@ export async function textStaysText() {
 
 	await page.locator("[data-session] a").click();
 	await check("tool", "message", "subagent");
+}
+
+export async function staleQuestionsAreSetApart() {
+	const dying = await connect();
+	const expired = dying.start("old", { sluiceproject: "blog" }).ask({ ...permission("make clean"), expires_at: "2020-01-01T00:00:00Z" });
+	await dying.flush();
+	const agent = await connect();
+	const session = agent.start("new");
+	const live = session.ask(permission("make deploy"));
+	await agent.flush();
+	const page = await openBoard();
+	await page.setViewportSize({ width: 390, height: 1000 });
+	const order = () => page.locator("[data-question]").evaluateAll((cards) => cards.map((element) => element.dataset.question));
+	await awaitTitle(page, 2); // while its agent is connected, no question is stale
+
+	dying.socket.close();
+	await awaitText(card(page, expired), "has expired");
+	await awaitTitle(page, 1);
+	await awaitText(page, "1 open question · 1 stale");
+	await awaitText(row(page, "old"), "Stale");
+	assert.deepEqual(await order(), [live, expired]);
+	assert.equal(await button(card(page, expired), /Allow|Deny/).count(), 0);
+	await checkAccessible(page);
+
+	session.emit("attention.timeout", undefined, { subject: live });
+	await awaitText(page, "Nobody is waiting for you.");
+
+	(await connect()).start("old", { epoch: 1 });
+	await until(() => button(card(page, expired), "Allow").isEnabled());
+	await awaitTitle(page, 1);
 }

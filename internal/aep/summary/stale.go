@@ -1,0 +1,81 @@
+package summary
+
+import (
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
+
+// never is later than any time, in Unix milliseconds.
+const never = math.MaxInt64
+
+// staleQuestions are the open questions that nobody seems to wait for (R1642). They
+// are derived whenever a row or a list is made.
+type staleQuestions struct {
+	count int
+	ids   string // of the listed ones, as the elements of a JSON array
+}
+
+// staleLocked returns a session's stale questions, and when the next of the others
+// expires, or 0.
+func (t *Table) staleLocked(m *summary, now int64) (stale staleQuestions, nextExpiry int64) {
+	if t.isClaimedLocked(m) {
+		return stale, 0
+	}
+	isGone := !m.heard(now) && m.origin.TakesCommands()
+	open := m.questions()
+	var ids []byte
+	for i, q := range open {
+		if q.event == nil {
+			continue
+		}
+		expiry := expiryOf(q.event)
+		if isStale := expiry <= now || isGone && q.event.AnswersByControl(); !isStale {
+			if expiry != never && (nextExpiry == 0 || expiry < nextExpiry) {
+				nextExpiry = expiry
+			}
+			continue
+		}
+		stale.count++
+		if id := q.event.ID(); i >= len(open)-maxListedQuestions && len(id) <= maxListedEventBytes {
+			ids = jsontext.AppendQuoted(append(ids, ','), id)
+		}
+	}
+	if len(ids) > 0 {
+		stale.ids = string(ids[1:])
+	}
+	return stale, nextExpiry
+}
+
+func expiryOf(question *aep.Event) int64 {
+	text := question.DataString("expires_at")
+	if text == "" {
+		return never
+	}
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return never
+	}
+	return at.UnixMilli()
+}
+
+// appendMembers appends nothing at a ceiling that hides what the mark follows from.
+func (s staleQuestions) appendMembers(b []byte, ceiling aep.Ceiling) []byte {
+	if s.count == 0 || ceiling == aep.CeilingAt(aep.LevelNone) {
+		return b
+	}
+	b = strconv.AppendInt(append(b, `,"stale_questions":`...), int64(s.count), 10)
+	return append(append(append(b, `,"stale":[`...), s.ids...), ']')
+}
+
+// lastHeard returns when a session that nobody claims last showed that its agent lives.
+func (m *summary) lastHeard() int64 {
+	at := max(m.millis, m.releasedMillis)
+	if m.origin.reports { // its source may be that of many others
+		return at
+	}
+	return max(at, m.emitter.millis)
+}
