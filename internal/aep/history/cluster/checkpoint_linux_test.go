@@ -121,7 +121,7 @@ func TestBrokenChainIsRenewed(t *testing.T) {
 	a.turns.mu.Unlock()
 	a.saveItems(false, one, x)
 	b.expectLoad(history.ErrDamaged)
-	b.follow(0)
+	b.follow(1)
 	b.Turn()
 	a.awaitTurn(history.SaveWhole)
 	a.saveItems(true, one, x)
@@ -157,6 +157,28 @@ func TestOneNodeSaves(t *testing.T) {
 	a.expectTurn(history.SaveNothing)
 	a.add("three")
 	a.awaitTurn(history.SaveWhole)
+}
+
+// R1622
+func TestNodeThatKnowsLessSavesLast(t *testing.T) {
+	t.Parallel()
+	f := func(other offer, from uint64, want history.Turn) {
+		t.Helper()
+		l := &Log{cfg: Config{}.withDefaults(), nodes: offlineNodes("b")}
+		for _, id := range []string{"a", "c"} {
+			l.nodes.heard(offlineNodes(id).beat(0, other), time.Now())
+		}
+		l.turns.restart(from)
+		l.turns.observe(message{mark: mark{7, time.Now()}}, kindDurable, time.Minute)
+		l.turns.caughtUp(&jetstream.StreamInfo{})
+		if got := l.Turn(); got != want {
+			t.Errorf("from %d beside %+v, the turn is %d, want %d", from, other, got, want)
+		}
+	}
+	f(offer{}, 0, history.SaveWhole) // nodes of 1.0.0
+	f(offer{Saves: true}, 5, history.SaveNothing)
+	f(offer{Saves: true, Partial: true}, 5, history.SaveWhole)
+	f(offer{Saves: true, Partial: true}, 0, history.SaveNothing)
 }
 
 // R1623

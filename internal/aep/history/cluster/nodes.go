@@ -40,6 +40,7 @@ type presence struct {
 // offer is what a heartbeat says about checkpoints. Version 1.0.0 ignores it.
 type offer struct {
 	Saves    bool   `json:"saves,omitempty"`    // the node can save them
+	Partial  bool   `json:"partial,omitempty"`  // its state may lack what was trimmed
 	Unusable uint64 `json:"unusable,omitempty"` // the head of a chain that it could not start from
 }
 

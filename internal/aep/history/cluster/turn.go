@@ -54,6 +54,7 @@ type view struct {
 	latest     link // ends the last save of the chain with the highest head
 	latestHead head
 	unusable   uint64 // the head of a chain that this node could not start from
+	partial    bool   // it has started from the oldest batch of a trimmed stream
 
 	dueSince time.Time // when Turn first found that another node should save
 	own      chain
@@ -102,7 +103,7 @@ func (t *turns) decideLocked(nodes *Nodes, beat time.Duration) history.Turn {
 		if writerID(p.ID) == t.latest.Writer {
 			writerLives = true
 			rank++
-		} else if p.ID < nodes.id {
+		} else if p.Partial == t.partial && p.ID < nodes.id || t.partial && !p.Partial {
 			rank++
 		}
 	}
@@ -153,8 +154,8 @@ func (t *turns) restart(from uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.epoch++
-	t.view = view{}
-	if from == 0 {
+	t.view = view{partial: from == 0}
+	if from <= 1 {
 		t.unusable = t.loaded
 	}
 }
@@ -233,7 +234,7 @@ func (t *turns) bytesSince(number uint64) int64 {
 func (t *turns) offer() offer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return offer{Saves: t.asked && t.identity != nil, Unusable: t.unusable}
+	return offer{Saves: t.asked && t.identity != nil, Partial: t.partial, Unusable: t.unusable}
 }
 
 // begin starts a save. It returns nil for changes that have nothing to build on.
