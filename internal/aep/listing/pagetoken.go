@@ -57,7 +57,7 @@ func ParsePageToken(text string) (t PageToken, ok bool) {
 		b = b[size:]
 	}
 	below := eventKey{stream.Sequence{Epoch: int64(n[2]), Seq: int64(n[3])}, n[4]}
-	return PageToken{cursor, summary.Place{n[0], uint32(n[1])}, below, string(b)}, true
+	return PageToken{cursor, summary.Place{Batch: n[0], Index: uint32(n[1])}, below, string(b)}, true
 }
 
 // IsFirst reports whether t is the zero token, that of a first page.
