@@ -138,7 +138,7 @@ func (r pagingRig) crowdOutSummary() {
 	for i := 0; table.HighestSeq("s") > 0; i++ {
 		name := fmt.Sprint("crowd", i)
 		table.Add(summary.Write{Event: parsed(r.t, ofSession(name, question)), Stored: at})
-		defer table.Delete(name)
+		defer table.Delete(name, summary.Place{})
 	}
 }
 

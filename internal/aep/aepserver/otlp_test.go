@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -234,7 +235,7 @@ func TestIDsOutlastTheBufferAndARestart(t *testing.T) {
 
 		f := r.surface.hub.Find("blue")
 		r.export("blue", chats("b", 1, 2)...)
-		r.surface.hub.DropSession(f, "b.otel")
+		r.surface.hub.DropSession(f, "b.otel", summary.Place{})
 		r.export("blue", chats("b", 1, 1)...)
 		r.wantTokens("blue", "b", 1)
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -322,7 +323,7 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	if r.wantChanges(false, "s"); len(r.surface.hub.Summaries.UrgentChanges()) != 1 {
 		t.Error("the end of a question is not urgent")
 	}
-	r.surface.hub.DropSession(r.f, "s")
+	r.surface.hub.DropSession(r.f, "s", summary.Place{})
 	r.wantChanges(true, "routine", "s")
 }
 

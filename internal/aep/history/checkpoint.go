@@ -98,7 +98,7 @@ type Archive interface {
 	// Summaries returns up to limit of a fleet's summaries in a class that were last
 	// written before a place, the newest first.
 	Summaries(fleet string, class uint8, before Cursor, limit int) ([]Item, error)
-	// Oldest is the reverse: those written after a place, the oldest first, without Data.
+	// Oldest is the reverse: those written after a place, the oldest first.
 	Oldest(fleet string, class uint8, after Cursor, limit int) ([]Item, error)
 	// SummaryBytes returns the size of each fleet's summaries. It reads a whole index.
 	SummaryBytes() (map[string]int64, error)

@@ -7,11 +7,15 @@
 // is done when it is both stored and applied.
 //
 // A Cursor names a place in the log. A Reader reads on from one, in jobs that the
-// Journal schedules. The Journal keeps an index in memory for that, which it
-// builds while it reads the log back, so the stored format has none.
+// Journal schedules. The Journal keeps an index for that.
+//
+// If the Log implements Checkpoints, the Journal saves its index and its sink's state
+// there (saver.go), and a start reads only the batches that follow (resume.go). A save
+// does not stop the journal, so an item may be newer than the checkpoint's mark. Whoever
+// loads an item must therefore cut it back, or skip what it already has.
 //
 // Thread rule: one mutex guards a Journal's queue and its batch in flight, and
 // another its index.
 //
-// The contracts are docs/protocols/history.md and cursor.md.
+// The contracts are docs/protocols/history.md, checkpoints.md and cursor.md.
 package history

@@ -1,6 +1,8 @@
 package history
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,6 +23,11 @@ type follower struct {
 	wasLive      bool
 	failingSince time.Time
 	buf          []Record
+
+	following    context.Context // ends when the current read-back's state is of no more use
+	loadFailures int
+	unusable     error // why the checkpoint is not used, until that is logged
+	reportedAt   time.Time
 }
 
 func (f *follower) run() {
@@ -56,22 +63,18 @@ func (f *follower) follow() error {
 		if err != nil {
 			return err
 		}
-		f.hasState, f.restoreTo = true, state.Last
-		if state.First <= 1 {
-			f.next = 1 // the sink expects the whole log, so a trim from now on is ErrLost
+		following, reread := context.WithCancelCause(f.ctx)
+		if err := f.begin(state, reread); err != nil {
+			reread(nil)
+			return err
 		}
-		f.update(func() { f.state, f.head = state, state.Start() })
-		f.sinkMu.Lock()
-		f.placed = state.Start()
-		f.index.reset(state)
-		f.ledger.reset(state)
-		f.sink.Reset(state)
-		f.sinkMu.Unlock()
-		if state.Last == 0 {
-			f.advance(0, nil)
+		f.hasState, f.restoreTo, f.following = true, state.Last, following
+		if f.next > 0 {
+			f.advance(f.next-1, nil)
 		}
 	}
-	return f.cfg.Log.Follow(f.ctx, f.next, f.deliver)
+	err := f.cfg.Log.Follow(f.following, f.next, f.deliver)
+	return cmp.Or(context.Cause(f.following), err)
 }
 
 func (f *follower) deliver(number uint64, parts [][]byte) error {
@@ -79,6 +82,7 @@ func (f *follower) deliver(number uint64, parts [][]byte) error {
 	if f.next == 0 { // retention may have gone on since State
 		f.index.begin(number + 1 - uint64(min(len(parts), 1)))
 	}
+	f.report(number, parts)
 	own := f.ownBatch(parts)
 	if own != nil {
 		f.apply(number, parts, own.records)
@@ -126,14 +130,22 @@ func (f *follower) skip(number uint64, parts [][]byte) {
 	f.sinkMu.Lock()
 	f.placed = endOf(f.placed, number, parts)
 	f.index.add(f.placed, nil)
+	f.saver.note(f.placed, nil, f.limits)
 	f.sink.Skipped(f.placed)
 	f.sinkMu.Unlock()
+	f.countDamage(number, parts)
+}
+
+func (j *Journal) countDamage(number uint64, parts [][]byte) {
 	if isLoss(parts) {
 		return
 	}
-	f.update(func() { f.stats.Damaged++ })
-	if n := f.Stats().Damaged; n&(n-1) == 0 { // the 1st, 2nd, 4th, ...
-		f.cfg.Logger.Error("skipped a damaged batch of the history; its events are lost", "number", number, "skipped", n)
+	j.mu.Lock()
+	j.stats.Damaged++
+	n := j.stats.Damaged
+	j.mu.Unlock()
+	if n&(n-1) == 0 { // the 1st, 2nd, 4th, ...
+		j.cfg.Logger.Error("skipped a damaged batch of the history; its events are lost", "number", number, "skipped", n)
 	}
 }
 
@@ -142,6 +154,7 @@ func (f *follower) advance(number uint64, own *batch) {
 	f.next = number + 1
 	if !f.live && number >= f.restoreTo {
 		f.live, f.wasLive = true, true
+		_ = f.saveFirst() // the saver tries again, and logs why
 		f.sinkMu.Lock()
 		f.sink.Restored()
 		f.sinkMu.Unlock()
@@ -180,6 +193,7 @@ func (j *Journal) apply(number uint64, parts [][]byte, records []Record) {
 		j.placed = after
 		j.index.add(after, records)
 		j.ledger.add(after, records)
+		j.saver.note(after, records, j.limits)
 	}
 	j.sink.Apply(j.ctx, records)
 }

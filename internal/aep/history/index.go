@@ -2,16 +2,19 @@ package history
 
 import (
 	"cmp"
-	"hash/maphash"
 	"math"
 	"slices"
 	"sort"
 	"sync"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 const (
 	// segmentPairs is the size of a segment. The open one is searched linearly.
-	segmentPairs = 1 << 14
+	segmentPairs = 1 << 12
+	// maxPagedSegments is how many segments one search reads from the archive.
+	maxPagedSegments = 16
 	// A span of the table of times ends after spanBatches or spanBytes, which is
 	// how much a reader may scan to find a time.
 	spanBatches = 1024
@@ -27,19 +30,20 @@ const (
 // session, which sessions are deleted, and where a time begins. The follower
 // builds it as it reads. Any goroutine.
 //
-// At its bound it forgets the sessions of the oldest batches, which readers then
-// scan. A deletion is kept until its marker is trimmed, with all that it hides.
+// With an Archive, full segments are read from there. Otherwise, at its bound, it forgets
+// the sessions of the oldest batches, which readers then scan.
+// A deletion is kept until its marker is trimmed, with all that it hides.
 type index struct {
-	seed maphash.Seed // immutable
-
 	mu sync.RWMutex
 	// Guarded by mu.
-	segments []segment // oldest first; all but the last are sorted
+	segments []segment // oldest first; all but the last are sealed
 	floor    uint64    // the segments cover the batches from here on
 	maxPairs int
 	spans    []span
 	deleted  map[sessionKey]Cursor // the latest marker of each session
 	first    uint64                // no batch below it is held
+	unsaved  map[ItemKey]struct{}  // nil without checkpoints
+	archive  Archive               // or nil
 }
 
 // segment lists which sessions the batches from base on hold.
@@ -47,6 +51,10 @@ type segment struct {
 	base  uint64
 	last  uint64   // the highest batch in it
 	pairs []uint64 // hash of a session's name << 32 | batch - base
+
+	sealed bool    // it takes no more, and pairs is sorted; otherwise in the order of the batches
+	key    ItemKey // once it has changed
+	paged  bool    // pairs is not in memory
 }
 
 // span is a run of batches in the table of times.
@@ -59,11 +67,15 @@ type span struct {
 type sessionKey struct{ fleet, name string }
 
 // reset empties the index for a log in this state.
-func (x *index) reset(state State) {
+func (x *index) reset(state State, saves bool, archive Archive) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.segments, x.spans, x.deleted = nil, nil, map[sessionKey]Cursor{}
 	x.floor, x.first = state.First, state.First
+	x.unsaved, x.archive = nil, archive
+	if saves {
+		x.unsaved = map[ItemKey]struct{}{}
+	}
 	x.maxPairs = int(max(cmp.Or(state.MaxBytes, 1<<30)/indexShare, minIndexBytes) / 8)
 }
 
@@ -74,11 +86,9 @@ func (x *index) begin(number uint64) {
 	x.floor = max(x.floor, number)
 }
 
-// hash ignores the fleet, so that a reader of all fleets needs only one. A
-// collision costs a read.
-func (x *index) hash(session string) uint32 {
-	return max(uint32(maphash.String(x.seed, session)), everySession+1)
-}
+// hashOf ignores the fleet, so that a reader of all fleets needs only one. A
+// collision costs a read. The values are stored.
+func hashOf(session string) uint32 { return max(uint32(xxhash.Sum64String(session)), everySession+1) }
 
 // add lists the stored records of the batch that ends at end. A damaged batch
 // has none.
@@ -87,6 +97,10 @@ func (x *index) add(end Cursor, records []Record) {
 	defer x.mu.Unlock()
 	s := x.openSegmentLocked(end.Batch)
 	s.last = end.Batch
+	if s.key == (ItemKey{}) {
+		s.key = segmentKey(s.base)
+	}
+	x.changedLocked(s.key)
 	start, bytes := len(s.pairs), 0
 	pair := func(hash uint32) { s.pairs = append(s.pairs, uint64(hash)<<32|(end.Batch-s.base)) }
 	if records == nil {
@@ -96,9 +110,10 @@ func (x *index) add(end Cursor, records []Record) {
 		switch r := &records[i]; r.Kind {
 		case KindDelete:
 			x.deleted[sessionKey{r.Fleet, r.Session}] = r.After
+			x.changedLocked(sessionKey{r.Fleet, r.Session}.item())
 		case KindEvent:
 			bytes += len(r.Text)
-			pair(x.hash(r.Session))
+			pair(hashOf(r.Session))
 		}
 	}
 	slices.Sort(s.pairs[start:])
@@ -108,22 +123,34 @@ func (x *index) add(end Cursor, records []Record) {
 		x.spans = append(x.spans, span{first: end.Batch})
 	}
 	last := &x.spans[len(x.spans)-1]
-	last.latest, last.batches, last.bytes = max(last.latest, end.Time), last.batches+1, last.bytes+bytes
+	last.latest = max(last.latest, end.Time)
+	last.batches++
+	last.bytes += bytes
 }
 
 // openSegmentLocked returns the segment for a new batch.
 func (x *index) openSegmentLocked(batch uint64) *segment {
 	if n := len(x.segments); n > 0 {
 		last := &x.segments[n-1]
-		if len(last.pairs) < segmentPairs && batch-last.base <= math.MaxUint32 {
+		if !last.sealed && len(last.pairs) < segmentPairs && batch-last.base <= math.MaxUint32 {
 			return last
 		}
 		last.pairs = slices.Clone(last.pairs) // frees the spare capacity
 		slices.Sort(last.pairs)
+		last.sealed = true
+		if !last.paged {
+			x.changedLocked(segmentKey(last.base))
+		}
 	}
 	x.segments = append(x.segments, segment{base: batch})
 	for x.pairsLocked() > x.maxPairs-segmentPairs {
-		x.dropSegmentLocked()
+		if x.archive == nil {
+			x.dropSegmentLocked()
+			continue
+		}
+		// Saves fail or fall behind, so this one is given up, and readers scan its batches.
+		unsaved := &x.segments[slices.IndexFunc(x.segments, func(s segment) bool { return len(s.pairs) > 0 })]
+		unsaved.pairs, unsaved.paged = nil, true
 	}
 	return &x.segments[len(x.segments)-1]
 }
@@ -138,6 +165,7 @@ func (x *index) pairsLocked() (n int) {
 // dropSegmentLocked forgets the oldest of several segments.
 func (x *index) dropSegmentLocked() {
 	x.floor = x.segments[0].last + 1
+	x.changedLocked(segmentKey(x.segments[0].base))
 	x.segments = slices.Delete(x.segments, 0, 1)
 }
 
@@ -145,13 +173,14 @@ func (x *index) dropSegmentLocked() {
 func (x *index) trim(first uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if first <= x.first {
+	if first < x.first {
 		return
 	}
 	// Deletions go one round late, because a reader may just have read what they hide.
 	for key, marker := range x.deleted {
 		if marker.Batch < x.first {
 			delete(x.deleted, key)
+			x.changedLocked(key.item())
 		}
 	}
 	x.first = first
@@ -165,27 +194,58 @@ func (x *index) trim(first uint64) {
 	x.spans = slices.Delete(x.spans, 0, gone)
 }
 
-// next returns the first batch from a number on that may hold one of the
-// sessions, or 0 if there is none. Below the floor that is any batch, and known
-// is false.
-func (x *index) next(hashes []uint32, from uint64) (batch uint64, known bool) {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	if from < x.floor {
-		return from, false
-	}
-	i := max(sort.Search(len(x.segments), func(i int) bool { return x.segments[i].base > from })-1, 0)
-	for ; i < len(x.segments) && batch == 0; i++ {
-		s := &x.segments[i]
-		if offset := max(from, s.base) - s.base; offset <= math.MaxUint32 {
-			batch = s.next(hashes, offset, i < len(x.segments)-1)
-		}
-	}
-	return batch, true
+// findLocked returns the index of the last segment that begins at or before a batch, or -1.
+func (x *index) findLocked(batch uint64) int {
+	return sort.Search(len(x.segments), func(i int) bool { return x.segments[i].base > batch }) - 1
 }
 
-func (s *segment) next(hashes []uint32, offset uint64, sorted bool) (batch uint64) {
-	if !sorted { // in the order of the batches
+// segmentAt returns a copy of that segment. The pairs that it has do not change.
+func (x *index) segmentAt(batch uint64) (s segment, found bool) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if i := x.findLocked(batch); i >= 0 {
+		return x.segments[i], true
+	}
+	return s, false
+}
+
+// segmentFrom returns a copy of the first segment with a batch from a number on. known is
+// false below the floor.
+func (x *index) segmentFrom(batch uint64) (s segment, found, known bool) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if i := sort.Search(len(x.segments), func(i int) bool { return x.segments[i].last >= batch }); i < len(x.segments) {
+		s, found = x.segments[i], true
+	}
+	return s, found, batch >= x.floor
+}
+
+// next returns the first batch from a number on that may hold one of the
+// sessions, or 0 if there is none. Where the index does not reach, that is any batch,
+// and known is false.
+func (x *index) next(hashes []uint32, from uint64) (batch uint64, known bool) {
+	for at, paged := from, 0; ; {
+		s, found, known := x.segmentFrom(at)
+		switch {
+		case !known:
+			return from, false
+		case !found:
+			return 0, true
+		case s.paged:
+			paged++
+		}
+		if paged > maxPagedSegments || !x.page(&s) {
+			return max(s.base, from), s.base > from
+		}
+		if batch = s.next(hashes, max(at, s.base)-s.base); batch != 0 {
+			return batch, true
+		}
+		at = s.last + 1
+	}
+}
+
+func (s *segment) next(hashes []uint32, offset uint64) (batch uint64) {
+	if !s.sealed {
 		i := sort.Search(len(s.pairs), func(i int) bool { return s.pairs[i]&math.MaxUint32 >= offset })
 		for _, pair := range s.pairs[i:] {
 			if slices.Contains(hashes, uint32(pair>>32)) {
@@ -210,10 +270,10 @@ func (x *index) vacant(from, to uint64) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return from >= x.floor && !slices.ContainsFunc(x.segments, func(s segment) bool {
-		return s.last >= from && s.base < to && slices.ContainsFunc(s.pairs, func(pair uint64) bool {
+		return s.last >= from && s.base < to && (s.paged || slices.ContainsFunc(s.pairs, func(pair uint64) bool {
 			batch := s.base + pair&math.MaxUint32
 			return from <= batch && batch < to
-		})
+		}))
 	})
 }
 
@@ -243,8 +303,8 @@ func (x *index) hides(r *Record) bool {
 
 // bytes estimates the memory in use.
 func (x *index) bytes() int64 {
-	const spanSize, deletionSize = 32, 160
+	const segmentSize, spanSize, deletionSize = 88, 32, 160
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return int64(8*x.pairsLocked() + spanSize*len(x.spans) + deletionSize*len(x.deleted))
+	return int64(8*x.pairsLocked() + segmentSize*len(x.segments) + spanSize*len(x.spans) + deletionSize*len(x.deleted))
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -69,11 +68,13 @@ type Journal struct {
 
 	sinkMu sync.Mutex // serializes the calls of sink; taken before mu
 	sink   Sink
+	limits State  // guarded by sinkMu: as of the latest read-back
 	placed Cursor // guarded by sinkMu: after the last stored record that sink was given
 
 	index  index
 	ledger ledger
 	jobs   jobs
+	saver  saver
 
 	mu       sync.Mutex
 	state    State
@@ -107,7 +108,8 @@ func New(cfg Config) *Journal {
 		stats:        Stats{Restoring: true},
 		held:         make(map[string]int64),
 	}
-	j.index.seed, j.jobs.queues = maphash.MakeSeed(), map[string][]func(context.Context){}
+	j.saver.wake = make(signal, 1)
+	j.jobs.queues = map[string][]func(context.Context){}
 	j.ctx, j.stop = context.WithCancelCause(context.Background())
 	return j
 }
@@ -137,6 +139,7 @@ func (j *Journal) run() {
 	wg.Go(j.write)
 	wg.Go(j.passBarriers)
 	wg.Go(j.followTrims)
+	wg.Go(j.keepSaving)
 	wg.Go((&follower{Journal: j}).run)
 	wg.Wait()
 	j.abandon()
@@ -164,8 +167,8 @@ func (j *Journal) waiters() []*waiter {
 	return slices.Concat(inFlight, j.queue, j.asked, j.barriers)
 }
 
-// Close refuses new submissions, appends the waiting ones until ctx ends, and
-// stops. It returns ctx's error if it gave up on any. The Log stays open.
+// Close refuses new submissions, appends the waiting ones and saves a checkpoint until
+// ctx ends, and stops. It returns ctx's error if it gave up on any. The Log stays open.
 func (j *Journal) Close(ctx context.Context) (err error) {
 	j.mu.Lock()
 	j.closing = true
@@ -250,9 +253,11 @@ func (j *Journal) await(ctx context.Context, wake signal, ready func() bool) boo
 }
 
 // pause waits before a retry.
-func (j *Journal) pause() {
+func (j *Journal) pause() { j.sleep(j.cfg.Retry) }
+
+func (j *Journal) sleep(d time.Duration) {
 	select {
-	case <-time.After(j.cfg.Retry):
+	case <-time.After(d):
 	case <-j.ctx.Done():
 	}
 }

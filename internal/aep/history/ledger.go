@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -29,10 +30,21 @@ type run struct {
 	fleets        map[string]int64 // bytes
 }
 
-func (l *ledger) reset(state State) {
+func (l *ledger) reset(state State, runs []run) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.state, l.runs = state, nil
+	l.state, l.runs = state, runs
+}
+
+// copyRuns returns the runs for a mark. Only the last one still changes.
+func (l *ledger) copyRuns() []run {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	runs := slices.Clone(l.runs)
+	if n := len(runs); n > 0 {
+		runs[n-1].fleets = maps.Clone(runs[n-1].fleets)
+	}
+	return runs
 }
 
 // add counts the events of the batch that ends at end.

@@ -18,12 +18,13 @@ const scanNumbers = 256
 type Lookup struct {
 	j              *Journal
 	fleet, session string
-	low, high      uint64 // the batches that are left
+	ranges         Ranges
+	high           uint64 // the last batch that is left
 }
 
-// NewLookup returns a lookup in the batches from low to high.
-func (j *Journal) NewLookup(fleet, session string, low, high uint64) *Lookup {
-	return &Lookup{j, fleet, session, max(low, 1), high}
+// NewLookup returns a lookup in some ranges of batches, from high downwards.
+func (j *Journal) NewLookup(fleet, session string, ranges Ranges, high uint64) *Lookup {
+	return &Lookup{j, fleet, session, ranges, high}
 }
 
 // Step passes the session's events in the next batch, or the next few, to visit,
@@ -33,14 +34,20 @@ func (l *Lookup) Step(ctx context.Context, visit func(*Record)) (more bool, err 
 	if _, _, err := l.j.readable(); err != nil {
 		return false, err
 	}
-	l.low = max(l.low, l.j.First())
-	to, known := l.j.index.previous(l.session, l.high)
-	if to < l.low {
+	first := max(l.j.First(), 1)
+	low, high := l.ranges(l.high)
+	low = max(low, first)
+	if high < low {
 		return false, nil
+	}
+	to, known := l.j.index.previous(l.session, low, high)
+	if to < low {
+		l.high = low - 1
+		return l.high >= first, nil
 	}
 	from := to
 	if !known {
-		from -= min(scanNumbers-1, to-l.low)
+		from -= min(scanNumbers-1, to-low)
 	}
 	for next := from; next <= to; {
 		slice, err := l.j.read(ctx, next, to, pageBytes)
@@ -56,10 +63,11 @@ func (l *Lookup) Step(ctx context.Context, visit func(*Record)) (more bool, err 
 				return false, err
 			}
 		}
-		next, l.low = slice.Next, max(l.low, slice.First)
+		next, first = slice.Next, max(first, slice.First)
 	}
 	l.high = from - 1
-	return l.high >= l.low, nil
+	_, left := l.ranges(l.high)
+	return left >= first, nil
 }
 
 // EventBefore passes the event that a place follows to visit, unless it is gone.
@@ -91,30 +99,43 @@ func (j *Journal) eachEvent(b Batch, visit func(*Record)) error {
 	return nil
 }
 
-// Lists reports whether the index has a session of this name in a batch up to high.
+// Lists reports whether the index may have a session of this name in a batch up to high.
 func (j *Journal) Lists(session string, high uint64) bool {
-	batch, known := j.index.previous(session, high)
+	batch, known := j.index.previous(session, j.First(), high)
 	return known && batch >= max(j.First(), 1)
 }
 
-// previous returns the last batch up to a number that may hold a session. Below
-// the floor that is any batch, and known is false.
-func (x *index) previous(session string, to uint64) (batch uint64, known bool) {
-	hash := uint64(x.hash(session))
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	for i := sort.Search(len(x.segments), func(i int) bool { return x.segments[i].base > to }) - 1; i >= 0; i-- {
-		s := &x.segments[i]
-		if offset, ok := s.previous(hash, min(to-s.base, math.MaxUint32), i < len(x.segments)-1); ok {
+// previous returns the last batch up to a number that may hold a session, or one below
+// low. Where the index does not reach, that is any batch, and known is false.
+func (x *index) previous(session string, low, to uint64) (batch uint64, known bool) {
+	hash := uint64(hashOf(session))
+	for paged := 0; to >= max(low, 1); {
+		s, found := x.segmentAt(to)
+		if !found {
+			x.mu.RLock()
+			defer x.mu.RUnlock()
+			return min(to, max(x.floor, 1)-1), false
+		}
+		if s.paged {
+			paged++
+		}
+		if paged > maxPagedSegments {
+			return to, true
+		}
+		if !x.page(&s) {
+			return to, false
+		}
+		if offset, ok := s.previous(hash, min(to-s.base, math.MaxUint32)); ok {
 			return s.base + offset, true
 		}
+		to = s.base - 1
 	}
-	return min(to, max(x.floor, 1)-1), false
+	return to, true
 }
 
-func (s *segment) previous(hash, offset uint64, sorted bool) (found uint64, ok bool) {
+func (s *segment) previous(hash, offset uint64) (found uint64, ok bool) {
 	var pairs []uint64
-	if sorted {
+	if s.sealed {
 		end := sort.Search(len(s.pairs), func(i int) bool { return s.pairs[i] > hash<<32|offset })
 		pairs = s.pairs[max(end-1, 0):end]
 	} else { // in the order of the batches

@@ -1,16 +1,15 @@
 package history
 
 import (
-	"hash/maphash"
 	"strconv"
 	"testing"
 )
 
 // Covers R840.
 func TestPreviousBatchOfASession(t *testing.T) {
-	x := index{seed: maphash.MakeSeed()}
-	x.reset(State{First: 1, MaxBytes: 1})
-	const batches, sessions = 10 * segmentPairs, 100
+	var x index
+	x.reset(State{First: 1, MaxBytes: 1}, false, nil)
+	const batches, sessions = 40 * segmentPairs, 100
 	for n := range uint64(batches) {
 		x.add(Cursor{Batch: n + 1}, []Record{{Session: strconv.Itoa(int(n+1) % sessions)}})
 	}
@@ -22,7 +21,7 @@ func TestPreviousBatchOfASession(t *testing.T) {
 		if want < x.floor {
 			want, wantKnown = min(to, x.floor-1), false
 		}
-		if got, known := x.previous("0", to); got != want || known != wantKnown {
+		if got, known := x.previous("0", 1, to); got != want || known != wantKnown {
 			t.Fatalf("up to %d: got %d, %t; want %d, %t", to, got, known, want, wantKnown)
 		}
 	}

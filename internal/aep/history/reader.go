@@ -59,7 +59,7 @@ func (j *Journal) NewReader(from Cursor, sessions []string) *Reader {
 	if len(sessions) > 0 && len(sessions) <= maxIndexedSessions {
 		r.hashes = []uint32{everySession}
 		for _, name := range sessions {
-			r.hashes = append(r.hashes, j.index.hash(name))
+			r.hashes = append(r.hashes, hashOf(name))
 		}
 	}
 	return r

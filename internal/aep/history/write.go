@@ -38,6 +38,7 @@ func (j *Journal) write() {
 	for serial := uint64(1); ; serial++ {
 		b := j.nextBatch(serial)
 		if b == nil {
+			_ = j.saveIfDue(true) // without it, the next start only reads more
 			return
 		}
 		records := b.gather()

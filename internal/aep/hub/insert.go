@@ -41,10 +41,10 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64) 
 
 // DropSession removes a session from f's buffers and summaries and from the live
 // window, the copies of its commands included. It reads the whole window, so call
-// it off the loops.
-func (h *Hub) DropSession(f *Fleet, name string) {
+// it off the loops. marker is the deletion's place in the history, or zero without one.
+func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 	before := f.Buffers.Delete(name)
-	f.Summaries.Delete(name)
+	f.Summaries.Delete(name, marker)
 	f.ids.delete(name)
 	h.Events.Withdraw(before, func(e *stream.Entry) bool {
 		if e.Session != name {

@@ -21,7 +21,7 @@ func TestReportedIDsAreBounded(t *testing.T) {
 	}
 	ids.add("a", "0")
 	if ids.has("a.otel", "0") || !ids.has("a.otel", strconv.Itoa(n-minReportedIDs)) || ids.has("b.otel", strconv.Itoa(n-1)) || ids.has("a", "0") {
-		t.Errorf("wrong ids among %d and %d", len(ids.young), len(ids.old))
+		t.Errorf("wrong ids among %d", len(ids.clocks))
 	}
 }
 

@@ -34,13 +34,17 @@ func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
 		if len(found.events) > 0 {
 			p.Count = 1
 		}
-		switch err := s.collect(ln, &p, f, name); {
+		table, err := s.store.TableOf(f, name)
+		if err == nil {
+			err = s.collect(ln, &p, f, table, name)
+		}
+		switch {
 		case err != nil:
 			return nil, err
 		case len(p.events) == 0:
 		case len(found.events) == 0:
 			found, members, next.fleet = p, fleetText(f), f.Name
-			if !p.more && f.Summaries.BeganBefore(name, q.Filter, p.events[len(p.events)-1].Sequence) {
+			if !p.more && table.BeganBefore(name, q.Filter, p.events[len(p.events)-1].Sequence) {
 				members += `,"incomplete":true`
 			}
 		default:
@@ -60,7 +64,7 @@ func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
 
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
-func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, name string) error {
+func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
 	head := s.store.Head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log
@@ -77,7 +81,7 @@ func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, name string) err
 		high = p.Resume.at.Batch
 	}
 	rest, err := s.store.ReadBack(store.ReadBack{
-		Turn: p.Grant.Fleet, Fleet: f, Session: name, High: high,
+		Turn: p.Grant.Fleet, Fleet: f, Session: name, Table: table, High: high,
 		Visit: func(ev *aep.Event, after history.Cursor) bool {
 			if !p.Filter.Match(ev) {
 				return false

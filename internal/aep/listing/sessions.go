@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -21,14 +22,17 @@ import (
 type listed struct {
 	session.Info // Events is 0 unless the listing comes from a buffer
 	fleet        *hub.Fleet
+	archived     *summary.Table // has its summary, if the fleet's table does not
 	members      []byte         // nil if no event matches
 	latest       stream.Pos     // of the matching events
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
 }
 
+func (l listed) table() *summary.Table { return cmp.Or(l.archived, l.fleet.Summaries) }
+
 // text adds what changes without an event.
 func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.RemoteClaims) []byte {
-	return l.fleet.Summaries.Listed(l.Name, l.members, filter, ceiling, remote.ClaimOn(l.fleet, l.Name))
+	return l.table().Listed(l.Name, l.members, filter, ceiling, remote.ClaimOn(l.fleet, l.Name))
 }
 
 // PlainSessions returns the body of GET /sessions without since, or nil at shutdown.
@@ -137,10 +141,29 @@ func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error)
 			}
 		}
 	})
+	var cutoff summary.Place
+	for _, f := range q.Fleets {
+		found, err := s.store.ReadArchive(store.ArchiveQuery{
+			Turn: q.Grant.Fleet, Fleet: f, Filter: q.Filter, Before: q.Resume.at, Millis: millis, Count: q.Count,
+		})
+		if err != nil {
+			return nil, err
+		}
+		if found.Damaged {
+			members = `,"incomplete":true`
+		}
+		if cutoff.Compare(found.Cutoff) < 0 {
+			cutoff = found.Cutoff
+		}
+		list = withArchived(list, f, found.Table)
+	}
 	slices.SortFunc(list, func(a, b listed) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
 	p := page{limit: q.Count}
 	step := func(ctx context.Context) (more bool, err error) {
-		if len(list) == 0 {
+		if len(list) == 0 || summary.PlaceOf(list[0].written).Compare(cutoff) < 0 {
+			if cutoff != (summary.Place{}) {
+				p.more, next.at = true, cutoff
+			}
 			return false, nil
 		}
 		l := list[0]
@@ -159,6 +182,28 @@ func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error)
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.store.Boot(), p.join(), p.more, members, next.members(p.more)), nil
 }
 
+// withArchived adds the summaries of a scratch table, which may be nil, to a list. They
+// replace what a buffer says.
+func withArchived(list []listed, f *hub.Fleet, archived *summary.Table) []listed {
+	if archived == nil {
+		return list
+	}
+	list = slices.DeleteFunc(list, func(l listed) bool {
+		_, replaced := archived.ExtentOf(l.Name)
+		return replaced && l.fleet == f
+	})
+	archived.Each(new(aep.Filter), false, func(m summary.LastWrite) {
+		l := listedOf(f, m)
+		l.archived = archived
+		list = append(list, l)
+	})
+	return list
+}
+
+func listedOf(f *hub.Fleet, m summary.LastWrite) listed {
+	return listed{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}}
+}
+
 // appendSince appends a fleet's sessions that belong on this page or a later one, and
 // reports whether it has all the summaries since then. Only the listings that come
 // from a buffer are complete.
@@ -174,10 +219,9 @@ func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []lis
 		unlisted[info.Name] = info
 	}
 	forgottenBatch, forgottenMillis := f.Summaries.Each(r.Filter, false, func(m summary.LastWrite) {
-		_, buffered := unlisted[m.Session]
 		delete(unlisted, m.Session)
-		if recent.Includes(m.At.Batch, m.Millis) && (m.At.Batch >= recent.FirstBatch || buffered || m.Waits) {
-			add(listed{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}})
+		if recent.Includes(m.At.Batch, m.Millis) {
+			add(listedOf(f, m))
 		}
 	})
 	for _, info := range unlisted {
@@ -185,13 +229,13 @@ func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []lis
 			add(l)
 		}
 	}
-	return list, forgottenBatch < max(recent.FirstBatch, 1) || !recent.Includes(forgottenBatch, forgottenMillis)
+	return list, forgottenBatch == 0 || !recent.Includes(forgottenBatch, forgottenMillis)
 }
 
 // storedText describes a session by its summary, or returns nil if that has gone.
 // Call it in a step of the store.
 func (s *Queries) storedText(ctx context.Context, l listed, q Query) (_ []byte, err error) {
-	d, ok := l.fleet.Summaries.Digest(l.Name, q.Filter)
+	d, ok := l.table().Digest(l.Name, q.Filter)
 	if !ok {
 		return nil, nil
 	}

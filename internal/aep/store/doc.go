@@ -12,6 +12,10 @@
 // place is in the live window: the history in jobs (past_journal.go), or the buffers
 // (past_memory.go). Lists of sessions read through the backend too (queries.go).
 //
+// The sink is also what the journal keeps in checkpoints. It resumes from one (resume.go),
+// reads summaries that are not in memory from the archive (archive.go), and erases old
+// ones (upkeep.go).
+//
 // It knows no request and no socket; [Hooks] has the two things that it needs of them.
 //
 // Thread rule: a [Worker] and a Reader belong to their loop. Any goroutine may use a

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // clockEvents is how many events are ingested between two readings of the clock.
@@ -27,7 +28,7 @@ func (memoryStore) Durable() bool            { return false }
 func (memoryStore) CatchUp(done func(error)) { done(nil) }
 
 func (m memoryStore) Delete(f *hub.Fleet, session string, done func(string, error)) error {
-	m.s.hub.DropSession(f, session)
+	m.s.hub.DropSession(f, session, summary.Place{})
 	done(`"history":"none"`, nil)
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 type queryBackend interface {
 	// InSteps calls step, in a fleet's turn, until it returns false.
 	InSteps(fleet string, step func(context.Context) (more bool, err error)) error
+	// inBackground calls f in a fleet's turn, unless too much waits. It does not block.
+	inBackground(fleet string, f func())
 	// Since returns the period that begins at a time in Unix milliseconds.
 	Since(millis int64) Period
 	// EventBefore returns the session's stored event that a place follows, or nil. Call it
@@ -27,8 +29,6 @@ type queryBackend interface {
 
 // Period is the time from some moment on.
 type Period struct {
-	// FirstBatch is the oldest batch that is still stored, or 0 without a history.
-	FirstBatch uint64
 	// Includes reports whether a write with that batch and time is in the period.
 	Includes func(batch uint64, millis int64) bool
 }
@@ -38,7 +38,8 @@ type ReadBack struct {
 	Turn    string // the fleet in whose turn it reads
 	Fleet   *hub.Fleet
 	Session string
-	High    uint64 // the first batch to read; it may come from a node that is ahead
+	Table   *summary.Table // from TableOf
+	High    uint64         // the first batch to read; it may come from a node that is ahead
 	// Visit takes an event, and reports whether it counts.
 	Visit func(ev *aep.Event, after history.Cursor) bool
 	// Enough reports whether the events below a position are not wanted.
@@ -51,6 +52,8 @@ func (memoryStore) InSteps(_ string, step func(context.Context) (bool, error)) (
 	}
 	return err
 }
+
+func (memoryStore) inBackground(_ string, f func()) { go f() }
 
 func (m memoryStore) Since(millis int64) Period {
 	first := uint64(m.s.times.at(millis))

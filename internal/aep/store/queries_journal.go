@@ -19,8 +19,12 @@ func (js journalStore) InSteps(fleet string, step func(context.Context) (bool, e
 	return js.inJobs(fleet, false, step)
 }
 
-func (js journalStore) Since(millis int64) Period {
-	return Period{js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }}
+func (js journalStore) inBackground(fleet string, f func()) {
+	_ = js.j.Schedule(fleet, func(context.Context) { f() })
+}
+
+func (journalStore) Since(millis int64) Period {
+	return Period{func(_ uint64, stored int64) bool { return stored >= millis }}
 }
 
 func (js journalStore) EventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (ev *aep.Event, err error) {
@@ -48,10 +52,9 @@ func (js journalStore) ReadBack(q ReadBack) (uint64, error) {
 // lookUp stops once its caller has enough, and it has reached down to an event that is
 // above all that was stored before it.
 func (js journalStore) lookUp(q ReadBack) (rest uint64, err error) {
-	x, ordered := q.Fleet.Summaries.ExtentOf(q.Session)
-	low := x.First
+	x, ordered := q.Table.ExtentOf(q.Session)
 	if x.Forgotten >= max(js.j.First(), 1) {
-		low, ordered = 0, ordered && !js.j.Lists(q.Session, x.Forgotten)
+		ordered = ordered && !js.j.Lists(q.Session, x.Forgotten)
 	} else if !ordered {
 		return 0, nil
 	}
@@ -67,7 +70,7 @@ func (js journalStore) lookUp(q ReadBack) (rest uint64, err error) {
 			above, aboveBatch = at, r.After.Batch
 		}
 	}
-	lookup := js.j.NewLookup(q.Fleet.Name, q.Session, low, q.High)
+	lookup := js.j.NewLookup(q.Fleet.Name, q.Session, x.Ranges, q.High)
 	err = js.inJobs(q.Turn, false, func(ctx context.Context) (bool, error) {
 		more, err := lookup.Step(ctx, visit)
 		if more && aboveBatch != 0 && q.Enough(above) {

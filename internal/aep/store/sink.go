@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
@@ -23,11 +24,16 @@ const (
 
 // sink applies the history to the surface's memory (R801). Owned by the journal.
 type sink struct {
+	hub.Checkpoint
 	s        *Store
 	j        *history.Journal
 	scanner  aep.Scanner
 	lastLoss stream.Pos // where events of the history were last missing, or 0
 	applied  int        // batches
+	state    history.State
+	// lacksStart says that the summaries begin with a trimmed log, until the next record.
+	lacksStart bool
+	upkeep     upkeep
 }
 
 // applied is the place of the last event that the sink has ingested. Rows in the live
@@ -48,6 +54,9 @@ func (k *sink) Reset(state history.State) {
 	}
 	k.s.hub.DropSessions()
 	k.s.hub.Summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
+	k.s.hub.Summaries.Begin(0, state.MaxAge)
+	k.s.archive.Store(nil)
+	k.state, k.lacksStart = state, state.First > 1
 	k.s.setBoot(state.Boot)
 	k.s.applied.mu.Lock()
 	k.s.window.Store(&window{k.s.hub.Events.Next(), state.Start()})
@@ -56,12 +65,14 @@ func (k *sink) Reset(state history.State) {
 	k.lastLoss = 0
 	if state.First > 1 { // retention has removed batches
 		k.noteLoss()
+		k.s.hub.Summaries.NoteLoss(summary.Place{}, time.Now().UnixMilli())
 	}
 }
 
 // Skipped implements history.Sink. Readers with a cursor are ended before any later
 // event. When they resume, they meet the damage in the log and get its gap (R832).
 func (k *sink) Skipped(end history.Cursor) {
+	k.s.hub.Summaries.NoteLoss(summary.PlaceOf(end), end.Time)
 	k.noteLoss()
 	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
 	for _, w := range k.s.workers {
@@ -80,7 +91,10 @@ func (k *sink) noteLoss() {
 }
 
 // Restored implements history.Sink.
-func (k *sink) Restored() { k.s.restoring.Store(false) }
+func (k *sink) Restored() {
+	k.lacksStart = false
+	k.s.restoring.Store(false)
+}
 
 // endPeers ends the streams and sockets on w's loop, and waits for that.
 func (k *sink) endPeers(w *Worker, onlyWithCursor bool) {
@@ -101,16 +115,18 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	if k.applied%indexSampling == 0 {
 		k.s.hub.Summaries.SetIndexBytes(k.j.IndexBytes())
 	}
+	if k.lacksStart && records[0].After.Time != 0 {
+		k.lacksStart = false
+		k.s.hub.Summaries.NoteLoss(summary.Place{}, records[0].After.Time)
+	}
 	var f *hub.Fleet
 	for i := range records {
 		r := &records[i]
 		if f == nil || f.Name != r.Fleet {
-			f = k.s.hub.StoredFleet(r.Fleet)
-			f.Buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
-			f.Buffers.ExpectRewinds()      // R855
+			f = k.fleet(r.Fleet)
 		}
 		if r.Kind == history.KindDelete {
-			k.s.hub.DropSession(f, r.Session)
+			k.s.hub.DropSession(f, r.Session, summary.PlaceOf(r.After))
 			continue
 		}
 		ev, err := entry.ParseRecord(&k.scanner, r)
@@ -122,6 +138,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if f.NumberedTwice(ev) {
 			continue
 		}
+		if r.Kind == history.KindEvent {
+			k.s.recall(f, r.Session)
+		}
 		for e := f.Key.StoredEntry(ev, r.After); !k.s.Ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return
@@ -129,6 +148,13 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		}
 		k.s.applied.place = r.After
 	}
+}
+
+func (k *sink) fleet(name string) *hub.Fleet {
+	f := k.s.hub.StoredFleet(name)
+	f.Buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
+	f.Buffers.ExpectRewinds()      // R855
+	return f
 }
 
 func (k *sink) logSkipped(r *history.Record, err error) {

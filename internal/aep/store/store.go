@@ -69,7 +69,8 @@ type Store struct {
 
 	// Atomic.
 	boot       atomic.Pointer[bootID]
-	window     atomic.Pointer[window] // with a history
+	window     atomic.Pointer[window]          // with a history
+	archive    atomic.Pointer[history.Archive] // nil unless the history has one
 	restoring  atomic.Bool
 	shut       atomic.Bool
 	waiting    atomic.Int64 // loops on which ingest waits for room

@@ -1,10 +1,11 @@
 package summary
 
 import (
-	"hash/maphash"
 	"slices"
 	"strings"
 	"unsafe"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -62,16 +63,15 @@ func PositionOf(ev *aep.Event) stream.Sequence {
 	return stream.Sequence{Epoch: ev.Epoch(), Seq: seq}
 }
 
-// markSeeds are random, so that clients cannot construct colliding keys.
-var markSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
-
-func questionKey(id string) uint64 { return maphash.String(markSeeds[0], id) }
+// questionKey and runKey are stored, so they have no random seed. A collision could only
+// close something in the publisher's own session.
+func questionKey(id string) uint64 { return xxhash.Sum64String(id) }
 
 // runKey also reports whether ev names a run.
 func runKey(ev *aep.Event) (uint64, bool) {
 	run, ok := ev.Lookup("run")
 	var buf [64]byte
-	return maphash.Bytes(markSeeds[1], run.AppendString(buf[:0])), ok
+	return ^xxhash.Sum64(run.AppendString(buf[:0])), ok
 }
 
 // runName returns a copy, or "" if the name is too long: a part would name no run.

@@ -30,7 +30,7 @@ func TestClaimedSummariesGoLast(t *testing.T) {
 	var order []string
 	for m := r.oldestLocked(); m != nil; m = r.oldestLocked() {
 		order = append(order, m.name)
-		r.Delete(m.name)
+		r.Delete(m.name, Place{})
 	}
 	if want := []string{"released", "ended", "asker", "claimed", "claimed asker"}; !slices.Equal(order, want) || visited != len(want) {
 		t.Errorf("%d are visited, and they go in the order %q", visited, order)

@@ -11,6 +11,10 @@
 //   - claims.go, lists.go: which summaries and rows go first when there are too many.
 //   - reported.go: all that sets apart a session that only reports. See [Origin].
 //
+// With a history, a table notes what has changed, and turns summaries into items of a
+// checkpoint and back (storage.go, format.go). Adding an event that a loaded summary
+// already has changes nothing. loss.go decides when a summary may be incomplete.
+//
 // A [Digest] is what a list shows, and a [Row] what a watch sends. While somebody
 // watches, whatever may change a row notes its session (changes.go).
 //

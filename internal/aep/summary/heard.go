@@ -51,19 +51,26 @@ func (t *Table) hearLocked(ev *aep.Event, millis int64) {
 // event. It returns by how many bytes the emitters have grown.
 func (t *Table) hearSessionLocked(m *summary, ev *aep.Event, latest bool, millis int64) (growth int64) {
 	if source := sourceOf(ev); m.emitter == nil || m.emitter.source != source {
-		if m.learnHost(ev, latest); !latest {
+		m.learnHost(ev, latest)
+		if !latest {
 			t.hearLocked(ev, millis)
 			return 0
 		}
-		growth = -t.releaseLocked(m.emitter)
-		if m.emitter = t.emitters[source]; m.emitter == nil {
-			m.emitter = &emitter{source: strings.Clone(source)}
-			t.emitters[m.emitter.source] = m.emitter
-			growth += m.emitter.bytes()
-		}
-		m.emitter.sessions++
+		growth = t.attachLocked(m, source)
 	}
 	m.emitter.millis = max(m.emitter.millis, millis)
+	return growth
+}
+
+// attachLocked makes a source m's emitter, and returns by how many bytes the emitters have grown.
+func (t *Table) attachLocked(m *summary, source string) (growth int64) {
+	growth = -t.releaseLocked(m.emitter)
+	if m.emitter = t.emitters[source]; m.emitter == nil {
+		m.emitter = &emitter{source: strings.Clone(source)}
+		t.emitters[m.emitter.source] = m.emitter
+		growth += m.emitter.bytes()
+	}
+	m.emitter.sessions++
 	return growth
 }
 

@@ -29,6 +29,26 @@ func (l *summaryList) push(m *summary) {
 	l.newest = m
 }
 
+// insert links m in the order of writes. It looks at the newest, and then from the oldest on.
+func (l *summaryList) insert(m *summary) {
+	if l.newest == nil || l.newest.written.Compare(m.written) <= 0 {
+		l.push(m)
+		return
+	}
+	next := l.oldest
+	for next.written.Compare(m.written) <= 0 {
+		next = next.newer
+	}
+	m.older, m.newer = next.older, next
+	m.inWindow = next.inWindow
+	next.older = m
+	if m.older == nil {
+		l.oldest = m
+	} else {
+		m.older.newer = m
+	}
+}
+
 func (l *summaryList) remove(m *summary) {
 	if m.older == nil {
 		l.oldest = m.newer

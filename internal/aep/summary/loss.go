@@ -1,5 +1,71 @@
 package summary
 
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// loss is the latest place at which the history has lost events that no summary has.
+type loss struct {
+	at     Place
+	millis int64
+}
+
+// NoteLoss says that events of unknown sessions are missing before a place, which was
+// stored at millis. One goroutine at a time.
+func (s *Set) NoteLoss(at Place, millis int64) { s.loss.Store(&loss{at, max(millis, 1)}) }
+
 // isIncomplete reports whether the summary may lack events, because the relay has lost
 // them or an earlier summary (R1607).
-func (t *Table) isIncomplete(m *summary) bool { return m.suspect || m.written.Compare(t.lossAt) < 0 }
+func (t *Table) isIncomplete(m *summary) bool {
+	return m.suspect || m.written.Compare(t.set.loss.Load().at) < 0
+}
+
+// suspectsLocked reports whether a summary may lack events that precede ev. Call it before
+// ev is added.
+func (t *Table) suspectsLocked(m *summary, ev *aep.Event, millis int64) bool {
+	lost := t.set.loss.Load()
+	if m.events > 0 {
+		if m.suspect || m.written.Compare(lost.at) >= 0 {
+			return m.suspect
+		}
+		return m.origin.reports || PositionOf(ev) != m.highest().Next()
+	}
+	lostMillis := max(lost.millis, t.forgottenMillis)
+	if lostMillis == 0 || isBeginning(ev) {
+		return false
+	}
+	// What was lost longer ago would have been erased by now. Most sessions that only report
+	// do not say that they begin, so they are trusted sooner.
+	doubt := t.set.maxAgeMillis.Load()
+	if m.origin.reports && (doubt == 0 || doubt > silentRowFor.Milliseconds()) {
+		doubt = silentRowFor.Milliseconds()
+	}
+	return doubt == 0 || millis-lostMillis < doubt
+}
+
+// isBeginning reports whether no event of its session precedes ev.
+func isBeginning(ev *aep.Event) bool {
+	at := PositionOf(ev)
+	if at == (stream.Sequence{}) {
+		return true
+	}
+	if ev.Type() != "session.started" || at.Seq > 1 && !OriginOf(ev.Session()).reports {
+		return false
+	}
+	trigger := ev.DataString("trigger")
+	return trigger != "resume" && trigger != "compact"
+}
+
+// acquit ends the suspicion once a summary has every position from the session's beginning
+// to its end, or to an event that has come after the loss. Call it after ev is added.
+func (m *summary) acquit(ev *aep.Event, latest bool) {
+	if PositionOf(ev) == m.seen[0].from {
+		m.began = isBeginning(ev)
+	}
+	if !m.suspect || m.origin.reports || !m.began || !latest && !m.hasEnded() {
+		return
+	}
+	from, to := m.seen[0].from, m.highest()
+	m.suspect = from.Epoch != to.Epoch || to.Seq-from.Seq+1 != int64(m.events)
+}

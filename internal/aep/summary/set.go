@@ -1,6 +1,11 @@
 package summary
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
 
 const (
 	// The history's index and the summaries together get 1/summaryShare of its size.
@@ -20,12 +25,16 @@ type Set struct {
 	tables                         atomic.Pointer[[]*Table] // append-only
 	historyBytes, indexBytes, used atomic.Int64
 	serial                         atomic.Uint32
+	spilled, maxAgeMillis          atomic.Int64
+	keeps                          atomic.Uint32 // a Keeping
+	loss                           atomic.Pointer[loss]
 	watched                        atomic.Bool
 }
 
 func NewSet() *Set {
 	s := &Set{urgent: make(chan struct{}, 1)}
 	s.tables.Store(new([]*Table))
+	s.loss.Store(new(loss))
 	return s
 }
 
@@ -34,11 +43,37 @@ func NewSet() *Set {
 // at a time.
 func (s *Set) NewTable(fleet string, forgot func(shareBytes int64)) *Table {
 	t := &Table{set: s, fleet: fleet, forgot: forgot, byName: map[string]*summary{}, emitters: map[string]*emitter{}}
+	t.unsaved = map[string]*history.Item{}
 	s.tables.Store(new(append(s.all(), t)))
 	return t
 }
 
 func (s *Set) all() []*Table { return *s.tables.Load() }
+
+// Begin prepares the set, whose tables are empty, for a history that keeps events for
+// maxAge, or for ever if that is 0.
+func (s *Set) Begin(keeping Keeping, maxAge time.Duration) {
+	s.keeps.Store(uint32(keeping))
+	s.maxAgeMillis.Store(maxAge.Milliseconds())
+	s.loss.Store(new(loss))
+}
+
+func (s *Set) keeping() Keeping { return Keeping(s.keeps.Load()) }
+
+// Scratch returns a table outside t's budget, into which to load some of its archived
+// summaries in order to read them.
+func (t *Table) Scratch() *Table {
+	set := NewSet()
+	set.loss.Store(t.set.loss.Load())
+	return set.NewTable(t.fleet, nil)
+}
+
+// Fit drops summaries until the set is within its limit. Call it after loading.
+func (t *Table) Fit() {
+	if t.set.exceeded() {
+		t.set.makeRoom(t)
+	}
+}
 
 // Bytes estimates the memory of all summaries.
 func (s *Set) Bytes() int64 { return s.used.Load() }

@@ -43,6 +43,8 @@ type summary struct {
 
 	emitter  *emitter
 	since    int64 // when the state last changed, in Unix milliseconds
+	unsaved  bool  // it has changed since the last checkpoint
+	began    bool  // its lowest position is the session's beginning
 	suspect  bool  // see Table.isIncomplete
 	claim    claimState
 	inWindow bool // see Table.sweep
@@ -69,28 +71,15 @@ type Place struct {
 
 func PlaceOf(c history.Cursor) Place { return Place{c.Batch, c.Index} }
 
+func (p Place) cursor() history.Cursor { return history.Cursor{Batch: p.Batch, Index: p.Index} }
+
+// Compare orders two places.
 func (p Place) Compare(q Place) int {
 	return cmp.Or(cmp.Compare(p.Batch, q.Batch), cmp.Compare(p.Index, q.Index))
 }
 
 // seenRange is the positions from one to another, both included.
 type seenRange struct{ from, to stream.Sequence }
-
-// Extent says where a session's events are in the history.
-type Extent struct {
-	First uint64 // the batch in which its summary begins
-	// Forgotten is the last batch that may hold events of an earlier summary, or 0.
-	Forgotten uint64
-	// late covers the batches with events that did not raise the highest position.
-	late []batchRange
-}
-
-type batchRange struct{ from, to uint64 }
-
-// InOrder reports whether the session's events in a batch are above all earlier ones.
-func (x *Extent) InOrder(batch uint64) bool {
-	return !slices.ContainsFunc(x.late, func(r batchRange) bool { return r.from <= batch && batch <= r.to })
-}
 
 // add takes an event that is stored at a place, and reports whether its position is
 // the highest. knownID matters only for a session that only reports.
@@ -165,5 +154,5 @@ func (m *summary) waits() bool { return len(m.questions()) > 0 }
 
 func (m *summary) bytes() int64 {
 	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.story.bytes() +
-		cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
+		4*cap(m.zones) + cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
 }

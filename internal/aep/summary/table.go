@@ -1,12 +1,12 @@
 package summary
 
 import (
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
 // Table is the table of one fleet's summaries. Any goroutine.
@@ -27,7 +27,11 @@ type Table struct {
 	// The latest write to a summary that was dropped for room.
 	forgottenBatch  uint64
 	forgottenMillis int64
-	lossAt          Place // the end of the latest batch that the history has lost
+
+	// unsaved has what the next checkpoint must save: nil for a summary in memory, else the
+	// item of one that has left it.
+	unsaved  map[string]*history.Item
+	archived bool // some summaries may be only in the archive
 }
 
 // Write is an event on its way into the log.
@@ -37,13 +41,13 @@ type Write struct {
 	Stored  Place
 	Pos     stream.Pos // the live log's next position
 	Millis  int64      // when it was stored
-	KnownID bool       // the fleet has its id; see [origin.countsByID]
+	KnownID bool       // the fleet has its id; see [Origin.CountsByID]
 }
 
-// Add adds an event to its session's summary.
+// Add adds an event to its session's summary, unless a checkpoint had it there already.
 func (t *Table) Add(w Write) {
-	if t.apply(w) && t.set.exceeded() {
-		t.set.makeRoom(t)
+	if t.apply(w) {
+		t.Fit()
 	}
 }
 
@@ -58,6 +62,9 @@ func (t *Table) apply(w Write) (grown bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, state := t.byName[ev.Session()], ""
+	if m != nil && durable && at.Compare(m.written) <= 0 {
+		return false
+	}
 	if m == nil {
 		m = newSummary(ev.Session())
 		m.Extent = Extent{First: at.Batch, Forgotten: t.forgottenBatch}
@@ -69,9 +76,15 @@ func (t *Table) apply(w Write) (grown bool) {
 	}
 	if !durable {
 		at.Index = m.written.Index // tells apart the sessions that two loops write at once
+	} else {
+		m.noteZone(at.Batch)
+		t.changedLocked(m)
 	}
+	m.suspect = t.suspectsLocked(m, ev, millis)
 	asked, events := len(m.questions()), m.events
-	growth := t.hearSessionLocked(m, ev, m.add(ev, at, w.KnownID), millis)
+	latest := m.add(ev, at, w.KnownID)
+	m.acquit(ev, latest)
+	growth := t.hearSessionLocked(m, ev, latest, millis)
 	if m.events > events {
 		m.count(ev, used)
 	}
@@ -83,6 +96,12 @@ func (t *Table) apply(w Write) (grown bool) {
 	}
 	t.listOf(m).push(m)
 	t.noteLocked(m, len(m.questions()) != asked)
+	return t.resizeLocked(m, growth)
+}
+
+// resizeLocked counts the new size of m and a growth of the emitters, and reports whether
+// the table has grown.
+func (t *Table) resizeLocked(m *summary, growth int64) bool {
 	size := m.bytes()
 	growth += size - int64(m.size)
 	m.size = int32(size)
@@ -101,9 +120,7 @@ func (t *Table) shrink(share int64) {
 	for t.bytes > share && t.set.exceeded() {
 		m := t.oldestLocked()
 		questions += len(m.questions())
-		t.forgottenBatch = max(t.forgottenBatch, m.written.Batch)
-		t.forgottenMillis = max(t.forgottenMillis, m.millis)
-		t.removeLocked(m)
+		t.evictLocked(m)
 	}
 	t.mu.Unlock()
 	if questions > 0 {
@@ -122,17 +139,22 @@ func (t *Table) removeLocked(m *summary) {
 	}
 }
 
-func (t *Table) Delete(name string) {
+// Delete removes a session's summary. marker is the deletion's place in the history, or
+// zero without one: a checkpoint may already have the session that began after it.
+func (t *Table) Delete(name string, marker Place) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if m := t.byName[name]; m != nil {
-		t.removeLocked(m)
+	if m := t.byName[name]; m == nil || marker == (Place{}) || m.written.Compare(marker) < 0 {
+		t.eraseLocked(name)
 	}
 }
 
+// Clear empties the table, and leaves its checkpoint alone.
 func (t *Table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.discardLocked()
+	t.archived = false
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
 	clear(t.emitters)
@@ -148,7 +170,7 @@ func (t *Table) ExtentOf(name string) (x Extent, ok bool) {
 	if m == nil {
 		return Extent{Forgotten: t.forgottenBatch}, false
 	}
-	return Extent{m.First, m.Forgotten, slices.Clone(m.late)}, true
+	return m.Extent.clone(), true
 }
 
 // Digest returns a session's summary if the filter matches all its events (R846).
@@ -194,7 +216,6 @@ type LastWrite struct {
 	At      Place
 	Pos     stream.Pos // in the live log, or a little earlier
 	Millis  int64
-	Waits   bool // the session has an open question
 }
 
 // Each visits, under the lock, the summaries of which the filter matches all events.
@@ -205,7 +226,7 @@ func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)
 	for _, l := range t.all() {
 		for m := l.newest; m != nil && (m.waits() || !onlyWaiting); m = m.older {
 			if filter.MatchCommon(m.name, m.common) {
-				visit(LastWrite{m.name, m.written, m.pos, m.millis, m.waits()})
+				visit(LastWrite{m.name, m.written, m.pos, m.millis})
 			}
 		}
 	}

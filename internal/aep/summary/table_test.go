@@ -97,8 +97,8 @@ func TestSummariesGiveBackWhatTheyTook(t *testing.T) {
 			}
 		}
 	}
-	r.Delete("s")
-	r.Delete("t")
+	r.Delete("s", Place{})
+	r.Delete("t", Place{})
 	if r.set.Bytes() != 0 || len(r.emitters) != 0 {
 		t.Errorf("%d bytes and %d sources are left", r.set.Bytes(), len(r.emitters))
 	}

@@ -70,10 +70,7 @@ func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (nu
 		return 0, err
 	}
 	if row.deletes {
-		select {
-		case l.deleted <- struct{}{}:
-		default:
-		}
+		l.wakeEraser()
 	}
 	return number, nil
 }

@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -12,6 +14,9 @@ import (
 
 // maxDeletions bounds the rows with markers that one pass over the log serves.
 const maxDeletions = 1024
+
+// checkpointWait is how long erasing waits for a checkpoint without the sessions.
+const checkpointWait = 30 * time.Second
 
 type session struct{ fleet, name string }
 
@@ -29,6 +34,7 @@ type eraser struct {
 	log        *Log
 	markers    map[session]place // each session's latest
 	next, last uint64            // the rows left to rewrite; last is 0 between passes
+	waitsSince time.Time         // for the checkpoint
 	scrubbed   bool
 }
 
@@ -46,6 +52,9 @@ func (e *eraser) run(ctx context.Context) error {
 		}
 	}
 	if !e.scrubbed {
+		if left, err := e.leftCheckpoint(ctx); err != nil || !left {
+			return err
+		}
 		if err := l.scrub(ctx); err != nil {
 			return err
 		}
@@ -62,6 +71,39 @@ func (e *eraser) run(ctx context.Context) error {
 		*e = eraser{log: l}
 	}
 	return err
+}
+
+// leftCheckpoint reports whether the sessions are gone from the checkpoint (R1606). A
+// journal saves one that has passed the markers at once. If none does, the summaries are
+// removed here; a start rebuilds any that began anew from the batches after the mark.
+func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
+	l := e.log
+	mark, err := l.Get(history.ItemKey{Kind: history.ItemMark})
+	if err != nil && strings.Contains(err.Error(), "no such table") || err == nil && mark.At.Batch >= e.last {
+		return true, nil
+	}
+	if e.waitsSince.IsZero() {
+		e.waitsSince = l.cfg.Now()
+	}
+	if l.cfg.Now().Sub(e.waitsSince).Abs() < checkpointWait {
+		return false, nil
+	}
+	err = l.write(ctx, func(c *sqldb.Conn, _ *totals) error {
+		for s, marker := range e.markers {
+			if err := c.Exec(deleteItem+" AND batch <= ?", history.ItemSummary, s.fleet, s.name, marker.number); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return err == nil, err
+}
+
+func (l *Log) wakeEraser() {
+	select {
+	case l.deleted <- struct{}{}:
+	default:
+	}
 }
 
 // plan collects the pending markers.

@@ -1,0 +1,131 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// gatherNumbers bounds the batches that Gather holds at once.
+const gatherNumbers = 64
+
+// Ranges returns the last range of batches, up to a number, that may hold a session's
+// events. high is 0 if there is none.
+type Ranges func(upTo uint64) (low, high uint64)
+
+// Want asks Gather for the events of a session.
+type Want struct {
+	Fleet, Session string
+	Ranges         Ranges
+	// Take gets an event, which is borrowed until return, and reports whether it wants
+	// earlier ones.
+	Take func(*Record) (more bool)
+
+	low, high uint64 // the current range; high is 0 once it is done
+}
+
+// Gather passes the events up to a batch to those that want them, the newest first. Its
+// work follows what they take, not the log's size. damaged is told of each unreadable
+// batch on the way. A Deriver calls it in Resume.
+func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damaged func()) error {
+	byKey := make(map[sessionKey]*Want, len(wants))
+	for _, w := range wants {
+		w.low, w.high = w.Ranges(upTo)
+		byKey[sessionKey{w.Fleet, w.Session}] = w
+	}
+	for first := max(j.First(), 1); ; {
+		wants = slices.DeleteFunc(wants, func(w *Want) bool { return w.high < first })
+		if len(wants) == 0 {
+			return nil
+		}
+		low, numbers := j.index.batchesFor(wants)
+		for len(numbers) > 0 {
+			// Numbers that are close together share a read.
+			n := len(numbers) - 1
+			for n > 0 && numbers[n]-numbers[n-1] <= 2 && numbers[len(numbers)-1]-numbers[n-1] < gatherNumbers {
+				n--
+			}
+			if err := j.gatherRun(ctx, numbers[n], numbers[len(numbers)-1], byKey, damaged); err != nil {
+				return err
+			}
+			numbers = numbers[:n]
+		}
+		for _, w := range wants {
+			if w.high >= low {
+				w.low, w.high = w.Ranges(low - 1)
+			}
+		}
+	}
+}
+
+// gatherRun visits the batches from one number to another, the last first.
+func (j *Journal) gatherRun(ctx context.Context, from, to uint64, wants map[sessionKey]*Want, damaged func()) error {
+	var batches []Batch
+	for from <= to {
+		slice, err := j.read(ctx, from, to, 1<<20)
+		if err != nil {
+			return err
+		}
+		batches = append(batches, slice.Batches...)
+		from = slice.Next
+	}
+	log := Cursor{Log: j.placed.Log}
+	for _, b := range slices.Backward(batches) {
+		records, err := unpackBatch(nil, nil, b.Parts)
+		if errors.Is(err, ErrDamaged) {
+			j.countDamage(b.Number, b.Parts)
+			damaged()
+		} else if err != nil {
+			return err
+		}
+		place(records, log, endOf(log, b.Number, b.Parts))
+		for i := range slices.Backward(records) {
+			r := &records[i]
+			w := wants[sessionKey{r.Fleet, r.Session}]
+			if r.Kind == KindEvent && w != nil && w.high >= b.Number && !j.index.hides(r) && !w.Take(r) {
+				w.high = 0
+			}
+		}
+	}
+	return nil
+}
+
+// batchesFor returns, in order, the batches that may be wanted from low on. That is
+// where the segment begins that has the highest of them.
+func (x *index) batchesFor(wants []*Want) (low uint64, numbers []uint64) {
+	var high uint64
+	for _, w := range wants {
+		high = max(high, w.high)
+	}
+	s, found := x.segmentAt(high)
+	if !found || !x.page(&s) {
+		low = max(high-min(high, gatherNumbers)+1, s.base)
+		for number := low; number <= high; number++ {
+			numbers = append(numbers, number)
+		}
+		return low, numbers
+	}
+	type bounds struct{ low, high uint64 }
+	byHash := map[uint32]bounds{everySession: {0, high}}
+	for _, w := range wants {
+		if w.high < s.base {
+			continue
+		}
+		b := bounds{w.low, w.high}
+		if _, earlier := w.Ranges(w.low - 1); earlier >= s.base {
+			b.low = s.base
+		}
+		if other, ok := byHash[hashOf(w.Session)]; ok {
+			b = bounds{min(b.low, other.low), max(b.high, other.high)}
+		}
+		byHash[hashOf(w.Session)] = b
+	}
+	for _, pair := range s.pairs {
+		number := s.base + uint64(uint32(pair))
+		if b, ok := byHash[uint32(pair>>32)]; ok && b.low <= number && number <= b.high {
+			numbers = append(numbers, number)
+		}
+	}
+	slices.Sort(numbers)
+	return s.base, slices.Compact(numbers)
+}

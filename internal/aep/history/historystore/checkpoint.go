@@ -1,0 +1,212 @@
+package historystore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+// The checkpoint's table is no part of the schema's version: earlier releases ignore it,
+// and may go on using the file. It has a rowid, because only such pages are scrubbed.
+const createCheckpoint = `
+CREATE TABLE IF NOT EXISTS checkpoint (
+	kind INTEGER NOT NULL,
+	fleet TEXT NOT NULL,
+	name TEXT NOT NULL,
+	class INTEGER NOT NULL,
+	batch INTEGER NOT NULL,
+	record INTEGER NOT NULL,
+	millis INTEGER NOT NULL,
+	size INTEGER NOT NULL,
+	data BLOB NOT NULL
+);
+CREATE UNIQUE INDEX IF NOT EXISTS checkpoint_keys ON checkpoint (kind, fleet, name);
+CREATE INDEX IF NOT EXISTS checkpoint_summaries ON checkpoint (fleet, class, batch, record, size) WHERE kind = 4;
+`
+
+// Keys of the meta table.
+const (
+	lineageKey = "checkpoint_lineage"
+	asOfKey    = "checkpoint_as_of" // the latest batch that an item may reflect
+)
+
+const (
+	selectItems      = "SELECT kind, fleet, name, class, batch, record, millis, data FROM checkpoint "
+	summariesOf      = "INDEXED BY checkpoint_summaries WHERE kind = 4 AND fleet = ? AND class = ? "
+	deleteItem       = "DELETE FROM checkpoint WHERE kind = ? AND fleet = ? AND name = ?"
+	itemsPerClearing = 256
+)
+
+var _ history.Archive = (*Log)(nil)
+
+// Turn implements history.Checkpoints. Relays that share the file all save (R1608).
+func (*Log) Turn() history.Turn { return history.SaveChanges }
+
+// Load implements history.Checkpoints.
+func (l *Log) Load(context.Context) ([]history.Item, error) {
+	items, err := l.items(selectItems+"WHERE kind IN (?, ?, ?)", history.ItemMark, history.ItemDeletion, history.ItemIDs)
+	if err != nil && strings.Contains(err.Error(), "no such table") {
+		err = history.ErrNoCheckpoint
+	}
+	return items, err
+}
+
+// Get implements history.Archive.
+func (l *Log) Get(key history.ItemKey) (history.Item, error) {
+	items, err := l.items(selectItems+"WHERE kind = ? AND fleet = ? AND name = ?", key.Kind, key.Fleet, key.Name)
+	if len(items) == 0 {
+		return history.Item{ItemKey: key}, err
+	}
+	return items[0], err
+}
+
+// Summaries implements history.Archive.
+func (l *Log) Summaries(fleet string, class uint8, before history.Cursor, limit int) ([]history.Item, error) {
+	const query = selectItems + summariesOf + "AND (batch, record) < (?, ?) ORDER BY batch DESC, record DESC LIMIT ?"
+	return l.items(query, fleet, class, int64(min(before.Batch, math.MaxInt64)), before.Index, limit)
+}
+
+// Oldest implements history.Archive.
+func (l *Log) Oldest(fleet string, class uint8, after history.Cursor, limit int) ([]history.Item, error) {
+	const query = selectItems + summariesOf + "AND (batch, record) > (?, ?) ORDER BY batch, record LIMIT ?"
+	return l.items(query, fleet, class, after.Batch, after.Index, limit)
+}
+
+func (l *Log) items(query string, args ...any) (items []history.Item, err error) {
+	err = l.db.Read(func(c *sqldb.Conn) error {
+		return c.Rows(query, args, func(rows *sql.Rows) error {
+			var it history.Item
+			if err := rows.Scan(&it.Kind, &it.Fleet, &it.Name, &it.Class, &it.At.Batch, &it.At.Index, &it.Millis, &it.Data); err != nil {
+				return fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
+			}
+			if it.Data == nil {
+				it.Data = []byte{} // damaged, not missing
+			}
+			items = append(items, it)
+			return nil
+		})
+	})
+	if sqldb.Corrupt(err) {
+		err = fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
+	}
+	return items, err
+}
+
+// SummaryBytes implements history.Archive.
+func (l *Log) SummaryBytes() (map[string]int64, error) {
+	const query = "SELECT fleet, sum(size) FROM checkpoint INDEXED BY checkpoint_summaries WHERE kind = 4 GROUP BY fleet"
+	sizes := map[string]int64{}
+	err := l.db.Read(func(c *sqldb.Conn) error {
+		return c.Rows(query, nil, func(rows *sql.Rows) error {
+			var fleet string
+			var size int64
+			err := rows.Scan(&fleet, &size)
+			sizes[fleet] = size
+			return err
+		})
+	})
+	return sizes, err
+}
+
+// Save implements history.Checkpoints.
+func (l *Log) Save(ctx context.Context, p history.Part) error {
+	size := 0
+	for _, it := range p.Items {
+		size += len(it.Data)
+	}
+	err := l.writeUnsynced(ctx, size, func(c *sqldb.Conn, _ *totals) error {
+		if err := claimTurn(c, p); err != nil {
+			return err
+		}
+		for _, it := range p.Items {
+			if err := putItem(c, it); err != nil {
+				return err
+			}
+		}
+		if p.Last && p.Deleted != 0 { // an earlier release may have finished erasing it
+			return c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", p.Deleted)
+		}
+		return nil
+	})
+	if err == nil && p.Last && p.Deleted != 0 {
+		l.wakeEraser()
+	}
+	return err
+}
+
+// claimTurn refuses a part that could replace an item with an older value.
+func claimTurn(c *sqldb.Conn, p history.Part) error {
+	lineage, _, err := schema.Number(c, lineageKey)
+	if err != nil {
+		return err
+	}
+	asOf, _, err := schema.Number(c, asOfKey)
+	switch {
+	case err != nil:
+		return err
+	case uint64(lineage) != p.Lineage:
+		return history.ErrSuperseded
+	case uint64(asOf) > p.AsOf:
+		return history.ErrBehind
+	}
+	return schema.SetNumber(c, asOfKey, int64(p.AsOf))
+}
+
+func putItem(c *sqldb.Conn, it history.Item) error {
+	if it.Data == nil {
+		return c.Exec(deleteItem, it.Kind, it.Fleet, it.Name)
+	}
+	return c.Exec("INSERT OR REPLACE INTO checkpoint VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+		it.Kind, it.Fleet, it.Name, it.Class, it.At.Batch, it.At.Index, it.Millis, len(it.Data), it.Data)
+}
+
+// Clear implements history.Archive. The mark goes first, so that nobody loads the rest.
+func (l *Log) Clear(ctx context.Context, lineage uint64) error {
+	err := l.writeUnsynced(ctx, 4*sqldb.PageBytes, func(c *sqldb.Conn, _ *totals) error {
+		return errors.Join(c.Script(createCheckpoint), c.Exec("DELETE FROM checkpoint WHERE kind = ?", history.ItemMark),
+			schema.SetNumber(c, lineageKey, int64(lineage)), schema.SetNumber(c, asOfKey, 0))
+	})
+	for removed := int64(1); err == nil && removed > 0; {
+		err = l.writeUnsynced(ctx, 0, func(c *sqldb.Conn, t *totals) (err error) {
+			if err := claimTurn(c, history.Part{Lineage: lineage}); err != nil {
+				return err
+			}
+			removed, err = c.Change("DELETE FROM checkpoint WHERE rowid IN (SELECT rowid FROM checkpoint LIMIT ?)", itemsPerClearing)
+			if err != nil || removed == 0 || t.trimmed == 0 {
+				return err
+			}
+			// The items may have been of a session whose deletion is trimmed.
+			return c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", t.trimmed)
+		})
+	}
+	if errors.Is(err, history.ErrSuperseded) { // the first save finds that out too
+		return nil
+	}
+	return err
+}
+
+// writeUnsynced is write without the wait for the disk, which appends would share. A power
+// cut takes only the end of the WAL, and so never keeps a trim without the save before it.
+func (l *Log) writeUnsynced(ctx context.Context, size int, f func(*sqldb.Conn, *totals) error) error {
+	return l.asWriter(ctx, func() error {
+		if l.cfg.NoSync {
+			return l.writeLocked(size, f)
+		}
+		c := l.db.Writer
+		if err := c.Script("PRAGMA synchronous = NORMAL"); err != nil {
+			return err
+		}
+		err := l.writeLocked(size, f)
+		if restoring := c.Script("PRAGMA synchronous = FULL"); restoring != nil {
+			l.closed = true // no append may be acknowledged without a sync
+			return errors.Join(restoring, l.db.Close())
+		}
+		return err
+	})
+}

@@ -1,0 +1,166 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+const (
+	// maxLoadFailures is how often a checkpoint may be out of reach before the log is read
+	// without it.
+	maxLoadFailures = 5
+	// progressInterval is the time between two lines about a long read-back.
+	progressInterval = 5 * time.Second
+)
+
+var errNotContinued = errors.New("the history no longer continues its checkpoint")
+
+// begin starts a read-back: from the checkpoint if it is usable, or else from the oldest
+// batch (R1604, R1605).
+func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
+	s := &f.saver
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reread != nil {
+		s.reread(nil)
+	}
+	s.store, s.reread, f.unusable = nil, reread, nil
+	store, canStore := f.cfg.Log.(Checkpoints)
+	sink, canDerive := f.sink.(Deriver)
+	if !canStore || !canDerive {
+		f.reset(state, nil, nil)
+		return nil
+	}
+	s.sink, s.savedAt, s.retry = sink, time.Now(), false
+	err := f.resume(state, store, sink)
+	unusable := errors.Is(err, ErrNoCheckpoint) || errors.Is(err, ErrDamaged) || errors.Is(err, errNotContinued)
+	if err != nil && !unusable && (f.loadFailures < maxLoadFailures || f.ctx.Err() != nil) {
+		f.loadFailures++
+		return fmt.Errorf("load the checkpoint: %w", err)
+	}
+	f.loadFailures = 0
+	if err == nil {
+		s.store = store
+		return nil
+	}
+
+	s.lineage, s.number, s.retry = rand.Uint64(), 0, true
+	if archive, ok := store.(Archive); ok {
+		if err := archive.Clear(f.ctx, s.lineage); err != nil {
+			f.cfg.Logger.Warn("cannot begin a checkpoint, so the next start reads the whole history too", "error", err)
+			store, sink = nil, nil
+		}
+	}
+	s.store, f.unusable = store, err
+	f.reset(state, store, sink)
+	return nil
+}
+
+// reset empties the index and the sink. store and sink are nil without checkpoints.
+func (f *follower) reset(state State, store Checkpoints, sink Deriver) {
+	f.next, f.reportedAt = 0, time.Now()
+	if state.First <= 1 {
+		f.next = 1 // the sink expects the whole log, so a trim from now on is ErrLost
+	}
+	archive, _ := store.(Archive)
+	f.update(func() { f.state, f.head = state, state.Start() })
+	f.sinkMu.Lock()
+	defer f.sinkMu.Unlock()
+	f.placed, f.limits = state.Start(), state
+	f.saver.bytes.Store(0)
+	f.saver.deleted.Store(0)
+	f.index.reset(state, store != nil, archive)
+	f.ledger.reset(state, nil)
+	f.sink.Reset(state)
+	if sink != nil {
+		sink.Begin(archive)
+	}
+}
+
+// resume loads the checkpoint into the index and the sink.
+func (f *follower) resume(state State, store Checkpoints, sink Deriver) error {
+	items, err := store.Load(f.ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(items, func(it Item) bool { return it.ItemKey == markKey })
+	if i < 0 {
+		return ErrNoCheckpoint
+	}
+	var m mark
+	if err := fields.Read(items[i].Data, CheckpointVersion, m.describe); err != nil {
+		return fmt.Errorf("%w: the checkpoint's mark: %w", ErrDamaged, err)
+	}
+	m.placed.Log = Hash(state.Boot)
+	if err := f.checkContinues(&m); err != nil {
+		return err
+	}
+
+	f.reset(state, store, sink)
+	f.sinkMu.Lock()
+	defer f.sinkMu.Unlock()
+	f.placed = m.placed
+	f.ledger.reset(state, m.runs)
+	f.ledger.trim(state.First) // what went while no relay ran is not counted
+	if err := f.index.resume(&m, items); err != nil {
+		return err
+	}
+	if err := sink.Resume(f.ctx, m.placed, m.sink, items); err != nil {
+		return err
+	}
+	f.saver.lineage, f.saver.number = m.lineage, m.number
+	f.next = m.number + 1
+	return nil
+}
+
+// checkContinues makes sure that the log has all that follows a mark. It asks for the
+// state again, because another relay may have saved the mark since the last time.
+func (f *follower) checkContinues(m *mark) error {
+	state, err := f.cfg.Log.State(f.ctx)
+	if err != nil {
+		return err
+	}
+	if state.First > m.number+1 || state.Last < m.number {
+		return errNotContinued
+	}
+	fate, err := f.fate(f.ctx, m.placed, m.placed.Log, state.Last)
+	if err == nil && fate == Lost {
+		err = errNotContinued
+	}
+	return err
+}
+
+// report says why a read-back begins with the oldest batch, and now and then how far it is.
+func (f *follower) report(number uint64, parts [][]byte) {
+	if f.live || len(parts) == 0 {
+		return
+	}
+	if f.unusable != nil {
+		f.cfg.Logger.Warn("reading the whole history, which may take a while", "reason", f.unusable)
+		f.unusable = nil
+	}
+	if time.Since(f.reportedAt) >= progressInterval {
+		first := min(f.First(), number)
+		f.cfg.Logger.Info("reading the history back", "percent", 100*(number-first)/max(f.restoreTo-first, 1))
+		f.reportedAt = time.Now()
+	}
+}
+
+// saveFirst gives a new lineage its mark before the relay serves, so that a second relay
+// on the same file does not begin another.
+func (f *follower) saveFirst() error {
+	f.saver.mu.Lock()
+	_, archives := f.saver.store.(Archive)
+	due := archives && f.saver.retry
+	f.saver.mu.Unlock()
+	if !due {
+		return nil
+	}
+	return f.saveIfDue(true)
+}

@@ -1,0 +1,258 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+const (
+	// A checkpoint is due after saveBytes of events, which bounds what a start reads, or
+	// after 1/saveShare of the log's size or age, which keeps it ahead of retention.
+	saveBytes = 16 << 20
+	saveShare = 8
+	// longestUnsaved bounds the wait on a quiet relay.
+	longestUnsaved = 10 * time.Minute
+	// A part ends after partItems or partBytes. It is encoded between two batches, and an
+	// archive writes it between two commits.
+	partItems = 96
+	partBytes = 256 << 10
+	savePoll  = time.Second
+	// behindPause lets this relay catch up with another that shares the file.
+	behindPause = 100 * time.Millisecond
+)
+
+// Deriver is a Sink whose state a Journal keeps in checkpoints, if its Log can store them.
+// Only Upkeep may overlap another call.
+type Deriver interface {
+	Sink
+	// Begin follows Reset if there will be checkpoints. archive may be nil.
+	Begin(archive Archive)
+	// Resume follows Begin if there is a checkpoint: state is from Cut, and items lacks
+	// the summaries that an archive has. The sink is then given the batches after placed.
+	// An item may already reflect some of them. After an error comes another Reset.
+	Resume(ctx context.Context, placed Cursor, state []byte, items []Item) error
+	// Cut returns the state that has no item, and the keys of the items that have changed
+	// since they were saved, or of all.
+	Cut(whole bool) (state []byte, keys []ItemKey)
+	// Item returns the current value of a key, without Data if it is gone.
+	Item(key ItemKey) Item
+	// Saved says that a value is stored.
+	Saved(Item)
+	// Discard says that no change needs saving, because the next save is whole.
+	Discard()
+	// Upkeep drops what is too old, and reports whether that calls for a save.
+	Upkeep() (due bool)
+}
+
+// saver is the Journal's state for checkpoints (R1600 to R1603).
+type saver struct {
+	wake signal
+
+	// Atomic. What the sink has got since the last cut.
+	bytes   atomic.Int64
+	deleted atomic.Uint64 // the last batch with a deletion marker
+
+	mu sync.Mutex // held during a save or a load; taken before the journal's sinkMu
+	// Guarded by mu.
+	store   Checkpoints // nil if there are none
+	sink    Deriver
+	lineage uint64
+	number  uint64 // of the last mark
+	savedAt time.Time
+	retry   bool // a save has failed, or the sink has asked for one
+	failing bool
+	// reread ends the follower's Follow, so that it loads the checkpoint again.
+	reread context.CancelCauseFunc
+}
+
+// note counts a stored batch.
+func (s *saver) note(end Cursor, records []Record, state State) {
+	bytes := int64(1)
+	for i := range records {
+		bytes += int64(len(records[i].Text))
+		if records[i].Kind == KindDelete {
+			s.deleted.Store(end.Batch)
+			s.wake.send()
+		}
+	}
+	if s.bytes.Add(bytes) >= dueBytes(state) {
+		s.wake.send()
+	}
+}
+
+func dueBytes(state State) int64 {
+	if state.MaxBytes == 0 {
+		return saveBytes
+	}
+	return min(saveBytes, state.MaxBytes/saveShare)
+}
+
+// keepSaving is the goroutine that writes checkpoints.
+func (j *Journal) keepSaving() {
+	if _, ok := j.cfg.Log.(Checkpoints); !ok {
+		return
+	}
+	tick := time.NewTicker(savePoll)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-j.saver.wake:
+		case <-j.ctx.Done():
+			return
+		}
+		switch err := j.saveIfDue(false); {
+		case errors.Is(err, ErrBehind):
+			j.sleep(behindPause)
+			j.saver.wake.send()
+		case err != nil:
+			j.sleep(savePoll)
+		}
+	}
+}
+
+// saveIfDue saves a checkpoint if it is time for one. With now, any change is a reason.
+func (j *Journal) saveIfDue(now bool) error {
+	s := &j.saver
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, archives := s.store.(Archive)
+	restoring := j.Stats().Restoring
+	if s.store == nil || restoring && !archives {
+		return nil
+	}
+	if !restoring && s.sink.Upkeep() {
+		s.retry = true
+	}
+	turn := s.store.Turn()
+	if turn == SaveNothing {
+		j.discardLocked()
+		return nil
+	}
+	if turn != SaveWhole && !j.isDueLocked(now) {
+		return nil
+	}
+	err := j.saveLocked(turn == SaveWhole)
+	s.retry = err != nil
+	switch {
+	case err == nil:
+		s.failing = false
+	case errors.Is(err, ErrBehind), j.ctx.Err() != nil:
+	case errors.Is(err, ErrSuperseded):
+		s.store = nil
+		s.reread(errors.Join(ErrReplaced, err))
+	case !s.failing:
+		s.failing = true
+		j.cfg.Logger.Warn("cannot save the checkpoint; trying again", "error", err)
+	}
+	if err != nil && !archives {
+		j.discardLocked()
+	}
+	return err
+}
+
+func (j *Journal) isDueLocked(now bool) bool {
+	s, state := &j.saver, j.State()
+	bytes := s.bytes.Load()
+	if s.retry || s.deleted.Load() != 0 || bytes >= dueBytes(state) {
+		return true
+	}
+	longest := longestUnsaved
+	if state.MaxAge > 0 {
+		longest = min(longest, state.MaxAge/saveShare)
+	}
+	// A full volume trims long before the log has its size.
+	first := j.First()
+	nearTrim := first > 1 && s.number < (first+j.Stats().Applied)/2
+	return bytes > 0 && (now || nearTrim || time.Since(s.savedAt) >= longest)
+}
+
+func (j *Journal) discardLocked() {
+	j.sinkMu.Lock()
+	defer j.sinkMu.Unlock()
+	j.saver.bytes.Store(0)
+	j.saver.deleted.Store(0)
+	j.index.discard()
+	j.saver.sink.Discard()
+}
+
+// saveLocked cuts the state between two batches, and then saves the items while the
+// journal goes on. Each is encoded when its turn comes, and the mark comes last.
+func (j *Journal) saveLocked(whole bool) error {
+	s := &j.saver
+	m := mark{lineage: s.lineage, number: j.Stats().Applied}
+	j.sinkMu.Lock()
+	m.placed = j.placed
+	m.number = max(m.number, m.placed.Batch)
+	m.runs = j.ledger.copyRuns()
+	keys := j.index.cut(&m, whole)
+	state, sinkKeys := s.sink.Cut(whole)
+	s.bytes.Store(0)
+	deleted := s.deleted.Swap(0)
+	stopped := j.ctx.Err() // the sink may have stopped halfway through a batch
+	j.sinkMu.Unlock()
+	if stopped != nil {
+		return stopped
+	}
+	m.sink = state
+	keys = slices.Concat(keys, sinkKeys)
+	markItem := Item{ItemKey: markKey, At: Cursor{Batch: m.number}, Data: fields.Write(CheckpointVersion, m.describe)}
+
+	for p := (Part{First: true, Whole: whole, Number: m.number, Deleted: deleted, Lineage: s.lineage}); !p.Last; p.First = false {
+		keys = j.fillPart(&p, keys)
+		items := p.Items
+		p.Last = len(keys) == 0
+		if p.Last {
+			p.Items = append(items, markItem)
+		}
+		err := j.ctx.Err()
+		if err == nil {
+			err = s.store.Save(j.ctx, p)
+		}
+		if err != nil {
+			s.deleted.CompareAndSwap(0, deleted)
+			return err
+		}
+		j.noteSaved(items)
+	}
+	s.number, s.savedAt = m.number, time.Now()
+	return nil
+}
+
+// fillPart gives p the items of the first keys, and returns the other keys.
+func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
+	j.sinkMu.Lock()
+	defer j.sinkMu.Unlock()
+	p.Items, p.AsOf = nil, j.placed.Batch
+	for bytes := 0; len(keys) > 0 && len(p.Items) < partItems && bytes < partBytes; keys = keys[1:] {
+		var it Item
+		if keys[0].Kind.ofIndex() {
+			it = j.index.item(keys[0])
+		} else {
+			it = j.saver.sink.Item(keys[0])
+		}
+		p.Items = append(p.Items, it)
+		bytes += len(it.Data)
+	}
+	return keys
+}
+
+func (j *Journal) noteSaved(items []Item) {
+	j.sinkMu.Lock()
+	defer j.sinkMu.Unlock()
+	for _, it := range items {
+		if it.Kind.ofIndex() {
+			j.index.saved(it)
+		} else {
+			j.saver.sink.Saved(it)
+		}
+	}
+}
+
+func (k ItemKind) ofIndex() bool { return k == ItemSegment || k == ItemDeletion }

@@ -1,0 +1,109 @@
+package hub
+
+import (
+	"strconv"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+// Checkpoint is the hub's part of a history's checkpoint: each fleet's summaries and ids.
+// Its methods are those of a history.Deriver, and none overlaps an insert.
+type Checkpoint struct{ Hub *Hub }
+
+// describe passes the state that has no item. clocks has that of each fleet's ids.
+func (k Checkpoint) describe(c *fields.Codec, clocks map[*Fleet]uint64) {
+	k.Hub.Summaries.DescribeState(c)
+	fleets := k.Hub.All()
+	fields.List(c, &fleets, func(c *fields.Codec, f **Fleet) {
+		var name string
+		if !c.Reading() {
+			name = (*f).Name
+		}
+		fields.Text(c, &name)
+		fleet := k.Hub.StoredFleet(name)
+		fleet.Summaries.DescribeState(c)
+		clock := clocks[fleet]
+		fields.Number(c, &clock)
+		clocks[fleet] = clock
+	})
+}
+
+// Cut implements history.Deriver.
+func (k Checkpoint) Cut(whole bool) (state []byte, keys []history.ItemKey) {
+	clocks := map[*Fleet]uint64{}
+	for _, f := range k.Hub.All() {
+		clocks[f] = f.ids.clock
+		for _, run := range f.ids.cut(whole) {
+			keys = append(keys, history.ItemKey{Kind: history.ItemIDs, Fleet: f.Name, Name: strconv.FormatUint(run, 10)})
+		}
+		for _, name := range f.Summaries.Unsaved(whole) {
+			keys = append(keys, history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: name})
+		}
+	}
+	return fields.Write(history.CheckpointVersion, func(c *fields.Codec) { k.describe(c, clocks) }), keys
+}
+
+func runOf(key history.ItemKey) uint64 {
+	run, _ := strconv.ParseUint(key.Name, 10, 64)
+	return run
+}
+
+// Item implements history.Deriver.
+func (k Checkpoint) Item(key history.ItemKey) (it history.Item) {
+	if f := k.Hub.Find(key.Fleet); key.Kind == history.ItemIDs {
+		it = f.ids.item(runOf(key))
+	} else {
+		it = f.Summaries.Item(key.Name)
+	}
+	it.ItemKey = key
+	return it
+}
+
+// Saved implements history.Deriver.
+func (k Checkpoint) Saved(it history.Item) {
+	if f := k.Hub.Find(it.Fleet); it.Kind == history.ItemIDs {
+		f.ids.saved(runOf(it.ItemKey), it)
+	} else {
+		f.Summaries.Saved(it)
+	}
+}
+
+// Discard implements history.Deriver.
+func (k Checkpoint) Discard() {
+	for _, f := range k.Hub.All() {
+		f.ids.discard()
+		f.Summaries.Discard()
+	}
+}
+
+// Load fills an empty hub from the state that Cut has returned, and from items.
+func (k Checkpoint) Load(state []byte, items []history.Item) error {
+	clocks := map[*Fleet]uint64{}
+	if err := fields.Read(state, history.CheckpointVersion, func(c *fields.Codec) { k.describe(c, clocks) }); err != nil {
+		return err
+	}
+	runs, summaries := map[string]map[uint64][]byte{}, map[string][]history.Item{}
+	for _, it := range items {
+		switch it.Kind {
+		case history.ItemIDs:
+			if runs[it.Fleet] == nil {
+				runs[it.Fleet] = map[uint64][]byte{}
+			}
+			runs[it.Fleet][runOf(it.ItemKey)] = it.Data
+		case history.ItemSummary:
+			summaries[it.Fleet] = append(summaries[it.Fleet], it)
+		}
+	}
+	for f, clock := range clocks {
+		if err := f.ids.load(clock, runs[f.Name]); err != nil {
+			return err
+		}
+	}
+	for name, items := range summaries {
+		if err := k.Hub.StoredFleet(name).Summaries.LoadAll(items); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package hub
+
+import (
+	"maps"
+	"math/bits"
+	"slices"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+const (
+	// minReportedIDs is how many of its latest ids a fleet is sure to remember. It keeps up
+	// to twice as many, in about 6 MB.
+	minReportedIDs = 1 << 16
+	// They are dropped, and saved, in runs of runIDs.
+	runIDs  = 1 << 12
+	maxRuns = 2 * minReportedIDs / runIDs
+)
+
+// reportedIDs remembers the latest events of a fleet's sessions that come from
+// OpenTelemetry, whether or not a buffer still has them (R1227). Ingest fills it, so it
+// has other nodes' events and those that are read back. Any goroutine.
+type reportedIDs struct {
+	mu sync.Mutex // nothing is locked under it
+	// Guarded by mu. Each key has the clock of its addition. A session's deletion is the
+	// key with the empty id, which outlasts the ids that it cancels.
+	clocks map[uint64]uint64
+	clock  uint64              // the number of additions
+	runs   map[uint64][]uint64 // their keys; the run of one is clock / runIDs
+	// unsaved has the runs that have changed since they were saved; nil without checkpoints.
+	unsaved map[uint64]struct{}
+}
+
+// reportedKey is stored, so it has no random seed. A publisher that could aim a collision
+// could as well use the id.
+func reportedKey(session, id string) uint64 {
+	return xxhash.Sum64String(session) ^ bits.RotateLeft64(xxhash.Sum64String(id), 1)
+}
+
+// add does nothing for other sessions.
+func (t *reportedIDs) add(session, id string) {
+	if !summary.OriginOf(session).CountsByID() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	run := t.clock / runIDs
+	if t.clock%runIDs == 0 && run >= maxRuns {
+		t.dropLocked(run - maxRuns)
+	}
+	t.addLocked(reportedKey(session, id))
+	t.changedLocked(run)
+}
+
+func (t *reportedIDs) addLocked(key uint64) {
+	if t.clocks == nil {
+		t.clocks, t.runs = map[uint64]uint64{}, map[uint64][]uint64{}
+	}
+	run := t.clock / runIDs
+	t.runs[run] = append(t.runs[run], key)
+	t.clock++
+	t.clocks[key] = t.clock
+}
+
+func (t *reportedIDs) dropLocked(run uint64) {
+	for _, key := range t.runs[run] {
+		if t.clocks[key] <= (run+1)*runIDs {
+			delete(t.clocks, key)
+		}
+	}
+	delete(t.runs, run)
+	t.changedLocked(run)
+}
+
+func (t *reportedIDs) changedLocked(run uint64) {
+	if t.unsaved != nil {
+		t.unsaved[run] = struct{}{}
+	}
+}
+
+func (t *reportedIDs) has(session, id string) bool {
+	key, deletion := reportedKey(session, id), reportedKey(session, "")
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.clocks[key] > t.clocks[deletion]
+}
+
+func (t *reportedIDs) delete(session string) { t.add(session, "") }
+
+func (t *reportedIDs) clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clocks, t.runs, t.unsaved, t.clock = nil, nil, nil, 0
+}
+
+// cut returns the runs to save, and from now on notes those that change.
+func (t *reportedIDs) cut(whole bool) []uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if whole || t.unsaved == nil {
+		t.unsaved = map[uint64]struct{}{}
+		for run := range t.runs {
+			t.changedLocked(run)
+		}
+	}
+	return slices.Collect(maps.Keys(t.unsaved))
+}
+
+// item returns a run without its key, and without Data if it is dropped.
+func (t *reportedIDs) item(run uint64) (it history.Item) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if keys := t.runs[run]; keys != nil {
+		it.At.Index = uint32(len(keys))
+		it.Data = fields.Write(history.CheckpointVersion, func(c *fields.Codec) { fields.List(c, &keys, (*fields.Codec).Hash) })
+	}
+	return it
+}
+
+func (t *reportedIDs) saved(run uint64, it history.Item) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.runs[run]) == int(it.At.Index) {
+		delete(t.unsaved, run)
+	}
+}
+
+func (t *reportedIDs) discard() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unsaved = nil
+}
+
+// load fills an empty table with the stored runs, as they were at a clock.
+func (t *reportedIDs) load(clock uint64, runs map[uint64][]byte) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, run := range slices.Sorted(maps.Keys(runs)) {
+		var keys []uint64
+		err := fields.Read(runs[run], history.CheckpointVersion, func(c *fields.Codec) { fields.List(c, &keys, (*fields.Codec).Hash) })
+		if err != nil {
+			return err
+		}
+		t.clock = run * runIDs
+		for i := 0; i < len(keys) && t.clock < clock; i++ {
+			t.addLocked(keys[i])
+		}
+	}
+	t.clock, t.unsaved = clock, map[uint64]struct{}{}
+	return nil
+}

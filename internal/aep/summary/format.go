@@ -1,0 +1,147 @@
+package summary
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+// This file is the stored format of a summary, history.CheckpointVersion. A change to it
+// needs a new version and a migration.
+
+// stored is a summary apart from its table.
+type stored struct {
+	*summary
+	source      string // its emitter's
+	heardMillis int64
+}
+
+func (m *summary) encode() []byte {
+	s := stored{m, m.emitter.source, m.emitter.millis}
+	return fields.Write(history.CheckpointVersion, s.describe)
+}
+
+func decode(session string, data []byte) (stored, error) {
+	s := stored{summary: newSummary(session)}
+	err := fields.Read(data, history.CheckpointVersion, s.describe)
+	if err == nil && s.work != nil {
+		s.work.measure()
+	}
+	return s, err
+}
+
+func (s *stored) describe(c *fields.Codec) {
+	m := s.summary
+	fields.Text(c, &s.source)
+	fields.Number(c, &s.heardMillis)
+
+	fields.Text(c, &m.common)
+	fields.Text(c, &m.agent)
+	fields.Number(c, &m.events)
+	fields.List(c, &m.seen, func(c *fields.Codec, r *seenRange) {
+		describePosition(c, &r.from)
+		describePosition(c, &r.to)
+	})
+	c.Require(len(m.seen) > 0 && m.events > 0)
+	describePlace(c, &m.last)
+	describePlace(c, &m.written)
+	fields.Number(c, &m.millis)
+	fields.Number(c, &m.since)
+	c.Bool(&m.suspect)
+	c.Bool(&m.began)
+	m.Extent.describe(c)
+
+	describePosition(c, &m.endedAt)
+	describePosition(c, &m.latest)
+	fields.Optional(c, &m.work, describeWork)
+	for _, fact := range []*string{&m.project, &m.host, &m.person, &m.label, &m.parent} {
+		fields.Text(c, fact)
+	}
+	fields.Number(c, &m.labelLevel)
+	fields.Optional(c, &m.ledger, describeLedger)
+}
+
+func describePosition(c *fields.Codec, at *stream.Sequence) {
+	fields.Number(c, &at.Epoch)
+	fields.Number(c, &at.Seq)
+}
+
+func describePlace(c *fields.Codec, at *Place) {
+	fields.Number(c, &at.Batch)
+	fields.Number(c, &at.Index)
+}
+
+func (x *Extent) describe(c *fields.Codec) {
+	fields.Number(c, &x.First)
+	fields.Number(c, &x.Forgotten)
+	fields.List(c, &x.zones, fields.Number)
+	fields.List(c, &x.late, func(c *fields.Codec, r *batchRange) {
+		fields.Number(c, &r.from)
+		fields.Number(c, &r.to)
+	})
+}
+
+func describeWork(c *fields.Codec, w *work) {
+	for _, list := range []*[]mark{&w.questions, &w.runs, &w.closings, &w.tools} {
+		fields.List(c, list, describeMark)
+	}
+	c.Hash(&w.lastRun)
+	for _, at := range []*stream.Sequence{&w.runEnded, &w.paused, &w.unpaused, &w.settled} {
+		describePosition(c, at)
+	}
+}
+
+func describeMark(c *fields.Codec, m *mark) {
+	describePosition(c, &m.at)
+	c.Hash(&m.key)
+	c.Hash(&m.run)
+	fields.Text(c, &m.name)
+	var text []byte
+	if m.event != nil {
+		text = m.event.Text()
+	}
+	fields.Text(c, &text)
+	if c.Reading() && len(text) > 0 {
+		var scanner aep.Scanner
+		err := scanner.Scan(text)
+		if err == nil {
+			m.event, err = scanner.Event()
+		}
+		c.Require(err == nil)
+	}
+}
+
+func describeLedger(c *fields.Codec, l *ledger) {
+	describeAmounts(c, &l.amounts)
+	fields.Text(c, &l.currency)
+	fields.List(c, &l.runs, func(c *fields.Codec, r *runUsage) {
+		c.Hash(&r.key)
+		describeAmounts(c, &r.parts)
+		describeAmounts(c, &r.total)
+	})
+}
+
+func describeAmounts(c *fields.Codec, a *amounts) {
+	for i := range a {
+		fields.Number(c, &a[i])
+	}
+}
+
+// DescribeState passes what a checkpoint keeps of the set besides its tables.
+func (s *Set) DescribeState(c *fields.Codec) {
+	lost := *s.loss.Load()
+	describePlace(c, &lost.at)
+	fields.Number(c, &lost.millis)
+	if c.Reading() {
+		s.loss.Store(&lost)
+	}
+}
+
+// DescribeState passes what a checkpoint keeps of the table besides its summaries.
+func (t *Table) DescribeState(c *fields.Codec) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	fields.Number(c, &t.forgottenBatch)
+	fields.Number(c, &t.forgottenMillis)
+}

@@ -1,0 +1,278 @@
+package summary
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// This file keeps a table in step with its checkpoint. It makes and takes items; the
+// caller stores them.
+
+// maxSpilledBytes bounds the summaries that have left memory before they were saved.
+const maxSpilledBytes = 64 << 20
+
+// Keeping says what becomes of summaries. The zero value keeps them only in memory.
+type Keeping uint32
+
+// The other ways of keeping summaries.
+const (
+	// InCheckpoints saves what is in memory.
+	InCheckpoints Keeping = iota + 1
+	// InArchive also keeps the summaries for which memory has no room.
+	InArchive
+)
+
+// The values of history.Item.Class. They are stored.
+const (
+	ClassEnded uint8 = iota
+	ClassQuiet
+	ClassWaiting
+)
+
+// RowsOfClass returns how many of a class's latest summaries may have a row.
+func RowsOfClass(class uint8) int {
+	if class == ClassEnded {
+		return maxEndedRows
+	}
+	return maxRows
+}
+
+func (m *summary) item() history.Item {
+	it := history.Item{Data: m.encode(), Class: ClassQuiet, At: m.written.cursor(), Millis: m.millis}
+	if m.hasEnded() {
+		it.Class = ClassEnded
+	} else if m.waits() {
+		it.Class = ClassWaiting
+	}
+	return it
+}
+
+// changedLocked notes a summary for the next save.
+func (t *Table) changedLocked(m *summary) {
+	if !m.unsaved && t.set.keeping() != 0 {
+		m.unsaved = true
+		t.setUnsavedLocked(m.name, nil)
+	}
+}
+
+// setUnsavedLocked notes what to save for a session: an item, or with nil its summary.
+func (t *Table) setUnsavedLocked(name string, it *history.Item) {
+	t.dropUnsavedLocked(name)
+	t.unsaved[name] = it
+	if it != nil {
+		t.set.spilled.Add(int64(len(it.Data)))
+	}
+}
+
+func (t *Table) dropUnsavedLocked(name string) {
+	if it := t.unsaved[name]; it != nil {
+		t.set.spilled.Add(-int64(len(it.Data)))
+	}
+	delete(t.unsaved, name)
+}
+
+// eraseLocked removes a session from memory and from the next checkpoint.
+func (t *Table) eraseLocked(name string) {
+	if m := t.byName[name]; m != nil {
+		t.removeLocked(m)
+	}
+	if t.set.keeping() != 0 {
+		t.setUnsavedLocked(name, &history.Item{})
+	}
+}
+
+// forgetLocked erases a summary that is still wanted.
+func (t *Table) forgetLocked(name string, written Place, millis int64) {
+	t.forgottenBatch = max(t.forgottenBatch, written.Batch)
+	t.forgottenMillis = max(t.forgottenMillis, millis)
+	t.eraseLocked(name)
+}
+
+// evictLocked makes room in memory. Without an archive, the summary is lost.
+func (t *Table) evictLocked(m *summary) {
+	if t.set.keeping() != InArchive || m.unsaved && t.set.spilled.Load() > maxSpilledBytes {
+		t.forgetLocked(m.name, m.written, m.millis)
+		return
+	}
+	if m.unsaved {
+		t.setUnsavedLocked(m.name, new(m.item()))
+	}
+	t.archived = true
+	t.removeLocked(m)
+}
+
+// Unsaved returns the sessions whose items have changed since they were saved, or all.
+func (t *Table) Unsaved(all bool) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if all {
+		return slices.Collect(maps.Keys(t.byName))
+	}
+	return slices.Collect(maps.Keys(t.unsaved))
+}
+
+// Item returns a session's item without its key, and without Data if it is erased.
+func (t *Table) Item(name string) history.Item {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.byName[name]; m != nil {
+		return m.item()
+	}
+	if it := t.unsaved[name]; it != nil {
+		return *it
+	}
+	return history.Item{}
+}
+
+// Saved notes that an item is stored. Its session stays unsaved if it has changed since.
+func (t *Table) Saved(it history.Item) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.byName[it.Name]; m != nil {
+		if m.written.cursor() == it.At {
+			m.unsaved = false
+			t.dropUnsavedLocked(it.Name)
+		}
+	} else if held := t.unsaved[it.Name]; held != nil && held.At == it.At {
+		t.dropUnsavedLocked(it.Name)
+	}
+}
+
+// Discard forgets what is unsaved.
+func (t *Table) Discard() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.discardLocked()
+}
+
+func (t *Table) discardLocked() {
+	for name := range t.unsaved {
+		if m := t.byName[name]; m != nil {
+			m.unsaved = false
+		}
+		t.dropUnsavedLocked(name)
+	}
+}
+
+// LoadAll is Load for many items, in any order. It then makes the table fit its budget.
+func (t *Table) LoadAll(items []history.Item) error {
+	list := make([]stored, len(items))
+	for i, it := range items {
+		var err error
+		if list[i], err = decode(it.Name, it.Data); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(list, func(a, b stored) int { return a.written.Compare(b.written) })
+	for _, s := range list {
+		t.load(s)
+	}
+	t.Fit()
+	return nil
+}
+
+// Load adds a stored summary, unless the table has that session.
+func (t *Table) Load(it history.Item) error {
+	s, err := decode(it.Name, it.Data)
+	if err == nil {
+		t.load(s)
+	}
+	return err
+}
+
+func (t *Table) load(s stored) {
+	m := s.summary
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byName[m.name] != nil {
+		return
+	}
+	t.byName[m.name] = m
+	if t.unsaved[m.name] != nil { // it was spilled
+		t.changedLocked(m)
+	}
+	growth := t.attachLocked(m, s.source)
+	m.emitter.millis = max(m.emitter.millis, s.heardMillis)
+	t.listOf(m).insert(m)
+	t.refreshLocked(m, time.Now().UnixMilli())
+	t.resizeLocked(m, growth)
+}
+
+// NoteArchived says that the archive has summaries that were not loaded.
+func (t *Table) NoteArchived() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.archived = true
+}
+
+// HasArchived reports whether some summaries may be only in the archive.
+func (t *Table) HasArchived() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.archived
+}
+
+// Locate says where a summary is that is not in memory: in an item that is not saved yet,
+// or perhaps in the archive. If neither, the table has it or there is none.
+func (t *Table) Locate(name string) (unsaved *history.Item, archived bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.archived || t.byName[name] != nil {
+		return nil, false
+	}
+	it := t.unsaved[name]
+	if it == nil || it.Data == nil {
+		return nil, it == nil
+	}
+	spilled := *it
+	spilled.Name = name
+	return &spilled, false
+}
+
+// Spilled returns the summaries that are neither in memory nor saved.
+func (t *Table) Spilled() (items []history.Item) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, it := range t.unsaved {
+		if it != nil && it.Data != nil {
+			items = append(items, *it)
+			items[len(items)-1].Name = name
+		}
+	}
+	return items
+}
+
+// Forget erases a stored summary that is damaged or has no room. Later summaries of
+// unknown sessions may then be incomplete.
+func (t *Table) Forget(it history.Item) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.forgetLocked(it.Name, PlaceOf(it.At), it.Millis)
+}
+
+// Silent returns the sessions in memory that were last written before a time, and whose
+// sources are not heard now. Both are in Unix milliseconds.
+func (t *Table) Silent(before, now int64) (names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, m := range t.byName {
+		if m.millis < before && (m.hasEnded() || !m.heard(now)) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Expire erases a session's summary, unless it has been written since a time.
+func (t *Table) Expire(name string, before int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, spilled := t.byName[name], t.unsaved[name]
+	if m != nil && m.millis >= before || spilled != nil && spilled.Millis >= before {
+		return
+	}
+	t.eraseLocked(name)
+}
