@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -106,7 +107,7 @@ func TestR276ReplayedIDIsNoPlaceInLog(t *testing.T) {
 		r.reconnect("", "a:0:1").wantOutline("id of the replay", "a0 b0 a1 b1")
 		r.reconnect("", "a:0:1").wantOutline("dropped again at once", "a0 b0 a1 b1")
 		r.reconnect("", "b:0:1").wantOutline("a reader that looks the same", "a0 b0 a1 b1")
-		r.pass(replayMemory)
+		r.pass(store.ReplayMemory)
 		r.reconnect("", "a:0:1").wantOutline("id of the resumed stream", "b1")
 
 		r.reconnect(from, "")

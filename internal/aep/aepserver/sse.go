@@ -263,13 +263,13 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
 			resent := slices.ContainsFunc(st.s.hub.FleetsOf(st.grant), func(f *hub.Fleet) bool { return st.s.mayBeResent(f, r, at) })
-			return resent || st.s.replayersOf(st.fleet).covers(req.reader(p.ClientAddr()), at, p.Now())
+			return resent || st.s.replayersOf(st.fleet).Covers(req.reader(p.ClientAddr()), at, p.Now())
 		}
 	}
 	selects, plan := st.s.hub.Confine(st.grant, st.fleet, req.filter, req.plan)
 	p.Subscribe(&fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
-		st.s.replayersOf(st.fleet).add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
+		st.s.replayersOf(st.fleet).Add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}
 }
 
