@@ -42,6 +42,7 @@ type running struct {
 
 	// Atomic.
 	history atomic.Pointer[historyParts] // nil without a log, and until it is open
+	clock   outageClock
 
 	// Owned by the sampler.
 	buffersFrom stream.Pos // the log's position before the current rise of the buffers
@@ -90,7 +91,9 @@ func (m *Module) attach(h *surface.Host) *running {
 		MinDelay:       m.MinDelay,
 		Boot:           bootID(),
 	}
-	r := &running{cfg: m, host: h, Surface: aepserver.New(cfg)}
+	r := &running{cfg: m, host: h}
+	cfg.Outage = r.outage
+	r.Surface = aepserver.New(cfg)
 	r.Attach(h.Workers)
 	return r
 }
@@ -107,6 +110,7 @@ func bootID() string {
 func (r *running) start() error {
 	if h := r.history.Load(); h != nil {
 		go r.watch(h.journal)
+		go r.host.Every(outageTick, r.checkOutage)
 	} else {
 		go r.host.Every(time.Second, r.MarkTime)
 	}

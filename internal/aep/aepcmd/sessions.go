@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -74,8 +75,11 @@ lost, the first line says so until it is back. Into a pipe or a file, --watch
 prints a line for each session and then for each change. With --json it prints
 the relay's frames: snapshot, row, snapshot.end and row.removed.
 
-Exit codes: 0 listed (even if there are no sessions) or stopped, 1 failed,
-78 usage.`
+If the relay cannot store or follow events, its list may be old. The command
+prints the list, says so and exits with 1. --watch says so and goes on.
+
+Exit codes: 0 listed (even if there are no sessions) or stopped, 1 failed or the
+list may be old, 78 usage.`
 
 func (a *app) sessionsCommand() *cli.Command {
 	return &cli.Command{
@@ -128,6 +132,7 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
+	case len(list.Sessions) == 0 && list.Stale != "": // there may well be some
 	case len(list.Sessions) == 0 && len(filter) > 0:
 		fmt.Fprintln(a.Stderr, "sluice sessions: no session matches the filters")
 	case len(list.Sessions) == 0 && list.Cursor != "":
@@ -147,6 +152,9 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	}
 	if list.More {
 		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
+	}
+	if err == nil && list.Stale != "" {
+		return fmt.Errorf("sessions: %s", sessions.StaleText(list.Stale))
 	}
 	return err
 }
@@ -214,6 +222,8 @@ func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, probl
 	switch list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: asking, Limit: offeredSessions}, offerTimeout); {
 	case err != nil:
 		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
+	case list.Stale != "":
+		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %s\n", cmd.FullName(), client.Clean(list.Stale))
 	case asking != "" && len(list.Sessions) == 0:
 		fmt.Fprintf(a.Stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
 	case asking != "" && list.Sessions[0].OpenQuestions == 0:

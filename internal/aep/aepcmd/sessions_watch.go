@@ -59,10 +59,11 @@ func (a *app) watchSessions(ctx context.Context, cmd *cli.Command, filter sessio
 
 // sessionLines prints a watch as lines, and outages on standard error.
 type sessionLines struct {
-	env  *cmdline.Env
-	json bool
-	view sessions.View
-	down bool
+	env   *cmdline.Env
+	json  bool
+	view  sessions.View
+	down  bool
+	stale string // of the last snapshot
 }
 
 func (l *sessionLines) Outage(text string) {
@@ -75,6 +76,9 @@ func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 		l.down = false
 		fmt.Fprintln(l.env.Stderr, "sluice sessions: connected")
 	}
+	if f.Type == sessions.Snapshot {
+		l.noteStale(f.Stale)
+	}
 	if l.json {
 		_, err = l.env.JSONOut().Write(append(termsafe.AppendJSON(nil, cmdline.AppendJSON(nil, f.Text)), '\n'))
 		return err
@@ -85,6 +89,14 @@ func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 	}
 	_, err = l.env.Stdout.Write(out)
 	return err
+}
+
+// noteStale reports when the relay's rows become stale, and when they cease to be.
+func (l *sessionLines) noteStale(reason string) {
+	if reason != l.stale {
+		l.stale = reason
+		fmt.Fprintln(l.env.Stderr, "sluice sessions:", cmp.Or(sessions.StaleText(reason), "the list is up to date again"))
+	}
 }
 
 func (l *sessionLines) changes(f sessions.Frame, now time.Time) (out []byte, _ error) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -60,11 +61,16 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
 	switch since, valid := parseSince(text, x.Now()); {
 	case text == "" && q.Resume.IsFirst():
-		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) { return s.queries.PlainSessions(ln, q), nil })
+		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) {
+			return aep.WithStale(s.queries.PlainSessions(ln, q), s.outage().Stale), nil
+		})
 	case text == "" || !valid:
 		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
 	default:
-		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) { return s.queries.SessionsSince(ln, q, since.UnixMilli()) })
+		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) {
+			body, err := s.queries.SessionsSince(ln, q, since.UnixMilli())
+			return aep.WithStale(body, s.outage().Stale), err
+		})
 	}
 }
 

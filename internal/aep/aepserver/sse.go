@@ -75,6 +75,10 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 }
 
 func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
+	if (req.cursor || req.rows != nil) && s.outage().Refuses {
+		retryLater(x, 503, detailUnready)
+		return
+	}
 	fields, gzip := negotiateStream(x)
 	f, err := s.hub.Fleet(grant.Fleet)
 	if err != nil {

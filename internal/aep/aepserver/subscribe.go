@@ -16,6 +16,10 @@ func (k *socket) onSubscribe(msg []byte) {
 	if err != nil {
 		return // unreachable: the message is an object
 	}
+	if req.Cursor+req.Since != "" && k.s.outage().Refuses {
+		k.sendAway()
+		return
+	}
 	sub, plan, refusal := k.parseSubscribe(&req)
 	if refusal != nil {
 		refusal.IDRaw = req.IDRaw

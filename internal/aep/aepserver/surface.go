@@ -22,10 +22,11 @@ import (
 )
 
 // Config is what the surface needs to know. All fields are required, except
-// that a nil Guard lets every origin pass.
+// that a nil Guard lets every origin pass, and Outage may be nil.
 type Config struct {
 	hub.Config
-	Guard *auth.Guard
+	Guard  *auth.Guard
+	Outage func() listing.Outage // must not block
 
 	BufferEvents   int   // advertised (R55)
 	MaxBodyBytes   int64 // of one POST /events

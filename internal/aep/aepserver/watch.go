@@ -83,6 +83,10 @@ func (k *socket) onWatch(msg []byte) {
 		k.refuse(refusal)
 		return
 	}
+	if k.s.outage().Refuses {
+		k.sendAway()
+		return
+	}
 	k.s.logDelayWarning(k.peer, k.grant, next.Delay)
 	v := k.w.watchers[k.peer]
 	if v == nil {

@@ -102,7 +102,7 @@ func comment(text string) item {
 		if ok && errEpoch == nil && errSeq == nil {
 			return item{what: isGap, session: rest[:i], at: point{e, n}}
 		}
-	case "shutting-down", "overrun", "history-reset", "token-revoked", "token-expired", "disconnected-by-operator":
+	case "shutting-down", "overrun", "history-reset", "unready", "token-revoked", "token-expired", "disconnected-by-operator":
 		return item{what: isClosing, text: word}
 	}
 	return item{what: isOther}

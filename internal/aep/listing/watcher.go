@@ -102,12 +102,13 @@ func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 	if open {
 		may = auth.Observe
 	}
+	begin := aep.AppendSnapshot(nil, v.IdRaw, time.Now(), strings.Split(may.String(), ","), open)
 	v.s.snapshots.Add(1)
 	v.peer.Member().StartMirror(&fanout.Mirror{
 		Selector:    v.Selector,
 		Form:        stream.Form(v.Selector.level*rowWires + v.wire),
 		DelayMillis: uint16(max(v.Delay.InForce, v.s.tick/holdShare) / time.Millisecond),
-		Begin:       entry.AppendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.IdRaw, time.Now(), strings.Split(may.String(), ","), open)),
+		Begin:       entry.AppendMessage(nil, v.wire, aep.WithStale(begin, v.s.staleReason())),
 		Snapshot:    parts,
 		End:         entry.AppendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),
 		Next:        next,

@@ -21,7 +21,8 @@ type View struct {
 	rows     map[key]*Session // nil before the first snapshot
 	arriving map[key]*Session // nil outside a snapshot
 	ahead    time.Duration    // the relay's clock, less ours
-	outage   string
+	stale    string           // of the snapshot that is arriving
+	outage   string           // why rows may be out of date
 }
 
 // Change is a row before and after a frame. Nil stands for no row.
@@ -37,7 +38,9 @@ func (v *View) Apply(f Frame, at time.Time) (changes []Change, err error) {
 	old := rows[k]
 	switch {
 	case f.Type == Snapshot:
-		if v.arriving = map[key]*Session{}; !f.Now.IsZero() {
+		v.arriving = map[key]*Session{}
+		v.stale = f.Stale
+		if !f.Now.IsZero() {
 			v.ahead = f.Now.Sub(at)
 		}
 	case f.Type == SnapshotEnd && v.arriving != nil:
@@ -57,7 +60,7 @@ func (v *View) Apply(f Frame, at time.Time) (changes []Change, err error) {
 
 func (v *View) endSnapshot() (changes []Change) {
 	before := v.rows
-	v.rows, v.arriving, v.outage = v.arriving, nil, ""
+	v.rows, v.arriving, v.outage = v.arriving, nil, StaleText(v.stale)
 	for _, s := range v.Rows() {
 		k := key{s.Fleet, s.Name}
 		changes = append(changes, Change{before[k], s})

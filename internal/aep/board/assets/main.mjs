@@ -5,7 +5,7 @@ import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
 import { readCredential } from "./credential.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
-import { drawPage, markLost, navigate } from "./page.mjs";
+import { drawPage, markLost, navigate, staleText } from "./page.mjs";
 import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
@@ -13,7 +13,7 @@ import { askForToken, onSignIn, showAccount } from "./signin.mjs";
 import { setToken, token } from "./token.mjs";
 import { placeKey, record } from "./wire.mjs";
 
-/** @import {AgentEvent, Refusal, Row, Snapshot} from "./wire.mjs" */
+/** @import {AgentEvent, Closing, Refusal, Row, Snapshot} from "./wire.mjs" */
 
 // Rows come in a burst with each tick, and are drawn together.
 const rowDelay = 200;
@@ -52,6 +52,10 @@ function received(message) {
 			return message.id === subscription && load();
 		case "shed": // events are missing; a new connection reads them again
 			return drop();
+		case "closing": {
+			const { reason, detail } = /** @type {Closing} */ (message);
+			return reason === "unready" && drop(staleText(detail ?? reason));
+		}
 		case "error":
 			return failed(/** @type {Refusal} */ (message));
 	}
@@ -77,6 +81,7 @@ function refused(reason) {
 function signOut(problem) {
 	disconnect();
 	relay.live = false;
+	relay.stale = "";
 	askForToken(problem);
 	paintNow();
 }

@@ -9,10 +9,11 @@ import { placeKey } from "./wire.mjs";
 export let rows = new Map();
 /** @type {Map<string, Row> | undefined} */
 let arriving;
+let arrivingStale = "";
 let clockOffset = 0;
 
-/** What this page knows of its relay. */
-export const relay = { loaded: false, live: false, open: false, mayControl: false, readsAllFleets: false };
+/** What this page knows of its relay. stale is its reason why the rows may be old; then it is not live. */
+export const relay = { loaded: false, live: false, stale: "", open: false, mayControl: false, readsAllFleets: false };
 
 /** Returns the relay's time, because a device's clock may be wrong. */
 export const now = () => Date.now() + clockOffset;
@@ -20,6 +21,7 @@ export const now = () => Date.now() + clockOffset;
 /** @param {Snapshot} snapshot */
 export function beginSnapshot(snapshot) {
 	arriving = new Map();
+	arrivingStale = snapshot.stale ?? "";
 	clockOffset = Date.parse(snapshot.now) - Date.now() || 0;
 	relay.open = snapshot.open === true;
 	relay.mayControl = snapshot.may?.includes("control") ?? false;
@@ -28,7 +30,9 @@ export function beginSnapshot(snapshot) {
 export function endSnapshot() {
 	rows = arriving ?? rows;
 	arriving = undefined;
-	relay.loaded = relay.live = true;
+	relay.loaded = true;
+	relay.stale = arrivingStale;
+	relay.live = !relay.stale;
 }
 
 /** @param {Row} row */

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -25,7 +26,7 @@ const grants = `grant = [
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
-// Covers R1140, R1539, R1543 and R1643.
+// Covers R1140, R1539, R1543, R1633 and R1643.
 func TestBoard(t *testing.T) {
 	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
 	files, err := filepath.Glob("testdata/*.mjs")
@@ -43,12 +44,14 @@ func TestBoard(t *testing.T) {
 	// A script tells the test what to do with the relay, a line at a time.
 	run := func(scenario string, settings ...string) {
 		t.Run(scenario, func(t *testing.T) {
-			settings = append(settings, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir(), "AEP_PORT="+testrelay.FixedPort(t))
+			data := t.TempDir()
+			settings = append(settings, "SLUICE_SURFACES=aep", "SLUICE_DATA="+data, "AEP_PORT="+testrelay.FixedPort(t))
 			relay := testrelay.SpawnKilled(t, settings...)
 			script := nodetest.Run(t, modules, map[string]string{
 				"scenario": scenario, "devtools": devtools, "relay": "http://" + relay.Addr, "foreign": foreign.URL,
 			}, append([]string{"main.mjs"}, files...)...)
 			var line string
+			var unlock func()
 			for script.Next(&line); line != "passed"; script.Next(&line) {
 				switch line {
 				case "busy":
@@ -58,6 +61,10 @@ func TestBoard(t *testing.T) {
 					if err := syscall.Kill(relay.PID(), syscall.SIGSTOP); err != nil {
 						t.Fatal(err)
 					}
+				case "lock":
+					unlock = testrelay.LockDatabase(t, filepath.Join(data, historystore.FileName))
+				case "unlock":
+					unlock()
 				case "start":
 					relay = testrelay.SpawnKilled(t, settings...)
 				default:
@@ -82,4 +89,5 @@ func TestBoard(t *testing.T) {
 	run("joiningWithAnInvitation", access)
 	run("relayWithoutToken")
 	run("relayIsKilled", access)
+	run("relayCannotStore", access, "SLUICE_HISTORY=64MiB")
 }

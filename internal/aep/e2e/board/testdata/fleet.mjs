@@ -1,5 +1,6 @@
 // Scenarios for the list of sessions, and for one session.
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
 import { connect, permission } from "./agent.mjs";
 import { tell, until } from "./setup.mjs";
 import { awaitConnection, awaitText, button, card, checkAccessible, openBoard, press, row, stopClock, type } from "./tab.mjs";
@@ -121,4 +122,29 @@ export async function relayIsKilled() {
 	// A dead network closes no socket.
 	tell("freeze");
 	await until(() => page.clock.runFor(1000).then(() => page.locator("body[data-connection=lost]").count()));
+}
+
+export async function relayCannotStore() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	await agent.flush();
+	const page = await openBoard();
+	await awaitText(page, "Nobody is waiting for you.");
+
+	tell("lock");
+	await until(async () => {
+		session.emit("tool.requested", { tool: { name: "Bash" } }); // only a write finds the lock
+		await setTimeout(200);
+		return page.locator("body[data-connection=stale]").count();
+	});
+	const question = session.ask(permission("make deploy"));
+	await awaitText(page, "may be out of date: the relay cannot store events.");
+	await awaitText(page, "Questions may be missing.");
+	assert.equal(await page.getByText("Nobody is waiting").count(), 0);
+	await checkAccessible(page);
+
+	tell("unlock");
+	await awaitConnection(page, "live");
+	await until(() => button(card(page, question), "Allow").isEnabled());
+	assert.equal(await page.getByText("out of date").count(), 0);
 }

@@ -1,0 +1,57 @@
+package aepserver
+
+import (
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
+)
+
+// A node that stays unready sends some of its readers away with these (R1632).
+const (
+	reasonUnready = "unready"
+	detailUnready = "this node cannot reach its cluster's log"
+)
+
+// outage returns the present one. Any goroutine.
+func (s *Surface) outage() listing.Outage {
+	if s.cfg.Outage == nil {
+		return listing.Outage{}
+	}
+	return s.cfg.Outage()
+}
+
+// Announce gives each watch a new snapshot if o.Stale has changed (R1631). If o
+// refuses, it ends the watches and the readers with a cursor. Any goroutine.
+func (s *Surface) Announce(o listing.Outage) {
+	changed := s.watches.SetStale(o.Stale)
+	if !changed && !o.Refuses {
+		return
+	}
+	for _, w := range s.workers {
+		w.OnLoop(func() {
+			w.WalkPeers(func(h serve.StreamHandler) { w.announce(h, o.Refuses) }, func() {})
+		})
+	}
+}
+
+func (w *worker) announce(h serve.StreamHandler, refuses bool) {
+	var v *listing.Watcher
+	var hasCursor bool
+	var sendAway func()
+	switch h := h.(type) {
+	case *socket:
+		v, hasCursor, sendAway = w.watchers[h.peer], h.reader() != nil, h.sendAway
+	case *eventStream:
+		v, hasCursor, sendAway = w.watchers[h.peer], h.reader != nil, func() { h.endWith(reasonUnready) }
+	}
+	switch {
+	case refuses && (v.Watching() || hasCursor):
+		sendAway()
+	case v.Watching():
+		v.Renew()
+	}
+}
+
+// sendAway also refuses a frame, because clients do not retry after an error frame.
+func (k *socket) sendAway() {
+	k.closeWith(1013, reasonUnready, serve.CloseTimeout, k.stopDelivery(reasonUnready, detailUnready))
+}

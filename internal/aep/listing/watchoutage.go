@@ -1,0 +1,29 @@
+package listing
+
+// Outage says how a relay is cut off from its log. The zero value means that it is not.
+type Outage struct {
+	Stale   string // why the rows may be out of date (R1630)
+	Refuses bool   // watches and readers with a cursor must go to another node (R1632)
+}
+
+// SetStale sets what later snapshots say, and reports whether that is a change. If
+// so, the caller renews every watcher. Any goroutine.
+func (t *Watches) SetStale(reason string) (changed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	changed = t.stale != reason
+	t.stale = reason
+	return changed
+}
+
+func (t *Watches) staleReason() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stale
+}
+
+// Watching reports whether the watcher, which may be nil, has a watch.
+func (v *Watcher) Watching() bool { return v != nil && v.Selector != nil }
+
+// Renew sends the watch a new snapshot.
+func (v *Watcher) Renew() { v.Set(v.Watch, nil) }
