@@ -13,7 +13,15 @@ type loss struct {
 
 // NoteLoss says that events of unknown sessions are missing before a place, which was
 // stored at millis. One goroutine at a time.
-func (s *Set) NoteLoss(at Place, millis int64) { s.loss.Store(&loss{at, max(millis, 1)}) }
+func (s *Set) NoteLoss(at Place, millis int64) {
+	s.loss.Store(&loss{at, max(millis, 1)})
+	if !s.IsWatched() {
+		return
+	}
+	for _, t := range s.all() {
+		t.NoteAll()
+	}
+}
 
 // isIncomplete reports whether the summary may lack events, because the relay has lost
 // them or an earlier summary (R1607).

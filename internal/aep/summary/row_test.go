@@ -27,3 +27,15 @@ func TestRowsAndListsSayThatASummaryIsIncomplete(t *testing.T) {
 	r.byName["s"].suspect = true
 	r.want("s", Claim{}, `"incomplete":true`, true)
 }
+
+// Covers R1640.
+func TestWatchersLearnOfALoss(t *testing.T) {
+	r := newTableRig(t)
+	r.write(eventText(0, "session.started", ""))
+	r.set.NoteChanges(true)
+	r.set.NoteLoss(Place{Batch: 2}, 1)
+	if _, all := r.TakeChanges(true); !all {
+		t.Error("no row counts as changed")
+	}
+	r.want("s", Claim{}, `"incomplete":true`, true)
+}
