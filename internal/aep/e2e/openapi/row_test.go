@@ -3,6 +3,7 @@ package openapi
 import (
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -18,19 +20,15 @@ import (
 )
 
 // The relay's encoder, both schemas and the board's typedef have exactly the
-// members of sessions.Session. Covers R57 and R1100.
+// members of sessions.Session. Covers R57, R1100 and R1640.
 func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 	listed := structMembers(reflect.TypeFor[sessions.Session]())
-	watched := slices.DeleteFunc(slices.Clone(listed), func(name string) bool {
-		return name == "events" || name == "position" || name == "last_event"
-	})
+	watched := without(listed, "events", "position", "last_event")
 	frame := append(slices.Clone(watched), "type")
 	same := func(place string, got, want []string) {
 		t.Helper()
 		for _, name := range want {
-			// Only a loss in the history makes a relay send "incomplete".
-			isExempt := name == "incomplete" && strings.Contains(place, "history=")
-			if !slices.Contains(got, name) && !isExempt {
+			if !slices.Contains(got, name) {
 				t.Errorf("%s lacks the member %q of sessions.Session", place, name)
 			}
 		}
@@ -43,10 +41,22 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 
 	accessFile := (&fixture.Issuer{T: t, Dir: t.TempDir()}).Write("access.toml", access)
 	for _, history := range []string{"", "64MiB"} {
-		f := fixture.Start(t, map[string]string{"AEP_TOKEN": plain, "SLUICE_ACCESS": accessFile, "SLUICE_HISTORY": history})
-		f.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
-		c := checker{t: t, doc: load(t, f), relay: f, token: "blue", seen: map[string]bool{}}
+		dir := t.TempDir()
+		start := func() checker {
+			f := fixture.Start(t, map[string]string{"AEP_TOKEN": plain, "SLUICE_ACCESS": accessFile, "SLUICE_HISTORY": history, "SLUICE_DATA": dir})
+			f.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
+			return checker{t: t, doc: load(t, f), relay: f, token: "blue", seen: map[string]bool{}}
+		}
+		c := start()
 		c.want(202, publish(fullSession()...))
+		listed, frame := listed, frame
+		if history == "" { // only a history can lose events
+			listed, frame = without(listed, "incomplete"), without(frame, "incomplete")
+		} else {
+			fixture.NoError(t, c.relay.Shutdown())
+			backUpAndRestore(t, filepath.Join(dir, historystore.FileName))
+			c = start()
+		}
 
 		// A claim adds some members, and takes away those of stale questions.
 		c = c.as(plain) // which reads all fleets, so rows name theirs
@@ -72,6 +82,19 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 	same("the schema Session", schemaMembers(schemas["Session"]), listed)
 	same("the schema Row", schemaMembers(schemas["Row"]), frame)
 	same("the typedef Row in wire.mjs", typedefMembers(t), append(watched, "twin")) // which the page sets
+}
+
+func without(members []string, names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(members), func(name string) bool { return slices.Contains(names, name) })
+}
+
+// backUpAndRestore restores a history from its own backup, which makes its open sessions
+// incomplete.
+func backUpAndRestore(t *testing.T, path string) {
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	fixture.NoError(t, historystore.Backup(t.Context(), path, backup))
+	_, err := historystore.Restore(t.Context(), backup, path)
+	fixture.NoError(t, err)
 }
 
 // fullSession returns the events of a session "s" that fill in every member that
