@@ -111,13 +111,13 @@ func AppendSnapshot(dst, idRaw []byte, now time.Time, may []string, open bool) [
 	return append(dst, '}')
 }
 
-// WithStale adds the member stale to a snapshot frame or a list of sessions (R1630),
+// WithOutdated adds the member outdated to a snapshot frame or a list of sessions (R1630),
 // and may overwrite object. It changes nothing if either argument is empty.
-func WithStale(object []byte, reason string) []byte {
+func WithOutdated(object []byte, reason string) []byte {
 	if len(object) == 0 || reason == "" {
 		return object
 	}
 	text, _ := json.Marshal(reason) // strings always marshal
-	object = append(object[:len(object)-1], `,"stale":`...)
+	object = append(object[:len(object)-1], `,"outdated":`...)
 	return append(append(object, text...), '}')
 }

@@ -9,15 +9,15 @@ import (
 
 const (
 	outageTick = time.Second
-	// staleTicks is how long the log may be silent before rows count as stale: as long
+	// outdatedTicks is how long the log may be silent before rows count as outdated: as long
 	// as before a node refuses commands (R814).
-	staleTicks = 6
+	outdatedTicks = 6
 	// unreadyTicks is how long a node is unready before it sends its readers away. By
 	// then a load balancer has noticed, and does not send them back.
 	unreadyTicks = 5
 )
 
-// The reasons for stale rows (R1630). Any reader sees them, so they name no path.
+// The reasons for outdated rows (R1630). Any reader sees them, so they name no path.
 const (
 	cannotStore  = "the relay cannot store events"
 	cannotFollow = "the relay cannot read new events from its history"
@@ -37,15 +37,15 @@ func (r *running) outage() listing.Outage {
 	if h == nil {
 		return listing.Outage{}
 	}
-	const patience = staleTicks * outageTick
+	const patience = outdatedTicks * outageTick
 	o := listing.Outage{Refuses: r.clock.unready.Load() >= unreadyTicks && r.historyReady() != nil}
 	switch {
 	case h.cluster != nil && (h.cluster.Nodes().Silence() >= patience || h.cluster.Ready() != nil):
-		o.Stale = cutOff
+		o.Outdated = cutOff
 	case h.store != nil && h.store.Failure() != nil, h.journal.Stats().StalledFor >= patience:
-		o.Stale = cannotStore
-	case r.clock.unproven.Load() > staleTicks:
-		o.Stale = cannotFollow
+		o.Outdated = cannotStore
+	case r.clock.unproven.Load() > outdatedTicks:
+		o.Outdated = cannotFollow
 	}
 	return o
 }

@@ -132,7 +132,7 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
-	case len(list.Sessions) == 0 && list.Stale != "": // there may well be some
+	case len(list.Sessions) == 0 && list.Outdated != "": // there may well be some
 	case len(list.Sessions) == 0 && len(filter) > 0:
 		fmt.Fprintln(a.Stderr, "sluice sessions: no session matches the filters")
 	case len(list.Sessions) == 0 && list.Cursor != "":
@@ -153,8 +153,8 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if list.More {
 		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
 	}
-	if err == nil && list.Stale != "" {
-		return fmt.Errorf("sessions: %s", sessions.StaleText(list.Stale))
+	if err == nil && list.Outdated != "" {
+		return fmt.Errorf("sessions: %s", sessions.OutdatedText(list.Outdated))
 	}
 	return err
 }
@@ -222,8 +222,8 @@ func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, probl
 	switch list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: asking, Limit: offeredSessions}, offerTimeout); {
 	case err != nil:
 		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
-	case list.Stale != "":
-		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %s\n", cmd.FullName(), client.Clean(list.Stale))
+	case list.Outdated != "":
+		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %s\n", cmd.FullName(), client.Clean(list.Outdated))
 	case asking != "" && len(list.Sessions) == 0:
 		fmt.Fprintf(a.Stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
 	case asking != "" && list.Sessions[0].OpenQuestions == 0:

@@ -59,11 +59,11 @@ func (a *app) watchSessions(ctx context.Context, cmd *cli.Command, filter sessio
 
 // sessionLines prints a watch as lines, and outages on standard error.
 type sessionLines struct {
-	env   *cmdline.Env
-	json  bool
-	view  sessions.View
-	down  bool
-	stale string // of the last snapshot
+	env      *cmdline.Env
+	json     bool
+	view     sessions.View
+	down     bool
+	outdated string // of the last snapshot
 }
 
 func (l *sessionLines) Outage(text string) {
@@ -77,7 +77,7 @@ func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 		fmt.Fprintln(l.env.Stderr, "sluice sessions: connected")
 	}
 	if f.Type == sessions.Snapshot {
-		l.noteStale(f.Stale)
+		l.noteOutdated(f.Outdated)
 	}
 	if l.json {
 		_, err = l.env.JSONOut().Write(append(termsafe.AppendJSON(nil, cmdline.AppendJSON(nil, f.Text)), '\n'))
@@ -91,11 +91,11 @@ func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 	return err
 }
 
-// noteStale reports when the relay's rows become stale, and when they cease to be.
-func (l *sessionLines) noteStale(reason string) {
-	if reason != l.stale {
-		l.stale = reason
-		fmt.Fprintln(l.env.Stderr, "sluice sessions:", cmp.Or(sessions.StaleText(reason), "the list is up to date again"))
+// noteOutdated reports when the relay's rows become outdated, and when they cease to be.
+func (l *sessionLines) noteOutdated(reason string) {
+	if reason != l.outdated {
+		l.outdated = reason
+		fmt.Fprintln(l.env.Stderr, "sluice sessions:", cmp.Or(sessions.OutdatedText(reason), "the list is up to date again"))
 	}
 }
 

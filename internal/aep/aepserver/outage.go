@@ -19,10 +19,10 @@ func (s *Surface) outage() listing.Outage {
 	return s.cfg.Outage()
 }
 
-// Announce gives each watch a new snapshot if o.Stale has changed (R1631). If o
+// Announce gives each watch a new snapshot if o.Outdated has changed (R1631). If o
 // refuses, it ends the watches and the readers with a cursor. Any goroutine.
 func (s *Surface) Announce(o listing.Outage) {
-	changed := s.watches.SetStale(o.Stale)
+	changed := s.watches.SetOutdated(o.Outdated)
 	if !changed && !o.Refuses {
 		return
 	}

@@ -7,7 +7,7 @@
 // session's claim (rows.go). While there are watchers, one goroutine (watchtick.go)
 // compares changed sessions with the rows last sent (watchtable.go), and appends the
 // differences to the log (watchentry.go). It alone appends rows, so its tables and the
-// log's next position form a snapshot. During an [Outage], snapshots say that they are stale.
+// log's next position form a snapshot. During an [Outage], snapshots say that they are outdated.
 //
 // An [Overview] has the operator's figures.
 //

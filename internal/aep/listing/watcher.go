@@ -108,7 +108,7 @@ func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 		Selector:    v.Selector,
 		Form:        stream.Form(v.Selector.level*rowWires + v.wire),
 		DelayMillis: uint16(max(v.Delay.InForce, v.s.tick/holdShare) / time.Millisecond),
-		Begin:       entry.AppendMessage(nil, v.wire, aep.WithStale(begin, v.s.staleReason())),
+		Begin:       entry.AppendMessage(nil, v.wire, aep.WithOutdated(begin, v.s.outdatedReason())),
 		Snapshot:    parts,
 		End:         entry.AppendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),
 		Next:        next,

@@ -2,24 +2,24 @@ package listing
 
 // Outage says how a relay is cut off from its log. The zero value means that it is not.
 type Outage struct {
-	Stale   string // why the rows may be out of date (R1630)
-	Refuses bool   // watches and readers with a cursor must go to another node (R1632)
+	Outdated string // why the rows may be out of date (R1630)
+	Refuses  bool   // watches and readers with a cursor must go to another node (R1632)
 }
 
-// SetStale sets what later snapshots say, and reports whether that is a change. If
+// SetOutdated sets what later snapshots say, and reports whether that is a change. If
 // so, the caller renews every watcher. Any goroutine.
-func (t *Watches) SetStale(reason string) (changed bool) {
+func (t *Watches) SetOutdated(reason string) (changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	changed = t.stale != reason
-	t.stale = reason
+	changed = t.outdated != reason
+	t.outdated = reason
 	return changed
 }
 
-func (t *Watches) staleReason() string {
+func (t *Watches) outdatedReason() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.stale
+	return t.outdated
 }
 
 // Watching reports whether the watcher, which may be nil, has a watch.

@@ -45,7 +45,7 @@ type Watches struct {
 	byFleet  map[*hub.Fleet]int64 // how many see only this fleet; for nil, all fleets
 	running  bool
 	requests []snapshotRequest
-	stale    string // see Outage
+	outdated string // see Outage
 
 	// Owned by the goroutine.
 	tables     map[*hub.Fleet]*rowTable // of the fleets that are watched

@@ -25,8 +25,8 @@ const noRoute = `it has no session list (GET /sessions). It may be an older Slui
 // List holds a relay's sessions, the most recently written first.
 type List struct {
 	Sessions []Session `json:"sessions"`
-	More     bool      `json:"more"`  // some were left out
-	Stale    string    `json:"stale"` // why the list may be old, or ""
+	More     bool      `json:"more"`     // some were left out
+	Outdated string    `json:"outdated"` // why the list may be old, or ""
 	// These come only with Query.Since, and only from a relay that has cursors.
 	Cursor     string `json:"cursor"`
 	Next       string `json:"next"`
@@ -66,7 +66,7 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 		for i := range page.Sessions {
 			page.Sessions[i].complete()
 		}
-		page.Stale = cmp.Or(page.Stale, list.Stale)
+		page.Outdated = cmp.Or(page.Outdated, list.Outdated)
 		last := page.Next == "" || len(page.Sessions) == 0
 		page.Sessions = append(list.Sessions, page.Sessions...)
 		if list = page; last || len(list.Sessions) >= q.Limit {

@@ -21,7 +21,7 @@ type View struct {
 	rows     map[key]*Session // nil before the first snapshot
 	arriving map[key]*Session // nil outside a snapshot
 	ahead    time.Duration    // the relay's clock, less ours
-	stale    string           // of the snapshot that is arriving
+	outdated string           // of the snapshot that is arriving
 	outage   string           // why rows may be out of date
 }
 
@@ -39,7 +39,7 @@ func (v *View) Apply(f Frame, at time.Time) (changes []Change, err error) {
 	switch {
 	case f.Type == Snapshot:
 		v.arriving = map[key]*Session{}
-		v.stale = f.Stale
+		v.outdated = f.Outdated
 		if !f.Now.IsZero() {
 			v.ahead = f.Now.Sub(at)
 		}
@@ -60,7 +60,7 @@ func (v *View) Apply(f Frame, at time.Time) (changes []Change, err error) {
 
 func (v *View) endSnapshot() (changes []Change) {
 	before := v.rows
-	v.rows, v.arriving, v.outage = v.arriving, nil, StaleText(v.stale)
+	v.rows, v.arriving, v.outage = v.arriving, nil, OutdatedText(v.outdated)
 	for _, s := range v.Rows() {
 		k := key{s.Fleet, s.Name}
 		changes = append(changes, Change{before[k], s})

@@ -37,11 +37,11 @@ var errSilent = errors.New("the relay has stopped sending heartbeats")
 
 // Frame is one message of a watch.
 type Frame struct {
-	Type    string    `json:"type"`
-	Now     time.Time `json:"now"`   // the relay's clock, in a Snapshot
-	Stale   string    `json:"stale"` // in a Snapshot: why its rows may be old, or ""
-	Session           // a RowRemoved has only the name and the fleet
-	Text    []byte    `json:"-"` // as it came
+	Type     string    `json:"type"`
+	Now      time.Time `json:"now"`      // the relay's clock, in a Snapshot
+	Outdated string    `json:"outdated"` // in a Snapshot: why its rows may be old, or ""
+	Session            // a RowRemoved has only the name and the fleet
+	Text     []byte    `json:"-"` // as it came
 }
 
 // ParseFrame decodes a frame, which borrows text. It reports false for a type

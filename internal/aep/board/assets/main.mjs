@@ -5,7 +5,7 @@ import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
 import { readCredential } from "./credential.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
-import { drawPage, markLost, navigate, staleText } from "./page.mjs";
+import { drawPage, markLost, navigate, outdatedText } from "./page.mjs";
 import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
@@ -54,7 +54,7 @@ function received(message) {
 			return drop();
 		case "closing": {
 			const { reason, detail } = /** @type {Closing} */ (message);
-			return reason === "unready" && drop(staleText(detail ?? reason));
+			return reason === "unready" && drop(outdatedText(detail ?? reason));
 		}
 		case "error":
 			return failed(/** @type {Refusal} */ (message));
@@ -81,7 +81,7 @@ function refused(reason) {
 function signOut(problem) {
 	disconnect();
 	relay.live = false;
-	relay.stale = "";
+	relay.outdated = "";
 	askForToken(problem);
 	paintNow();
 }

@@ -31,12 +31,12 @@ export function markLost(reason) {
 	lostAt ||= Date.now();
 	lostBecause = reason;
 	relay.live = false;
-	relay.stale = "";
+	relay.outdated = "";
 	paintNow();
 }
 
 /** @param {string} reason the relay's */
-export const staleText = (reason) => `What you see may be out of date: ${reason}.`;
+export const outdatedText = (reason) => `What you see may be out of date: ${reason}.`;
 
 function currentView() {
 	if (!find("#sign-in").hidden) return "sign-in";
@@ -50,7 +50,7 @@ export function drawPage() {
 	follow(place);
 	syncQuestions();
 	const view = currentView();
-	if (relay.live || relay.stale || view === "sign-in") lostAt = 0;
+	if (relay.live || relay.outdated || view === "sign-in") lostAt = 0;
 	steadily(() => {
 		document.body.dataset.view = view;
 		document.body.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
@@ -71,14 +71,14 @@ export function drawPage() {
 
 /** @param {string} view */
 function showStatus(view) {
-	const connection = relay.live ? "live" : relay.stale ? "stale" : lostAt ? "lost" : "connecting";
+	const connection = relay.live ? "live" : relay.outdated ? "outdated" : lostAt ? "lost" : "connecting";
 	const open = [...rows.values()].reduce((sum, row) => sum + awaited(row), 0);
-	const words = { live: relay.mayControl ? "Live" : "Live · view only", stale: "Out of date", lost: "Disconnected", connecting: "Connecting" };
+	const words = { live: relay.mayControl ? "Live" : "Live · view only", outdated: "Out of date", lost: "Disconnected", connecting: "Connecting" };
 	const what = relay.loaded ? `Connection lost at ${clock(lostAt)}. What you see is out of date.` : "The relay cannot be reached.";
 	document.body.dataset.connection = connection;
-	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt || relay.stale ? `${words[connection]} · ` : ""}Sluice`;
+	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt || relay.outdated ? `${words[connection]} · ` : ""}Sluice`;
 	setText(find("#status"), view === "sign-in" ? "" : words[connection]);
-	setText(find("#lost"), lostAt ? `${lostBecause || what} Reconnecting…` : relay.stale && staleText(relay.stale));
+	setText(find("#lost"), lostAt ? `${lostBecause || what} Reconnecting…` : relay.outdated && outdatedText(relay.outdated));
 	setText(find("#inbox-clear"), relay.live ? "Nobody is waiting for you." : "Questions may be missing.");
 	setText(find("#to-inbox b"), number(open));
 	setText(find("#to-fleet b"), number(listed().size));

@@ -9,11 +9,11 @@ import { placeKey } from "./wire.mjs";
 export let rows = new Map();
 /** @type {Map<string, Row> | undefined} */
 let arriving;
-let arrivingStale = "";
+let arrivingOutdated = "";
 let clockOffset = 0;
 
-/** What this page knows of its relay. stale is its reason why the rows may be old; then it is not live. */
-export const relay = { loaded: false, live: false, stale: "", open: false, mayControl: false, readsAllFleets: false };
+/** What this page knows of its relay. outdated is its reason why the rows may be old; then it is not live. */
+export const relay = { loaded: false, live: false, outdated: "", open: false, mayControl: false, readsAllFleets: false };
 
 /** Returns the relay's time, because a device's clock may be wrong. */
 export const now = () => Date.now() + clockOffset;
@@ -21,7 +21,7 @@ export const now = () => Date.now() + clockOffset;
 /** @param {Snapshot} snapshot */
 export function beginSnapshot(snapshot) {
 	arriving = new Map();
-	arrivingStale = snapshot.stale ?? "";
+	arrivingOutdated = snapshot.outdated ?? "";
 	clockOffset = Date.parse(snapshot.now) - Date.now() || 0;
 	relay.open = snapshot.open === true;
 	relay.mayControl = snapshot.may?.includes("control") ?? false;
@@ -31,8 +31,8 @@ export function endSnapshot() {
 	rows = arriving ?? rows;
 	arriving = undefined;
 	relay.loaded = true;
-	relay.stale = arrivingStale;
-	relay.live = !relay.stale;
+	relay.outdated = arrivingOutdated;
+	relay.live = !relay.outdated;
 }
 
 /** @param {Row} row */

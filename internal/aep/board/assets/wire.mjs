@@ -48,7 +48,7 @@
  * @property {(AgentEvent | null)[]} [questions]
  */
 
-/** @typedef {{type: string, now: string, may?: string[], open?: boolean, stale?: string}} Snapshot */
+/** @typedef {{type: string, now: string, may?: string[], open?: boolean, outdated?: string}} Snapshot */
 /** @typedef {{type: string, reason: string, detail?: string}} Closing */
 /** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */
 

@@ -135,7 +135,7 @@ export async function relayCannotStore() {
 	await until(async () => {
 		session.emit("tool.requested", { tool: { name: "Bash" } }); // only a write finds the lock
 		await setTimeout(200);
-		return page.locator("body[data-connection=stale]").count();
+		return page.locator("body[data-connection=outdated]").count();
 	});
 	const question = session.ask(permission("make deploy"));
 	await awaitText(page, "may be out of date: the relay cannot store events.");

@@ -72,7 +72,7 @@ export const describeTabs = () =>
 		return `The tab at ${page.url()}:\n${content.slice(0, 4000)}`;
 	}));
 
-/** @type {(page: Page, state: "live" | "stale" | "lost") => Promise<void>} */
+/** @type {(page: Page, state: "live" | "outdated" | "lost") => Promise<void>} */
 export const awaitConnection = (page, state) => page.locator(`body[data-connection=${state}]`).waitFor();
 
 /**

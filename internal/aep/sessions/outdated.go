@@ -2,8 +2,8 @@ package sessions
 
 import "github.com/sluice-relay/sluice/internal/client"
 
-// StaleText words a relay's reason why its rows may be old (R1630). It returns "" for "".
-func StaleText(reason string) string {
+// OutdatedText words a relay's reason why its rows may be old (R1630). It returns "" for "".
+func OutdatedText(reason string) string {
 	if reason == "" {
 		return ""
 	}

@@ -13,11 +13,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
-// awaitStale skips frames up to a snapshot with that reason.
-func (v watcher) awaitStale(reason string) {
+// awaitOutdated skips frames up to a snapshot with that reason.
+func (v watcher) awaitOutdated(reason string) {
 	v.t.Helper()
 	for {
-		if m := v.next(); m.Type == "snapshot" && m.Stale == reason {
+		if m := v.next(); m.Type == "snapshot" && m.Outdated == reason {
 			return
 		}
 	}
@@ -31,26 +31,26 @@ func TestWatchersAreToldWhileTheDatabaseIsLocked(t *testing.T) {
 	r := fixture.Run(t, fixture.Config(t, env))
 	watchers := []watcher{watchStream(t, r.Relay, "", relaytest.StreamOptions{}), watchSocket(r.Socket(t, ""), "")}
 	for _, v := range watchers {
-		v.awaitStale("")
+		v.awaitOutdated("")
 	}
 	unlock := testrelay.LockDatabase(t, filepath.Join(env["SLUICE_DATA"], historystore.FileName))
 	r.Socket(t, "").Say(runStarts("s", 0))
 
-	watchers[0].awaitStale(reason)
-	watchers[1].awaitStale(reason)
+	watchers[0].awaitOutdated(reason)
+	watchers[1].awaitOutdated(reason)
 	late := watchStream(t, r.Relay, "", relaytest.StreamOptions{})
-	if got := late.snapshot().Stale; got != reason {
+	if got := late.snapshot().Outdated; got != reason {
 		t.Errorf("a new watch has the reason %q", got)
 	}
 	for _, path := range []string{"/sessions", "/sessions?since=1h"} {
-		fixture.Submatch(t, `,"stale":"(`+reason+`)"}$`, string(r.Get(t, path).Body))
+		fixture.Submatch(t, `,"outdated":"(`+reason+`)"}$`, string(r.Get(t, path).Body))
 	}
 
 	unlock()
 	for _, v := range append(watchers, late) {
-		v.awaitStale("")
+		v.awaitOutdated("")
 	}
-	if page := string(r.Get(t, "/sessions").Body); strings.Contains(page, "stale") {
+	if page := string(r.Get(t, "/sessions").Body); strings.Contains(page, "outdated") {
 		t.Errorf("after the outage: %s", page)
 	}
 }
@@ -81,8 +81,8 @@ func TestUnreadyNodeSendsWatchesAndCursorsAway(t *testing.T) {
 	}
 
 	nats.Servers[0].Kill()
-	v.awaitStale("the relay has lost contact with its cluster")
-	awaitPage(t, r, "/sessions", `"stale":`)
+	v.awaitOutdated("the relay has lost contact with its cluster")
+	awaitPage(t, r, "/sessions", `"outdated":`)
 	sentAway(watching)
 	sentAway(cursorSocket)
 	for _, next := range []func() relaytest.Block{cursorStream.Block, func() relaytest.Block {
@@ -108,7 +108,7 @@ func TestUnreadyNodeSendsWatchesAndCursorsAway(t *testing.T) {
 
 	nats.Servers[0].Start()
 	awaitPage(t, r, "/readyz", "ready\n")
-	watchSocket(r.Socket(t, ""), "").awaitStale("")
+	watchSocket(r.Socket(t, ""), "").awaitOutdated("")
 	event := runStarts("s", 0)
 	r.Post(t, event)
 	fixture.WantTexts(t, "those who stayed", []string{plainStream.Event().Data, plainSocket.Text()}, []string{event, event})
