@@ -1,0 +1,18 @@
+// Package statefaults compares the rows of real relays with a model, while their log is
+// trimmed and restored, their checkpoint is damaged, and they are stopped and killed. It
+// also runs the released programs on the same logs. It has tests only.
+//
+// Invariants, with either log:
+//
+//   - STATEFAULTS-1: each node's row of a session equals the model's, or says that it is
+//     incomplete.
+//   - STATEFAULTS-2: a row is incomplete or missing only after a real loss: a restore, or
+//     a trimmed log without a usable checkpoint.
+//   - STATEFAULTS-3: once a deletion is erased, no file of history.db has the session's
+//     text.
+//   - STATEFAULTS-4: a replay after a restart gives what it gave before, or marks a gap.
+//
+// To repeat a run's steps, pass its seed with -state.seed.
+//
+// Thread rule: one goroutine drives all relays of a test.
+package statefaults

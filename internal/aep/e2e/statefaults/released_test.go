@@ -1,0 +1,123 @@
+package statefaults
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/released"
+)
+
+// releases are those with a history, which a7348f6 lacks.
+var releases = []struct {
+	commit string
+	modern bool // it has cursors and rows, and takes OpenTelemetry
+}{
+	{"54ad8439411d7a6f892f9381b8e61a5ce77dba70", false},
+	{released.V100, true},
+}
+
+// Covers R810 and R830.
+func TestReleasedFilesOpenWhole(t *testing.T) {
+	t.Parallel()
+	checkUpgradeAndRollback(t, newFileWorld)
+}
+
+// Covers R810 and R830.
+func TestReleasedStreamsOpenWholeInCluster(t *testing.T) {
+	t.Parallel()
+	checkUpgradeAndRollback(t, newClusterWorld)
+}
+
+// checkUpgradeAndRollback lets a release and this version take turns on one log.
+func checkUpgradeAndRollback(t *testing.T, newWorld func(*testing.T) *world) {
+	for _, release := range releases {
+		t.Run(release.commit[:7], func(t *testing.T) {
+			w := newWorld(t)
+			older := released.Program(t, release.commit)
+			n := w.start(older)
+			for turn, next := range []string{current, older, current, current} {
+				var cursor string
+				if release.modern {
+					cursor = n.replay(fleets[0], "&cursor=now", "").lastID
+					w.advance(w.agent(fleets[1], "exporter.otel"), 2, true)
+				}
+				asker := w.waiting(fmt.Sprint("asker", turn))
+				for i := range 6 {
+					w.advance(w.agent(fleets[1], fmt.Sprint("s", i)), 5, i%2 == 0)
+				}
+				w.delete(n, w.agent(fleets[1], fmt.Sprint("s", turn)))
+				before := w.replays(n)
+				w.stop(n)
+
+				n = w.start(next)
+				w.checkReplays(n, before)
+				if release.modern || next == current {
+					w.checkRows()
+				}
+				if release.modern {
+					checkCursor(t, n.replay(fleets[0], "", cursor), asker)
+				}
+			}
+			w.stop(n)
+		})
+	}
+}
+
+// checkCursor wants all of one agent's events, and nothing else.
+func checkCursor(t *testing.T, got replay, a *agent) {
+	t.Helper()
+	var want []string
+	for _, e := range a.events {
+		want = append(want, e.JSON())
+	}
+	if got.gap || len(got.events) != 1 || !slices.Equal(texts(got.events[a.session]), want) {
+		t.Errorf("after the cursor: %+v\nwant %q", got, want)
+	}
+}
+
+// Covers R809, R1606 and R1608.
+func TestDeletionByARunningReleaseErasesTheCheckpoint(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	a := w.onlyInCheckpoint()
+	newer, older := w.start(current), w.start(released.Program(t, released.V100))
+	w.waiting("later") // the release deletes only in a fleet that it knows
+	w.delete(older, a)
+	poll.Until(t, "the erasure", func() bool { return !w.stores(a) })
+	w.stop(older)
+	w.checkRows()
+	w.kill(newer)
+	w.start(current)
+	w.checkRows()
+	w.checkErased()
+}
+
+// The release knows no checkpoint, so the text stays until this version starts again. By
+// then the log may have dropped the deletion's marker.
+//
+// Covers R1605 and R1606.
+func TestDeletionDuringARollbackErasesTheCheckpoint(t *testing.T) {
+	t.Parallel()
+	for name, filler := range map[string]int{"marker held": 0, "marker trimmed": 2 * logBytes} {
+		t.Run(name, func(t *testing.T) {
+			w := newFileWorld(t)
+			a := w.onlyInCheckpoint()
+			older := w.start(released.Program(t, released.V100))
+			w.waiting("later")
+			w.delete(older, a)
+			older.awaitLine("erased deleted sessions", 1)
+			w.fill(filler)
+			w.stop(older)
+			if filler > 0 {
+				w.loseCheckpoint()
+			}
+			if got := w.start(current).readWholeLog(); got != (filler > 0) {
+				t.Errorf("warned of a full read: %t", got)
+			}
+			w.checkRows()
+			poll.Until(t, "the erasure", func() bool { return !w.stores(a) })
+		})
+	}
+}
