@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -38,17 +39,15 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 		if len(wants) == 0 {
 			return nil
 		}
-		low, numbers := j.index.batchesFor(wants)
-		for len(numbers) > 0 {
-			// Numbers that are close together share a read.
-			n := len(numbers) - 1
-			for n > 0 && numbers[n]-numbers[n-1] <= 2 && numbers[len(numbers)-1]-numbers[n-1] < gatherNumbers {
-				n--
+		low, leads := j.index.leadsFor(wants)
+		for len(leads) > 0 {
+			var from, to uint64
+			if from, to, leads = lastRun(leads); to == 0 {
+				break
 			}
-			if err := j.gatherRun(ctx, numbers[n], numbers[len(numbers)-1], byKey, damaged); err != nil {
+			if err := j.gatherRun(ctx, from, to, byKey, damaged); err != nil {
 				return err
 			}
-			numbers = numbers[:n]
 		}
 		for _, w := range wants {
 			if w.high >= low {
@@ -56,6 +55,30 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 			}
 		}
 	}
+}
+
+// lead is a batch that may have events for some wants.
+type lead struct {
+	number uint64
+	wants  []*Want
+}
+
+// lastRun takes the last batches that are still wanted, and close enough to share a read.
+// to is 0 if there are none.
+func lastRun(leads []lead) (from, to uint64, rest []lead) {
+	for i, l := range slices.Backward(leads) {
+		if !slices.ContainsFunc(l.wants, func(w *Want) bool { return w.high != 0 }) {
+			if to != 0 && from-l.number > 2 {
+				return from, to, leads[:i]
+			}
+			continue
+		}
+		if to != 0 && (from-l.number > 2 || to-l.number >= gatherNumbers) {
+			return from, to, leads[:i+1]
+		}
+		from, to = l.number, max(to, l.number)
+	}
+	return from, to, nil
 }
 
 // gatherRun visits the batches from one number to another, the last first.
@@ -90,9 +113,9 @@ func (j *Journal) gatherRun(ctx context.Context, from, to uint64, wants map[sess
 	return nil
 }
 
-// batchesFor returns, in order, the batches that may be wanted from low on. That is
+// leadsFor returns, in order, the batches that may be wanted from low on. That is
 // where the segment begins that has the highest of them.
-func (x *index) batchesFor(wants []*Want) (low uint64, numbers []uint64) {
+func (x *index) leadsFor(wants []*Want) (low uint64, leads []lead) {
 	var high uint64
 	for _, w := range wants {
 		high = max(high, w.high)
@@ -101,31 +124,34 @@ func (x *index) batchesFor(wants []*Want) (low uint64, numbers []uint64) {
 	if !found || !x.page(&s) {
 		low = max(high-min(high, gatherNumbers)+1, s.base)
 		for number := low; number <= high; number++ {
-			numbers = append(numbers, number)
+			leads = append(leads, lead{number, wants})
 		}
-		return low, numbers
+		return low, leads
 	}
-	type bounds struct{ low, high uint64 }
-	byHash := map[uint32]bounds{everySession: {0, high}}
+	type bounds struct {
+		low, high uint64
+		wants     []*Want
+	}
+	byHash := map[uint32]bounds{everySession: {0, high, wants}}
 	for _, w := range wants {
 		if w.high < s.base {
 			continue
 		}
-		b := bounds{w.low, w.high}
+		b := bounds{w.low, w.high, []*Want{w}}
 		if _, earlier := w.Ranges(w.low - 1); earlier >= s.base {
 			b.low = s.base
 		}
 		if other, ok := byHash[hashOf(w.Session)]; ok {
-			b = bounds{min(b.low, other.low), max(b.high, other.high)}
+			b = bounds{min(b.low, other.low), max(b.high, other.high), slices.Concat(other.wants, b.wants)}
 		}
 		byHash[hashOf(w.Session)] = b
 	}
 	for _, pair := range s.pairs {
 		number := s.base + uint64(uint32(pair))
 		if b, ok := byHash[uint32(pair>>32)]; ok && b.low <= number && number <= b.high {
-			numbers = append(numbers, number)
+			leads = append(leads, lead{number, b.wants})
 		}
 	}
-	slices.Sort(numbers)
-	return s.base, slices.Compact(numbers)
+	slices.SortFunc(leads, func(a, b lead) int { return cmp.Compare(a.number, b.number) })
+	return s.base, leads
 }

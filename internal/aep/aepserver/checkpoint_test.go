@@ -1,0 +1,232 @@
+package aepserver
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+)
+
+// countingFile is a history.db that counts the batches that are read, and the summaries
+// that are saved.
+type countingFile struct {
+	*historystore.Log
+	read, saved atomic.Int64
+	// extraBytes is added to the size of the summaries until one is erased.
+	extraBytes atomic.Int64
+}
+
+func (l *countingFile) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	slice, err := l.Log.Read(ctx, from, to, maxBytes)
+	l.read.Add(int64(len(slice.Batches)))
+	return slice, err
+}
+
+func (l *countingFile) Follow(ctx context.Context, from uint64, f func(uint64, [][]byte) error) error {
+	return l.Log.Follow(ctx, from, func(number uint64, parts [][]byte) error {
+		l.read.Add(int64(min(len(parts), 1)))
+		return f(number, parts)
+	})
+}
+
+func (l *countingFile) Save(ctx context.Context, p history.Part) error {
+	for _, it := range p.Items {
+		if it.Kind != history.ItemSummary {
+			continue
+		}
+		l.saved.Add(1)
+		if it.Data == nil {
+			l.extraBytes.Store(0)
+		}
+	}
+	return l.Log.Save(ctx, p)
+}
+
+func (l *countingFile) SummaryBytes() (map[string]int64, error) {
+	sizes, err := l.Log.SummaryBytes()
+	sizes["blue"] += l.extraBytes.Load()
+	return sizes, err
+}
+
+// fileRig is a node on a history.db, in simulated time.
+type fileRig struct {
+	pagingRig
+	file *countingFile
+	cfg  historystore.Config
+}
+
+func withFile(t *testing.T, cfg historystore.Config, test func(*testing.T, *fileRig)) {
+	cfg.Path, cfg.NoSync = filepath.Join(t.TempDir(), historystore.FileName), true
+	cfg.PollInterval, cfg.UpkeepInterval = 10*time.Second, 10*time.Second
+	synctest.Test(t, func(t *testing.T) {
+		r := &fileRig{cfg: cfg}
+		r.start(t)
+		test(t, r)
+	})
+}
+
+func (r *fileRig) start(t *testing.T) {
+	log, err := historystore.Open(r.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	r.file = &countingFile{Log: log}
+	r.rig = newHistoryRig(t, history.Config{Log: r.file})
+}
+
+func (r *fileRig) restart(t *testing.T) {
+	if err := r.journal.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.file.Close(); err != nil {
+		t.Fatal(err)
+	}
+	r.start(t)
+}
+
+// listed returns all pages of the list of sessions, as "name:events".
+func (r *fileRig) listed() (all []string) {
+	for p := (answerPage{More: true}); p.More; {
+		p = r.page("/sessions?since=1999-01-01T00:00:00Z&limit=70&page=" + p.Next)
+		for _, s := range p.Sessions {
+			all = append(all, fmt.Sprint(s.Session, ":", s.Events))
+		}
+	}
+	return all
+}
+
+func (r *fileRig) wantListed(want ...string) {
+	r.t.Helper()
+	if got := r.listed(); !slices.Equal(got, want) {
+		r.t.Errorf("listed %v, want %v", got, want)
+	}
+}
+
+// crowd stores n sessions with large questions, and returns them as they are listed.
+func (r *fileRig) crowd(n int) (listed []string) {
+	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
+	for i := range n {
+		name := fmt.Sprint("crowd", i)
+		r.store(ofSession(name, question))
+		listed = slices.Insert(listed, 0, name+":1")
+	}
+	return listed
+}
+
+// Covers R1604, R1609.
+func TestAStartReadsOnlyWhatTheBuffersHold(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
+		const batches, perBatch = 300, 50
+		r.store(startOf("b", "early"))
+		for batch := range batches {
+			var events []string
+			for i := range perBatch {
+				events = append(events, typed(batch*perBatch+i, "progress.status", ""))
+			}
+			r.store(events...)
+			r.run()
+		}
+		want := r.answerToGet("blue", "/sessions")
+		r.restart(t)
+		if n := r.file.read.Load(); n > batches/3 {
+			t.Errorf("the start read %d of %d batches", n, batches)
+		}
+		if got := r.answerToGet("blue", "/sessions"); withoutTimes(got) != withoutTimes(want) {
+			t.Errorf("after the restart:\n%s\nbefore it:\n%s", got, want)
+		}
+		r.wantListed(fmt.Sprint("s:", batches*perBatch), "early:1")
+	})
+}
+
+// withoutTimes returns the sessions of a plain list.
+func withoutTimes(answer string) string {
+	_, sessions, _ := strings.Cut(answer, `"sessions":`)
+	sessions, _, _ = strings.Cut(sessions, `],"`)
+	return sessions
+}
+
+// Covers R1601.
+func TestASaveWritesOnlyWhatHasChanged(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
+		wantSavedAfter := func(d time.Duration, want int64) {
+			t.Helper()
+			time.Sleep(d)
+			if n := r.file.saved.Swap(0); n != want {
+				t.Errorf("%d summaries were saved, want %d", n, want)
+			}
+		}
+		for i := range 200 {
+			r.store(startOf("b", fmt.Sprint("other", i)))
+		}
+		wantSavedAfter(9*time.Minute, 0)
+		wantSavedAfter(2*time.Minute, 200)
+		r.store(ofSession("other7", typed(1, "progress.status", "")))
+		wantSavedAfter(30*time.Minute, 1)
+	})
+}
+
+// Covers R1602, R1603.
+func TestSummariesWithoutRoomStayInTheFile(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *fileRig) {
+		r.store(typed(0, "session.started", ""), typed(1, "progress.status", ""))
+		crowd := r.crowd(200)
+		if r.surface.hub.StoredFleet("blue").Summaries.HighestSeq("s") != 0 {
+			t.Fatal("the summary is still in memory")
+		}
+		r.wantListed(append(crowd, "s:2")...)
+		r.restart(t)
+		r.wantListed(append(crowd, "s:2")...)
+		r.store(typed(1, "progress.status", ""), typed(2, "progress.status", ""))
+		r.wantListed(slices.Insert(crowd, 0, "s:3")...)
+	})
+}
+
+// Covers R1610.
+func TestSummariesExpireUnlessTheirAgentIsThere(t *testing.T) {
+	withFile(t, historystore.Config{MaxAge: 10 * time.Minute}, func(t *testing.T, r *fileRig) {
+		r.store(startOf("ann", "claimed"))
+		r.store(typed(0, "attention.requested", ""))
+		agent := r.joinAs("blue")
+		agent.say(helloClaiming("ann", "claimed"))
+		r.settle()
+		time.Sleep(9 * time.Minute)
+		r.wantListed("s:1", "claimed:1")
+		time.Sleep(2 * time.Minute)
+		r.wantListed("claimed:1")
+
+		r.restart(t)
+		time.Sleep(80 * time.Second)
+		r.wantListed("claimed:1")
+		time.Sleep(time.Minute)
+		r.wantListed()
+		r.restart(t)
+		r.wantListed()
+	})
+}
+
+// Covers R1611.
+func TestStoredSummariesAreBounded(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
+		r.store(typed(0, "attention.requested", ""))
+		r.store(startOf("b", "old"))
+		r.store(startOf("b", "new"))
+		r.restart(t)
+		sizes, err := r.file.SummaryBytes()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.file.extraBytes.Store(256<<20 - sizes["blue"] + 1)
+		time.Sleep(3 * time.Minute)
+		r.restart(t)
+		r.wantListed("new:1", "s:1")
+	})
+}
