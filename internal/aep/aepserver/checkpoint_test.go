@@ -195,13 +195,13 @@ func TestSummariesExpireUnlessTheirAgentIsThere(t *testing.T) {
 	withFile(t, historystore.Config{MaxAge: 10 * time.Minute}, func(t *testing.T, r *fileRig) {
 		r.store(startOf("ann", "claimed"))
 		r.store(typed(0, "attention.requested", ""))
-		agent := r.joinAs("blue")
-		agent.say(helloClaiming("ann", "claimed"))
-		r.settle()
+		r.socketWith("t-blue", helloClaiming("ann", "claimed"))
 		time.Sleep(9 * time.Minute)
 		r.wantListed("s:1", "claimed:1")
 		time.Sleep(2 * time.Minute)
-		r.wantListed("claimed:1")
+		if _, kept := r.surface.hub.StoredFleet("blue").Summaries.ExtentOf("s"); kept {
+			t.Error("the summary outlives the history's age")
+		}
 
 		r.restart(t)
 		time.Sleep(80 * time.Second)
