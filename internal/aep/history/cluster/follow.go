@@ -26,6 +26,7 @@ type follower struct {
 	last, durable mark   // the last message accepted, and the last without a lifetime
 	reconnects    uint64 // the connection's count at the last comparison
 	restored      bool   // a comparison found a difference
+	heardEarlier  bool   // the heartbeats before the first number
 	batch         batch
 }
 
@@ -97,6 +98,12 @@ func (f *follower) catchUp(ctx context.Context) error {
 	info, err := f.compare(ctx)
 	if err != nil {
 		return err
+	}
+	if f.next > 1 && f.last.number == 0 && !f.heardEarlier {
+		if err := f.hearEarlier(ctx, info.State); err != nil {
+			return err
+		}
+		f.heardEarlier = true
 	}
 	for f.next <= info.State.LastSeq && ctx.Err() == nil {
 		if err := f.fill(ctx, info.State.LastSeq); err != nil {

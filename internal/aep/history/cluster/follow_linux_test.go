@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -184,4 +185,22 @@ func TestComparisonOfAStreamThatIsLongEnough(t *testing.T) {
 	next = gone.number + 1
 	f("new message before the expired one", gone, kept.mark, true)
 	f("new message among skipped numbers", kept.mark, kept.mark, true)
+}
+
+// Covers R816.
+func TestAFollowerKnowsNodesFromHeartbeatsBeforeItsStart(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(natstest.Start(t, 1))
+	cfg.Heartbeat = time.Hour
+	other := openRig(t, cfg)
+	poll.NoError(t, func() error { return other.beat(t.Context()) })
+	for i := range 20 {
+		other.add(fmt.Sprint("before", i))
+	}
+	last := other.add("last")
+	late := openRig(t, cfg)
+	late.follow(last).expect("last")
+	if !slices.ContainsFunc(late.Nodes().List(), func(n Node) bool { return n.ID == other.nodes.id }) {
+		t.Errorf("it knows only %v", late.Nodes().List())
+	}
 }

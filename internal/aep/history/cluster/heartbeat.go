@@ -93,3 +93,33 @@ func (l *Log) checkAlone() error {
 	}
 	return nil
 }
+
+// hearEarlier reads the heartbeats of live nodes that precede the follower's first number.
+// A node that starts from a checkpoint would not know these nodes until their next (R816).
+func (f *follower) hearEarlier(ctx context.Context, state jetstream.StreamState) error {
+	horizon := state.LastTime.Add(-(silentBeats + 1) * f.cfg.Heartbeat)
+	from := f.next
+	for step := uint64(1); from > max(state.FirstSeq, 1); step *= 2 {
+		from -= min(step, from-1)
+		messages, err := f.fetch(ctx, from, 1, maxFetchBytes)
+		if err != nil {
+			return err
+		}
+		if len(messages) > 0 && messages[0].stored.Before(horizon) {
+			break
+		}
+	}
+	for from < f.next {
+		messages, err := f.fetch(ctx, from, int(min(f.next-from, maxFetchMessages)), maxFetchBytes)
+		if len(messages) == 0 {
+			return err
+		}
+		for _, m := range messages {
+			if m.number < f.next && m.header.Get(headerKind) == kindHeartbeat {
+				f.nodes.heard(m.data, m.stored)
+			}
+			from = m.number + 1
+		}
+	}
+	return nil
+}
