@@ -181,6 +181,32 @@ func TestNodeThatKnowsLessSavesLast(t *testing.T) {
 	f(offer{Saves: true, Partial: true}, 0, history.SaveNothing)
 }
 
+// The writer may have been killed: it counts as live for a while.
+//
+// R1622
+func TestStoppingNodeRenewsAnOverdueChain(t *testing.T) {
+	t.Parallel()
+	f := func(head, from uint64, want history.Turn) {
+		t.Helper()
+		l := &Log{cfg: Config{}.withDefaults(), nodes: offlineNodes("b")}
+		l.nodes.heard(offlineNodes("a").beat(0, offer{Saves: true}), time.Now())
+		l.turns.restart(from)
+		l.turns.observe(message{mark: mark{9, time.Now()}}, kindDurable, time.Minute)
+		l.turns.caughtUp(&jetstream.StreamInfo{State: jetstream.StreamState{FirstSeq: 5}})
+		if head != 0 {
+			l.turns.latest = link{Head: head, Writer: writerID("a")}
+		}
+		l.nodes.leaving.Store(true)
+		if got := l.Turn(); got != want {
+			t.Errorf("from %d with a chain at %d, the turn is %d, want %d", from, head, got, want)
+		}
+	}
+	f(6, 2, history.SaveNothing)
+	f(4, 2, history.SaveWhole) // trimmed
+	f(0, 2, history.SaveWhole)
+	f(4, 0, history.SaveNothing) // it knows less
+}
+
 // R1623
 func TestChainIsRenewed(t *testing.T) {
 	t.Parallel()

@@ -97,6 +97,12 @@ func (t *turns) decideLocked(nodes *Nodes, beat time.Duration) history.Turn {
 		return history.SaveChanges
 	}
 
+	// A stopping node cannot wait for its turn: the others may be dead, and its state the last copy.
+	unsaved := t.latest.Head == 0 && t.lastEvent > 0
+	if nodes.leaving.Load() && !t.partial && (due || unsaved) {
+		return history.SaveWhole
+	}
+
 	// The writer of the latest chain stays, so that a node that joins costs no whole save.
 	rank, writerLives := 0, false
 	for _, p := range savers {
