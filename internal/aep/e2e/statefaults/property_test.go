@@ -129,7 +129,8 @@ func (r *run) restart(nodes []*node, end func(*node)) {
 	for _, n := range nodes {
 		end(n)
 	}
-	if nodes[0].ExitCode() == 0 && len(r.nodes) == 0 {
+	knewAll := r.dir != "" || !r.hasLost // a cluster's node that knows less does not save for another
+	if nodes[0].ExitCode() == 0 && len(r.nodes) == 0 && knewAll {
 		r.savedAt = r.filled
 	}
 	r.startAll(false)
@@ -154,7 +155,7 @@ func (r *run) startAll(mayBeBad bool) {
 		if !n.readWholeLog() || !r.mayBeTrimmed(0) {
 			continue
 		}
-		if !r.mayBeTrimmed(r.savedAt) {
+		if r.filled-r.savedAt <= logBytes/4 { // a chain may begin half a stream earlier (R1623)
 			r.t.Fatalf("%s has not used the checkpoint", n.Addr)
 		}
 		if !mayBeBad {
