@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -201,6 +202,7 @@ func (j *Journal) saveLocked(whole bool) error {
 		return stopped
 	}
 	m.sink = state
+	slices.SortFunc(sinkKeys, ItemKey.compare) // neighbours share a page of an archive
 	keys = slices.Concat(keys, sinkKeys)
 	markItem := Item{ItemKey: markKey, At: Cursor{Batch: m.number}, Data: fields.Write(CheckpointVersion, m.describe)}
 
@@ -253,6 +255,10 @@ func (j *Journal) noteSaved(items []Item) {
 			j.saver.sink.Saved(it)
 		}
 	}
+}
+
+func (k ItemKey) compare(other ItemKey) int {
+	return cmp.Or(cmp.Compare(k.Kind, other.Kind), cmp.Compare(k.Fleet, other.Fleet), cmp.Compare(k.Name, other.Name))
 }
 
 func (k ItemKind) ofIndex() bool { return k == ItemSegment || k == ItemDeletion }
