@@ -133,6 +133,23 @@ func TestDeletionErasesTheOnlyCopy(t *testing.T) {
 	w.checkRows()
 }
 
+// Covers R852 and R1606.
+func TestDeletionErasesARestoredFile(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	for range 20 { // more than one page of the file holds
+		w.waiting(letters(w.random, 8))
+	}
+	w.stop(n)
+	w.restore(w.backUp())
+	n = w.start(current)
+	for len(w.agents) > 0 {
+		w.delete(n, w.agents[0])
+	}
+	w.checkErased()
+}
+
 // onlyInCheckpoint leaves a file whose log has lost two sessions, and returns one of them.
 func (w *world) onlyInCheckpoint() *agent {
 	n := w.start(current)

@@ -51,7 +51,11 @@ func scrubbedPages(c *sqldb.Conn, first, last int, f func(number int, page []byt
 		if err := c.Row("SELECT data FROM sqlite_dbpage WHERE pgno = ?", []any{number}, &page); err != nil {
 			return err
 		}
-		if gap := unallocated(page); bytes.Count(gap, []byte{0}) < len(gap) {
+		gap, err := leftovers(c, number, page)
+		if err != nil {
+			return err
+		}
+		if bytes.Count(gap, []byte{0}) < len(gap) {
 			clear(gap)
 			if err := f(number, page); err != nil {
 				return err
@@ -61,7 +65,25 @@ func scrubbedPages(c *sqldb.Conn, first, last int, f func(number int, page []byt
 	return nil
 }
 
+// leftovers returns the part of a page that may have copies of rows. A table's root
+// held rows until they outgrew it, and a backup or restore leaves them there.
+func leftovers(c *sqldb.Conn, number int, page []byte) ([]byte, error) {
+	if len(page) == 0 || page[0] != tableInterior {
+		return unallocated(page), nil
+	}
+	// In a very large file, an overflow page may begin with the same byte.
+	roots, err := c.Int("SELECT count(*) FROM sqlite_schema WHERE rootpage = ?", number)
+	if err != nil || roots == 0 {
+		return nil, err
+	}
+	return gapAfter(page, interiorHeaderBytes), nil
+}
+
 const (
+	leafHeaderBytes     = 8
+	interiorHeaderBytes = 12
+	// tableInterior is the first byte of a page that points to a table's other pages.
+	tableInterior = 0x05
 	// tableLeaf is the first byte of a page that holds rows.
 	tableLeaf = 0x0d
 	// maxPages (832 GiB) keeps the pages that begin with a page number, overflow
@@ -72,10 +94,14 @@ const (
 // unallocated returns the space between a table leaf's cell pointers and its
 // cells, and nil for other pages. See https://sqlite.org/fileformat2.html#b_tree_pages.
 func unallocated(page []byte) []byte {
-	const headerBytes = 8
-	if len(page) < headerBytes || page[0] != tableLeaf {
+	if len(page) < leafHeaderBytes || page[0] != tableLeaf {
 		return nil
 	}
+	return gapAfter(page, leafHeaderBytes)
+}
+
+// gapAfter returns the space between the cell pointers, which follow the header, and the cells.
+func gapAfter(page []byte, headerBytes int) []byte {
 	cells, end := int(binary.BigEndian.Uint16(page[3:])), int(binary.BigEndian.Uint16(page[5:]))
 	if start := headerBytes + 2*cells; start <= end && end <= len(page) {
 		return page[start:end]
