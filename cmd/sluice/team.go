@@ -32,7 +32,7 @@ starting the relay. The name must lead to port 443 of this machine.
 
 The history keeps 1GiB of events for at most 7 days. To keep more:
 
-   sluice init --domain relay.example.com --history 20GiB --history-age 90d
+   sluice init --domain relay.example.com --history 24GiB --history-age 90d
 
 To change either later, edit /etc/sluice/team.env and restart the relay.
 
