@@ -29,7 +29,7 @@ func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 	return plan.Resume != nil && unknown(plan.Resume.Last) || slices.ContainsFunc(plan.From, unknown)
 }
 
-// parkedStream is a GET /stream that waits for catchUp.
+// parkedStream is a GET /stream that waits for the store's CatchUp.
 type parkedStream struct {
 	s     *Surface
 	grant *auth.Grant

@@ -118,7 +118,7 @@ func (k *socket) parseWatch(req *aep.Subscribe) (listing.Watch, *aep.ErrorFrame)
 		return invalid(err.Error())
 	}
 	selector := listing.NewRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
-	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay), Id: id, IdRaw: req.IDRaw}, nil
+	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay), ID: id, IDRaw: req.IDRaw}, nil
 }
 
 // endWatch ends the socket's watch if it has that id, and reports whether it did.

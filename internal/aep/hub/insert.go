@@ -55,7 +55,7 @@ func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 	})
 }
 
-// DropSessions is dropSession for every session of every fleet.
+// DropSessions is DropSession for every session of every fleet.
 func (h *Hub) DropSessions() {
 	for _, f := range h.All() {
 		f.Buffers.Clear()

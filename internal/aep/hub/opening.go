@@ -19,7 +19,7 @@ type openingSession struct {
 	holds int
 }
 
-// BeginSessions notes the sessions that events begin, and returns them for endOpening.
+// BeginSessions notes the sessions that events begin, and returns them for EndOpening.
 func (f *Fleet) BeginSessions(events []*aep.Event) (opened []string) {
 	var last string
 	for _, ev := range events {
@@ -48,7 +48,7 @@ func (o *opening) hold(ev *aep.Event) {
 	o.sessions[ev.Session()] = session
 }
 
-// EndOpening follows beginSessions once the events are stored or refused.
+// EndOpening follows BeginSessions once the events are stored or refused.
 func (f *Fleet) EndOpening(names []string) {
 	o := &f.opening
 	for _, name := range names {

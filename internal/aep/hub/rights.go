@@ -77,7 +77,7 @@ func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 }
 
 // ReachableBy reports whether a command under a grant's filter, which may be nil,
-// can use k's claim. first is the session's firstEvent. The caller holds the
+// can use k's claim. first is the session's FirstEvent. The caller holds the
 // claim's lock.
 func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Event) bool {
 	if first == nil {

@@ -42,8 +42,8 @@ type Watcher struct {
 type Watch struct {
 	Selector *RowSelector
 	Delay    aep.Delay
-	Id       string
-	IdRaw    []byte
+	ID       string
+	IDRaw    []byte
 }
 
 // WatcherOf returns the watcher of a connection, without a watch. Loop only.
@@ -54,7 +54,7 @@ func (t *Watches) WatcherOf(p *serve.Peer, wire int, grant **auth.Grant) *Watche
 }
 
 // Has reports whether the watcher has a watch with that id.
-func (v *Watcher) Has(id string) bool { return v.Selector != nil && v.Id == id }
+func (v *Watcher) Has(id string) bool { return v.Selector != nil && v.ID == id }
 
 // Ping sends a heartbeat that a page can see (R1129).
 func (v *Watcher) Ping() {
@@ -102,7 +102,7 @@ func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 	if open {
 		may = auth.Observe
 	}
-	begin := aep.AppendSnapshot(nil, v.IdRaw, time.Now(), strings.Split(may.String(), ","), open)
+	begin := aep.AppendSnapshot(nil, v.IDRaw, time.Now(), strings.Split(may.String(), ","), open)
 	v.s.snapshots.Add(1)
 	v.peer.Member().StartMirror(&fanout.Mirror{
 		Selector:    v.Selector,

@@ -16,7 +16,7 @@ func (s *Store) Ingest(f *hub.Fleet, e *stream.Entry) bool {
 	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)))
 }
 
-// ingestKeyed is ingest for a caller that has the event's dedupeKey.
+// ingestKeyed is Ingest for a caller that has the event's entry.DedupeKey.
 func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false

@@ -17,7 +17,7 @@ type Worker struct {
 	room     []func()     // callbacks waiting for room in the log
 	waits    atomic.Bool  // room is not empty; read by other loops
 	retry    loop.Timer   // polls for room
-	spare    []*aep.Event // empty; see submitOne
+	spare    []*aep.Event // empty; see SubmitOne
 	run      entryRun     // empty; see ingestSome
 	results  results      // has its own lock
 	flushDue bool         // a flush of the journal is posted
