@@ -71,6 +71,17 @@ func (b *Buffers) ageHistoryLocked() {
 	}
 }
 
+// NoteForgotten records that sessions which the buffers never had count as evicted
+// long ago, and were last written just before log position at. Any goroutine.
+func (b *Buffers) NoteForgotten(at stream.Pos) {
+	for i := range b.shards {
+		sh := &b.shards[i]
+		sh.mu.Lock()
+		sh.evicted.forgotten = max(sh.evicted.forgotten, at)
+		sh.mu.Unlock()
+	}
+}
+
 // Forgotten returns the latest write of a session that was evicted so long ago
 // that a Merge no longer reports it, or 0. Any goroutine.
 func (b *Buffers) Forgotten() (written stream.Pos) {

@@ -2,6 +2,7 @@ package aepserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
 // countingFile is a history.db that counts the batches that are read, and the summaries
@@ -111,6 +113,18 @@ func (r *fileRig) wantListed(want ...string) {
 	}
 }
 
+// wantBuffered is wantListed for the plain list, which counts the buffers' events.
+func (r *fileRig) wantBuffered(want ...string) {
+	r.t.Helper()
+	var got []string
+	for _, s := range r.page("/sessions").Sessions {
+		got = append(got, fmt.Sprint(s.Session, ":", s.Events))
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("the buffers have %v, want %v", got, want)
+	}
+}
+
 // crowd stores n sessions with large questions, and returns them as they are listed.
 func (r *fileRig) crowd(n int) (listed []string) {
 	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
@@ -135,23 +149,70 @@ func TestAStartReadsOnlyWhatTheBuffersHold(t *testing.T) {
 			r.store(events...)
 			r.run()
 		}
-		want := r.answerToGet("blue", "/sessions")
 		r.restart(t)
 		if n := r.file.read.Load(); n > batches/3 {
 			t.Errorf("the start read %d of %d batches", n, batches)
 		}
-		if got := r.answerToGet("blue", "/sessions"); withoutTimes(got) != withoutTimes(want) {
-			t.Errorf("after the restart:\n%s\nbefore it:\n%s", got, want)
-		}
+		r.wantBuffered("s:1000", "early:1")
 		r.wantListed(fmt.Sprint("s:", batches*perBatch), "early:1")
 	})
 }
 
-// withoutTimes returns the sessions of a plain list.
-func withoutTimes(answer string) string {
-	_, sessions, _ := strings.Cut(answer, `"sessions":`)
-	sessions, _, _ = strings.Cut(sessions, `],"`)
-	return sessions
+// Covers R1609.
+func TestResendsDoNotShortenARefill(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
+		for _, from := range []int{0, 400, 0, 400, 0} {
+			var events []string
+			for seq := range 400 {
+				events = append(events, typed(from+seq, "progress.status", ""))
+			}
+			r.store(events...)
+			r.run()
+		}
+		r.restart(t)
+		r.wantBuffered("s:800")
+	})
+}
+
+// Covers R1609.
+func TestForgottenSessionsMakeNoGapInOthers(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
+		for range 4 {
+			r.evict()
+		}
+		for _, seq := range []int{0, 2, 4} {
+			r.store(typed(seq, "progress.status", ""))
+		}
+		r.restart(t)
+		got := r.startStream("blue", "", "Last-Event-ID: s:0:0\r\n").wantSoon(`"seq":2`, `"seq":4`)
+		if strings.Contains(got, "replay-exhausted") {
+			t.Errorf("a gap in %s", got)
+		}
+		if r.surface.hub.StoredFleet("blue").Buffers.Forgotten() == 0 {
+			t.Error("the buffers do not know that sessions are forgotten")
+		}
+	})
+}
+
+// Covers R1605.
+func TestADamagedSummaryCostsNoOther(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *fileRig) {
+		r.store(typed(0, "attention.requested", ""))
+		crowd := r.crowd(40)
+		r.store(startOf("b", "damaged"))
+		r.restart(t)
+		db, err := sqldb.Open(sqldb.Source(r.cfg.Path, 0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(db.Exec("UPDATE checkpoint SET data = x'00' WHERE name = 'damaged'"), db.Close()); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			r.restart(t)
+			r.wantListed(slices.Concat([]string{"damaged:1"}, crowd, []string{"s:1"})...)
+		}
+	})
 }
 
 // Covers R1601.
@@ -213,13 +274,32 @@ func TestSummariesExpireUnlessTheirAgentIsThere(t *testing.T) {
 	})
 }
 
+// Covers R1608, R1610.
+func TestASecondRelaySparesTheSummariesOfClaimedSessions(t *testing.T) {
+	withFile(t, historystore.Config{MaxAge: 10 * time.Minute}, func(t *testing.T, r *fileRig) {
+		r.store(startOf("ann", "claimed"))
+		r.socketWith("t-blue", helloClaiming("ann", "claimed"))
+		time.Sleep(15 * time.Second)
+		other := fileRig{cfg: r.cfg}
+		other.start(t)
+		for range 100 {
+			time.Sleep(10 * time.Second)
+			if _, kept := other.surface.hub.StoredFleet("blue").Summaries.ExtentOf("claimed"); !kept {
+				t.Fatal("the other relay has erased the summary")
+			}
+		}
+	})
+}
+
 // Covers R1611.
 func TestStoredSummariesAreBounded(t *testing.T) {
 	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
 		r.store(typed(0, "attention.requested", ""))
+		r.store(startOf("ann", "claimed"))
 		r.store(startOf("b", "old"))
 		r.store(startOf("b", "new"))
 		r.restart(t)
+		r.socketWith("t-blue", helloClaiming("ann", "claimed"))
 		sizes, err := r.file.SummaryBytes()
 		if err != nil {
 			t.Fatal(err)
@@ -227,6 +307,6 @@ func TestStoredSummariesAreBounded(t *testing.T) {
 		r.file.extraBytes.Store(256<<20 - sizes["blue"] + 1)
 		time.Sleep(3 * time.Minute)
 		r.restart(t)
-		r.wantListed("new:1", "s:1")
+		r.wantListed("new:1", "claimed:1", "s:1")
 	})
 }

@@ -38,7 +38,7 @@ const (
 // Errors of Unpack and Filter.
 var (
 	ErrVersion = errors.New("unknown history format")
-	ErrDamaged = errors.New("damaged group of events")
+	ErrDamaged = errors.New("damaged data")
 )
 
 // Kind says what a record is. The values are stored.

@@ -51,7 +51,9 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	}
 
 	s.lineage, s.number, s.retry = rand.Uint64(), 0, true
-	if archive, ok := store.(Archive); ok {
+	if archive, ok := store.(Archive); ok && !unusable {
+		store, sink = nil, nil // it may be the only copy, and the next start may reach it
+	} else if ok {
 		if err := archive.Clear(f.ctx, s.lineage); err != nil {
 			f.cfg.Logger.Warn("cannot begin a checkpoint, so the next start reads the whole history too", "error", err)
 			store, sink = nil, nil

@@ -83,27 +83,50 @@ func (k Checkpoint) Load(state []byte, items []history.Item) error {
 	if err := fields.Read(state, history.CheckpointVersion, func(c *fields.Codec) { k.describe(c, clocks) }); err != nil {
 		return err
 	}
-	runs, summaries := map[string]map[uint64][]byte{}, map[string][]history.Item{}
+	runs := map[string]map[uint64][]byte{}
 	for _, it := range items {
-		switch it.Kind {
-		case history.ItemIDs:
-			if runs[it.Fleet] == nil {
-				runs[it.Fleet] = map[uint64][]byte{}
-			}
-			runs[it.Fleet][runOf(it.ItemKey)] = it.Data
-		case history.ItemSummary:
-			summaries[it.Fleet] = append(summaries[it.Fleet], it)
+		if it.Kind != history.ItemIDs {
+			continue
 		}
+		if runs[it.Fleet] == nil {
+			runs[it.Fleet] = map[uint64][]byte{}
+		}
+		runs[it.Fleet][runOf(it.ItemKey)] = it.Data
 	}
 	for f, clock := range clocks {
 		if err := f.ids.load(clock, runs[f.Name]); err != nil {
 			return err
 		}
 	}
-	for name, items := range summaries {
+	return k.LoadSummaries(items)
+}
+
+// LoadSummaries adds the summaries among items.
+func (k Checkpoint) LoadSummaries(items []history.Item) error {
+	for name, items := range summariesByFleet(items) {
 		if err := k.Hub.StoredFleet(name).Summaries.LoadAll(items); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Salvage fills an empty hub with the intact summaries of a checkpoint that is replaced.
+func (k Checkpoint) Salvage(state []byte, items []history.Item) {
+	if k.Load(state, nil) != nil {
+		return
+	}
+	for name, items := range summariesByFleet(items) {
+		k.Hub.StoredFleet(name).Summaries.Salvage(items)
+	}
+}
+
+func summariesByFleet(items []history.Item) map[string][]history.Item {
+	byFleet := map[string][]history.Item{}
+	for _, it := range items {
+		if it.Kind == history.ItemSummary {
+			byFleet[it.Fleet] = append(byFleet[it.Fleet], it)
+		}
+	}
+	return byFleet
 }

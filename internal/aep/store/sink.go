@@ -34,6 +34,7 @@ type sink struct {
 	// lacksStart says that the summaries begin with a trimmed log, until the next record.
 	lacksStart bool
 	upkeep     upkeep
+	salvaged   func() // loads what was intact in a damaged checkpoint, or nil
 }
 
 // applied is the place of the last event that the sink has ingested. Rows in the live

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 const (
@@ -43,7 +44,7 @@ func (k *sink) Saved(it history.Item) {
 }
 
 // Upkeep implements history.Deriver.
-func (k *sink) Upkeep() (erased bool) {
+func (k *sink) Upkeep() (due bool) {
 	now, u := time.Now(), &k.upkeep
 	if now.Before(u.nextAt) {
 		return false
@@ -51,14 +52,14 @@ func (k *sink) Upkeep() (erased bool) {
 	var errs []error
 	var left bool
 	for _, f := range k.s.hub.All() {
-		count, more, err := k.expire(f, now)
-		erased, left = erased || count > 0, left || more
+		changed, more, err := k.expire(f, now.UnixMilli())
+		due, left = due || changed, left || more
 		errs = append(errs, err)
 	}
 	limit := max(k.state.MaxBytes/archiveShare, minArchiveBytes)
-	if archive := k.s.archive.Load(); archive != nil && !erased && (now.After(u.measureAt) || u.savedBytes > limit/8) {
+	if archive := k.s.archive.Load(); archive != nil && !left && (now.After(u.measureAt) || u.savedBytes > limit/8) {
 		over, err := k.shrinkArchive(*archive, limit)
-		erased, left = over, over
+		due, left = due || over, over
 		errs = append(errs, err)
 		if !over {
 			u.savedBytes, u.measureAt = 0, now.Add(measureInterval)
@@ -70,40 +71,47 @@ func (k *sink) Upkeep() (erased bool) {
 	if err := errors.Join(errs...); err != nil {
 		k.s.hub.Log.Warn("cannot erase old summaries from the checkpoint; trying again", "error", err)
 	}
-	return erased
+	return due
 }
 
 // expire erases a fleet's summaries that are older than the history's age, unless their
-// agents are heard. It returns how many, and whether more may be left.
-func (k *sink) expire(f *hub.Fleet, now time.Time) (count int, more bool, err error) {
+// agents are there. It reports whether any has changed, and whether more may be left.
+func (k *sink) expire(f *hub.Fleet, now int64) (changed, more bool, err error) {
 	if k.state.MaxAge == 0 {
-		return 0, false, nil
+		return false, false, nil
 	}
-	before := now.Add(-k.state.MaxAge).UnixMilli()
-	erase := func(name string) {
-		if _, claimants := f.Claims.Target(name); claimants == 0 {
-			f.Summaries.Expire(name, before)
-			count++
+	before := now - k.state.MaxAge.Milliseconds()
+	erased := false
+	erase := func(stored history.Item) {
+		if !summary.IsKept(stored, now) {
+			f.Summaries.Expire(stored.Name, before)
+			erased = true
 		}
 	}
-	for _, name := range f.Summaries.Silent(before, now.UnixMilli()) {
-		erase(name)
-	}
+	silent, kept := f.Summaries.Aging(before, now)
 	archive := k.s.archive.Load()
-	if archive == nil || !f.Summaries.HasArchived() {
-		return count, false, nil
-	}
-	more, err = eachOldest(*archive, f.Name, func(it history.Item) bool {
-		if _, archived := f.Summaries.Locate(it.Name); archived && it.Millis < before {
-			erase(it.Name)
+	for _, name := range silent {
+		stored := history.Item{ItemKey: history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: name}}
+		if archive != nil {
+			if stored, err = (*archive).Get(stored.ItemKey); err != nil {
+				return kept || erased, false, err
+			}
 		}
-		return it.Millis < before
-	})
-	return count, more && count > 0, err
+		erase(stored)
+	}
+	if archive != nil && f.Summaries.HasArchived() {
+		more, err = eachOldest(*archive, f.Name, func(it history.Item) bool {
+			if _, archived := f.Summaries.Locate(it.Name); archived && it.Millis < before {
+				erase(it)
+			}
+			return it.Millis < before
+		})
+	}
+	return kept || erased, more && erased, err
 }
 
 // shrinkArchive forgets some of the oldest summaries of the fleet that has most, if all
-// together are over the limit, and reports whether they were.
+// together are over the limit, and reports whether it has.
 func (k *sink) shrinkArchive(archive history.Archive, limit int64) (over bool, err error) {
 	sizes, err := archive.SummaryBytes()
 	excess, largest := -limit, ""
@@ -122,13 +130,13 @@ func (k *sink) shrinkArchive(archive history.Archive, limit int64) (over bool, e
 	}
 	table := k.s.hub.StoredFleet(largest).Summaries
 	_, err = eachOldest(archive, largest, func(it history.Item) bool {
-		if excess > 0 {
-			table.Forget(it)
+		if excess > 0 && table.Displace(it) {
+			over = true
 			excess -= int64(len(it.Data))
 		}
 		return excess > 0
 	})
-	return err == nil, err
+	return over, err
 }
 
 // eachOldest visits each class of a fleet's archived summaries from the oldest on, until

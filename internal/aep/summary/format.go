@@ -48,6 +48,7 @@ func (s *stored) describe(c *fields.Codec) {
 	describePlace(c, &m.written)
 	fields.Number(c, &m.millis)
 	fields.Number(c, &m.since)
+	fields.Number(c, &m.keptMillis)
 	c.Bool(&m.suspect)
 	c.Bool(&m.began)
 	m.Extent.describe(c)

@@ -14,6 +14,9 @@ type loss struct {
 // NoteLoss says that events of unknown sessions are missing before a place, which was
 // stored at millis. One goroutine at a time.
 func (s *Set) NoteLoss(at Place, millis int64) {
+	if at.Compare(s.loss.Load().at) < 0 { // a checkpoint knew of a later one
+		return
+	}
 	s.loss.Store(&loss{at, max(millis, 1)})
 	if !s.IsWatched() {
 		return

@@ -166,24 +166,39 @@ func (t *Table) LoadAll(items []history.Item) error {
 			return err
 		}
 	}
+	t.loadInOrder(list, false)
+	return nil
+}
+
+// Salvage is LoadAll for items that are no longer stored. It leaves out the damaged ones.
+func (t *Table) Salvage(items []history.Item) {
+	var list []stored
+	for _, it := range items {
+		if s, err := decode(it.Name, it.Data); err == nil {
+			list = append(list, s)
+		}
+	}
+	t.loadInOrder(list, true)
+}
+
+func (t *Table) loadInOrder(list []stored, unsaved bool) {
 	slices.SortFunc(list, func(a, b stored) int { return a.written.Compare(b.written) })
 	for _, s := range list {
-		t.load(s)
+		t.load(s, unsaved)
 	}
 	t.Fit()
-	return nil
 }
 
 // Load adds a stored summary, unless the table has that session.
 func (t *Table) Load(it history.Item) error {
 	s, err := decode(it.Name, it.Data)
 	if err == nil {
-		t.load(s)
+		t.load(s, false)
 	}
 	return err
 }
 
-func (t *Table) load(s stored) {
+func (t *Table) load(s stored, unsaved bool) {
 	m := s.summary
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -191,7 +206,7 @@ func (t *Table) load(s stored) {
 		return
 	}
 	t.byName[m.name] = m
-	if t.unsaved[m.name] != nil { // it was spilled
+	if unsaved || t.unsaved[m.name] != nil { // or it was spilled
 		t.changedLocked(m)
 	}
 	growth := t.attachLocked(m, s.source)
@@ -245,34 +260,10 @@ func (t *Table) Spilled() (items []history.Item) {
 	return items
 }
 
-// Forget erases a stored summary that is damaged or has no room. Later summaries of
+// Forget erases a stored summary that is damaged. Later summaries of
 // unknown sessions may then be incomplete.
 func (t *Table) Forget(it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.forgetLocked(it.Name, PlaceOf(it.At), it.Millis)
-}
-
-// Silent returns the sessions in memory that were last written before a time, and whose
-// sources are not heard now. Both are in Unix milliseconds.
-func (t *Table) Silent(before, now int64) (names []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for name, m := range t.byName {
-		if m.millis < before && (m.hasEnded() || !m.heard(now)) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// Expire erases a session's summary, unless it has been written since a time.
-func (t *Table) Expire(name string, before int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	m, spilled := t.byName[name], t.unsaved[name]
-	if m != nil && m.millis >= before || spilled != nil && spilled.Millis >= before {
-		return
-	}
-	t.eraseLocked(name)
 }

@@ -55,6 +55,7 @@ type summary struct {
 	// In Unix milliseconds, or 0. Only this process knows them.
 	releasedMillis int64 // when its last claim ended
 	expiryMillis   int64 // when a question of its latest row expires
+	keptMillis     int64 // when a relay last found its agent there, although it is old
 
 	Extent
 }

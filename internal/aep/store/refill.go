@@ -1,0 +1,147 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// refilling is what the buffers get back at a start.
+type refilling struct {
+	k *sink
+	// found has the entries, the newest first. One without a fleet stands for a loss.
+	found []refilled
+	// partial has the fleets of which the buffers cannot tell what was left out.
+	partial map[*hub.Fleet]bool
+	// forgotten has, for a fleet, the latest write to a session that gets nothing back.
+	forgotten map[*hub.Fleet]summary.Place
+}
+
+type refilled struct {
+	fleet *hub.Fleet
+	entry *stream.Entry
+	at    summary.Place
+}
+
+// refill gives the buffers the events that they held when the log ended with a batch. It
+// reads only those, and leaves the summaries alone (R1609).
+func (k *sink) refill(ctx context.Context, upTo uint64) error {
+	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}}
+	var wants []*history.Want
+	for _, f := range k.s.hub.All() {
+		wants = append(wants, r.wantsOf(k.fleet(f.Name))...)
+	}
+	if err := k.j.Gather(ctx, upTo, wants, r.noteLoss); err != nil {
+		return err
+	}
+	for f := range r.partial {
+		f.Buffers.NoteLoss(k.s.hub.Events.Next())
+	}
+	defer k.s.Ring()
+	for _, next := range slices.Backward(r.found) {
+		if next.fleet == nil {
+			k.noteLoss()
+			continue
+		}
+		if at, ok := r.forgotten[next.fleet]; ok && at.Compare(next.at) < 0 {
+			r.noteForgotten(next.fleet)
+		}
+		for !k.s.rebuffer(next.fleet, next.entry) {
+			if !k.awaitRoom(ctx) {
+				return ctx.Err()
+			}
+		}
+	}
+	for f := range r.forgotten {
+		r.noteForgotten(f)
+	}
+	return nil
+}
+
+func (r *refilling) noteForgotten(f *hub.Fleet) {
+	f.Buffers.NoteForgotten(r.k.s.hub.Events.Next())
+	delete(r.forgotten, f)
+}
+
+func (r *refilling) noteLoss() { r.found = append(r.found, refilled{}) }
+
+// wantsOf asks for the latest sessions of a fleet. Each gets one event more than it can
+// keep, and those that were evicted get their last, so that the buffers know what they lack.
+func (r *refilling) wantsOf(f *hub.Fleet) (wants []*history.Want) {
+	var writes []summary.LastWrite
+	forgotten, _ := f.Summaries.Each(new(aep.Filter), false, func(w summary.LastWrite) { writes = append(writes, w) })
+	slices.SortFunc(writes, func(a, b summary.LastWrite) int { return b.At.Compare(a.At) })
+	bounds := f.Buffers.Config()
+	most := (1 + rememberedSessions) * bounds.Sessions
+	if len(writes) > most || f.Summaries.HasArchived() || forgotten > 0 {
+		r.forgotten[f] = summary.Place{Batch: forgotten, Index: math.MaxUint32}
+		if len(writes) > 0 {
+			r.forgotten[f] = later(r.forgotten[f], writes[min(len(writes)-1, most)].At)
+		}
+	}
+	room := cmp.Or(bounds.Bytes, math.MaxInt64)
+	for i, w := range writes[:min(len(writes), most)] {
+		extent, _ := f.Summaries.ExtentOf(w.Session)
+		want := &history.Want{Fleet: f.Name, Session: w.Session, Ranges: extent.Ranges}
+		left := bounds.EventsPerSession + 1
+		if i >= bounds.Sessions {
+			left = 1
+		}
+		want.Take = func(record *history.Record) bool {
+			if room < 0 {
+				r.partial[f] = true
+				return false
+			}
+			room -= r.take(f, record)
+			// A resend or a late event says nothing about how many the buffer has.
+			if batch := record.After.Batch; batch >= extent.First && extent.InOrder(batch) {
+				left--
+			}
+			return left > 0
+		}
+		wants = append(wants, want)
+	}
+	return wants
+}
+
+func later(a, b summary.Place) summary.Place {
+	if a.Compare(b) < 0 {
+		return b
+	}
+	return a
+}
+
+// take keeps a record, and returns the size of its entry.
+func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
+	ev, err := entry.ParseRecord(&r.k.scanner, record)
+	if err != nil {
+		r.k.logSkipped(record, err)
+		r.noteLoss()
+		return 0
+	}
+	e := f.Key.StoredEntry(ev, record.After)
+	r.found = append(r.found, refilled{f, e, summary.PlaceOf(record.After)})
+	return int64(e.SizeBytes)
+}
+
+// rebuffer is Ingest for an event that the summaries and the ids already have.
+func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry) bool {
+	key := entry.DedupeKey(entry.EventOf(e))
+	if summary.OriginOf(e.Session).CountsByID() && f.Buffers.Holds(e.Session, key) { // R1229
+		return true
+	}
+	if !s.reserve(int64(e.SizeBytes)) {
+		return false
+	}
+	defer s.reserved.Add(-int64(e.SizeBytes))
+	f.Buffers.Insert(e, key)
+	return true
+}

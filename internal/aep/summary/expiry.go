@@ -1,0 +1,69 @@
+package summary
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+const (
+	// A relay that knows of an old session's agent says so in the stored summary, from
+	// keptFor before its expiry on. Others on the same file then spare it for as long (R1610).
+	keptFor = 75 * time.Second
+	// agingStep is how many summaries Aging looks at under the lock.
+	agingStep = 1024
+)
+
+// Aging returns the sessions in memory that were last written before a time, and whose agents
+// are gone. It keeps the others, and reports whether that needs saving. Times are in Unix
+// milliseconds.
+func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	seen := 0
+	for name, m := range t.byName {
+		switch {
+		case m.millis >= before+keptFor.Milliseconds():
+		case !m.hasEnded() && (m.heard(now) && m.emitter.millis > m.millis || t.isClaimedLocked(m)):
+			m.keptMillis, kept = now, true
+			t.changedLocked(m)
+		case m.millis < before && (m.hasEnded() || !m.heard(now)):
+			silent = append(silent, name)
+		}
+		if seen++; seen%agingStep == 0 {
+			t.mu.Unlock()
+			t.mu.Lock() // after writers have had their turn
+		}
+	}
+	return silent, kept
+}
+
+// IsKept reports whether a relay has lately found the agent of a stored summary.
+func IsKept(it history.Item, now int64) bool {
+	s, err := decode(it.Name, it.Data)
+	return err == nil && now-s.keptMillis < keptFor.Milliseconds()
+}
+
+// Expire erases a session's summary, unless it has been written since a time.
+func (t *Table) Expire(name string, before int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, spilled := t.byName[name], t.unsaved[name]
+	if m != nil && m.millis >= before || spilled != nil && spilled.Millis >= before {
+		return
+	}
+	t.eraseLocked(name)
+}
+
+// Displace is Forget for room. It spares a session that is claimed or has changed since it
+// was stored, and reports whether it has erased the summary.
+func (t *Table) Displace(it history.Item) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, changed := t.unsaved[it.Name]
+	if m := t.byName[it.Name]; changed || m != nil && !m.hasEnded() && t.isClaimedLocked(m) {
+		return false
+	}
+	t.forgetLocked(it.Name, PlaceOf(it.At), it.Millis)
+	return true
+}
