@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -40,10 +41,11 @@ type index struct {
 	floor    uint64    // the segments cover the batches from here on
 	maxPairs int
 	spans    []span
-	deleted  map[sessionKey]Cursor // the latest marker of each session
-	first    uint64                // no batch below it is held
-	unsaved  map[ItemKey]struct{}  // nil without checkpoints
-	archive  Archive               // or nil
+	deleted  map[sessionKey]Cursor    // the latest marker of each session
+	first    uint64                   // no batch below it is held
+	unsaved  map[ItemKey]struct{}     // nil without checkpoints
+	archive  Archive                  // or nil
+	recent   *atomic.Pointer[segment] // the last one that was read from it
 }
 
 // segment lists which sessions the batches from base on hold.
@@ -72,7 +74,7 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 	defer x.mu.Unlock()
 	x.segments, x.spans, x.deleted = nil, nil, map[sessionKey]Cursor{}
 	x.floor, x.first = state.First, state.First
-	x.unsaved, x.archive = nil, archive
+	x.unsaved, x.archive, x.recent = nil, archive, new(atomic.Pointer[segment])
 	if saves {
 		x.unsaved = map[ItemKey]struct{}{}
 	}

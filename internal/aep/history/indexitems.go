@@ -159,11 +159,19 @@ func (s *segment) fill(data []byte) error {
 // them. Without them, a reader scans the segment's batches.
 func (x *index) page(s *segment) bool {
 	x.mu.RLock()
-	archive := x.archive
+	archive, recent := x.archive, x.recent
 	x.mu.RUnlock()
-	if s.paged && archive != nil {
-		it, err := archive.Get(segmentKey(s.base))
-		return err == nil && s.fill(it.Data) == nil
+	if !s.paged || archive == nil {
+		return !s.paged
 	}
-	return !s.paged
+	if held := recent.Load(); held != nil && held.base == s.base && held.last == s.last {
+		*s = *held
+		return true
+	}
+	it, err := archive.Get(segmentKey(s.base))
+	if err != nil || s.fill(it.Data) != nil {
+		return false
+	}
+	recent.Store(new(*s))
+	return true
 }

@@ -8,7 +8,7 @@ import (
 const (
 	// A zone is 1 << zoneBits batches. An extent lists its last maxZones, so that the last
 	// events of a session that seldom speaks are found without a search of the whole index.
-	zoneBits = 10
+	zoneBits = 5
 	maxZones = 128
 )
 
@@ -17,7 +17,7 @@ type Extent struct {
 	First uint64 // the batch in which its summary begins
 	// Forgotten is the last batch that may hold events of an earlier summary, or 0.
 	Forgotten uint64
-	zones     []uint32 // in order
+	zones     []uint64 // in order
 	// late covers the batches with events that did not raise the highest position.
 	late []batchRange
 }
@@ -34,7 +34,7 @@ func (x *Extent) InOrder(batch uint64) bool {
 }
 
 func (x *Extent) noteZone(batch uint64) {
-	zone, n := uint32(batch>>zoneBits), len(x.zones)
+	zone, n := batch>>zoneBits, len(x.zones)
 	if n > 0 && x.zones[n-1] == zone {
 		return
 	}
@@ -46,11 +46,11 @@ func (x *Extent) noteZone(batch uint64) {
 
 // Ranges implements history.Ranges.
 func (x *Extent) Ranges(upTo uint64) (low, high uint64) {
-	i := sort.Search(len(x.zones), func(i int) bool { return uint64(x.zones[i]) > upTo>>zoneBits }) - 1
+	i := sort.Search(len(x.zones), func(i int) bool { return x.zones[i] > upTo>>zoneBits }) - 1
 	switch {
 	case upTo < x.First || x.First == 0:
 	case i >= 0:
-		start := uint64(x.zones[i]) << zoneBits
+		start := x.zones[i] << zoneBits
 		return max(start, x.First), min(start+1<<zoneBits-1, upTo)
 	case len(x.zones) == maxZones:
 		return x.First, upTo

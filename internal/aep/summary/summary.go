@@ -155,5 +155,5 @@ func (m *summary) waits() bool { return len(m.questions()) > 0 }
 
 func (m *summary) bytes() int64 {
 	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.story.bytes() +
-		4*cap(m.zones) + cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
+		8*cap(m.zones) + cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
 }
