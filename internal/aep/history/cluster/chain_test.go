@@ -36,7 +36,7 @@ func FuzzChain(f *testing.F) {
 		if p, err := openPiece(m); err == nil && (p.Previous >= 9 || !bytes.HasSuffix(data, p.data)) {
 			t.Fatalf("opened %+v", p)
 		}
-		for _, blocks := range [][]byte{data, appendField(nil, s2.EncodeBetter(nil, data))} {
+		for _, blocks := range [][]byte{data, appendField(nil, s2.Encode(nil, data))} {
 			items, err := decodeBlocks(blocks)
 			if err != nil {
 				if !errors.Is(err, history.ErrDamaged) {
