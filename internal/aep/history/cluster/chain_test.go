@@ -36,6 +36,7 @@ func FuzzChain(f *testing.F) {
 		if p, err := openPiece(m); err == nil && (p.Previous >= 9 || !bytes.HasSuffix(data, p.data)) {
 			t.Fatalf("opened %+v", p)
 		}
+		//lint:ignore SA1019 the stored format is s2
 		for _, blocks := range [][]byte{data, appendField(nil, s2.Encode(nil, data))} {
 			items, err := decodeBlocks(blocks)
 			if err != nil {
