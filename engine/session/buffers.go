@@ -85,7 +85,7 @@ type Buffers struct {
 	bytes    atomic.Int64
 
 	lastLoss atomic.Uint64 // a stream.Pos; changed under evict
-	lastHole atomic.Uint64 // a stream.Pos; see noteHole
+	lastHole atomic.Uint64 // a stream.Pos; see NoteThinned
 	rewinds  atomic.Bool   // see ExpectRewinds
 }
 
@@ -235,7 +235,7 @@ func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o O
 		o.Conflicts = s.conflicts
 	}
 	if s.holeBefore(pointOf(e)) {
-		b.noteHole(e)
+		b.NoteThinned(e.Pos())
 	}
 	b.countLocked(before, s.size())
 	sh.refreshLocked(s)

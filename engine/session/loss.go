@@ -43,16 +43,17 @@ func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	return !s.sparse && after.Seq >= 0 && after.Next().Less(next) && (after != s.floor || next.Seq > 0)
 }
 
-// LastLoss returns the highest position that was given to NoteLoss or whose entry
-// revealed such a loss, or 0. Any goroutine.
+// LastLoss returns the highest position that was given to NoteLoss or NoteThinned, or whose
+// entry revealed a loss, or 0. Any goroutine.
 func (b *Buffers) LastLoss() stream.Pos {
 	return stream.Pos(max(b.lastLoss.Load(), b.lastHole.Load()))
 }
 
-// noteHole raises LastLoss to the position of e.
-func (b *Buffers) noteHole(e *stream.Entry) {
-	for at := uint64(e.Pos()); ; {
-		if old := b.lastHole.Load(); old >= at || b.lastHole.CompareAndSwap(old, at) {
+// NoteThinned records that the log lacks entries before position at, so that only the
+// buffers can tell a reader what it has missed. Any goroutine.
+func (b *Buffers) NoteThinned(at stream.Pos) {
+	for {
+		if old := b.lastHole.Load(); old >= uint64(at) || b.lastHole.CompareAndSwap(old, uint64(at)) {
 			return
 		}
 	}
@@ -75,7 +76,7 @@ func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returne
 	s.loss = loss{since: at, pending: at, upTo: e.Sequence}
 	if returned && !s.sparse && past.written < at && past.highest.Next().Less(e.Sequence) {
 		s.lost = e.Pos()
-		b.noteHole(e)
+		b.NoteThinned(e.Pos())
 	}
 }
 

@@ -63,6 +63,9 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	for f := range r.forgotten {
 		r.noteForgotten(f)
 	}
+	for _, f := range k.s.hub.All() {
+		f.Buffers.NoteThinned(k.s.hub.Events.Next())
+	}
 	return nil
 }
 
