@@ -112,12 +112,13 @@ func (k Checkpoint) LoadSummaries(items []history.Item) error {
 }
 
 // Salvage fills an empty hub with the intact summaries of a checkpoint that is replaced.
-func (k Checkpoint) Salvage(state []byte, items []history.Item) {
+// The log begins with the batch first.
+func (k Checkpoint) Salvage(state []byte, items []history.Item, first uint64) {
 	if k.Load(state, nil) != nil {
 		return
 	}
 	for name, items := range summariesByFleet(items) {
-		k.Hub.StoredFleet(name).Summaries.Salvage(items)
+		k.Hub.StoredFleet(name).Summaries.Salvage(items, first)
 	}
 }
 

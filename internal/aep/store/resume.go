@@ -58,7 +58,7 @@ func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, 
 	if err := k.LoadSummaries(archived); err != nil {
 		// The log goes on from the mark, so the others are still true. The full read
 		// counts nothing twice.
-		k.salvaged = func() { k.Salvage(state, archived) }
+		k.salvaged = func() { k.Salvage(state, archived, k.state.First) }
 		return asDamage(err)
 	}
 	k.s.applied.mu.Lock()

@@ -171,10 +171,12 @@ func (t *Table) LoadAll(items []history.Item) error {
 }
 
 // Salvage is LoadAll for items that are no longer stored. It leaves out the damaged ones.
-func (t *Table) Salvage(items []history.Item) {
+// The log begins with the batch first; the ids of earlier events are lost (R1227).
+func (t *Table) Salvage(items []history.Item, first uint64) {
 	var list []stored
 	for _, it := range items {
 		if s, err := decode(it.Name, it.Data); err == nil {
+			s.suspect = s.suspect || s.origin.CountsByID() && s.First < first
 			list = append(list, s)
 		}
 	}

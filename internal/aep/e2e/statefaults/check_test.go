@@ -95,6 +95,9 @@ func (w *world) checkReplays(n *node, before map[string]replay) {
 		}
 	}
 	for _, a := range w.agents {
+		if a.reports() && w.hasLost { // only some nodes may know the ids of its retries (R1229)
+			continue
+		}
 		old := before[a.fleet].events[a.session]
 		got, want := texts(after[a.fleet].events[a.session]), texts(old)
 		if w.mayBeTrimmed(a.bornAt) { // from=all has no marker for that (R171)
