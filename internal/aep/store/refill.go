@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -37,7 +38,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}}
 	var wants []*history.Want
 	for _, f := range k.s.hub.All() {
-		wants = append(wants, r.wantsOf(k.fleet(f.Name))...)
+		wants = append(wants, r.wantsOf(k.fleet(f.Name), upTo)...)
 	}
 	if err := k.j.Gather(ctx, upTo, wants, r.noteLoss); err != nil {
 		return err
@@ -78,12 +79,14 @@ func (r *refilling) noteLoss() { r.found = append(r.found, refilled{}) }
 
 // wantsOf asks for the latest sessions of a fleet. Each gets one event more than it can
 // keep, and those that were evicted get their last, so that the buffers know what they lack.
-func (r *refilling) wantsOf(f *hub.Fleet) (wants []*history.Want) {
+func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	var writes []summary.LastWrite
 	forgotten, _ := f.Summaries.Each(new(aep.Filter), false, func(w summary.LastWrite) { writes = append(writes, w) })
 	slices.SortFunc(writes, func(a, b summary.LastWrite) int { return b.At.Compare(a.At) })
 	bounds := f.Buffers.Config()
-	most := (1 + rememberedSessions) * bounds.Sessions
+	// A summary that is newer than upTo may have displaced nobody until then.
+	held := bounds.Sessions + sort.Search(len(writes), func(i int) bool { return writes[i].At.Batch <= upTo })
+	most := held + rememberedSessions*bounds.Sessions
 	if len(writes) > most || f.Summaries.HasArchived() || forgotten > 0 {
 		r.forgotten[f] = summary.Place{Batch: forgotten, Index: math.MaxUint32}
 		if len(writes) > 0 {
@@ -95,7 +98,7 @@ func (r *refilling) wantsOf(f *hub.Fleet) (wants []*history.Want) {
 		extent, _ := f.Summaries.ExtentOf(w.Session)
 		want := &history.Want{Fleet: f.Name, Session: w.Session, Ranges: extent.Ranges}
 		left := bounds.EventsPerSession + 1
-		if i >= bounds.Sessions {
+		if i >= held {
 			left = 1
 		}
 		want.Take = func(record *history.Record) bool {
