@@ -82,6 +82,17 @@ func (b *Buffers) NoteForgotten(at stream.Pos) {
 	}
 }
 
+// NoteLateStart records that a held session had earlier entries, which never reached its
+// buffer. Any goroutine.
+func (b *Buffers) NoteLateStart(session string) {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if s := sh.sessions[session]; s != nil {
+		s.lost, s.whole = max(s.lost, s.created), false
+	}
+}
+
 // Forgotten returns the latest write of a session that was evicted so long ago
 // that a Merge no longer reports it, or 0. Any goroutine.
 func (b *Buffers) Forgotten() (written stream.Pos) {

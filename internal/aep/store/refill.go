@@ -24,6 +24,9 @@ type refilling struct {
 	partial map[*hub.Fleet]bool
 	// forgotten has, for a fleet, the latest write to a session that gets nothing back.
 	forgotten map[*hub.Fleet]summary.Place
+	// evicted has the sessions that get only their last event. Under pressure, the buffers
+	// may keep them in place of others.
+	evicted []refilled
 }
 
 type refilled struct {
@@ -63,6 +66,9 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	}
 	for f := range r.forgotten {
 		r.noteForgotten(f)
+	}
+	for _, last := range r.evicted {
+		last.fleet.Buffers.NoteLateStart(last.entry.Session)
 	}
 	for _, f := range k.s.hub.All() {
 		f.Buffers.NoteThinned(k.s.hub.Events.Next())
@@ -107,6 +113,9 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 				return false
 			}
 			room -= r.take(f, record)
+			if last := r.found[len(r.found)-1]; i >= held && last.entry != nil && last.entry.Seq > 0 {
+				r.evicted = append(r.evicted, last)
+			}
 			// A resend or a late event says nothing about how many the buffer has.
 			if batch := record.After.Batch; batch >= extent.First && extent.InOrder(batch) {
 				left--
