@@ -244,6 +244,7 @@ func (w *world) loseCheckpoint() {
 
 func (w *world) delete(n *node, a *agent) {
 	w.note("delete %s on %s", a, n.Addr)
+	n.catchUp() // it may not know the fleet yet
 	n.do(a.fleet, "DELETE", "/sessions?session="+a.session, "text/plain", "")
 	w.agents = slices.DeleteFunc(w.agents, func(other *agent) bool { return other == a })
 	w.deleted = append(w.deleted, a)
