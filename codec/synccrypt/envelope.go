@@ -37,15 +37,15 @@ type parts struct {
 // parse reads an envelope in one pass. The parts share s.text and the envelope.
 func (s *scratch) parse(envelope []byte) (p parts, err error) {
 	c := &s.canon
-	c.reset(s.text[:0], envelope, maxDepth)
+	c.Reset(s.text[:0], envelope, maxDepth)
 	err = s.parseMembers(&p)
 	if err == nil {
-		if c.space(); c.i < len(envelope) {
-			err = c.fail("unexpected text after the value")
+		if c.Space(); c.At < len(envelope) {
+			err = c.Fail("unexpected text after the value")
 		}
 	}
-	s.text = c.out
-	c.reset(nil, nil, 0)
+	s.text = c.Out
+	c.Reset(nil, nil, 0)
 	if err != nil {
 		return p, fmt.Errorf("%w: %w", ErrEnvelope, err)
 	}
@@ -70,52 +70,52 @@ func (s *scratch) parse(envelope []byte) (p parts, err error) {
 
 func (s *scratch) parseMembers(p *parts) error {
 	c := &s.canon
-	if !c.take('{') {
-		return c.fail("expected an object")
+	if !c.Take('{') {
+		return c.Fail("expected an object")
 	}
-	if c.take('}') {
+	if c.Take('}') {
 		return nil
 	}
 	for range maxNames {
-		c.space()
-		if c.i == len(c.src) || c.src[c.i] != '"' {
-			return c.fail("expected a member name")
+		c.Space()
+		if c.At == len(c.Src) || c.Src[c.At] != '"' {
+			return c.Fail("expected a member name")
 		}
-		start := len(c.out)
-		if err := c.str(); err != nil {
+		start := len(c.Out)
+		if err := c.Quoted(); err != nil {
 			return err
 		}
-		name := c.out[start+1 : len(c.out)-1]
+		name := c.Out[start+1 : len(c.Out)-1]
 		if !s.names.Add(name) {
-			return c.fail("a member name occurs twice")
+			return c.Fail("a member name occurs twice")
 		}
-		if !c.take(':') {
-			return c.fail("expected a colon")
+		if !c.Take(':') {
+			return c.Fail("expected a colon")
 		}
 		if err := s.parseMember(p, name); err != nil {
 			return err
 		}
-		if c.take('}') {
+		if c.Take('}') {
 			return nil
 		}
-		if !c.take(',') {
-			return c.fail("expected a comma or a closing bracket")
+		if !c.Take(',') {
+			return c.Fail("expected a comma or a closing bracket")
 		}
 	}
-	return c.fail("too many members")
+	return c.Fail("too many members")
 }
 
 func (s *scratch) parseMember(p *parts, name []byte) error {
 	c := &s.canon
-	c.space()
+	c.Space()
 	switch string(name) {
 	case "version":
-		start := len(c.out)
-		if err := c.value(); err != nil {
+		start := len(c.Out)
+		if err := c.Value(); err != nil {
 			return err
 		}
-		if p.version = isOne(c.out[start:]); !p.version {
-			return c.fail("the version is not 1")
+		if p.version = isOne(c.Out[start:]); !p.version {
+			return c.Fail("the version is not 1")
 		}
 		return nil
 	case "ownerId":
@@ -127,8 +127,8 @@ func (s *scratch) parseMember(p *parts, name []byte) error {
 	case "createdAt":
 		return s.header(&p.created)
 	case "streamId":
-		if bytes.HasPrefix(c.src[c.i:], []byte("null")) {
-			c.i += len("null")
+		if bytes.HasPrefix(c.Src[c.At:], []byte("null")) {
+			c.At += len("null")
 			return nil
 		}
 		return s.header(&p.stream)
@@ -137,24 +137,24 @@ func (s *scratch) parseMember(p *parts, name []byte) error {
 	case "ciphertext":
 		return s.body(&p.cipher)
 	}
-	start := len(c.out)
-	err := c.value()
-	c.out = c.out[:start] // checked, and not needed
+	start := len(c.Out)
+	err := c.Value()
+	c.Out = c.Out[:start] // checked, and not needed
 	return err
 }
 
 // header reads a non-empty header string.
 func (s *scratch) header(to *span) error {
 	c := &s.canon
-	start := len(c.out)
-	if c.i == len(c.src) || c.src[c.i] != '"' {
-		return c.fail("expected a string")
+	start := len(c.Out)
+	if c.At == len(c.Src) || c.Src[c.At] != '"' {
+		return c.Fail("expected a string")
 	}
-	if err := c.str(); err != nil {
+	if err := c.Quoted(); err != nil {
 		return err
 	}
-	if *to = (span{start, len(c.out)}); to.end-to.start == 2 {
-		return c.fail("an empty string in the header")
+	if *to = (span{start, len(c.Out)}); to.end-to.start == 2 {
+		return c.Fail("an empty string in the header")
 	}
 	return nil
 }
@@ -163,24 +163,24 @@ func (s *scratch) header(to *span) error {
 // aliases the envelope and is validated only when it is decoded.
 func (s *scratch) body(to *[]byte) error {
 	c := &s.canon
-	if c.i == len(c.src) || c.src[c.i] != '"' {
-		return c.fail("expected a string")
+	if c.At == len(c.Src) || c.Src[c.At] != '"' {
+		return c.Fail("expected a string")
 	}
-	rest := c.src[c.i+1:]
+	rest := c.Src[c.At+1:]
 	end := bytes.IndexByte(rest, '"')
 	if end < 0 {
-		return c.fail("a string does not end")
+		return c.Fail("a string does not end")
 	}
 	if bytes.IndexByte(rest[:end], '\\') < 0 {
 		*to = rest[:end]
-		c.i += end + 2
+		c.At += end + 2
 		return nil
 	}
-	start := len(c.out)
-	if err := c.str(); err != nil {
+	start := len(c.Out)
+	if err := c.Quoted(); err != nil {
 		return err
 	}
-	*to = c.out[start+1 : len(c.out)-1]
+	*to = c.Out[start+1 : len(c.Out)-1]
 	return nil
 }
 

@@ -1,6 +1,10 @@
 package synccrypt
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/sluice-relay/sluice/codec/internal/canon"
+)
 
 // Sentinel errors. Returned errors wrap these and never quote the offending
 // input.
@@ -10,7 +14,7 @@ var (
 	// ErrClock: a clock is malformed, out of range or exhausted (D12).
 	ErrClock = errors.New("invalid clock")
 	// ErrJSON: the text has no canonical form (D10).
-	ErrJSON = errors.New("invalid JSON")
+	ErrJSON = canon.ErrJSON
 	// ErrPayload: a payload is malformed (D14) or does not match its envelope
 	// (D12, D13).
 	ErrPayload = errors.New("invalid payload")

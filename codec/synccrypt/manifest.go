@@ -89,7 +89,7 @@ func DecodeManifest(row []byte) (Manifest, error) {
 }
 
 func (s *scratch) decodeManifest(row []byte) (m Manifest, err error) {
-	if s.text, err = s.canon.canonical(s.text[:0], row, maxDepth); err != nil {
+	if s.text, err = s.canon.Canonical(s.text[:0], row, maxDepth); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	if s.text[0] != '{' {

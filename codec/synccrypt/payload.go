@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+
+	"github.com/sluice-relay/sluice/codec/internal/canon"
 )
 
 // SchemaVersion is the payload version that this package fully supports.
@@ -35,7 +37,7 @@ func (p *Payload) Append(dst []byte) ([]byte, error) {
 	return out, nil
 }
 
-func (p *Payload) append(dst []byte, c *canon) ([]byte, error) {
+func (p *Payload) append(dst []byte, c *canon.Writer) ([]byte, error) {
 	if err := p.check(); err != nil {
 		return dst, err
 	}
@@ -49,7 +51,7 @@ func (p *Payload) append(dst []byte, c *canon) ([]byte, error) {
 		out = append(out, `,"op":"upsert","row":`...)
 		row := len(out)
 		var err error
-		if out, err = c.canonical(out, p.Row, maxDepth); err != nil {
+		if out, err = c.Canonical(out, p.Row, maxDepth); err != nil {
 			return dst, fmt.Errorf("%w: row: %w", ErrPayload, err)
 		}
 		if out[row] != '{' {
@@ -90,7 +92,7 @@ func DecodePayload(plain []byte) (Payload, error) {
 	s := getScratch()
 	defer s.put()
 	var err error
-	if s.text, err = s.canon.canonical(s.text[:0], plain, maxDepth+1); err != nil {
+	if s.text, err = s.canon.Canonical(s.text[:0], plain, maxDepth+1); err != nil {
 		return Payload{}, fmt.Errorf("synccrypt: %w: %w", ErrPayload, err)
 	}
 	form := plain

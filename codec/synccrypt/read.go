@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"math"
 	"strconv"
+	"unicode/utf16"
 
+	"github.com/sluice-relay/sluice/codec/internal/canon"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
@@ -47,8 +49,8 @@ func text(value []byte) (s string, ok bool) {
 		if at < 0 {
 			return string(jsontext.AppendUnescaped(nil, inner)), true
 		}
-		r, size := unitAt(rest[at:])
-		if isSurrogate(r) {
+		r, size := canon.UnitAt(rest[at:])
+		if utf16.IsSurrogate(r) {
 			return "", false
 		}
 		rest = rest[at+size:]

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"sync"
 
+	"github.com/sluice-relay/sluice/codec/internal/canon"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
@@ -12,7 +13,7 @@ const keepBytes = 64 << 10
 
 // scratch is the memory of one call. Nothing that is returned shares it.
 type scratch struct {
-	canon canon
+	canon canon.Writer
 	names jsontext.NameSet
 	text  []byte // canonical spellings, plain text
 	aad   []byte
@@ -27,14 +28,12 @@ func getScratch() *scratch { return scratches.Get().(*scratch) }
 
 // put returns s to the pool, dropping oversized buffers.
 func (s *scratch) put() {
-	for _, buffer := range []*[]byte{&s.text, &s.aad, &s.bytes, &s.canon.sorted} {
+	for _, buffer := range []*[]byte{&s.text, &s.aad, &s.bytes} {
 		if cap(*buffer) > keepBytes {
 			*buffer = nil
 		}
 	}
-	if cap(s.canon.members) > keepBytes/64 {
-		s.canon.members = nil
-	}
+	s.canon.Shrink(keepBytes)
 	s.names.Shrink()
 	scratches.Put(s)
 }

@@ -23,14 +23,14 @@ func TestScratchIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.aad = make([]byte, 2*keepBytes)
-	if cap(s.bytes) <= keepBytes || cap(s.text) <= keepBytes || cap(s.canon.sorted) <= keepBytes || cap(s.canon.members) <= keepBytes/64 {
+	if cap(s.bytes) <= keepBytes || cap(s.text) <= keepBytes {
 		t.Fatal("nothing was large")
 	}
 	s.put()
-	if cap(s.bytes) > keepBytes || cap(s.text) > keepBytes || cap(s.aad) > keepBytes || cap(s.canon.sorted) > keepBytes || cap(s.canon.members) > keepBytes/64 {
+	if cap(s.bytes) > keepBytes || cap(s.text) > keepBytes || cap(s.aad) > keepBytes {
 		t.Error("large memory stays")
 	}
-	if s.canon.src != nil || s.canon.out != nil {
+	if s.canon.Src != nil || s.canon.Out != nil {
 		t.Error("it holds what was given (SYNCCRYPT-3)")
 	}
 	if names, _ := s.names.Kept(); names > 1024 {

@@ -1,4 +1,4 @@
-package synccrypt
+package canon
 
 import (
 	"unicode/utf8"
@@ -8,27 +8,27 @@ import (
 
 const lowerHex = "0123456789abcdef"
 
-// str reads a string whose opening quote is next.
-func (c *canon) str() error {
-	c.out = append(c.out, '"')
-	c.i++
+// Quoted reads a string whose opening quote is next.
+func (c *Writer) Quoted() error {
+	c.Out = append(c.Out, '"')
+	c.At++
 	for {
-		end := jsontext.PlainEnd(c.src, c.i)
-		c.out = append(c.out, c.src[c.i:end]...)
-		if c.i = end; c.i == len(c.src) {
-			return c.fail("a string does not end")
+		end := jsontext.PlainEnd(c.Src, c.At)
+		c.Out = append(c.Out, c.Src[c.At:end]...)
+		if c.At = end; c.At == len(c.Src) {
+			return c.Fail("a string does not end")
 		}
-		switch b := c.src[c.i]; {
+		switch b := c.Src[c.At]; {
 		case b == '"':
-			c.i++
-			c.out = append(c.out, '"')
+			c.At++
+			c.Out = append(c.Out, '"')
 			return nil
 		case b == '\\':
 			if err := c.escape(); err != nil {
 				return err
 			}
 		case b < ' ':
-			return c.fail("control character in a string")
+			return c.Fail("control character in a string")
 		default:
 			if err := c.beyondASCII(); err != nil {
 				return err
@@ -37,26 +37,26 @@ func (c *canon) str() error {
 	}
 }
 
-func (c *canon) beyondASCII() error {
-	from := c.i
-	for c.i < len(c.src) && c.src[c.i] >= utf8.RuneSelf {
-		r, size := utf8.DecodeRune(c.src[c.i:])
+func (c *Writer) beyondASCII() error {
+	from := c.At
+	for c.At < len(c.Src) && c.Src[c.At] >= utf8.RuneSelf {
+		r, size := utf8.DecodeRune(c.Src[c.At:])
 		if r == utf8.RuneError && size == 1 {
-			return c.fail("invalid UTF-8")
+			return c.Fail("invalid UTF-8")
 		}
-		c.i += size
+		c.At += size
 	}
-	c.out = append(c.out, c.src[from:c.i]...)
+	c.Out = append(c.Out, c.Src[from:c.At]...)
 	return nil
 }
 
 // escape reads an escape, and spells it canonically.
-func (c *canon) escape() error {
-	if c.i+1 == len(c.src) {
-		return c.fail("a string does not end")
+func (c *Writer) escape() error {
+	if c.At+1 == len(c.Src) {
+		return c.Fail("a string does not end")
 	}
 	var r rune
-	switch b := c.src[c.i+1]; b {
+	switch b := c.Src[c.At+1]; b {
 	case '"', '\\', '/':
 		r = rune(b)
 	case 'b':
@@ -72,32 +72,29 @@ func (c *canon) escape() error {
 	case 'u':
 		return c.hexEscape()
 	default:
-		return c.fail("invalid escape in a string")
+		return c.Fail("invalid escape in a string")
 	}
-	c.i += 2
-	c.out = appendUnit(c.out, r)
+	c.At += 2
+	c.Out = appendUnit(c.Out, r)
 	return nil
 }
 
 // hexEscape reads \uXXXX, both halves of a surrogate pair at once.
-func (c *canon) hexEscape() error {
-	r, ok := jsontext.Hex4(c.src[c.i+2:])
+func (c *Writer) hexEscape() error {
+	r, ok := jsontext.Hex4(c.Src[c.At+2:])
 	if !ok {
-		return c.fail("invalid escape in a string")
+		return c.Fail("invalid escape in a string")
 	}
-	c.i += 6
-	if rest := c.src[c.i:]; isHighHalf(r) && len(rest) >= 6 && rest[0] == '\\' && rest[1] == 'u' {
+	c.At += 6
+	if rest := c.Src[c.At:]; isHighHalf(r) && len(rest) >= 6 && rest[0] == '\\' && rest[1] == 'u' {
 		if low, ok := jsontext.Hex4(rest[2:]); ok && isLowHalf(low) {
 			r = (r-highStart)<<10 + (low - lowStart) + beyondBasic
-			c.i += 6
+			c.At += 6
 		}
 	}
-	c.out = appendUnit(c.out, r)
+	c.Out = appendUnit(c.Out, r)
 	return nil
 }
-
-// quoter escapes strings as JSON.stringify does.
-var quoter = jsontext.NewQuoter("\b\f\n\r\t", "")
 
 // appendUnit appends a character or lone surrogate with canonical escaping (RFC
 // 8785, section 3.2.2.2).
@@ -139,8 +136,8 @@ func compareNames(a, b []byte) int {
 			a, b = a[1:], b[1:]
 			continue
 		}
-		x, xSize := unitAt(a)
-		y, ySize := unitAt(b)
+		x, xSize := UnitAt(a)
+		y, ySize := UnitAt(b)
 		if x == y {
 			a, b = a[xSize:], b[ySize:]
 			continue
@@ -153,8 +150,8 @@ func compareNames(a, b []byte) int {
 	return len(a) - len(b)
 }
 
-// unitAt decodes the character or lone surrogate at the start of p.
-func unitAt(p []byte) (rune, int) {
+// UnitAt decodes the character or lone surrogate at the start of p.
+func UnitAt(p []byte) (rune, int) {
 	if p[0] != '\\' {
 		return utf8.DecodeRune(p)
 	}
@@ -195,6 +192,6 @@ func secondUnit(r rune, rest []byte) rune {
 	if len(rest) == 0 {
 		return -1
 	}
-	next, _ := unitAt(rest)
+	next, _ := UnitAt(rest)
 	return firstUnit(next)
 }
