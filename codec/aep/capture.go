@@ -96,6 +96,10 @@ func mustCaptureFields(text []byte) map[string]*fieldTable {
 	if err := json.Unmarshal(text, &file); err != nil {
 		panic(fmt.Sprintf("aep: capture-fields.json: %v", err))
 	}
+	// The file lists only what the specification publishes.
+	if respond := file.Types["control.attention.respond"]; respond != nil {
+		respond[MemberDigests] = "redacted"
+	}
 	tables := make(map[string]*fieldTable, len(file.Types))
 	for typ, fields := range file.Types {
 		table := &fieldTable{}
