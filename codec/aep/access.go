@@ -89,6 +89,16 @@ func AppendDenied(dst []byte, code string, line int, detail string) []byte {
 	return appendLineError(dst, code, line, detail)
 }
 
+// FrameSender is the type of the frame that names the sender of the next command (R1700).
+const FrameSender = "sender"
+
+// AppendSender appends the frame that says which grant has sent the command with that id.
+func AppendSender(dst []byte, id, grant string) []byte {
+	dst = jsontext.AppendQuoted(append(dst, `{"type":"`+FrameSender+`","id":`...), id)
+	dst = jsontext.AppendQuoted(append(dst, `,"grant":`...), grant)
+	return append(dst, '}')
+}
+
 // AppendRefreshed appends the response to an accepted refresh (R651). A zero
 // expiry is omitted.
 func AppendRefreshed(dst, idRaw []byte, expires time.Time) []byte {

@@ -52,6 +52,7 @@ type (
 	experimentalWire struct {
 		Sessions json.RawMessage `json:"sessions"`
 		Cursor   json.RawMessage `json:"cursor"`
+		Senders  json.RawMessage `json:"senders"`
 	}
 	controlWire struct {
 		Accepts json.RawMessage `json:"accepts"`
@@ -106,6 +107,9 @@ type Hello struct {
 	// Cursor is capabilities.experimental.cursor: the client wants cursors in its
 	// pongs (R838).
 	Cursor bool
+	// Senders is capabilities.experimental.senders: the client wants a [FrameSender]
+	// before each command (R1700).
+	Senders bool
 }
 
 // DecodeHello reads a hello frame, which Scanner.Scan has accepted. Members of
@@ -144,7 +148,9 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	}
 	var experimental experimentalWire
 	if decodeObject(capabilities.Experimental, &experimental) == nil {
-		h.Sessions, h.Cursor = claimedSessions(experimental.Sessions), string(experimental.Cursor) == "true"
+		h.Sessions = claimedSessions(experimental.Sessions)
+		h.Cursor = string(experimental.Cursor) == "true"
+		h.Senders = string(experimental.Senders) == "true"
 	}
 	h.Control = orAbsent(capabilities.Control)
 	h.Emits = orAbsent(capabilities.Emits)

@@ -12,6 +12,12 @@ const (
 	AttrPerson  = "sluiceperson"  // a login name
 )
 
+// Extension attributes that hold a name which the relay has verified.
+const (
+	AttrOwner = "sluiceowner" // the session's owner, written by the relay
+	AttrBy    = "sluiceby"    // the grant that sent a command, written by its target
+)
+
 // SourceHost returns the HOST of a source of the form aep://HOST/..., and "" for
 // any other. Any goroutine.
 func SourceHost(source string) string {

@@ -37,11 +37,14 @@ type FleetLimits struct {
 	MaxSessions    int   // AEP_MAX_SESSIONS
 	BufferBytes    int64 // see DefaultBufferBytes
 	BytesPerSecond int64 // of published events; 0 for no limit
+
+	owners *bool // nil if the table does not say; see Access.HasOwners
 }
 
 // Buffers returns the limits that a fleet in use keeps until a restart.
 func (l FleetLimits) Buffers() FleetLimits {
 	l.BytesPerSecond = 0
+	l.owners = nil
 	return l
 }
 

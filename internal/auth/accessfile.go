@@ -89,13 +89,22 @@ func readFleets(t table) map[string]FleetLimits {
 }
 
 func readFleetLimits(t table) FleetLimits {
-	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second")
+	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second", "owners")
 	return FleetLimits{
 		BufferEvents:   t.number("buffer", 1, math.MaxInt32),
 		MaxSessions:    t.number("max_sessions", 1, math.MaxInt32),
 		BufferBytes:    readSize(t, "buffer_bytes"),
 		BytesPerSecond: readSize(t, "bytes_per_second"),
+		owners:         readSwitch(t, "owners"),
 	}
+}
+
+// readSwitch returns nil if the key is missing.
+func readSwitch(t table, key string) *bool {
+	if t.values[key] == nil {
+		return nil
+	}
+	return new(value[bool](t, key, "true or false, without quotes"))
 }
 
 func readSize(t table, key string) int64 {
@@ -111,12 +120,12 @@ func readSize(t table, key string) int64 {
 
 func (c *Access) readGrant(t table) {
 	t.only("name", "token", "token_sha256", "fleet", "may", "filter", "capture", "expires", "max_connections", "events_per_second",
-		"delay", "min_delay")
+		"delay", "min_delay", "answers_for")
 	g, err := GrantSpec{
 		Name: t.text("name"), Fleet: t.text("fleet"), May: t.texts("may"),
 		Filter: readFilter(t), Capture: t.text("capture"), Expires: t.time("expires"),
 		MaxConnections: t.number("max_connections", 0, math.MaxInt32), EventsPerSecond: t.float("events_per_second"),
-		Delay: readDelay(t, "delay"), MinDelay: readDelay(t, "min_delay"),
+		Delay: readDelay(t, "delay"), MinDelay: readDelay(t, "min_delay"), AnswersFor: t.texts("answers_for"),
 	}.Grant()
 	if wrong, ok := errors.AsType[*FieldError](err); ok {
 		t.failAt(wrong.Field, wrong)

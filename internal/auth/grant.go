@@ -67,6 +67,9 @@ type Grant struct {
 	Capture   aep.Ceiling
 	Expires   time.Time // zero for never
 
+	Workload   bool     // its issuer lists subjects, so its name is no person's (R900)
+	AnswersFor []string // patterns of the owners whose agents it may steer (R1714)
+
 	// If HasDelay is set, Delay replaces the relay's default for subscriptions.
 	// MinDelay applies besides the relay's minimum (R1022).
 	Delay, MinDelay time.Duration
@@ -103,7 +106,8 @@ func (g *Grant) SameView(other *Grant) bool {
 func (g *Grant) equal(other *Grant) bool {
 	return g.SameView(other) && g.Name == other.Name && g.May == other.May && g.Expires.Equal(other.Expires) &&
 		g.MaxConnections == other.MaxConnections && g.EventsPerSecond == other.EventsPerSecond &&
-		g.Delay == other.Delay && g.HasDelay == other.HasDelay && g.MinDelay == other.MinDelay
+		g.Delay == other.Delay && g.HasDelay == other.HasDelay && g.MinDelay == other.MinDelay &&
+		slices.Equal(g.AnswersFor, other.AnswersFor)
 }
 
 func (g *Grant) expired(now time.Time) bool { return !g.Expires.IsZero() && !now.Before(g.Expires) }
@@ -119,6 +123,7 @@ type GrantSpec struct {
 	Expires         time.Time
 	MaxConnections  int
 	EventsPerSecond float64
+	AnswersFor      []string
 }
 
 // FieldError says which field of a grant or of the access file is invalid.
@@ -138,7 +143,7 @@ func (e *FieldError) Unwrap() error { return e.Err }
 func (s GrantSpec) Grant() (*Grant, error) {
 	g := &Grant{
 		Name: s.Name, Fleet: cmp.Or(s.Fleet, DefaultFleet), Expires: s.Expires, HasDelay: s.Delay != "",
-		MaxConnections: s.MaxConnections, EventsPerSecond: s.EventsPerSecond,
+		MaxConnections: s.MaxConnections, EventsPerSecond: s.EventsPerSecond, AnswersFor: s.AnswersFor,
 	}
 	switch rate := s.EventsPerSecond; {
 	case s.Name == "" || len(s.Name) > maxNameBytes || !utf8.ValidString(s.Name) || strings.ContainsFunc(s.Name, unicode.IsControl):
@@ -168,6 +173,9 @@ func (s GrantSpec) Grant() (*Grant, error) {
 	}
 	if g.MinDelay, err = aep.ParseDelay(cmp.Or(s.MinDelay, "0")); err != nil {
 		return nil, &FieldError{"min_delay", err}
+	}
+	if err := checkAnswersFor(s.AnswersFor); err != nil {
+		return nil, &FieldError{"answers_for", err}
 	}
 	return g, nil
 }

@@ -110,6 +110,7 @@ func (a *Auth) verifySigned(text string) (*Grant, error) {
 		return nil, fmt.Errorf("the token's grant is not valid: %w", err)
 	}
 	g.token, g.Expires = token, token.Until
+	g.Workload = token.Workload
 	return a.issue(*g), nil
 }
 

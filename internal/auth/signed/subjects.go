@@ -19,20 +19,27 @@ func (s subjects) validate() error {
 		return errors.New("subjects is empty: list a subject, or remove the issuer")
 	}
 	for n, entry := range s {
-		if strings.HasSuffix(entry, ":*") || strings.HasSuffix(entry, "/*") {
-			entry = entry[:len(entry)-len(":*")]
-		}
-		if entry == "" || strings.Contains(entry, "*") {
+		if !IsPattern(entry) {
 			return fmt.Errorf(`subjects: entry %d must be an exact subject, or a prefix that ends in ":*" or "/*"`, n+1)
 		}
 	}
 	return nil
 }
 
-// covers reports whether an entry matches sub. Given another entry, it reports
-// whether one matches all that the other does.
-func (s subjects) covers(sub string) bool {
-	return slices.ContainsFunc(s, func(entry string) bool {
+// IsPattern reports whether entry is an exact name, or a prefix that ends in ":*" or "/*".
+func IsPattern(entry string) bool {
+	if strings.HasSuffix(entry, ":*") || strings.HasSuffix(entry, "/*") {
+		entry = entry[:len(entry)-len(":*")]
+	}
+	return entry != "" && !strings.Contains(entry, "*")
+}
+
+func (s subjects) covers(sub string) bool { return Covers(s, sub) }
+
+// Covers reports whether one of the patterns matches sub. Given another pattern, it
+// reports whether one matches all that the other does.
+func Covers(patterns []string, sub string) bool {
+	return slices.ContainsFunc(patterns, func(entry string) bool {
 		prefix, open := strings.CutSuffix(entry, "*")
 		return entry == sub || open && strings.HasPrefix(sub, prefix)
 	})
