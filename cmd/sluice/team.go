@@ -21,11 +21,16 @@ import (
 
 const initHelp = `Sets up the installed package as a relay for a team. Run it as root:
 
-   sluice init --domain relay.example.com
+   sluice init --domain relay.example.com --owners
 
 It writes /etc/sluice/team.env, which turns on TLS and a history and serves only
 AEP, and an access file for "sluice invite". It overwrites nothing, starts
 nothing, and prints what to run next.
+
+With --owners, a session belongs to the person whose adapter began it. Others in
+the fleet may watch, cancel and pause it, but not answer it or publish into it.
+Without it, all share control of every session. If the access file exists, init
+says what to add to it.
 
 The certificate comes from Let's Encrypt, whose terms of service you accept by
 starting the relay. The name must lead to port 443 of this machine.
@@ -51,13 +56,19 @@ const inviteHelp = `Gives a person access to one fleet. Run it as root on the re
 
    sluice invite alice --fleet blue
    sluice invite wall --fleet blue --may observe
+   sluice invite carol --fleet blue --answers-for alice --answers-for bob
 
 It prints her invitation for "sluice login", which holds her own token and one for
 her adapter that may only publish. The relay keeps only their hashes, so the
 invitation cannot be shown again. A running relay accepts it within a second.
 
-It warns if the fleet is new, or if the name differs from another only in case or
-Unicode form. "sluice people" lists the names in use.
+It says whether sessions in the fleet have owners (see "sluice init"). If so, she
+may answer only her own agents, and those of the people in --answers-for. That
+takes a name, '*' for everybody, or a prefix that ends in ':*' or '/*'. To change
+it later, edit answers_for in her grant in the access file.
+
+It warns if the fleet is new, if --answers-for matches nobody, or if a name differs
+from another only in case or Unicode form. "sluice people" lists the names in use.
 
 Exit codes: 0 done, 1 failed, 78 usage.`
 
@@ -92,6 +103,19 @@ The check below fails until the certificate arrives, which takes a few seconds.`
 sluice must still be able to read them.`
 )
 
+// What invite says about the fleet (R1762).
+const (
+	ownersText = `
+Sessions in the fleet %s have owners: only the owner may publish into one, and
+only she and those who answer for her may answer it.
+`
+	noOwnersText = `
+Sessions in the fleet %s have no owners: everybody with control may answer every
+agent, and every invitation may publish into every session. To change that, set
+"owners = true" under %s in %s.
+`
+)
+
 const invitedText = `
 Send this line to %s privately. It holds two tokens and is not shown again.
 To use it, run this and paste it:
@@ -112,6 +136,7 @@ func (a *app) teamCommands() []*cli.Command {
 			&cli.StringFlag{Name: "tls-key", Usage: "PEM `FILE` of the private key of --tls-cert", TakesFile: true},
 			&cli.StringFlag{Name: "history", Usage: "maximum `SIZE` of the event history", DefaultText: team.DefaultHistorySize},
 			&cli.StringFlag{Name: "history-age", Usage: "maximum `AGE` of its events", DefaultText: team.DefaultHistoryAge},
+			&cli.BoolFlag{Name: "owners", Usage: "let people answer only their own agents"},
 			root(),
 		},
 	}, {
@@ -121,6 +146,10 @@ func (a *app) teamCommands() []*cli.Command {
 			&cli.StringSliceFlag{
 				Name: "may", Usage: "her `RIGHTS`, comma-separated: observe, publish, control, operate",
 				Value: []string{"observe", "control"}, DefaultText: "observe,control", Config: cli.StringConfig{TrimSpace: true},
+			},
+			&cli.StringSliceFlag{
+				Name: "answers-for", Usage: "let her answer the agents of `NAME` too; may be repeated",
+				DefaultText: "nobody else", Config: cli.StringConfig{TrimSpace: true},
 			},
 			&cli.StringFlag{Name: "address", Usage: "the `URL` at which she reaches the relay", DefaultText: "https:// and the relay's domain"},
 			root(),
@@ -179,7 +208,7 @@ func (a *app) runInit(cmd *cli.Command, m team.Machine) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	setup, err := setUp(cmd, m, history)
+	setup, err := setUp(cmd, m, team.Options{History: history, Owners: cmd.Bool("owners")})
 	if err != nil {
 		return err
 	}
@@ -205,15 +234,15 @@ func historyLimits(cmd *cli.Command) (team.History, error) {
 	return h, nil
 }
 
-func initWithACME(cmd *cli.Command, m team.Machine, h team.History) (team.Setup, error) {
+func initWithACME(cmd *cli.Command, m team.Machine, o team.Options) (team.Setup, error) {
 	domains, err := team.ParseDomain(cmd.String("domain"))
 	if err != nil {
 		return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
 	}
-	return m.Init(domains, h)
+	return m.Init(domains, o)
 }
 
-func initWithCertificate(cmd *cli.Command, m team.Machine, h team.History) (team.Setup, error) {
+func initWithCertificate(cmd *cli.Command, m team.Machine, o team.Options) (team.Setup, error) {
 	hosts, err := team.ParseHosts(cmd.String("domain"))
 	if err != nil {
 		return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--domain: %w", err)}
@@ -225,7 +254,7 @@ func initWithCertificate(cmd *cli.Command, m team.Machine, h team.History) (team
 			return team.Setup{}, cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flag, err)}
 		}
 	}
-	return m.InitWithCertificate(hosts, team.Certificate{File: paths[0], KeyFile: paths[1]}, h)
+	return m.InitWithCertificate(hosts, team.Certificate{File: paths[0], KeyFile: paths[1]}, o)
 }
 
 // relayPath returns the path at which the relay finds a file. It keeps symbolic
@@ -244,9 +273,9 @@ func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
 	if cmd.NArg() != 1 || !cmd.IsSet("fleet") {
 		return cmdline.UsageError{Err: errors.New("invite takes one name and a fleet, as in: sluice invite alice --fleet blue")}
 	}
-	person, err := team.NewPerson(cmd.Args().First(), cmd.String("fleet"), cmd.StringSlice("may"))
+	person, err := team.NewPerson(cmd.Args().First(), cmd.String("fleet"), cmd.StringSlice("may"), cmd.StringSlice("answers-for")...)
 	if field, ok := errors.AsType[*auth.FieldError](err); ok && field.Field != "name" {
-		err = fmt.Errorf("--%w", err)
+		err = fmt.Errorf("--%s: %w", strings.ReplaceAll(field.Field, "_", "-"), field.Err)
 	}
 	if err == nil && cmd.IsSet("address") {
 		err = checkAddress(cmd.String("address"))
@@ -263,6 +292,11 @@ func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
 		return errors.Join(err, undoing)
 	}
 	cmdline.Warn(cmd, warnings...)
+	if invitation.Owners {
+		fmt.Fprintf(a.Stderr, ownersText, person.Fleet)
+	} else {
+		fmt.Fprintf(a.Stderr, noOwnersText, person.Fleet, auth.FleetTable(person.Fleet), invitation.AccessFile)
+	}
 	fmt.Fprintf(a.Stderr, invitedText, person.Name, invitation.URL)
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,8 @@ const peopleHelp = `Lists who has access, with fleet and rights. Run it as root 
 
 It reads the access file, so it also shows grants that were written by hand, but
 not the operator's token or the holders of signed tokens. ADAPTER says whether
-the person's adapter has a token. It warns of names that look alike.
+the person's adapter has a token. ANSWERS FOR, if anybody has it, lists whose
+agents she may answer besides her own. It warns of names that look alike.
 
 Exit codes: 0 done, 1 failed, 78 usage.`
 
@@ -59,7 +61,7 @@ func (a *app) runPeople(cmd *cli.Command, m team.Machine) error {
 
 // peopleTable aligns by columns on the screen, which text/tabwriter does not count.
 func peopleTable(people []team.Person, now time.Time) (text []byte) {
-	rows := [][5]string{{"NAME", "FLEET", "MAY", "ADAPTER", "EXPIRES"}}
+	rows := [][6]string{{"NAME", "FLEET", "MAY", "ADAPTER", "EXPIRES", "ANSWERS FOR"}}
 	for _, p := range people {
 		adapter, expires := "no", "never"
 		if p.Adapter {
@@ -71,9 +73,14 @@ func peopleTable(people []team.Person, now time.Time) (text []byte) {
 				expires += " (expired)"
 			}
 		}
-		rows = append(rows, [5]string{render.Escape(p.Name), p.Fleet, cmp.Or(strings.Join(p.May, ","), "-"), adapter, expires})
+		answersFor := cmp.Or(render.Escape(strings.Join(p.AnswersFor, ",")), "-")
+		rows = append(rows, [6]string{render.Escape(p.Name), p.Fleet, cmp.Or(strings.Join(p.May, ","), "-"), adapter, expires, answersFor})
 	}
-	var widths [4]int
+	last := len(rows[0]) - 1
+	if !slices.ContainsFunc(people, func(p team.Person) bool { return len(p.AnswersFor) > 0 }) {
+		last--
+	}
+	widths := make([]int, last)
 	for _, row := range rows {
 		for i := range widths {
 			widths[i] = max(widths[i], render.Columns(row[i]))
@@ -83,7 +90,7 @@ func peopleTable(people []team.Person, now time.Time) (text []byte) {
 		for i, width := range widths {
 			text = fmt.Appendf(text, "%s%*s", row[i], width-render.Columns(row[i])+2, "")
 		}
-		text = fmt.Appendln(text, row[len(widths)])
+		text = fmt.Appendln(text, row[last])
 	}
 	return text
 }

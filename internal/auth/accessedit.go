@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
@@ -21,7 +23,7 @@ var errNotTables = errors.New("its grants are not written as [[grant]] tables; e
 type AccessText struct {
 	path   string
 	text   []byte
-	grants []tokenGrant
+	access *Access
 }
 
 // ParseAccessText is [ParseAccess] for a file that is to be edited.
@@ -33,7 +35,7 @@ func ParseAccessText(path string, text []byte) (AccessText, error) {
 	if err != nil {
 		return AccessText{}, err
 	}
-	return AccessText{path, text, access.grants}, nil
+	return AccessText{path, text, access}, nil
 }
 
 // Bytes returns the text, which is shared and immutable.
@@ -41,17 +43,48 @@ func (a AccessText) Bytes() []byte { return a.text }
 
 // Grants returns the grants in the file's order.
 func (a AccessText) Grants() (all []*Grant) {
-	for _, t := range a.grants {
+	for _, t := range a.access.grants {
 		all = append(all, t.grant)
 	}
 	return all
 }
 
+// HasOwners is [Access.HasOwners].
+func (a AccessText) HasOwners(fleet string) bool { return a.access.HasOwners(fleet) }
+
+// TablesWithoutOwners returns the headers of the tables that need "owners = true"
+// before every fleet has owners. The text may lack the tables too.
+func (a AccessText) TablesWithoutOwners() (headers []string) {
+	if on := a.access.FleetDefaults.owners; on == nil || !*on {
+		headers = append(headers, "[fleet_defaults]")
+	}
+	if !a.HasOwners(DefaultFleet) {
+		headers = append(headers, FleetTable(DefaultFleet))
+	}
+	for _, fleet := range slices.Sorted(maps.Keys(a.access.Fleets)) {
+		if on := a.access.Fleets[fleet].owners; on != nil && !*on && fleet != DefaultFleet {
+			headers = append(headers, FleetTable(fleet))
+		}
+	}
+	return headers
+}
+
+// FleetTable returns the header of a fleet's table in the access file.
+func FleetTable(fleet string) string {
+	if strings.Contains(fleet, ".") {
+		fleet = strconv.Quote(fleet)
+	}
+	return "[fleet." + fleet + "]"
+}
+
 // With returns the text with one more grant, which has only the token's digest.
-func (a AccessText) With(token, name, fleet string, may Right) (AccessText, error) {
+func (a AccessText) With(token, name, fleet string, may Right, answersFor ...string) (AccessText, error) {
+	table := fmt.Sprintf("\n[[grant]]\nname = %q\nfleet = %q\nmay = %s\n", name, fleet, array(strings.Split(may.String(), ",")))
+	if len(answersFor) > 0 {
+		table += "answers_for = " + array(answersFor) + "\n"
+	}
 	// The token comes last, so that a file that is cut off is invalid.
-	table := fmt.Sprintf("\n[[grant]]\nname = %q\nfleet = %q\nmay = [\"%s\"]\ntoken_sha256 = \"%x\"\n",
-		name, fleet, strings.ReplaceAll(may.String(), ",", `", "`), sha256.Sum256([]byte(token)))
+	table += fmt.Sprintf("token_sha256 = \"%x\"\n", sha256.Sum256([]byte(token)))
 	if !bytes.HasSuffix(a.text, []byte("\n")) {
 		table = "\n" + table
 	}
@@ -68,13 +101,22 @@ func (a AccessText) With(token, name, fleet string, may Right) (AccessText, erro
 	return edited, err
 }
 
+// array returns a TOML array. Go quotes as TOML does, given UTF-8 without control characters.
+func array(texts []string) string {
+	quoted := make([]string, len(texts))
+	for i, text := range texts {
+		quoted[i] = strconv.Quote(text)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
 // Without returns the text without the grants that unwanted selects. Of their
 // lines, only those that are wholly comments stay.
 func (a AccessText) Without(unwanted func(*Grant) bool) (AccessText, error) {
 	body := bytes.TrimPrefix(a.text, []byte(byteOrderMark))
 	var kept []byte
 	for _, s := range sections(body) {
-		if s.grant >= 0 && unwanted(a.grants[s.grant].grant) {
+		if s.grant >= 0 && unwanted(a.access.grants[s.grant].grant) {
 			kept = appendComments(kept, s.text)
 		} else {
 			kept = append(kept, s.text...)
@@ -84,9 +126,9 @@ func (a AccessText) Without(unwanted func(*Grant) bool) (AccessText, error) {
 		kept = []byte("# No grants.\n") // see errAccessEmpty
 	}
 	edited, err := ParseAccessText(a.path, slices.Concat(a.text[:len(a.text)-len(body)], kept))
-	want := slices.DeleteFunc(slices.Clone(a.grants), func(t tokenGrant) bool { return unwanted(t.grant) })
+	want := slices.DeleteFunc(slices.Clone(a.access.grants), func(t tokenGrant) bool { return unwanted(t.grant) })
 	same := func(x, y tokenGrant) bool { return x.digest == y.digest && x.grant.equal(y.grant) }
-	if err == nil && !slices.EqualFunc(edited.grants, want, same) {
+	if err == nil && !slices.EqualFunc(edited.access.grants, want, same) {
 		return AccessText{}, &TokenFileError{Path: a.path, Err: errNotTables}
 	}
 	return edited, err

@@ -30,7 +30,7 @@ func TestAddingAndRemovingAGrantRestoresTheText(t *testing.T) {
 		}
 		got, all := string(added.Bytes()), added.Grants()
 		if g := all[len(all)-1]; g.Name != "zoë" || g.Fleet != "blue" || g.May != Observe|Control ||
-			added.grants[len(all)-1].digest != digestOf([]byte("her-token")) {
+			added.access.grants[len(all)-1].digest != digestOf([]byte("her-token")) {
 			t.Errorf("the new grant is %+v", g)
 		}
 		if crlf := strings.Count(got, "\r\n"); !strings.HasPrefix(got, text) || strings.Contains(got, "her-token") || crlf != 0 && crlf != strings.Count(got, "\n") {
@@ -78,8 +78,8 @@ func FuzzAccessTextEdits(f *testing.F) {
 		if added, err := a.With("a token with spaces", "new", DefaultFleet, Observe); err == nil {
 			a = added
 		}
-		if removed, err := a.Without(func(*Grant) bool { return true }); err != nil && !errors.Is(err, errNotTables) || len(removed.grants) > 0 {
-			t.Errorf("%q keeps %d grants, %v", a.text, len(removed.grants), err)
+		if removed, err := a.Without(func(*Grant) bool { return true }); err != nil && !errors.Is(err, errNotTables) || err == nil && len(removed.Grants()) > 0 {
+			t.Errorf("%q became %q, %v", a.text, removed.text, err)
 		}
 	})
 }

@@ -36,7 +36,7 @@ func TestR1520InitWithACertificate(t *testing.T) {
 		m := certified(t)
 		hosts, err := ParseHosts(host)
 		fixture.NoError(t, err)
-		s, err := m.InitWithCertificate(hosts, own, History{})
+		s, err := m.InitWithCertificate(hosts, own, Options{})
 		if err != nil || len(s.Wrote) != 3 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "--ca-file") {
 			t.Fatalf("got %+v, %v", s, err)
 		}
@@ -47,11 +47,11 @@ func TestR1520InitWithACertificate(t *testing.T) {
 		if i, err := invite(m, "alice", "blue"); err != nil || i.URL != url {
 			t.Errorf("an invitation to %q, %v", i.URL, err)
 		}
-		if s, err := m.InitWithCertificate(hosts, own, History{}); err != nil || len(s.Kept) != 3 {
+		if s, err := m.InitWithCertificate(hosts, own, Options{}); err != nil || len(s.Kept) != 3 {
 			t.Errorf("a second time: %+v, %v", s, err)
 		}
-		_, withACME := m.Init(domains, History{})
-		_, renamed := m.InitWithCertificate([]string{"other.sluice.test"}, own, History{})
+		_, withACME := m.Init(domains, Options{})
+		_, renamed := m.InitWithCertificate([]string{"other.sluice.test"}, own, Options{})
 		if strings.Count(fmt.Sprint(withACME, renamed), "overwrites nothing") != 2 {
 			t.Errorf("with ACME: %v; with another name: %v", withACME, renamed)
 		}
@@ -65,7 +65,7 @@ func TestInitChecksTheCertificate(t *testing.T) {
 		m := certified(t)
 		fixture.NoError(t, change(m))
 		before := contents(t, m)
-		s, err := m.InitWithCertificate(domains, own, History{})
+		s, err := m.InitWithCertificate(domains, own, Options{})
 		if (err != nil) != fails || !strings.Contains(fmt.Sprint(err, s.Warnings), want) || maps.Equal(contents(t, m), before) != fails {
 			t.Errorf("got %v and %q, want %q", err, s.Warnings, want)
 		}

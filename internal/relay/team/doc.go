@@ -18,6 +18,6 @@
 //
 // Thread rule: any goroutine but a loop, and any number of processes.
 //
-// Specification: docs/protocols/access.md, section 7; systemd.exec(5),
-// EnvironmentFile.
+// Specification: docs/protocols/access.md, section 7; trust.md, section 5;
+// systemd.exec(5), EnvironmentFile.
 package team

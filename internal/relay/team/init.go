@@ -56,6 +56,12 @@ var identity = []string{config.EnvDomain, config.EnvTLSCert, config.EnvTLSKey, e
 // unitDirs are where the unit may be, in the order in which systemd looks.
 var unitDirs = []string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
 
+// Options are the operator's choices for [Machine.Init].
+type Options struct {
+	History History
+	Owners  bool // sessions have owners in every fleet
+}
+
 // Setup says what [Machine.Init] has done.
 type Setup struct {
 	URL         string   // of the relay
@@ -79,19 +85,19 @@ func ParseDomain(value string) ([]string, error) {
 
 // Init writes the files of a team's relay that are missing (R1321, R1322). The
 // domains are from [ParseDomain].
-func (m Machine) Init(domains []string, h History) (Setup, error) {
-	return m.setUp(relayURL(domains[0]), fmt.Sprintf(acmeText, strings.Join(domains, ",")), h)
+func (m Machine) Init(domains []string, o Options) (Setup, error) {
+	return m.setUp(relayURL(domains[0]), fmt.Sprintf(acmeText, strings.Join(domains, ",")), o)
 }
 
 // InitWithCertificate is Init for a relay that serves its own certificate (R1520).
 // The hosts are from [ParseHosts].
-func (m Machine) InitWithCertificate(hosts []string, c Certificate, h History) (Setup, error) {
+func (m Machine) InitWithCertificate(hosts []string, c Certificate, o Options) (Setup, error) {
 	warnings, err := m.checkCertificate(c, hosts)
 	if err != nil {
 		return Setup{}, err
 	}
 	url := relayURL(hosts[0])
-	s, err := m.setUp(url, fmt.Sprintf(ownText, c.File, c.KeyFile, url), h)
+	s, err := m.setUp(url, fmt.Sprintf(ownText, c.File, c.KeyFile, url), o)
 	s.Warnings = append(s.Warnings, warnings...)
 	return s, err
 }
@@ -104,7 +110,7 @@ func relayURL(host string) string {
 }
 
 // setUp writes the missing files. tlsText is the part of team.env about TLS.
-func (m Machine) setUp(url, tlsText string, h History) (Setup, error) {
+func (m Machine) setUp(url, tlsText string, o Options) (Setup, error) {
 	if err := m.makeConfigDir(); err != nil {
 		return Setup{}, err
 	}
@@ -114,12 +120,12 @@ func (m Machine) setUp(url, tlsText string, h History) (Setup, error) {
 	}
 	defer unlock()
 
-	text := fmt.Sprintf(teamText, tlsText, h.text())
+	text := fmt.Sprintf(teamText, tlsText, o.History.text())
 	variables, err := service.ParseEnvironment(text)
 	if err != nil {
 		return Setup{}, err
 	}
-	cfg, warnings, err := m.plan(variables, h)
+	cfg, warnings, err := m.plan(variables, o.History)
 	if err != nil {
 		return Setup{}, err
 	}
@@ -130,8 +136,12 @@ func (m Machine) setUp(url, tlsText string, h History) (Setup, error) {
 	} else {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%q has no group sluice; the relay's user must be able to read these files", m.path("/etc/group")))
 	}
+	access := accessText
+	if o.Owners {
+		access += ownersText
+	}
 	// The settings come last, so that they never name a missing file.
-	for _, f := range [][2]string{{cfg.TokenFile, newToken() + "\n"}, {cfg.AccessFile, accessText}, {teamFile, text}} {
+	for _, f := range [][2]string{{cfg.TokenFile, newToken() + "\n"}, {cfg.AccessFile, access}, {teamFile, text}} {
 		path := m.path(f[0])
 		if _, err := os.Lstat(path); err == nil {
 			s.Kept = append(s.Kept, path)
@@ -142,7 +152,11 @@ func (m Machine) setUp(url, tlsText string, h History) (Setup, error) {
 		}
 		s.Wrote = append(s.Wrote, path)
 	}
-	return s, nil
+	if o.Owners {
+		warnings, err = ownersAdvice(m.path(cfg.AccessFile))
+		s.Warnings = append(s.Warnings, warnings...)
+	}
+	return s, err
 }
 
 // makeConfigDir creates /etc/sluice, so that the relay can enter it whatever the umask.

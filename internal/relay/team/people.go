@@ -14,17 +14,31 @@ import (
 
 // NewPerson returns the grant of a person who is to be invited. The error is a
 // [*auth.FieldError].
-func NewPerson(name, fleet string, may []string) (*auth.Grant, error) {
+func NewPerson(name, fleet string, may []string, answersFor ...string) (*auth.Grant, error) {
 	if !validName(name) {
 		return nil, &auth.FieldError{Field: "name", Err: errors.New("must be 1 to 60 letters, digits or . _ @ + -, and start with a letter or digit")}
 	}
-	return auth.GrantSpec{Name: name, Fleet: fleet, May: may}.Grant()
+	person, err := auth.GrantSpec{Name: name, Fleet: fleet, May: may, AnswersFor: answersFor}.Grant()
+	if err != nil {
+		return nil, err
+	}
+	if err := checkAnswersFor(person); err != nil {
+		return nil, &auth.FieldError{Field: "answers_for", Err: err}
+	}
+	return person, nil
+}
+
+// Invited says what [Machine.Invite] has done.
+type Invited struct {
+	auth.Invitation
+	Owners     bool   // sessions in her fleet have owners
+	AccessFile string // a path
 }
 
 // Invite adds a person's grant and her adapter's, and returns their tokens
 // (R1323). An empty address stands for the one that init was given.
-func (m Machine) Invite(person *auth.Grant, address string) (i auth.Invitation, warnings []string, err error) {
-	i = auth.Invitation{URL: address, Token: newToken(), AdapterToken: newToken()}
+func (m Machine) Invite(person *auth.Grant, address string) (i Invited, warnings []string, err error) {
+	i.Invitation = auth.Invitation{URL: address, Token: newToken(), AdapterToken: newToken()}
 	err = m.edit(func(a auth.AccessText, env map[string]string) (_ auth.AccessText, err error) {
 		if slices.ContainsFunc(a.Grants(), grantsOf(person.Name, person.Fleet)) {
 			return a, fmt.Errorf("%[1]s is already in the fleet %[2]s; for a new invitation, first run: sluice revoke %[1]s --fleet %[2]s", person.Name, person.Fleet)
@@ -36,8 +50,10 @@ func (m Machine) Invite(person *auth.Grant, address string) (i auth.Invitation, 
 		if _, err := auth.ParseInvitation(i.Encode()); err != nil {
 			return a, err
 		}
-		warnings = likelyTypos(a.Grants(), person)
-		a, err = a.With(i.Token, person.Name, person.Fleet, person.May)
+		i.Owners = a.HasOwners(person.Fleet)
+		i.AccessFile = m.path(env[config.EnvAccess])
+		warnings = append(likelyTypos(a.Grants(), person), doubtfulAnswersFor(a, person)...)
+		a, err = a.With(i.Token, person.Name, person.Fleet, person.May, person.AnswersFor...)
 		if err != nil {
 			return a, err
 		}
@@ -123,6 +139,8 @@ type Person struct {
 	May     []string  `json:"may"`     // empty if only her adapter has a grant
 	Adapter bool      `json:"adapter"` // her adapter has a grant
 	Expires time.Time `json:"expires,omitzero"`
+
+	AnswersFor []string `json:"answers_for,omitempty"`
 }
 
 // People returns those with access to a fleet, or to any if fleet is "". Names
@@ -143,6 +161,7 @@ func (m Machine) People(fleet string) (people []Person, warnings []string, _ err
 		p.Adapter = named[[2]string{p.Name + adapterSuffix, p.Fleet}]
 		if g.Name == p.Name {
 			p.May = strings.Split(g.May.String(), ",")
+			p.AnswersFor = g.AnswersFor
 		} else if named[[2]string{p.Name, p.Fleet}] {
 			continue // her own grant stands for both
 		}

@@ -49,7 +49,7 @@ func installed(t *testing.T, files ...string) Machine {
 func initialized(t *testing.T, files ...string) Machine {
 	t.Helper()
 	m := installed(t, files...)
-	_, err := m.Init(domains, History{})
+	_, err := m.Init(domains, Options{})
 	fixture.NoError(t, err)
 	return m
 }
@@ -84,7 +84,7 @@ func invite(m Machine, name, fleet string) (auth.Invitation, error) {
 		return auth.Invitation{}, err
 	}
 	i, _, err := m.Invite(person, "")
-	return i, err
+	return i.Invitation, err
 }
 
 func revoke(m Machine, name, fleet string) ([]string, error) {
@@ -107,7 +107,7 @@ func grants(t *testing.T, path string) (all []string) {
 
 func TestR1321InitWritesTheSettingsOfATeam(t *testing.T) {
 	m := installed(t)
-	s, err := m.Init(domains, History{})
+	s, err := m.Init(domains, Options{})
 	if err != nil || len(s.Wrote) != 3 || len(s.Warnings) > 0 || s.URL != "https://relay.sluice.test" {
 		t.Fatalf("got %+v, %v", s, err)
 	}
@@ -124,7 +124,7 @@ func TestR1321InitWritesTheSettingsOfATeam(t *testing.T) {
 	if tokens, err := auth.ReadTokenFile(m.path(s.TokenFile)); err != nil || len(tokens) != 1 || len(grants(t, m.path(accessFile))) > 0 {
 		t.Errorf("%d tokens, %v", len(tokens), err)
 	}
-	if s, err := (Machine{t.TempDir()}).Init(domains, History{}); err != nil || len(s.Wrote) != 3 || len(s.Warnings) != 2 {
+	if s, err := (Machine{t.TempDir()}).Init(domains, Options{}); err != nil || len(s.Wrote) != 3 || len(s.Warnings) != 2 {
 		t.Errorf("without the package's unit and group: %+v, %v", s, err)
 	}
 }
@@ -133,7 +133,7 @@ func TestR1322InitOverwritesNothing(t *testing.T) {
 	m := installed(t, tokenFile, "the-operators-token\n", accessFile, "# mine\n", ownFile, "SLUICE_HISTORY='5GiB'\n")
 	want := contents(t, m)
 	for _, kept := range []int{2, 3} {
-		s, err := m.Init(domains, History{})
+		s, err := m.Init(domains, Options{})
 		if err != nil || len(s.Kept) != kept || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], `sluice.env" sets SLUICE_HISTORY to "5GiB"`) {
 			t.Errorf("got %+v, %v", s, err)
 		}
@@ -149,7 +149,7 @@ func TestR1322InitWritesNothingThatCannotStart(t *testing.T) {
 		t.Helper()
 		m := installed(t, name, text)
 		before := contents(t, m)
-		if _, err := m.Init(domains, History{}); err == nil || !strings.Contains(err.Error(), want) || !maps.Equal(contents(t, m), before) {
+		if _, err := m.Init(domains, Options{}); err == nil || !strings.Contains(err.Error(), want) || !maps.Equal(contents(t, m), before) {
 			t.Errorf("%q: got %v, want %q and no change", text, err, want)
 		}
 	}

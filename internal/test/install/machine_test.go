@@ -154,9 +154,15 @@ func (m *machine) await(user, script string) (out string) {
 // follow runs the commands under a heading of the manual, and returns their output.
 // The user does what the pages say in words: she waits for doctor to pass, pastes
 // the invitation that is in her home, and agrees when a terminal asks.
-func (m *machine) follow(user, page, heading string) (out string) {
+func (m *machine) follow(user, page, heading string) string {
 	m.t.Helper()
-	for line := range strings.Lines(manual.ExampleUnder(m.t, page, heading, "sh").Text) {
+	return m.followSteps(user, manual.ExampleUnder(m.t, page, heading, "sh").Text)
+}
+
+// followSteps is follow for the text of an example.
+func (m *machine) followSteps(user, steps string) (out string) {
+	m.t.Helper()
+	for line := range strings.Lines(steps) {
 		switch {
 		case strings.Contains(line, "sluice doctor"):
 			out += m.await(user, line)

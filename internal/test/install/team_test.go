@@ -84,7 +84,8 @@ func TestTeamFromThePackage(t *testing.T) {
 			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V100)
 		}
 		s := newServer(t, authority, firstDist)
-		s.follow(operator, teamPage, "Set up the server")
+		steps := manual.ExampleUnder(t, teamPage, "Set up the server", "sh").Text
+		s.followSteps(operator, strings.ReplaceAll(steps, " --owners", "")) // which 1.0.0 lacks
 		s.publish("before")
 		s.run(operator, "sudo tee -a /etc/sluice/sluice.env <<<SLUICE_HISTORY_AGE=48h")
 		const files = "sudo cat /etc/sluice/{sluice.env,team.env,tokens,access.toml}"
@@ -204,7 +205,7 @@ func (s server) join() {
 			t.Errorf("%s sees another fleet: %s", name, seen)
 		}
 	}
-	s.serves("of-alice", "of-bob")
+	s.serves("of-alice", "of-bob", `"owner":"alice"`, `"owner":"bob"`)
 	contains(t, s.run(operator, "sudo sluice people"), alice, bob)
 }
 
