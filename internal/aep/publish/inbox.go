@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // maxErrors bounds the error frames kept between two pongs. A relay sends one
@@ -22,9 +24,13 @@ type settled struct {
 // inbox reads a connection continuously, so that the relay can always write
 // while we do.
 type inbox struct {
-	conn      *socketConn
-	onCommand func([]byte)
-	ready     chan struct{} // capacity 1
+	conn  *socketConn
+	agent *Socket
+	ready chan struct{} // capacity 1
+
+	// Owned by read.
+	scanner aep.Scanner
+	named   senderFrame // zero unless it was the last message
 
 	mu      sync.Mutex
 	errors  []*message // since the last pong
@@ -32,8 +38,8 @@ type inbox struct {
 	err     error      // ended the connection
 }
 
-func newInbox(c *socketConn, onCommand func([]byte)) *inbox {
-	return &inbox{conn: c, onCommand: onCommand, ready: make(chan struct{}, 1)}
+func newInbox(c *socketConn, agent *Socket) *inbox {
+	return &inbox{conn: c, agent: agent, ready: make(chan struct{}, 1)}
 }
 
 // read reads until the connection ends.
@@ -49,10 +55,7 @@ func (in *inbox) read(ctx context.Context) {
 
 // keep passes commands on, and stores error frames, pongs and a read error.
 func (in *inbox) keep(m *message, err error) {
-	if err == nil && strings.Contains(m.Type, ".") {
-		if in.onCommand != nil {
-			in.onCommand(m.text)
-		}
+	if err == nil && in.passOn(m) {
 		return
 	}
 	in.mu.Lock()
@@ -72,6 +75,44 @@ func (in *inbox) keep(m *message, err error) {
 	case in.ready <- struct{}{}:
 	default:
 	}
+}
+
+// senderFrame names the grant that sent the command with an id.
+type senderFrame struct{ id, grant string }
+
+// passOn reports whether a message is a command, and hands it to the agent.
+func (in *inbox) passOn(m *message) bool {
+	isCommand := strings.Contains(m.Type, ".")
+	switch {
+	case in.agent.OnCommandFrom != nil:
+		sender := in.senderOf(m.text)
+		if isCommand {
+			in.agent.OnCommandFrom(m.text, sender)
+		}
+	case isCommand && in.agent.OnCommand != nil:
+		in.agent.OnCommand(m.text)
+	}
+	return isCommand
+}
+
+// senderOf must see every message. It returns the grant that the message before
+// named for this one, or "". It does not use a message's decoded members, because
+// package json ignores case, and a command's sender chooses its attributes.
+func (in *inbox) senderOf(text []byte) string {
+	named := in.named
+	in.named = senderFrame{}
+	if in.scanner.Scan(text) != nil {
+		return ""
+	}
+	id, _ := in.scanner.StringMember("id")
+	if typ, _ := in.scanner.StringMember("type"); typ == aep.FrameSender {
+		grant, _ := in.scanner.StringMember("grant")
+		in.named = senderFrame{id, grant}
+	}
+	if id != named.id {
+		return ""
+	}
+	return named.grant
 }
 
 // take returns what came since the last call.

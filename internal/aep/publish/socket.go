@@ -34,6 +34,12 @@ type Socket struct {
 	// sent (R397). Borrowed until it returns. It may be nil. It is called from
 	// another goroutine than the rest of Options.
 	OnCommand func(text []byte)
+	// OnCommandFrom, if set, replaces OnCommand and asks the relay to name each
+	// command's sender. The sender is "" if the relay has not named it.
+	OnCommandFrom func(text []byte, sender string)
+	// OnUnauthorized, if set, gets the id of each event that the token may not
+	// publish, after Options.Refused has reported it.
+	OnUnauthorized func(id string)
 	// OnConnect, if set, is called after each exchange of hellos.
 	OnConnect func()
 	// OnHello, if set, is called before anything is sent on a connection, and its

@@ -114,6 +114,9 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if agent.OnCursor != nil {
 		experimental["cursor"] = true
 	}
+	if agent.OnCommandFrom != nil {
+		experimental["senders"] = true
+	}
 	if len(experimental) > 0 {
 		h.Capabilities["experimental"] = experimental
 	}
@@ -132,7 +135,7 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 		agent.OnConnect()
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	in := newInbox(conn, agent.OnCommand)
+	in := newInbox(conn, agent)
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -372,6 +375,9 @@ func (s *stream) count(f flight, errs []*message) error {
 			s.stats.Events--
 		}
 		s.refuse(r)
+		if on := s.o.Socket.OnUnauthorized; on != nil && m.Code == "unauthorized" {
+			on(m.cause())
+		}
 		if strict == nil {
 			strict = s.strict(r)
 		}
