@@ -92,7 +92,9 @@ func (s *publisher) options() publish.Options {
 	o.Socket = &publish.Socket{
 		Agent: p.fleet.Name(s.agent), Instance: "demo", HelloClaims: claimCount,
 		OnConnect: func() { s.connected.Store(true) },
-		OnCommand: func(text []byte) { p.commands <- fleetCommand{s.agent, bytes.Clone(text)} },
+		OnCommandFrom: func(text []byte, sender string) {
+			p.commands <- fleetCommand{s.agent, bytes.Clone(text), sender}
+		},
 	}
 	if p.opts.Fleet.Control {
 		o.Socket.Accepts = fleet.Accepts()

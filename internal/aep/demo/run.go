@@ -87,8 +87,9 @@ func (c *counts) problem(err error) {
 
 // fleetCommand is a command on its way to an agent.
 type fleetCommand struct {
-	agent int
-	text  []byte
+	agent  int
+	text   []byte
+	sender string
 }
 
 // Run plays the fleet until ctx ends or the duration is over, then ends all
@@ -212,7 +213,7 @@ func (p *player) play(ctx context.Context) error {
 		case <-status.C:
 			p.status(false)
 		case c := <-p.commands:
-			p.fleet.Command(p.elapsed(), c.agent, c.text)
+			p.fleet.Command(p.elapsed(), c.agent, c.text, c.sender)
 		case <-now:
 			if late := p.elapsed() - due; late > maxLag {
 				p.skipped += late
@@ -242,7 +243,7 @@ func (p *player) deliver(ctx context.Context, e fleet.Event, status <-chan time.
 		case <-status:
 			p.status(false)
 		case c := <-p.commands:
-			p.fleet.Command(p.elapsed(), c.agent, c.text)
+			p.fleet.Command(p.elapsed(), c.agent, c.text, c.sender)
 		}
 	}
 }

@@ -26,6 +26,8 @@ type agent struct {
 	person  string
 	level   level
 
+	command *command // while a task acts for it
+
 	rng   *rand.Rand
 	ids   int // event IDs issued
 	names int // session names issued

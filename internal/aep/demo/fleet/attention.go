@@ -28,6 +28,7 @@ type question struct {
 	byCommand bool     // it waits for the user
 	answered  bool     // the answer is published; the resolution is still due
 	granted   *bool    // set by the answer
+	digests   aep.Asked
 }
 
 func (q *question) wantsText() bool { return q.kind != "form" && q.options == nil }
@@ -113,7 +114,7 @@ func (a *agent) ask(s *scope, kind, subject string, prompt aep.Prompt, options [
 		}
 		d["expires_at"] = a.fleet.base.Add(a.now + open).UTC().Format(time.RFC3339)
 		b := a.emit(s, "attention.requested", more{subject: subject, severity: "notice", trace: true, cause: s.runID, data: d})
-		q.id, a.question = s.last, q
+		q.id, q.digests, a.question = s.last, aep.AskedIn(b), q
 		a.insert(a.ending(q, a.now+open)...)
 		return b
 	})
@@ -173,6 +174,8 @@ func (a *agent) answered(q *question, w *answer, via, cause string) []byte {
 	m := more{subject: q.id, cause: cause, data: data("answer", d).with("via", via)}
 	if via == "oob" {
 		m.data.with("by", "colleague")
+	} else if by := a.sender(cause); by != "" {
+		m.data.with("by", by)
 	}
 	return a.emit(q.scope, "attention.answered", m)
 }

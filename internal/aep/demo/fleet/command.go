@@ -31,23 +31,27 @@ type command struct {
 	Subject string      `json:"subject"`
 	Cause   string      `json:"cause"`
 	Data    commandData `json:"data"`
+
+	sender    string // the grant that the relay named, or ""
+	rejection string // the value of aep.AttrReason, if any
 }
 
 type commandData struct {
-	Scope  string  `json:"scope"`
-	Reason string  `json:"reason"`
-	Answer *answer `json:"answer"`
+	Scope   string          `json:"scope"`
+	Reason  string          `json:"reason"`
+	Answer  *answer         `json:"answer"`
+	Digests json.RawMessage `json:"sluicedigests"`
 }
 
 // Command passes a command to an agent at a time since the start. The resulting
 // events are due at once. It returns false, and nothing is answered, if the
 // session is unknown, too many commands are pending or text is not a command.
-// text is borrowed until return.
-func (f *Fleet) Command(at time.Duration, agent int, text []byte) bool {
+// text is borrowed until return. The sender is the grant that the relay named, or "".
+func (f *Fleet) Command(at time.Duration, agent int, text []byte, sender string) bool {
 	if agent < 0 || agent >= len(f.agents) {
 		return false
 	}
-	var c command
+	c := command{sender: sender}
 	wrong := json.Unmarshal(text, &c)
 	if c.ID == "" || c.Session == "" || c.Source == "" || !slices.Contains(Accepts(), c.Type) {
 		return false
@@ -83,7 +87,7 @@ func (a *agent) take(c *command, malformed error) bool {
 	a.fleet.commands++
 	// A command is evaluated after the events of earlier commands. If it is
 	// accepted, its effects precede later commands.
-	a.urgent = append(a.urgent, task{do: func() []byte {
+	a.urgent = append(a.urgent, a.actingFor(c, task{do: func() []byte {
 		reason, detail, follow := "invalid", "a member has the wrong type", []task(nil)
 		if malformed == nil {
 			reason, detail, follow = a.obey(c, s)
@@ -92,19 +96,41 @@ func (a *agent) take(c *command, malformed error) bool {
 			a.acks[key] = a.emit(s, "control.accepted", more{cause: c.ID})
 		} else {
 			a.acks[key] = a.emit(s, "control.rejected", more{
-				cause: c.ID, severity: "notice", data: a.text(data("reason", reason), "detail", detail),
+				cause: c.ID, severity: "notice", reason: c.rejection, data: a.text(data("reason", reason), "detail", detail),
 			})
+		}
+		for i, t := range follow {
+			follow[i] = a.actingFor(c, t)
 		}
 		a.urgent = append(follow, a.urgent...)
 		return slices.Clone(a.acks[key])
-	}})
+	}}))
 	return true
+}
+
+// actingFor returns a task whose event may be the acknowledgement or an outcome of c.
+func (a *agent) actingFor(c *command, t task) task {
+	return task{do: func() []byte {
+		a.command = c
+		defer func() { a.command = nil }()
+		return t.do()
+	}}
+}
+
+// sender returns who sent the command that an event with this cause reports on, or
+// "". The resolution of an answer has the answer as its cause.
+func (a *agent) sender(cause string) string {
+	if c := a.command; c != nil && (cause == c.ID || c.Type == typeRespond) {
+		return c.sender
+	}
+	return ""
 }
 
 // remember makes room for an acknowledgement (FLEET-4, FLEET-5).
 func (a *agent) remember(key string) {
 	a.acks[key] = nil
-	if a.ackOrder = append(a.ackOrder, key); len(a.ackOrder) > ackCount {
+	a.ackOrder = append(a.ackOrder, key)
+	if len(a.ackOrder) > ackCount {
 		delete(a.acks, a.ackOrder[0])
 		a.ackOrder = append(a.ackOrder[:0], a.ackOrder[1:]...)
 	}
@@ -128,25 +154,29 @@ func (a *agent) obey(c *command, s *scope) (reason, detail string, follow []task
 		return a.cancel(c, s)
 	case typePause:
 		a.held = true
-		return "", "", []task{{do: func() []byte { return a.steered(s, aep.PhasePaused) }}}
+		return "", "", []task{{do: func() []byte { return a.steered(s, aep.PhasePaused, c.ID) }}}
 	default:
 		if !a.held {
 			return "invalid", "the session is not paused", nil
 		}
 		a.held = false
-		return "", "", []task{{do: func() []byte { return a.steered(s, aep.PhaseResumed) }}}
+		return "", "", []task{{do: func() []byte { return a.steered(s, aep.PhaseResumed, c.ID) }}}
 	}
 }
 
 // steered makes the event that completes a pause or a resume.
-func (a *agent) steered(s *scope, phase string) []byte {
-	return a.emit(s, "progress.status", more{subject: phase, severity: "notice", data: a.text(data("phase", phase), "message", phase)})
+func (a *agent) steered(s *scope, phase, cause string) []byte {
+	return a.emit(s, "progress.status", more{subject: phase, cause: cause, severity: "notice", data: a.text(data("phase", phase), "message", phase)})
 }
 
 func (a *agent) respond(c *command, s *scope) (reason, detail string, follow []task) {
 	q := a.question
 	if q == nil || q.answered || q.scope != s || c.Subject != q.id && c.Cause != q.id {
 		return "invalid", "there is no such open request", nil
+	}
+	if err := q.digests.Check(c.Data.Digests); err != nil {
+		c.rejection = aep.ReasonQuestionDiffers
+		return "invalid", err.Error(), nil
 	}
 	if wrong := q.check(c.Data.Answer); wrong != "" {
 		return "invalid", wrong, nil

@@ -29,6 +29,8 @@ type commandRig struct {
 	f   *Fleet
 	log []seen
 	at  time.Duration
+
+	sender string // of commands
 }
 
 func newCommandRig(t *testing.T, seed uint64) *commandRig {
@@ -58,7 +60,7 @@ func (r *commandRig) until(stop func(seen) bool) seen {
 
 func (r *commandRig) send(typ, id, session, subject, data string) {
 	r.t.Helper()
-	if !r.f.Command(r.at, 0, commandText(typ, id, session, subject, data)) {
+	if !r.f.Command(r.at, 0, commandText(typ, id, session, subject, data), r.sender) {
 		r.t.Fatalf("%s is not taken", typ)
 	}
 }
@@ -229,11 +231,11 @@ func TestRejections(t *testing.T) {
 		"vendor command":  commandText("x.acme.control.jump", "u", q.Session, "", ""),
 		"no JSON":         []byte("{"), "no object": []byte("null"), "empty": nil,
 	} {
-		if r.f.Command(r.at, 0, text) {
+		if r.f.Command(r.at, 0, text, "") {
 			t.Errorf("%s was taken", name)
 		}
 	}
-	if r.f.Command(r.at, 1, commandText(typePause, "u", old, "", "")) || r.f.Command(r.at, -1, nil) {
+	if r.f.Command(r.at, 1, commandText(typePause, "u", old, "", ""), "") || r.f.Command(r.at, -1, nil, "") {
 		t.Error("an agent that does not exist took a command")
 	}
 }
@@ -270,7 +272,7 @@ func TestFloodOfCommandsIsBounded(t *testing.T) {
 	e := r.until(func(e seen) bool { return e.Type == "run.step.started" })
 	taken := 0
 	for i := range 10_000 {
-		if r.f.Command(r.at, 0, commandText(typePause, fmt.Sprint("p", i), e.Session, "", "")) {
+		if r.f.Command(r.at, 0, commandText(typePause, fmt.Sprint("p", i), e.Session, "", ""), "") {
 			taken++
 		}
 	}
@@ -314,7 +316,7 @@ func TestAnyCommandsAnyTime(t *testing.T) {
 			}[rng.IntN(4)]
 			at += time.Duration(rng.IntN(1e8))
 			for agent := range 3 {
-				if f.Command(at, agent, commandText(Accepts()[rng.IntN(4)], id, session, subject, data)) {
+				if f.Command(at, agent, commandText(Accepts()[rng.IntN(4)], id, session, subject, data), "") {
 					sent[id] = true
 				}
 			}
@@ -349,7 +351,7 @@ func FuzzCommand(f *testing.F) {
 		for range n % 200 {
 			m.take(next(t, fl))
 		}
-		taken := fl.Command(fl.now, 0, text)
+		taken := fl.Command(fl.now, 0, text, "")
 		for range 20 {
 			ev, ok := fl.Next()
 			if !ok {

@@ -41,6 +41,8 @@ type envelope struct {
 	Fleet       string  `json:"demofleet"` // an extension attribute, for filters
 	Project     string  `json:"sluiceproject"`
 	Person      string  `json:"sluiceperson"`
+	By          string  `json:"sluiceby,omitempty"`
+	Reason      string  `json:"sluicereason,omitempty"`
 	Data        payload `json:"data,omitempty"`
 }
 
@@ -49,6 +51,7 @@ type more struct {
 	subject  string
 	cause    string
 	severity string
+	reason   string // of a rejection
 	trace    bool
 	data     payload
 }
@@ -78,6 +81,7 @@ func (a *agent) envelope(typ string, m more) *envelope {
 		Time:   a.fleet.base.Add(a.now).UTC().Format("2006-01-02T15:04:05.000Z07:00"),
 		Source: a.source, Agent: a.name, Cause: m.cause, Severity: m.severity,
 		Capture: a.level.String(), Fleet: a.fleet.tag, Project: a.project.name, Person: a.person, Data: m.data,
+		By: a.sender(m.cause), Reason: m.reason,
 	}
 	if m.data == nil {
 		// Nothing is captured; some emitters say so.

@@ -96,7 +96,7 @@ func TestEventsFitTheRegistry(t *testing.T) {
 			}
 			if session, _ := e["session"].(string); i%16 == 0 && session != "" {
 				for j, typ := range [][]string{{typeCancel}, {typeRespond}, {typePause, typeResume}}[i/16%3] {
-					f.Command(ev.At, ev.Agent, commandText(typ, fmt.Sprint("c", i, j), session, "", `{"scope":"run"}`))
+					f.Command(ev.At, ev.Agent, commandText(typ, fmt.Sprint("c", i, j), session, "", `{"scope":"run"}`), "")
 				}
 			}
 		}
