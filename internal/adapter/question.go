@@ -111,14 +111,20 @@ func (s *server) relayRefusesCommands(ctx context.Context) bool {
 }
 
 // onCommand queues a command from the relay. text is borrowed until return.
-func (w *worker) onCommand(text []byte) {
+func (w *worker) onCommand(text []byte, sender string) {
 	text = bytes.Clone(text)
-	w.post(func() { w.command(text) })
+	w.post(func() { w.command(text, sender) })
+}
+
+// onQuestionRefused returns a question that the relay has refused to the tool,
+// because nobody can answer it.
+func (w *worker) onQuestionRefused(id string) {
+	w.post(func() { w.apply(w.mapper.Timeout(id, time.Now())) })
 }
 
 // command acts on a command once, and answers its retries with the same
-// acknowledgement (AEP-0004 section 3).
-func (w *worker) command(text []byte) {
+// acknowledgement (AEP-0004 section 3), whoever sends them.
+func (w *worker) command(text []byte, sender string) {
 	var command struct{ Source, ID string }
 	if json.Unmarshal(text, &command) != nil {
 		return
@@ -132,7 +138,7 @@ func (w *worker) command(text []byte) {
 	}
 	w.watchStatus() // the question may just have been answered in the tool
 	now := time.Now()
-	result := w.mapper.Command(text, now)
+	result := w.mapper.Command(text, sender, now)
 	w.noteSteered() // before anybody learns that the command is accepted
 	if len(result.Events) > 0 {
 		verdict := result.Events[0]

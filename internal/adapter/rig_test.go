@@ -104,17 +104,24 @@ func (r *rig) hook(name, command string) {
 // ask posts a permission request and returns the ID of its question.
 func (r *rig) ask(ctx context.Context) (string, <-chan string) {
 	r.Helper()
+	text, replies := r.askAbout(ctx, "make")
+	event, err := relaytest.ParseEnvelope(text)
+	must(r, err)
+	return event.IDString(), replies
+}
+
+// askAbout posts a permission request for a command and returns its question's event.
+func (r *rig) askAbout(ctx context.Context, command string) (string, <-chan string) {
+	r.Helper()
 	replies := make(chan string, 1)
 	go func() {
-		reply, err := r.HookFrom(ctx, r.origin, testTool, payload("PermissionRequest", "make"))
+		reply, err := r.HookFrom(ctx, r.origin, testTool, payload("PermissionRequest", command))
 		if err != nil {
 			reply = []byte(err.Error())
 		}
 		replies <- string(reply)
 	}()
-	event, err := relaytest.ParseEnvelope(r.expect("attention.requested", `["control"]`))
-	must(r, err)
-	return event.IDString(), replies
+	return r.expect("attention.requested", `["control"]`), replies
 }
 
 // expectAskedAgain expects the events of a hook that lets go before a dialog.

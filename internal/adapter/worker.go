@@ -61,7 +61,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	source := url.URL{Scheme: "aep", Host: cmp.Or(host, "localhost"), Path: "/agent/" + tool.Name}
 	w.box, err = outbox.Open(outbox.Config{
 		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source.String(), Instance: host,
-		Accepts: tool.Accepts(s.cfg.AllowSay), OnCommand: w.onCommand, Log: w.log,
+		Accepts: tool.Accepts(s.cfg.AllowSay), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
 	})
 	if err != nil {
 		return nil, err
@@ -200,6 +200,12 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 		ID: d.ID, Type: d.Type, Session: d.Session, Run: d.Run, Cause: d.Cause, Subject: d.Subject,
 		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: cmp.Or(d.Time, at), Extra: w.server.cfg.attributes(d.Owner),
 	}
+	if d.By != "" {
+		event.Extra[aep.AttrBy] = d.By
+	}
+	if d.Reason != "" {
+		event.Extra[aep.AttrReason] = d.Reason
+	}
 	if strings.HasPrefix(d.Type, "attention.") {
 		event.Capture = w.server.cfg.AttentionCapture
 	}
@@ -213,6 +219,7 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 	}
 	text, _ := w.box.Append(event) // the outbox logs and counts its errors
 	if d.Type == "attention.requested" {
+		w.mapper.Published(d.ID, text)
 		w.box.Probe(d.Session)
 	}
 	return text

@@ -6,7 +6,11 @@ import (
 	"strings"
 )
 
-const cancelNotice = "Cancelled through Sluice."
+const (
+	cancelNotice = "Cancelled through Sluice."
+	// maxReasonBytes is more than redaction keeps, so the cut exposes no part of a secret.
+	maxReasonBytes = 16 << 10
+)
 
 // The replies that end Claude Code's turn. Without the denial, the call would
 // still run.
@@ -25,20 +29,23 @@ func callDenial(reason string) object {
 // ID then stands for them.
 func (c *call) cancel() *refusal {
 	s := c.session
+	c.keepSender(s.Steering.cancelOrder())
 	if run := c.text("run"); run != "" && run != cmp.Or(s.Run.ID, s.lastRun) {
 		return &refusal{"invalid", "the session has no open run with this ID"}
 	}
 	if s.Run.ID == "" && len(s.openSubagents()) == 0 && len(s.Steering.held) == 0 {
 		return &refusal{"refused", "the session is idle, so there is nothing to cancel"}
 	}
-	c.stopSession(c.accept())
+	reason := c.child("data").text("reason")
+	c.stopSession(c.accept(), strings.Clone(reason[:min(len(reason), maxReasonBytes)]))
 	return nil
 }
 
 // stopSession stops what waits for a reply now, and the rest at its next hook.
-func (c *call) stopSession(command string) {
+func (c *call) stopSession(command order, reason string) {
 	s, st := c.session, &c.session.Steering
-	st.Cancel, st.Stopped, st.Subagents, c.result.Changed = command, true, s.openSubagents(), true
+	st.Cancel, st.CancelBy, st.reason = command.id, command.by, reason
+	st.Stopped, st.Subagents, c.result.Changed = true, s.openSubagents(), true
 	c.dropInstructions("cancelled", st.queueing)
 	stopped := c.interruptQuestions()
 	for _, h := range st.held {
@@ -92,7 +99,8 @@ func (c *call) mustStop() bool {
 func (c *call) allowWork() {
 	st, open := &c.session.Steering, c.session.openSubagents()
 	st.Subagents = slices.DeleteFunc(st.Subagents, func(id string) bool { return !slices.Contains(open, id) })
-	st.Stopped, st.Cancel, c.result.Changed = false, "", true
+	st.forgetCancel()
+	st.Stopped, c.result.Changed = false, true
 }
 
 // stop replies to a hook that mustStop.

@@ -20,6 +20,8 @@
 //     also after the hook has returned and after a restart.
 //   - HOOK-6 Telemetry starts no session or run. A request's usage is added once,
 //     among the latest maxSeenUsage.
+//   - HOOK-7 An answer with digests is applied only if each is that of the question
+//     as it was published, or as a relay lowers it.
 //   - STEER-1 After a cancel, no hook with a ticket lets a call run before the
 //     user's next prompt.
 //   - STEER-2 A held call is denied if its hook must return during the pause.

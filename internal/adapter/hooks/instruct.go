@@ -26,7 +26,8 @@ var wakeHook = Hook{Name: "Stop", mapping: runFinished, Rewakes: true, MayWait: 
 // what is needed to report it as dropped.
 type instruction struct {
 	Command string `json:"command"`
-	Type    string `json:"type"` // of the command
+	Type    string `json:"type"`         // of the command
+	By      string `json:"by,omitempty"` // its sender
 
 	text   string
 	queued time.Time
@@ -68,7 +69,8 @@ func (c *call) instruct() *refusal {
 	case st.Cancel != "" && c.session.Run.ID != "":
 		return &refusal{"busy", "the run is being cancelled"}
 	}
-	st.Instructions = append(st.Instructions, instruction{c.accept(), c.text("type"), text, c.now})
+	command := c.accept()
+	st.Instructions = append(st.Instructions, instruction{command.id, c.text("type"), command.by, text, c.now})
 	return nil
 }
 
@@ -131,7 +133,8 @@ func (c *call) reportDelivered(count int, via string) {
 	for _, in := range c.takeInstructions(0, count) {
 		delivered, _, _ := aep.InstructOutcomes(in.Type)
 		d := c.emit(delivered, via, object{"queued_ms": c.since(in.queued), "via": via})
-		d.Cause, d.Severity, d.Metadata = in.Command, "notice", []string{"queued_ms", "via"}
+		d.causedBy(order{in.Command, in.By})
+		d.Severity, d.Metadata = "notice", []string{"queued_ms", "via"}
 	}
 }
 
@@ -148,7 +151,8 @@ func (c *call) reportDropped(from, to int, reason string) {
 	for _, in := range c.takeInstructions(from, to) {
 		if _, dropped, ok := aep.InstructOutcomes(in.Type); ok {
 			d := c.emit(dropped, reason, object{"reason": reason})
-			d.Cause, d.Severity, d.Metadata = in.Command, "warning", []string{"reason"}
+			d.causedBy(order{in.Command, in.By})
+			d.Severity, d.Metadata = "warning", []string{"reason"}
 		}
 	}
 }

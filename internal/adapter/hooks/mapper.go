@@ -11,6 +11,9 @@ import (
 type Draft struct {
 	ID, Type, Session, Run, Cause, Subject, Severity string
 
+	By     string // the sender of the command that is the cause, if the relay named it
+	Reason string // for control.rejected, the value of aep.AttrReason, if any
+
 	Time        time.Time // zero unless it is earlier than the call
 	Owner       Owner
 	Data        map[string]any
@@ -18,6 +21,15 @@ type Draft struct {
 	Metadata    []string // members of Data that are structural, but in no schema
 	Redacted    []string // members of Data that are free text, but in no schema
 	Placeholder string   // a form's prompt at the capture level metadata
+}
+
+// causedBy makes d the acknowledgement or an outcome of a command.
+func (d *Draft) causedBy(o order) { d.Cause, d.By = o.id, o.by }
+
+// order identifies a command in the events that it causes.
+type order struct {
+	id string
+	by string // the sender's grant, or "" if the relay did not name it
 }
 
 // Reply releases the hook that waits for a question.
@@ -129,7 +141,8 @@ type call struct {
 	dir       string // where the session works
 	now       time.Time
 	result    Result
-	showOnly  bool // see show
+	showOnly  bool  // see show
+	order     order // zero unless the payload is a command
 
 	showsDialog bool // the hook's dialog does not wait for the hook
 }

@@ -22,6 +22,7 @@ type heldCall struct{ ticket, subagent string }
 
 func (c *call) pause() *refusal {
 	st := &c.session.Steering
+	c.keepSender(st.pauseOrder())
 	switch {
 	case !st.CanHold:
 		return &refusal{"refused", `the session's hooks may wait only 3 s: run "sluice adapter install" again, and restart ` + c.mapper.tool.Title}
@@ -29,7 +30,8 @@ func (c *call) pause() *refusal {
 		return &refusal{"busy", "the run is being cancelled"}
 	}
 	paused := st.Paused
-	st.Pause, st.Paused = c.accept(), false
+	command := c.accept()
+	st.Pause, st.PauseBy, st.Paused = command.id, command.by, false
 	if paused { // each command has an outcome
 		c.showPause()
 	}
@@ -50,16 +52,16 @@ func (c *call) resume() *refusal {
 func (c *call) showPause() {
 	if st := &c.session.Steering; st.Pause != "" && !st.Paused {
 		st.Paused = true
-		c.emitPhase(aep.PhasePaused, st.Pause)
+		c.emitPhase(aep.PhasePaused, st.pauseOrder())
 	}
 }
 
-func (c *call) endPause(cause string) {
+func (c *call) endPause(cause order) {
 	st := &c.session.Steering
 	if st.Paused {
 		c.emitPhase(aep.PhaseResumed, cause)
 	}
-	st.Pause, st.Paused = "", false
+	st.Pause, st.PauseBy, st.Paused = "", "", false
 	c.releaseHeld(nil)
 }
 
@@ -88,9 +90,6 @@ func (c *call) abandonHeld(reason string) {
 	case !c.mapper.tool.can.cancel:
 		c.releaseHeld(pausedCallReply)
 	default:
-		c.stopSession(st.Pause)
-		if i := slices.IndexFunc(c.result.Events, func(d Draft) bool { return d.Type == "run.cancelled" && d.Session == c.session.ID }); i >= 0 {
-			c.result.Events[i].Data["reason"] = reason
-		}
+		c.stopSession(st.pauseOrder(), reason)
 	}
 }

@@ -33,6 +33,7 @@ type question struct {
 	seen          bool   // the tool's status has shown a dialog
 	draft         *Draft // while held, for asking again
 	fields        any
+	digests       aep.Asked // see Published
 	// decide checks an answer. It returns the answer as applied and the hook's
 	// reply. It is nil if only the tool can take the answer.
 	decide func(answer) (applied object, reply []byte, err error)
@@ -75,19 +76,32 @@ type answer struct {
 }
 
 // Command handles a command event. The first event of the result accepts or
-// rejects it. The result is empty if the command has no ID or session.
-func (m *Mapper) Command(text []byte, now time.Time) Result {
+// rejects it. The result is empty if the command has no ID or session. The sender
+// is the grant that the relay named, or "".
+func (m *Mapper) Command(text []byte, sender string, now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	if json.Unmarshal(text, &c.payload) != nil || c.text("id") == "" || c.text("session") == "" {
 		return Result{}
 	}
 	c.session = &session{ID: c.text("session"), Started: now}
+	c.order = order{c.text("id"), sender}
 	if c.text("type") != respondCommand {
 		c.obey()
 	} else if err := c.respond(); err != nil {
-		c.reject("invalid", err.Error())
+		d := c.reject("invalid", err.Error())
+		if errors.Is(err, aep.ErrQuestionDiffers) {
+			d.Reason = aep.ReasonQuestionDiffers
+		}
 	}
 	return c.result
+}
+
+// Published records the event that a question's draft became, which is borrowed
+// until return. Before that, an answer with digests is rejected (HOOK-7).
+func (m *Mapper) Published(id string, event []byte) {
+	if _, q := m.findQuestion(id); q != nil && q.decide != nil {
+		q.digests = aep.AskedIn(event)
+	}
 }
 
 // Timeout lets go of the hook of a question, if it is still held.
@@ -182,8 +196,10 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	return d
 }
 
-func (c *call) reject(reason, detail string) {
-	c.emit("control.rejected", "", object{"reason": reason, "detail": detail}).Cause = c.text("id")
+func (c *call) reject(reason, detail string) *Draft {
+	d := c.emit("control.rejected", "", object{"reason": reason, "detail": detail})
+	d.causedBy(c.order)
+	return d
 }
 
 // respond applies an answer. If it fails, nothing has changed (HOOK-4).
@@ -195,16 +211,20 @@ func (c *call) respond() error {
 	if q.decide == nil {
 		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
 	}
-	applied, reply, err := q.decide(member[answer](c.child("data"), "answer"))
+	sent := c.child("data")
+	if err := q.digests.Check(sent[aep.MemberDigests]); err != nil {
+		return err
+	}
+	applied, reply, err := q.decide(member[answer](sent, "answer"))
 	if err != nil {
 		return err
 	}
 	c.session = s
-	command := c.text("id")
-	c.emit("control.accepted", "", object{}).Cause = command
-	data := object{"answer": applied, "by": c.name("agent"), "via": "control"}
-	c.emitAbout(q, "attention.answered", command, data).Fields = q.fields
-	c.resolve(q, "answered", command, reply)
+	command := c.accept()
+	data := object{"answer": applied, "by": cmp.Or(command.by, c.name("agent")), "via": "control"}
+	d := c.emitAbout(q, "attention.answered", command.id, data)
+	d.Fields, d.By = q.fields, command.by
+	c.resolve(q, "answered", command.id, reply).By = command.by
 	return nil
 }
 
@@ -225,9 +245,9 @@ func (c *call) dismiss(match func(*question) bool) {
 	}
 }
 
-func (c *call) resolve(q *question, resolution, cause string, reply []byte) {
-	c.emitAbout(q, "attention.resolved", cause, object{"resolution": resolution, "latency_ms": c.since(q.Asked)})
+func (c *call) resolve(q *question, resolution, cause string, reply []byte) *Draft {
 	c.release(q, reply)
+	return c.emitAbout(q, "attention.resolved", cause, object{"resolution": resolution, "latency_ms": c.since(q.Asked)})
 }
 
 func (c *call) emitAbout(q *question, eventType, cause string, data object) *Draft {

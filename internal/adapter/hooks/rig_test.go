@@ -15,15 +15,16 @@ import (
 // HOOK-1 and HOOK-2.
 type rig struct {
 	*Mapper
-	t     *testing.T
-	now   time.Time
-	units map[string]string // "open" or "closed", by session, run or question
+	t      *testing.T
+	now    time.Time
+	sender string            // of commands
+	units  map[string]string // "open" or "closed", by session, run or question
 }
 
 func newRig(t *testing.T, tool *Tool) *rig {
 	ids := 0
 	newID := func() string { ids++; return fmt.Sprint("id", ids) }
-	return &rig{NewMapper(tool, Options{NewID: newID, Waits: Waits{time.Minute, time.Minute, time.Minute}}), t, time.Unix(1e9, 0), map[string]string{}}
+	return &rig{NewMapper(tool, Options{NewID: newID, Waits: Waits{time.Minute, time.Minute, time.Minute}}), t, time.Unix(1e9, 0), "", map[string]string{}}
 }
 
 // fire sends a hook of the session "s", with more members as JSON text.
@@ -48,7 +49,7 @@ func (r *rig) post(text []byte) Result {
 func (r *rig) answer(id, answer string) Result {
 	r.t.Helper()
 	const command = `{"id":"command","type":%q,"agent":"ann","session":"s","subject":%q,"data":{"answer":%s}}`
-	return r.check(r.Command(fmt.Appendf(nil, command, respondCommand, id, answer), r.now))
+	return r.check(r.Command(fmt.Appendf(nil, command, respondCommand, id, answer), r.sender, r.now))
 }
 
 func (r *rig) check(result Result) Result {

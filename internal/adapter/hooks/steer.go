@@ -1,7 +1,6 @@
 package hooks
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
@@ -31,20 +30,29 @@ type abilities struct {
 type steering struct {
 	CanHold bool `json:"can_hold,omitzero"` // the session's hooks may wait for a pause
 
-	Pause  string `json:"pause,omitempty"` // the ID of the command in force
-	Paused bool   `json:"paused,omitzero"` // the pause was reported
+	Pause   string `json:"pause,omitempty"`    // the ID of the command in force
+	PauseBy string `json:"pause_by,omitempty"` // its sender
+	Paused  bool   `json:"paused,omitzero"`    // the pause was reported
 
 	Cancel    string   `json:"cancel,omitempty"`    // the ID of a command that awaits its outcome
+	CancelBy  string   `json:"cancel_by,omitempty"` // its sender
 	Stopped   bool     `json:"stopped,omitzero"`    // nothing may run before the next prompt
 	Subagents []string `json:"subagents,omitempty"` // cancelled ones, which stay so after that prompt
 
 	Instructions []instruction `json:"instructions,omitempty"` // oldest first
 	Interrupted  bool          `json:"interrupted,omitzero"`   // the last run was, so Codex leaves its queue alone
 
+	reason   string // that the Cancel command gave
 	held     []heldCall
 	waker    string // the ticket of the hook that can wake the session
 	queueing int    // how many of the first instructions are with the tool's queue command
 }
+
+func (st *steering) pauseOrder() order { return order{st.Pause, st.PauseBy} }
+
+func (st *steering) cancelOrder() order { return order{st.Cancel, st.CancelBy} }
+
+func (st *steering) forgetCancel() { st.Cancel, st.CancelBy, st.reason = "", "", "" }
 
 // Steering is what steering asks of the caller of a Mapper.
 type Steering struct {
@@ -166,17 +174,25 @@ func (c *call) tryCommand() *refusal {
 	return c.instruct()
 }
 
-// accept acknowledges the command and returns its ID.
-func (c *call) accept() string {
-	id := c.text("id")
-	c.emit("control.accepted", "", object{}).Cause = id
-	return id
+// accept acknowledges the command and returns it.
+func (c *call) accept() order {
+	c.emit("control.accepted", "", object{}).causedBy(c.order)
+	return c.order
+}
+
+// keepSender lets a retry of the command in force keep its first sender. Only a
+// retry that follows a restart gets this far.
+func (c *call) keepSender(inForce order) {
+	if c.order.id == inForce.id {
+		c.order = inForce
+	}
 }
 
 // emitPhase reports the outcome of a command, or a change of what it brought about.
-func (c *call) emitPhase(phase, command string) {
+func (c *call) emitPhase(phase string, command order) {
 	d := c.emit("progress.status", phase, object{"phase": phase})
-	d.Cause, d.Severity, c.result.Changed = command, "notice", true
+	d.causedBy(command)
+	d.Severity, c.result.Changed = "notice", true
 }
 
 // steer maps a hook, and uses its reply for the commands that wait.
@@ -215,8 +231,8 @@ func (c *call) settleSteering() {
 	}
 	if (st.Cancel != "" || st.Pause != "" && !st.Paused) && len(c.session.openSubagents()) == 0 {
 		if st.Cancel != "" { // the agent stopped by itself, or only subagents worked
-			c.emitPhase(aep.PhaseStopped, st.Cancel)
-			st.Cancel = ""
+			c.emitPhase(aep.PhaseStopped, st.cancelOrder())
+			st.forgetCancel()
 		}
 		c.showPause()
 	}
@@ -228,13 +244,16 @@ func (c *call) settleSteering() {
 func (c *call) runCancelled(d *Draft) {
 	st := &c.session.Steering
 	if st.Cancel != "" {
-		d.Data["by"] = "control"
+		d.Data["by"], d.Data["reason"] = "control", st.reason
+		prune(d.Data)
+		d.causedBy(st.cancelOrder())
 	}
-	d.Cause, st.Cancel, st.Interrupted = cmp.Or(st.Cancel, d.Cause), "", true
+	st.forgetCancel()
+	st.Interrupted = true
 	if c.hook == promptHook { // the interrupt is only inferred
 		st.Paused = false
 	} else {
-		c.endPause(d.ID)
+		c.endPause(order{id: d.ID})
 	}
 }
 

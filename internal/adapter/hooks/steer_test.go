@@ -41,7 +41,7 @@ func (r *rig) waitToWake(ticket string) Result {
 func (r *rig) order(command string, members ...string) Result {
 	r.t.Helper()
 	head := fmt.Sprintf(`{"id":%q,"type":%[1]q,"session":"s"`, command)
-	return r.check(r.Command([]byte(strings.Join(append([]string{head}, members...), ",")+"}"), r.now))
+	return r.check(r.Command([]byte(strings.Join(append([]string{head}, members...), ",")+"}"), r.sender, r.now))
 }
 
 func (r *rig) say(text string) Result {

@@ -21,7 +21,7 @@
 // resends the questions, and the endings follow a lost cursor.
 //
 // Thread rule: all methods may be called from any goroutine. The one mutex is
-// never held during network I/O, a sync or Config.OnCommand.
+// never held during network I/O, a sync or a callback of Config.
 //
 // Invariants:
 //

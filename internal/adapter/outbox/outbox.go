@@ -26,10 +26,14 @@ type Config struct {
 	Agent, Source, Instance string
 	// Accepts lists the types of commands that OnCommand handles.
 	Accepts []string
-	// OnCommand, if set, gets each command, borrowed until it returns. It may
-	// call Append, and must not block.
-	OnCommand func(text []byte)
-	Log       *slog.Logger // may be nil
+	// OnCommand, if set, gets each command, borrowed until it returns, and the
+	// grant that sent it, or "" if the relay does not tell. It may call Append, and
+	// must not block.
+	OnCommand func(text []byte, sender string)
+	// OnQuestionRefused, if set, gets the id of each open question that the token
+	// may not publish, as in another owner's session. It must not block.
+	OnQuestionRefused func(id string)
+	Log               *slog.Logger // may be nil
 }
 
 // Status is the state of an Outbox. Sent, Refused and Dropped count events since
@@ -43,6 +47,8 @@ type Status struct {
 	Refused   int64  `json:"refused"`         // refused by the relay
 	Dropped   int64  `json:"dropped"`         // lost before they were acknowledged
 	LogBytes  int64  `json:"log_bytes"`
+
+	LastRefusal string `json:"last_refusal,omitempty"` // the relay's reason; safe for a terminal
 }
 
 // Outbox logs and sends the events of one tool.

@@ -62,7 +62,7 @@ func newRig(t testing.TB) *rig {
 	to.HTTP = &http.Client{Transport: &http.Transport{DialContext: r.dial, DisableKeepAlives: true}}
 	r.open(Config{
 		Dir: filepath.Join(t.TempDir(), "tool"), Relay: to, Agent: "tool", Source: "urn:test:tool",
-		Accepts: []string{"control.cancel"}, OnCommand: func(text []byte) { r.commands <- string(text) },
+		Accepts: []string{"control.cancel"}, OnCommand: func(text []byte, _ string) { r.commands <- string(text) },
 		Log: slog.New(slog.NewTextHandler(log, nil)),
 	})
 	return r

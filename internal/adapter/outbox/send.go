@@ -54,7 +54,8 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector) error {
 	_, err := publish.Run(ctx, o.cfg.Relay, r, publish.Options{
 		Socket: &publish.Socket{
 			Agent: o.cfg.Agent, Instance: o.cfg.Instance, Accepts: o.cfg.Accepts,
-			OnCommand: o.cfg.OnCommand, Claims: o.claims, OnHello: r.start,
+			OnCommandFrom: o.cfg.OnCommand, OnUnauthorized: o.unauthorized,
+			Claims: o.claims, OnHello: r.start,
 			OnCursor: func(cursor string) { o.update(func() { o.state.Cursor, o.unsaved = cursor, true }) },
 			OnConnect: func() {
 				retry.Connected()
@@ -69,13 +70,28 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector) error {
 		},
 		Refused: func(refusal publish.Refusal) {
 			o.cfg.Log.Warn("the relay refused an event", "reason", refusal.Reason)
-			o.update(func() { o.status.Refused++ })
+			o.update(func() {
+				o.status.Refused++
+				o.status.LastRefusal = refusal.Reason
+			})
 		},
 		Totals:  func(s publish.Stats) { o.update(func() { o.status.Sent = sent + s.Events }) },
 		Settled: func(line int64) { o.update(func() { r.settleLocked(line) }) },
 	})
 	cancel(err)
 	return context.Cause(ctx)
+}
+
+// unauthorized reports an event that the token may not publish, if it is an open
+// question.
+func (o *Outbox) unauthorized(id string) {
+	scope := scopeQuestion + id
+	o.mu.Lock()
+	open := slices.ContainsFunc(o.kept, func(k keptEvent) bool { return k.Opens == scope })
+	o.mu.Unlock()
+	if open && o.cfg.OnQuestionRefused != nil {
+		o.cfg.OnQuestionRefused(id)
+	}
 }
 
 // claims returns the most recently active open sessions that fit into a hello.
