@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/aep/timeline"
@@ -23,9 +24,10 @@ import (
 // derivedCases is testdata/derived.json. It has what both the commands, in Go, and
 // the board, in JavaScript, derive from rows and events.
 type derivedCases struct {
-	States []derivedCase[sessions.Session, string]
-	Twins  []derivedCase[[]sessions.Session, usages]
-	Orders []derivedCase[[]map[string]any, order]
+	States  []derivedCase[sessions.Session, string]
+	Digests []derivedCase[string, string] // of JSON text
+	Twins   []derivedCase[[]sessions.Session, usages]
+	Orders  []derivedCase[[]map[string]any, order]
 }
 
 // derivedCase has Want if both sides agree. Go and Board record a known difference.
@@ -43,9 +45,10 @@ type order []string
 
 // derived has one side's result for each case.
 type derived struct {
-	States []string
-	Twins  []usages
-	Orders []order
+	States  []string
+	Digests []string
+	Twins   []usages
+	Orders  []order
 }
 
 type side int
@@ -62,6 +65,11 @@ func TestGoDerivesTheSharedCases(t *testing.T) {
 	for _, c := range cases.States {
 		got.States = append(got.States, c.Given.ShownState())
 	}
+	for _, c := range cases.Digests {
+		digest, err := aep.DigestOf([]byte(c.Given))
+		fixture.NoError(t, err)
+		got.Digests = append(got.Digests, digest)
+	}
 	for _, c := range cases.Twins {
 		got.Twins = append(got.Twins, usageOfShown(t, c.Given))
 	}
@@ -71,7 +79,7 @@ func TestGoDerivesTheSharedCases(t *testing.T) {
 	cases.check(t, inGo, got)
 }
 
-// Covers R1245 and R1246.
+// Covers R1245, R1246 and R1750.
 func TestBoardDerivesTheSharedCases(t *testing.T) {
 	if exec.Command("node", "-e", "[].toSorted()").Run() != nil {
 		t.Skip("Node 20 or later is not installed")
@@ -95,6 +103,7 @@ func readCases(t *testing.T) (cases derivedCases) {
 
 func (cases derivedCases) check(t *testing.T, s side, got derived) {
 	checkCases(t, s, cases.States, got.States)
+	checkCases(t, s, cases.Digests, got.Digests)
 	checkCases(t, s, cases.Twins, got.Twins)
 	checkCases(t, s, cases.Orders, got.Orders)
 }

@@ -6,9 +6,9 @@
 // that it shares with the operator's page, and says how the scripts are written.
 // All URLs in the page are relative, so that it works behind a proxy's prefix.
 //
-// The page derives a session's shown state, its twin and the order of reported
-// events, as packages sessions and timeline do. Tests run both sides on the cases
-// in testdata/derived.json, which also records where they differ.
+// The page derives a session's shown state, its twin, the order of reported events
+// and a question's digest, as packages sessions, timeline and aep do. Tests run both
+// sides on the cases in testdata/derived.json, which also records where they differ.
 //
 // A browser revalidates every file on every load (R1141). File names carry no
 // version, so any fixed lifetime would mix the modules of two releases.

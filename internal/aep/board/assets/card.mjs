@@ -2,7 +2,8 @@
 // that the cards below stay where they are.
 
 import { addressOf } from "./address.mjs";
-import { problemOf, sendCommand } from "./commands.mjs";
+import { newCommand, problemOf, refuse, sendCommand } from "./commands.mjs";
+import { digestOf } from "./digest.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { readFields, readValues, showFields } from "./form.mjs";
 import { visible } from "./format.mjs";
@@ -10,7 +11,7 @@ import { outcomeOf, respond } from "./outcome.mjs";
 import { announce, paintNow } from "./paint.mjs";
 import { declines, readChoices, readPrompt } from "./prompt.mjs";
 import { reveal } from "./reveal.mjs";
-import { now, relay } from "./rows.mjs";
+import { isForOthers, now, relay } from "./rows.mjs";
 import { steadily, unsettle } from "./steady.mjs";
 import { text } from "./wire.mjs";
 import { age, fleetName, joined, nameOf, ownerOf, span } from "./words.mjs";
@@ -41,7 +42,7 @@ export function showCard(card, question) {
 	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && "Stale", waited && `${waited} ago`, expiry(event)));
 
 	const outcome = outcomeOf(question);
-	const problem = question.closedAt ? "" : problemOf(question.attempts.at(-1));
+	const problem = question.closedAt ? "" : problemOf(question.attempts);
 	const news = outcome?.text ?? problem;
 	if (question.attempts.length && news && news !== card.dataset.news) announce(`${title}: ${news}`);
 	card.dataset.news = news;
@@ -52,6 +53,8 @@ export function showCard(card, question) {
 	card.dataset.tone = outcome?.tone ?? "";
 	card.classList.toggle("closed", question.closedAt > 0);
 	card.classList.toggle("stale", question.stale === true);
+	card.classList.toggle("others", isForOthers(row));
+	if (!question.closedAt) find(".disputed", card).hidden = !question.disputed;
 	// Only a card that has had buttons keeps their room.
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");
@@ -77,12 +80,15 @@ function build(card, question) {
 	reveal(find(".says span", card), prompt.says);
 	find(".says", card).hidden = !prompt.says;
 	find(".incomplete", card).hidden = !prompt.incomplete;
+	find(".disputed", card).hidden = !question.disputed;
 
 	const fields = readFields(event);
 	const options = fields.length ? [] : readChoices(event.data?.options);
 	const [reply, reason] = [control(".reply", card), control(".reason input", card)];
+	/** @param {Answer} answer */
+	const submit = (answer) => void sendAnswer(question, event, answer);
 	/** @param {string} label @param {Answer} answer */
-	const consent = (label, answer) => (prompt.incomplete ? askAgain(card, label, () => submit(question, answer)) : submit(question, answer));
+	const consent = (label, answer) => (prompt.incomplete ? askAgain(card, label, () => submit(answer)) : submit(answer));
 	showFields(find(".fields", card), fields);
 	reply.hidden = reply.disabled = fields.length + options.length > 0;
 	find(".inputs", card).hidden = options.length > 0;
@@ -95,7 +101,7 @@ function build(card, question) {
 		else if (!reply.hidden && reply.value.trim()) consent("Send", { text: reply.value });
 	};
 	reason.onkeydown = ({ key, isComposing }) => {
-		if (key === "Enter" && !isComposing && reason.value.trim()) submit(question, { option: "deny", text: reason.value.trim() });
+		if (key === "Enter" && !isComposing && reason.value.trim()) submit({ option: "deny", text: reason.value.trim() });
 	};
 	// The harmless option comes first, so it is the one that Tab reaches first.
 	const ordered = [...options.filter(declines), ...options.filter((option) => !declines(option))];
@@ -103,7 +109,7 @@ function build(card, question) {
 		setText(button, option.label);
 		button.classList.toggle("primary", i === 1 && ordered.length === 2 && declines(ordered[0]) && !prompt.incomplete);
 		button.onclick = () => {
-			if (declines(option)) submit(question, { option: option.id, text: reason.value.trim() || undefined });
+			if (declines(option)) submit({ option: option.id, text: reason.value.trim() || undefined });
 			else consent(option.label, { option: option.id });
 		};
 	});
@@ -132,12 +138,20 @@ function askAgain(card, label, confirmed) {
 	find(".cancel", card).focus({ preventScroll: true });
 }
 
-/** @param {Question} question @param {Answer} answer */
-function submit(question, answer) {
+/** @param {Question} question @param {AgentEvent} shown what the card was built from @param {Answer} answer */
+async function sendAnswer(question, shown, answer) {
 	if (outcomeOf(question) || !relay.live) return;
-	const { id } = question.event;
 	const capture = answer.text || answer.values ? "redacted" : undefined; // the level of free text (AEP-0004)
-	const command = sendCommand(respond, { session: question.row.session, subject: id, cause: id, capture, data: { answer } });
+	const command = newCommand(respond, { session: question.row.session, subject: shown.id, cause: shown.id, capture, data: { answer } });
 	question.attempts = [...question.attempts, command].slice(-maxAttempts);
 	paintNow();
+	try {
+		const digest = await digestOf(shown.data);
+		// A digest lets a reader guess the text, so it has the text's level.
+		if (digest) Object.assign(command.event, { capture: shown.capture === "full" ? "full" : "redacted", data: { answer, sluicedigests: [digest] } });
+		sendCommand(command);
+	} catch {
+		refuse(command, "this browser cannot bind an answer to the question’s text. Answer in the agent’s terminal", false);
+		paintNow();
+	}
 }

@@ -1,9 +1,10 @@
 // Sends commands, and follows each to its acknowledgement and its outcome.
 
+import { hex } from "./digest.mjs";
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { now } from "./rows.mjs";
-import { remember, text } from "./wire.mjs";
+import { isCommand, remember, text } from "./wire.mjs";
 
 /** @import {AgentEvent, Refusal} from "./wire.mjs" */
 
@@ -11,7 +12,8 @@ import { remember, text } from "./wire.mjs";
  * @typedef {object} Command
  * @property {AgentEvent} event
  * @property {"sending" | "accepted" | "refused" | "unconfirmed"} state
- * @property {string} reason why it was refused
+ * @property {string} reason why it, or its latest copy, was refused
+ * @property {number} copies how many were sent that the relay has not turned back
  * @property {AgentEvent} [outcome] the latest other event that it caused
  */
 
@@ -25,67 +27,92 @@ const explanations = new Map([
 	["unsupported", "the agent does not accept this command"],
 	["unauthorized", "this token may not send this command"],
 	["invalid", "the agent found it invalid, or no longer needs it"],
+	["unavailable", "the relay could not pass it on"],
 	["busy", "the agent is busy"],
 	["refused", "the agent did not say why"],
 ]);
+const questionDiffers = "the agent asked something other than the text that was shown, so it did not use the answer. Answer in the agent’s terminal";
 
 /** @type {Map<string, Command>} by ID */
 const commands = new Map();
 
 // Pages on plain HTTP have no crypto.randomUUID.
-const newID = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+const newID = () => hex(crypto.getRandomValues(new Uint8Array(16)));
 
-/** @param {string} type @param {Partial<AgentEvent> & {capture?: string}} fields */
-export function sendCommand(type, fields) {
+/** Returns a command for sendCommand. @param {string} type @param {Partial<AgentEvent>} fields @returns {Command} */
+export function newCommand(type, fields) {
 	const event = { aep: "0.1", id: newID(), type, time: new Date(now()).toISOString(), source: "urn:sluice:board", agent: "board", ...fields };
-	/** @type {Command} */
-	const command = { event, state: "sending", reason: "" };
-	remember(commands, event.id, command, maxCommands);
-	send(event);
-	setTimeout(() => {
-		if (command.state === "sending") command.state = "unconfirmed";
-		repaint();
-	}, acknowledgeWithin);
+	return { event, state: "sending", reason: "", copies: 0 };
+}
+
+/** @param {Command} command */
+export function sendCommand(command) {
+	remember(commands, command.event.id, command, maxCommands);
+	sendCopy(command);
+	setTimeout(giveUp, acknowledgeWithin, command);
 	repaint();
-	return command;
 }
 
 /** Repeats the commands whose acknowledgement may have been lost with the connection. */
-export const resendCommands = () => commands.forEach(resend);
+export const resendCommands = () => commands.forEach(sendCopy);
 
 /** @param {Command} command */
-function resend(command) {
-	if (command.state === "sending") send(command.event);
+function sendCopy(command) {
+	if (command.state !== "sending") return;
+	const isSent = send(command.event);
+	if (isSent) command.copies++;
 }
 
-/** @param {Command} command @param {string} code @param {string} detail */
-function refuse(command, code, detail) {
-	const explanation = explanations.get(code);
-	command.state = "refused";
-	command.reason = code === "no-route" || !detail ? explanation ?? (code || "no reason was given") : detail;
+/** @param {Command} command */
+function giveUp(command) {
+	if (command.state !== "sending") return;
+	if (command.copies > 0) command.state = "unconfirmed";
+	else refuse(command, explain("unavailable", ""), false);
+	repaint();
 }
+
+/** A refusal speaks for one copy only (R1754). @param {Command} command @param {string} reason @param {boolean} hasOtherCopy */
+export function refuse(command, reason, hasOtherCopy) {
+	command.state = hasOtherCopy ? "unconfirmed" : "refused";
+	command.reason = reason.replace(/\.$/, "");
+}
+
+/** @param {string} code @param {string} detail */
+const explain = (code, detail) => (code === "no-route" || !detail ? explanations.get(code) ?? (code || "no reason was given") : detail);
+
+/** Says why an agent has rejected a command, at any capture level. @param {AgentEvent} event */
+export const explainRejection = ({ sluicereason, data }) => (sluicereason === "question-differs" ? questionDiffers : explain(text(data?.reason), text(data?.detail)));
 
 /** Takes the relay's refusal of a command. @param {Refusal} refusal */
 export function noteRefusal({ cause = "", code, detail = "" }) {
 	const command = commands.get(cause);
 	if (!command || command.state === "accepted") return;
-	if (passing.includes(code)) setTimeout(resend, retryAfter, command);
-	else refuse(command, code, detail);
+	if (code !== "unconfirmed") command.copies--;
+	if (passing.includes(code)) setTimeout(sendCopy, retryAfter, command);
+	else refuse(command, explain(code, detail), command.copies > 0);
 	repaint();
 }
 
 /** Takes any event, and notes what it says of a command. @param {AgentEvent} event */
 export function noteEffect(event) {
 	const command = commands.get(event.cause ?? "");
-	if (!command || command.event.session !== event.session) return;
-	if (event.type === "control.rejected") refuse(command, text(event.data?.reason), text(event.data?.detail));
-	else command.state = "accepted";
+	if (!command || command.event.session !== event.session || isCommand(event)) return;
+	// An agent that has restarted may reject the copy of a command that it has applied.
+	const hasOtherCopy = command.copies > 1;
+	if (event.type !== "control.rejected") command.state = "accepted";
+	else if (command.state !== "accepted" || !hasOtherCopy) refuse(command, explainRejection(event), hasOtherCopy);
 	if (!event.type.startsWith("control.")) command.outcome = event;
 	repaint();
 }
 
-/** Says why a command has had no effect, if that is known. @param {Command | undefined} command */
-export function problemOf(command) {
-	if (command?.state === "refused") return `Refused: ${command.reason.replace(/\.$/, "")}.`;
-	return command?.state === "unconfirmed" ? "The agent has not confirmed this. It may still act on it." : "";
+/** Reports whether a command may have been applied without a word from the agent. @param {Command} command */
+export const isInDoubt = ({ state }) => state === "unconfirmed";
+
+/** Says why the last attempt has had no known effect, if that is so. @param {Command[]} attempts at the same thing, oldest first */
+export function problemOf(attempts) {
+	const last = attempts.at(-1);
+	if (!last || last.state === "sending" || last.state === "accepted") return "";
+	if (!attempts.some(isInDoubt)) return `Refused: ${last.reason}.`;
+	if (!last.reason) return "The agent has not confirmed this. It may have been applied, or may still be.";
+	return `This may have been applied: an earlier attempt may have reached the agent. A later one was refused: ${last.reason}.`;
 }

@@ -1,11 +1,13 @@
 // Folds a session's events into the entries of its timeline. A tool call, a
 // subagent or a question is one entry, which its later events complete.
 
-import { describeEnding } from "./outcome.mjs";
+import { actorOf } from "./actor.mjs";
+import { explainRejection } from "./commands.mjs";
+import { describeEnding } from "./ending.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { endingTypes } from "./questions.mjs";
-import { keyOf, record, text } from "./wire.mjs";
-import { capital, joined, span } from "./words.mjs";
+import { differ, keyOf, record, text } from "./wire.mjs";
+import { capital, excerpt, joined, span } from "./words.mjs";
 
 /** @import {Ending} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
@@ -23,16 +25,9 @@ import { capital, joined, span } from "./words.mjs";
  * @property {Ending} [ending]
  */
 
-const maxDetail = 400;
 const names = new Map([["message.user.submitted", "Message from the user"], ["message.agent.replied", "Reply"], ["control.rejected", "Command refused"], ["error.raised", "Error"]]);
 // Bookkeeping that tells a reader nothing.
 const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage\b)/;
-
-/** Returns the start of the first value that is a text. @param {unknown[]} values */
-function excerpt(...values) {
-	const found = values.map(text).find(Boolean) ?? "";
-	return found.length > maxDetail ? `${found.slice(0, maxDetail)}…` : found;
-}
 
 /** Is like excerpt, on one line. @param {unknown[]} values */
 const prose = (...values) => excerpt(...values).replace(/\s+/g, " ");
@@ -77,9 +72,11 @@ function entryOf(event) {
 		const what = incomplete ? "Question (incomplete)" : "Question";
 		return [{ event, kind: "asked", what, detail: prose(ask), command: excerpt(command), ending: {} }, keyOf("question", event.id)];
 	}
+	if (type === "attention.answered") return [{ event, kind: "note", what: "Earlier question", detail: "", how: describeEnding(event, { [type]: event }) }, ""];
+	const detail = type === "control.rejected" ? prose(capital(explainRejection(event))) : detailOf(event);
 	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
-	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail: detailOf(event), how: took(event), tone: isBad ? "bad" : undefined }, ""];
+	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail, how: joined(actorOf(event), took(event)), tone: isBad ? "bad" : undefined }, ""];
 }
 
 /** @param {Entry} entry @param {AgentEvent} end */
@@ -87,8 +84,21 @@ function finish(entry, end) {
 	const word = end.type.slice(end.type.lastIndexOf(".") + 1);
 	const isBad = word === "failed" || word === "denied" || end.data?.status === "error";
 	entry.tone = isBad ? "bad" : "good";
-	entry.how = joined(word === "completed" || word === "stopped" ? text(end.data?.status) || "done" : word, took(end));
+	entry.how = joined(word === "completed" || word === "stopped" ? text(end.data?.status) || "done" : word, actorOf(end), took(end));
 	if (isBad) entry.detail = detailOf(end) || entry.detail;
+}
+
+/** @param {Entry} asked @param {AgentEvent} end */
+function settle(asked, end) {
+	asked.ending = { ...asked.ending, [end.type]: end };
+	Object.assign(asked, { how: describeEnding(asked.event, asked.ending), tone: undefined });
+}
+
+/** Marks a question that repeats an ID with another text. Its ending may be that of either. @param {Entry} entry @param {Entry | undefined} earlier */
+function dispute(entry, earlier) {
+	if (!earlier || !differ(earlier.event, entry.event)) return;
+	if (earlier.tone === "open") Object.assign(earlier, { how: "its ID came again with another text", tone: "bad" });
+	entry.what = "Question (a second text under its ID)";
 }
 
 /** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
@@ -101,14 +111,14 @@ export function fold(events) {
 		if (skipped.test(event.type)) continue;
 		const asked = endingTypes.includes(event.type) && started.get(keyOf("question", event.subject));
 		if (asked) {
-			asked.ending = { ...asked.ending, [event.type]: event };
-			Object.assign(asked, { how: describeEnding(asked.event, asked.ending), tone: undefined });
+			settle(asked, event);
 			continue;
 		}
 		const [entry, key] = entryOf(event);
 		const begins = /\.(requested|started)$/.test(event.type);
 		const first = (!begins && started.get(key)) || entry;
 		if (first === entry) entries.push(entry);
+		if (entry.kind === "asked") dispute(entry, started.get(key));
 		if (key && begins) started.set(key, Object.assign(entry, { tone: "open", how: entry.kind === "asked" ? "waiting" : "running" }));
 		else if (key) finish(first, event);
 		if (!begins) started.delete(key);

@@ -4,7 +4,7 @@
 import { addressOf } from "./address.mjs";
 import { byIndex, children, find, renderList, setText } from "./dom.mjs";
 import { paintNow, repaint } from "./paint.mjs";
-import { stateOf } from "./rows.mjs";
+import { isForOthers, stateOf } from "./rows.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
@@ -119,7 +119,7 @@ function showGroup(element, group, share) {
 	setText(find(".amount", element), group.spent.cost);
 	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting ? `${number(waiting)} waiting` : active && `${number(active)} active`));
 	setText(find(".tokens", element), group.spent.tokens && `${group.spent.tokens} tokens`);
-	group.rows.sort((a, b) => rank(a) - rank(b) || compare(a.session, b.session));
+	group.rows.sort((a, b) => rank(a) - rank(b) || Number(isForOthers(a)) - Number(isForOthers(b)) || compare(a.session, b.session));
 	renderList(find("ul", element), "row", group.rows.slice(0, limit), placeKey, showRow);
 	const more = find(".more", element);
 	more.hidden = group.rows.length <= limit;

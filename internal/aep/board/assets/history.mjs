@@ -5,7 +5,7 @@ import { sessionEvents } from "./api.mjs";
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { hasNamesake } from "./rows.mjs";
-import { keyOf, placeKey } from "./wire.mjs";
+import { eventKey, placeKey } from "./wire.mjs";
 
 /** @import {AgentEvent, Place} from "./wire.mjs" */
 
@@ -68,9 +68,6 @@ export async function load(page) {
 	repaint();
 	if (h.stale && h === past) void load();
 }
-
-/** @param {AgentEvent} event */
-const eventKey = (event) => keyOf(event.source, event.id);
 
 /** @param {History} h @param {AgentEvent[]} events */
 function add(h, events) {

@@ -1,12 +1,13 @@
-// The list of questions: all of them, or those of one session. New ones join
-// at the end, before the stale ones, and closed ones stay for a while to show their outcome.
+// The list of questions: all of them, or those of one session. Those that the token may
+// answer come first, then other people's, then the stale ones. A new one joins the end
+// of its part, and a closed one stays for a while to show its outcome.
 
 import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow } from "./paint.mjs";
 import { questions, unlisted } from "./questions.mjs";
-import { awaited, rows } from "./rows.mjs";
+import { awaited, awaitedHere, isForOthers, rows } from "./rows.mjs";
 import { isHeld, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
 import { count, joined, number } from "./words.mjs";
@@ -29,6 +30,9 @@ function staysFor(question) {
 	return outcomeOf(question)?.tone === "good" ? ownStays : unclearStays;
 }
 
+/** @param {Question} question */
+const rank = ({ stale, row }) => (stale ? 2 : Number(isForOthers(row)));
+
 /** Forgets the closed questions that nobody looks at or aims near. */
 function sweep() {
 	const cards = new Map(children(list).map((card) => [card.dataset.key, card]));
@@ -50,7 +54,7 @@ export function showInbox(only) {
 	sweep();
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
-	all.sort((a, b) => Number(a.stale ?? false) - Number(b.stale ?? false));
+	all.sort((a, b) => rank(a) - rank(b));
 	const linked = all.find(({ event }) => event.id === only?.question);
 	const shown = (linked ? [linked, ...all.filter((question) => question !== linked)] : all).slice(0, limit);
 	renderList(list, "question", shown, (question) => question.key, (card, question) => {
@@ -62,8 +66,9 @@ export function showInbox(only) {
 	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
 	const behind = open - all.filter(({ closedAt }) => !closedAt).length;
 	const live = sessions.reduce((sum, row) => sum + awaited(row), 0);
-	setText(find("#inbox-count"), joined(live && count(live, "open question"), open > live && `${number(open - live)} stale`));
-	find("#inbox-clear").hidden = live > 0 || all.some(({ stale }) => !stale);
+	const own = awaitedHere(sessions);
+	setText(find("#inbox-count"), joined(own && count(own, "open question"), live > own && `${number(live - own)} for others`, open > live && `${number(open - live)} stale`));
+	find("#inbox-clear").hidden = awaitedHere([...rows.values()]) > 0 || all.some((question) => rank(question) === 0);
 	find("#inbox-more").hidden = all.length <= limit;
 	setText(find("#inbox-more"), `Show more (${number(Math.max(all.length - limit, 0))})`);
 	const hasBacklog = behind > 0 && sessions.some(unlisted);

@@ -1,35 +1,15 @@
 // Says what has become of a question, and of this page's answer to it.
 
-import { readChoices, takesCommand } from "./prompt.mjs";
+import { isInDoubt } from "./commands.mjs";
+import { chosen, describeEnding } from "./ending.mjs";
+import { takesCommand } from "./prompt.mjs";
 import { endingOf } from "./questions.mjs";
-import { relay } from "./rows.mjs";
-import { record, text } from "./wire.mjs";
+import { isForOthers, relay } from "./rows.mjs";
 
 /** @import {Ending, Question} from "./questions.mjs" */
-/** @import {AgentEvent} from "./wire.mjs" */
 /** @typedef {{tone: "good" | "warn" | "pending" | "plain", text: string}} Outcome */
 
 export const respond = "control.attention.respond";
-
-/** Returns the label of the chosen option, if there is one. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
-function chosen(asked, answer) {
-	const id = text(record(answer?.data?.answer).option);
-	return readChoices(asked.data?.options).find((option) => option.id === id)?.label ?? id;
-}
-
-/** Describes an ending without regard to this page's answer. It is empty if there is none. @param {AgentEvent} asked @param {Ending} ending */
-export function describeEnding(asked, ending) {
-	const answered = ending["attention.answered"];
-	const resolution = ending["attention.resolved"]?.data?.resolution;
-	if (answered || resolution === "answered") {
-		const [by, option] = [text(answered?.data?.by), chosen(asked, answered)];
-		const where = by === "board" ? " on a board" : by && ` by ${by}`;
-		return `Answered${where}${option && `: ${option}`}`;
-	}
-	if (ending["attention.timeout"]) return "Timed out without an answer";
-	if (resolution === "auto") return "Decided automatically";
-	return ending["attention.resolved"] ? "Dismissed, or settled in the agent’s window" : "";
-}
 
 /** Returns this page's command that the agent took as the answer. @param {Question} question @param {Ending} ending */
 function winner({ attempts }, ending) {
@@ -54,7 +34,9 @@ function closed(question) {
 		return { tone: "good", text: `Your answer has taken effect${option && `: ${option}`}.` };
 	}
 	if (mine && !resolved && !ending["attention.timeout"]) return accepted;
-	if (isAnswered && !mine && relay.mayControl) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
+	const mayAnswer = relay.mayControl && !isForOthers(question.row);
+	if (isAnswered && !mine && mayAnswer) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
+	if (question.attempts.some(isInDoubt)) return { tone: "warn", text: `Your answer may have been applied. ${words}` };
 	if (!question.attempts.length) return { tone: "plain", text: words };
 	return { tone: "warn", text: resolved || ending["attention.timeout"] ? `Closed before your answer was used. ${words}` : `${words} The agent has not said how it ended.` };
 }
@@ -65,6 +47,7 @@ const accepted = { tone: "pending", text: "Accepted. Waiting for the agent to ac
 /** Says why this page cannot answer an open question, if so. @param {Question} question */
 function obstacle({ event, row, stale }) {
 	if (stale) return row.heard ? "The question has expired, and its agent is not connected." : "The agent is no longer heard from. Probably nobody waits for this answer.";
+	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
 	if (!event.data) return "The question cannot be shown here. Answer in the agent’s terminal.";
@@ -74,6 +57,7 @@ function obstacle({ event, row, stale }) {
 
 /** Returns what a card shows in place of its buttons, if anything. @param {Question} question @returns {Outcome | undefined} */
 export function outcomeOf(question) {
+	if (question.replaced && !question.attempts.length) return { tone: "warn", text: "Another text has replaced this one. It has a card of its own." };
 	if (question.closedAt) return closed(question);
 	const state = question.attempts.at(-1)?.state;
 	if (state === "sending") return { tone: "pending", text: "Sending…" };

@@ -9,7 +9,7 @@ import { follow, past } from "./history.mjs";
 import { showInbox } from "./inbox.mjs";
 import { paintNow } from "./paint.mjs";
 import { questions, syncQuestions } from "./questions.mjs";
-import { awaited, relay, rows } from "./rows.mjs";
+import { awaitedHere, relay, rows } from "./rows.mjs";
 import { fateOf, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
 import { listed } from "./twins.mjs";
@@ -72,7 +72,7 @@ export function drawPage() {
 /** @param {string} view */
 function showStatus(view) {
 	const connection = relay.live ? "live" : relay.outdated ? "outdated" : lostAt ? "lost" : "connecting";
-	const open = [...rows.values()].reduce((sum, row) => sum + awaited(row), 0);
+	const open = awaitedHere([...rows.values()]);
 	const words = { live: relay.mayControl ? "Live" : "Live · view only", outdated: "Out of date", lost: "Disconnected", connecting: "Connecting" };
 	const what = relay.loaded ? `Connection lost at ${clock(lostAt)}. What you see is out of date.` : "The relay cannot be reached.";
 	document.body.dataset.connection = connection;

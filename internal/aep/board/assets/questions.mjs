@@ -5,8 +5,8 @@ import { sessionEvents } from "./api.mjs";
 import { noteEffect } from "./commands.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
-import { hasNamesake, rows } from "./rows.mjs";
-import { keyOf, placeKey, remember } from "./wire.mjs";
+import { hasNamesake, isForOthers, rows } from "./rows.mjs";
+import { differ, eventKey, keyOf, placeKey, remember } from "./wire.mjs";
 import { count, nameOf } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
@@ -19,6 +19,8 @@ import { count, nameOf } from "./words.mjs";
  * @property {Row} row its session, as last seen
  * @property {number} closedAt by performance.now(); 0 while it is open
  * @property {boolean} [stale] as its row last listed it
+ * @property {boolean} [disputed] another text has come under its ID
+ * @property {boolean} [replaced] its row lists such a text in its place
  * @property {Command[]} attempts this page's latest answers
  * @property {Ending} [ending] what a request has found, if live events could be another fleet's
  * @property {boolean} [lookedUp] its ending has been requested
@@ -35,6 +37,8 @@ const endingWithin = 1500;
 export const questions = new Map();
 /** @type {Map<string, Ending>} */
 const endings = new Map();
+/** @type {WeakMap<AgentEvent, string>} */
+const keys = new WeakMap();
 
 /** @param {Question} question @returns {Ending} */
 export const endingOf = ({ ending, event }) => ending ?? endings.get(keyOf(event.session, event.id)) ?? {};
@@ -55,21 +59,43 @@ export function syncQuestions() {
 	for (const row of rows.values()) {
 		for (const event of row.questions ?? []) {
 			if (!event) continue;
-			// With the position, an agent that reuses an ID cannot inherit the card of another text.
-			const key = keyOf(row.fleet, row.session, event.id, event.source, `${event.epoch}:${event.seq}`);
+			const key = questionKey(row, event);
 			if (!questions.has(key) && !listed.has(key)) fresh.push({ key, event, row, closedAt: 0, attempts: [], stale: row.stale?.includes(event.id) });
 			listed.add(key);
 		}
 	}
+	markDisputed(fresh);
 	for (const question of questions.values()) update(question, listed.has(question.key));
 	fresh.sort((a, b) => Date.parse(a.event.time) - Date.parse(b.event.time) || 0);
 	for (const question of fresh) {
 		questions.set(question.key, question);
 		if (!question.event.data) void fetchText(question);
 	}
-	const news = fresh.filter(({ stale }) => !stale);
+	const news = fresh.filter(({ stale, row }) => !stale && !isForOthers(row));
 	if (news.length > 1) announce(count(news.length, "new question"));
 	else if (news.length) announce(`New question from ${news[0].row.project || nameOf(news[0].row)}: ${readPrompt(news[0].event).ask.slice(0, 200)}`);
+}
+
+/** A card never changes its text: another text or position under the same ID gets its own (R1751). @param {Row} row @param {AgentEvent} event */
+function questionKey(row, event) {
+	const key = keys.get(event) ?? keyOf(row.fleet, row.session, eventKey(event), `${event.epoch}:${event.seq}`);
+	keys.set(event, key);
+	return key;
+}
+
+/** Marks the questions that share an ID but not a text, even if one has ended: its ending may be forged too. @param {Question[]} fresh */
+function markDisputed(fresh) {
+	if (fresh.length === 0) return;
+	/** @type {Map<string, Question>} */
+	const byID = new Map();
+	for (const question of [...questions.values(), ...fresh]) {
+		const id = keyOf(question.row.fleet, question.row.session, question.event.id);
+		const earlier = byID.get(id);
+		byID.set(id, question);
+		if (!earlier || !fresh.includes(question)) continue;
+		earlier.disputed ||= differ(earlier.event, question.event);
+		question.disputed ||= earlier.disputed;
+	}
 }
 
 /** Returns how many open questions a row has no room for. @param {Row | undefined} row */
@@ -83,6 +109,7 @@ function update(question, isListed) {
 	if (isListed || row?.connected) question.stale = row?.stale?.includes(question.event.id);
 	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
 	else if (!question.closedAt) Object.assign(question, { closedAt: performance.now(), ending: hasNamesake(question.row) ? {} : undefined });
+	question.replaced = question.closedAt > 0 && (question.replaced || (question.disputed && row?.questions?.some((event) => event?.id === question.event.id)));
 	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;
 	if (isOverdue && (question.attempts.length || question.ending) && !endingOf(question)["attention.resolved"]) void fetchEnding(question);
 }
@@ -90,7 +117,9 @@ function update(question, isListed) {
 /** Reads a question that is too large for its row (R60). @param {Question} question */
 async function fetchText(question) {
 	const { events } = await matching(question, { id: question.event.id });
-	const whole = events.find((event) => event.data && JSON.stringify(event.data.prompt ?? "").length <= maxPromptLength);
+	const { epoch = 0, seq } = question.event;
+	const listed = events.filter((event) => (event.epoch ?? 0) === epoch && event.seq === seq);
+	const whole = listed.find((event) => event.data && JSON.stringify(event.data.prompt ?? "").length <= maxPromptLength);
 	if (whole) question.event = whole;
 	repaint();
 }

@@ -11,6 +11,8 @@ export let rows = new Map();
 let arriving;
 let arrivingOutdated = "";
 let clockOffset = 0;
+/** @type {string[] | undefined} the owners whom the token answers for, if its fleet has owners */
+let answersFor;
 
 /** What this page knows of its relay. outdated is its reason why the rows may be old; then it is not live. */
 export const relay = { loaded: false, live: false, outdated: "", open: false, mayControl: false, readsAllFleets: false };
@@ -25,6 +27,7 @@ export function beginSnapshot(snapshot) {
 	clockOffset = Date.parse(snapshot.now) - Date.now() || 0;
 	relay.open = snapshot.open === true;
 	relay.mayControl = snapshot.may?.includes("control") ?? false;
+	answersFor = snapshot.answers_for;
 }
 
 export function endSnapshot() {
@@ -51,6 +54,18 @@ export function fleetOf(session) {
 
 /** Returns how many of a row's open questions are not stale. @param {Row | undefined} row */
 export const awaited = (row) => (row?.open_questions ?? 0) - (row?.stale_questions ?? 0);
+
+/** @param {string} pattern @param {string} owner */
+const covers = (pattern, owner) => (/(^|[:/])\*$/.test(pattern) ? owner.startsWith(pattern.slice(0, -1)) : pattern === owner);
+
+/** Reports whether the session's owner keeps this token from answering. A token that only watches has no share of its own. @param {Row | undefined} row */
+export function isForOthers(row) {
+	const owner = row?.owner;
+	return relay.mayControl && !!owner && !!answersFor && !answersFor.some((pattern) => covers(pattern, owner));
+}
+
+/** Returns how many questions wait for this token's holder. @param {(Row | undefined)[]} sessions */
+export const awaitedHere = (sessions) => sessions.reduce((sum, row) => sum + (isForOthers(row) ? 0 : awaited(row)), 0);
 
 /** Returns the state to show. "silent" keeps a vanished agent from looking busy. @param {Row} row */
 export function stateOf(row) {

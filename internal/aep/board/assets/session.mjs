@@ -12,7 +12,7 @@ import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
-import { keyOf, onlyReports, placeKey } from "./wire.mjs";
+import { eventKey, onlyReports, placeKey } from "./wire.mjs";
 import { age, nameOf } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
@@ -32,7 +32,7 @@ export function showSession(past) {
 	if (drawn !== inOrder(past)) {
 		drawn = inOrder(past);
 		entries = onlyReports(past.place.session) ? foldReported(drawn) : fold(drawn);
-		renderList(find("#entries"), "entry", entries.toReversed(), ({ event }) => keyOf(event.source, event.id), (item, entry) => showEntry(item, entry, past.place));
+		renderList(find("#entries"), "entry", entries.toReversed(), ({ event }) => eventKey(event), (item, entry) => showEntry(item, entry, past.place));
 	}
 	setText(find("#session-title"), row ? nameOf(row) : past.place.session);
 	showState(find("#session-state"), row ? stateOf(row) : "not listed", row && age(row.since));
@@ -50,7 +50,7 @@ export function showSession(past) {
 
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
 export function fateOf(past, id) {
-	const asked = entries.find(({ kind, event }) => kind === "asked" && event.id === id);
+	const asked = entries.findLast(({ kind, event }) => kind === "asked" && event.id === id);
 	if (past.loading && !asked) return "";
 	if (asked?.tone === "open") return "The linked question is further down, on the timeline.";
 	return `The linked question is no longer open.${asked?.how ? ` ${asked.how}.` : ""}`;
@@ -74,7 +74,7 @@ function linkTo(link, { fleet }, session) {
 function showFacts(place, row) {
 	const { cost, tokens } = spending(row ? [row] : []);
 	const facts = Object.entries({
-		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Person: row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
+		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Owner: row?.owner, Person: !row?.owner && row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
 		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session, Telemetry: row?.twin,
 		History: row?.incomplete && "may lack events",
 		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),

@@ -1,9 +1,9 @@
 // Stop, pause and say, where the agent accepts them and the token may.
 
-import { problemOf, sendCommand } from "./commands.mjs";
+import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
 import { repaint } from "./paint.mjs";
-import { relay } from "./rows.mjs";
+import { isForOthers, relay } from "./rows.mjs";
 import { placeKey, text } from "./wire.mjs";
 
 /** @import {Command} from "./commands.mjs" */
@@ -11,20 +11,21 @@ import { placeKey, text } from "./wire.mjs";
 /** @import {Row} from "./wire.mjs" */
 
 const effects = new Map([["control.cancel", "Stopped."], ["control.pause", "Paused."], ["control.resume", "Resumed."]]);
+const openToAll = ["control.cancel", "control.pause"]; // whoever owns the session
+const maxAttempts = 8;
 const message = /** @type {HTMLInputElement} */ (find("#say-text"));
 /** @type {WeakSet<Command>} refused messages that are back in the field */
 const restored = new WeakSet();
 
 let shown = ""; // the session that the controls belong to
-/** @type {Command | undefined} */
-let latest;
+/** @type {Command[]} the latest command, and those of its type just before it */
+let attempts = [];
 
 /** @param {Command} command */
-function progressOf(command) {
-	const { state, outcome, event } = command;
+function progressOf({ state, outcome, event }) {
 	if (outcome?.type.endsWith(".instruction.dropped")) return `The message was dropped: ${text(outcome.data?.reason) || "no reason was given"}.`;
 	if (outcome) return effects.get(event.type) ?? "Delivered.";
-	return problemOf(command) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
+	return problemOf(attempts) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
 }
 
 /** @param {string} selector @param {boolean} isShown */
@@ -38,10 +39,15 @@ function offer(selector, isShown) {
 export function showSteering(row, entries) {
 	const key = row ? placeKey(row) : "";
 	if (key !== shown) {
-		[shown, latest, message.value] = [key, undefined, ""];
+		shown = key;
+		attempts = [];
+		message.value = "";
 		offer("#ending", false);
 	}
-	const accepted = (relay.mayControl && row?.connected && row.state !== "ended" && row.commands) || [];
+	const latest = attempts.at(-1);
+	const declared = (relay.mayControl && row?.connected && row.state !== "ended" && row.commands) || [];
+	const accepted = isForOthers(row) ? declared.filter((type) => openToAll.includes(type)) : declared;
+	setText(find("#steer-owner"), accepted.length < declared.length ? `This session belongs to ${row?.owner}. You may stop or pause it, but not resume, answer or instruct it.` : "");
 	const toggle = row?.paused ? "control.resume" : "control.pause";
 	const say = accepted.find((type) => /^x\.[^.]+\.control\.instruct$/.test(type));
 	offer("#pause", accepted.includes(toggle));
@@ -51,12 +57,14 @@ export function showSteering(row, entries) {
 	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live;
 	setText(find("#pause"), row?.paused ? "Resume" : "Pause");
 	setText(find("#steer-result"), latest ? progressOf(latest) : "");
-	find("#steer-result").classList.toggle("error", problemOf(latest) !== "");
+	find("#steer-result").classList.toggle("error", problemOf(attempts) !== "");
 	if (!row) return;
 
 	/** @param {string} type @param {object} [fields] */
 	const command = (type, fields) => {
-		latest = sendCommand(type, { session: row.session, ...fields });
+		const next = newCommand(type, { session: row.session, ...fields });
+		attempts = [...attempts.filter(({ event }) => event.type === type), next].slice(-maxAttempts);
+		sendCommand(next);
 		offer("#ending", false);
 	};
 	find("#pause").onclick = () => command(toggle);

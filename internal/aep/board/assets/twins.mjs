@@ -1,5 +1,6 @@
 // A tool can report through an adapter and through OpenTelemetry at once. The
-// page shows its two sessions as one, and counts their usage once (R1246).
+// page shows its two sessions as one, and counts their usage once (R1246),
+// unless the twin has another owner.
 
 import { rows } from "./rows.mjs";
 import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
@@ -29,7 +30,8 @@ export function listed() {
 	const byTwin = new Map();
 	for (const row of rows.values()) {
 		const [twin, part] = twinOf(row);
-		if (twin && !onlyReports(row.session) && !byTwin.get(twin)?.push({ row, part })) byTwin.set(twin, [{ row, part }]);
+		if (!twin || onlyReports(row.session) || (twin.owner && twin.owner !== row.owner)) continue;
+		byTwin.set(twin, [...byTwin.get(twin) ?? [], { row, part }]);
 	}
 	const shown = new Map(rows);
 	for (const [twin, found] of byTwin) {

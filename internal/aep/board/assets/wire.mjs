@@ -13,6 +13,9 @@
  * @property {string} [subject]
  * @property {string} [cause]
  * @property {string} [severity]
+ * @property {string} [capture]
+ * @property {unknown} [sluiceby] the grant that sent the command behind it
+ * @property {unknown} [sluicereason] the cause of a rejection, at every capture level
  * @property {number} [epoch]
  * @property {number} [seq]
  * @property {Record<string, unknown>} [data]
@@ -36,6 +39,7 @@
  * @property {string} [label]
  * @property {string} [host]
  * @property {string} [person]
+ * @property {string} [owner]
  * @property {string} [run]
  * @property {string} [tool]
  * @property {string} [parent]
@@ -48,7 +52,7 @@
  * @property {(AgentEvent | null)[]} [questions]
  */
 
-/** @typedef {{type: string, now: string, may?: string[], open?: boolean, outdated?: string}} Snapshot */
+/** @typedef {{type: string, now: string, may?: string[], answers_for?: string[], open?: boolean, outdated?: string}} Snapshot */
 /** @typedef {{type: string, reason: string, detail?: string}} Closing */
 /** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */
 
@@ -66,8 +70,17 @@ export const reportedSuffix = ".otel";
 /** Reports whether a session comes from OpenTelemetry (R1240). @param {string} session */
 export const onlyReports = (session) => session.endsWith(reportedSuffix) && session !== reportedSuffix;
 
+/** Reports whether an event is a command (R140). @param {AgentEvent} event */
+export const isCommand = ({ type }) => /^(control\.(attention\.respond|cancel|pause|resume)$|x\.[^.]+\.control\.)/.test(type);
+
 /** Joins names into a key for a Map. @param {(string | undefined)[]} names */
 export const keyOf = (...names) => JSON.stringify(names.map((name) => name ?? ""));
+
+/** Reports whether two questions are known to have different texts. @param {AgentEvent} a @param {AgentEvent} b */
+export const differ = (a, b) => !!a.data && !!b.data && JSON.stringify(a.data) !== JSON.stringify(b.data);
+
+/** Tells events apart, and also the texts that share a question's ID. @param {AgentEvent} event */
+export const eventKey = ({ source, id, type, data }) => keyOf(source, id, type === "attention.requested" ? JSON.stringify(data) : "");
 
 /** @param {Place} place */
 export const placeKey = (place) => keyOf(place.fleet, place.session);

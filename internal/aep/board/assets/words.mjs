@@ -1,12 +1,14 @@
 // Turns the board's numbers and names into text.
 
 import { now, relay } from "./rows.mjs";
+import { text } from "./wire.mjs";
 
 /** @import {Row} from "./wire.mjs" */
 
 const whole = new Intl.NumberFormat("en");
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 const cents = new Intl.NumberFormat("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
+const maxExcerpt = 400;
 const symbols = new Map([["USD", "$"], ["EUR", "€"], ["GBP", "£"]]);
 
 /** @param {number} n */
@@ -23,6 +25,12 @@ export const capital = (word) => word.charAt(0).toUpperCase() + word.slice(1);
 
 /** Joins the parts that are not empty. @param {(string | false | 0 | undefined)[]} parts */
 export const joined = (...parts) => parts.filter(Boolean).join(" · ");
+
+/** Returns the start of the first value that is a text. @param {unknown[]} values */
+export function excerpt(...values) {
+	const found = values.map(text).find(Boolean) ?? "";
+	return found.length > maxExcerpt ? `${found.slice(0, maxExcerpt)}…` : found;
+}
 
 /** @param {number} amount @param {string} currency */
 export function money(amount, currency) {

@@ -1,6 +1,7 @@
 // Prints what the board derives from each case in derived.json, for derived_test.go.
 
 import { readFileSync } from "node:fs";
+import { digestOf } from "../assets/digest.mjs";
 import { beginSnapshot, endSnapshot, putRow, stateOf } from "../assets/rows.mjs";
 import { listed } from "../assets/twins.mjs";
 
@@ -21,10 +22,11 @@ function usageOfShown(rows) {
 /** @param {AgentEvent[]} events */
 const orderOf = (events) => foldReported(events).map(({ kind, what, event }) => (kind === "tool" ? what : event.type));
 
-/** @type {{states: {given: Row}[], twins: {given: Row[]}[], orders: {given: AgentEvent[]}[]}} */
+/** @type {{states: {given: Row}[], digests: {given: string}[], twins: {given: Row[]}[], orders: {given: AgentEvent[]}[]}} */
 const cases = JSON.parse(readFileSync(new URL("derived.json", import.meta.url), "utf8"));
 console.log(JSON.stringify({
 	states: cases.states.map(({ given }) => stateOf(given)),
+	digests: await Promise.all(cases.digests.map(({ given }) => digestOf(JSON.parse(given)))),
 	twins: cases.twins.map(({ given }) => usageOfShown(given)),
 	orders: cases.orders.map(({ given }) => orderOf(given)),
 }));

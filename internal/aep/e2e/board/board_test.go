@@ -26,7 +26,7 @@ const grants = `grant = [
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
-// Covers R1140, R1539, R1543, R1633 and R1643.
+// Covers R1140, R1539, R1543, R1633, R1643, R1750, R1751, R1752, R1753, R1754 and R1755.
 func TestBoard(t *testing.T) {
 	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
 	files, err := filepath.Glob("testdata/*.mjs")
@@ -80,6 +80,9 @@ func TestBoard(t *testing.T) {
 	run("questionsStayUnderTheFinger", access)
 	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
+	run("answersAreBound", access)
+	run("whoActedIsShown", access)
+	run("earlierCopiesMayHaveArrived", access)
 	run("sessionIsSteered", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
 	run("sessionsThatOnlyReport", access)

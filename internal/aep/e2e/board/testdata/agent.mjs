@@ -5,7 +5,7 @@ import WebSocket from "ws";
 import { relay, until } from "./setup.mjs";
 import { problems } from "./tab.mjs";
 
-/** @typedef {{id: string, type: string, session: string, subject?: string, run?: string, data?: any}} Command */
+/** @typedef {{id: string, type: string, session: string, subject?: string, run?: string, capture?: string, data?: any}} Command */
 
 const allCommands = ["control.attention.respond", "control.cancel", "control.pause", "control.resume", "x.sluice.control.instruct"];
 
@@ -122,9 +122,10 @@ class Session {
 	/**
 	 * Ends the question that a command answers.
 	 * @param {Pick<Command, "id" | "subject" | "data">} command
+	 * @param {object} [members]
 	 */
-	resolve({ id, subject, data }) {
-		const answered = this.emit("attention.answered", { answer: data.answer, via: "control" }, { cause: id, subject });
+	resolve({ id, subject, data }, members) {
+		const answered = this.emit("attention.answered", { answer: data.answer, via: "control" }, { cause: id, subject, ...members });
 		this.emit("attention.resolved", { resolution: "answered" }, { cause: answered, subject });
 	}
 }

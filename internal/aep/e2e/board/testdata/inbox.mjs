@@ -2,10 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, button, card, checkAccessible, hasFocus, openBoard, press, row, stopClock, tabTo, type } from "./tab.mjs";
-
-/** @type {(page: import("./tab.mjs").Page, count: number) => Promise<void>} */
-const awaitTitle = (page, count) => until(async () => Number(/\d+/.exec(await page.title()) ?? 0) === count);
+import { awaitText, awaitTitle, button, card, checkAccessible, hasFocus, openBoard, press, row, stopClock, tabTo, type } from "./tab.mjs";
 
 const form = {
 	kind: "form",
@@ -49,7 +46,7 @@ export async function answersByKeyboard() {
 	 */
 	async function expectAnswer(question, answer) {
 		const command = await agent.nextCommand();
-		assert.deepEqual([command.type, command.session, command.subject, command.data], ["control.attention.respond", "s1", question, { answer }]);
+		assert.deepEqual([command.type, command.session, command.subject, command.data.answer], ["control.attention.respond", "s1", question, answer]);
 		session.accept(command);
 		session.resolve(command);
 		await awaitText(card(page, question), "taken effect");
@@ -123,7 +120,7 @@ export async function outcomesOfAnswers() {
 
 	// A refused answer can be given again.
 	await button(card(page, refused), "Deny").click();
-	assert.deepEqual((await agent.nextCommand()).data, { answer: { option: "deny" } });
+	assert.deepEqual((await agent.nextCommand()).data.answer, { option: "deny" });
 }
 
 export async function questionsStayUnderTheFinger() {
@@ -192,13 +189,19 @@ export async function textStaysText() {
 	}
 	await button(card(page, asked), /^option label/).click();
 	const answer = await agent.nextCommand();
-	assert.deepEqual([answer.session, answer.data], [name, { answer: { option: hostile("option") } }]);
+	assert.deepEqual([answer.session, answer.data.answer], [name, { option: hostile("option") }]);
 	session.emit("control.rejected", { reason: hostile("reason"), detail: hostile("detail") }, { cause: answer.id });
 	await check("project", "person", "label", "description", "option label", "prompt", "field label", "choice label", "detail");
 	assert.match(await card(page, asked).innerText(), /echo safe \S*202e\S*;rm -rf ~.*1b.*<b>bold<\/b>\s+x{300}/is);
 
 	await page.locator("[data-session] a").click();
 	await check("tool", "message", "subagent");
+
+	const given = { option: hostile("option"), text: hostile("why"), values: { [hostile("name")]: hostile("filled"), odd: [{ toString: 1 }, null] } };
+	session.emit("attention.answered", { answer: given }, { subject: asked, sluiceby: hostile("grant") });
+	session.emit("attention.answered", { answer: 7, by: hostile("claim") }, { subject: "earlier" });
+	session.emit("run.cancelled", { by: "control", reason: hostile("cancelled") }, { sluiceby: hostile("stopper") });
+	await check("grant", "why", "name", "filled", "claim", "cancelled", "stopper");
 }
 
 export async function staleQuestionsAreSetApart() {

@@ -6,9 +6,10 @@ import * as inbox from "./inbox.mjs";
 import * as reported from "./reported.mjs";
 import { scenario, tell } from "./setup.mjs";
 import { closeTabs, describeTabs, problems } from "./tab.mjs";
+import * as trust from "./trust.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...fleet, ...inbox, ...reported };
+const scenarios = { ...access, ...fleet, ...inbox, ...reported, ...trust };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

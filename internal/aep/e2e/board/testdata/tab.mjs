@@ -93,6 +93,9 @@ export const button = (scope, name) => scope.getByRole("button", { name, exact: 
 /** @type {(scope: Page | Locator, text: string | RegExp) => Promise<void>} */
 export const awaitText = (scope, text) => scope.getByText(text).filter({ visible: true }).first().waitFor();
 
+/** @type {(page: Page, count: number) => Promise<void>} */
+export const awaitTitle = (page, count) => until(async () => Number(/\d+/.exec(await page.title()) ?? 0) === count);
+
 /** @param {Locator} target */
 export const hasFocus = (target) => target.evaluate((element) => element === document.activeElement);
 

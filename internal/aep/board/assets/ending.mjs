@@ -1,0 +1,50 @@
+// Says how a question ended: who answered it, and what.
+
+import { answerer, verified } from "./actor.mjs";
+import { readFields } from "./form.mjs";
+import { readChoices } from "./prompt.mjs";
+import { record, text } from "./wire.mjs";
+import { excerpt } from "./words.mjs";
+
+/** @import {Ending} from "./questions.mjs" */
+/** @import {AgentEvent} from "./wire.mjs" */
+
+const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"]]);
+
+/** Returns the label of the chosen option, if there is one. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
+export function chosen(asked, answer) {
+	const id = text(record(answer?.data?.answer).option);
+	return readChoices(asked.data?.options).find((option) => option.id === id)?.label ?? id;
+}
+
+/** Lists a form's values under their labels. @param {AgentEvent} asked @param {unknown} values */
+function filledIn(asked, values) {
+	const fields = new Map(readFields(asked).map((field) => [field.id, field]));
+	return Object.entries(record(values)).map(([id, value]) => {
+		const field = fields.get(id);
+		const given = [value].flat().map((one) => (typeof one === "string" ? one : JSON.stringify(one)));
+		const labels = given.map((one) => field?.choices.find((choice) => choice.id === one)?.label ?? one);
+		return `${field?.label ?? id} = ${labels.join(", ")}`;
+	});
+}
+
+/** @param {AgentEvent} asked @param {Ending} ending */
+function describeAnswer(asked, ending) {
+	const answered = ending["attention.answered"];
+	const answer = record(answered?.data?.answer);
+	const verb = verbs.get(text(answer.option));
+	const who = verified(answered ?? ending["attention.resolved"]) || answerer(answered);
+	const said = text(answer.text) && `“${text(answer.text)}”`;
+	const parts = [!verb && chosen(asked, answered), said, ...filledIn(asked, answer.values)].filter(Boolean);
+	const what = excerpt(parts.join("; ").replace(/\s+/g, " "));
+	return `${verb ?? "Answered"}${who && ` ${who}`}${what && `: ${what}`}`;
+}
+
+/** Describes an ending without regard to this page's answer. It is empty if there is none. @param {AgentEvent} asked @param {Ending} ending */
+export function describeEnding(asked, ending) {
+	const resolution = ending["attention.resolved"]?.data?.resolution;
+	if (ending["attention.answered"] || resolution === "answered") return describeAnswer(asked, ending);
+	if (ending["attention.timeout"]) return "Timed out without an answer";
+	if (resolution === "auto") return "Decided automatically";
+	return ending["attention.resolved"] ? "Dismissed, or settled in the agent’s window" : "";
+}
