@@ -2,6 +2,9 @@ package client
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
+	"io"
 
 	"github.com/sluice-relay/sluice/codec/sse"
 )
@@ -40,6 +43,27 @@ func (r *Replay) Feed(p []byte, take func(sse.Item)) error {
 		take(it)
 		return nil
 	})
+}
+
+// ErrReplayCut means that a replay ended before it was complete.
+var ErrReplayCut = errors.New("the replay was cut off before its end")
+
+// ReadAll feeds a body up to its end. It returns nil if the replay is complete.
+func (r *Replay) ReadAll(body io.Reader, take func(sse.Item)) error {
+	buf := make([]byte, 64<<10)
+	for {
+		n, readErr := body.Read(buf)
+		err := cmp.Or(r.Feed(buf[:n], take), readErr)
+		switch {
+		case err == nil:
+		case r.Complete(err == io.EOF):
+			return nil
+		case err == io.EOF:
+			return ErrReplayCut
+		default:
+			return err
+		}
+	}
 }
 
 // Complete reports whether the replay is complete. eof says that the body has

@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,7 +29,7 @@ const maxLineBytes = 256 << 20
 // Errors of Fetch, besides *client.Refusal, *client.Busy and network errors.
 var (
 	// ErrCut: the replay ended before it was complete.
-	ErrCut = errors.New("the replay was cut off before its end")
+	ErrCut = client.ErrReplayCut
 	// ErrUnreachable: there is no relay at that address.
 	ErrUnreachable = errors.New("cannot reach the relay")
 	// ErrSilent: nothing came for a minute (see silence).
@@ -75,14 +74,10 @@ func (b *Builder) replay(ctx context.Context, r *client.Relay, alive func()) err
 	if answer.StatusCode != http.StatusOK {
 		return client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
 	}
-	done, err := b.stream(watchedReader{client.StreamBody(answer), alive})
-	switch {
-	case done:
-		return nil
-	case err == nil:
-		return ErrCut
+	if err := b.stream(watchedReader{client.StreamBody(answer), alive}); err != nil {
+		return requestError(ctx, err)
 	}
-	return requestError(ctx, err)
+	return nil
 }
 
 // requestError returns the cause of a cancelled request, or else err without
@@ -97,28 +92,18 @@ func requestError(ctx context.Context, err error) error {
 	return client.WithoutURL(err)
 }
 
-// stream adds the events of a stream up to its end, and reports whether the
-// replay is complete.
-func (b *Builder) stream(body io.Reader) (done bool, err error) {
+// stream adds the events of a stream up to its end. It returns nil if the replay is
+// complete.
+func (b *Builder) stream(body io.Reader) error {
 	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: maxLineBytes, MaxEventBytes: maxLineBytes}}
-	buf := make([]byte, 64<<10)
-	for {
-		n, readErr := body.Read(buf)
-		err := replay.Feed(buf[:n], func(i sse.Item) {
-			switch i.Kind {
-			case sse.KindEvent:
-				b.Add(i.Data)
-			case sse.KindComment:
-				b.comment(i.Data)
-			}
-		})
-		switch err = cmp.Or(err, readErr); {
-		case err == io.EOF:
-			return replay.Complete(true), nil
-		case err != nil:
-			return replay.Complete(false), err
+	return replay.ReadAll(body, func(i sse.Item) {
+		switch i.Kind {
+		case sse.KindEvent:
+			b.Add(i.Data)
+		case sse.KindComment:
+			b.comment(i.Data)
 		}
-	}
+	})
 }
 
 // comment records a gap announcement (R274). The position follows the last
