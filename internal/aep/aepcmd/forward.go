@@ -45,6 +45,10 @@ Choose a ready-made filter, or filter as with tail:
    sluice forward --to-file ~/.slack-webhook --when question --agent codex
    sluice forward --to http://127.0.0.1:9000/events --severity warning
 
+To see who has allowed, denied or stopped what:
+
+   sluice forward --to-file ~/.slack-webhook --type attention.answered --type run.cancelled
+
 Other users can see a command line, so pass a secret URL with --to-file or
 SLUICE_WEBHOOK_URL. If the webhook needs a bearer token, set
 SLUICE_WEBHOOK_TOKEN. The relay's token is never sent to the webhook.

@@ -41,6 +41,8 @@ const tailHelp = `Prints a relay's events as they arrive, one per line:
    sluice tail --url https://relay.example --token-file ~/.sluice-token
 
 A question that one line cannot show whole continues on indented lines.
+by=bob names the token that sent an answer or command, as the relay has verified
+it. by(unverified)=bob is only what the sender has claimed.
 
 Filter by session, severity or type:
 

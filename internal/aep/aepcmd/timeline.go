@@ -47,6 +47,9 @@ time, status and duration:
    10:15:13.000     tool Write failed 310ms -> io_error: no space left on device
    10:15:21.000   attention permission still open | May I? [allow|deny] id=01JX
 
+by=bob names the token that sent an answer or command, as the relay has verified
+it. by(unverified)=bob is only what the sender has claimed.
+
 An item without an end is "still open", or "no end seen" once its parent has
 ended. Agent restarts (new epochs) and missing events are marked where they
 occur. Commands appear only when reading a file, because the relay does not

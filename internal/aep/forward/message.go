@@ -23,9 +23,12 @@ const cutNotice = "CUT: this message is too long; see all of it with sluice time
 
 var headlines = map[string]string{QuestionType: "a question waits", FailureType: "a run failed"}
 
+// outcomes are the headlines of what people have done. Unlike headlines, they are not urgent.
+var outcomes = map[string]string{"attention.answered": "a question was answered", "run.cancelled": "a run was stopped"}
+
 // title returns a notification's title as one line of plain text.
 func title(e *render.Event) string {
-	text := client.Join(shortName(e.Agent), cmp.Or(headlines[e.Type], shortName(e.Type)))
+	text := client.Join(shortName(e.Agent), cmp.Or(headlines[e.Type], outcomes[e.Type], shortName(e.Type)))
 	if e.Project != "" {
 		text += " in " + shortName(e.Project)
 	}
@@ -41,6 +44,8 @@ func message(e *render.Event, maxBytes int, escape func(string) string) string {
 		rows, _ = e.Question()
 	case FailureType:
 		rows = []render.Row{{Text: failure(e)}}
+	case "run.cancelled":
+		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}, {Text: "run: " + shortName(e.Run)}}
 	default:
 		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}}
 	}

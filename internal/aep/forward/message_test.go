@@ -125,3 +125,18 @@ func TestAnnouncedIsBounded(t *testing.T) {
 		t.Errorf("%d questions, %v", len(again.digests), err)
 	}
 }
+
+// Covers R1745.
+func TestMessageSaysWhoActed(t *testing.T) {
+	for members, want := range map[string]string{
+		`"type":"attention.answered","subject":"q0","sluiceby":"bob","data":{"answer":{"text":"no"}}`: "by=bob no for=q0\n",
+		`"type":"attention.answered","data":{"by":"@all","answer":{"option":"allow"}}`:                "by(unverified)=@",
+		`"type":"run.cancelled","run":"r1","sluiceby":"bob","data":{"by":"control","reason":"why"}`:   "by=bob why\nrun: r1\n",
+	} {
+		for name, text := range shown(parse(members)) {
+			if !strings.Contains(text, want) || name != "ntfy" && strings.Contains(text, "@all") {
+				t.Errorf("%s: no %q, or a mention, in\n%s", name, want, text)
+			}
+		}
+	}
+}

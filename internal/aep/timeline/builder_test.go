@@ -244,3 +244,23 @@ func TestCallDeniedByUser(t *testing.T) {
 	f("allow", "session.ended", StatusUnended)
 	f("deny", "tool.completed", StatusFinished)
 }
+
+// Covers R1744.
+func TestTimelineHidesNobodyWhoActed(t *testing.T) {
+	b := New("s")
+	for seq := range 2 * fewAlike {
+		b.Add([]byte(event("progress.status", 0, seq, fmt.Sprintf(`,"sluiceby":"p%d","data":{"phase":"paused"}`, seq))))
+	}
+	b.Add([]byte(event("attention.resolved", 0, 8, `,"subject":"q","sluiceby":"ann","data":{"resolution":"answered"}`)))
+	b.Add([]byte(event("run.cancelled", 0, 9, `,"run":"r","sluiceby":"bob","data":{"by":"control","reason":"why"}`)))
+	timeline := b.Timeline()
+	text := string(timeline.AppendText(nil, TextOptions{}))
+	for _, want := range []string{"by=p3 paused", "-> by=ann answered", "-> by=bob why"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+	if by := timeline.Children[9].By; by != "bob" {
+		t.Errorf("the run was ended by %q", by)
+	}
+}

@@ -27,6 +27,7 @@ type item struct {
 	key      string // call id of a tool, session of a child, option of an answer
 	duration int64  // milliseconds; -1 if not reported
 	words    string // the rest of the payload
+	by       string // see render.Event.By
 	usage    *Usage // or nil
 
 	origin   render.Origin
@@ -40,7 +41,7 @@ func newItem(e render.Event) item {
 		id: keep(e.ID), source: keep(e.Source), typ: keep(e.Type), agent: keep(e.Agent),
 		run: keep(e.Run), step: keep(e.Step), subject: keep(e.Subject), cause: keep(e.Cause),
 		time: e.Time, severity: e.Severity, epoch: e.Epoch, seq: e.Seq, hasSeq: e.HasSeq,
-		duration: -1, usage: usageOf(e), origin: render.Origin{Project: keep(e.Project), Host: keep(e.Host), Person: keep(e.Person)},
+		by: keep(e.By), duration: -1, usage: usageOf(e), origin: render.Origin{Project: keep(e.Project), Host: keep(e.Host), Person: keep(e.Person)},
 	}
 	if e.Type == render.QuestionType {
 		i.question, i.brief = e.Question()
@@ -98,7 +99,7 @@ func (i *item) sizeBytes() int {
 		size += 96 + 2*len(row.Text) // its node has a copy
 	}
 	return size + len(i.id) + len(i.source) + len(i.typ) + len(i.agent) + len(i.run) + len(i.step) +
-		len(i.subject) + len(i.cause) + len(i.name) + len(i.key) + len(i.words)
+		len(i.subject) + len(i.cause) + len(i.name) + len(i.key) + len(i.words) + len(i.by)
 }
 
 // keep returns a copy of s, truncated to maxWordBytes.

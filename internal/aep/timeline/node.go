@@ -62,6 +62,8 @@ type Node struct {
 	// Detail describes the start or the single event; Outcome describes the end.
 	Detail  string `json:"detail,omitempty"`
 	Outcome string `json:"outcome,omitempty"`
+	// By is the verified name of who caused the end or the single event.
+	By string `json:"by,omitempty"`
 	// Question has the lines of a question of which Detail does not say all. They
 	// are not truncated.
 	Question []string `json:"question,omitempty"`

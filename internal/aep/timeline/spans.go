@@ -180,10 +180,11 @@ func (w *treeBuilder) resolved(n *Node, i *item) {
 		}
 		return
 	}
-	if i.words == "" {
-		i.words = i.name
+	named := *i
+	if i.words == "" || i.by != "" {
+		named.words = strings.TrimSpace(i.words + " " + i.name)
 	}
-	w.endOnce(n, i, StatusResolved)
+	w.endOnce(n, &named, StatusResolved)
 }
 
 // delegation adds the start or end of another agent's work.

@@ -173,7 +173,7 @@ func (w *writer) nodes(nodes []*Node, depth int) {
 // alike reports whether two events may be collapsed.
 func (n *Node) alike(m *Node) bool {
 	return n.Kind == KindEvent && m.Kind == KindEvent && n.Name == m.Name && n.Severity == m.Severity &&
-		len(n.Children)+len(m.Children) == 0 && (n.Severity == "" || n.Severity == "debug")
+		n.By+m.By == "" && len(n.Children)+len(m.Children) == 0 && (n.Severity == "" || n.Severity == "debug")
 }
 
 // node writes a node and its children.

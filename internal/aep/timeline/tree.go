@@ -191,6 +191,7 @@ func (w *treeBuilder) begin(n *Node, i *item) {
 // end sets the end of a span.
 func (w *treeBuilder) end(n *Node, i *item, status Status) {
 	n.ended, n.Status, n.End, n.Outcome = true, status, i.time, i.words
+	n.By = i.by
 	if i.duration >= 0 {
 		n.DurationMillis = new(i.duration)
 	}
@@ -214,7 +215,7 @@ func (n *Node) rate(i *item) {
 
 // event adds an item as a line of its own.
 func (w *treeBuilder) event(parent *Node, i *item) *Node {
-	n := &Node{Kind: KindEvent, Name: i.typ, Start: i.time, Epoch: i.epoch, Detail: i.words, begun: true}
+	n := &Node{Kind: KindEvent, Name: i.typ, Start: i.time, Epoch: i.epoch, Detail: i.words, By: i.by, begun: true}
 	n.rate(i)
 	parent.Children = append(parent.Children, n)
 	return n

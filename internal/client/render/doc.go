@@ -24,6 +24,8 @@
 //   - RENDER-5: the rows of a question have its whole prompt, line by line, with
 //     the command apart from the model's description, and every ID that an
 //     answer may name. AppendRows cuts nothing, and FitRows reports a cut.
+//   - RENDER-6: a summary starts with who acted, so that no text of the sender
+//     precedes the name or pushes it out of view. Only sluiceby is verified.
 //
 // Thread rule: functions are pure and any goroutine may call them; a Pen
 // belongs to one goroutine.

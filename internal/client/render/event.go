@@ -2,6 +2,7 @@ package render
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -20,6 +21,10 @@ type Event struct {
 	Epoch, Seq              int64
 	HasSeq                  bool
 	Data                    Payload
+	// By is the verified name of the grant whose command caused the event, or "".
+	By string
+	// Differs says that an answer was rejected for its digests.
+	Differs bool
 	Origin
 }
 
@@ -38,7 +43,7 @@ func Parse(text []byte) (Event, bool) {
 		Session: str("session"), Run: str("run"), Step: str("step"),
 		Subject: str("subject"), Cause: str("cause"),
 		TimeText: str("time"), Severity: aep.SeverityInfo,
-		Origin: Origin{str(aep.AttrProject), aep.SourceHost(str("source")), str(aep.AttrPerson)},
+		Origin: Origin{str(aep.AttrProject), aep.SourceHost(str("source")), cmp.Or(str(aep.AttrOwner), str(aep.AttrPerson))},
 	}
 	if t, err := time.Parse(time.RFC3339Nano, e.TimeText); err == nil {
 		e.Time = t
@@ -46,6 +51,10 @@ func Parse(text []byte) (Event, bool) {
 	if s, ok := aep.ParseSeverity(str("severity")); ok {
 		e.Severity = s
 	}
+	if aep.ClassOf(e.Type) == aep.ClassOrdinary { // any sender can write it into a command
+		e.By = str(aep.AttrBy)
+	}
+	e.Differs = str(aep.AttrReason) == aep.ReasonQuestionDiffers
 	e.Epoch, _ = m.Integer("epoch")
 	e.Seq, e.HasSeq = m.Integer("seq")
 	e.Data = m.Object("data")

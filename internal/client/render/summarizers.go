@@ -44,7 +44,7 @@ var summarizers = map[string]func(*summary){
 		s.millis("duration_ms")
 	},
 	"run.cancelled": func(s *summary) {
-		s.add(colon(prefixed("by ", s.Data.Text("by")), s.Data.Text("reason")))
+		s.add(colon(s.role(), s.Data.Text("reason")))
 		s.millis("duration_ms")
 	},
 	"run.step.started": func(s *summary) {
@@ -71,16 +71,11 @@ var summarizers = map[string]func(*summary){
 	},
 	"tool.denied": func(s *summary) {
 		s.tool()
-		s.add(colon(prefixed("by ", s.Data.Text("by")), s.Data.Text("rule")))
+		s.add(colon(s.role(), s.Data.Text("rule")))
 	},
 
-	QuestionType: (*summary).question,
-	"attention.answered": func(s *summary) {
-		s.add(s.Data.Answer())
-		s.tag("by", s.Data.Text("by"))
-		s.tag("via", s.Data.Text("via"))
-		s.tag("for", s.Subject)
-	},
+	QuestionType:         (*summary).question,
+	"attention.answered": (*summary).answered,
 	"attention.routed": func(s *summary) {
 		s.tag("to", s.Data.Text("to"))
 		s.tag("via", s.Data.Text("via"))
@@ -111,7 +106,11 @@ var summarizers = map[string]func(*summary){
 	},
 	"control.accepted": func(s *summary) { s.tag("for", s.Cause) },
 	"control.rejected": func(s *summary) {
-		s.add(colon(s.Data.Text("reason"), s.Data.Text("detail")))
+		detail := s.Data.Text("detail")
+		if s.Differs {
+			detail = cmp.Or(detail, "the answer was for a text that the agent did not ask")
+		}
+		s.add(colon(s.Data.Text("reason"), detail))
 		s.tag("for", s.Cause)
 	},
 

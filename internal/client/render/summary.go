@@ -25,7 +25,7 @@ type summary struct {
 
 // Summary describes an event's payload, unescaped. A registered type (AEP-0002,
 // section 4) is described by its schema, any other by its subject and first
-// data members.
+// data members. Who acted comes first.
 func (e Event) Summary() string {
 	s := summary{Event: e}
 	if tell := summarizers[e.Type]; tell != nil {
@@ -34,8 +34,11 @@ func (e Event) Summary() string {
 		s.text("gen_ai.request.model")
 		s.usage()
 	}
-	if len(s.words) == 0 {
+	if len(s.words) == 0 && !e.saysOnlyWho() {
 		s.generic()
+	}
+	if actor := e.actor(); actor != "" {
+		s.words = slices.Insert(s.words, 0, actor)
 	}
 	return strings.Join(s.words, " ")
 }
