@@ -26,6 +26,10 @@ const (
 	typeAccepted = "control.accepted"
 	typeRejected = "control.rejected"
 
+	// Refusals of a cluster.
+	codeUnavailable = "unavailable"
+	codeUnconfirmed = "unconfirmed" // the target may have the command
+
 	// DefaultWindow is how long to wait for an acknowledgement.
 	DefaultWindow = 10 * time.Second
 	// resends is how often a command is sent within the window.
@@ -65,6 +69,11 @@ type Result struct {
 	ID       string // the command's ID, which a retry may reuse
 	Decision Decision
 	Reason   string // of a rejection; safe for a terminal
+	// Differs says that the agent rejected an answer for its digests (R1742).
+	Differs bool
+	// Refusal is why a later copy of an Unanswered command was refused, or nil. An
+	// earlier copy may have been applied.
+	Refusal error
 	// End is the event that reports the command's completion, nil if it was not
 	// awaited or did not arrive. EndType is its type.
 	End     []byte
@@ -139,7 +148,8 @@ func (o *Order) text(now time.Time) ([]byte, error) {
 //
 // Unanswered, Accepted and Rejected are results, not errors. The errors are
 // ErrNoRoute, ErrUnauthorized, ErrFinal, ErrGaveUp if the command could not be
-// sent within the window, and ctx.Err().
+// sent within the window, and ctx.Err(). While a copy may have arrived, no refusal
+// is an error: the command is Unanswered (R1743).
 func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) {
 	if o.ID == "" {
 		o.ID = rand.Text()
@@ -174,6 +184,10 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 			return c.result, ctx.Err()
 		case errors.Is(err, ErrFinal), errors.Is(err, ErrNoRoute), errors.Is(err, ErrUnauthorized),
 			errors.Is(err, ErrGaveUp):
+			if c.mayHaveArrived() {
+				c.result.Refusal = err
+				return c.result, nil
+			}
 			return c.result, err
 		}
 		if err := c.outage.wait(ctx, err); err != nil {
@@ -198,10 +212,14 @@ type command struct {
 	sent   bool // at least once, over any connection
 
 	begun   time.Time
-	routed  int    // copies that were sent and not refused
+	routed  int    // copies that may have arrived: sent, and not refused for certain
 	claimed bool   // a refusal has shown that the session has an agent
 	retried string // code of the last refusal that was retried
 }
+
+// mayHaveArrived reports whether the agent may have a copy that it has not
+// acknowledged.
+func (c *command) mayHaveArrived() bool { return c.ack == nil && c.routed > 0 }
 
 // connection continues the command on a new connection. done reports whether
 // the result is final.
@@ -358,6 +376,9 @@ func (t *commandConn) handle(ctx context.Context, m *message) (done bool, err er
 	case m.Type == "error" && (id == ackSub || id == endSub):
 		return false, fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
 	case m.Type == "error" && m.cause() == t.order.ID && t.ack == nil:
+		if m.Code != codeUnconfirmed {
+			t.routed--
+		}
 		if t.retry(m) {
 			return false, nil
 		}
@@ -376,6 +397,17 @@ func (t *commandConn) handle(ctx context.Context, m *message) (done bool, err er
 
 // refused acts on an error of the relay about the command (R390 to R393).
 func (t *commandConn) refused(m *message) (done bool, err error) {
+	if m.Code == codeUnavailable || m.Code == codeUnconfirmed {
+		// A failover. Reconnect and resend, since another node may be healthy.
+		return false, fmt.Errorf("the relay says %s", m.why())
+	}
+	if t.mayHaveArrived() {
+		// Another copy may still get its acknowledgement, or its own refusal.
+		t.result.Refusal = fmt.Errorf("the relay says %s", m.why())
+		t.again.Stop()
+		return false, nil
+	}
+	t.result.Refusal = nil
 	switch m.Code {
 	case "unsupported":
 		t.result.Decision, t.result.Reason = Rejected, m.why()
@@ -387,11 +419,9 @@ func (t *commandConn) refused(m *message) (done bool, err error) {
 		}
 		return false, fmt.Errorf("%w (%s): it routes them only when it has a token: "+
 			"start it with AEP_TOKEN, and give the same to this command", ErrUnauthorized, m.why())
-	case "unavailable", "unconfirmed":
-		// A failover. Reconnect and resend, since another node may be healthy.
-		return false, fmt.Errorf("the relay says %s", m.why())
 	case "no-route":
-		if err = ErrUnclaimed; t.claimed {
+		err = ErrUnclaimed
+		if t.claimed {
 			err = ErrNoRoute
 		}
 		return false, fmt.Errorf("%w (%s): the agent of the session is not connected over a WebSocket", err, m.why())
@@ -408,11 +438,15 @@ func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, 
 		return false, nil
 	}
 	t.ack = m
+	t.result.Refusal = nil
 	t.outage.over()
 	t.order.Message(m.text)
 	if m.Type == typeRejected {
 		var why struct{ Reason, Detail string }
 		_ = json.Unmarshal(m.Data, &why) // its reason may be down-leveled away
+		var attributes map[string]json.RawMessage
+		_ = json.Unmarshal(m.text, &attributes) // it was decoded before
+		t.result.Differs = stringOf(attributes[aep.AttrReason]) == aep.ReasonQuestionDiffers
 		t.result.Decision = Rejected
 		t.result.Reason = strings.TrimSuffix(client.Clean(why.Reason)+": "+client.Clean(why.Detail), ": ")
 		t.order.Decided(t.result)

@@ -14,7 +14,6 @@ const retryInterval = 500 * time.Millisecond
 // it did. The last refusal comes before the window ends, so that a command which
 // reached nobody is not reported as unanswered.
 func (t *commandConn) retry(refusal *message) bool {
-	t.routed--
 	t.claimed = t.claimed || t.routed > 0 || refusal.Code == aep.CodeAmbiguous
 	if time.Since(t.begun)+2*retryInterval > min(t.patience(refusal), t.order.Window) {
 		return false
