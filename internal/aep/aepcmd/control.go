@@ -61,13 +61,19 @@ sessions and open questions to choose from. Without --run, cancel stops the open
 run, or the subagents that have outlived the last one.
 Without --attention, respond shows the one open question and asks.
 
+An answer carries a digest of the question as it was shown; with --attention, of
+every text that the relay holds under that ID, if the token may read them. The
+adapter rejects the answer unless each is what it asked. If a session has an
+owner, only cancel and pause are open to everybody with the right "control".
+
 --filter lists the open sessions that have a matching event, asks, sends one
 command to each, and prints each result. '{}' selects them all.
 
 The relay routes commands only if it was started with a token, and only to an
 agent that is connected over a WebSocket. The command is resent until it is
 acknowledged; the agent runs it only once. A refusal that passes by itself, as
-after a change of network, is retried within --timeout.
+after a change of network, is retried within --timeout. If one copy may have
+arrived and a later one is refused, the command may have been applied: exit 4.
 
 --wait also waits for the event that completes the command, and prints its type.
 For a run, that is the run's end; for --scope session, it is session.ended.
@@ -125,7 +131,7 @@ func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.
 		&cli.StringFlag{
 			Name: orderID, Usage: "`ID` of the command; reuse an earlier ID to get its result", DefaultText: "a new one",
 		},
-		&cli.StringFlag{Name: orderAgent, Usage: "`NAME` of the sender in the audit trail", Value: "sluice"},
+		&cli.StringFlag{Name: orderAgent, Usage: "`NAME` that the sender claims; readers show it as unverified", Value: "sluice"},
 		&cli.BoolFlag{Name: orderJSON, Usage: "print each message about the command as received, one line of JSON each"},
 	)
 	var description, argument string
@@ -158,7 +164,11 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 		return err
 	}
 	if cmd.String(orderSession) == "" && !cmd.IsSet(orderFilter) {
-		return a.offerSessions(ctx, cmd, "", "--"+orderSession+" is missing")
+		const problem = "--" + orderSession + " is missing"
+		if typ == publish.TypeRespond {
+			return a.offerQuestions(ctx, cmd, problem)
+		}
+		return a.offerSessions(ctx, cmd, "", problem)
 	}
 	relay, err := a.Relay(cmd)
 	if err != nil {
@@ -195,6 +205,8 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
+	case errors.Is(err, publish.ErrNoRoute) && cmd.IsSet(orderID):
+		return fmt.Errorf("control: %w; if you have sent this --%s before, that copy may have been applied", err, orderID)
 	case errors.Is(err, publish.ErrNoRoute):
 		return fmt.Errorf(`control: %w; to check the session's name, run "sluice sessions"`, err)
 	case err != nil:
@@ -229,6 +241,8 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 		}
 	}
 	switch {
+	case r.Differs:
+		return cli.Exit(questionDiffers, exitRejected)
 	case r.Decision == publish.Rejected && r.Reason == "invalid" && o.Type == publish.TypeRespond: // no detail
 		return cli.Exit(`control: the question may be closed, or the answer does not fit it; `+
 			`"sluice sessions" lists the open questions with their options and fields`, exitRejected)
@@ -240,8 +254,11 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 		return cli.Exit("control: the agent did not say why; sluice's adapter writes the reason to adapter.log on the agent's machine", exitRejected)
 	case r.Decision == publish.Rejected:
 		return cli.Exit("", exitRejected)
+	case r.Refusal != nil:
+		return cli.Exit(fmt.Sprintf("control: the command may have been applied: one copy may have reached the agent, and a later one did not (%v); "+
+			"to get the result, repeat the command with --%s %s", r.Refusal, orderID, r.ID), exitUnanswered)
 	case r.Decision == publish.Unanswered:
-		return cli.Exit(fmt.Sprintf("control: the agent did not acknowledge the command within %v; it may still run it; "+
+		return cli.Exit(fmt.Sprintf("control: the agent did not acknowledge the command within %v; it may have been applied, or may still run; "+
 			"to get the result, repeat the command with --%s %s", o.Window, orderID, r.ID), exitUnanswered)
 	case o.Wait > 0 && r.End == nil:
 		return cli.Exit(fmt.Sprintf("control: accepted, but not completed within %v", o.Wait), exitUnanswered)

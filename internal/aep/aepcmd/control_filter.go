@@ -143,7 +143,7 @@ func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay
 	case r.Decision == publish.Rejected:
 		report.code = exitRejected
 	case r.Decision == publish.Unanswered:
-		report.Reason, report.code = "it may still run; the command's ID is "+r.ID, exitUnanswered
+		report.Reason, report.code = "it may have been applied, or may still run; the command's ID is "+r.ID, exitUnanswered
 	case o.Wait > 0 && r.End == nil:
 		report.Reason, report.code = "not completed yet", exitUnanswered
 	case r.EndType == aep.TypeInstructionDropped:

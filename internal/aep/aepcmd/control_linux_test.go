@@ -21,11 +21,11 @@ func TestControlAsksOnATerminal(t *testing.T) {
 	f("", `pause --filter {"session":"cd1"}`, cmdline.ExitFailed, `Send pause to 1 session\? \[y/N\]`)
 	s.got("cd1", 0, "")
 	f("deny", "respond --session cd1", cmdline.ExitOK, "")
-	s.got("cd1", 1, `{"answer":{"option":"deny"}}`)
+	s.got("cd1", 1, `{"answer":{"option":"deny"},"sluicedigests":["`)
 	f("y", "respond --session cd1 --option allow", cmdline.ExitOK, "question e1004")
 	f("y", `pause --filter {"session":"cd1"}`, cmdline.ExitOK, "")
 	s.got("cd1", 3, "control.pause")
 	s.emit("ab1", "attention.requested", `"data":{"kind":"input","prompt":"Which branch?"}`)
 	f("main, please", "respond --session ab1", cmdline.ExitOK, "")
-	s.got("ab1", 1, `{"answer":{"text":"main, please"}}`)
+	s.got("ab1", 1, `{"answer":{"text":"main, please"},"sluicedigests":["`)
 }

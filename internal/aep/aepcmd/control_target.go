@@ -23,7 +23,10 @@ import (
 // reconnectGrace is how long a listed session that has not ended gets to be claimed.
 const reconnectGrace = 4 * time.Second
 
-var errNotSent = errors.New("control: cancelled; nothing was sent")
+var (
+	errNotSent          = errors.New("control: cancelled; nothing was sent")
+	errInterruptedEarly = errors.New("interrupted; nothing was sent")
+)
 
 // sendByName sends a command whose session may be given by a short name. It first
 // takes the name for an ID: an agent may claim a session that no list shows, and
@@ -39,7 +42,7 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 			}
 		}
 	}
-	r, err := publish.Command(ctx, relay, first)
+	r, err := sendUnseen(ctx, relay, first)
 	if errors.Is(err, publish.ErrUnclaimed) {
 		switch s, findErr := a.findTarget(ctx, cmd, o.Session); {
 		case errors.Is(findErr, errNoSession), findErr == nil && s.Name == o.Session && s.Ended():
@@ -47,7 +50,7 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 			return r, findErr
 		default:
 			o.ID = r.ID
-			return publish.Command(ctx, relay, addressed(o, s))
+			return sendUnseen(ctx, relay, addressed(o, s))
 		}
 	}
 	if refusal != nil {
@@ -118,6 +121,10 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	case err != nil:
 		return o, err
 	}
+	if !a.answersFor(ctx, cmd, s).Covers(s) {
+		return o, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+
+			"(answers_for in its grant); you can still cancel or pause it", s.Name, s.Owner)
+	}
 	a.showSessions(s)
 	open := slices.DeleteFunc(s.Open(), render.Event.InTerminal)
 	switch {
@@ -132,15 +139,49 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	o.Subject = open[0].ID
 	switch {
 	case cmd.Bool(orderYes):
-		return o, nil
 	case !cmdline.CanAsk(cmd):
 		return o, missing("standard input is not a terminal to ask on; to answer this question, give the answer and --" + orderYes)
 	case o.Data == nil:
-		return o, a.askForAnswer(cmd, open[0], &o)
+		err = a.askForAnswer(cmd, open[0], &o)
 	case !a.Confirm(cmd, "Send your answer to question "+render.Escape(o.Subject)+"?"):
 		return o, errNotSent
 	}
-	return o, nil
+	shown := sessions.Digests{ID: o.Subject}
+	shown.AddListed(s)
+	return bound(o, shown), err
+}
+
+// answersFor returns whose questions the token may answer. It asks the relay only if
+// one of the sessions has an owner and a question.
+func (a *app) answersFor(ctx context.Context, cmd *cli.Command, list ...sessions.Session) sessions.AnswersFor {
+	if !slices.ContainsFunc(list, func(s sessions.Session) bool { return s.Owner != "" && s.OpenQuestions > 0 }) {
+		return nil
+	}
+	relay, err := a.Relay(cmd)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := withResponseTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	return sessions.FetchAnswersFor(ctx, relay)
+}
+
+// offerQuestions is offerSessions without the sessions that wait for somebody else
+// (R1746).
+func (a *app) offerQuestions(ctx context.Context, cmd *cli.Command, problem string) error {
+	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Limit: sessions.MaxLimit}, offerTimeout)
+	mine := a.answersFor(ctx, cmd, list.Sessions...)
+	if err != nil || mine == nil || list.Outdated != "" {
+		return a.offerSessions(ctx, cmd, "", problem)
+	}
+	offered := slices.DeleteFunc(list.Sessions, func(s sessions.Session) bool { return !mine.Covers(s) })
+	if len(offered) > 0 {
+		a.showSessions(offered[:min(len(offered), offeredSessions)]...)
+	}
+	if len(offered) < len(list.Sessions) || len(offered) > offeredSessions {
+		fmt.Fprintln(a.Stderr, `Only sessions that your token may answer are offered. To see all, run "sluice sessions".`)
+	}
+	return orderUsage(cmd, errors.New(problem))
 }
 
 // askForAnswer lets the user choose an option, or type the text if there are none.

@@ -29,8 +29,8 @@ type steering struct {
 	seq     int
 }
 
-func newSteering(t *testing.T) *steering {
-	p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret)
+func newSteering(t *testing.T, settings ...string) *steering {
+	p := cmdtest.Serve(t, append(settings, "AEP_TOKEN="+cmdtest.Secret)...)
 	s := &steering{t: t, addr: p.Addr, env: []string{"SLUICE_URL=http://" + p.Addr, "AEP_TOKEN=" + cmdtest.Secret}, seq: 1000}
 	s.targets = map[string]*relaytest.ControlTarget{}
 	for _, a := range [][2]string{{"ab1", "shop"}, {"ab2", "shop"}, {"cd1", "blog"}} {
@@ -61,9 +61,7 @@ func (s *steering) emit(session, typ, members string) {
 	s.seq++
 	text := fmt.Sprintf(`{"aep":"0.1","id":"e%d","seq":%[1]d,"type":%q,"session":%q,"time":"2026-01-01T00:00:00Z",`+
 		`"source":"aep://laptop/agent/a","agent":"a",%s}`, s.seq, typ, session, members)
-	if o := sluice.Run(s.t, strings.NewReader(text), s.env, "emit"); o.Code != cmdline.ExitOK {
-		s.t.Fatalf("%+v", o)
-	}
+	s.publish(text)
 }
 
 func (s *steering) run(line string, code int, stdout, stderr string) {

@@ -15,9 +15,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-// sinceEver makes a list include the sessions that have left the relay's buffers.
-const sinceEver = "1970-01-01T00:00:00Z"
-
 // errNoSession marks a name that fits no session, or a list that cannot be had.
 var errNoSession = errors.New("no session")
 
@@ -49,7 +46,7 @@ func (a *app) findTarget(ctx context.Context, cmd *cli.Command, name string) (se
 
 // listFor lists the sessions whose ID is name, or all if there are none.
 func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessions.List, error) {
-	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: name, Since: sinceEver, Limit: offeredSessions}, offerTimeout)
+	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: name, Since: sessions.SinceEver, Limit: offeredSessions}, offerTimeout)
 	if err == nil && len(list.Sessions) == 0 {
 		list, err = a.fetchSessions(ctx, cmd, sessions.Query{Limit: sessions.MaxLimit}, sessionsTimeout)
 	}

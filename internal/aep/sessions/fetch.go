@@ -16,6 +16,9 @@ import (
 // MaxLimit is the largest number of sessions that a relay lists (R60).
 const MaxLimit = 10_000
 
+// SinceEver makes a list include the sessions that have left the relay's buffers.
+const SinceEver = "1970-01-01T00:00:00Z"
+
 // maxListBytes is twice what a relay sends at most (R60).
 const maxListBytes = 16 << 20
 

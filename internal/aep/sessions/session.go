@@ -31,6 +31,7 @@ type Session struct {
 	// An older relay sends none of these.
 	Since    time.Time `json:"since,omitzero"` // of the state
 	Heard    *bool     `json:"heard,omitempty"`
+	Owner    string    `json:"owner,omitempty"` // verified, and then also the Person
 	Label    string    `json:"label,omitempty"`
 	Tool     string    `json:"tool,omitempty"`
 	Commands []string  `json:"commands,omitempty"`

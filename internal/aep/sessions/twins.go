@@ -9,7 +9,8 @@ import (
 
 // withoutTwins leaves out each session that only reports if an adapter publishes the
 // same one. The adapter's latest session gets what the twin has used beyond all of
-// them (R1246). It keeps the order, and changes none of its arguments.
+// them (R1246). A twin of another owner stays apart (R1747). It keeps the order, and
+// changes none of its arguments.
 func withoutTwins(all []*Session) (kept []*Session) {
 	type pair struct {
 		twin, latest *Session
@@ -31,7 +32,11 @@ func withoutTwins(all []*Session) (kept []*Session) {
 		if p == nil || part < 1 || aep.OnlyReports(s.Name) {
 			continue
 		}
-		if p.counted = p.counted.plus(s.Usage); part > p.part {
+		if p.twin.Owner != "" && p.twin.Owner != s.Owner {
+			continue
+		}
+		p.counted = p.counted.plus(s.Usage)
+		if part > p.part {
 			p.latest, p.part = s, part
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-// Covers R1246.
+// Covers R1246 and R1747.
 func TestScreenShowsTwinsAsOne(t *testing.T) {
 	used := func(tokens int, cost float64) string {
 		return fmt.Sprintf(`,"usage":{"input_tokens":%d,"cost":%g,"currency":"USD"}`, tokens, cost)
@@ -30,6 +30,12 @@ func TestScreenShowsTwinsAsOne(t *testing.T) {
 	f("2 sessions: 1 idle, 1 ended; $2.00; 100 tokens", twin, rowOf("a", "ended", 0, used(60, 1)), rowOf("a.2", "idle", 0, used(30, 0.5)))
 	f("2 sessions: 1 active, 1 idle; $3.00; 101 tokens", twin, rowOf("a", "idle", 0, `,"fleet":"other"`+used(1, 1)))
 	f("2 sessions: 1 active, 1 idle; $3.00; 101 tokens", twin, rowOf("a.b", "idle", 0, used(1, 1)))
+	const ann, bob = `,"owner":"ann"`, `,"owner":"bob"`
+	f("1 session: 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ann))
+	twin = rowOf("a.otel", "active", 0, ann+used(100, 2))
+	f("1 session: 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ann))
+	f("2 sessions: 1 active, 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, bob))
+	f("2 sessions: 1 active, 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ""))
 }
 
 // Covers R1240.

@@ -37,11 +37,12 @@ var errSilent = errors.New("the relay has stopped sending heartbeats")
 
 // Frame is one message of a watch.
 type Frame struct {
-	Type     string    `json:"type"`
-	Now      time.Time `json:"now"`      // the relay's clock, in a Snapshot
-	Outdated string    `json:"outdated"` // in a Snapshot: why its rows may be old, or ""
-	Session            // a RowRemoved has only the name and the fleet
-	Text     []byte    `json:"-"` // as it came
+	Type       string     `json:"type"`
+	Now        time.Time  `json:"now"`         // the relay's clock, in a Snapshot
+	Outdated   string     `json:"outdated"`    // in a Snapshot: why its rows may be old, or ""
+	AnswersFor AnswersFor `json:"answers_for"` // in a Snapshot
+	Session               // a RowRemoved has only the name and the fleet
+	Text       []byte     `json:"-"` // as it came
 }
 
 // ParseFrame decodes a frame, which borrows text. It reports false for a type
@@ -85,11 +86,11 @@ func (w watch) run(ctx context.Context) error {
 		w.watcher.Outage(client.OutageText(kind, reason))
 	})
 	retry.Longest = maxRetryWait
-	return retry.Run(ctx, func(ctx context.Context) error { return w.attempt(ctx, retry) }, client.Refused)
+	return retry.Run(ctx, func(ctx context.Context) error { return w.attempt(ctx, func() { retry.Connected() }) }, client.Refused)
 }
 
 // attempt serves one connection and never returns nil.
-func (w watch) attempt(ctx context.Context, retry *client.Reconnector) error {
+func (w watch) attempt(ctx context.Context, connected func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	query := url.Values{"watch": {"1"}}
@@ -112,7 +113,7 @@ func (w watch) attempt(ctx context.Context, retry *client.Reconnector) error {
 	case kind != "text/event-stream":
 		return &client.Refusal{Text: fmt.Sprintf("%s did not answer with an event stream: is this a Sluice relay?", w.relay)}
 	}
-	retry.Connected()
+	connected()
 	return w.read(resp.Body, func() { cancel(errSilent) })
 }
 
