@@ -176,3 +176,8 @@ func ChunkOverhead(sizeBytes int) int {
 // StatusText returns the reason phrase of a status, "Unknown Status Code" for
 // one without. Any goroutine.
 func StatusText(status int) string { return fasthttp.StatusMessage(status) }
+
+// RetryAfter returns the field that tells a client to wait, rounded up to whole seconds.
+func RetryAfter(wait time.Duration) Field {
+	return Field{Name: "Retry-After", Value: strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)}
+}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/otlp"
@@ -22,50 +21,12 @@ func isExport(h *http1.Head) bool {
 	return ok
 }
 
-// exportFormat is the encoding of a request, and so of its response.
-type exportFormat struct{ encoding otlp.Encoding }
-
-// exportFormatOf returns JSON and false for an unknown type, because a person is
-// likely to read that refusal.
-func exportFormatOf(h *http1.Head) (_ exportFormat, ok bool) {
-	encoding, ok := otlp.EncodingOf(string(h.Header("Content-Type")))
-	if !ok {
-		encoding = otlp.JSON
-	}
-	return exportFormat{encoding}, ok
-}
-
-func (f exportFormat) response(status int, body []byte) http1.Response {
-	return http1.Response{Status: status, Fields: []http1.Field{{Name: "Content-Type", Value: f.encoding.ContentType()}}, Body: body}
-}
-
-// refusal implements serve.Refusal (R1222).
-func (f exportFormat) refusal(status int, reason string) http1.Response {
-	if status == 408 { // which exporters do not retry
-		status = 503
-	}
-	return f.refusalFor(&otlpintake.Refusal{Status: status, Reason: reason})
-}
-
-func (f exportFormat) refusalFor(r *otlpintake.Refusal) http1.Response {
-	res := f.response(r.Status, otlp.AppendStatus(nil, f.encoding, r.Status, r.Reason))
-	switch r.Status {
-	case 401:
-		res.Fields = append(res.Fields, http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
-	case 405:
-		res.Fields = append(res.Fields, http1.Field{Name: "Allow", Value: "POST"})
-	case 429, 503:
-		res.Fields = append(res.Fields, retryAfterField(max(r.RetryAfter, time.Second)))
-	}
-	return res
-}
-
 // export is one OTLP request. It implements serve.Body.
 type export struct {
 	// Immutable after construction.
 	s      *Surface
 	w      *worker
-	format exportFormat
+	format otlpintake.Format
 	signal otlp.Signal
 	client netip.Addr
 	grant  *auth.Grant // nil if the token is refused
@@ -82,7 +43,7 @@ type export struct {
 // serveExport runs the checks that need only the head. grant and err are the results
 // of authenticate.
 func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
-	format, known := exportFormatOf(x.Head)
+	format, known := otlpintake.FormatOf(x.Head)
 	e := &export{s: s, w: s.worker(x.Worker()), x: x, format: format, client: x.ClientAddr()}
 	e.signal, _ = otlp.SignalOf(string(x.Head.Path))
 	if err == nil {
@@ -94,11 +55,11 @@ func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
 	}
 	if e.signal != otlp.Metrics {
 		e.job = s.exports.NewExport(otlpintake.Origin{
-			Worker: e.w.Worker, Grant: e.grant, Fleet: e.fleet, Client: e.client, Signal: e.signal, Encoding: format.encoding,
+			Worker: e.w.Worker, Grant: e.grant, Fleet: e.fleet, Client: e.client, Signal: e.signal, Encoding: format.Encoding,
 			MaxEvents: s.cfg.MaxBatchEvents, Answer: e.answer, Dropped: e.logRefusal,
 		})
 	}
-	x.RefuseWith(format.refusal)
+	x.RefuseWith(format.Refusal)
 	x.ReadBody(e)
 }
 
@@ -196,7 +157,7 @@ func (e *export) answer(r *otlpintake.Refusal, rejected int, reason string) {
 		e.refuse(r)
 		return
 	}
-	res := e.format.response(200, otlp.AppendResponse(nil, e.signal, e.format.encoding, rejected, reason))
+	res := e.format.Response(200, otlp.AppendResponse(nil, e.signal, e.format.Encoding, rejected, reason))
 	res.KeepAlive = true
 	e.x.Respond(&res)
 }
@@ -206,7 +167,7 @@ func (e *export) refuse(r *otlpintake.Refusal) {
 	if e.grant != nil && r.Status != 405 {
 		e.logRefusal(r)
 	}
-	res := e.format.refusalFor(r)
+	res := e.format.RefusalFor(r)
 	e.x.Respond(&res)
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net/netip"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
@@ -28,8 +28,8 @@ func Busy(h *http1.Head, reason string) *http1.Response {
 	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
 		return &http1.Response{Status: 204, Fields: preflightFields}
 	case isExport(h):
-		format, _ := exportFormatOf(h)
-		return new(format.refusal(503, reason))
+		format, _ := otlpintake.FormatOf(h)
+		return new(format.Refusal(503, reason))
 	case isEventSource(h):
 		body := fmt.Appendf(nil, "retry: %d\n", retryMillis())
 		return &http1.Response{Status: 200, Fields: streamFields10, Body: sse.AppendComment(body, reason)}
@@ -65,13 +65,9 @@ func retryLater(x *serve.Exchange, status int, reason string) {
 func retryFields(wait time.Duration) []http1.Field {
 	return []http1.Field{
 		textType, corsField,
-		retryAfterField(wait),
+		http1.RetryAfter(wait),
 		{Name: "Access-Control-Expose-Headers", Value: "Retry-After"},
 	}
-}
-
-func retryAfterField(wait time.Duration) http1.Field {
-	return http1.Field{Name: "Retry-After", Value: strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)}
 }
 
 // sender is who an event says it is from. The values are unchecked client input.
