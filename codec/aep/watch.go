@@ -111,6 +111,12 @@ func AppendSnapshot(dst, idRaw []byte, now time.Time, may []string, open bool) [
 	return append(dst, '}')
 }
 
+// WithAnswersFor adds the member answers_for to a snapshot frame (R1715), and may overwrite it.
+func WithAnswersFor(snapshot []byte, patterns []string) []byte {
+	snapshot = append(snapshot[:len(snapshot)-1], `,"answers_for":`...)
+	return append(appendStrings(snapshot, patterns), '}')
+}
+
 // WithOutdated adds the member outdated to a snapshot frame or a list of sessions (R1630),
 // and may overwrite object. It changes nothing if either argument is empty.
 func WithOutdated(object []byte, reason string) []byte {

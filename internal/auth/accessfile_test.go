@@ -69,7 +69,7 @@ func TestExampleAccessFile(t *testing.T) {
 	if want := `wall observe {"type":["run.*","session.*"]} metadata 2030 10` + "\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
-	for fleet, want := range map[string]FleetLimits{"blue": {1000, 100, 256 << 20, 0}, "red": {1000, 100, 16 << 20, 0}, DefaultFleet: {}} {
+	for fleet, want := range map[string]FleetLimits{"blue": {1000, 100, 256 << 20, 0, nil}, "red": {1000, 100, 16 << 20, 0, nil}, DefaultFleet: {}} {
 		if got := a.FleetLimits(fleet); got != want {
 			t.Errorf("%s: %v, want %v", fleet, got, want)
 		}

@@ -40,7 +40,7 @@ func (k *socket) claim(session string) {
 	}
 	if k.claimed == nil {
 		k.claimed = &claimed{
-			Claimant: hub.Claimant{Hello: k.greeting.Load(), Filter: k.grant.Filter, Conn: k},
+			Claimant: hub.Claimant{Hello: k.greeting.Load(), Grant: k.grant, Conn: k},
 			sessions: make(map[string]*list.Element),
 		}
 		k.claimed.deadline.Fire = k.onProbeTimeout

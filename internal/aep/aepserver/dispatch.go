@@ -32,7 +32,7 @@ type dispatch struct {
 // onCommand routes a command to the one connection that claims its session
 // (R390 to R394), unless it is denied. msg is the message as received: borrowed.
 func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
-	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), Command: control.Command{Session: ev.Session(), Type: ev.Type()}}
+	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), Command: control.Command{Session: ev.Session(), Type: ev.Type(), ID: ev.ID()}}
 	if denied.Failed != 0 {
 		if denied.Failed == hub.CheckGrantRate {
 			k.s.hub.CountDenial(denied)
@@ -73,7 +73,9 @@ func (d *dispatch) audit(found control.Claimants) {
 		d.reject(d.why)
 		return
 	}
-	if s.store.SubmitOne(store.Submission{Worker: d.k.w.Worker, Fleet: s.hub.StoredFleet(found.Fleet), From: d, Ahead: true}, d.ev) != store.Finished {
+	f := s.hub.StoredFleet(found.Fleet)
+	d.ev = f.Stamp(&d.k.w.scanner, d.grant, d.ev)
+	if s.store.SubmitOne(store.Submission{Worker: d.k.w.Worker, Fleet: f, From: d, Ahead: true}, d.ev) != store.Finished {
 		d.wait()
 	}
 }
@@ -98,9 +100,9 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 			d.conclude(control.Refusal{Code: aep.CodeLimitExceeded, Detail: control.TooManyAsking})
 		}
 	case target.Conn.(*socket).w == k.w:
-		d.conclude(control.OutcomeOf(target.Conn.(*socket).peer.Command(d.Frame)))
+		d.conclude(control.OutcomeOf(target.Conn.(*socket).peer.Command(d.FramesFor(target, d.grant))))
 	default:
-		target.Conn.PostCommand(d.Frame, func(sent bool) { k.w.OnLoop(func() { d.conclude(control.OutcomeOf(sent)) }) })
+		target.Conn.PostCommand(d.FramesFor(target, d.grant), func(sent bool) { k.w.OnLoop(func() { d.conclude(control.OutcomeOf(sent)) }) })
 	}
 }
 

@@ -249,6 +249,7 @@ func (b *body) scan(x *serve.Exchange, text []byte) bool {
 		b.command.note(line, "commands must be sent over the WebSocket at /socket")
 		b.dropEvents(senderOf(&b.w.scanner))
 	default:
+		ev = b.fleet.Stamp(&b.w.scanner, b.grant, ev) // here the work is spread over the body's reads
 		if !b.takeBudget(x, int64(ev.SizeBytes())) {
 			return false
 		}
@@ -290,6 +291,27 @@ func (b *body) End(x *serve.Exchange) {
 			return
 		}
 	}
+	names := store.Unsought(b.fleet, b.events...)
+	if len(names) == 0 {
+		b.admit(x)
+		return
+	}
+	x.Keep()
+	b.s.store.SeekOwners(b.fleet, names, func(err error) { b.w.OnLoop(func() { b.admitAfterSeeking(err) }) })
+}
+
+func (b *body) admitAfterSeeking(err error) {
+	switch {
+	case !b.x.Alive():
+	case err != nil:
+		unavailable(b.x, err.Error())
+	default:
+		b.admit(b.x)
+	}
+}
+
+// admit refuses a whole body, or submits its events.
+func (b *body) admit(x *serve.Exchange) {
 	switch err := b.s.cfg.Auth.Ended(b.grant, x.Now()); {
 	case err != nil: // while the body arrived
 		b.s.logPost(x, b.grant, b.sender(), err.Error())
@@ -304,6 +326,7 @@ func (b *body) End(x *serve.Exchange) {
 	default:
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
+		b.fleet.StampAll(&b.w.scanner, b.grant, b.events)
 		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Receipt: &b.receipt})
 	}
 }

@@ -44,6 +44,11 @@ func (k *socket) onEvent(msg []byte) {
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
 	}
+	if names := store.Unsought(k.fleet, ev); len(names) > 0 {
+		k.wait(forAnswer, msg)
+		k.s.store.SeekOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterSeeking(err) }) })
+		return
+	}
 	client, now := k.peer.ClientAddr(), k.peer.Now()
 	d := k.s.hub.Admit(k.grant, k.fleet, client, now, ev)
 	if d.Failed == hub.CheckRights { // unlike a request, a forbidden message counts against its address
@@ -53,6 +58,15 @@ func (k *socket) onEvent(msg []byte) {
 		k.onCommand(ev, msg, d)
 	} else {
 		k.publish(ev, d)
+	}
+}
+
+// wakeAfterSeeking has the message handled again. After a failure, that asks anew.
+func (k *socket) wakeAfterSeeking(err error) {
+	if err != nil {
+		k.after(throttleCheck, func() { k.wake(forAnswer) })
+	} else {
+		k.wake(forAnswer)
 	}
 }
 
@@ -69,7 +83,7 @@ func (k *socket) publish(ev *aep.Event, d hub.Denial) {
 		if ev.Class() == aep.ClassOrdinary {
 			k.claim(ev.Session())
 		}
-		k.submit(ev)
+		k.submit(k.fleet.Stamp(&k.w.scanner, k.grant, ev))
 	}
 }
 

@@ -79,6 +79,8 @@ func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
 		return aep.CodeUnauthorized, err.Error()
 	case !k.grant.SameView(next) || k.grant.May&^auth.Operate != next.May&^auth.Operate:
 		return aep.CodeUnauthorized, "the new token differs in fleet, rights, filter or capture level; open a new connection with it"
+	case k.fleet.HasOwners() && k.grant.Person() != next.Person():
+		return aep.CodeUnauthorized, "the new token is another person's; open a new connection with it"
 	case next.MinDelay > k.grant.MinDelay: // running subscriptions keep their delay
 		return aep.CodeUnauthorized, "the new token has a longer min_delay; open a new connection with it"
 	case !k.grant.Renew(next):

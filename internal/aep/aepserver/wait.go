@@ -16,7 +16,7 @@ const (
 	forRoom               // the store accepts events again (R807)
 	forRate               // its grant's rate admits the current event (R649)
 	forCatchUp            // this node has the event that a subscription resumes from
-	forAnswer             // the current command, roster request or refresh has its outcome
+	forAnswer             // the current command, roster request or refresh has its outcome, or the event's owner is known
 )
 
 // wait holds the socket's input until wake is called with the same reason. If msg

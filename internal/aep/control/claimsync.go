@@ -3,6 +3,7 @@ package control
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,6 +64,14 @@ func (r *Router) EnterClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 func (r *Router) LeaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	f.Claims.Remove(session, k)
 	r.noteClaim(f, session)
+}
+
+// noteOwner follows the first event of a session with an owner: earlier claims of others
+// no longer count.
+func (r *Router) noteOwner(f *hub.Fleet, session string) {
+	if _, count := f.Claims.Target(session); count > 0 {
+		r.noteClaim(f, strings.Clone(session))
+	}
 }
 
 // noteClaim follows each change of a session's claimants. Any goroutine.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -24,9 +25,22 @@ const maxForwardDelay = 20 * time.Second
 
 // Command is what routing needs of a command.
 type Command struct {
-	Session, Type string
-	Frame         []byte // for the target; nil while it is being looked for
+	Session, Type, ID string
+	Frame             []byte // for the target; nil while it is being looked for
 }
+
+// FramesFor returns what a claimant gets: the command, after its sender's name if it has
+// asked for that (R1700). They are one write, so nothing comes between them.
+func (c Command) FramesFor(k *hub.Claimant, sender *auth.Grant) []byte {
+	if !k.Hello.Senders || sender.Name == "" {
+		return c.Frame
+	}
+	return append(entry.TextFrame(aep.AppendSender(nil, c.ID, sender.Name)), c.Frame...)
+}
+
+// needsOwner reports whether only those may send a command who answer for the session's
+// owner. Anybody may stop an agent (R1714).
+func (c Command) needsOwner() bool { return c.Type != "control.cancel" && c.Type != "control.pause" }
 
 // Refusal is why a command is not delivered. The zero value is no refusal.
 type Refusal struct{ Code, Detail string }
@@ -39,6 +53,7 @@ type Claimants struct {
 	Count       int // not exact above 1
 	Fleet       string
 	Unsupported bool
+	Forbidden   string        // the owner for whom the sender would have to answer, and may not
 	Uptime      time.Duration // of the claimant's node when it answered
 
 	local *hub.Claimant // if it is on this node
@@ -56,11 +71,15 @@ func (c Claimants) Claimant() *hub.Claimant { return c.local }
 func (r *Router) FindClaimants(g *auth.Grant, c Command) (found Claimants) {
 	for _, f := range r.hub.FleetsOf(g) {
 		first := f.FirstEvent(c.Session)
-		f.Claims.EachOf(c.Session, func(k *hub.Claimant) bool {
+		var forbidden string
+		if owner := f.OwnerOf(c.Session); c.needsOwner() && !g.MayAnswer(owner) {
+			forbidden = owner
+		}
+		f.EachClaimOn(c.Session, func(k *hub.Claimant) bool {
 			if k.ReachableBy(g.Filter, c.Session, first) {
 				h := k.Hello
 				found = Claimants{
-					Count: found.Count + 1, Fleet: f.Name, local: k,
+					Count: found.Count + 1, Fleet: f.Name, local: k, Forbidden: forbidden,
 					Unsupported: h.AcceptsDeclared && !slices.Contains(h.Accepts, c.Type),
 				}
 			}
@@ -76,6 +95,8 @@ func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) 
 	switch {
 	case found.Count == 0:
 		return Refusal{aep.CodeNoRoute, "no connection claims this session"}
+	case found.Forbidden != "":
+		return Refusal{aep.CodeUnauthorized, fmt.Sprintf("the session belongs to %q; this token may only cancel or pause it (answers_for)", found.Forbidden)}
 	case found.Count > 1:
 		return Refusal{aep.CodeAmbiguous, "more than one connection claims this session"}
 	case r.heldElsewhere(g, found.Fleet, session):
@@ -108,7 +129,7 @@ func (r *Router) deliverForwarded(g *auth.Grant, c Command, target Claimants, do
 		if found, why := r.ConfirmClaimant(g, c, target.Fleet); why.Code != "" {
 			done(why)
 		} else {
-			found.local.Conn.PostCommand(c.Frame, func(sent bool) { done(OutcomeOf(sent)) })
+			found.local.Conn.PostCommand(c.FramesFor(found.local, g), func(sent bool) { done(OutcomeOf(sent)) })
 		}
 	}
 }

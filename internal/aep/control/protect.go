@@ -16,9 +16,12 @@ func (r *Router) ReportClaim(f *hub.Fleet, session string) {
 	}
 }
 
-func (r *Router) isClaimed(f *hub.Fleet, session string) bool {
-	_, count := f.Claims.Target(session)
-	return count > 0 || r.mirror.Load().claimOn(f, session).Connected
+func (r *Router) isClaimed(f *hub.Fleet, session string) (claimed bool) {
+	f.EachClaimOn(session, func(*hub.Claimant) bool {
+		claimed = true
+		return false
+	})
+	return claimed || r.mirror.Load().claimOn(f, session).Connected
 }
 
 // reportAllClaims follows an answer that has hashes in place of names.

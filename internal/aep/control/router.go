@@ -67,7 +67,9 @@ type Router struct {
 
 // New returns the router of a single node. tick is that of the watches.
 func New(h *hub.Hub, s *store.Store, tick time.Duration) *Router {
-	return &Router{hub: h, store: s, tick: tick}
+	r := &Router{hub: h, store: s, tick: tick}
+	h.OnOwned = r.noteOwner
+	return r
 }
 
 // Join makes this a node of a cluster. Call it once, before serving.
@@ -101,6 +103,10 @@ type nodeRequest struct {
 	Fleet     string
 	AllFleets bool
 	Filter    string
+	// Who it is, for the target and its owner. A node of 1.0.0 does not say.
+	Name       string
+	Workload   bool
+	AnswersFor []string
 
 	Command Command
 	Target  Claimants           // opDeliver: the node's answer to opFind
@@ -121,7 +127,7 @@ type nodeAnswer struct {
 }
 
 func requestFor(op string, g *auth.Grant) *nodeRequest {
-	r := &nodeRequest{Op: op, Fleet: g.Fleet, AllFleets: g.AllFleets}
+	r := &nodeRequest{Op: op, Fleet: g.Fleet, AllFleets: g.AllFleets, Name: g.Name, Workload: g.Workload, AnswersFor: g.AnswersFor}
 	if g.Filter != nil {
 		r.Filter = g.Filter.Canonical()
 	}
@@ -136,7 +142,7 @@ func encodeGob[T nodeRequest | nodeAnswer](message *T) []byte {
 
 func decodeRequest(data []byte) (r nodeRequest, g *auth.Grant, err error) {
 	err = gob.NewDecoder(bytes.NewReader(data)).Decode(&r)
-	g = &auth.Grant{Fleet: r.Fleet, AllFleets: r.AllFleets}
+	g = &auth.Grant{Fleet: r.Fleet, AllFleets: r.AllFleets, Name: r.Name, Workload: r.Workload, AnswersFor: r.AnswersFor}
 	if err == nil && r.Filter != "" {
 		g.Filter, err = aep.ParseFilter([]byte(r.Filter))
 	}

@@ -14,8 +14,9 @@ import (
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
 func localClaim(f *hub.Fleet, session string) (c summary.Claim) {
 	var hello *aep.Hello
-	f.Claims.EachOf(session, func(k *hub.Claimant) bool {
-		if c.Connected = true; k.Filter == nil || k.ReachableBy(nil, session, f.FirstEvent(session)) {
+	f.EachClaimOn(session, func(k *hub.Claimant) bool {
+		c.Connected = true
+		if k.Grant.Filter == nil || k.ReachableBy(nil, session, f.FirstEvent(session)) {
 			hello = k.Hello
 		}
 		return hello == nil

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -18,9 +19,9 @@ const (
 // Claimant is a socket that claims sessions. Any goroutine.
 type Claimant struct {
 	// Immutable after construction.
-	Hello  *aep.Hello
-	Filter *aep.Filter // of its grant; may be nil
-	Conn   interface {
+	Hello *aep.Hello
+	Grant *auth.Grant // at its first claim; a refresh keeps the filter and the person
+	Conn  interface {
 		// Probe pings the socket, which then clears probing if it answers.
 		Probe()
 		// PostCommand sends it a command. done may run on any goroutine.

@@ -5,6 +5,7 @@
 //
 //   - admit.go, rights.go: whether a grant may send an event, and what it may claim,
 //     reach and list.
+//   - owners.go: whose a session is, and the name that its events carry.
 //   - view.go: what a grant may read.
 //   - insert.go: all that an event or a deletion changes in memory. Events that the
 //     buffers lose to a limit or a reused id are counted and logged (retention.go).
@@ -15,5 +16,5 @@
 // Thread rule: any goroutine. A session's buffer may be read under a claim's lock, never
 // the reverse.
 //
-// The contract is docs/protocols/access.md.
+// The contracts are docs/protocols/access.md and trust.md.
 package hub

@@ -20,6 +20,7 @@ type Fleet struct {
 	Key       entry.FleetKey
 	Buffers   *session.Buffers
 	Summaries *summary.Table
+	auth      *auth.Auth
 
 	Claims  Claims
 	opening opening
@@ -52,7 +53,7 @@ func (h *Hub) Find(name string) *Fleet {
 // addLocked lists the fleet before publishers can find it, so that a reader of
 // all fleets misses none that has events.
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
-	f := &Fleet{Name: name, Key: entry.NthFleetKey(len(h.All())), Buffers: buffers}
+	f := &Fleet{Name: name, Key: entry.NthFleetKey(len(h.All())), Buffers: buffers, auth: h.Auth}
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })

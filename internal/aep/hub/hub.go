@@ -28,6 +28,8 @@ type Hub struct {
 	// Immutable after construction.
 	*Config
 	Summaries *summary.Set
+	// OnOwned, if it is set before serving, is told of each session that gets an owner.
+	OnOwned func(f *Fleet, session string)
 
 	mu     sync.Mutex // held while a fleet is added
 	byName sync.Map
@@ -35,6 +37,7 @@ type Hub struct {
 
 	// Atomic.
 	refused, overRate atomic.Int64
+	secondTexts       atomic.Int64
 	retention         retention
 }
 
@@ -53,6 +56,7 @@ type Counters struct {
 	SessionsReturned int64 // evicted sessions that were written again
 	EventsTrimmed    int64 // events dropped from replay for the byte limit
 	IDConflicts      int64 // events that reused an id with other content
+	SecondTexts      int64 // questions that repeated an id with other data
 }
 
 // Counters returns the current values.
@@ -64,6 +68,7 @@ func (h *Hub) Counters() Counters {
 		SessionsReturned: h.retention.returned.Load(),
 		EventsTrimmed:    h.retention.trimmed.Load(),
 		IDConflicts:      h.retention.conflicts.Load(),
+		SecondTexts:      h.secondTexts.Load(),
 	}
 }
 

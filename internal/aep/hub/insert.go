@@ -30,13 +30,20 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64) {
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
 func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64) {
-	f.Summaries.Add(summary.Write{
+	added := f.Summaries.Add(summary.Write{
 		Event:   ev,
 		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
 		Pos:     h.Events.Next(),
 		Millis:  millis,
 		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
+		Owners:  f.HasOwners(),
 	})
+	if added.Repeats {
+		h.checkRepeatedQuestion(f, ev, added.Open)
+	}
+	if added.Owned && h.OnOwned != nil {
+		h.OnOwned(f, e.Session)
+	}
 }
 
 // DropSession removes a session from f's buffers and summaries and from the live

@@ -39,7 +39,7 @@ func (f *Fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 	case f.isForeign(g.Filter, ev.Session()):
 		return "the session belongs to an agent outside the token's filter"
 	}
-	return ""
+	return f.ownerRefusal(g, ev)
 }
 
 // isForeign reports whether a session is in use outside a grant's filter.
@@ -47,7 +47,7 @@ func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 	if first := f.FirstEvent(session); first != nil {
 		return !filter.MatchOwner(first)
 	}
-	f.Claims.EachOf(session, func(k *Claimant) bool {
+	f.EachClaimOn(session, func(k *Claimant) bool {
 		foreign = !k.claimWithin(filter, session)
 		return !foreign
 	})
@@ -57,7 +57,7 @@ func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 // claimWithin reports whether k's claim on a session without buffered events is
 // within a grant's filter. The caller holds the claim's lock.
 func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
-	own := k.Filter
+	own := k.Grant.Filter
 	return own != nil && own.Canonical() == filter.Canonical() || filter.MatchClaim(session, k.Hello.Agent)
 }
 
@@ -67,6 +67,8 @@ func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	filter := g.Filter
 	switch {
 	case !g.Can(auth.Publish):
+		return false
+	case !g.ActsAs(f.OwnerOf(session)):
 		return false
 	case filter == nil:
 		return true
@@ -83,13 +85,16 @@ func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Ev
 	if first == nil {
 		return filter == nil || k.claimWithin(filter, session)
 	}
-	own := k.Filter // k may have claimed the name before its owner used it
+	own := k.Grant.Filter // k may have claimed the name before its owner used it
 	return (filter == nil || filter.MatchOwner(first)) && (own == nil || own.MatchOwner(first))
 }
 
 // visibleTo reports whether lists show k's claim under a grant's filter, which
 // may be nil (R648). The caller holds the claim's lock.
 func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool {
+	if !k.Grant.ActsAs(f.OwnerOf(session)) {
+		return false
+	}
 	if filter == nil {
 		return true
 	}

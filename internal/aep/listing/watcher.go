@@ -33,7 +33,8 @@ type Watcher struct {
 
 	// Owned by the loop.
 	Watch
-	generation int // of watch
+	generation int  // of watch
+	limited    bool // the latest snapshot had answers_for
 	askedAt    time.Time
 	ask        loop.Timer
 }
@@ -56,8 +57,12 @@ func (t *Watches) WatcherOf(p *serve.Peer, wire int, grant **auth.Grant) *Watche
 // Has reports whether the watcher has a watch with that id.
 func (v *Watcher) Has(id string) bool { return v.Selector != nil && v.ID == id }
 
-// Ping sends a heartbeat that a page can see (R1129).
+// Ping sends a heartbeat that a page can see (R1129). It renews a watch whose fleet has
+// turned owners on or off (R1715).
 func (v *Watcher) Ping() {
+	if _, limited := v.s.hub.AnswersFor(*v.grant); limited != v.limited && v.Watching() {
+		v.Renew()
+	}
 	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
 }
 
@@ -103,6 +108,11 @@ func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 		may = auth.Observe
 	}
 	begin := aep.AppendSnapshot(nil, v.IDRaw, time.Now(), strings.Split(may.String(), ","), open)
+	var answersFor []string
+	answersFor, v.limited = v.s.hub.AnswersFor(*v.grant)
+	if v.limited {
+		begin = aep.WithAnswersFor(begin, answersFor)
+	}
 	v.s.snapshots.Add(1)
 	v.peer.Member().StartMirror(&fanout.Mirror{
 		Selector:    v.Selector,

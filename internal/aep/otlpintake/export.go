@@ -115,12 +115,31 @@ func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	if e.intake.store.Restoring() {
 		return nil, Unavailable(store.RestoringReason)
 	}
+	if err := e.seekOwners(); err != nil {
+		return nil, Unavailable(err.Error())
+	}
 	e.intake.Compute(e.Fleet, func() {
 		if events, r = e.number(mapped); r == nil {
 			r = e.admit(events)
 		}
 	})
 	return events, r
+}
+
+// seekOwners has the owners of the export's sessions read from the archive. It blocks.
+func (e *Export) seekOwners() error {
+	var names []string
+	if e.Fleet.HasOwners() {
+		for _, session := range e.turn.sessions {
+			names = e.Fleet.Summaries.Unsought(names, session+aep.ReportedSuffix)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	sought := make(chan error, 1)
+	e.intake.store.SeekOwners(e.Fleet, names, func(err error) { sought <- err })
+	return <-sought
 }
 
 // decode maps the body and drops it.
@@ -204,6 +223,7 @@ func (c *Counts) recount(rejected map[recordID]bool) {
 func (e *Export) admit(events []*aep.Event) *Refusal {
 	d := e.intake.hub.Admit(e.Grant, e.Fleet, e.Client, e.Worker.Loop().Now(), events...)
 	if d.Failed == 0 {
+		e.Fleet.StampAll(new(aep.Scanner), e.Grant, events)
 		return nil
 	}
 	r := &Refusal{Status: 403, Reason: d.Reason, RetryAfter: d.RetryAfter, Event: events[d.Line]}

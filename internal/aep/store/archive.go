@@ -52,7 +52,7 @@ func (s *Store) Recall(f *hub.Fleet, session string) {
 	if unsaved, archived := f.Summaries.Locate(session); unsaved == nil && !archived {
 		return
 	}
-	s.inBackground(f.Name, func() {
+	_ = s.inBackground(f.Name, func() {
 		s.applied.mu.Lock()
 		defer s.applied.mu.Unlock()
 		if !s.restoring.Load() {

@@ -15,8 +15,8 @@ import (
 type queryBackend interface {
 	// InSteps calls step, in a fleet's turn, until it returns false.
 	InSteps(fleet string, step func(context.Context) (more bool, err error)) error
-	// inBackground calls f in a fleet's turn, unless too much waits. It does not block.
-	inBackground(fleet string, f func())
+	// inBackground calls f in a fleet's turn, or fails if too much waits. It does not block.
+	inBackground(fleet string, f func()) error
 	// Since returns the period that begins at a time in Unix milliseconds.
 	Since(millis int64) Period
 	// EventBefore returns the session's stored event that a place follows, or nil. Call it
@@ -53,7 +53,10 @@ func (memoryStore) InSteps(_ string, step func(context.Context) (bool, error)) (
 	return err
 }
 
-func (memoryStore) inBackground(_ string, f func()) { go f() }
+func (memoryStore) inBackground(_ string, f func()) error {
+	go f()
+	return nil
+}
 
 func (m memoryStore) Since(millis int64) Period {
 	first := uint64(m.s.times.at(millis))

@@ -19,8 +19,8 @@ func (js journalStore) InSteps(fleet string, step func(context.Context) (bool, e
 	return js.inJobs(fleet, false, step)
 }
 
-func (js journalStore) inBackground(fleet string, f func()) {
-	_ = js.j.Schedule(fleet, func(context.Context) { f() })
+func (js journalStore) inBackground(fleet string, f func()) error {
+	return js.j.Schedule(fleet, func(context.Context) { f() })
 }
 
 func (journalStore) Since(millis int64) Period {

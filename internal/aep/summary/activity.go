@@ -268,6 +268,25 @@ func (a *activity) questions() []mark {
 	return a.work.questions
 }
 
+// earlierQuestion reports whether ev is a question whose id is open or was closed lately.
+// It returns the open one, if it has kept the text.
+func (a *activity) earlierQuestion(ev *aep.Event) (open *aep.Event, known bool) {
+	if a.work == nil || ev.Type() != "attention.requested" {
+		return nil, false
+	}
+	key := questionKey(ev.ID())
+	hasKey := func(m mark) bool { return m.key == key }
+	i := slices.IndexFunc(a.work.questions, hasKey)
+	if i < 0 {
+		return nil, slices.ContainsFunc(a.work.closings, hasKey)
+	}
+	open = a.work.questions[i].event
+	if open == nil || !open.HasData() {
+		return nil, true
+	}
+	return open, true
+}
+
 func (a *activity) hasEnded() bool { return a.endedAt != BeforeAll && a.endedAt == a.latest }
 
 func (a *activity) state() string {

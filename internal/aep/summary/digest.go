@@ -94,6 +94,8 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 		last := held[len(held)-1]
 		if !stored {
 			d = digestOf(held)
+			owner, _ := t.Owner(name)
+			d.own(owner)
 		} else if d.open == 0 && d.events < len(held) {
 			whole := d
 			d = digestOf(held)

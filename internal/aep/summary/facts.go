@@ -14,6 +14,7 @@ const maxFactBytes = 1024
 // event.
 type facts struct {
 	project, host, person string
+	owner                 string // the same as person, or ""
 	label, parent         string
 	labelLevel            aep.Level // of the event that had the label
 }
@@ -25,7 +26,7 @@ func (f *facts) learn(ev *aep.Event, latest bool) {
 	if v, ok := ev.Lookup(aep.AttrProject); ok && !v.EqualString(f.project) {
 		setFact(&f.project, string(v.AppendString(buf[:0])), latest)
 	}
-	if v, ok := ev.Lookup(aep.AttrPerson); ok && !v.EqualString(f.person) {
+	if v, ok := ev.Lookup(aep.AttrPerson); ok && f.owner == "" && !v.EqualString(f.person) {
 		setFact(&f.person, string(v.AppendString(buf[:0])), latest)
 	}
 	if ev.Type() != "session.started" {

@@ -61,6 +61,9 @@ func (s *stored) describe(c *fields.Codec) {
 	}
 	fields.Number(c, &m.labelLevel)
 	fields.Optional(c, &m.ledger, describeLedger)
+	if c.Tail(m.owner != "") {
+		fields.Text(c, &m.owner)
+	}
 }
 
 func describePosition(c *fields.Codec, at *stream.Sequence) {

@@ -111,6 +111,7 @@ func (c *content) appendPresence(b []byte, ceiling aep.Ceiling) []byte {
 // appendDetails leaves out what the ceiling would remove from the events (R1107).
 func (c *content) appendDetails(b []byte, ceiling aep.Ceiling) []byte {
 	b = appendText(appendText(appendText(b, "project", c.project), "host", c.host), "person", c.person)
+	b = appendText(b, "owner", c.owner)
 	b = appendFlag(appendText(b, "run", c.run), "paused", c.paused)
 	if ceiling == aep.CeilingAt(aep.LevelNone) {
 		return b

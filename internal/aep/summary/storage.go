@@ -79,6 +79,7 @@ func (t *Table) eraseLocked(name string) {
 	if m := t.byName[name]; m != nil {
 		t.removeLocked(m)
 	}
+	delete(t.sought, name)
 	if t.set.keeping() != 0 {
 		t.setUnsavedLocked(name, &history.Item{})
 	}

@@ -32,6 +32,8 @@ type Table struct {
 	// item of one that has left it.
 	unsaved  map[string]*history.Item
 	archived bool // some summaries may be only in the archive
+	// sought has the owners that were read from the archive, until their summaries change.
+	sought map[string]soughtOwner
 }
 
 // Write is an event on its way into the log.
@@ -42,17 +44,28 @@ type Write struct {
 	Pos     stream.Pos // the live log's next position
 	Millis  int64      // when it was stored
 	KnownID bool       // the fleet has its id; see [Origin.CountsByID]
+	Owners  bool       // the fleet has owners, so the relay has written the event's aep.AttrOwner
+}
+
+// Added says what an event has done to its summary.
+type Added struct {
+	Owned bool // it has begun a session with an owner
+	// Repeats says that it is a question with the id of an earlier one. Open is that one,
+	// if the summary has its text.
+	Repeats bool
+	Open    *aep.Event
 }
 
 // Add adds an event to its session's summary, unless a checkpoint had it there already.
-func (t *Table) Add(w Write) {
-	if t.apply(w) {
+func (t *Table) Add(w Write) (added Added) {
+	if t.apply(w, &added) {
 		t.Fit()
 	}
+	return added
 }
 
 // apply reports whether the table has grown.
-func (t *Table) apply(w Write) (grown bool) {
+func (t *Table) apply(w Write, added *Added) (grown bool) {
 	ev, at, millis := w.Event, w.Stored, w.Millis
 	durable := at != Place{}
 	if !durable {
@@ -65,8 +78,15 @@ func (t *Table) apply(w Write) (grown bool) {
 	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
+	if w.Owners && t.isStrayLocked(ev) {
+		return false
+	}
 	if m == nil {
 		m = newSummary(ev.Session())
+		if w.Owners {
+			m.own(ev.Owner())
+			added.Owned = m.owner != ""
+		}
 		m.Extent = Extent{First: at.Batch, Forgotten: t.forgottenBatch}
 		m.written.Index = t.set.serial.Add(1)
 		t.byName[m.name] = m
@@ -81,6 +101,7 @@ func (t *Table) apply(w Write) (grown bool) {
 		t.changedLocked(m)
 	}
 	m.suspect = t.suspectsLocked(m, ev, millis)
+	added.Open, added.Repeats = m.earlierQuestion(ev)
 	asked, events := len(m.questions()), m.events
 	latest := m.add(ev, at, w.KnownID)
 	m.acquit(ev, latest)
@@ -131,6 +152,7 @@ func (t *Table) shrink(share int64) {
 func (t *Table) removeLocked(m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
+	delete(t.sought, m.name)
 	freed := int64(m.size) + t.releaseLocked(m.emitter)
 	t.bytes -= freed
 	t.set.used.Add(-freed)
@@ -158,6 +180,7 @@ func (t *Table) Clear() {
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
 	clear(t.emitters)
+	t.sought = nil
 	t.lists = lists{}
 	t.bytes, t.forgottenBatch, t.forgottenMillis, t.changes = 0, 0, 0, changes{all: true}
 }

@@ -41,6 +41,14 @@ func Read(record []byte, version byte, describe func(*Codec)) error {
 // Reading reports whether the fields are overwritten.
 func (c *Codec) Reading() bool { return c.reading }
 
+// Tail reports whether a record has its optional last fields. A writer says so in present.
+func (c *Codec) Tail(present bool) bool {
+	if c.reading {
+		return len(c.b) > 0
+	}
+	return present
+}
+
 // Require makes a record invalid unless ok is true.
 func (c *Codec) Require(ok bool) {
 	if c.reading && !ok {

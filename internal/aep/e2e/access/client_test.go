@@ -19,6 +19,7 @@ type client struct {
 	stream *relaytest.Stream
 
 	role, agent string
+	senders     bool
 	claims      map[string]bool
 	subs        map[string]view // the live ones
 	owed        []string        // must arrive, in any order
@@ -103,6 +104,9 @@ type position struct {
 type message struct {
 	position
 	Type, Capture, Code, Reason string
+	Owner                       string `json:"sluiceowner"`
+	ID                          json.RawMessage
+	Grant                       string
 	Serial                      int
 	Data                        json.RawMessage
 	Earliest                    position
@@ -112,7 +116,7 @@ type message struct {
 
 // String describes an event.
 func (m message) String() string {
-	return describeEvent(m.Serial, m.Capture, strings.Contains(string(m.Data), secret))
+	return describeEvent(m.Serial, m.Owner, m.Capture, strings.Contains(string(m.Data), secret))
 }
 
 func (c *client) describe(text []byte) string {
@@ -125,6 +129,8 @@ func (c *client) describe(text []byte) string {
 	case m.Serial > 0:
 		c.positions = append(c.positions, fmt.Sprint(m.position))
 		return m.String()
+	case m.Type == "sender":
+		return fmt.Sprint("sender ", strings.Trim(string(m.ID), `"`), " ", m.Grant)
 	case m.Type == "error":
 		return m.Code
 	case m.Type == "replay-exhausted":

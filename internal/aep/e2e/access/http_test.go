@@ -53,7 +53,7 @@ func (w *world) query(v view) string {
 // post publishes one or two events, which are accepted or refused together.
 func (w *world) post(g *grant) {
 	events := []*event{w.randomEvent(g.fleet, eventTypes)}
-	if e := w.randomEvent(g.fleet, eventTypes); e.Session != events[0].Session && g.fleet.evictions < maxEvictions-1 {
+	if e := w.randomEvent(g.fleet, eventTypes); e.Session != events[0].Session && (e.Session == "s1" || events[0].Session == "s1") && g.fleet.evictions < maxEvictions-1 {
 		events = append(events, e)
 	}
 	body, want := "", 202
@@ -64,7 +64,7 @@ func (w *world) post(g *grant) {
 	}
 	if w.equal("the status", w.request(g, "POST", "/events", body).Status, want); want == 202 {
 		for _, e := range events {
-			w.accept(e)
+			w.accept(g, e)
 		}
 	}
 }
@@ -217,7 +217,7 @@ func (w *world) listConnections(g *grant) {
 	w.equal("sse_subscribers", body.Streams, total.Subscribers-subscriptions)
 }
 
-var privateWords = regexp.MustCompile(`\b(s\d|g\d+|ann|bob|blue\.2|` + secret + `)\b`)
+var privateWords = regexp.MustCompile(`\b(s\d|g\d+|eve|ann|bob|blue\.2|` + secret + `)\b`)
 
 // publicPages checks the routes that tell every token the same.
 func (w *world) publicPages(g *grant) {

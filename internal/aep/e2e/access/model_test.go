@@ -24,18 +24,19 @@ type event struct {
 	relaytest.Event
 	serial int // unique, ascending; sent as an attribute
 	fleet  *fleet
+	owner  string // its attribute sluiceowner: forged until it is accepted
 }
 
 // seenAt describes the event as a reader with that ceiling receives it (R242).
 func (e *event) seenAt(ceiling int) string {
 	if slices.Index(levels, e.Capture) <= ceiling {
-		return describeEvent(e.serial, e.Capture, e.Data != "")
+		return describeEvent(e.serial, e.owner, e.Capture, e.Data != "")
 	}
-	return describeEvent(e.serial, levels[min(ceiling, 1)], false)
+	return describeEvent(e.serial, e.owner, levels[min(ceiling, 1)], false)
 }
 
-func describeEvent(serial int, level string, payload bool) string {
-	return fmt.Sprintf("event %d at %s, payload %t", serial, level, payload)
+func describeEvent(serial int, owner, level string, payload bool) string {
+	return fmt.Sprintf("event %d of %q at %s, payload %t", serial, owner, level, payload)
 }
 
 func describeGap(session string, seq int) string {
@@ -78,6 +79,7 @@ type grant struct {
 	fleet       *fleet
 	plain       bool // AEP_TOKEN
 	may         []string
+	identity
 }
 
 func (g *grant) can(right string) bool { return slices.Contains(g.may, right) }
@@ -109,6 +111,8 @@ type fleet struct {
 	sessions  map[string]*session // including evicted ones
 	nextSeq   map[string]uint64
 	evictions int
+	hasOwners bool
+	owners    map[string]string // of each session that has had an event; "" for none
 }
 
 func (f *fleet) held(name string) []*event {
@@ -178,7 +182,7 @@ func (w *world) knows(g *grant, name string) bool {
 }
 
 func (w *world) claimants(f *fleet, name string) []*client {
-	return where(w.clients, func(c *client) bool { return c.grant.fleet == f && c.claims[name] })
+	return where(w.clients, func(c *client) bool { return c.grant.fleet == f && c.holds(name) })
 }
 
 // covers reports whether f covers a session that c claims (R644).
@@ -205,19 +209,19 @@ func (w *world) mayUse(g *grant, name string) bool {
 }
 
 func (w *world) mayPublish(g *grant, e *event) bool {
-	return g.filter.matches(e) && w.mayUse(g, e.Session)
+	return g.filter.matches(e) && w.mayUse(g, e.Session) && (e.NoSeq || g.actsAs(g.fleet.ownerOf(e.Session)))
 }
 
 // reaches reports whether g's commands can use a claim of c (R645, R646).
 func (g *grant) reaches(c *client, name string) bool {
-	return c.claims[name] && g.sees(c.grant.fleet) && g.filter.covers(c, name) && c.grant.filter.covers(c, name)
+	return c.holds(name) && g.sees(c.grant.fleet) && g.filter.covers(c, name) && c.grant.filter.covers(c, name)
 }
 
 // claimsShownTo returns the claims of c that g may list (R648).
 func (c *client) claimsShownTo(g *grant) []string {
 	return where(sessionNames, func(name string) bool {
 		if !g.filtered() {
-			return c.claims[name] && g.sees(c.grant.fleet)
+			return c.holds(name) && g.sees(c.grant.fleet)
 		}
 		held := c.grant.fleet.held(name)
 		return g.reaches(c, name) && (g.filter["type"] == nil && g.filter["severity"] == nil || held != nil && g.reads(held[0]))

@@ -17,7 +17,7 @@ var mutate = flag.Bool("access.mutate", false, "run the mutation check")
 // expression as «this». That expression is replaced by without.
 type mutation struct{ name, code, without string }
 
-// allFleets is a grant without restrictions, declared in switchSource.
+// allFleets is a grant without restrictions, declared in grantSource.
 const allFleets = "allFleets"
 
 var mutations = map[string][]mutation{
@@ -110,6 +110,25 @@ var mutations = map[string][]mutation{
 		{"right to control", "«!g.Can(auth.Control)»", "false"},
 		{"type of a command", "«!g.Filter.MatchType(ev)»", "false"},
 	},
+	"internal/aep/hub/owners.go": {
+		{"setting of owners", "«f.auth.HasOwners(f.Name)»", "true"},
+		{"owner of a publisher's session", "«!g.ActsAs(owner)» {\n\t\treturn fmt", "false"},
+		{"routing by anybody", "«ev.Class() != aep.ClassOrdinary»", "false"},
+		{"owner of a routed question", "owner = «f.OwnerOf(ev.Session())»\n", `""`},
+		{"forged owner", "WithOwner(ev, «owner»)", "max(owner, ev.Owner())"},
+		{"owner of a claim", "«!k.Grant.ActsAs(owner)»", "false"},
+	},
+	"internal/aep/summary/owner.go": {
+		{"owner of a resumed session", "«Lineage(session)»\n\tfor _, name := range lineage", "[3]string{}"},
+	},
+	"internal/aep/summary/facts.go": {
+		{"person of an owned session", `«f.owner == ""»`, "true"},
+	},
+	"internal/auth/owners.go": {
+		{"person of a workload", "«g.Workload»", "false"},
+		{"first publisher of an owned session", "«!strings.HasSuffix(g.Name, AdapterSuffix)»", "false"},
+		{"patterns of answers_for", "Covers(«g.AnswersFor»,", `[]string{"*"}`},
+	},
 	"internal/aep/aepserver/post.go": {
 		{"refusal of a POST", "«d.Failed == 0»", "true"},
 	},
@@ -125,6 +144,8 @@ var mutations = map[string][]mutation{
 		{"owner of a buffered session", "«!filter.MatchOwner(first)»", "false"},
 		{"owner of a claimed session", "«!k.claimWithin(filter, session)»", "false"},
 		{"right to claim", "«!g.Can(auth.Publish)»:\n\t\treturn false", "false"},
+		{"owner of a session in hello", "«!g.ActsAs(f.OwnerOf(session))»:", "false"},
+		{"owner of listed claims", "«!k.Grant.ActsAs(f.OwnerOf(session))»", "false"},
 		{"filter of a new claim", "«f.FirstEvent(session) == nil»", "false"},
 		{"owner of a listed session", "«!f.isForeign(filter, session)»", "true"},
 		{"reach of an unused session", "«filter == nil» || k.claimWithin", "true"},
@@ -137,6 +158,9 @@ var mutations = map[string][]mutation{
 	"internal/aep/control/command.go": {
 		{"fleet of a target", "FleetsOf(«g») {\n\t\tfirst", allFleets},
 		{"filter of a target", "ReachableBy(«g.Filter»,", "nil"},
+		{"owner of a target", "«!g.MayAnswer(owner)»", "false"},
+		{"stopping by anybody", "«c.needsOwner()» &&", "true"},
+		{"sender only on request", "«!k.Hello.Senders»", "false"},
 		{"ambiguous command", "«f.Name != claimed»", "false"},
 		{"fleet of an ambiguity", "FleetsOf(«g»), func", allFleets},
 	},
@@ -148,6 +172,7 @@ var mutations = map[string][]mutation{
 	},
 	"internal/aep/aepserver/revoke.go": {
 		{"view of a refresh", "«!k.grant.SameView(next)»", "false"},
+		{"person of a refresh", "«k.grant.Person() != next.Person()»", "false"},
 		{"rights of a refresh", "«k.grant.May&^auth.Operate != next.May&^auth.Operate»", "false"},
 	},
 }
@@ -156,13 +181,7 @@ var mutations = map[string][]mutation{
 // mutations and a variable selects one.
 const switchSource = `package %s
 
-import (
-	"os"
-
-	"github.com/sluice-relay/sluice/internal/auth"
-)
-
-var allFleets = &auth.Grant{AllFleets: true}
+import "os"
 
 var mutation = os.Getenv("ACCESS_MUTATION")
 
@@ -172,6 +191,14 @@ func mutated[T any](name string, with, without T) T {
 	}
 	return with
 }
+`
+
+// grantSource is added to the packages whose mutations use allFleets.
+const grantSource = `package %s
+
+import "github.com/sluice-relay/sluice/internal/auth"
+
+var allFleets = &auth.Grant{AllFleets: true}
 `
 
 // mutatedSources returns the contents of the overlay, by absolute path.
@@ -190,6 +217,9 @@ func mutatedSources(t *testing.T) map[string]string {
 			}
 			call := strings.NewReplacer("«", fmt.Sprintf("mutated(%q, ", m.name), "»", ", "+m.without+")")
 			text = strings.Replace(text, original, call.Replace(m.code), 1)
+			if m.without == allFleets {
+				sources[filepath.Join(dir, "mutation_grant.go")] = fmt.Sprintf(grantSource, filepath.Base(dir))
+			}
 		}
 		sources[path], sources[filepath.Join(dir, "mutation.go")] = text, fmt.Sprintf(switchSource, filepath.Base(dir))
 	}

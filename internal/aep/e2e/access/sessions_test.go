@@ -63,7 +63,7 @@ func (w *world) summary(g *grant, v view, f *fleet, name string, since bool) (te
 	if recency = end.serial; !since && (!g.filtered() || whole && len(open) > 0) {
 		recency = last(all).serial
 	}
-	return fmt.Sprintln(f.name, name, end.Agent, state, len(counted), end.Seq, shown, g.shown(v, open...), len(w.claimants(f, name)) > 0), recency
+	return fmt.Sprintln(f.name, name, end.Agent, state, len(counted), end.Seq, shown, g.shown(v, open...), len(w.claimants(f, name)) > 0, ownership(f.owners[name], f.owners[name])), recency
 }
 
 // summaries describes the sessions that g may list, in the order of the list.
@@ -94,6 +94,7 @@ func (w *world) listSessions(g *grant) {
 			Sessions []struct {
 				sessions.Session
 				// In place of its undecoded members.
+				Owner     string    `json:"owner"`
 				Position  position  `json:"position"`
 				Last      message   `json:"last_event"`
 				Questions []message `json:"questions"`
@@ -105,7 +106,7 @@ func (w *world) listSessions(g *grant) {
 		var got []string
 		for _, s := range body.Sessions {
 			got = append(got, fmt.Sprintln(cmp.Or(s.Fleet, "default"), s.Name, s.Agent, s.State, s.Events, s.Position.Seq,
-				s.Last, s.Questions, s.Connected))
+				s.Last, s.Questions, s.Connected, ownership(s.Owner, s.Person)))
 		}
 		w.equal("the list", got, want[:min(limit, len(want))])
 		if w.equal("more", body.More, len(want) > limit); !body.More || since == "" {

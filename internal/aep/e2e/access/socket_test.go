@@ -14,13 +14,14 @@ func (w *world) dial(g *grant) {
 	w.check(err)
 	c, name := w.newClient(g), pick(w, sessionNames...)
 	c.socket, c.conn, c.role, c.agent = socket, socket.Conn, pick(w, "emitter", "consumer", "both", "both"), pick(w, agents...)
+	c.senders = w.oneIn(2)
 	w.clients = append(w.clients, c)
 	c.send(w.json(object{
 		"type": "hello", "versions": []string{"0.1"}, "role": c.role, "identity": object{"agent": c.agent, "instance": c.name},
-		"capabilities": object{"experimental": object{"sessions": []string{name}}},
+		"capabilities": object{"experimental": object{"sessions": []string{name}, "senders": c.senders}},
 	}))
 	c.expect("hello")
-	if !w.mayUse(g, name) || g.fleet.held(name) == nil && !g.filter.ownsClaim(c, name) {
+	if !w.mayUse(g, name) || !g.actsAs(g.fleet.ownerOf(name)) || g.fleet.held(name) == nil && !g.filter.ownsClaim(c, name) {
 		c.expect("unauthorized")
 	} else if c.role != "consumer" {
 		c.claims[name] = true
@@ -43,7 +44,8 @@ func (w *world) leave(c *client) {
 }
 
 // accept records an event and owes it to the live readers.
-func (w *world) accept(e *event) {
+func (w *world) accept(g *grant, e *event) {
+	e.fleet.stamp(g, e)
 	w.history = append(w.history, e)
 	if !e.NoSeq {
 		e.fleet.buffer(e)
@@ -65,7 +67,7 @@ func (w *world) publish(c *client) {
 	if !e.NoSeq && c.role != "consumer" {
 		c.claims[e.Session] = true
 	}
-	w.accept(e)
+	w.accept(c.grant, e)
 }
 
 func (w *world) command(c *client) {
@@ -78,12 +80,17 @@ func (w *world) command(c *client) {
 		c.expect("unauthorized")
 	case len(targets) == 0:
 		c.expect("no-route")
+	case !g.mayCommand(e.Type, g.fleet.ownerOf(e.Session)):
+		c.expect("unauthorized")
 	case len(targets) > 1 || slices.ContainsFunc(w.fleets, holdsToo):
 		c.expect("ambiguous")
 	default:
 		e.fleet = targets[0].grant.fleet
-		w.accept(e) // the audit copy
-		targets[0].owed = append(targets[0].owed, e.seenAt(everything.ceiling))
+		targets[0].owed = append(targets[0].owed, e.seenAt(everything.ceiling)) // as it was sent
+		if targets[0].senders {
+			targets[0].owed = append(targets[0].owed, fmt.Sprint("sender ", e.ID, " ", g.label))
+		}
+		w.accept(g, e) // the audit copy
 	}
 }
 
@@ -119,9 +126,12 @@ func (w *world) roster(c *client) {
 func (w *world) refresh(c *client) {
 	g, next, reply := c.grant, pick(w, w.grants...), "unauthorized"
 	if next.fleet == g.fleet && next.plain == g.plain && next.ceiling == g.ceiling && next.filter.equal(g.filter) &&
-		slices.Equal(where(rights, next.can), where(rights, g.can)) {
+		slices.Equal(where(rights, next.can), where(rights, g.can)) && (!g.fleet.hasOwners || g.person == next.person) {
 		reply = "refreshed"
 	}
 	c.send(w.json(object{"type": "refresh", "token": next.token}))
 	c.expect(reply)
+	if reply == "refreshed" {
+		c.grant = next
+	}
 }

@@ -33,7 +33,7 @@ func (w *world) rowsFor(g *grant, v *watch, n int) map[string]string {
 				state = "waiting"
 			}
 			if agent := last(all).Agent; v.rowFilter.allows("state", state) && v.rowFilter.allows("agent", agent) {
-				rows[f.name+" "+name] = fmt.Sprint(agent, " ", state, g.shown(v.view, open...))
+				rows[f.name+" "+name] = fmt.Sprint(agent, " ", state, g.shown(v.view, open...), ownership(f.owners[name], f.owners[name]))
 			}
 		}
 	}
@@ -81,7 +81,9 @@ func (w *world) watchSocket(c *client) {
 func (c *client) takeRow(text []byte) {
 	var m struct {
 		sessions.Frame
-		Questions []message `json:"questions"`
+		Owner      string    `json:"owner"`
+		AnswersFor *[]string `json:"answers_for"`
+		Questions  []message `json:"questions"`
 	}
 	w, v := c.w, c.watch
 	if w.check(json.Unmarshal(text, &m)); v == nil {
@@ -89,6 +91,7 @@ func (c *client) takeRow(text []byte) {
 	}
 	switch key := cmp.Or(m.Fleet, "default") + " " + m.Name; m.Type {
 	case "snapshot":
+		w.equal("answers_for", m.AnswersFor, c.grant.toldPatterns())
 		v.rows, v.complete = map[string]string{}, false
 	case "snapshot.end":
 		v.complete = true
@@ -98,7 +101,7 @@ func (c *client) takeRow(text []byte) {
 		}
 		delete(v.rows, key)
 	default:
-		v.rows[key] = fmt.Sprint(m.Agent, " ", m.State, m.Questions)
+		v.rows[key] = fmt.Sprint(m.Agent, " ", m.State, m.Questions, ownership(m.Owner, m.Person))
 		for n := len(w.history); w.rowsFor(c.grant, v, n)[key] != v.rows[key]; n-- {
 			if n == 0 {
 				w.fail("%s received a row that it never could see: %s", c.name, text)

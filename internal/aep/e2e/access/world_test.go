@@ -35,15 +35,16 @@ var (
 	patience = flag.Duration("access.timeout", time.Minute, "how long to wait for a message")
 
 	rights       = []string{"observe", "publish", "control"}
-	sessionNames = []string{"s0", "s1", "s2", "s3"}
+	sessionNames = []string{"s0", "s0.2", "s0.3", "s1"}
 	agents       = []string{"ann", "bob"}
 	severities   = []string{"info", "warning"}
-	eventTypes   = []string{"message.user", "message.agent", "attention.requested", "control.accepted", "agent.heartbeat"}
-	commandTypes = []string{"control.pause", "x.test.control.poke"}
+	eventTypes   = []string{"message.user", "message.agent", "attention.requested", "control.accepted", "agent.heartbeat", "attention.routed"}
+	commandTypes = []string{"control.pause", "control.cancel", "control.resume", "x.test.control.poke"}
 	everything   = view{filter{}, len(levels) - 1}
 )
 
-// Covers R320, R402, R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846, R1122, R1124, R1125.
+// Covers R320, R402, R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846, R1122, R1124, R1125,
+// R1700, R1710, R1711, R1713 to R1715.
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
@@ -74,9 +75,9 @@ type world struct {
 func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 	w := &world{Rand: random, t: t, durable: durable}
 	for _, name := range []string{"default", "blue", "blue.2", "green"}[:2+w.IntN(3)] {
-		w.fleets = append(w.fleets, &fleet{name: name, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
+		w.fleets = append(w.fleets, &fleet{name: name, hasOwners: !w.oneIn(3), owners: map[string]string{}, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
 	}
-	w.grants = []*grant{{view: everything, name: "plain", token: "plain-token-of-the-test", fleet: w.fleets[0], plain: true, may: rights}}
+	w.grants = []*grant{{view: everything, name: "plain", identity: identity{label: "(plain)"}, token: "plain-token-of-the-test", fleet: w.fleets[0], plain: true, may: rights}}
 	for i := range grantsPerRelay {
 		g := &grant{view: everything, name: fmt.Sprint("g", i), fleet: w.fleets[i%len(w.fleets)], may: rights}
 		if i >= len(w.fleets) {
@@ -85,7 +86,8 @@ func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 				g.may = append(g.may, "operate")
 			}
 		}
-		w.note("grant %s: fleet %s, may %v, view %v", g.name, g.fleet.name, g.may, g.view)
+		w.choosePerson(g)
+		w.note("grant %s: %+v, in fleet %s with owners %t", g.name, g, g.fleet.name, g.fleet.hasOwners)
 		w.grants = append(w.grants, g)
 	}
 	historySize := "0"
@@ -112,25 +114,33 @@ func (w *world) issueTokens() string {
 	w.check(err)
 	w.check(os.WriteFile(filepath.Join(dir, "key.pub"), pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600))
 	file := []byte("[[issuer]]\nkeys = 'key.pub'\n")
+	for _, f := range w.fleets {
+		file = fmt.Appendf(file, "[fleet.%q]\nowners = %t\n", f.name, f.hasOwners)
+	}
 	for _, g := range w.grants[1:] {
-		if w.oneIn(3) {
-			g.token = w.sign(g, key)
+		if g.workload {
+			file = fmt.Appendf(file, "[[issuer]]\nkeys = 'key.pub'\nissuer = %q\nsubjects = [%q]\nfleet = %q\nmay = %s\n", g.name, g.label, g.fleet.name, w.json(g.may))
+			g.token = w.sign(g, g.name, key)
+			continue
+		}
+		if len(g.answersFor) == 0 && w.oneIn(3) {
+			g.token = w.sign(g, "sluice", key)
 			continue
 		}
 		g.token = g.name + "-token-of-the-test"
 		token := pick(w, fmt.Sprintf("token = %q", g.token), fmt.Sprintf("token_sha256 = '%x'", sha256.Sum256([]byte(g.token))))
-		file = fmt.Appendf(file, "[[grant]]\n%s\nname = %q\nfleet = %q\nmay = %s\nfilter = '%s'\ncapture = %q\n",
-			token, g.name, g.fleet.name, w.json(g.may), w.json(g.filter), levels[g.ceiling])
+		file = fmt.Appendf(file, "[[grant]]\n%s\nname = %q\nfleet = %q\nmay = %s\nfilter = '%s'\ncapture = %q\nanswers_for = %s\n",
+			token, g.label, g.fleet.name, w.json(g.may), w.json(g.filter), levels[g.ceiling], w.json(g.answersFor))
 	}
 	path := filepath.Join(dir, "access.toml")
 	w.check(os.WriteFile(path, file, 0o600))
 	return path
 }
 
-func (w *world) sign(g *grant, key ed25519.PrivateKey) string {
+func (w *world) sign(g *grant, issuer string, key ed25519.PrivateKey) string {
 	encode := base64.RawURLEncoding.EncodeToString
 	text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode([]byte(w.json(object{
-		"iss": "sluice", "aud": "sluice", "exp": time.Now().Add(time.Hour).Unix(), "sub": "same-name",
+		"iss": issuer, "aud": "sluice", "exp": time.Now().Add(time.Hour).Unix(), "sub": g.label, "jti": g.name,
 		"fleet": g.fleet.name, "scope": "sluice:" + strings.Join(g.may, " sluice:"), "filter": g.filter, "capture": levels[g.ceiling],
 	})))
 	return text + "." + encode(ed25519.Sign(key, []byte(text)))
@@ -219,8 +229,14 @@ func (w *world) randomEvent(f *fleet, types []string) *event {
 	e.Source, e.Seq, e.NoSeq = sourceOf(e.Agent), f.nextSeq[e.Session], relaytest.IsCommand(e.Type)
 	if e.Type == "agent.heartbeat" {
 		e.Session, e.NoSeq = "", true
+	} else if e.Type == "attention.routed" {
+		e.NoSeq = true
 	} else if !strings.HasPrefix(e.Type, "control.") {
 		e.Data = w.json(object{"kind": "input", "prompt": secret})
+	}
+	if w.oneIn(4) {
+		e.owner = pick(w, people...)
+		e.Extra += fmt.Sprintf(`,"sluiceowner":%q,"sluiceperson":%q`, e.owner, e.owner)
 	}
 	return e
 }

@@ -1,0 +1,63 @@
+package aep
+
+import (
+	"bytes"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
+
+// Owner returns the attribute [AttrOwner], or "" unless it is a string.
+func (e *Event) Owner() string {
+	v, _ := e.extension(AttrOwner)
+	if v.kind != KindString {
+		return ""
+	}
+	return v.text
+}
+
+// WithOwner returns the event with [AttrOwner] as its last member, or without that
+// attribute if owner is "". The other members keep their spelling. An event that already
+// says so is returned as it is; any other is scanned anew, with s.
+func (s *Scanner) WithOwner(e *Event, owner string) *Event {
+	_, present := e.extension(AttrOwner)
+	if e.Owner() == owner && present == (owner != "") {
+		return e
+	}
+	text := append(make([]byte, 0, len(e.Text())+len(AttrOwner)+len(owner)+len(`,"":""`)), e.Text()...)
+	if present {
+		text = withoutMember(text, AttrOwner)
+	}
+	if owner != "" {
+		text = append(text[:len(text)-1], `,"`+AttrOwner+`":`...)
+		text = append(jsontext.AppendQuoted(text, owner), '}')
+	}
+	err := s.Scan(text)
+	if err == nil {
+		e, err = s.Event()
+	}
+	if err != nil {
+		panic("aep: an event became invalid with its owner: " + err.Error())
+	}
+	return e
+}
+
+// withoutMember removes a member and one comma from an object that has other members too.
+func withoutMember(object []byte, name string) []byte {
+	end := 0 // of the previous member
+	for m := jsontext.MembersOf(object); m.Next(); end = m.End {
+		switch {
+		case !rawEqual(m.RawName, name):
+		case end > 0:
+			return append(object[:end], object[m.End:]...)
+		default:
+			comma := m.End + bytes.IndexByte(object[m.End:], ',')
+			return append(object[:m.Start], object[comma+1:]...)
+		}
+	}
+	return object
+}
+
+// SameData reports whether two events have the same payload, spelled the same, or none.
+func (e *Event) SameData(other *Event) bool {
+	return bytes.Equal(firstMember(e.Text(), "data"), firstMember(other.Text(), "data"))
+}

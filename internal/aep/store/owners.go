@@ -1,0 +1,57 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+// Unsought returns the names whose owners decide the admission of events, but may be only
+// in the archive (R1716). It is nearly always empty.
+func Unsought(f *hub.Fleet, events ...*aep.Event) (names []string) {
+	if !f.HasOwners() {
+		return nil
+	}
+	var last string
+	for _, ev := range events {
+		if ev.Session() != last {
+			last = ev.Session()
+			names = f.Summaries.Unsought(names, last)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// SeekOwners reads the owners of some sessions from the archive, in the fleet's turn. It
+// calls done on any goroutine, but not before it returns, and does not block.
+func (s *Store) SeekOwners(f *hub.Fleet, names []string, done func(error)) {
+	var step func()
+	next := func() {
+		if err := s.inBackground(f.Name, step); err != nil {
+			go done(err)
+		}
+	}
+	step = func() {
+		some := names[:min(len(names), archivePage)]
+		names = names[len(some):]
+		for _, name := range some {
+			s.seekOwner(f, name)
+		}
+		if len(names) > 0 {
+			next()
+		} else {
+			done(nil)
+		}
+	}
+	next()
+}
+
+// seekOwner takes a summary that cannot be read for none, as its recall will.
+func (s *Store) seekOwner(f *hub.Fleet, name string) {
+	s.applied.mu.Lock()
+	defer s.applied.mu.Unlock()
+	it, _ := s.stored(f, name)
+	f.Summaries.NoteSought(name, it)
+}
