@@ -255,7 +255,7 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 	case r.Decision == publish.Rejected:
 		return cli.Exit("", exitRejected)
 	case r.Refusal != nil:
-		return cli.Exit(fmt.Sprintf("control: the command may have been applied: one copy may have reached the agent, and a later one did not (%v); "+
+		return cli.Exit(fmt.Sprintf("control: the command may have been applied: one copy may have reached the agent, and a later one was refused (%v); "+
 			"to get the result, repeat the command with --%s %s", r.Refusal, orderID, r.ID), exitUnanswered)
 	case r.Decision == publish.Unanswered:
 		return cli.Exit(fmt.Sprintf("control: the agent did not acknowledge the command within %v; it may have been applied, or may still run; "+

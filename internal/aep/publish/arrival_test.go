@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // Covers R1743.
@@ -25,4 +28,29 @@ func TestRefusalAfterACopyThatMayHaveArrived(t *testing.T) {
 	f(silence, "unsupported", nil)
 	f(refusal("unconfirmed"), "unauthorized", nil)
 	f(refusal("unavailable"), "no-route", ErrUnclaimed)
+}
+
+// Covers R1743.
+func TestRejectionOfALaterCopy(t *testing.T) {
+	f := func(name string, rejections int, want Decision) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := testrelay.SpawnKilled(t, "AEP_TOKEN="+testToken)
+			a := newAgent(t, p)
+			go func() {
+				a.handle()
+				second := a.handle()
+				rejected := relaytest.Event{Type: typeRejected, Session: "s", Seq: 1, Cause: second.IDString(), Data: `{"reason":"invalid"}`}
+				a.say(slices.Repeat([]string{rejected.JSON()}, rejections)...)
+			}()
+			o := order(TypePause)
+			o.Window = 6 * time.Second
+			r, err := Command(t.Context(), relayAt(t, "http://"+p.Addr, testToken), o)
+			if err != nil || r.Decision != want || (r.Refusal != nil) != (want == Unanswered) {
+				t.Errorf("%+v, %v, want %v", r, err, want)
+			}
+		})
+	}
+	f("a restarted agent", 1, Unanswered)
+	f("a slow agent", resends+1, Rejected)
 }

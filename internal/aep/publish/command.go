@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -217,10 +216,6 @@ type command struct {
 	retried string // code of the last refusal that was retried
 }
 
-// mayHaveArrived reports whether the agent may have a copy that it has not
-// acknowledged.
-func (c *command) mayHaveArrived() bool { return c.ack == nil && c.routed > 0 }
-
 // connection continues the command on a new connection. done reports whether
 // the result is final.
 func (c *command) connection(ctx context.Context) (done bool, err error) {
@@ -307,6 +302,8 @@ type commandConn struct {
 	again *time.Ticker // for the next copy
 	open  bool         // subscribed to the acknowledgement
 	ends  bool         // subscribed to the completion
+
+	rejections int // of the agent
 }
 
 type subscribeFrame struct {
@@ -402,9 +399,7 @@ func (t *commandConn) refused(m *message) (done bool, err error) {
 		return false, fmt.Errorf("the relay says %s", m.why())
 	}
 	if t.mayHaveArrived() {
-		// Another copy may still get its acknowledgement, or its own refusal.
-		t.result.Refusal = fmt.Errorf("the relay says %s", m.why())
-		t.again.Stop()
+		t.awaitOtherCopies(fmt.Errorf("the relay says %s", m.why()))
 		return false, nil
 	}
 	t.result.Refusal = nil
@@ -437,18 +432,18 @@ func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, 
 	if t.ack != nil {
 		return false, nil
 	}
+	if m.Type == typeRejected && t.doubts(m) {
+		return false, nil
+	}
 	t.ack = m
 	t.result.Refusal = nil
 	t.outage.over()
 	t.order.Message(m.text)
 	if m.Type == typeRejected {
-		var why struct{ Reason, Detail string }
-		_ = json.Unmarshal(m.Data, &why) // its reason may be down-leveled away
-		var attributes map[string]json.RawMessage
-		_ = json.Unmarshal(m.text, &attributes) // it was decoded before
-		t.result.Differs = stringOf(attributes[aep.AttrReason]) == aep.ReasonQuestionDiffers
+		why := rejectionOf(m)
 		t.result.Decision = Rejected
-		t.result.Reason = strings.TrimSuffix(client.Clean(why.Reason)+": "+client.Clean(why.Detail), ": ")
+		t.result.Reason = why.String()
+		t.result.Differs = why.differs
 		t.order.Decided(t.result)
 		return true, nil
 	}
