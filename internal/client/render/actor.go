@@ -18,7 +18,11 @@ var roles = []string{"user", "control", "policy", "shutdown", "user_setting", "r
 
 // actor returns the word that says who acted, or "" (RENDER-6).
 func (e Event) actor() string {
-	if e.By != "" {
+	switch {
+	case e.By == "":
+	case e.Type == "control.accepted" || e.Type == "control.rejected": // the agent has decided
+		return "sent-by=" + nameWord(e.By)
+	default:
 		return "by=" + nameWord(e.By)
 	}
 	if name := e.claimedName(); name != "" {

@@ -23,6 +23,7 @@ func TestSummaryStartsWithWhoActed(t *testing.T) {
 	f("run.cancelled", bob+`"data":{"by":"control"}`, "by=bob")
 	f("run.cancelled", `"data":{"by":"user"}`, "by user")
 	f("run.cancelled", `"data":{"by":"bob"}`, "by(unverified)=bob")
+	f("control.rejected", bob+`"data":{"reason":"busy"}`, "sent-by=bob busy")
 	f("progress.status", bob+`"data":{"phase":"paused"}`, "by=bob paused")
 	f("x.sluice.instruction.delivered", bob+`"data":{"queued_ms":1}`, "by=bob queued_ms=1")
 	f("control.pause", bob+`"id":"c"`, "by(unverified)=ann id=c")
