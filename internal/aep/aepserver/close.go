@@ -97,6 +97,7 @@ func (k *socket) OnTimer() {
 		k.peer.Urgent(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())))
 		k.peer.Urgent(wsframe.AppendPing(nil, nil))
 		k.reader().SendPlace()
+		k.w.watchers[k.peer].FollowOwners()
 		// Wake up in time for the silence timeout.
 		next := min(k.w.pingInterval(k.peer), max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
 		k.peer.SetTimer(next)

@@ -65,6 +65,7 @@ func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 func (st *eventStream) pingWatch() bool {
 	v := st.s.worker(st.peer.Worker()).watchers[st.peer]
 	if v != nil {
+		v.FollowOwners()
 		v.Ping()
 		st.peer.SetTimer(watchPingInterval)
 	}

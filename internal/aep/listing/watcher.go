@@ -57,13 +57,19 @@ func (t *Watches) WatcherOf(p *serve.Peer, wire int, grant **auth.Grant) *Watche
 // Has reports whether the watcher has a watch with that id.
 func (v *Watcher) Has(id string) bool { return v.Selector != nil && v.ID == id }
 
-// Ping sends a heartbeat that a page can see (R1129). It renews a watch whose fleet has
-// turned owners on or off (R1715).
+// Ping sends a heartbeat that a page can see (R1129).
 func (v *Watcher) Ping() {
-	if _, limited := v.s.hub.AnswersFor(*v.grant); limited != v.limited && v.Watching() {
+	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
+}
+
+// FollowOwners renews the watch if its fleet has turned owners on or off (R1715). v may be nil.
+func (v *Watcher) FollowOwners() {
+	if !v.Watching() {
+		return
+	}
+	if _, limited := v.s.hub.AnswersFor(*v.grant); limited != v.limited {
 		v.Renew()
 	}
-	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
 }
 
 // Set replaces the watch. ack, which may be nil, follows the last frame of the
