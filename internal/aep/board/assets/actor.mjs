@@ -23,7 +23,7 @@ function claimed(name) {
 /** Says who answered a question, or where. @param {AgentEvent | undefined} answered */
 export function answerer(answered) {
 	const by = text(answered?.data?.by);
-	if (answered?.data?.via !== "oob") return claimed(by);
+	if (answered?.data?.via !== "oob") return by === "board" ? "on a board (unverified)" : claimed(by);
 	return by && by !== "user" ? `in the agent’s terminal, ${claimed(by)}` : "in the agent’s terminal";
 }
 

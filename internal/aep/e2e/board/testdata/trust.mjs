@@ -60,6 +60,7 @@ export async function whoActedIsShown() {
 		["Answered by carol: Region = South; Notify = No", { answer: { values: { to: "s", tell: false } } }, "carol"],
 		["Allowed by a plain token", { answer: allow }, "(plain)"],
 		["Allowed by somebody who claims to be “alice”", { answer: allow, by: "alice", via: "control" }, undefined],
+		["Allowed on a board (unverified)", { answer: allow, by: "board", via: "control" }, undefined],
 		["Allowed in the agent’s terminal", { answer: allow, via: "oob" }, undefined],
 	];
 	const asked = endings.map(([words]) => session.ask(words.includes("Region") ? { kind: "form", prompt: "Where to?", fields } : permission("make")));
