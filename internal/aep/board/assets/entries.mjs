@@ -1,7 +1,7 @@
 // Folds a session's events into the entries of its timeline. A tool call, a
 // subagent or a question is one entry, which its later events complete.
 
-import { actorOf } from "./actor.mjs";
+import { actorOf, verified } from "./actor.mjs";
 import { explainRejection } from "./commands.mjs";
 import { describeEnding } from "./ending.mjs";
 import { readPrompt } from "./prompt.mjs";
@@ -73,6 +73,8 @@ function entryOf(event) {
 		return [{ event, kind: "asked", what, detail: prose(ask), command: excerpt(command), ending: {} }, keyOf("question", event.id)];
 	}
 	if (type === "attention.answered") return [{ event, kind: "note", what: "Earlier question", detail: "", how: describeEnding(event, { [type]: event }) }, ""];
+	const phase = type === "progress.status" && verified(event) && prose(data.phase);
+	if (phase) return [{ event, kind: "note", what: capital(phase), detail: prose(data.message), how: verified(event) }, ""];
 	const detail = type === "control.rejected" ? prose(capital(explainRejection(event))) : detailOf(event);
 	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);

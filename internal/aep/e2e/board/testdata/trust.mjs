@@ -75,6 +75,8 @@ export async function whoActedIsShown() {
 	}
 	session.emit("run.cancelled", { by: "control", reason: "wrong branch" }, { sluiceby: "dave" });
 	await awaitText(timeline, /Run cancelled by dave\s*wrong branch/);
+	session.emit("progress.status", { phase: "paused" }, { sluiceby: "dave" });
+	await awaitText(timeline, "Paused by dave");
 	session.emit("run.cancelled", { by: "erin" }, { run: "r2" });
 	await awaitText(timeline, "Run cancelled by somebody who claims to be “erin”");
 	await checkAccessible(page);
