@@ -26,6 +26,18 @@ const grants = `grant = [
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
+const team = `grant = [
+	{name = "alice", token = "secret-alice", fleet = "blue", may = ["observe", "control"], answers_for = ["ci/*"]},
+	{name = "alice/adapter", token = "secret-alice-adapter", fleet = "blue", may = ["publish"]},
+	{name = "bob", token = "secret-bob", fleet = "blue", may = ["observe", "control"]},
+	{name = "bob/adapter", token = "secret-bob-adapter", fleet = "blue", may = ["publish"]},
+	{name = "ci/main/adapter", token = "secret-ci", fleet = "blue", may = ["publish"]},
+	{name = "blue", token = "secret-blue", fleet = "blue", may = ["publish"]},
+	{name = "wall", token = "secret-wall", fleet = "blue", may = ["observe"]},
+]
+[fleet.blue]
+owners = true`
+
 // Covers R1140, R1539, R1543, R1633, R1643, R1750, R1751, R1752, R1753, R1754 and R1755.
 func TestBoard(t *testing.T) {
 	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
@@ -83,6 +95,7 @@ func TestBoard(t *testing.T) {
 	run("answersAreBound", access)
 	run("whoActedIsShown", access)
 	run("earlierCopiesMayHaveArrived", access)
+	run("sessionsHaveOwners", testrelay.Access(t, team))
 	run("sessionIsSteered", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
 	run("sessionsThatOnlyReport", access)
