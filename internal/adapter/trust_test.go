@@ -3,12 +3,16 @@
 package adapter
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -52,5 +56,65 @@ func TestAnswerMustBeForWhatWasPublished(t *testing.T) {
 				t.Errorf("%s: reply %q", level, got)
 			}
 		}
+	}
+}
+
+// newOwnedRig returns a rig whose adapter is alice's, in a fleet with owners. The
+// token of each grant is tokenOf its name.
+func newOwnedRig(t *testing.T) *rig {
+	access := "[fleet.default]\nowners = true\n"
+	for name, may := range map[string]string{"alice": "control", "alice/adapter": "publish", "bob": "control", "bob/adapter": "publish"} {
+		access += fmt.Sprintf("[[grant]]\nname = %q\nfleet = \"default\"\nmay = [%q]\ntoken_sha256 = \"%x\"\n", name, may, sha256.Sum256([]byte(tokenOf(name))))
+	}
+	path := filepath.Join(t.TempDir(), "access.toml")
+	must(t, os.WriteFile(path, []byte(access), 0o600))
+	r := newRig(t).withRelay(testToken, "SLUICE_ACCESS="+path)
+	r.cfg.Token = tokenOf("alice/adapter")
+	return r
+}
+
+func tokenOf(grant string) string { return "credential-of-" + grant }
+
+// sendAs sends a message on a new connection of a grant.
+func (r *rig) sendAs(grant, text string) {
+	ws, err := relaytest.DialWS(r.cfg.URL, "/socket", relaytest.WSOptions{Token: tokenOf(grant)})
+	must(r, err)
+	r.Cleanup(func() { _ = ws.Close() })
+	must(r, ws.SendText(`{"type":"hello","versions":["0.1"],"role":"both"}`))
+	must(r, ws.SendText(text))
+}
+
+// R1733, R1734, R1735
+func TestRecordNamesTheFirstSender(t *testing.T) {
+	r := newOwnedRig(t).start()
+	question, _ := r.ask(t.Context())
+	command := answer(question, "allow")
+	r.sendAs("alice", command)
+	accepted := r.expect("control.accepted", `"sluiceby":"alice"`)
+	r.expect("attention.answered", `"by":"alice"`)
+	r.expect("attention.resolved", `"sluiceby":"alice"`)
+	r.send(command)
+	r.expect("control.accepted", accepted)
+
+	r.sendAs("bob", relaytest.Command("control.cancel", "s1").JSON())
+	r.expect("control.accepted", `"sluiceby":"bob"`)
+	r.send(relaytest.Command("control.resume", "s1").JSON())
+	r.expect("control.rejected", `"sluiceby":"(plain)"`)
+}
+
+// R1736
+func TestAnotherOwnersSessionStallsNothing(t *testing.T) {
+	r := newOwnedRig(t)
+	r.sendAs("bob/adapter", relaytest.Event{Type: "tool.requested", Session: "s1", Data: `{"tool":{"name":"bobs"}}`}.JSON())
+	r.expect("tool.requested", "bobs")
+	r.start().hook("PermissionRequest", "make") // would wait for minutes
+
+	const own = `{"session_id":"s2","hook_event_name":"PreToolUse","tool_name":"Bash"}`
+	_, err := r.HookFrom(t.Context(), r.origin, testTool, strings.NewReader(own))
+	must(t, err)
+	r.expect("tool.requested", `"s2"`)
+	poll.Until(t, "all events to be settled", func() bool { return r.status().Tools[0].Pending == 0 })
+	if s := r.status().Tools[0]; !s.Connected || s.Refused == 0 || !strings.Contains(s.LastRefusal, "bob") {
+		t.Errorf("status %+v", s)
 	}
 }

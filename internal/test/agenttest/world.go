@@ -41,6 +41,8 @@ type World struct {
 
 	// Env is the environment of all that starts from now on. A test may append to it.
 	Env []string
+	// Token is what Sluice and its like use: the relay's own, unless a test changes it.
+	Token string
 
 	root         string
 	windows      []*Window
@@ -51,7 +53,7 @@ type World struct {
 }
 
 func newWorld(t *testing.T, root string) *World {
-	w := &World{T: t, Home: root + "/home", Model: new(scriptmodel.Model), root: root}
+	w := &World{T: t, Home: root + "/home", Model: new(scriptmodel.Model), Token: Token, root: root}
 	// The server is not closed, because that would wait for held steps.
 	w.ModelURL = httptest.NewServer(w.Model).URL
 	w.Env = append(toolVariables(w.ModelURL), "HOME="+w.Home, "PATH="+root+"/bin:"+systemPath, "TMPDIR="+root+"/tmp",
@@ -157,16 +159,18 @@ func (w *World) Sluice(args ...string) string {
 
 // TrySluice is like Sluice, for a command that may fail.
 func (w *World) TrySluice(args ...string) (string, error) {
-	return w.output(operatorVariables, w.root+"/bin/sluice", args...)
+	return w.output(w.variables(), w.root+"/bin/sluice", args...)
 }
 
 // StartSluice is like Sluice, but does not wait for the command.
 func (w *World) StartSluice(args ...string) *Process {
 	w.Helper()
-	return w.start(w.command(context.Background(), operatorVariables, w.root+"/bin/sluice", args...))
+	return w.start(w.command(context.Background(), w.variables(), w.root+"/bin/sluice", args...))
 }
 
-var operatorVariables = []string{"SLUICE_URL=" + RelayURL, "AEP_TOKEN=" + Token}
+func (w *World) variables() []string {
+	return []string{"SLUICE_URL=" + RelayURL, "AEP_TOKEN=" + w.Token}
+}
 
 // Install installs the adapter's hooks for the user, and returns the output.
 func (w *World) Install(tool Tool, flags ...string) string {
