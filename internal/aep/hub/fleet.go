@@ -25,6 +25,7 @@ type Fleet struct {
 	Claims  Claims
 	opening opening
 	ids     reportedIDs
+	held    heldCounts
 	lines   retentionLines
 	written limit.Buckets[struct{}] // for bytes_per_second
 
