@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -116,5 +118,23 @@ func TestAnotherOwnersSessionStallsNothing(t *testing.T) {
 	poll.Until(t, "all events to be settled", func() bool { return r.status().Tools[0].Pending == 0 })
 	if s := r.status().Tools[0]; !s.Connected || s.Refused == 0 || !strings.Contains(s.LastRefusal, "bob") {
 		t.Errorf("status %+v", s)
+	}
+}
+
+// R1734
+func TestAStopKeepsItsReasonWithTheDefaultLevels(t *testing.T) {
+	for level, want := range map[string]string{"redacted": `"data":{"by":"control","reason":"enough"}`, "metadata": `"data":{"by":"control"}`} {
+		r := newRig(t).withRelay(testToken)
+		r.cfg.Capture, r.cfg.AttentionCapture = "metadata", level
+		r.start()
+		<-r.call(time.Hour, "make")
+		cancel := relaytest.Command("control.cancel", "s1")
+		cancel.Data = `{"reason":"enough"}`
+		r.send(cancel.JSON())
+		r.expect("control.accepted", "")
+		go func() {
+			_, _ = r.HookFrom(r.Context(), hooks.Origin{MayWait: time.Hour}, testTool, payload("PreToolUse", "make"))
+		}()
+		r.expect("run.cancelled", want)
 	}
 }

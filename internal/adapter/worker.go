@@ -209,6 +209,10 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 	if strings.HasPrefix(d.Type, "attention.") {
 		event.Capture = w.server.cfg.AttentionCapture
 	}
+	hasStopReason := d.Type == "run.cancelled" && d.Data["reason"] != nil // a person's text, as in a denial
+	if hasStopReason && event.Capture == "metadata" && w.server.cfg.AttentionCapture != "none" {
+		event.Capture = w.server.cfg.AttentionCapture
+	}
 	level, _ := aep.ParseLevel(event.Capture)
 	content := redact.Event{
 		Type: d.Type, Agent: w.agent, Subject: d.Subject, Data: d.Data, Fields: d.Fields,
