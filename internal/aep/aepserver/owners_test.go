@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -74,10 +75,31 @@ func TestASessionHasItsOwnerWhileItsFirstEventWaits(t *testing.T) {
 func TestTheLogDecidesBetweenTwoFirstEvents(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *fileRig) {
 		r.loadPeople(true)
-		r.store(typed(0, "attention.requested", ","+ownedByAnn), typed(1, "session.ended", `,"sluiceowner":"bob"`), typed(2, "session.ended", ""))
+		for _, text := range []string{typed(0, "attention.requested", ","+ownedByAnn), typed(1, "session.ended", `,"sluiceowner":"bob"`), typed(2, "session.ended", "")} {
+			r.submit(history.Record{Stamped: true, Fleet: "blue", Session: "s", Text: []byte(text)})
+		}
 		r.wantOwner("s", "ann")
 		if row, _ := r.surface.hub.StoredFleet("blue").Summaries.Row("s"); !row.Waits() {
 			t.Error("somebody else has ended the session")
+		}
+	})
+}
+
+// Covers R1710.
+func TestANodeReadsEventsUnderTheSettingOfTheirAdmission(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		other := newHistoryRig(t, history.Config{Log: log})
+		other.loadPeople(false)
+		r.loadPeople(true)
+		r.startPost("ann-agent", typed(0, "attention.requested", "")).wantSoon(" 202 ")
+		other.startPost("bob-agent", ofSession("forged", typed(0, "session.started", ","+ownedByAnn)), typed(1, "session.ended", "")).wantSoon(" 202 ")
+		r.settle()
+		for _, node := range []*rig{r, other} {
+			node.wantOwner("s", "ann")
+			node.wantOwner("forged", "")
+			if row, _ := node.surface.hub.StoredFleet("blue").Summaries.Row("s"); row.Waits() {
+				t.Error("an event without the owner's name was left out")
+			}
 		}
 	})
 }

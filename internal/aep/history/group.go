@@ -20,7 +20,8 @@ import (
 // Fixed numbers are big-endian; each string follows its length as a uvarint.
 // Writer and serial identify the batch. Position is the record's place in the
 // batch, whose transient and durable records go into separate groups. A text that
-// is too long for one group is cut into pieces, marked in the kind's high bits.
+// is too long for one group is cut into pieces, marked in the kind's high bits. A position
+// with a needless last byte of zero marks a stamped record; any reader decodes it.
 const Version = 1
 
 const (
@@ -53,8 +54,11 @@ const (
 
 // Record is one event or marker.
 type Record struct {
-	Kind     Kind
-	piece    uint8
+	Kind  Kind
+	piece uint8
+	// Stamped says that the event was admitted while its fleet had owners, so that its
+	// text names its true owner or none.
+	Stamped  bool
 	position uint32
 	Fleet    string
 	Session  string // lets a store erase a session without parsing events
@@ -124,6 +128,10 @@ type packer struct {
 
 func (p *packer) add(r *Record) {
 	b := binary.AppendUvarint(append(p.plain, byte(r.Kind)|r.piece), uint64(r.position))
+	if r.Stamped {
+		b[len(b)-1] |= 0x80
+		b = append(b, 0)
+	}
 	p.plain = appendField(appendField(appendField(b, r.Fleet), r.Session), r.Text)
 	p.durable = p.durable || r.Kind != KindTransient
 	p.deletes = p.deletes || r.Kind == KindDelete
@@ -195,6 +203,7 @@ func (r *Record) read(b []byte) (rest []byte, err error) {
 	if r.Kind > KindDelete || n <= 0 || position > math.MaxUint32 {
 		return nil, ErrDamaged
 	}
+	r.Stamped = n > 1 && b[n] == 0
 	r.position, b = uint32(position), b[1+n:]
 	var fields [3][]byte
 	for i := range fields {

@@ -10,12 +10,13 @@ import (
 
 // Insert appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). key is its entry.DedupeKey, and
-// millis when it was stored. The caller has made room in the log. Any goroutine.
-func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64) {
+// millis when it was stored. stamped says that it was admitted while f had owners. The caller
+// has made room in the log. Any goroutine.
+func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, stamped bool) {
 	ev := entry.EventOf(e)
 	switch ev.Class() {
 	case aep.ClassOrdinary:
-		h.summarize(f, e, ev, millis)
+		h.summarize(f, e, ev, millis, stamped)
 		f.ids.add(e.Session, ev.ID())
 		h.noteOutcome(f, ev, f.Buffers.Insert(e, key))
 	case aep.ClassLiveness:
@@ -29,14 +30,14 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64) {
 // summarize adds a new entry to its session's summary. It precedes the entry's
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
-func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64) {
+func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamped bool) {
 	added := f.Summaries.Add(summary.Write{
 		Event:   ev,
 		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
 		Pos:     h.Events.Next(),
 		Millis:  millis,
 		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
-		Owners:  f.HasOwners(),
+		Stamped: stamped,
 	})
 	if added.Repeats {
 		h.checkRepeatedQuestion(f, ev, added.Open)

@@ -13,16 +13,17 @@ import (
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
 func (s *Store) Ingest(f *hub.Fleet, e *stream.Entry) bool {
-	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)))
+	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)), f.HasOwners())
 }
 
-// ingestKeyed is Ingest for a caller that has the event's entry.DedupeKey.
-func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
+// ingestKeyed is Ingest for a caller that has the event's entry.DedupeKey. For stamped, see
+// [hub.Hub.Insert].
+func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stamped bool) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	s.hub.Insert(f, e, key, s.storedAt(e))
+	s.hub.Insert(f, e, key, s.storedAt(e), stamped)
 	return true
 }
 

@@ -46,7 +46,7 @@ func (js journalStore) Submit(sub Submission) Progress {
 	} else if sub.Ahead {
 		add = js.j.SubmitAhead // R868
 	}
-	records, receipt := recordsOf(f.Name, sub.Events), sub.Receipt
+	records, receipt := recordsOf(f, sub.Events), sub.Receipt
 	records[count-1].Receipt = receipt
 	err := add(records, func(err error) {
 		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
@@ -71,10 +71,11 @@ func (js journalStore) Submit(sub Submission) Progress {
 	return Queued
 }
 
-func recordsOf(fleet string, events []*aep.Event) []history.Record {
+func recordsOf(f *hub.Fleet, events []*aep.Event) []history.Record {
+	stamped := f.HasOwners()
 	records := make([]history.Record, len(events))
 	for i, ev := range events {
-		records[i] = history.Record{Kind: history.KindEvent, Fleet: fleet, Session: ev.Session(), Text: ev.Text(), Parsed: ev}
+		records[i] = history.Record{Kind: history.KindEvent, Stamped: stamped, Fleet: f.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev}
 		if ev.Class() != aep.ClassOrdinary {
 			records[i].Kind = history.KindTransient // R805
 		}

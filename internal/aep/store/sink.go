@@ -142,7 +142,8 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if r.Kind == history.KindEvent {
 			k.s.recall(f, r.Session)
 		}
-		for e := f.Key.StoredEntry(ev, r.After); !k.s.Ingest(f, e); {
+		e := f.Key.StoredEntry(ev, r.After)
+		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamped) {
 			if !k.awaitRoom(ctx) {
 				return
 			}

@@ -44,7 +44,7 @@ type Write struct {
 	Pos     stream.Pos // the live log's next position
 	Millis  int64      // when it was stored
 	KnownID bool       // the fleet has its id; see [Origin.CountsByID]
-	Owners  bool       // the fleet has owners, so the relay has written the event's aep.AttrOwner
+	Stamped bool       // the fleet had owners, so the relay has written the event's aep.AttrOwner
 }
 
 // Added says what an event has done to its summary.
@@ -78,12 +78,12 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
-	if w.Owners && t.isStrayLocked(ev) {
+	if w.Stamped && t.isStrayLocked(ev) {
 		return false
 	}
 	if m == nil {
 		m = newSummary(ev.Session())
-		if w.Owners {
+		if w.Stamped {
 			m.own(ev.Owner())
 			added.Owned = m.owner != ""
 		}
