@@ -1,0 +1,102 @@
+package share
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Budget is a limit on bytes, with an [Account] for each holder. A holder may take more
+// while it holds less than is free. So one holder gets half of the limit, n that grow
+// together get an (n+1)th each, and a holder that has little is refused last (R1830).
+type Budget struct {
+	// Undivided, if set, reports whether there can be only one holder, which may then
+	// take everything. It must not block. Set it before use.
+	Undivided func() bool
+	// OnRefusal, if set, is told of each Take that a holder's share refuses. It must not
+	// block. Set it before use.
+	OnRefusal func(holder string)
+
+	limit    int64
+	used     atomic.Int64
+	accounts sync.Map // by holder
+}
+
+// NewBudget returns a budget of limit bytes.
+func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+
+// LimitBytes returns the limit.
+func (b *Budget) LimitBytes() int64 { return b.limit }
+
+// UsedBytes returns what is reserved.
+func (b *Budget) UsedBytes() int64 { return b.used.Load() }
+
+// Take reserves n bytes for no holder, and reports whether the limit allowed it.
+func (b *Budget) Take(n int64) bool {
+	if b.used.Add(n) <= b.limit {
+		return true
+	}
+	b.used.Add(-n)
+	return false
+}
+
+// Give returns n bytes that Take reserved.
+func (b *Budget) Give(n int64) { b.used.Add(-n) }
+
+// Account returns a holder's account. It lasts as long as the budget, so the caller
+// bounds the number of holders.
+func (b *Budget) Account(holder string) *Account {
+	a, ok := b.accounts.Load(holder)
+	if !ok {
+		a, _ = b.accounts.LoadOrStore(holder, &Account{budget: b, holder: holder})
+	}
+	return a.(*Account)
+}
+
+// Account is what one holder has of a Budget. Calls that race may each see the room that
+// the others are about to use; only Take never exceeds the limit.
+type Account struct {
+	budget *Budget
+	holder string
+	held   atomic.Int64
+}
+
+// HeldBytes returns what the holder has reserved.
+func (a *Account) HeldBytes() int64 { return a.held.Load() }
+
+// HasRoom reports whether the holder may take more.
+func (a *Account) HasRoom() bool { return a.HasRoomBeside(0) }
+
+// HasRoomBeside is HasRoom as if the holder had given n bytes back. It lets one item,
+// which has n bytes so far, grow to any size.
+func (a *Account) HasRoomBeside(n int64) bool {
+	b := a.budget
+	free := b.limit - b.used.Load() + n
+	return a.held.Load()-n < free || free > 0 && b.Undivided != nil && b.Undivided()
+}
+
+// Take reserves n bytes if the holder has room and they fit the limit, and reports
+// whether it did.
+func (a *Account) Take(n int64) bool {
+	b := a.budget
+	if !a.HasRoom() {
+		if b.OnRefusal != nil {
+			b.OnRefusal(a.holder)
+		}
+		return false
+	}
+	if !b.Take(n) {
+		return false
+	}
+	a.held.Add(n)
+	return true
+}
+
+// Charge reserves n bytes, even beyond the limit. After HasRoom, it admits an item of
+// any size.
+func (a *Account) Charge(n int64) {
+	a.budget.used.Add(n)
+	a.held.Add(n)
+}
+
+// Give returns n bytes that Take or Charge reserved.
+func (a *Account) Give(n int64) { a.Charge(-n) }
