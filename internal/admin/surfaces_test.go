@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aepws"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
@@ -31,7 +32,7 @@ func surfaceMetrics() (m report.Metrics) {
 			Cuts:     map[string]int64{"hard": 1, "stalled": 2}, Claims: 121,
 		},
 		aep.Usage{
-			Counts:         aepserver.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},
+			Counts:         listing.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},
 			BufferedEvents: 114, BufferedBytes: 115, BufferLimit: 902,
 		})
 	aep.HistoryMetrics(&m,

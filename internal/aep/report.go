@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -35,7 +36,7 @@ func (r *running) Report() report.Source {
 
 // Usage is what all fleets hold now, and its limits.
 type Usage struct {
-	aepserver.Counts
+	listing.Counts
 	SessionLimit                               int
 	BufferedEvents, BufferedBytes, BufferLimit int64
 	IndexBytes                                 int64

@@ -35,12 +35,12 @@ type claimed struct {
 // claim adds or refreshes a claim (R145). Consumers have none. Beyond
 // maxClaims, the least recently active claim is dropped (R146).
 func (k *socket) claim(session string) {
-	if k.greeting.Load().Role == aep.RoleConsumer {
+	if k.Greeting.Load().Role == aep.RoleConsumer {
 		return
 	}
 	if k.claimed == nil {
 		k.claimed = &claimed{
-			Claimant: hub.Claimant{Hello: k.greeting.Load(), Grant: k.grant, Conn: k},
+			Claimant: hub.Claimant{Hello: k.Greeting.Load(), Grant: k.grant, Conn: k},
 			sessions: make(map[string]*list.Element),
 		}
 		k.claimed.deadline.Fire = k.onProbeTimeout

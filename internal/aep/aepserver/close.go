@@ -88,7 +88,7 @@ func (k *socket) OnTimer() {
 	switch {
 	case k.ending:
 		k.shutDown()
-	case k.greeting.Load() == nil:
+	case k.Greeting.Load() == nil:
 		k.helloRequired()
 	case k.peer.Now().Sub(k.peer.LastHeard()) >= silence:
 		k.disconnect(cutSilent, 1001, "timeout", serve.CloseTimeout)
@@ -106,7 +106,7 @@ func (k *socket) OnTimer() {
 
 // OnShutdown implements serve.StreamHandler (R462).
 func (k *socket) OnShutdown() {
-	if k.greeting.Load() == nil {
+	if k.Greeting.Load() == nil {
 		k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)
 		return
 	}
@@ -129,8 +129,8 @@ func (k *socket) shutDown() {
 // immediately (R334). The socket count falls last, so a lower count implies
 // finished cleanup.
 func (k *socket) OnClose() {
-	k.s.sockets.remove(k)
-	k.countSubscriptions(-k.subscriptions.Load())
+	k.fleet.Sockets.Remove(&k.Socket)
+	k.countSubscriptions(-k.Subscriptions.Load())
 	k.releaseClaims()
 	k.reader().Close()
 	k.w.closeWatcher(k.peer)

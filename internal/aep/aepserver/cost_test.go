@@ -44,30 +44,3 @@ func TestR471ResumeCost(t *testing.T) {
 		t.Errorf("100 resumes cost %v with 400 events and %v with 400,000", few, many)
 	}
 }
-
-// TestListingReleasesTheRegistry: loops can greet and close sockets during a long
-// listing, and two listings do not see each other.
-func TestListingReleasesTheRegistry(t *testing.T) {
-	const count = 3*registryStride + 1
-	var r registry
-	for range count {
-		r.add(&socket{})
-	}
-	place := &socket{isPlace: true}
-	r.add(place)
-	list, more := r.listAfter(place, nil)
-	if len(list) != registryStride {
-		t.Fatalf("%d sockets under one lock", len(list))
-	}
-	r.remove(place.next)
-	r.remove(place.prev)
-	if n := len(r.greeted()); n != count-2 {
-		t.Errorf("a second listing has %d sockets, want %d", n, count-2)
-	}
-	for r.add(&socket{}); more; {
-		list, more = r.listAfter(place, list)
-	}
-	if r.remove(place); len(list) != count-1 || r.count != count-1 {
-		t.Errorf("%d sockets are listed and %d counted, want %d", len(list), r.count, count-1)
-	}
-}

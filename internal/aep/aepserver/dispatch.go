@@ -194,7 +194,7 @@ func (k *socket) askNodes(ask func() (then func())) bool {
 func (k *socket) onRoster() {
 	raw, _ := k.w.scanner.RawMember("id")
 	idRaw, g := bytes.Clone(raw), k.grant
-	if k.greeting.Load().Role == aep.RoleEmitter {
+	if k.Greeting.Load().Role == aep.RoleEmitter {
 		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "a connection with the role emitter cannot request the roster"})
 		return
 	}

@@ -17,7 +17,7 @@ func identityOf(g *auth.Grant, name string) serve.Identity {
 
 // Identity implements serve.IdentityHandler.
 func (k *socket) Identity() serve.Identity {
-	if hello := k.greeting.Load(); hello != nil {
+	if hello := k.Greeting.Load(); hello != nil {
 		return identityOf(k.grant, cmp.Or(hello.Agent, hello.Instance))
 	}
 	return identityOf(k.grant, "")

@@ -181,11 +181,11 @@ func TestListsAndCountsStayWithinTheGrant(t *testing.T) {
 	}
 	for name, want := range map[string]int{"plain": 3, "wall": 2, "ann": 1, "red": 1, "pauser": 0} {
 		g, _ := r.surface.cfg.Auth.Authenticate(nil, "t-"+name, r.clock.Now())
-		list, err := r.surface.connectionsBody(g, Counts{})
+		list := r.surface.Connections(g)
 		w := r.joinAs(name)
 		for _, got := range []string{string(list), w.answers(`{"type":"roster"}`)} {
-			if err != nil || strings.Count(got, `"of-`) != want || strings.Count(string(list), `"fleet"`) != want {
-				t.Errorf("%s sees %s, %v; want %d entries", name, got, err, want)
+			if strings.Count(got, `"of-`) != want || strings.Count(string(list), `"fleet"`) != want {
+				t.Errorf("%s sees %s; want %d entries", name, got, want)
 			}
 		}
 		w.Reset()
@@ -297,9 +297,6 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 // answered, and its own token need not have the right to control.
 func TestConnectionsSayThatTheRelayRoutesCommands(t *testing.T) {
 	adapter := &auth.Grant{Fleet: "blue", May: auth.Observe | auth.Publish}
-	body, err := newRightsRig(t).surface.connectionsBody(adapter, Counts{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	body := newRightsRig(t).surface.Connections(adapter)
 	wantInOrder(t, string(body), `"control":true`)
 }

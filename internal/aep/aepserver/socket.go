@@ -4,10 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
-
-	"github.com/bytedance/sonic"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
@@ -34,8 +31,6 @@ const (
 	maxClaims         = 10_000   // R146
 )
 
-var sonicAPI = sonic.Config{CaseSensitive: true, ValidateString: true, CopyString: true}.Froze()
-
 // subscription extends a fanout.Sub with the socket's own data.
 type subscription struct {
 	fanout.Sub  // its Data is the subscription
@@ -46,6 +41,8 @@ type subscription struct {
 
 // socket is one WebSocket of the AEP surface. It implements serve.ControlHandler.
 type socket struct {
+	hub.Socket
+
 	// Immutable after construction.
 	s     *Surface
 	w     *worker
@@ -54,21 +51,12 @@ type socket struct {
 
 	// Owned by the loop.
 	grant         *auth.Grant
-	filterBytes   int32         // of all subscriptions
-	unstoredBytes int32         // of its events that are submitted but not stored
 	subs          *subscription // newest first; usually just one
 	claimed       *claimed      // nil while it has claimed nothing
+	unstoredBytes int32         // of its events that are submitted but not stored
 	ending        bool
 	waitsFor      waitReason
 	caughtUp      bool // the postponed subscribe frame may proceed
-	isPlace       bool // it is no socket, but the place of a listing in the registry
-
-	// Atomic.
-	subscriptions atomic.Int32
-	greeting      atomic.Pointer[aep.Hello] // nil before hello; may be shared between sockets
-
-	// Guarded by the registry's lock.
-	prev, next *socket
 }
 
 // upgrade implements GET /socket.
@@ -124,7 +112,7 @@ func (k *socket) logRefusal(from sender, reason string) {
 
 // LimitSetting names the setting that limits a message, "" for a fixed limit.
 func (k *socket) LimitSetting() string {
-	if k.greeting.Load() == nil || k.s.cfg.MaxBodyBytes < leastLimitBytes {
+	if k.Greeting.Load() == nil || k.s.cfg.MaxBodyBytes < leastLimitBytes {
 		return ""
 	}
 	return "AEP_MAX_BODY"
@@ -142,7 +130,7 @@ func (k *socket) OnText(msg []byte) {
 		return
 	}
 	typ, ok := sc.Type()
-	greeted := k.greeting.Load() != nil
+	greeted := k.Greeting.Load() != nil
 	switch {
 	case !sc.IsObject() || !ok:
 		if !greeted {
@@ -186,8 +174,8 @@ func (k *socket) onHello(msg []byte) {
 		k.fail(cutVersion, &aep.ErrorFrame{Code: aep.CodeVersionUnsupported, Versions: true}, 1002, "version unsupported")
 		return
 	}
-	k.greeting.Store(h)
-	k.s.sockets.add(k)
+	k.Greeting.Store(h)
+	k.fleet.Sockets.Add(&k.Socket)
 	refused := k.claimListed(h)
 	k.peer.SetLimit(max(k.s.cfg.MaxBodyBytes, leastLimitBytes))
 	k.peer.Reply(k.helloReply())
@@ -242,7 +230,7 @@ func (k *socket) onFrame(typ, msg []byte) {
 		}
 		t, _ := k.w.scanner.RawMember("t")
 		pong := aep.AppendPong(nil, t)
-		if k.greeting.Load().Cursor { // R838
+		if k.Greeting.Load().Cursor { // R838
 			pong = append(k.s.store.Head().Append(append(pong[:len(pong)-1], `,"cursor":"`...)), `"}`...)
 		}
 		k.peer.Reply(entry.TextFrame(pong))

@@ -33,7 +33,7 @@ func (k *socket) onSubscribe(msg []byte) {
 		k.countSubscriptions(1)
 	}
 	sub.next, k.subs = k.subs, sub
-	k.filterBytes += sub.filterBytes
+	k.FilterBytes += sub.filterBytes
 	delay := k.s.delayOf(k.grant, req.Delay)
 	k.s.logDelayWarning(k.peer, k.grant, delay)
 	sub.DelayMillis = delayMillis(delay)
@@ -45,7 +45,7 @@ func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {
 }
 
 func (k *socket) countSubscriptions(n int32) {
-	k.subscriptions.Add(n)
+	k.Subscriptions.Add(n)
 	k.fleet.Subscriptions.Add(int64(n))
 }
 
@@ -65,7 +65,7 @@ func (k *socket) remove(id string) bool {
 	for at := &k.subs; *at != nil; at = &(*at).next {
 		if s := *at; s.ID == id {
 			*at, s.next = s.next, nil // the engine may keep it for a while
-			k.filterBytes -= s.filterBytes
+			k.FilterBytes -= s.filterBytes
 			s.reader().Close()
 			return true
 		}
@@ -109,7 +109,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 		return refuse(aep.CodeInvalidFilter, err.Error())
 	}
 	old := k.find(id)
-	others := int(k.filterBytes)
+	others := int(k.FilterBytes)
 	if old != nil {
 		others -= int(old.filterBytes)
 	}
@@ -139,7 +139,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 		return refuse(aep.CodeLimitExceeded, aep.FromTooLargeReason(k.s.cfg.MaxFrom))
 	case err != nil:
 		return refuse(aep.CodeInvalidFilter, err.Error())
-	case old == nil && k.subscriptions.Load() >= maxSubscriptions:
+	case old == nil && k.Subscriptions.Load() >= maxSubscriptions:
 		return refuse(aep.CodeLimitExceeded, fmt.Sprintf("connection has more than %d subscriptions (fixed limit)", maxSubscriptions))
 	}
 	ids := id + string(req.IDRaw) // one allocation for both

@@ -56,7 +56,6 @@ type Surface struct {
 	workers      []*worker
 
 	// Each has its own lock.
-	sockets   registry
 	replayers sync.Map // by fleet
 	lines     limit.Log
 
@@ -161,40 +160,6 @@ func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }
 func (s *Surface) MarkTime() { s.store.MarkTime() }
 
 func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID] }
-
-// Counts are the numbers of /healthz and /connections (R50, R52).
-type Counts struct {
-	Sessions    int
-	Streams     int64 // live SSE streams
-	Subscribers int64 // streams plus WebSocket subscriptions
-	Connections int64 // WebSockets, including those before hello
-	UptimeS     int64
-}
-
-// Counts returns the current numbers of all fleets. Any goroutine.
-func (s *Surface) Counts() Counts { return s.count(s.hub.All()) }
-
-// CountsFor returns the numbers of the fleets that g sees. They cannot be
-// narrowed by a filter, so a filtered grant gets only the uptime and false, as
-// does one that may neither observe nor operate. Any goroutine.
-func (s *Surface) CountsFor(g *auth.Grant) (Counts, bool) {
-	if g.Filter != nil || !g.Can(auth.Observe) && !g.Can(auth.Operate) {
-		return s.count(nil), false
-	}
-	return s.count(s.hub.FleetsOf(g)), true
-}
-
-func (s *Surface) count(fleets []*hub.Fleet) Counts {
-	c := Counts{UptimeS: int64(time.Since(s.cfg.Started) / time.Second)}
-	for _, f := range fleets {
-		live := f.Streams.Load()
-		c.Sessions += f.Buffers.Sessions()
-		c.Streams += live
-		c.Subscribers += live + f.Subscriptions.Load()
-		c.Connections += f.Open.Load()
-	}
-	return c
-}
 
 // LogReach says how much of a history the buffers hold (R858).
 func (s *Surface) LogReach(historyBytes int64) { s.hub.LogReach(historyBytes) }

@@ -22,6 +22,7 @@ type Claimant struct {
 	Hello *aep.Hello
 	Grant *auth.Grant // at its first claim; a refresh keeps the filter and the person
 	Conn  interface {
+		Listed() *Socket
 		// Probe pings the socket, which then clears probing if it answers.
 		Probe()
 		// PostCommand sends it a command. done may run on any goroutine.

@@ -10,6 +10,7 @@
 //   - insert.go: all that an event or a deletion changes in memory. Events that the
 //     buffers lose to a limit or a reused id are counted and logged (retention.go).
 //   - claims.go: which sockets claim a session, each as a [Claimant].
+//   - sockets.go: which sockets have finished hello.
 //
 // It knows no loop and no history: package store decides when an event is inserted.
 //

@@ -23,6 +23,7 @@ type Fleet struct {
 	auth      *auth.Auth
 
 	Claims  Claims
+	Sockets Registry
 	opening opening
 	ids     reportedIDs
 	held    heldCounts

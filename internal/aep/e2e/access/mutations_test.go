@@ -91,7 +91,7 @@ var mutations = map[string][]mutation{
 		{"view of cached summaries", "«view != ln.view»", "false"},
 		{"order of the session list", "«r.Grant.Filter != nil»", "false"},
 	},
-	"internal/aep/aepserver/surface.go": {
+	"internal/aep/listing/counts.go": {
 		{"fleet of counts", "FleetsOf(«g»)", allFleets},
 		{"filter of counts", "«g.Filter != nil»", "false"},
 		{"right to counts", "«!g.Can(auth.Observe)»", "false"},
@@ -102,9 +102,9 @@ var mutations = map[string][]mutation{
 		{"right to last events", "permitted(x, grant, «auth.Observe») {\n\t\ts.lastEvents", "grant.May"},
 		{"right to stream", "permitted(x, grant, «auth.Observe») &&", "grant.May"},
 	},
-	"internal/aep/aepserver/connections.go": {
-		{"fleet of connections", "«!g.Sees(k.fleet.Name)»", "false"},
-		{"filter of connections", "«sessions[k] == nil»", "false"},
+	"internal/aep/listing/connections.go": {
+		{"fleet of connections", "FleetsOf(«g»)", allFleets},
+		{"filter of connections", "«k.sessions == nil»", "false"},
 	},
 	"internal/aep/hub/admit.go": {
 		{"right to control", "«!g.Can(auth.Control)»", "false"},
