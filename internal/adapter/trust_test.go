@@ -132,6 +132,8 @@ func TestAStopKeepsItsReasonWithTheDefaultLevels(t *testing.T) {
 		cancel.Data = `{"reason":"enough"}`
 		r.send(cancel.JSON())
 		r.expect("control.accepted", "")
+		r.send(`{"type":"subscribe","id":"all","filter":{"type":"run.cancelled"}}`)
+		r.expect("subscribed", "")
 		go func() {
 			_, _ = r.HookFrom(r.Context(), hooks.Origin{MayWait: time.Hour}, testTool, payload("PreToolUse", "make"))
 		}()
