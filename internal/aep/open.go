@@ -111,9 +111,8 @@ func (r *running) start() error {
 	if h := r.history.Load(); h != nil {
 		go r.watch(h.journal)
 		go r.host.Every(outageTick, r.checkOutage)
-	} else {
-		go r.host.Every(time.Second, r.MarkTime)
 	}
+	go r.host.Every(time.Second, r.Tick)
 	var seen int64
 	go r.host.Every(reclaimInterval, func() {
 		if now := r.DroppedBytes(); now-seen >= reclaimBytes {

@@ -1,14 +1,17 @@
 package aep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
@@ -18,11 +21,14 @@ import (
 // buffersStep is the least growth of the buffers that is worth a moment.
 const buffersStep = 4 << 20
 
+// heldNow is the time within which holds count as equally recent, so that rows keep still.
+const heldNow = 10 * time.Second
+
 // Report implements surface.Surface.
 func (r *running) Report() report.Source {
 	source := report.Source{
 		Metrics: r.metrics, Load: load, Sample: r.sample, Refusals: r.Refusals(),
-		Tables: []report.Table{{Head: sessionTable, Fill: r.fillSessions, PerFleet: true}},
+		Tables: []report.Table{{Head: sessionTable, Fill: r.fillSessions, PerFleet: true}, {Head: holdTable, Fill: r.fillHolds, PerFleet: true}},
 		Pages:  []report.Page{{Path: "/nodes", About: "the nodes of the cluster", Text: r.nodesPage}},
 	}
 	if r.cfg.Cluster.Enabled() {
@@ -40,10 +46,11 @@ type Usage struct {
 	SessionLimit                               int
 	BufferedEvents, BufferedBytes, BufferLimit int64
 	IndexBytes                                 int64
+	Holds                                      []hub.Hold
 }
 
 func (r *running) metrics(m *report.Metrics) {
-	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit()}
+	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Holds()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
 	h := r.history.Load()
 	if u.IndexBytes = r.SummaryBytes(); h != nil {
@@ -90,6 +97,10 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Gauge("sluice_watchers", "Streams and WebSockets that watch the sessions.", c.Watches)
 	m.Counter("sluice_watch_snapshots_total", "Snapshots begun for watchers: one for each watch, and one each time that a watcher falls behind.", c.Snapshots)
 	m.Gauge("sluice_claims", "Sessions claimed by a WebSocket.", c.Claims)
+	for _, h := range u.Holds {
+		m.Counter("sluice_fleet_held_total", "Times that a fleet waited, was trimmed or was refused, because it used most of something that fleets share.",
+			h.Times, "fleet", h.Fleet, "for", h.For.String())
+	}
 }
 
 // HistoryMetrics adds the metrics of the durable log.
@@ -189,6 +200,31 @@ func (r *running) fillSessions(_ context.Context, t *adminapi.Table, fleet strin
 		t.Rows = append(t.Rows, adminapi.Row{Key: strconv.FormatUint(uint64(s.Created), 10), Cells: []any{
 			report.TextCell(s.Name), report.TextCell(s.Agent), s.Fleet, s.Events, s.Bytes, report.TextCell(s.Type), report.TimeCell(s.Time),
 		}})
+	}
+	return nil
+}
+
+var holdTable = adminapi.Table{
+	ID: "holds", Surface: name, Title: "Held fleets", Note: "A fleet that uses most of something scarce waits, is trimmed or is refused.",
+	Columns: []adminapi.Column{
+		{ID: "fleet", Label: "Fleet", Unit: adminapi.Text},
+		{ID: "for", Label: "Held for", Unit: adminapi.Text},
+		{ID: "times", Label: "Times", Unit: adminapi.Count},
+		{ID: "last", Label: "Last", Unit: adminapi.Time},
+	},
+}
+
+// fillHolds lists what is held now first, and of that the most frequent.
+func (r *running) fillHolds(_ context.Context, t *adminapi.Table, fleet string) error {
+	holds := slices.DeleteFunc(r.Holds(), func(h hub.Hold) bool { return fleet != "" && h.Fleet != fleet })
+	now := time.Now()
+	slices.SortFunc(holds, func(a, b hub.Hold) int {
+		return cmp.Or(cmp.Compare(now.Sub(a.Last)/heldNow, now.Sub(b.Last)/heldNow), cmp.Compare(b.Times, a.Times))
+	})
+	t.Total = len(holds)
+	for _, h := range holds[:min(len(holds), report.TopRows)] {
+		cells := []any{h.Fleet, h.For.String(), h.Times, report.TimeCell(h.Last)}
+		t.Rows = append(t.Rows, adminapi.Row{Key: h.Fleet + " " + h.For.String(), Cells: cells})
 	}
 	return nil
 }

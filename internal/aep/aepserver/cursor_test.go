@@ -197,7 +197,7 @@ func TestCursorIsNeverRefused(t *testing.T) {
 func TestSinceGoesByTheTimeOfStoring(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		r.store("blue", "a0")
-		r.surface.store.MarkTime()
+		r.surface.store.Tick()
 		time.Sleep(time.Hour)
 		between := time.Now().UTC().Format(time.RFC3339)
 		east := time.Now().In(time.FixedZone("", 2*60*60)).Format(time.RFC3339)

@@ -224,7 +224,7 @@ func TestPagesWithoutHistory(t *testing.T) {
 		r.get(target+"&page="+p.Next, want, `"more":false`, p.Cursor)
 		r.get(target+"&page=x", " 400 ", "page must be")
 	}
-	r.surface.store.MarkTime()
+	r.surface.store.Tick()
 	r.post(startOf("a", "new"))
 	r.get("/sessions?since=2999-01-01T00:00:00Z&limit=1", `"session":"new"`, `"more":false`)
 	r.get("/sessions?since=1999-01-01T00:00:00+00:00", `"session":"old"`) // R1554

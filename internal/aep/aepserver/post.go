@@ -327,7 +327,7 @@ func (b *body) admit(x *serve.Exchange) {
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
 		b.fleet.StampAll(&b.w.scanner, b.grant, b.events)
-		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Receipt: &b.receipt})
+		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Sender: b.grant, Receipt: &b.receipt})
 	}
 }
 

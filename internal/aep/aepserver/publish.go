@@ -121,10 +121,13 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	k.unstoredBytes += unstoredSize(ev)
-	if k.s.store.SubmitOne(store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Pipelined: true}, ev) == store.Blocked {
+	if k.s.store.SubmitOne(store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}, ev) == store.Blocked {
 		k.wait(forStored, nil)
 	}
 }
+
+// OnQueued implements store.Pipeline.
+func (k *socket) OnQueued() { k.wake(forStored) }
 
 // unstoredSize is what ev adds to socket.unstoredBytes.
 func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }

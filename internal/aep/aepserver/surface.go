@@ -156,8 +156,11 @@ func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.U
 // before serving. The surface needs a journal too.
 func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }
 
-// MarkTime lets readers without a history find this moment. Call it every second.
-func (s *Surface) MarkTime() { s.store.MarkTime() }
+// Tick must be called every second.
+func (s *Surface) Tick() { s.store.Tick() }
+
+// Holds lists what fleets were held for. Any goroutine.
+func (s *Surface) Holds() []hub.Hold { return s.hub.Holds() }
 
 func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID] }
 

@@ -247,7 +247,7 @@ func (e *Export) submit(events []*aep.Event, r *Refusal) {
 		e.Grant.Count(auth.Published, len(events))
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
-		e.intake.store.Submit(store.Submission{Worker: e.Worker, Fleet: e.Fleet, Events: events, From: e, Pipelined: true})
+		e.intake.store.Submit(store.Submission{Worker: e.Worker, Fleet: e.Fleet, Events: events, From: e, Sender: e.Grant, Pipelined: true})
 	}
 }
 

@@ -6,7 +6,8 @@
 // Either tells the [Submitter] when its events are stored.
 //
 // Ingest waits for loops that are half a window behind, but never for a consumer
-// (R425; ingest.go).
+// (R425; ingest.go). While several fleets publish, each passes a gate first, which keeps
+// its backlog short (gates.go).
 //
 // A subscription with a cursor has a [Reader], which reads the backend's past until its
 // place is in the live window: the history in jobs (past_journal.go), or the buffers

@@ -96,6 +96,7 @@ func (s *Store) onProgress() {
 	case s.progress <- struct{}{}:
 	default:
 	}
+	s.releaseHeld()
 	if s.waiting.Load() == 0 || !s.HasRoom() {
 		return
 	}

@@ -26,6 +26,8 @@ func (s *Store) UseJournal(j *history.Journal) history.Sink {
 func (js journalStore) Accepts(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }
 func (journalStore) Durable() bool                { return true }
 
+func (js journalStore) stalledFor() time.Duration { return js.j.Stats().StalledFor }
+
 func (js journalStore) CatchUp(done func(error)) {
 	if err := js.j.Barrier(done); err != nil {
 		done(err)
@@ -48,7 +50,9 @@ func (js journalStore) Submit(sub Submission) Progress {
 	}
 	records, receipt := recordsOf(f, sub.Events), sub.Receipt
 	records[count-1].Receipt = receipt
+	gate, cost := sub.gate, sub.cost
 	err := add(records, func(err error) {
+		js.s.settle(gate, cost)
 		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
 			*receipt = js.Head()
 		}
@@ -61,6 +65,7 @@ func (js journalStore) Submit(sub Submission) Progress {
 		})
 	})
 	if err != nil {
+		js.s.settle(gate, cost)
 		f.EndOpening(opened)
 		from.OnStored(first, err)
 		return Finished

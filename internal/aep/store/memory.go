@@ -23,9 +23,10 @@ var ErrInternal = errors.New("internal error")
 // their submitter's loop, normally before submit returns.
 type memoryStore struct{ s *Store }
 
-func (memoryStore) Accepts(*hub.Fleet) bool  { return true } // submit waits for the log
-func (memoryStore) Durable() bool            { return false }
-func (memoryStore) CatchUp(done func(error)) { done(nil) }
+func (memoryStore) Accepts(*hub.Fleet) bool   { return true } // submit waits for the log
+func (memoryStore) Durable() bool             { return false }
+func (memoryStore) stalledFor() time.Duration { return 0 }
+func (memoryStore) CatchUp(done func(error))  { done(nil) }
 
 func (m memoryStore) Delete(f *hub.Fleet, session string, done func(string, error)) error {
 	m.s.hub.DropSession(f, session, summary.Place{})
@@ -46,6 +47,7 @@ func (m memoryStore) Submit(sub Submission) Progress {
 		m.s.Ring()
 	}
 	if err != nil || n == len(sub.Events) {
+		m.s.settle(sub.gate, sub.cost)
 		sub.From.OnStored(sub.Events[0], err)
 		return Finished
 	}

@@ -125,6 +125,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		r := &records[i]
 		if f == nil || f.Name != r.Fleet {
 			f = k.fleet(r.Fleet)
+			if r.Parsed == nil && !k.s.restoring.Load() { // another node's
+				k.s.gates.notePublisher(f)
+			}
 		}
 		if r.Kind == history.KindDelete {
 			k.s.hub.DropSession(f, r.Session, summary.PlaceOf(r.After))

@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -22,6 +23,8 @@ type backend interface {
 	// say when its events leave the disk. An error that it returns changes nothing. Unless
 	// the store is durable, it does all the work itself, so call it off the loops.
 	Delete(f *hub.Fleet, session string, done func(erasure string, err error)) error
+	// stalledFor returns how long the events that are being stored have taken so far.
+	stalledFor() time.Duration
 	// Durable reports whether events outlast this process. If so, other nodes may
 	// have acknowledged events that are not in memory here yet.
 	Durable() bool
@@ -63,6 +66,7 @@ type Store struct {
 	waker    *fanout.Waker
 
 	// Each has its own lock.
+	gates   gates
 	applied applied
 	times   times // without a history
 	lines   limit.Log
@@ -111,6 +115,14 @@ const RestoringReason = "the relay is reading its history back"
 
 // Restoring reports whether the history is being read back.
 func (s *Store) Restoring() bool { return s.restoring.Load() }
+
+// Tick must be called every second.
+func (s *Store) Tick() {
+	s.tickGates()
+	if !s.Durable() {
+		s.markTime()
+	}
+}
 
 // Shut says that the relay stops, and acknowledges no more requests.
 func (s *Store) Shut() { s.shut.Store(true) }

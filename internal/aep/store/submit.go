@@ -13,6 +13,8 @@ type Submission struct {
 	Fleet  *hub.Fleet
 	Events []*aep.Event // not empty; borrowed until return, but transferred if blocked
 	From   Submitter
+	// Sender is the connection or the grant that takes turns with others of its fleet.
+	Sender any
 	// Pipelined marks a socket's event. More may follow in the same read, and none
 	// may time out, because later ones would leave a hole. An export is one too.
 	Pipelined bool
@@ -20,6 +22,9 @@ type Submission struct {
 	Ahead bool
 	// receipt, if set, gets the place after the last event before OnStored succeeds.
 	Receipt *history.Cursor
+
+	gate *gate // nil unless it counts there
+	cost int
 }
 
 // Submitter is a request, a socket, an export or a command. It is not a function, because a
@@ -28,6 +33,12 @@ type Submitter interface {
 	// OnStored reports on the loop that the events are ingested, or why they may not
 	// be. ev is one of them.
 	OnStored(ev *aep.Event, err error)
+}
+
+// Pipeline is a Submitter that has more to submit while its events are being stored.
+type Pipeline interface {
+	// OnQueued reports on the loop that a submission which was Blocked is now Queued.
+	OnQueued()
 }
 
 // Progress is how far a submission is when submit returns.

@@ -16,7 +16,7 @@ const maxTimes = 1 << 16
 // times maps times to positions of the live log, to the second. When it is full,
 // its older half becomes coarser. Any goroutine.
 type times struct {
-	now atomic.Int64 // Unix milliseconds at the last MarkTime, or 0
+	now atomic.Int64 // Unix milliseconds at the last markTime, or 0
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -30,8 +30,8 @@ type timeMark struct {
 	first  stream.Pos
 }
 
-// MarkTime lets readers without a history find this moment. Call it every second.
-func (s *Store) MarkTime() {
+// markTime lets readers without a history find this moment.
+func (s *Store) markTime() {
 	t := &s.times
 	t.now.Store(time.Now().UnixMilli())
 	t.mu.Lock()

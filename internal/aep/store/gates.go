@@ -1,0 +1,215 @@
+package store
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+const (
+	// othersTicks is for how many seconds a fleet counts as publishing. An idle agent
+	// sends a heartbeat twice in that time, so its next question meets no backlog.
+	othersTicks = 60
+	// stallLimit is how long a batch may take before the gates open. From then on only
+	// the journal's limits hold events back (R807, R868).
+	stallLimit = time.Second
+	// maxHeldBytes bounds the requests that wait at one gate, like the journal's share.
+	maxHeldBytes = history.DefaultBudgetBytes / 2
+)
+
+// gates share the loops' time among the fleets that publish. A fleet that publishes alone
+// passes no gate, and reads no clock. Any goroutine.
+type gates struct {
+	byFleet sync.Map // *gate by *hub.Fleet
+
+	// Atomic.
+	tick        atomic.Int64 // seconds since the start
+	latest      atomic.Pointer[hub.Fleet]
+	latestTick  atomic.Int64 // when latest last published
+	sharedUntil atomic.Int64 // the tick until which several fleets count as publishing
+	stalled     atomic.Bool
+
+	mu sync.Mutex // taken before a gate's
+	// Guarded by mu.
+	holding map[*gate]struct{} // those at which something may wait
+	holds   atomic.Bool        // holding is not empty; read without mu
+}
+
+// notePublisher notes that a fleet publishes, and reports whether others do too.
+func (gs *gates) notePublisher(f *hub.Fleet) (shared bool) {
+	now := gs.tick.Load()
+	if latest := gs.latest.Load(); latest != f {
+		gs.latest.Store(f)
+		if until := gs.latestTick.Load() + othersTicks; latest != nil && until > now {
+			gs.sharedUntil.Store(now + othersTicks)
+		}
+	}
+	if gs.latestTick.Load() != now {
+		gs.latestTick.Store(now)
+	}
+	return now < gs.sharedUntil.Load()
+}
+
+func (gs *gates) of(f *hub.Fleet) *gate {
+	g, ok := gs.byFleet.Load(f)
+	if !ok {
+		g, _ = gs.byFleet.LoadOrStore(f, new(gate))
+	}
+	return g.(*gate)
+}
+
+// Submit stores the events in order, once their fleet has room (R1801), and tells their
+// submitter once. Loop only.
+func (s *Store) Submit(sub Submission) Progress {
+	if !s.gates.notePublisher(sub.Fleet) || s.gates.stalled.Load() {
+		return s.backend.Submit(sub)
+	}
+	g := s.gates.of(sub.Fleet)
+	sub.gate = g
+	var bytes int64
+	sub.cost, bytes = costOf(&sub)
+	g.mu.Lock()
+	if g.load >= busyEvents {
+		s.catchUpLocked(g)
+	}
+	admitted := g.admitLocked(&sub)
+	g.mu.Unlock()
+	if admitted {
+		return s.backend.Submit(sub)
+	}
+	return s.hold(g, sub, bytes)
+}
+
+// hold has a submission wait at its gate. A socket has only one there, and exports have a
+// budget of their own, so only requests can be too many.
+func (s *Store) hold(g *gate, sub Submission, bytes int64) Progress {
+	sub.Fleet.NoteHeld(hub.HeldForEvents)
+	h := &heldSubmission{Submission: sub}
+	if sub.Receipt != nil {
+		if g.heldBytes.Load() >= maxHeldBytes {
+			return s.overflow(sub)
+		}
+		h.bytes = bytes
+		g.heldBytes.Add(bytes)
+	}
+	h.opened = sub.Fleet.BeginSessions(sub.Events)
+	s.gates.mu.Lock()
+	g.mu.Lock()
+	g.holdLocked(h)
+	g.mu.Unlock()
+	if s.gates.holding == nil {
+		s.gates.holding = map[*gate]struct{}{}
+	}
+	s.gates.holding[g] = struct{}{}
+	s.gates.holds.Store(true)
+	s.gates.mu.Unlock()
+	s.releaseHeld() // the loops may have caught up meanwhile
+	return Blocked
+}
+
+// overflow refuses a request as the journal would (R807). Without one, nothing is refused.
+func (s *Store) overflow(sub Submission) Progress {
+	sub.gate = nil
+	if !s.Durable() {
+		return s.backend.Submit(sub)
+	}
+	sub.From.OnStored(sub.Events[0], fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", history.ErrFull, history.DefaultBudgetBytes))
+	return Finished
+}
+
+// catchUpLocked takes what the loops have matched off a gate's load. If it stays busy, the
+// loops that are behind are rung, because they may sleep with no match in what they have
+// not read.
+func (s *Store) catchUpLocked(g *gate) {
+	if len(g.unmatched) == 0 {
+		return
+	}
+	g.matchedLocked(s.slowestReached())
+	if len(g.unmatched) == 0 || g.load < busyEvents {
+		return
+	}
+	wanted := g.unmatched[len(g.unmatched)-1].before
+	for _, w := range s.workers {
+		if at, _, follows := w.Set().Reached(); follows && at < wanted {
+			w.Loop().Ring()
+		}
+	}
+}
+
+// slowestReached returns the position before which every loop has matched the log.
+func (s *Store) slowestReached() stream.Pos {
+	slowest := s.hub.Events.Next()
+	for _, w := range s.workers {
+		if at, _, follows := w.Set().Reached(); follows {
+			slowest = min(slowest, at)
+		}
+	}
+	return slowest
+}
+
+// settle tells a submission's gate, if it has one, that its events are in the log or have
+// failed. Any goroutine.
+func (s *Store) settle(g *gate, cost int) {
+	if g == nil {
+		return
+	}
+	g.mu.Lock()
+	g.storedLocked(cost, s.hub.Events.Next())
+	waits := g.waiting.Len() > 0
+	g.mu.Unlock()
+	if waits {
+		s.releaseHeld()
+	}
+}
+
+// releaseHeld has the submissions go on that now have room. Any goroutine.
+func (s *Store) releaseHeld() {
+	gs := &s.gates
+	if !gs.holds.Load() {
+		return
+	}
+	gs.mu.Lock()
+	defer gs.mu.Unlock() // held while posting, so that a sender's requests keep their order
+	for g := range gs.holding {
+		g.mu.Lock()
+		s.catchUpLocked(g)
+		released := g.releaseLocked(gs.stalled.Load())
+		if g.waiting.Len() == 0 {
+			delete(gs.holding, g)
+		}
+		g.mu.Unlock()
+		for _, h := range released {
+			h.Worker.OnLoop(func() { s.submitReleased(h) })
+		}
+	}
+	gs.holds.Store(len(gs.holding) > 0)
+}
+
+func (s *Store) submitReleased(h *heldSubmission) {
+	h.gate.heldBytes.Add(-h.bytes)
+	progress := s.backend.Submit(h.Submission)
+	h.Fleet.EndOpening(h.opened)
+	if from, ok := h.From.(Pipeline); ok && progress == Queued {
+		from.OnQueued()
+	}
+}
+
+// tickGates lets a second pass.
+func (s *Store) tickGates() {
+	s.gates.tick.Add(1)
+	s.gates.stalled.Store(s.stalledFor() >= stallLimit)
+	s.gates.byFleet.Range(func(_, value any) bool {
+		g := value.(*gate)
+		g.mu.Lock()
+		g.senders = nil
+		g.matchedLocked(s.slowestReached())
+		g.mu.Unlock()
+		return true
+	})
+	s.releaseHeld() // a loop that has lost its last subscriber reports no progress
+}
