@@ -3,7 +3,9 @@ package relay_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -155,4 +157,25 @@ func TestTablesShowTheLagOfStalledFeeds(t *testing.T) {
 	f.PostTo(t, "/firehose/synced", "", fixture.PublishAuth)
 	f.Follow(t, "", relaytest.WSOptions{RecvBytes: 4096})
 	fill("firehose", func(int64) { f.PostTo(t, "/firehose/publish", fixture.IdentityFrame(t, 1), fixture.PublishAuth) })
+}
+
+// Covers R1800.
+func TestOperatorSeesWhichFleetIsHeld(t *testing.T) {
+	t.Parallel()
+	access := filepath.Join(t.TempDir(), "access.toml")
+	if err := os.WriteFile(access, []byte("[[grant]]\nname = 'g'\nfleet = 'blue'\ntoken = 'blue-token'\nmay = ['publish']\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := fixture.StartWithToken(t, map[string]string{"SLUICE_ACCESS": access, "SLUICE_HISTORY": "16MiB", "SLUICE_DATA": t.TempDir()})
+	f.Post(t, relaytest.Event{Session: "calm"}.JSON())
+	flood := f.Dial(t, relaytest.WSOptions{Token: "blue-token"})
+	flood.Say(fixture.HelloBoth)
+	burst := slices.Repeat([]string{relaytest.Event{Session: "flood"}.JSON()}, 500)
+	poll.Until(t, "the flood is held", func() bool {
+		flood.Say(burst...)
+		return strings.Contains(tableLines(t, f, "blue"), "fleet=blue for=events")
+	})
+	if lines := tableLines(t, f, "default"); strings.Contains(lines, "holds") {
+		t.Errorf("the calm fleet sees:\n%s", lines)
+	}
 }
