@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 // Defaults of Config.
@@ -58,6 +60,7 @@ type Stats struct {
 // Callbacks run on the journal's goroutines and must not block.
 type Journal struct {
 	cfg      Config
+	budget   *share.Budget // of the records that wait, by fleet
 	writer   uint64
 	ctx      context.Context
 	stop     context.CancelCauseFunc
@@ -83,9 +86,8 @@ type Journal struct {
 	stats    Stats
 	queue    []*waiter
 	flight   *batch
-	barriers []*waiter // wait for the next reading of the log's last number
-	asked    []*waiter // wait for the current one
-	held     map[string]int64
+	barriers []*waiter   // wait for the next reading of the log's last number
+	asked    []*waiter   // wait for the current one
 	expiry   *time.Timer // nil unless armed
 	started  bool
 	closing  bool
@@ -106,7 +108,7 @@ func New(cfg Config) *Journal {
 		wakeWriter:   make(signal, 1),
 		wakeBarriers: make(signal, 1),
 		stats:        Stats{Restoring: true},
-		held:         make(map[string]int64),
+		budget:       share.NewBudget(cfg.BudgetBytes),
 	}
 	j.saver.wake = make(signal, 1)
 	j.jobs.queues = map[string][]func(context.Context){}
@@ -150,7 +152,10 @@ func (j *Journal) abandon() {
 	j.mu.Lock()
 	j.closing = true
 	calls := takeCallbacks(j.waiters())
-	j.flight, j.queue, j.barriers, j.asked, j.stats.WaitingBytes = nil, nil, nil, nil, 0
+	for _, w := range j.waiters() {
+		j.release(w)
+	}
+	j.flight, j.queue, j.barriers, j.asked = nil, nil, nil, nil
 	if j.expiry != nil {
 		j.expiry.Stop()
 	}
@@ -215,6 +220,7 @@ func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	stats := j.stats
+	stats.WaitingBytes = j.budget.UsedBytes()
 	if j.flight != nil {
 		stats.StalledFor = time.Since(j.flight.time)
 	}

@@ -89,15 +89,15 @@ func (j *Journal) submit(records []Record, deadline time.Time, done func(error))
 	if j.closing {
 		return ErrClosed
 	}
-	if !j.hasRoom(w.fleet()) {
+	account := j.budget.Account(w.fleet())
+	if !account.HasRoom() {
 		j.stats.Refused++
 		return fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", ErrFull, j.cfg.BudgetBytes)
 	}
 	if !deadline.IsZero() {
 		j.expireIn(j.cfg.Wait)
 	}
-	j.held[w.fleet()] += w.cost()
-	j.stats.WaitingBytes += w.cost()
+	account.Charge(w.cost())
 	j.queue = append(j.queue, w)
 	return nil
 }
@@ -112,26 +112,11 @@ func (j *Journal) Flush() {
 	}
 }
 
-// HasRoom reports whether the budget admits another submission of the fleet.
-func (j *Journal) HasRoom(fleet string) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.hasRoom(fleet)
-}
+// HasRoom reports whether the budget admits another submission of the fleet, of any size.
+func (j *Journal) HasRoom(fleet string) bool { return j.budget.Account(fleet).HasRoom() }
 
-// hasRoom admits a fleet while it holds less than is free, so one fleet gets
-// half of the budget, plus one submission of any size.
-func (j *Journal) hasRoom(fleet string) bool {
-	return j.held[fleet] < j.cfg.BudgetBytes-j.stats.WaitingBytes
-}
-
-// release returns a submission's budget. It needs mu.
-func (j *Journal) release(w *waiter) {
-	j.stats.WaitingBytes -= w.cost()
-	if j.held[w.fleet()] -= w.cost(); j.held[w.fleet()] == 0 {
-		delete(j.held, w.fleet())
-	}
-}
+// release returns a submission's budget.
+func (j *Journal) release(w *waiter) { j.budget.Account(w.fleet()).Give(w.cost()) }
 
 // expireIn arms the one timer for all deadlines, unless it is armed. It needs mu.
 func (j *Journal) expireIn(d time.Duration) {

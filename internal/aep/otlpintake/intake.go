@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 )
@@ -30,20 +31,20 @@ type Counts struct{ Mapped, Dropped, Duplicate, Rejected int64 }
 // Intake is what all fleets' exports share. Any goroutine.
 type Intake struct {
 	// Immutable after construction.
-	hub   *hub.Hub
-	store *store.Store
-	slots chan struct{} // has an element for each export that computes
+	hub    *hub.Hub
+	store  *store.Store
+	budget *share.Budget // of the exports that are not stored yet
+	slots  chan struct{} // has an element for each export that computes
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
-	heldBytes int64
-	counts    Counts
-	fleets    map[*hub.Fleet]*fleetExports
+	counts Counts
+	fleets map[*hub.Fleet]*fleetExports
 }
 
 // New returns the intake of a node.
 func New(h *hub.Hub, s *store.Store) *Intake {
-	return &Intake{hub: h, store: s, slots: newExportSlots(), fleets: map[*hub.Fleet]*fleetExports{}}
+	return &Intake{hub: h, store: s, budget: share.NewBudget(exportBudgetBytes), slots: newExportSlots(), fleets: map[*hub.Fleet]*fleetExports{}}
 }
 
 // newExportSlots leaves half of the processors to the loops. More than four decoders
@@ -74,8 +75,6 @@ type fleetExports struct {
 	// the shared queue, however many it sends. Immutable.
 	slots chan struct{}
 
-	heldBytes int64 // guarded by exports.mu
-
 	mu     sync.Mutex
 	latest map[string]*sessionTurn // by the tool's id; guarded by mu
 }
@@ -90,29 +89,24 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	return t.fleets[f]
 }
 
-// hold reserves n more bytes for the export. It succeeds while the fleet's other exports
-// hold less than is free. So one fleet gets half of the budget, and an export of any
-// size fits some time (R1230).
+// hold reserves n more bytes for the export. Only the fleet's other exports count against
+// it, so an export of any size fits some time (R1230).
 func (e *Export) hold(n int64) bool {
-	t, own := e.intake, e.intake.of(e.Fleet)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if own.heldBytes-e.held >= exportBudgetBytes-(t.heldBytes-e.held) {
+	account := e.intake.budget.Account(e.Fleet.Name)
+	if !account.HasRoomBeside(e.held) {
+		e.Fleet.NoteHeld(hub.HeldForExports)
 		return false
 	}
 	if e.held == 0 {
 		n += exportBaseBytes
 	}
-	e.held, own.heldBytes, t.heldBytes = e.held+n, own.heldBytes+n, t.heldBytes+n
+	account.Charge(n)
+	e.held += n
 	return true
 }
 
 func (e *Export) release() {
-	t, own := e.intake, e.intake.of(e.Fleet)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	own.heldBytes -= e.held
-	t.heldBytes -= e.held
+	e.intake.budget.Account(e.Fleet.Name).Give(e.held)
 	e.held = 0
 }
 
@@ -136,7 +130,7 @@ func (t *Intake) Compute(f *hub.Fleet, work func()) {
 // sessions.
 func (t *Intake) Held() (bytes int64, sessions int) {
 	t.mu.Lock()
-	bytes, fleets := t.heldBytes, slices.Collect(maps.Values(t.fleets))
+	bytes, fleets := t.budget.UsedBytes(), slices.Collect(maps.Values(t.fleets))
 	t.mu.Unlock()
 	for _, own := range fleets {
 		own.mu.Lock()
