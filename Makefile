@@ -340,7 +340,7 @@ bench-fleet: build peers
 	bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
 # These need no flags of their own.
-SMALL_BENCHES := $(addprefix bench-,serial board otlp cursors loops compress tokens admin)
+SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
@@ -357,6 +357,7 @@ $(SMALL_BENCHES): bench-%: build
 	bin/sluicebench $* --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
+bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
 bench-board: ## measure viewers of the session list (2 minutes)
 bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
 
@@ -430,6 +431,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench neighbours --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench otlp --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'

@@ -187,7 +187,7 @@ func (b Board) members(a audience) (members []load.Member, witnesses []*witness)
 		sluice{}.greet(&m, role{part: followsEverything}, boardToken)
 		if a.rows {
 			text, _ := json.Marshal(filter)
-			m.After = messages(`{"type":"hello","versions":["0.1"],"role":"consumer"}`, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
+			m.After = messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
 			m.Ready, m.Lanes, m.Packed = `"`+sessions.SnapshotEnd+`"`, 1<<laneQuestion, true // a row holds its questions whole
 		}
 		if a.rows && (i == 0 || a.teams && i < b.Teams) {

@@ -74,13 +74,11 @@ func Client(ctx context.Context, in io.Reader, out io.Writer) error {
 func (s share) connect(ctx context.Context) (*load.Crowd, error) {
 	o := load.Options{Addr: s.Addr, Timeout: connectTimeout, Subnet: byte(s.Index)}
 	if s.Cert != "" {
-		cert, err := os.ReadFile(s.Cert)
+		config, err := trusting(s.Cert)
 		if err != nil {
 			return nil, err
 		}
-		// Handshakes are not measured, so they use the cheapest key exchange.
-		o.TLS = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
-		o.TLS.RootCAs.AppendCertsFromPEM(cert)
+		o.TLS = config
 	}
 	var members []load.Member
 	for i := s.Index; i < s.Shape.connections(); i += s.Of {
@@ -93,6 +91,18 @@ func (s share) connect(ctx context.Context) (*load.Crowd, error) {
 		members = append(members, m)
 	}
 	return load.NewCrowd(ctx, o, s.Shape.Agents, members)
+}
+
+// trusting returns a client's configuration for the certificate in a file.
+// Handshakes are not measured, so they use the cheapest key exchange.
+func trusting(certFile string) (*tls.Config, error) {
+	cert, err := os.ReadFile(certFile)
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
+	config.RootCAs.AppendCertsFromPEM(cert)
+	return config, nil
 }
 
 func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) (_ *load.Tally, err error) {

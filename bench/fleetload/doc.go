@@ -4,7 +4,10 @@
 //
 // For each server and transport, [Run] connects the fleet once and searches for
 // the highest rate at which routine events and questions stay within their
-// limits. It then gives each team its own fleet in the relay, and lets one flood.
+// limits. It then measures the first row of the [Table].
+//
+// [Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
+// disturbs the relay, and a probe in the calling process times what the others get.
 //
 // [Serial] profiles the relay under the same events and subscriptions, and adds up
 // the steps that only one core can do.
@@ -16,9 +19,9 @@
 // step's start and rate, so the processes share nothing else.
 //
 // It never starts a server itself (package scenario does) and never touches a
-// consumer's socket (package load does).
+// socket of the usual load (package load does).
 //
-// Thread rule: Run and Client belong to the goroutine that calls them.
+// Thread rule: Run, Neighbours and Client belong to the goroutine that calls them.
 //
 // Invariants:
 //

@@ -16,6 +16,9 @@ import (
 	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
+// floodLabel is the part that measures the first row of the Table.
+const floodLabel = "flood"
+
 // Options configures a run.
 type Options struct {
 	Relay  string   // the path of the program
@@ -35,7 +38,7 @@ type Options struct {
 	Rates []float64
 
 	// Only selects parts: servers, "plain", "tls", "flood", or patterns (path.Match)
-	// of SERVER-TRANSPORT. None means all.
+	// of SERVER-TRANSPORT. For Neighbours it names rows. None means all.
 	Only []string
 
 	Progress io.Writer
@@ -69,7 +72,7 @@ type Results struct {
 	Step    time.Duration  `json:"step_ns"`
 	Took    time.Duration  `json:"took_ns"`
 	Curves  []*Curve       `json:"curves"`
-	Floods  []Flood        `json:"floods"`
+	Flood   Table          `json:"flood"`
 
 	searched bool
 }
@@ -99,6 +102,7 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 		return nil, err
 	}
 	r := &Results{Machine: report.Describe(), Shape: shape, Clients: o.Clients, Step: o.Step, searched: len(o.Rates) == 0}
+	r.Flood = Table{Shape: shape, Step: 3 * o.Step} // for enough questions
 	var failed error
 	for round := 1; round <= o.Rounds; round++ {
 		end := time.Now().Add(o.Budget)
@@ -118,10 +122,10 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 			r.Curves = append(r.Curves, c)
 		}
 		if flood {
-			if err := r.flood(ctx, &o); ctx.Err() != nil {
+			selected, _ := actsNamed([]string{floodAct}) // it exists
+			failed = cmp.Or(failed, r.Flood.addRound(ctx, &o, selected))
+			if ctx.Err() != nil {
 				return nil, ctx.Err()
-			} else if err != nil {
-				failed = cmp.Or(failed, fmt.Errorf("%w: %s: %w", ErrRelay, floodLabel, err))
 			}
 		}
 	}
@@ -129,15 +133,31 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 	return r, failed
 }
 
-// plan checks the options and returns the parts that they select.
-func (o *Options) plan() (stages []*stage, flood bool, err error) {
+// usualRate is what the fleets publish while one of them is noisy.
+func (o *Options) usualRate() float64 {
+	if len(o.Rates) > 0 {
+		return o.Rates[0]
+	}
+	return commonRate
+}
+
+// check returns ErrOptions for a size, step or rate that cannot be measured.
+func (o *Options) check() error {
 	switch {
 	case o.Consumers < MinConsumers:
-		return nil, false, fmt.Errorf("%w: a fleet needs at least %d consumers, not %d", ErrOptions, MinConsumers, o.Consumers)
+		return fmt.Errorf("%w: a fleet needs at least %d consumers, not %d", ErrOptions, MinConsumers, o.Consumers)
 	case o.Step < 100*time.Millisecond || o.Step > time.Hour:
-		return nil, false, fmt.Errorf("%w: a step must take 100ms to 1h, not %v", ErrOptions, o.Step)
+		return fmt.Errorf("%w: a step must take 100ms to 1h, not %v", ErrOptions, o.Step)
 	case slices.ContainsFunc(o.Rates, func(r float64) bool { return !(r >= 1 && r*o.Step.Seconds() <= maxEvents) }):
-		return nil, false, fmt.Errorf("%w: a rate must be at least 1 event a second, and at most %d a step", ErrOptions, maxEvents)
+		return fmt.Errorf("%w: a rate must be at least 1 event a second, and at most %d a step", ErrOptions, maxEvents)
+	}
+	return nil
+}
+
+// plan checks the options and returns the parts that they select.
+func (o *Options) plan() (stages []*stage, flood bool, err error) {
+	if err := o.check(); err != nil {
+		return nil, false, err
 	}
 	used := map[string]bool{}
 	wants := func(names ...string) bool {

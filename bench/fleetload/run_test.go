@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 
 // TestQuickRun uses two client processes.
 func TestQuickRun(t *testing.T) {
+	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -54,8 +55,8 @@ func TestQuickRun(t *testing.T) {
 			t.Errorf("%s, TLS %t: %+v", c.Server, c.TLS, p)
 		}
 	}
-	if len(r.Floods) != 3 || !r.Floods[1].Point.complete() || r.Floods[2].Accepted == 0 {
-		t.Errorf("floods: %+v", r.Floods)
+	if rows := r.Flood.Rows; len(rows) != 2 || !rows[0].Usual.complete() || rows[1].Alone == 0 || rows[1].Fault != "" {
+		t.Errorf("the flood: %+v", rows)
 	}
 
 	var page strings.Builder

@@ -74,7 +74,7 @@ type sluice struct{ delay time.Duration }
 func (s sluice) greet(m *load.Member, r role, token string) {
 	m.Request = scenario.Upgrade("/socket", token)
 	if r.part == publishes {
-		m.After, m.Ready = messages(`{"type":"hello","versions":["0.1"],"role":"emitter"}`), `"hello"`
+		m.After, m.Ready = messages(emitterHello), `"hello"`
 		return
 	}
 	filter := [...]string{
@@ -85,7 +85,7 @@ func (s sluice) greet(m *load.Member, r role, token string) {
 	if s.delay > 0 {
 		subscribe += fmt.Sprintf(`,"delay":%q`, s.delay)
 	}
-	m.After, m.Ready = messages(`{"type":"hello","versions":["0.1"],"role":"consumer"}`, subscribe+"}"), `"subscribed"`
+	m.After, m.Ready = messages(consumerHello, subscribe+"}"), `"subscribed"`
 }
 
 func (sluice) wrap(dst, event []byte, _ role, _ bool) []byte { return append(dst, event...) }

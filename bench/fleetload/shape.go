@@ -71,7 +71,7 @@ func (s Shape) role(i int) role {
 }
 
 // member returns what a connection publishes or is owed. If teams are fleets,
-// nobody sees beyond their team, and the team that floods is not measured.
+// nobody sees beyond their team, and the noisy team is not measured.
 func (s Shape) member(r role, fleets bool) load.Member {
 	m := load.Member{To: int32(s.Agents), Lanes: 1<<load.Lanes - 1}
 	switch {
@@ -85,7 +85,7 @@ func (s Shape) member(r role, fleets bool) load.Member {
 	if r.part == followsQuestions {
 		m.Lanes = 1 << laneQuestion
 	}
-	if fleets && r.team == floodTeam {
+	if fleets && r.team == noisyTeam {
 		m.Lanes = 0
 	}
 	return m

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,7 +36,10 @@ type stage struct {
 	options *Options
 	server  *server
 	secure  bool
-	access  string // the relay's access file if teams are fleets, else ""
+
+	// If teams are fleets: the relay's environment, and the name of the row.
+	deployed []string
+	act      string
 
 	// Owned by the calling goroutine.
 	process scenario.Server
@@ -51,10 +55,10 @@ type client struct {
 	stderr  bytes.Buffer
 }
 
-// label returns what --only matches.
+// label returns what --only matches, and names the profiles.
 func (s *stage) label() string {
-	if s.access != "" {
-		return floodLabel
+	if s.deployed != nil {
+		return s.act
 	}
 	return partName(s.server.name, s.secure)
 }
@@ -67,13 +71,23 @@ func partName(server string, secure bool) string {
 }
 
 // open starts the server, connects the fleet and warms both up.
-func (s *stage) open(ctx context.Context) (err error) {
+func (s *stage) open(ctx context.Context) error {
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	return s.warmUp(ctx)
+}
+
+// connect starts the server and connects the fleet.
+func (s *stage) connect(ctx context.Context) (err error) {
 	o, began := s.options, time.Now()
 	shape, env := shapeOf(o.Consumers), s.server.env
-	if s.server.isRelay() {
+	if s.deployed != nil {
+		env = slices.Concat(s.deployed, o.Env)
+	} else if s.server.isRelay() {
 		// A loop on a client's core would starve the client, whose lag counts as the relay's.
 		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
-		env = append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents), "SLUICE_ACCESS=" + s.access}, o.Env...)
+		env = append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...)
 	}
 	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.secure, env...)
 	if err != nil {
@@ -81,7 +95,7 @@ func (s *stage) open(ctx context.Context) (err error) {
 	}
 	for i := range o.Clients {
 		err := s.startClient(ctx, share{
-			Server: s.server.name, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape, Fleets: s.access != "", Index: i, Of: o.Clients,
+			Server: s.server.name, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape, Fleets: s.deployed != nil, Index: i, Of: o.Clients,
 		})
 		if err != nil {
 			return err
@@ -91,7 +105,11 @@ func (s *stage) open(ctx context.Context) (err error) {
 		return err
 	}
 	o.logf("%-18s %d connections in %.1f s", s.label(), shape.connections(), time.Since(began).Seconds())
-	warmUp, err := s.play(ctx, s.server.firstRate/2, min(o.Step, time.Second), false)
+	return nil
+}
+
+func (s *stage) warmUp(ctx context.Context) error {
+	warmUp, err := s.play(ctx, s.server.firstRate/2, min(s.options.Step, time.Second), false)
 	if err == nil && !warmUp.complete() {
 		err = fmt.Errorf("the warm-up failed: %s", warmUp)
 	}

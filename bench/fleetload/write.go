@@ -98,7 +98,10 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 			r.writeRatios(&p, curves)
 		}
 	}
-	r.writeFloods(&p)
+	if len(r.Flood.Rows) > 0 {
+		p.linef("\n## One fleet floods\n")
+		r.Flood.write(&p)
+	}
 	for _, c := range r.Curves {
 		if c.Note != "" {
 			p.linef("\nLeft out of round %d, %s: %s.", c.Round, partName(c.Server, c.TLS), c.Note)
@@ -184,26 +187,5 @@ func (r *Results) writeRatios(p *page, curves []*Curve) {
 		p.linef("%s| %s / %s | %.2fx | %s | %s |", head, serverNamed(own.Server).title, serverNamed(peer.Server).title,
 			own.Highest/peer.Highest, cpu(commonRate), cpu(peer.Highest))
 		head = ""
-	}
-}
-
-func (r *Results) writeFloods(p *page) {
-	if len(r.Floods) == 0 {
-		return
-	}
-	p.linef("\n## One fleet floods\n\nEach team is a fleet with its own token, and its consumers see only that fleet. They ask for a delay of %v, without TLS.", delay)
-	p.linef("The teams publish %.0f events/s in all. One of them also floods over %d connections; the latencies are those of the others.\n",
-		r.Floods[0].Point.Rate, floodConnections)
-	p.linef("| That fleet | Its events/s accepted | Questions, p99 | Routine, p99 | Server CPU | Client CPU | Sustained |\n|---|--:|--:|--:|--:|--:|---|")
-	for _, f := range r.Floods {
-		what := "is calm"
-		if f.Flooding && f.Limit > 0 {
-			what = fmt.Sprintf("floods, with `events_per_second = %d`", f.Limit)
-		} else if f.Flooding {
-			what = "floods, without a rate limit"
-		}
-		at := f.Point
-		p.linef("| %s | %.0f | %s | %s | %.2f | %.2f | %s |", what, f.Accepted, millis(at.Questions.P99), millis(at.Routine.P99),
-			at.ServerCores, at.ClientCores, verdict(at))
 	}
 }

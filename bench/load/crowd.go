@@ -118,7 +118,7 @@ func (w *Crowd) ready(key int32, events uint32) {
 	switch {
 	case e == syscall.EAGAIN:
 	case e != 0 || n == 0:
-		w.lose(cn)
+		w.lose(key)
 	default:
 		w.take(cn, key, c.buf[:n])
 		if more || events&ended != 0 { // LOAD-4
@@ -146,7 +146,7 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 		if err != errClosed {
 			t.Corrupt++
 		}
-		w.lose(cn)
+		w.lose(key)
 	case len(f.replies) == 0:
 	case s.publishes:
 		o := w.outboxes[s.from]
@@ -223,13 +223,16 @@ func (w *Crowd) flush(o *outbox) {
 		case syscall.EAGAIN:
 			return
 		default:
-			w.lose(cn)
+			w.lose(o.key)
 		}
 	}
 }
 
-// lose closes a connection that the server has ended.
-func (w *Crowd) lose(cn *consumer) {
-	w.client.reset(cn)
-	w.tally.ConnsLost++
+// lose closes a connection that the server has ended. A consumer that is owed
+// nothing does not count.
+func (w *Crowd) lose(key int32) {
+	w.client.reset(&w.client.consumers[key])
+	if s := &w.seats[key]; s.publishes || s.lanes != 0 {
+		w.tally.ConnsLost++
+	}
 }

@@ -4,6 +4,7 @@
 //	sluicebench fleet    measure the relay and its peers under a fleet of agents
 //	sluicebench serial   measure the steps that only one core can do
 //	sluicebench board    measure viewers of the session list
+//	sluicebench neighbours  measure what one noisy fleet costs the others
 //	sluicebench run      run the benchmark suite
 //	sluicebench list     list its scenarios
 //	sluicebench report   render the report of a run again

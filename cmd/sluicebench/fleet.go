@@ -21,8 +21,9 @@ const (
 
 const fleetHelp = `2,000 agents in 20 teams publish single events to 10,000 consumers. For each
 server, plain and with TLS, it finds the highest rate at which the p99 of routine
-events stays under 1 s and that of questions under 100 ms. Then each team becomes a
-fleet, and one floods. Writes fleet.md, fleet.json and fleet.svg to the --out directory.
+events stays under 1 s and that of questions under 100 ms. Then one fleet floods,
+as in "sluicebench neighbours --only sockets".
+Writes fleet.md, fleet.json and fleet.svg to the --out directory.
 
 The servers are sluice, sluice-delay, bun, bun-delay, nats and centrifugo. "make peers"
 installs the peers; missing ones are skipped. A part is a server, plain, tls, flood,
@@ -33,7 +34,7 @@ or SERVER-plain or SERVER-tls.
    sluicebench fleet --only sluice-delay-plain --consumers 1000000`
 
 func (a *app) fleetCommand() *cli.Command {
-	var failed error // reported after the figures
+	var failed error
 	cmd := a.suite("fleet", "measure the relay and its peers under a fleet of agents", fleetHelp,
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			var results *fleetload.Results
@@ -50,12 +51,17 @@ func (a *app) fleetCommand() *cli.Command {
 		&cmdline.DurationFlag{Name: flagStep, Value: fleetload.Standard.Step, Usage: "`DURATION` of each rate"},
 		&cli.BoolFlag{Name: "profile", Usage: "also write profiles of the relay and the client, for each part's last step"},
 	)
+	return failingAfterReport(cmd, &failed)
+}
+
+// failingAfterReport makes a command return *failed once it has written its report.
+func failingAfterReport(cmd *cli.Command, failed *error) *cli.Command {
 	action := cmd.Action
 	cmd.Action = func(ctx context.Context, cmd *cli.Command) error {
 		if err := action(ctx, cmd); err != nil {
 			return err
 		}
-		return failed
+		return *failed
 	}
 	return cmd
 }
@@ -78,22 +84,33 @@ func (a *app) runFleet(ctx context.Context, cmd *cli.Command) (*fleetload.Result
 	if cmd.IsSet(flagStep) || o.Consumers > fleetload.StandardConsumers {
 		o.Budget = 0
 	}
-	r := recorder{dir: cmd.String(flagOut), length: max(o.Step, time.Second)}
-	if cmd.Bool("profile") {
-		o.During, o.ClientProfiles = r.record, r.dir
-	}
+	r := recorderFor(cmd, &o)
 	results, err := a.playFleet(ctx, cmd, o)
 	return results, errors.Join(err, r.err)
 }
 
-// playFleet applies --relay, --env and --out, and runs the fleet.
-func (a *app) playFleet(ctx context.Context, cmd *cli.Command, o fleetload.Options) (*fleetload.Results, error) {
+// recorderFor applies --profile.
+func recorderFor(cmd *cli.Command, o *fleetload.Options) *recorder {
+	r := &recorder{dir: cmd.String(flagOut), length: max(o.Step, time.Second)}
+	if cmd.Bool("profile") {
+		o.During, o.ClientProfiles = r.record, r.dir
+	}
+	return r
+}
+
+// applyFleetFlags applies --relay, --env and --out, and names the client.
+func (a *app) applyFleetFlags(cmd *cli.Command, o *fleetload.Options) error {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	o.Relay, o.Env, o.Client, o.Progress = cmd.String(flagRelay), cmd.StringSlice(flagEnv), []string{self, fleetClient}, a.stderr
-	if err := os.MkdirAll(cmd.String(flagOut), 0o755); err != nil {
+	return os.MkdirAll(cmd.String(flagOut), 0o755)
+}
+
+// playFleet runs the fleet with the common flags.
+func (a *app) playFleet(ctx context.Context, cmd *cli.Command, o fleetload.Options) (*fleetload.Results, error) {
+	if err := a.applyFleetFlags(cmd, &o); err != nil {
 		return nil, err
 	}
 	results, err := fleetload.Run(ctx, o)

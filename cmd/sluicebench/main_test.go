@@ -74,6 +74,8 @@ func TestCommandLine(t *testing.T) {
 		f("fleet --out "+t.TempDir()+" "+args, exitUsage, "", want)
 	}
 	f("fleet --quick --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
+	f("neighbours --only redis --out "+t.TempDir(), exitUsage, "", `no row is called "redis"`)
+	f("neighbours --step 1ms --out "+t.TempDir(), exitUsage, "", "a step must")
 	f("profile --only nothing --relay "+os.Args[0]+" --out "+t.TempDir(), exitUsage, "", "nothing to run")
 
 	f("firehose --help", exitOK, "--quick", "")

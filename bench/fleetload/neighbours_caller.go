@@ -1,0 +1,221 @@
+package fleetload
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/scenario"
+)
+
+// callTimeout is how long an answer may take before it counts as refused.
+const callTimeout = 10 * time.Second
+
+// The headers of requests with a body.
+var (
+	asEvents = http.Header{"Aep-Version": {"0.1"}, "Content-Type": {"application/x-ndjson"}}
+	asExport = http.Header{"Content-Type": {"application/json"}}
+)
+
+// caller makes requests and opens connections over TLS. Any goroutine may use it.
+type caller struct {
+	// Immutable after construction.
+	addr string
+	tls  *tls.Config
+	http *http.Client
+
+	// Guarded by mu.
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+func newCaller(relay scenario.Server) (*caller, error) {
+	config, err := trusting(relay.Cert)
+	if err != nil {
+		return nil, err
+	}
+	transport := &http.Transport{TLSClientConfig: config, MaxIdleConnsPerHost: 64, DisableCompression: true}
+	return &caller{addr: relay.Addr, tls: config, http: &http.Client{Transport: transport}}, nil
+}
+
+// close resets all connections, so that the relay reads nothing more from them.
+func (c *caller) close() {
+	c.http.CloseIdleConnections()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.conns {
+		_ = conn.Close()
+	}
+	c.conns = nil
+}
+
+// post sends a body. Any status but 2xx is an error.
+func (c *caller) post(ctx context.Context, grant, path string, header http.Header, body []byte) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+c.addr+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	r.Header = header.Clone()
+	return c.do(r, grant, io.Discard)
+}
+
+// get copies an answer to out. Any status but 2xx is an error.
+func (c *caller) get(ctx context.Context, grant, path string, out io.Writer) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addr+path, nil)
+	if err != nil {
+		return err
+	}
+	return c.do(r, grant, out)
+}
+
+func (c *caller) do(r *http.Request, grant string, out io.Writer) error {
+	r.Header.Set("Authorization", "Bearer "+tokenOf(grant))
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	if answer.StatusCode/100 != 2 {
+		text, _ := io.ReadAll(io.LimitReader(answer.Body, 300))
+		return fmt.Errorf("%s: %s: %s", r.URL.Path, answer.Status, bytes.TrimSpace(text))
+	}
+	_, err = io.Copy(out, answer.Body)
+	return err
+}
+
+// link is a connection that stays open until its caller closes.
+type link struct {
+	*tls.Conn
+	in *bufio.Reader
+}
+
+// open sends the head of a request on a new link, whose deadline is callTimeout away.
+func (c *caller) open(head []byte) (link, error) {
+	conn, err := net.DialTimeout("tcp", c.addr, callTimeout)
+	if err != nil {
+		return link{}, err
+	}
+	_ = conn.(*net.TCPConn).SetLinger(0)
+	_ = conn.SetDeadline(time.Now().Add(callTimeout))
+	c.mu.Lock()
+	c.conns = append(c.conns, conn)
+	c.mu.Unlock()
+	secure := tls.Client(conn, c.tls)
+	_, err = secure.Write(head)
+	return link{secure, bufio.NewReader(secure)}, err
+}
+
+// expect reads the head of an answer, which must have this status.
+func (l link) expect(status int) error {
+	answer, err := http.ReadResponse(l.in, nil)
+	if err == nil && answer.StatusCode != status {
+		return errors.New(answer.Status)
+	}
+	return err
+}
+
+// socket opens a WebSocket without a deadline. It sends the texts, and reads up to
+// the first frame of the type ready.
+func (c *caller) socket(grant, ready string, texts ...string) (link, error) {
+	l, err := c.open(scenario.Upgrade("/socket", tokenOf(grant)))
+	if err == nil {
+		err = l.expect(http.StatusSwitchingProtocols)
+	}
+	if err == nil {
+		_, err = l.Write(messages(texts...))
+	}
+	var text []byte
+	for err == nil && !bytes.Contains(text, []byte(`"type":"`+ready+`"`)) {
+		text, err = l.frame(text)
+		if bytes.Contains(text, []byte(`"type":"error"`)) {
+			err = errors.New(string(text))
+		}
+	}
+	if err != nil {
+		return l, fmt.Errorf("a socket of %s: %w", grant, err)
+	}
+	return l, l.SetDeadline(time.Time{})
+}
+
+// frame returns the payload of the next WebSocket frame, and reuses buf for it.
+// It answers a ping.
+func (l link) frame(buf []byte) ([]byte, error) {
+	const ping, pong = 0x89, 0x8a
+	var head, extended [8]byte
+	_, err := io.ReadFull(l.in, head[:2])
+	if err != nil {
+		return nil, err
+	}
+	size := uint64(head[1] & 0x7f)
+	switch size { // RFC 6455, section 5.2
+	case 126:
+		_, err = io.ReadFull(l.in, extended[6:])
+		size = binary.BigEndian.Uint64(extended[:])
+	case 127:
+		_, err = io.ReadFull(l.in, extended[:])
+		size = binary.BigEndian.Uint64(extended[:])
+	}
+	if err != nil {
+		return nil, err
+	}
+	payload := bytes.NewBuffer(buf[:0])
+	_, err = io.CopyN(payload, l.in, int64(size))
+	if err == nil && head[0] == ping { // a mask of zeros leaves the payload as it is
+		_, err = l.Write(append([]byte{pong, 0x80 | head[1], 0, 0, 0, 0}, payload.Bytes()...))
+	}
+	return payload.Bytes(), err
+}
+
+// discard reads until the link ends.
+func (l link) discard() {
+	text, err := l.frame(nil)
+	for err == nil {
+		text, err = l.frame(text)
+	}
+}
+
+// The first messages of sockets.
+const (
+	emitterHello  = `{"type":"hello","versions":["0.1"],"role":"emitter"}`
+	consumerHello = `{"type":"hello","versions":["0.1"],"role":"consumer"}`
+	watchAll      = `{"type":"watch","id":"w"}`
+)
+
+// appendEvent appends an event of the agent "extra" on one line. It has no team,
+// so of the usual consumers only those of all questions or of everything get it.
+func appendEvent(dst []byte, session string, seq int, kind, data string) []byte {
+	const format = `{"aep":"0.1","id":"%s.%d","type":%q,"time":%q,"source":"aep://extra-host/agent","agent":"extra",` +
+		`"session":%[1]q,"seq":%[2]d,"capture":"redacted","data":%[5]s}` + "\n"
+	return fmt.Appendf(dst, format, session, seq, kind, time.Now().UTC().Format(time.RFC3339), data)
+}
+
+// appendQuestion appends a question that begins a session.
+func appendQuestion(dst []byte, session string) []byte {
+	return appendEvent(dst, session, 0, "attention.requested", `{"kind":"permission","prompt":"Deploy?"}`)
+}
+
+// toolCalls returns an OTLP export of tool calls, each in a trace of its own. The
+// traces' numbers follow first.
+func toolCalls(first, count int) []byte {
+	const span = `{"traceId":"%032x","spanId":"0101010101010101","startTimeUnixNano":"%d","endTimeUnixNano":"%[2]d",` +
+		`"attributes":[{"key":"gen_ai.operation.name","value":{"stringValue":"execute_tool"}}]},`
+	var spans []byte
+	for i := range count {
+		spans = fmt.Appendf(spans, span, first+i+1, time.Now().UnixNano())
+	}
+	return exportOf(spans)
+}
+
+// exportOf returns an OTLP export of spans that each end with a comma.
+func exportOf(spans []byte) []byte {
+	return fmt.Appendf(nil, `{"resourceSpans":[{"scopeSpans":[{"spans":[%s]}]}]}`, spans[:len(spans)-1])
+}
