@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
@@ -94,9 +95,10 @@ func (s *server) whyUnanswerable(ctx context.Context) string {
 }
 
 // relayRefusesCommands reports whether the relay says that it has no token. Such
-// a relay accepts any connection, and its hello does not differ.
+// a relay accepts any connection, and its hello does not differ. Release 1.0.0
+// ignores the limit.
 func (s *server) relayRefusesCommands(ctx context.Context) bool {
-	req, err := s.relay.Request(ctx, http.MethodGet, "/connections", nil, nil)
+	req, err := s.relay.Request(ctx, http.MethodGet, "/connections", url.Values{"limit": {"0"}}, nil)
 	if err != nil {
 		return false
 	}

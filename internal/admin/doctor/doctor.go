@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -232,7 +233,11 @@ type answer struct {
 func (d *doctor) ask(ctx context.Context, method, path, token string, header http.Header) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	request, err := d.Relay.Request(ctx, method, path, nil, nil)
+	var query url.Values
+	if path == "/connections" { // no check reads the list (R1857)
+		query = url.Values{"limit": {"0"}}
+	}
+	request, err := d.Relay.Request(ctx, method, path, query, nil)
 	if err != nil {
 		return nil, err
 	}

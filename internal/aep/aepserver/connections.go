@@ -1,7 +1,13 @@
 package aepserver
 
 import (
+	"cmp"
+	"fmt"
+	"strconv"
+
+	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -16,13 +22,25 @@ func (s *Surface) healthz(x *serve.Exchange, grant *auth.Grant) {
 	respond(x, 200, jsonFields, append(body, '}'))
 }
 
-// connections implements R52. The list may be long, so it is made off the loop.
+// connections implements R52.
 func (s *Surface) connections(x *serve.Exchange, grant *auth.Grant) {
-	err := x.Go(func() func(*serve.Exchange) {
-		body := s.Connections(grant)
-		return func(x *serve.Exchange) { respond(x, 200, jsonCORSFields, body) }
-	})
-	if err != nil {
-		unavailable(x, x.Worker().JobsReason(err))
+	if refuseRepeated(x, "limit", "page") {
+		return
+	}
+	limit, _ := http1.QueryValue(x.Head.RawQuery, "limit")
+	token, _ := http1.QueryValue(x.Head.RawQuery, "page")
+	count, countErr := strconv.Atoi(cmp.Or(limit, "0"))
+	from, tokenErr := strconv.ParseUint(cmp.Or(token, "0"), 10, 64)
+	switch {
+	case countErr != nil || count < 0 || count > maxQueryCount:
+		respond(x, 400, textCORSFields, fmt.Appendf(nil, "limit must be a whole number from 0 to %d (fixed limit)\n", maxQueryCount))
+	case tokenErr != nil || token != "" && count == 0:
+		respond(x, 400, textCORSFields, []byte("page must be the value of next in the previous response, and needs a limit\n"))
+	case limit != "" && count == 0:
+		respond(x, 200, queryFields, s.NoConnections(grant))
+	default:
+		s.runInLane(x, grant, func(ln *listing.Lane) ([]byte, error) {
+			return s.queries.Connections(ln, grant, listing.ConnectionPage{Count: count, From: from}), nil
+		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -181,10 +182,11 @@ func TestListsAndCountsStayWithinTheGrant(t *testing.T) {
 	}
 	for name, want := range map[string]int{"plain": 3, "wall": 2, "ann": 1, "red": 1, "pauser": 0} {
 		g, _ := r.surface.cfg.Auth.Authenticate(nil, "t-"+name, r.clock.Now())
-		list := r.surface.Connections(g)
+		ln, _ := r.surface.queries.LaneOf(g)
+		list := string(r.surface.queries.Connections(ln, g, listing.ConnectionPage{}))
 		w := r.joinAs(name)
-		for _, got := range []string{string(list), w.answers(`{"type":"roster"}`)} {
-			if strings.Count(got, `"of-`) != want || strings.Count(string(list), `"fleet"`) != want {
+		for _, got := range []string{list, w.answers(`{"type":"roster"}`)} {
+			if strings.Count(got, `"of-`) != want || strings.Count(list, `"fleet"`) != want {
 				t.Errorf("%s sees %s; want %d entries", name, got, want)
 			}
 		}
@@ -297,6 +299,6 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 // answered, and its own token need not have the right to control.
 func TestConnectionsSayThatTheRelayRoutesCommands(t *testing.T) {
 	adapter := &auth.Grant{Fleet: "blue", May: auth.Observe | auth.Publish}
-	body := newRightsRig(t).surface.Connections(adapter)
+	body := newRightsRig(t).surface.NoConnections(adapter)
 	wantInOrder(t, string(body), `"control":true`)
 }

@@ -1,6 +1,9 @@
 package listing
 
 import (
+	"cmp"
+	"fmt"
+	"hash/maphash"
 	"slices"
 	"strconv"
 
@@ -10,33 +13,100 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
+// connectionOverhead is about the text of a connection without its identity and sessions.
+const connectionOverhead = 96
+
+// connectionSeed keeps the order of pages from telling addresses.
+var connectionSeed = maphash.MakeSeed()
+
 // connection is one socket of the list.
 type connection struct {
 	*hub.Socket
 	fleet    *hub.Fleet
 	sessions []string
+	key      uint64 // orders the pages
 }
 
-// Connections returns the body of GET /connections (R52). Off the loops.
-func (o Overview) Connections(g *auth.Grant) []byte {
+// ConnectionPage asks for a part of the list (R1856). The zero value asks for all of it.
+type ConnectionPage struct {
+	Count int
+	From  uint64 // the lowest key, which is the text of next in decimal
+}
+
+// NoConnections returns the body of GET /connections?limit=0 (R1857). It visits no socket.
+// Any goroutine.
+func (o Overview) NoConnections(g *auth.Grant) []byte {
 	c, _ := o.CountsFor(g)
-	list := o.visibleSockets(g)
-	if g.Filter != nil {
-		c.Connections = int64(len(list))
-	}
-	body := c.Append([]byte(`{"ok":true,"relay":{`))
-	body = append(body, `,"control":`...)
-	body = strconv.AppendBool(body, o.hub.Auth.Enabled())
-	body = append(body, `},"connections":[`...)
-	for i, k := range list {
-		if i > 0 {
-			body = append(body, ',')
+	return append(appendConnectionsEnd(o.appendConnectionsStart(nil, c), c), '}')
+}
+
+// Connections returns the body of GET /connections (R52), or nil at shutdown.
+func (s *Queries) Connections(ln *Lane, g *auth.Grant, part ConnectionPage) (body []byte) {
+	s.InTurn(ln, func() {
+		o := NewOverview(s.hub)
+		c, _ := o.CountsFor(g)
+		list := o.visibleSockets(g)
+		if g.Filter != nil {
+			c.Connections = int64(len(list))
 		}
-		body = k.append(body)
+		body = o.appendConnectionsStart(nil, c)
+		if part.Count > 0 {
+			body = appendConnectionPage(body, list, part, c)
+			return
+		}
+		body = slices.Grow(body, textBytes(list))
+		for i, k := range list {
+			if i > 0 {
+				body = append(body, ',')
+			}
+			body = k.append(body)
+		}
+		body = append(appendConnectionsEnd(body, c), '}')
+	})
+	return body
+}
+
+func (o Overview) appendConnectionsStart(dst []byte, c Counts) []byte {
+	dst = c.Append(append(dst, `{"ok":true,"relay":{`...))
+	dst = strconv.AppendBool(append(dst, `,"control":`...), o.hub.Auth.Enabled())
+	return append(dst, `},"connections":[`...)
+}
+
+func appendConnectionsEnd(dst []byte, c Counts) []byte {
+	return strconv.AppendInt(append(dst, `],"sse_subscribers":`...), c.Streams, 10)
+}
+
+// appendConnectionPage ends the body. A socket's key is a hash of its address, which lasts
+// as long as the socket and costs it no field.
+func appendConnectionPage(dst []byte, list []connection, part ConnectionPage, c Counts) []byte {
+	for i := range list {
+		list[i].key = maphash.Comparable(connectionSeed, list[i].Socket)
 	}
-	body = append(body, `],"sse_subscribers":`...)
-	body = strconv.AppendInt(body, c.Streams, 10)
-	return append(body, '}')
+	list = slices.DeleteFunc(list, func(k connection) bool { return k.key < part.From })
+	slices.SortFunc(list, func(a, b connection) int { return cmp.Compare(a.key, b.key) })
+	p := page{limit: part.Count}
+	for _, k := range list {
+		if !p.add(k.append(nil)) {
+			break
+		}
+	}
+	dst = appendConnectionsEnd(append(dst, p.join()...), c)
+	if p.more {
+		return fmt.Appendf(dst, `,"more":true,"next":"%d"}`, list[len(p.items)].key)
+	}
+	return append(dst, `,"more":false}`...)
+}
+
+// textBytes estimates the text of a list, so that a long one is not copied as it grows.
+func textBytes(list []connection) (n int) {
+	for _, k := range list {
+		h := k.Greeting.Load()
+		n += connectionOverhead + len(k.fleet.Name) + len(h.Identity) + len(h.Control)
+		for _, name := range k.sessions {
+			n += len(name) + len(`"",`)
+		}
+	}
+	return n
 }
 
 // visibleSockets returns the sockets and claims that g may see (R648).
@@ -49,7 +119,7 @@ func (o Overview) visibleSockets(g *auth.Grant) (list []connection) {
 	})
 	for _, f := range o.hub.FleetsOf(g) {
 		for _, k := range f.Sockets.Greeted() {
-			list = append(list, connection{k, f, sessions[k]})
+			list = append(list, connection{Socket: k, fleet: f, sessions: sessions[k]})
 		}
 	}
 	return slices.DeleteFunc(list, func(k connection) bool { return g.Filter != nil && k.sessions == nil })

@@ -1,7 +1,8 @@
 // Package listing answers questions about sessions: once, or as a stream of rows.
 //
-// [Queries] makes the session list (sessions.go) and a session's last events
-// (lastevents.go) on demand, off the loops, in a [Lane] for each fleet (query.go).
+// [Queries] makes the session list (sessions.go), a session's last events (lastevents.go)
+// and the list of sockets (connections.go) on demand, off the loops, in a
+// [Lane] for each fleet (query.go).
 //
 // A [Watcher] is a fanout.Mirror of the sessions' rows. A row is a summary with its
 // session's claim (rows.go). While there are watchers, one goroutine (watchtick.go)

@@ -85,6 +85,7 @@ func (c checker) sessions() {
 	c.relay.Socket(c.t, "")
 
 	c.want(200, call("GET /connections"))
+	c.want(200, call("GET /connections?limit=1"))
 	c.want(200, call("GET /sessions"))
 	c.want(200, call("GET /sessions?fleet=blue&capture=none&filter={}"))
 	c.want(200, call("GET /sessions/events?session=unknown"))

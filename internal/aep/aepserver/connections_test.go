@@ -1,0 +1,56 @@
+package aepserver
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+)
+
+// Covers R1855, R1857.
+func TestConnectionsCountAsUnreadResponses(t *testing.T) {
+	r := newQueryRig(t)
+	r.socket()
+	release, err := r.lane().Hold(2 * ruleMaxUnsentBytes)
+	if err != nil {
+		t.Fatalf("a large answer is refused although nothing is unread: %v", err)
+	}
+	r.get("/connections", " 503 ", "unread responses")
+	endTurn := r.holdTurn()
+	r.ask("GET /connections?limit=0").wantResponse(`"connections":1,`, `"control":`, `"connections":[],"sse_subscribers":0}`)
+	endTurn()
+	release()
+	r.get("/connections", `"connections":[{"role":`, `}],"sse_subscribers":0}`)
+}
+
+// Covers R1856.
+func TestConnectionsComeInPages(t *testing.T) {
+	const count = 20
+	r, seen := newQueryRig(t), map[string]int{}
+	join := func(name string) { r.upgrade().say(helloClaiming("a", name)) }
+	for i := range count {
+		join(fmt.Sprint(i))
+	}
+	for next, more := "", true; more; {
+		var p struct {
+			Connections []struct{ Sessions []string }
+			More        bool
+			Next        string
+		}
+		if err := json.Unmarshal([]byte(r.get("/connections?limit=3&page="+next)), &p); err != nil || len(p.Connections) > 3 {
+			t.Fatalf("%+v, %v", p, err)
+		}
+		for _, c := range p.Connections {
+			seen[c.Sessions[0]]++
+		}
+		join("late")
+		next, more = p.Next, p.More
+	}
+	for i := range count {
+		if n := seen[fmt.Sprint(i)]; n != 1 {
+			t.Errorf("socket %d is on %d pages", i, n)
+		}
+	}
+	for _, query := range []string{"limit=-1", "limit=10001", "limit=x", "limit=1&page=x", "page=1", "limit=1&limit=2"} {
+		r.get("/connections?"+query, " 400 ")
+	}
+}
