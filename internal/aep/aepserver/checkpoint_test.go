@@ -125,12 +125,13 @@ func (r *fileRig) wantBuffered(want ...string) {
 	}
 }
 
-// crowd stores n sessions with large questions, and returns them as they are listed.
+// crowd stores n sessions with large questions, and returns them as they are listed. Each has
+// its own person, so that they push out anybody's summaries.
 func (r *fileRig) crowd(n int) (listed []string) {
-	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
+	question := typed(0, "attention.requested", `,"sluiceperson":%q,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
 	for i := range n {
 		name := fmt.Sprint("crowd", i)
-		r.store(ofSession(name, question))
+		r.store(ofSession(name, fmt.Sprintf(question, name)))
 		listed = slices.Insert(listed, 0, name+":1")
 	}
 	return listed

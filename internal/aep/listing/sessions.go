@@ -113,15 +113,21 @@ func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 		}
 	}
 	slices.SortFunc(list, func(a, b listed) int { return cmp.Compare(b.Written, a.Written) })
-	p := page{limit: r.Count}
-	for _, l := range list {
+	matches := func(i int) bool {
 		if !filtered {
-			l = r.describe(l)
+			list[i] = r.describe(list[i])
 		}
-		if l.members != nil && !p.add(l.text(r.Filter, r.Ceiling, remote)) {
+		return list[i].members != nil
+	}
+	p, texts := page{limit: r.Count}, make([][]byte, len(list))
+	for i := range r.byTurns(list, matches) {
+		text := list[i].text(r.Filter, r.Ceiling, remote)
+		if !p.add(text) {
 			break
 		}
+		texts[i] = text
 	}
+	p.items = slices.DeleteFunc(texts, func(text []byte) bool { return text == nil }) // in the list's order
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.store.Boot(), p.join(), p.more)
 }
 

@@ -15,7 +15,7 @@
 //
 // The sink is also what the journal keeps in checkpoints. It resumes from one (resume.go),
 // reads summaries that are not in memory from the archive (archive.go), and erases old
-// ones (upkeep.go).
+// ones (upkeep.go, shrink.go).
 //
 // It knows no request and no socket; [Hooks] has the two things that it needs of them.
 //

@@ -85,26 +85,60 @@ func (k *sink) latestArchived(f *hub.Fleet) (all []history.Item, _ error) {
 		return nil, nil
 	}
 	for class := range uint8(history.Classes) {
-		left := max(summary.RowsOfClass(class), (1+rememberedSessions)*f.Buffers.SessionLimit())
-		room := k.s.hub.Summaries.Limit()
-		for before := afterAll; ; before = all[len(all)-1].At {
-			if left <= 0 || room <= 0 {
-				f.Summaries.NoteArchived()
-				break
-			}
-			items, err := (*archive).Summaries(f.Name, class, before, archivePage)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, items...)
-			if len(items) < archivePage {
-				break
-			}
-			left -= len(items)
-			room -= dataBytes(items)
+		items, err := k.latestOfClass(*archive, f, class)
+		if err != nil {
+			return nil, err
 		}
+		all = append(all, items...)
 	}
 	return all, nil
+}
+
+// latestOfClass returns the newest summaries of a class, and beyond those the ones to which
+// their people's shares may give a row (R1863).
+func (k *sink) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
+	rows, room := int64(summary.RowsOfClass(class)), k.s.hub.Summaries.Limit()
+	newest := max(int(rows), (1+rememberedSessions)*f.Buffers.SessionLimit())
+	counts, sizes, now := summary.Holdings{}, summary.Holdings{}, time.Now().UnixMilli()
+	counted := 0 // of taken; a small archive needs no counts
+	var bytes, mostRows, mostBytes int64
+	for before := afterAll; ; {
+		items, err := archive.Summaries(f.Name, class, before, archivePage)
+		if err != nil {
+			return nil, err
+		}
+		if len(taken) < newest && bytes < room {
+			taken = append(taken, items...)
+			bytes += dataBytes(items)
+		} else if len(items) > 0 {
+			f.Summaries.NoteArchived()
+			if !summary.MayHaveRow(items[0], now) {
+				return taken, nil
+			}
+			if counted < len(taken) {
+				countPeople(counts, sizes, taken[counted:])
+				counted = len(taken)
+				mostRows, mostBytes = counts.Level(int64(counted)-rows+1), sizes.Level(sizes.Sum().Amount-room+1)
+			}
+			for _, it := range items {
+				if person := counts.PersonIn(it); counts[person].Amount <= mostRows && sizes[person].Amount <= mostBytes {
+					taken = append(taken, it)
+				}
+			}
+		}
+		if len(items) < archivePage {
+			return taken, nil
+		}
+		before = items[len(items)-1].At
+	}
+}
+
+func countPeople(counts, sizes summary.Holdings, items []history.Item) {
+	for _, it := range items {
+		person := counts.PersonIn(it)
+		counts.Add(person, summary.Holding{Amount: 1})
+		sizes.Add(person, summary.Holding{Amount: int64(len(it.Data))})
+	}
 }
 
 var afterAll = history.Cursor{Batch: math.MaxUint64}

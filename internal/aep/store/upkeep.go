@@ -14,27 +14,26 @@ const (
 	// returnWait is how long after a start agents get to be heard again before their
 	// summaries may expire.
 	returnWait = 90 * time.Second
-	// upkeepInterval is the time between two rounds, unless one has left work.
+	// upkeepInterval is the time between two passes. A pass takes as many rounds, one for
+	// each call of Upkeep, as it needs.
 	upkeepInterval = 30 * time.Second
-	// pagesPerRound bounds the reads of one class in a round.
-	pagesPerRound = 32
-
-	// The archive's summaries get 1/archiveShare of the history's size beside it, and
-	// minArchiveBytes in any case. Their size is measured after an eighth of that was
-	// saved, and every measureInterval.
-	archiveShare    = 4
-	minArchiveBytes = 256 << 20
-	measureInterval = time.Hour
+	// readsPerRound bounds the summaries that a round reads from the archive for one fleet.
+	readsPerRound = 32 * archivePage
 )
 
 // upkeep is the state of erasing summaries (R1610, R1611). Owned by the journal's saver.
 type upkeep struct {
-	nextAt, measureAt time.Time
-	savedBytes        int64 // since the last measurement
+	returnBy, nextAt, measureAt time.Time
+	savedBytes                  int64 // since the last measurement
+
+	// What is left of this pass.
+	expiries  []*expiry
+	shrinking *shrinking
 }
 
 func newUpkeep(now time.Time) upkeep {
-	return upkeep{nextAt: now.Add(returnWait), measureAt: now.Add(returnWait)}
+	first := now.Add(returnWait)
+	return upkeep{returnBy: first, nextAt: first, measureAt: first}
 }
 
 // Saved implements history.Deriver.
@@ -46,27 +45,22 @@ func (k *sink) Saved(it history.Item) {
 // Upkeep implements history.Deriver.
 func (k *sink) Upkeep() (due bool) {
 	now, u := time.Now(), &k.upkeep
-	if now.Before(u.nextAt) {
-		return false
-	}
 	var errs []error
-	var left bool
-	for _, f := range k.s.hub.All() {
-		changed, more, err := k.expire(f, now.UnixMilli())
-		due, left = due || changed, left || more
-		errs = append(errs, err)
-	}
-	limit := max(k.state.MaxBytes/archiveShare, minArchiveBytes)
-	if archive := k.s.archive.Load(); archive != nil && !left && (now.After(u.measureAt) || u.savedBytes > limit/8) {
-		over, err := k.shrinkArchive(*archive, limit)
-		due, left = due || over, over
-		errs = append(errs, err)
-		if !over {
-			u.savedBytes, u.measureAt = 0, now.Add(measureInterval)
-		}
-	}
-	if !left {
+	if !now.Before(u.nextAt) && len(u.expiries) == 0 {
 		u.nextAt = now.Add(upkeepInterval)
+		due = k.beginExpiries(now.UnixMilli())
+	}
+	u.expiries = slices.DeleteFunc(u.expiries, func(e *expiry) bool {
+		erased, err := e.round(k.s.archive.Load(), now.UnixMilli())
+		due = due || erased
+		errs = append(errs, err)
+		return err != nil || e.isDone()
+	})
+	if archive := k.s.archive.Load(); archive != nil {
+		mayBegin := !due && now.After(u.returnBy) // what this round has erased is still in the archive
+		erased, err := k.shrinkArchive(*archive, now, mayBegin)
+		due = due || erased
+		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
 		k.s.hub.Log.Warn("cannot erase old summaries from the checkpoint; trying again", "error", err)
@@ -74,90 +68,88 @@ func (k *sink) Upkeep() (due bool) {
 	return due
 }
 
-// expire erases a fleet's summaries that are older than the history's age, unless their
-// agents are there. It reports whether any has changed, and whether more may be left.
-func (k *sink) expire(f *hub.Fleet, now int64) (changed, more bool, err error) {
+// beginExpiries reports whether it has changed a summary.
+func (k *sink) beginExpiries(now int64) (changed bool) {
 	if k.state.MaxAge == 0 {
-		return false, false, nil
+		return false
 	}
-	before := now - k.state.MaxAge.Milliseconds()
-	erased := false
+	for _, f := range k.s.hub.All() {
+		e := &expiry{fleet: f, before: now - k.state.MaxAge.Milliseconds(), walk: archiveWalk{fleet: f.Name}}
+		var kept bool
+		e.silent, kept = f.Summaries.Aging(e.before, now)
+		changed = changed || kept
+		k.upkeep.expiries = append(k.upkeep.expiries, e)
+	}
+	return changed
+}
+
+// expiry erases a fleet's summaries that are older than the history's age, unless their
+// agents are there.
+type expiry struct {
+	fleet  *hub.Fleet
+	before int64    // in Unix milliseconds
+	silent []string // the sessions in memory that are left
+	walk   archiveWalk
+}
+
+func (e *expiry) isDone() bool { return len(e.silent) == 0 && e.walk.isDone() }
+
+// round does a bounded part of the work. archive may be nil.
+func (e *expiry) round(archive *history.Archive, now int64) (erased bool, err error) {
+	table := e.fleet.Summaries
 	erase := func(stored history.Item) {
 		if !summary.IsKept(stored, now) {
-			f.Summaries.Expire(stored.Name, before)
+			table.Expire(stored.Name, e.before, now)
 			erased = true
 		}
 	}
-	silent, kept := f.Summaries.Aging(before, now)
-	archive := k.s.archive.Load()
-	for _, name := range silent {
-		stored := history.Item{ItemKey: history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: name}}
+	for reads := 0; len(e.silent) > 0 && reads < readsPerRound; e.silent = e.silent[1:] {
+		stored := history.Item{ItemKey: history.ItemKey{Kind: history.ItemSummary, Fleet: e.fleet.Name, Name: e.silent[0]}}
 		if archive != nil {
+			reads++
 			if stored, err = (*archive).Get(stored.ItemKey); err != nil {
-				return kept || erased, false, err
+				return erased, err
 			}
 		}
 		erase(stored)
 	}
-	if archive != nil && f.Summaries.HasArchived() {
-		more, err = eachOldest(*archive, f.Name, func(it history.Item) bool {
-			if _, archived := f.Summaries.Locate(it.Name); archived && it.Millis < before {
-				erase(it)
-			}
-			return it.Millis < before
-		})
+	if archive == nil || !table.HasArchived() {
+		e.walk.class = history.Classes
+		return erased, nil
 	}
-	return kept || erased, more && erased, err
-}
-
-// shrinkArchive forgets some of the oldest summaries of the fleet that has most, if all
-// together are over the limit, and reports whether it has.
-func (k *sink) shrinkArchive(archive history.Archive, limit int64) (over bool, err error) {
-	sizes, err := archive.SummaryBytes()
-	excess, largest := -limit, ""
-	for name, size := range sizes {
-		excess += size
-		if size > sizes[largest] {
-			largest = name
+	err = e.walk.round(*archive, func(it history.Item) bool {
+		if _, archived := table.Locate(it.Name); archived && it.Millis < e.before {
+			erase(it)
 		}
-	}
-	if err != nil || excess <= 0 {
-		return false, err
-	}
-	if skipped, ok := k.s.lines.Allow(time.Now()); ok {
-		k.s.hub.Log.Warn("stored summaries are at their limit, forgetting the oldest; raise SLUICE_HISTORY or lower SLUICE_HISTORY_AGE",
-			"limit", limit, "fleet", largest, "lines_left_out", skipped)
-	}
-	table := k.s.hub.StoredFleet(largest).Summaries
-	_, err = eachOldest(archive, largest, func(it history.Item) bool {
-		if excess > 0 && table.Displace(it) {
-			over = true
-			excess -= int64(len(it.Data))
-		}
-		return excess > 0
+		return it.Millis < e.before
 	})
-	return over, err
+	return erased, err
 }
 
-// eachOldest visits each class of a fleet's archived summaries from the oldest on, until
-// visit returns false. Those with an open question come last. It reports whether a class
-// has more than one round takes.
-func eachOldest(archive history.Archive, fleet string, visit func(history.Item) bool) (more bool, err error) {
-	for class := range uint8(history.Classes) {
-		var after history.Cursor
-		for page := 0; ; page++ {
-			if page == pagesPerRound {
-				return true, nil
-			}
-			items, err := archive.Oldest(fleet, class, after, archivePage)
-			if err != nil {
-				return false, err
-			}
-			if slices.ContainsFunc(items, func(it history.Item) bool { return !visit(it) }) || len(items) < archivePage {
-				break
-			}
-			after = items[len(items)-1].At
+// archiveWalk goes through each class of a fleet's archived summaries from the oldest on.
+// Those with an open question come last.
+type archiveWalk struct {
+	fleet string
+	class uint8
+	after history.Cursor
+}
+
+func (w *archiveWalk) isDone() bool { return w.class == history.Classes }
+
+// round goes on where the last one stopped. If visit returns false, the rest of the class
+// is skipped.
+func (w *archiveWalk) round(archive history.Archive, visit func(history.Item) bool) error {
+	for reads := 0; !w.isDone() && reads < readsPerRound; reads += archivePage {
+		items, err := archive.Oldest(w.fleet, w.class, w.after, archivePage)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(items, func(it history.Item) bool { return !visit(it) }) || len(items) < archivePage {
+			w.class++
+			w.after = history.Cursor{}
+		} else {
+			w.after = items[len(items)-1].At
 		}
 	}
-	return false, nil
+	return nil
 }

@@ -4,14 +4,6 @@ import (
 	"time"
 )
 
-// Which sessions have a row (R1101).
-const (
-	maxRows      = 10_000 // of a fleet's waiting sessions, and again of its other open ones
-	maxEndedRows = 1000
-	silentRowFor = 24 * time.Hour
-	endedRowFor  = time.Hour
-)
-
 // maxChanges bounds one fleet's set of changed sessions.
 const maxChanges = 1 << 15
 
@@ -76,61 +68,4 @@ func (t *Table) noteLocked(m *summary, urgent bool) {
 	} else {
 		t.changes.all = true
 	}
-}
-
-// sweep notes the rows that time has changed, and takes away those that are too old
-// or too many. If list is set, it returns the names of the others.
-//
-// Only a list's window, its newest summaries, can have rows. The window of the
-// unclaimed ones has the room that the claimed ones leave (R1641).
-func (t *Table) sweep(now int64, list bool) (names []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	sweepList := func(l *summaryList, window int) (rows int) {
-		for m := l.newest; m != nil && (window > 0 || m.inWindow); m = m.older {
-			m.inWindow = window > 0
-			window--
-			t.refreshLocked(m, now)
-			if !m.hasRow {
-				continue
-			}
-			rows++
-			if list {
-				names = append(names, m.name)
-			}
-		}
-		return rows
-	}
-	claimed := sweepList(&t.claimedWaiting, maxRows)
-	sweepList(&t.waiting, maxRows-claimed)
-	claimed = sweepList(&t.claimedQuiet, maxRows)
-	sweepList(&t.quiet, maxRows-claimed)
-	sweepList(&t.ended, maxEndedRows)
-	return names
-}
-
-// refreshLocked notes a summary whose row has come, gone or changed with time.
-func (t *Table) refreshLocked(m *summary, now int64) {
-	hasRow := m.inWindow && m.isRecent(now)
-	if !hasRow && !m.hasRow {
-		return
-	}
-	heard := m.heard(now)
-	hasExpired := m.expiryMillis != 0 && m.expiryMillis <= now
-	if hasRow != m.hasRow || heard != m.wasHeard || hasExpired {
-		m.hasRow, m.wasHeard = hasRow, heard
-		m.expiryMillis = 0 // the next row sets it
-		t.noteLocked(m, false)
-	}
-}
-
-// isRecent reports whether a summary is young enough for a row.
-func (m *summary) isRecent(now int64) bool {
-	switch {
-	case m.hasEnded():
-		return now-m.millis < endedRowFor.Milliseconds()
-	case m.waits():
-		return m.claim == claimPresent || now-m.lastHeard() < silentRowFor.Milliseconds()
-	}
-	return now-m.millis < silentRowFor.Milliseconds()
 }

@@ -42,6 +42,8 @@ func (t *Table) SetClaimed(name string, claimed bool) {
 	if to := t.listOf(m); to != from {
 		from.remove(m)
 		to.push(m)
+		m.moved = true
+		t.rankLocked(m.holder)
 	}
 }
 
@@ -77,9 +79,11 @@ func (t *Table) ClaimedNames() []string {
 func (t *Table) UnclaimedNames() (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, m := range [...]*summary{t.waiting.newest, t.quiet.newest} {
-		for ; m != nil; m = m.older {
-			names = append(names, m.name)
+	for _, p := range t.people {
+		for _, m := range [...]*summary{p.waiting.newest, p.quiet.newest} {
+			for ; m != nil; m = m.older {
+				names = append(names, m.name)
+			}
 		}
 	}
 	return names

@@ -9,7 +9,8 @@
 //   - facts.go, usage.go: names, tokens and cost.
 //   - owner.go: whose a session is. The first event in the log decides.
 //   - heard.go, stale.go: whether the session's source is alive, and still waits for answers.
-//   - claims.go, lists.go: which summaries and rows go first when there are too many.
+//   - claims.go, lists.go, people.go, window.go: which summaries and rows go first when
+//     there are too many.
 //   - reported.go: all that sets apart a session that only reports. See [Origin].
 //
 // With a history, a table notes what has changed, and turns summaries into items of a

@@ -27,15 +27,20 @@ func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
 		case !m.hasEnded() && (m.heard(now) && m.emitter.millis > m.millis || t.isClaimedLocked(m)):
 			m.keptMillis, kept = now, true
 			t.changedLocked(m)
-		case m.millis < before && (m.hasEnded() || !m.heard(now)):
+		case m.millis < before && !t.isAttendedLocked(m, now):
 			silent = append(silent, name)
 		}
-		if seen++; seen%agingStep == 0 {
+		seen++
+		if seen%agingStep == 0 {
 			t.mu.Unlock()
 			t.mu.Lock() // after writers have had their turn
 		}
 	}
 	return silent, kept
+}
+
+func (t *Table) isAttendedLocked(m *summary, now int64) bool {
+	return !m.hasEnded() && (m.heard(now) || t.isClaimedLocked(m))
 }
 
 // IsKept reports whether a relay has lately found the agent of a stored summary.
@@ -44,12 +49,13 @@ func IsKept(it history.Item, now int64) bool {
 	return err == nil && now-s.keptMillis < keptFor.Milliseconds()
 }
 
-// Expire erases a session's summary, unless it has been written since a time.
-func (t *Table) Expire(name string, before int64) {
+// Expire erases a session's summary, unless it has been written since a time, or its agent
+// has returned.
+func (t *Table) Expire(name string, before, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, spilled := t.byName[name], t.unsaved[name]
-	if m != nil && m.millis >= before || spilled != nil && spilled.Millis >= before {
+	if m != nil && (m.millis >= before || t.isAttendedLocked(m, now)) || spilled != nil && spilled.Millis >= before {
 		return
 	}
 	t.eraseLocked(name)
@@ -60,10 +66,22 @@ func (t *Table) Expire(name string, before int64) {
 func (t *Table) Displace(it history.Item) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_, changed := t.unsaved[it.Name]
-	if m := t.byName[it.Name]; changed || m != nil && !m.hasEnded() && t.isClaimedLocked(m) {
+	if t.sparesLocked(it.Name) {
 		return false
 	}
 	t.forgetLocked(it.Name, PlaceOf(it.At), it.Millis)
 	return true
+}
+
+// Spares reports whether Displace would leave a session alone.
+func (t *Table) Spares(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sparesLocked(name)
+}
+
+func (t *Table) sparesLocked(name string) bool {
+	_, changed := t.unsaved[name]
+	m := t.byName[name]
+	return changed || m != nil && !m.hasEnded() && t.isClaimedLocked(m)
 }

@@ -1,8 +1,6 @@
 package summary
 
-import "cmp"
-
-// lists has each of a table's summaries once, by its state and its claim. An ended
+// lists has each of a person's summaries once, by its state and its claim. An ended
 // session's claim does not count, because a socket keeps it until it closes.
 type lists struct {
 	waiting, ended, quiet        summaryList // quiet has the other states
@@ -32,6 +30,7 @@ func (l *summaryList) push(m *summary) {
 // insert links m in the order of writes. It looks at the newest, and then from the oldest on.
 func (l *summaryList) insert(m *summary) {
 	if l.newest == nil || l.newest.written.Compare(m.written) <= 0 {
+		m.moved = l.newest != nil && l.newest.moved
 		l.push(m)
 		return
 	}
@@ -66,22 +65,28 @@ func (t *Table) listOf(m *summary) *summaryList {
 	claimed := t.isClaimedLocked(m)
 	switch {
 	case m.hasEnded():
-		return &t.ended
+		return &m.holder.ended
 	case m.waits() && claimed:
-		return &t.claimedWaiting
+		return &m.holder.claimedWaiting
 	case m.waits():
-		return &t.waiting
+		return &m.holder.waiting
 	case claimed:
-		return &t.claimedQuiet
+		return &m.holder.claimedQuiet
 	}
-	return &t.quiet
+	return &m.holder.quiet
 }
 
-// oldestLocked returns the least recently written summary. Those with an open question
-// come after the others, and the claimed ones last (R1641).
-func (t *Table) oldestLocked() *summary {
-	if q, e := t.quiet.oldest, t.ended.oldest; q != nil && e != nil && e.pos < q.pos {
-		return e
+// oldest returns the least recently written summary, or nil. Those with an open question
+// come after the others, and the claimed ones last (R1641); rank rises in that order.
+func (l *lists) oldest() (_ *summary, rank int) {
+	spare := l.quiet.oldest
+	if e := l.ended.oldest; spare == nil || e != nil && e.pos < spare.pos {
+		spare = e
 	}
-	return cmp.Or(t.quiet.oldest, t.ended.oldest, t.waiting.oldest, t.claimedQuiet.oldest, t.claimedWaiting.oldest)
+	for rank, m := range [...]*summary{spare, l.waiting.oldest, l.claimedQuiet.oldest, l.claimedWaiting.oldest} {
+		if m != nil {
+			return m, rank
+		}
+	}
+	return nil, -1
 }

@@ -93,7 +93,7 @@ func (t *Table) Row(name string) (_ Row, ok bool) {
 }
 
 // RowNames lists the sessions with a row: those with a question, then the others, then
-// the ended ones, each with the claimed ones first, and in the order of their lists.
+// the ended ones, each by turns of the people, and a person's claimed ones first.
 func (t *Table) RowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
 
 // The following methods append members, each after a comma.

@@ -43,6 +43,7 @@ func NewSet() *Set {
 // at a time.
 func (s *Set) NewTable(fleet string, forgot func(shareBytes int64)) *Table {
 	t := &Table{set: s, fleet: fleet, forgot: forgot, byName: map[string]*summary{}, emitters: map[string]*emitter{}}
+	t.byPerson = map[string]*person{}
 	t.unsaved = map[string]*history.Item{}
 	s.tables.Store(new(append(s.all(), t)))
 	return t

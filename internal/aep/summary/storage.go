@@ -32,12 +32,21 @@ const (
 	ClassWaiting
 )
 
-// RowsOfClass returns how many of a class's latest summaries may have a row.
+// RowsOfClass returns how many of a class's summaries may have a row.
 func RowsOfClass(class uint8) int {
 	if class == ClassEnded {
 		return maxEndedRows
 	}
 	return maxRows
+}
+
+// MayHaveRow reports whether a stored summary, or an older one of its class, may be young
+// enough for a row. now is in Unix milliseconds.
+func MayHaveRow(it history.Item, now int64) bool {
+	if it.Class == ClassEnded {
+		return now-it.Millis < endedRowFor.Milliseconds()
+	}
+	return it.Class == ClassWaiting || now-it.Millis < silentRowFor.Milliseconds()
 }
 
 func (m *summary) item() history.Item {
@@ -214,6 +223,7 @@ func (t *Table) load(s stored, unsaved bool) {
 	}
 	growth := t.attachLocked(m, s.source)
 	m.emitter.millis = max(m.emitter.millis, s.heardMillis)
+	growth += t.assignLocked(m)
 	t.listOf(m).insert(m)
 	t.refreshLocked(m, time.Now().UnixMilli())
 	t.resizeLocked(m, growth)

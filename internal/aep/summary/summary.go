@@ -27,7 +27,8 @@ const summaryOverhead = 80
 // Guarded by its table's mu.
 type summary struct {
 	name         string
-	older, newer *summary
+	holder       *person
+	older, newer *summary // in a list of the holder
 
 	story
 	common aep.Common
@@ -47,7 +48,8 @@ type summary struct {
 	began    bool  // its lowest position is the session's beginning
 	suspect  bool  // see Table.isIncomplete
 	claim    claimState
-	inWindow bool // see Table.sweep
+	inWindow bool // see rowWalk
+	moved    bool // a claim has put it ahead of summaries that may have been written later
 	hasRow   bool
 	wasHeard bool  // at the last sweep or write
 	size     int32 // bytes() after the latest write

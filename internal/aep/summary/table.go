@@ -18,8 +18,9 @@ type Table struct {
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
-	byName map[string]*summary
-	lists
+	byName   map[string]*summary
+	byPerson map[string]*person
+	people   people
 	claims   map[string]struct{} // the claimed sessions, with or without a summary
 	emitters map[string]*emitter // by source
 	changes  changes
@@ -115,17 +116,21 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	if m.state() != state {
 		m.since = millis
 	}
+	m.moved = false
+	growth += t.assignLocked(m)
 	t.listOf(m).push(m)
 	t.noteLocked(m, len(m.questions()) != asked)
 	return t.resizeLocked(m, growth)
 }
 
-// resizeLocked counts the new size of m and a growth of the emitters, and reports whether
-// the table has grown.
+// resizeLocked counts the new size of m and a growth of the emitters and people, and
+// reports whether the table has grown.
 func (t *Table) resizeLocked(m *summary, growth int64) bool {
 	size := m.bytes()
 	growth += size - int64(m.size)
+	m.holder.bytes += size - int64(m.size)
 	m.size = int32(size)
+	t.rankLocked(m.holder)
 	if growth != 0 {
 		t.bytes += growth
 		t.set.used.Add(growth)
@@ -133,8 +138,7 @@ func (t *Table) resizeLocked(m *summary, growth int64) bool {
 	return growth > 0
 }
 
-// shrink drops the least recently written summaries while the table is over its share.
-// Those with an open question or a claim go last.
+// shrink drops summaries of whoever has most while the table is over its share.
 func (t *Table) shrink(share int64) {
 	questions := 0
 	t.mu.Lock()
@@ -153,7 +157,7 @@ func (t *Table) removeLocked(m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
 	delete(t.sought, m.name)
-	freed := int64(m.size) + t.releaseLocked(m.emitter)
+	freed := int64(m.size) + t.releaseLocked(m.emitter) + t.unassignLocked(m)
 	t.bytes -= freed
 	t.set.used.Add(-freed)
 	if m.hasRow {
@@ -181,7 +185,8 @@ func (t *Table) Clear() {
 	clear(t.byName)
 	clear(t.emitters)
 	t.sought = nil
-	t.lists = lists{}
+	clear(t.byPerson)
+	t.people = nil
 	t.bytes, t.forgottenBatch, t.forgottenMillis, t.changes = 0, 0, 0, changes{all: true}
 }
 
@@ -246,10 +251,12 @@ type LastWrite struct {
 func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, l := range t.all() {
-		for m := l.newest; m != nil && (m.waits() || !onlyWaiting); m = m.older {
-			if filter.MatchCommon(m.name, m.common) {
-				visit(LastWrite{m.name, m.written, m.pos, m.millis})
+	for _, p := range t.people {
+		for _, l := range p.all() {
+			for m := l.newest; m != nil && (m.waits() || !onlyWaiting); m = m.older {
+				if filter.MatchCommon(m.name, m.common) {
+					visit(LastWrite{m.name, m.written, m.pos, m.millis})
+				}
 			}
 		}
 	}

@@ -210,9 +210,10 @@ func (w *world) crowd() {
 	for range requests {
 		var texts []string
 		for range perRequest {
+			person := relaytest.NewID() + pad // one person would push out only their own sessions
 			texts = append(texts, relaytest.Event{
 				Type: "session.started", Agent: "crowd", Session: relaytest.NewID(),
-				Extra: fmt.Sprintf(`"sluiceproject":%q,"sluiceperson":%[1]q`, pad), Data: fmt.Sprintf(`{"label":%q}`, pad),
+				Extra: fmt.Sprintf(`"sluiceproject":%q,"sluiceperson":%q`, pad, person), Data: fmt.Sprintf(`{"label":%q}`, pad),
 			}.JSON())
 		}
 		w.anyNode().do(fleets[0], "POST", "/events", "application/x-ndjson", relaytest.NDJSON(texts...))

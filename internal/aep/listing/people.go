@@ -1,0 +1,59 @@
+package listing
+
+import (
+	"iter"
+
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+// latestCount is the longest list that has simply the latest sessions, whoever has them.
+const latestCount = 100
+
+// personSessions has a person's sessions, as indexes into a list.
+type personSessions []int
+
+// byTurns yields the indexes of a list's sessions that match: the first of each person, then
+// the second of each, and so on (R1864). It calls matches only for those that it comes to.
+func (r *lister) byTurns(list []listed, matches func(i int) bool) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for people := r.byPerson(list); len(people) > 0; {
+			left := people[:0]
+			for _, sessions := range people {
+				for len(sessions) > 0 && !matches(sessions[0]) {
+					sessions = sessions[1:]
+				}
+				if len(sessions) == 0 {
+					continue
+				}
+				if !yield(sessions[0]) {
+					return
+				}
+				left = append(left, sessions[1:])
+			}
+			people = left
+		}
+	}
+}
+
+// byPerson keeps the list's order, among the people and within each.
+func (r *lister) byPerson(list []listed) (people []personSessions) {
+	type person struct {
+		fleet *hub.Fleet
+		name  string
+	}
+	places := map[person]int{}
+	for i, l := range list {
+		var p person
+		if r.Count > latestCount {
+			p = person{l.fleet, l.fleet.Summaries.PersonOf(l.Name, r.Filter)}
+		}
+		place, known := places[p]
+		if !known {
+			place = len(people)
+			places[p] = place
+			people = append(people, nil)
+		}
+		people[place] = append(people[place], i)
+	}
+	return people
+}

@@ -1,0 +1,166 @@
+package store
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+const (
+	// The archive's summaries get 1/archiveShare of the history's size beside it, and
+	// minArchiveBytes in any case. Their size is measured after an eighth of that was
+	// saved, and every measureInterval.
+	archiveShare    = 4
+	minArchiveBytes = 256 << 20
+	measureInterval = time.Hour
+)
+
+// shrinking brings the archive back to its limit (R1611, R1862). The archive does not know
+// whose a summary is, so a first walk counts what everybody has, and a second one erases.
+type shrinking struct {
+	limit, excess int64
+	fleets        []*fleetCut // those with work left
+	counted       bool
+}
+
+// fleetCut is a fleet's part of a shrinking.
+type fleetCut struct {
+	fleet  *hub.Fleet
+	walk   archiveWalk
+	bytes  int64
+	people summary.Holdings
+
+	// Once all fleets are counted.
+	owed   int64 // bytes that it must still lose
+	level  int64 // to which its people are cut down
+	common int64 // the part of owed that anybody's summaries may pay
+}
+
+// shrinkArchive does a round of shrinking, and reports whether it has erased a summary. If
+// none is under way, it begins one if it may and if the archive is over its limit.
+func (k *sink) shrinkArchive(archive history.Archive, now time.Time, mayBegin bool) (erased bool, err error) {
+	u, limit := &k.upkeep, max(k.state.MaxBytes/archiveShare, minArchiveBytes)
+	if u.shrinking == nil && mayBegin && (now.After(u.measureAt) || u.savedBytes > limit/8) {
+		u.savedBytes, u.measureAt = 0, now.Add(measureInterval)
+		u.shrinking, err = k.measure(archive, limit)
+	}
+	s := u.shrinking
+	switch {
+	case s == nil:
+	case s.counted:
+		erased, err = s.erase(archive)
+	default:
+		err = s.count(archive)
+		k.warnOfCuts(s)
+	}
+	if erased || err != nil {
+		u.measureAt = now.Add(upkeepInterval)
+	}
+	if err != nil || s != nil && len(s.fleets) == 0 {
+		u.shrinking = nil
+	}
+	return erased, err
+}
+
+// measure returns nil if the archive is within its limit.
+func (k *sink) measure(archive history.Archive, limit int64) (*shrinking, error) {
+	sizes, err := archive.SummaryBytes()
+	s := &shrinking{limit: limit, excess: -limit}
+	for name, size := range sizes {
+		s.excess += size
+		s.fleets = append(s.fleets, &fleetCut{
+			fleet: k.s.hub.StoredFleet(name), walk: archiveWalk{fleet: name}, bytes: size, people: summary.Holdings{},
+		})
+	}
+	if err != nil || s.excess <= 0 {
+		return nil, err
+	}
+	return s, nil
+}
+
+// count does a round of the first walk. After the last, it decides who loses how much.
+func (s *shrinking) count(archive history.Archive) error {
+	for _, c := range s.fleets {
+		if err := c.walk.round(archive, c.count); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(s.fleets, func(c *fleetCut) bool { return !c.walk.isDone() }) {
+		return nil
+	}
+	fleets := summary.Holdings{}
+	for _, c := range s.fleets {
+		sum := c.people.Sum()
+		fleets[c.fleet.Name] = summary.Holding{Amount: c.bytes, Fixed: c.bytes - (sum.Amount - sum.Fixed)}
+	}
+	level := fleets.Level(s.excess)
+	for _, c := range s.fleets {
+		c.owe(fleets[c.fleet.Name].Above(level))
+	}
+	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetCut) bool { return c.owed == 0 })
+	s.counted = true
+	return nil
+}
+
+func (k *sink) warnOfCuts(s *shrinking) {
+	if !s.counted {
+		return
+	}
+	for _, c := range s.fleets {
+		c.fleet.NoteHeld(hub.HeldForHistory)
+		if skipped, ok := k.s.lines.Allow(time.Now()); ok {
+			k.s.hub.Log.Warn("stored summaries are at their limit, forgetting the oldest; raise SLUICE_HISTORY or lower SLUICE_HISTORY_AGE",
+				"limit", s.limit, "fleet", c.fleet.Name, "lines_left_out", skipped)
+		}
+	}
+}
+
+// erase does a round of the second walk.
+func (s *shrinking) erase(archive history.Archive) (erased bool, err error) {
+	for _, c := range s.fleets {
+		owed := c.owed
+		err = c.walk.round(archive, c.erase)
+		erased = erased || c.owed < owed
+		if err != nil {
+			return erased, err
+		}
+	}
+	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetCut) bool { return c.owed <= 0 || c.walk.isDone() })
+	return erased, nil
+}
+
+func (c *fleetCut) count(it history.Item) bool {
+	h := summary.Holding{Amount: int64(len(it.Data))}
+	if c.fleet.Summaries.Spares(it.Name) {
+		h.Fixed = h.Amount
+	}
+	c.people.Add(c.people.PersonIn(it), h)
+	return true
+}
+
+// owe prepares the second walk, in which the fleet loses some bytes.
+func (c *fleetCut) owe(bytes int64) {
+	c.walk = archiveWalk{fleet: c.fleet.Name}
+	c.owed, c.common = bytes, bytes
+	c.level = max(c.people.Level(bytes), summary.ModestBytes)
+	for _, h := range c.people {
+		c.common -= h.Above(c.level)
+	}
+}
+
+// erase reports whether the fleet still owes something.
+func (c *fleetCut) erase(it history.Item) bool {
+	person, size := c.people.PersonIn(it), int64(len(it.Data))
+	hasMost := c.people[person].Above(c.level) > 0
+	if c.owed > 0 && (hasMost || c.common > 0) && c.fleet.Summaries.Displace(it) {
+		c.owed -= size
+		c.people.Add(person, summary.Holding{Amount: -size})
+		if !hasMost {
+			c.common -= size
+		}
+	}
+	return c.owed > 0
+}

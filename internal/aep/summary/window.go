@@ -1,0 +1,155 @@
+package summary
+
+import (
+	"slices"
+	"time"
+)
+
+// Which sessions have a row (R1101).
+const (
+	maxRows      = 10_000 // of a fleet's waiting sessions, and again of its other open ones
+	maxEndedRows = 1000
+	silentRowFor = 24 * time.Hour
+	endedRowFor  = time.Hour
+)
+
+// sweep notes the rows that time has changed, and takes away those that are too old
+// or too many. If list is set, it returns the names of the others.
+func (t *Table) sweep(now int64, list bool) (names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := sweeper{t: t, now: now, list: list}
+	walks := make([]rowWalk, len(t.people))
+	for _, class := range [...]uint8{ClassWaiting, ClassQuiet, ClassEnded} {
+		room := RowsOfClass(class)
+		for i, p := range t.people {
+			walks[i] = p.walk(class, room)
+		}
+		s.deal(walks, room)
+	}
+	return s.names
+}
+
+// rowWalk goes through a person's summaries of one class from the newest on, first
+// through the claimed ones (R1641). Those that it has passed are their list's window.
+type rowWalk struct {
+	at, then *summary // in this list and in the next; either may be nil
+	skips    int      // how many more that are too old it may pass
+}
+
+func (l *lists) walk(class uint8, skips int) rowWalk {
+	switch class {
+	case ClassWaiting:
+		return rowWalk{l.claimedWaiting.newest, l.waiting.newest, skips}
+	case ClassQuiet:
+		return rowWalk{l.claimedQuiet.newest, l.quiet.newest, skips}
+	}
+	return rowWalk{l.ended.newest, nil, skips}
+}
+
+// sweeper is the state of a sweep. It needs the table's mu.
+type sweeper struct {
+	t     *Table
+	now   int64
+	list  bool
+	names []string
+}
+
+// deal gives one row to each walk, round after round, until there is no room (R1860).
+func (s *sweeper) deal(walks []rowWalk, room int) {
+	for len(walks) > 0 {
+		left := 0
+		for i := range walks {
+			if s.seek(&walks[i]) {
+				walks[left] = walks[i]
+				left++
+			}
+		}
+		walks = walks[:left]
+		if left > room {
+			slices.SortFunc(walks, func(a, b rowWalk) int { return byRightToRow(a.at, b.at) })
+			for _, w := range walks[room:] {
+				s.shut(w.at)
+				s.shut(w.then)
+			}
+			walks = walks[:room]
+		}
+		for i := range walks {
+			if s.list {
+				s.names = append(s.names, walks[i].at.name)
+			}
+			s.pass(&walks[i])
+		}
+		room -= len(walks)
+	}
+}
+
+// byRightToRow puts claimed summaries first, and then the most recently written.
+func byRightToRow(a, b *summary) int {
+	switch {
+	case a.claim == b.claim || a.hasEnded():
+		return b.written.Compare(a.written)
+	case a.claim == claimPresent:
+		return -1
+	}
+	return 1
+}
+
+// seek moves w to its next summary that is young enough for a row, and reports whether
+// there is one.
+func (s *sweeper) seek(w *rowWalk) bool {
+	for w.at != nil || w.then != nil {
+		switch m := w.at; {
+		case m != nil && m.isRecent(s.now):
+			return true
+		case m != nil && w.skips > 0 && (m.moved || m.waits()): // younger ones may follow
+			w.skips--
+			s.pass(w)
+		default:
+			s.shut(m)
+			w.at, w.then = w.then, nil
+		}
+	}
+	return false
+}
+
+// pass takes w's summary into the window.
+func (s *sweeper) pass(w *rowWalk) {
+	w.at.inWindow = true
+	s.t.refreshLocked(w.at, s.now)
+	w.at = w.at.older
+}
+
+// shut ends a list's window before m, which may be nil.
+func (s *sweeper) shut(m *summary) {
+	for ; m != nil && m.inWindow; m = m.older {
+		m.inWindow = false
+		s.t.refreshLocked(m, s.now)
+	}
+}
+
+// refreshLocked notes a summary whose row has come, gone or changed with time.
+func (t *Table) refreshLocked(m *summary, now int64) {
+	hasRow := m.inWindow && m.isRecent(now)
+	if !hasRow && !m.hasRow {
+		return
+	}
+	heard := m.heard(now)
+	hasExpired := m.expiryMillis != 0 && m.expiryMillis <= now
+	if hasRow != m.hasRow || heard != m.wasHeard || hasExpired {
+		m.hasRow, m.wasHeard = hasRow, heard
+		m.expiryMillis = 0 // the next row sets it
+		t.noteLocked(m, false)
+	}
+}
+
+// isRecent reports whether a summary is young enough for a row.
+func (m *summary) isRecent(now int64) bool {
+	switch {
+	case m.hasEnded():
+		return now-m.millis < endedRowFor.Milliseconds()
+	case m.waits():
+		return m.claim == claimPresent || now-m.lastHeard() < silentRowFor.Milliseconds()
+	}
+	return now-m.millis < silentRowFor.Milliseconds()
+}
