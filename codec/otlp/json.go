@@ -38,6 +38,7 @@ func readJSON(m *mapper, body []byte) error {
 	if err := validateJSON(body); err != nil {
 		return err
 	}
+	m.pause()
 	var log logspb.LogRecord
 	var span tracepb.Span
 	readRecord := func(raw []byte) (err error) {
@@ -53,9 +54,11 @@ func readJSON(m *mapper, body []byte) error {
 		return nil
 	}
 	names := jsonNames[m.signal]
-	return eachIn(bytes.TrimSpace(body), names.groups, func(group []byte) error {
+	return m.eachIn(bytes.TrimSpace(body), names.groups, func(group []byte) error {
+		m.pause()
 		var resource, scopes []byte
 		err := eachMember(group, func(name, value []byte) error {
+			m.pause()
 			switch string(name) {
 			case "resource":
 				resource = value
@@ -79,7 +82,10 @@ func readJSON(m *mapper, body []byte) error {
 			}
 		}
 		m.origin = originOf(a)
-		return eachElement(scopes, func(scope []byte) error { return eachIn(scope, names.records, readRecord) })
+		return eachElement(scopes, func(scope []byte) error {
+			m.pause()
+			return m.eachIn(scope, names.records, readRecord)
+		})
 	})
 }
 
@@ -300,8 +306,9 @@ func eachElement(raw []byte, visit func([]byte) error) error {
 }
 
 // eachIn visits the elements of the array that is an object's member list.
-func eachIn(raw []byte, list string, visit func([]byte) error) error {
+func (m *mapper) eachIn(raw []byte, list string, visit func([]byte) error) error {
 	return eachMember(raw, func(name, value []byte) error {
+		m.pause()
 		if string(name) != list {
 			return nil
 		}

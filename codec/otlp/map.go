@@ -30,10 +30,15 @@ var (
 // Map decodes an uncompressed export and maps its records. The error says that
 // the body is not OTLP, and never quotes it. Body is borrowed until return.
 func Map(signal Signal, encoding Encoding, body []byte) (Result, error) {
+	return MapInSteps(signal, encoding, body, func() {})
+}
+
+// MapInSteps is like Map, and calls pause after each record and each pass over the body.
+func MapInSteps(signal Signal, encoding Encoding, body []byte, pause func()) (Result, error) {
 	if signal == Metrics || len(body) == 0 {
 		return Result{}, nil
 	}
-	m := &mapper{signal: signal}
+	m := &mapper{signal: signal, pause: pause}
 	read, format := readProtobuf, "protobuf"
 	if encoding == JSON {
 		read, format = readJSON, "JSON"
@@ -43,6 +48,7 @@ func Map(signal Signal, encoding Encoding, body []byte) (Result, error) {
 	}
 	m.mapSpans()
 	slices.SortStableFunc(m.Events, func(a, b Event) int {
+		pause()
 		return cmp.Or(a.Time.Compare(b.Time), rank(a.Type)-rank(b.Type))
 	})
 	slices.SortStableFunc(m.Requests, func(a, b Request) int { return a.Time.Compare(b.Time) })
@@ -64,6 +70,7 @@ func rank(eventType string) int {
 type mapper struct {
 	Result
 	signal Signal
+	pause  func()
 	origin *origin // of the current records
 	kept   int     // records that count against maxRecords
 
@@ -77,6 +84,7 @@ type mapper struct {
 
 // count records the outcome of one record.
 func (m *mapper) count(mapped bool, err error) {
+	m.pause()
 	switch {
 	case err != nil:
 		if m.Rejected++; m.Rejected == 1 {

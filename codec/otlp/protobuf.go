@@ -51,11 +51,15 @@ type protobufReader struct {
 func readProtobuf(m *mapper, body []byte) error {
 	r := &protobufReader{mapper: m}
 	return eachMessage(body, 1, func(group []byte) error {
+		m.pause()
 		m.origin = noOrigin
 		if err := eachMessage(group, 1, r.readResource); err != nil {
 			return err
 		}
-		return eachMessage(group, 2, func(scope []byte) error { return eachMessage(scope, 2, r.readRecord) })
+		return eachMessage(group, 2, func(scope []byte) error {
+			m.pause()
+			return eachMessage(scope, 2, r.readRecord)
+		})
 	})
 }
 

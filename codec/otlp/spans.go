@@ -142,6 +142,7 @@ func (s *span) read(record *tracepb.Span) error {
 func (m *mapper) mapSpans() {
 	m.relate()
 	for _, s := range m.spans {
+		m.pause()
 		e := s.origin.event(s.agent, s.session)
 		e.Run, e.Subject = s.run, s.name
 		// The second event of a span has the first as its cause.

@@ -51,6 +51,7 @@ func (m *mapper) relate() {
 	ancestries := make([]ancestry, len(m.spans))
 	first := map[[16]byte]*span{} // the earliest outermost agent of each trace
 	for i, s := range m.spans {
+		m.pause()
 		up := m.climb(s)
 		ancestries[i] = up
 		if f := first[s.id.trace]; s.op == opAgent && up.nearest == nil && !up.inTool && (f == nil || s.start.Before(f.start)) {

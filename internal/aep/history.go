@@ -32,7 +32,7 @@ func (r *running) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers()})
+	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers(), ReadsHeld: r.ReadsHeld()})
 	sink := r.UseJournal(h.journal)
 	r.history.Store(h)
 	began := time.Now()

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
@@ -290,7 +291,7 @@ func TestExportsNeverHoldALoop(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		proceed := make(chan struct{})
 		for range 4 { // every decoder is busy, for as long as the test likes
-			go r.surface.exports.Compute(r.surface.hub.StoredFleet("red"), func() { <-proceed })
+			go r.surface.exports.Compute(r.surface.hub.StoredFleet("red"), func(*share.Turn) { <-proceed })
 		}
 		synctest.Wait()
 		spans := chats("a", 1, 500)

@@ -152,6 +152,9 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 // Call it after Attach and before serving.
 func (s *Surface) UseJournal(j *history.Journal) history.Sink { return s.store.UseJournal(j) }
 
+// ReadsHeld returns the function for history.Config.ReadsHeld.
+func (s *Surface) ReadsHeld() func(fleet string) { return s.hub.HeldNoter(hub.HeldForQueries) }
+
 // Join makes the surface a node of a cluster. Call it once, after Attach and
 // before serving. The surface needs a journal too.
 func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
-	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 const (
@@ -18,62 +18,27 @@ const (
 
 var errRestoring = errors.New("the history is being read back")
 
-// jobs runs the reads of consumers, a few at a time. Fleets take turns, so that
-// one fleet's many readers do not delay another's few. Any goroutine.
-type jobs struct {
-	mu sync.Mutex
-	// Guarded by mu.
-	queues  map[string][]func(context.Context) // by fleet; none is empty
-	turns   []string                           // the keys of queues, the next first
-	running int
-}
+// turnKey is the key of a job's *share.Turn in its context.
+type turnKey struct{}
 
-// Schedule runs job, which may read the log, on one of Config.Readers goroutines.
-// Unless it returns ErrFull, the job runs, if need be with an ended context.
+// Schedule runs job, which may read the log, in one of Config.Readers slots, which fleets
+// share by time. Unless it returns ErrFull, the job runs, if need be with an ended context.
 func (j *Journal) Schedule(fleet string, job func(context.Context)) error {
-	q := &j.jobs
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.queues[fleet]) == maxJobs {
+	if j.jobs.Waiting(fleet) >= maxJobs {
 		return fmt.Errorf("%w: %d reads of this fleet (fixed limit)", ErrFull, maxJobs)
 	}
-	if q.queues[fleet] == nil {
-		q.turns = append(q.turns, fleet)
-	}
-	q.queues[fleet] = append(q.queues[fleet], job)
-	if q.running < j.cfg.Readers {
-		q.running++
-		go j.runJobs()
-	}
+	j.jobs.Go(fleet, func(turn *share.Turn) {
+		ctx, cancel := context.WithTimeout(context.WithValue(j.ctx, turnKey{}, turn), j.cfg.Wait)
+		defer cancel()
+		job(ctx)
+	})
 	return nil
 }
 
-func (j *Journal) runJobs() {
-	for job := j.jobs.take(); job != nil; job = j.jobs.take() {
-		ctx, cancel := context.WithTimeout(j.ctx, j.cfg.Wait)
-		job(ctx)
-		cancel()
-		runtime.Gosched() // or live events wait for the end of a time slice
-	}
-}
-
-// take returns the next job. If there is none, the calling goroutine must end.
-func (q *jobs) take() func(context.Context) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.turns) == 0 {
-		q.running--
-		return nil
-	}
-	fleet := q.turns[0]
-	queue := q.queues[fleet]
-	job := queue[0]
-	if q.turns, queue[0] = q.turns[1:], nil; len(queue) == 1 {
-		delete(q.queues, fleet)
-	} else {
-		q.queues[fleet], q.turns = queue[1:], append(q.turns, fleet)
-	}
-	return job
+// turnOf returns the turn of a job, or nil outside one.
+func turnOf(ctx context.Context) *share.Turn {
+	turn, _ := ctx.Value(turnKey{}).(*share.Turn)
+	return turn
 }
 
 // Head returns the place after the last stored record that the sink has.

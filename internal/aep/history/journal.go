@@ -36,6 +36,8 @@ type Config struct {
 	BudgetBytes int64         // memory for the records that wait
 	Retry       time.Duration // pause after an error of the log
 	Readers     int           // how many jobs of Schedule run at once; default 1
+	// ReadsHeld is told when the jobs of a fleet that reads most have waited. It must not block.
+	ReadsHeld func(fleet string)
 }
 
 // Stats is a snapshot of a Journal's gauges and counters.
@@ -76,7 +78,7 @@ type Journal struct {
 
 	index  index
 	ledger ledger
-	jobs   jobs
+	jobs   *share.Turns
 	saver  saver
 
 	mu       sync.Mutex
@@ -111,7 +113,7 @@ func New(cfg Config) *Journal {
 		budget:       share.NewBudget(cfg.BudgetBytes),
 	}
 	j.saver.wake = make(signal, 1)
-	j.jobs.queues = map[string][]func(context.Context){}
+	j.jobs = share.NewTurns(cfg.Readers, cfg.ReadsHeld)
 	j.ctx, j.stop = context.WithCancelCause(context.Background())
 	return j
 }

@@ -55,7 +55,7 @@ func (l *Lookup) Step(ctx context.Context, visit func(*Record)) (more bool, err 
 			return false, err
 		}
 		for _, b := range slice.Batches {
-			if err := l.j.eachEvent(b, func(r *Record) {
+			if err := l.j.eachEvent(ctx, b, func(r *Record) {
 				if r.Session == l.session && r.Fleet == l.fleet {
 					visit(r)
 				}
@@ -70,28 +70,28 @@ func (l *Lookup) Step(ctx context.Context, visit func(*Record)) (more bool, err 
 	return left >= first, nil
 }
 
-// EventBefore passes the event that a place follows to visit, unless it is gone.
-// Only the place's Batch and Index count. It blocks, so call it in a job.
-func (j *Journal) EventBefore(ctx context.Context, at Cursor, visit func(*Record)) error {
-	slice, err := j.read(ctx, at.Batch, at.Batch, pageBytes)
+// EventsIn passes the events of a batch to visit, the last first, unless the batch is gone.
+// It blocks, so call it in a job.
+func (j *Journal) EventsIn(ctx context.Context, batch uint64, visit func(*Record)) error {
+	slice, err := j.read(ctx, batch, batch, pageBytes)
 	if err != nil || len(slice.Batches) == 0 {
 		return err
 	}
-	return j.eachEvent(slice.Batches[0], func(r *Record) {
-		if r.After.Index == at.Index {
-			visit(r)
-		}
-	})
+	return j.eachEvent(ctx, slice.Batches[0], visit)
 }
 
-// eachEvent visits the events of a batch that are not deleted, the last first.
-func (j *Journal) eachEvent(b Batch, visit func(*Record)) error {
+// eachEvent visits the events of a batch that are not deleted, the last first. A batch
+// can be one large request, so the job gives way between them.
+func (j *Journal) eachEvent(ctx context.Context, b Batch, visit func(*Record)) error {
+	turn := turnOf(ctx)
+	turn.Yield()
 	records, err := unpackBatch(nil, nil, b.Parts)
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return fmt.Errorf("batch %d: %w", b.Number, err)
 	}
 	place(records, Cursor{}, endOf(Cursor{}, b.Number, b.Parts))
 	for i := range slices.Backward(records) {
+		turn.Yield()
 		if r := &records[i]; r.Kind == KindEvent && !j.index.hides(r) {
 			visit(r)
 		}

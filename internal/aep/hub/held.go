@@ -35,6 +35,15 @@ func (f *Fleet) NoteHeld(why Held) {
 	f.held[why].millis.Store(time.Now().UnixMilli())
 }
 
+// HeldNoter returns a function that calls NoteHeld for a fleet's name, if it exists.
+func (h *Hub) HeldNoter(why Held) func(fleet string) {
+	return func(fleet string) {
+		if f := h.Find(fleet); f != nil {
+			f.NoteHeld(why)
+		}
+	}
+}
+
 // Hold says how often a fleet was held for one thing, and when last.
 type Hold struct {
 	Fleet string

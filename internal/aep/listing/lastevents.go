@@ -73,6 +73,7 @@ func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, table *summary.T
 	}
 	s.InTurn(ln, func() {
 		for _, e := range slices.Backward(s.held(nil, f, name, p.Filter)) {
+			ln.turn.Yield()
 			p.add(entry.EventOf(e), s.store.CursorOf(e))
 		}
 	})

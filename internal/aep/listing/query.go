@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -38,17 +39,19 @@ type Queries struct {
 	store  *store.Store
 	router *control.Router
 
-	lanes   sync.Map   // by *hub.Fleet, which is nil for readers of all fleets
-	running sync.Mutex // taken after a lane's mu, so that the lanes take turns
+	turns *share.Turns // a slot is taken after a lane's mu
+
+	lanes sync.Map // by *hub.Fleet, which is nil for readers of all fleets
 }
 
 // NewQueries returns the queries of a node.
 func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
-	return &Queries{hub: h, store: s, router: r}
+	return &Queries{hub: h, store: s, router: r, turns: share.NewTurns(1, h.HeldNoter(hub.HeldForQueries))}
 }
 
 // Lane holds the queries of one fleet, so that no fleet uses up another's limits.
 type Lane struct {
+	fleet   string // "" for readers of all fleets
 	pending atomic.Int64
 	unsent  *serve.Budget
 
@@ -59,6 +62,7 @@ type Lane struct {
 	// An Info holds a log position, so it is unique across fleets.
 	summaries map[session.Info]listed
 	view      string
+	turn      *share.Turn // of the query that holds mu
 }
 
 // Query holds the parameters that both routes take.
@@ -113,12 +117,14 @@ func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 // LaneOf returns the lane for g's queries. The error is a message for the client.
 func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 	var f *hub.Fleet
+	var name string
 	if !g.AllFleets {
+		name = g.Fleet
 		if f, err = s.hub.Fleet(g.Fleet); err != nil {
 			return nil, err
 		}
 	}
-	ln, _ := s.lanes.LoadOrStore(f, &Lane{unsent: serve.NewBudget(maxUnsentBytes)})
+	ln, _ := s.lanes.LoadOrStore(f, &Lane{fleet: name, unsent: serve.NewBudget(maxUnsentBytes)})
 	return ln.(*Lane), nil
 }
 
@@ -148,13 +154,14 @@ func (ln *Lane) Hold(bytes int) (release func(), err error) {
 }
 
 // InTurn calls read with the lane's mu held while no other query reads memory,
-// unless the relay is shutting down.
+// unless the relay is shutting down. Long reads call ln.turn.Yield.
 func (s *Queries) InTurn(ln *Lane, read func()) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	s.running.Lock()
-	defer s.running.Unlock()
-	if !s.store.IsShut() {
-		read()
-	}
+	s.turns.Do(ln.fleet, func(turn *share.Turn) {
+		ln.turn = turn
+		if !s.store.IsShut() {
+			read()
+		}
+	})
 }

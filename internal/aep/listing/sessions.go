@@ -2,12 +2,12 @@ package listing
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -54,13 +54,14 @@ func (s *Queries) claimsFor(ln *Lane, g *auth.Grant) control.RemoteClaims {
 type lister struct {
 	Query
 	s           *Queries
+	turn        *share.Turn
 	known, read map[session.Info]listed
 	entries     []*stream.Entry // scratch, as is events
 	events      []*aep.Event
 }
 
 func (s *Queries) newLister(ln *Lane, q Query) *lister {
-	r := &lister{Query: q, s: s, known: ln.summaries, read: make(map[session.Info]listed, len(ln.summaries))}
+	r := &lister{Query: q, s: s, turn: ln.turn, known: ln.summaries, read: make(map[session.Info]listed, len(ln.summaries))}
 	if view := q.Ceiling.String() + " " + q.Filter.Canonical(); view != ln.view {
 		r.known, ln.view = nil, view
 	}
@@ -70,6 +71,7 @@ func (s *Queries) newLister(ln *Lane, q Query) *lister {
 
 // describe completes a listing.
 func (r *lister) describe(l listed) listed {
+	r.turn.Yield()
 	if cached, ok := r.known[l.Info]; ok {
 		r.read[l.Info] = cached
 		return cached
@@ -97,6 +99,7 @@ func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 	for _, f := range r.Fleets {
 		waiting := map[string]stream.Pos{}
 		f.Summaries.Each(r.Filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
+		r.turn.Yield()
 		for _, info := range f.Buffers.List() {
 			list = append(list, listed{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
@@ -112,8 +115,10 @@ func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 			list[i].Written = list[i].latest
 		}
 	}
+	r.turn.Yield()
 	slices.SortFunc(list, func(a, b listed) int { return cmp.Compare(b.Written, a.Written) })
 	matches := func(i int) bool {
+		r.turn.Yield()
 		if !filtered {
 			list[i] = r.describe(list[i])
 		}
@@ -164,26 +169,16 @@ func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error)
 		list = withArchived(list, f, found.Table)
 	}
 	slices.SortFunc(list, func(a, b listed) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
-	p := page{limit: q.Count}
-	step := func(ctx context.Context) (more bool, err error) {
-		if len(list) == 0 || summary.PlaceOf(list[0].written).Compare(cutoff) < 0 {
-			if cutoff != (summary.Place{}) {
-				p.more, next.at = true, cutoff
-			}
-			return false, nil
-		}
-		l := list[0]
-		list = list[1:]
-		if l.members == nil {
-			l.members, err = s.storedText(ctx, l, q)
-		}
-		if l.members != nil && p.add(l.text(q.Filter, q.Ceiling, remote)) {
-			next.at = summary.PlaceOf(l.written)
-		}
-		return !p.more, err
+	if end := slices.IndexFunc(list, func(l listed) bool { return summary.PlaceOf(l.written).Compare(cutoff) < 0 }); end >= 0 {
+		list = list[:end]
 	}
-	if err := s.store.InSteps(q.Grant.Fleet, step); err != nil {
+	p := newSincePage(q, s.store, remote, list)
+	if err := s.store.InSteps(q.Grant.Fleet, p.step); err != nil {
 		return nil, err
+	}
+	next.at = p.last
+	if !p.more && cutoff != (summary.Place{}) {
+		p.more, next.at = true, cutoff
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.store.Boot(), p.join(), p.more, members, next.members(p.more)), nil
 }
@@ -224,6 +219,7 @@ func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []lis
 	for _, info := range f.Buffers.List() {
 		unlisted[info.Name] = info
 	}
+	r.turn.Yield()
 	forgottenBatch, forgottenMillis := f.Summaries.Each(r.Filter, false, func(m summary.LastWrite) {
 		delete(unlisted, m.Session)
 		if recent.Includes(m.At.Batch, m.Millis) {
@@ -236,23 +232,4 @@ func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []lis
 		}
 	}
 	return list, forgottenBatch == 0 || !recent.Includes(forgottenBatch, forgottenMillis)
-}
-
-// storedText describes a session by its summary, or returns nil if that has gone.
-// Call it in a step of the store.
-func (s *Queries) storedText(ctx context.Context, l listed, q Query) (_ []byte, err error) {
-	d, ok := l.table().Digest(l.Name, q.Filter)
-	if !ok {
-		return nil, nil
-	}
-	var last *aep.Event
-	if e := l.fleet.Buffers.Entry(l.Name, d.Position); e != nil {
-		last = entry.EventOf(e)
-	} else {
-		last, err = s.store.EventBefore(ctx, l.fleet, l.Name, d.Last)
-	}
-	if last != nil && !q.Filter.Match(last) { // it may be older than the summary
-		last = nil
-	}
-	return d.Text(last, q.Ceiling), err
 }

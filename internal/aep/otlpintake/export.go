@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -102,7 +103,7 @@ func (e *Export) run() {
 // prepare returns the events that are new, numbered and admitted. It blocks.
 func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	var mapped []otlp.Event
-	e.intake.Compute(e.Fleet, func() { mapped, r = e.decode() })
+	e.intake.Compute(e.Fleet, func(slot *share.Turn) { mapped, r = e.decode(slot) })
 	if r != nil || len(mapped) == 0 {
 		return nil, r
 	}
@@ -118,9 +119,10 @@ func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	if err := e.seekOwners(); err != nil {
 		return nil, Unavailable(err.Error())
 	}
-	e.intake.Compute(e.Fleet, func() {
-		if events, r = e.number(mapped); r == nil {
-			r = e.admit(events)
+	e.intake.Compute(e.Fleet, func(slot *share.Turn) {
+		events, r = e.number(slot, mapped)
+		if r == nil {
+			r = e.admit(slot, events)
 		}
 	})
 	return events, r
@@ -143,10 +145,11 @@ func (e *Export) seekOwners() error {
 }
 
 // decode maps the body and drops it.
-func (e *Export) decode() ([]otlp.Event, *Refusal) {
+func (e *Export) decode(slot *share.Turn) ([]otlp.Event, *Refusal) {
 	body := bytes.Join(e.pieces, nil)
 	e.pieces = nil
-	result, err := otlp.Map(e.Signal, e.Encoding, body)
+	slot.Yield()
+	result, err := otlp.MapInSteps(e.Signal, e.Encoding, body, slot.Yield)
 	switch most := e.MaxEvents; {
 	case err != nil:
 		return nil, &Refusal{Status: 400, Reason: err.Error()}
@@ -164,7 +167,7 @@ type recordID struct{ session, id string }
 
 // number leaves out the events whose ids are held or that the grant does not allow, and
 // gives the others their seq (R1225, R1226). It needs the sessions' turn.
-func (e *Export) number(mapped []otlp.Event) ([]*aep.Event, *Refusal) {
+func (e *Export) number(slot *share.Turn, mapped []otlp.Event) ([]*aep.Event, *Refusal) {
 	var (
 		scanner   aep.Scanner
 		text      []byte
@@ -176,6 +179,7 @@ func (e *Export) number(mapped []otlp.Event) ([]*aep.Event, *Refusal) {
 		rejected  = map[recordID]bool{} // has all records that are not duplicates
 	)
 	for i := range mapped {
+		slot.Yield()
 		m := &mapped[i]
 		name := m.Session + aep.ReportedSuffix
 		key, record := recordID{name, m.ID}, recordID{name, cmp.Or(m.Cause, m.ID)} // a span's start is the cause of its end
@@ -220,10 +224,14 @@ func (c *Counts) recount(rejected map[recordID]bool) {
 	}
 }
 
-func (e *Export) admit(events []*aep.Event) *Refusal {
+func (e *Export) admit(slot *share.Turn, events []*aep.Event) *Refusal {
 	d := e.intake.hub.Admit(e.Grant, e.Fleet, e.Client, e.Worker.Loop().Now(), events...)
 	if d.Failed == 0 {
-		e.Fleet.StampAll(new(aep.Scanner), e.Grant, events)
+		var scanner aep.Scanner
+		for i, ev := range events {
+			slot.Yield()
+			events[i] = e.Fleet.Stamp(&scanner, e.Grant, ev)
+		}
 		return nil
 	}
 	r := &Refusal{Status: 403, Reason: d.Reason, RetryAfter: d.RetryAfter, Event: events[d.Line]}

@@ -34,7 +34,7 @@ type Intake struct {
 	hub    *hub.Hub
 	store  *store.Store
 	budget *share.Budget // of the exports that are not stored yet
-	slots  chan struct{} // has an element for each export that computes
+	turns  *share.Turns
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
@@ -44,14 +44,15 @@ type Intake struct {
 
 // New returns the intake of a node.
 func New(h *hub.Hub, s *store.Store) *Intake {
-	return &Intake{hub: h, store: s, budget: share.NewBudget(exportBudgetBytes), slots: newExportSlots(), fleets: map[*hub.Fleet]*fleetExports{}}
+	return &Intake{
+		hub: h, store: s, budget: share.NewBudget(exportBudgetBytes), fleets: map[*hub.Fleet]*fleetExports{},
+		turns: share.NewTurns(exportSlots(), h.HeldNoter(hub.HeldForExports)),
+	}
 }
 
-// newExportSlots leaves half of the processors to the loops. More than four decoders
+// exportSlots leaves half of the processors to the loops. More than four decoders
 // would only multiply their memory.
-func newExportSlots() chan struct{} {
-	return make(chan struct{}, min(max(runtime.GOMAXPROCS(0)/2, 1), 4))
-}
+func exportSlots() int { return min(max(runtime.GOMAXPROCS(0)/2, 1), 4) }
 
 func (t *Intake) count(c Counts) {
 	t.mu.Lock()
@@ -71,10 +72,6 @@ func (t *Intake) Totals() Counts {
 
 // fleetExports is the state of one fleet's exports. Any goroutine.
 type fleetExports struct {
-	// slots is like exports.slots, and is taken first. So a fleet has few exports in
-	// the shared queue, however many it sends. Immutable.
-	slots chan struct{}
-
 	mu     sync.Mutex
 	latest map[string]*sessionTurn // by the tool's id; guarded by mu
 }
@@ -84,7 +81,7 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fleets[f] == nil {
-		t.fleets[f] = &fleetExports{slots: newExportSlots(), latest: map[string]*sessionTurn{}}
+		t.fleets[f] = &fleetExports{latest: map[string]*sessionTurn{}}
 	}
 	return t.fleets[f]
 }
@@ -115,16 +112,7 @@ func exportsFull() *Refusal {
 }
 
 // Compute calls work, which must not wait, when the fleet has a slot.
-func (t *Intake) Compute(f *hub.Fleet, work func()) {
-	own, shared := t.of(f).slots, t.slots
-	own <- struct{}{}
-	shared <- struct{}{}
-	defer func() {
-		<-shared
-		<-own
-	}()
-	work()
-}
+func (t *Intake) Compute(f *hub.Fleet, work func(*share.Turn)) { t.turns.Do(f.Name, work) }
 
 // Held returns the memory of the exports that are not stored yet, and the number of their
 // sessions.

@@ -19,9 +19,8 @@ type queryBackend interface {
 	inBackground(fleet string, f func()) error
 	// Since returns the period that begins at a time in Unix milliseconds.
 	Since(millis int64) Period
-	// EventBefore returns the session's stored event that a place follows, or nil. Call it
-	// in a step.
-	EventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (*aep.Event, error)
+	// EventsIn passes the stored events of a batch to visit, the last first. Call it in a step.
+	EventsIn(ctx context.Context, batch uint64, visit func(*history.Record)) error
 	// ReadBack reads a session's stored events, the newest batch first. If it stops early,
 	// no batch above rest has an unread event.
 	ReadBack(ReadBack) (rest uint64, err error)
@@ -63,8 +62,6 @@ func (m memoryStore) Since(millis int64) Period {
 	return Period{Includes: func(batch uint64, _ int64) bool { return batch >= first }}
 }
 
-func (memoryStore) EventBefore(context.Context, *hub.Fleet, string, summary.Place) (*aep.Event, error) {
-	return nil, nil
-}
+func (memoryStore) EventsIn(context.Context, uint64, func(*history.Record)) error { return nil }
 
 func (memoryStore) ReadBack(ReadBack) (uint64, error) { return 0, nil }

@@ -3,17 +3,15 @@ package store
 import (
 	"context"
 	"runtime/debug"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
-	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
-
-// readsPerJob bounds the steps of one job, so that other fleets get their turn.
-const readsPerJob = 64
 
 func (js journalStore) InSteps(fleet string, step func(context.Context) (bool, error)) error {
 	return js.inJobs(fleet, false, step)
@@ -27,13 +25,8 @@ func (journalStore) Since(millis int64) Period {
 	return Period{func(_ uint64, stored int64) bool { return stored >= millis }}
 }
 
-func (js journalStore) EventBefore(ctx context.Context, f *hub.Fleet, session string, at summary.Place) (ev *aep.Event, err error) {
-	err = js.j.EventBefore(ctx, history.Cursor{Batch: at.Batch, Index: at.Index}, func(r *history.Record) {
-		if r.Fleet == f.Name && r.Session == session { // the log may just have been replaced
-			ev, _ = entry.ParseRecord(new(aep.Scanner), r) // nil after an error
-		}
-	})
-	return ev, err
+func (js journalStore) EventsIn(ctx context.Context, batch uint64, visit func(*history.Record)) error {
+	return js.j.EventsIn(ctx, batch, visit)
 }
 
 func (js journalStore) ReadBack(q ReadBack) (uint64, error) {
@@ -81,7 +74,8 @@ func (js journalStore) lookUp(q ReadBack) (rest uint64, err error) {
 	return rest, err
 }
 
-// inJobs calls step in jobs of the history, and waits until it returns false.
+// inJobs calls step in jobs of the history, and waits until it returns false. A job
+// ends after a slice of time, so that other reads get their turn.
 func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Context) (more bool, err error)) (err error) {
 	for more := true; more && err == nil; barrier = false {
 		done := make(chan error, 1)
@@ -93,8 +87,12 @@ func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Cont
 				}
 				done <- err
 			}()
-			for i := 0; i < readsPerJob && more && err == nil; i++ {
+			began := time.Now()
+			for more && err == nil {
 				more, err = step(ctx)
+				if time.Since(began) >= share.Slice {
+					return
+				}
 			}
 		})
 		err = <-done
