@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -154,6 +156,31 @@ func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
 		socket.Reset()
 		if r.settle(); r.surface.Counters().Watches != 0 || r.surface.hub.Summaries.IsWatched() {
 			t.Error("ingest still notes changes")
+		}
+	})
+}
+
+// Covers R1848.
+func TestRowsStayCloseToTheLoops(t *testing.T) {
+	withHistory(t, func(t *testing.T, _ *rig, _ *historytest.Memory) {
+		r := newRightsRig(t)
+		r.surface.hub.StoredFleet("red")
+		blue, viewer := r.surface.hub.StoredFleet("blue"), r.watchSocket("blue")
+		for i := range 500 {
+			r.surface.store.Ingest(blue, blue.Key.Entry(parsed(t, startOf("a", fmt.Sprint(i)))))
+		}
+		before := r.surface.hub.Events.Next()
+		time.Sleep(2 * time.Second) // a tick passes, and no loop runs
+		if n := r.surface.hub.Events.Next() - before; n == 0 || n > 128 {
+			t.Errorf("%d rows wait for the loop", n)
+		}
+		rows := 0
+		for range 10 {
+			rows += viewer.countTypes()["row"]
+			time.Sleep(time.Second)
+		}
+		if rows != 500 {
+			t.Errorf("the viewer got %d rows", rows)
 		}
 	})
 }

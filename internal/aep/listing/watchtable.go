@@ -12,6 +12,9 @@ import (
 // rowTable holds one fleet's rows as the live window has them. Owned by the
 // goroutine of watches.
 type rowTable struct {
+	fleet *hub.Fleet
+	backlog
+
 	rows     map[string]sentRow
 	snapshot *fanout.Snapshot // nil if rows has changed since
 	text     []byte           // scratch
@@ -24,9 +27,9 @@ type sentRow struct {
 }
 
 // update applies the changes of some sessions, and appends their entries.
-func (t *rowTable) update(list []*stream.Entry, s *Watches, f *hub.Fleet, names []string, urgent bool) []*stream.Entry {
+func (t *rowTable) update(list []*stream.Entry, s *Watches, names []string, urgent bool) []*stream.Entry {
 	for _, name := range names {
-		if r, ok := s.RowOf(f, name); ok {
+		if r, ok := s.RowOf(t.fleet, name); ok {
 			list = t.put(list, r, urgent)
 		} else {
 			list = t.remove(list, name, urgent)
@@ -35,18 +38,19 @@ func (t *rowTable) update(list []*stream.Entry, s *Watches, f *hub.Fleet, names 
 	return list
 }
 
-// replace makes rows the whole table, and appends the entries for that.
-func (t *rowTable) replace(list []*stream.Entry, rows []FleetRow) []*stream.Entry {
-	kept := make(map[string]bool, len(rows))
-	for _, r := range rows {
-		list, kept[r.Session] = t.put(list, r, false), true
+// allNames returns the sessions that have a row now, or have one in the table.
+func (t *rowTable) allNames() []string {
+	names := t.fleet.Summaries.RowNames()
+	listed := make(map[string]bool, len(names))
+	for _, name := range names {
+		listed[name] = true
 	}
 	for name := range t.rows {
-		if !kept[name] {
-			list = t.remove(list, name, false)
+		if !listed[name] {
+			names = append(names, name)
 		}
 	}
-	return list
+	return names
 }
 
 func (t *rowTable) put(list []*stream.Entry, next FleetRow, urgent bool) []*stream.Entry {

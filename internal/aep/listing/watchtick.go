@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -19,7 +19,7 @@ const (
 	// in batches.
 	passGap = 2 * time.Millisecond
 	// After a round of snapshots, the next waits for snapshotGap, or for snapshotRest
-	// times as long as the round took. Those who ask meanwhile share it (R1128).
+	// times as long as its sweeps or its copies of tables took. Those who ask meanwhile share it (R1128).
 	snapshotGap  = 20 * time.Millisecond
 	snapshotRest = 4
 	// startsAtOnce bounds the watches that a loop starts in one call.
@@ -49,7 +49,10 @@ type Watches struct {
 
 	// Owned by the goroutine.
 	tables     map[*hub.Fleet]*rowTable // of the fleets that are watched
-	coversAll  bool                     // at the last pass, every fleet had a table
+	queue      share.Queue[*rowTable]   // those with work that can be done now
+	ahead      []*rowTable              // those with work that wait for the loops
+	latest     *rowTable                // the one that had the last turn
+	coversAll  bool                     // somebody follows all fleets, and so the first rows of a new table
 	tickedAt   time.Time                // when a tick last had a change
 	snapshotAt time.Time                // the earliest time for the next round
 }
@@ -110,22 +113,44 @@ func (t *Watches) requestSnapshot(r snapshotRequest) {
 // serveWatches runs until nobody watches.
 func (t *Watches) serveWatches() {
 	t.NoteChanges(true)
-	t.tables, t.coversAll, t.tickedAt = map[*hub.Fleet]*rowTable{}, false, time.Time{}
+	t.dropTables()
+	t.tickedAt = time.Time{}
 	tick, rested := time.NewTimer(t.tick), time.NewTimer(time.Until(t.snapshotAt))
 	defer tick.Stop()
 	defer rested.Stop()
+	always := make(chan struct{})
+	close(always)
+	var passed, polled <-chan time.Time // nil unless it waits for them
+	urgent, left := t.hub.Summaries.UrgentChanges(), false
 	for !t.endWatches() {
+		var ready <-chan struct{}
+		if t.queue.Len() > 0 {
+			ready = always
+		}
+		if polled == nil && len(t.ahead) > 0 {
+			polled = time.After(loopPoll)
+		}
 		select {
 		case <-tick.C:
 			tick.Reset(t.tick)
-			t.sendChanges(true)
-		case <-t.hub.Summaries.UrgentChanges():
-			t.sendChanges(false)
-			time.Sleep(passGap)
+			t.beginTick()
+		case <-urgent:
+			left = t.takeQuestions()
+			urgent, passed = nil, time.After(passGap)
+		case <-passed:
+			urgent, passed = t.hub.Summaries.UrgentChanges(), nil
+			if left {
+				urgent = always
+			}
+		case <-polled:
+			polled = nil
+			t.pollLoops()
+		case <-ready:
+			t.takeTurn()
 		case <-t.wake:
 			rested.Reset(time.Until(t.snapshotAt))
 		case <-rested.C:
-			if t.sendSnapshots() {
+			if t.beginSnapshots() {
 				tick.Reset(t.tick)
 			}
 		}
@@ -138,7 +163,7 @@ func (t *Watches) endWatches() bool {
 		return false
 	}
 	t.NoteChanges(false)
-	t.tables, t.coversAll = map[*hub.Fleet]*rowTable{}, false
+	t.dropTables()
 	t.mu.Lock()
 	ended := len(t.requests) == 0 || t.count.Load() == 0
 	if ended {
@@ -151,47 +176,63 @@ func (t *Watches) endWatches() bool {
 	return ended
 }
 
-// sendChanges brings the tables up to date, and appends the changes to the live
-// window: all of them on a tick, otherwise only those of questions.
-func (t *Watches) sendChanges(tick bool) {
-	var list []*stream.Entry
+func (t *Watches) dropTables() {
+	t.tables, t.queue = map[*hub.Fleet]*rowTable{}, share.Queue[*rowTable]{}
+	t.ahead, t.latest, t.coversAll = nil, nil, false
+}
+
+// followFleets gives the fleets that are watched a table, and takes away the others'.
+func (t *Watches) followFleets() {
 	all := t.watched(nil)
+	t.coversAll = t.coversAll && all
 	for _, f := range t.hub.All() {
 		table := t.tables[f]
-		if !all && !t.watched(f) {
+		switch {
+		case !all && !t.watched(f):
 			delete(t.tables, f)
-			continue
-		}
-		switch names, incomplete := f.Summaries.TakeChanges(tick || table == nil); {
 		case table == nil:
-			table = &rowTable{rows: map[string]sentRow{}}
+			table = &rowTable{fleet: f, rows: map[string]sentRow{}, backlog: backlog{tickDue: true}}
 			t.tables[f] = table
-			if added := table.replace(nil, t.RowsOf(f)); t.coversAll { // otherwise nobody follows f yet
-				list = append(list, added...)
-			}
-		case incomplete:
-			list = table.replace(list, t.RowsOf(f))
-		default:
-			list = table.update(list, t, f, names, !tick)
-		}
-	}
-	t.coversAll = all
-	if tick && len(list) > 0 {
-		t.tickedAt = time.Now()
-	}
-	for len(list) > 0 && !t.store.IsShut() {
-		list = t.store.AppendRows(list)
-		t.store.Ring()
-		if len(list) > 0 {
-			time.Sleep(passGap) // for the loops to make room
+			t.enqueue(table)
 		}
 	}
 }
 
-// sendSnapshots answers the requests. If no tick has had a change for a tick's
-// time, it begins with one, so that the snapshots are fresh, and reports that.
-func (t *Watches) sendSnapshots() (ticked bool) {
-	began := time.Now()
+// beginTick has every table take all its changes.
+func (t *Watches) beginTick() {
+	t.followFleets()
+	for _, table := range t.tables {
+		table.tickDue = true
+		t.enqueue(table)
+	}
+}
+
+// takeQuestions gives the tables the sessions whose questions have changed. It reports
+// whether it has left some, because a table is still busy with earlier ones.
+func (t *Watches) takeQuestions() (left bool) {
+	t.followFleets()
+	for f, table := range t.tables {
+		if len(table.urgent) > 0 || !table.filled {
+			left = true
+			continue
+		}
+		table.urgent, _ = f.Summaries.TakeChanges(false)
+		t.enqueue(table)
+	}
+	return left
+}
+
+// snapshotRound is the requests for the rows of one fleet, or of all, that share a snapshot.
+type snapshotRound struct {
+	fleet    *hub.Fleet // nil for all
+	requests []snapshotRequest
+	behind   int // the tables that have yet to apply the changes from before it
+}
+
+// beginSnapshots has the requests answered once their own tables are up to date. If no
+// tick has had a change for a tick's time, it begins one, so that the snapshots are fresh,
+// and reports that.
+func (t *Watches) beginSnapshots() (ticked bool) {
 	t.mu.Lock()
 	requests := t.requests
 	t.requests = nil
@@ -199,30 +240,61 @@ func (t *Watches) sendSnapshots() (ticked bool) {
 	if len(requests) == 0 {
 		return false
 	}
-	ticked = began.Sub(t.tickedAt) >= t.tick
-	t.sendChanges(ticked)
-	type start struct {
-		snapshotRequest
-		parts []*fanout.Snapshot
-	}
-	next, byFleet, byLoop := t.hub.Events.Next(), map[*hub.Fleet][]*fanout.Snapshot{}, map[*loop.Loop][]start{}
-	for _, r := range requests {
-		if byFleet[r.fleet] == nil {
-			byFleet[r.fleet] = t.snapshotOf(r.fleet)
+	rest := snapshotGap
+	ticked = time.Since(t.tickedAt) >= t.tick
+	if ticked {
+		t.beginTick()
+		var sweeps time.Duration
+		for _, table := range t.tables {
+			sweeps += table.sweepTime
 		}
-		byLoop[r.watcher.loop] = append(byLoop[r.watcher.loop], start{r, byFleet[r.fleet]})
+		rest = max(rest, snapshotRest*sweeps)
+	} else {
+		t.followFleets()
 	}
-	for l, starts := range byLoop {
-		for some := range slices.Chunk(starts, startsAtOnce) {
+	t.snapshotAt = time.Now().Add(rest)
+	byFleet := map[*hub.Fleet][]snapshotRequest{}
+	for _, r := range requests {
+		byFleet[r.fleet] = append(byFleet[r.fleet], r)
+	}
+	for only, requests := range byFleet {
+		round := &snapshotRound{fleet: only, requests: requests}
+		for f, table := range t.tables {
+			if only == nil || only == f {
+				round.behind++
+				table.asked = append(table.asked, round)
+				t.enqueue(table)
+			}
+		}
+		if round.behind == 0 {
+			t.sendSnapshot(round)
+		}
+	}
+	return ticked
+}
+
+// sendSnapshot starts a round's watchers. Between turns, the tables have exactly the
+// entries that are in the log.
+func (t *Watches) sendSnapshot(round *snapshotRound) {
+	began := time.Now()
+	t.coversAll = t.coversAll || round.fleet == nil
+	parts, next := t.snapshotOf(round.fleet), t.hub.Events.Next()
+	byLoop := map[*loop.Loop][]snapshotRequest{}
+	for _, r := range round.requests {
+		byLoop[r.watcher.loop] = append(byLoop[r.watcher.loop], r)
+	}
+	for l, requests := range byLoop {
+		for some := range slices.Chunk(requests, startsAtOnce) {
 			l.PostOrLater(func() {
 				for _, r := range some {
-					r.watcher.start(r.generation, r.parts, next)
+					r.watcher.start(r.generation, parts, next)
 				}
 			})
 		}
 	}
-	t.snapshotAt = time.Now().Add(max(snapshotGap, snapshotRest*time.Since(began)))
-	return ticked
+	if rested := time.Now().Add(snapshotRest * time.Since(began)); rested.After(t.snapshotAt) {
+		t.snapshotAt = rested
+	}
 }
 
 // snapshotOf returns the rows of a fleet, or of all if only is nil.

@@ -12,7 +12,7 @@ import (
 // Covers R1230.
 func TestFleetsShareDecodersAndMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in, fleets := New(nil, nil), map[string]*hub.Fleet{"red": {Name: "red"}, "blue": {Name: "blue"}}
+		in, fleets := New(new(hub.Hub), nil), map[string]*hub.Fleet{"red": {Name: "red"}, "blue": {Name: "blue"}}
 		exportOf := func(name string) *Export { return in.NewExport(Origin{Fleet: fleets[name]}) }
 		started, proceed := make(chan string, 100), make(chan struct{})
 		for _, name := range append(slices.Repeat([]string{"red"}, 50), "blue") {
@@ -36,7 +36,7 @@ func TestFleetsShareDecodersAndMemory(t *testing.T) {
 
 		for exportOf("red").hold(1 << 20) {
 		}
-		if held := in.heldBytes; held > exportBudgetBytes/2+2<<20 || !exportOf("blue").hold(exportBudgetBytes/2) {
+		if held, _ := in.Held(); held > exportBudgetBytes/2+2<<20 || !exportOf("blue").hold(exportBudgetBytes/2) {
 			t.Errorf("one fleet holds %d bytes, and leaves another no room", held)
 		}
 	})

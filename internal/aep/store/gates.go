@@ -133,7 +133,11 @@ func (s *Store) catchUpLocked(g *gate) {
 	if len(g.unmatched) == 0 || g.load < busyEvents {
 		return
 	}
-	wanted := g.unmatched[len(g.unmatched)-1].before
+	s.ringBehind(g.unmatched[len(g.unmatched)-1].before)
+}
+
+// ringBehind wakes the loops that have not matched the log below a position.
+func (s *Store) ringBehind(wanted stream.Pos) {
 	for _, w := range s.workers {
 		if at, _, follows := w.Set().Reached(); follows && at < wanted {
 			w.Loop().Ring()

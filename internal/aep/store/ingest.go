@@ -141,6 +141,16 @@ func (s *Store) storedAt(e *stream.Entry) int64 {
 	return time.Now().UnixMilli()
 }
 
+// Matched reports whether every loop has read the log below a position, and wakes those
+// that have not. Any goroutine.
+func (s *Store) Matched(below stream.Pos) bool {
+	if s.slowestReached() >= below {
+		return true
+	}
+	s.ringBehind(below)
+	return false
+}
+
 // AppendRows appends entries of an entry.Row while the window has room, and returns the others.
 func (s *Store) AppendRows(list []*stream.Entry) []*stream.Entry {
 	s.applied.mu.Lock()

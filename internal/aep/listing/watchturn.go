@@ -1,0 +1,152 @@
+package listing
+
+import (
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+const (
+	// rowsPerTurn is how many sessions a table looks at in one turn.
+	rowsPerTurn = 64
+	// loopPoll is how often a table that is ahead of the loops looks at them again.
+	loopPoll = 500 * time.Microsecond
+	// heldRows is the backlog above which a fleet counts as held when it gives way (R1849).
+	heldRows = 256
+)
+
+// backlog is the work that a table has left. It takes more changes only when it has
+// applied the earlier ones of that kind, so the summaries' limits bound it.
+type backlog struct {
+	urgent  []string // sessions whose questions have changed
+	routine []string // those of a tick, or those that a snapshot waits for
+	ticking bool     // routine is a tick's
+	tickDue bool
+	filled  bool // the table has got its first rows
+
+	asked   []*snapshotRound // wait for changes that are not taken yet
+	covered []*snapshotRound // wait for routine
+
+	flow      share.Flow
+	queued    bool          // in Watches.queue or Watches.ahead
+	sweepTime time.Duration // of the latest tick
+	// appended has the log's next position after the last two turns that had entries.
+	appended [2]stream.Pos
+}
+
+func (b *backlog) size() int { return len(b.urgent) + len(b.routine) }
+
+// enqueue gives a table a turn if it has work. All fleets' entries are matched in one
+// order, so where there are several, a table stays within two turns of the loops (R1848).
+func (t *Watches) enqueue(table *rowTable) {
+	hasWork := table.size() > 0 || table.tickDue || len(table.asked) > 0
+	if table.queued || !hasWork {
+		return
+	}
+	table.queued = true
+	if table.size() > 0 && len(t.hub.All()) > 1 && !t.store.Matched(table.appended[0]) {
+		t.ahead = append(t.ahead, table)
+	} else {
+		t.queue.Push(&table.flow, 0, table)
+	}
+}
+
+// pollLoops queues the tables with which the loops have caught up.
+func (t *Watches) pollLoops() {
+	ahead := t.ahead
+	t.ahead = nil
+	for _, table := range ahead {
+		table.queued = false
+		if t.tables[table.fleet] == table {
+			t.enqueue(table)
+		}
+	}
+}
+
+// takeTurn does a piece of the work of the table that is due first, and charges its time.
+func (t *Watches) takeTurn() {
+	table, began := t.queue.Pop(), time.Now()
+	table.queued = false
+	if t.tables[table.fleet] != table { // nobody watches it any more
+		return
+	}
+	if last := t.latest; last != nil && last.size() > max(heldRows, table.size()) {
+		last.fleet.NoteHeld(hub.HeldForRows)
+	}
+	t.latest = table
+	if len(table.routine) == 0 {
+		table.takeRoutine()
+	}
+	t.sendRows(table)
+	if len(table.routine) == 0 {
+		table.filled = true
+		for _, round := range table.covered {
+			round.behind--
+			if round.behind == 0 {
+				t.sendSnapshot(round)
+			}
+		}
+		table.covered = nil
+	}
+	t.queue.Charge(&table.flow, int64(time.Since(began)))
+	t.enqueue(table)
+	runtime.Gosched() // or the loops may wait for the end of a time slice
+}
+
+// takeRoutine takes the changes for a tick or a snapshot, if one is due.
+func (t *rowTable) takeRoutine() {
+	if !t.tickDue && len(t.asked) == 0 {
+		return
+	}
+	began := time.Now()
+	names, incomplete := t.fleet.Summaries.TakeChanges(t.tickDue)
+	if incomplete || !t.filled {
+		names = t.allNames()
+	}
+	if len(t.asked) > 0 {
+		names, t.urgent = slices.Concat(t.urgent, names), nil
+	}
+	if t.tickDue {
+		t.sweepTime = time.Since(began)
+	}
+	t.routine, t.ticking, t.tickDue = names, t.tickDue, false
+	t.covered, t.asked = t.asked, nil
+}
+
+// sendRows applies some of a table's changes, and appends them to the live window. Questions
+// go first, but leave room for the tick, which alone takes rows away.
+func (t *Watches) sendRows(table *rowTable) {
+	urgent := cut(&table.urgent, max(rowsPerTurn/2, rowsPerTurn-len(table.routine)))
+	list := table.update(nil, t, urgent, true)
+	ofQuestions := len(list)
+	list = table.update(list, t, cut(&table.routine, rowsPerTurn-len(urgent)), !table.ticking)
+	if len(list) == 0 || !table.filled && !t.coversAll { // nobody follows the fleet yet
+		return
+	}
+	if table.ticking && len(list) > ofQuestions {
+		t.tickedAt = time.Now()
+	}
+	for len(list) > 0 && !t.store.IsShut() {
+		list = t.store.AppendRows(list)
+		t.store.Ring()
+		if len(list) > 0 {
+			time.Sleep(passGap) // for the loops to make room
+		}
+	}
+	table.appended = [2]stream.Pos{table.appended[1], t.hub.Events.Next()}
+}
+
+// cut removes up to n names from the front of a list.
+func cut(list *[]string, n int) []string {
+	n = min(n, len(*list))
+	front := (*list)[:n]
+	*list = (*list)[n:]
+	if len(*list) == 0 {
+		*list = nil
+	}
+	return front
+}
