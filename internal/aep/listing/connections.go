@@ -46,6 +46,7 @@ func (s *Queries) Connections(ln *Lane, g *auth.Grant, part ConnectionPage) (bod
 		o := NewOverview(s.hub)
 		c, _ := o.CountsFor(g)
 		list := o.visibleSockets(g)
+		ln.turn.Yield()
 		if g.Filter != nil {
 			c.Connections = int64(len(list))
 		}
@@ -56,6 +57,7 @@ func (s *Queries) Connections(ln *Lane, g *auth.Grant, part ConnectionPage) (bod
 		}
 		body = slices.Grow(body, textBytes(list))
 		for i, k := range list {
+			ln.turn.Yield()
 			if i > 0 {
 				body = append(body, ',')
 			}
