@@ -19,6 +19,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
+const ownedAccess = `
+[fleet.blue]
+owners = true
+
+[[grant]]
+name = "alice/adapter"
+fleet = "blue"
+token = "blue"
+may = ["publish"]
+`
+
 // The relay's encoder, both schemas and the board's typedef have exactly the
 // members of sessions.Session. Covers R57, R1100 and R1640.
 func TestRowHasTheSameMembersEverywhere(t *testing.T) {
@@ -39,7 +50,7 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 		}
 	}
 
-	accessFile := (&fixture.Issuer{T: t, Dir: t.TempDir()}).Write("access.toml", access)
+	accessFile := (&fixture.Issuer{T: t, Dir: t.TempDir()}).Write("access.toml", ownedAccess)
 	for _, history := range []string{"", "64MiB"} {
 		dir := t.TempDir()
 		start := func() checker {
