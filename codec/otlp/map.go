@@ -47,8 +47,12 @@ func MapInSteps(signal Signal, encoding Encoding, body []byte, pause func()) (Re
 		return Result{}, fmt.Errorf("the body is not OTLP %s in %s: %w", signal, format, err)
 	}
 	m.mapSpans()
+	compared := 0
 	slices.SortStableFunc(m.Events, func(a, b Event) int {
-		pause()
+		compared++
+		if compared%256 == 0 { // a pause may cost more than a comparison
+			pause()
+		}
 		return cmp.Or(a.Time.Compare(b.Time), rank(a.Type)-rank(b.Type))
 	})
 	slices.SortStableFunc(m.Requests, func(a, b Request) int { return a.Time.Compare(b.Time) })
