@@ -39,7 +39,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.HistoryMetrics(&m,
 		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, StalledFor: 809 * time.Second},
 		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})
-	aep.ClusterMetrics(&m, 2, 812*time.Second)
+	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)
 	sync.Metrics(&m,
 		syncserver.Counters{
 			Requests: 301, Pages: 302, Refused: map[string]int64{"busy": 7, "relay_full": 8}, Waiting: 315, SpoolBytes: 316, LentBytes: 323,

@@ -16,10 +16,11 @@ import (
 
 type noSink struct{}
 
-func (noSink) Reset(history.State)                     {}
-func (noSink) Apply(context.Context, []history.Record) {}
-func (noSink) Skipped(history.Cursor)                  {}
-func (noSink) Restored()                               {}
+func (noSink) Reset(history.State)                             {}
+func (noSink) Apply(context.Context, []history.Record)         {}
+func (noSink) Dropped(history.Cursor, map[string]history.Drop) {}
+func (noSink) Skipped(history.Cursor)                          {}
+func (noSink) Restored()                                       {}
 
 // Covers R862.
 func TestNodeIsUnreadyWhileAppendsStall(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 // flushTime is how long a shutdown waits for events that are not stored yet.
@@ -55,7 +56,10 @@ func (r *running) openLog(ctx context.Context) (*historyParts, error) {
 		return r.joinCluster(ctx)
 	}
 	c, path := r.cfg.History, filepath.Join(r.host.DataDir, historystore.FileName)
-	store, err := historystore.Open(historystore.Config{Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Readers: r.readers(), Logger: r.host.Log})
+	store, err := historystore.Open(historystore.Config{
+		Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Readers: r.readers(), Logger: r.host.Log,
+		Squeezed: func(fleet string) { r.Hub().StoredFleet(fleet).NoteHeld(hub.HeldForHistory) },
+	})
 	if err != nil {
 		return nil, err
 	}

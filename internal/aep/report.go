@@ -50,7 +50,7 @@ type Usage struct {
 }
 
 func (r *running) metrics(m *report.Metrics) {
-	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Holds()}
+	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Hub().Holds()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
 	h := r.history.Load()
 	if u.IndexBytes = r.SummaryBytes(); h != nil {
@@ -63,7 +63,7 @@ func (r *running) metrics(m *report.Metrics) {
 		m.Commits("history", st.Batches, st.CommitTime)
 	}
 	if nodes := r.nodes(); nodes != nil {
-		ClusterMetrics(m, len(nodes.List()), min(nodes.Silence(), time.Since(r.host.Started)))
+		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
 	}
 }
 
@@ -122,9 +122,10 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 }
 
 // ClusterMetrics adds this node's view of its cluster.
-func ClusterMetrics(m *report.Metrics, nodes int, silence time.Duration) {
+func ClusterMetrics(m *report.Metrics, nodes, unlimitedFleets int, silence time.Duration) {
 	m.Gauge("sluice_cluster_nodes", "Nodes that this node sees alive, including itself. The admin listener lists them at /nodes.", nodes)
 	m.Gauge("sluice_cluster_silence_seconds", "Time since this node's heartbeat last came back from NATS. At 6 s it refuses commands, at 12 s it is unready.", silence)
+	m.Gauge("sluice_cluster_unlimited_fleets", "Fleets without bytes_per_second, which can push the others out of the stream. 0 if there is only one fleet.", unlimitedFleets)
 }
 
 // load ranks laggards by bytes, because those decide who is disconnected.
@@ -216,7 +217,7 @@ var holdTable = adminapi.Table{
 
 // fillHolds lists what is held now first, and of that the most frequent.
 func (r *running) fillHolds(_ context.Context, t *adminapi.Table, fleet string) error {
-	holds := slices.DeleteFunc(r.Holds(), func(h hub.Hold) bool { return fleet != "" && h.Fleet != fleet })
+	holds := slices.DeleteFunc(r.Hub().Holds(), func(h hub.Hold) bool { return fleet != "" && h.Fleet != fleet })
 	now := time.Now()
 	slices.SortFunc(holds, func(a, b hub.Hold) int {
 		return cmp.Or(cmp.Compare(now.Sub(a.Last)/heldNow, now.Sub(b.Last)/heldNow), cmp.Compare(b.Times, a.Times))

@@ -13,6 +13,8 @@ const stallSeconds = 6
 
 const adviceHistory = "see the relay's log, and the disk of SLUICE_DATA or the NATS servers of SLUICE_CLUSTER"
 
+const adviceBytes = `set bytes_per_second, such as "100KiB", under [fleet_defaults] in SLUICE_ACCESS on every node`
+
 // checkHistory says where the relay keeps events, and whether that works.
 func (d *doctor) checkHistory(context.Context) finding {
 	m := d.metrics
@@ -41,6 +43,9 @@ func (d *doctor) checkHistory(context.Context) finding {
 	}
 	if timeouts, resets := m["sluice_history_timeouts_total"], m["sluice_history_resets_total"]; timeouts+resets > 0 {
 		return warn(fmt.Sprintf("%s; since the start, requests timed out: %.0f, forced read-backs: %.0f", seen, timeouts, resets), adviceHistory)
+	}
+	if fleets := m["sluice_cluster_unlimited_fleets"]; fleets > 0 { // R1819
+		return warn(fmt.Sprintf("%s; fleets that can push the others out of it: %.0f", seen, fleets), adviceBytes)
 	}
 	return ok("%s", seen)
 }

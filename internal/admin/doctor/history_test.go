@@ -27,6 +27,7 @@ func TestHistoryVerdicts(t *testing.T) {
 	f(durable+"sluice_history_damaged_batches_total 1", Warn, "unreadable")
 	f("", OK, "in memory only")
 	f(durable+"sluice_cluster_nodes 3", OK, "nodes alive: 3")
+	f(durable+"sluice_cluster_nodes 3\nsluice_cluster_unlimited_fleets 2", Warn, "push the others out of it: 2") // R1819
 	f(durable+"sluice_cluster_silence_seconds 8", Fail, "for 8 s")
 	f(durable+"sluice_history_timeouts_total 2", Warn, "timed out: 2")
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,7 +46,8 @@ sessions are left out; an event that was published twice appears twice.
 
 With SLUICE_CLUSTER and without --data, it reads the stream in NATS, using the
 relay's SLUICE_CLUSTER_* variables. Times are those at which the relay stored the
-events. Places where events may be missing are reported on standard error.
+events. Places where events may be missing are reported on standard error, as are
+fleets whose oldest events were dropped for space.
 
 Exit codes: 0 exported; 1 failed, or batches were damaged or trimmed meanwhile (the
 rest is exported); 78 usage.`
@@ -166,6 +168,9 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	defer log.Close()
+	if err := a.reportShares(ctx, log, sel); err != nil {
+		return err
+	}
 	out := bufio.NewWriterSize(a.JSONOut(), 64<<10)
 	var incomplete error
 	err = history.Export(ctx, log, sel, func(r *history.Record) error {
@@ -178,6 +183,22 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 		}
 	})
 	return cmp.Or(err, out.Flush(), incomplete)
+}
+
+// reportShares names the selected fleets whose events begin later than the log's (R1817).
+func (a *app) reportShares(ctx context.Context, log history.Source, sel history.Selection) error {
+	state, err := log.State(ctx)
+	if err != nil || state.Drops == nil {
+		return err
+	}
+	for _, fleet := range slices.Sorted(maps.Keys(state.Drops.Fleets)) {
+		drop := state.Drops.Fleets[fleet]
+		until := time.UnixMilli(drop.Millis).UTC()
+		if drop.Batch >= state.First && !until.Before(sel.Since) && (len(sel.Fleets) == 0 || slices.Contains(sel.Fleets, fleet)) {
+			fmt.Fprintf(a.Stderr, "sluice history export: the events of fleet %s up to %s were dropped for space\n", client.Clean(fleet), until.Format(time.RFC3339))
+		}
+	}
+	return nil
 }
 
 // onBackup returns the action of a command that takes a backup's FILE.

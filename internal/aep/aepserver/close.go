@@ -140,15 +140,15 @@ func (k *socket) OnClose() {
 }
 
 // endPeers ends the surface's streams and sockets on w's loop. Loop only.
-func endPeers(w *serve.Worker, onlyWithCursor bool, done func()) {
+func endPeers(w *serve.Worker, which store.PeerChoice, done func()) {
 	w.WalkPeers(func(h serve.StreamHandler) {
 		switch h := h.(type) {
 		case *socket:
-			if !onlyWithCursor || h.reader() != nil {
+			if which(h.grant, h.reader() != nil) {
 				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, store.RestoringReason))
 			}
 		case *eventStream:
-			if !onlyWithCursor || h.reader != nil {
+			if which(h.grant, h.reader != nil) {
 				h.endWith(reasonReset)
 			}
 		}

@@ -112,7 +112,7 @@ func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) 
 		case step < 29:
 			session := string("ab"[rnd.IntN(2)])
 			queryRig{rig: r}.ask("DELETE /sessions?fleet=blue&session="+session, "Authorization: Bearer t-plain").wantSoon(" 200 ")
-			ledger.Delete(session)
+			ledger.Delete("", session)
 		default:
 			r = r.restart(t, log)
 			for _, c := range readers {

@@ -46,7 +46,7 @@ func wantWhole(t *testing.T, frames []string, session string, n int) {
 func (r *rig) wantHeldForEvents(want ...string) {
 	r.t.Helper()
 	var got []string
-	for _, h := range r.surface.Holds() {
+	for _, h := range r.surface.Hub().Holds() {
 		if h.For == hub.HeldForEvents {
 			got = append(got, h.Fleet)
 		}

@@ -162,8 +162,8 @@ func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }
 // Tick must be called every second.
 func (s *Surface) Tick() { s.store.Tick() }
 
-// Holds lists what fleets were held for. Any goroutine.
-func (s *Surface) Holds() []hub.Hold { return s.hub.Holds() }
+// Hub returns the fleets. Any goroutine.
+func (s *Surface) Hub() *hub.Hub { return s.hub }
 
 func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID] }
 

@@ -136,6 +136,11 @@ func (c Cursor) whole() Cursor {
 	return c
 }
 
+// afterHole returns the place after a dropped batch, given an earlier place.
+func (c Cursor) afterHole(batch uint64) Cursor {
+	return Cursor{Kind: AtRecord, Batch: batch, Time: c.Time, Log: c.Log}.whole()
+}
+
 // endOf returns the place after a whole batch, given the place before it. A
 // batch without a readable header takes the earlier time.
 func endOf(previous Cursor, number uint64, parts [][]byte) Cursor {

@@ -6,6 +6,9 @@
 // and hands every writer's records to a Sink in the log's order. A submission
 // is done when it is both stored and applied.
 //
+// SQLite is a FleetLog (drops.go): a commit has one batch for each fleet, and a full log
+// gets holes. Drops says whose they are, so that only those fleets see a loss.
+//
 // A Cursor names a place in the log. A Reader reads on from one, in jobs that the
 // Journal schedules. The Journal keeps an index for that.
 //
@@ -17,5 +20,5 @@
 // Thread rule: one mutex guards a Journal's queue and its batch in flight, and
 // another its index.
 //
-// The contracts are docs/protocols/history.md, checkpoints.md and cursor.md.
+// The contracts are docs/protocols/history.md, checkpoints.md, cursor.md and sharing.md.
 package history

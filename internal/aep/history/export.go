@@ -42,7 +42,7 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	}
 	// A marker follows what it hides, so the markers need a pass of their own.
 	deleted := map[sessionKey]Cursor{}
-	err = scan(ctx, log, state, func(Gap, uint64) {}, func(r *Record) error {
+	err = scan(ctx, log, state, nil, func(Gap, uint64) {}, func(r *Record) error {
 		if r.Kind == KindDelete && sel.hasSession(r) {
 			deleted[sessionKey{r.Fleet, r.Session}] = r.After
 		}
@@ -51,7 +51,7 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	if err != nil {
 		return err
 	}
-	return scan(ctx, log, state, gap, func(r *Record) error {
+	return scan(ctx, log, state, sel.Fleets, gap, func(r *Record) error {
 		if r.Kind != KindEvent || !sel.hasSession(r) || !sel.hasTime(r.After.Time) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}]) {
 			return nil
 		}
@@ -59,15 +59,17 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	})
 }
 
-// scan visits the placed records of a log in this state.
-func scan(ctx context.Context, log Source, state State, gap func(Gap, uint64), visit func(*Record) error) error {
+// scan visits the placed records of a log in this state. A trim that overtakes it is a
+// gap if it concerns one of the fleets, or any if none is named.
+func scan(ctx context.Context, log Source, state State, fleets []string, gap func(Gap, uint64), visit func(*Record) error) error {
 	var records []Record
 	for next := max(state.First, 1); next <= state.Last && ctx.Err() == nil; {
 		slice, err := readPastDamage(ctx, log, next, state.Last, state.First, exportBytes)
 		if err != nil {
 			return err
 		}
-		if slice.First > next {
+		hasHole := slice.Drops == nil || uint64(len(slice.Batches)) < slice.Next-next
+		if hasHole && slice.Drops.after(state.Drops).latestOf(slice.First, fleets, 0) >= next {
 			gap(Trimmed, next)
 		}
 		for _, b := range slice.Batches {

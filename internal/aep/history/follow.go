@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -23,6 +24,7 @@ type follower struct {
 	wasLive      bool
 	failingSince time.Time
 	buf          []Record
+	erasedTo     uint64 // the deletions up to here were done before the sink got anything
 
 	following    context.Context // ends when the current read-back's state is of no more use
 	loadFailures int
@@ -73,7 +75,12 @@ func (f *follower) follow() error {
 			f.advance(f.next-1, nil)
 		}
 	}
-	err := f.cfg.Log.Follow(f.following, f.next, f.deliver)
+	var err error
+	if log, ok := f.cfg.Log.(FleetLog); ok {
+		err = log.FollowPast(f.following, f.next, f.deliver, f.passHole)
+	} else {
+		err = f.cfg.Log.Follow(f.following, f.next, f.deliver)
+	}
 	return cmp.Or(context.Cause(f.following), err)
 }
 
@@ -106,9 +113,33 @@ func (f *follower) ownBatch(parts [][]byte) *batch {
 	h, err := readHeader(parts[0])
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if b := f.flight; err == nil && b != nil && b.id == h.id && !b.seen {
-		return b
+	if err != nil || f.flight == nil || len(f.flight.stored) == 0 {
+		return nil
 	}
+	stored := f.flight.stored
+	if i := h.id.serial - stored[0].id.serial; i < uint64(len(stored)) && stored[i].id == h.id && !stored[i].seen {
+		return stored[i]
+	}
+	return nil
+}
+
+// passHole goes on after batches that were dropped before they were read. Only their
+// fleets have a loss, unless a deletion may be among them (R1815).
+func (f *follower) passHole(h Hole) error {
+	if missed := h.Drops.deletions(0); missed >= h.From && missed > f.erasedTo {
+		return ErrLost
+	}
+	fleets := maps.Clone(h.Drops.Fleets)
+	maps.DeleteFunc(fleets, func(_ string, d Drop) bool { return d.Batch < h.From })
+	f.failingSince = time.Time{}
+	f.index.noteDrops(h.Drops)
+
+	f.sinkMu.Lock()
+	f.placed = f.placed.afterHole(h.To)
+	f.saver.note(f.placed, nil, f.limits)
+	f.sink.Dropped(f.placed, fleets)
+	f.sinkMu.Unlock()
+	f.advance(h.To, nil)
 	return nil
 }
 

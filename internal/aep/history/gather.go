@@ -23,6 +23,7 @@ type Want struct {
 	Take func(*Record) (more bool)
 
 	low, high uint64 // the current range; high is 0 once it is done
+	dropped   uint64 // the fleet has nothing left up to here
 }
 
 // Gather passes the events up to a batch to those that want them, the newest first. Its
@@ -32,10 +33,11 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 	byKey := make(map[sessionKey]*Want, len(wants))
 	for _, w := range wants {
 		w.low, w.high = w.Ranges(upTo)
+		w.dropped = j.index.dropped(w.Fleet)
 		byKey[sessionKey{w.Fleet, w.Session}] = w
 	}
 	for first := max(j.First(), 1); ; {
-		wants = slices.DeleteFunc(wants, func(w *Want) bool { return w.high < first })
+		wants = slices.DeleteFunc(wants, func(w *Want) bool { return w.high < first || w.high <= w.dropped })
 		if len(wants) == 0 {
 			return nil
 		}

@@ -23,6 +23,12 @@ const (
 	// The segments get 1/indexShare of the log's size, but at least minIndexBytes.
 	indexShare    = 40
 	minIndexBytes = 1 << 20
+	// A fleet's old batch keeps the log's beginning in place while another's flood passes
+	// through. So there is at most one segment for each segmentLogBytes of the log's size,
+	// and one span for each spanLogBytes. A log without holes needs fewer.
+	segmentLogBytes = 64 * segmentPairs
+	spanLogBytes    = 64 * spanBatches
+	minBoundedBytes = 16 << 20
 	// everySession is the hash under which damaged batches are listed.
 	everySession = 0
 )
@@ -40,6 +46,8 @@ type index struct {
 	segments []segment // oldest first; all but the last are sealed
 	floor    uint64    // the segments cover the batches from here on
 	maxPairs int
+	logBytes int64  // bounds the segments and spans; 0 for a log without holes
+	drops    *Drops // as of a few seconds ago, but with all that the follower has missed
 	spans    []span
 	deleted  map[sessionKey]Cursor    // the latest marker of each session
 	first    uint64                   // no batch below it is held
@@ -79,6 +87,27 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 		x.unsaved = map[ItemKey]struct{}{}
 	}
 	x.maxPairs = int(max(cmp.Or(state.MaxBytes, 1<<30)/indexShare, minIndexBytes) / 8)
+	x.drops, x.logBytes = state.Drops, 0
+	if state.Drops != nil {
+		x.logBytes = max(cmp.Or(state.MaxBytes, 1<<30), minBoundedBytes)
+	}
+}
+
+// noteDrops takes the log's drops, unless it has later ones.
+func (x *index) noteDrops(d *Drops) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if d != nil && (d.deletions(0) > x.drops.deletions(0) || len(d.after(x.drops).Fleets) > 0) {
+		x.drops = d
+	}
+}
+
+// dropped returns the latest batch of some fleets, or of any, that the index may never have
+// listed because it was dropped.
+func (x *index) dropped(fleets ...string) uint64 {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.drops.latestOf(0, fleets, 0)
 }
 
 // begin says from which number on the follower has really read the log.
@@ -122,12 +151,26 @@ func (x *index) add(end Cursor, records []Record) {
 	s.pairs = s.pairs[:start+len(slices.Compact(s.pairs[start:]))]
 
 	if n := len(x.spans); n == 0 || x.spans[n-1].batches >= spanBatches || x.spans[n-1].bytes >= spanBytes {
+		x.thinSpansLocked()
 		x.spans = append(x.spans, span{first: end.Batch})
 	}
 	last := &x.spans[len(x.spans)-1]
 	last.latest = max(last.latest, end.Time)
 	last.batches++
 	last.bytes += bytes
+}
+
+// thinSpansLocked joins the older half of the spans in pairs if there are too many.
+func (x *index) thinSpansLocked() {
+	if x.logBytes == 0 || int64(len(x.spans)) < x.logBytes/spanLogBytes {
+		return
+	}
+	pairs := len(x.spans) / 4
+	for i := range pairs {
+		a, b := x.spans[2*i], x.spans[2*i+1]
+		x.spans[i] = span{a.first, max(a.latest, b.latest), a.batches + b.batches, a.bytes + b.bytes}
+	}
+	x.spans = slices.Delete(x.spans, pairs, 2*pairs)
 }
 
 // openSegmentLocked returns the segment for a new batch.
@@ -145,6 +188,9 @@ func (x *index) openSegmentLocked(batch uint64) *segment {
 		}
 	}
 	x.segments = append(x.segments, segment{base: batch})
+	if x.logBytes > 0 && int64(len(x.segments)) > x.logBytes/segmentLogBytes {
+		x.dropSegmentLocked()
+	}
 	for x.pairsLocked() > x.maxPairs-segmentPairs {
 		if x.archive == nil {
 			x.dropSegmentLocked()
@@ -180,7 +226,7 @@ func (x *index) trim(first uint64) {
 	}
 	// Deletions go one round late, because a reader may just have read what they hide.
 	for key, marker := range x.deleted {
-		if marker.Batch < x.first {
+		if marker.Batch < x.first || marker.Batch <= x.drops.deletions(0) {
 			delete(x.deleted, key)
 			x.changedLocked(key.item())
 		}

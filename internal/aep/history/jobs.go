@@ -81,7 +81,8 @@ func (j *Journal) followTrims() {
 		var early earlyTrim
 		if err == nil && j.stats.Resets == resets && !j.stats.Restoring {
 			j.index.trim(slice.First)
-			early = j.ledger.trim(slice.First)
+			j.index.noteDrops(slice.Drops)
+			early = j.ledger.trim(slice.First, slice.Drops)
 			j.stats.DroppedEarly += early.events
 		}
 		j.mu.Unlock()

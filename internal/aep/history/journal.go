@@ -87,7 +87,7 @@ type Journal struct {
 	longest  time.Duration // see TakeLongestCommit
 	stats    Stats
 	queue    []*waiter
-	flight   *batch
+	flight   *flight
 	barriers []*waiter   // wait for the next reading of the log's last number
 	asked    []*waiter   // wait for the current one
 	expiry   *time.Timer // nil unless armed

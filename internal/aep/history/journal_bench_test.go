@@ -12,10 +12,11 @@ import (
 
 type discard struct{}
 
-func (discard) Reset(history.State)                     {}
-func (discard) Apply(context.Context, []history.Record) {}
-func (discard) Skipped(history.Cursor)                  {}
-func (discard) Restored()                               {}
+func (discard) Reset(history.State)                             {}
+func (discard) Apply(context.Context, []history.Record)         {}
+func (discard) Dropped(history.Cursor, map[string]history.Drop) {}
+func (discard) Skipped(history.Cursor)                          {}
+func (discard) Restored()                                       {}
 
 // BenchmarkSubmit measures the journal alone, for 100 events of 600 bytes.
 func BenchmarkSubmit(b *testing.B) {

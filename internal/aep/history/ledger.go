@@ -36,13 +36,13 @@ func (l *ledger) reset(state State, runs []run) {
 	l.state, l.runs = state, runs
 }
 
-// copyRuns returns the runs for a mark. Only the last one still changes.
+// copyRuns returns the runs for a mark.
 func (l *ledger) copyRuns() []run {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	runs := slices.Clone(l.runs)
-	if n := len(runs); n > 0 {
-		runs[n-1].fleets = maps.Clone(runs[n-1].fleets)
+	for i := range runs {
+		runs[i].fleets = maps.Clone(runs[i].fleets)
 	}
 	return runs
 }
@@ -52,8 +52,7 @@ func (l *ledger) add(end Cursor, records []Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at, n := time.UnixMilli(end.Time), len(l.runs)
-	if n == 0 || l.runs[n-1].bytes >= cmp.Or(l.state.MaxBytes, 1<<30)/ledgerShare ||
-		l.state.MaxAge > 0 && at.Sub(l.runs[n-1].began) >= l.state.MaxAge/ledgerShare {
+	if n == 0 || l.isFullLocked(l.runs[n-1].bytes, at.Sub(l.runs[n-1].began)) {
 		l.runs = append(l.runs, run{began: at, fleets: map[string]int64{}})
 	}
 	r := &l.runs[len(l.runs)-1]
@@ -64,6 +63,10 @@ func (l *ledger) add(end Cursor, records []Record) {
 			r.fleets[e.Fleet] += int64(len(e.Text))
 		}
 	}
+}
+
+func (l *ledger) isFullLocked(bytes int64, lasts time.Duration) bool {
+	return bytes >= cmp.Or(l.state.MaxBytes, 1<<30)/ledgerShare || l.state.MaxAge > 0 && lasts >= l.state.MaxAge/ledgerShare
 }
 
 // largestLocked returns the fleet that wrote the most, and its share in percent.
@@ -89,21 +92,56 @@ type earlyTrim struct {
 	percent int64
 }
 
-// trim forgets the batches below first.
-func (l *ledger) trim(first uint64) (early earlyTrim) {
+// trim forgets the batches below first, and those that fleets have lost.
+func (l *ledger) trim(first uint64, drops *Drops) (early earlyTrim) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	gone := 0
-	for ; gone < len(l.runs) && l.runs[gone].last < first; gone++ {
+	largest, percent := l.largestLocked()
+	var kept []run
+	for _, r := range l.runs {
+		events := r.trim(first, drops)
 		// The margin allows for the clocks of other machines.
-		if age := time.Since(l.runs[gone].latest); age >= 0 && age < l.state.MaxAge-l.state.MaxAge/20 {
-			early.events, early.age = early.events+l.runs[gone].events, age
+		if age := time.Since(r.latest); events > 0 && age >= 0 && age < l.state.MaxAge-l.state.MaxAge/20 {
+			early.events, early.age = early.events+events, age
+		}
+		switch n := len(kept) - 1; {
+		case r.bytes == 0:
+		case n >= 0 && !l.isFullLocked(kept[n].bytes+r.bytes, r.latest.Sub(kept[n].began)):
+			kept[n].join(r)
+		default:
+			kept = append(kept, r)
 		}
 	}
+	l.runs = kept
 	if early.events > 0 && time.Since(l.warnedAt) >= time.Hour {
 		l.warnedAt = time.Now()
-		early.fleet, early.percent = l.largestLocked()
+		early.fleet, early.percent = largest, percent
 	}
-	l.runs = slices.Delete(l.runs, 0, gone)
 	return early
+}
+
+// trim takes out what is dropped, and returns about how many events that is.
+func (r *run) trim(first uint64, drops *Drops) (events int64) {
+	var bytes int64
+	for name, held := range r.fleets {
+		if r.last <= drops.Through(first, name) {
+			bytes += held
+			delete(r.fleets, name)
+		}
+	}
+	events = int64(float64(r.events) * float64(bytes) / float64(max(r.bytes, 1)))
+	if r.last < first {
+		events, bytes = r.events, r.bytes
+	}
+	r.events, r.bytes = r.events-events, r.bytes-bytes
+	return events
+}
+
+// join adds what is left of the next run.
+func (r *run) join(next run) {
+	r.last, r.latest = next.last, next.latest
+	r.events, r.bytes = r.events+next.events, r.bytes+next.bytes
+	for name, bytes := range next.fleets {
+		r.fleets[name] += bytes
+	}
 }

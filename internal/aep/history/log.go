@@ -69,12 +69,15 @@ type Slice struct {
 	// from, retention may have removed batches from there on, and Batches begins
 	// no earlier than First. If nothing in the slice's range is missing, it may be 0.
 	First uint64
+	// Drops is set by a FleetLog, whose Batches may have holes above First too.
+	Drops *Drops
 }
 
 // State describes a Log.
 type State struct {
 	Boot         string        // changes only when the log is replaced
 	First, Last  uint64        // Last is 0 if nothing was ever appended
+	Drops        *Drops        // set by a FleetLog
 	MaxPartBytes int           // limit on len(Group.Data); 0 for none
 	MaxBytes     int64         // retention by size; 0 for none
 	MaxAge       time.Duration // retention by age; 0 for none
@@ -94,6 +97,9 @@ type Sink interface {
 	Apply(ctx context.Context, records []Record)
 	// Skipped takes the place of Apply for a damaged batch, which ends at end.
 	Skipped(end Cursor)
+	// Dropped takes the place of Apply for a hole in a FleetLog, which ends at end. fleets
+	// has those that may have had batches in it, each with its latest dropped one.
+	Dropped(end Cursor, fleets map[string]Drop)
 	// Restored ends a read-back.
 	Restored()
 }

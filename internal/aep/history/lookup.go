@@ -63,7 +63,7 @@ func (l *Lookup) Step(ctx context.Context, visit func(*Record)) (more bool, err 
 				return false, err
 			}
 		}
-		next, first = slice.Next, max(first, slice.First)
+		next, first = slice.Next, max(first, slice.First, slice.Drops.Through(slice.First, l.fleet)+1)
 	}
 	l.high = from - 1
 	_, left := l.ranges(l.high)

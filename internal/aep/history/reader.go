@@ -43,6 +43,7 @@ type Visitor interface {
 type Reader struct {
 	j      *Journal
 	hashes []uint32 // of the sessions that it looks up; nil to scan
+	fleets []string // one, or none for all
 
 	at   Cursor
 	next uint64 // the batch to read; 0 until at is checked
@@ -65,6 +66,10 @@ func (j *Journal) NewReader(from Cursor, sessions []string) *Reader {
 	return r
 }
 
+// OfFleet says, before the first Read, that only one fleet's losses concern the reader.
+// It may then leave out the events of others.
+func (r *Reader) OfFleet(fleet string) { r.fleets = []string{fleet} }
+
 // Cursor returns the place that the reader has reached.
 func (r *Reader) Cursor() Cursor { return r.at }
 
@@ -85,16 +90,21 @@ func (r *Reader) Read(ctx context.Context, v Visitor) (end bool, err error) {
 		if bytes >= pageBytes || reads == pageReads {
 			return false, nil
 		}
-		slice, err := r.read(ctx, v, applied, pageBytes-bytes)
+		slice, err := r.read(ctx, applied, pageBytes-bytes)
 		if err != nil {
 			return false, err
 		}
 		for _, b := range slice.Batches {
 			bytes += b.bytes()
+			r.passLoss(v, slice, b.Number, applied)
+			if b.Number < r.next {
+				continue
+			}
 			if more, err := r.visit(b, v); err != nil || !more {
 				return false, err
 			}
 		}
+		r.passLoss(v, slice, slice.Next, applied)
 		r.next = max(r.next, slice.Next)
 	}
 	if r.at.Kind == AtTime && r.missed != "" {
@@ -124,29 +134,53 @@ func (r *Reader) begin(ctx context.Context, v Visitor, head Cursor, applied uint
 	return nil
 }
 
-// read returns the next batches that may concern the reader, and reports a trim.
-func (r *Reader) read(ctx context.Context, v Visitor, applied uint64, maxBytes int) (Slice, error) {
-	from, to := r.next, applied
+// read returns the next batches that may concern the reader.
+func (r *Reader) read(ctx context.Context, applied uint64, maxBytes int) (Slice, error) {
+	to := applied
 	if r.hashes != nil && r.at.Kind != AtTime {
-		switch batch, known := r.j.index.next(r.hashes, from); {
-		case !known:
+		batch, known := r.j.index.next(r.hashes, r.next)
+		switch {
+		case !known || r.j.index.dropped(r.fleets...) >= r.next:
 		case batch == 0 || batch > applied:
 			return Slice{Next: applied + 1}, nil
 		default:
-			from, to = batch, batch
+			r.next, to = batch, batch
 		}
 	}
-	slice, err := r.j.read(ctx, from, to, maxBytes)
-	switch {
-	case err != nil || slice.First <= from:
-	case slice.First <= applied+1 && r.j.index.vacant(from, slice.First):
-	case r.at.Kind != AtTime:
-		r.next = slice.First
-		r.gap(v, Trimmed, Cursor{Kind: AtStart, Batch: slice.First - 1, Time: r.at.Time, Log: r.at.Log}.whole())
-	case r.at.Time > 0:
-		r.missed = Trimmed
+	return r.j.read(ctx, r.next, to, maxBytes)
+}
+
+// passLoss reports what the reader's fleets have lost before the next batch of a slice,
+// and moves the reader past it (R1813).
+func (r *Reader) passLoss(v Visitor, slice Slice, batch, applied uint64) {
+	var since int64
+	if r.at.Kind == AtTime {
+		since = r.at.Time
 	}
-	return slice, err
+	holeEnds := slice.Drops != nil && len(r.fleets) == 0 // other fleets go on after each hole
+	if holeEnds && batch <= r.next {
+		return
+	}
+	through := slice.Drops.latestOf(slice.First, r.fleets, since)
+	if through < r.next {
+		return
+	}
+	if holeEnds {
+		through = batch - 1
+	}
+	through = max(through, slice.First-1)
+	from := r.next
+	r.next = through + 1
+	switch {
+	case slice.Drops == nil && through <= applied && r.j.index.vacant(from, r.next):
+	case r.at.Kind == AtTime && since > 0:
+		r.missed = Trimmed
+	case r.at.Kind == AtTime:
+	case through < slice.First:
+		r.gap(v, Trimmed, Cursor{Kind: AtStart, Batch: through, Time: r.at.Time, Log: r.at.Log}.whole())
+	default:
+		r.gap(v, Trimmed, r.at.afterHole(through))
+	}
 }
 
 // scratch is room for a small batch. Readers that allocate it keep the collector busy,
@@ -260,7 +294,7 @@ func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64
 	switch {
 	case err != nil:
 		return "", err
-	case len(slice.Batches) == 0 && c.Log == log && (c.Kind == AtStart || slice.First > c.Batch):
+	case len(slice.Batches) == 0 && c.Log == log && (c.Kind == AtStart || slice.Drops.covers(slice.First, c.Batch)):
 		return Expired, nil
 	case len(slice.Batches) == 0 || c.Kind == AtStart:
 		return Lost, nil

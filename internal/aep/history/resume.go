@@ -67,9 +67,10 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 // reset empties the index and the sink. store and sink are nil without checkpoints.
 func (f *follower) reset(state State, store Checkpoints, sink Deriver) {
 	f.next, f.reportedAt = 0, time.Now()
-	if state.First <= 1 {
-		f.next = 1 // the sink expects the whole log, so a trim from now on is ErrLost
+	if state.First <= 1 || state.Drops.Common(state.First) < state.First-1 {
+		f.next = max(state.First, 1) // the sink expects some fleet's whole log, so a trim must be noticed
 	}
+	f.erasedTo = state.Drops.deletions(state.First)
 	archive, _ := store.(Archive)
 	f.update(func() { f.state, f.head = state, state.Start() })
 	f.sinkMu.Lock()
@@ -100,7 +101,7 @@ func (f *follower) resume(state State, store Checkpoints, sink Deriver) error {
 		return fmt.Errorf("%w: the checkpoint's mark: %w", ErrDamaged, err)
 	}
 	m.placed.Log = Hash(state.Boot)
-	if err := f.checkContinues(&m); err != nil {
+	if state.Drops, err = f.checkContinues(&m); err != nil {
 		return err
 	}
 
@@ -109,7 +110,7 @@ func (f *follower) resume(state State, store Checkpoints, sink Deriver) error {
 	defer f.sinkMu.Unlock()
 	f.placed = m.placed
 	f.ledger.reset(state, m.runs)
-	f.ledger.trim(state.First) // what went while no relay ran is not counted
+	f.ledger.trim(state.First, state.Drops) // what went while no relay ran is not counted
 	if err := f.index.resume(&m, items); err != nil {
 		return err
 	}
@@ -121,21 +122,22 @@ func (f *follower) resume(state State, store Checkpoints, sink Deriver) error {
 	return nil
 }
 
-// checkContinues makes sure that the log has all that follows a mark. It asks for the
-// state again, because another relay may have saved the mark since the last time.
-func (f *follower) checkContinues(m *mark) error {
+// checkContinues makes sure that the log has all deletions that follow a mark, and can say
+// whose events it lacks. It asks for the state again, because another relay may have saved
+// the mark since the last time.
+func (f *follower) checkContinues(m *mark) (*Drops, error) {
 	state, err := f.cfg.Log.State(f.ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if state.First > m.number+1 || state.Last < m.number {
-		return errNotContinued
+	if state.Drops.deletions(state.First) > m.number || state.Last < m.number {
+		return nil, errNotContinued
 	}
 	fate, err := f.fate(f.ctx, m.placed, m.placed.Log, state.Last)
 	if err == nil && fate == Lost {
 		err = errNotContinued
 	}
-	return err
+	return state.Drops, err
 }
 
 // report says why a read-back begins with the oldest batch, and now and then how far it is.

@@ -43,9 +43,10 @@ func (n *node) note(text string) {
 	n.seen = append(n.seen, text)
 }
 
-func (n *node) Reset(history.State)    { n.note("[") }
-func (n *node) Skipped(history.Cursor) { n.note("?") }
-func (n *node) Restored()              { n.note("]") }
+func (n *node) Reset(history.State)                             { n.note("[") }
+func (n *node) Skipped(history.Cursor)                          { n.note("?") }
+func (n *node) Dropped(history.Cursor, map[string]history.Drop) { n.note("_") }
+func (n *node) Restored()                                       { n.note("]") }
 func (n *node) Apply(_ context.Context, records []history.Record) {
 	for _, r := range records {
 		n.note(string(r.Text))

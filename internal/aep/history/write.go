@@ -6,143 +6,212 @@ import (
 	"time"
 )
 
-// maxBatchBytes bounds a batch, unless it is a single larger submission. It
+// maxBatchBytes bounds a commit, unless it is a single larger submission. It
 // counts unpacked bytes; typical events pack to about 64 KiB.
 const maxBatchBytes = 160 << 10
 
-// batch is the submissions in flight.
-type batch struct {
-	header
+// flight is the submissions of one commit.
+type flight struct {
+	time    time.Time
 	waiters []*waiter
-	before  Stats // when the batch was formed
+	before  Stats // when it was formed
 
 	// Guarded by the journal's lock.
+	stored []*batch // in the order of their serials
+}
+
+// seen reports whether the follower has applied it. It needs the journal's lock.
+func (f *flight) seen() bool { return len(f.stored) > 0 && f.stored[len(f.stored)-1].seen }
+
+// batch is a part of a flight that gets a number of its own.
+type batch struct {
+	id      batchID
 	records []Record
-	seen    bool // the follower has met and applied it
+	seen    bool // guarded by the journal's lock: the follower has met and applied it
 }
 
-// gather returns the records of all submissions in one slice.
-func (b *batch) gather() []Record {
-	records := slices.Grow(b.waiters[0].records, len(b.waiters)-1)
-	for _, w := range b.waiters[1:] {
-		records = append(records, w.records...)
+// split returns the records of all submissions: in one slice, or in one for each fleet.
+func (f *flight) split(byFleet bool) (lists [][]Record) {
+	first := f.waiters[0]
+	if !byFleet || !slices.ContainsFunc(f.waiters, func(w *waiter) bool { return w.fleet() != first.fleet() }) {
+		records := slices.Grow(first.records, len(f.waiters)-1)
+		for _, w := range f.waiters[1:] {
+			records = append(records, w.records...)
+		}
+		return [][]Record{records}
 	}
-	return records
+	places := map[string]int{}
+	for _, w := range f.waiters {
+		if i, ok := places[w.fleet()]; ok {
+			lists[i] = append(lists[i], w.records...)
+		} else {
+			places[w.fleet()] = len(lists)
+			lists = append(lists, w.records)
+		}
+	}
+	return lists
 }
 
-// write appends one batch after another, and stops the journal once Close has
+func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind == KindDelete }
+
+// writer is the goroutine that appends.
+type writer struct {
+	*Journal
+	fleetLog FleetLog // or nil
+	packer   packer
+	serial   uint64
+}
+
+// write appends one flight after another, and stops the journal once Close has
 // been called and nothing waits.
 func (j *Journal) write() {
 	defer j.stop(ErrClosed)
-	var p packer
-	for serial := uint64(1); ; serial++ {
-		b := j.nextBatch(serial)
-		if b == nil {
+	w := writer{Journal: j}
+	w.fleetLog, _ = j.cfg.Log.(FleetLog)
+	for {
+		f := w.nextFlight()
+		if f == nil {
 			_ = j.saveIfDue(true) // without it, the next start only reads more
 			return
 		}
-		records := b.gather()
-		err := j.commit(b, records, p.packBatch(b.header, records, j.State()))
+		err := w.store(f)
 		if j.ctx.Err() != nil {
 			return
 		}
-		j.finish(b, len(records), err)
+		j.finish(f, err)
 	}
 }
 
-// nextBatch waits for submissions and puts them in flight. It returns nil when
+// nextFlight waits for submissions and puts them in flight. It returns nil when
 // the journal stops.
-func (j *Journal) nextBatch(serial uint64) (b *batch) {
-	j.await(j.ctx, j.wakeWriter, func() bool {
-		if len(j.queue) == 0 || j.stats.Restoring {
-			return j.closing && len(j.queue) == 0
+func (w *writer) nextFlight() (f *flight) {
+	w.await(w.ctx, w.wakeWriter, func() bool {
+		if len(w.queue) == 0 || w.stats.Restoring {
+			return w.closing && len(w.queue) == 0
 		}
-		n, bytes := 1, j.queue[0].bytes
-		for ; n < len(j.queue) && bytes+j.queue[n].bytes <= maxBatchBytes; n++ {
-			bytes += j.queue[n].bytes
+		n, bytes := 1, w.queue[0].bytes
+		for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBatchBytes; n++ {
+			if w.fleetLog != nil && w.queue[n].deletes() != w.queue[0].deletes() {
+				break // see NewBatch
+			}
+			bytes += w.queue[n].bytes
 		}
-		b = &batch{header: header{batchID{j.writer, serial}, time.Now()}, waiters: j.queue[:n:n], before: j.stats}
-		j.flight, j.queue = b, j.queue[n:]
+		f = &flight{time: time.Now(), waiters: w.queue[:n:n], before: w.stats}
+		w.flight, w.queue = f, w.queue[n:]
 		return true
 	})
-	return b
+	return f
 }
 
-// commit returns when the batch is stored and applied, or rejected, or the
-// journal stops.
-func (j *Journal) commit(b *batch, records []Record, parts []Group) error {
-	if len(parts) == 0 {
-		j.apply(0, nil, records) // all earlier batches are applied, so this keeps the order
-		return nil
+// store packs and commits a flight.
+func (w *writer) store(f *flight) error {
+	var stored []*batch
+	var packed []NewBatch
+	var unstored [][]Record
+	state := w.State()
+	for _, records := range f.split(w.fleetLog != nil) {
+		id := batchID{w.writer, w.serial + 1}
+		parts := w.packer.packBatch(header{id, f.time}, records, state)
+		if len(parts) == 0 {
+			unstored = append(unstored, records)
+			continue
+		}
+		w.serial++
+		stored = append(stored, &batch{id: id, records: records})
+		packed = append(packed, NewBatch{id.String(), records[0].Fleet, parts})
 	}
-	j.mu.Lock()
-	b.records = records
-	j.mu.Unlock()
+	if len(stored) > 0 {
+		w.mu.Lock()
+		f.stored = stored
+		w.mu.Unlock()
+		if err := w.commit(f, packed); err != nil {
+			return err
+		}
+	}
+	for _, records := range unstored {
+		w.apply(0, nil, records) // the fleet's earlier batches are applied, so this keeps its order
+	}
+	return nil
+}
+
+func (w *writer) append(batches []NewBatch) (last uint64, err error) {
+	if w.fleetLog != nil {
+		return w.fleetLog.AppendEach(w.ctx, batches)
+	}
+	return w.cfg.Log.Append(w.ctx, batches[0].ID, batches[0].Parts)
+}
+
+// commit returns when the batches are stored and applied, or rejected, or the
+// journal stops.
+func (w *writer) commit(f *flight, batches []NewBatch) error {
 	for failures := 0; ; {
-		resets := j.Stats().Resets
-		last, err := j.cfg.Log.Append(j.ctx, b.id.String(), parts)
+		resets := w.Stats().Resets
+		last, err := w.append(batches)
 		switch {
-		case j.ctx.Err() != nil:
+		case w.ctx.Err() != nil:
 			return ErrClosed
 		case err == nil:
-			if !j.awaitApplied(b, last, resets) {
+			if !w.awaitApplied(f, last, resets) {
 				continue
 			}
 		case errors.Is(err, ErrRejected):
-			j.noteFailure(b)
+			w.noteFailure(f)
 			return err
-		case !j.noteFailure(b):
-			if failures++; failures == 1 {
-				j.cfg.Logger.Warn("cannot append to the history; publishers wait", "error", err)
+		case !w.noteFailure(f):
+			failures++
+			if failures == 1 {
+				w.cfg.Logger.Warn("cannot append to the history; publishers wait", "error", err)
 			}
-			j.pause()
+			w.pause()
 			continue
 		}
 		if failures > 0 {
-			j.cfg.Logger.Info("appending to the history again", "after", time.Since(b.time).Round(time.Millisecond))
+			w.cfg.Logger.Info("appending to the history again", "after", time.Since(f.time).Round(time.Millisecond))
 		}
 		return nil
 	}
 }
 
 // noteFailure counts a failed append and reports whether it was stored anyway.
-func (j *Journal) noteFailure(b *batch) (stored bool) {
+func (j *Journal) noteFailure(f *flight) (stored bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.stats.AppendErrors++
-	return b.seen
+	return f.seen()
 }
 
 // awaitApplied waits until the follower has met the batch or passed its number
 // (it may have expired). It returns false if a read-back came between and did
 // not contain the batch: the log that took it may be gone.
-func (j *Journal) awaitApplied(b *batch, last uint64, resets int64) (applied bool) {
+func (j *Journal) awaitApplied(f *flight, last uint64, resets int64) (applied bool) {
 	// A number that was passed before the batch existed belongs to a new log,
 	// which the follower is about to notice.
-	sameLog := resets != b.before.Resets || last > b.before.Applied
+	sameLog := resets != f.before.Resets || last > f.before.Applied
 	j.await(j.ctx, j.wakeWriter, func() bool {
 		reset := j.stats.Resets != resets
-		applied = b.seen || !reset && sameLog && j.stats.Applied >= last
+		applied = f.seen() || !reset && sameLog && j.stats.Applied >= last
 		return !j.stats.Restoring && (applied || reset)
 	})
 	return applied
 }
 
-func (j *Journal) finish(b *batch, records int, err error) {
+func (j *Journal) finish(f *flight, err error) {
 	j.mu.Lock()
 	j.flight = nil
 	if err == nil {
-		took := time.Since(b.time)
+		took := time.Since(f.time)
 		j.stats.CommitTime += took
 		j.longest = max(j.longest, took)
 		j.stats.Batches++
-		j.stats.Records += int64(records)
+		for _, w := range f.waiters {
+			j.stats.Records += int64(len(w.records))
+		}
 	}
-	calls := takeCallbacks(b.waiters)
-	for _, w := range b.waiters {
+	calls := takeCallbacks(f.waiters)
+	for _, w := range f.waiters {
 		j.release(w)
 	}
-	clear(b.waiters) // the queue still holds this array
+	clear(f.waiters) // the queue still holds this array
 	j.mu.Unlock()
 	calls.run(err)
 }

@@ -102,3 +102,24 @@ func (h *Hub) CountDenial(d Denial) {
 		h.overRate.Add(1)
 	}
 }
+
+// UnlimitedFleets returns how many fleets have no bytes_per_second, or 0 if the relay has
+// only one fleet. It counts those that the access file names, and those with events.
+func (h *Hub) UnlimitedFleets() (unlimited int) {
+	names := h.Auth.NamedFleets()
+	delete(names, auth.DefaultFleet) // which is always named
+	for _, f := range h.All() {
+		if f.Buffers.Sessions() > 0 {
+			names[f.Name] = true
+		}
+	}
+	if len(names) < 2 {
+		return 0
+	}
+	for name := range names {
+		if h.Auth.FleetLimits(name).BytesPerSecond == 0 {
+			unlimited++
+		}
+	}
+	return unlimited
+}

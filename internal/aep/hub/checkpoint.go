@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -15,18 +16,27 @@ type Checkpoint struct{ Hub *Hub }
 func (k Checkpoint) describe(c *fields.Codec, clocks map[*Fleet]uint64) {
 	k.Hub.Summaries.DescribeState(c)
 	fleets := k.Hub.All()
+	losers := slices.DeleteFunc(slices.Clone(fleets), func(f *Fleet) bool { return !f.Summaries.HasLoss() })
 	fields.List(c, &fleets, func(c *fields.Codec, f **Fleet) {
-		var name string
-		if !c.Reading() {
-			name = (*f).Name
-		}
-		fields.Text(c, &name)
-		fleet := k.Hub.StoredFleet(name)
+		fleet := k.describeName(c, *f)
 		fleet.Summaries.DescribeState(c)
 		clock := clocks[fleet]
 		fields.Number(c, &clock)
 		clocks[fleet] = clock
 	})
+	if c.Tail(len(losers) > 0) {
+		fields.List(c, &losers, func(c *fields.Codec, f **Fleet) { k.describeName(c, *f).Summaries.DescribeLoss(c) })
+	}
+}
+
+// describeName passes a fleet's name, and returns the fleet of that name.
+func (k Checkpoint) describeName(c *fields.Codec, f *Fleet) *Fleet {
+	var name string
+	if !c.Reading() {
+		name = f.Name
+	}
+	fields.Text(c, &name)
+	return k.Hub.StoredFleet(name)
 }
 
 // Cut implements history.Deriver.
@@ -112,13 +122,12 @@ func (k Checkpoint) LoadSummaries(items []history.Item) error {
 }
 
 // Salvage fills an empty hub with the intact summaries of a checkpoint that is replaced.
-// The log begins with the batch first.
-func (k Checkpoint) Salvage(state []byte, items []history.Item, first uint64) {
+func (k Checkpoint) Salvage(state []byte, items []history.Item, log history.State) {
 	if k.Load(state, nil) != nil {
 		return
 	}
 	for name, items := range summariesByFleet(items) {
-		k.Hub.StoredFleet(name).Summaries.Salvage(items, first)
+		k.Hub.StoredFleet(name).Summaries.Salvage(items, log.Drops.Through(log.First, name)+1)
 	}
 }
 

@@ -91,14 +91,18 @@ func (js journalStore) job(fleet string, barrier bool, f func(context.Context, e
 // journalPast reads the history, a page in each job. It asks for the next page
 // only when the socket has taken the last. Owned by its loop.
 type journalPast struct {
-	js     journalStore
-	reader *history.Reader // owned by the job while there is one
-	page   *logPage        // nil while a job runs
-	retry  loop.Timer
+	js      journalStore
+	reader  *history.Reader // owned by the job while there is one
+	trimmed bool            // likewise: no event was sent since the last gap of that reason
+	page    *logPage        // nil while a job runs
+	retry   loop.Timer
 }
 
 func (js journalStore) past(r *Reader) past {
 	p := &journalPast{js: js, reader: js.j.NewReader(r.at, r.filter.Sessions())}
+	if !r.grant.AllFleets {
+		p.reader.OfFleet(r.grant.Fleet)
+	}
 	p.retry.Fire = func() { p.more(r) }
 	return p
 }
@@ -122,7 +126,7 @@ func (p *journalPast) next(r *Reader) (step fanout.Step, resting bool) {
 func (p *journalPast) more(r *Reader) {
 	p.page = nil
 	r.hold(0)
-	page := &logPage{r: r, at: r.at, parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0}
+	page := &logPage{r: r, trimmed: &p.trimmed, at: r.at, parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0}
 	ahead := !r.checked && p.js.Head().Before(r.at) // the cursor may come from another node
 	p.js.job(r.grant.Fleet, ahead, func(ctx context.Context, err error) {
 		if r.closed.Load() {
@@ -165,8 +169,9 @@ const everything = "{}"
 
 // logPage is the frames of one page. It implements history.Visitor.
 type logPage struct {
-	r      *Reader
-	parses bool // an event must be parsed for the filter or the ceiling
+	r       *Reader
+	trimmed *bool // see journalPast
+	parses  bool  // an event must be parsed for the filter or the ceiling
 
 	scanner aep.Scanner
 	text    []byte // scratch
@@ -221,7 +226,9 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 	if p.bytes == nil && !p.parses && p.limit == maxPageBytes {
 		p.bytes = pageBuffers.Get().(*pageBuffer)[:0]
 	}
-	if p.add(entry.AppendCursorEvent(p.bytes, p.r.wire, text, rec.After)); p.r.wire != entry.WireSocket {
+	p.add(entry.AppendCursorEvent(p.bytes, p.r.wire, text, rec.After))
+	*p.trimmed = false
+	if p.r.wire != entry.WireSocket {
 		p.told = rec.After
 	}
 	return len(p.bytes) < p.limit
@@ -229,6 +236,10 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 
 // Gap implements history.Visitor.
 func (p *logPage) Gap(why history.Gap, next history.Cursor) {
+	if why == history.Trimmed && *p.trimmed { // a narrow filter may pass many holes
+		return
+	}
+	*p.trimmed = why == history.Trimmed
 	p.add(p.r.gap(p.bytes, why, next))
 	p.told = next
 }

@@ -35,15 +35,15 @@ func (k *sink) Begin(archive history.Archive) {
 		k.salvaged()
 		k.salvaged = nil
 	}
-	if k.lacksStart {
-		k.s.hub.Summaries.NoteLoss(summary.Place{}, time.Now().UnixMilli())
-	}
+	k.noteLackingStarts()
 	k.upkeep = newUpkeep(time.Now())
 }
 
 // Resume implements history.Deriver (R1604).
 func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, items []history.Item) error {
 	k.lacksStart = false
+	k.s.hub.Summaries.ForgetLosses() // the checkpoint says what its summaries lack
+	clear(k.dropped)
 	if err := k.Load(state, items); err != nil {
 		return asDamage(err)
 	}
@@ -58,7 +58,7 @@ func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, 
 	if err := k.LoadSummaries(archived); err != nil {
 		// The log goes on from the mark, so the others are still true. The full read
 		// counts nothing twice.
-		k.salvaged = func() { k.Salvage(state, archived, k.state.First) }
+		k.salvaged = func() { k.Salvage(state, archived, k.state) }
 		return asDamage(err)
 	}
 	k.s.applied.mu.Lock()

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
@@ -31,6 +33,7 @@ type sink struct {
 	lastLoss stream.Pos // where events of the history were last missing, or 0
 	applied  int        // batches
 	state    history.State
+	dropped  map[string]uint64 // each fleet's latest lost batch that its summaries know of
 	// lacksStart says that the summaries begin with a trimmed log, until the next record.
 	lacksStart bool
 	upkeep     upkeep
@@ -48,26 +51,67 @@ type applied struct {
 // until Restored, or they would receive the read-back as live events.
 func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
-	for _, w := range k.s.workers {
-		if w.Conns() > 0 {
-			k.endPeers(w, false)
-		}
-	}
+	k.endPeers(func(*auth.Grant, bool) bool { return true })
 	k.s.hub.DropSessions()
 	k.s.hub.Summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.hub.Summaries.Begin(0, state.MaxAge)
 	k.s.archive.Store(nil)
-	k.state, k.lacksStart = state, state.First > 1
+	k.state, k.lacksStart = state, state.Drops.Common(state.First) > 0
 	k.s.setBoot(state.Boot)
 	k.s.applied.mu.Lock()
 	k.s.window.Store(&window{k.s.hub.Events.Next(), state.Start()})
 	k.s.applied.place = state.Start()
 	k.s.applied.mu.Unlock()
 	k.lastLoss = 0
-	if state.First > 1 { // retention has removed batches
+	if k.lacksStart {
 		k.noteLoss()
+	}
+	k.dropped = map[string]uint64{}
+	k.eachDrop(func(f *hub.Fleet, drop history.Drop) {
+		k.dropped[f.Name] = drop.Batch
+		f.Buffers.NoteLoss(k.s.hub.Events.Next())
+	})
+	k.noteLackingStarts()
+}
+
+// eachDrop visits the fleets that had lost batches when the read-back began.
+func (k *sink) eachDrop(visit func(*hub.Fleet, history.Drop)) {
+	if k.state.Drops == nil {
+		return
+	}
+	for name, drop := range k.state.Drops.Fleets {
+		visit(k.s.hub.StoredFleet(name), drop)
+	}
+}
+
+// noteLackingStarts tells empty summaries what retention has removed (R1607).
+func (k *sink) noteLackingStarts() {
+	if k.lacksStart {
 		k.s.hub.Summaries.NoteLoss(summary.Place{}, time.Now().UnixMilli())
 	}
+	k.eachDrop(func(f *hub.Fleet, drop history.Drop) { f.Summaries.NoteLoss(summary.Place{}, drop.Millis) })
+}
+
+// Dropped implements history.Sink (R1815). The peers that read those fleets end as after a
+// reset, and learn what they have missed when they resume.
+func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
+	for name, drop := range fleets {
+		if drop.Batch <= k.dropped[name] {
+			continue
+		}
+		k.dropped[name] = drop.Batch
+		f := k.fleet(name)
+		f.Summaries.NoteLoss(summary.Place{Batch: drop.Batch, Index: math.MaxUint32}, drop.Millis)
+		f.Buffers.NoteLoss(k.s.hub.Events.Next())
+	}
+	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
+	if k.s.restoring.Load() {
+		return
+	}
+	k.endPeers(func(g *auth.Grant, _ bool) bool {
+		_, lost := fleets[g.Fleet]
+		return lost || g.AllFleets
+	})
 }
 
 // Skipped implements history.Sink. Readers with a cursor are ended before any later
@@ -76,10 +120,8 @@ func (k *sink) Skipped(end history.Cursor) {
 	k.s.hub.Summaries.NoteLoss(summary.PlaceOf(end), end.Time)
 	k.noteLoss()
 	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
-	for _, w := range k.s.workers {
-		if !k.s.restoring.Load() && w.Conns() > 0 {
-			k.endPeers(w, true)
-		}
+	if !k.s.restoring.Load() {
+		k.endPeers(func(_ *auth.Grant, hasCursor bool) bool { return hasCursor })
 	}
 }
 
@@ -97,13 +139,18 @@ func (k *sink) Restored() {
 	k.s.restoring.Store(false)
 }
 
-// endPeers ends the streams and sockets on w's loop, and waits for that.
-func (k *sink) endPeers(w *Worker, onlyWithCursor bool) {
-	ended := make(chan struct{})
-	w.Loop().PostOrLater(func() { k.s.hooks.EndPeers(w.Worker, onlyWithCursor, func() { close(ended) }) })
-	select {
-	case <-ended:
-	case <-time.After(resetTimeout):
+// endPeers ends some streams and sockets, and waits for that.
+func (k *sink) endPeers(which PeerChoice) {
+	for _, w := range k.s.workers {
+		if w.Conns() == 0 {
+			continue
+		}
+		ended := make(chan struct{})
+		w.Loop().PostOrLater(func() { k.s.hooks.EndPeers(w.Worker, which, func() { close(ended) }) })
+		select {
+		case <-ended:
+		case <-time.After(resetTimeout):
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
@@ -48,8 +49,8 @@ type backend interface {
 
 // Hooks are what the store needs of the server. Both are required.
 type Hooks struct {
-	// EndPeers ends a loop's streams and sockets, on that loop, and then calls done.
-	EndPeers func(w *serve.Worker, onlyWithCursor bool, done func())
+	// EndPeers ends some of a loop's streams and sockets, on that loop, and then calls done.
+	EndPeers func(w *serve.Worker, which PeerChoice, done func())
 	// OnBoot is told each boot id, the first one too.
 	OnBoot func(id string)
 }
@@ -142,3 +143,6 @@ type Traffic struct {
 func (s *Store) Traffic() Traffic {
 	return Traffic{s.ingested.Load(), s.cursorGaps.Load(), s.pagesRead.Load(), s.pageBytes.Load()}
 }
+
+// PeerChoice selects streams and sockets. Any loop.
+type PeerChoice func(g *auth.Grant, hasCursor bool) bool

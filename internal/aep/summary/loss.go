@@ -1,8 +1,11 @@
 package summary
 
 import (
+	"cmp"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
 // loss is the latest place at which the history has lost events that no summary has.
@@ -26,16 +29,60 @@ func (s *Set) NoteLoss(at Place, millis int64) {
 	}
 }
 
+// NoteLoss is Set.NoteLoss for the events of one fleet.
+func (t *Table) NoteLoss(at Place, millis int64) {
+	if known := t.loss.Load(); known != nil && at.Compare(known.at) < 0 {
+		return
+	}
+	t.loss.Store(&loss{at, max(millis, 1)})
+	if t.set.IsWatched() {
+		t.NoteAll()
+	}
+}
+
+// HasLoss reports whether the table has a loss of its own.
+func (t *Table) HasLoss() bool { return t.loss.Load() != nil }
+
+// DescribeLoss passes that loss, for a checkpoint.
+func (t *Table) DescribeLoss(c *fields.Codec) {
+	lost := *cmp.Or(t.loss.Load(), new(loss))
+	describePlace(c, &lost.at)
+	fields.Number(c, &lost.millis)
+	if c.Reading() {
+		t.loss.Store(&lost)
+	}
+}
+
+// ForgetLosses undoes NoteLoss, for the set and its tables.
+func (s *Set) ForgetLosses() {
+	s.loss.Store(new(loss))
+	for _, t := range s.all() {
+		t.loss.Store(nil)
+	}
+}
+
+// latestLoss combines the table's loss with that of all fleets.
+func (t *Table) latestLoss() loss {
+	lost := *t.set.loss.Load()
+	if own := t.loss.Load(); own != nil {
+		lost.millis = max(lost.millis, own.millis)
+		if lost.at.Compare(own.at) < 0 {
+			lost.at = own.at
+		}
+	}
+	return lost
+}
+
 // isIncomplete reports whether the summary may lack events, because the relay has lost
 // them or an earlier summary (R1607).
 func (t *Table) isIncomplete(m *summary) bool {
-	return m.suspect || m.written.Compare(t.set.loss.Load().at) < 0
+	return m.suspect || m.written.Compare(t.latestLoss().at) < 0
 }
 
 // suspectsLocked reports whether a summary may lack events that precede ev. Call it before
 // ev is added.
 func (t *Table) suspectsLocked(m *summary, ev *aep.Event, millis int64) bool {
-	lost := t.set.loss.Load()
+	lost := t.latestLoss()
 	if m.events > 0 {
 		if m.suspect || m.written.Compare(lost.at) >= 0 {
 			return m.suspect

@@ -56,7 +56,7 @@ func (s *Set) all() []*Table { return *s.tables.Load() }
 func (s *Set) Begin(keeping Keeping, maxAge time.Duration) {
 	s.keeps.Store(uint32(keeping))
 	s.maxAgeMillis.Store(maxAge.Milliseconds())
-	s.loss.Store(new(loss))
+	s.ForgetLosses()
 }
 
 func (s *Set) keeping() Keeping { return Keeping(s.keeps.Load()) }
@@ -65,7 +65,7 @@ func (s *Set) keeping() Keeping { return Keeping(s.keeps.Load()) }
 // summaries in order to read them.
 func (t *Table) Scratch() *Table {
 	set := NewSet()
-	set.loss.Store(t.set.loss.Load())
+	set.loss.Store(new(t.latestLoss()))
 	return set.NewTable(t.fleet, nil)
 }
 

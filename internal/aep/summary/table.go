@@ -2,6 +2,7 @@ package summary
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -15,6 +16,8 @@ type Table struct {
 	set    *Set
 	fleet  string
 	forgot func(shareBytes int64)
+
+	loss atomic.Pointer[loss] // of this fleet alone, or nil
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.

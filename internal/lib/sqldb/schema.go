@@ -37,6 +37,11 @@ func (s Schema) Migrate(c *Conn, finish func(from int) error) error {
 	return c.Exec("COMMIT")
 }
 
+// MigrateInside is Migrate within the caller's transaction.
+func (s Schema) MigrateInside(c *Conn) error {
+	return s.migrateInside(c, func(int) error { return nil })
+}
+
 func (s Schema) migrateInside(c *Conn, finish func(from int) error) error {
 	from, err := s.Version(c)
 	if err != nil {

@@ -155,7 +155,7 @@ func (w *world) onlyInCheckpoint() *agent {
 	n := w.start(current)
 	a := w.waiting("secret")
 	w.waiting("kept")
-	w.fill(2 * logBytes)
+	w.fillAs(fleets[:1], 2*logBytes) // without holes, so that 1.0.0 can open the file
 	w.stop(n)
 	if !w.stores(a) {
 		w.t.Fatal("the session's text cannot be found in the checkpoint")

@@ -35,6 +35,10 @@ func (w *world) withFile(use func(*sqldb.Conn) error) {
 	must(w.t, errors.Join(use(c), c.Close()))
 }
 
+func script(text string) func(*sqldb.Conn) error {
+	return func(c *sqldb.Conn) error { return c.Script(text) }
+}
+
 func (w *world) count(query string) (n int64) {
 	w.t.Helper()
 	w.withFile(func(c *sqldb.Conn) (err error) {
@@ -47,7 +51,7 @@ func (w *world) count(query string) (n int64) {
 // damage needs a file that no relay uses.
 func (w *world) damage(d damage) {
 	w.note("damage: %s", d.name)
-	w.withFile(func(c *sqldb.Conn) error { return c.Script(d.sql) })
+	w.withFile(script(d.sql))
 	w.loseCheckpoint()
 }
 

@@ -30,12 +30,15 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func (n *node) request(fleet, method, target, contentType, body string) string {
+	return fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nAEP-Version: 0.1\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
+		method, target, n.Addr, token(fleet), contentType, len(body), body)
+}
+
 // do sends a request that must succeed.
 func (n *node) do(fleet, method, target, contentType, body string) *relaytest.Response {
 	n.t.Helper()
-	request := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nAEP-Version: 0.1\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
-		method, target, n.Addr, token(fleet), contentType, len(body), body)
-	res, err := relaytest.Do(n.Addr, method, request, poll.Patience)
+	res, err := relaytest.Do(n.Addr, method, n.request(fleet, method, target, contentType, body), poll.Patience)
 	must(n.t, err)
 	if res.Status/100 != 2 {
 		n.t.Fatalf("%s %s: %d %s", method, target, res.Status, res.Body)
@@ -79,7 +82,9 @@ func (n *node) replay(fleet, query, lastEventID string) replay {
 		} else if b.IsEvent() {
 			e, err := relaytest.ParseEnvelope(b.Data)
 			must(n.t, err)
-			r.events[e.Session] = append(r.events[e.Session], b)
+			if e.Session != fillerSession {
+				r.events[e.Session] = append(r.events[e.Session], b)
+			}
 		}
 	}
 }
@@ -122,7 +127,9 @@ func (n *node) watched(fleet string) (rows []row) {
 		case "snapshot":
 			rows = nil
 		case "row":
-			rows = append(rows, frame.row)
+			if frame.Session != fillerSession {
+				rows = append(rows, frame.row)
+			}
 		case "snapshot.end":
 			return rows
 		}

@@ -21,9 +21,10 @@ var (
 )
 
 const (
-	fillerFleet = "filler" // its rows are not compared
-	logBytes    = 1 << 20
-	fillerBytes = logBytes / 32 // of one request
+	fillerFleet   = "filler" // its rows are not compared
+	fillerSession = "filler"
+	logBytes      = 1 << 20
+	fillerBytes   = logBytes / 32 // of one request
 )
 
 func TestMain(m *testing.M) { os.Exit(testrelay.MainWithProgram(m, &current)) }
@@ -40,8 +41,9 @@ type world struct {
 	all     []*node
 	agents  []*agent
 	deleted []*agent
-	filled  int  // bytes of filler so far
-	hasLost bool // there has been a real loss
+	filled  int               // bytes of filler so far
+	padded  map[string]uint64 // events of each fleet's filler
+	hasLost bool              // there has been a real loss
 	steps   []string
 }
 
@@ -61,7 +63,7 @@ func newWorld(t *testing.T, settings ...string) *world {
 	for _, fleet := range append([]string{fillerFleet}, fleets...) {
 		fmt.Fprintf(&grants, "[[grant]]\nname = %q\nfleet = %[1]q\ntoken = %q\nmay = ['publish', 'observe', 'operate']\n", fleet, token(fleet))
 	}
-	w := &world{t: t, random: seeds.Rand(t), settings: append(settings,
+	w := &world{t: t, random: seeds.Rand(t), padded: map[string]uint64{}, settings: append(settings,
 		testrelay.Access(t, grants.String()), fmt.Sprint("SLUICE_HISTORY=", logBytes>>20, "MiB"),
 		"AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=off", "SLUICE_SURFACES=aep", "SLUICE_WATCH_TICK=10ms")}
 	t.Cleanup(w.explainFailure)
@@ -189,17 +191,26 @@ func (w *world) waiting(session string) *agent {
 	return a
 }
 
-// fill appends about this many bytes to the log. No running node falls behind a trim.
-func (w *world) fill(bytes int) {
+// fill appends about this many bytes to the log, in equal parts for each fleet. No running
+// node falls behind a trim.
+func (w *world) fill(bytes int) { w.fillAs(append([]string{fillerFleet}, fleets...), bytes) }
+
+func (w *world) fillAs(all []string, bytes int) {
 	w.note("fill %d KiB", bytes>>10)
 	for end := w.filled + bytes; w.filled < end; w.filled += fillerBytes {
-		e := relaytest.Event{Session: "filler", Seq: uint64(w.filled / fillerBytes), Data: fmt.Sprintf(`{"pad":%q}`, letters(w.random, fillerBytes))}
-		w.anyNode().do(fillerFleet, "POST", "/events", "application/json", e.JSON())
+		w.pad(w.anyNode(), all[w.filled/fillerBytes%len(all)])
 		if w.filled%(logBytes/4) == 0 {
 			w.catchUp()
 		}
 	}
 	w.catchUp()
+}
+
+// pad publishes the next event of a fleet's filler.
+func (w *world) pad(n *node, fleet string) {
+	e := relaytest.Event{Agent: "crowd", Session: fillerSession, Seq: w.padded[fleet], Data: fmt.Sprintf(`{"pad":%q}`, letters(w.random, fillerBytes))}
+	w.padded[fleet]++
+	n.do(fleet, "POST", "/events", "application/json", e.JSON())
 }
 
 // crowd publishes more summaries to the first fleet than memory has room for (R845).

@@ -9,58 +9,84 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
+var _ history.FleetLog = (*Log)(nil)
+
 // newRow is a batch that has no number yet.
 type newRow struct {
-	id      string
-	parts   []byte
-	bytes   int64
-	deletes bool
+	id, holder string
+	parts      []byte
+	bytes      int64
 }
 
-func rowOf(id string, groups []history.Group) newRow {
-	row := newRow{id: id}
+func rowOf(b history.NewBatch) newRow {
+	row := newRow{id: b.ID, holder: fleetPrefix + b.Fleet}
 	var parts [][]byte
-	for _, g := range groups {
-		if !g.Transient {
-			parts = append(parts, g.Data)
-			row.bytes += int64(g.UnpackedBytes)
-			row.deletes = row.deletes || g.Deletes
+	for _, g := range b.Parts {
+		if g.Transient {
+			continue
 		}
+		parts = append(parts, g.Data)
+		row.bytes += int64(g.UnpackedBytes)
+		if g.Deletes {
+			row.holder = markersHolder
+		}
+	}
+	if (history.Batch{Parts: parts}).IsLoss() {
+		row.holder = restoreHolder
 	}
 	row.parts = encodeParts(parts)
 	return row
 }
 
-// attempt says where the latest batch is if its commit succeeded. Only that batch
+func (r newRow) size() size       { return size{r.bytes, int64(len(r.parts))} }
+func (r newRow) storedID() string { return r.id + " " + r.holder }
+
+// attempt says where the latest batch is if its commit succeeded. Only that commit
 // is ever repeated, so ids need no index, which would cost each commit two pages.
 type attempt struct {
 	id     string
 	number uint64
 }
 
-// Append implements history.Log.
-func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (number uint64, err error) {
-	row := rowOf(id, groups)
+// Append implements history.Log, for the fleet without a name.
+func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (uint64, error) {
+	return l.AppendEach(ctx, []history.NewBatch{{ID: id, Parts: groups}})
+}
+
+// AppendEach implements history.FleetLog.
+func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last uint64, err error) {
+	rows := make([]newRow, len(batches))
+	packed, deletes := 0, false
+	for i, b := range batches {
+		rows[i] = rowOf(b)
+		packed += len(rows[i].parts)
+		deletes = deletes || rows[i].holder == markersHolder
+	}
+	id := rows[len(rows)-1].storedID()
 	err = l.asWriter(ctx, func() error {
 		latest := &appended{superseded: make(chan struct{})}
-		err := l.writeLocked(len(row.parts), func(c *sqldb.Conn, t *totals) error {
+		err := l.writeLocked(packed, rows, func(c *sqldb.Conn, t *totals) error {
 			if id == l.attempt.id {
-				err := c.Row("SELECT number FROM batches WHERE number = ? AND id = ?", []any{l.attempt.number, id}, &number)
+				err := c.Row("SELECT number FROM batches WHERE number = ? AND id = ?", []any{l.attempt.number, id}, &last)
 				if !errors.Is(err, sql.ErrNoRows) {
 					return err
 				}
 			}
-			number = t.last + 1
-			l.attempt, latest.number = attempt{id, number}, number
-			latest.parts, _ = decodeParts(row.parts)
-			return l.insert(c, t, row)
+			last = t.last + uint64(len(rows))
+			l.attempt = attempt{id, last}
+			latest.batches = make([]batch, len(rows))
+			for i, row := range rows {
+				parts, _ := decodeParts(row.parts)
+				latest.batches[i] = batch{t.last + 1 + uint64(i), parts}
+			}
+			return l.insert(c, t, rows)
 		})
 		if errors.Is(err, history.ErrRejected) {
 			return err
 		}
 		l.failure.Store(&err)
 		if err != nil {
-			l.probeBytes = int64(len(row.parts))
+			l.probeBytes = int64(packed)
 			return err
 		}
 		close(l.latest.Swap(latest).superseded)
@@ -69,24 +95,46 @@ func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (nu
 	if err != nil {
 		return 0, err
 	}
-	if row.deletes {
+	if deletes {
 		l.wakeEraser()
 	}
-	return number, nil
+	return last, nil
 }
 
-// insert trims first, so that the row reuses the freed pages and they are
+// insert trims first, so that the rows reuse the freed pages and they are
 // written once, not zeroed now and filled later.
-func (l *Log) insert(c *sqldb.Conn, t *totals, row newRow) error {
-	t.last++
-	t.bytes += row.bytes
-	if l.tooLarge(*t) {
-		if err := l.trim(c, t, row.bytes+sliceBytes); err != nil {
+func (l *Log) insert(c *sqldb.Conn, t *totals, rows []newRow) error {
+	t.spared, t.incoming = t.last+1, rows
+	var bytes int64
+	for _, row := range rows {
+		bytes += row.bytes
+		t.holder(row.holder).size.add(row.size())
+	}
+	t.bytes += bytes
+	if l.tooLarge(t.bytes) {
+		if err := l.trim(c, t, bytes+sliceBytes); err != nil {
 			return err
 		}
 	}
-	err := c.Exec("INSERT INTO batches VALUES (?, ?, ?, ?, ?)", t.last, row.id, row.bytes, l.cfg.Now().UnixMilli(), row.parts)
-	if err == nil && row.deletes {
+	t.incoming = nil
+	for _, row := range rows {
+		if err := l.insertRow(c, t, row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) insertRow(c *sqldb.Conn, t *totals, row newRow) error {
+	t.last++
+	if h := t.holder(row.holder); h.run == 0 || t.last >= h.run+runRows {
+		h.run = t.last
+		if err := c.Exec("INSERT INTO runs VALUES (?, ?)", h.name, h.run); err != nil {
+			return err
+		}
+	}
+	err := c.Exec("INSERT INTO batches VALUES (?, ?, ?, ?, ?)", t.last, row.storedID(), row.bytes, l.cfg.Now().UnixMilli(), row.parts)
+	if err == nil && row.holder == markersHolder {
 		err = c.Exec("INSERT INTO deletions VALUES (?)", t.last)
 	}
 	return err

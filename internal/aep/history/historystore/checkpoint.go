@@ -178,11 +178,11 @@ func (l *Log) Clear(ctx context.Context, lineage uint64) error {
 				return err
 			}
 			removed, err = c.Change("DELETE FROM checkpoint WHERE rowid IN (SELECT rowid FROM checkpoint LIMIT ?)", itemsPerClearing)
-			if err != nil || removed == 0 || t.trimmed == 0 {
+			if err != nil || removed == 0 || t.latestDrop() == 0 {
 				return err
 			}
 			// The items may have been of a session whose deletion is trimmed.
-			return c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", t.trimmed)
+			return c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", t.latestDrop())
 		})
 	}
 	if errors.Is(err, history.ErrSuperseded) { // the first save finds that out too
@@ -196,13 +196,13 @@ func (l *Log) Clear(ctx context.Context, lineage uint64) error {
 func (l *Log) writeUnsynced(ctx context.Context, size int, f func(*sqldb.Conn, *totals) error) error {
 	return l.asWriter(ctx, func() error {
 		if l.cfg.NoSync {
-			return l.writeLocked(size, f)
+			return l.writeLocked(size, nil, f)
 		}
 		c := l.db.Writer
 		if err := c.Script("PRAGMA synchronous = NORMAL"); err != nil {
 			return err
 		}
-		err := l.writeLocked(size, f)
+		err := l.writeLocked(size, nil, f)
 		if restoring := c.Script("PRAGMA synchronous = FULL"); restoring != nil {
 			l.closed = true // no append may be acknowledged without a sync
 			return errors.Join(restoring, l.db.Close())

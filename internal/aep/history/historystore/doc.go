@@ -10,16 +10,18 @@
 //
 // File, Backup and Restore work on the file without a relay.
 //
-// The contract is docs/protocols/history.md.
+// The contracts are docs/protocols/history.md and sharing.md.
 //
 // Thread rule: any goroutine may call any method. All but Failure block.
 //
 // Invariants:
 //
 //   - HISTORYSTORE-1: numbers increase by one and are never reused. Retention
-//     removes only the oldest rows.
+//     removes only the oldest rows of the log, or of a holder (shares.go).
 //   - HISTORYSTORE-2: transient groups are never written.
 //   - HISTORYSTORE-3: a deletion is recorded in its marker's transaction, and
 //     stays recorded until its events are in neither the file nor the WAL.
 //   - HISTORYSTORE-4: no append succeeds once the file was removed or replaced.
+//   - HISTORYSTORE-5: a file with a hole has version 2. No row goes from the middle
+//     while a row of 1.0.0 is left, nor a marker whose session is not erased yet.
 package historystore

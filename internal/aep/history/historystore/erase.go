@@ -107,15 +107,15 @@ func (l *Log) wakeEraser() {
 }
 
 // plan collects the pending markers.
-func (e *eraser) plan(c *sqldb.Conn, t totals) error {
+func (e *eraser) plan(c *sqldb.Conn, t *totals) error {
 	e.markers = map[session]place{}
 	var number uint64
 	err := c.Rows("SELECT number FROM deletions ORDER BY number LIMIT ?", []any{maxDeletions}, func(rows *sql.Rows) error {
 		if err := rows.Scan(&number); err != nil || number <= t.trimmed {
 			return err
 		}
-		batches, err := readSlice(c, number, number)
-		if err != nil {
+		batches, _, err := readSlice(c, t, number, number)
+		if err != nil || len(batches) == 0 {
 			return err
 		}
 		_, _, err = filter(batches[0], func(r history.Record, at place) bool {
@@ -142,9 +142,9 @@ func (e *eraser) erases(r history.Record, at place) bool {
 // that have events to erase.
 func (e *eraser) rewriteSlice(ctx context.Context) error {
 	var batches []batch
-	err := e.log.read(func(c *sqldb.Conn, t totals) (err error) {
-		e.next = max(e.next, t.trimmed+1)
-		batches, err = readSlice(c, e.next, e.last)
+	var next uint64
+	err := e.log.read(func(c *sqldb.Conn, t *totals) (err error) {
+		batches, next, err = readSlice(c, t, e.next, e.last)
 		return err
 	})
 	if err != nil {
@@ -163,28 +163,34 @@ func (e *eraser) rewriteSlice(ctx context.Context) error {
 			return err
 		}
 	}
-	e.next += uint64(len(batches))
+	e.next = next
 	return ctx.Err()
 }
 
 // rewrite reads the rows again, because another relay may have changed them.
 func (e *eraser) rewrite(c *sqldb.Conn, t *totals, numbers []uint64) error {
 	for _, number := range numbers {
-		if number <= t.trimmed {
+		batches, _, err := readSlice(c, t, number, number)
+		if err != nil {
+			return err
+		}
+		if len(batches) == 0 {
 			continue
 		}
-		batches, err := readSlice(c, number, number)
-		if err != nil {
+		var id string
+		var packed int64
+		if err := c.Row("SELECT id, length(parts) FROM batches WHERE number = ?", []any{number}, &id, &packed); err != nil {
 			return err
 		}
 		parts, freed, err := filter(batches[0], e.erases)
 		if err != nil {
 			return err
 		}
-		if err := c.Exec("UPDATE batches SET parts = ?, bytes = bytes - ? WHERE number = ?", encodeParts(parts), freed, number); err != nil {
+		row := encodeParts(parts)
+		if err := c.Exec("UPDATE batches SET parts = ?, bytes = bytes - ? WHERE number = ?", row, freed, number); err != nil {
 			return err
 		}
-		t.bytes -= freed
+		t.release(number, id, size{freed, packed - int64(len(row))})
 	}
 	return nil
 }

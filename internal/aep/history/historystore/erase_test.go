@@ -116,7 +116,7 @@ func TestDeletionOutlastsAnotherReader(t *testing.T) {
 	stopUpkeep(backup)
 	wantErr(t, add(l, secret, marker("a")), nil)
 	e := eraser{log: l}
-	wantErr(t, backup.read(func(*sqldb.Conn, totals) error { return e.run(t.Context()) }), sqldb.ErrBusy)
+	wantErr(t, backup.read(func(*sqldb.Conn, *totals) error { return e.run(t.Context()) }), sqldb.ErrBusy)
 	if onDisk(t, l, secret) != 1 {
 		t.Fatal("the reader's snapshot is not on the disk")
 	}

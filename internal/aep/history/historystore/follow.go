@@ -1,6 +1,7 @@
 package historystore
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -8,33 +9,44 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// appended is this process's latest batch, which saves a waiting follower a
+// appended is this process's latest commit, which saves a waiting follower a
 // read. Immutable.
 type appended struct {
-	batch
+	batches    []batch
 	superseded chan struct{} // closed by the next append
+}
+
+// stretch is a follower's next batches.
+type stretch struct {
+	batches    []batch
+	from, next uint64 // the numbers that it covers
+	last       uint64 // of the log
+	drops      *history.Drops
 }
 
 // Follow implements history.Log.
 func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error) error {
+	return l.FollowPast(ctx, from, deliver, func(history.Hole) error { return history.ErrLost })
+}
+
+// FollowPast implements history.FleetLog.
+func (l *Log) FollowPast(ctx context.Context, from uint64, deliver func(uint64, [][]byte) error, hole func(history.Hole) error) error {
 	poll := time.NewTicker(l.cfg.PollInterval)
 	defer poll.Stop()
 	for woken := false; ctx.Err() == nil; {
 		own := l.latest.Load()
-		batches, last := []batch{own.batch}, own.number
-		if !woken || own.number != from {
+		s := stretch{batches: own.batches, from: from, next: from + uint64(len(own.batches))}
+		if !woken || len(own.batches) == 0 || own.batches[0].number != from {
 			var err error
-			if batches, last, err = l.readFrom(from); err != nil {
+			if s, err = l.readFrom(from); err != nil {
 				return err
 			}
 		}
-		for _, b := range batches {
-			if err := deliver(b.number, b.parts); err != nil {
-				return err
-			}
-			from = b.number + 1
+		if err := s.pass(deliver, hole); err != nil {
+			return err
 		}
-		if from, woken = max(from, 1), false; from <= last {
+		from, woken = s.next, false
+		if from <= s.last {
 			continue
 		}
 		select {
@@ -47,23 +59,40 @@ func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint6
 	return ctx.Err()
 }
 
-// readFrom returns a follower's next batches, and the log's last number.
-func (l *Log) readFrom(from uint64) (batches []batch, last uint64, err error) {
-	err = l.read(func(c *sqldb.Conn, t totals) (err error) {
-		last = t.last
+func (s stretch) pass(deliver func(uint64, [][]byte) error, hole func(history.Hole) error) error {
+	from := s.from
+	skipTo := func(number uint64) error {
+		if number <= from {
+			return nil
+		}
+		return hole(history.Hole{From: from, To: number - 1, Drops: s.drops})
+	}
+	for _, b := range s.batches {
+		if err := skipTo(b.number); err != nil {
+			return err
+		}
+		if err := deliver(b.number, b.parts); err != nil {
+			return err
+		}
+		from = b.number + 1
+	}
+	return skipTo(s.next)
+}
+
+func (l *Log) readFrom(from uint64) (s stretch, err error) {
+	err = l.read(func(c *sqldb.Conn, t *totals) (err error) {
+		s = stretch{from: cmp.Or(from, t.trimmed+1), last: t.last, drops: t.drops()}
 		switch {
-		case from > last+1:
+		case from > t.last+1:
 			return history.ErrReplaced
-		case from != 0 && from <= t.trimmed:
-			return history.ErrLost
-		case from == 0 && last != 0 && t.trimmed == last:
-			batches = []batch{{number: last}}
+		case from == 0 && t.last != 0 && t.trimmed == t.last:
+			s.batches, s.next = []batch{{number: t.last}}, t.last+1
 		default:
-			batches, err = readSlice(c, max(from, t.trimmed+1), last)
+			s.batches, s.next, err = readSlice(c, t, s.from, t.last)
 		}
 		return err
 	})
-	return batches, last, err
+	return s, err
 }
 
 // Read implements history.Log.
@@ -71,15 +100,15 @@ func (l *Log) Read(_ context.Context, from, to uint64, maxBytes int) (history.Sl
 	return sliceOf(l.read, from, to, maxBytes)
 }
 
-func sliceOf(read func(func(*sqldb.Conn, totals) error) error, from, to uint64, maxBytes int) (s history.Slice, err error) {
-	err = read(func(c *sqldb.Conn, t totals) error {
-		s.First, s.Next = t.trimmed+1, max(from, t.trimmed+1)
+func sliceOf(read func(func(*sqldb.Conn, *totals) error) error, from, to uint64, maxBytes int) (s history.Slice, err error) {
+	err = read(func(c *sqldb.Conn, t *totals) error {
 		if from <= to && to > t.last {
 			return history.ErrReplaced
 		}
-		batches, err := readRows(c, s.Next, to, sliceBytes, maxBytes)
+		batches, next, err := readRows(c, t, from, to, maxBytes)
+		s = history.Slice{First: t.trimmed + 1, Next: next, Drops: t.drops()}
 		for _, b := range batches {
-			s.Batches, s.Next = append(s.Batches, history.Batch{Number: b.number, Parts: b.parts}), b.number+1
+			s.Batches = append(s.Batches, history.Batch{Number: b.number, Parts: b.parts})
 		}
 		return err
 	})

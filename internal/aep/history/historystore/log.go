@@ -34,6 +34,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Readers is how many calls of Read get a connection of their own.
 	Readers int
+	// Squeezed is told of a fleet that has lost events because it held most. It must not block.
+	Squeezed func(fleet string)
 
 	PollInterval   time.Duration                   // between looks for other relays' rows, default 50 ms
 	UpkeepInterval time.Duration                   // between rounds of background work, default 1 s
@@ -68,6 +70,9 @@ func Open(cfg Config) (*Log, error) {
 	cfg.PollInterval = cmp.Or(cfg.PollInterval, 50*time.Millisecond)
 	cfg.UpkeepInterval = cmp.Or(cfg.UpkeepInterval, time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Squeezed == nil {
+		cfg.Squeezed = func(string) {}
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -104,8 +109,8 @@ func (l *Log) openFile() (err error) {
 // State implements history.Log.
 func (l *Log) State(context.Context) (history.State, error) {
 	s := history.State{Boot: l.boot, MaxBytes: l.cfg.MaxBytes, MaxAge: l.cfg.MaxAge}
-	err := l.read(func(_ *sqldb.Conn, t totals) error {
-		s.First, s.Last = t.trimmed+1, t.last
+	err := l.read(func(_ *sqldb.Conn, t *totals) error {
+		s.First, s.Last, s.Drops = t.trimmed+1, t.last, t.drops()
 		return nil
 	})
 	return s, err
@@ -134,7 +139,7 @@ func (l *Log) Close() error {
 }
 
 // read runs f on one snapshot.
-func (l *Log) read(f func(*sqldb.Conn, totals) error) error {
+func (l *Log) read(f func(*sqldb.Conn, *totals) error) error {
 	return l.db.Snapshot(func(c *sqldb.Conn) error {
 		t, err := loadTotals(c)
 		if err != nil {
@@ -168,7 +173,7 @@ func (l *Log) asWriter(ctx context.Context, f func() error) error {
 
 // write runs f in a transaction, and saves its changes to the totals.
 func (l *Log) write(ctx context.Context, f func(*sqldb.Conn, *totals) error) error {
-	return l.asWriter(ctx, func() error { return l.writeLocked(0, f) })
+	return l.asWriter(ctx, func() error { return l.writeLocked(0, nil, f) })
 }
 
 func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {
@@ -178,7 +183,7 @@ func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {
 	}
 	t, err := loadTotals(c)
 	if err == nil {
-		err = f(c, &t)
+		err = f(c, t)
 	}
 	if err == nil {
 		err = t.save(c)
@@ -188,6 +193,10 @@ func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {
 	}
 	if err != nil {
 		c.Rollback()
+		return err
 	}
-	return err
+	for _, fleet := range t.squeezed {
+		l.cfg.Squeezed(fleet)
+	}
+	return nil
 }

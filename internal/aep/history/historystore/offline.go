@@ -1,6 +1,7 @@
 package historystore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -49,20 +50,19 @@ func OpenFile(path string) (*File, error) {
 }
 
 func identify(c *sqldb.Conn) error {
-	switch version, err := schema.Identify(c); {
-	case err != nil:
-		return err
-	case version == 0:
-		return fmt.Errorf("%w: the file is empty", ErrUnreadable)
-	case version > len(schema.Scripts):
-		return fmt.Errorf("%w: version %d, known %d", sqldb.ErrNewerSchema, version, len(schema.Scripts))
+	version, err := schema.Identify(c)
+	if err == nil && version == 0 {
+		err = fmt.Errorf("%w: the file is empty", ErrUnreadable)
 	}
-	return nil
+	return cmp.Or(err, checkVersion(version))
 }
 
 // State implements history.Source.
 func (f *File) State(context.Context) (s history.State, err error) {
-	err = f.c.Row("SELECT boot, trimmed + 1, last FROM totals", nil, &s.Boot, &s.First, &s.Last)
+	err = f.read(func(c *sqldb.Conn, t *totals) error {
+		s.First, s.Last, s.Drops = t.trimmed+1, t.last, t.drops()
+		return c.Row("SELECT boot FROM totals", nil, &s.Boot)
+	})
 	return s, err
 }
 
@@ -72,12 +72,21 @@ func (f *File) Read(_ context.Context, from, to uint64, maxBytes int) (history.S
 	return sliceOf(f.read, from, to, maxBytes)
 }
 
-func (f *File) read(do func(*sqldb.Conn, totals) error) error {
+func (f *File) read(do func(*sqldb.Conn, *totals) error) error {
 	if err := f.c.Exec("BEGIN"); err != nil {
 		return err
 	}
 	defer f.c.Rollback()
-	t, err := loadTotals(f.c)
+	has, err := hasShares(f.c)
+	if err != nil {
+		return err
+	}
+	var t *totals
+	if has {
+		t, err = loadTotals(f.c)
+	} else {
+		t, err = queryTotals(f.c, "SELECT trimmed, last, bytes, NULL FROM totals")
+	}
 	if err != nil {
 		return err
 	}
@@ -134,10 +143,20 @@ func Restore(ctx context.Context, backup, path string) (boot string, err error) 
 }
 
 // checkRows refuses a file that would stop a relay.
-func checkRows(c *sqldb.Conn, t totals) error {
-	rows, err := c.Int("SELECT count(*) FROM batches WHERE number > ? AND number <= ?", t.trimmed, t.last)
-	if missing := int64(t.last-t.trimmed) - rows; err == nil && missing != 0 {
+func checkRows(c *sqldb.Conn, t *totals) error {
+	rows, err := c.Int("SELECT count(*) FROM batches WHERE number > ? AND number <= ?", t.latestDrop(), t.last)
+	if err != nil {
+		return err
+	}
+	if missing := int64(t.last-t.latestDrop()) - rows; missing != 0 {
 		return fmt.Errorf("%w: it lacks %d of its batches", ErrUnreadable, missing)
+	}
+	if !t.holed {
+		return nil
+	}
+	bytes, err := c.Int("SELECT coalesce(sum(bytes), 0) FROM batches")
+	if err == nil && bytes < t.bytes {
+		return fmt.Errorf("%w: it lacks %d bytes of its batches", ErrUnreadable, t.bytes-bytes)
 	}
 	return err
 }
@@ -168,11 +187,16 @@ func markRestored(path, boot string) error {
 		return err
 	}
 	_, err = c.Transaction(func(c *sqldb.Conn) error {
-		t, err := loadTotals(c)
-		if err == nil {
-			unlimited := Log{cfg: Config{Now: time.Now}}
-			err = unlimited.insert(c, &t, rowOf(history.Loss()))
+		if err := addShares(c); err != nil {
+			return err
 		}
+		t, err := loadTotals(c)
+		if err != nil {
+			return err
+		}
+		id, parts := history.Loss()
+		unlimited := Log{cfg: Config{Now: time.Now}}
+		err = unlimited.insert(c, t, []newRow{rowOf(history.NewBatch{ID: id, Parts: parts})})
 		return errors.Join(err, t.save(c), c.Exec("UPDATE totals SET boot = ?", boot))
 	})
 	return errors.Join(err, c.Close())

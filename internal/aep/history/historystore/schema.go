@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
@@ -19,6 +20,9 @@ const damageAdvice = "restore it from a backup, or move it away with its -wal an
 
 // In batches, the columns that retention reads precede the one that spills to
 // overflow pages. bytes is the unpacked size, stored_at is in Unix milliseconds.
+//
+// A file gets version 2 with its first hole. 1.0.0 checks the version only when it
+// starts, so a trigger stops the appends of one that runs already.
 var schema = sqldb.Schema{Meta: "history_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE history_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE totals (
@@ -36,6 +40,10 @@ CREATE TABLE batches (
 	parts BLOB NOT NULL
 );
 CREATE TABLE deletions (number INTEGER PRIMARY KEY);
+`, `
+CREATE TRIGGER only_with_holder BEFORE INSERT ON batches WHEN instr(new.id, ' ') = 0 BEGIN
+	SELECT RAISE(ABORT, 'history.db now has format version 2: upgrade this relay');
+END;
 `}}
 
 // prepare creates or checks the tables, and returns the log's boot id.
@@ -48,36 +56,80 @@ func prepare(db *sqldb.DB) (boot string, err error) {
 	if err := errors.Join(c.EnableWAL(), c.Script(fmt.Sprint("PRAGMA secure_delete = ON; PRAGMA max_page_count = ", maxPages))); err != nil {
 		return "", err
 	}
-	if version != len(schema.Scripts) {
-		err := db.Turnstile.Pass(func() error {
-			return schema.Migrate(c, func(int) error {
-				return c.Exec("INSERT OR IGNORE INTO totals VALUES (1, ?, 0, 0, 0)", rand.Text())
-			})
-		})
-		if err != nil {
+	ready, err := hasShares(c)
+	if err := errors.Join(err, checkVersion(version)); err != nil {
+		return "", err
+	}
+	if !ready {
+		if err := db.Turnstile.Pass(func() error { return create(c) }); err != nil {
 			return "", err
 		}
 	}
 	if err := schema.QuickCheck(c, schema.Meta, "totals", "deletions"); err != nil {
 		return "", err
 	}
+	if _, err := loadTotals(c); err != nil {
+		return "", err
+	}
 	err = c.Row("SELECT boot FROM totals", nil, &boot)
 	return boot, err
 }
 
-// totals says that the rows trimmed+1 to last exist, and their unpacked size.
-type totals struct {
+func checkVersion(version int) error {
+	if version > len(schema.Scripts) {
+		return fmt.Errorf("%w: version %d, known %d", sqldb.ErrNewerSchema, version, len(schema.Scripts))
+	}
+	return nil
+}
+
+// create makes what a file of version 1 lacks. Another relay may have been first.
+func create(c *sqldb.Conn) error {
+	_, err := c.Transaction(func(c *sqldb.Conn) error {
+		version, err := schema.Version(c)
+		if err == nil && version == 0 {
+			first := schema
+			first.Scripts = schema.Scripts[:1]
+			err = first.MigrateInside(c)
+		}
+		if err != nil {
+			return err
+		}
+		return errors.Join(c.Exec("INSERT OR IGNORE INTO totals (id, boot, trimmed, last, bytes) VALUES (1, ?, 0, 0, 0)", rand.Text()), addShares(c))
+	})
+	return err
+}
+
+// extent says that the rows are between trimmed+1 and last, and their unpacked size.
+type extent struct {
 	trimmed, last uint64
 	bytes         int64
 }
 
-func loadTotals(c *sqldb.Conn) (t totals, err error) {
-	err = c.Row("SELECT trimmed, last, bytes FROM totals", nil, &t.trimmed, &t.last, &t.bytes)
-	return t, err
+// totals is the state of the log within one transaction.
+type totals struct {
+	extent
+	shares
+	// These are not stored.
+	incoming []newRow // counted, but not inserted yet
+	squeezed []string // the fleets that have lost rows because they held most
 }
 
-func (t totals) save(c *sqldb.Conn) error {
-	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?", t.trimmed, t.last, t.bytes)
+func loadTotals(c *sqldb.Conn) (*totals, error) {
+	return queryTotals(c, "SELECT trimmed, last, bytes, shares FROM totals")
+}
+
+func queryTotals(c *sqldb.Conn, query string) (*totals, error) {
+	t := new(totals)
+	var column []byte
+	if err := c.Row(query, nil, &t.trimmed, &t.last, &t.bytes, &column); err != nil {
+		return nil, err
+	}
+	return t, t.decodeShares(column)
+}
+
+func (t *totals) save(c *sqldb.Conn) error {
+	column := fields.Write(sharesVersion, func(c *fields.Codec) { t.describe(c, &t.extent) })
+	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?, shares = ?", t.trimmed, t.last, t.bytes, column)
 }
 
 // batch is a decoded row.
@@ -122,43 +174,50 @@ const sliceBytes = 1 << 20
 // errEnough ends a query early.
 var errEnough = errors.New("enough rows")
 
-// readSlice reads about sliceBytes of the rows from to last, which must exist.
-func readSlice(c *sqldb.Conn, from, last uint64) ([]batch, error) {
-	return readRows(c, from, last, sliceBytes, sliceBytes)
+// readSlice reads about sliceBytes of the rows from to last, and says where to go on.
+// It returns none only if all are dropped.
+func readSlice(c *sqldb.Conn, t *totals, from, last uint64) (batches []batch, next uint64, err error) {
+	return readRows(c, t, from, last, sliceBytes)
 }
 
-// readRows is readSlice with limits on the unpacked and the packed size.
-func readRows(c *sqldb.Conn, from, last uint64, maxBytes, maxPacked int) (batches []batch, err error) {
-	if from > last {
-		return nil, nil
+// readRows is readSlice with a limit on the packed size too.
+func readRows(c *sqldb.Conn, t *totals, from, last uint64, maxPacked int) (batches []batch, next uint64, err error) {
+	next = max(from, t.trimmed+1)
+	if next > last {
+		return nil, next, nil
 	}
-	const query = "SELECT number, bytes, parts FROM batches WHERE number >= ? ORDER BY number"
-	total, packed := 0, 0
-	err = c.Rows(query, []any{from}, func(rows *sql.Rows) error {
+	const query = "SELECT number, bytes, parts FROM batches WHERE number BETWEEN ? AND ? ORDER BY number"
+	total, packed, holesEnd := 0, 0, t.latestDrop()+1
+	err = c.Rows(query, []any{next, last}, func(rows *sql.Rows) error {
 		var number uint64
 		var size int
 		var row []byte
 		if err := rows.Scan(&number, &size, &row); err != nil {
 			return err
 		}
-		if number != from {
+		if number < next || number > max(next, holesEnd) {
 			return history.ErrDamaged
 		}
 		parts, ok := decodeParts(row)
 		if !ok {
 			parts = [][]byte{nil} // not a valid group, so the Journal reports and skips it
 		}
-		batches, total, from = append(batches, batch{number, parts}), total+max(size, len(row)), from+1
-		if packed += len(row); total >= maxBytes || packed >= maxPacked || from > last {
+		batches = append(batches, batch{number, parts})
+		next = number + 1
+		total += max(size, len(row))
+		packed += len(row)
+		if total >= sliceBytes || packed >= maxPacked || next > last {
 			return errEnough
 		}
 		return nil
 	})
 	switch {
 	case errors.Is(err, errEnough):
-		return batches, nil
+		return batches, next, nil
+	case err == nil && last < holesEnd:
+		return batches, last + 1, nil
 	case err == nil, errors.Is(err, history.ErrDamaged), sqldb.Corrupt(err):
-		return nil, fmt.Errorf("%w in row %d of %s: %s", history.ErrDamaged, from, FileName, damageAdvice)
+		return nil, 0, fmt.Errorf("%w in row %d of %s: %s", history.ErrDamaged, next, FileName, damageAdvice)
 	}
-	return nil, err
+	return nil, 0, err
 }

@@ -2,7 +2,6 @@ package historystore
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"time"
 
@@ -56,9 +55,9 @@ func (l *Log) checkFile() error {
 func (l *Log) retain(ctx context.Context) error {
 	for {
 		var due bool
-		err := l.read(func(c *sqldb.Conn, t totals) error {
-			after, err := l.afterTrim(c, t, 1)
-			due = after != t
+		err := l.read(func(c *sqldb.Conn, t *totals) error {
+			rows, _, err := l.nextToGo(c, t, 1)
+			due = len(rows) > 0 || t.stale && l.tooLarge(t.bytes) && !t.goesInOrder()
 			return err
 		})
 		if err != nil || !due {
@@ -70,51 +69,6 @@ func (l *Log) retain(ctx context.Context) error {
 	}
 }
 
-// tooLarge spares the newest row, which followers may not have read yet.
-func (l *Log) tooLarge(t totals) bool {
-	return l.cfg.MaxBytes > 0 && t.bytes > l.cfg.MaxBytes && t.trimmed+1 < t.last
-}
-
 func (l *Log) tooOld(storedAt int64) bool {
 	return l.cfg.MaxAge > 0 && l.cfg.Now().Sub(time.UnixMilli(storedAt)) > l.cfg.MaxAge
-}
-
-// afterTrim returns t without the rows that exceed a limit, up to about budget bytes.
-func (l *Log) afterTrim(c *sqldb.Conn, t totals, budget int64) (totals, error) {
-	const minRowBytes = 256 // an erased row is empty, but takes time too
-	const selectDate = "SELECT stored_at FROM batches WHERE number >= ? ORDER BY number LIMIT 1"
-	err := c.Rows("SELECT number, bytes, stored_at FROM batches ORDER BY number", nil, func(rows *sql.Rows) error {
-		var number uint64
-		var size, storedAt int64
-		if err := rows.Scan(&number, &size, &storedAt); err != nil {
-			return err
-		}
-		storedAt, err := c.StoredBy(selectDate, int64(number), storedAt, l.cfg.Now()) // R854
-		if err != nil {
-			return err
-		}
-		if budget <= 0 || !l.tooLarge(t) && !l.tooOld(storedAt) {
-			return errEnough
-		}
-		t.trimmed, t.bytes, budget = number, t.bytes-size, budget-max(size, minRowBytes)
-		return nil
-	})
-	if errors.Is(err, errEnough) {
-		err = nil
-	}
-	return t, err
-}
-
-func (l *Log) trim(c *sqldb.Conn, t *totals, budget int64) (err error) {
-	if *t, err = l.afterTrim(c, *t, budget); err != nil {
-		return err
-	}
-	l.noteTrim()
-	return c.Exec("DELETE FROM batches WHERE number <= ?", t.trimmed)
-}
-
-func (l *Log) noteTrim() {
-	if l.trimmedAt.IsZero() {
-		l.trimmedAt = l.cfg.Now()
-	}
 }

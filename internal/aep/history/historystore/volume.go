@@ -1,9 +1,9 @@
 package historystore
 
 import (
-	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -14,10 +14,13 @@ import (
 // largeRowBytes is more than a batch of several requests can have.
 const largeRowBytes = 1 << 20
 
-// writeLocked runs f in a transaction that adds about size bytes. If the file
-// cannot grow, it repeats f after a trim in the same transaction, so that no row
-// is lost unless that helps (R853).
-func (l *Log) writeLocked(size int, f func(*sqldb.Conn, *totals) error) error {
+// sharedCommitBytes is a closer bound of the same: a larger row is one request (R802).
+const sharedCommitBytes = 192 << 10
+
+// writeLocked runs f in a transaction that adds about size bytes, in rows if it appends.
+// If the file cannot grow, it repeats f after a trim in the same transaction, so that no
+// row is lost unless that helps (R853).
+func (l *Log) writeLocked(size int, rows []newRow, f func(*sqldb.Conn, *totals) error) error {
 	err := l.transact(func(c *sqldb.Conn, t *totals) error {
 		if room := max(l.db.Room(), largeRowBytes); int64(size) > room {
 			return fmt.Errorf("%w: the relay's disk has room for %s at once", history.ErrRejected, units.RoundSize(room))
@@ -29,11 +32,11 @@ func (l *Log) writeLocked(size int, f func(*sqldb.Conn, *totals) error) error {
 	}
 	var kept int64
 	err = l.transact(func(c *sqldb.Conn, t *totals) error {
-		before := t.trimmed
-		if err := l.freePages(c, t, size); err != nil {
+		before := t.bytes
+		if err := l.freePages(c, t, size, rows); err != nil {
 			return err
 		}
-		if t.trimmed != before {
+		if t.bytes != before {
 			kept = t.bytes
 		}
 		return f(c, t)
@@ -46,20 +49,48 @@ func (l *Log) writeLocked(size int, f func(*sqldb.Conn, *totals) error) error {
 	return err
 }
 
-// freePages trims until the unused pages hold size bytes. It spares the newest row.
-func (l *Log) freePages(c *sqldb.Conn, t *totals, size int) error {
+// freePages trims until the unused pages hold the bytes of a write.
+func (l *Log) freePages(c *sqldb.Conn, t *totals, bytes int, incoming []newRow) error {
 	const treePages = 4 // a new leaf may split its parents
-	for need := int64(size/(sqldb.PageBytes-4) + treePages); t.trimmed+1 < t.last; {
+	if !t.goesInOrder() {
+		if err := t.recount(c); err != nil {
+			return err
+		}
+	}
+	for need := int64(bytes/(sqldb.PageBytes-4) + treePages + len(incoming)/2); ; {
 		if free, err := c.Int("PRAGMA freelist_count"); err != nil || free >= need {
 			return err
 		}
-		t.trimmed++
-		bytes, err := c.Int("DELETE FROM batches WHERE number = ? RETURNING bytes", t.trimmed)
-		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+		rows, forShare, err := nextForRoom(c, *t, incoming)
+		if err != nil || len(rows) == 0 {
 			return err
 		}
-		t.bytes -= bytes
-		l.noteTrim()
+		if err := l.drop(c, t, rows, forShare); err != nil {
+			return err
+		}
 	}
-	return nil
+}
+
+// nextForRoom is nextToGo for a full volume, where packed bytes count (R1812).
+func nextForRoom(c *sqldb.Conn, t totals, incoming []newRow) (rows []oldRow, forShare bool, err error) {
+	t.holders = slices.Clone(t.holders)
+	for _, row := range incoming {
+		t.holder(row.holder).size.add(row.size())
+	}
+	if t.goesInOrder() {
+		rows, err = selectRows(c, selectOldRows+"ORDER BY number LIMIT 1", nil, func(r oldRow) (bool, error) { return r.number < t.spared, nil })
+		return rows, false, err
+	}
+	if len(incoming) > 0 { // or the others would pay for a large last commit
+		t.spared = t.last + 1
+	}
+	for _, h := range t.largestFirst(func(s size) int64 { return s.packed }) {
+		if rows, err = oldestOf(c, h, t.spared, 0); err != nil || len(rows) > 0 {
+			break
+		}
+		if len(incoming) == 1 && incoming[0].holder == h.name && len(incoming[0].parts) > sharedCommitBytes {
+			return nil, false, fmt.Errorf("%w: the relay's disk is full, and they exceed their fleet's share of it", history.ErrRejected)
+		}
+	}
+	return rows, true, err
 }

@@ -65,7 +65,7 @@ func TestLongReadDoesNotFillTheVolume(t *testing.T) {
 	l := onSmallVolume(t, testConfig(t), &size)
 	backup, err := OpenFile(l.cfg.Path)
 	wantErr(t, err, nil)
-	err = backup.read(func(*sqldb.Conn, totals) (err error) {
+	err = backup.read(func(*sqldb.Conn, *totals) (err error) {
 		for i := 0; i < 70 && err == nil; i++ {
 			err = add(l, event("a", 100_000))
 		}

@@ -75,6 +75,8 @@ func (n *node) Reset(history.State) {
 
 func (n *node) Skipped(history.Cursor) {} // checkOrder misses the records
 
+func (n *node) Dropped(history.Cursor, map[string]history.Drop) {} // likewise
+
 func (n *node) Restored() { n.takeLive() }
 
 func (n *node) Apply(_ context.Context, records []history.Record) {

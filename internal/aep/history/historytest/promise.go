@@ -17,9 +17,9 @@ const (
 
 // Ack is an event that the relay has acknowledged.
 type Ack struct {
-	Session, Text string
-	Fate          Fate
-	Deleted       bool
+	Fleet, Session, Text string
+	Fate                 Fate
+	Deleted              bool
 }
 
 // Ledger is all that a relay has acknowledged, in the log's order. It is the
@@ -34,9 +34,9 @@ func (l Ledger) Lose(from, to int, fate Fate) {
 }
 
 // Delete marks the events of a session.
-func (l Ledger) Delete(session string) {
+func (l Ledger) Delete(fleet, session string) {
 	for i := range l {
-		if l[i].Session == session {
+		if l[i].Fleet == fleet && l[i].Session == session {
 			l[i].Deleted = true
 		}
 	}
@@ -47,6 +47,7 @@ func (l Ledger) Delete(session string) {
 type Checker struct {
 	Ledger  *Ledger
 	Session string // the only one selected, unless it is empty
+	Fleet   string // likewise
 	Next    int    // the index of the first event that it has not passed
 	gapped  bool
 }
@@ -67,16 +68,21 @@ func (c *Checker) Event(text string) error {
 func (c *Checker) Gap() error {
 	l := *c.Ledger
 	c.gapped = true
-	if c.Next > 0 && l[c.Next-1].Fate == RestoredAway || slices.ContainsFunc(l[c.Next:], func(a Ack) bool { return a.Fate != Held }) {
+	concerns := func(a Ack) bool { return a.Fate == RestoredAway || a.Fate == Trimmed && c.reads(a) }
+	if c.Next > 0 && l[c.Next-1].Fate == RestoredAway || slices.ContainsFunc(l[c.Next:], concerns) {
 		return nil
 	}
-	return fmt.Errorf("at event %d: a gap, but nothing after it is lost", c.Next)
+	return fmt.Errorf("at event %d: a gap, but its fleets have lost nothing after it", c.Next)
 }
 
 // End checks that the reader has had everything.
 func (c *Checker) End() error { return c.pass(len(*c.Ledger)) }
 
-func (c *Checker) selects(a Ack) bool { return c.Session == "" || c.Session == a.Session }
+func (c *Checker) reads(a Ack) bool { return c.Fleet == "" || c.Fleet == a.Fleet }
+
+func (c *Checker) selects(a Ack) bool {
+	return c.reads(a) && (c.Session == "" || c.Session == a.Session)
+}
 
 func (c *Checker) pass(to int) error {
 	for ; c.Next < to; c.Next++ {

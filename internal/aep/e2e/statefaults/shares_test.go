@@ -1,0 +1,110 @@
+package statefaults
+
+import (
+	"net/url"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/released"
+)
+
+// flood makes the filler's fleet alone write twice the log.
+func (w *world) flood(n *node) {
+	for range 2 * logBytes / fillerBytes {
+		w.pad(n, fillerFleet)
+	}
+}
+
+func (w *world) version() int64 {
+	return w.count("SELECT value FROM history_meta WHERE key = 'schema_version'")
+}
+
+// Covers R1811, R1813, R1814 and R1815.
+func TestAFloodThatOvertakesTheCheckpointCostsOnlyItsFleet(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	cursor := n.replay(fleets[0], "&cursor=now", "").lastID
+	asker, gone := w.waiting("asker"), w.waiting("gone")
+	w.pad(n, fillerFleet)
+	w.stop(n)
+	w.withFile(script("CREATE TABLE earlier AS SELECT * FROM checkpoint"))
+
+	n = w.start(current)
+	w.delete(n, gone)
+	w.flood(n)
+	w.advance(asker, 1, false)
+	w.stop(n)
+	w.withFile(script("DELETE FROM checkpoint; INSERT INTO checkpoint SELECT * FROM earlier"))
+
+	for _, wholeLog := range []bool{false, false, true} {
+		if wholeLog {
+			w.withFile(script("DROP TABLE checkpoint"))
+		}
+		n = w.start(current)
+		if n.readWholeLog() != wholeLog {
+			t.Errorf("read the whole log: %t", !wholeLog)
+		}
+		w.checkRows()
+		checkCursor(t, n.replay(asker.fleet, "", cursor), asker)
+		checkCursor(t, n.replay(asker.fleet, "&from=all", ""), asker)
+		// A session that begins in the middle is not suspected either.
+		n.do(fleets[1], "POST", "/events", "application/json", relaytest.Event{Agent: "crowd", Session: fillerSession, Seq: 5}.JSON())
+		for fleet, want := range map[string]bool{fleets[1]: false, fillerFleet: true} {
+			rows := string(n.do(fleet, "GET", "/sessions?since=1d", "text/plain", "").Body)
+			if strings.Contains(rows, `"incomplete":true`) != want || n.replay(fleet, "", cursor).gap != want {
+				t.Errorf("%s must be told of a loss: %t; its rows: %.2000s", fleet, want, rows)
+			}
+		}
+		if !n.replay(fillerFleet, "&from="+url.QueryEscape(`[{"session":"filler","epoch":0,"seq":0}]`), "").gap {
+			t.Error("the flooding fleet's replay has no marker")
+		}
+		w.stop(n)
+	}
+}
+
+// Covers R1811 and R1816.
+func TestReleasedBatchesGoFirstAndTheReleaseMisreadsNoHole(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	program := released.Program(t, released.V100)
+	older := w.start(program)
+	cursor := older.replay(fleets[0], "&cursor=now", "").lastID
+	w.waiting("before")
+	newer := w.start(current)
+	w.nodes = []*node{newer}
+	kept := w.agent(fleets[1], "after")
+	w.advance(kept, 1, false)
+	if w.version() != 1 {
+		t.Error("the version was raised before the first hole")
+	}
+	w.flood(newer)
+	checkCursor(t, newer.replay(kept.fleet, "", cursor), kept)
+	if got := newer.replay(fleets[0], "", cursor); !got.gap || len(got.events) > 0 || w.version() != 2 {
+		t.Errorf("version %d; of the release's batches: %+v", w.version(), got)
+	}
+
+	// The running release stores nothing more. If it is behind, it stops at the first hole.
+	last := w.count("SELECT last FROM totals")
+	if c, err := relaytest.Dial(older.Addr); err == nil {
+		defer c.Close()
+		_ = c.SendString(older.request(fleets[0], "POST", "/events", "application/json", relaytest.Event{Session: "s"}.JSON())) // it may have stopped
+	}
+	poll.Until(t, "the release's complaint", func() bool {
+		return strings.Contains(older.log.String(), "format version 2: upgrade") || strings.Contains(older.log.String(), "damaged data in row")
+	})
+	older.Kill()
+	if w.count("SELECT last FROM totals") != last {
+		t.Error("the release has appended")
+	}
+	w.stop(newer)
+
+	out, err := process.Command(program, []string{"serve"}, w.settings...).CombinedOutput()
+	if _, exited := err.(*exec.ExitError); !exited || !strings.Contains(string(out), "version 2, known 1") {
+		t.Errorf("the release's start: %v: %s", err, out)
+	}
+}

@@ -1,0 +1,109 @@
+package history
+
+import (
+	"context"
+	"slices"
+)
+
+// FleetLog is a Log that keeps each fleet's events in batches of their own, and drops
+// those of the fleet that holds most (R1810). Its numbers grow by one, so a number
+// without a batch is a hole.
+type FleetLog interface {
+	Log
+	// AppendEach is Append for several batches, in one commit.
+	AppendEach(ctx context.Context, batches []NewBatch) (last uint64, err error)
+	// FollowPast is Follow, but calls hole for each run of dropped batches instead of
+	// failing with ErrLost.
+	FollowPast(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error, hole func(Hole) error) error
+}
+
+// NewBatch is one fleet's events, or deletion markers of any fleets, never both.
+type NewBatch struct {
+	ID, Fleet string
+	Parts     []Group
+}
+
+// Hole is a run of dropped batches.
+type Hole struct {
+	From, To uint64
+	Drops    *Drops // as of the batches that follow
+}
+
+// Drops says whose batches a FleetLog has dropped. A nil *Drops stands for any other log,
+// in which every fleet may have lost all that precedes the oldest batch. Immutable.
+type Drops struct {
+	// Fleets has each fleet's latest dropped batch. It has no events left before that.
+	Fleets map[string]Drop
+	// Unknown is the latest dropped batch that may have held anything. No earlier one is left.
+	Unknown uint64
+	// Markers is the latest dropped batch with a deletion marker.
+	Markers uint64
+	// Latest is the highest of all these. A batch that is missing above it is damage.
+	Latest uint64
+}
+
+// Drop is a dropped batch.
+type Drop struct {
+	Batch  uint64
+	Millis int64 // none of the fleet's dropped batches was stored later
+}
+
+// Common returns the batch up to which every fleet may have lost events, in a log that
+// begins with first.
+func (d *Drops) Common(first uint64) uint64 {
+	if d == nil {
+		return max(first, 1) - 1
+	}
+	return d.Unknown
+}
+
+// Through returns the batch up to which a fleet has no events left.
+func (d *Drops) Through(first uint64, fleet string) uint64 {
+	if d == nil {
+		return d.Common(first)
+	}
+	return max(d.Unknown, d.Fleets[fleet].Batch)
+}
+
+// latestOf returns the latest dropped batch that may have held events of some fleets, or of
+// any if none is named. It leaves out losses that are known to be older than millis.
+func (d *Drops) latestOf(first uint64, fleets []string, millis int64) uint64 {
+	latest := d.Common(first)
+	if d == nil {
+		return latest
+	}
+	for name, drop := range d.Fleets {
+		if drop.Millis >= millis && (len(fleets) == 0 || slices.Contains(fleets, name)) {
+			latest = max(latest, drop.Batch)
+		}
+	}
+	return latest
+}
+
+// deletions returns the latest dropped batch that may have held a deletion marker.
+func (d *Drops) deletions(first uint64) uint64 {
+	if d == nil {
+		return d.Common(first)
+	}
+	return max(d.Unknown, d.Markers)
+}
+
+// covers reports whether retention explains that a batch is missing.
+func (d *Drops) covers(first, batch uint64) bool {
+	return batch < first || d != nil && batch <= d.Latest
+}
+
+// after returns the fleets' drops that earlier does not have yet.
+func (d *Drops) after(earlier *Drops) *Drops {
+	if d == nil || earlier == nil {
+		return d
+	}
+	later := *d
+	later.Fleets = map[string]Drop{}
+	for name, drop := range d.Fleets {
+		if drop.Batch > earlier.Fleets[name].Batch {
+			later.Fleets[name] = drop
+		}
+	}
+	return &later
+}
