@@ -38,7 +38,7 @@
 //   - SERVE-4: Body.Done, StreamHandler.OnClose and the release of a lent body
 //     are called exactly once for each body and peer, and whatever was reserved
 //     of the Budget for the connection is given back, at the latest when the
-//     connection closes (R46, R334).
+//     connection closes (R46, R334), to the account that it was taken from.
 //   - SERVE-5: a panic in a handler ends that handler's connection and is
 //     counted; no other connection notices (R14). In Done and OnClose it is
 //     only counted.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 // ErrExchangeOver means that the exchange was already answered or its
@@ -49,9 +50,10 @@ type Exchange struct {
 	kept      bool // a job or a caller refers to it
 	access    *accessRecord
 	dropped   int64
-	reserved  int64   // by TakeBudget, including what was given back
-	refusal   Refusal // from Config.Refusals
-	route     *Route  // from Config.Route
+	reserved  int64          // by TakeBudget, including what was given back
+	charged   *share.Account // nil until ChargeTo
+	refusal   Refusal        // from Config.Refusals
+	route     *Route         // from Config.Route
 
 	bodyPaused  bool          // see PauseBody
 	windowBytes int64         // body bytes received in the current window
@@ -120,16 +122,6 @@ func (x *Exchange) BodyRate(window time.Duration, minBytes int64) {
 }
 
 var continueFrame = []byte(http1.Continue)
-
-// TakeBudget reserves n bytes for buffering a body and reports whether it
-// succeeded (R46). Release them with Worker.GiveBudget.
-func (x *Exchange) TakeBudget(n int64) bool {
-	ok := x.conn != nil && x.conn.w.cfg.Budget.Take(n)
-	if ok {
-		x.reserved += n
-	}
-	return ok
-}
 
 // Keep prevents reuse of the exchange, so that it can be answered after Serve
 // and Body.End have returned.

@@ -1,15 +1,19 @@
 package serve
 
-import "github.com/sluice-relay/sluice/codec/http1"
+import (
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/share"
+)
 
 // heldInput is input that waits behind an unfinished answer: at most HeldBytes
 // and HeldRequests (R49). A second parser counts the requests.
 type heldInput struct {
-	bytes  []byte
-	taken  int64 // bytes reserved from the budget
-	count  http1.Parser
-	heads  int
-	broken bool // not HTTP: counted no further, refused when its turn comes
+	bytes   []byte
+	account *share.Account
+	taken   int64 // bytes reserved from account
+	count   http1.Parser
+	heads   int
+	broken  bool // not HTTP: counted no further, refused when its turn comes
 }
 
 // hold keeps a copy of p until the current answer is finished. Too much, or too
@@ -20,10 +24,10 @@ func (c *Conn) hold(p []byte) {
 	}
 	h := c.held
 	if h == nil {
-		h = &heldInput{}
+		h = &heldInput{account: c.account()}
 		c.held = h
 	}
-	if len(h.bytes)+len(p) > HeldBytes || h.countRequests(c.w.heads, p) > HeldRequests || !c.w.cfg.Budget.Take(int64(len(p))) {
+	if len(h.bytes)+len(p) > HeldBytes || h.countRequests(c.w.heads, p) > HeldRequests || !h.account.Take(int64(len(p))) {
 		c.w.stats.OverLimit++
 		c.w.ending = c.peer
 		c.w.disconnects.Add("held-input", c.example(""))
@@ -53,7 +57,7 @@ func (h *heldInput) countRequests(s *http1.Scratch, p []byte) int {
 
 func (c *Conn) dropHeld() {
 	if c.held != nil {
-		c.w.cfg.Budget.Give(c.held.taken)
+		c.held.account.Give(c.held.taken)
 		c.held = nil
 	}
 }

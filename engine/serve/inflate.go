@@ -7,6 +7,8 @@ import (
 	"io"
 	"iter"
 	"sync"
+
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 const (
@@ -38,7 +40,7 @@ func (x *Exchange) decodeBody() {
 	case !x.TakeBudget(decoderBytes):
 		x.refuse(503, w.BudgetReason())
 	default:
-		z := &inflater{x: x, w: w, body: x.body, takenBytes: decoderBytes, decoder: decoders.Get().(*decoder)}
+		z := &inflater{x: x, w: w, account: x.account(), body: x.body, takenBytes: decoderBytes, decoder: decoders.Get().(*decoder)}
 		z.step, z.stop = iter.Pull(z.decode)
 		x.body = z
 	}
@@ -59,6 +61,7 @@ var decoders = sync.Pool{New: func() any { return new(decoder) }}
 type inflater struct {
 	x       *Exchange // nil after Done
 	w       *Worker
+	account *share.Account
 	body    Body
 	decoder *decoder
 	step    func() (out []byte, ok bool) // resumes decode
@@ -67,7 +70,7 @@ type inflater struct {
 
 	queue      [][]byte // input that waits, in pieces of at most inflateInBytes
 	in         []byte   // the rest of the piece being decoded
-	takenBytes int64    // of the budget: decoderBytes and the queue
+	takenBytes int64    // of account: decoderBytes and the queue
 	overhead   int64    // input less twice the output, in bytes
 	err        error    // why decode ended
 	starved    bool     // decode waits for input
@@ -96,7 +99,7 @@ func (z *inflater) End(*Exchange) {
 // decoder's output, so only finish recycles the decoder.
 func (z *inflater) Done() {
 	z.stop()
-	z.w.GiveBudget(z.takenBytes)
+	z.account.Give(z.takenBytes)
 	z.x, z.queue = nil, nil
 	z.body.Done()
 }
@@ -146,7 +149,7 @@ func (z *inflater) nextPiece() bool {
 	z.in, z.queue[0] = z.queue[0], nil
 	z.queue = z.queue[1:]
 	n := int64(len(z.in))
-	z.w.GiveBudget(n)
+	z.account.Give(n)
 	z.takenBytes -= n
 	z.overhead += n
 	z.w.inflateWork += len(z.in) * inflateInCost

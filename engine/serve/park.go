@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 // parkedPiece is how much of a parked body its handler gets in one turn.
@@ -12,23 +13,24 @@ const parkedPiece = 64 << 10
 // parked is a request that waits for its handler. What is read of its body
 // before the transport pauses queues here. Owned by the loop.
 type parked struct {
-	head   *http1.Head
-	budget *Budget
-	pieces [][]byte // taken from budget
-	ended  bool     // the request is complete
-	waits  bool     // for resume
+	head    *http1.Head
+	account *share.Account
+	limit   int64    // of its budget
+	pieces  [][]byte // taken from account
+	ended   bool     // the request is complete
+	waits   bool     // for resume
 }
 
 // Park postpones the request until resume is called, and then lets next serve it
 // as if it had just arrived. It is called inside Handler.Serve, in place of any
 // other method; next may park it again. Later requests wait behind it.
 //
-// A body that arrives meanwhile is buffered within bodies, or else refused with
-// 503. resume must be called once, on any goroutine.
+// A body that arrives meanwhile is buffered within its holder's share of bodies, or
+// else refused with 503. resume must be called once, on any goroutine.
 func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
 	w := x.conn.w
 	if x.parked == nil {
-		x.parked = &parked{head: x.Head.Clone(), budget: bodies}
+		x.parked = &parked{head: x.Head.Clone(), account: bodies.Account(x.holder()), limit: bodies.LimitBytes()}
 	}
 	x.kept, x.parked.waits = true, true
 	return func() {
@@ -41,9 +43,9 @@ func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
 // queueBody keeps a copy of body bytes for a parked request.
 func (x *Exchange) queueBody(data []byte) {
 	p := x.parked
-	if !p.budget.Take(int64(len(data))) {
+	if !p.account.Take(int64(len(data))) {
 		x.dropParked()
-		x.refuse(503, fmt.Sprintf("waiting request bodies are larger than %d bytes in total (fixed limit)", p.budget.limit))
+		x.refuse(503, fmt.Sprintf("waiting request bodies are larger than %d bytes in total (fixed limit)", p.limit))
 		return
 	}
 	p.pieces = appendPieces(p.pieces, data, parkedPiece)
@@ -66,7 +68,7 @@ func (x *Exchange) dropParked() {
 	if p := x.parked; p != nil {
 		x.parked = nil
 		for _, piece := range p.pieces {
-			p.budget.Give(int64(len(piece)))
+			p.account.Give(int64(len(piece)))
 		}
 	}
 }
@@ -104,7 +106,7 @@ func (x *Exchange) replayPiece() {
 	if p != nil && len(p.pieces) > 0 {
 		piece := p.pieces[0]
 		p.pieces[0], p.pieces = nil, p.pieces[1:]
-		p.budget.Give(int64(len(piece)))
+		p.account.Give(int64(len(piece)))
 		x.deliver(piece)
 	}
 	switch {

@@ -13,13 +13,6 @@ import (
 
 const stoppingReason = "shutting down"
 
-// BudgetReason returns what to tell a client when TakeBudget fails, or in
-// SocketHandler.Overloaded. It fits a close frame. Any goroutine.
-func (w *Worker) BudgetReason() string {
-	limit := w.cfg.Budget.limit
-	return fmt.Sprintf("pending input is larger than %d bytes in total or %d per WebSocket (fixed limit)", limit, limit/socketShare)
-}
-
 // JobsReason returns what to tell a client when Exchange.Go fails with err. Any
 // goroutine.
 func (w *Worker) JobsReason(err error) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 // Handler answers requests. Serve is called on the connection's loop with a
@@ -62,31 +63,6 @@ const (
 	owedAnswer = 64 << 10
 )
 
-// Budget is a shared limit on bytes, such as the bodies and unfinished messages
-// of all connections (R46). Any goroutine.
-type Budget struct {
-	limit int64
-	used  atomic.Int64
-}
-
-// NewBudget returns a budget of limit bytes.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
-
-// Take reserves n bytes and reports whether it succeeded.
-func (b *Budget) Take(n int64) bool {
-	if b.used.Add(n) <= b.limit {
-		return true
-	}
-	b.used.Add(-n)
-	return false
-}
-
-// Give returns n bytes.
-func (b *Budget) Give(n int64) { b.used.Add(-n) }
-
-// UsedBytes returns what is reserved.
-func (b *Budget) UsedBytes() int64 { return b.used.Load() }
-
 // Config is what the workers of one server share. Immutable.
 type Config struct {
 	Handler Handler
@@ -131,10 +107,11 @@ type Refusal func(status int, reason string) http1.Response
 // that they share. Loop only, except where it says otherwise.
 type Worker struct {
 	// Immutable after construction.
-	cfg   Config
-	loop  *loop.Loop
-	set   *fanout.Set
-	began time.Time // ticks count from here
+	cfg    Config
+	loop   *loop.Loop
+	set    *fanout.Set
+	began  time.Time      // ticks count from here
+	common *share.Account // of input without a holder
 
 	// Owned by the loop.
 	heads      *http1.Scratch
@@ -208,6 +185,9 @@ func NewWorker(cfg Config, l *loop.Loop, set *fanout.Set) *Worker {
 		cfg.IdleTimeout = IdleTimeout
 	}
 	w := &Worker{cfg: cfg, loop: l, set: set, began: l.Began(), heads: http1.NewScratch(), walks: walks{loop: l}}
+	if cfg.Budget != nil {
+		w.common = cfg.Budget.Account("")
+	}
 	l.AddDrainer(&w.walks)
 	return w
 }
@@ -226,9 +206,6 @@ func (w *Worker) Accept(t loop.Transport) loop.Handler {
 	c.admit()
 	return c
 }
-
-// GiveBudget returns what Exchange.TakeBudget reserved.
-func (w *Worker) GiveBudget(n int64) { w.cfg.Budget.Give(n) }
 
 // Conns returns the number of open connections. Any goroutine.
 func (w *Worker) Conns() int64 { return w.conns.Load() }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 const (
@@ -44,6 +45,7 @@ type socket struct {
 // unread is input that was not handed over yet.
 type unread struct {
 	held      []byte
+	account   *share.Account   // nil until something is taken
 	taken     int64            // budget reserved for this input and an unfinished message
 	inflation *inflation       // the message before held; nil if none
 	postponed *wsframe.Message // likewise; see Peer.Postpone
@@ -283,9 +285,9 @@ func (c *Conn) dropReader() {
 func (c *Conn) chargeSocket() {
 	defer c.pace()
 	s := c.socket
-	var held, part, taken int64
+	var held, part int64
 	if s.input != nil {
-		held, taken = int64(len(s.input.held)), s.input.taken
+		held = int64(len(s.input.held))
 	}
 	if s.reader != nil {
 		part = int64(s.reader.HeldBytes())
@@ -297,7 +299,13 @@ func (c *Conn) chargeSocket() {
 		part += 1 + int64(len(s.input.postponed.Payload)) // an empty frame must keep s.input too
 	}
 	now := held + part
-	if held > c.w.cfg.Budget.limit/socketShare || now > taken && !c.w.cfg.Budget.Take(now-taken) {
+	if s.input == nil {
+		if now == 0 {
+			return
+		}
+		s.input = new(unread)
+	}
+	if held > c.w.cfg.Budget.LimitBytes()/socketShare || !s.input.resize(c, now) {
 		c.w.stats.OverLimit++
 		c.noteEnd("overload")
 		if c.peer != nil {
@@ -307,16 +315,8 @@ func (c *Conn) chargeSocket() {
 		}
 		return
 	}
-	if now < taken {
-		c.w.cfg.Budget.Give(taken - now)
-	}
-	switch {
-	case now == 0:
+	if now == 0 {
 		s.input = nil
-	case s.input == nil:
-		s.input = &unread{taken: now}
-	default:
-		s.input.taken = now
 	}
 }
 
@@ -327,7 +327,7 @@ func (c *Conn) releaseSocket() {
 		s.input.inflation.free()
 	}
 	if s.input != nil {
-		c.w.cfg.Budget.Give(s.input.taken)
+		s.input.resize(c, 0)
 		s.input = nil
 	}
 	c.dropReader()

@@ -12,8 +12,8 @@ type Budget struct {
 	// Undivided, if set, reports whether there can be only one holder, which may then
 	// take everything. It must not block. Set it before use.
 	Undivided func() bool
-	// OnRefusal, if set, is told of each Take that a holder's share refuses. It must not
-	// block. Set it before use.
+	// OnRefusal, if set, is told of each Admit or Take that a holder's share refuses. It
+	// must not block. Set it before use.
 	OnRefusal func(holder string)
 
 	limit    int64
@@ -29,6 +29,9 @@ func (b *Budget) LimitBytes() int64 { return b.limit }
 
 // UsedBytes returns what is reserved.
 func (b *Budget) UsedBytes() int64 { return b.used.Load() }
+
+// Divided reports whether holders are limited to their shares.
+func (b *Budget) Divided() bool { return b.Undivided == nil || !b.Undivided() }
 
 // Take reserves n bytes for no holder, and reports whether the limit allowed it.
 func (b *Budget) Take(n int64) bool {
@@ -60,6 +63,9 @@ type Account struct {
 	held   atomic.Int64
 }
 
+// Holder returns the holder's name.
+func (a *Account) Holder() string { return a.holder }
+
 // HeldBytes returns what the holder has reserved.
 func (a *Account) HeldBytes() int64 { return a.held.Load() }
 
@@ -71,20 +77,22 @@ func (a *Account) HasRoom() bool { return a.HasRoomBeside(0) }
 func (a *Account) HasRoomBeside(n int64) bool {
 	b := a.budget
 	free := b.limit - b.used.Load() + n
-	return a.held.Load()-n < free || free > 0 && b.Undivided != nil && b.Undivided()
+	return a.held.Load()-n < free || free > 0 && !b.Divided()
+}
+
+// Admit is HasRoom for a caller that refuses the holder otherwise.
+func (a *Account) Admit() bool {
+	room := a.HasRoom()
+	if !room && a.budget.OnRefusal != nil {
+		a.budget.OnRefusal(a.holder)
+	}
+	return room
 }
 
 // Take reserves n bytes if the holder has room and they fit the limit, and reports
 // whether it did.
 func (a *Account) Take(n int64) bool {
-	b := a.budget
-	if !a.HasRoom() {
-		if b.OnRefusal != nil {
-			b.OnRefusal(a.holder)
-		}
-		return false
-	}
-	if !b.Take(n) {
+	if !a.Admit() || !a.budget.Take(n) {
 		return false
 	}
 	a.held.Add(n)

@@ -1,0 +1,106 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/engine/share"
+)
+
+// Budget is a shared limit on bytes, such as the bodies and unfinished messages
+// of all connections (R46). Any goroutine.
+type Budget = share.Budget
+
+// NewBudget returns a budget of limit bytes. It is undivided: to share it among
+// the holders that handlers name, replace its field Undivided before serving.
+func NewBudget(limit int64) *Budget {
+	b := share.NewBudget(limit)
+	b.Undivided = func() bool { return true }
+	return b
+}
+
+// HolderHandler is a StreamHandler whose input counts for a holder in the Budget.
+// Input without one counts for the holder "" (R1831).
+type HolderHandler interface {
+	// Holder returns the same name each time. See [share.Budget.Account].
+	Holder() string
+}
+
+// Budget returns the budget for input. Any goroutine.
+func (w *Worker) Budget() *Budget { return w.cfg.Budget }
+
+// BudgetReason returns what to tell a client when TakeBudget fails, or in
+// SocketHandler.Overloaded. It fits a close frame. Any goroutine.
+func (w *Worker) BudgetReason() string {
+	limit := w.cfg.Budget.LimitBytes()
+	if w.cfg.Budget.Divided() {
+		return fmt.Sprintf("pending input is larger than a fleet's share of %d bytes or %d per WebSocket (fixed limit)", limit, limit/socketShare)
+	}
+	return fmt.Sprintf("pending input is larger than %d bytes in total or %d per WebSocket (fixed limit)", limit, limit/socketShare)
+}
+
+// ChargeTo makes all input of the request count for a holder, and returns its
+// account. Call it inside Handler.Serve, before ReadBody or Park. What TakeBudget
+// reserves from then on is returned to that account, not with Worker.GiveBudget.
+func (x *Exchange) ChargeTo(holder string) *share.Account {
+	x.charged = x.conn.w.cfg.Budget.Account(holder)
+	return x.charged
+}
+
+// TakeBudget reserves n bytes for buffering a body and reports whether it
+// succeeded (R46). Release them with Worker.GiveBudget.
+func (x *Exchange) TakeBudget(n int64) bool {
+	ok := x.conn != nil && x.account().Take(n)
+	if ok {
+		x.reserved += n
+	}
+	return ok
+}
+
+// GiveBudget returns what Exchange.TakeBudget reserved.
+func (w *Worker) GiveBudget(n int64) { w.common.Give(n) }
+
+func (x *Exchange) account() *share.Account {
+	if x.charged == nil {
+		return x.conn.w.common
+	}
+	return x.charged
+}
+
+// holder returns the name that ChargeTo has got, or "".
+func (x *Exchange) holder() string {
+	if x.charged == nil {
+		return ""
+	}
+	return x.charged.Holder()
+}
+
+// account returns the account for input that starts to wait now. It is kept with
+// that input, so that an idle connection needs no memory for it.
+func (c *Conn) account() *share.Account {
+	if c.x != nil {
+		return c.x.account()
+	}
+	if c.peer != nil {
+		if h, ok := c.peer.handler.(HolderHandler); ok {
+			return c.w.cfg.Budget.Account(h.Holder())
+		}
+	}
+	return c.w.common
+}
+
+// resize changes the reservation for c's input to n bytes, and reports whether it could.
+func (u *unread) resize(c *Conn, n int64) bool {
+	if n == u.taken {
+		return true
+	}
+	if u.account == nil {
+		u.account = c.account()
+	}
+	if n < u.taken {
+		u.account.Give(u.taken - n)
+	} else if !u.account.Take(n - u.taken) {
+		return false
+	}
+	u.taken = n
+	return true
+}
