@@ -96,6 +96,8 @@
 //     while an open one is full, or one is a quarter of the window behind.
 //   - FANOUT-7: a mirror's queued entries are dropped before its member is shed,
 //     paced or cut, and those in the log never keep a blocked member from skimming.
+//   - FANOUT-8: a member that keeps more than OrdinaryBytes is charged to its owner's
+//     account until it ends. Equal lists of subscriptions are charged once.
 //
 // Surprises:
 //

@@ -61,7 +61,9 @@ func (x *Index[T]) Add(v T, candidates [][]uint64) *IndexItem[T] {
 		x.byKey = make(map[uint64][]indexSlot[T])
 	}
 	best := slices.MinFunc(candidates, func(a, b []uint64) int { return x.cost(a) - x.cost(b) })
-	it.keys = slices.Compact(slices.Sorted(slices.Values(best)))
+	it.keys = slices.Clone(best)
+	slices.Sort(it.keys)
+	it.keys = slices.Compact(it.keys)
 	it.at = make([]int, len(it.keys))
 	for i, k := range it.keys {
 		it.at[i] = len(x.byKey[k])

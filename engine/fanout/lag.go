@@ -148,6 +148,7 @@ func (m *Member) upToDate() {
 		}
 	}
 	m.dropLag()
+	m.meterReplies()
 	if m.mirror == mirrorLapsed && m.state == stateLive {
 		m.renewMirror()
 	}

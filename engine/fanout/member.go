@@ -384,6 +384,7 @@ func (m *Member) detach(undo []Record) {
 		m.sendReplies(never)
 	}
 	m.tasks, m.replays = nil, false
+	m.meter()
 	m.set.members--
 	m.set.deactivate()
 }

@@ -145,6 +145,7 @@ func (m *Member) feedStep() (more bool) {
 		return false
 	case len(m.subs) == 0:
 		m.state = stateIdle
+		m.meter()
 		m.set.catching.remove(m)
 		return false
 	case m.cursor < max(edge, m.since):
@@ -158,6 +159,7 @@ func (m *Member) feedStep() (more bool) {
 		m.state, m.paced = stateLive, false
 		m.set.catching.remove(m)
 		m.set.join(m)
+		m.meter()
 		m.proceed()
 		return false
 	}

@@ -34,6 +34,7 @@ func (m *Member) acknowledge(frame []byte, h stream.Pos) {
 	default:
 		m.await(h, frame)
 	}
+	m.limitReplies()
 }
 
 // await queues a reply until everything before h was delivered.
@@ -83,6 +84,7 @@ func (m *Member) Reply(frame []byte) {
 		m.await(h, frame)
 		m.proceed()
 	}
+	m.limitReplies()
 }
 
 // answer sends the replies of a live member that may go now, and completes Finish.
@@ -126,6 +128,7 @@ func (m *Member) Urgent(frame []byte) bool {
 		return false
 	}
 	m.out.SendUrgent(frame)
+	m.meterReplies()
 	return true
 }
 

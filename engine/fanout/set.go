@@ -107,6 +107,9 @@ type Set struct {
 	watched    memberList[progress] // members that lag or are paced
 	checkTimer loop.Timer
 
+	bills map[*Member]*bill // of those that keep more than is ordinary
+	lists map[listKey]*billedList
+
 	mirrors map[*Member]*Mirror
 	pages   pages
 

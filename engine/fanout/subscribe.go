@@ -30,6 +30,7 @@ func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 	if m.finite {
 		sub.until = h
 	}
+	m.meter()
 	m.proceed()
 }
 
