@@ -52,6 +52,7 @@ type tokenSet struct {
 	grants      []*Grant     // of digests[i]
 	access      *Access      // never nil
 	issuers     signed.Issuers
+	oneFleet    bool // see Auth.HasOneFleet
 }
 
 // digest is the SHA-256 of a token in four words: comparing words takes 2 to
@@ -101,6 +102,7 @@ func (a *Auth) Load(tokens []string, access *Access) (Changes, error) {
 		return Changes{}, nil
 	}
 	changes := a.fillLocked(set, cmp.Or(old, &tokenSet{}), wanted)
+	set.oneFleet = set.countFleets() <= 1
 	set.issuers = a.issuers().Replace(set.access.Issuers)
 	a.valid.Store(set)
 	return changes, nil

@@ -42,6 +42,30 @@ func (c *Access) namedFleets() map[string]bool {
 // in a new map.
 func (a *Auth) NamedFleets() map[string]bool { return a.access().namedFleets() }
 
+// HasOneFleet reports whether all valid tokens belong to one fleet, apart from those
+// that may only operate.
+func (a *Auth) HasOneFleet() bool {
+	set := a.valid.Load()
+	return set == nil || set.oneFleet
+}
+
+// countFleets returns how many fleets the tokens for HasOneFleet can have.
+func (s *tokenSet) countFleets() int {
+	names := map[string]bool{}
+	for _, name := range s.access.issuerFleets {
+		names[name] = true
+	}
+	if names[""] { // each token names its own
+		return cmp.Or(s.access.MaxFleets, DefaultMaxFleets)
+	}
+	for _, g := range s.grants {
+		if g.May != Operate {
+			names[g.Fleet] = true
+		}
+	}
+	return len(names)
+}
+
 // BufferBound returns how many fleets the file's tokens can fill, and how many
 // bytes their replay buffers can then hold. relay has the relay's settings.
 func (c *Access) BufferBound(relay FleetLimits) (fleets int, bytes int64) {

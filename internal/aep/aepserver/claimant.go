@@ -15,6 +15,9 @@ import (
 // leave a ping unanswered before its claims are suspended (R392).
 const probeTimeout = 5 * time.Second
 
+// claimBytes is the memory of a claim besides its name: a list element and two map entries.
+const claimBytes = 240
+
 // claimed is the sessions that a socket claims.
 //
 // After a half-open drop, an agent's dead connection and its new one both claim
@@ -27,13 +30,14 @@ type claimed struct {
 	// Owned by the loop.
 	sessions  map[string]*list.Element
 	recent    list.List // session names, most recently active first
+	bytes     int64     // of the claims
 	heardAt   time.Time // Peer.LastHeard at the unanswered ping; else zero
 	deadline  loop.Timer
 	suspended bool
 }
 
 // claim adds or refreshes a claim (R145). Consumers have none. Beyond
-// maxClaims, the least recently active claim is dropped (R146).
+// maxClaims or the fleet's share, the least recently active claim is dropped (R146, R1835).
 func (k *socket) claim(session string) {
 	if k.Greeting.Load().Role == aep.RoleConsumer {
 		return
@@ -50,16 +54,22 @@ func (k *socket) claim(session string) {
 		c.recent.MoveToFront(el)
 		return
 	}
-	if len(c.sessions) >= maxClaims {
+	bytes := c.bytes + claimSize(session)
+	for len(c.sessions) >= maxClaims || len(c.sessions) > 0 && bytes > c.bytes && !k.fleet.Claimed.Admits(bytes) {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
+		bytes -= claimSize(last)
 		k.s.router.LeaveClaim(k.fleet, last, k.claimant())
 	}
+	k.fleet.Claimed.Resize(c.bytes, bytes)
+	c.bytes = bytes
 	// The name lies in the event's text; a claim must not keep that alive.
 	name := strings.Clone(session)
 	c.sessions[name] = c.recent.PushFront(name)
 	k.s.router.EnterClaim(k.fleet, name, k.claimant())
 }
+
+func claimSize(session string) int64 { return claimBytes + int64(aep.TextBytes(session)) }
 
 // claimListed claims the sessions of a hello and returns how many of them the
 // grant does not allow.
@@ -137,6 +147,7 @@ func (k *socket) releaseClaims() {
 	if k.claimed != nil {
 		k.w.Loop().Cancel(&k.claimed.deadline)
 		k.withdrawClaims()
+		k.fleet.Claimed.Resize(k.claimed.bytes, 0)
 		k.claimed = nil
 	}
 }

@@ -132,6 +132,7 @@ func (k *socket) OnClose() {
 	k.fleet.Sockets.Remove(&k.Socket)
 	k.countSubscriptions(-k.Subscriptions.Load())
 	k.releaseClaims()
+	k.fleet.Kept.Resize(k.Greeting.Load().SizeBytes(), 0)
 	k.reader().Close()
 	k.w.closeWatcher(k.peer)
 	k.subs = nil

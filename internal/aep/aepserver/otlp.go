@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
@@ -35,7 +36,8 @@ type export struct {
 	// Owned by the loop.
 	x       *serve.Exchange
 	size    int64
-	taken   int64 // of the budget for bodies
+	account *share.Account // in the budget for bodies; nil for metrics
+	taken   int64
 	timeout loop.Timer
 	job     *otlpintake.Export // nil for metrics
 }
@@ -54,6 +56,7 @@ func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
 		return
 	}
 	if e.signal != otlp.Metrics {
+		e.account = x.ChargeTo(e.fleet.Name)
 		e.job = s.exports.NewExport(otlpintake.Origin{
 			Worker: e.w.Worker, Grant: e.grant, Fleet: e.fleet, Client: e.client, Signal: e.signal, Encoding: format.Encoding,
 			MaxEvents: s.cfg.MaxBatchEvents, Answer: e.answer, Dropped: e.logRefusal,
@@ -139,8 +142,10 @@ func (e *export) End(x *serve.Exchange) {
 
 // Done implements serve.Body.
 func (e *export) Done() {
-	e.w.GiveBudget(e.taken)
-	e.taken = 0
+	if e.taken > 0 {
+		e.account.Give(e.taken)
+		e.taken = 0
+	}
 }
 
 // onTimeout answers, but leaves the export on its way, so that a retry waits behind it

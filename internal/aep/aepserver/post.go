@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -51,7 +52,7 @@ func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	if h.Header("Content-Encoding") != nil {
 		declared = -1
 	}
-	x.ReadBody(&body{s: s, x: x, w: s.worker(x.Worker()), grant: grant, fleet: f, ndjson: ndjson, declared: declared})
+	x.ReadBody(&body{s: s, x: x, w: s.worker(x.Worker()), grant: grant, fleet: f, account: x.ChargeTo(f.Name), ndjson: ndjson, declared: declared})
 }
 
 // mediaType reports whether a Content-Type is one of the two accepted. It
@@ -88,12 +89,13 @@ type body struct {
 	w        *worker
 	grant    *auth.Grant
 	fleet    *hub.Fleet
+	account  *share.Account
 	ndjson   bool
 	declared int64 // size after decoding, -1 if unknown
 
 	size     int64
 	line     []byte // an incomplete line
-	taken    int64  // bytes reserved from the budget
+	taken    int64  // bytes reserved from account
 	lines    int    // not blank
 	events   []*aep.Event
 	notUTF8  fault
@@ -103,6 +105,7 @@ type body struct {
 	from     sender // for the log, once events are dropped
 
 	receipt history.Cursor // set by the store
+	lent    int64          // of account, until the store is done, even if the client leaves (R1832)
 }
 
 // fault is the first line that breaks one check.
@@ -197,7 +200,7 @@ func (b *body) takeBudget(x *serve.Exchange, n int64) bool {
 }
 
 func (b *body) giveBudget(n int64) {
-	b.w.GiveBudget(n)
+	b.account.Give(n)
 	b.taken -= n
 }
 
@@ -327,6 +330,7 @@ func (b *body) admit(x *serve.Exchange) {
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
 		b.fleet.StampAll(&b.w.scanner, b.grant, b.events)
+		b.lent, b.taken, b.line = b.taken, 0, nil
 		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Sender: b.grant, Receipt: &b.receipt})
 	}
 }
@@ -387,6 +391,7 @@ func (b *body) jsonLine(f fault) int {
 
 // OnStored implements submitter: it answers the request (R78, R803, R807).
 func (b *body) OnStored(ev *aep.Event, err error) {
+	b.account.Give(b.lent)
 	switch x := b.x; {
 	case err == nil && b.s.store.IsShut() && !b.s.store.Durable():
 		// Streams may have missed the events, and no later replay has them.
@@ -413,6 +418,6 @@ func refuseUnstored(x *serve.Exchange, err error) {
 
 // Done implements serve.Body.
 func (b *body) Done() {
-	b.w.GiveBudget(b.taken)
+	b.account.Give(b.taken)
 	b.taken, b.line, b.events = 0, nil, nil
 }

@@ -121,6 +121,7 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	k.unstoredBytes += unstoredSize(ev)
+	k.chargeUnstored(ev, 1)
 	if k.s.store.SubmitOne(store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}, ev) == store.Blocked {
 		k.wait(forStored, nil)
 	}
@@ -136,6 +137,7 @@ func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUns
 // pong can acknowledge the event.
 func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)
+	k.chargeUnstored(ev, -1)
 	switch {
 	case err == nil:
 		if k.unstoredBytes == 0 {

@@ -55,7 +55,7 @@ func newRig(t testing.TB, budget int64) *rig {
 	events := stream.NewLog(1<<12, 64<<20)
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events)
 	r.surface = New(Config{
-		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now()},
+		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now(), KeptBytes: 64 << 20},
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
 		Boot: "boot",
 	})
@@ -80,6 +80,11 @@ func (r *rig) finish() {
 	}
 	if n := r.budget.UsedBytes(); n != 0 {
 		r.t.Errorf("R46: %d bytes were not given back", n)
+	}
+	for _, f := range r.surface.hub.All() {
+		if n := f.Kept.HeldBytes() + f.Claimed.HeldBytes(); n != 0 {
+			r.t.Errorf("FANOUT-8: %s has not given back %d bytes", f.Name, n)
+		}
 	}
 	if r.loop.Fatal != nil || r.loop.Panics() != 0 {
 		r.t.Errorf("loop: %v, %d panics", r.loop.Fatal, r.loop.Panics())

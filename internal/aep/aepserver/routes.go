@@ -80,6 +80,9 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
 	grant, err := s.authenticate(x)
+	if err == nil && s.hub.Find(grant.Fleet) != nil { // the hub bounds the number of accounts
+		x.ChargeTo(grant.Fleet)
+	}
 	r := routes[path]
 	switch handle := r.methods[method]; {
 	case method == "GET" && path == "/healthz":

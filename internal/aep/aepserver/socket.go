@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -173,7 +174,11 @@ func (k *socket) onHello(msg []byte) {
 	case err != nil || !h.VersionOK:
 		k.fail(cutVersion, &aep.ErrorFrame{Code: aep.CodeVersionUnsupported, Versions: true}, 1002, "version unsupported")
 		return
+	case !k.fleet.Kept.Admits(h.SizeBytes()):
+		k.fail(cutOverload, &aep.ErrorFrame{Code: control.CodeUnavailable, Detail: k.s.hub.KeptReason()}, 1013, aep.ReasonBackpressure)
+		return
 	}
+	k.fleet.Kept.Resize(0, h.SizeBytes())
 	k.Greeting.Store(h)
 	k.fleet.Sockets.Add(&k.Socket)
 	refused := k.claimListed(h)

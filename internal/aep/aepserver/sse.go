@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -54,10 +55,11 @@ type streamRequest struct {
 	delay     aep.Delay // zero unless it is live
 	live      bool
 	notices   bool
-	cursor    bool           // it reads from start, and has no plan
-	start     history.Cursor // zero if it is unreadable
-	rows      *aep.RowFilter // if set, it watches sessions instead of events
-	userAgent uint64         // hash of User-Agent
+	cursor    bool                 // it reads from start, and has no plan
+	start     history.Cursor       // zero if it is unreadable
+	rows      *aep.RowFilter       // if set, it watches sessions instead of events
+	watched   *listing.RowSelector // of rows, once the fleet is known
+	userAgent uint64               // hash of User-Agent
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
@@ -83,6 +85,13 @@ func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 	f, err := s.hub.Fleet(grant.Fleet)
 	if err != nil {
 		retryLater(x, 503, err.Error())
+		return
+	}
+	if req.rows != nil {
+		req.watched = listing.NewRowSelector(grant, f, *req.rows, req.filter, req.ceiling)
+	}
+	if !f.Kept.Admits(req.sizeBytes()) {
+		retryLater(x, 503, s.hub.KeptReason())
 		return
 	}
 	if !grant.Connect() {

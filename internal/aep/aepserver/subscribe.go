@@ -146,6 +146,9 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}
 	filter, ceiling = hub.Narrow(k.grant, filter, ceiling)
 	selects, plan := k.s.hub.Confine(k.grant, k.fleet, filter, planOf(positions, all))
+	if refusal := k.refusalToKeep(fanout.SelectorBytes(selects) + plan.SizeBytes()); refusal != nil {
+		return nil, fanout.Plan{}, refusal
+	}
 	sub.Sub = fanout.Sub{
 		ID: ids[:len(id)], Selector: selects, Form: entry.FormOf(ceiling, entry.WireSocket), Track: !withCursor, Data: sub,
 	}

@@ -100,6 +100,7 @@ func New(cfg Config) *Surface {
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits(), parkedBodies: serve.NewBudget(maxParkedBodyBytes)}
 	tick := cmp.Or(cfg.WatchTick, DefaultWatchTick)
 	s.hub = hub.New(&s.cfg.Config)
+	s.hub.Divide(s.parkedBodies, hub.HeldForBodies)
 	s.Overview = listing.NewOverview(s.hub)
 	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
 	s.router = control.New(s.hub, s.store, tick)
@@ -143,6 +144,7 @@ func (s *Surface) Seal() {
 // serving.
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
+	s.hub.Divide(workers[0].Budget(), hub.HeldForBodies)
 	for _, w := range s.store.Attach(workers) {
 		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*listing.Watcher{}}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
@@ -55,8 +56,7 @@ func stateRefusal(f *aep.RowFilter) string {
 // beginWatch is begin for a stream of rows.
 func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 	st.s.logDelayWarning(st.peer, st.grant, req.delay)
-	selector := listing.NewRowSelector(st.grant, st.fleet, *req.rows, req.filter, req.ceiling)
-	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: selector, Delay: req.delay}, nil)
+	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: req.watched, Delay: req.delay}, nil)
 	return st.appendDelay(st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())), req.delay)
 }
 
@@ -119,6 +119,9 @@ func (k *socket) parseWatch(req *aep.Subscribe) (listing.Watch, *aep.ErrorFrame)
 		return invalid(err.Error())
 	}
 	selector := listing.NewRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
+	if refusal := k.refusalToKeep(fanout.SelectorBytes(selector)); refusal != nil {
+		return listing.Watch{}, refusal
+	}
 	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay), ID: id, IDRaw: req.IDRaw}, nil
 }
 

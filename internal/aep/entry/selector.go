@@ -49,12 +49,19 @@ func (s *fleetSelector) Candidates() [][]uint64 {
 // Canonical implements fanout.Selector.
 func (s *fleetSelector) Canonical() string { return s.canonical }
 
+// Size implements fanout.Sized.
+func (s *fleetSelector) Size() (bytes, keys int) {
+	bytes, keys = s.filter.Size()
+	return bytes + aep.TextBytes(s.canonical), keys
+}
+
 // SelectorOf returns a filter on the events of all fleets.
 func SelectorOf(filter *aep.Filter) fanout.Selector { return selector{filter} }
 
 // SelectorIn returns a filter on the events of one fleet.
 func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector {
-	return &fleetSelector{filter, key, fleet + filter.Canonical()}
+	s := &fleetSelector{filter, key, fleet + filter.Canonical()}
+	return Shared(s, key)
 }
 
 // PermitOf returns a grant's filter as the limit of what a replay reveals.

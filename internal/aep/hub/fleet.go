@@ -20,6 +20,8 @@ type Fleet struct {
 	Key       entry.FleetKey
 	Buffers   *session.Buffers
 	Summaries *summary.Table
+	Kept      Allowance // for filters, subscriptions, hellos and unread replies (R1833)
+	Claimed   Allowance // for claims (R1835)
 	auth      *auth.Auth
 
 	Claims  Claims
@@ -56,6 +58,7 @@ func (h *Hub) Find(name string) *Fleet {
 // all fleets misses none that has events.
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
 	f := &Fleet{Name: name, Key: entry.NthFleetKey(len(h.All())), Buffers: buffers, auth: h.Auth}
+	f.Kept, f.Claimed = Allowance{h.kept.Account(name)}, Allowance{h.claimed.Account(name)}
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -21,13 +22,17 @@ type Config struct {
 	Rate    *limit.Rate      // ingest limit per client address, or nil
 	Buffers *session.Buffers // of the default fleet; other fleets inherit its bounds
 	Started time.Time
+	// KeptBytes is the size of the budget for subscriptions, and of that for claims;
+	// 0 for DefaultKeptBytes.
+	KeptBytes int64
 }
 
 // Hub is the table of fleets. Lookups take no lock. Any goroutine.
 type Hub struct {
 	// Immutable after construction.
 	*Config
-	Summaries *summary.Set
+	Summaries     *summary.Set
+	kept, claimed *share.Budget
 	// OnOwned, if it is set before serving, is told of each session that gets an owner.
 	OnOwned func(f *Fleet, session string)
 
@@ -44,6 +49,7 @@ type Hub struct {
 // New returns a hub with the default fleet.
 func New(cfg *Config) *Hub {
 	h := &Hub{Config: cfg, Summaries: summary.NewSet()}
+	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
 	h.StoredFleet(auth.DefaultFleet)
 	return h
 }

@@ -14,7 +14,7 @@ func Narrow(g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling) (*aep.Filter
 	if g.Capture != aep.NoCeiling && (ceiling == aep.NoCeiling || g.Capture < ceiling) {
 		ceiling = g.Capture
 	}
-	return filter.And(g.Filter), ceiling
+	return entry.Shared(filter.And(g.Filter), nil), ceiling
 }
 
 // Confine limits a subscription to the fleets that g sees, and what its replay

@@ -118,7 +118,17 @@ func NewRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events 
 	}
 	// No fleet's name has a space, so no selector of events begins like this.
 	s.canonical = "rows " + strconv.Itoa(s.level) + strconv.Quote(name) + filter.Canonical() + events.Canonical()
-	return s
+	return entry.Shared(s, own)
+}
+
+// Size implements fanout.Sized.
+func (s *RowSelector) Size() (bytes, keys int) {
+	bytes, _ = s.events.Size()
+	for _, values := range s.filter {
+		bytes += aep.TextsBytes(values)
+		keys = max(keys, len(values))
+	}
+	return bytes + aep.TextBytes(s.canonical), keys
 }
 
 // Match implements fanout.Selector.

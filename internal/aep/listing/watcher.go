@@ -85,9 +85,11 @@ func (v *Watcher) Set(next Watch, ack []byte) {
 	v.generation++
 	v.loop.Cancel(&v.ask)
 	if !v.peer.Gone() {
+		v.peer.Member().Retain(nil)
 		v.peer.Member().StopMirror(ack)
 	}
 	if v.Selector != nil {
+		v.peer.Member().Retain(v.Selector)
 		v.request()
 	}
 }

@@ -1,0 +1,45 @@
+package aepserver
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/internal/aep/control"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+)
+
+// Holder implements serve.HolderHandler.
+func (k *socket) Holder() string { return k.fleet.Name }
+
+// Holder implements serve.HolderHandler.
+func (st *eventStream) Holder() string { return st.fleet.Name }
+
+// Account implements fanout.PayingOwner.
+func (k *socket) Account() *share.Account { return k.fleet.Kept.Account }
+
+// Account implements fanout.PayingOwner.
+func (st *eventStream) Account() *share.Account { return st.fleet.Kept.Account }
+
+// refusalToKeep returns nil if the socket's subscriptions may grow by that many bytes (R1834).
+func (k *socket) refusalToKeep(bytes int64) *aep.ErrorFrame {
+	if k.fleet.Kept.Admits(k.peer.Member().SizeBytes() + bytes) {
+		return nil
+	}
+	return &aep.ErrorFrame{Code: control.CodeUnavailable, Detail: k.s.hub.KeptReason()}
+}
+
+// sizeBytes estimates the memory of the stream's subscription.
+func (req *streamRequest) sizeBytes() int64 {
+	if req.watched != nil {
+		return fanout.SelectorBytes(req.watched)
+	}
+	return fanout.SelectorBytes(entry.SelectorOf(req.filter)) + req.plan.SizeBytes()
+}
+
+// chargeUnstored counts a large event as its fleet's input while the store has it,
+// which can outlast the socket (R1832). sign is 1 before, and -1 after.
+func (k *socket) chargeUnstored(ev *aep.Event, sign int64) {
+	if n := int64(ev.SizeBytes()); n > fanout.OrdinaryBytes {
+		k.w.Budget().Account(k.fleet.Name).Charge(sign * n)
+	}
+}
