@@ -22,7 +22,7 @@ const damageAdvice = "restore it from a backup, or move it away with its -wal an
 // overflow pages. bytes is the unpacked size, stored_at is in Unix milliseconds.
 //
 // A file gets version 2 with its first hole. 1.0.0 checks the version only when it
-// starts, so a trigger stops the appends of one that runs already.
+// starts, so a trigger stops the appends and trims of one that runs already.
 var schema = sqldb.Schema{Meta: "history_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE history_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE totals (
@@ -41,7 +41,8 @@ CREATE TABLE batches (
 );
 CREATE TABLE deletions (number INTEGER PRIMARY KEY);
 `, `
-CREATE TRIGGER only_with_holder BEFORE INSERT ON batches WHEN instr(new.id, ' ') = 0 BEGIN
+CREATE TRIGGER only_with_shares BEFORE UPDATE ON totals
+WHEN new.shares IS old.shares AND (new.trimmed, new.last, new.bytes) <> (old.trimmed, old.last, old.bytes) BEGIN
 	SELECT RAISE(ABORT, 'history.db now has format version 2: upgrade this relay');
 END;
 `}}

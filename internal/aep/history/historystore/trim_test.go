@@ -68,6 +68,10 @@ func TestTheFleetThatHoldsMostIsTrimmed(t *testing.T) {
 		t.Errorf("squeezed %q", squeezed)
 	}
 
+	if err := l.db.Writer.Exec("UPDATE totals SET trimmed = trimmed + 1"); err == nil {
+		t.Error("1.0.0 could still trim the file")
+	}
+
 	wantErr(t, l.Close(), nil)
 	l = limited(t, cfg, 6000)
 	write(t, l, "rr")
