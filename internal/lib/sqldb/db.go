@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -44,8 +43,6 @@ type DB struct {
 	pauseAt   int64 // WAL pages at which BoundWAL pauses readers
 	// While the volume is nearly full, roomyPages is the limit to return to.
 	roomyPages, room int64
-
-	reading sync.RWMutex // read-locked during each read
 }
 
 // OpenDB opens or creates a database. prepare must enable the write-ahead log
@@ -115,9 +112,19 @@ func (d *DB) Read(f func(*Conn) error) error {
 		return d.opt.ErrClosed
 	case c := <-d.idle:
 		defer func() { d.idle <- c }()
-		d.reading.RLock()
-		defer d.reading.RUnlock()
 		return f(c)
+	}
+}
+
+// pauseReads waits for the reads in progress, and keeps others waiting until resume.
+func (d *DB) pauseReads() (resume func()) {
+	for range d.readers {
+		<-d.idle
+	}
+	return func() {
+		for _, c := range d.readers {
+			d.idle <- c
+		}
 	}
 }
 

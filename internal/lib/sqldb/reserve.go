@@ -57,9 +57,9 @@ func (d *DB) keepReserve() error {
 	space := free + Size(d.opt.Path) + wal
 	reserve := min(space/reserveShare, maxReserveBytes)
 	if wal > reserve/2 {
-		d.reading.Lock()
+		resume := d.pauseReads()
 		pages, moved := d.checkpoint()
-		d.reading.Unlock()
+		resume()
 		if moved < pages && pages*PageBytes > reserve/2 {
 			return fmt.Errorf("%w: the write-ahead log has no room while another process, such as a backup, reads", ErrDiskFull)
 		}

@@ -56,8 +56,8 @@ func (d *DB) checkpoint() (pages, moved int64) {
 // CheckpointPaused runs Checkpoint with this process's reads paused. Later
 // reads do not need the WAL, so the next transaction can restart it.
 func (d *DB) CheckpointPaused() (pages int64) {
-	d.reading.Lock()
-	defer d.reading.Unlock()
+	resume := d.pauseReads()
+	defer resume()
 	return d.Checkpoint()
 }
 
@@ -80,8 +80,8 @@ const truncateWait = 50 * time.Millisecond
 // TruncateWAL copies the WAL into the database and empties it, so that neither
 // holds old versions of pages. It returns ErrBusy while another process needs them.
 func (d *DB) TruncateWAL() error {
-	d.reading.Lock()
-	defer d.reading.Unlock()
+	resume := d.pauseReads()
+	defer resume()
 	if err := d.Writer.setBusyTimeout(truncateWait); err != nil {
 		return err
 	}
