@@ -164,17 +164,3 @@ func TestOnlyTheJournalRefusesAHeldRequest(t *testing.T) {
 		held.wantSoon(" 503 ", "did not answer in time")
 	})
 }
-
-// Covers R1803.
-func TestHeldRequestsAreBounded(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, _ *wire) {
-		defer log.Hold()()
-		large := typed(0, "progress.status", `,"data":{"text":"`+strings.Repeat("x", 12<<20)+`"}`)
-		for range 4 {
-			gone := r.startPost("blue", large)
-			gone.wantSilence()
-			gone.Reset()
-		}
-		r.startPost("blue", large).wantSoon(" 503 ", "its share")
-	})
-}

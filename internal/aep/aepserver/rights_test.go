@@ -17,7 +17,7 @@ import (
 // for each grant below.
 func newRightsRig(t *testing.T) *rig {
 	t.Helper()
-	r := newRig(t, 512<<20)
+	r := newRig(t, 64<<20)
 	all := []string{"observe", "publish", "control"}
 	var access auth.Access
 	for _, spec := range []auth.GrantSpec{

@@ -2,8 +2,8 @@ package store
 
 import (
 	"sync"
-	"sync/atomic"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -27,8 +27,6 @@ const (
 // by the loops. Everything that it admits is ahead of the other fleets' next events, in
 // the journal and in the log. Any goroutine.
 type gate struct {
-	heldBytes atomic.Int64 // of the requests that wait
-
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	load      int            // admitted, and not known to be matched
@@ -52,15 +50,15 @@ type sender struct {
 type heldSubmission struct {
 	Submission
 	opened []string // see hub.Fleet.BeginSessions
-	bytes  int64    // its part of the gate's heldBytes
 }
 
-// costOf returns a submission's load, and the memory of its events.
-func costOf(sub *Submission) (events int, bytes int64) {
-	for _, ev := range sub.Events {
-		bytes += int64(ev.SizeBytes())
+// costOf returns the load of a submission's events.
+func costOf(events []*aep.Event) int {
+	var bytes int
+	for _, ev := range events {
+		bytes += ev.SizeBytes()
 	}
-	return len(sub.Events) + int(bytes/eventBytes), bytes
+	return len(events) + bytes/eventBytes
 }
 
 // admitLocked adds a submission to the load if it need not wait.

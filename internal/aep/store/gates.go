@@ -1,13 +1,11 @@
 package store
 
 import (
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
@@ -18,8 +16,6 @@ const (
 	// stallLimit is how long a batch may take before the gates open. From then on only
 	// the journal's limits hold events back (R807, R868).
 	stallLimit = time.Second
-	// maxHeldBytes bounds the requests that wait at one gate, like the journal's share.
-	maxHeldBytes = history.DefaultBudgetBytes / 2
 )
 
 // gates share the loops' time among the fleets that publish. A fleet that publishes alone
@@ -71,8 +67,7 @@ func (s *Store) Submit(sub Submission) Progress {
 	}
 	g := s.gates.of(sub.Fleet)
 	sub.gate = g
-	var bytes int64
-	sub.cost, bytes = costOf(&sub)
+	sub.cost = costOf(sub.Events)
 	g.mu.Lock()
 	if g.load >= busyEvents {
 		s.catchUpLocked(g)
@@ -82,22 +77,13 @@ func (s *Store) Submit(sub Submission) Progress {
 	if admitted {
 		return s.backend.Submit(sub)
 	}
-	return s.hold(g, sub, bytes)
+	return s.hold(g, sub)
 }
 
-// hold has a submission wait at its gate. A socket has only one there, and exports have a
-// budget of their own, so only requests can be too many.
-func (s *Store) hold(g *gate, sub Submission, bytes int64) Progress {
+// hold has a submission wait at its gate. The budgets for input and for exports bound what waits.
+func (s *Store) hold(g *gate, sub Submission) Progress {
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
-	h := &heldSubmission{Submission: sub}
-	if sub.Receipt != nil {
-		if g.heldBytes.Load() >= maxHeldBytes {
-			return s.overflow(sub)
-		}
-		h.bytes = bytes
-		g.heldBytes.Add(bytes)
-	}
-	h.opened = sub.Fleet.BeginSessions(sub.Events)
+	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
 	s.gates.mu.Lock()
 	g.mu.Lock()
 	g.holdLocked(h)
@@ -110,16 +96,6 @@ func (s *Store) hold(g *gate, sub Submission, bytes int64) Progress {
 	s.gates.mu.Unlock()
 	s.releaseHeld() // the loops may have caught up meanwhile
 	return Blocked
-}
-
-// overflow refuses a request as the journal would (R807). Without one, nothing is refused.
-func (s *Store) overflow(sub Submission) Progress {
-	sub.gate = nil
-	if !s.Durable() {
-		return s.backend.Submit(sub)
-	}
-	sub.From.OnStored(sub.Events[0], fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", history.ErrFull, history.DefaultBudgetBytes))
-	return Finished
 }
 
 // catchUpLocked takes what the loops have matched off a gate's load. If it stays busy, the
@@ -195,7 +171,6 @@ func (s *Store) releaseHeld() {
 }
 
 func (s *Store) submitReleased(h *heldSubmission) {
-	h.gate.heldBytes.Add(-h.bytes)
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
 	if from, ok := h.From.(Pipeline); ok && progress == Queued {
