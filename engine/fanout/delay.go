@@ -41,7 +41,7 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 	case sub.DelayMillis == 0:
 		s.hurry(p, rankRoutine, e.Pos())
 	case p.delay == 0 || sub.DelayMillis < p.delay:
-		s.hold(p, e.Pos(), sub.DelayMillis)
+		s.hold(p, e, sub.DelayMillis)
 	}
 }
 
@@ -57,11 +57,12 @@ func (g *Group) leastRank() rank {
 	return rankRoutine
 }
 
-// hold sets the timer of p for the entry at pos, unless it fires earlier anyway.
+// hold sets the timer of p for an entry, unless it fires earlier anyway.
 // Of the groups that one step of matching holds, each waits less than the one
 // before, in proportion to its members. They stay out of step from then on.
-func (s *Set) hold(p *pending, pos stream.Pos, millis uint16) {
-	delay := time.Duration(millis) * time.Millisecond
+func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
+	pos := e.Pos()
+	delay := time.Duration(millis)*time.Millisecond - e.Waited()
 	all := max(s.members, spreadMembers)
 	wait := (delay - timerSlack) / time.Duration(all) * time.Duration(max(all-s.step.held, 0))
 	s.step.held += len(p.group.members)

@@ -19,3 +19,18 @@ func (l *Log) Age(p Pos) time.Duration { return stamp(l.stamps[p&l.mask].Load())
 
 // Age returns the time since the frame was published, modulo 71 minutes.
 func (f *Frame) Age() time.Duration { return f.published.age() }
+
+// LateEvent is an Event that waited before it was appended, as for a commit.
+type LateEvent interface {
+	// Waited returns the time from its arrival to its append.
+	Waited() time.Duration
+}
+
+// Waited returns how long the entry's event waited before it was appended. That time counts
+// towards every delay. Log.Age does not include it. Any goroutine.
+func (e *Entry) Waited() time.Duration {
+	if late, ok := e.Event.(LateEvent); ok {
+		return late.Waited()
+	}
+	return 0
+}
