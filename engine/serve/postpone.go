@@ -14,6 +14,22 @@ type AckHandler interface {
 	PostponeAck() bool
 }
 
+// HoldHandler is a SocketHandler that can shorten a wait when the peer has more to say.
+type HoldHandler interface {
+	// OnHeldInput is called when input waits for Peer.Release: a Close frame, or anything
+	// after the message that is held. It must not call the peer.
+	OnHeldInput()
+}
+
+func (c *Conn) reportHeldInput() {
+	if c.peer == nil {
+		return
+	}
+	if h, ok := c.peer.handler.(HoldHandler); ok {
+		h.OnHeldInput()
+	}
+}
+
 // Postpone is Hold, except that Release first passes a copy of text to OnText.
 // Call it inside OnText, at most once.
 func (p *Peer) Postpone(text []byte) {
@@ -42,6 +58,9 @@ func (c *Conn) postponeAck(msg wsframe.Message) bool {
 		return false
 	}
 	c.socket.postpone(msg)
+	if msg.Op == wsframe.OpClose {
+		c.reportHeldInput()
+	}
 	return true
 }
 

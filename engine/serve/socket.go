@@ -153,8 +153,12 @@ func (c *Conn) readBacklog(n int) {
 	c.scheduleBacklog()
 }
 
+// scheduleBacklog sees to it that unread input is handled.
 func (c *Conn) scheduleBacklog() {
-	if s := c.socket; s.hasBacklog() && !s.resuming {
+	switch s := c.socket; {
+	case s.holding && s.input != nil && len(s.input.held) > 0:
+		c.reportHeldInput()
+	case s.hasBacklog() && !s.resuming:
 		s.resuming = true
 		c.w.yield(c.resumeBacklog)
 	}

@@ -35,6 +35,9 @@ func (r *running) restore(ctx context.Context) error {
 	}
 	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers(), ReadsHeld: r.ReadsHeld()})
 	sink := r.UseJournal(h.journal)
+	if h.store != nil {
+		r.ShareCommits()
+	}
 	r.history.Store(h)
 	began := time.Now()
 	if err := h.journal.Start(ctx, sink); err != nil {

@@ -136,6 +136,7 @@ func (k *socket) OnClose() {
 	k.reader().Close()
 	k.w.closeWatcher(k.peer)
 	k.subs = nil
+	k.s.noteHaste(k.peer, false)
 	k.grant.Disconnect()
 	k.fleet.Open.Add(-1)
 }

@@ -25,6 +25,7 @@ const (
 // onEvent handles the event that the worker has just scanned from msg: a command
 // is routed, any other event is published.
 func (k *socket) onEvent(msg []byte) {
+	k.hurryCommit()
 	sc := &k.w.scanner
 	ev, err := sc.Event()
 	if err != nil {
@@ -120,9 +121,10 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 // submit hands an admitted event to the store. Later events do not wait for it,
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
+	sub := store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true, MayWait: k.mayWait(ev)}
 	k.unstoredBytes += unstoredSize(ev)
 	k.chargeUnstored(ev, 1)
-	if k.s.store.SubmitOne(store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}, ev) == store.Blocked {
+	if k.s.store.SubmitOne(sub, ev) == store.Blocked {
 		k.wait(forStored, nil)
 	}
 }
@@ -140,9 +142,13 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.chargeUnstored(ev, -1)
 	switch {
 	case err == nil:
-		if k.unstoredBytes == 0 {
-			k.wake(forStored)
+		if k.unstoredBytes > 0 {
+			return
 		}
+		if k.s.sharesCommits {
+			k.w.served.add(k, k.peer.Now())
+		}
+		k.wake(forStored)
 	case k.peer.Gone():
 	case errors.Is(err, history.ErrFull): // since onEvent looked
 		k.wait(forRoom, nil)

@@ -57,7 +57,8 @@ type socket struct {
 	unstoredBytes int32         // of its events that are submitted but not stored
 	ending        bool
 	waitsFor      waitReason
-	caughtUp      bool // the postponed subscribe frame may proceed
+	caughtUp      bool  // the postponed subscribe frame may proceed
+	streak        uint8 // see busyStreak
 }
 
 // upgrade implements GET /socket.
@@ -144,6 +145,9 @@ func (k *socket) OnText(msg []byte) {
 	case isEventType(typ):
 		k.onEvent(msg)
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
+		if string(typ) != "ping" {
+			k.hurryCommit()
+		}
 		k.wait(forStored, msg)
 	default:
 		k.onFrame(typ, msg)
@@ -216,13 +220,16 @@ func (k *socket) onFrame(typ, msg []byte) {
 	case "subscribe":
 		if k.mayObserve() {
 			k.onSubscribe(msg)
+			k.noteDelays()
 		}
 	case "watch":
 		if k.mayObserve() {
 			k.onWatch(msg)
+			k.noteDelays()
 		}
 	case "unsubscribe":
 		k.onUnsubscribe()
+		k.noteDelays()
 	case "roster":
 		if k.mayObserve() {
 			k.onRoster()

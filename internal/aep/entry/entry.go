@@ -1,6 +1,9 @@
 package entry
 
 import (
+	"math"
+	"time"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -40,8 +43,23 @@ type fleetEvent struct {
 // storedEvent is an event of any fleet on a relay with a history.
 type storedEvent struct {
 	fleetEvent
-	after history.Cursor
+
+	// The fields of its history.Cursor. The struct would leave no room for waitedMillis.
+	batch             uint64
+	millis            int64
+	index, check, log uint32
+	kind              history.CursorKind
+	whole             bool
+
+	waitedMillis uint16
 }
+
+func (e *storedEvent) after() history.Cursor {
+	return history.Cursor{Batch: e.batch, Time: e.millis, Index: e.index, Check: e.check, Log: e.log, Kind: e.kind, Whole: e.whole}
+}
+
+// Waited implements stream.LateEvent.
+func (e *storedEvent) Waited() time.Duration { return time.Duration(e.waitedMillis) * time.Millisecond }
 
 // The sizes of the two.
 const (
@@ -59,10 +77,15 @@ func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// StoredEntry is entry for an event with a place in the history.
-func (k FleetKey) StoredEntry(ev *aep.Event, after history.Cursor) *stream.Entry {
+// StoredEntry is entry for an event with a place in the history, which arrived
+// that long ago.
+func (k FleetKey) StoredEntry(ev *aep.Event, after history.Cursor, waited time.Duration) *stream.Entry {
 	e := newEntry(ev)
-	e.Event = &storedEvent{fleetEvent{(*logged)(ev), k}, after}
+	e.Event = &storedEvent{
+		fleetEvent: fleetEvent{(*logged)(ev), k},
+		batch:      after.Batch, millis: after.Time, index: after.Index, check: after.Check, log: after.Log, kind: after.Kind, whole: after.Whole,
+		waitedMillis: uint16(min((waited + time.Millisecond - 1).Milliseconds(), math.MaxUint16)),
+	}
 	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
 	return e
 }
@@ -128,7 +151,7 @@ type Row interface {
 func PlaceAfter(e *stream.Entry) history.Cursor {
 	switch content := e.Event.(type) {
 	case *storedEvent:
-		return content.after
+		return content.after()
 	case Row:
 		return content.After()
 	}

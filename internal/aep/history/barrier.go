@@ -23,6 +23,7 @@ func (j *Journal) Barrier(done func(error)) error {
 	}
 	j.barriers = append(j.barriers, &waiter{deadline: time.Now().Add(j.cfg.Wait), done: done})
 	j.expireIn(j.cfg.Wait)
+	j.flushLocked()
 	j.wakeBarriers.send()
 	return nil
 }

@@ -87,6 +87,8 @@ type Journal struct {
 	longest  time.Duration // see TakeLongestCommit
 	stats    Stats
 	queue    []*waiter
+	due      bool        // the queue does not wait for shared
+	shared   *time.Timer // ends the wait of the queue's first submission
 	flight   *flight
 	barriers []*waiter   // wait for the next reading of the log's last number
 	asked    []*waiter   // wait for the current one
@@ -112,6 +114,8 @@ func New(cfg Config) *Journal {
 		stats:        Stats{Restoring: true},
 		budget:       share.NewBudget(cfg.BudgetBytes),
 	}
+	j.shared = time.NewTimer(SharedWait)
+	j.shared.Stop()
 	j.saver.wake = make(signal, 1)
 	j.jobs = share.NewTurns(cfg.Readers, cfg.ReadsHeld)
 	j.ctx, j.stop = context.WithCancelCause(context.Background())

@@ -9,10 +9,14 @@ import (
 // recordCost estimates the memory of a waiting record beyond its text.
 const recordCost = 512
 
+// SharedWait is how long a submission of EnqueueShared may wait for others (R1910).
+const SharedWait = 25 * time.Millisecond
+
 // waiter is a submission or a barrier.
 type waiter struct {
 	records  []Record
 	bytes    int
+	arrived  time.Time   // of a submission
 	deadline time.Time   // zero for none
 	done     func(error) // nil once it is taken to be called
 }
@@ -51,14 +55,20 @@ func (c callbacks) run(err error) {
 // ErrRejected or ErrClosed. Successes are reported in the order of submission.
 func (j *Journal) Submit(records []Record, done func(error)) error {
 	defer j.Flush()
-	return j.submit(records, time.Now().Add(j.cfg.Wait), done)
+	return j.submit(&waiter{records: records, deadline: time.Now().Add(j.cfg.Wait), done: done}, false)
 }
 
 // Enqueue is Submit for a socket, whose events must have no holes: it never
 // times out. After ErrFull the caller must offer the same records again. The
 // caller must call Flush after the last records that it has at hand.
 func (j *Journal) Enqueue(records []Record, done func(error)) error {
-	return j.submit(records, time.Time{}, done)
+	return j.submit(&waiter{records: records, done: done}, false)
+}
+
+// EnqueueShared is Enqueue for records that may wait for others, and needs no Flush. They
+// go with the next commit, which begins after SharedWait at the latest.
+func (j *Journal) EnqueueShared(records []Record, done func(error)) error {
+	return j.submit(&waiter{records: records, done: done}, true)
 }
 
 // SubmitAhead is Submit for transient records that need not follow earlier
@@ -71,6 +81,7 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 	if queue {
 		return j.Submit(records, done)
 	}
+	j.Flush()
 	records = slices.Clone(records)
 	go func() {
 		j.apply(0, nil, records)
@@ -79,10 +90,11 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 	return nil
 }
 
-func (j *Journal) submit(records []Record, deadline time.Time, done func(error)) error {
-	w := &waiter{records: slices.Clone(records), deadline: deadline, done: done}
-	for i := range records {
-		w.bytes += records[i].size()
+func (j *Journal) submit(w *waiter, mayWait bool) error {
+	w.records = slices.Clone(w.records)
+	w.arrived = time.Now()
+	for i := range w.records {
+		w.bytes += w.records[i].size()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -94,11 +106,18 @@ func (j *Journal) submit(records []Record, deadline time.Time, done func(error))
 		j.stats.Refused++
 		return fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", ErrFull, j.cfg.BudgetBytes)
 	}
-	if !deadline.IsZero() {
+	if !w.deadline.IsZero() {
 		j.expireIn(j.cfg.Wait)
 	}
 	account.Charge(w.cost())
 	j.queue = append(j.queue, w)
+	switch {
+	case !mayWait:
+		j.due = true
+	case len(j.queue) == 1:
+		j.due = false
+		j.shared.Reset(SharedWait)
+	}
 	return nil
 }
 
@@ -107,7 +126,12 @@ func (j *Journal) submit(records []Record, deadline time.Time, done func(error))
 func (j *Journal) Flush() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.flight == nil {
+	j.flushLocked()
+}
+
+func (j *Journal) flushLocked() {
+	j.due = true
+	if j.flight == nil && len(j.queue) > 0 {
 		j.wakeWriter.send()
 	}
 }

@@ -13,6 +13,7 @@ const maxBatchBytes = 160 << 10
 // flight is the submissions of one commit.
 type flight struct {
 	time    time.Time
+	arrived time.Time // its first submission
 	waiters []*waiter
 	before  Stats // when it was formed
 
@@ -27,7 +28,8 @@ func (f *flight) seen() bool { return len(f.stored) > 0 && f.stored[len(f.stored
 type batch struct {
 	id      batchID
 	records []Record
-	seen    bool // guarded by the journal's lock: the follower has met and applied it
+	arrived time.Time // see flight
+	seen    bool      // guarded by the journal's lock: the follower has met and applied it
 }
 
 // split returns the records of all submissions: in one slice, or in one for each fleet.
@@ -50,6 +52,14 @@ func (f *flight) split(byFleet bool) (lists [][]Record) {
 		}
 	}
 	return lists
+}
+
+// noteWait sets Record.Waited.
+func noteWait(records []Record, arrived time.Time) {
+	waited := time.Since(arrived)
+	for i := range records {
+		records[i].Waited = waited
+	}
 }
 
 func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind == KindDelete }
@@ -84,23 +94,45 @@ func (j *Journal) write() {
 
 // nextFlight waits for submissions and puts them in flight. It returns nil when
 // the journal stops.
-func (w *writer) nextFlight() (f *flight) {
-	w.await(w.ctx, w.wakeWriter, func() bool {
-		if len(w.queue) == 0 || w.stats.Restoring {
-			return w.closing && len(w.queue) == 0
+func (w *writer) nextFlight() *flight {
+	for w.ctx.Err() == nil {
+		f, closed := w.takeFlight()
+		if f != nil || closed {
+			return f
 		}
-		n, bytes := 1, w.queue[0].bytes
-		for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBatchBytes; n++ {
-			if w.fleetLog != nil && w.queue[n].deletes() != w.queue[0].deletes() {
-				break // see NewBatch
-			}
-			bytes += w.queue[n].bytes
+		select {
+		case <-w.wakeWriter:
+		case <-w.shared.C:
+			w.mu.Lock()
+			w.due = true
+			w.mu.Unlock()
+		case <-w.ctx.Done():
 		}
-		f = &flight{time: time.Now(), waiters: w.queue[:n:n], before: w.stats}
-		w.flight, w.queue = f, w.queue[n:]
-		return true
-	})
-	return f
+	}
+	return nil
+}
+
+// takeFlight puts submissions in flight if any are due. closed says that none will be.
+func (w *writer) takeFlight() (f *flight, closed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.queue) == 0 {
+		return nil, w.closing
+	}
+	if w.stats.Restoring || !w.due && !w.closing {
+		return nil, false
+	}
+	n, bytes := 1, w.queue[0].bytes
+	for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBatchBytes; n++ {
+		if w.fleetLog != nil && w.queue[n].deletes() != w.queue[0].deletes() {
+			break // see NewBatch
+		}
+		bytes += w.queue[n].bytes
+	}
+	f = &flight{time: time.Now(), arrived: w.queue[0].arrived, waiters: w.queue[:n:n], before: w.stats}
+	w.flight, w.queue = f, w.queue[n:]
+	w.shared.Stop()
+	return f, false
 }
 
 // store packs and commits a flight.
@@ -117,7 +149,7 @@ func (w *writer) store(f *flight) error {
 			continue
 		}
 		w.serial++
-		stored = append(stored, &batch{id: id, records: records})
+		stored = append(stored, &batch{id: id, records: records, arrived: f.arrived})
 		packed = append(packed, NewBatch{id.String(), records[0].Fleet, parts})
 	}
 	if len(stored) > 0 {
@@ -129,6 +161,7 @@ func (w *writer) store(f *flight) error {
 		}
 	}
 	for _, records := range unstored {
+		noteWait(records, f.arrived)
 		w.apply(0, nil, records) // the fleet's earlier batches are applied, so this keeps its order
 	}
 	return nil

@@ -83,6 +83,8 @@ func (s *Store) Submit(sub Submission) Progress {
 // hold has a submission wait at its gate. The budgets for input and for exports bound what waits.
 func (s *Store) hold(g *gate, sub Submission) Progress {
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
+	sub.MayWait = false
+	s.Hurry(sub.Worker)
 	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
 	s.gates.mu.Lock()
 	g.mu.Lock()

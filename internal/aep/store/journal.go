@@ -43,9 +43,13 @@ func (js journalStore) Submit(sub Submission) Progress {
 		opened = f.BeginSessions(sub.Events)
 	}
 	add := js.j.Submit
-	if sub.Pipelined {
+	waits := sub.MayWait && !js.s.IsShut()
+	switch {
+	case waits:
+		add = js.j.EnqueueShared
+	case sub.Pipelined:
 		add = js.j.Enqueue
-	} else if sub.Ahead {
+	case sub.Ahead:
 		add = js.j.SubmitAhead // R868
 	}
 	records, receipt := recordsOf(f, sub.Events), sub.Receipt
@@ -70,8 +74,8 @@ func (js journalStore) Submit(sub Submission) Progress {
 		from.OnStored(first, err)
 		return Finished
 	}
-	if sub.Pipelined {
-		w.flushSoon(js.j)
+	if sub.Pipelined && !waits {
+		js.Hurry(w)
 	}
 	return Queued
 }
@@ -88,16 +92,16 @@ func recordsOf(f *hub.Fleet, events []*aep.Event) []history.Record {
 	return records
 }
 
-// flushSoon flushes j after the loop's current reads, so that a burst forms one
+// Hurry flushes the journal after the loop's current reads, so that a burst forms one
 // batch even if it takes several reads.
-func (w *Worker) flushSoon(j *history.Journal) {
+func (js journalStore) Hurry(w *Worker) {
 	if w.flushDue {
 		return
 	}
 	w.flushDue = true
 	w.Loop().PostOrLater(func() {
 		w.flushDue = false
-		j.Flush()
+		js.j.Flush()
 	})
 }
 

@@ -114,3 +114,6 @@ func (r *entryRun) prepare(f *hub.Fleet, events []*aep.Event) {
 		f.Buffers.Warm(r.entries[:n], r.keys[:n])
 	}
 }
+
+// Hurry does nothing, because nothing waits for a commit.
+func (memoryStore) Hurry(*Worker) {}

@@ -192,7 +192,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if r.Kind == history.KindEvent {
 			k.s.recall(f, r.Session)
 		}
-		e := f.Key.StoredEntry(ev, r.After)
+		e := f.Key.StoredEntry(ev, r.After, r.Waited)
 		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamped) {
 			if !k.awaitRoom(ctx) {
 				return

@@ -18,6 +18,8 @@ import (
 type backend interface {
 	// Submit stores the events in order, and tells their submitter once. Loop only.
 	Submit(Submission) Progress
+	// Hurry ends the wait for a shared commit, after the loop's current reads. Loop only.
+	Hurry(*Worker)
 	// Accepts reports whether submit would accept events of f now.
 	Accepts(f *hub.Fleet) bool
 	// Delete removes a session, and calls done on any goroutine with the JSON members that
@@ -126,7 +128,12 @@ func (s *Store) Tick() {
 }
 
 // Shut says that the relay stops, and acknowledges no more requests.
-func (s *Store) Shut() { s.shut.Store(true) }
+func (s *Store) Shut() {
+	s.shut.Store(true)
+	if js, ok := s.backend.(journalStore); ok {
+		js.j.Flush()
+	}
+}
 
 // IsShut reports whether Shut has been called.
 func (s *Store) IsShut() bool { return s.shut.Load() }

@@ -18,6 +18,8 @@ type Submission struct {
 	// Pipelined marks a socket's event. More may follow in the same read, and none
 	// may time out, because later ones would leave a hole. An export is one too.
 	Pipelined bool
+	// MayWait marks a pipelined event that may wait for a shared commit (R1910).
+	MayWait bool
 	// Ahead marks the copy of a command, which need not wait for other events (R868).
 	Ahead bool
 	// receipt, if set, gets the place after the last event before OnStored succeeds.

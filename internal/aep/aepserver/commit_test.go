@@ -1,0 +1,215 @@
+package aepserver
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+const pingText = `{"type":"ping"}`
+
+// withSharedCommits runs a test on a node with a history and a default delay of 250 ms.
+func withSharedCommits(t *testing.T, test func(*testing.T, *rig)) {
+	t.Helper()
+	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
+		r.surface.cfg.Delay = 250 * time.Millisecond
+		r.surface.ShareCommits()
+		test(t, r)
+	})
+}
+
+// elapse lets d go by for both the journal and the loop. With 0, they do what is due.
+func (r *rig) elapse(d time.Duration) {
+	for ; ; d -= time.Millisecond {
+		for range 4 {
+			r.run()
+			synctest.Wait()
+		}
+		if d <= 0 {
+			return
+		}
+		time.Sleep(time.Millisecond)
+		r.clock.Advance(time.Millisecond)
+	}
+}
+
+func (w *wire) gotPong() bool { return strings.Contains(w.text(), `"pong"`) }
+
+// waits publishes an event from a new socket, and reports whether its pong is late.
+func (r *rig) waits(event string) bool {
+	w := r.joinAs("blue")
+	w.say(event, pingText)
+	r.elapse(0)
+	defer r.elapse(history.SharedWait)
+	return !w.gotPong()
+}
+
+// Covers R1910.
+func TestQuietSocketsShareACommit(t *testing.T) {
+	withSharedCommits(t, func(t *testing.T, r *rig) {
+		first, second := r.joinAs("blue"), r.joinAs("red")
+		for round := range uint64(4) {
+			first.say(routine(round), pingText)
+			r.elapse(10 * time.Millisecond)
+			second.say(routine(round))
+			second.send(clientFrame(relaytest.OpPing, ""))
+			r.elapse(14 * time.Millisecond)
+			if got := first.text() + second.text(); got != "" {
+				t.Fatalf("answered after 24 ms: %q", got)
+			}
+			r.elapse(time.Millisecond)
+			if !first.gotPong() || second.text() != "\x8a\x00" {
+				t.Fatal("no pongs after 25 ms")
+			}
+			r.elapse(2 * history.SharedWait)
+		}
+		if stats := r.journal.Stats(); stats.Batches != 4 || stats.Records != 8 {
+			t.Errorf("%d commits have %d events, want 4 and 8", stats.Batches, stats.Records)
+		}
+	})
+}
+
+// Covers R1910.
+func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
+		r.surface.cfg.Delay = history.SharedWait - time.Millisecond
+		r.surface.ShareCommits()
+		if r.waits(routine(1)) {
+			t.Error("the event waits")
+		}
+	})
+}
+
+// Covers R1911.
+func TestWhatEndsTheWaitForACommit(t *testing.T) {
+	closeFrame := clientFrame(relaytest.OpClose, "\x03\xe8")
+	other := func(event string) func(*rig, *wire) {
+		return func(r *rig, _ *wire) { r.joinAs("blue").say(event) }
+	}
+	for name, act := range map[string]func(*rig, *wire){
+		"another event":        func(_ *rig, w *wire) { w.say(routine(2)) },
+		"input after the ping": func(_ *rig, w *wire) { w.say(pingText, routine(2)) },
+		"a frame":              func(_ *rig, w *wire) { w.say(`{"type":"roster"}`) },
+		"a command":            func(_ *rig, w *wire) { w.say(pauseOf("ann", "nobody")) },
+		"a close":              func(_ *rig, w *wire) { w.send(closeFrame) },
+		"a request":            func(r *rig, _ *wire) { r.answerToPost("red", routine(1)) },
+		"a replay":             func(r *rig, _ *wire) { r.surface.store.CatchUp(func(error) {}) },
+		"a shutdown":           func(r *rig, _ *wire) { r.surface.SealRequests() },
+		"a hasty reader":       func(r *rig, _ *wire) { r.joinAs("wall", `{"type":"subscribe","delay":"0"}`) },
+		"an error":             other(strings.Replace(routine(2), `{`, `{"severity":"error",`, 1)),
+		"an answer":            other(relaytest.Event{ID: "a", Session: "s", Seq: 2, Type: "attention.answered"}.JSON()),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSharedCommits(t, func(t *testing.T, r *rig) {
+				w := r.joinAs("blue")
+				w.say(routine(1))
+				r.elapse(time.Millisecond)
+				before := r.journal.Stats().Records
+				act(r, w)
+				r.elapse(0)
+				if after := r.journal.Stats().Records; before != 0 || after == 0 {
+					t.Errorf("%d events were stored before, and %d after", before, after)
+				}
+			})
+		})
+	}
+}
+
+// Covers R1911.
+func TestAHeldFleetDoesNotWaitForACommit(t *testing.T) {
+	withSharedCommits(t, func(t *testing.T, r *rig) {
+		r.startPost("red", routine(0))
+		const sockets = 100 // more than a gate admits
+		for i := range uint64(sockets) {
+			r.joinAs("blue").say(routine(i))
+			if i == sockets/2 {
+				r.wantHeldForEvents()
+			}
+		}
+		r.elapse(0)
+		r.wantHeldForEvents("blue")
+		if got := r.journal.Stats().Records; got < sockets/2 {
+			t.Errorf("%d events are stored", got)
+		}
+	})
+}
+
+// Covers R1911.
+func TestASocketThatAwaitsEachPongIsNotSlowedDown(t *testing.T) {
+	withSharedCommits(t, func(t *testing.T, r *rig) {
+		w, began := r.joinAs("blue"), time.Now()
+		const events, roundTrip = 50, 20 * time.Millisecond
+		for seq := range uint64(events) {
+			w.say(routine(seq), pingText)
+			for r.elapse(0); !w.gotPong(); {
+				r.elapse(time.Millisecond)
+			}
+			r.elapse(roundTrip)
+		}
+		if waited := time.Since(began) - events*roundTrip; waited != busyStreak*history.SharedWait {
+			t.Errorf("it waited %s in all", waited)
+		}
+	})
+}
+
+// Covers R1912.
+func TestNothingWaitsForACommitWhileAReaderIsHasty(t *testing.T) {
+	get := func(target string) func(*rig, string) *wire {
+		return func(r *rig, delay string) *wire {
+			w := r.dial()
+			w.send("GET " + target + "access_token=t-wall&delay=" + delay + " HTTP/1.1\r\nHost: x\r\n\r\n")
+			return w
+		}
+	}
+	frame := func(typ string) func(*rig, string) *wire {
+		return func(r *rig, delay string) *wire {
+			return r.joinAs("wall", fmt.Sprintf(`{"type":%q,"id":"x","delay":%q}`, typ, delay))
+		}
+	}
+	for name, open := range map[string]func(*rig, string) *wire{
+		"stream": get("/stream?"), "rows": get("/sessions?watch=1&"), "subscribe": frame("subscribe"), "watch": frame("watch"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSharedCommits(t, func(t *testing.T, r *rig) {
+				want := func(when string, waits bool) {
+					t.Helper()
+					if got := r.waits(routine(1)); got != waits {
+						t.Errorf("%s: waits is %t", when, got)
+					}
+				}
+				patient := open(r, "25ms")
+				want("with 25 ms", true)
+				hasty := open(r, "24ms")
+				want("with 24 ms", false)
+				hasty.Reset()
+				want("after a disconnect", true)
+				if name == "subscribe" || name == "watch" {
+					w := open(r, "0")
+					want("with 0", false)
+					w.say(`{"type":"unsubscribe","id":"x"}`)
+					want("after unsubscribe", true)
+				}
+				patient.Reset()
+				r.settle() // the watches' goroutine ends
+			})
+		})
+	}
+}
+
+// Covers R1027, R1913.
+func TestTheWaitForACommitCountsTowardsTheDelay(t *testing.T) {
+	withSharedCommits(t, func(t *testing.T, r *rig) {
+		reader, w := r.joinAs("wall", `{"type":"subscribe","delay":"100ms"}`), r.joinAs("blue")
+		w.say(routine(1))
+		r.elapse(50 * time.Millisecond)
+		delayedReaders{reader}.want("after half of the delay", "")
+		r.elapse(50 * time.Millisecond)
+		delayedReaders{reader}.want("after the delay", "e1")
+	})
+}
