@@ -49,6 +49,10 @@ type Class struct {
 	// of NATS and Centrifugo do. An event counts as soon as its marker arrives.
 	Packed bool
 
+	// Deflate must be set if Request offers permessage-deflate. Only a Crowd
+	// supports CountDeflated.
+	Deflate Deflate
+
 	// RecvBytes is SO_RCVBUF, set before connect; 0 is the kernel's default.
 	// The kernel doubles it (socket(7)).
 	RecvBytes int

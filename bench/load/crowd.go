@@ -14,10 +14,14 @@ import (
 
 // Member is one WebSocket connection of a Crowd.
 type Member struct {
-	// Request, After, Ready and Packed are as in Class.
+	// Request, After, Ready, Packed and Deflate are as in Class.
 	Request, After []byte
 	Ready          string
 	Packed         bool
+	Deflate        Deflate
+
+	// Group says where Tally.Segments counts the member. It is less than Groups.
+	Group uint8
 
 	// A consumer is owed the events of the sources [From, To) whose lane has its
 	// bit set in Lanes. Without lanes, what arrives is read and not checked.
@@ -35,7 +39,9 @@ type Member struct {
 type seat struct {
 	from, count int32 // sources
 	last        int32 // index in Crowd.last of the source from
+	due         int32 // deliveries of the script that have not arrived
 	lanes       uint8
+	group       uint8
 	publishes   bool
 	copy        *bytes.Buffer
 }
@@ -44,6 +50,7 @@ type seat struct {
 type outbox struct {
 	key    int32
 	unsent []byte
+	pings  []int32 // the events whose pings have no pong yet, as indexes in the script
 }
 
 // Crowd holds publishers and consumers on one epoll. See the package comment for
@@ -59,9 +66,10 @@ type Crowd struct {
 	shape    shape
 	script   *Script
 	tally    *Tally
-	base     int64   // when the script's first event is due
-	interval float64 // nanoseconds between events
-	next     int     // index of the next event to publish
+	base     int64         // when the script's first event is due
+	interval float64       // nanoseconds between events
+	next     int           // index of the next event to publish
+	segments [Groups]int64 // received before the script
 }
 
 // NewCrowd connects the members of a crowd that has that many sources in all its
@@ -73,8 +81,11 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 		if m.From < 0 || int(m.From) >= sources || int(m.To) > sources || m.Lanes != 0 && m.To <= m.From {
 			return nil, fmt.Errorf("%w: member %d has the sources %d to %d of %d", ErrLoad, i, m.From, m.To, sources)
 		}
-		classes[i] = Class{Name: "crowd", Count: 1, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed}
-		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, publishes: m.Publishes, copy: m.Copy}
+		if m.Group >= Groups {
+			return nil, fmt.Errorf("%w: member %d is in group %d", ErrLoad, i, m.Group)
+		}
+		classes[i] = Class{Name: "crowd", Count: 1, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed, Deflate: m.Deflate}
+		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, group: m.Group, publishes: m.Publishes, copy: m.Copy}
 		if m.Lanes != 0 {
 			w.seats[i].count = m.To - m.From
 			slots += m.To - m.From
@@ -140,6 +151,10 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 		t.Bytes += int64(len(b))
 		t.Corrupt += f.corrupt
 		w.deliver(s, f.numbers, now()-w.base)
+		w.count(s, f.unread)
+	}
+	if s.publishes && w.script.Ping != nil {
+		w.answered(w.outboxes[s.from], bytes.Count(b, w.script.Pong))
 	}
 	switch {
 	case err != nil:
@@ -185,12 +200,36 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 		default:
 			last[k] = int32(n + 1)
 			t.Deliveries++
+			s.due--
 			latency := at - int64(float64(i)*w.interval)
-			if t.Latency[e.Lane].record(latency); w.script.Last != nil {
+			t.Latency[e.Lane].record(latency)
+			if w.script.Last != nil {
 				w.script.Last[i] = time.Duration(latency)
 			}
 		}
 	}
+}
+
+// count accounts for events that a consumer got and did not read. Those beyond
+// what it is owed are repeats, so they cannot hide another consumer's loss.
+func (w *Crowd) count(s *seat, unread int64) {
+	s.due -= int32(unread)
+	excess := int64(max(0, -s.due))
+	s.due = max(0, s.due)
+	w.tally.Unread += unread
+	w.tally.Deliveries += unread - excess
+	w.tally.Repeated += excess
+}
+
+// answered accounts for a publisher's pongs, which come in the order of its pings.
+func (w *Crowd) answered(o *outbox, pongs int) {
+	pongs = min(pongs, len(o.pings))
+	at := now() - w.base
+	for _, i := range o.pings[:pongs] {
+		w.tally.Pongs.record(at - int64(float64(i)*w.interval))
+	}
+	o.pings = o.pings[:copy(o.pings, o.pings[pongs:])]
+	w.tally.Unanswered -= int64(pongs)
 }
 
 // spacing implements found.spacing.
@@ -209,6 +248,12 @@ func (w *Crowd) publish() {
 		if o := w.outboxes[s.Events[w.next].Source]; o != nil && len(o.unsent) < maxUnsent {
 			o.unsent = s.Encode(o.unsent, s.First+w.next)
 			w.flush(o)
+			if s.Ping != nil {
+				o.unsent = s.Ping(o.unsent, s.Events[w.next].Source)
+				o.pings = append(o.pings, int32(w.next))
+				w.tally.Unanswered++
+				w.flush(o)
+			}
 		}
 	}
 }

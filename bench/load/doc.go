@@ -23,11 +23,13 @@
 //
 // A Crowd is a Client whose connections may each publish. Events of different
 // publishers have no common order, so it checks the order per publisher. Several
-// processes can play one Script, each with its share of the connections.
+// processes can play one Script, each with its share of the connections. Its
+// consumers may offer compression: each then either inflates and checks the
+// compressed messages, or only counts them.
 //
 // The package also provides Ingest (closed-loop HTTP requests), Prober
 // (sequential requests, each on a new connection), Hang (TLS handshakes that
-// never end) and process gauges (CPUTime, RSSBytes).
+// never end) and gauges (CPUTime, RSSBytes, ActivityOf, ReadTicks).
 //
 // It never starts a goroutine, except a Prober's and a coroutine for each TLS
 // handshake; it never decodes JSON; it never talks to anything but Options.Addr,
@@ -55,6 +57,6 @@
 //     runtime aborts if one is resumed after its thread was unlocked.
 //
 // Specifications: RFC 6455 (framing, control frames), RFC 9112 (status line,
-// chunked transfer coding), RFC 8446 (TLS records), the HTML standard's
-// server-sent events.
+// chunked transfer coding), RFC 8446 (TLS records), RFC 7692 (compression), the
+// HTML standard's server-sent events.
 package load

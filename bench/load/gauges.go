@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -45,4 +46,57 @@ func RSSBytes(pid int) (int64, error) {
 		return kB << 10, nil
 	}
 	return 0, fmt.Errorf("load: no VmRSS of process %d", pid)
+}
+
+// Activity is what the threads of a process have done since it began.
+type Activity struct {
+	Sleeps int64 // voluntary context switches of the threads that are alive
+	Writes int64 // calls of write(2) and its kin, for files too; send(2) is not counted
+}
+
+// ActivityOf reads a process's counters in proc(5). One that cannot be read is 0.
+// Any goroutine.
+func ActivityOf(pid int) Activity {
+	a := Activity{Writes: counterIn(fmt.Sprintf("/proc/%d/io", pid), "\nsyscw:")}
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+	for _, status := range threads {
+		a.Sleeps += counterIn(status, "\nvoluntary_ctxt_switches:")
+	}
+	return a
+}
+
+// counterIn returns the number that follows a label in a file, or 0.
+func counterIn(file, label string) (n int64) {
+	text, _ := os.ReadFile(file)
+	_, rest, _ := bytes.Cut(text, []byte(label))
+	_, _ = fmt.Sscan(string(rest), &n)
+	return n
+}
+
+// Ticks is the time of all cores since the machine started.
+type Ticks struct{ Total, Stolen int64 }
+
+// ReadTicks reads /proc/stat. It returns zeros if that fails. Any goroutine.
+func ReadTicks() Ticks {
+	text, _ := os.ReadFile("/proc/stat")
+	return ticksOf(text)
+}
+
+func ticksOf(stat []byte) (t Ticks) {
+	const steal = 8 // the later columns are already part of the earlier ones
+	line, _, _ := bytes.Cut(stat, []byte("\n"))
+	columns := bytes.Fields(line)
+	if len(columns) <= steal {
+		return t
+	}
+	for _, column := range columns[1 : steal+1] {
+		t.Stolen, _ = strconv.ParseInt(string(column), 10, 64)
+		t.Total += t.Stolen
+	}
+	return t
+}
+
+// StolenSince returns the share of the time that a hypervisor gave to others.
+func (t Ticks) StolenSince(before Ticks) float64 {
+	return float64(t.Stolen-before.Stolen) / float64(max(1, t.Total-before.Total))
 }

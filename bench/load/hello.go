@@ -25,6 +25,9 @@ func (h *hello) advance(cn *consumer, cl *Class) error {
 		if cl.Kind == SSE && !isChunked(h.buf[:h.head]) {
 			cn.parser.left, cn.parser.stage = identity, atPayload
 		}
+		if cl.Deflate != NoDeflate {
+			cn.parser.negotiate(h.buf[:h.head], cl.Deflate)
+		}
 		if len(cl.After) > 0 {
 			if n, e := cn.send(cl.After); n < len(cl.After) {
 				return fmt.Errorf("%w: byte %d of %d after the response head: %w", ErrRefused, n, len(cl.After), e)

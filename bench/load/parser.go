@@ -55,7 +55,7 @@ const (
 // parser is the state of one consumer's stream between two reads, about 70
 // bytes. It keeps no payload: of a frame that straddles reads it remembers only
 // the last bytes, in case they begin the marker. It never allocates, except
-// once for a ping that straddles reads.
+// once for a ping that straddles reads. A parser that inflates does both.
 type parser struct {
 	left    uint64 // bytes of the frame or chunk still to come
 	stage   stage
@@ -66,6 +66,10 @@ type parser struct {
 	line    lineKind // SSE: what the current line is
 	scan    scan     // the text of the current message or event
 	control *controlFrame
+
+	deflate    Deflate   // WebSocket: as negotiated
+	compressed bool      // WebSocket: the current message is
+	deflated   *deflated // only with CheckDeflated
 }
 
 // found is the result of parsing one read.
@@ -73,7 +77,10 @@ type found struct {
 	numbers []int64 // the events' numbers, in order
 	other   int64   // messages other than events
 	corrupt int64   // events with a damaged marker
+	unread  int64   // compressed messages that were only counted
 	replies []byte  // bytes to be written back: pongs
+
+	inflater inflater
 
 	// spacing returns the least distance from an event's marker to the next one,
 	// so that packed messages need not be searched in full. May be nil.
@@ -84,7 +91,7 @@ type found struct {
 // reset empties f and keeps its memory.
 func (f *found) reset() {
 	f.numbers, f.replies = f.numbers[:0], f.replies[:0]
-	f.other, f.corrupt = 0, 0
+	f.other, f.corrupt, f.unread = 0, 0, 0
 }
 
 // message counts the end of one message or SSE event.

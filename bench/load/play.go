@@ -16,6 +16,9 @@ const (
 	// Lanes is how many kinds of events have their own latency.
 	Lanes = 3
 
+	// Groups is how many kinds of members have their own count of segments.
+	Groups = 5
+
 	// turnEvery is the least time between two polls of a Crowd. It sleeps in
 	// between rather than in epoll_wait, where the server would pay for waking it
 	// with every write, as it does not for a remote consumer.
@@ -49,18 +52,30 @@ type Script struct {
 	// Encode appends the bytes that publish an event. Its marker holds
 	// Mark(number), at the same offset in every event's text.
 	Encode func(dst []byte, number int) []byte
+
+	// Ping, if not nil, appends what a source sends after each event, in a write of
+	// its own. Each answer contains Pong once, and must arrive within one read.
+	Ping func(dst []byte, source int32) []byte
+	Pong []byte
 }
 
 // Tally is the result of a Script.
 type Tally struct {
 	Owed, Deliveries int64 // the difference is lost, or later than Drain
 	Reads, Bytes     int64 // of consumers
+	Unread           int64 // deliveries that were only counted; they have no latency
+	Unanswered       int64 // pings
+
+	// Segments are the TCP segments with data that each group received. On loopback
+	// that is one for each write of the server, unless it is tens of kilobytes long.
+	Segments [Groups]int64
 
 	// Faults, as in Outcome. An event that comes after a later one of its source
 	// is no delivery.
 	Repeated, Disordered, Foreign, Corrupt, ConnsLost int64
 
 	Latency [Lanes]*Histogram // each delivery, from the intended publish
+	Pongs   *Histogram        // likewise
 
 	// Lag has, for each ready socket, the length of the client's turn. It is about
 	// the most that the client adds to a latency.
@@ -69,7 +84,7 @@ type Tally struct {
 
 // NewTally returns an empty tally.
 func NewTally() *Tally {
-	t := &Tally{Lag: new(Histogram)}
+	t := &Tally{Lag: new(Histogram), Pongs: new(Histogram)}
 	for i := range t.Latency {
 		t.Latency[i] = new(Histogram)
 	}
@@ -87,6 +102,12 @@ func (t *Tally) Merge(o *Tally) {
 	t.Foreign += o.Foreign
 	t.Corrupt += o.Corrupt
 	t.ConnsLost += o.ConnsLost
+	t.Unread += o.Unread
+	t.Unanswered += o.Unanswered
+	for i, n := range o.Segments {
+		t.Segments[i] += n
+	}
+	t.Pongs.Merge(o.Pongs)
 	t.Lag.Merge(o.Lag)
 	for i, h := range o.Latency {
 		t.Latency[i].Merge(h)
@@ -101,8 +122,9 @@ func Mark(number int) uint32 { return uint32(number) * 0x9e3779b1 }
 func unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
 
 // Play publishes this process's share of a script, and returns once its consumers
-// have all that they are owed, a connection is lost, or Script.Drain is over. The
-// error is ErrLoad, or that of the context or of epoll.
+// have all that they are owed and its pings are answered, a connection is lost, or
+// Script.Drain is over. The error is ErrLoad, or that of the context or of
+// epoll.
 func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	owed, err := w.owed(&s)
 	if err != nil {
@@ -116,7 +138,10 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	w.base, w.interval = now()+int64(time.Until(s.Start)), 1e9/s.Rate
 	w.takeHellos()
 	end := w.base + int64(float64(len(s.Events))*w.interval)
-	for w.next < len(s.Events) || t.Deliveries < t.Owed && t.ConnsLost == 0 && now() < end+int64(s.Drain) || s.Linger > 0 && now() < end+int64(s.Linger) {
+	draining := func() bool {
+		return (t.Deliveries < t.Owed || t.Unanswered > 0) && t.ConnsLost == 0 && now() < end+int64(s.Drain)
+	}
+	for w.next < len(s.Events) || draining() || s.Linger > 0 && now() < end+int64(s.Linger) {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("load: %w", err)
 		}
@@ -124,10 +149,29 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 			return nil, err
 		}
 	}
+	w.countSegments()
 	return t, nil
 }
 
-// owed checks a script and counts the deliveries to this process.
+// countSegments fills in Tally.Segments, since the end of the last script.
+func (w *Crowd) countSegments() {
+	var total [Groups]int64
+	for i := range w.seats {
+		cn := &w.client.consumers[i]
+		if cn.state != stateOpen {
+			continue
+		}
+		if info, err := unix.GetsockoptTCPInfo(int(cn.fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			total[w.seats[i].group] += int64(info.Data_segs_in)
+		}
+	}
+	for group := range total {
+		w.tally.Segments[group] = max(0, total[group]-w.segments[group])
+	}
+	w.segments = total
+}
+
+// owed checks a script and counts the deliveries to each consumer, and in all.
 func (w *Crowd) owed(s *Script) (owed int64, err error) {
 	if !(s.Rate > 0) || s.First < 0 || s.First+len(s.Events) >= math.MaxInt32 {
 		return 0, fmt.Errorf("%w: %d events from %d at %v a second", ErrLoad, len(s.Events), s.First, s.Rate)
@@ -143,11 +187,16 @@ func (w *Crowd) owed(s *Script) (owed int64, err error) {
 		for i := range w.outboxes {
 			below[i+1][lane] += below[i][lane]
 		}
-		for _, m := range w.seats {
+	}
+	for i := range w.seats {
+		m := &w.seats[i]
+		m.due = 0
+		for lane := range Lanes {
 			if m.lanes>>lane&1 != 0 {
-				owed += below[m.from+m.count][lane] - below[m.from][lane]
+				m.due += int32(below[m.from+m.count][lane] - below[m.from][lane])
 			}
 		}
+		owed += int64(m.due)
 	}
 	return owed, nil
 }

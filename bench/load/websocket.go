@@ -13,6 +13,7 @@ const (
 
 	finBit       = 0x80
 	reservedBits = 0x70
+	deflateBit   = 0x40 // RFC 7692, section 6
 	opcodeBits   = 0x0f
 	maskBit      = 0x80
 
@@ -42,6 +43,13 @@ func (p *parser) webSocket(b []byte, s *shape, out *found) error {
 				b = b[end:]
 				continue
 			}
+			if p.deflate == CountDeflated && b[0] == finBit|deflateBit|opText {
+				if _, end := frameBounds(b); end > 0 {
+					out.unread++
+					b = b[end:]
+					continue
+				}
+			}
 		}
 		var err error
 		if b, err = p.frame(b, out); err != nil {
@@ -54,7 +62,15 @@ func (p *parser) webSocket(b []byte, s *shape, out *found) error {
 // wholeFrame returns the bounds of the payload if b begins with a whole
 // unfragmented data frame of less than 64 KiB; else end is 0.
 func wholeFrame(b []byte) (head, end int) {
-	if len(b) < 4 || b[0] != finBit|opText && b[0] != finBit|opBinary {
+	if len(b) == 0 || b[0] != finBit|opText && b[0] != finBit|opBinary {
+		return 0, 0
+	}
+	return frameBounds(b)
+}
+
+// frameBounds is wholeFrame for a frame of any kind.
+func frameBounds(b []byte) (head, end int) {
+	if len(b) < 4 {
 		return 0, 0
 	}
 	head, length := 2, int(b[1])
@@ -90,6 +106,10 @@ func (p *parser) frame(b []byte, out *found) ([]byte, error) {
 	piece := b[:n]
 	p.left -= uint64(n)
 	switch {
+	case p.head[0]&opcodeBits < opClose && p.compressed:
+		if err := p.takeCompressed(piece); err != nil {
+			return nil, err
+		}
 	case p.head[0]&opcodeBits < opClose && p.packed:
 		p.scan.feedPacked(piece, out)
 	case p.head[0]&opcodeBits < opClose:
@@ -132,7 +152,12 @@ func (p *parser) beginFrame() error {
 			p.left = p.left<<8 | uint64(c)
 		}
 	}
-	switch op := first & opcodeBits; {
+	op := first & opcodeBits
+	if p.deflate != NoDeflate && (op == opText || op == opBinary) {
+		p.compressed = first&deflateBit != 0
+		first &^= deflateBit
+	}
+	switch {
 	case second&maskBit != 0:
 		return errMasked
 	case first&reservedBits != 0:
@@ -167,6 +192,9 @@ func (p *parser) endFrame(payload []byte, out *found) error {
 	case opPong:
 	default:
 		p.inside = p.head[0]&finBit == 0
+		if !p.inside && p.compressed {
+			return p.endCompressed(out)
+		}
 		if !p.inside && !p.packed {
 			n, isEvent := p.scan.end()
 			out.message(n, isEvent)
