@@ -333,11 +333,17 @@ fuzz: ## run each fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: $(if $(ONLY),bench-suite,bench-fleet) ## measure a fleet on the relay, Bun, NATS and Centrifugo (10 minutes)
+bench: $(if $(ONLY),bench-suite,bench-fleet) ## measure a fleet on the relay and Bun, deployed and in memory (15 minutes)
+
+FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
 .PHONY: bench-fleet
-bench-fleet: build peers
-	bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
+bench-fleet: build bun
+	$(FLEET)
+
+.PHONY: bench-fleet-all
+bench-fleet-all: build peers ## the same, and the servers without a delay, NATS and Centrifugo too
+	$(FLEET) --only '*'
 
 # These need no flags of their own.
 SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
@@ -345,7 +351,7 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops c
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark (more than an hour)
-	$(MAKE) -j1 -k bench-fleet bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-fleet-all bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
@@ -427,7 +433,7 @@ bench-node: build ## simulate a node with up to a million consumers (2 minutes, 
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
-	bin/sluicebench fleet --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'

@@ -1,6 +1,7 @@
 package fleetload
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/pprof"
+	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
@@ -19,12 +21,16 @@ import (
 // connectTimeout allows for the TLS handshakes of a large node.
 const connectTimeout = 5 * time.Minute
 
+// deflateOffer is the header that Chromium sends.
+const deflateOffer = "Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n"
+
 // share tells a client process which connections it holds: every Of-th, from Index.
 type share struct {
 	Server     string
 	Addr, Cert string
 	Shape      Shape
 	Fleets     bool // each team is a fleet with its own token
+	Noisy      bool // one fleet is not measured, and clients neither compress nor ping
 	Index, Of  int
 }
 
@@ -82,15 +88,32 @@ func (s share) connect(ctx context.Context) (*load.Crowd, error) {
 	}
 	var members []load.Member
 	for i := s.Index; i < s.Shape.connections(); i += s.Of {
-		r, token := s.Shape.role(i), ""
-		if s.Fleets {
-			token = tokenOf(name('t', r.team))
-		}
-		m := s.Shape.member(r, s.Fleets)
-		serverNamed(s.Server).dialect.greet(&m, r, token)
-		members = append(members, m)
+		members = append(members, s.member(s.Shape.role(i)))
 	}
 	return load.NewCrowd(ctx, o, s.Shape.Agents, members)
+}
+
+// likeRealClients reports whether consumers offer compression and agents ping.
+func (s share) likeRealClients() bool { return s.Fleets && !s.Noisy }
+
+// member returns a connection with its handshake.
+func (s share) member(r role) load.Member {
+	m, token := s.Shape.member(r, s.Fleets), ""
+	if s.Fleets {
+		token = tokenOf(name('t', r.team))
+	}
+	serverNamed(s.Server).dialect.greet(&m, r, token)
+	if s.Noisy && r.team == noisyTeam {
+		m.Lanes = 0
+	}
+	if s.likeRealClients() && r.deflate != load.NoDeflate {
+		m.Request = append(bytes.TrimSuffix(m.Request, []byte("\r\n")), deflateOffer+"\r\n"...)
+		m.Deflate = r.deflate
+		if m.Packed { // a count of messages says nothing about their events
+			m.Deflate = load.CheckDeflated
+		}
+	}
+	return m
 }
 
 // trusting returns a client's configuration for the certificate in a file.
@@ -118,6 +141,13 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 		text = e.appendText(text[:0], number, agent, pattern, random)
 		message = d.wrap(message[:0], text, role{agent: agent, team: agent / s.Shape.teamSize()}, cue.Lane == laneQuestion)
 		return scenario.AppendMessage(dst, message)
+	}
+	if s.likeRealClients() {
+		script.Pong = []byte(`"pong"`)
+		script.Ping = func(dst []byte, agent int32) []byte {
+			text = strconv.AppendInt(append(text[:0], `{"type":"ping","t":`...), e.seq[agent], 10)
+			return scenario.AppendMessage(dst, append(text, '}'))
+		}
 	}
 	if o.Profile != "" && s.Index == 0 {
 		f, createErr := os.Create(o.Profile)

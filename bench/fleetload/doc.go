@@ -2,9 +2,9 @@
 // agents in teams that publish single events, each on its own WebSocket, and
 // consumers that follow a session, a team, all questions or everything.
 //
-// For each server and transport, [Run] connects the fleet once and searches for
-// the highest rate at which routine events and questions stay within their
-// limits. It then measures the first row of the [Table].
+// For each server, [Form] and round, [Run] connects the fleet once, measures fixed
+// rates, and searches for the highest rate at which routine events and questions
+// stay within their limits. It then measures the first row of the [Table].
 //
 // [Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
 // disturbs the relay, and a probe in the calling process times what the others get.
@@ -28,5 +28,8 @@
 //   - FLEETLOAD-1: a step begins only when every delivery of the previous one has
 //     arrived. Otherwise the server and the clients are started again.
 //   - FLEETLOAD-2: a rate counts only if no event was lost, repeated, reordered
-//     within its session, or sent to a consumer that did not ask for it.
+//     within its session, or sent to a consumer that did not ask for it. A
+//     consumer that does not inflate is checked by its number of messages.
+//   - FLEETLOAD-3: one stall does not end a search. Unless it runs out of steps, it
+//     ends only below a rate that has failed twice.
 package fleetload

@@ -90,6 +90,15 @@ func patternOf(text []byte) (pattern []byte, lane uint8, err error) {
 
 // draw returns the event with a number: the same in every process.
 func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) {
+	cue, choice, random := e.shape.cue(number)
+	patterns := e.patterns[cue.Lane]
+	pattern = patterns[choice%uint64(len(patterns))]
+	cue.MinBytes = uint16(minHeadBytes + len(pattern))
+	return cue, pattern, random
+}
+
+// cue returns an event's agent and kind, and random numbers for its pattern and id.
+func (s Shape) cue(number int) (cue load.Cue, pattern, id uint64) {
 	switch {
 	case number%questionEvery == questionEvery/2:
 		cue.Lane = laneQuestion
@@ -98,9 +107,8 @@ func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) 
 	}
 	var r rand.PCG
 	r.Seed(uint64(number), uint64(load.Mark(number)))
-	patterns := e.patterns[cue.Lane]
-	pattern = patterns[r.Uint64()%uint64(len(patterns))]
-	cue.Source, cue.MinBytes = int32(r.Uint64()%uint64(e.shape.Agents)), uint16(minHeadBytes+len(pattern))
+	pattern = r.Uint64()
+	cue.Source = int32(r.Uint64() % uint64(s.Agents))
 	return cue, pattern, r.Uint64()
 }
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -154,27 +152,10 @@ func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error 
 
 // deploy calls use with a new relay in the deployed form. The fleets are connected
 // to it, and have published nothing.
-func deploy(ctx context.Context, o *Options, a act, use func(*stage, *noise) error) (err error) {
-	dir, err := os.MkdirTemp("", "sluicebench")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	shape := shapeOf(o.Consumers)
-	access := filepath.Join(dir, "access.toml")
-	err = os.WriteFile(access, accessFile(shape), 0o600)
-	if err != nil {
-		return err
-	}
-	s := &stage{options: o, server: serverNamed("sluice-delay"), secure: true, act: a.name, deployed: []string{
-		"SLUICE_ACCESS=" + access,
-		"SLUICE_DATA=" + filepath.Join(dir, "data"),
-		fmt.Sprintf("SLUICE_HISTORY=%dMiB", historyBytes(shape)>>20),
-		fmt.Sprint("SLUICE_DELAY=", delay),
-		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
-	}}
+func deploy(ctx context.Context, o *Options, a act, use func(*stage, *noise) error) error {
+	s := &stage{options: o, server: serverNamed(sluiceDelay), form: Deployed, act: a.name}
 	defer s.close()
-	err = s.connect(ctx)
+	err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -184,24 +165,6 @@ func deploy(ctx context.Context, o *Options, a act, use func(*stage, *noise) err
 	}
 	defer n.close()
 	return use(s, n)
-}
-
-// historyBytes is small enough to fill in seconds. A fleet's share still holds
-// several times what it publishes in a step.
-func historyBytes(s Shape) int { return max(32<<20, s.Teams*6<<20) }
-
-// tokenOf returns the token of a grant. The relay listens only on loopback.
-func tokenOf(grant string) string { return "fleet-benchmark-" + grant }
-
-// accessFile gives each team a fleet and a grant, without limits.
-func accessFile(s Shape) []byte {
-	const grant = "[[grant]]\nname = %q\nfleet = %q\ntoken = %q\nmay = [\"publish\", \"observe\"]\n"
-	text := fmt.Appendf(nil, "max_fleets = %d\n", max(256, s.Teams+1))
-	for i := range s.Teams {
-		team := name('t', i)
-		text = fmt.Appendf(text, grant, team, team, tokenOf(team))
-	}
-	return fmt.Appendf(text, grant, noisyGrant, name('t', noisyTeam), tokenOf(noisyGrant))
 }
 
 // disturb plays the usual load, the probe and an act together.

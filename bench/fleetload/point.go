@@ -13,6 +13,9 @@ const (
 	questionLimit = 100 * time.Millisecond
 )
 
+// maxStolen is the share of a step's time that the hypervisor may take.
+const maxStolen = 0.05
+
 // Latency is that of deliveries, from the event's intended time.
 type Latency struct {
 	P50  time.Duration `json:"p50_ns"`
@@ -28,6 +31,7 @@ type Point struct {
 	Routine   Latency `json:"routine"`
 	Questions Latency `json:"questions"`
 	Errors    Latency `json:"errors"`
+	Pongs     Latency `json:"pongs"`
 
 	// Cores are CPU seconds per second of publishing.
 	ServerCores    float64       `json:"server_cores"`
@@ -35,8 +39,18 @@ type Point struct {
 	ClientLag      time.Duration `json:"client_lag_p99_ns"` // see load.Tally.Lag
 	BytesPerSecond float64       `json:"bytes_per_second"`  // to consumers, without TLS's own
 	MemoryBytes    int64         `json:"memory_bytes"`      // resident, after the step
+	Stolen         float64       `json:"stolen"`            // the hypervisor's share of the time
+
+	// All are per second. Writes are counted as load.Tally.Segments says, and the
+	// others as load.Activity says.
+	Writes     Writes  `json:"writes"`
+	Needed     Writes  `json:"writes_needed"`
+	WriteCalls float64 `json:"write_calls"` // only of the relay
+	WakeUps    float64 `json:"wake_ups"`
 
 	Deliveries int64 `json:"deliveries"`
+	Unread     int64 `json:"deliveries_only_counted"`
+	Unanswered int64 `json:"pings_unanswered"`
 	Reads      int64 `json:"reads"`
 	Missing    int64 `json:"missing"` // lost, or later than maxDrain
 	Repeated   int64 `json:"repeated"`
@@ -47,12 +61,16 @@ type Point struct {
 }
 
 func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
-	latency := func(lane int) Latency {
-		h := t.Latency[lane]
+	latency := func(h *load.Histogram) Latency {
 		return Latency{h.Quantile(0.5), h.Quantile(0.99), h.Quantile(0.999), h.Max()}
 	}
+	var writes Writes
+	for part, segments := range t.Segments {
+		writes[part] = float64(segments) / length.Seconds()
+	}
 	return Point{
-		Rate: rate, Routine: latency(laneRoutine), Questions: latency(laneQuestion), Errors: latency(laneError),
+		Rate: rate, Routine: latency(t.Latency[laneRoutine]), Questions: latency(t.Latency[laneQuestion]), Errors: latency(t.Latency[laneError]),
+		Pongs: latency(t.Pongs), Writes: writes, Unread: t.Unread, Unanswered: t.Unanswered,
 		ClientLag: t.Lag.Quantile(0.99), BytesPerSecond: float64(t.Bytes) / length.Seconds(),
 		Deliveries: t.Deliveries, Reads: t.Reads, Missing: t.Owed - t.Deliveries,
 		Repeated: t.Repeated, Disordered: t.Disordered, Foreign: t.Foreign, Corrupt: t.Corrupt, ConnsLost: t.ConnsLost,
@@ -62,12 +80,15 @@ func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
 // wrong counts the faults that no overload excuses.
 func (p Point) wrong() int64 { return p.Repeated + p.Disordered + p.Foreign + p.Corrupt }
 
-// complete reports whether every consumer got what it was owed (FLEETLOAD-2).
-func (p Point) complete() bool { return p.Missing+p.ConnsLost+p.wrong() == 0 }
+// complete reports whether every connection got what it was owed (FLEETLOAD-2).
+func (p Point) complete() bool { return p.Missing+p.Unanswered+p.ConnsLost+p.wrong() == 0 }
 
 func (p Point) sustained() bool {
 	return p.complete() && p.Routine.P99 < routineLimit && p.Questions.P99 < questionLimit
 }
+
+// disturbed reports whether the hypervisor took more than a few percent of the time.
+func (p Point) disturbed() bool { return p.Stolen > maxStolen }
 
 // clientBound reports whether a step that failed spent half of a question's time
 // in a client that was busy, and not only kept waiting by the server's threads.
@@ -77,9 +98,12 @@ func (p Point) clientBound() bool {
 
 // String returns a line of progress.
 func (p Point) String() string {
-	text := fmt.Sprintf("%6.0f/s: p99 of questions %s, routine %s; cores: server %.2f, client %.2f (lag %s); %.1f events a read",
+	text := fmt.Sprintf("%6.0f/s: p99 of questions %s, routine %s; cores: server %.3f, client %.2f (lag %s); %.0f MB/s, %.0f writes/s for %.0f needed, %.0f wake-ups/s",
 		p.Rate, millis(p.Questions.P99), millis(p.Routine.P99), p.ServerCores, p.ClientCores, millis(p.ClientLag),
-		float64(p.Deliveries)/float64(max(1, p.Reads)))
+		p.BytesPerSecond/1e6, p.Writes.toConsumers(), p.Needed.toConsumers(), p.WakeUps)
+	if p.disturbed() {
+		text += fmt.Sprintf("; %.0f%% stolen", 100*p.Stolen)
+	}
 	if !p.complete() {
 		text += "; " + p.faults()
 	}
@@ -87,7 +111,7 @@ func (p Point) String() string {
 }
 
 func (p Point) faults() string {
-	return fmt.Sprintf("%d deliveries missing, %d wrong, %d connections lost", p.Missing, p.wrong(), p.ConnsLost)
+	return fmt.Sprintf("%d deliveries missing, %d wrong, %d pings unanswered, %d connections lost", p.Missing, p.wrong(), p.Unanswered, p.ConnsLost)
 }
 
 func millis(d time.Duration) string {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
 // floodLabel is the part that measures the first row of the Table.
@@ -31,14 +30,16 @@ type Options struct {
 	Rounds    int
 	Step      time.Duration // how long each rate is published
 
-	// Budget bounds the bisections of a round, which share it; 0 is no bound.
+	// Budget is how long a search may take before it settles for a rough result;
+	// 0 is no bound.
 	Budget time.Duration
 
 	// Rates, if any, replace the search.
 	Rates []float64
 
-	// Only selects parts: servers, "plain", "tls", "flood", or patterns (path.Match)
-	// of SERVER-TRANSPORT. For Neighbours it names rows. None means all.
+	// Only selects parts: servers, forms, "flood", or patterns (path.Match) of
+	// SERVER-FORM. None means the servers with a delay, and the flood. For Neighbours
+	// it names rows, and none means all.
 	Only []string
 
 	Progress io.Writer
@@ -52,7 +53,7 @@ type Options struct {
 
 // The full run, and a smoke test with meaningless figures.
 var (
-	Standard = Options{Consumers: StandardConsumers, Rounds: 1, Step: 2500 * time.Millisecond, Budget: 400 * time.Second}
+	Standard = Options{Consumers: StandardConsumers, Rounds: 3, Step: 2500 * time.Millisecond, Budget: 30 * time.Second}
 	Quick    = Options{Consumers: MinConsumers, Clients: 2, Rounds: 1, Step: 300 * time.Millisecond, Rates: []float64{commonRate}}
 )
 
@@ -73,8 +74,6 @@ type Results struct {
 	Took    time.Duration  `json:"took_ns"`
 	Curves  []*Curve       `json:"curves"`
 	Flood   Table          `json:"flood"`
-
-	searched bool
 }
 
 // WithRounds returns a copy that runs n rounds.
@@ -87,8 +86,9 @@ func (o *Options) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(o.Progress, format+"\n", args...)
 }
 
-// Run measures each selected server. A peer that is missing or fails gets a note.
-// Results are nil with any error but ErrRelay.
+// Run measures each selected server in each round, in alternating order. A peer
+// that is missing or fails gets a note. Results are nil with any error but
+// ErrRelay.
 func Run(ctx context.Context, o Options) (*Results, error) {
 	stages, flood, err := o.plan()
 	if err != nil {
@@ -101,32 +101,32 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 	if _, err := exec.LookPath(o.Relay); err != nil {
 		return nil, err
 	}
-	r := &Results{Machine: report.Describe(), Shape: shape, Clients: o.Clients, Step: o.Step, searched: len(o.Rates) == 0}
+	r := &Results{Machine: report.Describe(), Shape: shape, Clients: o.Clients, Step: o.Step}
 	r.Flood = Table{Shape: shape, Step: 3 * o.Step} // for enough questions
 	var failed error
 	for round := 1; round <= o.Rounds; round++ {
-		end := time.Now().Add(o.Budget)
-		for i, s := range stages {
-			c := &Curve{Server: s.server.name, TLS: s.secure, Round: round}
-			err := r.measure(ctx, s, c, time.Now().Add(time.Until(end)/time.Duration(len(stages)-i)))
+		for _, s := range stages {
+			c := &Curve{Server: s.server.name, Form: s.form, Round: round}
+			err := s.measure(ctx, c, r.curve(c.Server, c.Form))
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
 			if err != nil {
 				c.Note = err.Error()
-				o.logf("%-18s %v", s.label(), err)
+				o.logf("%-21s %v", s.label(), err)
 			}
 			if err != nil && s.server.isRelay() {
 				failed = cmp.Or(failed, fmt.Errorf("%w: %s: %w", ErrRelay, s.label(), err))
 			}
 			r.Curves = append(r.Curves, c)
 		}
-		if flood {
-			selected, _ := actsNamed([]string{floodAct}) // it exists
-			failed = cmp.Or(failed, r.Flood.addRound(ctx, &o, selected))
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
+		slices.Reverse(stages)
+	}
+	if flood {
+		selected, _ := actsNamed([]string{floodAct}) // it exists
+		failed = cmp.Or(failed, r.Flood.addRound(ctx, &o, selected))
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
 		}
 	}
 	r.Took = time.Since(began).Round(time.Second)
@@ -160,8 +160,8 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 		return nil, false, err
 	}
 	used := map[string]bool{}
-	wants := func(names ...string) bool {
-		wanted := len(o.Only) == 0
+	wants := func(usual bool, names ...string) bool {
+		wanted := usual && len(o.Only) == 0
 		for _, pattern := range o.Only {
 			for _, name := range names {
 				if ok, _ := path.Match(pattern, name); ok {
@@ -171,103 +171,41 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 		}
 		return wanted
 	}
-	var names []string
-	for _, transport := range []string{"plain", "tls"} {
+	for _, form := range forms {
 		for i := range servers {
-			if s := (&stage{options: o, server: &servers[i], secure: transport == "tls"}); wants(s.label(), s.server.name, transport) {
+			s := &stage{options: o, server: &servers[i], form: form}
+			if s.server.runsAs(form) && wants(s.server.delayed, s.label(), s.server.name, string(form)) {
 				stages = append(stages, s)
 			}
-			names = append(names, servers[i].name)
 		}
 	}
-	flood = wants(floodLabel)
+	flood = wants(true, floodLabel)
+	var names []string
+	for _, s := range servers {
+		names = append(names, s.name)
+	}
 	for _, pattern := range o.Only {
 		if !used[pattern] {
-			return nil, false, fmt.Errorf("%w: no part matches %q: name plain, tls, flood, or one of %s, alone or with -plain or -tls",
-				ErrOptions, pattern, strings.Join(names[:len(servers)], ", "))
+			return nil, false, fmt.Errorf("%w: no part matches %q: name deployed, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
+				ErrOptions, pattern, strings.Join(names, ", "))
 		}
 	}
 	return stages, flood, nil
 }
 
-// measure fills in a curve. Past the deadline, it only finds the limit roughly.
-func (r *Results) measure(ctx context.Context, s *stage, c *Curve, deadline time.Time) error {
-	defer s.close()
-	o := s.options
-	step := func(rate float64) error {
-		p, err := s.step(ctx, rate)
-		if errors.Is(err, scenario.ErrUnavailable) {
-			return fmt.Errorf("%s is not installed", s.server.title)
-		} else if err != nil {
-			return err
-		}
-		if c.add(p); p.wrong() > 0 {
-			return fmt.Errorf("at %.0f events a second: %s", rate, p.faults())
-		}
-		return nil
-	}
-	rates := o.Rates
-	if len(rates) == 0 {
-		for {
-			rate := c.nextRate(s.server.firstRate, o.Budget > 0 && time.Now().After(deadline))
-			if rate == 0 {
-				break
-			}
-			if err := step(rate); err != nil {
-				return err
-			}
-		}
-		rates = r.comparedRates(s.server, c)
-	}
-	for _, rate := range rates {
-		if err := step(rate); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// comparedRates returns the rates at which CPU is compared and that the search
-// has not tried. No server is driven far beyond its limit.
-func (r *Results) comparedRates(s *server, c *Curve) []float64 {
-	rates := []float64{commonRate}
-	if peer := r.bestPeer(c.TLS); peer != nil && s.isRelay() {
-		rates = append(rates, peer.Highest)
-	}
-	if peer := r.curve("bun-delay", c.TLS); peer != nil && peer.Highest > 0 && s.isRelay() && s.delayed {
-		rates = append(rates, peer.Highest)
-	}
-	slices.Sort(rates)
-	return slices.DeleteFunc(slices.Compact(rates), func(rate float64) bool {
-		_, tried := c.at(rate)
-		return tried || rate > 4*c.Highest
-	})
-}
-
 // curve returns a server's round with the median highest rate, nil if none ran.
-func (r *Results) curve(server string, secure bool) *Curve {
-	rounds := r.rounds(server, secure)
+func (r *Results) curve(server string, f Form) *Curve {
+	rounds := r.rounds(server, f)
 	if len(rounds) == 0 {
 		return nil
 	}
+	slices.SortStableFunc(rounds, func(a, b *Curve) int { return cmp.Compare(a.Highest, b.Highest) })
 	return rounds[len(rounds)/2]
 }
 
-// rounds returns a server's curves by their highest rate.
-func (r *Results) rounds(server string, secure bool) []*Curve {
-	rounds := slices.DeleteFunc(slices.Clone(r.Curves), func(c *Curve) bool {
-		return c.Server != server || c.TLS != secure || len(c.Points) == 0
+// rounds returns a server's curves that have a step.
+func (r *Results) rounds(server string, f Form) []*Curve {
+	return slices.DeleteFunc(slices.Clone(r.Curves), func(c *Curve) bool {
+		return c.Server != server || c.Form != f || len(c.Fixed)+len(c.Points) == 0
 	})
-	slices.SortFunc(rounds, func(a, b *Curve) int { return int(a.Highest - b.Highest) })
-	return rounds
-}
-
-// bestPeer returns the fastest peer as it comes, nil if none sustained a rate.
-func (r *Results) bestPeer(secure bool) (best *Curve) {
-	for _, s := range servers {
-		if c := r.curve(s.name, secure); c != nil && !s.isRelay() && !s.delayed && c.Highest > 0 && (best == nil || c.Highest > best.Highest) {
-			best = c
-		}
-	}
-	return best
 }

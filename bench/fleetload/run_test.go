@@ -39,6 +39,7 @@ func TestQuickRun(t *testing.T) {
 	}
 	dir, o := t.TempDir(), Quick
 	o.Relay, o.Client, o.Peers, o.Progress = self, []string{self, "client"}, dir, io.Discard
+	o.Only = []string{"*"}
 	r, err := Run(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -50,9 +51,13 @@ func TestQuickRun(t *testing.T) {
 			}
 			continue
 		}
-		// An event reaches 3 consumers of its session, 38 of its team and 1 of everything.
-		if p := c.Points[0]; !p.complete() || p.Deliveries < 300*42 || p.Questions.Max == 0 || p.ServerCores == 0 {
-			t.Errorf("%s, TLS %t: %+v", c.Server, c.TLS, p)
+		// An event reaches 3 consumers of its session, 38 of its team and, in one fleet of
+		// two, 1 of everything.
+		if p := c.Fixed[0]; !p.complete() || p.Deliveries < 300*41 || p.Questions.Max == 0 || p.ServerCores == 0 {
+			t.Errorf("%s, %s: %+v", c.Server, c.Form, p)
+		}
+		if p := c.Fixed[0]; p.Writes.toConsumers() == 0 || p.Needed.toConsumers() == 0 || (p.Pongs.Max > 0) != (c.Form == Deployed) {
+			t.Errorf("the writes of %s, %s: %+v", c.Server, c.Form, p)
 		}
 	}
 	if rows := r.Flood.Rows; len(rows) != 2 || !rows[0].Usual.complete() || rows[1].Alone == 0 || rows[1].Fault != "" {
@@ -68,7 +73,7 @@ func TestQuickRun(t *testing.T) {
 	}
 	var back Results
 	text, _ := os.ReadFile(filepath.Join(dir, FileJSON))
-	if err := json.Unmarshal(text, &back); err != nil || len(back.Curves) != 2*len(servers) {
+	if err := json.Unmarshal(text, &back); err != nil || len(back.Curves) != len(r.Curves) {
 		t.Errorf("%v, %d curves", err, len(back.Curves))
 	}
 	var plot struct {
@@ -77,7 +82,7 @@ func TestQuickRun(t *testing.T) {
 		} `xml:"g"`
 	}
 	text, _ = os.ReadFile(filepath.Join(dir, FilePlot))
-	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 4 || len(plot.Panels[3].Lines) != 2 {
+	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 6 || len(plot.Panels[3].Lines) != 2 {
 		t.Errorf("%v: %+v", err, plot)
 	}
 }
@@ -85,12 +90,14 @@ func TestQuickRun(t *testing.T) {
 func TestOnlySelectsParts(t *testing.T) {
 	for only, want := range map[string]string{
 		"sluice":           "sluice-plain sluice-tls",
-		"bun*-tls,flood":   "bun-tls bun-delay-tls flood",
+		"bun*-tls,flood":   "bun-delay-tls bun-tls flood",
+		"deployed":         "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed",
+		"":                 "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed sluice-delay-plain bun-delay-plain sluice-delay-tls bun-delay-tls flood",
 		"nats-plain,nats":  "nats-plain nats-tls",
 		"sluice-delay-tls": "sluice-delay-tls",
 	} {
 		o := Quick
-		o.Only = strings.Split(only, ",")
+		o.Only = strings.Fields(strings.ReplaceAll(only, ",", " "))
 		stages, flood, err := o.plan()
 		var got []string
 		for _, s := range stages {

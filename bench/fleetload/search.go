@@ -6,23 +6,23 @@ import (
 )
 
 const (
-	// commonRate is the rate at which all servers' CPU is compared.
-	commonRate = 1000
-
-	// The search stays within these rates.
+	// The search stays within these rates, and this many steps.
 	minRate, maxRate = 50, 1 << 20
+	maxSteps         = 20
 
-	// precision ends the search: four bisections of a doubling.
-	precision = 1.05
+	// A search ends with this precision, or the rough one if it is hurried.
+	precision, roughPrecision = 1.05, 1.2
 )
 
-// Curve is the steps of one server on one transport, in the order that they ran.
+// Curve is the steps of one server in one form and round, in the order that they ran.
 type Curve struct {
-	Server string  `json:"server"`
-	TLS    bool    `json:"tls"`
-	Round  int     `json:"round"`
-	Points []Point `json:"points"`
-	Note   string  `json:"note,omitempty"` // why it is missing or ended early
+	Server    string  `json:"server"`
+	Form      Form    `json:"form"`
+	Round     int     `json:"round"`
+	Fixed     []Point `json:"fixed"`               // at given rates
+	Points    []Point `json:"points"`              // of the search
+	Discarded []Point `json:"discarded,omitempty"` // because the hypervisor disturbed them
+	Note      string  `json:"note,omitempty"`      // why it is missing or ended early
 
 	// Highest is the highest sustained rate, and Failed the next that was tried.
 	// Either is 0 if there is none.
@@ -30,7 +30,10 @@ type Curve struct {
 	Failed  float64 `json:"failed_rate"`
 }
 
-// add records a step.
+// origin is where a search begins, and the factor of its first stride.
+type origin struct{ rate, stride float64 }
+
+// add records a step of the search.
 func (c *Curve) add(p Point) {
 	c.Points = append(c.Points, p)
 	if p.sustained() {
@@ -44,9 +47,9 @@ func (c *Curve) add(p Point) {
 	}
 }
 
-// at returns the last step at a rate.
-func (c *Curve) at(rate float64) (Point, bool) {
-	for _, p := range slices.Backward(c.Points) {
+// lastAt returns the last step at a rate.
+func lastAt(points []Point, rate float64) (Point, bool) {
+	for _, p := range slices.Backward(points) {
 		if p.Rate == rate {
 			return p, true
 		}
@@ -54,32 +57,51 @@ func (c *Curve) at(rate float64) (Point, bool) {
 	return Point{}, false
 }
 
-// nextRate returns the rate that the search tries next, or 0 at its end. It
-// doubles or halves the first rate until the limit lies between two steps, and
-// then bisects unless it is hurried.
-func (c *Curve) nextRate(first float64, hurried bool) float64 {
+// nextRate returns the rate that the search tries next, or 0 at its end. It strides
+// up or down until the limit lies between two steps, and then bisects. It ends
+// only below a rate that has failed twice (FLEETLOAD-3).
+func (c *Curve) nextRate(from origin, hurried bool) float64 {
+	enough := precision
+	if hurried {
+		enough = roughPrecision
+	} else if c.Failed < commonRate/2 { // too few questions for more
+		enough = precision * precision
+	}
 	switch {
 	case len(c.Points) == 0:
-		return first
-	case c.Failed == 0 && c.Highest < maxRate:
-		if p, _ := c.at(c.Highest); p.Questions.P99 > questionLimit/4 {
-			return math.Round(math.Sqrt2 * c.Highest) // a collapse would cost a restart
+		return from.rate
+	case len(c.Points) >= maxSteps || c.Highest >= maxRate:
+		return 0
+	case c.Failed == 0:
+		stride := min(2, max(from.stride, c.Highest/from.rate))
+		if p, _ := lastAt(c.Points, c.Highest); p.Questions.P99 > questionLimit/4 || p.ServerCores > 0.6 {
+			stride = min(stride, math.Sqrt2) // a collapse would cost a restart
 		}
-		return 2 * c.Highest
-	case c.stumbled():
+		return math.Floor(stride * c.Highest)
+	case c.stumbled() && c.failures(c.Failed) < 2:
 		return c.Failed
-	case c.Highest == 0 && c.Failed/2 >= minRate:
-		return math.Round(c.Failed / 2)
-	case hurried || c.Highest == 0 || c.Failed <= c.Highest*precision:
-		return 0
-	case c.Failed < commonRate/2 && c.Failed <= c.Highest*precision*precision: // too few questions for more
-		return 0
+	case c.Highest == 0 && c.Failed >= 2*minRate:
+		return math.Ceil(c.Failed / min(2, max(from.stride, from.rate/c.Failed)))
+	case c.Highest > 0 && c.Failed > math.Ceil(c.Highest*enough):
+		return math.Round(math.Sqrt(c.Highest * c.Failed))
+	case c.failures(c.Failed) < 2:
+		return c.Failed
 	}
-	return math.Round(math.Sqrt(c.Highest * c.Failed))
+	return 0
+}
+
+// failures counts the steps that failed at a rate.
+func (c *Curve) failures(rate float64) (n int) {
+	for _, p := range slices.Concat(c.Points, c.Discarded) {
+		if p.Rate == rate && !p.sustained() {
+			n++
+		}
+	}
+	return n
 }
 
 // stumbled reports whether the last step is the first to fail, and only in its
-// tail. It gets a second try, so that one pause of the machine does not halve a result.
+// tail. It is repeated at once, which saves bisecting below a mere pause.
 func (c *Curve) stumbled() bool {
 	last := len(c.Points) - 1
 	p := c.Points[last]

@@ -1,18 +1,23 @@
 package fleetload
 
 import (
-	"strings"
 	"testing"
 	"time"
 )
 
-// searched returns the curve of a server that sustains rates up to limit.
-func searched(server string, limit float64, hurried bool) *Curve {
-	c := &Curve{Server: server}
-	for rate := c.nextRate(commonRate, hurried); rate > 0; rate = c.nextRate(commonRate, hurried) {
-		p := Point{Rate: rate, ServerCores: rate / limit}
+var unseeded = origin{commonRate, 2}
+
+// searched returns the curve of a server that sustains rates up to limit, except
+// in the step with the number stall, which loses events.
+func searched(from origin, limit float64, hurried bool, stall int) *Curve {
+	c := new(Curve)
+	for rate := c.nextRate(from, hurried); rate > 0; rate = c.nextRate(from, hurried) {
+		p := Point{Rate: rate}
 		if rate > limit {
 			p.Questions = Latency{P50: time.Second, P99: time.Second}
+		}
+		if len(c.Points)+1 == stall {
+			p.Missing = 1
 		}
 		c.add(p)
 	}
@@ -21,35 +26,78 @@ func searched(server string, limit float64, hurried bool) *Curve {
 
 func TestSearchFindsTheLimitInFewSteps(t *testing.T) {
 	for _, limit := range []float64{700, 999, 1000, 3100, 9000} {
-		if c := searched("", limit, false); c.Highest > limit || c.Highest*precision < limit || len(c.Points) > 9 {
+		if c := searched(unseeded, limit, false, 0); c.Highest > limit || c.Highest*precision < limit-1 || len(c.Points) > 10 {
 			t.Errorf("limit %v: %v in %d steps", limit, c.Highest, len(c.Points))
 		}
 	}
-	if c := searched("", 3100, true); c.Highest != 2000 || c.Failed != 4000 {
+	for limit, steps := range map[float64]int{9500: 4, 10_500: 4, 7000: 8, 15_000: 9} {
+		seeded := origin{10_000, precision * precision}
+		if c := searched(seeded, limit, false, 0); c.Highest > limit || c.Highest*precision < limit-1 || len(c.Points) > steps {
+			t.Errorf("seeded, limit %v: %v in %d steps", limit, c.Highest, len(c.Points))
+		}
+	}
+	if c := searched(unseeded, 3100, true, 0); c.Highest != 2828 || c.Failed != 3363 {
 		t.Errorf("hurried: %v, fails at %v", c.Highest, c.Failed)
 	}
-	if c := searched("", 1, false); c.Highest != 0 {
+	if c := searched(unseeded, 1, false, 0); c.Highest != 0 {
 		t.Errorf("a server that sustains nothing: %v", c.Highest)
 	}
-	if c := searched("", 1e12, false); c.Highest < maxRate || c.Failed != 0 {
+	if c := searched(unseeded, 1e12, false, 0); c.Highest < maxRate || c.Failed != 0 {
 		t.Errorf("a server that sustains everything: %v", c.Highest)
+	}
+}
+
+// FLEETLOAD-3.
+func TestOneStallDoesNotEndASearch(t *testing.T) {
+	const limit = 9000
+	for stall := 1; stall <= 10; stall++ {
+		for hurried, within := range map[bool]float64{false: precision, true: roughPrecision} {
+			if c := searched(unseeded, limit, hurried, stall); c.Highest*within < limit-1 {
+				t.Errorf("a stall in step %d, hurried %t: %v", stall, hurried, c.Highest)
+			}
+		}
 	}
 }
 
 func TestSearchSlowsDownNearTheLimit(t *testing.T) {
 	var c Curve
-	if c.add(Point{Rate: 1000, Questions: Latency{P99: questionLimit / 2}}); c.nextRate(1000, false) != 1414 {
-		t.Errorf("the next rate is %v", c.nextRate(1000, false))
+	c.add(Point{Rate: 1000, Questions: Latency{P99: questionLimit / 2}})
+	if got := c.nextRate(unseeded, false); got != 1414 {
+		t.Errorf("the next rate is %v", got)
 	}
 }
 
-func TestOnlyTheFirstStumbleIsRepeated(t *testing.T) {
+func TestTheFirstStumbleIsRepeatedAtOnce(t *testing.T) {
 	var c Curve
-	stumble := Point{Rate: 1000, Questions: Latency{P99: time.Second}}
 	for _, want := range []float64{1000, 500} {
-		if c.add(stumble); c.nextRate(1000, false) != want {
-			t.Errorf("after %d stumbles: %v, want %v", len(c.Points), c.nextRate(1000, false), want)
+		c.add(Point{Rate: 1000, Questions: Latency{P99: time.Second}})
+		if got := c.nextRate(unseeded, false); got != want {
+			t.Errorf("after %d stumbles: %v, want %v", len(c.Points), got, want)
 		}
+	}
+}
+
+func TestADisturbedStepIsRepeatedAtMostTwice(t *testing.T) {
+	f := func(searching bool, wantSteps int, wantStolen float64, steps ...Point) {
+		t.Helper()
+		var c Curve
+		played := 0
+		p, err := c.undisturbed(searching, func() (Point, error) {
+			played++
+			return steps[played-1], nil
+		})
+		if err != nil || played != wantSteps || p.Stolen != wantStolen || len(c.Discarded) != played-1 {
+			t.Errorf("%d steps, %v stolen, %d discarded, %v", played, p.Stolen, len(c.Discarded), err)
+		}
+	}
+	f(false, 1, 0.01, Point{Stolen: 0.01})
+	f(false, 2, 0.02, Point{Stolen: 0.2}, Point{Stolen: 0.02})
+	f(false, 3, 0.1, Point{Stolen: 0.2}, Point{Stolen: 0.1}, Point{Stolen: 0.3})
+	f(true, 2, 0.3, Point{Stolen: 0.2, Missing: 1}, Point{Stolen: 0.3})
+
+	wrong := func() (Point, error) { return Point{Stolen: 0.2, Foreign: 1}, nil }
+	if _, err := new(Curve).undisturbed(false, wrong); err == nil {
+		t.Error("stolen time excused a wrong delivery")
 	}
 }
 
@@ -57,6 +105,7 @@ func TestOnlyTheFirstStumbleIsRepeated(t *testing.T) {
 func TestAFaultOrALateKindFailsARate(t *testing.T) {
 	for _, p := range []Point{
 		{Missing: 1},
+		{Unanswered: 1},
 		{Repeated: 1},
 		{Disordered: 1},
 		{Foreign: 1},
@@ -67,27 +116,6 @@ func TestAFaultOrALateKindFailsARate(t *testing.T) {
 	} {
 		if p.sustained() {
 			t.Errorf("sustained: %+v", p)
-		}
-	}
-}
-
-func TestReportComparesWithTheBestPeerAsItComes(t *testing.T) {
-	r := Results{searched: true, Curves: []*Curve{
-		searched("bun", 2000, false), searched("nats", 500, false), searched("bun-delay", 4000, false), searched("sluice-delay", 8000, false),
-	}}
-	own := r.Curves[3]
-	last := &own.Points[len(own.Points)-1]
-	last.ClientLag, last.ClientCores = time.Second, 1
-	var page strings.Builder
-	if err := r.WriteMarkdown(&page); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"| Sluice, delay=250ms / Bun | 4.00x | 0.25x | 0.25x |", "/ Bun, delay in JavaScript | 2.00x |",
-		"2.00, too late", "The client may be the limit for Sluice",
-	} {
-		if !strings.Contains(page.String(), want) || strings.Contains(page.String(), "limit for Bun") {
-			t.Errorf("want %q:\n%s", want, &page)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (m Serial) shape() Shape {
 // record starts a relay, and profiles it under the load.
 func (m Serial) record(ctx context.Context, o Options, dir string, env []string) (p profiles, err error) {
 	shape := m.shape()
-	s := &stage{options: &o, server: serverNamed("sluice-delay")}
+	s := &stage{options: &o, server: serverNamed(sluiceDelay), form: Plain}
 	defer s.close()
 	env = append(append(env, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)), o.Env...)
 	if s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, s.server.program, false, env...); err != nil {

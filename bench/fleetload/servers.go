@@ -25,20 +25,33 @@ type server struct {
 	dialect     dialect
 }
 
-// servers has the peers first, because the relay also runs at their highest rate.
+// The servers that the goals compare.
+const (
+	sluiceDelay = "sluice-delay"
+	bunDelay    = "bun-delay"
+	bunDeflate  = "bun-deflate"
+)
+
+var bunDelayEnv = fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())
+
+// servers is in the order of the report.
 var servers = []server{
-	{name: "bun", color: "#2f81f7", title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},
 	{
-		name: "bun-delay", color: "#2f81f7", title: "Bun, delay in JavaScript", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{packed: true},
-		delayed: true, env: []string{fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())},
-	},
-	{name: "nats", color: "#1a9e77", title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
-	{name: "centrifugo", color: "#a371f7", title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 8, dialect: centrifugo{}},
-	{name: "sluice", color: "#e5532d", title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
-	{
-		name: "sluice-delay", color: "#e5532d", title: "Sluice, delay=" + delay.String(), program: report.TargetSluice, firstRate: commonRate,
+		name: sluiceDelay, color: "#e5532d", title: "Sluice, delay=" + delay.String(), program: report.TargetSluice, firstRate: 4 * commonRate,
 		delayed: true, dialect: sluice{delay: delay},
 	},
+	{name: "sluice", color: "#e5532d", title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
+	{
+		name: bunDelay, color: "#2f81f7", title: "Bun, delay in JavaScript", program: "bun-fleet.js", firstRate: 4 * commonRate, dialect: bun{packed: true},
+		delayed: true, env: []string{bunDelayEnv},
+	},
+	{
+		name: bunDeflate, color: "#bf8700", title: "Bun, delay and compression", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{packed: true},
+		delayed: true, env: []string{bunDelayEnv, "BENCH_COMPRESS=1"},
+	},
+	{name: "bun", color: "#2f81f7", title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},
+	{name: "nats", color: "#1a9e77", title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
+	{name: "centrifugo", color: "#a371f7", title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 8, dialect: centrifugo{}},
 }
 
 // serverNamed returns one of servers.
@@ -47,6 +60,14 @@ func serverNamed(name string) *server {
 }
 
 func (s *server) isRelay() bool { return s.program == report.TargetSluice }
+
+// runsAs reports whether a server is measured in a form.
+func (s *server) runsAs(f Form) bool {
+	if f == Deployed {
+		return s.delayed
+	}
+	return s.name != bunDeflate // no consumer offers compression
+}
 
 // dialect is a server's protocol above WebSocket.
 type dialect interface {
@@ -96,8 +117,16 @@ type bun struct {
 	packed bool
 }
 
-func (b bun) greet(m *load.Member, r role, _ string) {
-	m.Request, m.Packed = scenario.Upgrade("/?topic="+r.topic(), ""), b.packed
+func (b bun) greet(m *load.Member, r role, token string) {
+	topic := r.topic()
+	switch {
+	case token == "":
+	case r.part == followsEverything: // of its fleet
+		topic = name('t', r.team)
+	case r.part == followsQuestions:
+		topic += "." + name('t', r.team)
+	}
+	m.Request, m.Packed = scenario.Upgrade("/?topic="+topic, token), b.packed
 }
 
 // nats has the subjects TEAM.SESSION.q for questions and TEAM.SESSION.e for others.

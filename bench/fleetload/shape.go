@@ -52,6 +52,7 @@ const (
 type role struct {
 	part        part
 	agent, team int
+	deflate     load.Deflate // if the fleet's consumers offer compression
 }
 
 // role returns the i-th connection. The parts are interleaved, as clients that
@@ -61,19 +62,33 @@ func (s Shape) role(i int) role {
 	i = i * prime % s.connections()
 	for p, count := range []int{s.Agents, s.OfSession, s.OfTeam, s.OfQuestions} {
 		if i < count && part(p) <= followsSession {
-			return role{part(p), i % s.Agents, i % s.Agents / s.teamSize()}
+			return role{part(p), i % s.Agents, i % s.Agents / s.teamSize(), deflateOf(part(p), i, s.Agents)}
 		} else if i < count {
-			return role{part: part(p), team: i % s.Teams}
+			return role{part: part(p), team: i % s.Teams, deflate: deflateOf(part(p), i, s.Teams)}
 		}
 		i -= count
 	}
-	return role{part: followsEverything, team: i % s.Teams}
+	return role{part: followsEverything, team: i % s.Teams, deflate: deflateOf(followsEverything, i, s.Teams)}
+}
+
+// deflateOf decides for the i-th connection of a part, which takes turns among
+// that many sessions or teams. Three of four consumers of each offer compression,
+// and a sample of those inflates, beginning with the part's first.
+func deflateOf(p part, i, turns int) load.Deflate {
+	const sampleEvery = 199 // a prime, so that the sample is spread over the teams
+	switch {
+	case p == publishes || (i/turns+i%turns)%4 == 3:
+		return load.NoDeflate
+	case i%sampleEvery == 0:
+		return load.CheckDeflated
+	}
+	return load.CountDeflated
 }
 
 // member returns what a connection publishes or is owed. If teams are fleets,
-// nobody sees beyond their team, and the noisy team is not measured.
+// nobody sees beyond their team.
 func (s Shape) member(r role, fleets bool) load.Member {
-	m := load.Member{To: int32(s.Agents), Lanes: 1<<load.Lanes - 1}
+	m := load.Member{To: int32(s.Agents), Lanes: 1<<load.Lanes - 1, Group: uint8(r.part)}
 	switch {
 	case r.part == publishes:
 		return load.Member{From: int32(r.agent), Publishes: true}
@@ -84,9 +99,6 @@ func (s Shape) member(r role, fleets bool) load.Member {
 	}
 	if r.part == followsQuestions {
 		m.Lanes = 1 << laneQuestion
-	}
-	if fleets && r.team == noisyTeam {
-		m.Lanes = 0
 	}
 	return m
 }

@@ -2,8 +2,11 @@ package fleetload
 
 import (
 	"encoding/json"
+	"math"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
 )
@@ -25,6 +28,43 @@ func TestTheStandardFleet(t *testing.T) {
 		}
 		if each := deliveries / s.Agents; len(publishers) != s.Agents || each < 243 || each > 247 || s.consumers() != consumers {
 			t.Errorf("%+v: %d publishers, %d deliveries a routine event", s, len(publishers), each)
+		}
+	}
+}
+
+func TestThreeOfFourConsumersOfferCompression(t *testing.T) {
+	s := shapeOf(StandardConsumers)
+	var kinds [load.Groups][3]int
+	offersOfTeam := make([]int, s.Teams)
+	for i := range s.connections() {
+		r := s.role(i)
+		m := share{Server: sluiceDelay, Shape: s, Fleets: true}.member(r)
+		if offers := strings.HasSuffix(string(m.Request), "\r\n"+deflateOffer+"\r\n"); offers != (m.Deflate != load.NoDeflate) {
+			t.Fatalf("%v: %q", m.Deflate, m.Request)
+		}
+		kinds[r.part][m.Deflate]++
+		if r.part == followsTeam && m.Deflate != load.NoDeflate {
+			offersOfTeam[r.team]++
+		}
+	}
+	if kinds[publishes][load.NoDeflate] != s.Agents || slices.Min(offersOfTeam) != 142 || slices.Max(offersOfTeam) != 143 {
+		t.Errorf("agents %v, offers in each team %v", kinds[publishes], offersOfTeam)
+	}
+	for _, kind := range kinds[followsSession:] {
+		offers := kind[load.CountDeflated] + kind[load.CheckDeflated]
+		if excess := offers - 3*kind[load.NoDeflate]; excess < -3 || excess > 3 || kind[load.CheckDeflated] == 0 {
+			t.Errorf("consumers that do not offer, count and check: %v", kind)
+		}
+	}
+}
+
+func TestNeededWrites(t *testing.T) {
+	// A team has 50 events a second. One of 40 is urgent, so a batch lasts about 220 ms.
+	for server, want := range map[string]float64{sluiceDelay: 4.5, "sluice": 50} {
+		s := &stage{options: &Standard, server: serverNamed(server), form: Deployed}
+		w := s.neededWrites(0, commonRate, 20*time.Second)
+		if got := w[followsTeam] / 3800; math.Abs(got-want) > 0.2 || w[publishes] != commonRate {
+			t.Errorf("%s: %.2f writes to a consumer of a team, want %v: %v", server, got, want, w)
 		}
 	}
 }

@@ -2,15 +2,15 @@ package fleetload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -26,8 +26,11 @@ const (
 	maxEvents = 1 << 26
 
 	// maxDrain is how long a server may take to catch up after a step. Starting it
-	// again takes about as long.
-	maxDrain = 4 * time.Second
+	// again with TLS takes about as long.
+	maxDrain = 8 * time.Second
+
+	// noisyDrain is the same while one fleet is noisy.
+	noisyDrain = 4 * time.Second
 )
 
 // stage is a server with the fleet connected to it.
@@ -35,14 +38,12 @@ type stage struct {
 	// Immutable after construction.
 	options *Options
 	server  *server
-	secure  bool
-
-	// If teams are fleets: the relay's environment, and the name of the row.
-	deployed []string
-	act      string
+	form    Form
+	act     string // the name of the row, if one fleet is noisy
 
 	// Owned by the calling goroutine.
 	process scenario.Server
+	dir     string    // of a deployed relay
 	clients []*client // none while closed
 	next    int       // the number of the next event
 }
@@ -57,18 +58,10 @@ type client struct {
 
 // label returns what --only matches, and names the profiles.
 func (s *stage) label() string {
-	if s.deployed != nil {
-		return s.act
-	}
-	return partName(s.server.name, s.secure)
+	return cmp.Or(s.act, partName(s.server.name, s.form))
 }
 
-func partName(server string, secure bool) string {
-	if secure {
-		return server + "-tls"
-	}
-	return server + "-plain"
-}
+func partName(server string, f Form) string { return server + "-" + string(f) }
 
 // open starts the server, connects the fleet and warms both up.
 func (s *stage) open(ctx context.Context) error {
@@ -81,21 +74,19 @@ func (s *stage) open(ctx context.Context) error {
 // connect starts the server and connects the fleet.
 func (s *stage) connect(ctx context.Context) (err error) {
 	o, began := s.options, time.Now()
-	shape, env := shapeOf(o.Consumers), s.server.env
-	if s.deployed != nil {
-		env = slices.Concat(s.deployed, o.Env)
-	} else if s.server.isRelay() {
-		// A loop on a client's core would starve the client, whose lag counts as the relay's.
-		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
-		env = append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...)
+	shape := shapeOf(o.Consumers)
+	env, err := s.environment(shape)
+	if err != nil {
+		return err
 	}
-	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.secure, env...)
+	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.form != Plain, env...)
 	if err != nil {
 		return err
 	}
 	for i := range o.Clients {
 		err := s.startClient(ctx, share{
-			Server: s.server.name, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape, Fleets: s.deployed != nil, Index: i, Of: o.Clients,
+			Server: s.server.name, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
+			Fleets: s.form == Deployed, Noisy: s.act != "", Index: i, Of: o.Clients,
 		})
 		if err != nil {
 			return err
@@ -104,7 +95,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	if _, err := s.collect(); err != nil {
 		return err
 	}
-	o.logf("%-18s %d connections in %.1f s", s.label(), shape.connections(), time.Since(began).Seconds())
+	o.logf("%-21s %d connections in %.1f s", s.label(), shape.connections(), time.Since(began).Seconds())
 	return nil
 }
 
@@ -162,22 +153,25 @@ func (s *stage) close() {
 	if s.process.Stop != nil {
 		s.process.Stop()
 	}
-	s.clients, s.process = nil, scenario.Server{}
+	_ = os.RemoveAll(s.dir)
+	s.clients, s.process, s.dir = nil, scenario.Server{}, ""
 }
 
 // step measures one rate, on a new server if the last step left a backlog
 // (FLEETLOAD-1).
-func (s *stage) step(ctx context.Context, rate float64) (Point, error) {
+func (s *stage) step(ctx context.Context, rate float64, length time.Duration) (Point, error) {
 	if s.clients == nil {
 		if err := s.open(ctx); err != nil {
 			return Point{}, err
 		}
 	}
-	p, err := s.play(ctx, rate, s.options.Step, true)
+	first := s.next
+	p, err := s.play(ctx, rate, length, true)
 	if err != nil {
 		return p, err
 	}
-	s.options.logf("%-18s %s", s.label(), p)
+	p.Needed = s.neededWrites(first, rate, length)
+	s.options.logf("%-21s %s", s.label(), p)
 	if !p.complete() {
 		s.close()
 	}
@@ -187,7 +181,10 @@ func (s *stage) step(ctx context.Context, rate float64) (Point, error) {
 // play has the clients publish at a rate. The server's CPU time counts until the
 // last delivery.
 func (s *stage) play(ctx context.Context, rate float64, length time.Duration, measured bool) (Point, error) {
-	o := order{First: s.next, Events: int(math.Ceil(rate * length.Seconds())), Rate: rate, Drain: maxDrain}
+	o := order{First: s.next, Events: eventsIn(length, rate), Rate: rate, Drain: maxDrain}
+	if s.act != "" {
+		o.Drain = noisyDrain
+	}
 	o.Start = time.Now().Add(leadTime + time.Duration(o.Events)*50) // and 50 ns to draw each event
 	// Every step has its questions at the same places, so even a slow one has some.
 	s.next += (o.Events + questionEvery - 1) / questionEvery * questionEvery
@@ -199,6 +196,7 @@ func (s *stage) play(ctx context.Context, rate float64, length time.Duration, me
 		defer watcher.Wait()
 		watcher.Go(func() { during(s.label(), s.process.Admin) })
 	}
+	activity, ticks := load.ActivityOf(s.process.PID), load.ReadTicks()
 	serverBefore, clientBefore := s.cpu()
 	for _, c := range s.clients {
 		_ = c.orders.Encode(o) // collect reports a client that has ended
@@ -211,9 +209,17 @@ func (s *stage) play(ctx context.Context, rate float64, length time.Duration, me
 	p := pointOf(rate, length, t)
 	p.ServerCores = max(0, serverAfter-serverBefore).Seconds() / length.Seconds()
 	p.ClientCores = (clientAfter - clientBefore).Seconds() / length.Seconds()
+	p.Stolen = load.ReadTicks().StolenSince(ticks)
+	after := load.ActivityOf(s.process.PID)
+	p.WakeUps = float64(max(0, after.Sleeps-activity.Sleeps)) / length.Seconds()
+	if s.server.isRelay() {
+		p.WriteCalls = float64(max(0, after.Writes-activity.Writes)) / length.Seconds()
+	}
 	p.MemoryBytes, _ = load.RSSBytes(s.process.PID)
 	return p, nil
 }
+
+func eventsIn(length time.Duration, rate float64) int { return int(math.Ceil(rate * length.Seconds())) }
 
 // cpu returns the CPU time used so far. A server that has crashed counts as 0,
 // and its step fails for the lost connections.

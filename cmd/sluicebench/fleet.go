@@ -20,17 +20,21 @@ const (
 )
 
 const fleetHelp = `2,000 agents in 20 teams publish single events to 10,000 consumers. For each
-server, plain and with TLS, it finds the highest rate at which the p99 of routine
-events stays under 1 s and that of questions under 100 ms. Then one fleet floods,
-as in "sluicebench neighbours --only sockets".
+server and form, it measures CPU, bytes and writes at fixed rates, and finds the
+highest rate at which the p99 of routine events stays under 1 s and that of questions
+under 100 ms. The servers alternate for three rounds. Then one fleet floods, as in
+"sluicebench neighbours --only sockets".
 Writes fleet.md, fleet.json and fleet.svg to the --out directory.
 
-The servers are sluice, sluice-delay, bun, bun-delay, nats and centrifugo. "make peers"
-installs the peers; missing ones are skipped. A part is a server, plain, tls, flood,
-or SERVER-plain or SERVER-tls.
+The forms are deployed (TLS, tokens, a history, compression and pings), and plain and
+tls, which are in memory. The servers are sluice-delay, bun-delay and bun-deflate, and
+on request sluice, bun, nats and centrifugo, which have no deployed form. "make peers"
+installs the peers; missing ones are skipped. A part is a server, a form, SERVER-FORM
+or flood.
 
-   sluicebench fleet --only sluice-delay,bun
-   sluicebench fleet --only sluice-delay-tls --rate 4000 --step 8s --profile
+   sluicebench fleet --only deployed
+   sluicebench fleet --only '*'
+   sluicebench fleet --only sluice-delay-deployed --rates 1000 --step 8s --profile
    sluicebench fleet --only sluice-delay-plain --consumers 1000000`
 
 func (a *app) fleetCommand() *cli.Command {
@@ -47,7 +51,7 @@ func (a *app) fleetCommand() *cli.Command {
 		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `PARTS`"},
 		&cli.IntFlag{Name: "consumers", Value: fleetload.StandardConsumers, Usage: "scale the fleet to `N` consumers"},
 		&cli.IntFlag{Name: "clients", Usage: "`N` client processes", DefaultText: "half the cores"},
-		&cli.FloatSliceFlag{Name: flagRate, Usage: "measure these comma-separated `RATES`, in events a second, instead of searching"},
+		&cli.FloatSliceFlag{Name: flagRate, Aliases: []string{"rates"}, Usage: "measure these comma-separated `RATES`, in events a second, instead of searching; one round unless --rounds is given"},
 		&cmdline.DurationFlag{Name: flagStep, Value: fleetload.Standard.Step, Usage: "`DURATION` of each rate"},
 		&cli.BoolFlag{Name: "profile", Usage: "also write profiles of the relay and the client, for each part's last step"},
 	)
@@ -77,6 +81,7 @@ func (a *app) runFleet(ctx context.Context, cmd *cli.Command) (*fleetload.Result
 	}
 	if cmd.IsSet(flagRate) {
 		o.Rates = cmd.FloatSlice(flagRate)
+		o.Rounds = max(cmd.Int(flagRounds), 1)
 	}
 	if cmd.IsSet(flagStep) {
 		o.Step = cmd.Duration(flagStep)

@@ -25,13 +25,13 @@ import (
 const flagLength = "length"
 
 const profileHelp = `Runs loads against the relay and records its CPU, heap, lock and wait profiles
-meanwhile, one file each, as LOAD.cpu.pprof and so on. The default is the fleet:
-fleet-plain, fleet-tls, fleet-delay-plain and fleet-delay-tls. --only also takes
-the scenarios of "sluicebench list".
+meanwhile, one file each, as LOAD.cpu.pprof and so on. The default is the fleet on
+a deployed relay, fleet-delay-deployed. --only also takes fleet-plain, fleet-tls,
+fleet-delay-plain, fleet-delay-tls and the scenarios of "sluicebench list".
 
    sluicebench profile --out profiles/out
    sluicebench profile --only fanout-ws-10k-one --length 20s
-   go tool pprof -http=: bin/sluice profiles/out/fleet-delay-tls.cpu.pprof`
+   go tool pprof -http=: bin/sluice profiles/out/fleet-delay-deployed.cpu.pprof`
 
 // profiledRate keeps two cores busy without a delay, in events per second.
 const profiledRate = 2500
@@ -43,10 +43,10 @@ func (a *app) profileCommand() *cli.Command {
 		Description: profileHelp,
 		Flags: []cli.Flag{
 			relayFlag(),
-			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"fleet-*"}, Usage: "run only loads that match `PATTERN`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"fleet-delay-deployed"}, Usage: "run only loads that match `PATTERN`; may be repeated"},
 			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
-			&cmdline.DurationFlag{Name: flagLength, Value: 8 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
+			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
 		},
 		Action: interruptible(a.runProfile),
 	}
@@ -70,7 +70,7 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		Progress: progress(a.stderr), During: r.record, Length: length,
 	})
 	if parts := fleetParts(cmd.StringSlice(flagOnly)); len(parts) > 0 && (err == nil || errors.Is(err, scenario.ErrNothing)) {
-		o := fleetload.Standard
+		o := fleetload.Standard.WithRounds(1)
 		o.Only, o.Rates, o.Step = parts, []float64{profiledRate}, length
 		o.During = func(part, admin string) { r.record(fleetLoad(part), admin) }
 		_, err = a.playFleet(ctx, cmd, o)
@@ -86,7 +86,7 @@ func fleetLoad(part string) string { return "fleet" + strings.TrimPrefix(part, r
 
 // fleetParts returns the parts of the fleet whose loads match a pattern.
 func fleetParts(patterns []string) []string {
-	parts := []string{"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls"}
+	parts := []string{"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls", "sluice-delay-deployed"}
 	return slices.DeleteFunc(parts, func(part string) bool {
 		return !slices.ContainsFunc(patterns, func(pattern string) bool {
 			match, _ := path.Match(pattern, fleetLoad(part))

@@ -5,14 +5,22 @@
 // With BENCH_DELAY_MS, routine events wait in a batch per topic. A batch goes out
 // as one message, an event a line, when its time is over, when it is full, or
 // with an urgent event. A consumer has one topic, so its events stay in order.
+//
+// With BENCH_FLEETS, nobody sees beyond their team: "all" is the team's topic, and
+// each team has its own topic for questions. With BENCH_COMPRESS, long batches are
+// compressed for the consumers that offer it.
 
 /** @typedef {import("bun").ServerWebSocket<{topic: string | null}>} Socket */
-/** @typedef {{type: string, session: string, team: string, severity?: string}} AgentEvent */
+/** @typedef {{type: string, session: string, team: string, severity?: string, t?: number}} AgentEvent */
 /** @typedef {{topic: string, events: string[], length: number, timer?: ReturnType<typeof setTimeout>}} Batch */
 
 const { BENCH_CERT: cert, BENCH_KEY: key } = process.env;
 const delay = Number(process.env.BENCH_DELAY_MS ?? 0);
+const fleets = Boolean(process.env.BENCH_FLEETS);
+const compress = Boolean(process.env.BENCH_COMPRESS);
 const fullLength = 64 * 1024;
+// A single event shrinks too little to pay for its compression.
+const compressedLength = 1024;
 
 /** @type {Map<string, Batch>} */
 const batches = new Map();
@@ -20,7 +28,7 @@ const batches = new Map();
 /** @param {Batch} batch */
 function flush(batch) {
   clearTimeout(batch.timer);
-  server.publish(batch.topic, batch.events.join("\n"));
+  server.publish(batch.topic, batch.events.join("\n"), compress && batch.length >= compressedLength);
   batch.events.length = batch.length = 0;
 }
 
@@ -58,25 +66,29 @@ const server = Bun.serve({
   },
   websocket: {
     data: /** @type {Socket["data"]} */ ({}), // only declares the type
-    perMessageDeflate: false,
+    perMessageDeflate: compress && { compress: "shared", decompress: "shared" },
     /** @param {Socket} socket */
     open(socket) {
       if (socket.data.topic) socket.subscribe(socket.data.topic);
     },
     /**
-     * @param {Socket} _
+     * @param {Socket} socket
      * @param {string | Buffer} message
      */
-    message(_, message) {
+    message(socket, message) {
       const text = message.toString();
       /** @type {AgentEvent} */
       const event = JSON.parse(text);
+      if (event.type === "ping") {
+        socket.send(`{"type":"pong","t":${event.t}}`);
+        return;
+      }
       const question = event.type === "attention.requested";
       const urgent = question || event.severity === "error" || event.severity === "critical";
-      if (question) send("questions", text, urgent);
+      if (question) send(fleets ? `questions.${event.team}` : "questions", text, urgent);
       send(event.session, text, urgent);
       send(event.team, text, urgent);
-      send("all", text, urgent);
+      if (!fleets) send("all", text, urgent);
     },
   },
 });

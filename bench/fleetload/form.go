@@ -1,0 +1,79 @@
+package fleetload
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+)
+
+// Form is how a server is set up.
+type Form string
+
+// The forms.
+const (
+	// Deployed has TLS, a fleet and a token for each team, a synced history, a delay
+	// and the default number of loops. Bun has only TLS and the delay.
+	Deployed Form = "deployed"
+	// Plain and TLS keep events in memory, and have one fleet without tokens.
+	Plain Form = "plain"
+	TLS   Form = "tls"
+)
+
+// forms is in the order of the report.
+var forms = []Form{Deployed, Plain, TLS}
+
+func (f Form) title() string {
+	return map[Form]string{Deployed: "Deployed", Plain: "In memory, plain", TLS: "In memory, TLS"}[f]
+}
+
+// environment returns a server's variables. For a deployed relay, it makes s.dir.
+func (s *stage) environment(shape Shape) (env []string, err error) {
+	o := s.options
+	switch {
+	case !s.server.isRelay() && s.form == Deployed:
+		return slices.Concat(s.server.env, []string{"BENCH_FLEETS=1"}), nil
+	case !s.server.isRelay():
+		return s.server.env, nil
+	case s.form != Deployed:
+		// A loop on a client's core would starve the client, whose lag counts as the relay's.
+		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
+		return append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...), nil
+	}
+	s.dir, err = os.MkdirTemp("", "sluicebench")
+	if err != nil {
+		return nil, err
+	}
+	history := max(1<<30, historyBytes(shape)) // as "sluice init" sets it
+	if s.act != "" {
+		history = historyBytes(shape)
+	}
+	access := filepath.Join(s.dir, "access.toml")
+	env = []string{
+		"SLUICE_ACCESS=" + access,
+		"SLUICE_DATA=" + filepath.Join(s.dir, "data"),
+		fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20),
+		fmt.Sprint("SLUICE_DELAY=", delay),
+		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
+	}
+	return append(env, o.Env...), os.WriteFile(access, accessFile(shape), 0o600)
+}
+
+// historyBytes is small enough for a noisy fleet to fill in seconds. A fleet's
+// share still holds several times what it publishes in a step.
+func historyBytes(s Shape) int { return max(32<<20, s.Teams*6<<20) }
+
+// tokenOf returns the token of a grant. The relay listens only on loopback.
+func tokenOf(grant string) string { return "fleet-benchmark-" + grant }
+
+// accessFile gives each team a fleet and a grant, without limits.
+func accessFile(s Shape) []byte {
+	const grant = "[[grant]]\nname = %q\nfleet = %q\ntoken = %q\nmay = [\"publish\", \"observe\"]\n"
+	text := fmt.Appendf(nil, "max_fleets = %d\n", max(256, s.Teams+1))
+	for i := range s.Teams {
+		team := name('t', i)
+		text = fmt.Appendf(text, grant, team, team, tokenOf(team))
+	}
+	return fmt.Appendf(text, grant, noisyGrant, name('t', noisyTeam), tokenOf(noisyGrant))
+}

@@ -1,0 +1,150 @@
+package fleetload
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// steps is one server's step at one rate, in each round.
+type steps []Point
+
+func (s steps) spread(of func(Point) float64) (values spread) {
+	for _, p := range s {
+		values = append(values, of(p))
+	}
+	return values
+}
+
+func (s steps) median(of func(Point) float64) float64 { return s.spread(of).median() }
+
+func (s steps) p99(of func(Point) Latency) string {
+	return millis(time.Duration(s.median(func(p Point) float64 { return float64(of(p).P99) })))
+}
+
+// columns are the headings of steps.cells.
+const columns = "Server CPU | Client CPU | Sent, MB/s | Questions, p99 | Routine, p99 | Memory"
+
+func (s steps) cells() string {
+	return fmt.Sprintf("%s | %.2f | %s | %s | %s | %.0f MB", s.spread(serverCores).text("%.3f"),
+		s.median(func(p Point) float64 { return p.ClientCores }), s.spread(megabytes).text("%.1f"),
+		s.p99(func(p Point) Latency { return p.Questions }), s.p99(func(p Point) Latency { return p.Routine }),
+		s.median(func(p Point) float64 { return float64(p.MemoryBytes) / 1e6 }))
+}
+
+// verdict says in how many rounds the rate was sustained.
+func (s steps) verdict() string {
+	sustained, faults := 0, ""
+	for _, p := range s {
+		if p.sustained() {
+			sustained++
+		} else if !p.complete() {
+			faults = "; " + p.faults()
+		}
+	}
+	return fmt.Sprintf("%d of %d%s", sustained, len(s), faults)
+}
+
+// eachFixed calls row for each fixed rate of a form, and each server that ran it.
+func (r *Results) eachFixed(f Form, row func(s *server, at steps)) {
+	var rates []float64
+	for _, c := range r.Curves {
+		for _, p := range c.Fixed {
+			rates = append(rates, p.Rate)
+		}
+	}
+	slices.Sort(rates)
+	for _, rate := range slices.Compact(rates) {
+		for i := range servers {
+			var at steps
+			for _, c := range r.rounds(servers[i].name, f) {
+				at = append(at, slices.DeleteFunc(slices.Clone(c.Fixed), func(p Point) bool { return p.Rate != rate })...)
+			}
+			if len(at) > 0 {
+				row(&servers[i], at)
+			}
+		}
+	}
+}
+
+// writeFixed writes the steps at fixed rates.
+func (r *Results) writeFixed(p *page, f Form) {
+	p.linef("\n| Server | Events/s | %s | Sustained |\n|---|--:|--:|--:|--:|--:|--:|--:|---|", columns)
+	r.eachFixed(f, func(s *server, at steps) {
+		p.linef("| %s | %.0f | %s | %s |", s.title, at[0].Rate, at.cells(), at.verdict())
+	})
+}
+
+// writeWrites writes how often the servers write and wake up at the fixed rates.
+func (r *Results) writeWrites(p *page, f Form) {
+	p.linef("\nWrites a second: to all consumers, and to one consumer of each kind. Brackets have what the load needs.\n")
+	p.linef("| Server | Events/s | All | Session | Team | Questions | Everything | To agents | Pongs, p99 | All `write` calls | Wake-ups/s |")
+	p.linef("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
+	counts := [...]int{followsSession: r.Shape.OfSession, r.Shape.OfTeam, r.Shape.OfQuestions, r.Shape.OfEverything}
+	r.eachFixed(f, func(s *server, at steps) {
+		pair := func(format string, of func(Writes) float64) string {
+			return fmt.Sprintf(format+" ("+format+")",
+				at.median(func(p Point) float64 { return of(p.Writes) }), at.median(func(p Point) float64 { return of(p.Needed) }))
+		}
+		cells := []string{pair("%.0f", Writes.toConsumers)}
+		for kind := followsSession; kind <= followsEverything; kind++ {
+			cells = append(cells, pair("%.2f", func(w Writes) float64 { return w[kind] / float64(counts[kind]) }))
+		}
+		pongs, calls := "", ""
+		if f == Deployed {
+			pongs = at.p99(func(p Point) Latency { return p.Pongs })
+		}
+		if s.isRelay() {
+			calls = fmt.Sprintf("%.0f", at.median(func(p Point) float64 { return p.WriteCalls }))
+		}
+		p.linef("| %s | %.0f | %s | %s | %s | %s | %.0f |", s.title, at[0].Rate, strings.Join(cells, " | "),
+			pair("%.0f", func(w Writes) float64 { return w[publishes] }), pongs, calls, at.median(func(p Point) float64 { return p.WakeUps }))
+	})
+}
+
+// writeHighest writes each server's highest rate, and the median round's step there.
+func (r *Results) writeHighest(p *page, curves []*Curve) {
+	head := "\n| Server | Highest events/s | Fails at | " + columns + " |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|\n"
+	for _, c := range curves {
+		if len(c.Points) == 0 {
+			continue
+		}
+		var highest spread
+		for _, round := range r.rounds(c.Server, c.Form) {
+			highest = append(highest, round.Highest)
+		}
+		failed, cells := "not found", "| | | | |"
+		if c.Failed > 0 {
+			failed = fmt.Sprintf("%.0f", c.Failed)
+		}
+		if at, ok := lastAt(c.Points, c.Highest); ok {
+			cells = steps{at}.cells()
+		}
+		p.linef("%s| %s | %s | %s | %s |", head, serverNamed(c.Server).title, highest.text("%.0f"), failed, cells)
+		head = ""
+	}
+}
+
+// writeCaveats says where the client or the hypervisor may have decided a figure.
+func (r *Results) writeCaveats(p *page) {
+	var repeated, kept int
+	head := "\n"
+	for _, c := range r.Curves {
+		repeated += len(c.Discarded)
+		for i, at := range slices.Concat(c.Fixed, c.Points) {
+			if at.disturbed() && (i < len(c.Fixed) || !at.sustained()) {
+				kept++
+			}
+		}
+		if at, ok := lastAt(c.Points, c.Failed); ok && at.clientBound() {
+			p.linef("%s- The client may be the limit for %s in round %d: at %.0f events/s, it used %.2f cores beside the server's %.2f, and lagged by %s.",
+				head, partName(c.Server, c.Form), c.Round, at.Rate, at.ClientCores, at.ServerCores, millis(at.ClientLag))
+			head = ""
+		}
+	}
+	if head != "" && slices.ContainsFunc(r.Curves, func(c *Curve) bool { return c.Failed > 0 }) {
+		p.linef("\nNo search ended with a client that was busy and lagged by %v.", questionLimit/2)
+	}
+	p.linef("\nSteps repeated because the hypervisor took over %.0f%% of the time: %d. Fixed or failed steps that count although it did: %d.", 100*maxStolen, repeated, kept)
+}
