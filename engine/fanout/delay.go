@@ -33,6 +33,7 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 			s.full++
 		}
 		s.hurry(p, rankAwaited, e.Pos())
+	case s.step.flood && s.scheduleFlood(p, e, sub):
 	case e.Awaited:
 		s.hurry(p, rankAwaited, e.Pos())
 	case e.Urgent:
@@ -64,14 +65,15 @@ func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
 	pos := e.Pos()
 	delay := time.Duration(millis)*time.Millisecond - e.Waited()
 	all := max(s.members, spreadMembers)
-	wait := (delay - timerSlack) / time.Duration(all) * time.Duration(max(all-s.step.held, 0))
+	before := s.step.held / delayedMembers * delayedMembers
 	s.step.held += len(p.group.members)
-	due := s.step.began.Add(wait)
+	wait := (delay - timerSlack) * time.Duration(max(all-before, 0)) / time.Duration(all)
+	due := s.onBeat(s.step.since.Add(wait), beatOf(millis))
 	switch {
-	case wait <= 0:
+	case !due.After(s.step.began):
 		s.hurry(p, p.group.leastRank(), pos)
 	case p.delay == 0 || due.Before(p.due):
-		p.due, p.cause, p.planned = due, pos, wait
+		p.due, p.cause, p.planned = due, pos, due.Sub(s.step.since)
 		s.lp.Schedule(&p.timer, due)
 	}
 	p.delay = millis

@@ -64,8 +64,14 @@
 // whatever waits for that cursor must ring. The table of keys has a mutex per
 // 64 loops, which is taken with no other lock.
 //
-// Thread rule: everything is loop only, except Waker.Ring, Set.Active and
-// Set.Reached. If a selector or an event panics, only the members of the
+// A set whose groups all have a delay dozes while it has batches waiting: routine entries do
+// not ring it, and it reads them at its next beat, on which its timers also fall (doze.go).
+//
+// The owner may say that an entry belongs to a flood. Its batches then have no priority, and
+// its publisher can wait until they are written (flood.go).
+//
+// Thread rule: everything is loop only, except Waker.Ring, Set.Active, Set.FloodFrom
+// and Set.Reached. If a selector or an event panics, only the members of the
 // affected group are ended.
 //
 // Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15, and

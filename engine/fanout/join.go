@@ -32,6 +32,7 @@ func (s *Set) newGroup(m *Member) *Group {
 		s.announce(g.indexed[i], true)
 	}
 	s.groupCount++
+	s.countDelays(g, 1)
 	s.linkFirst(g)
 	return g
 }
@@ -56,6 +57,7 @@ func (s *Set) dropGroup(g *Group) {
 		s.retire(p)
 	}
 	s.groupCount--
+	s.countDelays(g, -1)
 	s.unlink(g)
 	for _, it := range g.indexed {
 		s.index.Remove(it)

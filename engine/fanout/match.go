@@ -10,14 +10,16 @@ import (
 // step is the state of one step of matching.
 type step struct {
 	began time.Time
-	bytes int64 // of the log, before the entry that is being matched
-	held  int   // members whose groups have got a timer
+	since time.Time // from which its entries have been in the log
+	bytes int64     // of the log, before the entry that is being matched
+	held  int       // members whose groups have got a timer
+	flood bool      // see Set.IsFlood, for the entry that is being matched
 }
 
 // matchNew reads the log from the cursor, gives each matching group a record, and
 // moves the cursor. It stops when a batch is full, or at the deadline.
-func (s *Set) matchNew(began, deadline time.Time) {
-	s.step = step{began: began, bytes: s.passed.Load()}
+func (s *Set) matchNew(now, deadline time.Time) {
+	s.step = step{began: now, since: s.appendedBy(now), bytes: s.passed.Load()}
 	p := s.cursor
 	next := min(s.log.Next(), p+stepEntries)
 	for tried, late := 0, false; p < next && s.full == 0 && !late; p++ {
@@ -35,6 +37,7 @@ func (s *Set) matchNew(began, deadline time.Time) {
 			break // what was read is served first
 		}
 		hits := s.match(e)
+		s.step.flood = len(hits) > 0 && s.IsFlood != nil && s.IsFlood(e)
 		for _, h := range hits {
 			s.addHit(e, h)
 		}
@@ -45,6 +48,9 @@ func (s *Set) matchNew(began, deadline time.Time) {
 	}
 	s.passed.Store(s.step.bytes)
 	s.setCursor(p)
+	if s.unsent.head != nil {
+		s.dozeOff(now)
+	}
 	s.hurryOld()
 	s.unpark()
 	s.skimPlan()

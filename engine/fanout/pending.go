@@ -34,7 +34,7 @@ type pending struct {
 	group *Group
 	rank  rank
 	full  bool // counted in Set.full
-	links [2]link
+	links [3]link
 
 	first      stream.Pos // of its first record
 	firstBytes int64      // the log's bytes before that entry
@@ -42,6 +42,7 @@ type pending struct {
 	// It became due when the entry at cause had waited for as long as planned.
 	cause   stream.Pos
 	planned time.Duration
+	floodAt stream.Pos // of the entry of a flood that made it due, or 0
 
 	// While it is open.
 	recs  []Record
@@ -61,8 +62,9 @@ type link struct{ prev, next *pending }
 
 // The lists that a pending is in, as indexes of its links.
 const (
-	byAge  = 0
-	byTurn = 1
+	byAge   = 0
+	byTurn  = 1
+	byFlood = 2
 )
 
 // pendingList is a FIFO from which any element is removed in constant time.
@@ -148,6 +150,9 @@ func (s *Set) retire(p *pending) {
 	}
 	s.unsent.remove(p, byAge)
 	s.due[p.rank].remove(p, byTurn)
+	if p.floodAt != 0 {
+		s.endFlood(p)
+	}
 	*p = pending{timer: loop.Timer{Fire: p.timer.Fire}}
 	if len(s.pendings) < sparePendings {
 		s.pendings = append(s.pendings, p)

@@ -86,7 +86,9 @@ type Set struct {
 	step       step
 	pass       pass
 	rest       loop.Timer // while it is set, routine batches wait
-	fullTurns  int        // in a row, that ended with batches due
+	doze       doze
+	floods     floods
+	fullTurns  int // in a row, that ended with batches due
 
 	unsent pendingList        // all, oldest first
 	young  *pending           // the first of them that hurryOld has not seen
@@ -137,6 +139,9 @@ type Set struct {
 
 	// OnProgress, when set, is called when the cursor has moved. Set before use.
 	OnProgress func()
+	// IsFlood, when set, reports whether an entry's publisher floods the log, and waits for
+	// FloodFrom. It is called for each entry that has a match. Set before use.
+	IsFlood func(*stream.Entry) bool
 }
 
 // Stats are a set's counters. Owned by the loop.
@@ -160,6 +165,8 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	s.reached.Store(^uint64(0))
 	s.mirrors, s.pages.expiry.Fire = map[*Member]*Mirror{}, s.pages.clear
 	s.checkTimer.Fire, s.rest.Fire = s.planChecks, func() {}
+	s.doze.delays = map[uint16]int{}
+	s.doze.timer.Fire = func() { s.doze.on.Store(false) } // the turn goes on to read the log
 	lp.AddDrainer(s)
 	return s
 }

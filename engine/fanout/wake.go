@@ -30,10 +30,20 @@ func NewWaker(sets []*Set) *Waker {
 func (w *Waker) Ring() {
 	for _, r := range w.routers {
 		r.routeTo(r.log.Next())
-		for due := r.due.Swap(0); due != 0; due &= due - 1 {
-			if s := r.sets[bits.TrailingZeros64(due)]; s.Active() {
-				s.lp.Ring()
-			}
+		r.ring(&r.urgent, true)
+		r.ring(&r.due, false)
+	}
+}
+
+// ring takes a mask of sets, and rings them.
+func (r *router) ring(mask *atomic.Uint64, urgent bool) {
+	if mask.Load() == 0 {
+		return
+	}
+	for due := mask.Swap(0); due != 0; due &= due - 1 {
+		s := r.sets[bits.TrailingZeros64(due)]
+		if s.Active() && (urgent || !s.skipsRing()) {
+			s.lp.Ring()
 		}
 	}
 }
@@ -64,6 +74,7 @@ type router struct {
 	// Atomic.
 	routed atomic.Uint64 // routes before this position are final
 	due    atomic.Uint64 // the sets to ring; updated before routed
+	urgent atomic.Uint64 // likewise, even if they doze
 }
 
 // routeBlock holds the routes of consecutive entries. Each is written once.
@@ -130,15 +141,20 @@ func (r *router) routeLocked(p, end stream.Pos) {
 		b = &routeBlock{number: p / blockRoutes}
 		r.slot(p).Store(b)
 	}
-	var sets uint64
+	var sets, urgent uint64
 	for ; p < end; p++ {
 		i := p % blockRoutes
 		// If the entry is gone or its event panics, each set finds that out itself.
 		b.routes[i] = route{sets: r.all, count: routeKeys + 1}
 		var size int64
+		isUrgent := true
 		if e, err := r.log.At(p); err == nil {
 			size = int64(e.SizeBytes)
+			isUrgent = e.Urgent
 			r.findLocked(e.Event, &b.routes[i])
+		}
+		if isUrgent {
+			urgent |= b.routes[i].sets | r.scanning
 		}
 		b.before[i+1] = b.before[i] + size
 		sets |= b.routes[i].sets
@@ -148,7 +164,11 @@ func (r *router) routeLocked(p, end stream.Pos) {
 	b.sets.Or(sets)
 	// Sleeping loops must move on too: ingest waits for them, and they skim.
 	if entries, bytes := r.log.Capacity(); r.entries >= entries/skimShare || r.bytes >= bytes/skimShare {
-		sets, r.entries, r.bytes = r.all, 0, 0
+		urgent = r.all
+		r.entries, r.bytes = 0, 0
+	}
+	if urgent != 0 {
+		r.urgent.Or(urgent)
 	}
 	r.due.Or(sets | r.scanning)
 	r.routed.Store(uint64(end))

@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
 // The units of a gate are events of the usual size (R1801).
@@ -27,11 +28,15 @@ const (
 // by the loops. Everything that it admits is ahead of the other fleets' next events, in
 // the journal and in the log. Any goroutine.
 type gate struct {
+	key entry.FleetKey // immutable
+
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	load      int            // admitted, and not known to be matched
 	unmatched []storedEvents // the part of load that is in the log, oldest first
 	waiting   share.Queue[*heldSubmission]
+	recent    int64           // its events, halved each second
+	floods    bool            // see usage
 	senders   map[any]*sender // of this second, while the gate was busy
 }
 

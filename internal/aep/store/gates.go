@@ -29,6 +29,7 @@ type gates struct {
 	latestTick  atomic.Int64 // when latest last published
 	sharedUntil atomic.Int64 // the tick until which several fleets count as publishing
 	stalled     atomic.Bool
+	usage       usage
 
 	mu sync.Mutex // taken before a gate's
 	// Guarded by mu.
@@ -54,7 +55,7 @@ func (gs *gates) notePublisher(f *hub.Fleet) (shared bool) {
 func (gs *gates) of(f *hub.Fleet) *gate {
 	g, ok := gs.byFleet.Load(f)
 	if !ok {
-		g, _ = gs.byFleet.LoadOrStore(f, new(gate))
+		g, _ = gs.byFleet.LoadOrStore(f, &gate{key: f.Key})
 	}
 	return g.(*gate)
 }
@@ -69,7 +70,9 @@ func (s *Store) Submit(sub Submission) Progress {
 	sub.gate = g
 	sub.cost = costOf(sub.Events)
 	g.mu.Lock()
+	s.gates.usage.addLocked(g, sub.cost)
 	if g.load >= busyEvents {
+		s.gates.usage.judgeLocked(g)
 		s.catchUpLocked(g)
 	}
 	admitted := g.admitLocked(&sub)
@@ -107,7 +110,7 @@ func (s *Store) catchUpLocked(g *gate) {
 	if len(g.unmatched) == 0 {
 		return
 	}
-	g.matchedLocked(s.slowestReached())
+	g.matchedLocked(s.slowestReached(g.floods))
 	if len(g.unmatched) == 0 || g.load < busyEvents {
 		return
 	}
@@ -123,11 +126,15 @@ func (s *Store) ringBehind(wanted stream.Pos) {
 	}
 }
 
-// slowestReached returns the position before which every loop has matched the log.
-func (s *Store) slowestReached() stream.Pos {
+// slowestReached returns the position before which every loop has matched the log. For
+// a flood, the batches that it has made due must be written too.
+func (s *Store) slowestReached(flood bool) stream.Pos {
 	slowest := s.hub.Events.Next()
 	for _, w := range s.workers {
 		if at, _, follows := w.Set().Reached(); follows {
+			slowest = min(slowest, at)
+		}
+		if at, unwritten := w.Set().FloodFrom(); flood && unwritten {
 			slowest = min(slowest, at)
 		}
 	}
@@ -188,7 +195,8 @@ func (s *Store) tickGates() {
 		g := value.(*gate)
 		g.mu.Lock()
 		g.senders = nil
-		g.matchedLocked(s.slowestReached())
+		s.gates.usage.decayLocked(g)
+		g.matchedLocked(s.slowestReached(g.floods))
 		g.mu.Unlock()
 		return true
 	})

@@ -144,7 +144,7 @@ func (s *Store) storedAt(e *stream.Entry) int64 {
 // Matched reports whether every loop has read the log below a position, and wakes those
 // that have not. Any goroutine.
 func (s *Store) Matched(below stream.Pos) bool {
-	if s.slowestReached() >= below {
+	if s.slowestReached(false) >= below {
 		return true
 	}
 	s.ringBehind(below)

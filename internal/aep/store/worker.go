@@ -31,6 +31,7 @@ func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 		own := &Worker{Worker: w, ringAll: s.Ring}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
+		w.Set().IsFlood = s.gates.usage.isFlood
 		s.workers = append(s.workers, own)
 		sets = append(sets, w.Set())
 	}

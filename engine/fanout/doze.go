@@ -1,0 +1,123 @@
+package fanout
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// beatsPerDelay divides a delay into beats, on which its batches fall due together.
+	// Waking a loop costs as much as three writes. With 16, batches leave 3 % early on
+	// average, and a delay of 250 ms takes at most 65 wake-ups a second.
+	beatsPerDelay = 16
+	// minBeat is the shortest beat. Below it the timers' own resolution does as much.
+	minBeat = 2 * loop.TimerTick
+)
+
+// beatOf returns the beat of a delay, or 0 if it is too short to have one.
+func beatOf(millis uint16) time.Duration {
+	beat := (time.Duration(millis)*time.Millisecond - timerSlack) / beatsPerDelay
+	if beat < minBeat {
+		return 0
+	}
+	return beat
+}
+
+// onBeat returns the last beat that is not after t.
+func (s *Set) onBeat(t time.Time, beat time.Duration) time.Time {
+	if beat == 0 {
+		return t
+	}
+	return t.Add(-(t.Sub(s.lp.Began()) % beat))
+}
+
+// doze is the state of a set that is not rung for routine entries, because all its groups
+// have a delay, and it reads the log at its next beat anyway.
+type doze struct {
+	// Owned by the loop.
+	timer    loop.Timer
+	delays   map[uint16]int // how many subscriptions of groups have each DelayMillis
+	shortest uint16         // of delays
+	// The entries before lateUntil may have been in the log since lateSince.
+	lateSince time.Time
+	lateUntil stream.Pos
+
+	// Atomic.
+	on atomic.Bool
+	// skipped is the time from the loop's beginning to the first ring that was left out,
+	// plus one, or 0.
+	skipped atomic.Int64
+}
+
+// countDelays adds the delays of a new group's subscriptions, or with -1 removes them.
+func (s *Set) countDelays(g *Group, n int) {
+	d := &s.doze
+	for _, sub := range g.subs {
+		millis := sub.DelayMillis
+		d.delays[millis] += n
+		switch {
+		case d.delays[millis] == 0:
+			delete(d.delays, millis)
+			if millis == d.shortest && len(d.delays) > 0 {
+				d.shortest = slices.Min(slices.Collect(maps.Keys(d.delays)))
+			}
+		case millis < d.shortest || len(d.delays) == 1 && millis != d.shortest:
+			d.shortest = millis
+			s.wakeUp()
+		}
+	}
+}
+
+// dozeOff lets routine entries wait for the next beat, if there is one.
+func (s *Set) dozeOff(now time.Time) {
+	d := &s.doze
+	beat := beatOf(d.shortest)
+	if beat == 0 || s.router == nil || d.on.Load() {
+		return
+	}
+	s.lp.Schedule(&d.timer, s.onBeat(now, beat).Add(beat))
+	d.on.Store(true)
+}
+
+// wakeUp ends a doze early. The flag is cleared before the turn that reads the log, so no
+// entry is missed.
+func (s *Set) wakeUp() {
+	if s.doze.on.Swap(false) {
+		s.lp.Cancel(&s.doze.timer)
+		s.lp.Ring()
+	}
+}
+
+// skipsRing reports whether the set will find a routine entry in time without a ring. Any
+// goroutine, after the append.
+func (s *Set) skipsRing() bool {
+	d := &s.doze
+	if !d.on.Load() {
+		return false
+	}
+	if d.skipped.Load() == 0 {
+		d.skipped.CompareAndSwap(0, int64(s.lp.Now().Sub(s.lp.Began()))+1)
+	}
+	return true
+}
+
+// appendedBy returns the time from which the delays of the next entries count.
+func (s *Set) appendedBy(now time.Time) time.Time {
+	d := &s.doze
+	if d.skipped.Load() != 0 {
+		since := s.lp.Began().Add(time.Duration(d.skipped.Swap(0) - 1))
+		if s.cursor >= d.lateUntil {
+			d.lateSince = since
+		}
+		d.lateUntil = s.log.Next()
+	}
+	if s.cursor < d.lateUntil {
+		return d.lateSince
+	}
+	return now
+}

@@ -1,0 +1,83 @@
+package fanout_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/simloop"
+)
+
+// dozeRig has one loop, and a consumer with a delay of 250 ms for each of some sessions.
+type dozeRig struct{ *wakeRig }
+
+func newDozeRig(t *testing.T, sessions int) dozeRig {
+	r := dozeRig{&wakeRig{Engine: simloop.New(simloop.Config{LogEntries: 1 << 16}), t: t}}
+	for i := range sessions {
+		r.follow(fmt.Sprint("s", i), 250)
+	}
+	return r
+}
+
+func (r dozeRig) follow(session string, delayMillis uint16) *counting {
+	c, sub := new(counting), subscription(r.t, "a", "session:"+session)
+	sub.DelayMillis = delayMillis
+	c.open(r.Sets[0])
+	c.Member.Subscribe(sub, fanout.Plan{}, nil)
+	settle(r.t, r.Engine)
+	r.conns = append(r.conns, c)
+	return c
+}
+
+func (r dozeRig) passMillisecond() {
+	r.Clock.Advance(time.Millisecond)
+	settle(r.t, r.Engine)
+}
+
+// R1027, R1900, R1901
+func TestRoutineEventsShareWakeUpsAndKeepTheirDeadlines(t *testing.T) {
+	const events, delay = 1000, 250
+	r := newDozeRig(t, events)
+	before := r.Loops[0].Stats().Wakes
+	for now := range events + delay {
+		if now < events {
+			r.publish(fmt.Sprint("s", now))
+		}
+		r.passMillisecond()
+		if due := now + 1 - delay; due >= 0 && due < events && r.conns[due].seen.Load() != 1 {
+			t.Fatalf("the event of millisecond %d is late", due)
+		}
+		if young := now - delay*3/4; young >= 0 && young < events && r.conns[young].seen.Load() != 0 {
+			t.Fatalf("the event of millisecond %d has not waited", young)
+		}
+	}
+	if wakes := r.Loops[0].Stats().Wakes - before; wakes > 100 {
+		t.Errorf("%d wake-ups for %d events", wakes, events)
+	}
+}
+
+// R1027, R1901
+func TestADozingLoopIsRungForWhatCannotWait(t *testing.T) {
+	r := newDozeRig(t, 2)
+	r.publish("s0")
+	if woken := r.publish("s1"); len(woken) != 0 {
+		t.Fatal("the loop does not doze")
+	}
+	r.Log.Append((&simloop.Event{Session: "s1", Name: "e", Severity: simloop.Error}).Entry())
+	r.Waker.Ring()
+	settle(t, r.Engine)
+	if got := r.conns[1].seen.Load(); got != 2 {
+		t.Errorf("an urgent event has sent %d events, want 2", got)
+	}
+	eager := r.follow("s0", 0)
+	r.publish("s0")
+	if eager.seen.Load() != 1 {
+		t.Error("a new consumer without a delay waits for the beat")
+	}
+	eager.Member.Close()
+	r.publish("s0")
+	if woken := r.publish("s0"); len(woken) != 0 {
+		t.Error("the loop does not doze again")
+	}
+}

@@ -1,0 +1,38 @@
+package store
+
+import (
+	"slices"
+	"testing"
+)
+
+// Covers R1804.
+func TestOnlyAFleetFarAboveTheOthersFloods(t *testing.T) {
+	f := func(seconds int, events []int, want ...int) {
+		t.Helper()
+		var u usage
+		gates := make([]gate, len(events))
+		for i, n := range events {
+			u.addLocked(&gates[i], n)
+		}
+		var got []int
+		for i := range gates {
+			u.judgeLocked(&gates[i])
+		}
+		for i := range seconds * len(gates) {
+			u.decayLocked(&gates[i%len(gates)])
+		}
+		for i := range gates {
+			if gates[i].floods {
+				got = append(got, i)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("of %v, %v flood after %d s, want %v", events, got, seconds, want)
+		}
+	}
+	f(0, []int{5000, 5000, 4000})
+	f(0, []int{100, 1})
+	f(0, []int{5000, 50}, 0)
+	f(0, []int{5000, 5000, 50, 50, 50, 50, 50, 50}, 0, 1)
+	f(6, []int{5000, 50})
+}
