@@ -94,8 +94,7 @@ func (k *socket) OnTimer() {
 		k.disconnect(cutSilent, 1001, "timeout", serve.CloseTimeout)
 	default:
 		now := k.peer.Now()
-		k.peer.Urgent(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())))
-		k.peer.Urgent(wsframe.AppendPing(nil, nil))
+		k.peer.Urgent(wsframe.AppendPing(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())), nil)) // both in one write
 		k.reader().SendPlace()
 		k.w.watchers[k.peer].FollowOwners()
 		// Wake up in time for the silence timeout.
