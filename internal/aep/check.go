@@ -29,8 +29,11 @@ func (m *Module) CheckFiles() error {
 
 // DataFiles implements surface.Needy.
 func (m *Module) DataFiles() []string {
-	if m.Cluster.Enabled() || !m.History.Enabled() {
+	if !m.Commits() {
 		return nil
 	}
 	return []string{historystore.FileName}
 }
+
+// Commits implements surface.Committer.
+func (m *Module) Commits() bool { return m.History.Enabled() && !m.Cluster.Enabled() }

@@ -35,13 +35,24 @@ func raiseMaxProcs() {
 	}
 }
 
+// defaultLoops leaves a core to a history's writer and follower (R1902). On two cores a second
+// loop would compete with them, and build every batch again.
+func defaultLoops(cfg config.Config, cores int) int {
+	for _, m := range cfg.Modules {
+		if c, ok := m.(surface.Committer); ok && cfg.Serves(m.Name()) && c.Commits() {
+			cores--
+		}
+	}
+	return min(max(cores, 1), config.MaxLoops)
+}
+
 // makeLoops makes the loops and their workers.
 func (r *Relay) makeLoops() error {
 	proxies, err := limit.NewProxies(r.cfg.TrustedProxies)
 	if err != nil {
 		return err
 	}
-	loops := cmp.Or(r.cfg.Loops, min(cores, config.MaxLoops))
+	loops := cmp.Or(r.cfg.Loops, defaultLoops(r.cfg, cores))
 	doors, err := r.makeDoors(loops, proxies)
 	if err != nil {
 		return err

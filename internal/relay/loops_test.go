@@ -34,3 +34,19 @@ func TestStoresDoNotChangeTheNumberOfLoops(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Covers R1902.
+func TestAHistoryTakesOneLoopsCore(t *testing.T) {
+	for _, c := range []struct {
+		history     string
+		cores, want int
+	}{{"", 2, 2}, {"1GiB", 1, 1}, {"1GiB", 2, 1}, {"1GiB", 8, 7}} {
+		cfg, err := config.FromMap(map[string]string{"SLUICE_HISTORY": c.history})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := defaultLoops(cfg, c.cores); got != c.want {
+			t.Errorf("%+v: %d loops", c, got)
+		}
+	}
+}

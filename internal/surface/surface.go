@@ -50,6 +50,12 @@ type Storer interface {
 	File() string
 }
 
+// Committer is a Module that may commit every event to a file, which keeps a core busy.
+type Committer interface {
+	// Commits reports whether its settings make it do so.
+	Commits() bool
+}
+
 // Dormant is a Module that has something to report even while it is not served.
 type Dormant interface {
 	Off(*Host) report.Source

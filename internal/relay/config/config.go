@@ -94,7 +94,7 @@ type Config struct {
 	// Drain is the period over which a shutdown spreads disconnects, 0 to 10
 	// minutes; 0 disconnects everyone at once.
 	Drain time.Duration
-	// Loops is the number of event loops; 0 means one per core.
+	// Loops is the number of event loops; 0 derives it from the cores.
 	Loops int
 	// SendBufferBytes is the kernel's send buffer of a connection that carries
 	// a stream, 16 KiB to 4 MiB.
