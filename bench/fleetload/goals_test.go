@@ -8,6 +8,7 @@ import (
 
 func TestGoalsCompareWithTheBetterBunOfEachRound(t *testing.T) {
 	r := Results{Shape: shapeOf(StandardConsumers)}
+	r.Machine.Cores = 2
 	add := func(server string, cores, bytes float64, highest ...float64) {
 		for i, rate := range highest {
 			c := &Curve{Server: server, Form: Deployed, Round: i + 1, Fixed: []Point{{Rate: commonRate, ServerCores: cores, BytesPerSecond: bytes}}}
@@ -21,6 +22,7 @@ func TestGoalsCompareWithTheBetterBunOfEachRound(t *testing.T) {
 	add(bunDeflate, 0.2, 30e6, 2000, 2000, 5000)
 	failed := &r.Curves[1].Points[1]
 	failed.ClientLag, failed.ClientCores = time.Second, 1
+	r.Curves[2].Points[1].ServerCores = 2
 
 	var page strings.Builder
 	if err := r.WriteMarkdown(&page); err != nil {
@@ -30,6 +32,7 @@ func TestGoalsCompareWithTheBetterBunOfEachRound(t *testing.T) {
 		"| 9000 (4000 to 12000) | 6000 (5000 to 6000) | 1.50x (0.80x to 2.00x) | at least 1.00x | 2 of 3 rounds |",
 		"| 1.50x (1.50x to 1.50x) | at most 1.15x | 0 of 3 rounds |",
 		"| 0.50x (0.50x to 0.50x) | at most 0.60x | 3 of 3 rounds |",
+		"filled all cores for sluice-delay-deployed in round 3",
 		"The client may be the limit for sluice-delay-deployed in round 2",
 	} {
 		if !strings.Contains(page.String(), want) {

@@ -46,7 +46,7 @@ var servers = []server{
 		delayed: true, env: []string{bunDelayEnv},
 	},
 	{
-		name: bunDeflate, color: "#bf8700", title: "Bun, delay and compression", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{packed: true},
+		name: bunDeflate, color: "#bf8700", title: "Bun, delay and compression", program: "bun-fleet.js", firstRate: 2 * commonRate, dialect: bun{packed: true},
 		delayed: true, env: []string{bunDelayEnv, "BENCH_COMPRESS=1"},
 	},
 	{name: "bun", color: "#2f81f7", title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},

@@ -137,14 +137,23 @@ func (r *Results) writeCaveats(p *page) {
 				kept++
 			}
 		}
-		if at, ok := lastAt(c.Points, c.Failed); ok && at.clientBound() {
-			p.linef("%s- The client may be the limit for %s in round %d: at %.0f events/s, it used %.2f cores beside the server's %.2f, and lagged by %s.",
-				head, partName(c.Server, c.Form), c.Round, at.Rate, at.ClientCores, at.ServerCores, millis(at.ClientLag))
+		at, ok := lastAt(c.Points, c.Failed)
+		cause := ""
+		switch {
+		case !ok:
+		case at.ServerCores+at.ClientCores >= 0.95*float64(r.Machine.Cores):
+			cause = "The server and the client filled all cores"
+		case at.clientBound():
+			cause = "The client may be the limit"
+		}
+		if cause != "" {
+			p.linef("%s- %s for %s in round %d: at %.0f events/s, the server used %.2f cores, and the client %.2f with a lag of %s.",
+				head, cause, partName(c.Server, c.Form), c.Round, at.Rate, at.ServerCores, at.ClientCores, millis(at.ClientLag))
 			head = ""
 		}
 	}
 	if head != "" && slices.ContainsFunc(r.Curves, func(c *Curve) bool { return c.Failed > 0 }) {
-		p.linef("\nNo search ended with a client that was busy and lagged by %v.", questionLimit/2)
+		p.linef("\nNo search ended with all cores full, or with a busy client that lagged by %v.", questionLimit/2)
 	}
 	p.linef("\nSteps repeated because the hypervisor took over %.0f%% of the time: %d. Fixed or failed steps that count although it did: %d.", 100*maxStolen, repeated, kept)
 }
