@@ -1,7 +1,6 @@
 package aepserver
 
 import (
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -10,8 +9,8 @@ import (
 )
 
 // busyStreak is how many events in a row must each follow the commit of the one before for
-// their socket to count as busy. One is common: a tool ends, and the next one starts.
-const busyStreak = 2
+// their socket to count as busy. Fewer are common: a tool ends, and the next one starts.
+const busyStreak = 3
 
 // ShareCommits lets routine events wait for a shared commit, if subscriptions get a delay
 // by default that has room for it (R1910). Call it before serving.
@@ -29,7 +28,7 @@ func (k *socket) mayWait(ev *aep.Event) bool {
 	} else {
 		k.streak = 0
 	}
-	answers := strings.HasPrefix(ev.Type(), "attention.") || ev.Type() == "run.cancelled"
+	answers := ev.Type() == "attention.answered"
 	return k.streak < busyStreak && !ev.Urgent() && !answers && k.s.hastyReaders.Load() == 0
 }
 

@@ -4,7 +4,8 @@
 // JetStream for a cluster. A Journal is the only writer and follower of a Log
 // in a process. It gathers submissions into batches, keeps one batch in flight,
 // and hands every writer's records to a Sink in the log's order. A submission
-// is done when it is both stored and applied.
+// is done when it is both stored and applied. A synced commit costs far more than an event,
+// so those of EnqueueShared wait for others.
 //
 // SQLite is a FleetLog (drops.go): a commit has one batch for each fleet, and a full log
 // gets holes. Drops says whose they are, so that only those fleets see a loss.

@@ -58,7 +58,9 @@ type Record struct {
 	piece uint8
 	// Stamped says that the event was admitted while its fleet had owners, so that its
 	// text names its true owner or none.
-	Stamped  bool
+	Stamped bool
+	// InCommit tells the Sink that CommitSink.Committed is about to follow.
+	InCommit bool
 	position uint32
 	Fleet    string
 	Session  string // lets a store erase a session without parsing events

@@ -26,7 +26,7 @@ type Log interface {
 	// Append stores all parts or none, and returns the number under which
 	// Follow delivers them, or a later one. After an error the outcome is
 	// unknown; repeating the latest id stores nothing twice. Transient parts
-	// come first, so that a batch's number outlives them.
+	// come first, so that a batch's number outlives them. The parts are shared.
 	Append(ctx context.Context, id string, parts []Group) (last uint64, err error)
 	// Follow delivers whole batches in order, this writer's too, starting at
 	// number from, or with the oldest if from is 0. It runs until ctx ends,
@@ -84,6 +84,13 @@ type State struct {
 	// CarriesTransient says that the log passes transient groups on to other
 	// nodes. Otherwise it is never given any.
 	CarriesTransient bool
+}
+
+// CommitSink is a Sink that tells others of a whole commit at once.
+type CommitSink interface {
+	Sink
+	// Committed follows the callbacks of each commit of this node. It may overlap other calls.
+	Committed()
 }
 
 // Sink is the memory that a Journal keeps in step with its Log. Calls never

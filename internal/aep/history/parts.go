@@ -23,13 +23,13 @@ func (p *packer) packBatch(h header, records []Record, state State) (parts []Gro
 	}
 	limit := min(cmp.Or(state.MaxPartBytes, maxPartBytes), maxPartBytes) - partOverhead
 	if state.CarriesTransient {
-		parts = p.packParts(h, records, true, limit)
+		parts = p.packParts(nil, h, records, true, limit)
 	}
-	return append(parts, p.packParts(h, records, false, limit)...)
+	return p.packParts(parts, h, records, false, limit)
 }
 
-// packParts packs either the transient records or the others.
-func (p *packer) packParts(h header, records []Record, transient bool, limit int) (parts []Group) {
+// packParts appends the groups of either the transient records or the others.
+func (p *packer) packParts(parts []Group, h header, records []Record, transient bool, limit int) []Group {
 	flush := func() {
 		if len(p.plain) > 0 {
 			parts = append(parts, p.finish(h))

@@ -49,8 +49,8 @@ func (c callbacks) run(err error) {
 	}
 }
 
-// Submit appends the records of one fleet, all or none. It copies the slice but
-// not the texts. Unless it returns an error (ErrFull, ErrClosed), it calls done
+// Submit appends the records of one fleet, all or none. The slice is transferred,
+// and the texts are shared. Unless it returns an error (ErrFull, ErrClosed), it calls done
 // once: with nil when the records are stored and applied, or with ErrTimeout,
 // ErrRejected or ErrClosed. Successes are reported in the order of submission.
 func (j *Journal) Submit(records []Record, done func(error)) error {
@@ -82,7 +82,6 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 		return j.Submit(records, done)
 	}
 	j.Flush()
-	records = slices.Clone(records)
 	go func() {
 		j.apply(0, nil, records)
 		done(nil)
@@ -91,7 +90,6 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 }
 
 func (j *Journal) submit(w *waiter, mayWait bool) error {
-	w.records = slices.Clone(w.records)
 	w.arrived = time.Now()
 	for i := range w.records {
 		w.bytes += w.records[i].size()

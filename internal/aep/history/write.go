@@ -2,13 +2,16 @@ package history
 
 import (
 	"errors"
-	"slices"
 	"time"
 )
 
-// maxBatchBytes bounds a commit, unless it is a single larger submission. It
-// counts unpacked bytes; typical events pack to about 64 KiB.
-const maxBatchBytes = 160 << 10
+// These count unpacked bytes. A single submission may be larger.
+const (
+	// maxBatchBytes bounds a batch; typical events pack to about 64 KiB.
+	maxBatchBytes = 160 << 10
+	// maxCommitBytes bounds the batches that share a commit of a FleetLog.
+	maxCommitBytes = 640 << 10
+)
 
 // flight is the submissions of one commit.
 type flight struct {
@@ -33,33 +36,47 @@ type batch struct {
 }
 
 // split returns the records of all submissions: in one slice, or in one for each fleet.
-func (f *flight) split(byFleet bool) (lists [][]Record) {
-	first := f.waiters[0]
-	if !byFleet || !slices.ContainsFunc(f.waiters, func(w *waiter) bool { return w.fleet() != first.fleet() }) {
-		records := slices.Grow(first.records, len(f.waiters)-1)
-		for _, w := range f.waiters[1:] {
-			records = append(records, w.records...)
-		}
-		return [][]Record{records}
+func (f *flight) split(byFleet bool) [][]Record {
+	if len(f.waiters) == 1 {
+		return [][]Record{f.waiters[0].records}
 	}
-	places := map[string]int{}
-	for _, w := range f.waiters {
-		if i, ok := places[w.fleet()]; ok {
-			lists[i] = append(lists[i], w.records...)
-		} else {
-			places[w.fleet()] = len(lists)
-			lists = append(lists, w.records)
+	places, counts, total := map[string]int{}, []int(nil), 0
+	keyOf := func(w *waiter) string {
+		if byFleet {
+			return w.fleet()
 		}
+		return ""
+	}
+	for _, w := range f.waiters {
+		i, known := places[keyOf(w)]
+		if !known {
+			i = len(counts)
+			places[keyOf(w)] = i
+			counts = append(counts, 0)
+		}
+		counts[i] += len(w.records)
+		total += len(w.records)
+	}
+	lists, room := make([][]Record, len(counts)), make([]Record, total)
+	for i, n := range counts {
+		lists[i], room = room[:0:n], room[n:]
+	}
+	for _, w := range f.waiters {
+		i := places[keyOf(w)]
+		lists[i] = append(lists[i], w.records...)
 	}
 	return lists
 }
 
-// noteWait sets Record.Waited.
-func noteWait(records []Record, arrived time.Time) {
+// applyOwn is apply for records of the flight whose first submission arrived at that time.
+func (j *Journal) applyOwn(number uint64, parts [][]byte, records []Record, arrived time.Time) {
 	waited := time.Since(arrived)
+	_, local := j.cfg.Log.(FleetLog) // a cluster's answer may come long after the batch
 	for i := range records {
 		records[i].Waited = waited
+		records[i].InCommit = local
 	}
+	j.apply(number, parts, records)
 }
 
 func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind == KindDelete }
@@ -67,16 +84,17 @@ func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind
 // writer is the goroutine that appends.
 type writer struct {
 	*Journal
-	fleetLog FleetLog // or nil
-	packer   packer
-	serial   uint64
+	fleetLog   FleetLog // or nil
+	packer     packer
+	serial     uint64
+	fleetBytes map[string]int // scratch
 }
 
 // write appends one flight after another, and stops the journal once Close has
 // been called and nothing waits.
 func (j *Journal) write() {
 	defer j.stop(ErrClosed)
-	w := writer{Journal: j}
+	w := writer{Journal: j, fleetBytes: map[string]int{}}
 	w.fleetLog, _ = j.cfg.Log.(FleetLog)
 	for {
 		f := w.nextFlight()
@@ -122,26 +140,39 @@ func (w *writer) takeFlight() (f *flight, closed bool) {
 	if w.stats.Restoring || !w.due && !w.closing {
 		return nil, false
 	}
-	n, bytes := 1, w.queue[0].bytes
-	for ; n < len(w.queue) && bytes+w.queue[n].bytes <= maxBatchBytes; n++ {
-		if w.fleetLog != nil && w.queue[n].deletes() != w.queue[0].deletes() {
-			break // see NewBatch
-		}
-		bytes += w.queue[n].bytes
-	}
+	n := w.flightLengthLocked()
 	f = &flight{time: time.Now(), arrived: w.queue[0].arrived, waiters: w.queue[:n:n], before: w.stats}
 	w.flight, w.queue = f, w.queue[n:]
 	w.shared.Stop()
 	return f, false
 }
 
+// flightLengthLocked returns how many of the queue's first submissions fit in one commit.
+func (w *writer) flightLengthLocked() int {
+	clear(w.fleetBytes)
+	var total int
+	for n, next := range w.queue {
+		total += next.bytes
+		fits := total <= maxBatchBytes
+		if w.fleetLog != nil && !w.queue[0].deletes() {
+			w.fleetBytes[next.fleet()] += next.bytes
+			fits = total <= maxCommitBytes && w.fleetBytes[next.fleet()] <= maxBatchBytes
+		}
+		mixes := w.fleetLog != nil && next.deletes() != w.queue[0].deletes() // see NewBatch
+		if n > 0 && (!fits || mixes) {
+			return n
+		}
+	}
+	return len(w.queue)
+}
+
 // store packs and commits a flight.
 func (w *writer) store(f *flight) error {
-	var stored []*batch
-	var packed []NewBatch
+	lists := f.split(w.fleetLog != nil)
+	stored, packed := make([]*batch, 0, len(lists)), make([]NewBatch, 0, len(lists))
 	var unstored [][]Record
 	state := w.State()
-	for _, records := range f.split(w.fleetLog != nil) {
+	for _, records := range lists {
 		id := batchID{w.writer, w.serial + 1}
 		parts := w.packer.packBatch(header{id, f.time}, records, state)
 		if len(parts) == 0 {
@@ -161,8 +192,7 @@ func (w *writer) store(f *flight) error {
 		}
 	}
 	for _, records := range unstored {
-		noteWait(records, f.arrived)
-		w.apply(0, nil, records) // the fleet's earlier batches are applied, so this keeps its order
+		w.applyOwn(0, nil, records, f.arrived) // the fleet's earlier batches are applied, so this keeps its order
 	}
 	return nil
 }
@@ -247,4 +277,7 @@ func (j *Journal) finish(f *flight, err error) {
 	clear(f.waiters) // the queue still holds this array
 	j.mu.Unlock()
 	calls.run(err)
+	if sink, ok := j.sink.(CommitSink); ok {
+		sink.Committed()
+	}
 }

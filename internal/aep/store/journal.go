@@ -54,19 +54,22 @@ func (js journalStore) Submit(sub Submission) Progress {
 	}
 	records, receipt := recordsOf(f, sub.Events), sub.Receipt
 	records[count-1].Receipt = receipt
-	gate, cost := sub.gate, sub.cost
+	gate, cost, ahead := sub.gate, sub.cost, sub.Ahead
 	err := add(records, func(err error) {
 		js.s.settle(gate, cost)
 		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
 			*receipt = js.Head()
 		}
-		w.OnLoop(func() {
+		w.addResult(func() {
 			f.EndOpening(opened)
 			if err == nil {
 				js.s.ingested.Add(int64(count))
 			}
 			from.OnStored(first, err)
 		})
+		if err != nil || ahead { // otherwise sink.Committed follows
+			w.postResults()
+		}
 	})
 	if err != nil {
 		js.s.settle(gate, cost)

@@ -156,7 +156,9 @@ func (k *sink) endPeers(which PeerChoice) {
 
 // Apply implements history.Sink.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
-	defer k.s.Ring()
+	if !records[0].InCommit {
+		defer k.s.Ring()
+	}
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	k.applied++
@@ -199,6 +201,15 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			}
 		}
 		k.s.applied.place = r.After
+	}
+}
+
+// Committed implements history.CommitSink. A loop wakes once for a commit's events and
+// acknowledgements, however many fleets they belong to.
+func (k *sink) Committed() {
+	k.s.Ring()
+	for _, w := range k.s.workers {
+		w.postResults()
 	}
 }
 

@@ -42,17 +42,30 @@ func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 // results carries answers from other goroutines to a loop in order, with one
 // post for many. The journal's budget and the other loops' mailboxes bound it.
 type results struct {
-	mu    sync.Mutex
-	queue []func()
+	mu     sync.Mutex
+	queue  []func()
+	posted bool
 }
 
 // OnLoop runs f on w's loop. Any goroutine.
 func (w *Worker) OnLoop(f func()) {
+	w.addResult(f)
+	w.postResults()
+}
+
+// addResult is OnLoop for a caller that sees to postResults.
+func (w *Worker) addResult(f func()) {
 	w.results.mu.Lock()
+	defer w.results.mu.Unlock()
 	w.results.queue = append(w.results.queue, f)
-	first := len(w.results.queue) == 1
+}
+
+func (w *Worker) postResults() {
+	w.results.mu.Lock()
+	due := len(w.results.queue) > 0 && !w.results.posted
+	w.results.posted = w.results.posted || due
 	w.results.mu.Unlock()
-	if first {
+	if due {
 		w.Loop().PostOrLater(w.runResults)
 	}
 }
@@ -60,7 +73,7 @@ func (w *Worker) OnLoop(f func()) {
 func (w *Worker) runResults() {
 	w.results.mu.Lock()
 	queue := w.results.queue
-	w.results.queue = nil
+	w.results.queue, w.results.posted = nil, false
 	w.results.mu.Unlock()
 	for _, f := range queue {
 		w.Loop().Contain(f)

@@ -15,6 +15,7 @@ var _ history.FleetLog = (*Log)(nil)
 type newRow struct {
 	id, holder string
 	parts      []byte
+	groups     [][]byte // what parts encodes
 	bytes      int64
 }
 
@@ -34,7 +35,7 @@ func rowOf(b history.NewBatch) newRow {
 	if (history.Batch{Parts: parts}).IsLoss() {
 		row.holder = restoreHolder
 	}
-	row.parts = encodeParts(parts)
+	row.parts, row.groups = encodeParts(parts), parts
 	return row
 }
 
@@ -76,8 +77,7 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 			l.attempt = attempt{id, last}
 			latest.batches = make([]batch, len(rows))
 			for i, row := range rows {
-				parts, _ := decodeParts(row.parts)
-				latest.batches[i] = batch{t.last + 1 + uint64(i), parts}
+				latest.batches[i] = batch{t.last + 1 + uint64(i), row.groups}
 			}
 			return l.insert(c, t, rows)
 		})

@@ -41,6 +41,8 @@ func (l *Log) FollowPast(ctx context.Context, from uint64, deliver func(uint64, 
 			if s, err = l.readFrom(from); err != nil {
 				return err
 			}
+		} else {
+			poll.Reset(l.cfg.PollInterval) // its number shows that no other relay has appended
 		}
 		if err := s.pass(deliver, hole); err != nil {
 			return err
