@@ -350,7 +350,7 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops c
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
-bench-all: ## run every benchmark (more than an hour)
+bench-all: ## run every benchmark but bench-guest (more than an hour)
 	$(MAKE) -j1 -k bench-fleet-all bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
@@ -429,6 +429,13 @@ bench-aepws: build ## measure the aep-0.1 binding (8 minutes)
 .PHONY: bench-node
 bench-node: build ## simulate a node with up to a million consumers (2 minutes, 3 GB)
 	bin/sluicebench node --out '$(BENCH_OUT)'
+
+# GUEST_FLAGS='--tls 0 --plain 100000,1000000' chooses the sizes; see "sluicebench guest --help".
+GUEST_FLAGS ?=
+
+.PHONY: bench-guest
+bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (30 minutes, 10 GB; needs QEMU)
+	bin/sluicebench guest --out '$(BENCH_OUT)' $(GUEST_FLAGS)
 
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures

@@ -49,6 +49,7 @@ func (a *app) command() *cli.Command {
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
 			a.compressCommand(), a.cursorsCommand(), a.otlpCommand(),
 			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.restartCommand(), a.adminCommand(),
+			a.guestCommand(), a.guestInsideCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {

@@ -16,7 +16,7 @@ type Relay struct {
 	*Process
 	Addr    string // host:port of the relay
 	TLSAddr string // host:port of its TLS listener, if SLUICE_TLS_PORT was given
-	Admin   string // host:port of its admin listener; only StartRelay sets it
+	Admin   string // host:port of its admin listener; StartRelayCommand leaves it empty
 }
 
 // settingPrefixes match the relay's variables.
@@ -37,8 +37,18 @@ func Command(name string, args []string, env ...string) *exec.Cmd {
 // listener are ready. By default both use free ports on 127.0.0.1. The caller
 // must stop or kill it.
 func StartRelay(name string, args []string, env ...string) (*Relay, error) {
+	return StartWithAdmin(RelayCommand(name, args, env...))
+}
+
+// RelayCommand prepares the command of [StartRelay].
+func RelayCommand(name string, args []string, env ...string) *exec.Cmd {
 	defaults := []string{"AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=127.0.0.1:0"}
-	r, err := StartRelayCommand(Command(name, args, append(defaults, env...)...))
+	return Command(name, args, append(defaults, env...)...)
+}
+
+// StartWithAdmin is like StartRelay for a command that the caller has prepared.
+func StartWithAdmin(cmd *exec.Cmd) (*Relay, error) {
+	r, err := StartRelayCommand(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +60,8 @@ func StartRelay(name string, args []string, env ...string) (*Relay, error) {
 	return r, nil
 }
 
-// StartRelayCommand is like StartRelay for a command that the caller has
-// prepared. It adds no settings, and does not wait for an admin listener.
+// StartRelayCommand is like StartWithAdmin, but does not wait for an admin
+// listener.
 func StartRelayCommand(cmd *exec.Cmd) (*Relay, error) {
 	p, err := Start(cmd)
 	if err != nil {

@@ -1,0 +1,18 @@
+// Package guestload measures a node with more real sockets than a process on this
+// machine may open. It boots a Linux guest under QEMU's software emulation, with
+// no network device and no disk. The relay and its clients run in the guest and
+// meet on its loopback. That needs no root, no KVM and no change to the host's
+// limits.
+//
+// Run is the host's side and Measure the guest's. Measure prints each finished
+// size to the serial console, and Run rewrites the report for each.
+//
+// The guest's clock counts instructions and skips idle time. With the wall clock,
+// a slow emulator trips the relay's deadlines: 4,000 consumers miss those of a
+// shutdown. So the emulator may be paused, and CPU time is reported as
+// instructions, the kernel's included. Cache misses cost nothing. The clock is
+// shared by all of a guest's CPUs, so the guest has one, and the loops take turns.
+//
+// Thread rule: Run and Measure block their goroutine. Measure sets limits of its
+// whole process, so nothing else should run in it.
+package guestload

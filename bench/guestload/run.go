@@ -1,0 +1,115 @@
+package guestload
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Machine names the files that make a guest.
+type Machine struct {
+	QEMU, Kernel, Busybox string
+	Relay, Self           string // sluice and sluicebench
+}
+
+// kernelOptions turn off what only costs time under emulation. The guest has no
+// device through which it could reach or be reached by anything.
+var kernelOptions = []string{
+	"console=ttyS0", "loglevel=5", "panic=-1",
+	"mitigations=off", "init_on_alloc=0", "hardened_usercopy=off", "randomize_kstack_offset=off",
+	"lsm=capability", "audit=0", "cgroup_disable=memory", "nowatchdog",
+	// The emulator's counter ticks once for each instruction.
+	fmt.Sprint("tsc_early_khz=", instructionsPerNanosecond*1_000_000),
+	fmt.Sprint("lpj=", instructionsPerNanosecond*4_000_000),
+	"tsc=reliable", "no_timer_check",
+}
+
+// Run boots a guest for each form that has sizes. It calls save with the whole
+// report whenever that has grown, and copies the guests' consoles to progress. It
+// fails if a guest does, or if a cost grows faster than linearly.
+func (m Machine) Run(ctx context.Context, forms []Form, save func(report []byte) error, progress io.Writer) error {
+	r := &results{kernel: strings.TrimPrefix(filepath.Base(m.Kernel), "vmlinuz-")}
+	var faults []error
+	for _, f := range forms {
+		if len(f.Sizes) == 0 {
+			continue
+		}
+		t := &table{form: f}
+		r.tables = append(r.tables, t)
+		err := m.boot(ctx, f, progress, func(s step) error {
+			t.add(s)
+			return save(r.markdown())
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.title(), err)
+		}
+		faults = append(faults, t.checkGrowth())
+	}
+	return errors.Join(faults...)
+}
+
+// boot runs one guest to its end.
+func (m Machine) boot(ctx context.Context, f Form, progress io.Writer, take func(step) error) error {
+	dir, err := os.MkdirTemp("", "sluicebench")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	image, err := m.writeImage(ctx, dir, f)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	qemu := exec.CommandContext(ctx, m.QEMU,
+		"-accel", "tcg", "-icount", "shift=0,sleep=off", "-cpu", "Westmere", "-smp", "1", "-m", strconv.Itoa(f.memoryMiB()),
+		"-nic", "none", "-display", "none", "-vga", "none", "-monitor", "none", "-serial", "stdio", "-no-reboot",
+		"-kernel", m.Kernel, "-initrd", image, "-append", strings.Join(kernelOptions, " "))
+	qemu.Stderr = os.Stderr
+	console, err := qemu.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := qemu.Start(); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(progress, "%s: booting a guest of %d MiB\n", f.title(), f.memoryMiB())
+	err = readConsole(console, progress, take)
+	cancel()
+	_ = qemu.Wait() // the console has the verdict
+	return err
+}
+
+// readConsole passes on each step, until the guest says that it has passed.
+func readConsole(console io.Reader, progress io.Writer, take func(step) error) error {
+	began := time.Now()
+	lines := bufio.NewScanner(console)
+	for lines.Scan() {
+		line := lines.Text()
+		_, _ = fmt.Fprintf(progress, "%5.0f s  %s\n", time.Since(began).Seconds(), line)
+		if line == passedLine {
+			return nil
+		}
+		text, isStep := strings.CutPrefix(line, stepPrefix)
+		if !isStep {
+			continue
+		}
+		var s step
+		if err := json.Unmarshal([]byte(text), &s); err != nil {
+			return fmt.Errorf("the guest's result: %w", err)
+		}
+		if err := take(s); err != nil {
+			return err
+		}
+	}
+	return errors.Join(errors.New("the guest ended early; the report has the sizes that it finished"), lines.Err())
+}
