@@ -83,6 +83,24 @@ groups:
           summary: "Open files are above 80% of ulimit -n."
           description: "sluice_descriptors_open: File descriptors in use. sluice_descriptors_limit: Limit on open file descriptors."
 
+      - alert: SluiceAcceptQueueOverflows
+        expr: 'increase(sluice_accept_overflows_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "New clients had to wait for a full accept queue. Raise net.core.somaxconn."
+          description: "sluice_accept_overflows_total: Packets of new connections that Linux dropped because an accept queue was full. Raise net.core.somaxconn."
+
+      - alert: SluiceDrainTooShort
+        expr: 'sluice_drain_needed_seconds > sluice_drain_seconds'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A shutdown could not close all connections in time. Raise SLUICE_DRAIN."
+          description: "sluice_drain_needed_seconds: Estimate of the least SLUICE_DRAIN with which a shutdown closes the open connections in time. sluice_drain_seconds: Time over which a shutdown spreads its disconnects (SLUICE_DRAIN)."
+
       - alert: SluiceInputNearLimit
         expr: 'sluice_held_bytes / sluice_held_limit_bytes > 0.8'
         for: 5m

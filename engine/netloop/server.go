@@ -55,7 +55,7 @@ type Server struct {
 	stopping  atomic.Bool
 	conns     atomic.Int64
 	acceptors atomic.Int32 // goroutines in acceptFrom
-	backlogs  atomic.Int32 // listeners with a long accept queue
+	backlogs  backlogs
 	refused   refusals
 }
 

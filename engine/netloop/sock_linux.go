@@ -60,14 +60,24 @@ func setAckTimeout(fd int, d time.Duration) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 }
 
-// acceptQueue returns how many connections wait in a listener, which it reports
-// as tcpi_unacked.
-func acceptQueue(fd int) int {
+// acceptQueue returns how many connections wait in a listener, and its limit. A
+// listener reports them as tcpi_unacked and tcpi_sacked.
+func acceptQueue(fd int) (length, limit int) {
 	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil {
-		return 0
+		return 0, 0
 	}
-	return int(info.Unacked)
+	return int(info.Unacked), int(info.Sacked)
+}
+
+// socketDrops returns how many packets the kernel has dropped for a socket. The
+// counter wraps around. It needs Linux 4.12.
+func socketDrops(fd int) (drops uint32, known bool) {
+	var info [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(info))
+	_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	return info[unix.SK_MEMINFO_DROPS], errno == 0
 }
 
 // usableDescriptors returns how much of a descriptor limit the kernel honors.

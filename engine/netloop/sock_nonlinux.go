@@ -27,5 +27,8 @@ func writeSocket(fd int, p []byte) (int, error) {
 // listenConfig leaves keep-alive to package net, which sets it for each socket.
 func listenConfig() net.ListenConfig { return net.ListenConfig{} }
 
-// acceptQueue returns 0: the length is unknown, so accepting never counts as behind.
-func acceptQueue(int) int { return 0 }
+// acceptQueue returns zeros: the queue is unknown, so it never counts as long or
+// full.
+func acceptQueue(int) (length, limit int) { return 0, 0 }
+
+func socketDrops(int) (drops uint32, known bool) { return 0, false }

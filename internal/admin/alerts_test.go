@@ -62,6 +62,11 @@ var alerts = []alert{
 	},
 	nearLimit("ConnectionsNearLimit", "sluice_connections", "sluice_connections_limit", "Connections are above 80% of SLUICE_MAX_CONNS."),
 	nearLimit("DescriptorsNearLimit", "sluice_descriptors_open", "sluice_descriptors_limit", "Open files are above 80% of ulimit -n."),
+	rising("AcceptQueueOverflows", warning, "sluice_accept_overflows_total", "New clients had to wait for a full accept queue. Raise net.core.somaxconn."),
+	{
+		"DrainTooShort", warning, "5m", `sluice_drain_needed_seconds > sluice_drain_seconds`, "A shutdown could not close all connections in time. Raise SLUICE_DRAIN.",
+		`sluice_drain_needed_seconds`, "10+0x20", "11+0x20",
+	},
 	nearLimit("InputNearLimit", "sluice_held_bytes", "sluice_held_limit_bytes", "Pending input is above 80% of its limit. Posts will get 503."),
 	{
 		"ServerErrors", warning, "10m", `sum without (status) (rate(sluice_http_responses_total{status=~"5..",surface!="admin",route!="/readyz"}[5m])) > 0.05`,
@@ -142,6 +147,7 @@ var divisors = []object{
 	{"series": "sluice_tls_certificate_lifetime_seconds", "values": "7776000+0x20"},
 	{"series": "sluice_connections_limit", "values": "100+0x20"},
 	{"series": "sluice_descriptors_limit", "values": "100+0x20"},
+	{"series": "sluice_drain_seconds", "values": "10+0x20"},
 	{"series": "sluice_held_limit_bytes", "values": "100+0x20"},
 	{"series": "sluice_store_commits_total", "values": "0+10x20"},
 	{"series": "sluice_loop_delivery_seconds_count", "values": "0+10x20"},

@@ -33,6 +33,9 @@ func (s *Snapshot) Metrics() report.Metrics {
 
 	m.Gauge("sluice_connections", "Open client connections.", s.Connections)
 	m.Gauge("sluice_connections_limit", "Maximum client connections (SLUICE_MAX_CONNS, or derived from the descriptor limit).", s.Descriptors.Conns)
+	m.Counter("sluice_accept_overflows_total", "Packets of new connections that Linux dropped because an accept queue was full. Raise net.core.somaxconn.", s.AcceptOverflows)
+	m.Gauge("sluice_drain_seconds", "Time over which a shutdown spreads its disconnects (SLUICE_DRAIN).", s.Drain.Window)
+	m.Gauge("sluice_drain_needed_seconds", "Estimate of the least SLUICE_DRAIN with which a shutdown closes the open connections in time.", s.Drain.Needed)
 
 	m.Gauge("sluice_held_bytes", "Bytes buffered for incomplete or waiting requests.", s.HeldBytes)
 	m.Gauge("sluice_held_limit_bytes", "Limit of sluice_held_bytes, beyond which posts get 503.", s.HeldLimit)

@@ -51,6 +51,10 @@ type Snapshot struct {
 
 	Descriptors Descriptors
 	Doors       Doors
+	Drain       Drain
+
+	// AcceptOverflows counts packets that a full accept queue dropped (R1920).
+	AcceptOverflows int64
 
 	// Unsent and Lag have one observation per current consumer: its backlog in
 	// bytes and in events.
@@ -106,6 +110,12 @@ type Doors struct {
 type Certificate struct {
 	Name                string
 	NotBefore, NotAfter time.Time
+}
+
+// Drain compares the drain window with the open connections (R1921).
+type Drain struct {
+	Window time.Duration // SLUICE_DRAIN
+	Needed time.Duration
 }
 
 // Descriptors counts the process's file descriptors.

@@ -56,6 +56,8 @@ type Relay struct {
 	beating func() time.Time
 	// noData reports that the data directory was unusable at the start.
 	noData bool
+	// closeRate is the constant, unless a test lowers it before Start.
+	closeRate int
 
 	// Set by Run, before it shuts down.
 	admin *admin.Server
@@ -94,7 +96,7 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 // build creates the loops and opens the surfaces.
 func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err error) {
 	r = &Relay{
-		cfg: cfg, log: log, budget: serve.NewBudget(heldBytes),
+		cfg: cfg, log: log, budget: serve.NewBudget(heldBytes), closeRate: closeRate,
 		served: make(chan struct{}), hurry: make(chan struct{}), failure: make(chan error, 1),
 	}
 	r.files = &watch.Watcher{Log: log, Reloaded: r.noteReload}
@@ -115,7 +117,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 	r.makeRoutes()
 	r.monitor = monitor.New(monitor.Config{
 		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: heldBytes,
-		Responses: r.routes.responses, Sources: sources, Files: r.files, Doors: r.doors.stats,
+		Responses: r.routes.responses, Sources: sources, Files: r.files, Doors: r.doors.stats, Drain: r.drainStatus,
 	})
 	return r, nil
 }
@@ -196,6 +198,7 @@ func (r *Relay) Start() (err error) {
 		close(r.served)
 	}()
 	go r.reclaim()
+	go r.watchCapacity()
 	if r.doors.acme != nil {
 		go r.runACME()
 	}

@@ -91,7 +91,7 @@ func judgeMetrics(m map[string]float64) finding {
 	}
 	conns, most := m["sluice_connections"], m["sluice_connections_limit"]
 	seen := fmt.Sprintf("ready, %.0f of %.0f descriptors, %.0f of %.0f connections", fds, limit, conns, most)
-	const raise = "raise LimitNOFILE of the unit, or --ulimit nofile of the container (docs/reference/operations.md, Descriptors)"
+	const raise = "raise LimitNOFILE of the unit, or --ulimit nofile of the container (docs/reference/operations.md, The kernel)"
 	switch {
 	case limit > 0 && fds > nearLimit*limit:
 		return warn(seen, "descriptors are running out: "+raise)

@@ -173,6 +173,8 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"websocket", d.ifAEP(d.checkSocket)},
 		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},
+		{"backlog", d.checkBacklog},
+		{"drain", d.checkDrain},
 		{"certificate", d.checkCertificates},
 		{"reloads", d.checkReloads},
 		{"history", d.ifAEP(d.checkHistory)},

@@ -48,6 +48,7 @@ type Config struct {
 	Sources    []report.Source
 	Files      *watch.Watcher
 	Doors      func() admin.Doors
+	Drain      func() admin.Drain
 }
 
 // Monitor implements the sources of package admin.
