@@ -22,7 +22,7 @@ import (
 type Serial struct {
 	Rounds    int
 	Consumers int           // of the fleet whose agents and subscriptions are used
-	Rate      float64       // events per second
+	Rate      float64       // events per second, in memory
 	Length    time.Duration // of the warm-up and of each profile, in whole seconds
 }
 
@@ -58,11 +58,11 @@ func (m Serial) Run(ctx context.Context, o Options, out io.Writer) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	sheet := &harness.Sheet{Progress: o.Progress}
 	for _, history := range []bool{false, true} {
-		title, env := "in memory", []string{"SLUICE_DATA=" + dir}
+		title, record := "in memory", m.record
 		if history {
-			title, env = "with a history", append(env, serialHistory)
+			title, record = "with a history, saturated", m.saturate
 		}
-		p, err := m.record(ctx, o, dir, env)
+		p, err := record(ctx, o, dir)
 		if err == nil {
 			err = p.addRows(ctx, sheet, title, history)
 		}
@@ -72,11 +72,13 @@ func (m Serial) Run(ctx context.Context, o Options, out io.Writer) error {
 	}
 	shape := m.shape()
 	return sheet.WriteReport(out, "Steps that only one core can do", fmt.Sprintf(
-		"%d agents publish %.0f events a second. Every filter of the fleet is held, by only %d consumers with a delay of %v.\n"+
-			"Values are CPU time per event, from %v of profile after a warm-up of %v; a sample is %v. The history has %s.\n"+
-			"Different steps can run at the same time, so the longest sets the ceiling. It leaves out waiting for the disk,\n"+
-			"and the cost of moving locks and counters between many cores.",
-		shape.Agents, m.Rate, shape.consumers(), delay, time.Duration(m.Rounds)*m.Length, m.Length, sampleTime, serialHistory))
+		"Values are CPU time per event, from %v of profile after a warm-up of %v; a sample is %v.\n\n"+
+			"In memory, %d agents publish %.0f events a second. Every filter of the fleet is held, by only %d consumers with a delay of %v.\n"+
+			"Different steps can run at the same time, so the longest sets the ceiling. It leaves out the cost of moving locks\n"+
+			"and counters between many cores.\n\n"+
+			"With %s, synced and full, %d fleets publish the same events as fast as the relay acknowledges them.\n"+
+			"There are no consumers, and the publishers run on the same machine.",
+		time.Duration(m.Rounds)*m.Length, m.Length, sampleTime, shape.Agents, m.Rate, shape.consumers(), delay, serialHistory, shape.Teams))
 }
 
 // shape keeps the fleet's keys, on which the serial steps depend, and leaves out
@@ -88,12 +90,12 @@ func (m Serial) shape() Shape {
 	return s
 }
 
-// record starts a relay, and profiles it under the load.
-func (m Serial) record(ctx context.Context, o Options, dir string, env []string) (p profiles, err error) {
+// record starts a relay in memory, and profiles it under the load.
+func (m Serial) record(ctx context.Context, o Options, dir string) (p profiles, err error) {
 	shape := m.shape()
 	s := &stage{options: &o, server: serverNamed(sluiceDelay), form: Plain}
 	defer s.close()
-	env = append(append(env, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)), o.Env...)
+	env := append([]string{"SLUICE_DATA=" + dir, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...)
 	if s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, s.server.program, false, env...); err != nil {
 		return p, err
 	}
@@ -118,17 +120,28 @@ func (m Serial) record(ctx context.Context, o Options, dir string, env []string)
 	return p, nil
 }
 
-// profiles are CPU profiles of one relay, and the events that it took meanwhile.
+// profiles are CPU profiles of one relay, and what it did meanwhile.
 type profiles struct {
-	files  []string
-	events float64
+	files []string
+	progress
+}
+
+// progress is a reading of a relay's counters, or a sum of their differences.
+type progress struct{ events, commits, seconds float64 }
+
+func progressOf(admin string) (progress, error) {
+	page, err := (&process.Relay{Admin: admin}).Page("/metrics")
+	if err != nil {
+		return progress{}, err
+	}
+	events, err := process.MetricIn(page, "sluice_ingested_events_total")
+	commits, _ := process.MetricIn(page, "sluice_history_batches_total") // absent without a history
+	return progress{events, commits, float64(time.Now().UnixMicro()) / 1e6}, err
 }
 
 // fetch adds a profile.
 func (p *profiles) fetch(admin, dir string, length time.Duration) error {
-	const ingested = "sluice_ingested_events_total"
-	relay := process.Relay{Admin: admin}
-	before, err := relay.Metric(ingested)
+	before, err := progressOf(admin)
 	if err != nil {
 		return err
 	}
@@ -139,8 +152,11 @@ func (p *profiles) fetch(admin, dir string, length time.Duration) error {
 	if r.Status != http.StatusOK {
 		return fmt.Errorf("the profile has status %d: %s", r.Status, r.Body)
 	}
-	after, err := relay.Metric(ingested)
+	after, err := progressOf(admin)
 	file := filepath.Join(dir, fmt.Sprint(len(p.files), ".pprof"))
-	p.files, p.events = append(p.files, file), p.events+after-before
+	p.files = append(p.files, file)
+	p.events += after.events - before.events
+	p.commits += after.commits - before.commits
+	p.seconds += after.seconds - before.seconds
 	return errors.Join(err, os.WriteFile(file, []byte(r.Body), 0o600))
 }

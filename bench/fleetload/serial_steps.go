@@ -43,7 +43,8 @@ var serialSteps = []serialStep{
 // router's record of every event, and matches the event if it may have a consumer.
 var matching = serialStep{title: "not serial: matching, which loops repeat; all loops", methods: []string{"engine/fanout.(*Set).matchNew"}}
 
-// addRows adds the time of each step, their total, and the rate that they allow.
+// addRows adds the time of each step, their total, and the rate that they allow or,
+// with a history, that the relay has reached.
 func (p profiles) addRows(ctx context.Context, sheet *harness.Sheet, title string, history bool) (err error) {
 	add := func(step serialStep) (took time.Duration) {
 		if err == nil {
@@ -62,9 +63,16 @@ func (p profiles) addRows(ctx context.Context, sheet *harness.Sheet, title strin
 		}
 	}
 	add(all)
-	add(matching)
+	if !history {
+		add(matching)
+	}
 	add(serialStep{title: "the whole relay"})
-	if err == nil {
+	switch {
+	case err != nil:
+	case history:
+		sheet.Add(title, "events in a commit", "%.0f", p.events/p.commits)
+		sheet.Add(title, "**stored**", "%.0f thousand events a second", p.events/p.seconds/1e3)
+	default:
 		sheet.Add(title, "**ceiling** that the longest step sets", "%.0f thousand events a second", p.events/longest.Seconds()/1e3)
 	}
 	return err

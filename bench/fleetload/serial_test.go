@@ -29,6 +29,9 @@ func TestSerialReportsEachStep(t *testing.T) {
 			t.Errorf("%d rows of %s, want %d", got, step.title, want)
 		}
 	}
+	if !regexp.MustCompile(`events in a commit \| [1-9][0-9]+ `).MatchString(out.String()) {
+		t.Errorf("the history is not saturated in\n%s", &out)
+	}
 	if !regexp.MustCompile(`the whole relay \| [0-9.]+ us \([1-9]`).MatchString(out.String()) {
 		t.Errorf("no samples in\n%s", &out)
 	}

@@ -12,14 +12,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
-const serialHelp = `Profiles the relay under the fleet's events and subscriptions, in memory and with a
-history. Adds up the CPU time of an event under each lock that every event takes, and
-in the history's single writer. The longest of these limits a node with many cores.
+const serialHelp = `Profiles the relay in memory under the fleet's events and subscriptions, and adds up
+the CPU time of an event under each lock that every event takes. The longest of these
+limits a node with many cores. Then saturates a relay that has a history, and counts
+the events that it stores.
 Needs Go to read the profiles. The report is written to serial.md in the --out directory.`
 
 func (a *app) serialCommand() *cli.Command {
 	return a.suite("serial", "measure the steps that only one core can do", serialHelp, a.runSerial,
-		&cli.FloatFlag{Name: flagRate, Value: fleetload.StandardSerial.Rate, Usage: "publish `N` events a second"},
+		&cli.FloatFlag{Name: flagRate, Value: fleetload.StandardSerial.Rate, Usage: "publish `N` events a second to the relay in memory"},
 	)
 }
 
