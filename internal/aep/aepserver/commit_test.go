@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -152,7 +153,7 @@ func TestASocketThatAwaitsEachPongIsNotSlowedDown(t *testing.T) {
 			}
 			r.elapse(roundTrip)
 		}
-		if waited := time.Since(began) - events*roundTrip; waited != busyStreak*history.SharedWait {
+		if waited := time.Since(began) - events*roundTrip; waited != store.BusyStreak*history.SharedWait {
 			t.Errorf("it waited %s in all", waited)
 		}
 	})

@@ -121,7 +121,8 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 // submit hands an admitted event to the store. Later events do not wait for it,
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
-	sub := store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true, MayWait: k.mayWait(ev)}
+	sub := store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}
+	sub.MayWait = k.unstoredBytes == 0 && k.s.store.MayWait(k.w.Worker, &k.pace, ev)
 	k.unstoredBytes += unstoredSize(ev)
 	k.chargeUnstored(ev, 1)
 	if k.s.store.SubmitOne(sub, ev) == store.Blocked {
@@ -142,13 +143,10 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.chargeUnstored(ev, -1)
 	switch {
 	case err == nil:
-		if k.unstoredBytes > 0 {
-			return
+		if k.unstoredBytes == 0 {
+			k.s.store.NoteServed(k.w.Worker, &k.pace)
+			k.wake(forStored)
 		}
-		if k.s.sharesCommits {
-			k.w.served.add(k, k.peer.Now())
-		}
-		k.wake(forStored)
 	case k.peer.Gone():
 	case errors.Is(err, history.ErrFull): // since onEvent looked
 		k.wait(forRoom, nil)

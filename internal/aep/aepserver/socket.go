@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -57,8 +58,8 @@ type socket struct {
 	unstoredBytes int32         // of its events that are submitted but not stored
 	ending        bool
 	waitsFor      waitReason
-	caughtUp      bool  // the postponed subscribe frame may proceed
-	streak        uint8 // see busyStreak
+	caughtUp      bool // the postponed subscribe frame may proceed
+	pace          store.Pace
 }
 
 // upgrade implements GET /socket.

@@ -234,7 +234,7 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	st.peer = p
 	if st.live {
 		st.fleet.Streams.Add(1)
-		st.s.noteHaste(p, isHasty(req.delay.InForce))
+		st.s.store.NoteHaste(p, store.IsHasty(req.delay.InForce))
 		p.SetTimer(pingInterval)
 	}
 	wire := entry.WirePlain
@@ -392,7 +392,7 @@ func (st *eventStream) OnClose() {
 	st.grant.Disconnect()
 	if st.live {
 		st.live = false
-		st.s.noteHaste(st.peer, false)
+		st.s.store.NoteHaste(st.peer, false)
 		st.fleet.Streams.Add(-1)
 	}
 }

@@ -44,28 +44,26 @@ type Config struct {
 type Surface struct {
 	// Immutable after construction.
 	listing.Overview
-	cfg           Config
-	hub           *hub.Hub
-	store         *store.Store
-	queries       *listing.Queries
-	exports       *otlpintake.Intake
-	router        *control.Router
-	watches       *listing.Watches
-	refusalLines  *refusalLimits
-	parkedBodies  *serve.Budget
-	workers       []*worker
-	sharesCommits bool // see ShareCommits
+	cfg          Config
+	hub          *hub.Hub
+	store        *store.Store
+	queries      *listing.Queries
+	exports      *otlpintake.Intake
+	router       *control.Router
+	watches      *listing.Watches
+	refusalLines *refusalLimits
+	parkedBodies *serve.Budget
+	workers      []*worker
 
 	// Each has its own lock.
 	replayers sync.Map // by fleet
 	lines     limit.Log
 
 	// Atomic.
-	boot         atomic.Pointer[bootTexts]
-	sealed       atomic.Bool // pings are not answered any more
-	cuts         cutCounters
-	dropped      atomic.Int64 // bytes owed to connections that were ended
-	hastyReaders atomic.Int64 // in all workers
+	boot    atomic.Pointer[bootTexts]
+	sealed  atomic.Bool // pings are not answered any more
+	cuts    cutCounters
+	dropped atomic.Int64 // bytes owed to connections that were ended
 }
 
 // worker is what the surface has per loop. Owned by that loop.
@@ -75,8 +73,6 @@ type worker struct {
 	hello    parseCache[aep.Hello]
 	filter   parseCache[aep.Filter]
 	watchers map[*serve.Peer]*listing.Watcher
-	hasty    map[*serve.Peer]struct{} // see noteHaste
-	served   recentSockets            // whose events have just been stored
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -150,7 +146,7 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
 	s.hub.Divide(workers[0].Budget(), hub.HeldForBodies)
 	for _, w := range s.store.Attach(workers) {
-		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*listing.Watcher{}, hasty: map[*serve.Peer]struct{}{}}
+		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*listing.Watcher{}}
 	}
 }
 

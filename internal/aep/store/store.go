@@ -68,6 +68,8 @@ type Store struct {
 	workers  []*Worker
 	waker    *fanout.Waker
 
+	sharesCommits bool
+
 	// Each has its own lock.
 	gates   gates
 	applied applied
@@ -86,6 +88,9 @@ type Store struct {
 	cursorGaps atomic.Int64
 	pagesRead  atomic.Int64
 	pageBytes  atomic.Int64
+
+	// Atomic. The sum of the workers' hasty connections.
+	hastyReaders atomic.Int64
 
 	// Atomic. How far every loop had read the log when reserve last looked.
 	slowestAt     atomic.Uint64
