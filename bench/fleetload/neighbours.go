@@ -58,6 +58,8 @@ type Row struct {
 	Refused int64   `json:"refused"`
 	Rate    float64 `json:"events_per_second"`
 	Alone   float64 `json:"events_per_second_alone"`
+	// AloneDelivered is the rate at which its consumers got them. They may fall behind.
+	AloneDelivered float64 `json:"delivered_per_second_alone"`
 
 	GrowthBytes int64         `json:"growth_bytes"` // of the relay's resident memory, at its peak
 	ProbeLag    time.Duration `json:"probe_lag_p99_ns"`
@@ -140,7 +142,9 @@ func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error 
 		err := deploy(ctx, o, a, func(s *stage, n *noise) (err error) {
 			stop := n.start(ctx, a)
 			defer stop()
-			row.Alone, err = s.noisyRate(func() { pause(ctx, t.Step/2) })
+			var deliveries float64
+			row.Alone, deliveries, err = s.noisyRates(func() { pause(ctx, t.Step/2) })
+			row.AloneDelivered = deliveries / t.Shape.routineReaders()
 			return err
 		})
 		if err != nil {
@@ -189,7 +193,7 @@ func (s *stage) disturb(ctx context.Context, n *noise, a act, length time.Durati
 	var playErr, rateErr error
 	others.Go(func() { p.run(ctx, row) })
 	if a.floods {
-		others.Go(func() { row.Rate, rateErr = s.noisyRate(func() { pause(ctx, length) }) })
+		others.Go(func() { row.Rate, _, rateErr = s.noisyRates(func() { pause(ctx, length) }) })
 	}
 	row.Usual, playErr = s.play(ctx, s.options.usualRate(), length, true)
 	others.Wait()
@@ -203,33 +207,36 @@ func (s *stage) disturb(ctx context.Context, n *noise, a act, length time.Durati
 	return errors.Join(playErr, rateErr, actErr, err)
 }
 
-// noisyRate returns how many events a second the relay accepts from noisyGrant
-// while wait runs.
-func (s *stage) noisyRate(wait func()) (float64, error) {
-	before, err := s.published()
+// noisyRates returns how many events a second the relay accepts from noisyGrant while wait
+// runs, and how many deliveries it makes in all.
+func (s *stage) noisyRates(wait func()) (events, deliveries float64, err error) {
+	before, err := s.counts()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	began := time.Now()
 	wait()
-	after, err := s.published()
-	if err != nil {
-		return 0, err
-	}
-	return (after - before) / time.Since(began).Seconds(), nil
+	after, err := s.counts()
+	seconds := time.Since(began).Seconds()
+	return (after.published - before.published) / seconds, (after.deliveries - before.deliveries) / seconds, err
 }
 
-// published returns how many events the relay has accepted from noisyGrant.
-func (s *stage) published() (count float64, err error) {
+// relayCounts are the events that the relay has accepted from noisyGrant, and all its deliveries.
+type relayCounts struct{ published, deliveries float64 }
+
+func (s *stage) counts() (c relayCounts, err error) {
 	page, err := relaytest.Get(s.process.Admin, "/metrics", callTimeout)
 	if err != nil {
-		return 0, err
+		return c, err
 	}
-	metric := fmt.Sprintf("sluice_grant_published_events_total{fleet=%q,grant=%q} ", name('t', noisyTeam), noisyGrant)
-	if _, value, found := strings.Cut(string(page.Body), metric); found {
-		_, err = fmt.Sscan(value, &count)
+	published := fmt.Sprintf("sluice_grant_published_events_total{fleet=%q,grant=%q}", name('t', noisyTeam), noisyGrant)
+	for metric, count := range map[string]*float64{published: &c.published, "sluice_deliveries_total": &c.deliveries} {
+		if _, value, found := strings.Cut(string(page.Body), "\n"+metric+" "); found {
+			_, scanErr := fmt.Sscan(value, count)
+			err = errors.Join(err, scanErr)
+		}
 	}
-	return count, err
+	return c, err
 }
 
 // watchMemory samples a process's resident memory until growth is called, which

@@ -47,7 +47,7 @@ var acts = []act{
 	{name: floodAct, title: "floods over 4 sockets", floods: true, run: floodSocket, workers: 4},
 	{name: "requests", title: "floods with requests of 10 events, 16 at a time", floods: true, run: floodRequests, workers: 16},
 	{name: "history", title: "overfills the history with gzip", counts: "ninths of the history", ends: true, prepare: packLargeEvents, run: fillHistory, workers: 1},
-	{name: "questions", title: "opens questions in a loop", counts: "requests of 1,000", prepare: watchRows, run: openQuestions, workers: 1},
+	{name: "questions", title: "opens questions in a loop", counts: "requests of 50", prepare: watchRows, run: openQuestions, workers: 1},
 	{name: "uploads", title: "stalls uploads", counts: "stalled", ends: true, run: stallUploads, workers: 1},
 	{name: "exports", title: "repeats 4 dense exports", counts: "exports", prepare: packDenseExport, run: repeatExport, workers: 4},
 	{name: "sessions", title: "lists sessions after a large export", counts: "lists", prepare: exportSessions, run: listSessions, workers: 4},
@@ -235,7 +235,7 @@ func openQuestions(ctx context.Context, n *noise) error {
 	number := 0
 	return n.repeat(ctx, func() error {
 		var body []byte
-		for range 1000 {
+		for range 50 {
 			number++
 			body = appendQuestion(body, fmt.Sprint("again-", number))
 		}

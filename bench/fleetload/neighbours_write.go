@@ -88,7 +88,7 @@ func (t *Table) write(p *page) {
 	for _, r := range t.Rows {
 		got, at := r.Did, r.Usual
 		if r.Alone > 0 {
-			got = fmt.Sprintf("%.0f events/s, %.2fx of %.0f alone", r.Rate, r.Rate/r.Alone, r.Alone)
+			got = fmt.Sprintf("%.0f events/s, %.2fx of %.0f alone, of which its consumers got %.0f", r.Rate, r.Rate/r.Alone, r.Alone, r.AloneDelivered)
 		}
 		p.linef("| %s | %s | %d | %.0f MB | %s | %s | %.2f | %.2f | %s; %s |", r.title(), got, r.Refused, float64(r.GrowthBytes)/1e6,
 			millis(at.Questions.P99), millis(at.Routine.P99), at.ServerCores, at.ClientCores, millis(at.ClientLag), millis(r.ProbeLag))
