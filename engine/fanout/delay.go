@@ -41,7 +41,7 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 	case p.rank != rankHeld:
 	case sub.DelayMillis == 0:
 		s.hurry(p, rankRoutine, e.Pos())
-	case p.delay == 0 || sub.DelayMillis < p.delay:
+	case p.delay == 0 || sub.DelayMillis < p.delay || s.step.arrival.Before(p.arrival): // a commit is ordered by fleet
 		s.hold(p, e, sub.DelayMillis)
 	}
 }
@@ -62,13 +62,16 @@ func (g *Group) leastRank() rank {
 // Of the groups that one step of matching holds, each waits less than the one
 // before, in proportion to its members. They stay out of step from then on.
 func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
-	pos := e.Pos()
-	delay := time.Duration(millis)*time.Millisecond - e.Waited()
+	pos, arrival := e.Pos(), s.step.arrival
+	if p.delay != 0 && arrival.Before(p.arrival) {
+		millis = min(millis, p.delay)
+	}
+	delay := time.Duration(millis) * time.Millisecond
 	all := max(s.members, spreadMembers)
 	before := s.step.held / delayedMembers * delayedMembers
 	s.step.held += len(p.group.members)
 	wait := (delay - timerSlack) * time.Duration(max(all-before, 0)) / time.Duration(all)
-	due := s.onBeat(s.step.since.Add(wait), beatOf(millis))
+	due := s.onBeat(arrival.Add(wait), beatOf(millis))
 	switch {
 	case !due.After(s.step.began):
 		s.hurry(p, p.group.leastRank(), pos)
@@ -76,7 +79,7 @@ func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
 		p.due, p.cause, p.planned = due, pos, due.Sub(s.step.since)
 		s.lp.Schedule(&p.timer, due)
 	}
-	p.delay = millis
+	p.delay, p.arrival = millis, arrival
 }
 
 // hurry raises p because of the entry at cause.

@@ -13,7 +13,10 @@ type step struct {
 	since time.Time // from which its entries have been in the log
 	bytes int64     // of the log, before the entry that is being matched
 	held  int       // members whose groups have got a timer
-	flood bool      // see Set.IsFlood, for the entry that is being matched
+
+	// Of the entry that is being matched.
+	arrival time.Time
+	flood   bool // see Set.IsFlood
 }
 
 // matchNew reads the log from the cursor, gives each matching group a record, and
@@ -37,7 +40,10 @@ func (s *Set) matchNew(now, deadline time.Time) {
 			break // what was read is served first
 		}
 		hits := s.match(e)
-		s.step.flood = len(hits) > 0 && s.IsFlood != nil && s.IsFlood(e)
+		if len(hits) > 0 {
+			s.step.arrival = s.step.since.Add(-e.Waited())
+			s.step.flood = s.IsFlood != nil && s.IsFlood(e)
+		}
 		for _, h := range hits {
 			s.addHit(e, h)
 		}

@@ -45,12 +45,13 @@ type pending struct {
 	floodAt stream.Pos // of the entry of a flood that made it due, or 0
 
 	// While it is open.
-	recs  []Record
-	size  int       // of their frames
-	few   [2]Record // the first memory of recs
-	delay uint16    // the shortest Sub.DelayMillis so far, if it is held
-	due   time.Time // of timer
-	timer loop.Timer
+	recs    []Record
+	size    int       // of their frames
+	few     [2]Record // the first memory of recs
+	delay   uint16    // the shortest Sub.DelayMillis so far, if it is held
+	arrival time.Time // of the entry that last set delay
+	due     time.Time // of timer
+	timer   loop.Timer
 
 	// Once it is sealed.
 	batch *Batch

@@ -92,7 +92,7 @@ func (f *follower) deliver(number uint64, parts [][]byte) error {
 	f.report(number, parts)
 	own := f.ownBatch(parts)
 	if own != nil {
-		f.applyOwn(number, parts, own.records, own.arrived)
+		f.applyOwn(number, parts, own.records)
 	} else if err := f.applyPacked(number, parts); errors.Is(err, ErrDamaged) {
 		f.skip(number, parts)
 	} else if err != nil {

@@ -68,10 +68,9 @@ type Record struct {
 	// Parsed is not stored. The Sink gets it back with this node's own records,
 	// and nil with all others.
 	Parsed any
-	// Waited is set for the Sink in this node's own records: the time since the first record
-	// of their commit was submitted. A commit is ordered by fleet, so with a time for each
-	// record, a later one could be due before an earlier one.
-	Waited time.Duration
+	// Waited is set for the Sink in this node's own records: the time since they were submitted.
+	Waited  time.Duration
+	arrived time.Duration // when that was, since the journal was made
 	// After is the place that follows the record. The Journal sets it for its Sink
 	// and its Readers, and copies it to Receipt, if that is set in a submission.
 	After   Cursor

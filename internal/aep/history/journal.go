@@ -63,6 +63,7 @@ type Stats struct {
 type Journal struct {
 	cfg      Config
 	budget   *share.Budget // of the records that wait, by fleet
+	made     time.Time
 	writer   uint64
 	ctx      context.Context
 	stop     context.CancelCauseFunc
@@ -106,6 +107,7 @@ func New(cfg Config) *Journal {
 	cfg.Readers = cmp.Or(cfg.Readers, 1)
 	j := &Journal{
 		cfg:          cfg,
+		made:         time.Now(),
 		writer:       rand.Uint64(),
 		restored:     make(signal, 1),
 		stopped:      make(chan struct{}),

@@ -16,7 +16,6 @@ const SharedWait = 25 * time.Millisecond
 type waiter struct {
 	records  []Record
 	bytes    int
-	arrived  time.Time   // of a submission
 	deadline time.Time   // zero for none
 	done     func(error) // nil once it is taken to be called
 }
@@ -90,8 +89,9 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 }
 
 func (j *Journal) submit(w *waiter, mayWait bool) error {
-	w.arrived = time.Now()
+	arrived := time.Since(j.made)
 	for i := range w.records {
+		w.records[i].arrived = arrived
 		w.bytes += w.records[i].size()
 	}
 	j.mu.Lock()

@@ -16,7 +16,6 @@ const (
 // flight is the submissions of one commit.
 type flight struct {
 	time    time.Time
-	arrived time.Time // its first submission
 	waiters []*waiter
 	before  Stats // when it was formed
 
@@ -31,8 +30,7 @@ func (f *flight) seen() bool { return len(f.stored) > 0 && f.stored[len(f.stored
 type batch struct {
 	id      batchID
 	records []Record
-	arrived time.Time // see flight
-	seen    bool      // guarded by the journal's lock: the follower has met and applied it
+	seen    bool // guarded by the journal's lock: the follower has met and applied it
 }
 
 // split returns the records of all submissions: in one slice, or in one for each fleet.
@@ -68,12 +66,12 @@ func (f *flight) split(byFleet bool) [][]Record {
 	return lists
 }
 
-// applyOwn is apply for records of the flight whose first submission arrived at that time.
-func (j *Journal) applyOwn(number uint64, parts [][]byte, records []Record, arrived time.Time) {
-	waited := time.Since(arrived)
+// applyOwn is apply for records that were submitted here.
+func (j *Journal) applyOwn(number uint64, parts [][]byte, records []Record) {
+	now := time.Since(j.made)
 	_, local := j.cfg.Log.(FleetLog) // a cluster's answer may come long after the batch
 	for i := range records {
-		records[i].Waited = waited
+		records[i].Waited = now - records[i].arrived
 		records[i].InCommit = local
 	}
 	j.apply(number, parts, records)
@@ -141,7 +139,7 @@ func (w *writer) takeFlight() (f *flight, closed bool) {
 		return nil, false
 	}
 	n := w.flightLengthLocked()
-	f = &flight{time: time.Now(), arrived: w.queue[0].arrived, waiters: w.queue[:n:n], before: w.stats}
+	f = &flight{time: time.Now(), waiters: w.queue[:n:n], before: w.stats}
 	w.flight, w.queue = f, w.queue[n:]
 	w.shared.Stop()
 	return f, false
@@ -180,7 +178,7 @@ func (w *writer) store(f *flight) error {
 			continue
 		}
 		w.serial++
-		stored = append(stored, &batch{id: id, records: records, arrived: f.arrived})
+		stored = append(stored, &batch{id: id, records: records})
 		packed = append(packed, NewBatch{id.String(), records[0].Fleet, parts})
 	}
 	if len(stored) > 0 {
@@ -192,7 +190,7 @@ func (w *writer) store(f *flight) error {
 		}
 	}
 	for _, records := range unstored {
-		w.applyOwn(0, nil, records, f.arrived) // the fleet's earlier batches are applied, so this keeps its order
+		w.applyOwn(0, nil, records) // the fleet's earlier batches are applied, so this keeps its order
 	}
 	return nil
 }
