@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // dozeRig has one loop, and a consumer with a delay of 250 ms for each of some sessions.
@@ -79,5 +80,42 @@ func TestADozingLoopIsRungForWhatCannotWait(t *testing.T) {
 	r.publish("s0")
 	if woken := r.publish("s0"); len(woken) != 0 {
 		t.Error("the loop does not doze again")
+	}
+}
+
+// lateEvent has waited for a commit.
+type lateEvent struct {
+	*simloop.Event
+	waited time.Duration
+}
+
+func (e lateEvent) Waited() time.Duration { return e.waited }
+
+// everything selects wrapped events too.
+type everything struct{ fanout.Selector }
+
+func (everything) Match(stream.Event) bool { return true }
+
+// R1027, R1913
+func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
+	r := newDozeRig(t, 0)
+	c, sub := new(counting), subscription(t, "a", "all")
+	sub.Selector, sub.DelayMillis = everything{sub.Selector}, 50
+	c.open(r.Sets[0])
+	c.Member.Subscribe(sub, fanout.Plan{}, nil)
+	settle(t, r.Engine)
+	for _, waited := range []time.Duration{time.Millisecond, 20 * time.Millisecond} {
+		ev := &simloop.Event{Session: "s", Name: "e"}
+		e := ev.Entry()
+		e.Event = lateEvent{ev, waited}
+		r.Log.Append(e)
+	}
+	r.Waker.Ring()
+	settle(t, r.Engine)
+	for range 30 {
+		r.passMillisecond()
+	}
+	if got := c.seen.Load(); got != 2 {
+		t.Errorf("%d events have arrived when the second one's delay ends", got)
 	}
 }

@@ -214,17 +214,3 @@ func TestTheWaitForACommitCountsTowardsTheDelay(t *testing.T) {
 		delayedReaders{reader}.want("after the delay", "e1")
 	})
 }
-
-// Covers R1027, R1913.
-func TestADelayCountsFromTheEarliestArrivalOfAnyFleet(t *testing.T) {
-	withSharedCommits(t, func(t *testing.T, r *rig) {
-		reader := r.joinAs("plain", `{"type":"subscribe","delay":"100ms","filter":{"id":["e2","e3"]}}`)
-		first, second, third := r.joinAs("blue"), r.joinAs("red"), r.joinAs("blue")
-		first.say(routine(1))
-		second.say(routine(2))
-		r.elapse(20 * time.Millisecond)
-		third.say(routine(3)) // it goes into its fleet's batch, before e2
-		r.elapse(80 * time.Millisecond)
-		delayedReaders{reader}.want("after the delay", "e3 e2")
-	})
-}
