@@ -91,16 +91,16 @@ type lateEvent struct {
 
 func (e lateEvent) Waited() time.Duration { return e.waited }
 
-// everything selects wrapped events too.
-type everything struct{ fanout.Selector }
+// anyEvent selects wrapped events too.
+type anyEvent struct{ fanout.Selector }
 
-func (everything) Match(stream.Event) bool { return true }
+func (anyEvent) Match(stream.Event) bool { return true }
 
 // R1027, R1913
 func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
 	r := newDozeRig(t, 0)
 	c, sub := new(counting), subscription(t, "a", "all")
-	sub.Selector, sub.DelayMillis = everything{sub.Selector}, 50
+	sub.Selector, sub.DelayMillis = anyEvent{sub.Selector}, 50
 	c.open(r.Sets[0])
 	c.Member.Subscribe(sub, fanout.Plan{}, nil)
 	settle(t, r.Engine)
