@@ -84,4 +84,7 @@
 //   - Loops locked to threads, for IORING_SETUP_DEFER_TASKRUN: sends that never
 //     wait have nothing to defer, and one event took 28 us of CPU instead of
 //     21.
+//   - Waiting in poll(2) at the end of OnTraffic, to spare the runtime.Gosched with
+//     which gnet wakes a second thread before each sleep: as many wake-ups, and the
+//     same CPU.
 package netloop
