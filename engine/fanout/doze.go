@@ -106,14 +106,13 @@ func (s *Set) skipsRing() bool {
 	return true
 }
 
-// appendedBy returns the time from which the delays of the next entries count.
+// appendedBy returns the time from which the delays of the next entries count. A later skip
+// is taken only when the entries of the earlier one are matched. Otherwise the time would
+// stand still on a loop that stays behind, and soon no batch would wait.
 func (s *Set) appendedBy(now time.Time) time.Time {
 	d := &s.doze
-	if d.skipped.Load() != 0 {
-		since := s.lp.Began().Add(time.Duration(d.skipped.Swap(0) - 1))
-		if s.cursor >= d.lateUntil {
-			d.lateSince = since
-		}
+	if s.cursor >= d.lateUntil && d.skipped.Load() != 0 {
+		d.lateSince = s.lp.Began().Add(time.Duration(d.skipped.Swap(0) - 1))
 		d.lateUntil = s.log.Next()
 	}
 	if s.cursor < d.lateUntil {

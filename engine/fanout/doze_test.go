@@ -119,3 +119,32 @@ func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
 		t.Errorf("%d events have arrived when the second one's delay ends", got)
 	}
 }
+
+// R1901
+func TestALoopThatStaysBehindStillLetsEventsWait(t *testing.T) {
+	const perStep = 128 // what a step matches when its deadline has passed
+	r := newDozeRig(t, 2)
+	appendUnread := func(session string, n int) {
+		for range n {
+			r.Log.Append((&simloop.Event{Session: session, Name: "e", Bytes: 100}).Entry())
+		}
+		r.Waker.Ring()
+	}
+	r.publish("s0") // from now on it dozes
+	appendUnread("s0", perStep)
+	for range 6 {
+		appendUnread("s0", perStep)
+		r.Clock.Advance(50 * time.Millisecond)
+		r.Sets[0].Drain(r.Clock.Now())
+		if at, _, _ := r.Sets[0].Reached(); at == r.Log.Next() {
+			t.Fatal("the loop has caught up")
+		}
+	}
+	appendUnread("s1", 1)
+	for range 50 {
+		r.passMillisecond()
+	}
+	if r.conns[1].seen.Load() != 0 {
+		t.Error("a new event is sent as if it had waited since the backlog began")
+	}
+}
