@@ -289,7 +289,7 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 	r := newRightsRig(t)
 	log := r.recordWarnings()
 	for i := range r.surface.cfg.Auth.MaxFleets() {
-		r.surface.hub.StoredFleet(fmt.Sprint("f", i))
+		r.surface.hub.StoredFleet(fmt.Sprint("f", i)).TakePlace()
 	}
 	wantInOrder(t, r.answerToPost("red", startOf("ann", "a")), " 503 ")
 	wantInOrder(t, log.String(), "events refused", "max_fleets")

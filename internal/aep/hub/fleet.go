@@ -37,6 +37,7 @@ type Fleet struct {
 	Subscriptions atomic.Int64  // of WebSockets
 	Open          atomic.Int64  // WebSockets
 	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
+	placed        atomic.Bool   // it counts towards max_fleets
 }
 
 // All returns the fleets, oldest first: shared, immutable.
@@ -79,22 +80,34 @@ func (f *Fleet) shownName() string {
 // Fleet returns the named fleet, creating it if necessary. The error is a
 // message for the client. Any goroutine.
 func (h *Hub) Fleet(name string) (*Fleet, error) {
-	if f := h.Find(name); f != nil {
+	if f := h.Find(name); f != nil && f.placed.Load() {
 		return f, nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if f := h.Find(name); f != nil {
+	f := h.Find(name)
+	if f != nil && f.placed.Load() {
 		return f, nil
 	}
 	if most := h.Auth.MaxFleets(); h.placesTaken(name) >= most {
 		return nil, fmt.Errorf("relay would hold more than %d fleets (max_fleets in SLUICE_ACCESS)", most)
 	}
-	return h.addLocked(name, h.buffersFor(name)), nil
+	if f == nil {
+		f = h.addLocked(name, h.buffersFor(name))
+	}
+	f.TakePlace()
+	return f, nil
 }
 
-// StoredFleet is fleet without the limit, for events that the history has
-// already accepted, and for a fleet that another node has.
+// TakePlace makes the fleet count towards max_fleets until the relay stops, even beyond it.
+func (f *Fleet) TakePlace() {
+	if !f.placed.Load() { // loops read this cache line
+		f.placed.Store(true)
+	}
+}
+
+// StoredFleet is Fleet without the limit, for a fleet that the history or another node
+// knows. It takes no place, because the history also names fleets that are long gone.
 func (h *Hub) StoredFleet(name string) *Fleet {
 	if f := h.Find(name); f != nil {
 		return f
@@ -115,7 +128,9 @@ func (h *Hub) placesTaken(name string) int {
 		clear(taken)
 	}
 	for _, f := range h.All() {
-		taken[f.Name] = true
+		if f.placed.Load() {
+			taken[f.Name] = true
+		}
 	}
 	return len(taken)
 }

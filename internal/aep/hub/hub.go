@@ -50,7 +50,7 @@ type Hub struct {
 func New(cfg *Config) *Hub {
 	h := &Hub{Config: cfg, Summaries: summary.NewSet()}
 	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
-	h.StoredFleet(auth.DefaultFleet)
+	h.StoredFleet(auth.DefaultFleet).TakePlace()
 	return h
 }
 

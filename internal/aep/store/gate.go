@@ -30,7 +30,7 @@ const (
 type gate struct {
 	key entry.FleetKey // immutable
 
-	mu sync.Mutex // nothing is locked under it
+	mu sync.Mutex // only usage.mu is locked under it
 	// Guarded by mu.
 	load      int            // admitted, and not known to be matched
 	unmatched []storedEvents // the part of load that is in the log, oldest first

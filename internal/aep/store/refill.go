@@ -136,6 +136,7 @@ func later(a, b summary.Place) summary.Place {
 
 // take keeps a record, and returns the size of its entry.
 func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
+	f.TakePlace()
 	ev, err := entry.ParseRecord(&r.k.scanner, record)
 	if err != nil {
 		r.k.logSkipped(record, err)

@@ -174,6 +174,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		r := &records[i]
 		if f == nil || f.Name != r.Fleet {
 			f = k.fleet(r.Fleet)
+			f.TakePlace()
 			if r.Parsed == nil && !k.s.restoring.Load() { // another node's
 				k.s.gates.notePublisher(f)
 			}

@@ -1,6 +1,7 @@
 package statefaults
 
 import (
+	"fmt"
 	"net/url"
 	"os/exec"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/process"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // flood makes the filler's fleet alone write twice the log.
@@ -106,5 +108,28 @@ func TestReleasedBatchesGoFirstAndTheReleaseMisreadsNoHole(t *testing.T) {
 	out, err := process.Command(program, []string{"serve"}, w.settings...).CombinedOutput()
 	if _, exited := err.(*exec.ExitError); !exited || !strings.Contains(string(out), "version 2, known 1") {
 		t.Errorf("the release's start: %v: %s", err, out)
+	}
+}
+
+// Covers R621 and R801. The checkpoint names each fleet that the relay has ever had.
+func TestAFleetWithoutEventsGivesUpItsPlaceAtARestart(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	n.replay(fleets[1], "", "")
+	w.pad(n, fleets[0])
+	w.stop(n)
+
+	access := "max_fleets = 3\n"
+	for _, fleet := range []string{"new", fleets[1]} {
+		access += fmt.Sprintf("[[grant]]\nname = %q\nfleet = %[1]q\ntoken = %q\nmay = ['publish', 'observe']\n", fleet, token(fleet))
+	}
+	w.settings = append(w.settings, testrelay.Access(t, access))
+	n = w.start(current)
+	n.replay("new", "", "") // beside the default fleet and the one with events
+	res, err := relaytest.Do(n.Addr, "GET", n.request(fleets[1], "GET", "/sessions", "text/plain", ""), poll.Patience)
+	must(t, err)
+	if res.Status != 503 {
+		t.Errorf("a fourth fleet: %d %s", res.Status, res.Body)
 	}
 }
