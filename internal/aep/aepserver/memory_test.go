@@ -185,6 +185,23 @@ func TestR1834RefusalsSayToRetry(t *testing.T) {
 	wantInOrder(t, strings.Join(hello.frames(), "\n"), keptReason, "close 1013")
 }
 
+func TestR1834ASmallFilterMayReplaceALargeOne(t *testing.T) {
+	for _, kind := range []string{"subscribe", "watch"} {
+		t.Run(kind, func(t *testing.T) {
+			text := func(values int) string {
+				return fmt.Sprintf(`{"type":%q,"id":1,"filter":%s}`, kind, wideFilter(values, 0))
+			}
+			r := newFleetsRig(t, 64<<20, "red", "blue")
+			w := r.joinAs("red", text(3000))
+			r.fillKept(r.surface.hub.Find("red").Kept, 0)
+			wantInOrder(t, w.answers(text(2000)), keptReason)
+			if got := w.answers(text(1)); strings.Contains(got, keptReason) {
+				t.Errorf("got %.300q", got)
+			}
+		})
+	}
+}
+
 func heapBytes() int64 {
 	runtime.GC()
 	runtime.GC()

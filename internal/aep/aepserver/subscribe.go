@@ -146,7 +146,11 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}
 	filter, ceiling = hub.Narrow(k.grant, filter, ceiling)
 	selects, plan := k.s.hub.Confine(k.grant, k.fleet, filter, planOf(positions, all))
-	if refusal := k.refusalToKeep(fanout.SelectorBytes(selects) + plan.SizeBytes()); refusal != nil {
+	growth := fanout.SelectorBytes(selects) + plan.SizeBytes()
+	if old != nil {
+		growth -= fanout.SelectorBytes(old.Selector)
+	}
+	if refusal := k.refusalToKeep(growth); refusal != nil {
 		return nil, fanout.Plan{}, refusal
 	}
 	sub.Sub = fanout.Sub{

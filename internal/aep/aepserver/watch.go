@@ -119,7 +119,11 @@ func (k *socket) parseWatch(req *aep.Subscribe) (listing.Watch, *aep.ErrorFrame)
 		return invalid(err.Error())
 	}
 	selector := listing.NewRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
-	if refusal := k.refusalToKeep(fanout.SelectorBytes(selector)); refusal != nil {
+	growth := fanout.SelectorBytes(selector)
+	if old := k.w.watchers[k.peer]; old.Watching() {
+		growth -= fanout.SelectorBytes(old.Selector)
+	}
+	if refusal := k.refusalToKeep(growth); refusal != nil {
 		return listing.Watch{}, refusal
 	}
 	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay), ID: id, IDRaw: req.IDRaw}, nil
