@@ -24,7 +24,7 @@ func FuzzNodeMessages(f *testing.F) {
 
 // Covers R1108.
 func TestClaimLogIsBounded(t *testing.T) {
-	s := New(nil, nil, time.Second)
+	s := New(new(hub.Hub), nil, time.Second)
 	l, f := &s.claimLog, &hub.Fleet{Summaries: summary.NewSet().NewTable("", nil)}
 	first, _ := l.since(nil)
 	for i := range maxLoggedClaims + 1 {
