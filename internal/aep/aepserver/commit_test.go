@@ -79,7 +79,7 @@ func TestQuietSocketsShareACommit(t *testing.T) {
 // Covers R1910.
 func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
-		r.surface.cfg.Delay = history.SharedWait - time.Millisecond
+		r.surface.cfg.Delay = 2*history.SharedWait - time.Millisecond
 		r.surface.ShareCommits()
 		if r.waits(routine(1)) {
 			t.Error("the event waits")
@@ -184,9 +184,9 @@ func TestNothingWaitsForACommitWhileAReaderIsHasty(t *testing.T) {
 						t.Errorf("%s: waits is %t", when, got)
 					}
 				}
-				patient := open(r, "25ms")
+				patient := open(r, "50ms")
 				want("with 25 ms", true)
-				hasty := open(r, "24ms")
+				hasty := open(r, "49ms")
 				want("with 24 ms", false)
 				hasty.Reset()
 				want("after a disconnect", true)

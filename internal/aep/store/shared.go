@@ -45,8 +45,9 @@ func (s *Store) NoteServed(w *Worker, p *Pace) {
 	}
 }
 
-// IsHasty reports whether a reader's delay has no room for a shared commit.
-func IsHasty(delay time.Duration) bool { return delay < history.SharedWait }
+// IsHasty reports whether a reader's delay has no room for a shared commit: for the wait,
+// and as long again for the commit itself.
+func IsHasty(delay time.Duration) bool { return delay < 2*history.SharedWait }
 
 // NoteHaste records whether a connection reads with such a delay (R1912). Loop only.
 func (s *Store) NoteHaste(p *serve.Peer, hasty bool) {
