@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 func FuzzNodeMessages(f *testing.F) {
@@ -24,8 +26,9 @@ func FuzzNodeMessages(f *testing.F) {
 
 // Covers R1108.
 func TestClaimLogIsBounded(t *testing.T) {
-	s := New(new(hub.Hub), nil, time.Second)
-	l, f := &s.claimLog, &hub.Fleet{Summaries: summary.NewSet().NewTable("", nil)}
+	h := hub.New(&hub.Config{Auth: auth.New(), Buffers: session.New(session.Config{}, stream.NewLog(16, 1<<20))})
+	s := New(h, nil, time.Second)
+	l, f := &s.claimLog, h.Find(auth.DefaultFleet)
 	first, _ := l.since(nil)
 	for i := range maxLoggedClaims + 1 {
 		s.noteClaim(f, fmt.Sprint(i))
