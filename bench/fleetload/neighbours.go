@@ -151,7 +151,19 @@ func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error 
 			return fmt.Errorf("alone: %w", err)
 		}
 	}
-	return deploy(ctx, o, a, func(s *stage, n *noise) error { return s.disturb(ctx, n, a, t.Step, row) })
+	step := func(row *Row) error {
+		return deploy(ctx, o, a, func(s *stage, n *noise) error { return s.disturb(ctx, n, a, t.Step, row) })
+	}
+	again := *row
+	err := step(row)
+	if err != nil || !row.Usual.disturbed() || row.Questions.P99 < questionGoal || row.Usual.wrong() > 0 {
+		return err
+	}
+	err = step(&again)
+	if err != nil || again.Usual.Stolen < row.Usual.Stolen || again.Usual.wrong() > 0 {
+		*row = again
+	}
+	return err
 }
 
 // deploy calls use with a new relay in the deployed form. The fleets are connected

@@ -82,16 +82,17 @@ func (t *Table) write(p *page) {
 		p.linef("| %s | %s | %s | %s | %s | %s | %d | %s |", r.title(), r.Questions.cell(), r.Rows.cell(),
 			r.Requests.against(calm.Requests), r.Exports.against(calm.Exports), r.Pages.against(calm.Pages), r.EventsLost, t.verdict(i))
 	}
-	p.linef("\nThe usual questions are few, and reach all of a team's consumers. A client's lag is part of the times that it measures.\n")
-	p.linef("| One fleet | It got | Refused | The relay grew by | Usual questions | Routine events | Server CPU | Client CPU | Lag: client; probe |")
-	p.linef("|---|---|--:|--:|--:|--:|--:|--:|--:|")
+	p.linef("\nThe usual questions are few, and reach all of a team's consumers. A client's lag is part of the times that it measures.")
+	p.linef("So is the time that the hypervisor takes: a slow row that lost over %.0f%% is measured once more.\n", 100*maxStolen)
+	p.linef("| One fleet | It got | Refused | The relay grew by | Usual questions | Routine events | Server CPU | Client CPU | Lag: client; probe | Stolen |")
+	p.linef("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|")
 	for _, r := range t.Rows {
 		got, at := r.Did, r.Usual
 		if r.Alone > 0 {
 			got = fmt.Sprintf("%.0f events/s, %.2fx of %.0f alone, of which its consumers got %.0f", r.Rate, r.Rate/r.Alone, r.Alone, r.AloneDelivered)
 		}
-		p.linef("| %s | %s | %d | %.0f MB | %s | %s | %.2f | %.2f | %s; %s |", r.title(), got, r.Refused, float64(r.GrowthBytes)/1e6,
-			millis(at.Questions.P99), millis(at.Routine.P99), at.ServerCores, at.ClientCores, millis(at.ClientLag), millis(r.ProbeLag))
+		p.linef("| %s | %s | %d | %.0f MB | %s | %s | %.2f | %.2f | %s; %s | %.0f%% |", r.title(), got, r.Refused, float64(r.GrowthBytes)/1e6,
+			millis(at.Questions.P99), millis(at.Routine.P99), at.ServerCores, at.ClientCores, millis(at.ClientLag), millis(r.ProbeLag), 100*at.Stolen)
 	}
 }
 
