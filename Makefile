@@ -434,7 +434,7 @@ bench-node: build ## simulate a node with up to a million consumers (2 minutes, 
 GUEST_FLAGS ?=
 
 .PHONY: bench-guest
-bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (30 minutes, 10 GB; needs QEMU)
+bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (about 40 minutes, 10 GB; needs QEMU)
 	bin/sluicebench guest --out '$(BENCH_OUT)' $(GUEST_FLAGS)
 
 .PHONY: bench-quick
