@@ -161,7 +161,7 @@ func (s *suite) publish(nodes []*node, rnd *rand.Rand, round int, deletion bool)
 				Text:    fmt.Append(nil, 3*round+rnd.IntN(12)), Parsed: nodes[from],
 			})
 		}
-		s.must(nodes[from].journal.Submit(sent[first:], done))
+		s.must(nodes[from].journal.Submit(slices.Clone(sent[first:]), done))
 	}
 	for range requests {
 		s.must(<-results)
