@@ -216,6 +216,7 @@ func (r *cursorRun) step() {
 		session := string("ab"[r.rnd.IntN(2)])
 		fleet := r.writer()
 		node := r.as(r.node(), fleet)
+		node.Replay(r.t, "cursor=now") // a node refuses to delete in a fleet that it has never seen
 		if answer := node.Do(r.t, "DELETE", node.Request("DELETE", "/sessions?session="+session, node.Auth()...)); answer.Status != 200 {
 			r.t.Fatalf("DELETE answered %d %s", answer.Status, answer.Body)
 		}
