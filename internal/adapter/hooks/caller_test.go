@@ -1,0 +1,43 @@
+package hooks
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func inCopilot(name string) string { return map[string]string{"COPILOT_CLI": "1"}[name] }
+
+// R2020.
+func TestOnlyCursorAndCopilotAreForeignCallers(t *testing.T) {
+	f := func(payload string, getenv func(string) string, want bool) {
+		t.Helper()
+		if got := ForeignCaller([]byte(payload), getenv); got != want {
+			t.Errorf("%s: got %t, want %t", payload, got, want)
+		}
+	}
+	f(` {"roots":["a"],"cursor_version":"3.13.0"}`, nil, true)
+	f("\ufeff"+`{"cursor_version":"3.13.0"}`, nil, true)
+	f(`{"session_id":"s","timestamp":1}`, inCopilot, true)
+	f(`{"session_id":"s","timestamp":1}`, func(string) string { return "" }, false)
+	f(`{"session_id":"s","timestamp":1}`, nil, false)
+	f(`{"session_id":"s"}`, inCopilot, false)
+	f(`{"tool_input":{"cursor_version":"1","timestamp":1},"prompt":"\"cursor_version\":1"}`, inCopilot, false)
+	f(`["cursor_version"]`, inCopilot, false)
+	f(`{"cursor_version`, inCopilot, false)
+	f(``, inCopilot, false)
+}
+
+func FuzzForeignCaller(f *testing.F) {
+	f.Add(`{"a":[{"timestamp":"\\"}],"cursor_version":1}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		got := ForeignCaller([]byte(text), inCopilot)
+		var p payload
+		if json.Unmarshal([]byte(text), &p) != nil || strings.Contains(text, `\u`) {
+			return
+		}
+		if want := p["cursor_version"] != nil || p["timestamp"] != nil; got != want {
+			t.Errorf("got %t, want %t", got, want)
+		}
+	})
+}
