@@ -11,9 +11,17 @@ func (a *app) proxyWarnings(s adapter.Settings, tools ...string) (warnings []str
 		if m == nil {
 			continue
 		}
-		if warning := m.ProxyWarning(exportTo(s)); warning != "" {
+		if warning := m.ProxyWarning(exportTo(s), a.lookup); warning != "" {
 			warnings = append(warnings, warning)
 		}
 	}
 	return warnings
+}
+
+// lookup is Lookup, which is nil without variables.
+func (a *app) lookup(name string) (string, bool) {
+	if a.Lookup == nil {
+		return "", false
+	}
+	return a.Lookup(name)
 }

@@ -33,6 +33,9 @@ type exporter struct {
 	systemDir map[string]string // by operating system, with "" for all others
 	restart   string            // how to make the tool read the settings
 	variables []string          // that redirect or widen the export
+	// dotenv is the file of variables, beside userFile, of a tool that sends even
+	// its exports for loopback to a proxy.
+	dotenv string
 
 	// installed reports whether the telemetry goes to an adapter.
 	installed func(text string) bool

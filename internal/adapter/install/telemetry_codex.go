@@ -16,6 +16,7 @@ var codexExporter = &exporter{
 	managed:   []string{"config.toml", "managed_config.toml"},
 	systemDir: map[string]string{"": "/etc/codex", "windows": `C:\ProgramData\OpenAI\Codex`},
 	variables: exportVariables,
+	dotenv:    ".env",
 	restart:   `close Codex's windows and run "codex app-server daemon stop"`,
 	installed: codexInstalled, conflict: codexConflict, add: codexAdd, remove: codexRemove,
 }
