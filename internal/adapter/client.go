@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -76,22 +77,33 @@ func Stop(ctx context.Context, dir string) error {
 	return fmt.Errorf("process %d did not stop within %s (fixed limit)", in.PID, stopTimeout)
 }
 
+// PeekCaller reports whether another program has run the hook of a tool (R2020).
+// The reader that it returns yields the whole payload.
+func PeekCaller(tool string, payload io.Reader, getenv func(string) string) (whole io.Reader, foreign bool, err error) {
+	if tool != sharedHooksTool {
+		return payload, false, nil
+	}
+	var head bytes.Buffer
+	_, err = head.ReadFrom(io.LimitReader(payload, maxPayloadBytes))
+	return io.MultiReader(&head, payload), hooks.ForeignCaller(head.Bytes(), getenv), err
+}
+
 // Hook is HookFrom for a hook of unknown origin.
 func (in Instance) Hook(ctx context.Context, tool string, payload io.Reader) ([]byte, error) {
 	return in.HookFrom(ctx, hooks.Origin{}, tool, payload)
 }
 
 // HookFrom streams a hook's payload and returns the reply for the tool, which is
-// empty unless there is a decision.
-func (in Instance) HookFrom(ctx context.Context, origin hooks.Origin, tool string, payload io.Reader) ([]byte, error) {
-	return in.requestFrom(ctx, origin, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
+// empty unless there is a decision. secrets are from [Instance.Secrets].
+func (in Instance) HookFrom(ctx context.Context, origin hooks.Origin, tool string, payload io.Reader, secrets ...string) ([]byte, error) {
+	return in.requestFrom(ctx, origin, secrets, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
 }
 
 func (in Instance) request(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
-	return in.requestFrom(ctx, hooks.Origin{}, method, path, body)
+	return in.requestFrom(ctx, hooks.Origin{}, nil, method, path, body)
 }
 
-func (in Instance) requestFrom(ctx context.Context, origin hooks.Origin, method, path string, body io.Reader) ([]byte, error) {
+func (in Instance) requestFrom(ctx context.Context, origin hooks.Origin, secrets []string, method, path string, body io.Reader) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(replyTimeout, func() { cancel(os.ErrDeadlineExceeded) })
@@ -106,6 +118,7 @@ func (in Instance) requestFrom(ctx context.Context, origin hooks.Origin, method,
 	}
 	req.Header.Set("Authorization", "Bearer "+in.Key)
 	req.Header.Set(headerProgress, "1")
+	addSecrets(req.Header, secrets)
 	if origin != (hooks.Origin{}) {
 		text, _ := json.Marshal(origin) // its members always encode
 		req.Header.Set(headerOrigin, string(text))

@@ -27,5 +27,6 @@
 // while the directory is locked, so the hook command does not talk to a program
 // that took the port of a dead adapter. A tool that posts its hooks itself cannot
 // make that check, nor can one that exports telemetry. The telemetry key permits
-// only exports.
+// only exports. Each installation has a port of its own, so that one user's exports
+// do not go to another's adapter.
 package adapter

@@ -28,6 +28,9 @@ type Instance struct {
 	Address string `json:"address"`
 	Key     string `json:"key"`
 	Build   Build  `json:"build"` // zero in 1.0.0 and earlier
+	// SecretVariables names the variables whose values hooks bring. It is empty in
+	// 1.0.0 and earlier.
+	SecretVariables string `json:"secret_env,omitempty"`
 }
 
 // Build identifies a program by its file. Builds of many commits share a version,

@@ -20,6 +20,9 @@ const headerProgress = "Sluice-Progress"
 // headerOrigin holds a hooks.Origin as JSON. Older adapters ignore it.
 const headerOrigin = "Sluice-Origin"
 
+// sharedHooksTool is the tool whose hooks other programs run too.
+const sharedHooksTool = "claude-code"
+
 const maxSpareBytes = 8 << 20
 
 func (s *server) routes() http.Handler {
@@ -44,7 +47,7 @@ func (s *server) admit(next http.HandlerFunc, keys ...string) http.HandlerFunc {
 			refuse(w, http.StatusForbidden, "the adapter answers only to loopback host names and origins")
 		case keyErr != nil:
 			w.Header().Set("WWW-Authenticate", "Bearer")
-			refuse(w, http.StatusUnauthorized, `missing or wrong hook key: run "sluice adapter install" again, with --listen if another user has this port`)
+			refuse(w, http.StatusUnauthorized, `missing or wrong hook key: run "sluice adapter install" again, with --listen auto if another user has this port`)
 		default:
 			next(w, r)
 		}
@@ -73,6 +76,16 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, "the header "+headerOrigin+" is malformed")
 		return
 	}
+	secrets, err := readSecrets(r.Header)
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err.Error())
+		return
+	}
+	postedByTool := r.Header.Get(headerProgress) == "" // the hook command checks its caller itself
+	if postedByTool && tool.Name == sharedHooksTool && hooks.ForeignCaller(payload, nil) {
+		return
+	}
+	s.redactor.learn(secrets)
 	var reply []byte
 	worker, err := s.worker(tool)
 	switch {

@@ -11,13 +11,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
-	"github.com/sluice-relay/sluice/internal/adapter/redact"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -53,7 +51,7 @@ type server struct {
 	cfg      Config
 	self     Instance
 	relay    *client.Relay
-	redactor *redact.Redactor
+	redactor *redactor
 	guard    *auth.Guard
 	stop     context.CancelFunc
 	exports  chan struct{} // has an element for each open export
@@ -88,9 +86,9 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer func() { _ = listener.Close() }()
-	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build}
+	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build, SecretVariables: cfg.SecretVariables}
 	record := filepath.Join(cfg.Dir, instanceFile)
-	if err := errors.Join(saveHookKey(cfg.Dir, cfg.HookKey), client.WritePrivateJSON(record, s.self)); err != nil {
+	if err := errors.Join(saveHookKey(cfg), client.WritePrivateJSON(record, s.self)); err != nil {
 		return err
 	}
 	defer func() { _ = platform.Remove(record) }()
@@ -115,19 +113,6 @@ func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
 	}, err
 }
 
-func newRedactor(cfg Config) *redact.Redactor {
-	secrets := []string{cfg.Token, cfg.HookKey, cfg.TelemetryKey()}
-	for name := range strings.FieldsSeq(strings.ReplaceAll(cfg.SecretVariables, ",", " ")) {
-		value := cfg.Getenv(name)
-		if value == "" {
-			cfg.Log.Warn("a secret variable is not set in the adapter's environment, so its value cannot be redacted", "name", name)
-		}
-		secrets = append(secrets, value)
-	}
-	home, _ := os.UserHomeDir()
-	return redact.New(redact.Options{Home: home, Secrets: secrets, KeepPII: cfg.KeepPII})
-}
-
 func listen(cfg Config) (net.Listener, error) {
 	listener, err := net.Listen("tcp", cfg.Listen)
 	switch {
@@ -141,13 +126,14 @@ func listen(cfg Config) (net.Listener, error) {
 }
 
 func portTaken(address string) string {
-	return "another program had " + address + " when the adapter started, and HTTP hooks and telemetry go there: install again with another --listen"
+	return "another program had " + address + " when the adapter started, and HTTP hooks and telemetry go there: install again with --listen auto"
 }
 
 func (s *server) serve(ctx context.Context, listener net.Listener) error {
 	web := &http.Server{
-		Handler: s.routes(), ReadHeaderTimeout: readTimeout, IdleTimeout: time.Hour, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelWarn),
+		Handler: s.routes(), ReadHeaderTimeout: readTimeout, IdleTimeout: time.Hour,
+		MaxHeaderBytes: 16<<10 + secretHeaderBytes(s.cfg.SecretVariables),
+		ErrorLog:       slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelWarn),
 	}
 	failed := make(chan error, 1)
 	go func() { failed <- web.Serve(listener) }()

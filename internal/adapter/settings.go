@@ -30,9 +30,9 @@ const (
 
 // Settings configure an adapter. They are saved in its state directory.
 type Settings struct {
-	URL    string `json:"url"`             // the relay's
-	Token  string `json:"token,omitempty"` // the relay's
-	Listen string `json:"listen"`          // loopback address and port
+	URL    string `json:"url"`              // the relay's
+	Token  string `json:"token,omitempty"`  // the relay's
+	Listen string `json:"listen,omitempty"` // loopback address and port
 	// TokenFile is where Token came from. Each connection reads it again.
 	TokenFile string `json:"token_file,omitempty"`
 	// FromLogin is set if Token is a saved login's or an invitation's, which follows no redirect (R1303).
@@ -77,7 +77,8 @@ func (s *Settings) Upgrade() {
 	}
 }
 
-// DefaultSettings returns the defaults, which have no hook key.
+// DefaultSettings returns the defaults, which have no hook key. Their port is for an
+// adapter that was never installed; "install" takes a [FreeAddress].
 func DefaultSettings() Settings {
 	return Settings{
 		URL: client.DefaultURL, Listen: "127.0.0.1:8790",
@@ -182,15 +183,19 @@ func (s Settings) Save(dir string) error {
 	return client.WritePrivateJSON(filepath.Join(dir, settingsFile), s)
 }
 
-// saveHookKey saves the key with the defaults if dir has no settings, so that
-// hooks written by hand can use it.
-func saveHookKey(dir, key string) error {
-	if _, err := os.Stat(filepath.Join(dir, settingsFile)); !os.IsNotExist(err) {
+// saveHookKey saves the key with the defaults if there are no settings, so that
+// hooks written by hand can use it. It saves the default port only if the user has
+// started the adapter there. Otherwise "install" chooses one (R2041).
+func saveHookKey(cfg Config) error {
+	if _, err := os.Stat(filepath.Join(cfg.Dir, settingsFile)); !os.IsNotExist(err) {
 		return err
 	}
 	s := DefaultSettings()
-	s.HookKey = key
-	return s.Save(dir)
+	s.HookKey = cfg.HookKey
+	if cfg.AnyPort || cfg.Listen != s.Listen {
+		s.Listen = ""
+	}
+	return s.Save(cfg.Dir)
 }
 
 // Duration is a time.Duration that is saved as text, such as "90s".

@@ -90,7 +90,10 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 func adapterFlags() []cli.Flag {
 	defaults := adapter.DefaultSettings()
 	flags := append(cmdline.RelayFlags(),
-		&cli.StringFlag{Name: "listen", Usage: "receive hooks on this loopback `ADDRESS`", DefaultText: defaults.Listen},
+		&cli.StringFlag{
+			Name: "listen", Usage: "receive hooks and telemetry on this loopback `ADDRESS`; auto picks a free port",
+			DefaultText: "auto at the first install, and " + defaults.Listen + " before it",
+		},
 		&cli.StringFlag{Name: "capture", Usage: "capture `LEVEL` of events: none, metadata, redacted or full", DefaultText: defaults.Capture},
 		&cli.StringFlag{Name: "attention-capture", Usage: "capture `LEVEL` of questions and answers", DefaultText: defaults.AttentionCapture},
 		&cli.StringFlag{
@@ -108,7 +111,8 @@ func adapterFlags() []cli.Flag {
 		Name: "question-timeout", DefaultText: adapter.AutoName + ": " + questionTimeout(defaults), Local: true,
 		Usage: "wait this `TIME` for an answer before the tool asks in its own window; 0 never waits",
 	}, &cli.StringSliceFlag{
-		Name: "secret-env", Usage: "also redact the value of the environment variable `NAME`", Local: true,
+		Name: "secret-env", Local: true,
+		Usage: "also redact each session's value of the environment variable `NAME`; Codex's windows share the first one's environment",
 	}, &cli.BoolFlag{
 		Name: "keep-pii", Usage: "do not redact email addresses and phone numbers", Local: true,
 	}, &cli.BoolFlag{
@@ -139,6 +143,9 @@ func (a *app) adapterSettings(cmd *cli.Command) (dir string, s adapter.Settings,
 	}
 	s, err = adapter.LoadSettings(dir)
 	s.UnpackInvitation()
+	if cmd.Name == "install" && !adapter.HasSavedPort(dir) {
+		s.Listen = adapter.AutoName
+	}
 	if err == nil && !cmd.Bool(flagDetached) {
 		err = a.overrideAdapterSettings(cmd, &s)
 	}
@@ -205,6 +212,9 @@ func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) error {
 	err := a.overrideRelay(cmd, s)
 	s.Listen = cmp.Or(cmd.String("listen"), s.Listen)
+	if s.Listen == adapter.AutoName {
+		s.Listen = adapter.FreeAddress()
+	}
 	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
 	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)
 	for flag, value := range map[string]*string{"project-name": &s.ProjectNames, "person": &s.Person} {

@@ -47,12 +47,15 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	if hooks.Lookup(tool) == nil {
 		return fmt.Errorf("unknown tool %q: see sluice adapter install --help", tool)
 	}
-	payload := io.NopCloser(cmd.Root().Reader)
+	payload, foreign, err := adapter.PeekCaller(tool, io.NopCloser(cmd.Root().Reader), a.Variable)
 	defer func() {
-		if err != nil {
+		if err != nil || foreign {
 			_, _ = io.Copy(io.Discard, payload) // or the tool's write would fail
 		}
 	}()
+	if err != nil || foreign {
+		return err
+	}
 	origin := adapter.FindOrigin(tool, a.Variable)
 	origin.MayWait, origin.Rewakes = cmd.Duration("may-wait"), cmd.Bool("rewake")
 	dir, err := a.adapterDir(cmd)
@@ -66,7 +69,7 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	if err != nil {
 		return err
 	}
-	reply, err := instance.HookFrom(ctx, origin, tool, payload)
+	reply, err := instance.HookFrom(ctx, origin, tool, payload, instance.Secrets(a.Variable)...)
 	if err == nil && len(reply) > 0 && origin.Rewakes {
 		_, _ = a.Stderr.Write(reply)
 		return errWake

@@ -20,9 +20,10 @@ const flagTelemetry = "telemetry"
 // telemetryPlan is what a command does to a tool's telemetry. The zero value does
 // nothing.
 type telemetryPlan struct {
-	change *install.Change // nil unless a file changes
-	done   string          // to print once it has
-	note   string          // why nothing changes
+	change  *install.Change // nil unless a file changes
+	done    string          // to print once it has
+	note    string          // why nothing changes
+	warning string          // to print in any case
 }
 
 func (p telemetryPlan) diff() string {
@@ -72,7 +73,11 @@ func (a *app) planTelemetry(cmd *cli.Command, target *install.Target, hooks *ins
 		done += "\n" + title + " ignores telemetry settings in a project. The adapter drops the usage of sessions that have no hooks."
 	}
 	change, err := m.Install(dir, hooks, exportTo(s))
-	return planned(change, err, done)
+	plan, err := planned(change, err, done)
+	if adapter.PortIsTaken(dir, s.Listen) {
+		plan.warning = fmt.Sprintf("Warning: another program has %s, and gets %s's telemetry. To move to a free port, install again with --listen auto.", s.Listen, title)
+	}
+	return plan, err
 }
 
 // telemetryObstacle returns why telemetry cannot be installed, or "".
@@ -112,6 +117,9 @@ func removeTelemetry(m *install.Telemetry, hooks *install.Change, dir string) (t
 
 // finishTelemetry follows the change of the hooks, which ended with hooksErr.
 func (a *app) finishTelemetry(p telemetryPlan, hooksErr error) error {
+	if p.warning != "" {
+		fmt.Fprintln(a.Stdout, p.warning)
+	}
 	switch {
 	case p.note != "":
 		fmt.Fprintln(a.Stdout, termsafe.Replace(p.note, '?'))

@@ -23,7 +23,7 @@ func TestTelemetryComesOnRequestAndGoesWithTheLastHooks(t *testing.T) {
 			}
 		}
 		f("/v1/logs", "", "install", "--telemetry", "--dry-run")
-		f("Installed the hooks", "", "install")
+		f("Installed the hooks", "", "install", "--listen", "127.0.0.1:8790")
 		f("ignores telemetry settings in a project", "8790", "install", "--telemetry", "--project", project)
 		f("Pointed the telemetry", "8791", "install", "--listen", "127.0.0.1:8791")
 		f("stays, for the hooks in", "8791", "uninstall", "--project", project)

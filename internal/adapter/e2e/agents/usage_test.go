@@ -37,7 +37,7 @@ func awaitUsageGap(w *agenttest.World, s agenttest.Session, input, output int) {
 func runWithoutAdapter(w *agenttest.World, tool agenttest.Tool, flags ...string) scriptmodel.Usage {
 	w.Helper()
 	run := w.Headless(tool, "shop", append(flags, w.Model.Script())...)
-	if code := run.AwaitExit(); code != 0 || regexp.MustCompile(`(?i)otel|export|8790`).MatchString(run.Output()) || len(w.Sessions()) > 0 {
+	if code := run.AwaitExit(); code != 0 || regexp.MustCompile(`(?i)otel|export|v1/logs`).MatchString(run.Output()) || len(w.Sessions()) > 0 {
 		w.Errorf("exit code %d, %d sessions: %s", code, len(w.Sessions()), run.Output())
 	}
 	return w.Model.Usage()

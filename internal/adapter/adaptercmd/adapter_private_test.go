@@ -1,0 +1,86 @@
+//go:build linux
+
+package adaptercmd
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// R2041, R2042
+func TestInstallSavesAPortOnce(t *testing.T) {
+	r := manual.NewRunner(t, "SLUICE_URL="+relaytest.RefusingAddr(t))
+	install := func(flags string) (address, output string) {
+		t.Helper()
+		output = r.RunScript("sluice adapter install codex --yes --telemetry " + flags)
+		s, err := adapter.LoadSettings(filepath.Join(r.Dir, stateDir))
+		if config := r.Read(filepath.Join(r.Dir, ".codex/config.toml")); err != nil || !strings.Contains(config, s.Listen+"/v1/logs") {
+			t.Fatalf("saved %s, %v; the tool has %s", s.Listen, err, config)
+		}
+		return s.Listen, output
+	}
+	first, output := install("")
+	if port := netip.MustParseAddrPort(first).Port(); port < 10_000 || port >= 30_000 || strings.Contains(output, "another program") {
+		t.Errorf("a new installation has %s: %s", first, output)
+	}
+	other, err := net.Listen("tcp", first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if got, output := install(""); got != first || !strings.Contains(output, "another program has "+first) {
+		t.Errorf("with %s taken, the next has %s: %s", first, got, output)
+	}
+	if got, _ := install("--listen auto"); got == first {
+		t.Errorf("auto keeps %s", got)
+	}
+	r.Save(stateDir+"/settings.json", fmt.Sprintf(firstSettings, "1m"))
+	if got, _ := install(""); got != r.Rewrite("127.0.0.1:8790") {
+		t.Errorf("an earlier installation moves to %s", got)
+	}
+}
+
+// R2043, R2044
+func TestLaterSessionBringsItsSecret(t *testing.T) {
+	const value = "zq81-plum-7731-otter"
+	s := installTool(t, "claude-code", "--secret-env SHOP_LICENCE --capture redacted")
+	s.notify("SessionStart", hookFields{"session_id": "starts-the-adapter"})
+	s.hookEnv = append(s.hookEnv, "SHOP_LICENCE="+value)
+	s.notify("PreToolUse", s.shellCall("./activate "+value))
+	if events := s.published("tool.requested"); strings.Contains(events, value) || !strings.Contains(events, "./activate [REDACTED:secret]") {
+		t.Errorf("the relay has %s", events)
+	}
+	if found := s.RunScript("sluice adapter status --json >" + stateDir + "/status; grep -rl " + value + " " + stateDir + " || true"); strings.TrimSpace(found) != "" {
+		t.Errorf("the value is in %s", found)
+	}
+}
+
+// R2020
+func TestHooksThatOtherProgramsRunAreIgnored(t *testing.T) {
+	s := installTool(t, "claude-code", "--allow-say")
+	s.hookEnv = append(s.hookEnv, "COPILOT_CLI=1")
+	for _, foreign := range []hookFields{{"cursor_version": "3.13.0"}, {"timestamp": "2026-01-01T00:00:00Z"}} {
+		for _, event := range []string{"SessionStart", "PermissionRequest", "Stop"} {
+			s.notify(event, foreign, s.shellCall(strings.Repeat("more than a pipe holds ", 1<<13)))
+		}
+	}
+	dir := filepath.Join(s.Dir, stateDir)
+	if in, err := adapter.Find(dir); err == nil {
+		t.Fatalf("they have started %+v", in)
+	}
+	s.notify("SessionStart") // of a Claude Code that Copilot has started
+	saved, _ := adapter.LoadSettings(dir)
+	h := hookHandler{URL: "http://" + saved.Listen + "/hooks/claude-code", Headers: map[string]string{"Authorization": "Bearer " + saved.HookKey}}
+	if reply, err := h.post(t.Context(), []byte(`{"hook_event_name":"PermissionRequest","session_id":"chat","cursor_version":"3.13.0"}`)); err != nil || len(reply) > 0 {
+		t.Errorf("a posted hook gets %q, %v", reply, err)
+	}
+	s.wantOutput("sluice adapter status", "hooks: 1 received")
+}
