@@ -506,7 +506,7 @@ test-clients: $(NATS) ## run public clients and a browser against the relay (nee
 
 # AGENTS chooses the tools, and RUN the tests. AGENTS_PREFIX names an npm prefix
 # that already has the versions that .ci/agents pins.
-AGENTS ?= claude-code codex gemini-cli qwen-code opencode
+AGENTS ?= claude-code codex gemini-cli qwen-code opencode copilot
 AGENTS_PREFIX ?=
 RUN ?= .
 

@@ -8,6 +8,7 @@
 //   - An agent reaches nothing but loopback. The test fails if it finds another
 //     interface.
 //   - The default ports are free, and tests can run side by side.
+//   - The machine's managed settings, such as /etc/claude-code, look empty.
 //   - No process survives the test, not even a daemon.
 //
 // An agent gets none of the caller's variables, and no relay token. Its command
@@ -16,7 +17,7 @@
 // Methods whose names start with Await poll for poll.Patience, and then end the
 // test. A failed test logs the screens, the events and the adapter's log.
 //
-// It needs Linux, unshare, ip, tmux and git. Users other than root also need
+// It needs Linux, unshare, mount, ip, tmux and git. Users other than root also need
 // permission to create user namespaces.
 //
 // Thread rule: only the test's goroutine.

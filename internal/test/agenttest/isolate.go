@@ -40,6 +40,7 @@ func Run(t *testing.T, test func(*World), tools ...Tool) {
 	}
 	if root := os.Getenv(rootVariable); root != "" {
 		requireLoopbackOnly(t)
+		hideManagedSettings(t)
 		test(newWorld(t, root))
 		return
 	}
@@ -58,7 +59,7 @@ func RunEach(t *testing.T, test func(*World, Tool), tools ...Tool) {
 // runIsolated runs this test alone in new namespaces, and reports its result.
 func runIsolated(t *testing.T) {
 	t.Helper()
-	flags := []string{"--net", "--pid", "--fork", "--mount-proc", "--kill-child"}
+	flags := []string{"--net", "--pid", "--fork", "--mount-proc", "--propagation=private", "--kill-child"}
 	if os.Getuid() != 0 {
 		flags = append(flags, "--map-root-user")
 	}

@@ -34,9 +34,14 @@ var (
 		flags: []string{"--approval-mode", "default"}, headless: "-p", ready: "Type your message",
 	}
 	OpenCode = Tool{Name: "opencode", command: "opencode", path: "opencode-linux-" + npmArch + "/bin/opencode", headless: "run", ready: "Ask anything"}
+	// Copilot has no adapter, but runs the hooks of other tools. It runs only headless.
+	Copilot = Tool{
+		Name: "copilot", command: "copilot", path: "@github/copilot-linux-" + npmArch + "/copilot",
+		flags: []string{"--allow-all-tools"}, headless: "-p",
+	}
 )
 
-var allTools = []Tool{ClaudeCode, Codex, GeminiCLI, QwenCode, OpenCode}
+var allTools = []Tool{ClaudeCode, Codex, GeminiCLI, QwenCode, OpenCode, Copilot}
 
 // apiKey is made up. Claude Code remembers an approved key by its last 20 characters.
 const apiKey = "made-up-for-the-test"
@@ -55,6 +60,8 @@ func toolVariables(model string) []string {
 
 		"OPENCODE_DISABLE_AUTOUPDATE=1", "OPENCODE_DISABLE_MODELS_FETCH=1", "OPENCODE_DISABLE_DEFAULT_PLUGINS=1",
 		"OPENCODE_DISABLE_LSP_DOWNLOAD=1", "OPENCODE_DISABLE_SHARE=1",
+
+		"COPILOT_OFFLINE=true", "COPILOT_AUTO_UPDATE=false", "COPILOT_PROVIDER_BASE_URL=" + model + "/v1", "COPILOT_MODEL=scripted",
 	}
 }
 
@@ -100,6 +107,8 @@ env_key = "SCRIPTED_API_KEY"
 
 		".qwen/settings.json": fmt.Sprintf(geminiSettings, "openai", "scripted"),
 		".qwen/.env":          fmt.Sprintf("OPENAI_BASE_URL=%s/v1\nOPENAI_API_KEY=%s\nOPENAI_MODEL=scripted\n", model, apiKey),
+
+		".copilot/config.json": `{"trustedFolders": [` + each("%q", ", ") + "]}",
 
 		".config/opencode/opencode.json": fmt.Sprintf(`{
   "autoupdate": false, "share": "disabled", "model": "scripted/scripted", "permission": {"bash": "ask"},
