@@ -97,7 +97,9 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if change.Empty() && telemetry.change == nil && s == saved {
 		fmt.Fprintf(a.Stdout, "The hooks are already installed in %s.\n", target.Path)
 		a.printInstallNotes(change, s)
-		return errors.Join(a.finishTelemetry(telemetry, nil), a.replaceOtherBuild(ctx, cmd, dir))
+		err = a.finishTelemetry(telemetry, recordUnchanged(cmd, change))
+		a.printWarnings(a.proxyWarnings(s, target.Tool.Name))
+		return errors.Join(err, a.replaceOtherBuild(ctx, cmd, dir))
 	}
 	if ok, err := a.confirmChange(cmd); !ok {
 		return err
@@ -107,14 +109,30 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	err = a.finishTelemetry(telemetry, a.installHooks(target, change, s))
+	a.printWarnings(a.proxyWarnings(s, target.Tool.Name))
 	// This comes last, because the previous hooks may start the previous program.
 	return errors.Join(err, a.replaceOtherBuild(ctx, cmd, dir))
+}
+
+// recordUnchanged applies an empty change, which only records what the user intends.
+func recordUnchanged(cmd *cli.Command, change *install.Change) error {
+	if cmd.Bool("dry-run") {
+		return nil
+	}
+	return change.Apply()
+}
+
+func (a *app) printWarnings(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(a.Stdout, "Warning: %s.\n", termsafe.Replace(warning, '?'))
+	}
 }
 
 func (a *app) installHooks(target *install.Target, change *install.Change, s adapter.Settings) error {
 	if change.Empty() {
 		fmt.Fprintf(a.Stdout, "Saved the settings. The hooks in %s are unchanged.\n", target.Path)
-		return nil
+		a.printInstallNotes(change, s)
+		return change.Apply()
 	}
 	if err := a.applyChange(change); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but not the hooks: %w", err)
@@ -144,13 +162,13 @@ func (a *app) runAdapterUninstall(_ context.Context, cmd *cli.Command) error {
 			return err
 		}
 	}
-	return a.finishTelemetry(telemetry, a.removeHooks(target, change, dir))
+	return a.finishTelemetry(telemetry, a.removeHooks(cmd, target, change, dir))
 }
 
-func (a *app) removeHooks(target *install.Target, change *install.Change, dir string) error {
+func (a *app) removeHooks(cmd *cli.Command, target *install.Target, change *install.Change, dir string) error {
 	if change.Empty() {
 		fmt.Fprintf(a.Stdout, "No Sluice hooks are installed in %s.\n", target.Path)
-		return nil
+		return recordUnchanged(cmd, change)
 	}
 	if err := a.applyChange(change); err != nil {
 		return err

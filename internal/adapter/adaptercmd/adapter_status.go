@@ -21,11 +21,12 @@ import (
 
 func (a *app) adapterStatusCommand() *cli.Command {
 	return &cli.Command{
-		Name:        "status",
-		Usage:       "show the adapter's settings, connections and unsent events",
-		Description: "Exits with 1 if the adapter is not running.",
-		Flags:       []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print one JSON object"}},
-		Action:      a.runAdapterStatus,
+		Name:  "status",
+		Usage: "show the adapter's settings, connections and unsent events",
+		Description: "Warns if installed hooks are gone, cannot reach the adapter, or are turned off in a tool's settings. " +
+			"Exits with 1 if the adapter is not running.",
+		Flags:  []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print one JSON object"}},
+		Action: a.runAdapterStatus,
 	}
 }
 
@@ -38,7 +39,7 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 	if err == nil {
 		a.adviseInstall(ctx, dir, &status)
 	}
-	status.Warnings = append(status.Warnings, a.checkHooks(dir)...)
+	status.Warnings = append(status.Warnings, a.checkHooks(dir, status)...)
 	switch {
 	case errors.Is(err, adapter.ErrNotRunning):
 		if cmd.Bool("json") {
@@ -57,24 +58,34 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 	return nil
 }
 
-// checkHooks warns of the user's and the current project's hooks, and of telemetry,
-// that cannot reach the adapter in dir, which therefore cannot count them.
-func (a *app) checkHooks(dir string) (warnings []string) {
+// checkHooks warns of hooks and telemetry that were installed but do not reach the
+// adapter in dir, which therefore cannot count them.
+func (a *app) checkHooks(dir string, status adapter.Status) (warnings []string) {
 	settings, err := adapter.LoadSettings(dir)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	for _, tool := range install.Tools() {
-		if m := a.telemetryOf(tool); m != nil {
-			warnings = append(warnings, m.Check(exportTo(settings)))
-		}
-		for _, project := range []string{"", "."} {
-			if target, err := install.Locate(tool, project, a.Variable); err == nil {
-				warnings = append(warnings, target.Check(dir, settings.HookKey))
+	warn := func(texts ...string) {
+		for _, text := range texts {
+			if text != "" && !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
 			}
 		}
 	}
-	return slices.Compact(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }))
+	for _, target := range install.Known(dir, a.Variable) {
+		warn(target.Check(dir, settings.HookKey)...)
+		// A flag or a program that embeds the tool can run hooks without trust.
+		if !slices.ContainsFunc(status.Tools, func(t adapter.ToolStatus) bool { return t.Name == target.Tool.Name && t.Hooks > 0 }) {
+			warn(target.Untrusted())
+		}
+	}
+	for _, tool := range install.Tools() {
+		if m := a.telemetryOf(tool); m != nil {
+			warn(m.Check(exportTo(settings)))
+		}
+	}
+	warn(a.proxyWarnings(settings, install.Tools()...)...)
+	return warnings
 }
 
 func (a *app) printAdapterStatus(dir string, s adapter.Status) {

@@ -59,6 +59,7 @@ func (o *offer) run(ctx context.Context, cmd *cli.Command) error {
 		switch asked := slices.Contains(o.offered, name); {
 		case target.Installed() && hasToken:
 			fmt.Fprintf(o.Stdout, "%s publishes here.\n", title)
+			o.printWarnings(target.Check(dir, s.HookKey))
 		case cmd.Bool("yes") || !asked && cmdline.CanAsk(cmd) && o.ask(ctx, cmd, target):
 			if err := o.install(ctx, target); err != nil {
 				failures = append(failures, fmt.Errorf("the adapter is not installed for %s: %w", title, err))

@@ -11,7 +11,7 @@ type Layout struct {
 	Flat         bool // lists handlers without matcher groups
 	Milliseconds bool // the unit of timeouts, otherwise seconds
 	Strict       bool // documents plain JSON only
-	GitBash      bool // runs commands with bash on Windows, not PowerShell
+	GitBash      bool // prefers Git Bash to PowerShell on Windows
 	NamesShell   bool // must be told to use PowerShell
 
 	NextStep  string // what the user must do after installing

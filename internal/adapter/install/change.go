@@ -41,6 +41,7 @@ type Change struct {
 	after       string
 	installs    bool          // the file has entries of ours afterwards
 	byHand      func() string // what to do if the file cannot be written
+	record      func() error  // saves or drops the intent
 	receipt     receipt
 	receiptPath string
 }
@@ -51,6 +52,13 @@ func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 		err := e.install(endpoint)
 		c.after, c.Notes = e.text, append(t.versionNotes(endpoint), t.notes(e.document)...)
 		c.byHand = func() string { return t.byHand(endpoint) }
+		var labels []string
+		for _, hook := range t.Tool.Hooks {
+			if endpoint.gets(hook) {
+				labels = append(labels, hookLabel(hook.Name, hook.Rewakes))
+			}
+		}
+		c.record = func() error { return t.saveIntent(stateDir, labels) }
 		return err
 	})
 }
@@ -60,6 +68,7 @@ func (t *Target) Uninstall(stateDir string) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.removeAll(e.entries)
 		c.after, c.byHand = e.unseeded(), removeByHand
+		c.record = func() error { return t.dropIntent(stateDir, c.receiptPath) }
 		return err
 	})
 }
@@ -103,13 +112,17 @@ func (t *Target) newChange(stateDir string, f file) *Change {
 	c := &Change{
 		before: f, after: f.text,
 		receipt:     receipt{Created: f.missing, Empty: map[string]string{}},
-		receiptPath: filepath.Join(stateDir, receiptDir, fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path)))),
+		receiptPath: t.receiptPath(stateDir, f),
 	}
 	if t.hasEntries(f.text) { // otherwise any receipt is stale
 		c.loadReceipt()
 	}
 	c.receipt.Path = f.path
 	return c
+}
+
+func (t *Target) receiptPath(stateDir string, f file) string {
+	return filepath.Join(stateDir, receiptDir, fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path))))
 }
 
 // hasEntries reports whether a file has our hooks or our telemetry settings.
@@ -152,8 +165,18 @@ var ErrReadOnly = errors.New("read-only")
 // ByHand says exactly what to write if Apply cannot.
 func (c *Change) ByHand() string { return c.byHand() }
 
-// Apply writes the change, unless the file has changed since it was planned.
+// Apply writes the change, unless the file has changed since it was planned. It
+// records which hooks the file is meant to have, even if the change is empty or
+// left to the user.
 func (c *Change) Apply() error {
+	err := c.write()
+	if c.record != nil && (err == nil || errors.Is(err, ErrReadOnly)) {
+		return errors.Join(err, c.record())
+	}
+	return err
+}
+
+func (c *Change) write() error {
 	if c.Empty() {
 		return nil
 	}

@@ -59,7 +59,7 @@ func (e editor) install(endpoint Endpoint) (err error) {
 		switch {
 		case hook.Optional:
 			err = e.update(hook, h, func(old handler) bool { return old.Command == "" })
-		case !atLeast(endpoint.Version, hook.Since), hook.Rewakes && !endpoint.AllowSay:
+		case !endpoint.gets(hook):
 			err = e.removeAll(func() []node { return e.entriesFor(hook) })
 		default:
 			err = e.set(hook, h)

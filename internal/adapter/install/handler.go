@@ -16,6 +16,8 @@ const (
 	urlMark = "?via=sluice"
 	// rewakeFlag tells a hook that waits in the background from its event's other one.
 	rewakeFlag = "--rewake"
+	// powerShellName is the value of a handler's "shell".
+	powerShellName = "powershell"
 	// hookTimeout bounds what a hung adapter costs. Codex warns about a longer
 	// one for SessionEnd and Interrupt.
 	hookTimeout = 3 * time.Second
@@ -31,6 +33,11 @@ type Endpoint struct {
 	Version  string        // the tool's, or "" if it is unknown
 }
 
+// gets reports whether an installation adds a hook.
+func (e Endpoint) gets(hook hooks.Hook) bool {
+	return !hook.Optional && atLeast(e.Version, hook.Since) && (e.AllowSay || !hook.Rewakes)
+}
+
 // handler is one hook entry in a settings file.
 type handler struct {
 	Type          string `json:"type"`
@@ -39,6 +46,7 @@ type handler struct {
 	Timeout       int64  `json:"timeout"`
 	StatusMessage string `json:"statusMessage,omitempty"`
 	AsyncRewake   bool   `json:"asyncRewake,omitempty"`
+	PowerShell    string `json:"powershell,omitempty"` // replaces Command in Copilot CLI on Windows
 }
 
 // handler returns a hook's entry. Its command repeats the timeout, so that the
@@ -53,45 +61,32 @@ func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 	case hook.Name == "SessionStart":
 		timeout = startTimeout
 	}
+	words := slices.Concat(e.Command, []string{"--may-wait", units.FormatDuration(timeout)})
+	if hook.Rewakes {
+		words = append(words, rewakeFlag)
+	}
+	s := t.shell()
 	h := handler{
-		Type: "command", Command: t.commandLine(slices.Concat(e.Command, []string{"--may-wait", units.FormatDuration(timeout)})),
+		Type: "command", Command: s.line(words...),
 		Timeout: int64(timeout.Seconds()), StatusMessage: hook.StatusMessage, AsyncRewake: hook.Rewakes,
 	}
-	if hook.Rewakes {
-		h.Command += " " + rewakeFlag
+	switch {
+	case t.readByCopilot():
+		h.Command = s.guardedLine(words...)
+		if t.windows && !s.powerShell {
+			h.PowerShell = shell{powerShell: true, windows: true}.guardedLine(words...)
+		}
+	case s.powerShell && hook.Rewakes:
+		h.Command += passExitCode
 	}
 	if t.Tool.Layout.Milliseconds {
 		h.Timeout = timeout.Milliseconds()
 	}
-	if t.windows && t.Tool.Layout.NamesShell {
-		h.Shell = "powershell"
+	// A tool that prefers Git Bash would switch to it once it is installed.
+	if s.powerShell && (t.Tool.Layout.NamesShell || t.Tool.Layout.GitBash) {
+		h.Shell = powerShellName
 	}
 	return h
-}
-
-// commandLine quotes words for the shell that the tool runs its hooks with.
-func (t *Target) commandLine(words []string) string {
-	powerShell := t.windows && !t.Tool.Layout.GitBash
-	escape := strings.NewReplacer(`'`, `'\''`)
-	if powerShell {
-		escape = strings.NewReplacer(`'`, `''`, `‘`, `‘‘`, `’`, `’’`)
-	}
-	plain := regexp.MustCompile(`^[\w./:-]+$`)
-	var quoted []string
-	for _, word := range words {
-		if t.windows {
-			word = strings.ReplaceAll(word, `\`, "/")
-		}
-		if !plain.MatchString(word) {
-			word = "'" + escape.Replace(word) + "'"
-		}
-		quoted = append(quoted, word)
-	}
-	line := strings.Join(quoted, " ")
-	if powerShell && line[0] == '\'' {
-		return "& " + line // PowerShell takes a quoted program for a string
-	}
-	return line
 }
 
 // owns reports whether n is one of our handlers, wherever the program was when
@@ -101,10 +96,9 @@ func (t *Target) owns(n node) bool {
 	if n.decode(&h) != nil {
 		return false
 	}
-	const word = `('[^']*'|"[^"]*"|\\.|[^\s'";&|<>])+`
 	call := " adapter hook " + t.Tool.Name
 	if strings.Contains(h.Command, call) {
-		return regexp.MustCompile(`^(& )?` + word + call + `( ` + word + `)*$`).MatchString(h.Command)
+		return regexp.MustCompile(`^(& )?` + wordPattern + call + `( ` + wordPattern + `)*$`).MatchString(unguarded(h.Command))
 	}
 	return strings.HasSuffix(h.URL, "/"+t.Tool.Name+urlMark)
 }

@@ -29,6 +29,7 @@ func newRig(t *testing.T, tool string) *rig {
 	var err error
 	r.target, err = Locate(tool, r.project, func(string) string { return "" })
 	r.must(err)
+	r.target.systemDir = t.TempDir()
 	return r
 }
 
@@ -85,7 +86,7 @@ func (r *rig) roundTrip(text string) {
 	}
 	r.endpoint.Command[0] = strings.TrimSuffix(r.endpoint.Command[0], "-moved") + "-moved"
 	r.install()
-	if got, n := r.read(), strings.Count(r.read(), "adapter hook"); n == 0 || strings.Count(got, "-moved") != n {
+	if got, n := r.read(), strings.Count(r.read(), "adapter hook"); n == 0 || strings.Count(got, "-moved' adapter hook") != n {
 		r.Errorf("%q: the command was not updated: %s", text, got)
 	}
 	r.uninstall()
@@ -117,11 +118,11 @@ func FuzzRoundTrip(f *testing.F) {
 
 func TestEachToolGetsItsFormatAndNothingIsLeft(t *testing.T) {
 	for tool, want := range map[string]string{
-		"claude-code": `"SessionEnd":[{"hooks":[{"type":"command","command":"sluice adapter hook claude-code --may-wait 3s","timeout":3}]}]`,
+		"claude-code": `"SessionEnd":[{"hooks":[{"type":"command","command":"test -x sluice || exit 0; exec sluice adapter hook claude-code --may-wait 3s","timeout":3}]}]`,
 		"codex":       `"SessionStart":[{"hooks":[{"type":"command","command":"sluice adapter hook codex --may-wait 10s","timeout":10}]}]`,
 		"gemini-cli":  `"AfterTool":[{"hooks":[{"type":"command","command":"sluice adapter hook gemini-cli --may-wait 3s","timeout":3000}]}]`,
 		"qwen-code":   `"PermissionRequest":[{"hooks":[{"type":"command","command":"sluice adapter hook qwen-code --may-wait 1m","timeout":60000`,
-		"vscode":      `"Stop":[{"type":"command","command":"sluice adapter hook vscode --may-wait 3s","timeout":3}]`,
+		"vscode":      `"Stop":[{"type":"command","command":"test -x sluice || exit 0; exec sluice adapter hook vscode --may-wait 3s","timeout":3}]`,
 	} {
 		t.Run(tool, func(t *testing.T) {
 			r := newRig(t, tool)
@@ -270,13 +271,13 @@ func TestCommandsAreQuoted(t *testing.T) {
 		"claude-code": `'C:/Jo'\''s tools/sluice.exe' adapter`,
 	} {
 		target := Target{Tool: hooks.Lookup(tool), windows: true}
-		if got := target.commandLine([]string{`C:\Jo's tools\sluice.exe`, "adapter"}); got != want {
+		if got := target.shell().line(`C:\Jo's tools\sluice.exe`, "adapter"); got != want {
 			t.Errorf("%s: got %s, want %s", tool, got, want)
 		}
 	}
 	if runtime.GOOS != "windows" {
 		const path = `/a b/it's "$HOME" \ é;*`
-		got, err := exec.Command("sh", "-c", (&Target{Tool: &hooks.Tool{}}).commandLine([]string{"printf", "%s", path})).Output()
+		got, err := exec.Command("sh", "-c", shell{}.line("printf", "%s", path)).Output()
 		if err != nil || string(got) != path {
 			t.Errorf("the shell read %q, %v", got, err)
 		}

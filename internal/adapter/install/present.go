@@ -1,7 +1,6 @@
 package install
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 )
@@ -14,7 +13,7 @@ func Present(getenv func(string) string) (targets []*Target) {
 		if err != nil {
 			continue
 		}
-		if _, err := os.Stat(filepath.Dir(t.Path)); err == nil || t.findProgram(getenv("PATH")) != "" {
+		if exists(filepath.Dir(t.Path)) || findProgram(t.Tool.Program.Name, getenv("PATH")) != "" {
 			targets = append(targets, t)
 		}
 	}
@@ -27,9 +26,8 @@ func (t *Target) Installed() bool {
 	return err == nil && t.hasHooks(f.text)
 }
 
-// findProgram returns the tool's program in a list of directories, or "".
-func (t *Target) findProgram(path string) string {
-	name := t.Tool.Program.Name
+// findProgram returns a program in a list of directories, or "".
+func findProgram(name, path string) string {
 	if name == "" {
 		return ""
 	}

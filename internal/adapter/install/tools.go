@@ -29,9 +29,12 @@ type Target struct {
 	Tool *hooks.Tool
 	Path string // absolute
 
-	exporter *exporter // nil if the telemetry cannot be pointed at the adapter
-	project  bool
-	windows  bool
+	exporter     *exporter // nil if the telemetry cannot be pointed at the adapter
+	project      bool
+	windows      bool
+	lacksGitBash bool   // on Windows
+	systemDir    string // of an administrator's settings
+	getenv       func(string) string
 }
 
 // Locate returns a tool's settings file for a project directory, or for the
@@ -42,7 +45,9 @@ func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 		return nil, fmt.Errorf("cannot install hooks for %q; choose one of %s", tool, strings.Join(Tools(), ", "))
 	}
 	l := described.Layout
-	t := &Target{Tool: described, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows"}
+	t := &Target{Tool: described, exporter: exporterOf(l.Telemetry), project: project != "", windows: runtime.GOOS == "windows", getenv: getenv}
+	t.systemDir = cmp.Or(systemDirs[tool][runtime.GOOS], systemDirs[tool][""])
+	t.lacksGitBash = t.windows && l.GitBash && !hasGitBash(getenv)
 	homeVariable := "HOME"
 	if t.windows {
 		homeVariable = "USERPROFILE"
@@ -65,15 +70,21 @@ func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 	return t, err
 }
 
+// projectDir returns the directory of the file's project, or "" for the user's file.
+func (t *Target) projectDir() string {
+	if !t.project {
+		return ""
+	}
+	return filepath.Clean(strings.TrimSuffix(t.Path, filepath.FromSlash(t.Tool.Layout.ProjectFile)))
+}
+
 // notes returns what the user needs to know after installing.
 func (t *Target) notes(d *document) (notes []string) {
 	if t.Tool.Layout.Strict && !d.root.value.IsStandard() {
 		notes = append(notes, "Warning: the file has comments or trailing commas, which "+t.Tool.Title+" may reject.")
 	}
-	for _, n := range d.root.members("disableAllHooks") {
-		if d.source(n) == "true" {
-			notes = append(notes, `Warning: no hook runs while "disableAllHooks" is true in this file.`)
-		}
+	for _, warning := range t.checkSwitches(editor{document: d, target: t}.entries()) {
+		notes = append(notes, "Warning: "+warning+".")
 	}
 	if t.project {
 		notes = append(notes, "The hooks only work on this machine, so do not commit "+t.Tool.Layout.ProjectFile+" with them.")

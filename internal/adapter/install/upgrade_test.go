@@ -54,7 +54,7 @@ func TestRowsDecideTheEntries(t *testing.T) {
 		{Name: "New", Since: "2.1.358"},
 	}}
 	entry := func(wait string, seconds int64, message string, rewake bool) []handler {
-		return []handler{{"command", "s adapter hook claude-code --may-wait " + wait, "", seconds, message, rewake}}
+		return []handler{{"command", "test -x s || exit 0; exec s adapter hook claude-code --may-wait " + wait, "", seconds, message, rewake, ""}}
 	}
 	f := func(version string, say bool, event string, want []handler, note string) {
 		t.Helper()
@@ -110,7 +110,7 @@ func TestCheckFindsHooksOfAnotherMachine(t *testing.T) {
 	r.must(err)
 	f := func(key, want string) {
 		t.Helper()
-		if got := r.target.Check(r.state, key); (got == "") != (want == "") || !strings.Contains(got, want) {
+		if got := strings.Join(r.target.Check(r.state, key), "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

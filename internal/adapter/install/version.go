@@ -22,7 +22,7 @@ var versionTimeout = 5 * time.Second
 // "" if no hook depends on it, or if the tool does not tell it in time.
 func (t *Target) Version(ctx context.Context, path string) string {
 	versioned := slices.ContainsFunc(t.Tool.Hooks, func(h hooks.Hook) bool { return h.Since != "" })
-	if program := t.findProgram(path); program != "" && versioned {
+	if program := findProgram(t.Tool.Program.Name, path); program != "" && versioned {
 		return askVersion(ctx, program)
 	}
 	return ""
