@@ -84,3 +84,20 @@ func TestHooksThatOtherProgramsRunAreIgnored(t *testing.T) {
 	}
 	s.wantOutput("sluice adapter status", "hooks: 1 received")
 }
+
+// R2040
+func TestInstallAndStatusWarnOfAProxy(t *testing.T) {
+	env := []string{"HOME=" + t.TempDir(), "SLUICE_URL=" + relaytest.RefusingAddr(t), "HTTP_PROXY=" + relaytest.RefusingAddr(t)}
+	f := func(args, exceptions string, warns bool) {
+		t.Helper()
+		o := sluice.Run(t, nil, append(env, "NO_PROXY="+exceptions), strings.Fields("adapter "+args)...)
+		if strings.Contains(o.Stdout+o.Stderr, "add 127.0.0.1 to") != warns {
+			t.Errorf("%s with NO_PROXY=%s: %+v", args, exceptions, o)
+		}
+	}
+	f("install codex --yes", "", false)
+	for _, args := range []string{"install codex --yes --telemetry", "install codex --yes", "status"} {
+		f(args, "localhost", true)
+		f(args, "localhost,127.0.0.1", false)
+	}
+}
