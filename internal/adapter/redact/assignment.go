@@ -27,6 +27,7 @@ func findAssignments(found []match, s string) []match {
 // assignment is a name and what joins it to its value.
 type assignment struct {
 	name   string
+	start  int  // where the name starts
 	before byte // what precedes the name
 	quoted bool // whether the name is in quotes
 	sign   string
@@ -44,7 +45,7 @@ func readAssignment(s string, sign int) assignment {
 		start--
 	}
 	signEnd := span(s, sign+1, oneOf("=>"))
-	a := assignment{name: s[start:end], quoted: end < closed, sign: s[sign:signEnd], gap: signEnd, value: span(s, signEnd, isSpace)}
+	a := assignment{name: s[start:end], start: start, quoted: end < closed, sign: s[sign:signEnd], gap: signEnd, value: span(s, signEnd, isSpace)}
 	if start > 0 {
 		a.before = s[start-1]
 	}
@@ -66,8 +67,30 @@ func (a assignment) secrecy(s string) secrecy {
 	return secrecyOf(a.name)
 }
 
-// nestedKey follows a key of YAML that has no value of its own.
-var nestedKey = lazy(`^ *\r?\n\s*[\w.-]+:\s`)
+var (
+	// nestedKey follows a key of YAML that has no value of its own.
+	nestedKey = lazy(`^ *\r?\n\s*[\w.-]+:\s`)
+	// noDefault follows "${NAME:" in a test, or in a part of the variable.
+	noDefault = lazy(`^(?:[?+]|\d*:\d+\}| -\d+\})`)
+	// replaced is what sed's s/NAME=.*/NAME=VALUE/ has between its names.
+	replaced = lazy(`^\.\*\$?[/|#]`)
+)
+
+// isEmpty reports whether what follows the sign is not the name's value.
+func (a assignment) isEmpty(s string) bool {
+	before, after := s[:a.start], s[a.gap:min(len(s), a.value+maxNameBytes)]
+	switch {
+	case a.sign == ":" && nestedKey().MatchString(after):
+		return true
+	case a.sign == ":" && strings.HasSuffix(before, "${"):
+		return noDefault().MatchString(after)
+	case strings.HasSuffix(before, `"^`) && strings.HasPrefix(after, `" `),
+		strings.HasSuffix(before, `'^`) && strings.HasPrefix(after, `' `): // the end of a pattern
+		return true
+	}
+	between := replaced().FindString(after)
+	return between != "" && strings.HasPrefix(after[len(between):], a.name+a.sign)
+}
 
 func (a assignment) find(s string, level secrecy) (match, bool) {
 	stops := ""
@@ -75,8 +98,13 @@ func (a assignment) find(s string, level secrecy) (match, bool) {
 	case a.quoted && level == always && oneOf("{[")(s[a.value]):
 		closer := s[a.value] + 2 // in ASCII, for both kinds of bracket
 		return match{a.value, min(len(s), span(s, a.value, func(c byte) bool { return c != closer })+1), secret}, true
-	case a.sign == ":" && nestedKey().MatchString(s[a.gap:min(len(s), a.value+maxNameBytes)]):
+	case a.isEmpty(s):
 		return match{}, false
+	case strings.HasSuffix(s[:a.start], "${") && !a.quoted: // a default
+		stops = "}"
+		if s[a.value] == '-' {
+			a.value++
+		}
 	case a.quoted:
 		stops = ",}"
 	case a.before == '?' || a.before == '&':
@@ -86,6 +114,8 @@ func (a assignment) find(s string, level secrecy) (match, bool) {
 	}
 	return findValue(s, a.value, level, stops)
 }
+
+var fileName = lazy(`\.[a-z]{2,4}$`)
 
 // findValue returns the value that starts at i, if it is to be hidden.
 func findValue(s string, i int, level secrecy, stops string) (match, bool) {
@@ -98,22 +128,31 @@ func findValue(s string, i int, level secrecy, stops string) (match, bool) {
 	return match{i, end, secret}, isLiteral(s[i:end])
 }
 
-// valueEnd returns the end of the word at i. Its start may be quoted or be a
-// command substitution. Punctuation at its end belongs to the text around it.
+// valueEnd returns the end of the word at i. Its start may be quoted, and it may
+// have expansions. Punctuation at its end belongs to the text around it.
 func valueEnd(s string, i int, stops string) int {
 	start := quotedEnd(s, i)
 	switch {
 	case start > i && start < len(s) && oneOf(",]}")(s[start]):
 		return start
+	case strings.HasPrefix(s[i:], `"$(`): // it may have quotes of its own
+		if end := expansionEnd(s, i+1); end >= start && strings.HasPrefix(s[end:], `"`) {
+			start = end + 1
+		}
 	case strings.HasPrefix(s[i:], "$("):
 		start = min(len(s), span(s, i, func(c byte) bool { return c != ')' && c != '\n' })+1)
+		start = max(start, expansionEnd(s, i))
 	}
 	end := start
 	for end < len(s) && !isSpace(s[end]) && !oneOf(stops)(s[end]) && !endsJSONString(s, end) {
-		if strings.HasPrefix(s[end:], `\ `) {
+		switch closed := expansionEnd(s, end); {
+		case closed > end:
+			start, end = closed, closed
+		case strings.HasPrefix(s[end:], `\ `):
+			end += 2
+		default:
 			end++
 		}
-		end++
 	}
 	return start + len(strings.TrimRight(s[start:end], `;,)&|\"'`))
 }
@@ -141,19 +180,6 @@ func quotedEnd(s string, i int) int {
 
 func endsJSONString(s string, i int) bool {
 	return s[i] == '"' && i+1 < len(s) && oneOf(",]}")(s[i+1])
-}
-
-var (
-	// reference is a variable, a path or a switch. Those say where a secret is.
-	reference = lazy(`^(?:(?i:bearer|basic|token) +)?(?:` +
-		`(?:\$[A-Z_][A-Z0-9_]*|\$\{\w+\}|~|\.\.?)(?:/[\w./@-]*)?|/(?:[a-z]{2,12}|Users)/[\w./@-]*|/[a-z]*|(?i:true|false|null|none)|)$`)
-	fileName = lazy(`\.[a-z]{2,4}$`)
-)
-
-// isLiteral reports whether a value in a secret's place may be the secret.
-func isLiteral(value string) bool {
-	inner := unquote(value)
-	return !reference().MatchString(inner) || strings.HasPrefix(value, "'$") && !strings.HasPrefix(inner, "${")
 }
 
 func unquote(s string) string {

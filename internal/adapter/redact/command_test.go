@@ -55,7 +55,9 @@ tool --db-pass § --client-secret=§ -storepass § --token \↵  § -v
 [{"name":"DB_PASS","value":"§"},{"name":"MODE","value":"fast"}]
 aws configure set aws_secret_access_key § && npm config set _authToken §
 echo '<password>§</password>'
-$env:DB_PASS = "§"`)
+$env:DB_PASS = "§"
+run "${DB_PASS:-§}" ${DB_PASS:=§} '${db.password:§}'
+TOKEN=$(cat a) DB_PASS=§ KEY=$(openssl dgst -hmac § a) ./run`)
 	checkHidden(t, "a1b2"+rand.Text(), `
 key=§ tool --key § --auth=§
 vault write auth/approle/login secret_id=§
@@ -123,19 +125,62 @@ git checkout 4f9c2b7e1d8a60354f9c2b7e1d8a60354f9c2b7e; grep "password:" config.y
 aws s3api delete-object --key reports/2026-01-02.csv`)
 }
 
-// R1433
+// R2062
+func TestCommandKeepsItsNumbers(t *testing.T) {
+	checkHidden(t, "", `
+gh issue close 998 999 1000; seq 100 100 1000; chmod 0644 100 2000; echo 100.200.3000
+fallocate -l +1073741824 a; truncate -s +10737418240 a; tail -c+10737418240 a; find . -size +10737418240
+echo $((n+10737418240)) $((1+10737418240)); dpkg --compare-versions 5.1.1alpha+20120614-1 lt 6
+git log --since '10:00 +0100 2026-01-02'↵+2026-01-02 10:00`)
+}
+
+// R2063
+func TestCommandKeepsWhereASecretComesFrom(t *testing.T) {
+	checkHidden(t, "", `
+TOKEN=$(gh auth token) DB_PASS="$(cat "$dir/pw")" KEY=$(<key) PW=$(openssl rand -hex 32 | tee pw) ./run
+export TOKEN=$(grep '^TOKEN=' .env | cut -d'=' -f2); API_KEY=$(jq -r .key a.json)
+curl -H "Authorization: Bearer $(cat a.token)" -u me:$(pass show web) https://example.com
+t=$(./login); curl -H "Authorization: Bearer $t"; read -rs p; mysql -p"$p"; keytool -storepass "$storepass"
+TOKEN="$1" PASS=$password AUTH="$A:$B" GH_TOKEN=${GITHUB_TOKEN:-} KEY="${KEY:?is not set}" ./run
+echo "${API_KEY:+set} ${API_KEY:0:4} ${API_KEY:-}"; echo 'GH_TOKEN: ${{ github.token }}'
+have_pat=0; systemctl --allow-interactive-authorization=no --now stop a
+sed -e '/^passwd:\s[^#]*$/ s/$/ a/' -e "s/^DB_PASS=.*/DB_PASS=$NEW/" a
+grep -- '-----BEGIN CERTIFICATE-----' a.pem && rm -rf /srv; sed '/^-----BEGIN PGP SIGNATURE-----/q' a
+gpg --recv-keys 0A1B2C3D4E5F60718293A4B5C6D7E8F901234567; git commit -m 'rows are identified by name'`)
+}
+
+// R2063
+func TestWhatResemblesAReferenceIsHidden(t *testing.T) {
+	value := weakPassword()
+	for _, line := range lines(`
+TOKEN=$§ PASS="$§" mysql -p$§
+TOKEN='$(cat §)' PASS=$(cat a)§ KEY=${A}§ PW="$A §" PIN=$1§ DB_PASS=${A:-§} A_PASS=${A_PASS:-${B}§}
+TOKEN=$(echo §) PASS="$(printf "%s" §)" KEY=$(cat a || echo §) PW=$(cat <<< §) PIN=$(cat a; echo §)
+TOKEN=$(cat $(echo a) | sed s/a/§/) PASS=$(jq -r '.a // "§"' a) KEY=$(echo $§) PW=$(catalog §)
+curl -H "Authorization: Bearer $(echo §)" -u me:$(echo §) -H "Authorization: no§"
+sed 's/^PASS=.*/PASS=§/; s/PASS=§/PASS=b/; s/PASS=.*/&§/' a; grep '^PASS='§ a; PASS=.*§ PW=no§
+echo '-----BEGIN KEY-----' >k; echo a1b2c3d4e5f6§ >>k`) {
+		got := ask(strings.ReplaceAll(line, "§", value), "", aep.LevelRedacted).Command
+		if strings.Contains(got, value) {
+			t.Errorf("%q is asked as %q", line, got)
+		}
+	}
+}
+
+// R1433, R2062
 func TestCommandLosesOwnHomeAndAddressesWithoutAWarning(t *testing.T) {
 	short := strings.NewReplacer(replacements[pii], "¶")
 	for in, want := range map[string]string{
-		"cc -I/home/me/inc /home/me":                      "cc -I~/inc ~",
-		"git config user.email ann@example.com":           "git config user.email ¶",
-		`git commit --author="Ann <ann@example.com>"`:     `git commit --author="Ann <¶>"`,
-		"mail -s hi ann@example.com":                      "mail -s hi ¶",
-		"ssh root@db1.example.com invite ann@example.com": "ssh root@db1.example.com invite ¶@example.com",
-		"./deploy root@db1.example.com":                   "./deploy ¶@db1.example.com",
-		"curl https://example.com/users/ann@example.com":  "curl https://example.com/users/¶@example.com",
-		"curl ftp://ann@example.com:$PW@ftp.example.com":  "curl ftp://¶@example.com:$PW@ftp.example.com",
-		"sms '+1 (555) 123-4567'":                         "sms '¶'",
+		"cc -I/home/me/inc /home/me":                            "cc -I~/inc ~",
+		"git config user.email ann@example.com":                 "git config user.email ¶",
+		`git commit --author="Ann <ann@example.com>"`:           `git commit --author="Ann <¶>"`,
+		"mail -s hi ann@example.com":                            "mail -s hi ¶",
+		"ssh root@db1.example.com invite ann@example.com":       "ssh root@db1.example.com invite ¶@example.com",
+		"./deploy root@db1.example.com":                         "./deploy ¶@db1.example.com",
+		"curl https://example.com/users/ann@example.com":        "curl https://example.com/users/¶@example.com",
+		"curl ftp://ann@example.com:$PW@ftp.example.com":        "curl ftp://¶@example.com:$PW@ftp.example.com",
+		`sms 555-123-4567 -t+15551234567 "a\n+49 30 1234 5678"`: `sms ¶ -t¶ "a\n¶"`,
+		"sms '+1 (555) 123-4567'":                               "sms '¶'",
 	} {
 		if got := ask(in, "", aep.LevelRedacted); short.Replace(got.Command) != want || got.Before != promptStart || got.Incomplete {
 			t.Errorf("%q is asked as %v, want %q", in, got, want)

@@ -11,7 +11,8 @@
 //
 // A secret is recognized by its name (names.go, assignment.go), by its place in
 // a command line or connection string (programs.go, rules.go), or by its form
-// (forms.go). The search takes time in proportion to the text.
+// (forms.go). What only says where a secret comes from stays (reference.go). The
+// search takes time in proportion to the text.
 //
 // Patterns cannot find every secret: an encoded one, or a password in prose,
 // passes unless it is listed in [Options].
@@ -29,8 +30,8 @@
 //   - REDACT-4 Truncation never keeps part of a match.
 //   - REDACT-5 Patterns search a bounded prefix of each member, however large
 //     it is.
-//   - REDACT-6 A command keeps what says where it acts: hosts, paths and other
-//     users' homes.
+//   - REDACT-6 A command keeps what says where it acts: hosts, paths, numbers
+//     and other users' homes.
 //   - REDACT-7 The place of a permission's command is right in the prompt as it
 //     is sent, whatever the description says. A command that is cut, or whose
 //     hidden secret may be more than data to a shell, is marked incomplete.

@@ -2,6 +2,7 @@ package redact
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -14,7 +15,7 @@ func prefixed(boundary, prefixes, tail string) rule {
 // formRules find secrets that can be told by their form alone. The test
 // TestFormsAgreeWithGitleaks compares them with that scanner's.
 var formRules = []rule{
-	newRule(secret, "-----begin", `(?is)(-----BEGIN[A-Z0-9 _][A-Z0-9 _-]*?-----.*?(?:-----END[A-Z0-9 _-]+?-----|$))`),
+	newRule(secret, "-----begin", `(?is)(-----BEGIN[A-Z0-9 _][A-Z0-9 _-]*?-----.*?(?:-----END[A-Z0-9 _-]+?-----|$))`).only(hasBody),
 	newRule(secret, "putty-user-key", `(?s)(PuTTY-User-Key-File-\d:.*?(?:Private-MAC: *\w+|$))`),
 	newRule(secret, "eyj", `(eyJ[\w-]*(?:\.[\w-]*){2,})`),
 	newRule(secret, ".ey", wordStart+`(ey[a-zA-Z0-9]{17,}\.ey[\w/\\-]{17,}\.[\w/\\=-]*)`),
@@ -65,6 +66,17 @@ var formRules = []rule{
 	newRule(secret, "ifttt.com", `ifttt\.com/[\w/-]*?/key/([\w-]+)`),
 	newRule(secret, "hook", `/(?:web)?hooks?/(?:[a-z]+/)?([\w-]{20,}(?:/[\w-]{20,})?)`).only(looksRandom),
 	newRule(secret, "sig= signature= code=", `(?i)[?&;](?:sig|[\w-]*signature|code)=([\w%+/=.~-]{16,})`),
+}
+
+var (
+	// quotedHeader is the first line of a PEM block as a string or pattern.
+	quotedHeader = lazy(`(?i)^-----BEGIN[A-Z0-9 _-]+?-----["'/$]`)
+	base64Run    = lazy(`[A-Za-z0-9+/]{16,}`)
+)
+
+// hasBody tells a PEM block from a command that only looks for one.
+func hasBody(block string) bool {
+	return !quotedHeader().MatchString(block) || slices.ContainsFunc(base64Run().FindAllString(block, -1), looksRandom)
 }
 
 func isMixed(s string) bool {

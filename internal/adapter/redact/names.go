@@ -51,6 +51,7 @@ func secrecyOf(name string) secrecy {
 		}
 		switch {
 		case word == "key" && slices.Contains(plainKeys, previous):
+		case strings.HasPrefix(word, "key") && (previous == "recv" || previous == "receive"): // gpg's fingerprints
 		case slices.ContainsFunc(secretEndings, func(e string) bool { return strings.HasSuffix(word, e) }),
 			slices.Contains(secretWords, word) && (last || i > 0),
 			word == "key" && slices.Contains(secretKeys, previous),

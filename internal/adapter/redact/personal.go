@@ -39,7 +39,7 @@ func (r *Redactor) findPersonal(found []match, s, lower string, k kind) []match 
 	}
 	if k == command {
 		emails = mailboxes(emails, s)
-		phones = slices.DeleteFunc(phones, func(m match) bool { return isOperand(s, m) })
+		phones = slices.DeleteFunc(phones, func(m match) bool { return !isDialled(s[m.start:m.end]) || isOperand(s, m) })
 	}
 	return slices.Concat(found, emails, phones)
 }
@@ -64,19 +64,30 @@ func (r *Redactor) findOwnHome(found []match, s string, k kind) []match {
 	return found
 }
 
+// isDialled reports whether digits in a command are written as only a phone
+// number is: with brackets, with hyphens, or with "+" and 11 digits.
+func isDialled(number string) bool {
+	return dialled().MatchString(number) && !signedTime().MatchString(number)
+}
+
 // isOperand reports whether what looks like a phone number is part of a path,
-// a size or a list of process IDs.
+// a version, a sum or a size.
 func isOperand(s string, m match) bool {
-	const minPrefixedBytes = len("+4912345678")
+	before := s[max(0, m.start-32):m.start]
 	return m.start > 0 && oneOf("/_")(s[m.start-1]) ||
 		m.end < len(s) && (isLetter(s[m.end]) || oneOf("/_")(s[m.end])) ||
 		m.end+1 < len(s) && s[m.end] == '.' && isLetter(s[m.end+1]) ||
-		s[m.start] == '+' && m.end-m.start < minPrefixedBytes ||
-		signalled().MatchString(s[max(0, m.start-32):m.start])
+		s[m.start] == '+' && takesSign().MatchString(before) && !endsEscape().MatchString(before)
 }
 
 var (
-	signalled = lazy(`\bkill +(?:-?\w+ +)*$`)
+	dialled = lazy(`[()-]|^\+(?:\D*\d){11}`)
+	// signedTime is a time zone, or a date on an added line of a patch.
+	signedTime = lazy(`^\+(?:0|(?:19|20)\d\d-[01]\d-[0-3]\d\b)`)
+	// takesSign ends the text before a "+" that adds.
+	takesSign  = lazy(`(?:[\d($][a-zA-Z_]+|\d|-size +|\b(?:truncate|tail) +(?:-[\w-]+[ =]*)+)$`)
+	endsEscape = lazy(`(?:\\[nrt]|%[[:xdigit:]]{2})$`)
+
 	// mailContext ends the text before an address that is surely a mailbox.
 	mailContext = lazy(`(?i)(?:mail|author|\b(?:to|cc|bcc|from|rcpt|recipients?|by))[\s\\"'=:\[]+$|[\pL"'] <$`)
 	// notDomain follows the "@" in the name of a file, a package or a unit.

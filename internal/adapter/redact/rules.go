@@ -22,7 +22,7 @@ var replacements = [...]string{secret: "[REDACTED:secret]", home: "~", pii: "[RE
 type rule struct {
 	class   class
 	hints   []string              // every match contains one of these, ignoring case
-	pattern func() *regexp.Regexp // group 1 is replaced
+	pattern func() *regexp.Regexp // group 1 is replaced, if it took part
 	accept  func(string) bool     // if set, it must accept group 1
 }
 
@@ -47,7 +47,7 @@ func (r rule) find(found []match, s, lower string) []match {
 		return found
 	}
 	for _, m := range r.pattern().FindAllStringSubmatchIndex(s, -1) {
-		if r.accept == nil || r.accept(s[m[2]:m[3]]) {
+		if m[2] >= 0 && (r.accept == nil || r.accept(s[m[2]:m[3]])) {
 			found = append(found, match{m[2], m[3], r.class})
 		}
 	}
@@ -56,8 +56,12 @@ func (r rule) find(found []match, s, lower string) []match {
 
 const (
 	quoted = `"(?:[^"\\\n]|\\.)*"|\\"[^"\n]*"|'[^'\n]*'`
+	// expansion may have spaces inside a word.
+	expansion = `\$\([^()\n]*\)|\$\{\{[\w. ]*\}\}`
 	// argument is a quoted string or a plain word.
-	argument = `(` + quoted + `|[^\s"';|&]+)`
+	argument = `(` + quoted + `|(?:` + expansion + `|[^\s"';|&])+)`
+	// credential is the word in a header. It leaves the backslash of an escaped quote.
+	credential = `(?:` + expansion + `|\\*[^\s"'\\])+`
 	// wordStart also accepts an escaped line break or tab in embedded JSON.
 	wordStart = `(?:\b|\\[nrt])`
 	// readsSecret is a command that takes a secret from its standard input.
@@ -72,8 +76,8 @@ const (
 // statements and pipelines.
 var placeRules = []rule{
 	// In lower case, "bearer" before a short word is prose.
-	newRule(secret, "bearer", `(Bearer\s+[^\s"']*[^\s"'\\]|(?i:bearer)\s+[\w.~+/=-]{8,})`).only(isLiteral),
-	newRule(secret, "authorization", `(?i)authorization[\\"']*\s*[=:][\s\\"']*((?:[a-z-]+ +)?[^\s"']*[^\s"'\\])`).only(isLiteral),
+	newRule(secret, "bearer", `(Bearer\s+`+credential+`|(?i:bearer)\s+[\w.~+/=-]{8,})`).only(isLiteral),
+	newRule(secret, "authorization", `(?i)authorization[\\"']*\s*[=:][\s\\"']*(?:(?:yes|no|true|false)\s|((?:[a-z-]+ +)?`+credential+`))`).only(isLiteral),
 	newRule(secret, "cookie:", `(?i)cookie: *([^\s=]+=(?:"[^\s"]+"|[^\s'"])*(?: [^\s=]+=(?:"[^\s"]+"|[^\s'"])*)*)`),
 
 	newRule(secret, "://", `://[^\s/:"]*:([^\s/"]+)@`).only(isLiteral),
@@ -83,7 +87,7 @@ var placeRules = []rule{
 	newRule(secret, "@tcp( @unix(", `\w:([^\s:"']+)@(?:tcp|unix)\(`).only(isLiteral),
 	newRule(secret, "jdbc:oracle", `jdbc:oracle:\w+:\w+/([^\s@]+)@`).only(isLiteral),
 
-	newRule(secret, "identified", `(?i)\bidentified +(?:with +\w+ +)?by +(?:password +)?`+argument).only(isLiteral),
+	newRule(secret, "identified", `(?i)\b(?:is|are|be) identified|\bidentified +(?:with +\w+ +)?by +(?:password +)?`+argument).only(isLiteral),
 	newRule(secret, "password", `(?i)(?:\s|=)password(?: +|\()(\\?'[^'\n]*')`).only(isLiteral),
 	newRule(secret, "password", `\blogin\s+\S+\s+password\s+`+argument).only(isLiteral), // .netrc
 	newRule(secret, "requirepass masterauth", `\b(?:requirepass|masterauth) +`+argument).only(isLiteral),

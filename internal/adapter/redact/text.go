@@ -127,13 +127,15 @@ func (r *Redactor) find(s string, end int, k kind) []match {
 		s = s[:end+lookaheadBytes] + closers
 	}
 	lower := strings.ToLower(s)
-	for _, rules := range [][]rule{formRules, placeRules} {
-		for _, rule := range rules {
-			found = rule.find(found, s, lower)
-		}
+	for _, rule := range formRules {
+		found = rule.find(found, s, lower)
 	}
-	found = findArguments(findAssignments(found, s), s)
-	found = findManifestData(findNamedValues(found, s, lower), s, lower)
+	placed := findArguments(findAssignments(nil, s), s)
+	for _, rule := range placeRules {
+		placed = rule.find(placed, s, lower)
+	}
+	found = append(found, withoutVariables(findNamedValues(placed, s, lower), s)...)
+	found = findManifestData(found, s, lower)
 	return r.findPersonal(found, s, lower, k)
 }
 
