@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// outageChecks is how many checks in a row a held question survives without
-	// a connection: enough for the relay to restart.
+	// outageChecks is for how many checks in a row without a connection a hook
+	// may keep a dialog from showing: enough for the relay to restart.
 	outageChecks = 15
 	maxAcks      = 1024
 )
@@ -26,6 +26,7 @@ type hold struct {
 	// immutable after construction
 	reply   chan []byte   // receives once; nil leaves the decision to the tool
 	mayWait time.Duration // of the hook's origin
+	offline bool          // the relay was unreachable when the hook came
 
 	// owned by the worker's run
 	question string
@@ -36,49 +37,69 @@ type hold struct {
 // ask submits a hook that may be a question, and returns the reply for the tool.
 // ctx ends when the tool hangs up.
 func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) ([]byte, error) {
-	if !w.answerable(ctx) {
+	connected, answerable := w.probe(ctx)
+	if !answerable {
 		return nil, w.submit(origin, payload, nil)
 	}
-	h := &hold{reply: make(chan []byte, 1), mayWait: origin.MayWait}
+	h := &hold{reply: make(chan []byte, 1), mayWait: origin.MayWait, offline: !connected}
 	if err := w.submit(origin, payload, h); err != nil {
 		return nil, err
 	}
-	// The worker decides a race between an answer and the timeout, so the tool
-	// always gets the outcome that was published.
-	expire := func() {
-		// A wait of hours must survive a change of network, and it delays nobody.
-		if w.waits(h, "")[h.dialog] <= maxQuestionTimeout {
-			w.apply(w.mapper.Timeout(h.question, time.Now()))
+	return w.await(ctx, h), nil
+}
+
+// await returns the reply to a submitted hook. The worker decides a race between
+// an answer and the end of the wait, so the tool gets the published outcome.
+func (w *worker) await(ctx context.Context, h *hold) []byte {
+	letGo := func() { w.apply(w.mapper.Timeout(h.question, time.Now())) }
+	unblock := func() {
+		if h.dialog != hooks.DialogDuring {
+			letGo()
 		}
 	}
-	tick := time.Tick(outageCheck)
-	for outage := 0; ; {
+	outage := 0 // checks in a row without a connection
+	if h.offline {
+		outage = 1
+	}
+	for tick := time.Tick(outageCheck); ; {
 		select {
 		case reply := <-h.reply:
-			return reply, nil
+			return reply
 		case <-tick:
-			if outage++; w.box.Status().Connected {
+			switch {
+			case !w.box.Status().Connected:
+				outage++
+				if outage == outageChecks {
+					w.post(unblock)
+				}
+			case outage > 0: // the relay is back, perhaps with other settings
 				outage = 0
-			} else if outage == outageChecks {
-				w.post(expire)
+				if _, answerable := w.probe(ctx); !answerable {
+					w.post(letGo)
+				}
 			}
 		case <-ctx.Done():
 			w.post(func() { w.apply(w.mapper.Dismiss(h.question, time.Now())) })
-			return nil, nil
+			return nil
 		case <-w.done:
 			if len(h.reply) == 0 {
-				return nil, nil
+				return nil
 			}
 		}
 	}
 }
 
-// answerable reports whether an answer could arrive now. It waits briefly for
-// the first connection attempt, because a question may be a tool's first hook.
-func (w *worker) answerable(ctx context.Context) bool {
+// probe reports whether the relay is connected, and whether the known settings
+// allow answers. It waits briefly for the first connection attempt, because a
+// question may be a tool's first hook.
+func (w *worker) probe(ctx context.Context) (connected, answerable bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return w.box.AwaitConnection(ctx) && w.server.whyUnanswerable(ctx) == ""
+	connected = w.box.AwaitConnection(ctx)
+	if !connected {
+		cancel() // the relay cannot be asked for its settings
+	}
+	return connected, w.server.whyUnanswerable(ctx) == ""
 }
 
 // whyUnanswerable returns the setting that prevents answers, or "".

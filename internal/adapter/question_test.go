@@ -5,10 +5,14 @@ package adapter
 import (
 	"context"
 	"log/slog"
+	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -88,13 +92,74 @@ func TestEndOfTheSessionDismissesTheQuestion(t *testing.T) {
 	r.expect("attention.resolved", "dismissed")
 }
 
-// R1450
-func TestLongOutageEndsTheWait(t *testing.T) {
+// interruptRelay stops the relay. The result starts an empty one at its address.
+func (r *rig) interruptRelay() (restart func(token string)) {
+	_, port, err := net.SplitHostPort(r.cfg.URL)
+	must(r, err)
+	must(r, r.operator.Close())
+	r.stopRelay()
+	poll.Until(r, "the outage", func() bool { return !r.status().Tools[0].Connected })
+	return func(token string) { r.withRelay(token, "AEP_PORT="+port) }
+}
+
+// askOffline posts a permission request and waits until the adapter holds it.
+func (r *rig) askOffline() <-chan string {
+	held, replies, origin := r.status().Tools[0].Questions, make(chan string, 1), r.origin
+	go func() {
+		reply, _ := r.HookFrom(r.Context(), origin, testTool, payload("PermissionRequest", "ls"))
+		replies <- string(reply)
+	}()
+	poll.Until(r, "the hook", func() bool { return r.status().Tools[0].Questions > held || len(replies) > 0 })
+	return replies
+}
+
+// awaitQuestion skips messages until a question contains part, and returns its ID.
+func (r *rig) awaitQuestion(part string) string {
+	for {
+		message, err := r.operator.Next(time.Minute)
+		must(r, err)
+		event, err := relaytest.ParseEnvelope(string(message.Data))
+		if err == nil && event.Type == "attention.requested" && strings.Contains(string(message.Data), part) {
+			return event.IDString()
+		}
+	}
+}
+
+// R1450, R2060
+func TestOutageEndsOnlyTheWaitsThatBlockADialog(t *testing.T) {
+	shorten(t, &outageCheck)
+	r := newRig(t).withRelay(testToken)
+	first, before := r.start().ask(t.Context())
+	r.origin.Embedded = true
+	_, blocking := r.ask(t.Context())
+	r.origin = hooks.Origin{StatusFile: filepath.Join(t.TempDir(), "none")} // a window again
+	restart := r.interruptRelay()
+	wantNoDecision(t, blocking)
+	poll.Until(t, "one waiting hook", func() bool { return r.status().Tools[0].Questions == 1 })
+	during := r.askOffline()
+
+	restart(testToken)
+	poll.Until(t, "the connection", func() bool { s := r.status().Tools[0]; return s.Connected && s.Pending == 0 })
+	r.send(`{"type":"subscribe","id":"old","filter":{"type":["attention.requested"]},"capture":"full","from":[{"session":"s1","epoch":0,"seq":0}]}`)
+	second := r.awaitQuestion("— ls")
+	for question, reply := range map[string]<-chan string{first: before, second: during} {
+		r.send(answer(question, "allow"))
+		if got := <-reply; !strings.Contains(got, `"allow"`) {
+			t.Errorf("reply %q", got)
+		}
+	}
+}
+
+// R2061
+func TestWaitEndsIfTheRelayReturnsWithoutAToken(t *testing.T) {
 	shorten(t, &outageCheck)
 	r := newRig(t).withRelay(testToken).start()
-	_, reply := r.ask(t.Context())
-	must(t, r.operator.Close())
-	r.stopRelay()
+	restart := r.interruptRelay()
+	reply := r.askOffline()
+	if len(reply) > 0 {
+		t.Fatal("the hook did not wait")
+	}
+	restart("")
 	wantNoDecision(t, reply)
 }
 
@@ -111,9 +176,10 @@ func TestQuestionIsNotHeldWithoutAToken(t *testing.T) {
 }
 
 // R1450
-func TestQuestionIsNotHeldWhileTheRelayIsDown(t *testing.T) {
-	r := newRig(t).start()
-	r.hook("PermissionRequest", "make")
+func TestDialogIsNotBlockedWhileTheRelayIsDown(t *testing.T) {
+	r := newRig(t)
+	r.origin.Embedded = true
+	r.start().hook("PermissionRequest", "make")
 	r.stop()
 	r.withRelay(testToken).start().expect("attention.requested", `["oob"]`)
 }

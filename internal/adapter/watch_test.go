@@ -46,24 +46,6 @@ func TestQwenCodeIsNotHeldBeyondItsOwnLimit(t *testing.T) {
 	}
 }
 
-// R1450
-func TestLongWaitSurvivesAnOutage(t *testing.T) {
-	shorten(t, &outageCheck)
-	r := newRig(t).withRelay(testToken)
-	r.cfg.Revision, r.origin.MayWait = 1, hooks.DialogWait
-	_, long := r.start().ask(t.Context())
-	r.origin.MayWait = HookTimeout
-	_, short := r.ask(t.Context())
-	must(t, r.operator.Close())
-	r.stopRelay()
-	wantNoDecision(t, short)
-	r.hook("SubagentStart", "")
-	poll.Until(t, "an empty queue", func() bool { return r.status().Tools[0].QueuedBytes == 0 })
-	if r.status().Tools[0].Questions != 1 || len(long) > 0 {
-		t.Errorf("status %+v, want one waiting hook", r.status())
-	}
-}
-
 func TestHereLetsGoAndAwayHolds(t *testing.T) {
 	r := newRig(t).withRelay(testToken)
 	r.cfg.QuestionTimeout, r.origin = 0, hooks.Origin{Embedded: true}

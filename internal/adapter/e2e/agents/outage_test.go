@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
@@ -9,6 +10,8 @@ import (
 
 // permissionDialog matches the dialogs of Claude Code and Codex.
 const permissionDialog = "Do you want to proceed|Would you like to run"
+
+var oneQuestion = regexp.MustCompile(`"questions": ?1\b`)
 
 func TestAgentsAskInTheirWindowsDuringAnOutage(t *testing.T) {
 	agenttest.RunEach(t, func(w *agenttest.World, tool agenttest.Tool) {
@@ -35,5 +38,18 @@ func TestAgentsAskInTheirWindowsDuringAnOutage(t *testing.T) {
 		w.StartRelay()
 		s.AwaitEvent("run.finished")
 		s.AwaitState("idle")
+
+		if tool.Name == agenttest.ClaudeCode.Name { // R2060
+			w.Relay.Kill()
+			win.Play(scriptmodel.Ask("touch ~/after-outage"))
+			win.AwaitText(permissionDialog)
+			w.Await("the adapter to hold the hook", func() bool {
+				status, _ := w.TrySluice("adapter", "status", "--json") // it fails without a relay
+				return oneQuestion.MatchString(status)
+			})
+			w.StartRelay()
+			s.Answer("--option", "allow")
+			w.AwaitFile("after-outage")
+		}
 	}, agenttest.ClaudeCode, agenttest.Codex)
 }
