@@ -70,7 +70,7 @@ var formRules = []rule{
 
 var (
 	// quotedHeader is the first line of a PEM block as a string or pattern.
-	quotedHeader = lazy(`(?i)^-----BEGIN[A-Z0-9 _-]+?-----["'/$]`)
+	quotedHeader = lazy(`(?i)^-----BEGIN[A-Z0-9 _-]+?-----\$?(?:["'](?:[\s;)]|$)|/[,dpq ])`)
 	base64Run    = lazy(`[A-Za-z0-9+/]{16,}`)
 )
 
