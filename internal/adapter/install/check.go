@@ -34,7 +34,7 @@ func (t *Target) Check(stateDir, hookKey string) (warnings []string) {
 			break
 		}
 	}
-	return append(warnings, t.checkSwitches(entries)...)
+	return append(warnings, t.checkSwitches(d)...)
 }
 
 // command returns the command line that changes this file.

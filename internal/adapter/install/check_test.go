@@ -146,6 +146,14 @@ func TestSettingsThatTurnHooksOff(t *testing.T) {
 	f("gemini-cli", "(SessionStart)", "~/.gemini/settings.json", `{"hooksConfig": {"disabled": [{}, "sluice adapter hook gemini-cli --may-wait 10s"]}}`)
 	f("qwen-code", "disableAllHooks", "SYSTEM/settings.json", off, "~/.qwen/settings.json", on)
 	f("vscode", "chat.useHooks", "PROJECT/.vscode/settings.json", `{"chat.useHooks": false}`)
+	f("claude-code", "has comments", "PROJECT/.claude/settings.local.json", "{} // why")
+
+	r := newRig(t, "claude-code")
+	r.installByName()
+	for value, want := range map[string]string{"1": "sets CLAUDE_CODE_SAFE_MODE", "0": ""} {
+		r.target.getenv = func(name string) string { return map[string]string{"CLAUDE_CODE_SAFE_MODE": value}[name] }
+		r.wantWarning(want)
+	}
 }
 
 // R2026, R2027.

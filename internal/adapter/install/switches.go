@@ -28,6 +28,12 @@ var systemDirs = map[string]map[string]string{
 	"qwen-code":   {"": "/etc/qwen-code", "darwin": "/Library/Application Support/QwenCode", "windows": `C:\ProgramData\qwen-code`},
 }
 
+// offVariables start a tool in a mode without hooks.
+var offVariables = map[string][]string{
+	"claude-code": {"CLAUDE_CODE_SIMPLE", "CLAUDE_CODE_SAFE_MODE"},
+	"qwen-code":   {"QWEN_CODE_SIMPLE", "QWEN_CODE_SAFE_MODE"},
+}
+
 // switches returns the settings that can turn off the file's hooks in its project,
 // or in the current directory if the file is the user's.
 func (t *Target) switches() []hookSwitch {
@@ -143,10 +149,20 @@ func listed(value any, item string) bool {
 	return slices.Contains(list, any(item))
 }
 
-// checkSwitches returns a warning for each setting that keeps entries from running.
-func (t *Target) checkSwitches(entries []node) (warnings []string) {
+// checkSwitches returns a warning for each setting that keeps the hooks in d
+// from running.
+func (t *Target) checkSwitches(d *document) (warnings []string) {
+	entries := editor{document: d, target: t}.entries()
 	if len(entries) == 0 {
 		return nil
+	}
+	if t.Tool.Layout.Strict && !d.root.value.IsStandard() {
+		warnings = append(warnings, fmt.Sprintf("%s has comments or trailing commas, so %s may ignore its hooks", t.Path, t.Tool.Title))
+	}
+	for _, name := range offVariables[t.Tool.Name] {
+		if slices.Contains([]string{"1", "true", "yes", "on"}, strings.ToLower(t.getenv(name))) {
+			warnings = append(warnings, fmt.Sprintf("no hook runs in %s while the environment sets %s", t.Tool.Title, name))
+		}
 	}
 	for _, s := range t.switches() {
 		// A list names what the setting applies to.
@@ -154,6 +170,11 @@ func (t *Target) checkSwitches(entries []node) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("no hook runs in %s while %s sets %s to %v", t.Tool.Title, path, strings.Join(s.key, "."), value))
 		}
 	}
+	return append(warnings, t.checkSingleSwitches(entries)...)
+}
+
+// checkSingleSwitches is like checkSwitches, for settings that name single hooks.
+func (t *Target) checkSingleSwitches(entries []node) (warnings []string) {
 	single := func(path, remedy string, off func(node) bool) {
 		if labels := labelsWhere(entries, off); labels != "" {
 			warnings = append(warnings, fmt.Sprintf("%s turns off hooks of %s (%s): %s", path, t.Path, labels, remedy))

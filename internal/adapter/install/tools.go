@@ -80,10 +80,7 @@ func (t *Target) projectDir() string {
 
 // notes returns what the user needs to know after installing.
 func (t *Target) notes(d *document) (notes []string) {
-	if t.Tool.Layout.Strict && !d.root.value.IsStandard() {
-		notes = append(notes, "Warning: the file has comments or trailing commas, which "+t.Tool.Title+" may reject.")
-	}
-	for _, warning := range t.checkSwitches(editor{document: d, target: t}.entries()) {
+	for _, warning := range t.checkSwitches(d) {
 		notes = append(notes, "Warning: "+warning+".")
 	}
 	if t.project {
