@@ -45,3 +45,7 @@ func InstructOutcomes(commandType string) (delivered, dropped string, ok bool) {
 	}
 	return namespace + deliveredSuffix, namespace + droppedSuffix, true
 }
+
+// TypeTitled is the type of an event that names its session, in data.title. The
+// title is content, and the latest counts.
+const TypeTitled = "x.sluice.session.titled"

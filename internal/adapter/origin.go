@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluice-relay/sluice/internal/adapter/codexlink"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
@@ -32,11 +33,21 @@ func FindOrigin(tool string, getenv func(string) string) hooks.Origin {
 		}
 		if args, ok := toolArgs(program, platform.ProcessArgs(pid)); ok {
 			headless := program.IsHeadless != nil && program.IsHeadless(args)
-			return hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: headless}
+			origin := hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: headless}
+			if program.DaemonCommand != "" && !headless && slices.Contains(args, program.DaemonCommand) {
+				origin.Daemon = codexSocket(getenv)
+			}
+			return origin
 		}
 		pid = p.Parent
 	}
 	return hooks.Origin{}
+}
+
+func codexSocket(getenv func(string) string) string {
+	home, _ := os.UserHomeDir()
+	dir, _ := filepath.Abs(cmp.Or(getenv("CODEX_HOME"), filepath.Join(cmp.Or(getenv("HOME"), home), ".codex")))
+	return codexlink.SocketPath(dir)
 }
 
 func claudeOrigin(getenv func(string) string) (origin hooks.Origin) {

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/adapter/codexlink"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
@@ -37,6 +38,10 @@ type hold struct {
 // ask submits a hook that may be a question, and returns the reply for the tool.
 // ctx ends when the tool hangs up.
 func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) ([]byte, error) {
+	if w.agent == "codex" && codexlink.ReviewsItself(payload) {
+		w.hookCount.Add(1)
+		return nil, nil
+	}
 	connected, answerable := w.probe(ctx)
 	if !answerable {
 		return nil, w.submit(origin, payload, nil)

@@ -24,8 +24,10 @@ const (
 	HookTimeout = 10 * time.Minute
 
 	maxQuestionTimeout = HookTimeout - time.Minute
-	settingsFile       = "settings.json"
-	maxFileBytes       = 64 << 10
+	// daemonRevision is the first revision of the settings that uses Codex's daemon.
+	daemonRevision = 2
+	settingsFile   = "settings.json"
+	maxFileBytes   = 64 << 10
 )
 
 // Settings configure an adapter. They are saved in its state directory.
@@ -72,9 +74,9 @@ func (s Settings) Upgraded() bool { return s.Revision > 0 }
 // default timeout, so only another value counts as the user's choice.
 func (s *Settings) Upgrade() {
 	if !s.Upgraded() {
-		s.Revision = 1
 		s.QuestionTimeoutGiven = s.QuestionTimeoutGiven || s.QuestionTimeout != DefaultSettings().QuestionTimeout
 	}
+	s.Revision = max(s.Revision, daemonRevision)
 }
 
 // DefaultSettings returns the defaults, which have no hook key. Their port is for an

@@ -36,7 +36,8 @@ type ToolStatus struct {
 	QueuedBytes int64  `json:"queued_bytes"` // of hooks that are not yet events
 	outbox.Status
 
-	Usage hooks.UsageCounts `json:"usage"`
+	Usage    hooks.UsageCounts `json:"usage"`
+	Channels []hooks.Channel   `json:"channels,omitempty"` // of Codex's open sessions
 }
 
 // ReadStatus returns the status of the adapter in dir, or ErrNotRunning.
@@ -65,6 +66,7 @@ func (s *server) status(ctx context.Context) Status {
 			status.Tools = append(status.Tools, ToolStatus{
 				Name: tool.Name, Hooks: w.hookCount.Load(), Ignored: w.ignoredCount.Load(),
 				Questions: w.heldCount.Load(), QueuedBytes: w.queuedBytes.Load(), Status: w.box.Status(), Usage: *w.usage.Load(),
+				Channels: w.daemons.channels(),
 			})
 		}
 	}

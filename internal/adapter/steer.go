@@ -99,6 +99,9 @@ func (w *worker) applySteering(result hooks.Result) {
 	for _, reply := range result.Steering.Replies {
 		w.steering.reply(reply.Question, reply.Body)
 	}
+	for _, i := range result.Steering.Interrupts {
+		w.interrupt(i)
+	}
 	for _, message := range result.Steering.Queue {
 		w.steering.running.Go(func() {
 			err := queueInCodex(w.steering.ctx, message)

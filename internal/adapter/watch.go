@@ -14,6 +14,7 @@ const watchesPerProcessCheck = 4
 // watch finds out what no hook reports. It runs as a job every watchInterval.
 func (w *worker) watch() {
 	w.watchStatus()
+	w.watchDaemons()
 	w.endWaits()
 	w.apply(w.mapper.FailStalledRuns(time.Now()))
 	if w.watchCount++; w.watchCount%watchesPerProcessCheck == 0 {

@@ -39,6 +39,8 @@ type worker struct {
 	done     chan struct{}
 	steering *steering
 
+	daemons daemons // names its fields' owners
+
 	// owned by run
 	mapper     *hooks.Mapper
 	held       map[string]*hold // by question; the mapper bounds open questions
@@ -55,13 +57,18 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w = &worker{
 		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.cfg.Dir, tool.Name+".sessions.json"),
 		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}), steering: newSteering(),
-		mapper: hooks.NewMapper(tool, hooks.Options{NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner}), held: map[string]*hold{},
+		held: map[string]*hold{}, daemons: daemons{links: map[string]daemonLink{}},
 	}
+	options := hooks.Options{NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner}
+	if s.cfg.Revision >= daemonRevision {
+		options.InDaemon = w.daemons.has
+	}
+	w.mapper = hooks.NewMapper(tool, options)
 	host, _ := os.Hostname()
 	source := url.URL{Scheme: "aep", Host: cmp.Or(host, "localhost"), Path: "/agent/" + tool.Name}
 	w.box, err = outbox.Open(outbox.Config{
 		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source.String(), Instance: host,
-		Accepts: tool.Accepts(s.cfg.AllowSay), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
+		Accepts: tool.Accepts(options), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
 	})
 	if err != nil {
 		return nil, err
@@ -116,6 +123,7 @@ func (w *worker) close() {
 	w.jobs <- nil
 	<-w.done
 	w.steering.close()
+	w.daemons.close()
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	if err := w.box.Close(ctx); err != nil {
@@ -167,6 +175,9 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 		h.question, h.dialog, h.since, w.held[result.Question] = result.Question, result.Dialog, received, h
 	}
 	w.applyAt(result, received)
+	if _, linked := w.daemons.links[origin.Daemon]; origin.Daemon != "" && !linked {
+		w.watchDaemons() // a question may follow at once
+	}
 	w.noteUsage()
 	w.server.recycle(payload)
 }
@@ -214,6 +225,9 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 		event.Capture = w.server.cfg.AttentionCapture
 	}
 	level, _ := aep.ParseLevel(event.Capture)
+	if d.Type == aep.TypeTitled && level < aep.LevelRedacted {
+		return nil // it has nothing but content
+	}
 	content := redact.Event{
 		Type: d.Type, Agent: w.agent, Subject: d.Subject, Data: d.Data, Fields: d.Fields,
 		Metadata: d.Metadata, Redacted: d.Redacted, Placeholder: d.Placeholder,

@@ -111,6 +111,9 @@ func (a *app) printAdapterStatus(dir string, s adapter.Status) {
 		row(t.Name, "%s", link)
 		row("", "sessions: %d open; questions: %d waiting; hooks: %d received, %d ignored", t.Sessions, t.Questions, t.Hooks, t.Ignored)
 		row("", "events: %d sent, %d pending, %d refused, %d dropped", t.Sent, t.Pending, t.Refused, t.Dropped)
+		for _, line := range describeChannels(t.Channels) {
+			row("", "%s", line)
+		}
 		if t.LastRefusal != "" {
 			row("", "last refusal: %s", t.LastRefusal)
 		}

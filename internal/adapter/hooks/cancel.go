@@ -37,7 +37,15 @@ func (c *call) cancel() *refusal {
 		return &refusal{"refused", "the session is idle, so there is nothing to cancel"}
 	}
 	reason := c.child("data").text("reason")
-	c.stopSession(c.accept(), strings.Clone(reason[:min(len(reason), maxReasonBytes)]))
+	reason = strings.Clone(reason[:min(len(reason), maxReasonBytes)])
+	if c.mapper.tool.can.cancel {
+		c.stopSession(c.accept(), reason)
+		return nil
+	}
+	if why := c.mapper.whyNoDaemon(c.sessionID, s); why != "" {
+		return &refusal{"unsupported", "only its own window can stop this session: " + why}
+	}
+	c.cancelInDaemon(c.accept(), reason)
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 var codex = &Tool{
 	Name:    "codex",
 	Title:   "Codex",
-	Program: Program{Name: "codex", Paths: []string{"codex-x86_64-", "codex-aarch64-"}, IsHeadless: codexIsHeadless},
+	Program: Program{Name: "codex", Paths: []string{"codex-x86_64-", "codex-aarch64-"}, IsHeadless: codexIsHeadless, DaemonCommand: "app-server"},
 	Layout: Layout{
 		UserDir: ".codex", UserFile: "hooks.json", DirVariable: "CODEX_HOME",
 		ProjectFile: ".codex/hooks.json", Strict: true, Telemetry: CodexOTelTable,
@@ -20,14 +20,14 @@ var codex = &Tool{
 
 	subagentThreads: true,
 	// No hook can stop Codex, and "continue":false even makes it run a denied call.
-	can: abilities{pause: true, queue: true, context: []string{promptHook, preToolUse, "PostToolUse"}},
+	can: abilities{daemon: true, pause: true, queue: true, context: []string{promptHook, preToolUse, "PostToolUse"}},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
 		pausableCall(codexToolRequested),
-		{Name: "PostToolUse", mapping: toolCompleted},
-		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true, StatusMessage: waitMessage},
+		{Name: "PostToolUse", mapping: codexToolCompleted},
+		{Name: "PermissionRequest", mapping: codexPermission, Blocks: true, StatusMessage: waitMessage},
 		{Name: "SubagentStart", mapping: subagentStarted},
 		{Name: "SubagentStop", mapping: subagentStopped},
 		{Name: "PreCompact", Optional: true},

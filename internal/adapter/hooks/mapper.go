@@ -58,6 +58,9 @@ type Options struct {
 	// Owner, if set, returns the owner and the branch of a session that starts in
 	// a directory, which may be "".
 	Owner func(dir string) (owner Owner, branch string)
+	// InDaemon, if set, allows the use of Codex's daemon. It reports whether the one
+	// at a socket is connected, and has a session.
+	InDaemon func(socket, session string) bool
 	// Waits says how long the caller holds the hook of a question.
 	Waits Waits
 }
@@ -68,6 +71,9 @@ type Mapper struct {
 	options  Options
 	sessions map[string]*session // by the tool's session ID
 	meter    meter
+
+	// The hooks that a request of Codex's daemon will follow, oldest first.
+	patches, awaited []keptHook
 }
 
 // NewMapper returns a Mapper that knows no sessions.
@@ -83,6 +89,9 @@ func (m *Mapper) Hook(text []byte, now time.Time) (Result, error) {
 // HookFrom maps a hook's JSON payload, which is borrowed until return. Unless
 // the result has a Question, the reply to the hook is empty.
 func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, error) {
+	if origin.Request != "" {
+		return m.daemonRequest(origin.Request, text, now)
+	}
 	c := &call{mapper: m, origin: origin, now: now}
 	if err := json.Unmarshal(text, &c.payload); err != nil || c.payload == nil {
 		return Result{}, errors.New("hook payload is not a JSON object")
@@ -144,7 +153,8 @@ type call struct {
 	showOnly  bool  // see show
 	order     order // zero unless the payload is a command
 
-	showsDialog bool // the hook's dialog does not wait for the hook
+	requestTopic string // set for a request of Codex's daemon
+	showsDialog  bool   // the hook's dialog does not wait for the hook
 }
 
 // emit adds an event to the current run, after starting the session if needed.

@@ -19,6 +19,11 @@ type Origin struct {
 	MayWait time.Duration `json:"may_wait,omitzero"`
 	// StatusFile is where Claude Code records whether the session is busy.
 	StatusFile string `json:"status_file,omitempty"`
+	// Daemon is the socket of the daemon that Codex's session may run in.
+	Daemon string `json:"daemon,omitempty"`
+	// Request is set if the payload is no hook's, but holds the parameters of a
+	// request of that daemon. It is the request's method.
+	Request string `json:"-"`
 	// Rewakes is set for a hook that waits in the background. A reply to it is
 	// plain text, which starts a turn.
 	Rewakes bool `json:"rewakes,omitzero"`

@@ -31,7 +31,7 @@ func (c *call) askPermission(allow []byte, deny func(guidance string) []byte) {
 		}
 		return prune(object{"option": "deny", "text": guidance}), deny(guidance), nil
 	}
-	c.ask(&question{topic: c.toolTopic(), decide: decide}, c.toolName(), object{
+	c.ask(&question{topic: cmp.Or(c.requestTopic, c.toolTopic()), decide: decide}, c.toolName(), object{
 		"kind":    "permission",
 		"prompt":  c.permissionPrompt(),
 		"options": []any{object{"id": "allow", "label": "Allow"}, object{"id": "deny", "label": "Deny"}},

@@ -54,11 +54,12 @@ func (s *session) noteWork(t time.Time) {
 	s.worked, s.failed = t.Truncate(time.Millisecond), nil // as precise as a record
 }
 
-// FailStalledRuns fails the runs whose last attempt failed and was not repeated.
+// FailStalledRuns fails the runs whose last attempt failed and was not repeated. The
+// daemon reports the failures of its own sessions.
 func (m *Mapper) FailStalledRuns(now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	for c.sessionID, c.session = range m.sessions {
-		if s := c.session; s.failed != nil && now.Sub(s.failed.received) >= retryWait(s.failed.Status) {
+		if s := c.session; s.failed != nil && now.Sub(s.failed.received) >= retryWait(s.failed.Status) && !c.inDaemon() {
 			s.givenUp = appendBounded(s.givenUp, s.Run.ID, maxTurns)
 			c.abandonRun("")
 			c.settleSteering()
@@ -75,14 +76,17 @@ func (c *call) abandonRun(by string) {
 		c.cancelRun(by)
 		return
 	}
-	kind := "api_error"
-	if failed.Status != 0 {
-		kind = fmt.Sprint("api_error_", failed.Status)
-	}
 	c.closeRun("run.failed", object{
-		"reason": failureReason(failed.Status), "error": object{"type": kind},
+		"reason": failureReason(failed.Status), "error": object{"type": failureType(failed.Status)},
 		"duration_ms": max(1, failed.Time.Sub(c.session.Run.Started).Milliseconds()),
 	})
+}
+
+func failureType(status int) string {
+	if status == 0 {
+		return "api_error"
+	}
+	return fmt.Sprint("api_error_", status)
 }
 
 // failureReason uses the words of Claude Code's StopFailure.

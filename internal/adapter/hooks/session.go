@@ -43,6 +43,9 @@ type session struct {
 	failed   *failedRequest // nil unless the open run has done nothing since
 	givenUp  []string       // the latest runs that FailStalledRuns has ended
 
+	title  string // as last published
+	daemon daemonState
+
 	hasStatus bool // Origin.StatusFile was usable at the last look
 }
 

@@ -17,6 +17,7 @@ func (c *call) setTopic(topic string) { c.session.Questions[len(c.session.Questi
 // plan mode, so the agent's next call closes the question too.
 func codexToolRequested(c *call) {
 	toolRequested(c)
+	c.keepPatch()
 	const name = "request_user_input"
 	c.dismiss(func(q *question) bool { return strings.HasPrefix(q.topic, "tool "+c.subagent()+" "+name+" ") })
 	if c.toolName() == name {

@@ -22,6 +22,7 @@ type abilities struct {
 	cancel  bool     // "continue":false ends the run
 	pause   bool     // the tool waits for PreToolUse, and obeys a denial
 	context []string // the hooks whose additionalContext reaches the model
+	daemon  bool     // the tool may run in a daemon that can cancel a run
 	queue   bool     // the tool has a command that gives an idle session a prompt
 }
 
@@ -56,22 +57,23 @@ func (st *steering) forgetCancel() { st.Cancel, st.CancelBy, st.reason = "", "",
 
 // Steering is what steering asks of the caller of a Mapper.
 type Steering struct {
-	Replies []Reply   // for hooks, by the Ticket of their Origin
-	Queue   []Message // to hand to the tool, and then report with Queued
+	Replies    []Reply // for hooks, by the Ticket of their Origin
+	Interrupts []Interrupt
+	Queue      []Message // to hand to the tool, and then report with Queued
 }
 
 // refusal is the content of a control.rejected.
 type refusal struct{ reason, detail string }
 
 // steeringCommands returns the commands that the tool obeys besides answers.
-func (t *Tool) steeringCommands(allowSay bool) (types []string) {
-	if t.can.cancel {
+func (t *Tool) steeringCommands(o Options) (types []string) {
+	if t.can.cancel || t.can.daemon && o.InDaemon != nil {
 		types = append(types, cancelCommand)
 	}
 	if t.can.pause {
 		types = append(types, pauseCommand, resumeCommand)
 	}
-	if allowSay && len(t.can.context) > 0 {
+	if o.AllowSay && len(t.can.context) > 0 {
 		types = append(types, aep.TypeInstruct, aep.InstructType(t.Name))
 	}
 	return types
@@ -151,7 +153,7 @@ func (c *call) obey() {
 
 func (c *call) tryCommand() *refusal {
 	m, command := c.mapper, c.text("type")
-	if !slices.Contains(m.tool.steeringCommands(m.options.AllowSay), command) {
+	if !slices.Contains(m.tool.steeringCommands(m.options), command) {
 		return &refusal{"unsupported", m.tool.Title + " does not support this command; use its own window"}
 	}
 	for id, s := range m.sessions {

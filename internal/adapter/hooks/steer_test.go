@@ -77,9 +77,9 @@ const (
 
 // R1440
 func TestToolsDeclareWhatTheyObey(t *testing.T) {
-	wantJSON(t, claudeCode.Accepts(false), `["control.attention.respond","control.cancel","control.pause","control.resume"]`)
-	wantJSON(t, codex.Accepts(true), `["control.attention.respond","control.pause","control.resume","x.sluice.control.instruct","x.codex.control.instruct"]`)
-	wantJSON(t, vsCode.Accepts(true), `null`)
+	wantJSON(t, claudeCode.Accepts(Options{AllowSay: false}), `["control.attention.respond","control.cancel","control.pause","control.resume"]`)
+	wantJSON(t, codex.Accepts(Options{AllowSay: true}), `["control.attention.respond","control.pause","control.resume","x.sluice.control.instruct","x.codex.control.instruct"]`)
+	wantJSON(t, vsCode.Accepts(Options{AllowSay: true}), `null`)
 	r := newSteeredRig(t, codex)
 	r.expectRefusal(r.order(cancelCommand), "unsupported")
 	r.expectRefusal(r.order(pauseCommand, `"session":"other"`), "invalid")

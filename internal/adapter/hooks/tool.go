@@ -35,6 +35,8 @@ type Program struct {
 	Paths []string // parts of the path of its program or script under another name
 	// IsHeadless, if set, reports whether arguments start a run without a window.
 	IsHeadless func(args []string) bool
+	// DaemonCommand, if set, is the argument that starts the tool as a daemon.
+	DaemonCommand string
 	// ClaudeVariables is set if CLAUDE_PID and related variables describe the
 	// process to its hooks, which then need not search for it.
 	ClaudeVariables bool
@@ -75,11 +77,11 @@ func Lookup(name string) *Tool {
 }
 
 // Accepts returns the commands that the tool obeys.
-func (t *Tool) Accepts(allowSay bool) (types []string) {
+func (t *Tool) Accepts(o Options) (types []string) {
 	if slices.ContainsFunc(t.Hooks, func(h Hook) bool { return h.Blocks }) {
 		types = append(types, respondCommand)
 	}
-	return append(types, t.steeringCommands(allowSay)...)
+	return append(types, t.steeringCommands(o)...)
 }
 
 // MayAsk reports, without parsing, whether a hook may have to wait for an

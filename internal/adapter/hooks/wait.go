@@ -37,6 +37,8 @@ func (m *Mapper) SetWaits(w Waits) { m.options.Waits = w }
 // dialog returns when the tool shows the question of this hook.
 func (c *call) dialog() Dialog {
 	switch origin := c.sessionOrigin(); {
+	case c.requestTopic != "":
+		return DialogDuring
 	case origin.Headless:
 		return DialogNever
 	case c.showsDialog && !origin.Embedded && c.subagent() == "":

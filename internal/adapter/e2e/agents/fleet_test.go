@@ -98,7 +98,7 @@ func TestFiveSessionsInThreeProjects(t *testing.T) {
 		batcher.AwaitEvent("tool.completed")
 		f.expect("codex exec works", batcher, "active")
 
-		// The command fails, because Codex cannot be stopped.
+		// The command fails, because "codex exec" cannot be stopped.
 		out, _ := w.TrySluice("control", "cancel", "--filter", "{}", "--yes", "--json")
 		results := map[string]string{}
 		for line := range strings.Lines(out) {
@@ -107,7 +107,7 @@ func TestFiveSessionsInThreeProjects(t *testing.T) {
 				results[report.Session] = report.Result
 			}
 		}
-		if want := map[string]string{asker.ID: "accepted", worker.ID: "accepted", pusher.ID: "skipped", batcher.ID: "skipped"}; !maps.Equal(results, want) {
+		if want := map[string]string{asker.ID: "accepted", worker.ID: "accepted", pusher.ID: "rejected", batcher.ID: "rejected"}; !maps.Equal(results, want) {
 			w.Fatalf("the results of cancel are %v, want %v:\n%s", results, want, out)
 		}
 		close(thought) // the worker stops at its next hook

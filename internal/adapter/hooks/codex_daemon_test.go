@@ -1,0 +1,212 @@
+package hooks
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// daemonRig is a rig whose session "s" runs the turn "t" in Codex's daemon.
+type daemonRig struct {
+	*rig
+	connected bool
+}
+
+func newDaemonRig(t *testing.T) *daemonRig {
+	r := &daemonRig{newRig(t, codex), true}
+	r.options.InDaemon = func(socket, session string) bool { return r.connected && socket == "socket" && session == "s" }
+	r.hook("UserPromptSubmit")
+	return r
+}
+
+func (r *daemonRig) hook(name string, members ...string) Result {
+	r.t.Helper()
+	return r.awaitFrom(Origin{Daemon: "socket"}, name, append([]string{`"turn_id":"t","cwd":"/shop"`}, members...)...)
+}
+
+// call fires the hooks that precede a request for a command.
+func (r *daemonRig) call(id, command string) (permission Result) {
+	r.t.Helper()
+	input := fmt.Sprintf(`"tool_name":"Bash","tool_input":{"command":%q}`, command)
+	r.hook("PreToolUse", input, fmt.Sprintf(`"tool_use_id":%q`, id))
+	return r.hook("PermissionRequest", input)
+}
+
+func requestParams(item string, members ...string) []byte {
+	head := fmt.Sprintf(`{"threadId":"s","turnId":"t","itemId":%q,"cwd":"/shop","approvalId":null`, item)
+	return []byte(strings.Join(append([]string{head}, members...), ",") + "}")
+}
+
+func (r *daemonRig) request(method, item string, members ...string) Result {
+	r.t.Helper()
+	result, err := r.HookFrom(Origin{Request: method}, requestParams(item, members...), r.now)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return r.check(result)
+}
+
+const pushCommand = `"command":"/bin/bash -lc 'git push'"`
+
+// R2071
+func TestQuestionShowsTheDaemonsRequest(t *testing.T) {
+	r := newDaemonRig(t)
+	r.expect(r.call("a", "git log"), "")
+	r.expect(r.call("b", "git log"), "")
+	first := r.request(commandApproval, "a", pushCommand, `"reason":"Publish"`)
+	second := r.request(commandApproval, "b", pushCommand, `"cwd":"/etc"`)
+	wantJSON(t, r.expect(first, "attention.requested").Data["prompt"], `"Permission requested: Bash — git push (Publish)"`)
+	wantJSON(t, r.expect(second, "attention.requested").Data["prompt"], `"Permission requested: Bash — git push in /etc"`)
+	if first.Dialog != DialogDuring {
+		t.Errorf("the dialog is %v", first.Dialog)
+	}
+	allowed := r.answer(first.Question, `{"option":"allow"}`)
+	if d := decode[Decision](t, allowed.Replies[0].Body); !d.Accept || allowed.Replies[0].Question != first.Question {
+		t.Errorf("replies = %v", allowed.Replies)
+	}
+	// The end of one call says nothing about its twin.
+	r.expect(r.hook("PostToolUse", `"tool_name":"Bash","tool_use_id":"a"`), "tool.completed")
+	r.now = r.now.Add(time.Minute)
+	r.expect(r.ShowMissedRequests(r.now), "")
+	if d := decode[Decision](t, r.answer(second.Question, `{"text":"Use a branch"}`).Replies[0].Body); d.Accept || !strings.HasSuffix(d.Note, "Use a branch") {
+		t.Errorf("the decision is %+v", d)
+	}
+}
+
+// R2072
+func TestRequestThatGrantsMoreIsLeftToTheWindow(t *testing.T) {
+	for _, more := range []string{
+		`"approvalId":"x"`, `"networkApprovalContext":{"host":"example.com"}`, `"additionalPermissions":{}`,
+		`"grantRoot":"/"`, `"kind":"writeStdin"`, `"command":null`,
+	} {
+		r := newDaemonRig(t)
+		asked := r.request(commandApproval, "a", pushCommand, more)
+		wantJSON(t, r.expect(asked, "attention.requested").Data["respond_via"], `["oob"]`)
+		r.expect(r.check(r.DaemonResolved(requestParams("a", more), r.now)), "attention.resolved")
+	}
+	r := newDaemonRig(t)
+	r.expect(r.request("item/tool/call", "a"), "")
+	r.expect(r.request(commandApproval, "a", pushCommand, `"threadId":"unknown"`), "")
+}
+
+// R2071, R2072
+func TestPatchComesFromItsOwnHook(t *testing.T) {
+	r := newDaemonRig(t)
+	patch := func(name string) string {
+		return `"tool_name":"apply_patch","tool_input":{"command":"*** Begin Patch\n*** Add File: ` + name + `\n+x\n*** End Patch"}`
+	}
+	r.hook("PreToolUse", patch("first"), `"tool_use_id":"a"`)
+	r.hook("PreToolUse", patch("second"), `"tool_use_id":"b"`)
+	r.expect(r.hook("PermissionRequest", patch("first")), "")
+	wantJSON(t, lastEvent(r.request(patchApproval, "a")).Data["prompt"], `"Permission requested: apply_patch — Add File: first"`)
+	wantJSON(t, lastEvent(r.request(patchApproval, "unseen")).Data["respond_via"], `["oob"]`)
+}
+
+// R2073
+func TestDenialThatCameTooLateIsCorrected(t *testing.T) {
+	r := newDaemonRig(t)
+	asked := r.request(commandApproval, "a", pushCommand)
+	r.answer(asked.Question, `{"option":"deny"}`)
+	ran := r.hook("PostToolUse", `"tool_name":"Bash","tool_use_id":"a"`)
+	r.expect(ran, "attention.answered tool.completed")
+	wantJSON(t, ran.Events[0].Data, `{"answer":{"option":"allow"},"via":"oob"}`)
+	wantJSON(t, ran.Events[0].Subject, `"`+asked.Question+`"`)
+}
+
+// R2070, R2076
+func TestSessionFallsBackToHooks(t *testing.T) {
+	r := newDaemonRig(t)
+	wantJSON(t, r.Channels(), `[{"session":"s","daemon":true}]`)
+	r.expect(r.hook("PermissionRequest", `"tool_name":"mcp__db__drop"`), "attention.requested")
+
+	r.expect(r.call("a", "git push"), "")
+	r.now = r.now.Add(2 * requestLag)
+	wantJSON(t, r.expect(r.check(r.ShowMissedRequests(r.now)), "attention.requested").Data["respond_via"], `["oob"]`)
+	if r.Channels()[0].Daemon || r.call("b", "git tag").Question == "" {
+		t.Error("after a request was missed, the next hook is not held")
+	}
+	// The late request replaces the question, and restores the trust.
+	r.expect(r.request(commandApproval, "a", pushCommand), "attention.requested attention.resolved")
+	r.expect(r.call("c", "git fetch"), "")
+
+	r.connected = false
+	if r.Channels()[0].Reason == "" || r.call("d", "git pull").Question == "" {
+		t.Error("without a connection, the hook is not held")
+	}
+	r.expectRefusal(r.order(cancelCommand), "unsupported")
+}
+
+// R2074
+func TestCancelThroughTheDaemon(t *testing.T) {
+	r := newDaemonRig(t)
+	r.hook("SubagentStart", byChild)
+	r.request(commandApproval, "a", pushCommand)
+	cancel := r.order(cancelCommand)
+	r.expect(cancel, "control.accepted attention.resolved")
+	if cancel.Replies[0].Body != nil {
+		t.Errorf("the request is answered with %s", cancel.Replies[0].Body)
+	}
+	i := cancel.Steering.Interrupts[0]
+	wantJSON(t, r.expect(r.check(r.Interrupted(i, nil, false, r.now)), "error.raised").Data["code"], `"cancel_failed"`)
+
+	i = r.order(cancelCommand).Steering.Interrupts[0]
+	end := r.expect(r.check(r.Interrupted(i, []string{"s", "child"}, true, r.now)), "delegation.subagent.stopped run.cancelled")
+	wantJSON(t, end.Data["by"], `"control"`)
+	r.expect(r.hook("Interrupt"), "")
+}
+
+// R2075
+func TestDaemonReportsFailuresAndTitles(t *testing.T) {
+	for info, want := range map[string]string{
+		`"usageLimitExceeded"`:    `{"reason":"rate_limit","error":{"type":"api_error","message":"m"}}`,
+		`"contextWindowExceeded"`: `{"reason":"context_window_exceeded","error":{"type":"api_error","message":"m"}}`,
+		`null`:                    `{"reason":"unknown","error":{"type":"api_error","message":"m"}}`,
+		`{"responseTooManyFailedAttempts":{"httpStatusCode":503}}`: `{"reason":"server_error","error":{"type":"api_error_503","message":"m"}}`,
+	} {
+		r := newDaemonRig(t)
+		r.expect(r.DaemonFailed("s", []byte(`{"id":"older"}`), r.now), "")
+		failed := r.check(r.DaemonFailed("s", []byte(`{"id":"t","error":{"message":"m","codexErrorInfo":`+info+`}}`), r.now))
+		wantJSON(t, r.expect(failed, "run.failed").Data, want)
+	}
+	r := newDaemonRig(t)
+	titled := r.expect(r.check(r.Titled("s", "Checkout", r.now)), aep.TypeTitled)
+	wantJSON(t, published(titled, "redacted"), `{"title":"Checkout"}`)
+	r.expect(r.Titled("s", "Checkout", r.now), "")
+	r.expect(r.Titled("ephemeral", "Checkout", r.now), "")
+}
+
+func TestWithoutShell(t *testing.T) {
+	for line, want := range map[string]string{
+		`/bin/bash -lc ls`:                    `ls`,
+		`/usr/bin/zsh -c 'echo "$A"'`:         `echo "$A"`,
+		`/bin/sh -lc "echo \"it's\" "'$A \n'`: `echo "it's" $A \n`,
+		`/bin/bash -lc ls more`:               "",
+		`/bin/bash -lc 'open`:                 "",
+		`./bin/bash -lc ls`:                   "",
+		`/tmp/bin/bash -lc ls`:                "",
+	} {
+		if want == "" {
+			want = line
+		}
+		if got := withoutShell(line); got != want {
+			t.Errorf("withoutShell(%s) = %s, want %s", line, got, want)
+		}
+	}
+}
+
+func FuzzUnquoteWord(f *testing.F) {
+	f.Add(`echo "it's" \ $A`)
+	f.Fuzz(func(t *testing.T, script string) {
+		unquoteWord(script)
+		single := "'" + strings.ReplaceAll(script, "'", `'\''`) + "'"
+		double := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`").Replace(script) + `"`
+		for _, quoted := range []string{single, double} {
+			if got, _ := unquoteWord(quoted); got != script {
+				t.Errorf("unquoteWord(%q) = %q", quoted, got)
+			}
+		}
+	})
+}
