@@ -10,13 +10,11 @@ import (
 	"unicode"
 )
 
-// subagentKey starts the key of a subagent's openCall.
-const subagentKey = "subagent "
-
-// openCall is a tool call or subagent that has started and not yet ended.
+// openCall is a tool call that has started and not yet ended.
 type openCall struct {
 	key        string // what its end is recognized by
 	topic      string // what its permission request is recognized by
+	tool       string
 	event, run string
 	started    time.Time
 }
@@ -46,7 +44,7 @@ func (c *call) emitTool(eventType string, data object) *Draft {
 }
 
 func (c *call) remember(key, topic string, d *Draft) {
-	open := openCall{key: key, topic: topic, event: d.ID, run: d.Run, started: c.now}
+	open := openCall{key: key, topic: topic, tool: d.Subject, event: d.ID, run: d.Run, started: c.now}
 	c.session.calls = appendBounded(c.session.calls, open, maxOpenCalls)
 }
 
@@ -98,6 +96,7 @@ func (c *call) endTool(eventType string, data object) {
 
 func toolCompleted(c *call) {
 	c.endTool("tool.completed", object{"result": c.content("tool_response")})
+	c.noteClosedSubagent()
 }
 
 func toolFailed(c *call) {
@@ -110,20 +109,6 @@ func toolFailed(c *call) {
 
 func toolDenied(c *call) {
 	c.endTool("tool.denied", object{"by": "policy", "reason": c.text("reason")})
-}
-
-func subagentStarted(c *call) {
-	d := c.emit("delegation.subagent.started", c.subagent(), object{"agent_type": c.name("agent_type")})
-	c.remember(subagentKey+c.subagent(), "", d)
-}
-
-func subagentStopped(c *call) {
-	id := c.subagent()
-	c.dismiss(func(q *question) bool { return id != "" && q.subagent == id })
-	d := c.emit("delegation.subagent.stopped", id, object{"agent_type": c.name("agent_type")})
-	if open, found := c.session.take(subagentKey + id); found {
-		c.link(d, open)
-	}
 }
 
 func notification(c *call) {

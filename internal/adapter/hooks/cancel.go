@@ -25,12 +25,12 @@ func callDenial(reason string) object {
 }
 
 // cancel stops the run and all subagents. No hook can end a session, so both
-// scopes of the command do the same. Subagents can outlive the latest run, whose
-// ID then stands for them.
+// scopes of the command do the same. Subagents can outlive the latest run. Its ID
+// then stands for them all, and so does that of any of their own runs.
 func (c *call) cancel() *refusal {
 	s := c.session
 	c.keepSender(s.Steering.cancelOrder())
-	if run := c.text("run"); run != "" && run != cmp.Or(s.Run.ID, s.lastRun) {
+	if run := c.text("run"); run != "" && run != cmp.Or(s.Run.ID, s.lastRun) && !s.isSubagentRun(run) {
 		return &refusal{"invalid", "the session has no open run with this ID"}
 	}
 	if s.Run.ID == "" && len(s.openSubagents()) == 0 && len(s.Steering.held) == 0 {
@@ -131,21 +131,11 @@ func (c *call) stop() {
 // after a reply that stops them.
 func (c *call) endWork(stopped ...string) {
 	for _, id := range stopped {
-		if open, found := c.session.take(subagentKey + id); found {
-			c.dismiss(func(q *question) bool { return q.subagent == id })
-			c.link(c.emit("delegation.subagent.stopped", id, object{}), open)
+		if sub := c.session.findSubagent(id); sub != nil && id != "" {
+			c.stopSubagent(sub, "run.cancelled", object{"by": "control"})
 		}
 	}
 	if slices.Contains(stopped, "") {
 		c.cancelRun("control")
 	}
-}
-
-func (s *session) openSubagents() (ids []string) {
-	for _, open := range s.calls {
-		if id, ok := strings.CutPrefix(open.key, subagentKey); ok && id != "" {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }

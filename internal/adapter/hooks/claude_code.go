@@ -11,13 +11,14 @@ var claudeCode = &Tool{
 		UserDir: ".claude", UserFile: "settings.json", DirVariable: "CLAUDE_CONFIG_DIR",
 		ProjectFile: ".claude/settings.local.json", Strict: true, GitBash: true, Telemetry: ClaudeEnv,
 	},
-	can: abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
+
+	backgroundSubagents: true,
+	can:                 abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
-		wakeHook,
 		{Name: "StopFailure", mapping: runFailed},
 		{Name: "Interrupt", mapping: claudeInterrupt, Since: "2.1.358"}, // 2.1.240 stops at a warning
 		pausableCall(toolRequested),
@@ -35,6 +36,9 @@ var claudeCode = &Tool{
 		{Name: "TeammateIdle", mapping: teammateIdle},
 		{Name: "PreCompact", Optional: true},
 		{Name: "PostCompact", mapping: sessionCompacted},
+		wakeHook("SessionStart"),
+		wakeHook(promptHook),
+		wakeHook("Stop"),
 
 		{Name: "Setup", mapping: vendorEvent([]string{"trigger"}), Optional: true},
 		vendorHook("InstructionsLoaded", []string{"memory_type", "load_reason"}, "file_path"),
@@ -62,6 +66,7 @@ func claudeInterrupt(c *call) {
 	switch id := c.subagent(); {
 	case id != "":
 		c.dismiss(func(q *question) bool { return q.subagent == id })
+		c.endSubagentRun(c.session.findSubagent(id), "run.cancelled", object{"by": "user"})
 	case prompt == "" || current == "" || prompt == current:
 		c.cancelRun("user")
 	}

@@ -22,6 +22,9 @@
 //     among the latest maxSeenUsage.
 //   - HOOK-7 An answer with digests is applied only if each is that of the question
 //     as it was published, or as a relay lowers it.
+//   - HOOK-8 A hook that names its process changes no session that another
+//     process has open, unless that session's own hooks name none.
+//   - HOOK-9 A subagent that works after the end of its turn has an open run.
 //   - STEER-1 After a cancel, no hook with a ticket lets a call run before the
 //     user's next prompt.
 //   - STEER-2 A held call is denied if its hook must return during the pause.

@@ -17,10 +17,13 @@ const (
 	preamble = "Your operator sent this message through Sluice:\n\n"
 )
 
-// wakeHook is a second Stop hook, which waits in the background. The first stays
-// synchronous, so that it cannot arrive after the next prompt. A version that
-// does not know asyncRewake would hang for as long as the hook waits.
-var wakeHook = Hook{Name: "Stop", mapping: runFinished, Rewakes: true, MayWait: 7 * 24 * time.Hour, Since: "2.1.358"}
+// wakeHook is an event's second hook, which waits in the background. It follows
+// the first in the table. That one stays synchronous, so that it cannot arrive
+// after the next prompt. A version that does not know asyncRewake would hang for
+// as long as the hook waits.
+func wakeHook(event string) Hook {
+	return Hook{Name: event, Rewakes: true, MayWait: 7 * 24 * time.Hour, Since: "2.1.358"}
+}
 
 // instruction is a text that waits for its session. A Snapshot has no text, only
 // what is needed to report it as dropped.
@@ -42,13 +45,18 @@ type Message struct {
 
 // Queued reports whether the tool has taken a Message.
 func (m *Mapper) Queued(message Message, taken bool, now time.Time) Result {
-	s := m.sessions[message.Session]
-	c := &call{mapper: m, sessionID: message.Session, session: s, now: now}
-	if s == nil || s.Steering.queueing == 0 || s.Steering.Instructions[0].Command != message.Command {
+	c := &call{mapper: m, now: now}
+	for _, key := range m.keysOf(message.Session) {
+		if st := &m.sessions[key].Steering; st.queueing > 0 && st.Instructions[0].Command == message.Command {
+			c.sessionID, c.session = key, m.sessions[key]
+		}
+	}
+	if c.session == nil {
 		return c.result // already reported as dropped
 	}
-	n := s.Steering.queueing
-	if s.Steering.queueing = 0; taken {
+	n := c.session.Steering.queueing
+	c.session.Steering.queueing = 0
+	if taken {
 		c.reportDelivered(n, "queue")
 	} else {
 		c.reportDropped(0, n, "queue-failed")
@@ -110,16 +118,18 @@ func (c *call) deliverToIdle() {
 		c.reportDelivered(n, "wake")
 	case c.mapper.tool.can.queue && !st.Interrupted && !c.sessionOrigin().Headless:
 		st.queueing = n
-		c.result.Steering.Queue = append(c.result.Steering.Queue, Message{c.sessionID, st.Instructions[0].Command, message})
+		c.result.Steering.Queue = append(c.result.Steering.Queue, Message{c.session.toolID(c.sessionID), st.Instructions[0].Command, message})
 	}
 }
 
 // holdWaker keeps a wakeHook in place of the session's last. Outside its own
-// window, the tool may not exit while the hook waits.
+// window, the tool may wait for the hook. One that comes with a start may be
+// ahead of the hook that resumes the session.
 func (c *call) holdWaker() {
-	if c.mapper.options.AllowSay && !c.origin.Headless && !c.origin.Embedded && !c.session.Ended {
+	inWindow := !c.origin.Headless && !c.origin.Embedded
+	if st := &c.session.Steering; c.mapper.options.AllowSay && inWindow && (!c.session.Ended || c.hook == "SessionStart") {
 		c.releaseWaker()
-		c.session.Steering.waker = c.origin.Ticket
+		st.waker, st.wakes = c.origin.Ticket, c.origin.Process
 	}
 }
 

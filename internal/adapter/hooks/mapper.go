@@ -69,7 +69,7 @@ type Options struct {
 type Mapper struct {
 	tool     *Tool
 	options  Options
-	sessions map[string]*session // by the tool's session ID
+	sessions map[string]*session // by the tool's session ID, but see sessionOfProcess
 	meter    meter
 
 	// The hooks that a request of Codex's daemon will follow, oldest first.
@@ -116,6 +116,7 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 		c.settleUsage()
 		if c.subagent() == "" {
 			c.session.noteWork(now)
+			c.session.agentType = c.name("agent_type")
 		}
 	}
 	return c.result, nil
@@ -145,7 +146,7 @@ type call struct {
 	mapper    *Mapper
 	origin    Origin
 	hook      string
-	sessionID string // the tool's name for the session
+	sessionID string // the session's key in the Mapper
 	session   *session
 	dir       string // where the session works
 	now       time.Time
@@ -164,7 +165,7 @@ func (c *call) emit(eventType, subject string, data object) *Draft {
 		c.startSession(object{})
 	}
 	c.result.Events = append(c.result.Events, Draft{
-		ID: c.mapper.options.NewID(), Type: eventType, Session: c.session.ID, Run: c.session.Run.ID,
+		ID: c.mapper.options.NewID(), Type: eventType, Session: c.session.ID, Run: c.currentRun(),
 		Subject: subject, Severity: severities[eventType], Data: prune(data), Owner: c.owner(),
 	})
 	return &c.result.Events[len(c.result.Events)-1]

@@ -82,6 +82,7 @@ func TestAnyOrderOfHooksEndsEverythingOnce(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	members := []string{
 		makeCall, `"turn_id":"t1"`, `"turn_id":"t2"`, `"agent_id":"a"`, `"source":"resume"`,
+		`"agent_id":"b","agent_type":"Plan"`, `"background_tasks":[{"id":"a"}]`,
 		`"notification_type":"agent_needs_input"`, `"tool_input":[1],"tool_response":2,"duration_ms":-1,"error":{}`,
 	}
 	for _, tool := range []*Tool{claudeCode, codex} {

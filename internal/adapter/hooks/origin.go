@@ -47,7 +47,18 @@ func (c *call) sessionOrigin() Origin {
 
 // recordOrigin keeps the origin of an open session.
 func (c *call) recordOrigin() {
-	if s, origin := c.session, c.sessionOrigin(); !s.Started.IsZero() && !s.Ended && s.Origin != origin {
-		s.Origin, c.result.Changed = origin, true
+	s, origin := c.session, c.sessionOrigin()
+	if !s.isOpen() {
+		return
+	}
+	anonymous := s.Anonymous
+	if c.mapper.tool.installs(c.hook) {
+		anonymous = c.origin.Process.PID == 0
+	}
+	if s.Origin != origin || s.Anonymous != anonymous {
+		s.Origin, s.Anonymous, c.result.Changed = origin, anonymous, true
+	}
+	if st := &s.Steering; st.wakes != origin.Process && st.wakes.PID != 0 && origin.Process.PID != 0 {
+		c.releaseWaker() // it would wake another process
 	}
 }

@@ -183,6 +183,9 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	prompt, _ := data["prompt"].(string)
 	data["prompt"] = cmp.Or(prompt, c.mapper.tool.Name+" requests input")
 	d := c.emit("attention.requested", subject, data)
+	if c.subagent() != "" && d.Run == s.Run.ID { // that run's end would close it for readers
+		d.Run = ""
+	}
 	for _, open := range s.calls {
 		if open.topic == q.topic {
 			d.Cause = open.event

@@ -3,6 +3,7 @@ package hooks
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -35,16 +36,29 @@ type failedRequest struct {
 	received time.Time
 }
 
-// NoteRequests records attempts, oldest first. A subagent's are ignored, because
-// its failure leaves the run going.
+// isFinal reports whether an attempt, which may be nil, was not repeated in time.
+func (f *failedRequest) isFinal(now time.Time) bool {
+	return f != nil && now.Sub(f.received) >= retryWait(f.Status)
+}
+
+// NoteRequests records attempts, oldest first. A subagent's count only for a run
+// of its own, because its failure leaves its parent's going.
 func (m *Mapper) NoteRequests(list []Request, now time.Time) {
 	for _, r := range list {
-		s := m.sessions[r.Session]
-		if s == nil || s.Run.ID == "" || r.Time.Before(s.worked) {
+		s := m.sessionOfThread(r.Session, r.Time)
+		if s == nil {
 			continue
 		}
-		if s.noteWork(r.Time); r.Failed {
-			s.failed = &failedRequest{r, now}
+		var failed *failedRequest
+		if r.Failed {
+			failed = &failedRequest{r, now}
+		}
+		switch sub := s.findSubagent(r.Session); {
+		case sub != nil:
+			sub.failed = failed
+		case s.Run.ID != "" && !r.Time.Before(s.worked) && !slices.Contains(s.Threads, r.Session):
+			s.noteWork(r.Time)
+			s.failed = failed
 		}
 	}
 }
@@ -59,7 +73,16 @@ func (s *session) noteWork(t time.Time) {
 func (m *Mapper) FailStalledRuns(now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	for c.sessionID, c.session = range m.sessions {
-		if s := c.session; s.failed != nil && now.Sub(s.failed.received) >= retryWait(s.failed.Status) && !c.inDaemon() {
+		if c.inDaemon() {
+			continue
+		}
+		s := c.session
+		for _, sub := range s.Subagents {
+			if sub.failed.isFinal(now) {
+				c.endSubagentRun(sub, "run.failed", object{"reason": failureReason(sub.failed.Status)})
+			}
+		}
+		if s.failed.isFinal(now) {
 			s.givenUp = appendBounded(s.givenUp, s.Run.ID, maxTurns)
 			c.abandonRun("")
 			c.settleSteering()

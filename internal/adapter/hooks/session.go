@@ -32,11 +32,17 @@ type session struct {
 	Origin    Origin      `json:"origin,omitzero"`   // zero unless the session is open
 	Threads   []string    `json:"threads,omitempty"` // subagents, by the IDs that telemetry gives them
 
-	calls   []openCall
-	lastRun string          // the ID of the latest run, also after its end
-	failure *runFailure     // reported since the agent last worked
-	todos   map[string]bool // the latest task list: whether each task is completed
-	asked   bool            // a question was published since the agent last made progress
+	Subagents []*subagent `json:"subagents,omitempty"`
+	Beside    string      `json:"beside,omitempty"`   // the tool's ID, if the session has another key
+	Anonymous bool        `json:"anonymous,omitzero"` // its latest hook named no process
+
+	prompt    string // the prompt_id of the latest UserPromptSubmit
+	agentType string // of the main agent; "" unless the user has chosen one
+	calls     []openCall
+	lastRun   string          // the ID of the latest run, also after its end
+	failure   *runFailure     // reported since the agent last worked
+	todos     map[string]bool // the latest task list: whether each task is completed
+	asked     bool            // a question was published since the agent last made progress
 
 	pastRuns []run          // the latest that have ended
 	worked   time.Time      // when a hook or a request last showed the main agent at work
@@ -56,7 +62,9 @@ type run struct {
 	Started time.Time `json:"started"`
 }
 
-func (s *session) valid() bool { return s.ID != "" && !slices.Contains(s.Questions, nil) }
+func (s *session) valid() bool {
+	return s.ID != "" && !slices.Contains(s.Questions, nil) && !slices.Contains(s.Subagents, nil)
+}
 
 // appendBounded appends to a list, dropping its first element if it is full.
 func appendBounded[T any](list []T, v T, limit int) []T {
@@ -68,13 +76,14 @@ func appendBounded[T any](list []T, v T, limit int) []T {
 
 func (c *call) findSession() {
 	sessions := c.mapper.sessions
-	if sessions[c.sessionID] == nil {
+	key, fresh := c.sessionOfProcess(c.sessionID)
+	if fresh != nil {
 		if len(sessions) >= maxSessions {
 			c.forgetOldestSession()
 		}
-		sessions[c.sessionID] = &session{ID: c.sessionID}
+		sessions[key] = fresh
 	}
-	c.session = sessions[c.sessionID]
+	c.sessionID, c.session = key, sessions[key]
 	c.session.Seen, c.dir = c.now, c.text("cwd")
 }
 
@@ -96,7 +105,12 @@ func (c *call) startSession(data object) *Draft {
 	s := c.session
 	if s.Ended {
 		data["parent"] = object{"session": s.ID}
-		*s = session{ID: fmt.Sprintf("%s.%d", c.sessionID, s.Resumes+2), Resumes: s.Resumes + 1, Seen: c.now, Threads: s.Threads}
+		id := s.toolID(c.sessionID)
+		resumes := c.mapper.resumes(id) + 1
+		*s = session{
+			ID: fmt.Sprintf("%s.%d", id, resumes+1), Resumes: resumes, Seen: c.now, Threads: s.Threads, Beside: s.Beside,
+			Steering: steering{waker: s.Steering.waker, wakes: s.Steering.wakes}, // it can overtake SessionStart
+		}
 	}
 	if s.Started.IsZero() {
 		s.Started = c.now
@@ -128,6 +142,7 @@ func sessionStarted(c *call) {
 		if source == "resume" { // the tool exited without a hook
 			c.dismissAll()
 			c.abandonRun("shutdown")
+			c.abandonSubagents()
 			c.emit("progress.status", "", object{"phase": "resumed"})
 		}
 		return
@@ -150,6 +165,7 @@ func (c *call) endSession(reason string) {
 	c.endSteering()
 	c.dismissAll()
 	c.abandonRun("shutdown")
+	c.abandonSubagents()
 	data := object{"reason": reason, "duration_ms": c.duration(s.Started)}
 	if s.Runs > 0 {
 		data["runs"] = s.Runs
@@ -180,6 +196,7 @@ func (c *call) subagent() string { return c.name("agent_id") }
 // turn. A run that is still open was interrupted, so it is cancelled.
 func (c *call) startRun(data object) {
 	c.ensureSession()
+	c.subagentWorks()
 	s, turn := c.session, c.turn()
 	if c.subagent() != "" || slices.Contains(s.Turns, turn) {
 		return
@@ -196,7 +213,7 @@ func (c *call) startRun(data object) {
 
 // ensureRun starts a run for work whose prompt the adapter did not see.
 func (c *call) ensureRun() {
-	if c.session.Run.ID == "" || c.turn() != "" {
+	if c.session.Run.ID == "" || c.turn() != "" || c.subagent() != "" {
 		c.startRun(object{})
 	}
 }
@@ -204,6 +221,10 @@ func (c *call) ensureRun() {
 // endRun ends the hook's run, unless it has already ended (HOOK-1).
 func (c *call) endRun(eventType string, data object) {
 	s, turn := c.session, c.turn()
+	if id := c.subagent(); id != "" && s.findSubagent(id) != nil {
+		c.stopSubagent(s.findSubagent(id), eventType, data)
+		return
+	}
 	if !s.Ended && (s.Runs == 0 || turn != "") {
 		c.ensureRun()
 	}
@@ -225,9 +246,13 @@ func (c *call) closeRun(eventType string, data object) {
 	if eventType != "run.cancelled" && data["duration_ms"] == nil { // the time of an interrupt is often unknown
 		data["duration_ms"] = c.duration(s.Run.Started)
 	}
-	c.emit(eventType, "", data).Cause = s.Run.Event
+	if eventType != "run.cancelled" { // after that, only its next hook shows that a subagent lives
+		c.handOverToSubagents()
+	}
+	d := c.emit(eventType, "", data)
+	d.Run, d.Cause = s.Run.ID, s.Run.Event
 	if eventType == "run.cancelled" {
-		c.runCancelled(&c.result.Events[len(c.result.Events)-1])
+		c.runCancelled(d)
 	}
 	s.pastRuns = appendBounded(s.pastRuns, s.Run, maxTurns)
 	s.Run, s.failed, c.result.Changed = run{}, nil, true
@@ -247,6 +272,10 @@ func runFinished(c *call) {
 func runFailed(c *call) {
 	if c.subagent() != "" { // the parent's run continues
 		c.emit("error.raised", c.subagent(), object{"code": errorCode(c.text("error"))})
+		if sub := c.session.findSubagent(c.subagent()); sub != nil {
+			sub.GaveUp, c.result.Changed = true, true
+			c.endSubagentRun(sub, "run.failed", object{"reason": errorCode(c.text("error"))})
+		}
 		return
 	}
 	if !c.session.Ended {

@@ -45,8 +45,9 @@ type steering struct {
 
 	reason   string // that the Cancel command gave
 	held     []heldCall
-	waker    string // the ticket of the hook that can wake the session
-	queueing int    // how many of the first instructions are with the tool's queue command
+	waker    string  // the ticket of the hook that can wake the session
+	wakes    Process // whose hook that is
+	queueing int     // how many of the first instructions are with the tool's queue command
 }
 
 func (st *steering) pauseOrder() order { return order{st.Pause, st.PauseBy} }
@@ -93,7 +94,7 @@ func (t *Tool) Steers(text []byte) bool {
 func (m *Mapper) Steered() (ids []string) {
 	for id, s := range m.sessions {
 		if st := &s.Steering; st.Pause != "" || st.Stopped || len(st.Subagents) > 0 || len(st.Instructions) > 0 {
-			ids = append(ids, id)
+			ids = append(ids, s.toolID(id))
 		}
 	}
 	return ids
@@ -202,12 +203,17 @@ func (c *call) steer(mapping func(*call)) {
 	st := &c.session.Steering
 	if c.origin.Rewakes { // the event's other hook is the one to map
 		c.holdWaker()
-		c.settleSteering()
+		if c.hook != promptHook || c.name("prompt_id") == c.session.prompt { // else a run is about to start
+			c.settleSteering()
+		}
 		return
 	}
 	stops := c.mustStop()
 	if !stops || c.hook != preToolUse && c.hook != promptHook { // those would never take place
 		mapping(c)
+	}
+	if c.hook == promptHook {
+		c.session.prompt = c.name("prompt_id")
 	}
 	if canHold := c.origin.MayWait > 0; canHold != st.CanHold && c.mapper.tool.can.pause && c.mapper.tool.installs(c.hook) {
 		st.CanHold, c.result.Changed = canHold, true

@@ -133,7 +133,7 @@ func TestSTEER1CancelStopsBackgroundSubagents(t *testing.T) {
 	r.fire("SubagentStart", byChild)
 	r.fire("Stop")
 	r.expect(r.order(cancelCommand), "control.accepted")
-	end := r.expect(r.expectReplies(r.await("a", "PreToolUse", byChild), "a", wantStopCall), "delegation.subagent.stopped progress.status")
+	end := r.expect(r.expectReplies(r.await("a", "PreToolUse", byChild), "a", wantStopCall), "delegation.subagent.stopped run.cancelled progress.status")
 	wantJSON(t, end.Cause, `"control.cancel"`)
 	r.expect(r.expectReplies(r.await("b", "UserPromptSubmit", `"prompt":"<task-notification>"`), "b", wantStop), "")
 

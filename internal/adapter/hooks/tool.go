@@ -24,6 +24,8 @@ type Tool struct {
 	normalize func(payload)
 	// subagentThreads is set if telemetry names a subagent in place of its session.
 	subagentThreads bool
+	// backgroundSubagents is set if subagents can outlive a turn, as threads also do.
+	backgroundSubagents bool
 	// can says how commands steer the tool.
 	can abilities
 }

@@ -56,7 +56,7 @@ func (m *Mapper) AddUsage(list []Usage, now time.Time) Result {
 		}
 		m.meter.seen = appendBounded(m.meter.seen, u.ID, maxSeenUsage)
 		m.meter.counts.Last = now
-		if c.session = m.sessionOfThread(u.Session); c.session != nil {
+		if c.session = m.sessionOfThread(u.Session, u.Time); c.session != nil {
 			c.emitUsage(u)
 		} else {
 			m.meter.counts.Unmatched++
@@ -76,8 +76,8 @@ func (m *Mapper) SeenUsage() []string { return m.meter.seen }
 func (m *Mapper) RestoreSeenUsage(ids []string) { m.meter.seen = ids[max(0, len(ids)-maxSeenUsage):] }
 
 // sessionOfThread returns the started session with this ID or this subagent, or nil.
-func (m *Mapper) sessionOfThread(id string) *session {
-	if s := m.sessions[id]; s != nil && !s.Started.IsZero() {
+func (m *Mapper) sessionOfThread(id string, t time.Time) *session {
+	if s := m.sessionAt(id, t); s != nil {
 		return s
 	}
 	for _, s := range m.sessions {
@@ -102,7 +102,7 @@ func (c *call) settleUsage() {
 		if c.now.Sub(u.received) > earlyUsageWait {
 			return true
 		}
-		if u.Session != c.sessionID && u.Session != subagent {
+		if u.Session != s.toolID(c.sessionID) && u.Session != subagent {
 			return false
 		}
 		m.counts.Unmatched--
@@ -115,22 +115,22 @@ func (c *call) emitUsage(u Usage) {
 	var data object
 	_ = json.Unmarshal(u.Data, &data) // anything else is an event without data
 	d := c.emit(aep.TypeUsage, u.Subject, data)
-	d.ID, d.Time, d.Run, d.Metadata = u.ID, u.Time, c.session.runAt(u.Time), paths(data, "")
+	d.ID, d.Time, d.Run, d.Metadata = u.ID, u.Time, c.session.runAt(u.Time).ID, paths(data, "")
 	c.mapper.meter.counts.Added++
 }
 
-// runAt returns the ID of the latest run that had started at t, or "". Exports
+// runAt returns the latest run that had started at t, or the zero run. Exports
 // are seconds late, so that is often not the open one.
-func (s *session) runAt(t time.Time) string {
+func (s *session) runAt(t time.Time) run {
 	if s.Run.ID != "" && !t.Before(s.Run.Started) {
-		return s.Run.ID
+		return s.Run
 	}
 	for _, r := range slices.Backward(s.pastRuns) {
 		if !t.Before(r.Started) {
-			return r.ID
+			return r
 		}
 	}
-	return ""
+	return run{}
 }
 
 // paths returns the dotted paths of all members.

@@ -102,7 +102,7 @@ func TestCodexFailsAtItsLastFailedRequest(t *testing.T) {
 	f("a subagent goes on", func(r *rig) {
 		r.fire("SubagentStart", `"agent_id":"child"`)
 		r.request("child", 200)
-		r.expect(r.pass(time.Second), "run.failed")
+		r.expect(r.pass(time.Second), "run.started run.failed")
 	})
 	f("a hook overtakes the export", func(r *rig) {
 		r.fire("PreToolUse", `"turn_id":"t1"`)

@@ -2,6 +2,7 @@ package hooks
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 )
 
@@ -38,12 +39,12 @@ func (m *Mapper) WatchStatus(read func(path string) []byte, now time.Time) Resul
 	c := &call{mapper: m, now: now}
 	for c.sessionID, c.session = range m.sessions {
 		s := c.session
-		if s.Origin.StatusFile == "" || s.Run.ID == "" && len(s.Questions) == 0 {
+		if s.Origin.StatusFile == "" || s.Run.ID == "" && len(s.Questions) == 0 && len(s.Subagents) == 0 {
 			continue
 		}
 		var status windowStatus
 		s.hasStatus = json.Unmarshal(read(s.Origin.StatusFile), &status) == nil &&
-			(status.Session == "" || status.Session == c.sessionID) &&
+			(status.Session == "" || status.Session == s.toolID(c.sessionID)) &&
 			(status.Status == "waiting" || status.Status == "busy" || status.Status == "idle")
 		if s.hasStatus {
 			c.applyStatus(status.Status, time.UnixMilli(status.ChangedAt))
@@ -71,9 +72,22 @@ func (c *call) applyStatus(status string, changed time.Time) {
 		}
 		return false
 	})
-	if status == "idle" && s.Run.ID != "" && changed.After(s.Run.Started) &&
-		c.now.Sub(changed) > statusLag && c.now.Sub(s.Seen) > statusLag {
+	if c.now.Sub(changed) <= statusLag || c.now.Sub(s.Seen) <= statusLag { // a hook may be on its way
+		return
+	}
+	published := len(c.result.Events)
+	if status == "idle" && s.Run.ID != "" && changed.After(s.Run.Started) {
 		c.cancelRun("user")
+	}
+	for _, sub := range slices.Clone(s.Subagents) { // the status is busy while any works
+		switch {
+		case status == "idle" && changed.After(sub.Started):
+			c.stopSubagent(sub, "run.cancelled", object{"by": "user"})
+		case status == "busy" && s.Run.ID == "" && !s.Steering.Stopped:
+			c.startSubagentRun(sub)
+		}
+	}
+	if len(c.result.Events) > published {
 		c.settleSteering()
 	}
 }

@@ -97,7 +97,7 @@ func TestDeathOfTheProcessEndsItsSession(t *testing.T) {
 	r.expect(r.fireFrom(second, "SessionStart", `"source":"resume"`), "session.started")
 	r.fireFrom(third, "SessionStart", `"source":"resume"`)
 	r.expect(kill(window.Process), "")
-	r.expect(kill(second.Process), "")
+	r.expect(kill(second.Process), "session.ended")
 	r.expect(kill(third.Process), "session.ended")
 }
 
