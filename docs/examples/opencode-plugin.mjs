@@ -35,7 +35,7 @@ function send(payload) {
 /**
  * The part of OpenCode's plugin interface that this file uses.
  * @typedef {{
- *   event: (input: {event: {type: string, properties: {info?: {role?: string}}}}) => Promise<void>,
+ *   event: (input: {event: {type: string, properties: {info?: {role?: string}, part?: {state?: {status?: string}}}}}) => Promise<void>,
  *   "tool.execute.before": (input: object, output: object) => Promise<void>,
  *   "tool.execute.after": (input: object, output: object) => Promise<void>,
  *   "permission.ask": (permission: object, output: {status: string}) => Promise<void>,
@@ -46,7 +46,8 @@ function send(payload) {
 export const Sluice = async ({ directory: cwd } = {}) => ({
   event: async ({ event }) => {
     const isPrompt = event.type === "message.updated" && event.properties.info?.role === "user";
-    if (isPrompt || FORWARDED.test(event.type)) send({ kind: "bus", cwd, event });
+    const isFailedCall = event.type === "message.part.updated" && event.properties.part?.state?.status === "error";
+    if (isPrompt || isFailedCall || FORWARDED.test(event.type)) send({ kind: "bus", cwd, event });
   },
   "tool.execute.before": async (input, output) => send({ kind: "tool.before", cwd, input, output }),
   "tool.execute.after": async (input, output) => send({ kind: "tool.after", cwd, input, output }),

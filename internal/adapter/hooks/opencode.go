@@ -34,7 +34,7 @@ func normalizeOpenCode(p payload) {
 	p["hook_event_name"] = p["kind"]
 	p["cwd"] = encode(cmp.Or(p.text("cwd"), info.text("directory")))
 	p["session_id"] = encode(cmp.Or(properties.text("sessionID"), info.text("sessionID"), info.text("id"),
-		p.child("permission").text("sessionID"), p.child("input").text("sessionID"), "unknown"))
+		properties.child("part").text("sessionID"), p.child("permission").text("sessionID"), p.child("input").text("sessionID"), "unknown"))
 }
 
 func openCodeTool(mapping func(*call)) func(*call) {
@@ -81,6 +81,8 @@ func openCodeEvent(c *call) {
 		c.session.failure = &runFailure{failure.name("name"), failure.child("data").name("message")}
 	case "message.updated":
 		openCodeMessage(c)
+	case "message.part.updated":
+		openCodePart(c)
 	case "permission.updated": // the permission.ask hook has announced it
 	case "permission.asked":
 		openCodeAsked(c)
@@ -176,6 +178,27 @@ func openCodeToolCompleted(c *call) {
 	toolCompleted(c)
 }
 
+// openCodePart ends a call that has failed, for which OpenCode sends no tool.after.
+func openCodePart(c *call) {
+	part := c.child("part")
+	state := part.child("state")
+	if part.text("type") != "tool" || state.text("status") != "error" {
+		c.emitOpenCode(object{})
+		return
+	}
+	if i := slices.IndexFunc(c.session.calls, func(open openCall) bool { return open.key == part.name("callID") }); i >= 0 {
+		c.failOpenCodeCall(c.session.calls[i], state.text("error"), member[bool](state.child("metadata"), "interrupted"))
+	}
+}
+
+func (c *call) failOpenCodeCall(open openCall, message string, interrupted bool) {
+	c.resolveTopic("call "+open.key, "dismissed")
+	original := c.payload
+	c.payload = payload{"tool_name": encode(open.tool), "tool_use_id": encode(open.key), "error": encode(message), "is_interrupt": encode(interrupted)}
+	toolFailed(c)
+	c.payload = original
+}
+
 // openCodeQuestion shows a question, or gives its ID to the one that its call showed.
 func openCodeQuestion(c *call) {
 	topic, call := "question "+c.name("id"), "call "+c.child("tool").name("callID")
@@ -201,13 +224,18 @@ func (c *call) resolveTopic(topic, resolution string) {
 type runFailure struct{ name, message string }
 
 // openCodeIdle ends the run. It has failed if an error was the last thing in it.
+// So have the calls that are still open: older copies of the plugin do not say so.
 func openCodeIdle(c *call) {
 	failure := c.session.failure
 	c.session.failure = nil
+	aborted := failure != nil && failure.name == "MessageAbortedError"
+	for _, open := range slices.Clone(c.session.calls) {
+		c.failOpenCodeCall(open, "", aborted)
+	}
 	switch {
 	case failure == nil:
 		runFinished(c)
-	case failure.name == "MessageAbortedError":
+	case aborted:
 		c.cancelRun("user")
 	default:
 		reason := snakeCase(strings.Replace(failure.name, "API", "Api", 1))

@@ -71,3 +71,20 @@ func TestOpenCodePermissions(t *testing.T) {
 	resolved := r.expect(r.bus("permission.replied", `"requestID":"q"`), "attention.resolved")
 	wantJSON(t, resolved.Subject, string(encode(shown.ID)))
 }
+
+// R2006
+func TestOpenCodeFailedCallEnds(t *testing.T) {
+	const failed = `"part":{"type":"tool","tool":"read","callID":"c","state":{"status":"error","error":"File not found"}}`
+	r := newRig(t, openCode)
+	request := func() Draft {
+		return lastEvent(r.post([]byte(`{"kind":"tool.before","input":{"tool":"read","sessionID":"s","callID":"c"}}`)))
+	}
+	requested := request()
+	end := r.expect(r.bus("message.part.updated", failed), "tool.failed")
+	wantJSON(t, end.Data, `{"error":{"type":"tool_error","message":"File not found"},"tool":{"name":"read","call_id":"c"}}`)
+	wantJSON(t, end.Cause, `"`+requested.ID+`"`)
+	r.expect(r.bus("message.part.updated", failed), "")
+
+	request() // with an older copy of the plugin
+	r.expect(r.bus("session.idle", `"time":1`), "tool.failed run.finished")
+}

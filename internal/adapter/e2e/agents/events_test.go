@@ -102,5 +102,6 @@ func TestOpenCodeEvents(t *testing.T) {
 		win.Press("Enter")
 		awaitEvents(s, "session.started attention.resolved "+wholeRun)
 		s.AwaitState("idle")
+		checkFailedCall(w, win, s)
 	}, agenttest.OpenCode)
 }
