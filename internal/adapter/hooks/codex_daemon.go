@@ -3,6 +3,7 @@ package hooks
 import (
 	"cmp"
 	"encoding/json"
+	"net/http"
 	"slices"
 	"time"
 )
@@ -96,7 +97,11 @@ func (m *Mapper) DaemonFailed(thread string, text []byte, now time.Time) Result 
 	message := failure.text("message")
 	var body payload // of the model's API, which Codex passes on as it is
 	if json.Unmarshal([]byte(message), &body) == nil {
-		message = cmp.Or(body.child("error").text("message"), message)
+		detail := body.child("error")
+		message = cmp.Or(detail.text("message"), message)
+		if reason == "unknown" && detail.text("type") == "invalid_request_error" { // Codex calls a status of 400 "other"
+			reason, kind = failureReason(http.StatusBadRequest), failureType(http.StatusBadRequest)
+		}
 	}
 	if id := c.subagent(); id != "" { // the parent's run continues
 		c.emit("error.raised", id, object{"code": reason})

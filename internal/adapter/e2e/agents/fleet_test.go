@@ -107,7 +107,7 @@ func TestFiveSessionsInThreeProjects(t *testing.T) {
 				results[report.Session] = report.Result
 			}
 		}
-		if want := map[string]string{asker.ID: "accepted", worker.ID: "accepted", pusher.ID: "rejected", batcher.ID: "rejected"}; !maps.Equal(results, want) {
+		if want := map[string]string{asker.ID: "accepted", worker.ID: "accepted", pusher.ID: "skipped", batcher.ID: "skipped"}; !maps.Equal(results, want) {
 			w.Fatalf("the results of cancel are %v, want %v:\n%s", results, want, out)
 		}
 		close(thought) // the worker stops at its next hook
