@@ -66,7 +66,7 @@ func TestLaterSessionBringsItsSecret(t *testing.T) {
 // R2020
 func TestHooksThatOtherProgramsRunAreIgnored(t *testing.T) {
 	s := installTool(t, "claude-code", "--allow-say")
-	s.hookEnv = append(s.hookEnv, "COPILOT_CLI=1")
+	s.hookEnv = append(s.hookEnv, "COPILOT_CLI=1", "CLAUDE_CODE_ENTRYPOINT=sdk-cli")
 	for _, foreign := range []hookFields{{"cursor_version": "3.13.0"}, {"timestamp": "2026-01-01T00:00:00Z"}} {
 		for _, event := range []string{"SessionStart", "PermissionRequest", "Stop"} {
 			s.notify(event, foreign, s.shellCall(strings.Repeat("more than a pipe holds ", 1<<13)))
@@ -82,7 +82,7 @@ func TestHooksThatOtherProgramsRunAreIgnored(t *testing.T) {
 	if reply, err := h.post(t.Context(), []byte(`{"hook_event_name":"PermissionRequest","session_id":"chat","cursor_version":"3.13.0"}`)); err != nil || len(reply) > 0 {
 		t.Errorf("a posted hook gets %q, %v", reply, err)
 	}
-	s.wantOutput("sluice adapter status", "hooks: 1 received")
+	s.wantOutput("sluice adapter status", "hooks: 2 received")
 }
 
 // R2040

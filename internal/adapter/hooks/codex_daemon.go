@@ -32,7 +32,7 @@ func (m *Mapper) whyNoDaemon(id string, s *session) string {
 		return `the installation is older than this ability; run "sluice adapter install codex" again`
 	case s.Origin.Daemon == "":
 		return `it runs outside Codex's daemon, as "codex exec" and a window with -c do`
-	case !m.options.InDaemon(s.Origin.Daemon, id):
+	case !m.options.InDaemon(s.Origin.Daemon, s.toolID(id)):
 		return "Codex's daemon does not answer, or does not have the session"
 	}
 	return ""
@@ -69,11 +69,12 @@ func (m *Mapper) Channels() (list []Channel) {
 // threadCall returns a call that looks like a hook of a thread, or nil if the thread
 // is neither an open session nor the subagent of one.
 func (m *Mapper) threadCall(thread string, now time.Time) *call {
-	for id, s := range m.sessions {
-		if s.Started.IsZero() || s.Ended || id != thread && !slices.Contains(s.Threads, thread) {
+	for key, s := range m.sessions {
+		id := s.toolID(key)
+		if !s.isOpen() || s.Origin.Daemon == "" || id != thread && !slices.Contains(s.Threads, thread) {
 			continue
 		}
-		c := &call{payload: payload{}, mapper: m, sessionID: id, session: s, now: now}
+		c := &call{payload: payload{}, mapper: m, sessionID: key, session: s, now: now}
 		if id != thread {
 			c.payload["agent_id"] = encode(thread)
 		}
@@ -83,7 +84,7 @@ func (m *Mapper) threadCall(thread string, now time.Time) *call {
 }
 
 // thread returns the ID of the hook's thread.
-func (c *call) thread() string { return cmp.Or(c.subagent(), c.sessionID) }
+func (c *call) thread() string { return cmp.Or(c.subagent(), c.session.toolID(c.sessionID)) }
 
 // DaemonFailed fails a run, given the daemon's description of its turn.
 func (m *Mapper) DaemonFailed(thread string, text []byte, now time.Time) Result {
@@ -105,7 +106,9 @@ func (m *Mapper) DaemonFailed(thread string, text []byte, now time.Time) Result 
 	}
 	if id := c.subagent(); id != "" { // the parent's run continues
 		c.emit("error.raised", id, object{"code": reason})
-		c.endWork(id)
+		if sub := c.session.findSubagent(id); sub != nil {
+			c.stopSubagent(sub, "run.failed", object{"reason": reason})
+		}
 	} else if turn.name("id") == c.session.Run.ID {
 		c.closeRun("run.failed", object{"reason": reason, "error": prune(object{"type": kind, "message": message})})
 	}
@@ -150,7 +153,7 @@ func (c *call) cancelInDaemon(command order, reason string) {
 	c.dismissAll()
 	c.releaseHeld(encode(object{"hookSpecificOutput": callDenial(cancelNotice)}))
 	c.endPause(command)
-	c.result.Steering.Interrupts = append(c.result.Steering.Interrupts, Interrupt{s.Origin.Daemon, c.sessionID, command, s.Run.ID})
+	c.result.Steering.Interrupts = append(c.result.Steering.Interrupts, Interrupt{s.Origin.Daemon, s.toolID(c.sessionID), command, s.Run.ID})
 }
 
 // Interrupted reports the threads that an Interrupt has stopped, and whether those
