@@ -92,6 +92,7 @@ func TestBoard(t *testing.T) {
 	run("questionsStayUnderTheFinger", access)
 	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
+	run("cardsShowWhatIsAsked", access)
 	run("answersAreBound", access)
 	run("whoActedIsShown", access)
 	run("earlierCopiesMayHaveArrived", access)

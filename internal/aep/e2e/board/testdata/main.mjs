@@ -1,6 +1,7 @@
 // Runs one scenario for board_test.go, and prints "passed" or what went wrong.
 import assert from "node:assert/strict";
 import * as access from "./access.mjs";
+import * as cards from "./cards.mjs";
 import * as fleet from "./fleet.mjs";
 import * as inbox from "./inbox.mjs";
 import * as reported from "./reported.mjs";
@@ -9,7 +10,7 @@ import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...fleet, ...inbox, ...reported, ...trust };
+const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...reported, ...trust };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
