@@ -28,7 +28,8 @@ func TestListedFacts(t *testing.T) {
 	f("progress.status", `,"subject":"paused"`, "active", run+paused)
 	f("progress.status", `,"subject":"resumed"`, "active", run)
 	f("progress.status", `,"subject":"paused"`, "active", run+paused)
-	f("run.cancelled", `,"run":"r"`, "idle", "")
-	f("progress.status", `,"subject":"paused"`, "idle", paused)
-	f("session.ended", "", "ended", "")
+	const lastRun = `"last_run":{"outcome":"cancelled","epoch":0,"seq":9},`
+	f("run.cancelled", `,"run":"r"`, "idle", lastRun)
+	f("progress.status", `,"subject":"paused"`, "idle", paused+lastRun)
+	f("session.ended", "", "ended", lastRun)
 }

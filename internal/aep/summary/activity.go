@@ -87,8 +87,8 @@ func runName(ev *aep.Event) string {
 // add takes an event. seen says that an earlier one had the same position.
 func (a *activity) add(ev *aep.Event, seen bool) {
 	m, typ := mark{at: a.occurrenceOf(ev)}, ev.Type()
-	// A command may be acknowledged after the end, and usage reported.
-	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage {
+	// A command may be acknowledged after the end, and usage or a title reported.
+	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage || typ == aep.TypeTitled {
 		return
 	}
 	isLatest := a.latest.Less(m.at)

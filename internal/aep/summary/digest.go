@@ -27,7 +27,11 @@ type story struct {
 // add takes an event. seen says that an earlier one had the same position, and
 // latest that all had a lower one.
 func (st *story) add(ev *aep.Event, seen, latest bool) {
-	if st.activity.add(ev, seen); !seen {
+	if st.started == 0 && st.latest == BeforeAll {
+		st.started = secondsOf(ev)
+	}
+	st.activity.add(ev, seen)
+	if !seen {
 		st.learn(ev, latest)
 	}
 }
@@ -42,6 +46,9 @@ func (st *story) content() content {
 	}
 	if w := st.work; w != nil {
 		c.run, c.paused = w.run(), w.unpaused.Less(w.paused) && st.endedAt.Less(w.paused)
+		if len(w.runs) > 0 {
+			c.lastRun = lastRun{}
+		}
 		if n := len(w.tools); n > 0 {
 			c.tool = w.tools[n-1].tool()
 		}

@@ -13,10 +13,13 @@ const maxFactBytes = 1024
 // facts say whose session it is and what it works on (R847, R1103). They retain no
 // event.
 type facts struct {
-	project, host, person string
-	owner                 string // the same as person, or ""
-	label, parent         string
-	labelLevel            aep.Level // of the event that had the label
+	project, host, person  string
+	owner                  string // the same as person, or ""
+	label, parent          string
+	title                  string
+	started                int64 // Unix time, or 0
+	lastRun                lastRun
+	labelLevel, titleLevel aep.Level // of the events that had them
 }
 
 // learn takes what an event says. One that is not the session's latest only fills
@@ -29,8 +32,25 @@ func (f *facts) learn(ev *aep.Event, latest bool) {
 	if v, ok := ev.Lookup(aep.AttrPerson); ok && f.owner == "" && !v.EqualString(f.person) {
 		setFact(&f.person, string(v.AppendString(buf[:0])), latest)
 	}
-	if ev.Type() != "session.started" {
-		return
+	switch ev.Type() {
+	case "session.started":
+		f.learnStart(ev, latest)
+	case aep.TypeTitled:
+		if setFact(&f.title, ev.DataString("title"), latest) {
+			f.titleLevel = ev.Capture()
+		}
+	case "run.finished":
+		f.lastRun.learn(ev, finished)
+	case "run.failed":
+		f.lastRun.learn(ev, failed)
+	case "run.cancelled":
+		f.lastRun.learn(ev, cancelled)
+	}
+}
+
+func (f *facts) learnStart(ev *aep.Event, latest bool) {
+	if seconds := secondsOf(ev); seconds != 0 && (latest || seconds < f.started) {
+		f.started = seconds
 	}
 	if setFact(&f.label, ev.DataString("label"), latest) {
 		f.labelLevel = ev.Capture()
@@ -60,5 +80,5 @@ func keptText(text string) string {
 }
 
 func (f *facts) bytes() int {
-	return len(f.project) + len(f.host) + len(f.person) + len(f.label) + len(f.parent)
+	return len(f.project) + len(f.host) + len(f.person) + len(f.label) + len(f.parent) + len(f.title) + len(f.lastRun.reason)
 }

@@ -61,8 +61,15 @@ func (s *stored) describe(c *fields.Codec) {
 	}
 	fields.Number(c, &m.labelLevel)
 	fields.Optional(c, &m.ledger, describeLedger)
-	if c.Tail(m.owner != "") {
+	// Older records end before either group.
+	if c.Tail(true) {
 		fields.Text(c, &m.owner)
+	}
+	if c.Tail(true) {
+		fields.Text(c, &m.title)
+		fields.Number(c, &m.titleLevel)
+		fields.Number(c, &m.started)
+		m.facts.lastRun.describe(c)
 	}
 }
 

@@ -79,6 +79,8 @@ func TestVersion1StillOpens(t *testing.T) {
 	for i := range storedSession {
 		live.Add(storedWrite(t, i))
 	}
+	m := live.byName["s"]
+	m.started, m.facts.lastRun = 0, lastRun{} // the file is older than these
 	if got, want := loaded.Item("s"), live.Item("s"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got.Data, want.Data)
 	}

@@ -113,8 +113,12 @@ func (c *content) appendDetails(b []byte, ceiling aep.Ceiling) []byte {
 	b = appendText(appendText(appendText(b, "project", c.project), "host", c.host), "person", c.person)
 	b = appendText(b, "owner", c.owner)
 	b = appendFlag(appendText(b, "run", c.run), "paused", c.paused)
+	b = c.lastRun.appendMember(appendTime(b, "started", c.started), ceiling)
 	if ceiling == aep.CeilingAt(aep.LevelNone) {
 		return b
+	}
+	if _, reduced := aep.ResultLevel(c.titleLevel, true, ceiling); !reduced {
+		b = appendText(b, "title", c.title)
 	}
 	if _, reduced := aep.ResultLevel(c.labelLevel, true, ceiling); !reduced {
 		b = appendText(b, "label", c.label)
