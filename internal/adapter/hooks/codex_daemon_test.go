@@ -210,3 +210,16 @@ func FuzzUnquoteWord(f *testing.F) {
 		}
 	})
 }
+
+// R2073
+func TestLateDenialOfAPatchInTheShellIsCorrected(t *testing.T) {
+	r := newDaemonRig(t)
+	patch := func(name string) string { return `*** Begin Patch\n*** Add File: ` + name + `\n+x\n*** End Patch` }
+	r.hook("PreToolUse", `"tool_name":"Bash","tool_use_id":"shell","tool_input":{"command":"apply_patch <<'EOF'\n`+patch("denied")+`\nEOF"}`)
+	for _, name := range []string{"other", "denied"} {
+		r.hook("PreToolUse", `"tool_name":"apply_patch","tool_use_id":"`+name+`","tool_input":{"command":"`+patch(name)+`"}`)
+	}
+	r.answer(r.request(patchApproval, "shell").Question, `{"option":"deny"}`)
+	r.expect(r.hook("PostToolUse", `"tool_name":"apply_patch","tool_use_id":"other"`), "tool.completed")
+	r.expect(r.hook("PostToolUse", `"tool_name":"apply_patch","tool_use_id":"denied"`), "attention.answered tool.completed")
+}

@@ -150,6 +150,9 @@ func (m *Mapper) daemonRequest(method string, text []byte, now time.Time) (Resul
 	if c.showOnly && len(earlier) > 0 {
 		return c.result, nil
 	}
+	if method == patchApproval {
+		item = c.endingCall(item)
+	}
 	c.askDaemonPermission(item)
 	c.result.Events[len(c.result.Events)-1].Cause = started.event
 	c.settleQuestion()
@@ -188,6 +191,23 @@ func grantsMore(request payload) bool {
 	other := []string{"approvalId", "networkApprovalContext", "additionalPermissions", "grantRoot"}
 	return cmp.Or(request.text("kind"), "command") != "command" ||
 		slices.ContainsFunc(other, func(key string) bool { return request.content(key) != nil })
+}
+
+// endingCall returns the ID in the PostToolUse of a request's call. Codex turns a
+// patch in a shell command into a second call, and reports the end of that one alone.
+func (c *call) endingCall(item string) string {
+	script := ""
+	for _, k := range c.mapper.patches {
+		id, tool, text := k.payload.name("tool_use_id"), k.payload.name("tool_name"), k.payload.child("tool_input").text("command")
+		switch {
+		case k.thread != c.thread():
+		case id == item && tool == "Bash":
+			script = text
+		case tool == "apply_patch" && strings.Contains(script, strings.TrimSpace(text)):
+			return id
+		}
+	}
+	return item
 }
 
 func (c *call) askDaemonPermission(item string) {
