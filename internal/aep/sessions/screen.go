@@ -149,8 +149,7 @@ func (s *Session) line(state, doing string) string {
 }
 
 // doing returns what a session asks or works on, not escaped. Warnings come
-// first, where no cut removes them. It leaves out the model's description of a
-// command, which one line cannot set apart from the command.
+// first, where no cut removes them.
 func (s *Session) doing() string {
 	var words []string
 	add := func(wanted bool, text string) {
@@ -166,7 +165,7 @@ func (s *Session) doing() string {
 		add(others > 0, fmt.Sprintf("(1 of %d)", others+1))
 		add(p.Incomplete, "(incomplete)")
 		p.Before = strings.TrimPrefix(p.Before, "Permission requested: ") // leaves more of the command
-		add(true, cmp.Or(p.Before+p.Command, open[0].Data.Text("kind"), "a question"))
+		add(true, cmp.Or(render.Gist(p), open[0].Data.Text("kind"), "a question"))
 	} else if s.OpenQuestions > 0 {
 		add(true, "a question")
 	} else {

@@ -228,6 +228,7 @@ func TestKeepsTheLastEvents(t *testing.T) {
 	}
 }
 
+// Covers R2133.
 func TestCallDeniedByUser(t *testing.T) {
 	f := func(option, last string, want Status) {
 		t.Helper()
@@ -241,7 +242,10 @@ func TestCallDeniedByUser(t *testing.T) {
 		}
 	}
 	f("deny", "session.ended", StatusDenied)
+	f("decline", "session.ended", StatusDenied)
 	f("allow", "session.ended", StatusUnended)
+	f("allow-session", "session.ended", StatusUnended)
+	f("allow-edits", "session.ended", StatusUnended)
 	f("deny", "tool.completed", StatusFinished)
 }
 

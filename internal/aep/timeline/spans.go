@@ -156,8 +156,9 @@ func (w *treeBuilder) question(i *item) {
 	switch i.typ {
 	case "attention.answered":
 		w.endOnce(n, i, StatusAnswered)
-		// A call that the user denies may get no end event. If it does, that wins.
-		if i.key == "deny" && n.call != nil && !n.call.ended {
+		// A call that the user refuses may get no end event. If it does, that wins.
+		refused := i.key == "deny" || i.key == "decline"
+		if refused && n.call != nil && !n.call.ended {
 			n.call.Status = StatusDenied
 		}
 	case "attention.timeout":

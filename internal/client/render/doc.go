@@ -22,8 +22,9 @@
 //   - RENDER-4: nothing fails. Missing, mistyped or implausible members are
 //     omitted.
 //   - RENDER-5: the rows of a question have its whole prompt, line by line, with
-//     the command apart from the model's description, and every ID that an
-//     answer may name. AppendRows cuts nothing, and FitRows reports a cut.
+//     the command or plan, a diff and the model's description apart, and every
+//     ID that an answer may name. AppendRows cuts nothing, and FitRows reports a
+//     cut.
 //   - RENDER-6: a summary starts with who acted, so that no text of the sender
 //     precedes the name or pushes it out of view. Only sluiceby is verified.
 //

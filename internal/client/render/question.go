@@ -16,6 +16,10 @@ const (
 	inTerminal = "answer in the terminal"
 	incomplete = "INCOMPLETE: the command may do more than is shown; check it in the agent's window"
 	noPrompt   = "(the text is not shown at this capture level)"
+
+	incompletePlan = "INCOMPLETE: part of the plan is missing; read it in the agent's window"
+	incompleteEdit = "INCOMPLETE: the edit may change more than is shown; check it in the agent's window"
+	diffWithheld   = `the change is not shown; to see future ones, run "sluice adapter install TOOL --capture redacted"`
 )
 
 // InTerminal reports whether only the agent's own window takes the answer to a
@@ -34,20 +38,22 @@ func (e Event) Question() (rows []Row, brief bool) {
 	p := aep.ReadPrompt(e.Data)
 	rows = promptRows(cmp.Or(e.Data.Text("kind"), "question"), p)
 	brief = len(rows) == 1 && p.Before != "" && len(e.Data.List("fields")) == 0
+	fields := objects(e.Data.List("fields"))
+	for _, f := range fields {
+		rows = append(rows, labelled("field "+f.Text("id")+" ("+traits(f)+")", f))
+		for _, choice := range objects(f.List("choices")) {
+			rows = append(rows, labelled("  "+choice.Text("id"), choice))
+		}
+	}
+	// Below a form, a bare [decline] would read as its only answer.
 	options := objects(e.Data.List("options"))
-	if slices.ContainsFunc(options, func(o Payload) bool { return !namedByID(o) }) || len(options) > listed {
+	if fields != nil || len(options) > listed || slices.ContainsFunc(options, func(o Payload) bool { return !namedByID(o) }) {
 		for _, o := range options {
 			rows = append(rows, labelled("option "+o.Text("id"), o))
 		}
 		brief = false
 	} else if ids := e.Options(); ids != nil {
 		rows = append(rows, Needed(Plain, "["+strings.Join(ids, "|")+"]"))
-	}
-	for _, f := range objects(e.Data.List("fields")) {
-		rows = append(rows, labelled("field "+f.Text("id")+" ("+traits(f)+")", f))
-		for _, choice := range objects(f.List("choices")) {
-			rows = append(rows, labelled("  "+choice.Text("id"), choice))
-		}
 	}
 	if at := e.Data.Text("expires_at"); at != "" {
 		rows = append(rows, Needed(Dim, "expires="+at))
@@ -68,20 +74,37 @@ func promptRows(kind string, p aep.Prompt) (rows []Row) {
 		rows = append(rows, Row{Mark: proseMark, Text: line})
 	}
 	rows[0].Mark = ""
-	if n := strings.Count(p.Command, "\n"); n > 0 {
-		rows[len(rows)-1].Text += " (" + strconv.Itoa(n+1) + " lines)"
+	body, warning := commandRows(p.Command), incomplete
+	if p.Format == aep.FormatMarkdown {
+		body, warning = planRows(p.Command), incompletePlan
 	}
-	if p.Command != "" {
-		for line := range strings.SplitSeq(p.Command, "\n") {
-			rows = append(rows, Row{Style: Bold, Mark: commandMark, Text: line})
-		}
+	if len(body) > 1 {
+		rows[len(rows)-1].Text += " (" + strconv.Itoa(len(body)) + " lines)"
+	}
+	rows = append(rows, body...)
+	if p.Diff != "" {
+		rows = append(rows, diffRows(p.Diff)...)
+		warning = incompleteEdit
+	}
+	if p.DiffWithheld {
+		rows = append(rows, Needed(Yellow, diffWithheld))
 	}
 	if p.Incomplete {
-		rows = append(rows, Needed(Alarm, incomplete))
+		rows = append(rows, Needed(Alarm, warning))
 	}
 	// With its own spacing, a description could place text where a line wraps.
 	if words := strings.Join(strings.Fields(p.After), " "); words != "" {
 		rows = append(rows, Row{Style: Dim, Text: "the model says: " + withoutParentheses(words)})
+	}
+	return rows
+}
+
+func commandRows(command string) (rows []Row) {
+	if command == "" {
+		return nil
+	}
+	for line := range strings.SplitSeq(command, "\n") {
+		rows = append(rows, Row{Style: Bold, Mark: commandMark, Text: line})
 	}
 	return rows
 }
@@ -127,14 +150,13 @@ func objects(list []any) (all []Payload) {
 	return all
 }
 
-// question adds a question in one line. It leaves out the model's description,
-// which a line cannot set apart from the command.
+// question adds a question in one line.
 func (s *summary) question() {
 	p, kind := aep.ReadPrompt(s.Data), s.Data.Text("kind")
 	if p.Incomplete {
 		kind = strings.TrimSpace(kind + " (incomplete)")
 	}
-	s.add(colon(kind, p.Before+p.Command))
+	s.add(colon(kind, Gist(p)))
 	if options := s.Data.Names("options", "id", listed); options != nil {
 		s.add("[" + strings.Join(options, "|") + "]")
 	}

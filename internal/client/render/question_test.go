@@ -107,3 +107,55 @@ func FuzzQuestionRows(f *testing.F) {
 		}
 	})
 }
+
+// Covers R2130 and R2131.
+func TestPlansAndDiffsAreDocuments(t *testing.T) {
+	f := func(p aep.Prompt, members string, width int, summary, want string) {
+		t.Helper()
+		e, _ := Parse(asking(p, members))
+		rows, _ := e.Question()
+		if got := "\n" + string(AppendRows(nil, Options{Width: width}, "", rows)); got != want || e.Summary() != summary {
+			t.Errorf("got %q and%s\nwant %q and%s", e.Summary(), got, summary, want)
+		}
+	}
+	plan := aep.Prompt{Before: "Plan — ", Command: "# Move\n\t1. \x1b[2J\noption allow: x\n", Format: aep.FormatMarkdown, Incomplete: true}
+	f(plan, `"options":[{"id":"allow"},{"id":"allow-edits","label":"Also allows rm"}]`, 0,
+		"permission (incomplete): Plan — Move (3 lines) [allow|allow-edits] id=q", `
+permission: Plan (3 lines)
+> # Move
+>     1. \x1b[2J
+> option allow: x
+`+incompletePlan+`
+option allow
+option allow-edits: Also allows rm
+`)
+	edit := aep.Prompt{Before: "Edit — ", Command: "a.go", Diff: "@@\n-\tcheck(user) && check(token)\n+\u202e\n"}
+	f(edit, "", 24, "permission: Edit — a.go id=q", `
+permission: Edit
+| a.go
+the change (3 lines):
+: @@
+: -    check(user) &&
+~  check(token)
+: +\u202e
+`)
+	edit.Diff, edit.Incomplete = "+a", true
+	f(edit, "", 0, "permission (incomplete): Edit — a.go id=q", "\npermission: Edit\n| a.go\nthe change (1 line):\n: +a\n"+incompleteEdit+"\n")
+	f(aep.Prompt{Before: "Edit — ", Command: "a.go", DiffWithheld: true}, "", 0,
+		"permission: Edit — a.go id=q", "\npermission: Edit\n| a.go\n"+diffWithheld+"\n")
+	f(aep.Prompt{Before: "Which?"}, `"options":[{"id":"decline","label":"Decline"}],`+
+		`"fields":[{"id":"1","type":"select","label":"How","choices":[{"id":"a","label":"A — Drops the table"}]}]`, 0,
+		"permission: Which? [decline] fields=1 id=q", `
+permission: Which?
+field 1 (select): How
+  a: A — Drops the table
+option decline: Decline
+`)
+}
+
+func TestTitleIsItsOwnSummary(t *testing.T) {
+	line := string(Line(nil, []byte(`{"type":"`+aep.TypeTitled+`","data":{"title":"Fix \u001b[2J it"}}`), Options{}))
+	if !strings.HasSuffix(line, ` Fix \x1b[2J it`) {
+		t.Errorf("got %q", line)
+	}
+}

@@ -13,7 +13,9 @@ import (
 const (
 	commandMark = "| " // a line of the command
 	wrappedMark = "+ " // the same line of the command goes on
-	proseMark   = "> " // any other text goes on
+	diffMark    = ": " // a line of a diff
+	foldedMark  = "~ " // the same line of the diff goes on; a plus would read as an added line
+	proseMark   = "> " // a line of a plan, or any other text goes on
 )
 
 // labelBytes is how much of each label FitRows keeps before it turns to the prompt.
@@ -57,7 +59,13 @@ func AppendRows(dst []byte, o Options, lead string, rows []Row) []byte {
 			p.Put(Plain, lead+mark)
 			p.Put(r.Style, text[:n])
 			dst, text = append(p.End(), '\n'), text[n:]
-			if more, mark = text != "", wrappedMark; r.Mark != commandMark {
+			more = text != ""
+			switch r.Mark {
+			case commandMark:
+				mark = wrappedMark
+			case diffMark:
+				mark = foldedMark
+			default:
 				text, mark = strings.TrimPrefix(text, " "), proseMark
 			}
 		}

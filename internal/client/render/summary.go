@@ -33,6 +33,8 @@ func (e Event) Summary() string {
 	} else if e.Type == aep.TypeUsage {
 		s.text("gen_ai.request.model")
 		s.usage()
+	} else if e.Type == aep.TypeTitled {
+		s.text("title")
 	}
 	if len(s.words) == 0 && !e.saysOnlyWho() {
 		s.generic()
