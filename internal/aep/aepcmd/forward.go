@@ -53,6 +53,10 @@ Other users can see a command line, so pass a secret URL with --to-file or
 SLUICE_WEBHOOK_URL. If the webhook needs a bearer token, set
 SLUICE_WEBHOOK_TOKEN. The relay's token is never sent to the webhook.
 
+An edit's question is sent without its diff. In json, the event then has the
+digest for an answer as "sluicedigest". At the capture level full, json still has
+the call's arguments in data.context; --capture redacted removes them.
+
 The first run sends what the relay stores from then on, or since --since.
 Later runs resume from the cursor in the state file, which passes an event once
 the webhook has accepted it. Gaps are reported on standard error.

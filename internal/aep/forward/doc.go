@@ -17,4 +17,5 @@
 //   - FORWARD-3: the webhook shares no client and no header with the relay, and
 //     its redirects are not followed.
 //   - FORWARD-4: an event's text never becomes markup, a mention or a header.
+//   - FORWARD-5: no format has the diff of a question's prompt.
 package forward

@@ -42,17 +42,28 @@ func formatAt(name string, u *url.URL) format {
 	return formats[name]
 }
 
-func formatJSON(h http.Header, _ *render.Event, text []byte, link string) []byte {
+func formatJSON(h http.Header, e *render.Event, text []byte, link string) []byte {
 	h.Set("Content-Type", "application/json")
+	e, hadDiff := withoutDiff(e)
 	var members map[string]json.RawMessage
-	if link == "" || json.Unmarshal(text, &members) != nil {
+	if link == "" && !hadDiff || json.Unmarshal(text, &members) != nil {
 		return text
 	}
-	members[linkMember] = json.RawMessage(strconv.Quote(link)) // it is ASCII, and replaces a forged one
+	if hadDiff {
+		replaceData(members, e.Data)
+	}
+	if link != "" {
+		members[linkMember] = json.RawMessage(strconv.Quote(link)) // it is ASCII, and replaces a forged one
+	}
+	return encode(members)
+}
+
+// encode returns a decoded value as JSON again.
+func encode(value any) []byte {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(members) // they were just decoded
+	_ = encoder.Encode(value) // it was just decoded
 	return body.Bytes()
 }
 
@@ -82,7 +93,8 @@ func slackBody(h http.Header, text string) []byte {
 		"text":   text,
 		"mrkdwn": false, "link_names": false, "unfurl_links": false, "unfurl_media": false,
 	})
-	return formatJSON(h, nil, body, "")
+	h.Set("Content-Type", "application/json")
+	return body
 }
 
 func formatDiscord(h http.Header, e *render.Event, _ []byte, link string) []byte {
@@ -91,7 +103,8 @@ func formatDiscord(h http.Header, e *render.Event, _ []byte, link string) []byte
 		"content":          markdown(e, maxDiscordBytes-len(link)) + lastLine(link),
 		"allowed_mentions": map[string]any{"parse": []string{}}, "flags": suppressEmbeds,
 	})
-	return formatJSON(h, nil, body, "")
+	h.Set("Content-Type", "application/json")
+	return body
 }
 
 func formatNtfy(h http.Header, e *render.Event, _ []byte, link string) []byte {

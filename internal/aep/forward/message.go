@@ -41,7 +41,11 @@ func message(e *render.Event, maxBytes int, escape func(string) string) string {
 	var rows []render.Row
 	switch e.Type {
 	case QuestionType:
-		rows, _ = e.Question()
+		short, hadDiff := withoutDiff(e)
+		rows, _ = short.Question()
+		if hadDiff {
+			rows = append(rows, render.Needed(render.Plain, diffNotice))
+		}
 	case FailureType:
 		rows = []render.Row{{Text: failure(e)}}
 	case "run.cancelled":

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -54,6 +55,25 @@ func TestMessages(t *testing.T) {
 	f(asks(strings.Repeat("ls; ", 2000)), cutNotice+"question: ls; ", "…\n[allow]\n", "\nid=q")
 	f(parse(`"type":"run.failed","run":"r1","data":{"reason":"unknown","duration_ms":303}`), "run r1 failed after 303ms: the agent gave no reason")
 	f(parse(`"type":"run.failed","data":{"reason":"unknown","error":{"type":"api_error_400"}}`), "the run failed: api_error_400\n")
+}
+
+// Covers R2134 and FORWARD-5.
+func TestNoFormatHasTheDiff(t *testing.T) {
+	data := map[string]any{"context": map[string]any{"new_string": "argument", "n": json.Number("9007199254740993")}}
+	aep.Prompt{Before: "Edit — ", Command: "é.go", After: " (tidy)", Diff: "-old\n+private", Incomplete: true}.Put(data)
+	text := encode(map[string]any{"type": QuestionType, "id": "q", "data": data})
+	e, _ := render.Parse(text)
+	for name, got := range shown(&e) {
+		if strings.Contains(got, "private") || strings.Contains(got, "argument") || !strings.Contains(got, "é.go") || !strings.Contains(got, diffNotice) {
+			t.Errorf("%s:\n%s", name, got)
+		}
+	}
+	digest, _ := aep.DigestOf(encode(data))
+	want := `{"data":{"command":{"end":11,"incomplete":true,"start":7},"context":{"n":9007199254740993,"new_string":"argument"},` +
+		`"diff":{"omitted":true},"prompt":"Edit — é.go (tidy)"},"id":"q","sluicedigest":"` + digest + `","type":"attention.requested"}` + "\n"
+	if got := string(formatJSON(http.Header{}, &e, text, "")); got != want {
+		t.Errorf("got  %swant %s", got, want)
+	}
 }
 
 // Covers FORWARD-4.
