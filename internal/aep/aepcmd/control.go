@@ -59,7 +59,8 @@ prints the decision: accepted or rejected.
 generated ID, such as a UUID or ULID. Without --session, each command lists the
 sessions and open questions to choose from. Without --run, cancel stops the open
 run, or the subagents that have outlived the last one.
-Without --attention, respond shows the one open question and asks.
+Without --attention, respond shows the one open question, with its whole plan or
+diff, and asks. If a form offers it, --option decline refuses to fill it in.
 
 An answer carries a digest of the question as it was shown; with --attention, of
 every text that the relay holds under that ID, if the token may read them. The

@@ -173,3 +173,25 @@ func silentAgent(t *testing.T, addr, session string) *relaytest.WS {
 	t.Fatal(err)
 	return nil
 }
+
+// Covers R2132.
+func TestRespondFetchesALargeQuestion(t *testing.T) {
+	s := newSteering(t)
+	plan := strings.Repeat(`A step of the plan.\n`, 2000) + "The last step."
+	s.publish(questionLine("q", 2000, "metadata", "an earlier text"))
+	s.seq = 2000
+	s.emit("ab1", "attention.timeout", `"subject":"q"`)
+	s.publish(questionLine("q", 2002, "full", plan))
+	const answer = "--session ab1 --option allow --yes"
+	s.run("control respond "+answer, cmdline.ExitOK, "^accepted\n$", `> The last step\.\n +id=q\n`)
+	s.answers(answer, "full", plan)
+
+	listOnly := s.behind(func(r *http.Request) int {
+		if r.URL.Path == "/sessions" {
+			return 0
+		}
+		return http.StatusServiceUnavailable
+	})
+	s.run("control respond "+answer+" --url "+listOnly, cmdline.ExitUsage, "^$", "(?s)cannot fetch the question's text.*cannot be shown")
+	s.got("ab1", 2, "")
+}

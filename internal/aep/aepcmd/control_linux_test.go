@@ -28,4 +28,8 @@ func TestControlAsksOnATerminal(t *testing.T) {
 	s.emit("ab1", "attention.requested", `"data":{"kind":"input","prompt":"Which branch?"}`)
 	f("main, please", "respond --session ab1", cmdline.ExitOK, "")
 	s.got("ab1", 1, `{"answer":{"text":"main, please"},"sluicedigests":["`)
+	s.emit("ab2", "attention.requested", `"data":{"kind":"form","prompt":"How?","fields":[{"id":"1","type":"string"}],"options":[{"id":"decline"}]}`)
+	f("", "respond --session ab2", cmdline.ExitFailed, `--values\. Or choose \[decline\]: .*nothing was sent`)
+	f("decline", "respond --session ab2", cmdline.ExitOK, "")
+	s.got("ab2", 1, `{"answer":{"option":"decline"},"sluicedigests":["`)
 }

@@ -125,6 +125,7 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 		return o, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+
 			"(answers_for in its grant); you can still cancel or pause it", s.Name, s.Owner)
 	}
+	s = a.withOmitted(ctx, cmd, s)
 	a.showSessions(s)
 	open := slices.DeleteFunc(s.Open(), render.Event.InTerminal)
 	switch {
@@ -149,6 +150,20 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	shown := sessions.Digests{ID: o.Subject}
 	shown.AddListed(s)
 	return bound(o, shown), err
+}
+
+// withOmitted adds the questions that are too large for the list (R2132), or warns.
+func (a *app) withOmitted(ctx context.Context, cmd *cli.Command, s sessions.Session) sessions.Session {
+	ctx, cancel := withResponseTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	relay, err := a.Relay(cmd)
+	if err == nil {
+		s, err = sessions.FetchOmitted(ctx, relay, s)
+	}
+	if err != nil {
+		fmt.Fprintf(a.Stderr, "%s: cannot fetch the question's text: %v\n", cmd.FullName(), err)
+	}
+	return s
 }
 
 // answersFor returns whose questions the token may answer. It asks the relay only if
@@ -186,10 +201,13 @@ func (a *app) offerQuestions(ctx context.Context, cmd *cli.Command, problem stri
 
 // askForAnswer lets the user choose an option, or type the text if there are none.
 func (a *app) askForAnswer(cmd *cli.Command, q render.Event, o *publish.Order) error {
-	if len(q.Data.List("fields")) > 0 {
-		return orderUsage(cmd, fmt.Errorf("the question is a form: answer it with --%s", orderValues))
-	}
 	options, prompt := q.Options(), "Your answer"
+	if len(q.Data.List("fields")) > 0 {
+		if options == nil {
+			return orderUsage(cmd, fmt.Errorf("the question is a form: answer it with --%s", orderValues))
+		}
+		prompt = "To fill in the form, press Enter and repeat the command with --" + orderValues + ". Or choose"
+	}
 	if options != nil {
 		prompt += " [" + render.Escape(strings.Join(options, "|")) + "]"
 	}

@@ -4,24 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-const (
-	// maxQuestionBytes is four times the default of AEP_MAX_BODY.
-	maxQuestionBytes = 64 << 20
-	// lookupInterval is the time between two attempts of Digests.Fetch.
-	lookupInterval = 500 * time.Millisecond
-)
+// lookupInterval is the time between two attempts of Digests.Fetch.
+const lookupInterval = 500 * time.Millisecond
 
 // Digests collects the digests of the texts under one question's ID. One goroutine
 // uses it.
@@ -61,16 +53,12 @@ func (d *Digests) add(text []byte) {
 // It skips what the relay refuses to show, and retries other failures until ctx
 // ends. An error means that texts may be missing.
 func (d *Digests) Fetch(ctx context.Context, r *client.Relay, session string) error {
-	name, _ := json.Marshal(session) // strings cannot fail
-	filter := fmt.Sprintf(`{"session":%s,"type":%q}`, name, render.QuestionType)
 	// No place has all texts. The row outlasts trims, but has only open questions. The
 	// buffer outlasts the history's trims, but leaves out a repeated source and ID.
 	places := []func() error{
 		func() error { return d.fetchRow(ctx, r, session) },
-		func() error {
-			return d.replay(ctx, r, url.Values{"filter": {filter}, "from": {fmt.Sprintf(`[{"session":%s}]`, name)}})
-		},
-		func() error { return d.replay(ctx, r, url.Values{"filter": {filter}, "cursor": {"start"}}) },
+		func() error { return replay(ctx, r, inBuffer(session), d.add) },
+		func() error { return replay(ctx, r, inLog(session), d.add) },
 	}
 	for {
 		var failure error
@@ -94,27 +82,4 @@ func (d *Digests) fetchRow(ctx context.Context, r *client.Relay, session string)
 		d.AddListed(s)
 	}
 	return err
-}
-
-// replay adds the questions of a finite stream, with its duplicates.
-func (d *Digests) replay(ctx context.Context, r *client.Relay, query url.Values) error {
-	query.Set("live", "0")
-	req, err := r.StreamRequest(ctx, query)
-	if err != nil {
-		return err
-	}
-	resp, err := r.HTTP.Do(req)
-	if err != nil {
-		return client.WithoutURL(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return client.AnswerError(resp, client.ReadAnswer(resp), r.AEPAdvice())
-	}
-	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: maxQuestionBytes, MaxEventBytes: maxQuestionBytes}}
-	return replay.ReadAll(client.StreamBody(resp), func(item sse.Item) {
-		if item.Kind == sse.KindEvent {
-			d.add(item.Data)
-		}
-	})
 }

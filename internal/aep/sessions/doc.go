@@ -6,6 +6,7 @@
 //     the frames into rows, and formats them to fill a screen.
 //   - [Digests] finds the texts that a session holds under a question's ID, and
 //     [FetchAnswersFor] whose questions a token may answer.
+//   - [FetchOmitted] gets the questions that are too large for the list.
 //   - [Delete] deletes a session (DELETE /sessions, R820).
 //
 // All text that it formats is safe for a terminal.

@@ -147,7 +147,7 @@ func (t *table) questions(s Session) {
 		if brief {
 			rows = []render.Row{{Text: strings.TrimSuffix(q.Summary(), " id="+q.ID)}}
 		} else if q.Data == nil { // as the relay lists a large question (R60)
-			rows[0].Text = "the list does not have this question's text: see sluice timeline"
+			rows[0].Text = "the list does not have this question's text: see sluice timeline or sluice control respond"
 		}
 		if s.isStale(q) {
 			t.line(t.o.Width, render.Dim, "  stale, probably nobody waits for it:")

@@ -1,0 +1,95 @@
+package sessions
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// maxQuestionBytes is four times the default of AEP_MAX_BODY.
+const maxQuestionBytes = 64 << 20
+
+// FetchOmitted returns s with the whole text of each question that the list has
+// without its data (R60). A question that it cannot find stays as it is.
+func FetchOmitted(ctx context.Context, r *client.Relay, s Session) (Session, error) {
+	omitted := map[place]int{}
+	for i, text := range s.Questions {
+		if q, ok := render.Parse(text); ok && q.Data == nil {
+			omitted[placeOf(q)] = i
+		}
+	}
+	s.Questions = slices.Clone(s.Questions)
+	take := func(text []byte) {
+		q, _ := render.Parse(text)
+		if i, ok := omitted[placeOf(q)]; ok && q.Data != nil {
+			s.Questions[i] = bytes.Clone(text)
+			delete(omitted, placeOf(q))
+		}
+	}
+	var err error
+	for _, query := range []url.Values{inBuffer(s.Name), inLog(s.Name)} {
+		if len(omitted) > 0 {
+			err = replay(ctx, r, query, take)
+		}
+	}
+	if len(omitted) == 0 {
+		return s, nil
+	}
+	return s, err
+}
+
+// place tells apart the events of a session, even those that repeat an ID.
+type place struct {
+	source, id string
+	epoch, seq int64
+}
+
+func placeOf(e render.Event) place { return place{e.Source, e.ID, e.Epoch, e.Seq} }
+
+// inBuffer selects the questions in a session's buffer.
+func inBuffer(session string) url.Values {
+	from, _ := json.Marshal([]map[string]string{{"session": session}}) // strings cannot fail
+	return url.Values{"filter": {questionFilter(session)}, "from": {string(from)}}
+}
+
+// inLog selects a session's questions in the whole log.
+func inLog(session string) url.Values {
+	return url.Values{"filter": {questionFilter(session)}, "cursor": {"start"}}
+}
+
+func questionFilter(session string) string {
+	name, _ := json.Marshal(session) // strings cannot fail
+	return fmt.Sprintf(`{"session":%s,"type":%q}`, name, render.QuestionType)
+}
+
+// replay passes on the events of a finite stream, with its duplicates. take borrows
+// the text until it returns.
+func replay(ctx context.Context, r *client.Relay, query url.Values, take func(text []byte)) error {
+	query.Set("live", "0")
+	req, err := r.StreamRequest(ctx, query)
+	if err != nil {
+		return err
+	}
+	resp, err := r.HTTP.Do(req)
+	if err != nil {
+		return client.WithoutURL(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return client.AnswerError(resp, client.ReadAnswer(resp), r.AEPAdvice())
+	}
+	stream := client.Replay{Decoder: sse.Decoder{MaxLineBytes: maxQuestionBytes, MaxEventBytes: maxQuestionBytes}}
+	return stream.ReadAll(client.StreamBody(resp), func(item sse.Item) {
+		if item.Kind == sse.KindEvent {
+			take(item.Data)
+		}
+	})
+}
