@@ -59,12 +59,11 @@ func (a *agent) planPermission(s *scope, t tool) {
 		return
 	}
 	granted := new(bool)
-	options := [][2]string{{"allow", "Allow"}, {"deny", "Deny"}}
 	i := a.rng.IntN(len(t.values))
 	a.ask(s, "permission", t.name, aep.Prompt{
 		Before: "Permission requested: " + t.name + " — ", Command: t.values[i], After: " (" + t.reasons[i] + ")",
 		Incomplete: strings.HasSuffix(t.values[i], cutMark),
-	}, options, granted)
+	}, allowOrDeny, granted)
 	t.values = t.values[i : i+1]
 	a.add(0.3, func() []byte {
 		if !*granted {
@@ -83,7 +82,7 @@ func (a *agent) planQuestion(s *scope) {
 		return
 	}
 	q := pick(a, questions)
-	a.ask(s, q.kind, q.subject, aep.Prompt{Before: q.prompt}, q.options, new(bool))
+	a.ask(s, q.kind, q.subject, q.prompt, q.options, new(bool))
 }
 
 // ask plans a request, and how it ends if no command answers it.

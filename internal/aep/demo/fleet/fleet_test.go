@@ -64,7 +64,7 @@ func TestEveryEventIsValid(t *testing.T) {
 				"delegation.subagent.started", "delegation.subagent.stopped", "error.raised", "state.snapshot", "state.delta",
 				"message.user.submitted", "message.agent.replied", "agent.presence", "agent.idle", "agent.health",
 				"agent.heartbeat", "resource.retrieval.requested", "resource.retrieval.returned",
-				"assessment.feedback.received", "x.sluice-demo.run.thought",
+				"assessment.feedback.received", "x.sluice-demo.run.thought", aep.TypeTitled,
 			}},
 			{"capture", m.captures, []string{"none", "metadata", "redacted", "full"}},
 			{"severity", m.severity, []string{"", "debug", "info", "notice", "warning", "error", "critical"}},

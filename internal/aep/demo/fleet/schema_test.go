@@ -167,7 +167,7 @@ func conformObject(schema, object map[string]any, path, level string) string {
 				return wrong
 			}
 		case nil:
-			if level != "" && len(properties) > 0 && path == "data" && name != "command" { // see aep.Prompt
+			if level != "" && len(properties) > 0 && path == "data" && name != "command" && name != "diff" { // see aep.Prompt
 				return path + "." + name + " is not in the schema"
 			}
 			if extra, has := schema["additionalProperties"].(map[string]any); has {

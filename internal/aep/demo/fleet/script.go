@@ -1,6 +1,10 @@
 package fleet
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
 
 // planSession begins a session.
 func (a *agent) planSession() {
@@ -37,6 +41,9 @@ func (a *agent) planRun() {
 		})
 	}
 	a.add(1, func() []byte { return a.startRun(s, trigger, prompt, "") })
+	if s.runs == 0 && a.level >= levelRedacted {
+		a.add(0.1, func() []byte { return a.emit(s, aep.TypeTitled, more{data: a.text(payload{}, "title", prompt)}) })
+	}
 	steps := 1 + a.rng.IntN(len(a.profile.steps))
 	tasks := a.chance(0.6)
 	if tasks {

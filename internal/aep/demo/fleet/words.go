@@ -1,5 +1,7 @@
 package fleet
 
+import "github.com/sluice-relay/sluice/codec/aep"
+
 // profile is a kind of agent: what it is asked and what it does.
 type profile struct {
 	name     string
@@ -154,12 +156,26 @@ var profiles = []profile{
 	},
 }
 
-// questions are those that are not about one tool.
+var allowOrDeny = [][2]string{{"allow", "Allow"}, {"deny", "Deny"}}
+
+// questions are those that no tool call follows.
 var questions = []struct {
-	kind, subject, prompt string
-	options               [][2]string // id and label; none for free text
+	kind, subject string
+	prompt        aep.Prompt
+	options       [][2]string // id and label; none for free text
 }{
-	{"input", "scope", "Which of the two should I begin with?", [][2]string{{"first", "The first"}, {"second", "The second"}}},
-	{"input", "name", "What should the release be called?", nil},
-	{"review", "draft", "The draft is ready. Shall I send it?", [][2]string{{"send", "Send it"}, {"wait", "Wait"}}},
+	{"input", "scope", aep.Prompt{Before: "Which of the two should I begin with?"}, [][2]string{
+		{"first", "The first — Small, and can ship today"}, {"second", "The second — Needs a migration of the orders table"},
+	}},
+	{"input", "name", aep.Prompt{Before: "What should the release be called?"}, nil},
+	{"review", "draft", aep.Prompt{Before: "The draft is ready. Shall I send it?"}, [][2]string{{"send", "Send it"}, {"wait", "Wait"}}},
+	{"permission", "plan", aep.Prompt{
+		Before: "Permission requested: plan — ", Format: aep.FormatMarkdown,
+		Command: "# Retry failed uploads\n\n1. Wrap `upload` in a loop of five attempts.\n2. Double the wait after each.\n\n" +
+			"## How to check\n\n```\ngo test ./upload\n```",
+	}, allowOrDeny},
+	{"permission", "edit_file", aep.Prompt{
+		Before: "Permission requested: edit_file — ", Command: "config/upload.toml",
+		Diff: "@@ -1,3 +1,4 @@\n [upload]\n timeout = \"30s\"\n-attempts = 1\n+attempts = 5\n+backoff = \"2s\"",
+	}, allowOrDeny},
 }
