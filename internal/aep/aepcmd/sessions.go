@@ -54,12 +54,15 @@ needs. STATE is one of:
             wants a command although the agent is not heard from
    silent   not heard from: not connected, and nothing sent for 90 s
    paused   the agent is held until "sluice control resume"
-   idle     all runs have ended
+   idle     all runs have ended, or a coding tool has had no prompt yet
    ended    the session has ended
    active   none of the above
 
 --state and --json use the relay's states, in which a stale session is waiting,
-and a silent or paused one is active or idle.
+a silent or paused one is active or idle, and one without a prompt is active.
+
+A session's title, and whether its last run failed, appear below its line. In a
+pipe or a file, they end the line instead.
 
 A session "may lack events" after the relay's history was restored or damaged.
 Its cost is then a lower bound.

@@ -170,6 +170,7 @@ func (s *Session) doing() string {
 		add(true, "a question")
 	} else {
 		add(true, s.Tool)
+		add(true, s.remarks())
 		add(s.Label != "", "["+s.Label+"]")
 	}
 	return strings.Join(words, " ")

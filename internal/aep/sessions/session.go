@@ -3,6 +3,7 @@ package sessions
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -43,6 +44,20 @@ type Session struct {
 	// has the IDs of the listed ones.
 	StaleQuestions int      `json:"stale_questions,omitempty"`
 	Stale          []string `json:"stale,omitempty"`
+
+	Title   string    `json:"title,omitempty"`
+	Started time.Time `json:"started,omitzero"`
+	LastRun LastRun   `json:"last_run,omitzero"` // only while no run is open
+}
+
+// LastRun says how a session's latest run ended. Epoch and Seq are the position of
+// the event that ended it.
+type LastRun struct {
+	Outcome string    `json:"outcome"` // finished, failed or cancelled
+	Time    time.Time `json:"time,omitzero"`
+	Epoch   int64     `json:"epoch"`
+	Seq     int64     `json:"seq"`
+	Reason  string    `json:"reason,omitempty"` // of a failure
 }
 
 // Usage is what a session's agent has reported.
@@ -53,7 +68,8 @@ type Usage struct {
 	Currency     string  `json:"currency,omitempty"`
 }
 
-// ShownState is the state, unless stale questions, silence or a pause matter more.
+// ShownState is the state, unless stale questions, silence or a pause matter more,
+// or a coding tool still waits for its first prompt.
 func (s Session) ShownState() string {
 	switch {
 	case s.State == "waiting" && s.StaleQuestions > 0 && s.StaleQuestions >= s.OpenQuestions:
@@ -64,8 +80,36 @@ func (s Session) ShownState() string {
 		return "silent"
 	case s.Paused:
 		return "paused"
+	case s.unprompted():
+		return "idle"
 	}
 	return s.State
+}
+
+// codingTools are the agents that work only within a run.
+var codingTools = []string{"claude-code", "codex", "gemini-cli", "qwen-code", "vscode", "opencode"}
+
+// unprompted reports whether a coding tool has had no prompt (R2135). A relay that
+// does not send Started does not send LastRun either.
+func (s Session) unprompted() bool {
+	hasWorked := s.Run != "" || s.Tool != "" || s.LastRun.Outcome != ""
+	return s.State == "active" && !hasWorked && !s.Started.IsZero() && slices.Contains(codingTools, s.Agent)
+}
+
+// remarks returns that the last run has failed, and the title, not escaped (R2136).
+func (s Session) remarks() string {
+	var words []string
+	if s.LastRun.Outcome == "failed" && (s.State == "idle" || s.Ended()) {
+		if reason := s.LastRun.Reason; reason == "" || reason == "unknown" {
+			words = append(words, "(last run failed)")
+		} else {
+			words = append(words, "(last run failed: "+reason+")")
+		}
+	}
+	if s.Title != "" {
+		words = append(words, `"`+s.Title+`"`)
+	}
+	return strings.Join(words, " ")
 }
 
 func (s Session) isStale(q render.Event) bool { return slices.Contains(s.Stale, q.ID) }

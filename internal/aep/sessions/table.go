@@ -55,7 +55,14 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 		t.row(render.Bold, heading, "", "LAST EVENT")
 	}
 	for i, s := range l.Sessions {
+		remarks := s.remarks()
+		if remarks != "" && o.Width == 0 { // a script expects no further line
+			gists[i], remarks = gists[i]+" "+remarks, ""
+		}
 		t.row(stateStyles[rows[i][2]], rows[i], s.Phrase(), gists[i])
+		if remarks != "" {
+			t.line(t.o.Width, render.Plain, "  "+remarks)
+		}
 		if s.Incomplete {
 			t.line(t.o.Width, render.Dim, "  ! "+s.lossNote())
 		}

@@ -50,3 +50,46 @@ func TestTableNeverCutsAQuestion(t *testing.T) {
 		t.Errorf("the end of the command is hidden:\n%s", text)
 	}
 }
+
+// Covers R2135.
+func TestSessionWithoutAPromptIsIdle(t *testing.T) {
+	const started = `"started":"2026-01-01T00:00:00Z",`
+	for members, want := range map[string]string{
+		started + `"agent":"codex"`:                                 "idle",
+		`"agent":"codex"`:                                           "active",
+		started + `"agent":"crawler"`:                               "active",
+		started + `"agent":"codex","run":"r"`:                       "active",
+		started + `"agent":"codex","tool":"Bash"`:                   "active",
+		started + `"agent":"codex","last_run":{"outcome":"failed"}`: "active",
+		started + `"agent":"codex","paused":true`:                   "paused",
+	} {
+		var s Session
+		if err := json.Unmarshal([]byte(`{"state":"active",`+members+`}`), &s); err != nil || s.ShownState() != want {
+			t.Errorf("%s: %s, want %s (%v)", members, s.ShownState(), want, err)
+		}
+	}
+}
+
+// Covers R2136.
+func TestTitleAndFailureLeaveTheColumnsAlone(t *testing.T) {
+	plain := Session{Name: "s", Agent: "codex", State: "idle", LastEvent: []byte(`{"type":"agent.idle"}`)}
+	s := plain
+	s.Title, s.LastRun = "Fix\n\x1b[2J", LastRun{Outcome: "failed", Reason: "rate_limit"}
+	const remarks = `(last run failed: rate_limit) "Fix\n\x1b[2J"`
+	table := func(s Session, width int) string {
+		return string(List{Sessions: []Session{s}}.AppendTable(nil, render.Options{Width: width}, time.Now()))
+	}
+	f := func(got, want string) {
+		t.Helper()
+		if got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	}
+	f(table(s, 0), strings.TrimSuffix(table(plain, 0), "\n")+" "+remarks+"\n")
+	f(table(s, 80), table(plain, 80)+"  "+remarks+"\n")
+	f(Change{New: &s}.Line(), "idle    s: "+remarks)
+	s.Title, s.LastRun.Reason = "", "unknown"
+	f(s.remarks(), "(last run failed)")
+	s.State = "active"
+	f(s.remarks(), "")
+}
