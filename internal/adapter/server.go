@@ -71,6 +71,7 @@ type server struct {
 func Run(ctx context.Context, cfg Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	cfg.Settings = cfg.InEffect()
 	build := ThisBuild()
 	s, err := newServer(cfg, stop)
 	if err != nil {

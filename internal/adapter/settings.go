@@ -60,6 +60,12 @@ type Settings struct {
 	HeadlessWait         bool `json:"headless_wait,omitempty"` // hold the questions of runs without a window
 	AllowSay             bool `json:"allow_say,omitempty"`     // accept instructions from the relay
 
+	// CaptureGiven and AllowSayGiven are set if a flag chose the value. Otherwise
+	// Consent may change it: see [Settings.InEffect].
+	CaptureGiven  bool    `json:"capture_given,omitempty"`
+	AllowSayGiven bool    `json:"allow_say_given,omitempty"`
+	Consent       Consent `json:"consent,omitzero"`
+
 	// Person and ProjectNames are what events say about a session's owner. Both
 	// may be NoName, and are empty until "install" has shown them. ProjectNames
 	// lists, with commas, a name for all projects and renamings FOLDER=NAME.

@@ -69,6 +69,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w.box, err = outbox.Open(outbox.Config{
 		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source.String(), Instance: host,
 		Accepts: tool.Accepts(options), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
+		BindContent: s.cfg.contentByConsent(),
 	})
 	if err != nil {
 		return nil, err

@@ -94,7 +94,7 @@ func adapterFlags() []cli.Flag {
 			Name: "listen", Usage: "receive hooks and telemetry on this loopback `ADDRESS`; auto picks a free port",
 			DefaultText: "auto at the first install, and " + defaults.Listen + " before it",
 		},
-		&cli.StringFlag{Name: "capture", Usage: "capture `LEVEL` of events: none, metadata, redacted or full", DefaultText: defaults.Capture},
+		&cli.StringFlag{Name: flagCapture, Usage: "capture `LEVEL` of events: none, metadata, redacted or full", DefaultText: defaults.Capture},
 		&cli.StringFlag{Name: "attention-capture", Usage: "capture `LEVEL` of questions and answers", DefaultText: defaults.AttentionCapture},
 		&cli.StringFlag{
 			Name: "project-name", DefaultText: "auto, the repository's folder",
@@ -118,7 +118,7 @@ func adapterFlags() []cli.Flag {
 	}, &cli.BoolFlag{
 		Name: "headless-wait", Usage: "also wait for answers in runs without a window, such as claude -p", Local: true,
 	}, &cli.BoolFlag{
-		Name: "allow-say", Usage: "let \"sluice control say\" send text into sessions", Local: true,
+		Name: flagAllowSay, Usage: "let \"sluice control say\" send text into sessions", Local: true,
 	})
 }
 
@@ -184,6 +184,7 @@ func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 	}
 	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
 		s.URL, s.Token, s.TokenFile, s.CAFile, s.FromLogin = relay.String(), "", "", "", false // they were saved for another relay
+		s.Consent = adapter.Consent{}
 	}
 	if login.URL != "" && (installs || s.Token == "") {
 		s.UseLogin(login)
@@ -215,7 +216,9 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 	if s.Listen == adapter.AutoName {
 		s.Listen = adapter.FreeAddress()
 	}
-	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
+	s.Capture = cmp.Or(cmd.String(flagCapture), s.Capture)
+	s.CaptureGiven = s.CaptureGiven || cmd.String(flagCapture) != ""
+	s.AllowSayGiven = s.AllowSayGiven || cmd.IsSet(flagAllowSay)
 	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)
 	for flag, value := range map[string]*string{"project-name": &s.ProjectNames, "person": &s.Person} {
 		if cmd.IsSet(flag) {
@@ -228,7 +231,7 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 	if cmd.IsSet("secret-env") {
 		s.SecretVariables = strings.Join(cmd.StringSlice("secret-env"), ",")
 	}
-	for flag, value := range map[string]*bool{"keep-pii": &s.KeepPII, "headless-wait": &s.HeadlessWait, "allow-say": &s.AllowSay} {
+	for flag, value := range map[string]*bool{"keep-pii": &s.KeepPII, "headless-wait": &s.HeadlessWait, flagAllowSay: &s.AllowSay} {
 		if cmd.IsSet(flag) {
 			*value = cmd.Bool(flag)
 		}

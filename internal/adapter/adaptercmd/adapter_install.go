@@ -33,6 +33,8 @@ Shows the change and asks before making it. It also saves the relay's URL and to
    sluice adapter install claude-code --token-file adapter.token
    sluice adapter install codex --project . --dry-run
 
+On a terminal, it then asks once whether to send prompts, replies, edits and tools' output to the relay, and whether to allow Say, unless --capture or --allow-say has decided that. A yes, unlike a flag, lapses when the adapter moves to another relay. --yes asks nothing and agrees to neither.
+
 Claude Code's hooks go into settings.json in ~/.claude or CLAUDE_CONFIG_DIR, or into a project's .claude/settings.local.json. Codex's go into hooks.json in ~/.codex, CODEX_HOME or a project's .codex, and run only after you trust them with /hooks.`,
 		Flags: slices.Concat(installFlags(), []cli.Flag{&cli.BoolFlag{
 			Name: flagTelemetry, DefaultText: "asks on a terminal, unless --yes",
@@ -65,6 +67,17 @@ func installFlags() []cli.Flag {
 }
 
 func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
+	if err := a.installAdapter(ctx, cmd); err != nil {
+		return err
+	}
+	dir, err := a.adapterDir(cmd)
+	if err != nil {
+		return err
+	}
+	return a.askConsent(ctx, cmd, dir)
+}
+
+func (a *app) installAdapter(ctx context.Context, cmd *cli.Command) error {
 	target, err := a.installTarget(cmd)
 	if err != nil {
 		return cmdline.UsageError{Err: err}
@@ -89,8 +102,9 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	}
 	if !a.brief {
 		fmt.Fprint(a.Stdout, change.Diff(), telemetry.diff())
-		a.printAdapterSettings(dir, cmd.String("project"), s)
+		a.printAdapterSettings(dir, cmd.String("project"), s.InEffect())
 	}
+	a.noteLapse(saved, s)
 	if warning := s.TokenWarning(ctx); warning != "" {
 		fmt.Fprintf(a.Stdout, "%s\n\n", warning)
 	}
@@ -197,7 +211,7 @@ func (a *app) planInstall(ctx context.Context, target *install.Target, dir strin
 	}
 	return target.Install(dir, install.Endpoint{
 		Command: []string{program, "adapter", "hook", target.Tool.Name, "--" + flagStateDir, dir},
-		Wait:    adapter.HookTimeout, AllowSay: s.AllowSay, Version: target.Version(ctx, a.Variable("PATH")),
+		Wait:    adapter.HookTimeout, AllowSay: s.InEffect().AllowSay, Version: target.Version(ctx, a.Variable("PATH")),
 	})
 }
 
@@ -248,7 +262,7 @@ func (a *app) saveAdapterSettings(ctx context.Context, dir string, old, s adapte
 	if wasSaved := old.HookKey == s.HookKey; wasSaved && old.Listen != s.Listen {
 		fmt.Fprintf(a.Stdout, "HTTP hooks that an earlier version installed still post to %s: install them again.\n", old.Listen)
 	}
-	if old.AllowSay != s.AllowSay {
+	if old.InEffect().AllowSay != s.InEffect().AllowSay && !a.brief {
 		fmt.Fprintln(a.Stdout, "--allow-say also changes Claude Code's hooks. If you have them in another file, install them again.")
 	}
 	if err := a.restartAdapter(ctx, dir); err != nil {

@@ -18,9 +18,10 @@ import (
 
 // Offer installs the adapter, with a saved login, for the tools on this machine that
 // the user agrees to, or for all if cmd has --yes (R1313). It does not ask about the
-// tools in offered, and returns that list with those that it adds.
+// tools in offered, and returns that list with those that it adds. It passes
+// on --capture and --allow-say, and asks about what they leave open (R2140).
 func Offer(ctx context.Context, env *cmdline.Env, cmd *cli.Command, login client.Login, offered []string) ([]string, error) {
-	o := &offer{app: &app{Env: env}, login: login, offered: offered}
+	o := &offer{app: &app{Env: env}, login: login, offered: offered, flags: consentFlags(cmd)}
 	err := o.run(ctx, cmd)
 	return o.offered, err
 }
@@ -29,6 +30,7 @@ type offer struct {
 	*app
 	login   client.Login
 	offered []string
+	flags   []string // for "install"
 }
 
 // run also says how the other tools stand. One tool's failure does not stop it.
@@ -46,9 +48,11 @@ func (o *offer) run(ctx context.Context, cmd *cli.Command) error {
 	switch here := saved == o.login.URL; {
 	case len(tools) == 0:
 		fmt.Fprintf(o.Stdout, "\nFound no coding agent. To see simulated ones, run \"%s\" in another terminal.\n", o.command("demo"))
+		o.warnOfUnusedFlags(cmd)
 		return nil
 	case !here && (s.Token != "" || s.URL != client.DefaultURL || slices.ContainsFunc(tools, (*install.Target).Installed)):
 		fmt.Fprintf(o.Stdout, "\nYour adapter keeps publishing to %s. To move it here, run \"%s\".\n", s.URL, o.command("adapter install "+tools[0].Tool.Name))
+		o.warnOfUnusedFlags(cmd)
 		return nil
 	}
 	fmt.Fprintln(o.Stdout)
@@ -58,10 +62,13 @@ func (o *offer) run(ctx context.Context, cmd *cli.Command) error {
 		name, title := target.Tool.Name, target.Tool.Title
 		switch asked := slices.Contains(o.offered, name); {
 		case target.Installed() && hasToken:
+			if len(o.flags) > 0 {
+				failures = append(failures, o.install(ctx, target, o.flags...))
+			}
 			fmt.Fprintf(o.Stdout, "%s publishes here.\n", title)
 			o.printWarnings(target.Check(dir, s.HookKey))
 		case cmd.Bool("yes") || !asked && cmdline.CanAsk(cmd) && o.ask(ctx, cmd, target):
-			if err := o.install(ctx, target); err != nil {
+			if err := o.install(ctx, target, o.flagsForNew(target)...); err != nil {
 				failures = append(failures, fmt.Errorf("the adapter is not installed for %s: %w", title, err))
 				continue
 			}
@@ -81,7 +88,26 @@ func (o *offer) run(ctx context.Context, cmd *cli.Command) error {
 	if warning := buildWarning(dir, o.command("adapter install "+tools[0].Tool.Name)); warning != "" {
 		fmt.Fprintf(o.Stdout, "Warning: %s.\n", warning)
 	}
+	if hasToken && slices.ContainsFunc(tools, (*install.Target).Installed) {
+		failures = append(failures, o.askConsent(ctx, cmd, dir))
+	} else {
+		o.warnOfUnusedFlags(cmd)
+	}
 	return errors.Join(failures...)
+}
+
+func (o *offer) warnOfUnusedFlags(cmd *cli.Command) {
+	if len(o.flags) > 0 {
+		cmdline.Warn(cmd, "ignored "+strings.Join(o.flags, " ")+", because no adapter publishes here")
+	}
+}
+
+// flagsForNew returns the flags for a tool's first installation.
+func (o *offer) flagsForNew(target *install.Target) []string {
+	if o.telemetryOf(target.Tool.Name) == nil {
+		return o.flags
+	}
+	return append([]string{"--" + flagTelemetry}, o.flags...)
 }
 
 // command returns a command line that reaches the relay.
@@ -100,19 +126,13 @@ func (o *offer) ask(ctx context.Context, cmd *cli.Command, target *install.Targe
 		fmt.Fprint(o.Stdout, ", and receives the tool's telemetry to show tokens and cost")
 	}
 	fmt.Fprintln(o.Stdout, ".")
-	answer := make(chan bool, 1) // buffered, so that an abandoned reader can exit
-	go func() { answer <- o.Confirm(cmd, "Install the adapter for "+target.Tool.Title+"?") }()
-	select {
-	case yes := <-answer:
-		return yes
-	case <-ctx.Done():
-		return false
-	}
+	yes, _ := o.Decide(ctx, cmd, "Install the adapter for "+target.Tool.Title+"?", false)
+	return yes
 }
 
 // install runs "adapter install", without the variables that would replace the
 // login's token.
-func (o *offer) install(ctx context.Context, target *install.Target) error {
+func (o *offer) install(ctx context.Context, target *install.Target, flags ...string) error {
 	env := *o.Env
 	env.Lookup = func(name string) (string, bool) {
 		if strings.HasPrefix(name, settings.EnvToken) || name == cmdline.EnvCAFile {
@@ -121,9 +141,7 @@ func (o *offer) install(ctx context.Context, target *install.Target) error {
 		return o.Lookup(name)
 	}
 	args := []string{"sluice", "adapter", "install", target.Tool.Name, "--yes", "--" + cmdline.FlagURL, o.login.URL}
-	if o.telemetryOf(target.Tool.Name) != nil {
-		args = append(args, "--"+flagTelemetry)
-	}
+	args = append(args, flags...)
 	return env.Root([]*cli.Command{(&app{Env: &env, brief: true}).adapterCommand()}).Run(isolated{ctx}, args)
 }
 

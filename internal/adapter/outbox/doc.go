@@ -20,6 +20,9 @@
 // also stay in kept.json, which outlives the segments (kept.go). Each connection
 // resends the questions, and the endings follow a lost cursor.
 //
+// If the user has allowed content for one relay only, the file content-for names
+// it, and opening the log for another rewrites it without content (consent.go).
+//
 // Thread rule: all methods may be called from any goroutine. The one mutex is
 // never held during network I/O, a sync or a callback of Config.
 //

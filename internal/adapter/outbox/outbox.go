@@ -21,6 +21,9 @@ var ErrClosed = errors.New("the event log is closed")
 type Config struct {
 	Dir   string // of this tool's log; created if necessary
 	Relay *client.Relay
+	// BindContent keeps the log's content for Relay: an Open for another relay
+	// reduces the events to metadata.
+	BindContent bool
 
 	// Agent and Source go into every event, Agent and Instance into the hello.
 	Agent, Source, Instance string
@@ -91,7 +94,7 @@ func Open(cfg Config) (*Outbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the event log %s: %w", cfg.Dir, err)
 	}
-	if err := o.load(); err != nil {
+	if err := o.loadForRelay(); err != nil {
 		o.unlock()
 		return nil, fmt.Errorf("cannot read the event log: %w", err)
 	}

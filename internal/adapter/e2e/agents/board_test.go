@@ -23,6 +23,10 @@ func TestClaudeCodeIsAnsweredFromTheBoard(t *testing.T) {
 			up.AwaitText("Install the adapter for " + reply[0])
 			up.Press(reply[1], "Enter")
 		}
+		for _, question := range []string{"Send prompts, replies", "Allow Say"} { // R2140
+			up.AwaitText(question)
+			up.Press("Enter")
+		}
 		w.AwaitFile("opened")
 		board := nodetest.Run(w.T, modules, map[string]string{
 			"devtools": nodetest.OpenBrowser(w.T), "board": strings.TrimSpace(w.Read("opened")),
