@@ -39,7 +39,7 @@ func (a *app) main(ctx context.Context, args []string) int {
 // command returns the root of the command tree.
 func (a *app) command() *cli.Command {
 	root := a.Root(slices.Concat(
-		[]*cli.Command{a.upCommand(upSteps{adaptercmd.Offer, aepcmd.OpenBoard}), a.serveCommand()},
+		[]*cli.Command{a.upCommand(upSteps{adaptercmd.Offer, aepcmd.OpenBoard, aepcmd.PhoneAddress}), a.serveCommand()},
 		a.teamCommands(),
 		adaptercmd.Commands(a.Env),
 		aepcmd.Commands(a.Env),

@@ -23,6 +23,7 @@ import (
 const (
 	upTokenFile        = "token"
 	upAdapterTokenFile = "adapter.token"
+	upPhoneTokenFile   = "phone.token"
 	upAccessFile       = "access.toml"
 	upStateFile        = "state.json"
 	upDataDir          = "data"
@@ -46,11 +47,20 @@ token_sha256 = "%x"
 may = ["publish"]
 `
 
+// upPhoneGrant is added while the relay has an address for phones (R2143).
+const upPhoneGrant = `
+[[grant]]
+name = "phone"
+token_sha256 = "%x"
+may = ["observe", "control"]
+`
+
 // upDir is the directory of "sluice up", locked by this process.
 type upDir struct {
 	path                string
 	unlock              func()
 	token, adapterToken string
+	phoneToken          string // "" without an address
 	state               upState
 }
 
@@ -58,9 +68,10 @@ type upState struct {
 	Version int      `json:"version"`
 	Port    int      `json:"port"`
 	Offered []string `json:"offered,omitempty"` // the tools that are not asked about again
+	Address string   `json:"address,omitempty"` // of the user's proxy
 }
 
-// openUpDir locks and reads the directory, and makes what it lacks.
+// openUpDir locks and reads the directory.
 func openUpDir(path string) (*upDir, error) {
 	d := &upDir{path: path, state: upState{Version: upStateVersion, Port: upDefaultPort}}
 	if err := os.MkdirAll(path, 0o700); err != nil {
@@ -81,10 +92,6 @@ func openUpDir(path string) (*upDir, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err := d.grant(); err != nil {
-		d.unlock()
-		return nil, err
-	}
 	return d, nil
 }
 
@@ -96,7 +103,17 @@ func (d *upDir) grant() (err error) {
 	if d.adapterToken, err = keptToken(filepath.Join(d.path, upAdapterTokenFile)); err != nil {
 		return err
 	}
-	return client.WriteFile(filepath.Join(d.path, upAccessFile), fmt.Appendf(nil, upGrants, sha256.Sum256([]byte(d.token)), sha256.Sum256([]byte(d.adapterToken))))
+	grants := fmt.Appendf(nil, upGrants, sha256.Sum256([]byte(d.token)), sha256.Sum256([]byte(d.adapterToken)))
+	phoneFile := filepath.Join(d.path, upPhoneTokenFile)
+	if d.state.Address != "" {
+		if d.phoneToken, err = keptToken(phoneFile); err != nil {
+			return err
+		}
+		grants = fmt.Appendf(grants, upPhoneGrant, sha256.Sum256([]byte(d.phoneToken)))
+	} else if err := os.Remove(phoneFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return client.WriteFile(filepath.Join(d.path, upAccessFile), grants)
 }
 
 // keptToken returns the token in a file, which it creates if necessary.
@@ -124,7 +141,7 @@ func (d *upDir) config() (config.Config, error) {
 
 func (d *upDir) login() client.Login {
 	address, _ := client.LoginAddress("127.0.0.1:" + strconv.Itoa(d.state.Port)) // loopback is accepted
-	return client.Login{URL: address, Token: d.token, AdapterToken: d.adapterToken, Up: true}
+	return client.Login{URL: address, Token: d.token, AdapterToken: d.adapterToken, Up: true, PhoneURL: d.state.Address, PhoneToken: d.phoneToken}
 }
 
 func (d *upDir) save() error {

@@ -27,17 +27,23 @@ type running struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	output *relaytest.LogBuffer
+	copied chan struct{} // on a terminal, closed once output is complete
+}
+
+// command prepares a command line for start.
+func (l *laptop) command(line string, variables ...string) *running {
+	cmd, _ := cmdtest.Command(l.t, nil, strings.Fields(line)...)
+	cmd.Env = append(append(variables, cmdtest.AsProgram, "PATH="+l.home+"/bin", "SSH_CONNECTION=c"), l.variables...)
+	return &running{t: l.t, cmd: cmd, output: &relaytest.LogBuffer{}}
 }
 
 // start runs a command line that sees no browser, and only the tools in the
 // laptop's bin. It returns once the output has a text.
 func (l *laptop) start(stdin io.Reader, line, until string, variables ...string) *running {
 	l.t.Helper()
-	cmd, _ := cmdtest.Command(l.t, nil, strings.Fields(line)...)
-	cmd.Env = append(append(variables, cmdtest.AsProgram, "PATH="+l.home+"/bin", "SSH_CONNECTION=c"), l.variables...)
-	r := &running{l.t, cmd, &relaytest.LogBuffer{}}
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, r.output, r.output
-	fixture.NoError(l.t, cmd.Start())
+	r := l.command(line, variables...)
+	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = stdin, r.output, r.output
+	fixture.NoError(l.t, r.cmd.Start())
 	r.await(until)
 	return r
 }

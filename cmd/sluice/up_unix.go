@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -28,6 +29,13 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error 
 	if port := cmd.Int(flagUpPort); port < 0 || port > math.MaxUint16 {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s: %d is not between 0 and %d", flagUpPort, port, math.MaxUint16)}
 	}
+	if _, ok := aep.ParseLevel(cmd.String(flagUpCapture)); cmd.IsSet(flagUpCapture) && !ok {
+		return cmdline.UsageError{Err: fmt.Errorf("--%s: %q is not none, metadata, redacted or full", flagUpCapture, cmd.String(flagUpCapture))}
+	}
+	address, err := upAddress(cmd, steps)
+	if err != nil {
+		return err
+	}
 	loginsFile, err := a.LoginsFile()
 	if err != nil {
 		return err
@@ -39,6 +47,12 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error 
 	defer dir.unlock()
 	if cmd.IsSet(flagUpPort) {
 		dir.state.Port = cmd.Int(flagUpPort)
+	}
+	if cmd.IsSet(flagUpAddress) {
+		dir.state.Address = address
+	}
+	if err := dir.grant(); err != nil {
+		return err
 	}
 	cfg, err := dir.config()
 	if err != nil {
@@ -70,6 +84,18 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error 
 		return fmt.Errorf(`port %d is taken, perhaps by "sluice serve": stop that program, or choose another port with --%s`, cfg.Port, flagUpPort)
 	}
 	return err
+}
+
+// upAddress returns the address of --address, or "" for none.
+func upAddress(cmd *cli.Command, steps upSteps) (string, error) {
+	if !cmd.IsSet(flagUpAddress) || cmd.String(flagUpAddress) == upNoAddress {
+		return "", nil
+	}
+	address, err := steps.phoneAddress(cmd.String(flagUpAddress))
+	if err != nil {
+		return "", cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagUpAddress, err)}
+	}
+	return address, nil
 }
 
 // welcome connects the user's commands, agents and browser to the running relay.
@@ -106,6 +132,13 @@ func (a *app) welcome(ctx context.Context, cmd *cli.Command, steps upSteps, dir 
 	}
 	if !opened {
 		fmt.Fprintf(a.Stdout, "Open it in a browser, and sign in with the token in %s.\n", filepath.Join(dir.path, upTokenFile))
+	}
+	if login.PhoneURL != "" {
+		open := "sluice open --qr"
+		if defaultURL != login.URL {
+			open += " --url " + login.URL
+		}
+		fmt.Fprintf(a.Stdout, "For a phone, let your proxy pass %s to %s, and run \"%s\".\n", login.PhoneURL, login.URL, open)
 	}
 	fmt.Fprintln(a.Stdout, "Press Ctrl-C to stop the relay.")
 	return nil

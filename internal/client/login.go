@@ -29,6 +29,11 @@ type Login struct {
 	AdapterToken string `json:"adapter_token"`
 	CAFile       string `json:"ca_file,omitempty"` // absolute
 	Up           bool   `json:"up,omitempty"`      // saved by "sluice up"
+
+	// PhoneURL is the address of "sluice up --address", and PhoneToken may observe
+	// and control there (R2143).
+	PhoneURL   string `json:"phone_url,omitempty"`
+	PhoneToken string `json:"phone_token,omitempty"`
 }
 
 // Logins are the saved logins. The first is the default.

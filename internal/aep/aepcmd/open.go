@@ -28,6 +28,9 @@ Show a code that signs a phone in. Anyone who sees it has your token:
 
    sluice open --qr --url https://relay.example.com
 
+For the relay of "sluice up --address", the code has that address, and a token
+that may only observe and control.
+
 The token appears in no command line: the browser gets a loopback address that
 works once. BROWSER chooses the browser. If there is none, as over SSH, open
 only prints the board's address, without the token.
@@ -68,6 +71,11 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	tokens = slices.DeleteFunc(tokens, auth.HasInvitation) // after a token, it may be for another address
+	if cmd.Bool(flagOpenQR) && len(tokens) == 0 && !relay.Invited {
+		if relay, err = a.throughProxy(cmd, relay); err != nil {
+			return err
+		}
+	}
 	var login client.Login
 	if relay.Saved {
 		tokens = []string{relay.Token}
@@ -103,6 +111,40 @@ func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
 		note("this token may only watch; answering needs the control right")
 	}
 	return nil
+}
+
+// throughProxy returns the relay of "sluice up --address" as a phone reaches it, if
+// relay has either of its addresses (R2144). Otherwise it returns relay.
+func (a *app) throughProxy(cmd *cli.Command, relay *client.Relay) (*client.Relay, error) {
+	logins, _ := a.Logins()                           // they have just been read
+	address, _ := client.LoginAddress(relay.String()) // "" is no login's
+	for _, login := range logins {
+		if login.PhoneURL == "" || address != login.URL && (address != login.PhoneURL || relay.Saved) {
+			continue
+		}
+		proxy, err := a.RelayAt(cmd, login.PhoneURL, "")
+		if err != nil {
+			return nil, err
+		}
+		return proxy.WithSavedToken(login.PhoneToken), nil
+	}
+	return relay, nil
+}
+
+// PhoneAddress returns an address as a login keeps it, or why a phone must not be
+// sent there.
+func PhoneAddress(address string) (string, error) {
+	if !strings.HasPrefix(strings.ToLower(address), "https://") {
+		return "", errors.New("needs your proxy's https address, such as https://laptop.example.com")
+	}
+	relay, err := client.New(address, "")
+	if err != nil {
+		return "", err
+	}
+	if signin.CheckForPhone(relay) != nil {
+		return "", fmt.Errorf("a phone cannot reach %s, which is on this machine only", relay)
+	}
+	return client.LoginAddress(address)
 }
 
 func (a *app) showInBrowser(ctx context.Context, relay *client.Relay, token string) error {

@@ -24,8 +24,8 @@ func CheckForPhone(r *client.Relay) error {
 	ip, _ := netip.ParseAddr(host)
 	switch {
 	case r.Local(), auth.Loopback([]byte(host)), strings.HasSuffix(host, ".localhost"), ip.IsUnspecified():
-		return fmt.Errorf("a phone cannot reach %s, which is on this machine only: use a relay with a public https address; "+
-			"\"sluice init\" sets one up for a team (docs/team.md)", r)
+		return fmt.Errorf("a phone cannot reach %s, which is on this machine only: use an https address that it can reach; "+
+			"\"sluice up --address\" names that of your own proxy, and \"sluice init\" sets up a relay for a team (docs/team.md)", r)
 	case r.Base.Scheme != "https":
 		return fmt.Errorf("%s would send the token unencrypted: use the relay's https address", r)
 	}
