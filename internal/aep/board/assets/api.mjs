@@ -1,4 +1,5 @@
-// The page's HTTP requests. Everything live comes over the socket instead.
+// The page's HTTP requests. Everything live comes over the socket instead. An
+// answer counts as the relay's only if it has the relay's form (R2170).
 
 import { token } from "./token.mjs";
 import { record, text } from "./wire.mjs";
@@ -6,15 +7,53 @@ import { record, text } from "./wire.mjs";
 /** @import {AgentEvent, Place} from "./wire.mjs" */
 
 const timeout = 10_000;
+const tokenFaults = ["unauthorized", "token-expired", "token-revoked"]; // R640
+const signInStatuses = [401, 403, 407, 511];
 
-/** @param {string} path */
-function get(path) {
-	return fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", signal: AbortSignal.timeout(timeout) });
+/** Whether a proxy has answered the latest request in the relay's place, as it does when its sign-in has expired. */
+export let isIntercepted = false;
+
+/** Takes note that something else has reached the relay. */
+export function notePassage() {
+	isIntercepted = false;
 }
 
-/** @param {Response} response */
-async function reasonOf(response) {
-	return text(record(await response.json().catch(() => null)).detail) || `status ${response.status}`;
+/** The relay's refusal of the token, or of the page's origin. */
+class Refused extends Error {}
+
+/** @param {string} body */
+function parsed(body) {
+	try {
+		return record(JSON.parse(body));
+	} catch {
+		return {};
+	}
+}
+
+/**
+ * Returns the relay's answer, or throws.
+ * @param {string} path @param {(answer: Record<string, unknown>) => boolean} isExpected
+ */
+async function get(path, isExpected) {
+	/** @type {Response} */
+	let response;
+	try {
+		// The relay redirects none of these requests.
+		response = await fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(timeout) });
+	} catch {
+		isIntercepted = false;
+		throw new Error("the relay cannot be reached");
+	}
+	const body = await response.text();
+	const answer = parsed(body);
+	const wantsSignIn = signInStatuses.includes(response.status);
+	const byGuard = response.status === 403 && body.includes("AEP_ORIGINS"); // R38
+	const refused = byGuard ? body.trim() : wantsSignIn && tokenFaults.includes(text(answer.error)) && text(answer.detail);
+	isIntercepted = response.ok ? !isExpected(answer) : response.type === "opaqueredirect" || (wantsSignIn && !refused);
+	if (isIntercepted) throw new Error("a proxy answered in the relay’s place");
+	if (refused) throw new Refused(refused);
+	if (!response.ok) throw new Error(`status ${response.status}`);
+	return answer;
 }
 
 /**
@@ -24,23 +63,21 @@ async function reasonOf(response) {
 export async function refusal() {
 	try {
 		if (!token) {
-			const response = await get("healthz"); // has counts if no token is needed (R50)
-			return response.ok && !("sessions" in (await response.json())) ? "" : undefined;
+			const health = await get("healthz", ({ ok }) => ok === true); // has counts if no token is needed (R50)
+			return "sessions" in health ? undefined : "";
 		}
-		const response = await get("sessions?limit=1");
-		return response.status === 401 || response.status === 403 ? await reasonOf(response) : undefined;
-	} catch {
-		return undefined; // unreachable
+		await get("sessions?limit=1", ({ sessions }) => Array.isArray(sessions));
+		return undefined;
+	} catch (error) {
+		return error instanceof Refused ? error.message : undefined;
 	}
 }
 
 /**
  * Reads a page of a session's events, oldest first (R59, R841).
  * @param {Place} place @param {Record<string, string>} query
- * @returns {Promise<{events: AgentEvent[], next?: string, incomplete?: boolean}>}
  */
 export async function sessionEvents({ session, fleet }, query) {
-	const response = await get(`sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`);
-	if (!response.ok) throw new Error(await reasonOf(response));
-	return response.json();
+	const path = `sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`;
+	return /** @type {{events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events)));
 }

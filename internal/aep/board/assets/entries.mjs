@@ -4,10 +4,11 @@
 import { actorOf, verified } from "./actor.mjs";
 import { explainRejection } from "./commands.mjs";
 import { describeEnding } from "./ending.mjs";
+import { meaningful } from "./names.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { endingTypes } from "./questions.mjs";
 import { differ, keyOf, record, text } from "./wire.mjs";
-import { capital, excerpt, joined, span } from "./words.mjs";
+import { capital, causeOf, excerpt, joined, replyOf, span } from "./words.mjs";
 
 /** @import {Ending} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
@@ -18,6 +19,7 @@ import { capital, excerpt, joined, span } from "./words.mjs";
  * @property {"run" | "tool" | "subagent" | "asked" | "note"} kind
  * @property {string} what
  * @property {string} detail
+ * @property {string} [said] a reply, a prompt or a cause, whole
  * @property {string} [command] a command or a tool's arguments, with their own white space
  * @property {string} [how] its state or result
  * @property {"open" | "good" | "bad"} [tone]
@@ -29,6 +31,27 @@ const names = new Map([["message.user.submitted", "Message from the user"], ["me
 // Bookkeeping that tells a reader nothing.
 const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage\b)/;
 
+const sayPreamble = "Your operator sent this message through Sluice:\n\n";
+
+/** Returns a prompt without what the adapter and Claude Code put around a Say (R2169). @param {string} prompt */
+function ownWords(prompt) {
+	const isWrapped = prompt.startsWith("<task-notification>");
+	const at = prompt.indexOf(sayPreamble);
+	if (!isWrapped) return at === 0 ? prompt.slice(sayPreamble.length) : prompt;
+	if (at < 0) return /<summary>([^<]*)/.exec(prompt)?.[1] ?? prompt;
+	const words = prompt.slice(at + sayPreamble.length);
+	const end = words.lastIndexOf("</system-reminder>");
+	return end < 0 ? words : words.slice(0, end);
+}
+
+/** Returns the text that an event has for a person to read to its end. @param {AgentEvent} event */
+function saidIn(event) {
+	const { type, data = {} } = event;
+	if (type === "run.failed") return capital(causeOf(event));
+	if (type === "run.finished" || type === "message.agent.replied") return replyOf(event);
+	return type === "run.started" || type === "message.user.submitted" ? ownWords(text(data.prompt) || text(data.text)) : "";
+}
+
 /** Is like excerpt, on one line. @param {unknown[]} values */
 const prose = (...values) => excerpt(...values).replace(/\s+/g, " ");
 
@@ -36,7 +59,7 @@ const prose = (...values) => excerpt(...values).replace(/\s+/g, " ");
 function detailOf({ data = {} }) {
 	const error = record(data.error);
 	return prose(error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
-		data.text, data.label, data.reason, data.rule, data.phase, error.type);
+		data.text, data.title, data.label, data.reason, data.rule, data.phase, error.type);
 }
 
 /** @param {AgentEvent} event */
@@ -63,7 +86,7 @@ function entryOf(event) {
 	}
 	if (type.startsWith("delegation.subagent.")) {
 		const child = record(data.child);
-		const what = joined("Subagent", text(data.agent_type) || text(child.agent));
+		const what = joined("Subagent", text(data.agent_type) || meaningful(text(child.agent)));
 		const key = keyOf("subagent", text(child.session), text(child.run), text(child.agent));
 		return [{ event, kind: "subagent", what, detail: prose(data.role), child: text(child.session) }, key];
 	}
@@ -75,10 +98,11 @@ function entryOf(event) {
 	if (type === "attention.answered") return [{ event, kind: "note", what: "Earlier question", detail: "", how: describeEnding(event, { [type]: event }) }, ""];
 	const phase = type === "progress.status" && verified(event) && prose(data.phase);
 	if (phase) return [{ event, kind: "note", what: capital(phase), detail: prose(data.message), how: verified(event) }, ""];
-	const detail = type === "control.rejected" ? prose(capital(explainRejection(event))) : detailOf(event);
+	const said = saidIn(event);
+	const detail = type === "control.rejected" ? prose(capital(explainRejection(event))) : said ? "" : detailOf(event);
 	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
-	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail, how: joined(actorOf(event), took(event)), tone: isBad ? "bad" : undefined }, ""];
+	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail, said, how: joined(actorOf(event), took(event)), tone: isBad ? "bad" : undefined }, ""];
 }
 
 /** @param {Entry} entry @param {AgentEvent} end */

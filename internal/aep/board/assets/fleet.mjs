@@ -3,12 +3,14 @@
 
 import { addressOf } from "./address.mjs";
 import { byIndex, children, find, renderList, setText } from "./dom.mjs";
+import { failureOf } from "./lastrun.mjs";
+import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { isForOthers, stateOf } from "./rows.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
-import { age, capital, count, fleetName, joined, nameOf, number, ownerOf } from "./words.mjs";
+import { age, capital, count, fleetName, joined, number, ownerOf } from "./words.mjs";
 
 /** @import {Spending} from "./usage.mjs" */
 /** @import {Row} from "./wire.mjs" */
@@ -41,7 +43,7 @@ function searchText(row) {
 	let all = searchTexts.get(row);
 	if (all === undefined) {
 		const prompts = row.questions?.map((event) => event?.data?.prompt).filter((prompt) => typeof prompt === "string") ?? [];
-		all = [row.session, row.label, row.project, row.fleet, ownerOf(row), row.tool, stateOf(row), ...prompts].join("\n").toLowerCase();
+		all = [row.session, nameOf(row), row.label, failureOf(row), row.project, row.fleet, ownerOf(row), row.tool, stateOf(row), ...prompts].join("\n").toLowerCase();
 		searchTexts.set(row, all);
 	}
 	return all;
@@ -138,9 +140,11 @@ function showRow(item, row) {
 		find("a", item).setAttribute("href", addressOf(row));
 	}
 	const state = stateOf(row);
-	setText(find(".name", item), nameOf(row));
+	const name = nameOf(row);
+	setText(find(".name", item), name);
+	setText(find(".failure", item), failureOf(row));
 	showState(find(".state", item), state, state === "active" ? row.tool : "");
-	setText(find(".who", item), joined(!row.heard && row.state === "waiting" && "not heard from", row.incomplete && "may lack events", row.parent && "subagent", ownerOf(row)));
+	setText(find(".who", item), joined(!row.heard && row.state === "waiting" && "not heard from", row.incomplete && "may lack events", row.parent && "subagent", row.label !== name && row.label, ownerOf(row)));
 	setText(find(".amount", item), spending([row]).cost);
 	setText(find("time", item), age(row.since));
 }

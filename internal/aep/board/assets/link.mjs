@@ -1,6 +1,6 @@
 // The page's one WebSocket. It notices silence, and reconnects with back-off.
 
-import { refusal } from "./api.mjs";
+import { notePassage, refusal } from "./api.mjs";
 import { token } from "./token.mjs";
 
 /**
@@ -52,7 +52,8 @@ export function succeeded() {
 export function drop(reason = "") {
 	disconnect();
 	listener.lost(reason);
-	const wait = Math.min(firstRetry * 2 ** failures++, longestRetry);
+	const wait = Math.min(firstRetry * 2 ** failures, longestRetry);
+	failures++;
 	retry = window.setTimeout(() => connect(listener), wait * (0.5 + Math.random() / 2));
 }
 
@@ -86,6 +87,7 @@ function open() {
 	socket = new WebSocket(url);
 	expectWithin(openWithin);
 	socket.onopen = () => {
+		notePassage();
 		send({ type: "hello", versions: ["0.1"], role: "consumer", identity: { agent: "board" } });
 		listener.opened();
 	};

@@ -1,6 +1,7 @@
 // Chooses what the page shows, and draws all of it.
 
 import { addressed } from "./address.mjs";
+import { isIntercepted } from "./api.mjs";
 import { ownAddress } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
 import { showFleet } from "./fleet.mjs";
@@ -10,14 +11,18 @@ import { showInbox } from "./inbox.mjs";
 import { paintNow } from "./paint.mjs";
 import { questions, syncQuestions } from "./questions.mjs";
 import { awaitedHere, relay, rows } from "./rows.mjs";
+import { guardingRuns } from "./runguard.mjs";
+import { showRuns } from "./runs.mjs";
 import { fateOf, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
 import { listed } from "./twins.mjs";
-import { number } from "./words.mjs";
+import { count, number } from "./words.mjs";
 
 /** @type {Record<string, string[]>} the sections of each view */
 const views = { loading: [], "sign-in": [], empty: ["empty"], fleet: ["inbox", "fleet"], session: ["session", "inbox", "timeline"] };
 const sections = new Set(Object.values(views).flat());
+
+const interceptedText = "A proxy answers in the relay’s place. Your sign-in there has probably expired.";
 
 let lostAt = 0;
 let lostBecause = "";
@@ -51,7 +56,7 @@ export function drawPage() {
 	syncQuestions();
 	const view = currentView();
 	if (relay.live || relay.outdated || view === "sign-in") lostAt = 0;
-	steadily(() => {
+	guardingRuns(() => steadily(() => {
 		document.body.dataset.view = view;
 		document.body.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
 		showStatus(view);
@@ -61,12 +66,13 @@ export function drawPage() {
 		if (past && view === "session") showSession(past);
 		const linked = showInbox(place);
 		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
+		if (view === "fleet") showRuns();
 		if (view === "fleet") showFleet();
 		if (destination !== undefined) scrollTo(0, destination);
 		if (linked && !isLinkShown) find(".linked").scrollIntoView({ block: "nearest" });
 		destination = undefined;
 		isLinkShown ||= linked !== undefined;
-	});
+	}));
 }
 
 /** @param {string} view */
@@ -78,8 +84,11 @@ function showStatus(view) {
 	document.body.dataset.connection = connection;
 	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt || relay.outdated ? `${words[connection]} · ` : ""}Sluice`;
 	setText(find("#status"), view === "sign-in" ? "" : words[connection]);
-	setText(find("#lost"), lostAt ? `${lostBecause || what} Reconnecting…` : relay.outdated && outdatedText(relay.outdated));
-	setText(find("#inbox-clear"), relay.live ? "Nobody is waiting for you." : "Questions may be missing.");
+	const trouble = lostAt ? `${lostBecause || what} Reconnecting…` : relay.outdated && outdatedText(relay.outdated);
+	setText(find("#lost"), isIntercepted ? interceptedText : trouble);
+	find("#reload").hidden = !isIntercepted;
+	const clear = open ? `${count(open, "question")} in the inbox.` : "Nobody is waiting for you.";
+	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");
 	setText(find("#to-inbox b"), number(open));
 	setText(find("#to-fleet b"), number(listed().size));
 	find("#to-inbox").classList.toggle("waiting", open > 0);
@@ -97,9 +106,15 @@ export function navigate() {
 
 for (const id of ["inbox", "fleet"]) {
 	find(`#to-${id}`).onclick = () => {
+		if (past) {
+			fleetScroll = 0;
+			location.hash = "";
+			return;
+		}
 		find(`#${id}`).scrollIntoView();
 		find(`#${id}-title`).focus({ preventScroll: true });
 	};
 }
+find("#reload").onclick = () => location.reload(); // the proxy then leads to its sign-in
 for (const element of document.querySelectorAll(".relay-url")) setText(element, `--url ${ownAddress()}`);
 history.scrollRestoration = "manual";

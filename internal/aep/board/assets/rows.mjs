@@ -67,10 +67,19 @@ export function isForOthers(row) {
 /** Returns how many questions wait for this token's holder. @param {(Row | undefined)[]} sessions */
 export const awaitedHere = (sessions) => sessions.reduce((sum, row) => sum + (isForOthers(row) ? 0 : awaited(row)), 0);
 
+/** The tools that the adapter connects, by their rows' agent. */
+export const codingTools = new Map([
+	["claude-code", "Claude Code"], ["codex", "Codex"], ["gemini-cli", "Gemini CLI"], ["qwen-code", "Qwen Code"], ["vscode", "VS Code"], ["opencode", "OpenCode"],
+]);
+
+/** Reports whether a coding tool has started, and has had no prompt (R2167). @param {Row} row */
+const awaitsPrompt = (row) => row.state === "active" && codingTools.has(row.agent) && !!row.started && !row.run && !row.tool && !row.last_run;
+
 /** Returns the state to show. "silent" keeps a vanished agent from looking busy. @param {Row} row */
 export function stateOf(row) {
 	if (row.stale_questions && !awaited(row)) return "stale";
 	if (row.state === "ended" || row.state === "waiting") return row.state;
 	if (!row.heard) return "silent";
-	return row.paused ? "paused" : row.state;
+	if (row.paused) return "paused";
+	return awaitsPrompt(row) ? "idle" : row.state;
 }

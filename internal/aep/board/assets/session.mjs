@@ -6,14 +6,17 @@ import { fold } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { clock, format } from "./format.mjs";
 import { inOrder, load } from "./history.mjs";
+import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
+import { nameAt, nameOf } from "./names.mjs";
+import { showReply } from "./reply.mjs";
 import { foldReported } from "./reported.mjs";
 import { reveal } from "./reveal.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
-import { eventKey, onlyReports, placeKey } from "./wire.mjs";
-import { age, nameOf } from "./words.mjs";
+import { eventKey, onlyReports, placeKey, text } from "./wire.mjs";
+import { age, excerpt } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
 /** @import {History} from "./history.mjs" */
@@ -34,7 +37,9 @@ export function showSession(past) {
 		entries = onlyReports(past.place.session) ? foldReported(drawn) : fold(drawn);
 		renderList(find("#entries"), "entry", entries.toReversed(), ({ event }) => eventKey(event), (item, entry) => showEntry(item, entry, past.place));
 	}
-	setText(find("#session-title"), row ? nameOf(row) : past.place.session);
+	setText(find("#session-title"), row ? nameOf(row) : nameFrom(past.place, drawn));
+	setText(find("#session-id"), past.place.session);
+	setText(find("#session-failure"), row && hasFailed(row) ? failureOf(row, excerpt(accountOf(row)?.reply).replace(/\s+/g, " ") || undefined) : "");
 	showState(find("#session-state"), row ? stateOf(row) : "not listed", row && age(row.since));
 	showFacts(past.place, row);
 	showSteering(row, entries);
@@ -46,6 +51,14 @@ export function showSession(past) {
 	earlier.hidden = !isOffered;
 	setText(earlier, past.error ? "Try again" : "Show earlier");
 	earlier.onclick = () => past.loading || load(past.next);
+}
+
+/** Names a session that has no row. @param {Place} place @param {AgentEvent[]} events */
+function nameFrom(place, events) {
+	if (events.length === 0) return nameAt(place);
+	const title = text(events.findLast(({ type }) => type === "x.sluice.session.titled")?.data?.title);
+	const label = text(events.findLast(({ type }) => type === "session.started")?.data?.label);
+	return nameOf({ session: place.session, agent: events[0].agent, started: events[0].time, title, label });
 }
 
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
@@ -73,9 +86,12 @@ function linkTo(link, { fleet }, session) {
 /** @param {Place} place @param {Row | undefined} row */
 function showFacts(place, row) {
 	const { cost, tokens } = spending(row ? [row] : []);
+	/** @type {Record<string, string | undefined>} */
+	const links = { Parent: row?.parent, Telemetry: row?.twin };
+	const named = (/** @type {string | undefined} */ session) => session && nameAt({ session, fleet: place.fleet });
 	const facts = Object.entries({
 		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Owner: row?.owner, Person: !row?.owner && row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
-		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session, Telemetry: row?.twin,
+		Cost: cost, Tokens: tokens, Label: row && row.label !== nameOf(row) && row.label, Parent: named(links.Parent), Telemetry: named(links.Telemetry),
 		History: row?.incomplete && "may lack events",
 		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),
 	}).filter(([, value]) => value);
@@ -83,16 +99,17 @@ function showFacts(place, row) {
 		element.classList.toggle("long", String(value).length > longFact);
 		setText(find("dt", element), name);
 		setText(find("a", element), String(value));
-		linkTo(find("a", element), place, name === "Parent" || name === "Telemetry" ? String(value) : undefined);
+		linkTo(find("a", element), place, links[name]);
 	});
 }
 
 /** @param {HTMLElement} item @param {Entry} entry @param {Place} place */
-function showEntry(item, { event, kind, what, how = "", tone, detail, command = "", child }, place) {
+function showEntry(item, { event, kind, what, how = "", tone, detail, said = "", command = "", child }, place) {
 	const time = Date.parse(event.time);
 	item.className = `${kind} ${tone ?? ""}`;
 	if (!item.dataset.built) {
 		item.dataset.built = "true";
+		showReply(find(".said", item), said);
 		reveal(find(".command", item), command);
 		setText(find("time", item), Number.isNaN(time) ? "" : clock(time));
 		find("time", item).title = format(time, "time");

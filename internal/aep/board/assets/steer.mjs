@@ -3,7 +3,7 @@
 import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
 import { repaint } from "./paint.mjs";
-import { isForOthers, relay } from "./rows.mjs";
+import { codingTools, isForOthers, relay } from "./rows.mjs";
 import { placeKey, text } from "./wire.mjs";
 
 /** @import {Command} from "./commands.mjs" */
@@ -21,12 +21,21 @@ let shown = ""; // the session that the controls belong to
 /** @type {Command[]} the latest command, and those of its type just before it */
 let attempts = [];
 
-/** @param {Command} command */
-function progressOf({ state, outcome, event }) {
+/** Says what has become of the latest command, if there is one. @param {Command[]} tried oldest first */
+export function progressOf(tried) {
+	const latest = tried.at(-1);
+	if (!latest) return "";
+	const { state, outcome, event } = latest;
 	if (outcome?.type.endsWith(".instruction.dropped")) return `The message was dropped: ${text(outcome.data?.reason) || "no reason was given"}.`;
 	if (outcome) return effects.get(event.type) ?? "Delivered.";
-	return problemOf(attempts) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
+	return problemOf(tried) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
 }
+
+/** Returns the commands that a session's agent takes now, if the token may send any. @param {Row | undefined} row */
+const declaredBy = (row) => (relay.mayControl && row?.connected && row.state !== "ended" && row.commands) || [];
+
+/** Returns the type of the command Say, if this token may send it to a session. @param {Row | undefined} row */
+export const sayType = (row) => (isForOthers(row) ? undefined : declaredBy(row).find((type) => /^x\.[^.]+\.control\.instruct$/.test(type)));
 
 /** @param {string} selector @param {boolean} isShown */
 function offer(selector, isShown) {
@@ -45,18 +54,24 @@ export function showSteering(row, entries) {
 		offer("#ending", false);
 	}
 	const latest = attempts.at(-1);
-	const declared = (relay.mayControl && row?.connected && row.state !== "ended" && row.commands) || [];
+	const declared = declaredBy(row);
 	const accepted = isForOthers(row) ? declared.filter((type) => openToAll.includes(type)) : declared;
 	setText(find("#steer-owner"), accepted.length < declared.length ? `This session belongs to ${row?.owner}. You may stop or pause it, but not resume, answer or instruct it.` : "");
 	const toggle = row?.paused ? "control.resume" : "control.pause";
-	const say = accepted.find((type) => /^x\.[^.]+\.control\.instruct$/.test(type));
+	const say = sayType(row);
+	// Naming the run of a subagent that has outlived it stops that subagent.
+	const run = row?.run ?? entries.findLast(({ kind, tone }) => kind === "subagent" && tone === "open")?.event.run;
+	// The adapter cannot end a coding tool's session (R2168).
+	const mayEnd = !!row && row.state !== "idle" && !codingTools.has(row.agent);
+	const mayStop = accepted.includes("control.cancel") && (!!run || mayEnd);
+	if (!mayStop) offer("#ending", false);
 	offer("#pause", accepted.includes(toggle));
-	offer("#stop", accepted.includes("control.cancel"));
+	offer("#stop", mayStop);
 	offer("#say", say !== undefined);
-	offer("#steer", accepted.includes(toggle) || accepted.includes("control.cancel") || say !== undefined);
+	offer("#steer", accepted.includes(toggle) || mayStop || say !== undefined);
 	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live;
 	setText(find("#pause"), row?.paused ? "Resume" : "Pause");
-	setText(find("#steer-result"), latest ? progressOf(latest) : "");
+	setText(find("#steer-result"), progressOf(attempts));
 	find("#steer-result").classList.toggle("error", problemOf(attempts) !== "");
 	if (!row) return;
 
@@ -70,8 +85,6 @@ export function showSteering(row, entries) {
 	find("#pause").onclick = () => command(toggle);
 	find("#end").onclick = () => command("control.cancel", { data: { scope: "session" } });
 	find("#stop").onclick = () => {
-		// Naming the run of a subagent that has outlived it stops that subagent.
-		const run = row.run ?? entries.findLast(({ kind, tone }) => kind === "subagent" && tone === "open")?.event.run;
 		if (run) return command("control.cancel", { run, data: { scope: "run" } });
 		offer("#ending", true);
 		find("#end-cancel").focus();

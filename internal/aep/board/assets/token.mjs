@@ -4,7 +4,7 @@
 const key = `sluice-board:${location.pathname}`;
 
 /** Returns undefined where the browser forbids storage. @template T @param {() => T} use */
-function stored(use) {
+export function stored(use) {
 	try {
 		return use();
 	} catch {

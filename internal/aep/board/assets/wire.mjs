@@ -37,6 +37,9 @@
  * @property {boolean} [paused]
  * @property {string} [project]
  * @property {string} [label]
+ * @property {string} [title]
+ * @property {string} [started]
+ * @property {{outcome: string, time: string, epoch?: number, seq?: number, reason?: string}} [last_run] only while no run is open
  * @property {string} [host]
  * @property {string} [person]
  * @property {string} [owner]

@@ -1,9 +1,11 @@
 // Turns the board's numbers and names into text.
 
 import { now, relay } from "./rows.mjs";
-import { text } from "./wire.mjs";
+import { record, text } from "./wire.mjs";
 
-/** @import {Row} from "./wire.mjs" */
+/** @import {AgentEvent, Row} from "./wire.mjs" */
+
+export { nameOf } from "./names.mjs";
 
 const whole = new Intl.NumberFormat("en");
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
@@ -53,8 +55,18 @@ export function age(time) {
 	return Number.isNaN(then) ? "" : span(now() - then);
 }
 
-/** @param {Row} row */
-export const nameOf = (row) => row.label || row.session;
+/** Turns a code such as "api_error_400" into words. "unknown" says nothing. @param {unknown} code */
+export const reasonWords = (code) => (code === "unknown" ? "" : text(code).replaceAll("_", " ").replace(/\bapi\b/, "API"));
+
+/** Says why a run failed, with as much as its capture level has left. @param {AgentEvent} event */
+export function causeOf({ data = {} }) {
+	const error = record(data.error);
+	const codes = new Set([reasonWords(data.reason), reasonWords(error.type)]);
+	return text(error.message) || text(data.error) || [...codes].filter(Boolean).join(", ");
+}
+
+/** Returns what an agent has said in a reply, or at the end of a run. @param {AgentEvent} event */
+export const replyOf = ({ data = {} }) => (text(data.summary) || text(data.text) || text(data.message)).trim();
 
 /** Names a fleet only to a token that reads several. @param {string | undefined} fleet */
 export const fleetName = (fleet) => (relay.readsAllFleets && fleet ? `fleet ${fleet}` : "");

@@ -39,6 +39,7 @@ const team = `grant = [
 owners = true`
 
 // Covers R1140, R1539, R1543, R1633, R1643, R1750, R1751, R1752, R1753, R1754 and R1755.
+// Covers R2160, R2161, R2162, R2163, R2164, R2165, R2166, R2167, R2168, R2169 and R2170.
 func TestBoard(t *testing.T) {
 	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
 	files, err := filepath.Glob("testdata/*.mjs")
@@ -98,6 +99,8 @@ func TestBoard(t *testing.T) {
 	run("earlierCopiesMayHaveArrived", access)
 	run("sessionsHaveOwners", testrelay.Access(t, team))
 	run("sessionIsSteered", access)
+	run("runsEndInTheInbox", access)
+	run("proxyIsNotTheRelay", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)

@@ -5,12 +5,13 @@ import * as cards from "./cards.mjs";
 import * as fleet from "./fleet.mjs";
 import * as inbox from "./inbox.mjs";
 import * as reported from "./reported.mjs";
+import * as runs from "./runs.mjs";
 import { scenario, tell } from "./setup.mjs";
 import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...reported, ...trust };
+const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...reported, ...runs, ...trust };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

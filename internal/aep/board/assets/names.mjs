@@ -1,0 +1,30 @@
+// Names sessions for people. An ID that a machine made up is never a name (R2166).
+
+import { format } from "./format.mjs";
+import { codingTools, rows } from "./rows.mjs";
+import { placeKey } from "./wire.mjs";
+
+/** @import {Place, Row} from "./wire.mjs" */
+
+// A UUID, a hash or trace ID, or a ULID.
+const generated = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16}|\b[0-7][\dA-HJKMNP-TV-Z]{25}\b/i;
+
+/** Returns a name unless a machine made it up. @param {string} [name] */
+export const meaningful = (name = "") => (generated.test(name) ? "" : name);
+
+/** @param {Pick<Row, "session" | "agent" | "title" | "label" | "started">} row */
+export function nameOf({ session, agent, title, label, started = "" }) {
+	const tool = codingTools.get(agent);
+	// A coding tool's label is its branch, which many sessions share.
+	const given = title || (!tool && (label || meaningful(session)));
+	if (given) return given;
+	const who = tool || meaningful(agent) || "Session";
+	const time = Date.parse(started);
+	return time ? `${who}, ${format(time, "time")}` : who;
+}
+
+/** Names a session that may have no row. @param {Place} place */
+export function nameAt(place) {
+	const row = rows.get(placeKey(place));
+	return row ? nameOf(row) : meaningful(place.session) || "Unlisted session";
+}

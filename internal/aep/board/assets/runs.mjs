@@ -1,0 +1,152 @@
+// The finished and failed runs below the questions (R2160), each with its reply or
+// its cause, and a box for the next instruction.
+
+import { addressOf } from "./address.mjs";
+import { clear, isCleared } from "./cleared.mjs";
+import { newCommand, problemOf, sendCommand } from "./commands.mjs";
+import { children, find, renderList, setText } from "./dom.mjs";
+import { visible } from "./format.mjs";
+import { accountOf, hasFailed, lastRun, runKey } from "./lastrun.mjs";
+import { nameOf } from "./names.mjs";
+import { paintNow } from "./paint.mjs";
+import { showReply } from "./reply.mjs";
+import { codingTools, isForOthers, relay } from "./rows.mjs";
+import { isAiming } from "./runguard.mjs";
+import { progressOf, sayType } from "./steer.mjs";
+import { listed } from "./twins.mjs";
+import { onlyReports, placeKey, text } from "./wire.mjs";
+import { age, capital, fleetName, joined, number, ownerOf, reasonWords } from "./words.mjs";
+
+/** @import {Command} from "./commands.mjs" */
+/** @import {Account} from "./lastrun.mjs" */
+/** @import {Row} from "./wire.mjs" */
+
+/**
+ * @typedef {object} Run
+ * @property {string} key
+ * @property {Row} row its session when the run had ended
+ * @property {Account} account
+ * @property {Command[]} attempts this page's latest instructions
+ * @property {Account} [drawn]
+ * @property {Command} [restored] the refused instruction that is back in the box
+ */
+
+const maxRuns = 20;
+const maxAttempts = 8;
+
+const list = find("#run-list");
+/** @type {Run[]} */
+let shown = [];
+
+/** @param {HTMLElement} card */
+const boxOf = (card) => /** @type {HTMLTextAreaElement} */ (find("textarea", card));
+
+/** A subagent reports to its parent, and OpenTelemetry has no replies. @param {Row} row */
+function needsPerson(row) {
+	const isNews = hasFailed(row) || (lastRun(row)?.outcome === "finished" && !onlyReports(row.session));
+	return isNews && !row.parent && !isCleared(runKey(row));
+}
+
+/** @param {Row} row */
+const endedAt = (row) => Date.parse(row.last_run?.time ?? "") || 0;
+
+/** Returns the rows whose last runs belong in the inbox: the reader's own first, then the newest. */
+function candidates() {
+	return [...listed().values()].filter(needsPerson).sort((a, b) => Number(isForOthers(a)) - Number(isForOthers(b)) || endedAt(b) - endedAt(a));
+}
+
+/** A run appears only with its account, so that its card does not grow. One with a draft stays. @param {Row[]} newest */
+function arrange(newest) {
+	const earlier = new Map(shown.map((run) => [run.key, run]));
+	const ready = newest.flatMap((row) => {
+		const account = accountOf(row);
+		return account ? [{ key: runKey(row), row, account }] : [];
+	});
+	const drafts = children(list).filter((card) => boxOf(card).value);
+	if (isAiming() || drafts.some((card) => card.contains(document.activeElement))) return;
+	const next = ready.map((run) => Object.assign(earlier.get(run.key) ?? { attempts: [] }, run));
+	shown.forEach((run, i) => {
+		if (!next.includes(run) && drafts.some((card) => card.dataset.key === run.key)) next.splice(i, 0, run);
+	});
+	shown = next;
+}
+
+export function showRuns() {
+	const all = candidates();
+	const hadFocus = list.contains(document.activeElement);
+	const sessions = listed();
+	arrange(all.slice(0, maxRuns));
+	renderList(list, "run", shown, (run) => run.key, (card, run) => showRun(card, run, sessions.get(placeKey(run.row))));
+	find("#runs").hidden = shown.length === 0;
+	setText(find("#runs-count"), all.length > maxRuns ? `newest ${maxRuns} of ${number(all.length)}` : "");
+	if (hadFocus && !list.contains(document.activeElement)) find(shown.length ? "#runs-title" : "#inbox-title").focus({ preventScroll: true });
+}
+
+/** Says why a run has no reply or cause to show. @param {Run} run */
+function lackOf({ row, account: { lack } }) {
+	if (!lack) return "";
+	if (hasFailed(row)) return capital(reasonWords(row.last_run?.reason)) || (lack === "unread" ? "The cause could not be read." : "The cause was not reported.");
+	if (lack === "unread") return "The reply could not be read. Open the session to try again.";
+	if (lack === "gone") return "The relay no longer holds the reply.";
+	return lack === "empty" ? "The run ended without a reply." : "The reply was not captured, or this token may not read it.";
+}
+
+/** @param {HTMLElement} card @param {Run} run @param {Row | undefined} current its session now */
+function showRun(card, run, current) {
+	const { row, account } = run;
+	const name = nameOf(current ?? row);
+	const outcome = hasFailed(row) ? "Failed" : "Finished";
+	const ago = age(row.last_run?.time ?? "");
+	if (run.drawn !== account) {
+		run.drawn = account;
+		card.dataset.run = row.session;
+		card.classList.toggle("failed", hasFailed(row));
+		find("h4 a", card).setAttribute("href", addressOf(row));
+		showReply(find(".said", card), account.reply ?? "");
+		setText(find(".lack", card), lackOf(run));
+		find(".remedy", card).hidden = account.lack !== "withheld" || hasFailed(row) || !codingTools.has(row.agent) || isForOthers(row);
+		setText(find(".remedy code", card), `sluice adapter install ${row.agent} --capture redacted`);
+		find(".clear", card).onclick = () => clearRuns([run.key]);
+	}
+	card.ariaLabel = visible(`${outcome}: ${name}`);
+	setText(find("h4 a", card), name);
+	setText(find(".how-ended", card), outcome);
+	setText(find("time", card), ago && `${ago} ago`);
+	setText(find(".who", card), joined(row.project, fleetName(row.fleet), ownerOf(row)));
+	showBox(card, run, sayType(current));
+}
+
+/** @param {HTMLElement} card @param {Run} run @param {string | undefined} say the command's type, if it is allowed */
+function showBox(card, run, say) {
+	const [form, box] = [find("form", card), boxOf(card)];
+	const latest = run.attempts.at(-1);
+	if (latest?.state === "refused" && run.restored !== latest) {
+		run.restored = latest;
+		box.value ||= text(latest.event.data?.text);
+	}
+	form.hidden = !say && !box.value;
+	/** @type {HTMLButtonElement} */ (find("button", form)).disabled = !say || !relay.live;
+	setText(find(".result", card), progressOf(run.attempts));
+	find(".result", card).classList.toggle("error", problemOf(run.attempts) !== "");
+	form.onsubmit = (event) => {
+		event.preventDefault();
+		if (!say || !box.value.trim()) return;
+		const command = newCommand(say, { session: run.row.session, capture: "redacted", data: { text: box.value } });
+		run.attempts = [...run.attempts, command].slice(-maxAttempts);
+		box.value = "";
+		sendCommand(command);
+	};
+}
+
+/** @param {string[]} keys */
+function clearRuns(keys) {
+	clear(keys);
+	shown = shown.filter((run) => !keys.includes(run.key));
+	paintNow();
+}
+
+// It clears the earlier runs too, but none that is still to appear.
+find("#runs-clear").onclick = () => {
+	const earlier = candidates().slice(maxRuns).map(runKey);
+	clearRuns([...shown.map((run) => run.key), ...earlier].reverse());
+};
