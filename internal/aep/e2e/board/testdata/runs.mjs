@@ -110,9 +110,13 @@ export async function proxyIsNotTheRelay() {
 	const profile = await newProfile();
 	/** @type {Parameters<import("playwright-core").Route["fulfill"]>[0]} */
 	let answer;
-	let isCut = false;
+	/** @type {import("playwright-core").WebSocketRoute | undefined} */
+	let open;
 	await profile.route(/\/(sessions|healthz)/, (route) => (answer ? route.fulfill(answer) : route.fallback()));
-	await profile.routeWebSocket(/socket/, (socket) => (isCut ? socket.close() : void socket.connectToServer()));
+	await profile.routeWebSocket(/socket/, (socket) => {
+		open = socket;
+		return answer ? socket.close() : void socket.connectToServer();
+	});
 	const page = await openTab("token=secret-blue", profile);
 	const reload = button(page, "Reload and sign in");
 	for (const given of [
@@ -128,14 +132,14 @@ export async function proxyIsNotTheRelay() {
 		await awaitText(page, "a proxy answered in the relay’s place");
 		await reload.waitFor();
 		await visit(page, "");
-		isCut = true;
-		await page.reload();
+		const asked = page.waitForRequest(/sessions\?limit/);
+		await open?.close();
+		await asked;
+		await awaitConnection(page, "lost");
 		await awaitText(page, "Your sign-in there has probably expired.");
 		if (given.status === 403) await checkAccessible(page);
 		answer = undefined;
-		isCut = false;
-		await page.reload(); // the page has kept its token
 	}
-	await awaitConnection(page, "live");
+	await awaitConnection(page, "live"); // so it has kept its token
 	assert.equal(await reload.count(), 0);
 }
