@@ -6,19 +6,15 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
-	"path/filepath"
 	"reflect"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/aep/timeline"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
 )
 
 // derivedCases is testdata/derived.json. It has what both the commands, in Go, and
@@ -81,14 +77,8 @@ func TestGoDerivesTheSharedCases(t *testing.T) {
 
 // Covers R1245, R1246 and R1750.
 func TestBoardDerivesTheSharedCases(t *testing.T) {
-	if exec.Command("node", "-e", "[].toSorted()").Run() != nil {
-		t.Skip("Node 20 or later is not installed")
-	}
-	dir := t.TempDir()
-	fixture.NoError(t, board.Page().Write(filepath.Join(dir, "assets")))
-	fixture.NoError(t, os.CopyFS(filepath.Join(dir, "testdata"), os.DirFS("testdata")))
 	var got derived
-	nodetest.Start(t, "derived.mjs", exec.Command("node", filepath.Join(dir, "testdata", "derived.mjs"))).Next(&got)
+	runOnAssets(t, "derived.mjs", &got)
 	readCases(t).check(t, onBoard, got)
 }
 

@@ -1,27 +1,32 @@
 // One question's card. It keeps its height from the question to the outcome, so
 // that the cards below stay where they are.
 
+import "./composing.mjs";
 import { addressOf } from "./address.mjs";
 import { newCommand, problemOf, refuse, sendCommand } from "./commands.mjs";
+import { element, showDiff, showLabel, showPlan } from "./content.mjs";
 import { digestOf } from "./digest.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { readFields, readValues, showFields } from "./form.mjs";
 import { visible } from "./format.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
 import { announce, paintNow } from "./paint.mjs";
-import { declines, readChoices, readPrompt } from "./prompt.mjs";
+import { declines, readChoices, readPrompt, widerAllows } from "./prompt.mjs";
 import { reveal } from "./reveal.mjs";
 import { isForOthers, now, relay } from "./rows.mjs";
 import { steadily, unsettle } from "./steady.mjs";
 import { text } from "./wire.mjs";
 import { age, fleetName, joined, nameOf, ownerOf, span } from "./words.mjs";
 
+/** @import {Choice} from "./prompt.mjs" */
 /** @import {Question} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
 /** @typedef {{option?: string, text?: string, values?: object}} Answer */
 
 const maxAttempts = 8;
 const expiryShownWithin = 600_000;
+// The adapter begins an incomplete prompt with a warning, for clients that have none of their own.
+const adapterWarning = /^\[WARNING: [a-z ,']{1,60}\] /;
 
 /** @type {WeakMap<HTMLElement, AgentEvent>} what each card was built from */
 const built = new WeakMap();
@@ -37,7 +42,7 @@ export function showCard(card, question) {
 	card.ariaLabel = visible(`Question from ${title}`);
 	setText(find("h3 a", card), title);
 	setText(find(".who", card), joined(fleetName(row.fleet), ownerOf(row)));
-	setText(find(".task", card), (row.project && row.label) || "");
+	setText(find(".task", card), row.project ? nameOf(row) : "");
 	const waited = age(event.time);
 	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && "Stale", waited && `${waited} ago`, expiry(event)));
 
@@ -75,15 +80,13 @@ function build(card, question) {
 	built.set(card, event);
 	card.dataset.question = event.id;
 	find("h3 a", card).setAttribute("href", addressOf(question.row, event.id));
-	reveal(find(".ask", card), prompt.ask || (prompt.command ? "" : joined("Question", event.subject)));
-	reveal(find(".command", card), prompt.command);
-	reveal(find(".says span", card), prompt.says);
-	find(".says", card).hidden = !prompt.says;
-	find(".incomplete", card).hidden = !prompt.incomplete;
+	showPrompt(card, event, prompt);
 	find(".disputed", card).hidden = !question.disputed;
 
 	const fields = readFields(event);
-	const options = fields.length ? [] : readChoices(event.data?.options);
+	const options = readChoices(event.data?.options).filter((option) => fields.length === 0 || declines(option));
+	const refusal = options.find(({ id }) => id === "deny" || id === "decline");
+	const isChoice = fields.length === 0 && options.length > 0;
 	const [reply, reason] = [control(".reply", card), control(".reason input", card)];
 	/** @param {Answer} answer */
 	const submit = (answer) => void sendAnswer(question, event, answer);
@@ -91,27 +94,67 @@ function build(card, question) {
 	const consent = (label, answer) => (prompt.incomplete ? askAgain(card, label, () => submit(answer)) : submit(answer));
 	showFields(find(".fields", card), fields);
 	reply.hidden = reply.disabled = fields.length + options.length > 0;
-	find(".inputs", card).hidden = options.length > 0;
-	find(".send", card).hidden = control(".send", card).disabled = options.length > 0;
-	find(".reason", card).hidden = !options.some(({ id }) => id === "deny");
+	find(".inputs", card).hidden = isChoice;
+	find(".send", card).hidden = control(".send", card).disabled = isChoice;
+	find(".reason", card).hidden = !refusal;
+	setText(find(".reason summary", card), `Give a reason for ${refusal?.id === "decline" ? "declining" : "denying"}`);
 	find("form", card).onsubmit = (submitted) => {
 		submitted.preventDefault();
 		const values = fields.length ? readValues(find(".fields", card), fields) : undefined;
 		if (values) consent("Send", { values });
 		else if (!reply.hidden && reply.value.trim()) consent("Send", { text: reply.value });
 	};
-	reason.onkeydown = ({ key, isComposing }) => {
-		if (key === "Enter" && !isComposing && reason.value.trim()) submit({ option: "deny", text: reason.value.trim() });
+	reason.onkeydown = (pressed) => {
+		if (pressed.key !== "Enter") return;
+		pressed.preventDefault(); // it would send the form's values
+		if (reason.value.trim()) submit({ option: refusal?.id, text: reason.value.trim() });
 	};
-	// The harmless option comes first, so it is the one that Tab reaches first.
-	const ordered = [...options.filter(declines), ...options.filter((option) => !declines(option))];
-	renderList(find(".options", card), "option", ordered, byIndex, (button, option, i) => {
-		setText(button, option.label);
-		button.classList.toggle("primary", i === 1 && ordered.length === 2 && declines(ordered[0]) && !prompt.incomplete);
-		button.onclick = () => {
-			if (declines(option)) submit({ option: option.id, text: reason.value.trim() || undefined });
-			else consent(option.label, { option: option.id });
-		};
+	showOptions(find(".options", card), options, !prompt.incomplete, (option) => {
+		const reach = widerAllows.get(option.id);
+		if (declines(option)) submit({ option: option.id, text: reason.value.trim() || undefined });
+		else consent(reach ? `Allow ${reach}` : option.name, { option: option.id });
+	});
+}
+
+/** @param {HTMLElement} card @param {AgentEvent} event @param {ReturnType<typeof readPrompt>} prompt */
+function showPrompt(card, event, prompt) {
+	if (!card.querySelector(".plan")) find(".command", card).after(element("div", "plan"), element("pre", "diff"), element("p", "withheld soft"));
+	const ask = prompt.incomplete ? prompt.ask.replace(adapterWarning, "") : prompt.ask;
+	reveal(find(".ask", card), ask || (prompt.command ? "" : joined("Question", event.subject)));
+	reveal(find(".command", card), prompt.isPlan ? "" : prompt.command);
+	showPlan(find(".plan", card), prompt.isPlan ? prompt.command : "");
+	showDiff(find(".diff", card), prompt.diff);
+	find(".diff", card).translate = false;
+	// The name becomes part of a command that somebody may copy.
+	const tool = /^[a-z][a-z-]{0,31}$/.test(text(event.agent)) ? event.agent : "TOOL";
+	const remedy = element("code", "", [`sluice adapter install ${tool} `, element("span", "", ["--capture redacted"])]);
+	find(".withheld", card).replaceChildren(element("strong", "", ["The change is not shown."]), " To see changes here, run this on the agent’s machine: ", remedy);
+	find(".withheld", card).hidden = !prompt.isWithheld;
+	reveal(find(".says span", card), prompt.says);
+	find(".says", card).hidden = !prompt.says;
+	find(".incomplete", card).replaceChildren(element("strong", "", ["Incomplete."]), ` ${whatIsMissing(prompt)} Check it in the agent’s window.`);
+	find(".incomplete", card).hidden = !prompt.incomplete;
+}
+
+/** Returns the warning for an incomplete prompt (R2154). @param {ReturnType<typeof readPrompt>} prompt */
+function whatIsMissing({ isPlan, diff, isWithheld }) {
+	if (isPlan) return "Part of the plan’s text is missing.";
+	if (diff || isWithheld) return "Text is cut or hidden, so the change may do more than is shown.";
+	return "The command may do more than is shown.";
+}
+
+/**
+ * The harmless option comes first, so it is the one that Tab reaches first. Wider allows come last, and are smaller.
+ * @param {HTMLElement} parent @param {Choice[]} options @param {boolean} mayStress @param {(option: Choice) => void} choose
+ */
+function showOptions(parent, options, mayStress, choose) {
+	const wider = options.filter(({ id }) => widerAllows.has(id));
+	const main = [...options.filter(declines), ...options.filter((option) => !declines(option) && !wider.includes(option))];
+	renderList(parent, "option", [...main, ...wider], byIndex, (button, option, i) => {
+		showLabel(button, option);
+		button.classList.toggle("primary", mayStress && i === 1 && main.length === 2 && declines(main[0]));
+		button.classList.toggle("wider", i >= main.length);
+		button.onclick = () => choose(option);
 	});
 }
 
@@ -122,12 +165,13 @@ function build(card, question) {
  */
 function askAgain(card, label, confirmed) {
 	steadily(() => {
+		find(".cancel", card).style.minHeight = `${find(".answers", card).offsetHeight}px`;
 		card.dataset.step = "second";
 		card.classList.add("confirming"); // keeps the step's room for the outcome
 	});
 	unsettle(card);
 	setText(find(".confirm", card), `${label} anyway`);
-	announce(`The command is incomplete. ${label} anyway?`);
+	announce(`The question is incomplete. ${label} anyway?`);
 	find(".confirm", card).onclick = confirmed;
 	find(".cancel", card).onclick = () => {
 		card.dataset.step = "answer";

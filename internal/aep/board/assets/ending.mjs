@@ -2,19 +2,20 @@
 
 import { answerer, verified } from "./actor.mjs";
 import { readFields } from "./form.mjs";
-import { readChoices } from "./prompt.mjs";
+import { readChoices, widerAllows } from "./prompt.mjs";
 import { record, text } from "./wire.mjs";
 import { excerpt } from "./words.mjs";
 
 /** @import {Ending} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
 
-const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"]]);
+const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"], ["decline", "Declined"]]);
 
-/** Returns the label of the chosen option, if there is one. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
+/** Returns the name of the chosen option, if there is one. A wider allow keeps its whole label. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
 export function chosen(asked, answer) {
 	const id = text(record(answer?.data?.answer).option);
-	return readChoices(asked.data?.options).find((option) => option.id === id)?.label ?? id;
+	const option = readChoices(asked.data?.options).find((one) => one.id === id);
+	return (widerAllows.has(id) ? option?.label : option?.name) ?? id;
 }
 
 /** Lists a form's values under their labels. @param {AgentEvent} asked @param {unknown} values */
@@ -23,8 +24,8 @@ function filledIn(asked, values) {
 	return Object.entries(record(values)).map(([id, value]) => {
 		const field = fields.get(id);
 		const given = [value].flat().map((one) => (typeof one === "string" ? one : JSON.stringify(one)));
-		const labels = given.map((one) => field?.choices.find((choice) => choice.id === one)?.label ?? one);
-		return `${field?.label ?? id} = ${labels.join(", ")}`;
+		const labels = given.map((one) => field?.choices.find((choice) => choice.id === one)?.name ?? one);
+		return `${field?.name ?? id} = ${labels.join(", ")}`;
 	});
 }
 
@@ -33,11 +34,12 @@ function describeAnswer(asked, ending) {
 	const answered = ending["attention.answered"];
 	const answer = record(answered?.data?.answer);
 	const verb = verbs.get(text(answer.option));
+	const reach = widerAllows.get(text(answer.option));
 	const who = verified(answered ?? ending["attention.resolved"]) || answerer(answered);
 	const said = text(answer.text) && `“${text(answer.text)}”`;
 	const parts = [!verb && chosen(asked, answered), said, ...filledIn(asked, answer.values)].filter(Boolean);
 	const what = excerpt(parts.join("; ").replace(/\s+/g, " "));
-	return `${verb ?? "Answered"}${who && ` ${who}`}${what && `: ${what}`}`;
+	return `${verb ?? (reach ? `Allowed ${reach}` : "Answered")}${who && ` ${who}`}${what && `: ${what}`}`;
 }
 
 /** Describes an ending without regard to this page's answer. It is empty if there is none. @param {AgentEvent} asked @param {Ending} ending */

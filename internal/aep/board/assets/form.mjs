@@ -1,15 +1,16 @@
 // Shows the fields of a question (AEP-0006), and reads their values.
 
-import { byIndex, children, find, renderList, setText } from "./dom.mjs";
+import { showLabel } from "./content.mjs";
+import { byIndex, children, find, renderList } from "./dom.mjs";
 import { visible } from "./format.mjs";
-import { readChoices } from "./prompt.mjs";
+import { readChoices, readLabel } from "./prompt.mjs";
 import { list, record, text } from "./wire.mjs";
 import { capital } from "./words.mjs";
 
 /** @import {AgentEvent} from "./wire.mjs" */
 /** @typedef {ReturnType<typeof readFields>[number]} Field */
 
-const yesOrNo = [{ id: "true", label: "Yes" }, { id: "false", label: "No" }];
+const yesOrNo = readChoices([{ id: "true", label: "Yes" }, { id: "false", label: "No" }]);
 
 /** @param {AgentEvent} event */
 export function readFields({ data }) {
@@ -17,7 +18,7 @@ export function readFields({ data }) {
 		const [id, type, label] = [text(field.id), text(field.type), text(field.label)];
 		const choices = type === "boolean" ? yesOrNo : type === "select" ? readChoices(field.choices) : [];
 		return {
-			id, type, choices, label: label && label !== String(i + 1) ? label : capital(id),
+			id, type, choices, ...readLabel(label && label !== String(i + 1) ? label : capital(id)),
 			required: field.required === true, multi: type === "select" && field.multi === true,
 			typed: choices.length === 0 || (type === "select" && field.other === true), min: field.min, max: field.max,
 		};
@@ -30,10 +31,10 @@ const inputs = (selector, parent) => /** @type {HTMLInputElement[]} */ ([...pare
 /** @param {HTMLElement} parent @param {Field[]} fields */
 export function showFields(parent, fields) {
 	renderList(parent, "field", fields, byIndex, (element, field, n) => {
-		setText(find("legend", element), field.label);
+		showLabel(find("legend", element), field);
 		renderList(find(".choices", element), "choice", field.choices, byIndex, (label, choice) => {
 			Object.assign(find("input", label), { type: field.multi ? "checkbox" : "radio", name: `field${n}`, value: choice.id });
-			setText(find("span", label), choice.label);
+			showLabel(find("span", label), choice);
 		});
 		const [typed] = inputs(".typed", element);
 		typed.hidden = !field.typed;

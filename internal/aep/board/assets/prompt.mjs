@@ -4,24 +4,48 @@ import { list, record, text } from "./wire.mjs";
 import { capital } from "./words.mjs";
 
 /** @import {AgentEvent} from "./wire.mjs" */
-/** @typedef {{id: string, label: string}} Choice */
+/** @typedef {{id: string} & ReturnType<typeof readLabel>} Choice */
+
+const beforeDiff = "\n\n";
+
+/** Returns the offsets in a member, if they mark a part of so many code points. @param {unknown} member @param {number} length */
+function readRange(member, length) {
+	const { start, end } = record(member);
+	if (typeof start !== "number" || typeof end !== "number" || !Number.isInteger(start) || !Number.isInteger(end)) return undefined;
+	return start >= 0 && start < end && end <= length ? { start, end } : undefined;
+}
 
 /**
- * Splits a prompt around its command, as ReadPrompt in codec/aep does. The offsets count code points.
+ * Splits a prompt around its command and before its diff, as ReadPrompt in codec/aep does. The offsets count code points.
  * @param {AgentEvent} event
  */
 export function readPrompt({ data }) {
-	const { start, end, incomplete } = record(data?.command);
+	const { format, incomplete } = record(data?.command);
 	const points = [...text(data?.prompt)];
-	const whole = { ask: points.join(""), command: "", says: "", incomplete: incomplete === true };
-	if (typeof start !== "number" || typeof end !== "number" || !Number.isInteger(start) || !Number.isInteger(end)) return whole;
-	if (start < 0 || start >= end || end > points.length) return whole;
+	const command = readRange(data?.command, points.length);
+	const diff = readRange(data?.diff, points.length);
+	/** @param {number} start @param {number} [end] */
+	const part = (start, end) => points.slice(start, end).join("");
+	const gap = (diff?.start ?? 0) - beforeDiff.length;
+	const hasDiff = diff?.end === points.length && gap >= (command?.end ?? 0) && part(gap, diff.start) === beforeDiff;
+	const textEnd = hasDiff ? gap : points.length;
+	const whole = {
+		ask: part(0, textEnd), command: "", says: "", diff: hasDiff ? part(diff.start) : "",
+		isPlan: format === "markdown", isWithheld: !hasDiff && record(data?.diff).withheld === true, incomplete: incomplete === true,
+	};
+	if (!command) return whole;
 	return {
 		...whole,
-		ask: points.slice(0, start).join("").replace(/[ —]{1,8}$/, ""),
-		command: points.slice(start, end).join(""),
-		says: points.slice(end).join("").trim().replace(/\s+/g, " ").replace(/^\((.*)\)$/, "$1"),
+		ask: part(0, command.start).replace(/[ —\n]{1,8}$/, ""),
+		command: part(command.start, command.end),
+		says: part(command.end, textEnd).trim().replace(/\s+/g, " ").replace(/^\((.*)\)$/, "$1"),
 	};
+}
+
+/** Splits a label into a name and the description that may follow it (R2150). @param {string} label */
+export function readLabel(label) {
+	const [, name = label, description = ""] = /^(.+?) — (.+)$/s.exec(label) ?? [];
+	return { label, name, description };
 }
 
 /**
@@ -33,12 +57,15 @@ export function readChoices(value) {
 	return list(value).map(record).flatMap((choice, i) => {
 		const [id, label] = [text(choice.id), text(choice.label)];
 		const isPlaceholder = !label || label === id || (label === String(i + 1) && /^\p{L}/u.test(id));
-		return id ? [{ id, label: isPlaceholder ? capital(id) : label }] : [];
+		return id ? [{ id, ...readLabel(isPlaceholder ? capital(id) : label) }] : [];
 	});
 }
 
 /** Reports whether an option is known to let nothing happen. @param {Choice} option */
 export const declines = ({ id }) => ["deny", "decline", "reject", "no", "cancel"].includes(id);
+
+/** The options that allow the call and later ones too, and how far each goes (R2153). */
+export const widerAllows = new Map([["allow-session", "for this session"], ["allow-edits", "with later edits"]]);
 
 /** Reports whether a command may answer the question. @param {AgentEvent} event */
 export function takesCommand({ data }) {

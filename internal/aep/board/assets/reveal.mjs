@@ -26,3 +26,16 @@ export function reveal(element, text) {
 		});
 	});
 }
+
+/**
+ * Returns a text as nodes, for documents and diffs. Line breaks stay, and a tab,
+ * which indents much code, keeps its width and gets a faint mark.
+ * @param {string} text @returns {(Node | string)[]}
+ */
+export function spelledOut(text) {
+	return text.split(invisible).map((piece, i) => {
+		if (i % 2 === 0 || piece === "\n") return piece;
+		const isTab = piece === "\t";
+		return Object.assign(document.createElement("span"), { className: isTab ? "tab" : "escape", textContent: isTab ? piece : escaped(piece) });
+	}).filter(Boolean);
+}

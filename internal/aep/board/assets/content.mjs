@@ -1,0 +1,62 @@
+// Shows a question's plan, diff and labels. All of them reach the page as text nodes.
+
+import { readBlocks, readCodeSpans, readSpans } from "./markdown.mjs";
+import { spelledOut } from "./reveal.mjs";
+
+/** @import {Block, Span} from "./markdown.mjs" */
+
+const maxIndent = 12; // spaces; deeper text would have no room on a phone
+
+/** @param {string} tag @param {string} className @param {(Node | string)[]} content */
+export function element(tag, className, content = []) {
+	const made = document.createElement(tag);
+	if (className) made.className = className;
+	for (const part of content) made.append(part);
+	return made;
+}
+
+/** @param {Span[]} spans */
+function marked(spans) {
+	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", spelledOut(text)));
+}
+
+/** @param {Block} block */
+function blockElement({ kind, text, depth, mark }) {
+	if (kind === "heading") return element("h4", `level${depth}`, marked(readSpans(text)));
+	if (kind === "table") return element("pre", "", spelledOut(text));
+	if (kind === "code") return element("pre", "", [element("small", "", spelledOut(mark)), ...spelledOut(text)]);
+	const body = element("p", "", marked(readSpans(text)));
+	const shown = kind === "item" ? element("li", "", [element("span", "mark", [mark.replace(/[-*]/, "•")]), body]) : body;
+	shown.style.marginLeft = `${Math.min(depth, maxIndent) * 0.45}em`;
+	return shown;
+}
+
+/** Shows a Markdown text as a document (R2151). @param {HTMLElement} parent @param {string} text */
+export function showPlan(parent, text) {
+	parent.hidden = !text;
+	parent.replaceChildren();
+	for (const block of readBlocks(text)) {
+		const isItem = block.kind === "item";
+		if (isItem && !parent.lastElementChild?.matches("ul")) parent.append(element("ul", ""));
+		(isItem ? parent.lastElementChild : parent)?.append(blockElement(block));
+	}
+}
+
+const lineKinds = new Map([["+", "added"], ["-", "removed"], ["@", "place"], ["*", "place"]]);
+
+/** Shows a diff. Each line keeps its sign, so that nothing depends on colour (R2152). @param {HTMLElement} parent @param {string} text */
+export function showDiff(parent, text) {
+	const lines = text ? text.replace(/\n$/, "").split("\n") : [];
+	parent.hidden = !text;
+	parent.replaceChildren();
+	for (const line of lines) {
+		const [sign] = /^[-+ ]?/.exec(line) ?? [""];
+		parent.append(element("span", `line ${lineKinds.get(line[0]) ?? ""}`, [element("span", "sign", [sign]), ...spelledOut(`${line.slice(sign.length)}\n`)]));
+	}
+}
+
+/** Shows a label, with its description below it (R2150). @param {HTMLElement} parent @param {{name: string, description: string}} label */
+export function showLabel(parent, { name, description }) {
+	parent.replaceChildren(element("span", "name", marked(readCodeSpans(name))));
+	if (description) parent.append(" ", element("span", "description", marked(readCodeSpans(description))));
+}

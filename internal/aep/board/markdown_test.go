@@ -1,0 +1,38 @@
+package board_test
+
+import (
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/board"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/nodetest"
+)
+
+// Covers R2151.
+func TestMarkdownReaderLosesNoText(t *testing.T) {
+	t.Parallel()
+	seed := strconv.Itoa(int(rand.Int32()))
+	var damaged string
+	runOnAssets(t, "markdown.mjs", &damaged, seed)
+	if damaged != "" {
+		t.Errorf("seed %s: text is lost from %.400q", seed, damaged)
+	}
+}
+
+// runOnAssets runs a script of testdata beside the page's modules, and decodes what it prints.
+func runOnAssets(t *testing.T, script string, result any, args ...string) {
+	t.Helper()
+	if exec.Command("node", "-e", "[].toSorted()").Run() != nil {
+		t.Skip("Node 20 or later is not installed")
+	}
+	dir := t.TempDir()
+	fixture.NoError(t, board.Page().Write(filepath.Join(dir, "assets")))
+	fixture.NoError(t, os.CopyFS(filepath.Join(dir, "testdata"), os.DirFS("testdata")))
+	args = append([]string{filepath.Join(dir, "testdata", script)}, args...)
+	nodetest.Start(t, script, exec.Command("node", args...)).Next(result)
+}
