@@ -1,28 +1,43 @@
 // The list of questions: all of them, or those of one session. Those that the token may
 // answer come first, then other people's, then the stale ones. A new one joins the end
-// of its part, and a closed one stays for a while to show its outcome.
+// of its part, and a closed one stays for a while to show its outcome. If answered cards
+// push the next question off the screen, they step behind the open ones (R2155).
 
 import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { outcomeOf } from "./outcome.mjs";
-import { paintNow } from "./paint.mjs";
+import { paintNow, repaint } from "./paint.mjs";
 import { questions, unlisted } from "./questions.mjs";
 import { awaited, awaitedHere, isForOthers, rows } from "./rows.mjs";
-import { isHeld, isOnScreen } from "./steady.mjs";
+import { isAtRest, isHeld, isInReach, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
 import { count, joined, number } from "./words.mjs";
 
 /** @import {Question} from "./questions.mjs" */
 /** @import {Place} from "./wire.mjs" */
 
-const pageSize = 20;
+const pageSize = 50; // open questions
 // How long a closed card stays, in milliseconds.
 const othersStay = 4000;
 const ownStays = 8000;
 const unclearStays = 30_000;
+// How long an outcome keeps its place while a question waits below the screen.
+const glance = 1000;
+const warningGlance = 5000;
+const lookAgain = 200;
 
 const list = find("#questions");
 let limit = pageSize;
+/** @type {WeakSet<Question>} those that have made way for open ones */
+const behindOpen = new WeakSet();
+/** @type {WeakMap<Question, {outcome: string, since: number}>} what each answered card says, and since when */
+const said = new WeakMap();
+
+/** Reports whether a question is closed, or this page's answer is on its way. @param {Question} question */
+const isDone = (question) => question.closedAt > 0 || outcomeOf(question)?.tone === "pending";
+
+/** @param {Question} question */
+const hasMadeWay = (question) => behindOpen.has(question) && isDone(question);
 
 /** @param {Question} question */
 function staysFor(question) {
@@ -32,6 +47,41 @@ function staysFor(question) {
 
 /** @param {Question} question */
 const rank = ({ stale, row }) => (stale ? 2 : Number(isForOthers(row)));
+
+/** Reports whether a card has shown its outcome for long enough to be read. @param {Question} question */
+function wasReadable(question) {
+	const { text = "", tone } = outcomeOf(question) ?? {};
+	const shown = said.get(question);
+	if (shown?.outcome === text) return performance.now() - shown.since >= (tone === "warn" ? warningGlance : glance);
+	said.set(question, { outcome: text, since: performance.now() });
+	return false;
+}
+
+/**
+ * Puts answered cards behind the open ones if they leave none within reach. No
+ * button is then on the screen for a finger to aim at, and the cards that come
+ * up ignore taps for a moment (R2156).
+ * @returns {HTMLElement | undefined} the card that takes their place
+ */
+function makeWay() {
+	const cards = children(list).flatMap((card) => {
+		const question = questions.get(card.dataset.key ?? "");
+		return question ? [{ card, question }] : [];
+	});
+	const unread = cards.filter(({ question }) => isDone(question) && !wasReadable(question));
+	const open = cards.filter(({ question }) => !isDone(question) && rank(question) === 0);
+	const next = open.find(({ card }) => card.getBoundingClientRect().top > 0);
+	if (!next || open.some(({ card }) => isInReach(card))) return undefined;
+	const above = cards.slice(0, cards.indexOf(next)).filter(({ question }) => isDone(question));
+	if (!above.some(({ card }) => isOnScreen(card))) return undefined;
+	if (!isAtRest() || above.some((one) => unread.includes(one))) {
+		repaint(lookAgain);
+		return undefined;
+	}
+	for (const { question } of above) behindOpen.add(question);
+	if (above.some(({ card }) => card.contains(document.activeElement))) next.card.focus({ preventScroll: true });
+	return next.card;
+}
 
 /** Forgets the closed questions that nobody looks at or aims near. */
 function sweep() {
@@ -52,15 +102,21 @@ function sweep() {
 /** @param {(Place & {question?: string}) | undefined} only */
 export function showInbox(only) {
 	sweep();
+	const next = makeWay();
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
-	all.sort((a, b) => rank(a) - rank(b));
+	all.sort((a, b) => rank(a) - rank(b) || Number(hasMadeWay(a)) - Number(hasMadeWay(b)));
 	const linked = all.find(({ event }) => event.id === only?.question);
-	const shown = (linked ? [linked, ...all.filter((question) => question !== linked)] : all).slice(0, limit);
+	const ordered = linked && !hasMadeWay(linked) ? [linked, ...all.filter((question) => question !== linked)] : all;
+	const later = new Set(ordered.filter((question) => !isDone(question)).slice(limit));
+	const end = ordered.findIndex((question) => later.has(question));
+	const shown = ordered.filter((question, i) => end < 0 || i < end || (isDone(question) && question.attempts.length > 0));
 	renderList(list, "question", shown, (question) => question.key, (card, question) => {
 		showCard(card, question);
 		card.classList.toggle("linked", question === linked);
 	});
+	if (next && next.getBoundingClientRect().top < find("#top").offsetHeight) next.scrollIntoView();
+	else next?.scrollIntoView({ block: "nearest" });
 
 	const sessions = key ? [rows.get(key)] : [...rows.values()];
 	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
@@ -69,16 +125,16 @@ export function showInbox(only) {
 	const own = awaitedHere(sessions);
 	setText(find("#inbox-count"), joined(own && count(own, "open question"), live > own && `${number(live - own)} for others`, open > live && `${number(open - live)} stale`));
 	find("#inbox-clear").hidden = awaitedHere([...rows.values()]) > 0 || all.some((question) => rank(question) === 0);
-	find("#inbox-more").hidden = all.length <= limit;
-	setText(find("#inbox-more"), `Show more (${number(Math.max(all.length - limit, 0))})`);
+	find("#inbox-more").hidden = later.size === 0;
+	setText(find("#inbox-more"), `Show more (${number(later.size)})`);
 	const hasBacklog = behind > 0 && sessions.some(unlisted);
 	setText(find("#inbox-unlisted"), hasBacklog ? `Not listed: ${count(behind, "earlier question")}. They appear as their sessions’ later ones are answered.` : "");
 	return linked;
 }
 
 find("#inbox-more").onclick = () => {
-	const first = limit;
+	const drawn = new Set(children(list));
 	limit += pageSize;
 	paintNow();
-	children(list)[first]?.focus();
+	children(list).find((card) => !drawn.has(card))?.focus();
 };

@@ -6,6 +6,7 @@ import { children, find } from "./dom.mjs";
 
 const settleTime = 700; // longer than a person needs to notice a change
 const touchHold = 4000;
+const pause = 1000; // longer than the gap in a double tap
 const mouseHold = 60_000; // a mouse that rests for longer is only parked
 const tolerance = 6; // pixels
 
@@ -15,6 +16,7 @@ const settledAt = new WeakMap();
 /** @type {{x: number, y: number, at: number} | undefined} */
 let mouse;
 let touchedAt = -Infinity;
+let liftedAt = -Infinity; // the last press or scroll; Infinity during a press
 let pressedAt = 0; // 0 between presses: a screen reader may click without one
 
 /** Makes a card ignore clicks for a moment. @param {HTMLElement} card */
@@ -42,6 +44,15 @@ export function isHeld(card) {
 	if (!mouse || performance.now() - mouse.at > mouseHold) return false;
 	return mouse.x >= all.left && mouse.x <= all.right && mouse.y >= top && mouse.y <= all.bottom;
 }
+
+/** Reports whether a card's buttons can be pressed without scrolling. @param {Element} card */
+export function isInReach(card) {
+	const { top, bottom, height } = find(".foot", card).getBoundingClientRect();
+	return height > 0 && top >= find("#top").offsetHeight && bottom <= innerHeight;
+}
+
+/** Reports whether the user has neither pressed nor scrolled for a moment. */
+export const isAtRest = () => performance.now() - liftedAt >= pause;
 
 /** Returns what must not jump when cards above it go, in a browser that does not see to that itself. */
 function anchorToKeep() {
@@ -74,6 +85,10 @@ function track(event) {
 addEventListener("pointerdown", track);
 addEventListener("pointermove", track);
 for (const end of ["click", "pointercancel"]) addEventListener(end, () => (pressedAt = 0));
+addEventListener("pointerdown", () => (liftedAt = Infinity));
+for (const type of ["pointerup", "pointercancel", "contextmenu", "touchmove", "touchend", "wheel"]) {
+	addEventListener(type, () => (liftedAt = performance.now()), { passive: true });
+}
 addEventListener("touchmove", () => (touchedAt = performance.now()), { passive: true });
 document.documentElement.addEventListener("pointerleave", () => (mouse = undefined));
 

@@ -93,7 +93,8 @@ func TestBoard(t *testing.T) {
 	run("questionsStayUnderTheFinger", access)
 	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
-	run("cardsShowWhatIsAsked", access)
+	run("cardsShowWhatIsAsked", access)         // R2150, R2151, R2152, R2153, R2154, R2157
+	run("answersInARowNeedNoScrolling", access) // R2155, R2156
 	run("answersAreBound", access)
 	run("whoActedIsShown", access)
 	run("earlierCopiesMayHaveArrived", access)
