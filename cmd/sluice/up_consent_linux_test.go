@@ -3,7 +3,9 @@ package main
 import (
 	"io"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -116,4 +118,19 @@ func TestInstallAsksLastAndSuggestsNo(t *testing.T) {
 		t.Errorf("after --capture:\n%s", out)
 	}
 	l.expectInEffect("metadata", false)
+}
+
+// R2141: a question would suspend the job.
+func TestABackgroundJobIsNotAsked(t *testing.T) {
+	l := newLaptop(t)
+	line := "adapter install codex --telemetry=false --url http://" + relaytest.RefusingAddr(t)
+	l.expect("", line+" --yes", 0, "")
+	_, tty := cmdtest.Terminal(t)
+	job := l.command(line).cmd
+	shell := exec.Command("/bin/sh", append([]string{"-mc", `"$@" & wait $!`, "sh"}, job.Args...)...)
+	shell.Env, shell.Stdin, shell.Stderr = job.Env, tty, tty
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if out, err := shell.Output(); err != nil || !strings.Contains(string(out), "already installed") {
+		t.Errorf("%v:\n%s", err, out)
+	}
 }
