@@ -72,20 +72,31 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 		// A claim adds some members, and takes away those of stale questions.
 		c = c.as(plain) // which reads all fleets, so rows name theirs
 		lines := []string{"GET /sessions", "GET /sessions?since=1h"}
-		unclaimed := map[string][]string{}
+		inList := map[string][]string{}
 		for _, line := range lines {
-			unclaimed[line] = objectMembers(c.onlySession(line))
+			inList[line] = objectMembers(c.onlySession(line))
 		}
 		inRow := objectMembers(c.firstRow())
 		c.claimFullSession("blue")
-		for _, line := range lines {
-			same(line+" with history="+history, append(unclaimed[line], objectMembers(c.onlySession(line))...), listed)
+		look := func(member string) {
+			poll.Until(t, "a row with "+member, func() bool { // a snapshot may be a tick old
+				row := c.firstRow()
+				inRow = append(inRow, objectMembers(row)...)
+				return row[member] != nil && row[member] != false
+			})
+			for _, line := range lines {
+				inList[line] = append(inList[line], objectMembers(c.onlySession(line))...)
+			}
 		}
-		poll.Until(t, "a row with the claim", func() bool { // a snapshot may be a tick old
-			row := c.firstRow()
-			inRow = append(inRow, objectMembers(row)...)
-			return row["connected"] == true
-		})
+		look("connected")
+
+		// A row tells of the last run only while none is open.
+		failed := relaytest.Event{Type: "run.failed", Session: "s", Seq: uint64(len(fullSession())), Run: "r", Severity: "error"}
+		c.as("blue").want(202, publish(failed.JSON()))
+		look("last_run")
+		for _, line := range lines {
+			same(line+" with history="+history, inList[line], listed)
+		}
 		same("a watch with history="+history, inRow, frame)
 	}
 
@@ -113,6 +124,7 @@ func backUpAndRestore(t *testing.T, path string) {
 func fullSession() (events []string) {
 	for i, e := range []relaytest.Event{
 		{Type: "session.started", Data: `{"label":"a job","parent":{"session":"p"}}`},
+		{Type: "x.sluice.session.titled", Capture: "full", Data: `{"title":"Mend the cart"}`},
 		{Type: "run.started", Data: `{"gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":2,"cost":{"total":0.5,"currency":"USD"}}`},
 		{Type: "tool.requested", Data: `{"tool":{"name":"search"}}`},
 		{Type: "progress.status", Subject: "paused"},
