@@ -28,11 +28,12 @@
 //   - REDACT-3 All rules search the original text, so one replacement cannot
 //     hide part of a secret from another rule.
 //   - REDACT-4 Truncation never keeps part of a match.
-//   - REDACT-5 Patterns search a bounded prefix of each member, however large
+//   - REDACT-5 Patterns search a bounded part of each member, however large
 //     it is.
 //   - REDACT-6 A command keeps what says where it acts: hosts, paths, numbers
 //     and other users' homes.
 //   - REDACT-7 The place of a permission's command is right in the prompt as it
 //     is sent, whatever the description says. A command that is cut, or whose
 //     hidden secret may be more than data to a shell, is marked incomplete.
+//     So is a plan that is cut, and a diff that is cut or hides any text.
 package redact

@@ -3,6 +3,7 @@ package redact
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 )
@@ -31,10 +32,15 @@ func (g *gate) formValues(v any) map[string]any {
 		case f.isStructural(value):
 			out[f.ID] = value
 		case value != nil && g.level == aep.LevelRedacted:
-			out[f.ID] = c.named(value, isCredential(f.ID) || isCredential(f.Label), 0)
+			out[f.ID] = c.named(value, f.asksForCredential(), 0)
 		}
 	}
 	return out
+}
+
+// asksForCredential judges a label apart from the description that follows it.
+func (f field) asksForCredential() bool {
+	return isCredential(f.ID) || isCredential(f.Label) || slices.ContainsFunc(strings.Split(f.Label, " — "), isCredential)
 }
 
 func (f field) isStructural(value any) bool {

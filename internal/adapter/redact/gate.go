@@ -42,8 +42,8 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 	if name, ok := toolContent[e.Type]; ok {
 		g.addToolContent(out, name)
 	}
-	if e.Type == "attention.requested" && e.Data["kind"] == "permission" && level != aep.LevelMetadata {
-		g.permissionPrompt(out)
+	if e.Type == "attention.requested" && e.Data["kind"] == "permission" {
+		g.permission(out)
 	}
 	return out
 }
@@ -88,7 +88,15 @@ func (g *gate) object(in map[string]any, prefix string) map[string]any {
 // member returns what is sent for a member of parent, or nil for nothing.
 func (g *gate) member(parent map[string]any, path string, v any) any {
 	needs := g.levelOf(path)
+	text, isText := v.(string)
+	showsText := isText && g.level >= aep.LevelRedacted
 	switch {
+	case showsText && g.Type == "run.finished" && path == "summary":
+		r, limit := g.textRules()
+		return r.reply(text, limit)
+	case showsText && g.Type == aep.TypeTitled && path == "title":
+		r, _ := g.textRules()
+		return r.title(text)
 	case g.level == aep.LevelFull:
 		return verbatim(v)
 	case needs == aep.LevelFull:
@@ -107,6 +115,15 @@ func (g *gate) member(parent map[string]any, path string, v any) any {
 		return g.structure(parent["id"], path)
 	}
 	return nil
+}
+
+// textRules returns the Redactor for free text, which is nil at level full, and
+// how many bytes of a text are kept.
+func (g *gate) textRules() (r *Redactor, limit int) {
+	if g.level == aep.LevelFull {
+		return nil, maxFullBytes
+	}
+	return g.redactor, maxTextBytes
 }
 
 func (g *gate) levelOf(path string) aep.Level {

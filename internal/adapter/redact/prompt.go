@@ -10,45 +10,72 @@ import (
 const (
 	// The warning comes first, because clients may shorten long prompts.
 	incompleteWarning = "[WARNING: hidden text may run commands] "
+	planWarning       = "[WARNING: the end of the plan is missing] "
+	diffWarning       = "[WARNING: part of the change is not shown] "
 
 	maxDescriptionBytes = 1 << 10
 	// maxEchoes bounds the secrets of a command that are sought in its description.
 	maxEchoes = 32
 )
 
-// permissionPrompt reduces the three parts of a prompt separately, so that the
-// description can neither hide nor displace any of the command (REDACT-7).
-func (g *gate) permissionPrompt(out map[string]any) {
+// permission reduces the parts of a prompt separately, so that the description
+// can neither hide nor displace any of the command (REDACT-7).
+func (g *gate) permission(out map[string]any) {
 	p := aep.ReadPrompt(g.Data)
+	if g.level == aep.LevelMetadata {
+		if p.DiffWithheld || p.Diff != "" {
+			out["diff"] = map[string]any{"withheld": true}
+		}
+		return
+	}
 	placed := p.Command != ""
 	if !placed {
 		p.Before, p.Command = "", p.Before
 	}
-	r, limit := g.redactor, maxTextBytes
-	if g.level == aep.LevelFull {
-		r, limit = nil, maxFullBytes
-	}
-	original := p.Command
-	matches, end := r.search(original, limit, command)
-	p.Incomplete = p.Incomplete || end < len(original)
+	r, limit := g.textRules()
 	var hidden []string
-	for _, m := range matches {
-		if m.class == secret {
-			value := original[m.start:min(m.end, end)]
-			p.Incomplete = p.Incomplete || mayRun(original[:m.start], value)
-			hidden = append(hidden, unquote(withoutScheme(value)))
+	var cut bool
+	warning := incompleteWarning
+	if p.Format == aep.FormatMarkdown {
+		p.Command, cut = r.plan(p.Command)
+		warning = planWarning
+	} else {
+		p.Command, hidden, cut = r.command(p.Command, limit)
+	}
+	p.Incomplete = p.Incomplete || cut
+	p.Before = r.text(p.Before, maxDescriptionBytes, command)
+	p.After = r.withSecrets(hidden).text(p.After, maxDescriptionBytes, command)
+	if p.Diff != "" {
+		p.Diff, cut = r.diff(p.Diff, maxDocumentBytes-jsonBytes(p.Command))
+		if cut && !p.Incomplete {
+			p.Incomplete, warning = true, diffWarning
 		}
 	}
-	p.Before = r.text(p.Before, maxDescriptionBytes, command)
-	p.Command = replace(original, matches, end)
-	p.After = r.withSecrets(hidden).text(p.After, maxDescriptionBytes, command)
 	if p.Incomplete {
-		p.Before = incompleteWarning + p.Before
+		p.Before = warning + p.Before
 	}
 	if !placed {
 		p.Before, p.Command = p.Before+p.Command, ""
 	}
 	p.Put(out)
+	if (p.Diff != "" || p.Format != "") && jsonBytes(out) > maxQuestionBytes {
+		delete(out, "context") // it repeats the document
+	}
+}
+
+// command redacts a command. It returns the secrets that it has hidden, and
+// reports whether the command may do more than the text shows.
+func (r *Redactor) command(s string, limit int) (text string, hidden []string, incomplete bool) {
+	matches, end := r.search(s, limit, command)
+	incomplete = end < len(s)
+	for _, m := range matches {
+		if m.class == secret {
+			value := s[m.start:min(m.end, end)]
+			incomplete = incomplete || mayRun(s[:m.start], value)
+			hidden = append(hidden, unquote(withoutScheme(value)))
+		}
+	}
+	return replace(s, matches, end), hidden, incomplete
 }
 
 // withSecrets returns a Redactor that also hides the given values, which a

@@ -78,14 +78,20 @@ func (r *Redactor) text(s string, limit int, k kind) string {
 
 // search returns where s is cut, and the ordered matches that start before.
 func (r *Redactor) search(s string, limit int, k kind) (matches []match, end int) {
-	end = min(max(limit, 0), len(s))
-	for end > 0 && end < len(s) && !utf8.RuneStart(s[end]) {
-		end--
-	}
+	end = runeStart(s, limit)
 	if r == nil {
 		return nil, end
 	}
 	return slices.DeleteFunc(merge(r.find(s, end, k)), func(m match) bool { return m.start >= end }), end
+}
+
+// runeStart returns the last place in s, up to i, at which no character is split.
+func runeStart(s string, i int) int {
+	i = min(max(i, 0), len(s))
+	for i > 0 && i < len(s) && !utf8.RuneStart(s[i]) {
+		i--
+	}
+	return i
 }
 
 func replace(s string, matches []match, end int) string {
