@@ -2,7 +2,7 @@
 // Copy it to ~/.config/opencode/plugins/sluice.js. `sluice` must be on the PATH.
 import { execFile } from "node:child_process";
 
-const FORWARDED = /^(session\.(created|deleted|idle|compacted|status|error)|permission\.(asked|replied)|question\.(asked|replied|rejected)|todo\.updated|command\.executed)$/;
+const FORWARDED = /^(session\.(created|updated|deleted|idle|compacted|status|error)|permission\.(asked|replied)|question\.(asked|replied|rejected)|todo\.updated|command\.executed)$/;
 const MAX_QUEUED = 256;
 
 let queue = Promise.resolve("");

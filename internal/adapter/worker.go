@@ -59,7 +59,15 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}), steering: newSteering(),
 		held: map[string]*hold{}, daemons: daemons{links: map[string]daemonLink{}},
 	}
-	options := hooks.Options{NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner}
+	capture, _ := aep.ParseLevel(s.cfg.Capture)
+	attention, _ := aep.ParseLevel(s.cfg.AttentionCapture)
+	options := hooks.Options{
+		NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner,
+		Titles: capture >= aep.LevelRedacted, Diffs: min(capture, attention) >= aep.LevelRedacted,
+		Preview: func(data map[string]any) map[string]any {
+			return s.redactor.Data(redact.Event{Type: "attention.requested", Data: data}, attention)
+		},
+	}
 	if s.cfg.Revision >= daemonRevision {
 		options.InDaemon = w.daemons.has
 	}

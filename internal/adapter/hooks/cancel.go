@@ -92,7 +92,7 @@ func (c *call) mustStop() bool {
 	case "PermissionRequest", "Elicitation":
 		return true
 	case promptHook:
-		if underway := st.Cancel != "" && s.Run.ID != ""; !underway && !strings.HasPrefix(c.text("prompt"), "<task-notification>") {
+		if underway := st.Cancel != "" && s.Run.ID != ""; !underway && !strings.HasPrefix(c.text("prompt"), taskNotification) {
 			c.allowWork()
 			return false
 		}

@@ -74,14 +74,15 @@ func claudeInterrupt(c *call) {
 
 func claudePermission(c *call) {
 	c.showsDialog = true
+	allow := object{"behavior": "allow"}
 	switch c.text("tool_name") {
 	case "AskUserQuestion":
 		askUserQuestion(c)
+		return
 	case "ExitPlanMode": // an approval counts only if it repeats the input
-		c.askPermission(permissionReply(object{"behavior": "allow", "updatedInput": c.child("tool_input")}), denialReply)
-	default:
-		permissionRequested(c)
+		allow["updatedInput"] = c.child("tool_input")
 	}
+	c.askPermission(permissionReply(allow), denialReply, c.claudeGrants(allow)...)
 }
 
 // claudeNotification publishes a dialog as a question, unless a hook that can

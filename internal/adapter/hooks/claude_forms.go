@@ -36,7 +36,7 @@ func askUserQuestion(c *call) {
 		}
 		input["answers"] = encode(answers)
 		return permissionReply(object{"behavior": "allow", "updatedInput": input})
-	})
+	}, func(guidance string) []byte { return denialReply(cmp.Or(guidance, "The user declined to answer.")) })
 	d.Placeholder = placeholder
 }
 
@@ -46,7 +46,7 @@ func questionField(id string, q payload) field {
 		f.Label = header + ": " + f.Label
 	}
 	for i, option := range member[[]payload](q, "options") {
-		f.Choices = append(f.Choices, choice{strconv.Itoa(i + 1), option.text("label")})
+		f.Choices = append(f.Choices, newChoice(strconv.Itoa(i+1), option.text("label"), option.text("description")))
 	}
 	if f.Choices != nil {
 		f.Type, f.Other, f.Multi = "select", true, member[bool](q, "multiSelect")
@@ -72,10 +72,12 @@ func elicitation(c *call) {
 		c.ask(&question{topic: topic}, server, object{"kind": "input", "prompt": prompt})
 	case len(fields) == 0:
 		c.ask(&question{topic: topic, decide: decideConfirmation}, server, object{
-			"kind": "input", "prompt": prompt, "options": []choice{{"accept", "Accept"}, {"decline", "Decline"}},
+			"kind": "input", "prompt": prompt, "options": []choice{{ID: "accept", Label: "Accept"}, declineOption},
 		})
 	default:
-		d := c.askForm(topic, server, prompt, fields, func(values object) []byte { return elicitationReply("accept", values) })
+		accept := func(values object) []byte { return elicitationReply("accept", values) }
+		decline := func(string) []byte { return elicitationReply("decline", object{}) } // MCP has no place for guidance
+		d := c.askForm(topic, server, prompt, fields, accept, decline)
 		d.Placeholder = c.mapper.tool.Name + " requests input (" + units.Count(len(fields), "field") + ")"
 	}
 }
@@ -132,7 +134,7 @@ func schemaForm(schema payload) (fields form, supported bool) {
 
 func schemaField(p payload) (f field, supported bool) {
 	limit := func(key string) *float64 { return member[*float64](p, key) }
-	f = field{Type: p.text("type"), Label: cmp.Or(p.text("title"), p.text("description")), Choices: schemaChoices(p)}
+	f = field{Type: p.text("type"), Label: described(p.text("title"), p.text("description")), Choices: schemaChoices(p)}
 	switch {
 	case f.Choices != nil:
 		f.Type = "select"
@@ -156,14 +158,14 @@ func schemaField(p payload) (f field, supported bool) {
 func schemaChoices(p payload) (choices []choice) {
 	names := member[[]string](p, "enumNames")
 	for i, value := range member[[]string](p, "enum") {
-		choices = append(choices, choice{value, value})
+		choices = append(choices, newChoice(value, value, ""))
 		if i < len(names) {
-			choices[i].Label = names[i]
+			choices[i] = newChoice(value, names[i], "")
 		}
 	}
 	for _, option := range slices.Concat(member[[]payload](p, "oneOf"), member[[]payload](p, "anyOf")) {
 		if value := option.text("const"); value != "" {
-			choices = append(choices, choice{value, cmp.Or(option.text("title"), value)})
+			choices = append(choices, newChoice(value, cmp.Or(option.text("title"), value), option.text("description")))
 		}
 	}
 	return choices

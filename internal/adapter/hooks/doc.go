@@ -14,7 +14,9 @@
 //   - HOOK-1 A session or run starts before it ends, and ends at most once.
 //     This holds for the latest maxSessions sessions and their maxTurns turns.
 //   - HOOK-2 A question closes exactly once, and before its session ends.
-//   - HOOK-3 Only an answer that names the option "allow" grants a permission.
+//   - HOOK-3 Only an answer that names the option "allow", or an "allow-session"
+//     or "allow-edits" that its question offers, grants a permission. What those
+//     two grant comes from the hook, is in their labels, and ends with the session.
 //   - HOOK-4 A rejected answer leaves its question open.
 //   - HOOK-5 A session has an open question for as long as its dialog is open,
 //     also after the hook has returned and after a restart.
@@ -32,8 +34,8 @@
 //
 // # Additions to Annex A
 //
-// A permission's prompt never has the content of a file, and its payload says
-// where the command is in the prompt ([aep.Prompt]).
+// A permission's prompt has the content of a file only with [Options.Diffs]. Its
+// payload says where the command and the diff are in the prompt ([aep.Prompt]).
 //
 // The mapper supplies the start of a session or run that began before the
 // adapter did. A session that resumes after its end continues as ID.2, ID.3 and

@@ -34,11 +34,43 @@ type field struct {
 type choice struct {
 	ID    string `json:"id"`
 	Label string `json:"label"`
+
+	name string // the label without its description, if it has one
 }
 
-// askForm publishes a form. reply turns checked values into the hook's reply.
-func (c *call) askForm(topic, subject, prompt string, f form, reply func(values object) []byte) *Draft {
+// declineOption refuses a whole form.
+var declineOption = choice{ID: "decline", Label: "Decline"}
+
+func newChoice(id, name, description string) choice {
+	return choice{ID: id, Label: described(name, description), name: name}
+}
+
+// described returns a label. It has the description too, because a relay takes any
+// other member for metadata.
+func described(name, description string) string {
+	if name == "" || description == "" || name == description {
+		return cmp.Or(name, description)
+	}
+	return name + " — " + description
+}
+
+// askForm publishes a form. reply turns checked values into the hook's reply, and
+// decline a refusal.
+func (c *call) askForm(topic, subject, prompt string, f form, reply func(values object) []byte, decline func(guidance string) []byte) *Draft {
+	data := object{"kind": "form", "prompt": prompt, "fields": f}
+	if who := c.subagentInWords(); who != "" {
+		data["prompt"] = "From " + who + ": " + prompt
+	}
+	_, taken := f[0].label(declineOption.ID)
+	declinable := len(f) > 1 || !taken // or the option names the only field's choice
+	if declinable {
+		data["options"] = []choice{declineOption}
+	}
 	decide := func(a answer) (object, []byte, error) {
+		if declinable && a.Option == declineOption.ID && len(a.Values) == 0 {
+			guidance := strings.TrimSpace(a.Text)
+			return prune(object{"option": a.Option, "text": guidance}), decline(guidance), nil
+		}
 		if len(f) == 1 && a.Values == nil && a.Option == "" && f[0].ambiguous(strings.TrimSpace(a.Text)) {
 			return nil, nil, errors.New("the text is also the ID of a choice; send it as an option, or add a word")
 		}
@@ -48,7 +80,7 @@ func (c *call) askForm(topic, subject, prompt string, f form, reply func(values 
 		}
 		return object{"values": values}, reply(values), nil
 	}
-	return c.ask(&question{topic: topic, decide: decide}, subject, object{"kind": "form", "prompt": prompt, "fields": f})
+	return c.ask(&question{topic: topic, decide: decide}, subject, data)
 }
 
 // values returns an answer's values, or nil. A form with one field also takes
@@ -101,18 +133,18 @@ func (f field) parse(text string) any {
 	}
 	// A label wins over an ID: among the labels 2, 4 and 8, "2" means 2.
 	for _, c := range f.Choices {
-		if strings.EqualFold(c.Label, text) {
+		if strings.EqualFold(c.name, text) || strings.EqualFold(c.Label, text) {
 			return c.ID
 		}
 	}
 	return text
 }
 
-// label returns the label of a choice, and reports whether the field has it.
+// label returns the name of a choice, and reports whether the field has it.
 func (f field) label(id string) (string, bool) {
 	for _, c := range f.Choices {
 		if c.ID == id {
-			return c.Label, true
+			return cmp.Or(c.name, c.Label), true
 		}
 	}
 	return "", false

@@ -51,7 +51,7 @@ func geminiNotification(c *call) {
 }
 
 // geminiDialog asks about the call that a dialog describes. Of an edit, it takes
-// only the path.
+// the path and the diff.
 func geminiDialog(c *call) {
 	details := c.child("details")
 	name, input := cmp.Or(details.text("type"), details.text("tool_name")), object{}
@@ -64,6 +64,7 @@ func geminiDialog(c *call) {
 		name, input["command"] = "run_shell_command", details.text("command")
 	case "edit":
 		input["file_path"] = details.text("filePath")
+		c.toolDiff = hunksOf(details.text("fileDiff"))
 	case "mcp":
 		name = "mcp__" + details.text("serverName") + "__" + details.text("toolName")
 	case "info":

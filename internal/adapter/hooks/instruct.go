@@ -2,8 +2,10 @@ package hooks
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -15,7 +17,26 @@ const (
 	// preamble says whose text follows. It also keeps a tool from reading a
 	// leading "/" or "!" as a command.
 	preamble = "Your operator sent this message through Sluice:\n\n"
+	// taskNotification starts a prompt that Claude Code has written itself.
+	taskNotification = "<task-notification>"
 )
+
+// wakePrompt matches the prompt that Claude Code makes of a wakeHook's reply.
+var wakePrompt = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^` + taskNotification + `\s*<summary>[^<]*</summary>\s*</task-notification>\s*<system-reminder>\s*.*?` +
+		preamble + `(?s:(.*?))\s*</system-reminder>\s*$`)
+})
+
+// ownWords returns a prompt without what was put around an instruction.
+func ownWords(prompt string) string {
+	if !strings.HasPrefix(prompt, taskNotification) {
+		return strings.TrimPrefix(prompt, preamble)
+	}
+	if found := wakePrompt().FindStringSubmatch(prompt); found != nil {
+		return found[1]
+	}
+	return prompt
+}
 
 // wakeHook is an event's second hook, which waits in the background. It follows
 // the first in the table. That one stays synchronous, so that it cannot arrive

@@ -61,6 +61,13 @@ type Options struct {
 	// InDaemon, if set, allows the use of Codex's daemon. It reports whether the one
 	// at a socket is connected, and has a session.
 	InDaemon func(socket, session string) bool
+	// Titles names sessions by what hooks and status files say.
+	Titles bool
+	// Diffs adds an edit's change to its question.
+	Diffs bool
+	// Preview returns a question's payload as the caller would publish it. Without
+	// it, no question offers to allow more than one call.
+	Preview func(data map[string]any) map[string]any
 	// Waits says how long the caller holds the hook of a question.
 	Waits Waits
 }
@@ -115,6 +122,7 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 		c.recordOrigin()
 		c.settleUsage()
 		if c.subagent() == "" {
+			c.nameSession(c.text("session_title"))
 			c.session.noteWork(now)
 			c.session.agentType = c.name("agent_type")
 		}
@@ -155,6 +163,7 @@ type call struct {
 	order     order // zero unless the payload is a command
 
 	requestTopic string // set for a request of Codex's daemon
+	toolDiff     string // an edit's change, if the tool's dialog has it ready
 	showsDialog  bool   // the hook's dialog does not wait for the hook
 }
 

@@ -51,6 +51,7 @@ func openCodeTool(mapping func(*call)) func(*call) {
 // openCodePermission holds the hook, whose reply cannot carry guidance.
 func openCodePermission(c *call) {
 	p := c.child("permission")
+	c.toolDiff = hunksOf(p.child("metadata").text("diff"))
 	c.payload = payload{"tool_name": p["type"], "tool_input": encode(object{"command": p.text("title")})}
 	c.askPermission([]byte(`{"status":"allow"}`), func(string) []byte { return []byte(`{"status":"deny"}`) })
 	c.setTopic("permission " + p.name("id"))
@@ -62,6 +63,8 @@ func openCodeEvent(c *call) {
 	switch c.hook {
 	case "session.created":
 		openCodeSession(c)
+	case "session.updated":
+		openCodeTitle(c)
 	case "session.deleted":
 		sessionEnded(c)
 	case "session.idle":
@@ -78,7 +81,7 @@ func openCodeEvent(c *call) {
 		failure := c.child("error")
 		data := object{"type": failure.name("name"), "message": failure.child("data").text("message")}
 		c.emitOpenCode(data, "type").Severity = "error"
-		c.session.failure = &runFailure{failure.name("name"), failure.child("data").name("message")}
+		c.session.failure = &runFailure{failure.name("name"), failure.child("data").name("message"), member[int](failure.child("data"), "statusCode")}
 	case "message.updated":
 		openCodeMessage(c)
 	case "message.part.updated":
@@ -132,6 +135,15 @@ func openCodeSession(c *call) {
 	}
 }
 
+// openCodeTitle skips the titles that OpenCode uses until it has made one from the
+// first prompt.
+func openCodeTitle(c *call) {
+	title := c.child("info").text("title")
+	if !strings.HasPrefix(title, "New session - ") && !strings.HasPrefix(title, "Child session - ") {
+		c.nameSession(title)
+	}
+}
+
 // openCodeMessage starts a run at a user's message. The message's ID serves as
 // the turn, so that a later update of the message starts no second run.
 func openCodeMessage(c *call) {
@@ -158,9 +170,9 @@ func openCodeAsked(c *call) {
 	if name == "bash" { // its patterns are only the command's parts
 		target = cmp.Or(c.child("metadata").text("command"), target)
 	}
-	c.ask(&question{topic: "permission " + c.name("id")}, name, object{
-		"kind": "permission", "prompt": promptFor(name, target),
-	})
+	prompt := promptFor(name, target)
+	c.addDiff(&prompt, hunksOf(c.child("metadata").text("diff")))
+	c.ask(&question{topic: "permission " + c.name("id")}, name, object{"kind": "permission", "prompt": prompt})
 }
 
 // openCodeToolRequested also shows a call of the tool "question", because older
@@ -221,7 +233,10 @@ func (c *call) resolveTopic(topic, resolution string) {
 }
 
 // runFailure is an error that may or may not end its run.
-type runFailure struct{ name, message string }
+type runFailure struct {
+	name, message string
+	status        int // of HTTP, or 0
+}
 
 // openCodeIdle ends the run. It has failed if an error was the last thing in it.
 // So have the calls that are still open: older copies of the plugin do not say so.
@@ -239,6 +254,9 @@ func openCodeIdle(c *call) {
 		c.cancelRun("user")
 	default:
 		reason := snakeCase(strings.Replace(failure.name, "API", "Api", 1))
+		if failure.status != 0 {
+			reason = failureReason(failure.status)
+		}
 		c.endRun("run.failed", object{"reason": errorCode(reason), "error": prune(object{"message": failure.message})})
 	}
 }

@@ -41,16 +41,22 @@ func outlineArguments(tool string, input json.RawMessage) (outline string, incom
 	o.in.UseNumber()
 	var members payload
 	_ = json.Unmarshal(input, &members) // another type has no members
-	for key := range members {
-		o.writes = o.writes || slices.ContainsFunc(nameWords(key), among(pathWords))
-	}
-	action := nameWords(tool + " " + members.name("command") + " " + members.name("action") + " " + members.name("operation"))
-	o.writes = o.writes && slices.ContainsFunc(action, among(writeWords))
+	o.writes = writesFile(tool, members)
 	o.value("")
 	if outline = o.out.String(); outline == "{}" || outline == "null" {
 		return "", false
 	}
 	return outline, o.incomplete
+}
+
+// writesFile reports whether a call puts something into a file, judged by names.
+func writesFile(tool string, input payload) bool {
+	hasPath := false
+	for key := range input {
+		hasPath = hasPath || slices.ContainsFunc(nameWords(key), among(pathWords))
+	}
+	action := nameWords(tool + " " + input.name("command") + " " + input.name("action") + " " + input.name("operation"))
+	return hasPath && slices.ContainsFunc(action, among(writeWords))
 }
 
 // value copies the next value. role is the last word of the member's name, or

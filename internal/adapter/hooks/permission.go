@@ -18,10 +18,18 @@ func denialReply(guidance string) []byte {
 	return permissionReply(object{"behavior": "deny", "message": cmp.Or(guidance, "The user denied this request.")})
 }
 
-// askPermission asks whether a tool call may run, given the two hook replies.
-func (c *call) askPermission(allow []byte, deny func(guidance string) []byte) {
+// askPermission asks whether a tool call may run, given the two hook replies and
+// any wider grants.
+func (c *call) askPermission(allow []byte, deny func(guidance string) []byte, grants ...grant) {
 	c.ensureRun()
+	prompt := c.permissionPrompt()
+	grants = c.readable(grants, prompt)
 	decide := func(a answer) (object, []byte, error) {
+		for _, g := range grants {
+			if a.Option == g.ID && len(a.Values) == 0 {
+				return object{"option": g.ID}, g.reply, nil
+			}
+		}
 		allowed, guidance, err := a.permission()
 		switch {
 		case err != nil:
@@ -33,8 +41,8 @@ func (c *call) askPermission(allow []byte, deny func(guidance string) []byte) {
 	}
 	c.ask(&question{topic: cmp.Or(c.requestTopic, c.toolTopic()), decide: decide}, c.toolName(), object{
 		"kind":    "permission",
-		"prompt":  c.permissionPrompt(),
-		"options": []any{object{"id": "allow", "label": "Allow"}, object{"id": "deny", "label": "Deny"}},
+		"prompt":  prompt,
+		"options": append([]choice{{ID: "allow", Label: "Allow"}, {ID: "deny", Label: "Deny"}}, choicesOf(grants)...),
 		"context": c.child("tool_input"),
 	})
 }

@@ -2,6 +2,7 @@ package hooks
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,25 +29,28 @@ func promptFor(tool, target string) aep.Prompt {
 	return p
 }
 
-// permissionPrompt says what a tool call will do, without the content of files.
+// permissionPrompt says what a tool call will do. Only its diff has the content of files.
 func (c *call) permissionPrompt() aep.Prompt {
 	name, input := c.toolName(), c.child("tool_input")
-	title := name
-	if member[bool](input, "dangerouslyDisableSandbox") {
-		title += " outside the sandbox"
-	}
 	key := targetKey(name, input)
 	target, incomplete := input.text(key), false
+	change := cmp.Or(c.toolDiff, diffOfCall(name, input))
 	switch patch := cmp.Or(input.text("command"), input.text("input"), input.text("patchText"), c.text("tool_input")); {
 	case name == "apply_patch" && patch != "":
 		target, incomplete = outlinePatch(patch)
+		change = diffOfPatch(patch)
 	case key == "":
 		target, incomplete = outlineArguments(name, c.payload["tool_input"])
 	case key == "command" && c.mapper.tool.Name == "codex":
-		target = withoutInlinePatch(target)
+		target, patch = withoutInlinePatch(target)
+		change = diffOfPatch(patch)
 	}
-	p := promptFor(title, target)
+	p := promptFor(c.callInWords(input), target)
 	p.Incomplete = incomplete
+	if key == "plan" && slices.Contains(targets[key], name) {
+		p.Format = aep.FormatMarkdown
+	}
+	c.addDiff(&p, change)
 	if key == "" {
 		return p
 	}
@@ -57,6 +61,37 @@ func (c *call) permissionPrompt() aep.Prompt {
 		p.After += " (" + description + ")"
 	}
 	return p
+}
+
+// addDiff gives a prompt an edit's change, if there is one and it may leave.
+func (c *call) addDiff(p *aep.Prompt, change string) {
+	if c.mapper.options.Diffs {
+		p.Diff = change
+	} else {
+		p.DiffWithheld = change != ""
+	}
+}
+
+// callInWords says which tool is called, and by whom.
+func (c *call) callInWords(input payload) string {
+	words := c.toolName()
+	if rest, isMCP := strings.CutPrefix(words, "mcp__"); isMCP {
+		server, tool, found := strings.Cut(rest, "__")
+		named := c.child("mcp_server").name("name") // may itself have "__"
+		if after, ok := strings.CutPrefix(rest, named+"__"); ok {
+			tool = after
+		}
+		if found {
+			words = fmt.Sprintf("the tool %q of the MCP server %q", tool, cmp.Or(named, server))
+		}
+	}
+	if member[bool](input, "dangerouslyDisableSandbox") {
+		words += " outside the sandbox"
+	}
+	if who := c.subagentInWords(); who != "" {
+		words += ", for " + who
+	}
+	return words
 }
 
 // targetKey returns the one argument that a question shows, or "" if any may
@@ -98,20 +133,20 @@ func outlinePatch(patch string) (outline string, incomplete bool) {
 }
 
 // withoutInlinePatch outlines the patch in "apply_patch <<'EOF'", if a shell
-// can run none of it. The rest of the command stays.
-func withoutInlinePatch(command string) string {
+// can run none of it. The rest of the command stays. patch is "" if there is none.
+func withoutInlinePatch(command string) (outlined, patch string) {
 	head, rest, _ := strings.Cut(command, "\n")
 	m := inlinePatch().FindStringSubmatch(head)
 	if m == nil {
-		return command
+		return command, ""
 	}
 	delimiter := strings.Trim(m[1], `'"`)
 	end := strings.Index("\n"+rest+"\n", "\n"+delimiter+"\n")
 	if end < 0 || !isPatch(rest[:end]) || delimiter == m[1] && strings.ContainsAny(rest[:end], "$`\\") {
-		return command
+		return command, ""
 	}
 	outline, _ := outlinePatch(rest[:end])
-	return head + "\n" + outline + "\n" + rest[end:]
+	return head + "\n" + outline + "\n" + rest[end:], rest[:end]
 }
 
 var inlinePatch = sync.OnceValue(func() *regexp.Regexp {

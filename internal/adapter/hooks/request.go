@@ -112,7 +112,8 @@ func failureType(status int) string {
 	return fmt.Sprint("api_error_", status)
 }
 
-// failureReason uses the words of Claude Code's StopFailure.
+// failureReason uses the words of Claude Code's StopFailure, which has none for a
+// request that fails without a status.
 func failureReason(status int) string {
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
@@ -124,5 +125,5 @@ func failureReason(status int) string {
 	case status >= http.StatusBadRequest:
 		return "invalid_request"
 	}
-	return "unknown"
+	return "api_error"
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 )
 
@@ -35,6 +35,7 @@ type session struct {
 	Subagents []*subagent `json:"subagents,omitempty"`
 	Beside    string      `json:"beside,omitempty"`   // the tool's ID, if the session has another key
 	Anonymous bool        `json:"anonymous,omitzero"` // its latest hook named no process
+	Titled    bool        `json:"titled,omitzero"`
 
 	prompt    string // the prompt_id of the latest UserPromptSubmit
 	agentType string // of the main agent; "" unless the user has chosen one
@@ -258,11 +259,15 @@ func (c *call) closeRun(eventType string, data object) {
 	s.Run, s.failed, c.result.Changed = run{}, nil, true
 }
 
-func runStarted(c *call) { c.startRun(object{"trigger": "user", "prompt": c.text("prompt")}) }
+func runStarted(c *call) {
+	prompt := ownWords(c.text("prompt"))
+	c.startRun(object{"trigger": "user", "prompt": prompt})
+	c.nameByPrompt(prompt)
+}
 
 func runFinished(c *call) {
 	c.endRun("run.finished", object{
-		"summary":                    c.text("last_assistant_message"),
+		"summary":                    cmp.Or(c.text("last_assistant_message"), c.text("prompt_response")),
 		"gen_ai.usage.input_tokens":  c.count("input_tokens"),
 		"gen_ai.usage.output_tokens": c.count("output_tokens"),
 	})
@@ -270,26 +275,39 @@ func runFinished(c *call) {
 
 // runFailed also reports a failure between runs, as a run of its own.
 func runFailed(c *call) {
+	reason, failure := c.stopFailure()
 	if c.subagent() != "" { // the parent's run continues
-		c.emit("error.raised", c.subagent(), object{"code": errorCode(c.text("error"))})
+		c.emit("error.raised", c.subagent(), object{"code": reason})
 		if sub := c.session.findSubagent(c.subagent()); sub != nil {
 			sub.GaveUp, c.result.Changed = true, true
-			c.endSubagentRun(sub, "run.failed", object{"reason": errorCode(c.text("error"))})
+			c.endSubagentRun(sub, "run.failed", object{"reason": reason})
 		}
 		return
 	}
 	if !c.session.Ended {
 		c.ensureRun()
 	}
-	data := object{"reason": errorCode(c.text("error"))}
-	failure := prune(object{"message": c.text("error_details")})
-	if found := apiError.FindStringSubmatch(c.text("last_assistant_message")); found != nil {
-		failure = object{"type": strings.TrimSuffix("api_error_"+found[1], "_"), "message": cmp.Or(c.text("error_details"), found[0])}
-	}
+	data := object{"reason": reason}
 	if len(failure) > 0 {
 		data["error"] = failure
 	}
 	c.endRun("run.failed", data)
+}
+
+// stopFailure returns the cause in a StopFailure. The hook's last message is what
+// the window shows of the error, and often says more than its code.
+func (c *call) stopFailure() (reason string, failure object) {
+	reason = errorCode(c.text("error"))
+	shown := c.text("last_assistant_message")
+	failure = object{"message": cmp.Or(c.text("error_details"), shown)}
+	if found := apiError.FindStringSubmatch(shown); found != nil {
+		status, _ := strconv.Atoi(found[1]) // 0 without one
+		failure = object{"type": failureType(status), "message": cmp.Or(c.text("error_details"), found[0])}
+		if reason == "unknown" {
+			reason = failureReason(status)
+		}
+	}
+	return reason, prune(failure)
 }
 
 // apiError matches what Claude Code shows when the model's API fails, and its status.

@@ -53,7 +53,7 @@ func TestGeminiCLIDialogsAreShown(t *testing.T) {
 	}
 	f(`"type":"exec","command":"make"`, "permission", "Permission requested: run_shell_command — make")
 	f(`"type":"edit","filePath":"/a","newContent":"PRIVATE","fileDiff":"PRIVATE"`, "permission", "Permission requested: edit — /a")
-	f(`"type":"mcp","serverName":"ci","toolName":"deploy"`, "permission", "Permission requested: mcp__ci__deploy")
+	f(`"type":"mcp","serverName":"ci","toolName":"deploy"`, "permission", `Permission requested: the tool "deploy" of the MCP server "ci"`)
 	f(`"type":"info","urls":["https://a.example"]`, "permission", "Permission requested: info — https://a.example")
 	f(`"type":"ask_user"`, "input", "gemini-cli requests input")
 	r.expect(r.fire("AfterTool"), "attention.resolved tool.completed")

@@ -3,6 +3,7 @@ package hooks
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -14,6 +15,7 @@ const maxSubagents = 256
 // started it, and once that has ended in a run of its own (HOOK-9).
 type subagent struct {
 	ID      string    `json:"id"`
+	Type    string    `json:"type,omitempty"`
 	Event   string    `json:"event,omitempty"`  // the ID of delegation.subagent.started
 	Parent  string    `json:"parent,omitempty"` // the run that started it
 	Started time.Time `json:"started"`
@@ -57,6 +59,21 @@ func (c *call) currentRun() string {
 	return s.Run.ID
 }
 
+// subagentInWords names the hook's subagent, or returns "" for the main agent.
+func (c *call) subagentInWords() string {
+	kind := c.name("agent_type")
+	if sub := c.session.findSubagent(c.subagent()); sub != nil {
+		kind = cmp.Or(kind, sub.Type)
+	}
+	switch {
+	case c.subagent() == "":
+		return ""
+	case kind == "":
+		return "a subagent"
+	}
+	return "the subagent " + strconv.Quote(kind)
+}
+
 func subagentStarted(c *call) {
 	d := c.emit("delegation.subagent.started", c.subagent(), object{"agent_type": c.name("agent_type")})
 	event := d.ID
@@ -74,7 +91,7 @@ func (c *call) addSubagent() *subagent {
 	if len(s.Subagents) >= maxSubagents {
 		c.stopSubagent(s.Subagents[0], "run.cancelled", object{"by": "policy"})
 	}
-	sub := &subagent{ID: c.subagent(), Parent: s.Run.ID, Started: c.now}
+	sub := &subagent{ID: c.subagent(), Type: c.name("agent_type"), Parent: s.Run.ID, Started: c.now}
 	s.Subagents = append(s.Subagents, sub)
 	return sub
 }

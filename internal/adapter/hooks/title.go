@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -20,12 +21,30 @@ func (m *Mapper) Titled(session, title string, now time.Time) Result {
 	return c.result
 }
 
+// nameSession publishes a title that a hook or a status file has, if any.
+func (c *call) nameSession(title string) {
+	if c.mapper.options.Titles && c.session.isOpen() {
+		c.setTitle(title)
+	}
+}
+
+// nameByPrompt gives a session without a title that of its first prompt.
+func (c *call) nameByPrompt(prompt string) {
+	if !c.session.Titled && c.subagent() == "" && !strings.HasPrefix(prompt, taskNotification) {
+		c.nameSession(cmp.Or(c.text("session_title"), c.text("submitted_prompt"), prompt))
+	}
+}
+
+// setTitle leaves it to redaction to shorten the title.
 func (c *call) setTitle(title string) {
 	title = strings.TrimSpace(title[:min(len(title), maxTitleBytes)])
-	if title == "" || title == c.session.title {
+	s := c.session
+	if title == "" || title == s.title {
 		return
 	}
-	c.session.title = strings.Clone(title)
+	s.title = strings.Clone(title)
+	s.Titled = c.mapper.options.Titles
+	c.result.Changed = true
 	d := c.emit(aep.TypeTitled, "", object{"title": title})
 	d.Run = ""
 	d.Redacted = []string{"title"}

@@ -30,23 +30,31 @@ type windowStatus struct {
 	Session   string `json:"sessionId"`
 	Status    string `json:"status"`
 	ChangedAt int64  `json:"statusUpdatedAt"` // in Unix milliseconds
+
+	Name       string `json:"name"`
+	NameSource string `json:"nameSource"`
 }
 
 // WatchStatus closes the questions and runs that Claude Code's status shows to
 // be over. No hook reports a Yes in its window, and only new versions report Esc.
+// Nor does one report /rename.
 // read returns the text of an Origin.StatusFile, or nil.
 func (m *Mapper) WatchStatus(read func(path string) []byte, now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	for c.sessionID, c.session = range m.sessions {
 		s := c.session
-		if s.Origin.StatusFile == "" || s.Run.ID == "" && len(s.Questions) == 0 && len(s.Subagents) == 0 {
+		idle := s.Run.ID == "" && len(s.Questions) == 0 && len(s.Subagents) == 0
+		if s.Origin.StatusFile == "" || idle && !m.options.Titles {
 			continue
 		}
 		var status windowStatus
 		s.hasStatus = json.Unmarshal(read(s.Origin.StatusFile), &status) == nil &&
 			(status.Session == "" || status.Session == s.toolID(c.sessionID)) &&
 			(status.Status == "waiting" || status.Status == "busy" || status.Status == "idle")
-		if s.hasStatus {
+		if s.hasStatus && status.NameSource == "user" {
+			c.nameSession(status.Name)
+		}
+		if s.hasStatus && !idle {
 			c.applyStatus(status.Status, time.UnixMilli(status.ChangedAt))
 		}
 	}
