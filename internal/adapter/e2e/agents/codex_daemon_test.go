@@ -65,7 +65,7 @@ func TestCodexThroughItsDaemon(t *testing.T) {
 				scriptmodel.Use("apply_patch", "*** Begin Patch\n*** Add File: "+w.Path("shop/.git/notes")+"\n+text\n*** End Patch\n"),
 				scriptmodel.Ask("touch ~/restarted"),
 			)
-			if q := s.Answer("--option", "allow"); !strings.Contains(q.JSON, "Add File: ~/shop/.git/notes") {
+			if q := s.Answer("--option", "allow"); !strings.Contains(q.JSON, `Add File: ~/shop/.git/notes\n+text`) { // R2114
 				w.Errorf("the question is %s", q.JSON)
 			}
 			w.AwaitFile("shop/.git/notes")
