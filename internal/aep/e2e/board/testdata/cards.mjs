@@ -118,6 +118,7 @@ export async function answersInARowNeedNoScrolling() {
 		await page.setViewportSize(isPhone ? { width: 390, height: 664 } : { width: 1366, height: 768 });
 		const sessions = Array.from({ length: 21 }, (_, i) => agent.start(`${isPhone}-${i}`));
 		// On the phone all wait at once. On the laptop each comes when the last is answered.
+		/** @type {Map<string, (typeof sessions)[number]>} */
 		const waiting = new Map(sessions.slice(0, isPhone ? 21 : 1).map((session) => [session.ask(permission("make check")), session]));
 		for (const id of waiting.keys()) await card(page, id).waitFor();
 		await stopClock(page);
