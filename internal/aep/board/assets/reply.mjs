@@ -1,33 +1,61 @@
-// An agent's reply. A long one shows its end, where an agent asks what to do next,
-// and the rest on request.
+// An agent's reply, with its headings, lists and code as text. A long one shows its
+// end, where an agent asks what to do next, and the rest on request.
 
+import { element } from "./content.mjs";
 import { find } from "./dom.mjs";
 import { visible } from "./format.mjs";
+import { readBlocks, readSpans } from "./markdown.mjs";
 
-const tailLength = 420;
-const tailLines = 8;
+/** @import {Block} from "./markdown.mjs" */
 
-/** Returns the end of a text, from the start of a line or else of a word. @param {string} whole */
-function tailOf(whole) {
-	const end = whole.slice(-tailLength);
-	const lines = end.split("\n");
-	if (end === whole && lines.length <= tailLines) return whole;
-	const complete = lines.slice(end === whole ? 0 : 1).slice(-tailLines).join("\n").trim();
-	return complete.length > tailLength / 4 ? `…\n${complete}` : `… ${lines.slice(-tailLines).join("\n").replace(/^\S{0,40}\s/, "")}`;
+const tailLength = 400;
+const tailLines = 7;
+const minPart = 80; // characters
+const maxIndent = 8; // spaces
+/** @type {Block} */
+const omission = { kind: "paragraph", text: "…", depth: 0, mark: "" };
+
+/** Returns the last blocks that fit, after as much of the one before them as is worth showing. @param {Block[]} blocks @returns {Block[]} */
+function tailOf(blocks) {
+	let length = tailLength;
+	let lines = tailLines;
+	for (let i = blocks.length - 1; i >= 0; i--) {
+		const { text } = blocks[i];
+		const end = length > 0 && lines > 0 ? text.slice(-length).split("\n").slice(-lines).join("\n") : "";
+		if (end !== text) {
+			const isWorthShowing = end.length >= minPart || i === blocks.length - 1;
+			const part = isWorthShowing ? { ...blocks[i], text: `…${end.replace(/^\p{Surrogate}/u, "")}` } : omission;
+			return [part, ...blocks.slice(i + 1)];
+		}
+		length -= text.length;
+		lines -= text.split("\n").length;
+	}
+	return blocks;
 }
 
-/** Fills an element of the class "said", once. @param {HTMLElement} element @param {string} reply */
-export function showReply(element, reply) {
-	const whole = reply.trim().replaceAll("\t", "    ").split(/\r?\n/).map(visible).join("\n");
+/** @param {Block} block */
+function blockElement({ kind, text, depth, mark }) {
+	if (kind === "code" || kind === "table") return element("span", "said-code", [text]);
+	const spans = readSpans(text).map((span) => element(span.isCode ? "code" : span.isStrong ? "b" : "span", "", [span.text]));
+	const shown = element("span", `said-${kind}`, kind === "item" ? [element("span", "", [mark.replace(/[-*]/, "•")]), element("span", "", spans)] : spans);
+	if (kind !== "heading") shown.style.marginLeft = `${Math.min(depth, maxIndent) * 0.45}em`;
+	return shown;
+}
+
+/** Fills an element of the class "said". @param {HTMLElement} parent @param {string} reply */
+export function showReply(parent, reply) {
+	const whole = readBlocks(reply.trim().replaceAll("\t", "    ").split(/\r?\n/).map(visible).join("\n"));
 	const tail = tailOf(whole);
-	const [body, toggle] = [find(".said-text", element), find("button", element)];
+	const body = find(".said-text", parent);
+	const toggle = find("button", parent);
 	/** @param {boolean} isWhole */
 	const show = (isWhole) => {
-		body.textContent = isWhole ? whole : tail;
+		body.replaceChildren();
+		for (const block of isWhole ? whole : tail) body.append(blockElement(block));
 		toggle.textContent = isWhole ? "Show only the end" : "Show the whole text";
 		toggle.onclick = () => show(!isWhole);
 	};
-	element.hidden = !whole;
+	parent.hidden = whole.length === 0;
 	toggle.hidden = tail === whole;
 	show(false);
 }

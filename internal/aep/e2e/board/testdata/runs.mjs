@@ -26,7 +26,7 @@ export async function runsEndInTheInbox() {
 	const [done, broke, quiet, fresh] = Array.from({ length: 4 }, () => crypto.randomUUID());
 	const first = agent.start(done, claude, { label: "main" });
 	first.emit("x.sluice.session.titled", { title: `Move checkout ${script}` });
-	first.emit("run.finished", { summary: `I have moved checkout.\n${"- One more module keeps its retries.\n".repeat(30)}${script}\n${closing}` });
+	first.emit("run.finished", { summary: `## I have moved checkout.\nSee \`cart.go\` and [this](https://a.example).\n${"- One more module keeps its retries.\n".repeat(30)}${script}\n${closing}` });
 	agent.start(broke, { agent: "codex" }).emit("run.failed", { reason: "rate_limit", error: { message: `429 ${script}` } });
 	(await connect({ accepts: ["control.cancel"] })).start(quiet, { ...claude, capture: "metadata" }).emit("run.finished", {});
 	agent.send({ aep: "0.1", id: "e1", type: "session.started", time: new Date(), source: "aep://laptop/agent/coder", ...claude, session: fresh, seq: 0 });
@@ -39,6 +39,7 @@ export async function runsEndInTheInbox() {
 	assert.doesNotMatch(await entry(page, done).innerText(), /I have moved/);
 	await press(button(entry(page, done), "Show the whole text"));
 	await awaitText(entry(page, done), "I have moved checkout.");
+	assert.match(await entry(page, done).locator(".said-text").innerText(), /^I have moved checkout\.\nSee cart\.go and \[this\]\(https:\/\/a\.example\)\.\n•\sOne more/);
 	await awaitText(entry(page, broke), `429 ${script}`);
 	await awaitText(entry(page, quiet), "sluice adapter install claude-code --capture redacted");
 	assert.equal(await entry(page, quiet).getByRole("textbox").count(), 0);
@@ -75,6 +76,7 @@ export async function runsEndInTheInbox() {
 	assert.doesNotMatch(await page.locator("body").innerText(), uuid);
 	first.ask(permission("git push"));
 	await button(page, "Inbox 1").waitFor();
+	assert.doesNotMatch(await page.locator("body").innerText(), /Nobody is waiting/);
 	await checkAccessible(page);
 	await press(button(page, "Inbox 1"));
 	await awaitEntries(page, 2);
@@ -90,7 +92,9 @@ export async function runsEndInTheInbox() {
 	await page.reload();
 	await awaitEntries(page, 1);
 
-	for (let i = 0; i < 25; i++) agent.start(`s${i}`).emit("run.finished", { summary: `Reply ${i}` }, { time: new Date(Date.now() + 1000 * (i + 1)) });
+	// The end of a long paragraph is shown with the short list that follows it.
+	const long = "It went well. ".repeat(40);
+	for (let i = 0; i < 25; i++) agent.start(`s${i}`).emit("run.finished", { summary: `${long}Reply ${i}\n- Yes\n- No` }, { time: new Date(Date.now() + 1000 * (i + 1)) });
 	await awaitText(page, "newest 20 of 26");
 	await awaitText(page, "Reply 5");
 	await awaitEntries(page, 20);
