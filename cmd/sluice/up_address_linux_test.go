@@ -49,9 +49,10 @@ func TestUpGivesAPhoneItsOwnToken(t *testing.T) {
 	relay, err := url.Parse(up.url())
 	fixture.NoError(t, err)
 	var sent atomic.Value
-	proxy := httptest.NewTLSServer(&httputil.ReverseProxy{Director: func(r *http.Request) {
-		sent.Store(r.Header.Get("Authorization"))
-		r.URL.Scheme, r.URL.Host = relay.Scheme, relay.Host
+	proxy := httptest.NewTLSServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		sent.Store(r.In.Header.Get("Authorization"))
+		r.Out.URL.Scheme, r.Out.URL.Host = relay.Scheme, relay.Host
+		r.SetXForwarded()
 	}})
 	defer proxy.Close()
 	l.write(l.home+"/ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw})))
