@@ -177,6 +177,12 @@ func configureCaddy(t *testing.T, p *proxy, snippet string) (string, []string) {
 		old = "\n" + serverName + " {"
 		site = "\n" + serverName + ":" + port + ", https://:" + port + " {\nbind 127.0.0.1\ntls internal" // for any Host
 		p.caFile = filepath.Join(p.dir, ".local/share/caddy/pki/authorities/local/root.crt")
+		// Caddy removes this directory if it is empty, even while it saves its first
+		// certificate there.
+		certificates := filepath.Join(p.dir, ".local/share/caddy/certificates/local", serverName)
+		if err := errors.Join(os.MkdirAll(certificates, 0o700), os.WriteFile(filepath.Join(certificates, "keep"), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return exchange(t, snippet, old, site,
 		"\n{\n", "\n{\nadmin off\nskip_install_trust\ndefault_sni "+serverName+"\nauto_https disable_redirects\ngrace_period 1ms\n",
