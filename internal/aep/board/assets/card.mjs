@@ -27,6 +27,7 @@ const maxAttempts = 8;
 const expiryShownWithin = 600_000;
 // The adapter begins an incomplete prompt with a warning, for clients that have none of their own.
 const adapterWarning = /^\[WARNING: [a-z ,']{1,60}\] /;
+const planRequest = "Permission requested: ExitPlanMode";
 
 /** @type {WeakMap<HTMLElement, AgentEvent>} what each card was built from */
 const built = new WeakMap();
@@ -93,6 +94,7 @@ function build(card, question) {
 	/** @param {string} label @param {Answer} answer */
 	const consent = (label, answer) => (prompt.incomplete ? askAgain(card, label, () => submit(answer)) : submit(answer));
 	showFields(find(".fields", card), fields);
+	if (fields.length === 1 && prompt.ask && `: ${fields[0].label}`.endsWith(`: ${prompt.ask}`)) find(".ask", card).hidden = true; // the field says it
 	reply.hidden = reply.disabled = fields.length + options.length > 0;
 	find(".inputs", card).hidden = isChoice;
 	find(".send", card).hidden = control(".send", card).disabled = isChoice;
@@ -120,7 +122,7 @@ function build(card, question) {
 function showPrompt(card, event, prompt) {
 	if (!card.querySelector(".plan")) find(".command", card).after(element("div", "plan"), element("pre", "diff"), element("p", "withheld soft"));
 	const ask = prompt.incomplete ? prompt.ask.replace(adapterWarning, "") : prompt.ask;
-	reveal(find(".ask", card), ask || (prompt.command ? "" : joined("Question", event.subject)));
+	reveal(find(".ask", card), (prompt.isPlan && ask === planRequest ? "Carry out this plan?" : ask) || (prompt.command ? "" : joined("Question", event.subject)));
 	reveal(find(".command", card), prompt.isPlan ? "" : prompt.command);
 	showPlan(find(".plan", card), prompt.isPlan ? prompt.command : "");
 	showDiff(find(".diff", card), prompt.diff);

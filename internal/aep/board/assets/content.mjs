@@ -47,6 +47,7 @@ const lineKinds = new Map([["+", "added"], ["-", "removed"], ["@", "place"], ["*
 /** Shows a diff. Each line keeps its sign, so that nothing depends on colour (R2152). @param {HTMLElement} parent @param {string} text */
 export function showDiff(parent, text) {
 	const lines = text ? text.replace(/\n$/, "").split("\n") : [];
+	if (lines[0] === "@@") lines.shift(); // it names no place, and separates nothing
 	parent.hidden = !text;
 	parent.replaceChildren();
 	for (const line of lines) {

@@ -67,6 +67,7 @@ export function drawPage() {
 		const linked = showInbox(place);
 		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
 		if (view === "fleet") showRuns();
+		showNoQuestions();
 		if (view === "fleet") showFleet();
 		if (destination !== undefined) scrollTo(0, destination);
 		if (linked && !isLinkShown) find(".linked").scrollIntoView({ block: "nearest" });
@@ -87,11 +88,17 @@ function showStatus(view) {
 	const trouble = lostAt ? `${lostBecause || what} Reconnecting…` : relay.outdated && outdatedText(relay.outdated);
 	setText(find("#lost"), isIntercepted ? interceptedText : trouble);
 	find("#reload").hidden = !isIntercepted;
-	const clear = open ? `${count(open, "question")} in the inbox.` : "Nobody is waiting for you.";
-	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");
 	setText(find("#to-inbox b"), number(open));
 	setText(find("#to-fleet b"), number(listed().size));
 	find("#to-inbox").classList.toggle("waiting", open > 0);
+}
+
+/** Writes what stands in place of questions. A run that has ended waits for a person too. */
+function showNoQuestions() {
+	const open = awaitedHere([...rows.values()]);
+	const none = find("#runs").hidden ? "Nobody is waiting for you." : "No open questions.";
+	const clear = open ? `${count(open, "question")} in the inbox.` : none;
+	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");
 }
 
 /** Shows what the address names. The focus goes to a heading, never to an answer. */

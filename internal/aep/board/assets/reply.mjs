@@ -15,6 +15,12 @@ const maxIndent = 8; // spaces
 /** @type {Block} */
 const omission = { kind: "paragraph", text: "…", depth: 0, mark: "" };
 
+/** Drops the piece of a word or a character with which a text's end begins. @param {string} text @param {string} end */
+function fromWord(text, end) {
+	const isInWord = /\S/.test(text.charAt(text.length - end.length - 1));
+	return isInWord ? end.replace(/^\S{0,30}\s|^\p{Surrogate}/u, "") : end;
+}
+
 /** Returns the last blocks that fit, after as much of the one before them as is worth showing. @param {Block[]} blocks @returns {Block[]} */
 function tailOf(blocks) {
 	let length = tailLength;
@@ -24,7 +30,7 @@ function tailOf(blocks) {
 		const end = length > 0 && lines > 0 ? text.slice(-length).split("\n").slice(-lines).join("\n") : "";
 		if (end !== text) {
 			const isWorthShowing = end.length >= minPart || i === blocks.length - 1;
-			const part = isWorthShowing ? { ...blocks[i], text: `…${end.replace(/^\p{Surrogate}/u, "")}` } : omission;
+			const part = isWorthShowing ? { ...blocks[i], text: `…${fromWord(text, end)}` } : omission;
 			return [part, ...blocks.slice(i + 1)];
 		}
 		length -= text.length;

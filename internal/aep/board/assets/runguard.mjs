@@ -17,13 +17,21 @@ export const isAiming = () => performance.now() - aimedAt < aimTime;
 
 /** Runs a redraw, and notes which controls it has moved on the screen. @param {() => void} draw */
 export function guardingRuns(draw) {
-	const places = () => new Map([...section.querySelectorAll("button, a, textarea")].map((control) => [control, control.getBoundingClientRect().top]));
+	const places = () => new Map([...section.querySelectorAll("button, a")].map((control) => [control, control.getBoundingClientRect().top]));
 	const before = places();
 	draw();
 	for (const [control, top] of places()) {
 		const hasMoved = Math.abs(top - (before.get(control) ?? Infinity)) > tolerance;
-		if (hasMoved) settledAt.set(control, performance.now() + settleTime);
+		if (hasMoved) unsettle(control);
 	}
+}
+
+/** Makes a control ignore taps for a moment, and show that it does. @param {Element} control */
+function unsettle(control) {
+	const until = performance.now() + settleTime;
+	settledAt.set(control, until);
+	control.ariaDisabled = "true";
+	setTimeout(() => settledAt.get(control) === until && (control.ariaDisabled = null), settleTime);
 }
 
 /** A finger may be anywhere next, but a mouse shows where it aims. @param {Event} event */
