@@ -85,7 +85,7 @@ func runIsolated(t *testing.T) {
 	}
 	cmd := exec.Command("unshare", args...)
 	cmd.Env = []string{"PATH=" + filepath.Dir(os.Getenv(nodeVariable)) + ":" + systemPath, rootVariable + "=" + root}
-	for _, name := range []string{prefixVariable, toolsVariable, nodeVariable, programVariable, "SLUICE_SLOW", "SLUICE_CLIENTS"} {
+	for _, name := range []string{prefixVariable, toolsVariable, nodeVariable, programVariable, "SLUICE_SLOW", "SLUICE_CLIENTS", "SLUICE_PICTURES"} {
 		cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
 	}
 	out, err := cmd.CombinedOutput()

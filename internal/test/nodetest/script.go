@@ -76,7 +76,7 @@ func command(t testing.TB, modules string, argument any, files []string) *exec.C
 	for _, name := range files {
 		text, err := os.ReadFile(filepath.Join("testdata", name))
 		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), text, 0o644)
+			err = os.WriteFile(filepath.Join(dir, filepath.Base(name)), text, 0o644)
 		}
 		if err != nil {
 			t.Fatal(err)

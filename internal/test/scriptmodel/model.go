@@ -1,6 +1,7 @@
 package scriptmodel
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -104,7 +105,7 @@ func (m *Model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if out.Status != 0 {
-		out.fail(out.Status, Failure)
+		out.fail(out.Status, cmp.Or(out.Text, Failure))
 		return
 	}
 	out.Calls = slices.Clone(out.Calls)

@@ -9,7 +9,7 @@ import (
 
 // Step is one turn of the model: an error, tool calls or a final answer.
 type Step struct {
-	Status int // if not 0, the API fails with this status and the message Failure
+	Status int // if not 0, the API fails with this status and the message Text
 	Calls  []Call
 	Text   string
 
@@ -32,7 +32,7 @@ type Call struct {
 	Escalate bool
 }
 
-// Failure is the message of a Step with a Status.
+// Failure is the message of a Step with a Status and no Text.
 const Failure = "scripted failure"
 
 // Shell runs a command. The agent decides whether it needs permission.

@@ -15,12 +15,17 @@ func spawn(prompt string) scriptmodel.Step {
 	return scriptmodel.Step{Calls: []scriptmodel.Call{{Name: "spawn_agent", Namespace: "multi_agent_v1", Input: map[string]any{"message": prompt}}}}
 }
 
+// offerCodexPatches gives Codex its tool apply_patch.
+func offerCodexPatches(w *agenttest.World) {
+	// Only a known model has apply_patch. The notice keeps Codex from offering a newer one.
+	const model = `model = "gpt-5.5"` + "\n" + `notice.model_migrations = {"gpt-5.5" = "gpt-6-sol"}`
+	w.Write(".codex/config.toml", strings.Replace(w.Read(".codex/config.toml"), `model = "scripted"`, model, 1))
+}
+
 // R2070 to R2077
 func TestCodexThroughItsDaemon(t *testing.T) {
 	agenttest.Run(t, func(w *agenttest.World) {
-		// Only a known model has apply_patch. The notice keeps Codex from offering a newer one.
-		const model = `model = "gpt-5.5"` + "\n" + `notice.model_migrations = {"gpt-5.5" = "gpt-6-sol"}`
-		w.Write(".codex/config.toml", strings.Replace(w.Read(".codex/config.toml"), `model = "scripted"`, model, 1))
+		offerCodexPatches(w)
 		w.Install(agenttest.Codex, "--capture", "redacted", "--allow-say")
 		win := w.Window(agenttest.Codex, "shop")
 		win.AwaitFinished(win.Play())

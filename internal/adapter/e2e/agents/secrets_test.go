@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
 )
 
-// The planted value passes through a prompt, a command, its output, a file's
+// The planted value passes through a title, a prompt, a command, its output, a file's
 // content, a failure and the model's answer.
 func TestNoSecretOrFileContentReachesTheRelay(t *testing.T) {
 	agenttest.RunEach(t, func(w *agenttest.World, tool agenttest.Tool) {
@@ -25,7 +25,9 @@ func TestNoSecretOrFileContentReachesTheRelay(t *testing.T) {
 			// An unknown model gets no apply_patch. The notice would offer a newer one.
 			args = []string{"-m", "gpt-5.5", "-s", "read-only", "-c", `notice.model_migrations={"gpt-5.5"="gpt-6-sol"}`}
 		}
-		w.Window(tool, "shop", args...).Type(planted + " " + w.Model.Script(
+		win := w.Window(tool, "shop", args...)
+		win.Type("/rename " + planted)
+		win.Type(planted + " " + w.Model.Script(
 			scriptmodel.Ask(strings.ReplaceAll(command, "§", planted)), write,
 			scriptmodel.Shell("ls "+planted), scriptmodel.Step{Text: planted}))
 

@@ -1,0 +1,175 @@
+// The person's part of the day in board_test.go, on a phone. It prints what it
+// has finished, or what went wrong.
+import assert from "node:assert/strict";
+import { addScreen, writePictures } from "./picture.mjs";
+import { tell, until } from "./setup.mjs";
+import { awaitText, awaitTitle, button, checkAccessible, describeTabs, newProfile, problems } from "./tab.mjs";
+
+/** @import {Locator} from "./tab.mjs" */
+
+/** @type {Record<"address" | "pictures" | "markup" | "instruction", string> & {likeQuestions: number}} */
+const { address, pictures, markup, instruction, likeQuestions } = JSON.parse(process.argv[2] ?? "");
+
+const page = await (await newProfile({ hasOwnClock: true, isMobile: true, deviceScaleFactor: pictures ? 2 : 1 })).newPage();
+await page.setViewportSize({ width: 390, height: 844 });
+page.on("pageerror", (error) => problems.push(`script error: ${error.stack}`));
+page.on("dialog", (dialog) => problems.push(`a script ran: ${dialog.message()}`));
+
+/** @param {string} text */
+const question = (text) => page.locator(".question:not(.closed)", { hasText: text });
+
+/** @param {string} project */
+const endedRun = (project) => page.locator(".ended-run", { has: page.locator(".who", { hasText: project }) });
+
+/** Taps again if the target has just moved, since it then ignores a tap. @param {Locator} target @param {() => Promise<boolean>} hasWorked */
+const tap = (target, hasWorked) => until(async () => {
+	await target.tap({ timeout: 2000 }).catch(() => {});
+	return hasWorked();
+});
+
+/** @param {string} project */
+const visit = (project) => tap(endedRun(project).getByRole("link"), () => page.evaluate(() => location.hash.includes("session=")));
+
+/** Taps a button, and waits until the tool has taken the answer. @param {Locator} open @param {string | RegExp} name */
+async function answer(open, name) {
+	const card = page.locator(`[data-question="${await open.getAttribute("data-question")}"]`);
+	await tap(button(card, name), () => button(card, name).isHidden());
+	await awaitText(card, "taken effect");
+}
+
+/** Expects the markup as text, and no element made of it. @param {Locator} place */
+async function expectText(place) {
+	await awaitText(place, markup);
+	assert.equal(await page.locator("body :is(script, [onerror], [href^=javascript])").count(), 0);
+}
+
+/** Checks what the page shows now. */
+async function inspect() {
+	assert.doesNotMatch(await page.locator("body").innerText(), /[\da-f]{8}-[\da-f]{4}-/, "the page shows a UUID");
+	await checkAccessible(page);
+}
+
+async function photograph() {
+	if (!pictures) return;
+	await until(async () => (await page.locator(".question.closed").count()) === 0);
+	await addScreen(page);
+}
+
+async function commandAndEdit() {
+	const [edit, command] = [question("cart.go"), question("git switch -c fix-feed")];
+	await awaitText(edit, "Add tax to the checkout");
+	await awaitText(command, "Fix the dates in the feed");
+	assert.deepEqual(await edit.locator(".removed, .added").allTextContents(), ["-\treturn sum\n", "+\treturn sum + Tax(sum)\n"]);
+	await awaitTitle(page, 2);
+	await inspect();
+	await photograph();
+	await answer(edit, "Allow");
+	await answer(command, "Allow");
+	await expectText(question("Add File").locator(".added"));
+	await answer(question("git tag"), "Allow git tag * for this session"); // the second tag does not ask
+	await answer(question("Add File"), "Deny");
+}
+
+async function planAndForm() {
+	const plan = question("Move search to SQLite");
+	await plan.getByRole("heading", { name: "Risks" }).waitFor();
+	await awaitText(plan, "Carry out this plan?");
+	assert.equal(await plan.getByRole("listitem").count(), 4);
+	await inspect();
+	await photograph();
+	await plan.getByText("Give a reason").tap();
+	await plan.getByLabel("Reason").fill("Name the risks");
+	await answer(plan, "Deny");
+
+	const revised = question("[link](javascript:alert(3))");
+	await expectText(revised.locator(".plan").getByRole("heading"));
+	await expectText(revised.getByRole("listitem"));
+	await answer(revised, "Allow");
+
+	const form = question("What becomes of the old index?");
+	await awaitText(form, "Drops the table");
+	assert.equal((await form.innerText()).split("What becomes").length, 2, "the form repeats its question");
+	await expectText(form.locator(".description"));
+	await button(form, "Decline").waitFor();
+	await inspect();
+	await form.getByRole("radio", { name: "Keep" }).tap();
+	await answer(form, "Send");
+}
+
+async function endedRuns() {
+	await awaitText(endedRun("shop"), "Shall I write the release notes too?");
+	await awaitText(endedRun("blog"), "Failed");
+	await awaitText(endedRun("blog"), "Your credit balance is too low.");
+	assert.equal(await page.getByText("Nobody is waiting").count(), 0);
+	await photograph();
+	if (pictures) await writePictures(pictures);
+}
+
+/** Returns the first Allow that can be pressed without scrolling. */
+const allowOnScreen = () => page.evaluate(() => {
+	for (const allow of document.querySelectorAll(".options .primary:enabled:not([aria-disabled])")) {
+		const { x, y, width, height } = allow.getBoundingClientRect();
+		const point = { x: x + width / 2, y: y + height / 2 };
+		if (allow.contains(document.elementFromPoint(point.x, point.y))) return { ...point, text: allow.closest("article")?.innerText };
+	}
+	return undefined;
+});
+
+async function replyAndLikeQuestions() {
+	await expectText(endedRun("blog").getByRole("heading"));
+	await expectText(endedRun("blog").locator(".said, .lack"));
+	await endedRun("shop").getByLabel("Next instruction").fill(instruction);
+	await tap(button(endedRun("shop"), "Say"), () => page.evaluate(() => [...document.querySelectorAll("textarea")].every((box) => !box.value)));
+	await endedRun("shop").waitFor({ state: "detached" });
+	await expectText(question("cart.go").locator(".added"));
+	await answer(question("cart.go"), "Allow");
+	await expectText(button(question("./notes"), /for this session/));
+	await inspect();
+	await answer(question("./notes"), /for this session/);
+
+	for (let n = 1; n <= likeQuestions; n++) {
+		const open = question(`touch ~/note-${n}`);
+		await open.waitFor();
+		await until(async () => {
+			await page.clock.fastForward(500); // the board's pauses are for a person
+			const allow = await allowOnScreen();
+			if (allow?.text?.includes(`touch ~/note-${n}\n`)) await page.touchscreen.tap(allow.x, allow.y);
+			return button(open, "Allow").isHidden();
+		});
+	}
+	await expectText(endedRun("shop").locator(".said"));
+	await awaitText(endedRun("shop"), "Anything else?");
+	assert.match(await endedRun("shop").locator(".said").innerText(), /^…(One|more|note|is|written\.) /);
+	await inspect();
+}
+
+async function sessionPages() {
+	await visit("shop");
+	await awaitText(page.locator("#entries"), "Anything else?");
+	const earlier = button(page, "Show earlier");
+	if (await earlier.isVisible()) await earlier.tap();
+	await awaitText(page.locator("#entries"), instruction);
+	assert.doesNotMatch(await page.locator("#entries").innerText(), /Your operator|task-notification/);
+	assert(await button(page, "Stop").isHidden(), "an idle session offers Stop");
+	await page.getByRole("link", { name: "All sessions" }).tap();
+	await visit("blog");
+	await expectText(page.locator("#session-title"));
+	await expectText(page.locator("#session-failure"));
+	await inspect();
+}
+
+setInterval(tell, 10_000, "busy"); // each wait has its own limit
+try {
+	await page.goto(address);
+	await commandAndEdit();
+	tell("a command and an edit");
+	await planAndForm();
+	await endedRuns();
+	tell("a plan, a form and two ended runs");
+	await replyAndLikeQuestions();
+	await sessionPages();
+	assert.deepEqual(problems, []);
+	tell("the whole day");
+} catch (error) {
+	tell([/** @type {Error} */ (error).stack, ...problems, ...(await describeTabs())].join("\n"));
+}
