@@ -27,6 +27,7 @@ const (
 	flagForwardFormat    = "format"
 	flagForwardBoard     = "board-url"
 	flagForwardWhen      = "when"
+	flagForwardOpenFor   = "open-for"
 	flagForwardRate      = "rate"
 	flagForwardRetryFor  = "retry-for"
 	flagForwardKeepGoing = "keep-going"
@@ -44,6 +45,11 @@ Choose a ready-made filter, or filter as with tail:
 
    sluice forward --to-file ~/.slack-webhook --when question --agent codex
    sluice forward --to http://127.0.0.1:9000/events --severity warning
+
+To hear only of questions that nobody has answered within a minute, and of every
+run's end:
+
+   sluice forward --to-file ~/.slack-webhook --open-for 1m --when question --when failure --when finish
 
 To see who has allowed, denied or stopped what:
 
@@ -85,9 +91,10 @@ func (a *app) forwardCommand() *cli.Command {
 			},
 			&cli.StringFlag{Name: flagForwardBoard, Usage: "link each question to the board at this `URL`, without any credential", DefaultText: "no links"},
 			&cli.StringSliceFlag{
-				Name: flagForwardWhen, Usage: "ready-made filter `NAME`: question or failure; may be repeated",
-				DefaultText: "both, unless --type, --severity or --filter is given",
+				Name: flagForwardWhen, Usage: "ready-made filter `NAME`: question, failure or finish; may be repeated",
+				DefaultText: "question and failure, unless --type, --severity or --filter is given",
 			},
+			&cmdline.DurationFlag{Name: flagForwardOpenFor, Usage: "send a question only if it is still open after this `TIME`", DefaultText: "at once"},
 		}, followFlags(), []cli.Flag{
 			&cli.StringFlag{
 				Name: flagTailSince, Usage: "on the first run, also send events up to this `AGE`, such as 10m or 2d, since an RFC 3339 time, or \"all\"",
@@ -123,7 +130,7 @@ func (a *app) runForward(ctx context.Context, cmd *cli.Command) error {
 
 func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	o := forward.Options{
-		RetryFor: cmd.Duration(flagForwardRetryFor), KeepGoing: cmd.Bool(flagForwardKeepGoing),
+		OpenFor: cmd.Duration(flagForwardOpenFor), RetryFor: cmd.Duration(flagForwardRetryFor), KeepGoing: cmd.Bool(flagForwardKeepGoing),
 		Log: func(line string) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), line) },
 	}
 	types, err := forwardTypes(cmd)
@@ -168,10 +175,10 @@ func forwardTypes(cmd *cli.Command) (types []string, err error) {
 	if !slices.ContainsFunc([]string{flagForwardWhen, flagTailType, flagTailSeverity, flagTailFilter}, cmd.IsSet) {
 		return []string{forward.QuestionType, forward.FailureType}, nil
 	}
-	named := map[string]string{"question": forward.QuestionType, "failure": forward.FailureType}
+	named := map[string]string{"question": forward.QuestionType, "failure": forward.FailureType, "finish": forward.FinishType}
 	for _, name := range cmd.StringSlice(flagForwardWhen) {
 		if named[name] == "" {
-			return nil, fmt.Errorf("--%s %q is neither question nor failure", flagForwardWhen, name)
+			return nil, fmt.Errorf("--%s %q is neither question nor failure nor finish", flagForwardWhen, name)
 		}
 		types = append(types, named[name])
 	}

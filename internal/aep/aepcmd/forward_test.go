@@ -177,3 +177,39 @@ func TestForwardLinksQuestionsToTheBoard(t *testing.T) {
 		t.Error(body)
 	}
 }
+
+// Covers R2280, R2281 and R2282.
+func TestForwardSendsOnlyQuestionsThatStayOpen(t *testing.T) {
+	r, p := newForwardRig(t, nil), cmdtest.Serve(t)
+	var seq uint64
+	post := func(typ, id, subject string, age time.Duration) {
+		p.Post(t, relaytest.Event{Type: typ, Session: "s", Run: id, ID: id, Subject: subject, Seq: seq, Time: time.Now().Add(-age).UTC().Format(time.RFC3339)}.JSON())
+		seq++
+	}
+	post("attention.requested", "answered", "", 2*time.Hour)
+	post("attention.resolved", "end", "answered", 2*time.Hour)
+	post("attention.requested", "young", "", 0)
+	post("run.finished", "done", "", 0)
+	args := []string{"--since=all", "--open-for=1h", "--when=question", "--when=finish"}
+	r.catchUp(p, cmdline.ExitOK, "done", args...)
+	post("attention.requested", "old", "", 2*time.Hour)
+	r.catchUp(p, cmdline.ExitOK, "done old", args...)
+	r.catchUp(p, cmdline.ExitOK, "done old", args...)
+
+	// The next run takes over a question that waits, and sends it while no event comes.
+	args[1] = "--open-for=2s"
+	post("attention.requested", "soon", "", -time.Hour) // from a clock that is ahead
+	if o := sluice.Run(t, nil, r.env, append([]string{"forward", "--url", p.Addr, "--no-follow"}, args...)...); o.Code != cmdline.ExitOK {
+		t.Fatalf("%+v", o)
+	}
+	cmd := exec.CommandContext(cmdtest.Context(t), cmdtest.Binary(t), append([]string{"forward", "--url", p.Addr}, args...)...)
+	cmd.Env = append([]string{cmdtest.AsProgram}, r.env...)
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	poll.Until(t, "the question", func() bool { return r.all() == "done old soon" })
+	_ = cmd.Process.Signal(os.Interrupt)
+	if err := cmd.Wait(); err != nil {
+		t.Error(err)
+	}
+}

@@ -16,6 +16,7 @@ import (
 const (
 	lockSuffix        = ".lock"
 	announcedSuffix   = ".announced"
+	waitingSuffix     = ".waiting"
 	undeliveredSuffix = ".undelivered"
 )
 

@@ -2,9 +2,11 @@ package forward
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/follow"
@@ -22,6 +24,8 @@ type Options struct {
 	Interval time.Duration
 	// RetryFor is how long one event is retried before it is set aside.
 	RetryFor time.Duration
+	// OpenFor is how long a question must stay open before it is sent.
+	OpenFor time.Duration
 	// KeepGoing sets an event aside where a refusal would otherwise end Run.
 	KeepGoing bool
 	// Log receives status lines that are safe for a terminal.
@@ -39,15 +43,36 @@ func Run(ctx context.Context, o Options) error {
 	defer o.Webhook.transport.CloseIdleConnections()
 	o.Log(fmt.Sprintf("forwarding from %s in %s format; state file %s", o.Follow.Relay, o.Webhook.Format, o.Follow.State))
 	o.Follow.All, o.Follow.SaveEach = true, true
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	s := &sender{Options: o, ctx: ctx, now: time.Now, pause: client.Pause}
 	s.announced.path = o.Follow.State + announcedSuffix
 	if err := s.announced.load(); err != nil {
 		o.Log(fmt.Sprintf("a question may be announced twice: %v", err))
 	}
-	switch err := follow.Follow(ctx, o.Follow, s); {
-	case err != nil && !errors.Is(err, ctx.Err()):
+	s.waiting.path = o.Follow.State + waitingSuffix
+	if err := s.waiting.load(); err != nil {
 		return err
-	case o.Follow.Once && s.incomplete:
+	}
+	// The first of the two to fail ends the other.
+	finish := func(err error) error {
+		defer cancel()
+		if errors.Is(err, ctx.Err()) {
+			return nil
+		}
+		return err
+	}
+	settled := make(chan error, 1)
+	go func() { settled <- finish(s.keepSettling()) }()
+	err = follow.Follow(ctx, o.Follow, s)
+	if err == nil && ctx.Err() == nil {
+		err = s.settleDue()
+	}
+	err = finish(err)
+	if err := cmp.Or(<-settled, err); err != nil {
+		return err
+	}
+	if o.Follow.Once && s.incomplete {
 		return fmt.Errorf("some events were not delivered: see %s", o.Follow.State+undeliveredSuffix)
 	}
 	return nil
@@ -60,21 +85,36 @@ type sender struct {
 	now   func() time.Time
 	pause func(context.Context, time.Duration) error
 
+	mu sync.Mutex // held while an event is settled, and for a line of the log
+	// Guarded by mu.
 	next       time.Time // earliest start of the next request
 	incomplete bool      // an event was set aside
 	announced  announced
+	waiting    waiting
 }
 
-// Event returns nil once the event is delivered, set aside or skipped as a repeat (FORWARD-1).
+// Event implements follow.Sink (FORWARD-1).
 func (s *sender) Event(text []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	e, _ := render.Parse(text)
-	name := client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID))
+	if s.OpenFor > 0 && e.Type == QuestionType && e.Session != "" {
+		return s.postponeLocked(&e, text)
+	}
+	return s.sendLocked(&e, text)
+}
+
+func nameOf(e *render.Event) string { return client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID)) }
+
+// sendLocked returns nil once the event is delivered, set aside or skipped as a repeat.
+func (s *sender) sendLocked(e *render.Event, text []byte) error {
+	name := nameOf(e)
 	// A program gets every selected event; a person is not asked twice (R1552).
-	if s.Webhook.Format != "json" && s.announced.repeats(&e) {
+	if s.Webhook.Format != "json" && s.announced.repeats(e) {
 		s.Log("skipped " + name + ": it repeats a question that was sent")
 		return nil
 	}
-	r, err := s.deliver(&e, bytes.Clone(text)) // a transport may read a body after it has answered
+	r, err := s.deliver(e, bytes.Clone(text)) // a transport may read a body after it has answered
 	switch {
 	case err != nil:
 		return err
@@ -83,7 +123,7 @@ func (s *sender) Event(text []byte) error {
 		if r.doubtful {
 			s.Log("warning: " + r.reason + `; that counts as delivered, unless the body has "ok":false or "success":false`)
 		}
-		if err := s.announced.add(&e); err != nil {
+		if err := s.announced.add(e); err != nil {
 			s.Log(fmt.Sprintf("after a restart, %s may be announced twice: %v", name, err))
 		}
 		return nil
@@ -126,7 +166,11 @@ func (s *sender) deliver(e *render.Event, text []byte) (result, error) {
 }
 
 // Notice implements follow.Sink.
-func (s *sender) Notice(n follow.Notice) { s.Log(n.String()) }
+func (s *sender) Notice(n follow.Notice) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Log(n.String())
+}
 
 // Flush implements follow.Sink. Event buffers nothing.
 func (*sender) Flush() error { return nil }

@@ -13,6 +13,7 @@ import (
 const (
 	QuestionType = render.QuestionType
 	FailureType  = "run.failed"
+	FinishType   = "run.finished"
 )
 
 // maxNameBytes bounds a name that only informs, such as an agent's.
@@ -23,8 +24,10 @@ const cutNotice = "CUT: this message is too long; see all of it with sluice time
 
 var headlines = map[string]string{QuestionType: "a question waits", FailureType: "a run failed"}
 
-// outcomes are the headlines of what people have done. Unlike headlines, they are not urgent.
-var outcomes = map[string]string{"attention.answered": "a question was answered", "run.cancelled": "a run was stopped"}
+// outcomes are like headlines, but not urgent.
+var outcomes = map[string]string{
+	"attention.answered": "a question was answered", "run.cancelled": "a run was stopped", FinishType: "a run finished",
+}
 
 // title returns a notification's title as one line of plain text.
 func title(e *render.Event) string {
@@ -48,7 +51,7 @@ func message(e *render.Event, maxBytes int, escape func(string) string) string {
 		}
 	case FailureType:
 		rows = []render.Row{{Text: failure(e)}}
-	case "run.cancelled":
+	case "run.cancelled", FinishType:
 		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}, {Text: "run: " + shortName(e.Run)}}
 	default:
 		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}}

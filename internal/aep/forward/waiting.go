@@ -1,0 +1,159 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+const (
+	// Beyond either limit, the question that is due first is settled early.
+	maxWaiting      = 1024
+	maxWaitingBytes = 4 << 20
+	// maxWaitingFile leaves room for base64 and for each entry's other members.
+	maxWaitingFile = 2 * maxWaitingBytes
+
+	dueInterval  = 250 * time.Millisecond
+	checkTimeout = 10 * time.Second
+)
+
+// waiting has the questions whose Options.OpenFor has not passed (R2280).
+type waiting struct {
+	path      string
+	questions []waitingQuestion // the one that is due first comes first
+}
+
+type waitingQuestion struct {
+	Due   time.Time `json:"due"`
+	Key   string    `json:"key"`   // the digest of its source and ID
+	Event []byte    `json:"event"` // not raw JSON, whose encoding would change its text
+}
+
+// load reads the file, which may be missing.
+func (w *waiting) load() error {
+	return client.ReadFile(w.path, maxWaitingFile, func(text []byte) error { return json.Unmarshal(text, &w.questions) })
+}
+
+func (w *waiting) save() error {
+	text, _ := json.Marshal(w.questions) // times, strings and bytes
+	if err := client.WriteFile(w.path, text); err != nil {
+		return fmt.Errorf("the questions that wait cannot be saved: %w", err)
+	}
+	return nil
+}
+
+func (w *waiting) indexOf(source, id string) int {
+	key := digest(source, id)
+	return slices.IndexFunc(w.questions, func(q waitingQuestion) bool { return q.Key == key })
+}
+
+// add keeps a question once. Its repetition for the terminal does not begin to wait anew.
+func (w *waiting) add(e *render.Event, text []byte, due time.Time) {
+	if w.indexOf(e.Source, e.ID) >= 0 {
+		return
+	}
+	if first := w.indexOf(e.Source, e.Cause); first >= 0 && e.InTerminal() {
+		due = w.questions[first].Due
+	}
+	w.questions = append(w.questions, waitingQuestion{due, digest(e.Source, e.ID), bytes.Clone(text)})
+	slices.SortStableFunc(w.questions, func(a, b waitingQuestion) int { return a.Due.Compare(b.Due) })
+}
+
+func (w *waiting) isOverfull() bool {
+	size := 0
+	for _, q := range w.questions {
+		size += len(q.Event)
+	}
+	return len(w.questions) > maxWaiting || size > maxWaitingBytes
+}
+
+// postponeLocked makes a question wait. An agent's clock can shorten that, but not lengthen it.
+func (s *sender) postponeLocked(e *render.Event, text []byte) error {
+	asked := s.now()
+	if !e.Time.IsZero() && e.Time.Before(asked) {
+		asked = e.Time
+	}
+	s.waiting.add(e, text, asked.Add(s.OpenFor))
+	for s.waiting.isOverfull() {
+		if err := s.settleFirstLocked(); err != nil {
+			return err
+		}
+	}
+	return s.waiting.save()
+}
+
+// keepSettling runs until the context ends or a question cannot be settled.
+func (s *sender) keepSettling() error {
+	for {
+		if err := client.Pause(s.ctx, dueInterval); err != nil {
+			return err
+		}
+		if err := s.settleDue(); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *sender) settleDue() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.waiting.questions) > 0 && !s.waiting.questions[0].Due.After(s.now()) {
+		if err := s.settleFirstLocked(); err != nil {
+			return err
+		}
+		if err := s.waiting.save(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settleFirstLocked sends the first question, unless the relay says that it is closed.
+func (s *sender) settleFirstLocked() error {
+	text := s.waiting.questions[0].Event
+	e, _ := render.Parse(text)
+	closed, err := s.isClosed(&e)
+	if s.ctx.Err() != nil {
+		return s.ctx.Err()
+	}
+	if err != nil {
+		s.Log(fmt.Sprintf("cannot tell whether %s is still open: %v", nameOf(&e), err))
+	}
+	if closed {
+		s.Log("skipped " + nameOf(&e) + ": it is no longer open")
+	} else if err := s.sendLocked(&e, text); err != nil {
+		return err
+	}
+	s.waiting.questions = slices.Delete(s.waiting.questions, 0, 1)
+	return nil
+}
+
+// isClosed reports whether the relay lists the question's session, with all its open
+// questions, and this one is not among them.
+func (s *sender) isClosed(e *render.Event) (bool, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
+	defer cancel()
+	query := sessions.Query{Only: e.Session, Limit: sessions.MaxLimit}
+	list, err := sessions.Fetch(ctx, s.Follow.Relay, query)
+	if err == nil && len(list.Sessions) == 0 { // it has left the buffers
+		query.Since = sessions.SinceEver
+		list, err = sessions.Fetch(ctx, s.Follow.Relay, query)
+	}
+	if err != nil || list.Outdated != "" || len(list.Sessions) == 0 {
+		return false, err
+	}
+	isThis := func(text json.RawMessage) bool {
+		q, _ := render.Parse(text)
+		return q.ID == e.ID
+	}
+	return !slices.ContainsFunc(list.Sessions, func(row sessions.Session) bool {
+		return row.OpenQuestions > len(row.Questions) || slices.ContainsFunc(row.Questions, isThis)
+	}), nil
+}
