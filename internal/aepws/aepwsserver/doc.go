@@ -22,6 +22,9 @@
 // backlog takes no memory: it is the group's match count minus the
 // subscription's. A window tracks a subscription's unacknowledged deliveries.
 //
+// An event passes through socket.go, admit.go, publish.go, the store's synced commit,
+// hub.go and pass.go. catchup.go serves readers that are behind, and acks.go redelivers.
+//
 // A batch is compressed at most once for each deflate.Mode, when the first member
 // needs it (B5). Replies and redeliveries are never compressed.
 //

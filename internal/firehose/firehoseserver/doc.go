@@ -6,6 +6,11 @@
 //
 // Marks stores the reserved numbers; a stream.Ring holds the frames.
 //
+// A frame passes through publish.go, remote.go (which holds it until /firehose/synced,
+// unless it comes from an upstream), release.go and feed.go. Consumers have no queues: a
+// Pin for each loop holds frames, up to twice the ring's bounds. A join sets position and
+// pin under the ring's lock, before the 101 is written.
+//
 // Thread rule: any goroutine may call any method. Lock order: producer,
 // numbers, ring. Join and Phase may run on a loop, because they take no lock
 // that is held during I/O. Numbers has a goroutine that reserves ahead, and

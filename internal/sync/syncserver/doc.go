@@ -11,6 +11,10 @@
 // posts the result back to the loop. Success is reported only after a durable
 // commit (S25).
 //
+// A push (push.go) keeps 1 MiB in memory and the rest in a spool file. It shares a commit
+// with others, each under a savepoint, and then wakes the owner's long polls (waits.go).
+// A read's snapshot ends before its response is sent.
+//
 // Thread rule: Serve is called on the loops; a request, a body and a waiter
 // belong to the loop of their connection. Notify, StopWaiting, Owns and Counters
 // may be called by any goroutine. Loops share the per-address quotas and the
