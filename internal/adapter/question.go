@@ -3,9 +3,7 @@ package adapter
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -13,13 +11,13 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/adapter/codexlink"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
 	// outageChecks is for how many checks in a row without a connection a hook
 	// may keep a dialog from showing: enough for the relay to restart.
 	outageChecks = 15
-	maxAcks      = 1024
 )
 
 // hold is a hook that waits for an answer.
@@ -114,21 +112,21 @@ func (s *server) whyUnanswerable(ctx context.Context) string {
 		return "--question-timeout is 0"
 	case s.cfg.Token == "":
 		return `the adapter has no token; install again with --token-file and a token that may "publish"`
-	case s.relayRefusesCommands(ctx):
+	case RefusesCommands(ctx, s.relay):
 		return "the relay has no token; restart it with AEP_TOKEN"
 	}
 	return ""
 }
 
-// relayRefusesCommands reports whether the relay says that it has no token. Such
+// RefusesCommands reports whether the relay says that it has no token. Such
 // a relay accepts any connection, and its hello does not differ. Release 1.0.0
 // ignores the limit.
-func (s *server) relayRefusesCommands(ctx context.Context) bool {
-	req, err := s.relay.Request(ctx, http.MethodGet, "/connections", url.Values{"limit": {"0"}}, nil)
+func RefusesCommands(ctx context.Context, relay *client.Relay) bool {
+	req, err := relay.Request(ctx, http.MethodGet, "/connections", url.Values{"limit": {"0"}}, nil)
 	if err != nil {
 		return false
 	}
-	resp, err := s.relay.WithoutRedirects().HTTP.Do(req)
+	resp, err := relay.WithoutRedirects().HTTP.Do(req)
 	if err != nil {
 		return false
 	}
@@ -153,13 +151,8 @@ func (w *worker) onQuestionRefused(id string) {
 // command acts on a command once, and answers its retries with the same
 // acknowledgement (AEP-0004 section 3), whoever sends them.
 func (w *worker) command(text []byte, sender string) {
-	var command struct{ Source, ID string }
-	if json.Unmarshal(text, &command) != nil {
-		return
-	}
-	key := sha256.Sum256(fmt.Appendf(nil, "%q%q", command.Source, command.ID))
-	if ack := w.acks.find(key); ack != nil {
-		if err := w.box.Repeat(ack.session, ack.text); err != nil {
+	if ack, retried := w.acks.Find(text); retried {
+		if err := w.box.Repeat(ack.Session, ack.Text); err != nil {
 			w.log.Warn("cannot acknowledge a retried command", "error", err)
 		}
 		return
@@ -173,31 +166,10 @@ func (w *worker) command(text []byte, sender string) {
 		if detail, ok := verdict.Data["detail"].(string); ok { // not published at level metadata
 			w.log.Info("command rejected", "session", verdict.Session, "detail", w.server.redactor.Text(detail))
 		}
-		if text := w.publish(verdict, now); text != nil {
-			w.acks.add(ack{key, verdict.Session, text})
+		if ack := w.publish(verdict, now); ack != nil {
+			w.acks.Add(text, Ack{verdict.Session, ack})
 		}
 		result.Events = result.Events[1:]
 	}
 	w.applyAt(result, now)
-}
-
-// ack is the published acknowledgement of a command.
-type ack struct {
-	command [sha256.Size]byte
-	session string
-	text    []byte
-}
-
-// ackCache holds the latest maxAcks acknowledgements, oldest first.
-type ackCache []ack
-
-func (c *ackCache) add(a ack) { *c = append((*c)[max(len(*c)-maxAcks+1, 0):], a) }
-
-func (c *ackCache) find(command [sha256.Size]byte) *ack {
-	for _, a := range *c {
-		if a.command == command {
-			return &a
-		}
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ package adapter
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -185,11 +186,14 @@ func TestDialogIsNotBlockedWhileTheRelayIsDown(t *testing.T) {
 }
 
 func TestAckCacheForgetsTheOldest(t *testing.T) {
-	var acks ackCache
+	var acks Acks
+	command := func(i int) []byte { return fmt.Appendf(nil, `{"source":"urn:a","id":"%d"}`, i) }
 	for i := range maxAcks + 1 {
-		acks.add(ack{command: [32]byte{byte(i), byte(i >> 8)}})
+		acks.Add(command(i), Ack{})
 	}
-	if acks.find([32]byte{0}) != nil || acks.find([32]byte{1}) == nil {
-		t.Errorf("%d acknowledgements, starting with %v", len(acks), acks[0].command)
+	for i, want := range map[int]bool{0: false, 1: true, maxAcks: true} {
+		if _, found := acks.Find(command(i)); found != want {
+			t.Errorf("command %d: found = %v", i, found)
+		}
 	}
 }

@@ -1,14 +1,10 @@
 package adapter
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"net/url"
-	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -44,7 +40,7 @@ type worker struct {
 	// owned by run
 	mapper     *hooks.Mapper
 	held       map[string]*hold // by question; the mapper bounds open questions
-	acks       ackCache
+	acks       Acks
 	dead       map[hooks.Process]bool // at the last check
 	watchCount int
 
@@ -72,10 +68,9 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 		options.InDaemon = w.daemons.has
 	}
 	w.mapper = hooks.NewMapper(tool, options)
-	host, _ := os.Hostname()
-	source := url.URL{Scheme: "aep", Host: cmp.Or(host, "localhost"), Path: "/agent/" + tool.Name}
+	source, host := Source(tool.Name)
 	w.box, err = outbox.Open(outbox.Config{
-		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source.String(), Instance: host,
+		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source, Instance: host,
 		Accepts: tool.Accepts(options), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
 		BindContent: s.cfg.contentByConsent(),
 	})
@@ -216,33 +211,9 @@ func (w *worker) applyAt(result hooks.Result, at time.Time) {
 
 // publish reduces a draft to its capture level and returns the event's text.
 func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
-	event := outbox.Event{
-		ID: d.ID, Type: d.Type, Session: d.Session, Run: d.Run, Cause: d.Cause, Subject: d.Subject,
-		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: cmp.Or(d.Time, at), Extra: w.server.cfg.attributes(d.Owner),
-	}
-	if d.By != "" {
-		event.Extra[aep.AttrBy] = d.By
-	}
-	if d.Reason != "" {
-		event.Extra[aep.AttrReason] = d.Reason
-	}
-	if strings.HasPrefix(d.Type, "attention.") {
-		event.Capture = w.server.cfg.AttentionCapture
-	}
-	hasStopReason := d.Type == "run.cancelled" && d.Data["reason"] != nil // a person's text, as in a denial
-	if hasStopReason && event.Capture == "metadata" && w.server.cfg.AttentionCapture != "none" {
-		event.Capture = w.server.cfg.AttentionCapture
-	}
-	level, _ := aep.ParseLevel(event.Capture)
-	if d.Type == aep.TypeTitled && level < aep.LevelRedacted {
-		return nil // it has nothing but content
-	}
-	content := redact.Event{
-		Type: d.Type, Agent: w.agent, Subject: d.Subject, Data: d.Data, Fields: d.Fields,
-		Metadata: d.Metadata, Redacted: d.Redacted, Placeholder: d.Placeholder,
-	}
-	if data := w.server.redactor.Data(content, level); data != nil {
-		event.Data = data
+	event, ok := w.server.cfg.EventOf(d, w.agent, w.server.redactor.current.Load(), at)
+	if !ok {
+		return nil
 	}
 	text, _ := w.box.Append(event) // the outbox logs and counts its errors
 	if d.Type == "attention.requested" {

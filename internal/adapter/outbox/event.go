@@ -47,7 +47,10 @@ func NewID() string {
 }
 
 // encode returns the event's text without epoch and seq.
-func (o *Outbox) encode(e Event) ([]byte, error) {
+func (o *Outbox) encode(e Event) ([]byte, error) { return e.Encode(o.cfg.Source, o.cfg.Agent) }
+
+// Encode returns the event's text. It has a position only if Extra has one.
+func (e Event) Encode(source, agent string) ([]byte, error) {
 	data, err := json.Marshal(e.Data)
 	if err != nil {
 		return nil, err
@@ -66,7 +69,7 @@ func (o *Outbox) encode(e Event) ([]byte, error) {
 		Source  string          `json:"source"`
 		Agent   string          `json:"agent"`
 		Payload json.RawMessage `json:"data,omitempty"`
-	}{"0.1", e, when, o.cfg.Source, o.cfg.Agent, data})
+	}{"0.1", e, when, source, agent, data})
 	if err != nil {
 		return nil, err
 	}
