@@ -12,8 +12,8 @@ type app struct {
 	brief bool // "install" shows neither its change nor the settings
 }
 
-// Commands returns "sluice adapter".
+// Commands returns "sluice adapter" and "sluice ask".
 func Commands(env *cmdline.Env) []*cli.Command {
 	a := &app{Env: env}
-	return []*cli.Command{a.adapterCommand()}
+	return []*cli.Command{a.adapterCommand(), a.askCommand()}
 }

@@ -42,7 +42,7 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 	if name, ok := toolContent[e.Type]; ok {
 		g.addToolContent(out, name)
 	}
-	if e.Type == "attention.requested" && e.Data["kind"] == "permission" {
+	if e.Type == "attention.requested" && (e.Data["kind"] == "permission" || e.Data["command"] != nil) {
 		g.permission(out)
 	}
 	return out

@@ -10,6 +10,10 @@ import (
 	"github.com/urfave/cli/v3"
 )
 
+// SuccessApproves is a key of a command's Metadata. Scripts take such a command's exit
+// code 0 for an approval, so its help is a UsageError if it is also given arguments.
+const SuccessApproves = "success-approves"
+
 // commandLike matches text that is too short to be a phrase or a key.
 var commandLike = regexp.MustCompile(`^\S{1,20}$`)
 
@@ -26,7 +30,11 @@ func ShowHelp(ctx context.Context, cmd *cli.Command, path []string) error {
 	if cmd == cmd.Root() {
 		return cli.ShowRootCommandHelp(cmd)
 	}
-	return cli.DefaultShowCommandHelp(ctx, cmd.Lineage()[1], cmd.Name)
+	err := cli.DefaultShowCommandHelp(ctx, cmd.Lineage()[1], cmd.Name)
+	if err == nil && len(path) > 0 && cmd.Metadata[SuccessApproves] != nil {
+		return UsageError{Err: fmt.Errorf("%s: nothing was asked, because of --help", CommandName(cmd))}
+	}
+	return err
 }
 
 // unknownCommand refuses name and suggests the nearest subcommand of cmd. It

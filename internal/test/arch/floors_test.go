@@ -24,6 +24,7 @@ var surfaces = []string{"aep", "aepws", "sync", "firehose"}
 var surfaceUsers = map[string][]string{
 	"internal/relay/config":       expand("internal/{aep,aepws,sync,firehose}"),
 	"cmd/sluice":                  commands,
+	"internal/adapter/ask":        {"internal/aep/publish"},
 	"internal/adapter/outbox":     {"internal/aep/publish"},
 	"internal/adapter/adaptercmd": {"internal/aep/publish"},
 }
