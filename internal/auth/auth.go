@@ -158,8 +158,9 @@ func (s *tokenSet) add(d digest, g *Grant) {
 	s.grants = append(s.grants, g)
 }
 
-func digestOf(token []byte) (d digest) {
-	sum := sha256.Sum256(token)
+func digestOf(token []byte) digest { return wordsOf(sha256.Sum256(token)) }
+
+func wordsOf(sum [sha256.Size]byte) (d digest) {
 	for i := range d {
 		d[i] = binary.NativeEndian.Uint64(sum[8*i:])
 	}

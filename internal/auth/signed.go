@@ -103,6 +103,14 @@ func (a *Auth) verifySigned(text string) (*Grant, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	g, err := grantOf(token)
+	if err != nil {
+		return nil, err
+	}
+	return a.issue(*g), nil
+}
+
+func grantOf(token *signed.Token) (*Grant, error) {
 	g, err := SpecOf(&token.Claims).Grant()
 	if errors.Is(err, errFleetName) {
 		return nil, fmt.Errorf("the token's grant is not valid: %w; map other IDs with the issuer's fleets", err)
@@ -111,7 +119,7 @@ func (a *Auth) verifySigned(text string) (*Grant, error) {
 	}
 	g.token, g.Expires = token, token.Until
 	g.Workload = token.Workload
-	return a.issue(*g), nil
+	return g, nil
 }
 
 // WatchKeys keeps the issuers' keys up to date until stop is called. It calls
