@@ -14,6 +14,7 @@ const (
 	flagUpPort   = "port"
 	flagUpYes    = "yes"
 	flagUpNoOpen = "no-open"
+	flagUpNoPush = "no-push"
 
 	flagUpAddress  = "address"
 	flagUpCapture  = "capture"
@@ -69,6 +70,7 @@ func (a *app) upCommand(steps upSteps) *cli.Command {
 			&cli.IntFlag{Name: flagUpPort, Usage: "listen on this `PORT`; 0 picks a free one", DefaultText: "the last run's, or 8787"},
 			&cli.BoolFlag{Name: flagUpYes, Aliases: []string{"y"}, Usage: "install the adapter without asking"},
 			&cli.BoolFlag{Name: flagUpNoOpen, Usage: "print the board's address instead of opening it"},
+			&cli.BoolFlag{Name: flagUpNoPush, Usage: "send no notifications in this run, and let no device register for them"},
 			&cli.StringFlag{Name: flagUpAddress, Usage: "the https `URL` of your proxy for this relay; " + upNoAddress + " forgets it and revokes the phone's token", DefaultText: "the last run's"},
 			&cli.StringFlag{Name: flagUpCapture, Usage: "save the adapter's capture `LEVEL`: none, metadata, redacted or full", DefaultText: "asks on a terminal, unless --yes"},
 			&cli.BoolFlag{Name: flagUpAllowSay, Usage: "let the board send text into sessions; =false undoes that", DefaultText: "asks on a terminal, unless --yes"},

@@ -131,11 +131,16 @@ func keptToken(path string) (string, error) {
 
 // config returns the relay's configuration. It reads no variable, because one that
 // is meant for another relay could expose this one (R1310).
-func (d *upDir) config() (config.Config, error) {
+func (d *upDir) config(noPush bool) (config.Config, error) {
+	push := "on"
+	if noPush {
+		push = "off"
+	}
 	return config.FromMap(map[string]string{
 		"AEP_HOST": "127.0.0.1", "AEP_PORT": strconv.Itoa(d.state.Port), "SLUICE_ADMIN": "off",
 		"SLUICE_SURFACES": "aep", "SLUICE_ACCESS": filepath.Join(d.path, upAccessFile),
 		"SLUICE_HISTORY": "1GiB", "SLUICE_DATA": filepath.Join(d.path, upDataDir), "SLUICE_LOG_LEVEL": "warn",
+		"SLUICE_PUSH": push,
 	})
 }
 

@@ -54,7 +54,7 @@ func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error 
 	if err := dir.grant(); err != nil {
 		return err
 	}
-	cfg, err := dir.config()
+	cfg, err := dir.config(cmd.Bool(flagUpNoPush))
 	if err != nil {
 		return err
 	}

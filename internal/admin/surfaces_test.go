@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
+	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aepws"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
@@ -39,6 +40,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.HistoryMetrics(&m,
 		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, StalledFor: 809 * time.Second},
 		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})
+	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)
 	sync.Metrics(&m,
 		syncserver.Counters{

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -50,7 +51,11 @@ type running struct {
 
 // Open implements surface.Module.
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
-	r := m.attach(h)
+	var notifications *push.Config
+	if m.Push {
+		notifications = &push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir}
+	}
+	r := m.attach(h, notifications)
 	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy}
 	if m.Board {
 		r.board = board.New()
@@ -70,17 +75,18 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 
 // Off implements surface.Dormant. Dashboards expect these metrics of every relay.
 func (m *Module) Off(h *surface.Host) report.Source {
-	source := m.attach(h).Report()
+	source := m.attach(h, nil).Report()
 	source.Tables = nil
 	return source
 }
 
-func (m *Module) attach(h *surface.Host) *running {
+func (m *Module) attach(h *surface.Host, notifications *push.Config) *running {
 	cfg := aepserver.Config{
 		Config: hub.Config{
 			Auth: h.Auth, Log: h.Log, Events: h.Events, Buffers: h.Buffers, Started: h.Started,
 			Rate: limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
 		},
+		Push:           notifications,
 		Guard:          h.Guard,
 		BufferEvents:   h.Buffers.Config().EventsPerSession,
 		MaxBodyBytes:   m.MaxBodyBytes,
@@ -106,8 +112,11 @@ func bootID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// start watches the history, and returns memory after mass disconnects.
+// start watches the history, sends notifications, and returns memory after mass disconnects.
 func (r *running) start() error {
+	if p := r.Push(); p != nil {
+		p.Start()
+	}
 	if h := r.history.Load(); h != nil {
 		go r.watch(h.journal)
 		go r.host.Every(outageTick, r.checkOutage)
@@ -155,6 +164,9 @@ func (r *running) Stop(phase surface.Phase) error {
 		}
 		r.Seal()
 	case surface.Flush:
+		if p := r.Push(); p != nil {
+			p.Stop()
+		}
 		return r.closeHistory()
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
+	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -57,6 +58,7 @@ func (r *running) metrics(m *report.Metrics) {
 		u.IndexBytes += h.journal.IndexBytes()
 	}
 	Metrics(m, r.Counters(), u)
+	PushMetrics(m, r.Push().Counters())
 	if h != nil {
 		st := h.journal.Stats()
 		HistoryMetrics(m, st, h.journal.State())
@@ -101,6 +103,15 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 		m.Counter("sluice_fleet_held_total", "Times that a fleet waited, was trimmed or was refused, because it used most of something that fleets share.",
 			h.Times, "fleet", h.Fleet, "for", h.For.String())
 	}
+}
+
+// PushMetrics adds the metrics of notifications.
+func PushMetrics(m *report.Metrics, c push.Counters) {
+	m.Gauge("sluice_push_devices", "Devices registered for notifications.", c.Devices)
+	m.Counter("sluice_push_sent_total", "Notifications that a push service accepted.", c.Sent)
+	m.Counter("sluice_push_failed_total", "Attempts that a push service refused or did not answer.", c.Failed)
+	m.Counter("sluice_push_gone_total", "Notifications for a device that its push service no longer knows. The relay removes the device.", c.Gone)
+	m.Counter("sluice_push_dropped_total", "Questions and runs left unannounced because a queue was full or every retry failed.", c.Dropped)
 }
 
 // HistoryMetrics adds the metrics of the durable log.

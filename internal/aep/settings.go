@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/board"
+	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/surface"
@@ -71,6 +72,10 @@ type Module struct {
 	IngestRate, IngestBurst int
 	// Board says that browsers get the board at "/".
 	Board bool
+	// Push says that devices may register for notifications, and PushHosts names push
+	// services besides the browsers' own.
+	Push      bool
+	PushHosts []string
 	// History is in NATS if Cluster is enabled, otherwise in the data directory.
 	History History
 	Cluster Cluster
@@ -129,6 +134,10 @@ func (m *Module) Declare(s *settings.Set) {
 		"how often watchers of sessions get the rows that have changed, from 10ms to 1m; questions never wait")
 	s.Add("SLUICE_BOARD", "on", settings.Enum(&m.Board, "on off", true, false),
 		"serve the board to browsers at /: on or off")
+	s.Add(push.EnvSwitch, "on", settings.Enum(&m.Push, "on off", true, false),
+		"send notifications to the devices that ask for them on the board: on or off")
+	s.Optional(push.EnvHosts, "none", settings.List(&m.PushHosts, push.ParseHosts),
+		"comma-separated push services besides the browsers' own, as host or host:port; only these may have private addresses")
 
 	s.ListAfter(settings.EnvConnsPerIP)
 	s.Add(envIngestRate, "0", settings.PerAddress(&m.IngestRate, limit.MaxRate),

@@ -59,6 +59,8 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
+		"/devices":         {methods: methods{"POST": deviceAction(registerDevice).serve, "DELETE": deviceAction(removeDevice).serve}},
+		"/devices/test":    {methods: methods{"POST": deviceAction(testDevice).serve}},
 		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},
 		// serveExport takes all methods, and words its refusals as OTLP does.
 		"/v1/logs": {}, "/v1/traces": {}, "/v1/metrics": {},

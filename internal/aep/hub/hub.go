@@ -41,6 +41,7 @@ type Hub struct {
 	list   atomic.Pointer[[]*Fleet] // append-only; the default fleet is first
 
 	// Atomic.
+	OnNews            atomic.Pointer[NewsFunc] // nil while nobody listens
 	refused, overRate atomic.Int64
 	secondTexts       atomic.Int64
 	retention         retention

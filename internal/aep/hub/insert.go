@@ -45,7 +45,17 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 	if added.Owned && h.OnOwned != nil {
 		h.OnOwned(f, e.Session)
 	}
+	switch ev.Type() {
+	case "attention.requested", "run.finished", "run.failed":
+		if tell := h.OnNews.Load(); tell != nil && added.IsNew {
+			(*tell)(f, ev, millis)
+		}
+	}
 }
+
+// NewsFunc is told of a new question, or of a run that has finished or failed, once the
+// summary has it. millis is when it was stored. It runs on loops, so it must not block.
+type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
 
 // DropSession removes a session from f's buffers and summaries and from the live
 // window, the copies of its commands included. It reads the whole window, so call

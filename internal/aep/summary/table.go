@@ -53,6 +53,7 @@ type Write struct {
 
 // Added says what an event has done to its summary.
 type Added struct {
+	IsNew bool // it is no resend
 	Owned bool // it has begun a session with an owner
 	// Repeats says that it is a question with the id of an earlier one. Open is that one,
 	// if the summary has its text.
@@ -110,7 +111,8 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	latest := m.add(ev, at, w.KnownID)
 	m.acquit(ev, latest)
 	growth := t.hearSessionLocked(m, ev, latest, millis)
-	if m.events > events {
+	added.IsNew = m.events > events
+	if added.IsNew {
 		m.count(ev, used)
 	}
 	m.pos = w.Pos

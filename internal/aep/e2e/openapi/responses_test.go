@@ -2,12 +2,14 @@ package openapi
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/pushtest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -59,6 +61,8 @@ func TestR1351ResponsesAreAsDescribed(t *testing.T) {
 		c.status()
 		c.tokenRefusals()
 	}
+	service := pushtest.Start(t)
+	start(service.Settings(map[string]string{"AEP_TOKEN": plain, "SLUICE_ACCESS": accessFile})).devices(service.Subscribe())
 	start(nil).withoutTokens()
 	start(map[string]string{"SLUICE_MAX_CONNS": "1"}).atConnectionLimit(503)
 	start(map[string]string{"SLUICE_MAX_CONNS_PER_IP": "1"}).atConnectionLimit(429)
@@ -72,6 +76,20 @@ func TestR1351ResponsesAreAsDescribed(t *testing.T) {
 			}
 		}
 	}
+}
+
+func (c checker) devices(d *pushtest.Device) {
+	endpoint := fmt.Sprintf(`{"endpoint":%q}`, d.Endpoint)
+	c.want(200, call("POST /devices", asJSON).with(d.Registration(true, true)))
+	c.want(200, call("POST /devices/test", asJSON).with(endpoint))
+	d.AnswerWith(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	c.want(502, call("POST /devices/test", asJSON).with(endpoint))
+	for _, line := range []string{"POST /devices", "DELETE /devices", "POST /devices/test"} {
+		c.want(400, call(line, asJSON).with("{}"))
+		c.as("old").want(401, call(line, asJSON).with(endpoint))
+		c.as("idle").want(403, call(line, asJSON).with(endpoint))
+	}
+	c.want(204, call("DELETE /devices", asJSON).with(endpoint))
 }
 
 // sessions fills in every member of a session, in two fleets, and reads them.

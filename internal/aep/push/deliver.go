@@ -1,0 +1,152 @@
+package push
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	// burstWait is how long a notice that is due waits for the rest of its burst.
+	burstWait = time.Second
+	// quietTime is the pause after a device's message. What falls due in it becomes one message.
+	quietTime = 5 * time.Second
+)
+
+// retryPauses follow the attempts that a push service could not take (R2211).
+var retryPauses = [...]time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Minute}
+
+// sleep reports whether the service still runs. wake, which may be nil, ends it early.
+func (s *Service) sleep(d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-s.stopping:
+		return false
+	}
+	return true
+}
+
+// deliver serves a device's queue until it is empty.
+func (s *Service) deliver(d *device) {
+	for {
+		due, wait := s.takeDue(d)
+		wake := d.wake
+		if len(due) > 0 {
+			wait, wake = s.announce(d, due), nil
+		} else if wait == 0 {
+			return
+		}
+		if !s.sleep(wait, wake) {
+			return
+		}
+	}
+}
+
+// takeDue returns the notices to announce now, or how long to wait. With neither, the
+// caller no longer serves the queue.
+func (s *Service) takeDue(d *device) (due []notice, wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(d.queue) == 0 {
+		d.queue, d.delivering = nil, false
+		return nil, 0
+	}
+	now := time.Now()
+	first := slices.MinFunc(d.queue, func(a, b notice) int { return a.due.Compare(b.due) })
+	if wait := first.due.Add(burstWait).Sub(now); wait > 0 {
+		return nil, wait
+	}
+	var later []notice
+	for _, n := range d.queue {
+		if n.due.After(now) {
+			later = append(later, n)
+		} else {
+			due = append(due, n)
+		}
+	}
+	d.queue = later
+	return due, 0
+}
+
+// announce sends a message for the questions and one for the runs, and returns the
+// pause before the device's next message.
+func (s *Service) announce(d *device, due []notice) (pause time.Duration) {
+	var questions, runs []notice
+	for _, n := range due {
+		if n.typ == questionType {
+			questions = append(questions, n)
+		} else {
+			runs = append(runs, n)
+		}
+	}
+	pause = s.tell(d, questions)
+	return max(pause, s.tell(d, runs))
+}
+
+// tell sends one message for those of the notices that are still news to a device.
+func (s *Service) tell(d *device, notices []notice) (pause time.Duration) {
+	g, r := s.grantOf(d)
+	if g == nil {
+		return 0
+	}
+	notices, project := s.stillNews(d, g, r, notices)
+	if len(notices) == 0 {
+		return 0
+	}
+	answer, err := s.send(d, r, messageOf(notices, project, g.Capture))
+	if err != nil || answer.isTemporary() {
+		return s.retry(d, notices)
+	}
+	s.mu.Lock()
+	d.told = d.told.with(notices)
+	s.version++
+	s.mu.Unlock()
+	s.save()
+	return quietTime
+}
+
+// stillNews returns the notices that stand, that g may have, and that the device has not
+// had. project is that of the last one's session, if g may know it.
+func (s *Service) stillNews(d *device, g *auth.Grant, r *registration, notices []notice) (kept []notice, project string) {
+	s.mu.Lock()
+	told := d.told
+	s.mu.Unlock()
+	now, taken := time.Now(), map[key]bool{}
+	for _, n := range notices {
+		isRepeat := taken[n.key] || taken[n.first] || told.has(n.key) || told.has(n.first)
+		hasExpired := !n.expires.IsZero() && !now.Before(n.expires)
+		isAllowed := g.Sees(n.fleet.Name) && g.MayAnswer(n.owner) && (g.Filter == nil || g.SameView(n.grant))
+		if isRepeat || hasExpired || !isAllowed || !r.wants(n.typ) {
+			continue
+		}
+		if name, ok := n.fleet.Summaries.Stands(n.topic, g.Filter); ok {
+			kept, project = append(kept, n), name
+			taken[n.key] = true
+		}
+	}
+	return kept, project
+}
+
+// retry queues notices again, and returns the pause before the next attempt.
+func (s *Service) retry(d *device, notices []notice) (pause time.Duration) {
+	var again []notice
+	pause = retryPauses[len(retryPauses)-1]
+	for _, n := range notices {
+		if n.tries == len(retryPauses) {
+			s.dropped.Add(1)
+			continue
+		}
+		pause = min(pause, retryPauses[n.tries])
+		n.tries++
+		again = append(again, n)
+	}
+	if len(again) == 0 {
+		return quietTime
+	}
+	s.enqueue(d, again)
+	return pause
+}

@@ -1,0 +1,282 @@
+package push
+
+import (
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/webpush"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// Limits of one node (R2203).
+const (
+	maxGrantDevices = 32
+	maxFleetDevices = 1024
+	maxDevices      = 4096
+
+	// A grant gets one more request each interval, up to a burst.
+	requestInterval, requestBurst = time.Second, 60
+	testInterval, testBurst       = 10 * time.Second, 6
+)
+
+const (
+	// projectContact is the contact of a board without an https origin. Apple's service needs one.
+	projectContact  = "https://github.com/sluice-relay/sluice"
+	maxContactBytes = 256
+)
+
+// Errors that are no fault of the request's body.
+var (
+	ErrForeign = errors.New("this device is registered with the token of another grant")
+	ErrFull    = fmt.Errorf("the relay has no room for another device: %d in a fleet, and %d in all (fixed limits)", maxFleetDevices, maxDevices)
+	ErrTooSoon = errors.New("too many requests for devices; try again in a few seconds")
+)
+
+var errUnknown = errors.New("the relay does not know this device; turn notifications off and on again")
+
+// Subscription is the body of POST /devices. All its texts are secrets.
+type Subscription struct {
+	Endpoint string `json:"endpoint"`
+	P256DH   string `json:"p256dh"`
+	Auth     string `json:"auth"`
+	Key      string `json:"key"`
+	Failed   bool   `json:"failed"`
+	Finished bool   `json:"finished"`
+}
+
+// Registered is the answer to it.
+type Registered struct {
+	Until   time.Time `json:"until,omitzero"`
+	Durable *bool     `json:"durable,omitempty"` // nil or false
+}
+
+// grantName is shared by the tokens of one grant.
+type grantName struct {
+	Fleet string `json:"fleet"`
+	Name  string `json:"name"`
+	Plain bool   `json:"plain,omitempty"`
+}
+
+func nameOf(g *auth.Grant) grantName { return grantName{g.Fleet, g.Name, g.AllFleets} }
+
+// registration is what a page has last said of its device. Immutable.
+type registration struct {
+	Subscription
+	Contact string         `json:"contact"`
+	Token   auth.Reference `json:"token"`
+	Grant   grantName      `json:"grant"`
+	Renewed time.Time      `json:"renewed"`
+
+	url       *url.URL
+	recipient *webpush.Recipient
+	signer    *webpush.Signer
+}
+
+// parse checks the subscription, and fills in what follows from it.
+func (r *registration) parse(allowed hosts) (err error) {
+	r.url, err = allowed.check(r.Endpoint)
+	if err != nil {
+		return err
+	}
+	r.recipient, err = webpush.ParseRecipient(r.P256DH, r.Auth)
+	if err != nil {
+		return err
+	}
+	r.signer, err = webpush.ParseSigner(r.Key)
+	return err
+}
+
+// device is a browser's subscription.
+type device struct {
+	// Immutable after construction.
+	since time.Time // of its first registration
+	wake  chan struct{}
+
+	// Guarded by Service.mu.
+	*registration
+	told       told
+	queue      []notice
+	delivering bool // a goroutine serves the queue
+}
+
+func newDevice(r *registration, since time.Time) *device {
+	return &device{registration: r, since: since, wake: make(chan struct{}, 1)}
+}
+
+// Admit returns ErrTooSoon if a grant makes too many requests. Loops may call it.
+func (s *Service) Admit(g *auth.Grant, now time.Time) error {
+	if ok, _ := s.changes.Allow(nameOf(g), requestInterval, requestBurst*requestInterval, now); !ok {
+		return ErrTooSoon
+	}
+	return nil
+}
+
+// Register adds or renews a device (R2200). origin is the request's, or "".
+func (s *Service) Register(g *auth.Grant, sub Subscription, origin string) (Registered, error) {
+	token, err := s.hub.Auth.ReferenceTo(g)
+	if err != nil {
+		return Registered{}, err
+	}
+	r := &registration{Subscription: sub, Contact: contactOf(origin), Token: token, Grant: nameOf(g), Renewed: time.Now()}
+	if err := r.parse(s.hosts); err != nil {
+		return Registered{}, err
+	}
+	if err := s.put(r); err != nil {
+		return Registered{}, err
+	}
+	answer := Registered{Until: g.Expires.UTC().Truncate(time.Second)}
+	if answer.Until.Year() > 9999 { // beyond RFC 3339
+		answer.Until = time.Time{}
+	}
+	if !s.save() {
+		answer.Durable = new(false)
+	}
+	return answer, nil
+}
+
+func contactOf(origin string) string {
+	u, err := url.Parse(origin)
+	if err != nil || len(origin) > maxContactBytes || origin != "https://"+u.Host || u.Host == "" || auth.Loopback([]byte(u.Hostname())) {
+		return projectContact
+	}
+	return origin
+}
+
+func (s *Service) put(r *registration) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := s.devices[r.Endpoint]
+	if d != nil && d.Grant == r.Grant {
+		d.registration = r
+		s.version++
+		return nil
+	}
+	// Only the browser itself knows auth, so somebody else has signed in there.
+	if d != nil && subtle.ConstantTimeCompare([]byte(d.Auth), []byte(r.Auth)) != 1 {
+		return ErrForeign
+	}
+	if err := s.makeRoomLocked(r.Grant, d); err != nil {
+		return err
+	}
+	if d != nil {
+		s.removeLocked(d)
+	}
+	s.devices[r.Endpoint] = newDevice(r, r.Renewed)
+	s.version++
+	s.listenLocked()
+	return nil
+}
+
+// makeRoomLocked lets a grant's device that was longest not renewed give way, because
+// browsers abandon subscriptions without a word. leaving, which may be nil, does not count.
+func (s *Service) makeRoomLocked(name grantName, leaving *device) error {
+	var own []*device
+	var inFleet, all int
+	for _, d := range s.devices {
+		if d == leaving {
+			continue
+		}
+		all++
+		if d.Grant.Fleet == name.Fleet {
+			inFleet++
+		}
+		if d.Grant == name {
+			own = append(own, d)
+		}
+	}
+	switch {
+	case len(own) >= maxGrantDevices:
+		s.removeLocked(slices.MinFunc(own, func(a, b *device) int { return a.Renewed.Compare(b.Renewed) }))
+	case inFleet >= maxFleetDevices || all >= maxDevices:
+		return ErrFull
+	}
+	return nil
+}
+
+// Remove forgets a device of g's, if there is one (R2201).
+func (s *Service) Remove(g *auth.Grant, endpoint string) error {
+	d, r, err := s.find(g, endpoint)
+	if d != nil {
+		s.remove(d, r)
+		s.save()
+	}
+	return err
+}
+
+// find returns nil for an unknown device.
+func (s *Service) find(g *auth.Grant, endpoint string) (*device, *registration, error) {
+	if endpoint == "" {
+		return nil, nil, errEndpoint
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch d := s.devices[endpoint]; {
+	case d == nil:
+		return nil, nil, nil
+	case d.Grant != nameOf(g):
+		return nil, nil, ErrForeign
+	default:
+		return d, d.registration, nil
+	}
+}
+
+// remove spares a device that was renewed after r.
+func (s *Service) remove(d *device, r *registration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d.registration == r && s.hasLocked(d) {
+		s.removeLocked(d)
+	}
+}
+
+func (s *Service) hasLocked(d *device) bool { return s.devices[d.Endpoint] == d }
+
+func (s *Service) removeLocked(d *device) {
+	delete(s.devices, d.Endpoint)
+	d.queue = nil
+	d.signal()
+	s.version++
+	s.listenLocked()
+}
+
+func (d *device) signal() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Service) list() []*device {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.devices))
+}
+
+// grantOf returns what a device's token may do now. If the token has ended, so does the
+// device (R2204). The grant is nil then, and while the token cannot be checked.
+func (s *Service) grantOf(d *device) (*auth.Grant, *registration) {
+	s.mu.Lock()
+	r, exists := d.registration, s.hasLocked(d)
+	s.mu.Unlock()
+	if !exists {
+		return nil, r
+	}
+	g, err := s.hub.Auth.Resolve(r.Token, time.Now())
+	if err == nil && !g.Can(auth.Observe) {
+		err = errors.New(hub.MissingRight(auth.Observe))
+	}
+	if err == nil {
+		return g, r
+	}
+	if !errors.Is(err, auth.ErrBusy) {
+		s.remove(d, r)
+		s.hub.Log.Info("a device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
+	}
+	return nil, r
+}

@@ -1,0 +1,111 @@
+package push
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// FileName is the file of the devices in the data directory.
+const FileName = "devices.json"
+
+const (
+	fileFormat = 1
+	// maxFileBytes has room for the largest endpoint, signed token and memory of each device.
+	maxFileBytes = maxDevices * 64 << 10
+)
+
+// file is the state of the writing.
+type file struct {
+	dir string // immutable after construction
+
+	mu sync.Mutex // held during a write, and taken before Service.mu
+	// Guarded by mu.
+	version    uint64 // of the service, as last written
+	failing    bool
+	unreadable bool // it may be a later release's, so it is left alone
+}
+
+type storedFile struct {
+	Format  int            `json:"format"`
+	Devices []storedDevice `json:"devices"`
+}
+
+type storedDevice struct {
+	registration
+	Since time.Time `json:"since"`
+	Told  []byte    `json:"told,omitempty"`
+}
+
+func (f *file) path() string { return filepath.Join(f.dir, FileName) }
+
+// load never fails, because a relay is of use without notifications (R2205).
+func (s *Service) load() {
+	var stored storedFile
+	err := client.ReadFile(s.file.path(), maxFileBytes, func(text []byte) error {
+		err := json.Unmarshal(text, &stored)
+		if stored.Format != fileFormat && (err == nil || stored.Format != 0) {
+			return fmt.Errorf("it has format %d, and this release reads only %d", stored.Format, fileFormat)
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, syscall.ENOTDIR) {
+		s.file.unreadable = true
+		s.hub.Log.Warn("cannot read the devices for notifications; new ones will not outlive a restart", "error", err)
+		return
+	}
+	for _, entry := range stored.Devices[:min(len(stored.Devices), maxDevices)] {
+		r := &entry.registration
+		if err := r.parse(s.hosts); err != nil {
+			s.hub.Log.Warn("a stored device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
+			s.version++
+			continue
+		}
+		d := newDevice(r, entry.Since)
+		d.told = entry.Told[len(entry.Told)%keyBytes:]
+		s.devices[r.Endpoint] = d
+	}
+}
+
+// save reports whether the file has all earlier changes. Concurrent calls share a write.
+func (s *Service) save() bool {
+	s.mu.Lock()
+	wanted := s.version
+	s.mu.Unlock()
+
+	f := &s.file
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.unreadable || f.version >= wanted {
+		return !f.unreadable
+	}
+	stored, version := s.snapshot()
+	err := os.MkdirAll(f.dir, 0o700)
+	if err == nil {
+		err = client.WritePrivateJSON(f.path(), stored)
+	}
+	if err == nil {
+		f.version = version
+	} else if !f.failing {
+		s.hub.Log.Warn("cannot store the devices for notifications, so they will not outlive a restart", "error", err)
+	}
+	f.failing = err != nil
+	return err == nil
+}
+
+func (s *Service) snapshot() (storedFile, uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored := storedFile{Format: fileFormat, Devices: make([]storedDevice, 0, len(s.devices))}
+	for _, d := range s.devices {
+		stored.Devices = append(stored.Devices, storedDevice{*d.registration, d.since, d.told})
+	}
+	return stored, s.version
+}

@@ -1,0 +1,222 @@
+package push
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	questionType = "attention.requested"
+	failedType   = "run.failed"
+)
+
+// How long news must stand before a device is told (R2206, R2207).
+const (
+	ownWait    = 3 * time.Second
+	othersWait = 30 * time.Second
+)
+
+const (
+	// maxQuestionAge and maxRunAge keep a node that reads old events from announcing them.
+	maxQuestionAge = 24 * time.Hour
+	maxRunAge      = 10 * time.Minute
+	// clockSlack allows for the coarse times of stored events.
+	clockSlack = 5 * time.Second
+)
+
+// Limits of the queues (R2214).
+const (
+	maxInboxEvents = 8192
+	maxInboxBytes  = 32 << 20
+	maxQueued      = 1024 // of a device
+)
+
+// inbox is a fleet's events that the devices have not been offered yet. It exists while
+// a goroutine serves it. Guarded by Service.mu.
+type inbox struct {
+	events []storedEvent
+	bytes  int
+}
+
+type storedEvent struct {
+	*aep.Event
+	at time.Time
+}
+
+// news is a question or the end of a run. It retains no event. Immutable.
+type news struct {
+	fleet   *hub.Fleet
+	topic   summary.Topic
+	typ     string
+	key     key
+	first   key // of the question that this one may repeat for the terminal, or else key
+	owner   string
+	expires time.Time // zero for never
+	words
+}
+
+// notice is news in a device's queue.
+type notice struct {
+	*news
+	grant *auth.Grant // whose filter has matched the event
+	due   time.Time
+	tries int
+}
+
+// note implements hub.NewsFunc.
+func (s *Service) note(f *hub.Fleet, ev *aep.Event, millis int64) {
+	e := storedEvent{ev, time.UnixMilli(millis)}
+	maxAge := maxRunAge
+	if ev.Type() == questionType {
+		maxAge = maxQuestionAge
+	}
+	if time.Since(e.at) > maxAge {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	in := s.inboxes[f]
+	if in == nil {
+		in = new(inbox)
+		s.inboxes[f] = in
+		s.goLocked(func() { s.distribute(f) })
+	}
+	if len(in.events) >= maxInboxEvents || in.bytes >= maxInboxBytes {
+		s.dropped.Add(1)
+		return
+	}
+	in.events = append(in.events, e)
+	in.bytes += ev.SizeBytes()
+}
+
+func (s *Service) noteOpenQuestions() {
+	for _, f := range s.hub.All() {
+		for _, q := range f.Summaries.OpenQuestions() {
+			s.note(f, q.Event, q.Millis)
+		}
+	}
+}
+
+// gatherPause lets a busy fleet's events share one pass over the devices.
+const gatherPause = 100 * time.Millisecond
+
+// distribute serves a fleet's inbox until it is empty.
+func (s *Service) distribute(f *hub.Fleet) {
+	for s.sleep(gatherPause, nil) {
+		events := s.takeInbox(f)
+		if len(events) == 0 {
+			return
+		}
+		made := make([]*news, len(events))
+		for _, d := range s.list() {
+			s.offer(d, f, events, made)
+		}
+	}
+}
+
+func (s *Service) takeInbox(f *hub.Fleet) []storedEvent {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	in := s.inboxes[f]
+	events := in.events
+	*in = inbox{}
+	if len(events) == 0 {
+		delete(s.inboxes, f)
+	}
+	return events
+}
+
+// offer queues the events that a device may have and wants. made caches their news.
+func (s *Service) offer(d *device, f *hub.Fleet, events []storedEvent, made []*news) {
+	g, r := s.grantOf(d)
+	if g == nil || !g.Sees(f.Name) {
+		return
+	}
+	var notices []notice
+	now := time.Now()
+	for i, e := range events {
+		isEarlier := e.at.Add(clockSlack).Before(d.since)
+		if isEarlier || !r.wants(e.Type()) || g.Filter != nil && !g.Filter.Match(e.Event) {
+			continue
+		}
+		if made[i] == nil {
+			made[i] = newsOf(f, e.Event)
+		}
+		if n := made[i]; g.MayAnswer(n.owner) {
+			notices = append(notices, notice{news: n, grant: g, due: now.Add(n.waitFor(g))})
+		}
+	}
+	s.enqueue(d, notices)
+}
+
+func (r *registration) wants(typ string) bool {
+	switch typ {
+	case questionType:
+		return true
+	case failedType:
+		return r.Failed
+	}
+	return r.Finished
+}
+
+func newsOf(f *hub.Fleet, ev *aep.Event) *news {
+	n := &news{
+		fleet: f, topic: summary.TopicOf(ev), typ: strings.Clone(ev.Type()), key: keyOf(f.Name, ev.Session(), ev.Type(), ev.ID()),
+		owner: f.OwnerOf(ev.Session()), words: wordsOf(f.Name, ev),
+	}
+	n.first = n.key
+	if n.typ != questionType {
+		return n
+	}
+	if cause := attribute(ev, "cause"); cause != "" && !ev.AnswersByControl() { // R1421
+		n.first = keyOf(f.Name, ev.Session(), questionType, cause)
+	}
+	n.expires, _ = time.Parse(time.RFC3339, ev.DataString("expires_at"))
+	return n
+}
+
+func (n *news) waitFor(g *auth.Grant) time.Duration {
+	if n.typ == questionType && n.owner != "" && n.owner != g.Person() {
+		return othersWait
+	}
+	return ownWait
+}
+
+func (s *Service) enqueue(d *device, notices []notice) {
+	if len(notices) == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasLocked(d) {
+		return
+	}
+	d.queue = append(d.queue, notices...)
+	if excess := len(d.queue) - maxQueued; excess > 0 {
+		d.queue = slices.Clone(trim(d.queue, excess))
+		s.dropped.Add(int64(excess))
+	}
+	d.signal()
+	if !d.delivering {
+		d.delivering = true
+		s.goLocked(func() { s.deliver(d) })
+	}
+}
+
+// trim drops the oldest notices of runs, and then of questions.
+func trim(queue []notice, excess int) []notice {
+	queue = slices.DeleteFunc(queue, func(n notice) bool {
+		if excess == 0 || n.typ == questionType {
+			return false
+		}
+		excess--
+		return true
+	})
+	return queue[excess:]
+}

@@ -1,0 +1,147 @@
+package push
+
+import (
+	"context"
+	"crypto/x509"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+)
+
+const (
+	// upkeepInterval is how often ended devices are removed, and a failed save is repeated.
+	upkeepInterval = 5 * time.Second
+	// stopGrace is how long a stop waits for the answers of push services.
+	stopGrace = 2 * time.Second
+)
+
+// Config is what the service knows of the relay.
+type Config struct {
+	Hosts   []string       // from ParseHosts
+	Roots   *x509.CertPool // nil for the system's
+	DataDir string
+}
+
+// Service holds a node's devices, and sends to them.
+type Service struct {
+	// Immutable after construction.
+	hub       *hub.Hub
+	hosts     hosts
+	transport http.RoundTripper
+	stopping  chan struct{}
+	requests  context.Context // ends stopGrace after stopping
+	cancel    context.CancelFunc
+	running   sync.WaitGroup // grows under mu, unless stopped
+
+	// Each has its own lock.
+	file     file
+	tests    limit.Buckets[grantName]
+	changes  limit.Buckets[grantName]
+	failures limit.Log
+
+	mu sync.Mutex
+	// Guarded by mu.
+	devices map[string]*device // by endpoint
+	inboxes map[*hub.Fleet]*inbox
+	version uint64 // counts the changes that the file must get
+	stopped bool
+
+	// Atomic.
+	sent, failed, gone, dropped atomic.Int64
+}
+
+// New reads the stored devices. The service sends nothing before Start.
+func New(h *hub.Hub, cfg Config) *Service {
+	s := &Service{
+		hub: h, hosts: cfg.Hosts, transport: hosts(cfg.Hosts).transport(cfg.Roots), stopping: make(chan struct{}),
+		devices: map[string]*device{}, inboxes: map[*hub.Fleet]*inbox{},
+	}
+	s.requests, s.cancel = context.WithCancel(context.Background())
+	s.file.dir = cfg.DataDir
+	s.load()
+	return s
+}
+
+// Start must follow the reading back of the history. Of what that holds, only the
+// open questions are news (R2208).
+func (s *Service) Start() {
+	s.mu.Lock()
+	s.listenLocked()
+	hasDevices := len(s.devices) > 0
+	s.goLocked(s.upkeep)
+	s.mu.Unlock()
+	if hasDevices {
+		s.noteOpenQuestions()
+	}
+}
+
+// Stop waits briefly for the messages that are under way, and saves the devices.
+func (s *Service) Stop() {
+	s.mu.Lock()
+	if !s.stopped {
+		close(s.stopping)
+	}
+	s.stopped = true
+	s.listenLocked()
+	s.mu.Unlock()
+	impatience := time.AfterFunc(stopGrace, s.cancel)
+	s.running.Wait()
+	impatience.Stop()
+	s.cancel()
+	if t, ok := s.transport.(*http.Transport); ok {
+		t.CloseIdleConnections()
+	}
+	s.save()
+}
+
+// listenLocked lets the hub call only while there is somebody to tell.
+func (s *Service) listenLocked() {
+	if len(s.devices) == 0 || s.stopped {
+		s.hub.OnNews.Store(nil)
+		return
+	}
+	s.hub.OnNews.Store(new(hub.NewsFunc(s.note)))
+}
+
+func (s *Service) goLocked(f func()) {
+	if !s.stopped {
+		s.running.Go(f)
+	}
+}
+
+func (s *Service) upkeep() {
+	tick := time.NewTicker(upkeepInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-s.stopping:
+			return
+		}
+		for _, d := range s.list() {
+			s.grantOf(d)
+		}
+		s.save()
+	}
+}
+
+// Counters are the service's metrics.
+type Counters struct {
+	Devices            int
+	Sent, Failed, Gone int64 // requests, by their outcome
+	Dropped            int64 // questions and runs that a device was not told of
+}
+
+// Counters returns the current values. s may be nil.
+func (s *Service) Counters() Counters {
+	if s == nil {
+		return Counters{}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Counters{len(s.devices), s.sent.Load(), s.failed.Load(), s.gone.Load(), s.dropped.Load()}
+}
