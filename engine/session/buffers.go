@@ -71,10 +71,11 @@ type Buffers struct {
 	evict sync.Mutex
 
 	// Guarded by evict.
-	young    int                       // names in the young generation of the history
-	pressure int                       // see thrashing
-	returner *buffer                   // the last session that returned, while it is held
-	sparse   func(session string) bool // see ExpectSkips; may be nil
+	young     int                       // names in the young generation of the history
+	pressure  int                       // see thrashing
+	returner  *buffer                   // the last session that returned, while it is held
+	sparse    func(session string) bool // see ExpectSkips; may be nil
+	protected func(session string) bool // see Protect; may be nil
 
 	shards  [Shards]shard
 	dropped record
@@ -256,7 +257,12 @@ func (b *Buffers) countLocked(before, after size) {
 // refreshLocked makes s the most recently written session. The caller holds
 // sh.mu.
 func (sh *shard) refreshLocked(s *buffer) {
-	sh.lists[everySession].moveToBack(s)
+	if s.links[everySession].listed {
+		sh.lists[everySession].moveToBack(s)
+	} else {
+		sh.lists[sparedSession].remove(s)
+		sh.lists[everySession].pushBack(s)
+	}
 	holding := &sh.lists[holdingSession]
 	switch {
 	case s.links[holdingSession].listed:

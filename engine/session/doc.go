@@ -5,7 +5,7 @@
 // It knows no protocol: a session is a string, an event is a stream.Entry with
 // a Sequence, and two events are the same when their opaque 16-byte keys are.
 // It does no I/O, starts no goroutine and calls nothing of a protocol except the
-// function given to Contains. Several Buffers may share one log.
+// functions that it is given. Several Buffers may share one log.
 //
 // Specification: the relay contract, sections 7 (R160 to R175) and 8 (R190,
 // R192, R193), R423 for a replay that trimming overtakes, R470, R471 and R473
@@ -17,9 +17,9 @@
 //
 // Locks, in this order, and no more than three at a time:
 //
-//	Buffers.evict -> shard.mu -> log | record.mu
+//	Buffers.evict -> shard.mu -> log | record.mu | what Protect calls
 //
-// The last two are never held together. A new session is made, and an old one
+// The last three are never held together. A new session is made, and an old one
 // dropped, only with evict held; all else needs one shard's lock.
 //
 // Invariants:

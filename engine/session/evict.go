@@ -20,9 +20,10 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 	} else {
 		b.pressure = max(b.pressure-1, 0)
 	}
-	spare := b.cfg.Gradual && returned && b.pressure >= thrashing
-	if !spare || !b.dropReturnerLocked(written) {
-		b.dropOldestLocked()
+	list := b.spareLocked()
+	gradual := b.cfg.Gradual && returned && b.pressure >= thrashing
+	if !gradual || !b.dropReturnerLocked(list, written) {
+		b.dropOldestLocked(list)
 	}
 	b.ageHistoryLocked()
 }
@@ -32,13 +33,13 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 // declines if the least recently written session holds fewer entries, or has
 // been idle since before written and so has probably finished. The caller holds
 // evict.
-func (b *Buffers) dropReturnerLocked(written stream.Pos) bool {
+func (b *Buffers) dropReturnerLocked(list int, written stream.Pos) bool {
 	s := b.returner
-	if s == nil {
+	if s == nil || list == everySession && b.protectsLocked(s) {
 		return false
 	}
 	idle, count := false, 0
-	b.withOldestLocked(everySession, func(_ *shard, oldest *buffer) {
+	b.withOldestLocked(list, func(_ *shard, oldest *buffer) {
 		idle, count = oldest.written < written, oldest.order.count
 	})
 	sh := b.shard(s.name)
@@ -51,9 +52,23 @@ func (b *Buffers) dropReturnerLocked(written stream.Pos) bool {
 	return true
 }
 
-// dropOldestLocked drops the least recently written session. The caller holds
-// evict.
-func (b *Buffers) dropOldestLocked() { b.withOldestLocked(everySession, b.dropLocked) }
+// dropOldestLocked drops the least recently written session of the list that spareLocked
+// has returned, and chooses again if a write or a release has changed that. The caller
+// holds evict.
+func (b *Buffers) dropOldestLocked(list int) {
+	dropped := false
+	drop := func(sh *shard, s *buffer) {
+		dropped = list == sparedSession || !b.protectsLocked(s)
+		if dropped {
+			b.dropLocked(sh, s)
+		}
+	}
+	b.withOldestLocked(list, drop)
+	for !dropped {
+		list = b.spareLocked()
+		b.withOldestLocked(list, drop)
+	}
+}
 
 // dropLocked drops a session whole and leaves its name and its highest position
 // in the record (R170). The caller holds evict and sh.mu.

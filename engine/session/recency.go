@@ -2,8 +2,9 @@ package session
 
 // The lists of a shard, each ordered by recency.
 const (
-	everySession   = iota // all sessions, in eviction order (R164)
+	everySession   = iota // all sessions but the spared ones, in eviction order (R164)
 	holdingSession        // non-empty sessions, in trimming order (R175)
+	sparedSession         // protected sessions whose turn to be evicted has come (R2258)
 
 	lists
 )
@@ -30,6 +31,26 @@ func (r *recency) pushBack(s *buffer) {
 		r.last.links[r.list].next = s
 	}
 	r.last = s
+}
+
+// insert adds s, which is not listed, at its place by recency.
+func (r *recency) insert(s *buffer) {
+	if r.last == nil || r.last.written < s.written {
+		r.pushBack(s)
+		return
+	}
+	next := r.first
+	for next.written < s.written {
+		next = next.links[r.list].next
+	}
+	prev := next.links[r.list].prev
+	s.links[r.list] = links{prev: prev, next: next, listed: true}
+	next.links[r.list].prev = s
+	if prev == nil {
+		r.first = s
+	} else {
+		prev.links[r.list].next = s
+	}
 }
 
 // remove takes s out. It does nothing when s is not listed.

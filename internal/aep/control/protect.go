@@ -2,13 +2,16 @@ package control
 
 import "github.com/sluice-relay/sluice/internal/aep/hub"
 
-// ReportClaim tells a fleet's summaries whether a session is claimed, here or on a node
-// that is mirrored (R1641). Two callers may overtake each other, so each checks
+// ReportClaim tells a fleet's summaries and buffers whether a session is claimed, here or on
+// a node that is mirrored (R1641). Two callers may overtake each other, so each checks
 // afterwards that what it has said still holds.
 func (r *Router) ReportClaim(f *hub.Fleet, session string) {
 	claimed := r.isClaimed(f, session)
 	for {
 		f.Summaries.SetClaimed(session, claimed)
+		if !claimed {
+			f.Buffers.Release(session)
+		}
 		if r.isClaimed(f, session) == claimed {
 			return
 		}

@@ -63,6 +63,7 @@ func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })
+	buffers.Protect(f.Summaries.IsConnected)
 	list := append(h.All(), f)
 	h.list.Store(&list)
 	h.byName.Store(name, f)

@@ -29,12 +29,21 @@ func (t *Table) SetClaimed(name string, claimed bool) {
 	if _, was := t.claims[name]; was == claimed {
 		return
 	}
+	var from *summaryList
+	if m != nil {
+		from = t.listOf(m)
+	}
+	if t.claims == nil {
+		t.claims = map[string]struct{}{}
+	}
+	if claimed {
+		t.claims[strings.Clone(name)] = struct{}{}
+	} else {
+		delete(t.claims, name)
+	}
 	if m == nil {
-		t.putClaimLocked(name, claimed)
 		return
 	}
-	from := t.listOf(m)
-	t.putClaimLocked(name, claimed)
 	m.claim = claimUnknown
 	if !claimed {
 		m.releasedMillis = time.Now().UnixMilli()
@@ -47,17 +56,6 @@ func (t *Table) SetClaimed(name string, claimed bool) {
 	}
 }
 
-func (t *Table) putClaimLocked(name string, claimed bool) {
-	if !claimed {
-		delete(t.claims, name)
-		return
-	}
-	if t.claims == nil {
-		t.claims = map[string]struct{}{}
-	}
-	t.claims[strings.Clone(name)] = struct{}{}
-}
-
 func (t *Table) isClaimedLocked(m *summary) bool {
 	if m.claim == claimUnknown {
 		m.claim = claimAbsent
@@ -66,6 +64,15 @@ func (t *Table) isClaimedLocked(m *summary) bool {
 		}
 	}
 	return m.claim == claimPresent
+}
+
+// IsConnected reports whether a session is claimed and has not ended.
+func (t *Table) IsConnected(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, claimed := t.claims[name]
+	m := t.byName[name]
+	return claimed && (m == nil || !m.hasEnded())
 }
 
 // ClaimedNames lists the sessions that count as claimed.
