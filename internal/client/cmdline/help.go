@@ -31,7 +31,7 @@ func ShowHelp(ctx context.Context, cmd *cli.Command, path []string) error {
 		return cli.ShowRootCommandHelp(cmd)
 	}
 	err := cli.DefaultShowCommandHelp(ctx, cmd.Lineage()[1], cmd.Name)
-	if err == nil && len(path) > 0 && cmd.Metadata[SuccessApproves] != nil {
+	if err == nil && cmd.Args() != nil && cmd.Args().Present() && cmd.Metadata[SuccessApproves] != nil {
 		return UsageError{Err: fmt.Errorf("%s: nothing was asked, because of --help", CommandName(cmd))}
 	}
 	return err
