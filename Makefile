@@ -257,11 +257,16 @@ test-slow: ## run what CI has no time for; do this before a release (70 minutes)
 	$(MAKE) test-tls
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
+	$(MAKE) test-recipes
 	$(MAKE) test-mutations
 	$(MAKE) test-rivals
 	$(MAKE) bench-quick
 	$(MAKE) test-backup
 	$(MAKE) dist
+
+.PHONY: test-recipes
+test-recipes: ## run the recipes of docs/reference/ask.md with the real frameworks (needs Node, npm)
+	SLUICE_SLOW=1 SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestAskRecipes$$' ./cmd/sluice
 
 .PHONY: test-mutations
 test-mutations: ## drop each access check in turn; the property test must fail (3 minutes)
