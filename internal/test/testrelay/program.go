@@ -23,12 +23,20 @@ func MainWithProgram(m *testing.M, program *string) int {
 	}
 	defer os.RemoveAll(dir)
 	*program = filepath.Join(dir, "sluice")
-	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", *program, "github.com/sluice-relay/sluice/cmd/sluice")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)
+	if err := Build(*program); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()
+}
+
+// Build builds the sluice program at a path.
+func Build(program string) error {
+	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", program, "github.com/sluice-relay/sluice/cmd/sluice")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("building the program: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // Exec is like process.StartRelay, but kills the relay when the test ends. Under
