@@ -10,6 +10,10 @@
 // and a question's digest, as packages sessions, timeline and aep do. Tests run both
 // sides on the cases in testdata/derived.json, which also records where they differ.
 //
+// worker.js shows notifications (R2230). It is a classic script, because Firefox
+// has long run no module as a service worker. The PNG icons are icon.svg's waves in
+// white, within the middle that a home screen's mask leaves.
+//
 // A browser revalidates every file on every load (R1141). File names carry no
 // version, so any fixed lifetime would mix the modules of two releases.
 //

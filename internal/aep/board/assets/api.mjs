@@ -56,6 +56,28 @@ async function get(path, isExpected) {
 	return answer;
 }
 
+/** The relay's answer that it does not offer something to this token. */
+export class Declined extends Error {}
+
+/**
+ * Sends a request about a device, and returns the answer, or throws the relay's reason.
+ * @param {"POST" | "DELETE"} method @param {string} path @param {object} body @param {string} bearer
+ */
+export async function submit(method, path, body, bearer) {
+	const headers = { Authorization: `Bearer ${bearer}`, "Content-Type": "application/json" };
+	const signal = AbortSignal.timeout(2 * timeout); // a test waits for the push service
+	// Under the page's own policy, no-referrer, some browsers would send "Origin: null".
+	const response = await fetch(path, { method, headers, body: JSON.stringify(body), redirect: "manual", referrerPolicy: "same-origin", signal }).catch(() => undefined);
+	if (!response) throw new Error("the relay cannot be reached");
+	const content = await response.text();
+	const answer = parsed(content);
+	if (response.ok && (response.status === 204 || content.startsWith("{"))) return answer;
+	if (response.ok || response.type === "opaqueredirect") throw new Error("a proxy answered in the relay’s place");
+	const reason = text(answer.detail) || text(answer.error);
+	if (reason && [403, 404].includes(response.status)) throw new Declined(reason);
+	throw new Error(reason || `/${path} answered with status ${response.status}`);
+}
+
 /**
  * Finds out whether the relay refuses the token, which a failed WebSocket does not tell.
  * @returns {Promise<string | undefined>} the reason, which is empty if there is no token yet

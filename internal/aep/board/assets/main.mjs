@@ -5,6 +5,7 @@ import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
 import { readCredential } from "./credential.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
+import { renewNotify } from "./notify.mjs";
 import { drawPage, markLost, navigate, outdatedText } from "./page.mjs";
 import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
@@ -38,6 +39,7 @@ function received(message) {
 		case "snapshot.end":
 			endSnapshot();
 			succeeded();
+			renewNotify();
 			return repaint();
 		case "row": {
 			const row = /** @type {Row & {type: string}} */ (message);
@@ -109,7 +111,17 @@ function adoptToken() {
 	return "new";
 }
 
+/** Shows the place of a notification that was tapped while this page was open. @param {MessageEvent} message */
+function tapped({ data }) {
+	const { place } = record(data);
+	if (typeof place !== "string") return;
+	location.hash = place;
+	if (token) navigate(); // the address may be the same
+	else location.reload(); // another tab has signed in since
+}
+
 onPaint(drawPage);
+if (navigator.serviceWorker) navigator.serviceWorker.onmessage = tapped;
 onSignIn(start);
 addEventListener("hashchange", () => (adoptToken() === "new" ? location.reload() : navigate()));
 setInterval(() => document.hidden || repaint(), 1000); // ages, and closed cards

@@ -8,6 +8,7 @@ import { showFleet } from "./fleet.mjs";
 import { clock } from "./format.mjs";
 import { follow, past } from "./history.mjs";
 import { showInbox } from "./inbox.mjs";
+import { showNotify } from "./notify.mjs";
 import { paintNow } from "./paint.mjs";
 import { questions, syncQuestions } from "./questions.mjs";
 import { awaitedHere, relay, rows } from "./rows.mjs";
@@ -69,6 +70,7 @@ export function drawPage() {
 		if (view === "fleet") showRuns();
 		showNoQuestions();
 		if (view === "fleet") showFleet();
+		showNotify();
 		if (destination !== undefined) scrollTo(0, destination);
 		if (linked && !isLinkShown) find(".linked").scrollIntoView({ block: "nearest" });
 		destination = undefined;

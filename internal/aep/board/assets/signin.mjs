@@ -1,7 +1,9 @@
 // The sign-in form, and signing out.
 
 import { readCredential } from "./credential.mjs";
+import { endStrayDevice } from "./device.mjs";
 import { find, setText } from "./dom.mjs";
+import { isInstalled } from "./subscription.mjs";
 import { forgetToken, isKept, keepToken, setToken, token } from "./token.mjs";
 
 /** @param {string} selector */
@@ -10,6 +12,7 @@ const input = (selector) => /** @type {HTMLInputElement} */ (find(selector));
 /** Drops the token, and asks for one. @param {string} problem */
 export function askForToken(problem) {
 	forgetToken();
+	void endStrayDevice();
 	find("#sign-in").hidden = false;
 	setText(find("#token-error"), problem);
 	showAccount();
@@ -35,9 +38,22 @@ export function onSignIn(signedIn) {
 	};
 }
 
-input("#keep").onchange = () => keepToken(input("#keep").checked);
-find("#sign-out").onclick = () => {
+// An installed page on iOS shares no storage with the browser, and no link opens it.
+find("#paste-sign-in").hidden = !isInstalled || !navigator.clipboard?.readText;
+input("#token-keep").checked = isInstalled;
+find("#paste-sign-in").onclick = async () => {
+	input("#token").value = await navigator.clipboard.readText().catch(() => "");
+	if (input("#token").value) input("#token").form?.requestSubmit();
+	else askForToken("Nothing was pasted. Open the board in the browser, and choose “Copy sign-in” there.");
+};
+
+input("#keep").onchange = () => {
+	keepToken(input("#keep").checked);
+	void endStrayDevice();
+};
+find("#sign-out").onclick = async () => {
 	forgetToken();
 	keepToken(false);
+	await endStrayDevice();
 	location.replace(location.pathname + location.search); // a new document holds nothing of the fleet
 };

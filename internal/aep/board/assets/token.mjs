@@ -14,8 +14,11 @@ export function stored(use) {
 
 export let token = stored(() => sessionStorage.getItem(key) ?? localStorage.getItem(key)) ?? "";
 
+/** Returns the token that the device keeps, which may be another tab's. */
+export const keptToken = () => stored(() => localStorage.getItem(key)) ?? "";
+
 /** Reports whether the token outlives the tab. */
-export const isKept = () => token !== "" && stored(() => localStorage.getItem(key)) === token;
+export const isKept = () => token !== "" && keptToken() === token;
 
 /** Uses a token in this tab. Another one that the device keeps stays. @param {string} value */
 export function setToken(value) {

@@ -1,0 +1,138 @@
+// The switch "Notify this device", its options and its test.
+
+import { Declined } from "./api.mjs";
+import { chooseRuns, endDevice, endStrayDevice, probe, renewDevice, savedDevice, startDevice, testDevice } from "./device.mjs";
+import { find, setText } from "./dom.mjs";
+import { format } from "./format.mjs";
+import { relay } from "./rows.mjs";
+import { showAccount } from "./signin.mjs";
+import { needsInstalling, obstacle } from "./subscription.mjs";
+import { token } from "./token.mjs";
+
+/** @import {Device, Terms} from "./device.mjs" */
+
+const [toggle, failed, finished] = ["on", "failed", "finished"].map((name) => /** @type {HTMLInputElement} */ (find(`#notify-${name}`)));
+
+/** @type {Terms | undefined} */
+let terms;
+let relayObstacle = "";
+let isBusy = false; // with what the person has asked for
+let renewal = Promise.resolve();
+
+/** Returns the device, unless it belongs to another tab's token. */
+function ownDevice() {
+	const device = savedDevice();
+	return device?.token === token ? device : undefined;
+}
+
+const chosenRuns = () => ({ failed: failed.checked, finished: finished.checked });
+const unavailable = () => (relay.open ? "Notifications need a relay with a token." : relayObstacle || obstacle());
+
+/** @param {string} words */
+const sentence = (words) => words.replace(/^./, (first) => first.toUpperCase()).replace(/[^.]$/, "$&.");
+
+/** @param {string} words */
+function report(words, isError = false) {
+	setText(find("#notify-result"), words);
+	find("#notify-result").classList.toggle("error", isError);
+}
+
+/** @param {Device | undefined} device */
+function describe(device) {
+	const subject = "Tells you when a question waits, also while this page is closed.";
+	if (!device) return `${subject} ${savedDevice() ? "It replaces the sign-in that this device is notified for now." : "It keeps you signed in."}`;
+	const end = terms?.until ? `It ends when you sign out, or when your sign-in expires: ${format(terms.until, "time")}.` : "It ends when you sign out.";
+	return `${subject} ${end}${terms?.durable === false ? " After a restart of the relay, open this page again." : ""}`;
+}
+
+export function showNotify() {
+	const device = ownDevice();
+	const reason = unavailable();
+	find("#notify").hidden = !relay.loaded || !find("#sign-in").hidden;
+	find("#notify-options").hidden = !device || !!reason;
+	find("#copy-sign-in").hidden = !needsInstalling || !isSecureContext || !token;
+	setText(find("#notify-note"), reason || describe(device));
+	if (isBusy) return;
+	toggle.disabled = !!reason;
+	toggle.checked = !!device && !reason;
+	failed.checked = device?.failed ?? false;
+	finished.checked = device?.finished ?? false;
+}
+
+/** Runs a step, and reports its failure. @param {string} failure @param {() => Promise<unknown>} step */
+async function attempt(failure, step) {
+	try {
+		await step();
+	} catch (error) {
+		report(sentence(`${failure}: ${/** @type {Error} */ (error).message}`), true);
+	}
+	await endStrayDevice(); // somebody may have signed out meanwhile
+}
+
+/** Does what the person has asked for. The controls keep the focus, and ignore taps meanwhile. @param {string} failure @param {() => Promise<unknown>} step */
+async function act(failure, step) {
+	isBusy = true;
+	report("One moment…");
+	await renewal;
+	await attempt(failure, step);
+	isBusy = false;
+	showAccount();
+	showNotify();
+}
+
+/** Asks the relay whether it notifies, and registers the device again. Call it for each new connection. */
+export function renewNotify() {
+	if (isBusy || relay.open) return;
+	const step = async () => {
+		relayObstacle = await probe().then(() => "", (error) => (error instanceof Declined ? sentence(error.message) : relayObstacle));
+		const device = ownDevice();
+		if (!device || unavailable()) return;
+		terms = await renewDevice(device);
+		if (!isBusy) report("");
+	};
+	renewal = renewal.then(() => attempt("Notifications may not arrive", step)).then(showNotify);
+}
+
+/** @param {Promise<NotificationPermission>} permission */
+async function turnOn(permission) {
+	if ((await permission) !== "granted") throw new Error("the browser did not get your permission");
+	terms = await startDevice(chosenRuns());
+	report("Notifications are on.");
+}
+
+async function turnOff() {
+	await endDevice();
+	report("Notifications are off.");
+}
+
+async function saveRuns() {
+	const device = ownDevice();
+	if (device) terms = await chooseRuns(device, chosenRuns());
+	report("Saved.");
+}
+
+async function sendTest() {
+	const device = ownDevice();
+	if (!device) throw new Error("notifications are off");
+	const { status, answer } = await testDevice(device);
+	const isAccepted = status >= 200 && status < 300;
+	const advice = isAccepted ? "If nothing appears, check the device’s notification settings." : "Turn the switch off and on, and try again.";
+	report(`${sentence(`The push service answered ${status}${answer && `: ${answer}`}`)} ${advice}`, !isAccepted);
+}
+
+find("#notify").addEventListener("click", (event) => {
+	if (!isBusy) return;
+	event.preventDefault();
+	event.stopPropagation();
+}, { capture: true });
+toggle.onchange = () => {
+	if (!toggle.checked) return act("Notifications are still on", turnOff);
+	const permission = Notification.requestPermission(); // phones ask only during the tap
+	return act("Notifications are off", () => turnOn(permission));
+};
+failed.onchange = finished.onchange = () => act("Saving failed", saveRuns);
+find("#notify-test").onclick = () => act("The test failed", sendTest);
+find("#copy-sign-in").onclick = () => attempt("Nothing was copied", async () => {
+	await navigator.clipboard.writeText(token);
+	report("Copied. It is as secret as a password.");
+});

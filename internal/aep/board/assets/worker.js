@@ -1,0 +1,51 @@
+// The service worker. It shows each push, and opens the board when one is tapped.
+// It has no token and no cache, and cannot answer a question.
+
+const worker = /** @type {ServiceWorkerGlobalScope} */ (/** @type {unknown} */ (self));
+const board = new URL("..", worker.location.href);
+
+/** @param {unknown} value */
+const text = (value) => (typeof value === "string" ? value : "");
+
+/** @param {PushMessageData | null} data @returns {Record<string, unknown>} */
+function read(data) {
+	try {
+		return Object(data?.json());
+	} catch {
+		return {};
+	}
+}
+
+/** Keeps only the parts of a fragment that name a place, so that no push can sign anybody in. @param {string} fragment */
+function placeIn(fragment) {
+	const given = [...new URLSearchParams(fragment.slice(1))];
+	return String(new URLSearchParams(given.filter(([name]) => ["session", "question", "fleet"].includes(name))));
+}
+
+/** Shows a place in a page that is open, or else in a new one. @param {string} place */
+async function openBoard(place) {
+	// The page is outside the worker's scope, so the worker cannot navigate it.
+	const pages = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
+	const page = pages.find(({ url }) => new URL(url).pathname === board.pathname);
+	page?.postMessage({ place });
+	const focused = await page?.focus().catch(() => undefined);
+	if (!focused) await worker.clients.openWindow(board.href + (place && `#${place}`));
+}
+
+// No page depends on the previous version.
+worker.addEventListener("install", () => void worker.skipWaiting());
+
+// Safari ends a subscription whose pushes show nothing, so an unreadable one is shown too.
+worker.addEventListener("push", (event) => {
+	const { title, body, tag, fragment } = read(event.data);
+	const place = placeIn(text(fragment));
+	// A second burst or test replaces the first, and must ring again. A question's copy must not.
+	const renotify = !place && text(tag) !== "";
+	const options = { body: text(body), tag: text(tag), renotify, icon: "icon-192.png", data: place };
+	event.waitUntil(worker.registration.showNotification(text(title) || "Sluice has news", options));
+});
+
+worker.addEventListener("notificationclick", (event) => {
+	event.notification.close();
+	event.waitUntil(openBoard(text(event.notification.data)));
+});
