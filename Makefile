@@ -499,7 +499,7 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 # The tests install the clients once, at pinned versions, and say why if they are
 # skipped: that is why -v is there.
 .PHONY: test-clients
-test-clients: $(NATS) ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, proxies)
+test-clients: $(NATS) ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, Firefox, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop ./internal/auth/e2e/interop
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \

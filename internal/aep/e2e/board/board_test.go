@@ -53,6 +53,10 @@ func TestBoard(t *testing.T) {
 		_, _ = io.WriteString(w, "<!doctype html><title>Another site</title>")
 	}))
 	t.Cleanup(foreign.Close)
+	service, trust := trustedService(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusCreated)
+		_, _ = io.WriteString(w, "<b>queued</b>")
+	})
 
 	// A script tells the test what to do with the relay, a line at a time.
 	run := func(scenario string, settings ...string) {
@@ -61,7 +65,7 @@ func TestBoard(t *testing.T) {
 			settings = append(settings, "SLUICE_SURFACES=aep", "SLUICE_DATA="+data, "AEP_PORT="+testrelay.FixedPort(t))
 			relay := testrelay.SpawnKilled(t, settings...)
 			script := nodetest.Run(t, modules, map[string]string{
-				"scenario": scenario, "devtools": devtools, "relay": "http://" + relay.Addr, "foreign": foreign.URL,
+				"scenario": scenario, "devtools": devtools, "relay": "http://" + relay.Addr, "foreign": foreign.URL, "pushService": service,
 			}, append([]string{"main.mjs"}, files...)...)
 			var line string
 			var unlock func()
@@ -108,6 +112,8 @@ func TestBoard(t *testing.T) {
 	run("fleetsAreApart", access, plain)
 	run("signingIn", access)
 	run("joiningWithAnInvitation", access)
+	run("deviceIsNotified", append(trust, access)...)    // R2230, R2232, R2233, R2234, R2235, R2236
+	run("relayDoesNotNotify", access, "SLUICE_PUSH=off") // R2235
 	run("relayWithoutToken")
 	run("relayIsKilled", access)
 	run("relayCannotStore", access, "SLUICE_HISTORY=64MiB")

@@ -6,6 +6,8 @@
 // also fails on a script error, a policy violation, a request to another origin,
 // or a second WebSocket in a tab.
 //
+// One test uses Firefox, whose push service can be replaced, in a network namespace.
+//
 // internal/adapter/e2e/agents answers the real Claude Code from the board.
 //
 // Thread rule: a relay and its script belong to their test.

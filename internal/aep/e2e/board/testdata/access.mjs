@@ -111,6 +111,7 @@ export async function relayWithoutToken() {
 	await card(page, question).waitFor();
 	await row(page, "s1").waitFor();
 	await awaitText(page, "AEP_TOKEN");
+	await awaitText(page, "Notifications need a relay with a token.");
 	assert.equal(await button(page, commandButtons).count(), 0);
 
 	// Another site cannot show even this board, which needs no token.

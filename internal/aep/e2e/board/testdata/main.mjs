@@ -4,6 +4,7 @@ import * as access from "./access.mjs";
 import * as cards from "./cards.mjs";
 import * as fleet from "./fleet.mjs";
 import * as inbox from "./inbox.mjs";
+import * as notify from "./notify.mjs";
 import * as reported from "./reported.mjs";
 import * as runs from "./runs.mjs";
 import { scenario, tell } from "./setup.mjs";
@@ -11,7 +12,7 @@ import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...reported, ...runs, ...trust };
+const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...notify, ...reported, ...runs, ...trust };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 
-/** @type {Record<"scenario" | "devtools" | "relay" | "foreign", string>} */
-export const { scenario, devtools, relay, foreign } = JSON.parse(process.argv[2] ?? "");
+/** @type {Record<"scenario" | "devtools" | "relay" | "foreign" | "pushService", string>} */
+export const { scenario, devtools, relay, foreign, pushService } = JSON.parse(process.argv[2] ?? "");
 
 /** In milliseconds. It runs out only when a test fails. */
 export const patience = 45_000;
