@@ -186,6 +186,20 @@ func TestUpOffersTheAdapterOnceForEachTool(t *testing.T) {
 	}
 }
 
+// R2217
+func TestUpCanTurnNotificationsOff(t *testing.T) {
+	l := newLaptop(t)
+	for line, want := range map[string]string{"up --port 0": "the endpoint must", "up --port 0 --no-push": "turned off"} {
+		up := l.start(nil, line, upReady)
+		f := &fixture.Relay{Addr: strings.TrimSuffix(strings.TrimPrefix(up.url(), "http://"), "/")}
+		r := f.PostTo(t, "/devices", "{}", "Authorization: Bearer "+strings.TrimSpace(l.read(l.state("up/token"))))
+		if !strings.Contains(string(r.Body), want) {
+			t.Errorf("%s: got %d %s", line, r.Status, r.Body)
+		}
+		up.stop()
+	}
+}
+
 // R1301
 func TestLoginDoesNotEchoTheInvitation(t *testing.T) {
 	l, invitation := newLaptop(t), invitingRelay(t)

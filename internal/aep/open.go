@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/push"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -39,7 +40,8 @@ type running struct {
 	*aepserver.Surface
 	cfg   *Module
 	host  *surface.Host
-	board *board.Board // nil if it is off
+	board *board.Board  // nil if it is off
+	push  *push.Service // likewise
 
 	// Atomic.
 	history atomic.Pointer[historyParts] // nil without a log, and until it is open
@@ -51,12 +53,11 @@ type running struct {
 
 // Open implements surface.Module.
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
-	var notifications *push.Config
-	if m.Push {
-		notifications = &push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir}
-	}
-	r := m.attach(h, notifications)
+	r := m.attach(h)
 	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy}
+	if m.Push {
+		r.push = push.New(r.Hub(), push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir})
+	}
 	if m.Board {
 		r.board = board.New()
 		hooks.Home, hooks.Resolve = r.board, r.board.Resolve
@@ -75,18 +76,17 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 
 // Off implements surface.Dormant. Dashboards expect these metrics of every relay.
 func (m *Module) Off(h *surface.Host) report.Source {
-	source := m.attach(h, nil).Report()
+	source := m.attach(h).Report()
 	source.Tables = nil
 	return source
 }
 
-func (m *Module) attach(h *surface.Host, notifications *push.Config) *running {
+func (m *Module) attach(h *surface.Host) *running {
 	cfg := aepserver.Config{
 		Config: hub.Config{
 			Auth: h.Auth, Log: h.Log, Events: h.Events, Buffers: h.Buffers, Started: h.Started,
 			Rate: limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
 		},
-		Push:           notifications,
 		Guard:          h.Guard,
 		BufferEvents:   h.Buffers.Config().EventsPerSession,
 		MaxBodyBytes:   m.MaxBodyBytes,
@@ -99,6 +99,7 @@ func (m *Module) attach(h *surface.Host, notifications *push.Config) *running {
 	}
 	r := &running{cfg: m, host: h}
 	cfg.Outage = r.outage
+	cfg.Devices = func(x *serve.Exchange, g *auth.Grant, guarded error) { r.push.Serve(x, g, guarded) }
 	r.Surface = aepserver.New(cfg)
 	r.Attach(h.Workers)
 	return r
@@ -114,8 +115,8 @@ func bootID() string {
 
 // start watches the history, sends notifications, and returns memory after mass disconnects.
 func (r *running) start() error {
-	if p := r.Push(); p != nil {
-		p.Start()
+	if r.push != nil {
+		r.push.Start()
 	}
 	if h := r.history.Load(); h != nil {
 		go r.watch(h.journal)
@@ -164,8 +165,8 @@ func (r *running) Stop(phase surface.Phase) error {
 		}
 		r.Seal()
 	case surface.Flush:
-		if p := r.Push(); p != nil {
-			p.Stop()
+		if r.push != nil {
+			r.push.Stop()
 		}
 		return r.closeHistory()
 	}

@@ -58,7 +58,7 @@ func (r *running) metrics(m *report.Metrics) {
 		u.IndexBytes += h.journal.IndexBytes()
 	}
 	Metrics(m, r.Counters(), u)
-	PushMetrics(m, r.Push().Counters())
+	PushMetrics(m, r.push.Counters())
 	if h != nil {
 		st := h.journal.Stats()
 		HistoryMetrics(m, st, h.journal.State())

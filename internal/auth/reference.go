@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -38,8 +39,8 @@ func (a *Auth) ReferenceTo(g *Grant) (Reference, error) {
 }
 
 // Resolve returns the grant that a reference's token has now. Its limits and counters
-// must not be used. The error is [ErrBusy] while an issuer's keys are unknown; any
-// other means that the token has ended.
+// must not be used. While an issuer's keys are unknown, it returns [ErrBusy] with the
+// grant that the token had. Any other error means that the token has ended.
 func (a *Auth) Resolve(ref Reference, now time.Time) (*Grant, error) {
 	set := a.valid.Load()
 	switch {
@@ -67,7 +68,8 @@ func (s *tokenSet) resolveSigned(token *signed.Token, now time.Time) (*Grant, er
 	case !now.Before(token.Until):
 		return nil, ErrExpired
 	case s.issuers.AwaitsKeys(token):
-		return nil, ErrBusy
+		g, err := grantOf(token)
+		return g, cmp.Or(err, ErrBusy)
 	case s.issuers.Ended(token):
 		return nil, ErrRevoked
 	}

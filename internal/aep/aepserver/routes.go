@@ -59,8 +59,8 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
-		"/devices":         {methods: methods{"POST": deviceAction(registerDevice).serve, "DELETE": deviceAction(removeDevice).serve}},
-		"/devices/test":    {methods: methods{"POST": deviceAction(testDevice).serve}},
+		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},
+		"/devices/test":    {methods: methods{"POST": (*Surface).devices}},
 		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},
 		// serveExport takes all methods, and words its refusals as OTLP does.
 		"/v1/logs": {}, "/v1/traces": {}, "/v1/metrics": {},
@@ -150,6 +150,10 @@ func (s *Surface) getLastEvents(x *serve.Exchange, grant *auth.Grant) {
 	if permitted(x, grant, auth.Observe) {
 		s.lastEvents(x, grant)
 	}
+}
+
+func (s *Surface) devices(x *serve.Exchange, grant *auth.Grant) {
+	s.cfg.Devices(x, grant, s.checkGuard(x.Head))
 }
 
 func respond(x *serve.Exchange, status int, fields []http1.Field, body []byte) {

@@ -16,19 +16,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
-	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // Config is what the surface needs to know. All fields are required, except
-// that a nil Guard lets every origin pass, and Outage and Push may be nil.
+// that a nil Guard lets every origin pass, and Outage may be nil.
 type Config struct {
 	hub.Config
 	Guard  *auth.Guard
 	Outage func() listing.Outage // must not block
-	Push   *push.Config          // nil turns notifications off
+	// Devices serves the routes of notifications. guarded is the Guard's refusal, or nil.
+	Devices func(x *serve.Exchange, g *auth.Grant, guarded error)
 
 	BufferEvents   int   // advertised (R55)
 	MaxBodyBytes   int64 // of one POST /events
@@ -53,7 +53,6 @@ type Surface struct {
 	exports      *otlpintake.Intake
 	router       *control.Router
 	watches      *listing.Watches
-	push         *push.Service // nil if it is off
 	refusalLines *refusalLimits
 	parkedBodies *serve.Budget
 	workers      []*worker
@@ -110,9 +109,6 @@ func New(cfg Config) *Surface {
 	s.queries = listing.NewQueries(s.hub, s.store, s.router)
 	s.watches = listing.NewWatches(s.hub, s.store, s.router, tick)
 	s.exports = otlpintake.New(s.hub, s.store)
-	if cfg.Push != nil {
-		s.push = push.New(s.hub, *cfg.Push)
-	}
 	return s
 }
 
@@ -169,9 +165,6 @@ func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }
 
 // Tick must be called every second.
 func (s *Surface) Tick() { s.store.Tick() }
-
-// Push returns the sender of notifications, or nil if they are off. Any goroutine.
-func (s *Surface) Push() *push.Service { return s.push }
 
 // Hub returns the fleets. Any goroutine.
 func (s *Surface) Hub() *hub.Hub { return s.hub }

@@ -89,15 +89,18 @@ func (s *Service) announce(d *device, due []notice) (pause time.Duration) {
 
 // tell sends one message for those of the notices that are still news to a device.
 func (s *Service) tell(d *device, notices []notice) (pause time.Duration) {
-	g, r := s.grantOf(d)
-	if g == nil {
+	h := s.holderOf(d)
+	if h.grant == nil {
 		return 0
 	}
-	notices, project := s.stillNews(d, g, r, notices)
+	notices, project := s.stillNews(d, h.grant, h.registration, notices)
 	if len(notices) == 0 {
 		return 0
 	}
-	answer, err := s.send(d, r, messageOf(notices, project, g.Capture))
+	if h.unchecked {
+		return s.retry(d, notices)
+	}
+	answer, err := s.send(d, h.registration, messageOf(notices, project, h.grant.Capture))
 	if err != nil || answer.isTemporary() {
 		return s.retry(d, notices)
 	}
@@ -123,7 +126,7 @@ func (s *Service) stillNews(d *device, g *auth.Grant, r *registration, notices [
 		if isRepeat || hasExpired || !isAllowed || !r.wants(n.typ) {
 			continue
 		}
-		if name, ok := n.fleet.Summaries.Stands(n.topic, g.Filter); ok {
+		if name, ok := n.topic.StandsIn(n.fleet.Summaries, g.Filter); ok {
 			kept, project = append(kept, n), name
 			taken[n.key] = true
 		}

@@ -4,13 +4,11 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/webpush"
-	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -209,20 +207,24 @@ func (s *Service) Remove(g *auth.Grant, endpoint string) error {
 	return err
 }
 
-// find returns nil for an unknown device.
+// find returns nil for a device that is unknown, or whose token has ended.
 func (s *Service) find(g *auth.Grant, endpoint string) (*device, *registration, error) {
 	if endpoint == "" {
 		return nil, nil, errEndpoint
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch d := s.devices[endpoint]; {
-	case d == nil:
+	d := s.devices[endpoint]
+	s.mu.Unlock()
+	if d == nil {
 		return nil, nil, nil
-	case d.Grant != nameOf(g):
+	}
+	switch h := s.holderOf(d); {
+	case h.grant == nil:
+		return nil, nil, nil
+	case h.Grant != nameOf(g):
 		return nil, nil, ErrForeign
 	default:
-		return d, d.registration, nil
+		return d, h.registration, nil
 	}
 }
 
@@ -250,33 +252,4 @@ func (d *device) signal() {
 	case d.wake <- struct{}{}:
 	default:
 	}
-}
-
-func (s *Service) list() []*device {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Values(s.devices))
-}
-
-// grantOf returns what a device's token may do now. If the token has ended, so does the
-// device (R2204). The grant is nil then, and while the token cannot be checked.
-func (s *Service) grantOf(d *device) (*auth.Grant, *registration) {
-	s.mu.Lock()
-	r, exists := d.registration, s.hasLocked(d)
-	s.mu.Unlock()
-	if !exists {
-		return nil, r
-	}
-	g, err := s.hub.Auth.Resolve(r.Token, time.Now())
-	if err == nil && !g.Can(auth.Observe) {
-		err = errors.New(hub.MissingRight(auth.Observe))
-	}
-	if err == nil {
-		return g, r
-	}
-	if !errors.Is(err, auth.ErrBusy) {
-		s.remove(d, r)
-		s.hub.Log.Info("a device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
-	}
-	return nil, r
 }

@@ -71,8 +71,8 @@ func isHost(u *url.URL) bool {
 	if u.Port() != "" && !settings.ValidPort(u.Port()) {
 		return false
 	}
-	if _, err := netip.ParseAddr(u.Hostname()); err == nil {
-		return true
+	if ip, err := netip.ParseAddr(u.Hostname()); err == nil {
+		return ip.Zone() == ""
 	}
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 	return u.Hostname() != "" && strings.Trim(u.Hostname(), allowed) == ""

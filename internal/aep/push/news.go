@@ -97,7 +97,7 @@ func (s *Service) note(f *hub.Fleet, ev *aep.Event, millis int64) {
 
 func (s *Service) noteOpenQuestions() {
 	for _, f := range s.hub.All() {
-		for _, q := range f.Summaries.OpenQuestions() {
+		for _, q := range summary.OpenQuestionsIn(f.Summaries) {
 			s.note(f, q.Event, q.Millis)
 		}
 	}
@@ -114,7 +114,7 @@ func (s *Service) distribute(f *hub.Fleet) {
 			return
 		}
 		made := make([]*news, len(events))
-		for _, d := range s.list() {
+		for _, d := range s.devicesOf(f.Name) {
 			s.offer(d, f, events, made)
 		}
 	}
@@ -134,7 +134,8 @@ func (s *Service) takeInbox(f *hub.Fleet) []storedEvent {
 
 // offer queues the events that a device may have and wants. made caches their news.
 func (s *Service) offer(d *device, f *hub.Fleet, events []storedEvent, made []*news) {
-	g, r := s.grantOf(d)
+	h := s.holderOf(d)
+	g := h.grant
 	if g == nil || !g.Sees(f.Name) {
 		return
 	}
@@ -142,7 +143,7 @@ func (s *Service) offer(d *device, f *hub.Fleet, events []storedEvent, made []*n
 	now := time.Now()
 	for i, e := range events {
 		isEarlier := e.at.Add(clockSlack).Before(d.since)
-		if isEarlier || !r.wants(e.Type()) || g.Filter != nil && !g.Filter.Match(e.Event) {
+		if isEarlier || !h.wants(e.Type()) || g.Filter != nil && !g.Filter.Match(e.Event) {
 			continue
 		}
 		if made[i] == nil {

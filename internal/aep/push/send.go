@@ -40,10 +40,7 @@ func (s *Service) Test(g *auth.Grant, endpoint string) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	if d != nil {
-		g, r = s.grantOf(d)
-	}
-	if d == nil || g == nil {
+	if d == nil {
 		return Answer{}, errUnknown
 	}
 	if ok, _ := s.tests.Allow(r.Grant, testInterval, testBurst*testInterval, time.Now()); !ok {

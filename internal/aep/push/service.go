@@ -69,6 +69,7 @@ func New(h *hub.Hub, cfg Config) *Service {
 // Start must follow the reading back of the history. Of what that holds, only the
 // open questions are news (R2208).
 func (s *Service) Start() {
+	s.checkHolders()
 	s.mu.Lock()
 	s.listenLocked()
 	hasDevices := len(s.devices) > 0
@@ -122,9 +123,7 @@ func (s *Service) upkeep() {
 		case <-s.stopping:
 			return
 		}
-		for _, d := range s.list() {
-			s.grantOf(d)
-		}
+		s.checkHolders()
 		s.save()
 	}
 }

@@ -24,10 +24,10 @@ func TopicOf(ev *aep.Event) Topic {
 	return Topic{session: session, isRun: true, at: PositionOf(ev)}
 }
 
-// Stands reports whether a topic still calls for a person: the question is open, or the
+// StandsIn reports whether a topic still calls for a person: the question is open, or the
 // run has an entry in the inbox (R2160). project is the session's, if the filter matches
 // all its events.
-func (t *Table) Stands(topic Topic, filter *aep.Filter) (project string, ok bool) {
+func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (project string, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[topic.session]
@@ -61,8 +61,8 @@ type OpenQuestion struct {
 	Millis int64
 }
 
-// OpenQuestions lists those of the summaries in memory. Off the loops.
-func (t *Table) OpenQuestions() (open []OpenQuestion) {
+// OpenQuestionsIn lists those of a table's summaries in memory. Off the loops.
+func OpenQuestionsIn(t *Table) (open []OpenQuestion) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, m := range t.byName {

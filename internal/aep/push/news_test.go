@@ -1,0 +1,251 @@
+package push
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/pushtest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+const (
+	asks = "Claude Code asks in shop"
+	soon = 5 * time.Second
+	long = 10 * time.Minute
+)
+
+// Covers R2206, R2210.
+func TestOnlyOpenQuestionsAreAnnounced(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.emit(question("earlier"))
+		pass(time.Minute)
+		d := w.device("ann")
+		answered, open, expired := w.emit(question("s")), question("a b&c"), question("s")
+		open.Data = `{"kind":"permission","prompt":"rm -rf build","expires_at":"2000-01-01T00:11:04.1Z"}`
+		expired.Data = `{"expires_at":"2000-01-01T00:01:02Z"}`
+		open = w.emit(open)
+		w.emit(expired)
+		pass(2 * time.Second)
+		w.close(answered)
+		w.want(d)
+		pass(3 * time.Second)
+		m := w.want(d, asks)[0]
+		want := pushtest.Message{
+			Title: asks, Body: "Permission for Bash", Tag: m.Tag, Fragment: "#session=a+b%26c&question=" + open.ID,
+			Plaintext: m.Plaintext, Contact: "https://board.example", Urgency: "high", TTL: 10 * time.Minute,
+		}
+		if m != want || m.Tag == "" || strings.Contains(m.Plaintext, "rm -rf") {
+			t.Errorf("got %+v", m)
+		}
+		w.restart()
+		pass(long)
+		w.want(d)
+	})
+}
+
+func TestR2210HostileNamesFitAndHideCommands(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := w.device("ann")
+		for _, session := range []string{strings.Repeat("s", 1024), strings.Repeat("&", 1024)} {
+			q := question(session)
+			q.Subject, q.Extra = "rm -rf build", fmt.Sprintf(`%q:"\n%s"`, aep.AttrProject, strings.Repeat("<", 500))
+			w.emit(q)
+			pass(long)
+			if m := d.Take(); len(m) != 1 || m[0].Body != "A question waits." || strings.Contains(m[0].Title, "\n") {
+				t.Errorf("got %+v", m)
+			}
+		}
+	})
+}
+
+func TestR2206TheGrantDecides(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ann, bob, lead, plain := w.device("ann"), w.device("bob"), w.device("lead"), w.device("plain")
+		blind, narrow, blue := w.device("blind"), w.device("narrow"), w.device("blue")
+		owned := question("anns")
+		owned.Extra += fmt.Sprintf(`,%q:"ann"`, aep.AttrOwner)
+		w.emit(owned)
+		pass(29 * time.Second)
+		w.want(ann, asks)
+		w.want(lead)
+		w.want(plain)
+		pass(soon)
+		w.want(lead, asks)
+		w.want(plain, asks)
+		pass(long)
+		for _, d := range []*pushtest.Device{ann, bob, blind, narrow, blue} {
+			w.want(d)
+		}
+
+		w.emit(question("mine"))
+		pass(soon)
+		for _, d := range []*pushtest.Device{ann, bob, lead, plain, narrow} {
+			w.want(d, asks)
+		}
+		if m := w.want(blind, asks)[0]; strings.Contains(m.Plaintext, "Bash") {
+			t.Errorf("the capture level none gets %s", m.Plaintext)
+		}
+		w.want(blue)
+
+		w.emit(question("theirs"))
+		pass(long)
+		w.want(narrow)
+		w.want(ann, asks)
+		w.emitIn("blue", question("s"))
+		pass(long)
+		w.want(ann)
+		if m := w.want(blue, asks)[0]; !strings.HasSuffix(m.Fragment, "&fleet=blue") {
+			t.Errorf("the fragment is %s", m.Fragment)
+		}
+	})
+}
+
+func TestR2207Runs(t *testing.T) {
+	inWorld(t, func(w *world) {
+		all, failures := w.device("ann"), w.remote.Subscribe()
+		sub := subscription(failures)
+		sub.Finished = false
+		_, err := w.Register(w.grant("ann"), sub, "")
+		w.check(err)
+		end := func(session, typ string) {
+			w.emit(relaytest.Event{Type: typ, Session: session, Run: "r", Data: `{"reason":"secret"}`})
+		}
+
+		w.emit(relaytest.Event{Type: "session.started", Session: "s", Extra: question("").Extra})
+		end("s", "run.finished")
+		w.emit(relaytest.Event{Type: "session.ended", Session: "s"})
+		pass(long)
+		if m := w.want(all, "Claude Code finished in shop")[0]; m.Fragment != "#session=s" {
+			t.Errorf("got %+v", m)
+		}
+		w.want(failures)
+
+		w.emit(relaytest.Event{Type: "session.started", Session: "child", Data: `{"parent":{"session":"s"}}`})
+		end("child", "run.failed")
+		end("x.otel", "run.finished")
+		end("stopped", "run.cancelled")
+		end("busy", "run.failed")
+		w.emit(relaytest.Event{Type: "run.started", Session: "busy", Run: "next"})
+		pass(long)
+		w.want(all)
+
+		end("y.otel", "run.failed")
+		end("z", "run.finished")
+		pass(long)
+		w.want(all, "2 runs ended, and 1 of them failed")
+		if m := w.want(failures, "Claude Code failed")[0]; strings.Contains(m.Plaintext, "secret") || m.Contact != projectContact {
+			t.Errorf("got %+v", m)
+		}
+	})
+}
+
+func TestR2208OnceForEach(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := w.device("ann")
+		forTerminal := func(first relaytest.Event) {
+			again := question(first.Session)
+			again.Cause, again.Data = first.ID, `{"kind":"permission","respond_via":["oob"]}`
+			w.emit(again)
+			w.close(first)
+		}
+		first := w.emit(question("s"))
+		run := w.emit(relaytest.Event{Type: "run.failed", Session: "r"})
+		pass(soon)
+		w.want(d, asks, "Claude Code failed")
+		w.emit(first)
+		w.restart()
+		pass(soon)
+		forTerminal(first)
+		pass(soon)
+		w.restart()
+		pass(long)
+		w.history = nil
+		w.restart()
+		w.emit(first)
+		w.emit(run)
+		pass(long)
+		w.want(d)
+
+		forTerminal(w.emit(question("quick"))) // the first one was never announced
+		pass(long)
+		w.want(d, asks)
+
+		w.emit(question("before-the-restart"))
+		w.emit(relaytest.Event{Type: "run.finished", Session: "old"})
+		w.restart()
+		pass(long)
+		w.want(d, asks)
+	})
+}
+
+func TestR2209ABurstIsOneMessage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := w.device("ann")
+		for i := range 7 {
+			w.emit(question(fmt.Sprint(i)))
+			pass(100 * time.Millisecond)
+		}
+		pass(time.Second)
+		for i := range 3 {
+			w.emit(question(fmt.Sprint("later", i)))
+			pass(1500 * time.Millisecond)
+		}
+		pass(long)
+		if m := w.want(d, "7 questions wait", "3 questions wait")[0]; m.Count != 7 || m.Fragment != "" {
+			t.Errorf("got %+v", m)
+		}
+	})
+}
+
+func answer(status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+}
+
+func TestR2211AnswersOfTheService(t *testing.T) {
+	inWorld(t, func(w *world) {
+		gone, refusing, down, back := w.device("ann"), w.device("ann"), w.device("ann"), w.device("ann")
+		gone.AnswerWith(answer(410))
+		refusing.AnswerWith(answer(403))
+		down.AnswerWith(answer(503))
+		back.AnswerWith(answer(429))
+		w.emit(question("s"))
+		pass(soon)
+		back.AnswerWith(nil)
+		pass(long)
+		w.want(gone, asks)
+		w.want(refusing, asks)
+		w.want(down, asks, asks, asks, asks)
+		w.want(back, asks, asks)
+		if got, want := w.Counters(), (Counters{Devices: 3, Sent: 1, Failed: 6, Gone: 1, Dropped: 1}); got != want || strings.Contains(w.stored(), gone.Key) {
+			t.Errorf("got %+v, want %+v, and the file without the device", got, want)
+		}
+	})
+}
+
+func TestR2214NobodyDelaysTheOthers(t *testing.T) {
+	inWorld(t, func(w *world) {
+		slow, quick, blue := w.device("ann"), w.device("ann"), w.device("blue")
+		slow.AnswerWith(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		for i := range maxInboxEvents + 5 {
+			w.emit(question(fmt.Sprint(i)))
+		}
+		w.emitIn("blue", question("s"))
+		pass(soon)
+		w.want(blue, asks)
+		w.want(quick, "1024 questions wait")
+		if got, want := w.Counters().Dropped, int64(5+2*(maxInboxEvents-maxQueued)); got != want {
+			t.Errorf("%d are dropped, want %d", got, want)
+		}
+		w.emit(question("next"))
+		pass(soon)
+		w.want(quick, asks)
+		w.want(slow, "1024 questions wait")
+		if got := len(w.devices[quick.Endpoint].told); got != maxTold*keyBytes {
+			t.Errorf("the memory has %d bytes", got)
+		}
+	})
+}
