@@ -33,7 +33,7 @@
 //
 // Every request has a grant (token.go); revoke.go ends and renews it on open connections.
 //
-// Thread rule: socket, eventStream, body and export belong to their loop.
+// Thread rule: socket, eventStream and body belong to their loop.
 //
 // The contract is AEP 0.1; rules are cited as R<n>.
 package aepserver

@@ -1,12 +1,12 @@
 // Package otlpintake turns an OpenTelemetry export into stored events.
 //
-// The server reads the body into an [Export] on its loop. A goroutine of the export's own
+// A request reads its body into an [Export] on its loop (request.go). A goroutine of its own
 // then maps it with codec/otlp, drops the records whose ids the fleet holds, and numbers
 // and admits the rest, which the loop submits (export.go).
 //
 // That goroutine computes only in one of a few slots, and numbers only in its sessions'
 // turn, which lasts until the events are stored. The [Intake] owns the slots, the turns
-// and the memory that fleets share (intake.go). It knows no request or header.
+// and the memory that fleets share (intake.go).
 //
 // Thread rule: an Export belongs to its loop, but to its goroutine while that runs. An
 // export never waits for its sessions' turn while it holds a slot.
