@@ -32,7 +32,7 @@ func (m *mapper) log(record *logspb.LogRecord) (bool, error) {
 	case sessionStarted:
 		e.Data = newObject().begin("client").text("name", t.agent).end().text(keyModel, a.name(t.model)).end()
 	case aep.TypeUsage:
-		u := usage{a.sum(r.input), a.sum(r.output), a.count(r.cacheRead), a.count(r.cacheWrite), a.number(r.dollars)}
+		u := usage{a.sum(r.input), a.sum(r.output), a.count(r.cacheRead), a.count(r.cacheWrite...), a.number(r.dollars)}
 		if !u.reported() {
 			return false, nil
 		}

@@ -21,6 +21,9 @@ const (
 	keyOutput     = "gen_ai.usage.output_tokens"
 	keyCacheRead  = "gen_ai.usage.cache_read.input_tokens"
 	keyCacheWrite = "gen_ai.usage.cache_creation.input_tokens"
+
+	// keyCacheWriteRenamed is the newer name. Payloads keep the older one.
+	keyCacheWriteRenamed = "gen_ai.usage.cache_write.input_tokens"
 )
 
 // usage is what one request used. Any number may be absent.

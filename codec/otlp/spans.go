@@ -21,14 +21,44 @@ const (
 	opModel
 )
 
-// operations maps the values of gen_ai.operation.name (R1204).
-var operations = map[string]operation{
-	"invoke_agent":     opAgent,
-	"execute_tool":     opTool,
-	"chat":             opModel,
-	"text_completion":  opModel,
-	"generate_content": opModel,
-	"embeddings":       opModel,
+// The attributes that say what a span stands for.
+const (
+	keyOperation = "gen_ai.operation.name"
+	keyKind      = "openinference.span.kind"
+	keySystem    = "gen_ai.system"
+)
+
+// operations is the table of R1204. The first row that matches applies.
+var operations = [...]struct {
+	key, value string
+	op         operation
+	rootOnly   bool
+}{
+	{key: keyOperation, value: "invoke_agent", op: opAgent},
+	{key: keyOperation, value: "execute_tool", op: opTool},
+	{key: keyOperation, value: "chat", op: opModel},
+	{key: keyOperation, value: "text_completion", op: opModel},
+	{key: keyOperation, value: "generate_content", op: opModel},
+	{key: keyOperation, value: "embeddings", op: opModel},
+	{key: keyKind, value: "AGENT", op: opAgent},
+	{key: keyKind, value: "CHAIN", op: opAgent, rootOnly: true}, // a LangChain agent is a chain of chains
+	{key: keyKind, value: "TOOL", op: opTool},
+	{key: keyKind, value: "LLM", op: opModel},
+	{key: keyKind, value: "EMBEDDING", op: opModel},
+	{key: keySystem, value: "gcp.vertex.agent", op: opModel}, // ADK's call_llm names no operation
+}
+
+func operationOf(a attributes, root bool) operation {
+	var key, value string
+	for _, row := range operations {
+		if row.key != key {
+			key, value = row.key, a.text(row.key)
+		}
+		if value == row.value && (root || !row.rootOnly) {
+			return row.op
+		}
+	}
+	return 0
 }
 
 var (
@@ -58,8 +88,9 @@ type span struct {
 // span notes a span, and reports whether it is of interest.
 func (m *mapper) span(record *tracepb.Span) (bool, error) {
 	a := attributes(record.Attributes)
-	s := span{op: operations[a.text("gen_ai.operation.name")], origin: m.origin, agent: m.origin.service}
-	s.session = a.session("gen_ai.conversation.id", "session.id")
+	id, parent, ok := idsOf(record)
+	s := span{op: operationOf(a, parent == [8]byte{}), origin: m.origin, agent: m.origin.service}
+	s.session = a.session("gen_ai.conversation.id", "session.id", "gcp.vertex.agent.session_id")
 	if t := cmp.Or(m.origin.tool, toolByPrefix(record.Name)); t != nil {
 		// Its log records report the same calls and requests.
 		if s.op != opAgent {
@@ -75,7 +106,6 @@ func (m *mapper) span(record *tracepb.Span) (bool, error) {
 			s.op = 0
 		}
 	}
-	id, parent, ok := idsOf(record)
 	switch {
 	case s.op == 0:
 		if ok {
@@ -102,11 +132,11 @@ func (m *mapper) span(record *tracepb.Span) (bool, error) {
 
 func usageOf(a attributes) usage {
 	return usage{
-		input:      a.count(keyInput, "gen_ai.usage.prompt_tokens"),
-		output:     a.count(keyOutput, "gen_ai.usage.completion_tokens"),
-		cacheRead:  a.count(keyCacheRead),
-		cacheWrite: a.count(keyCacheWrite),
-		dollars:    a.number("gen_ai.usage.cost", "operation.cost"),
+		input:      a.count(keyInput, "gen_ai.usage.prompt_tokens", "llm.token_count.prompt"),
+		output:     a.count(keyOutput, "gen_ai.usage.completion_tokens", "llm.token_count.completion"),
+		cacheRead:  a.count(keyCacheRead, "llm.token_count.prompt_details.cache_read"),
+		cacheWrite: a.count(keyCacheWriteRenamed, keyCacheWrite, "llm.token_count.prompt_details.cache_write"),
+		dollars:    a.number("gen_ai.usage.cost", "operation.cost", "llm.cost.total"),
 	}
 }
 
@@ -124,12 +154,13 @@ func (s *span) read(record *tracepb.Span) error {
 	a, fallback := attributes(record.Attributes), "error"
 	switch s.op {
 	case opAgent:
-		s.name = a.name("gen_ai.agent.name")
+		s.name = a.name("gen_ai.agent.name", "agent.name")
 	case opTool:
-		s.name, s.callID = cmp.Or(a.name("gen_ai.tool.name"), "unknown"), a.name("gen_ai.tool.call.id")
+		s.name = cmp.Or(a.name("gen_ai.tool.name", "tool.name"), "unknown")
+		s.callID = a.name("gen_ai.tool.call.id", "tool.id")
 		fallback = "tool_error"
 	case opModel:
-		s.name = a.name(keyModel, "gen_ai.response.model")
+		s.name = a.name(keyModel, "gen_ai.response.model", "llm.request.model_name", "llm.model_name", "embedding.model_name")
 	}
 	code := record.Status.GetCode()
 	if code == tracepb.Status_STATUS_CODE_ERROR || code != tracepb.Status_STATUS_CODE_OK && a.text("error.type") != "" {

@@ -71,6 +71,38 @@ func TestR1204Operations(t *testing.T) {
 	f("chat", failed, nil, "")
 	f("create_agent", ok, someTokens, "")
 	f("", ok, someTokens, "")
+	f("", ok, kv{keySystem: "gcp.vertex.agent", keyInput: 3}, "usage {input_tokens:3}")
+}
+
+func TestR1204R1205OpenInference(t *testing.T) {
+	kind := func(id, parent byte, kind string, start, end float64, members kv) *tracepb.Span {
+		members[keyKind] = kind
+		return spanRecord(id, parent, "", start, end, members)
+	}
+	wantEvents(t, mapSpans(t,
+		kind(4, 3, "LLM", 2, 3, kv{
+			"llm.model_name": "m", "llm.token_count.prompt": 9, "llm.token_count.completion": 1, "llm.cost.total": 0.5,
+			"llm.token_count.prompt_details.cache_read": 3, "llm.token_count.prompt_details.cache_write": 2,
+		}),
+		kind(5, 3, "EMBEDDING", 3, 4, kv{"embedding.model_name": "e", "llm.token_count.prompt": 7}),
+		kind(6, 3, "TOOL", 5, 6, kv{"tool.name": "lookup", "tool.id": "c"}),
+		kind(3, 2, "CHAIN", 2, 7, kv{}),
+		kind(2, 1, "AGENT", 1, 8, kv{"agent.name": "writer"}),
+		kind(1, 0, "CHAIN", 0, 9, kv{}),
+	), func(e Event) string { return typeAndData(e) + e.Subject },
+		"run.started {}", "run.started {}writer",
+		"usage {model:m,input_tokens:9,output_tokens:1,cost:{total:0.5,currency:USD},cache_read.input_tokens:3,cache_creation.input_tokens:2}",
+		"usage {model:e,input_tokens:7}",
+		"tool.requested {tool:{name:lookup,call_id:c}}lookup", "tool.completed {tool:{name:lookup,call_id:c},duration_ms:1}lookup",
+		"run.finished {duration_ms:7}writer", "run.finished {duration_ms:9}")
+}
+
+func TestR1205RenamedCacheAttribute(t *testing.T) {
+	members := kv{keyInput: 9, "gen_ai.usage.cache_write.input_tokens": 7}
+	const want = "usage {input_tokens:9,cache_creation.input_tokens:7}"
+	wantEvents(t, mapSpans(t, spanRecord(1, 0, "chat", 0, 1, members)), typeAndData, want)
+	record := logRecord("gen_ai.client.inference.operation.details", members)
+	wantEvents(t, mapBoth(t, logs(kv{"service.name": "copilot-chat", "session.id": "s"}, record)), typeAndData, want)
 }
 
 func TestR1204ToolsThatLog(t *testing.T) {

@@ -25,9 +25,9 @@ type rule struct {
 	by                  string // the value of data.by
 	duration, errorType string
 
-	input, output         []string // added up
-	cacheRead, cacheWrite string
-	dollars               string
+	input, output      []string // added up
+	cacheWrite         []string // the first that is set
+	cacheRead, dollars string
 }
 
 // when matches a record if each key has one of its values, in any case. A value
@@ -48,7 +48,7 @@ var tools = []*tool{
 			"claude_code.api_request": {{
 				becomes: aep.TypeUsage,
 				input:   []string{"input_tokens", "cache_read_tokens", "cache_creation_tokens"}, output: []string{"output_tokens"},
-				cacheRead: "cache_read_tokens", cacheWrite: "cache_creation_tokens", dollars: "cost_usd",
+				cacheRead: "cache_read_tokens", cacheWrite: []string{"cache_creation_tokens"}, dollars: "cost_usd",
 			}},
 			"claude_code.tool_decision": {
 				{when: when{"decision": {"accept"}}, becomes: toolRequested},
@@ -71,7 +71,7 @@ var tools = []*tool{
 				{
 					when: when{"event.kind": {"response.completed"}}, becomes: aep.TypeUsage,
 					input: []string{"input_token_count"}, output: []string{"output_token_count"},
-					cacheRead: "cached_token_count", cacheWrite: "cache_write_token_count",
+					cacheRead: "cached_token_count", cacheWrite: []string{"cache_write_token_count"},
 				},
 			},
 			"codex.api_request": {
@@ -116,7 +116,8 @@ var tools = []*tool{
 			"copilot_chat.session.start": {{becomes: sessionStarted}},
 			"gen_ai.client.inference.operation.details": {{
 				becomes: aep.TypeUsage,
-				input:   []string{keyInput}, output: []string{keyOutput}, cacheRead: keyCacheRead, cacheWrite: keyCacheWrite,
+				input:   []string{keyInput}, output: []string{keyOutput},
+				cacheRead: keyCacheRead, cacheWrite: []string{keyCacheWriteRenamed, keyCacheWrite},
 			}},
 			"copilot_chat.tool.call": {
 				{when: when{"success": {"false"}}, becomes: toolFailed, duration: "duration_ms", errorType: "error.type"},

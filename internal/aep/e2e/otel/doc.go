@@ -2,8 +2,9 @@
 // OpenTelemetry exporters and with the settings of docs/opentelemetry.md. It has
 // tests only; "make test-clients" runs them.
 //
-// The programs are the Vercel AI SDK with a scripted model, and testdata/goagent.
-// The latter is a module of its own, because the Go exporter depends on gRPC.
+// The programs are the Vercel AI SDK and LangChain with a scripted model, and
+// testdata/goagent. The last is a module of its own, because the Go exporter
+// depends on gRPC.
 //
 // internal/adapter/e2e/agents does the same with the real coding agents.
 //

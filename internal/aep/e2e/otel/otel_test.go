@@ -25,9 +25,30 @@ var framework = nodetest.Packages{
 	Names: []string{"ai@7.0.173", "@ai-sdk/otel@1.0.173", "@ai-sdk/anthropic@4.0.105", "@opentelemetry/sdk-node@0.301.2"},
 }
 
+var langChain = nodetest.Packages{
+	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
+	Names: []string{
+		"langchain@1.6.2", "@langchain/core@1.4.0", "@langchain/anthropic@1.6.0",
+		"@arizeai/openinference-instrumentation-langchain@4.2.1", "@opentelemetry/sdk-node@0.301.2",
+	},
+}
+
 func TestVercelAISDK(t *testing.T) {
-	modules := framework.Modules(t)
-	script, err := filepath.Abs("testdata/agent.mjs")
+	checkFramework(t, framework, "agent.mjs", "Vercel AI SDK", func(u scriptmodel.Usage) scriptmodel.Usage { return u })
+}
+
+func TestLangChain(t *testing.T) {
+	checkFramework(t, langChain, "langchain.mjs", "LangChain", func(u scriptmodel.Usage) scriptmodel.Usage {
+		u.CacheWrite = 0 // the instrumentation reports it only as part of the input
+		return u
+	})
+}
+
+// checkFramework runs a script of testdata with the telemetry.mjs under a heading of the
+// manual. exported returns what the framework exports of the model's usage.
+func checkFramework(t *testing.T, packages nodetest.Packages, name, heading string, exported func(scriptmodel.Usage) scriptmodel.Usage) {
+	modules := packages.Modules(t)
+	script, err := filepath.Abs(filepath.Join("testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,9 +58,9 @@ func TestVercelAISDK(t *testing.T) {
 		defer server.Close()
 		input := map[string]string{"customer": otlptest.Planted + "-argument"}
 		prompt := model.Script(scriptmodel.Use("lookup", input), scriptmodel.Use("refund", input))
-		out := e.run(`ln -s "$1" node_modules; cp "$2" .; printf %s "$3" >telemetry.mjs; shift 3
+		out := e.run(`ln -s "$1" node_modules; cp "$2" agent.mjs; printf %s "$3" >telemetry.mjs; shift 3
 			exec node --import ./telemetry.mjs agent.mjs "$@"`,
-			modules, script, e.proxy.Example(t, "Vercel AI SDK", "js"),
+			modules, script, e.proxy.Example(t, heading, "js"),
 			server.URL, prompt+" "+otlptest.Planted+"-prompt", otlptest.Planted+"-output")
 		if out != scriptmodel.Finished(prompt)+"\n" {
 			t.Errorf("the agent printed %q", out)
@@ -49,7 +70,7 @@ func TestVercelAISDK(t *testing.T) {
 				t.Errorf("no export has %s", otlptest.Planted+text)
 			}
 		}
-		return model.Usage(), []string{"run.finished", "tool.completed lookup", "tool.failed refund"}
+		return exported(model.Usage()), []string{"run.finished", "tool.completed lookup", "tool.failed refund"}
 	})
 }
 
