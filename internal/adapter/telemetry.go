@@ -7,18 +7,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
-	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
-	maxExportBytes = 16 << 20 // before and after decompression
+	maxExportBytes = 64 << 20 // before and after decompression, as OTLP recommends
 	maxOpenExports = 4        // that are read or wait for a worker
 )
 
@@ -112,49 +110,3 @@ func (s *server) report(result otlp.Result) error {
 	}
 	return nil
 }
-
-// report waits until the usage is in the log, so that a tool repeats an export
-// which a stopping adapter has lost.
-func (w *worker) report(usage []hooks.Usage, requests []hooks.Request) error {
-	if level, _ := aep.ParseLevel(w.server.cfg.Capture); level == aep.LevelNone {
-		usage = nil // its events would be empty
-	}
-	logged := make(chan struct{})
-	w.post(func() {
-		defer close(logged)
-		w.mapper.NoteRequests(requests, time.Now())
-		if len(usage) > 0 {
-			w.addUsage(usage)
-		}
-	})
-	select {
-	case <-logged:
-		return nil
-	case <-w.done:
-		return errStopping
-	}
-}
-
-// addUsage also saves the IDs, because a retried export may reach the next process.
-func (w *worker) addUsage(usage []hooks.Usage) {
-	w.apply(w.mapper.AddUsage(usage, time.Now()))
-	w.noteUsage()
-	if err := client.WritePrivateJSON(w.seenUsageFile(), w.mapper.SeenUsage()); err != nil {
-		w.log.Warn("cannot save the IDs of the latest usage", "error", err)
-	}
-}
-
-func (w *worker) restoreUsage() {
-	var ids []string
-	if err := readJSON(w.seenUsageFile(), &ids); err != nil {
-		w.log.Warn("cannot restore the IDs of the latest usage", "error", err)
-	}
-	w.mapper.RestoreSeenUsage(ids)
-}
-
-func (w *worker) seenUsageFile() string {
-	return filepath.Join(w.server.cfg.Dir, w.agent+".usage.json")
-}
-
-// noteUsage makes the mapper's counts readable for a status.
-func (w *worker) noteUsage() { w.usage.Store(new(w.mapper.UsageCounts())) }

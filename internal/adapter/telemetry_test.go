@@ -129,3 +129,53 @@ func TestOnlyUsageOfAnExportIsKept(t *testing.T) {
 		}
 	}
 }
+
+// R2364
+func TestUsageCountsOnceWhereverTheAdapterIsKilled(t *testing.T) {
+	r := newRig(t)
+	// restart leaves these files as they were before change, as a kill would.
+	restart := func(change func(), names ...string) {
+		t.Helper()
+		before := map[string][]byte{}
+		for _, name := range names {
+			path := filepath.Join(r.cfg.Dir, name)
+			before[path], _ = os.ReadFile(path) // nil if it is absent
+		}
+		change()
+		r.stop()
+		for path, text := range before {
+			must(t, os.RemoveAll(path))
+			if text != nil {
+				must(t, os.WriteFile(path, text, 0o600))
+			}
+		}
+		r.run()
+	}
+	want := func(n int) {
+		t.Helper()
+		segments, err := filepath.Glob(filepath.Join(r.cfg.Dir, "outbox", testTool, "*.ndjson"))
+		must(t, err)
+		got := 0
+		for _, path := range segments {
+			text, err := os.ReadFile(path)
+			must(t, err)
+			got += bytes.Count(text, []byte("usage.reported"))
+		}
+		if got != n {
+			t.Errorf("the log has %d requests, want %d", got, n)
+		}
+	}
+	state := filepath.Join("outbox", testTool, "state.json")
+	first := func() { r.export("/v1/logs", claudeExport("s1", 1), 200) }
+	second := func() { r.export("/v1/logs", claudeExport("s1", 2), 200) }
+	r.run()
+	restart(first) // before its session's first hook
+	restart(func() { r.hook("SessionStart", "") }, state, testTool+".waiting-usage.json")
+	want(1)
+	first()
+	want(1)
+
+	restart(second, state, testTool+".usage.json")
+	second()
+	want(2)
+}

@@ -43,6 +43,7 @@ type worker struct {
 	acks       Acks
 	dead       map[hooks.Process]bool // at the last check
 	watchCount int
+	usageState usageState
 
 	// atomic
 	queuedBytes, hookCount, ignoredCount, heldCount atomic.Int64
@@ -77,7 +78,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w.noteUsage()
+	w.usage.Store(new(hooks.UsageCounts))
 	go w.run()
 	return w, nil
 }
@@ -182,7 +183,7 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 	if _, linked := w.daemons.links[origin.Daemon]; origin.Daemon != "" && !linked {
 		w.watchDaemons() // a question may follow at once
 	}
-	w.noteUsage()
+	_ = w.noteUsage() // its error is logged
 	w.server.recycle(payload)
 }
 

@@ -20,8 +20,8 @@
 //   - HOOK-4 A rejected answer leaves its question open.
 //   - HOOK-5 A session has an open question for as long as its dialog is open,
 //     also after the hook has returned and after a restart.
-//   - HOOK-6 Telemetry starts no session or run. A request's usage is added once,
-//     among the latest maxSeenUsage.
+//   - HOOK-6 Telemetry starts no session or run. Usage that waits for its session is
+//     added once, however often it arrives.
 //   - HOOK-7 An answer with digests is applied only if each is that of the question
 //     as it was published, or as a relay lowers it.
 //   - HOOK-8 A hook that names its process changes no session that another

@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
@@ -11,8 +12,7 @@ import (
 // Beyond each of these limits, the oldest entry is forgotten.
 const (
 	maxEarlyUsage = 1024
-	maxSeenUsage  = 1024 // two full exports; a retry follows within seconds
-	maxThreads    = 64   // per session
+	maxThreads    = 64 // per session
 )
 
 // earlyUsageWait is how long usage waits for the first hook of its session.
@@ -20,11 +20,13 @@ const earlyUsageWait = 10 * time.Minute
 
 // Usage is what one request to a model has used, by the tool's telemetry.
 type Usage struct {
-	ID      string // the same in a retried export
-	Session string // the tool's ID of a session, or of one of its subagents
-	Subject string
-	Time    time.Time
-	Data    []byte // a JSON object without content
+	ID      string          `json:"id"`      // the same in a retried export
+	Session string          `json:"session"` // the tool's ID of a session, or of one of its subagents
+	Subject string          `json:"subject,omitempty"`
+	Time    time.Time       `json:"time"`
+	Data    json.RawMessage `json:"data"` // an object without content
+	// Received is when usage began to wait for its session. It is zero in new usage.
+	Received time.Time `json:"received"`
 }
 
 // UsageCounts counts the requests whose usage has arrived, each once.
@@ -37,30 +39,30 @@ type UsageCounts struct {
 // meter is a Mapper's state for usage.
 type meter struct {
 	counts UsageCounts
-	seen   []string // IDs, oldest first
-	early  []earlyUsage
-}
-
-type earlyUsage struct {
-	Usage
-	received time.Time
+	early  []Usage // oldest first
 }
 
 // AddUsage adds usage to the sessions that hooks have started, also to those that
-// have ended (HOOK-6). Other usage waits for its session.
+// have ended (HOOK-6). Other usage waits for its session. The caller leaves out what
+// it has published before.
 func (m *Mapper) AddUsage(list []Usage, now time.Time) Result {
 	c := &call{mapper: m, now: now}
+	seen := map[string]bool{}
+	for _, u := range m.meter.early {
+		seen[u.ID] = true
+	}
 	for _, u := range list {
-		if slices.Contains(m.meter.seen, u.ID) {
+		u.Received = cmp.Or(u.Received, now)
+		if seen[u.ID] || now.Sub(u.Received) > earlyUsageWait {
 			continue
 		}
-		m.meter.seen = appendBounded(m.meter.seen, u.ID, maxSeenUsage)
-		m.meter.counts.Last = now
-		if c.session = m.sessionOfThread(u.Session, u.Time); c.session != nil {
+		seen[u.ID], m.meter.counts.Last = true, u.Received
+		c.session = m.sessionOfThread(u.Session, u.Time)
+		if c.session != nil {
 			c.emitUsage(u)
 		} else {
 			m.meter.counts.Unmatched++
-			m.meter.early = appendBounded(m.meter.early, earlyUsage{u, now}, maxEarlyUsage)
+			m.meter.early = appendBounded(m.meter.early, u, maxEarlyUsage)
 		}
 	}
 	return c.result
@@ -69,11 +71,9 @@ func (m *Mapper) AddUsage(list []Usage, now time.Time) Result {
 // UsageCounts returns the counts since the Mapper was made.
 func (m *Mapper) UsageCounts() UsageCounts { return m.meter.counts }
 
-// SeenUsage returns the IDs of the latest usage, borrowed until the next call.
-func (m *Mapper) SeenUsage() []string { return m.meter.seen }
-
-// RestoreSeenUsage makes a new Mapper ignore the usage that another has seen.
-func (m *Mapper) RestoreSeenUsage(ids []string) { m.meter.seen = ids[max(0, len(ids)-maxSeenUsage):] }
+// EarlyUsage returns the usage that waits for its session, borrowed until the next call.
+// To restore it, pass it to AddUsage.
+func (m *Mapper) EarlyUsage() []Usage { return m.meter.early }
 
 // sessionOfThread returns the started session with this ID or this subagent, or nil.
 func (m *Mapper) sessionOfThread(id string, t time.Time) *session {
@@ -98,15 +98,15 @@ func (c *call) settleUsage() {
 	if c.mapper.tool.subagentThreads && subagent != "" && !slices.Contains(s.Threads, subagent) {
 		s.Threads, c.result.Changed = appendBounded(s.Threads, subagent, maxThreads), true
 	}
-	m.early = slices.DeleteFunc(m.early, func(u earlyUsage) bool {
-		if c.now.Sub(u.received) > earlyUsageWait {
+	m.early = slices.DeleteFunc(m.early, func(u Usage) bool {
+		if c.now.Sub(u.Received) > earlyUsageWait {
 			return true
 		}
 		if u.Session != s.toolID(c.sessionID) && u.Session != subagent {
 			return false
 		}
 		m.counts.Unmatched--
-		c.emitUsage(u.Usage)
+		c.emitUsage(u)
 		return true
 	})
 }

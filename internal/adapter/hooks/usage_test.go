@@ -28,9 +28,9 @@ func TestUsageIsAddedOnceAndStartsNothing(t *testing.T) {
 	r := newRig(t, codex)
 	r.expect(r.use("early", "s", r.now), "")
 	r.expect(r.use("stranger", "other", r.now), "")
+	r.expect(r.use("early", "s", r.now), "")
 	d := r.expect(r.fire("SessionStart"), "session.started "+aep.TypeUsage)
 	wantJSON(t, published(d, "metadata"), usageData)
-	r.expect(r.use("early", "s", r.now), "")
 
 	first := r.now
 	r.fire("UserPromptSubmit", `"turn_id":"t1"`)
@@ -66,11 +66,11 @@ func TestUsageOfSubagentsGoesToTheirSession(t *testing.T) {
 
 func TestWaitingUsageIsBounded(t *testing.T) {
 	r := newRig(t, claudeCode)
-	for i := range maxSeenUsage + 1 {
+	for i := range maxEarlyUsage + 1 {
 		r.use(fmt.Sprint(i), "s", r.now)
 	}
-	if len(r.meter.early) != maxEarlyUsage || len(r.meter.seen) != maxSeenUsage {
-		t.Errorf("%d wait and %d are remembered", len(r.meter.early), len(r.meter.seen))
+	if len(r.meter.early) != maxEarlyUsage {
+		t.Errorf("%d wait", len(r.meter.early))
 	}
 	r.pass(earlyUsageWait + time.Second)
 	r.expect(r.fire("SessionStart"), "session.started")

@@ -33,4 +33,6 @@
 //   - OUTBOX-2: only a pong that follows an event acknowledges it.
 //   - OUTBOX-3: the log is bounded. Acknowledged segments are evicted first, and
 //     the loss of an unacknowledged event is counted and logged.
+//   - OUTBOX-4: the id of each of the latest maxUsage usage events is in state.json or
+//     in its segment, so the one write that logs a request also marks it as logged.
 package outbox

@@ -54,6 +54,8 @@ type segment struct {
 	session *session // immutable
 
 	acked, read, end position
+	// The offsets that follow the last usage event, and what state.json covers.
+	usageEnd, saved int64
 }
 
 func (g *segment) pending() int64 { return g.end.events - g.acked.events }
@@ -171,14 +173,16 @@ func (o *Outbox) sweep(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	pending := map[*session]int64{}
+	unsaved := map[*session]bool{} // OUTBOX-4
 	for _, g := range o.segments {
 		pending[g.session] += g.pending()
+		unsaved[g.session] = unsaved[g.session] || g.hasUnsavedUsage()
 	}
 	for _, g := range slices.Clone(o.segments) {
 		s := g.session
 		// Round selects the wall clock, which also runs while a laptop sleeps.
 		idle := now.Round(0).Sub(s.written)
-		if pending[s] == 0 && (!s.open || idle > maxIdle) || idle > maxUnsentDays*24*time.Hour {
+		if pending[s] == 0 && !unsaved[s] && (!s.open || idle > maxIdle) || idle > maxUnsentDays*24*time.Hour {
 			o.removeLocked(g, fmt.Errorf("not delivered within %d days (fixed limit)", maxUnsentDays))
 		}
 	}

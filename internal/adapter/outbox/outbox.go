@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
@@ -143,6 +144,10 @@ func (o *Outbox) Append(e Event) ([]byte, error) {
 	if ends {
 		o.state.addEnded(e.Session)
 	}
+	if e.Type == aep.TypeUsage && s.active != nil {
+		o.state.addUsage(e.ID)
+		s.active.usageEnd = s.active.end.bytes
+	}
 	return text, nil
 }
 
@@ -195,6 +200,7 @@ func (o *Outbox) Close(ctx context.Context) error {
 	defer o.unlock()
 	o.stop()
 	o.workers.Wait()
+	_ = o.save() // so that sweep may remove usage; the next save reports an error
 	o.sweep(time.Now())
 	return o.save()
 }

@@ -36,6 +36,9 @@ type state struct {
 	Number int64           `json:"number"`           // the highest epoch or segment number used
 	Ended  []uint64        `json:"ended"`            // hashes of session names, oldest first
 
+	Usage []uint64        `json:"usage,omitempty"` // hashes of the ids of usage events, oldest first
+	Ends  map[int64]int64 `json:"ends,omitempty"`  // bytes by segment number that Usage covers
+
 	OwesEndings bool `json:"owes_endings,omitempty"` // from a loss until they are acknowledged
 }
 
@@ -61,9 +64,9 @@ func (s *state) addEnded(session string) {
 	}
 }
 
-func hash(session string) uint64 {
+func hash(name string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(session)) // cannot fail
+	_, _ = h.Write([]byte(name)) // cannot fail
 	return h.Sum64()
 }
 
@@ -89,9 +92,10 @@ func (o *Outbox) saveState() error {
 		o.mu.Unlock()
 		return nil
 	}
-	o.unsaved, o.state.Acked = false, map[int64]int64{}
+	ends := map[int64]int64{}
+	o.unsaved, o.state.Acked, o.state.Ends = false, map[int64]int64{}, ends
 	for _, g := range o.segments {
-		o.state.Acked[g.number] = g.acked.bytes
+		o.state.Acked[g.number], ends[g.number] = g.acked.bytes, g.end.bytes
 	}
 	text, err := json.Marshal(o.state)
 	o.mu.Unlock()
@@ -100,8 +104,14 @@ func (o *Outbox) saveState() error {
 	}
 	if err != nil {
 		o.update(func() { o.unsaved = true })
+		return err
 	}
-	return err
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, g := range o.segments {
+		g.saved = ends[g.number]
+	}
+	return nil
 }
 
 // load reads the state and the segments of an earlier process.
@@ -164,7 +174,9 @@ func (o *Outbox) loadSegmentLocked(number int64, written time.Time) ([]byte, err
 		o.state.addEnded(s.name)
 	}
 	acked := wholeLines(text[:min(max(o.state.Acked[number], 0), int64(len(text)))])
-	o.addLocked(&segment{number: number, session: s, acked: position{}.after(acked), end: position{}.after(text)})
+	g := &segment{number: number, session: s, acked: position{}.after(acked), end: position{}.after(text)}
+	o.addLocked(g)
+	o.recoverUsageLocked(g, text)
 	return text, nil
 }
 
