@@ -73,6 +73,8 @@ type Result struct {
 	Dropped  int    // records of no interest
 	Rejected int    // records that are malformed or over a limit
 	Message  string // why the first was rejected; never quotes the export
+
+	Seen Seen // complete only if no record is mapped
 }
 
 // Request is the outcome of one attempt to reach a model.

@@ -45,9 +45,11 @@ func readJSON(m *mapper, body []byte) error {
 		var mapped bool
 		if m.signal == Logs {
 			if err = decodeLog(raw, &log); err == nil {
+				m.see(log.Attributes)
 				mapped, err = m.log(&log)
 			}
 		} else if err = decodeSpan(raw, &span); err == nil {
+			m.see(span.Attributes)
 			mapped, err = m.span(&span)
 		}
 		m.count(mapped, err)

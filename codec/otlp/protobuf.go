@@ -76,9 +76,11 @@ func (r *protobufReader) readRecord(message []byte) error {
 	var err error
 	if r.signal == Logs {
 		if err = r.unmarshal(message, &logShape, &r.logRecord); err == nil {
+			r.see(r.logRecord.Attributes)
 			mapped, err = r.log(&r.logRecord)
 		}
 	} else if err = r.unmarshal(message, &spanShape, &r.spanRecord); err == nil {
+		r.see(r.spanRecord.Attributes)
 		mapped, err = r.span(&r.spanRecord)
 	}
 	r.count(mapped, err)

@@ -91,6 +91,7 @@ func (m *Module) attach(h *surface.Host) *running {
 		BufferEvents:   h.Buffers.Config().EventsPerSession,
 		MaxBodyBytes:   m.MaxBodyBytes,
 		MaxBatchEvents: m.MaxBatchEvents,
+		Exports:        m.exportLimits(),
 		MaxFrom:        m.MaxFrom,
 		Delay:          m.Delay,
 		WatchTick:      m.WatchTick,

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
@@ -29,8 +30,12 @@ const heldNow = 10 * time.Second
 func (r *running) Report() report.Source {
 	source := report.Source{
 		Metrics: r.metrics, Load: load, Sample: r.sample, Refusals: r.Refusals(),
-		Tables: []report.Table{{Head: sessionTable, Fill: r.fillSessions, PerFleet: true}, {Head: holdTable, Fill: r.fillHolds, PerFleet: true}},
-		Pages:  []report.Page{{Path: "/nodes", About: "the nodes of the cluster", Text: r.nodesPage}},
+		Tables: []report.Table{
+			{Head: sessionTable, Fill: r.fillSessions, PerFleet: true},
+			{Head: holdTable, Fill: r.fillHolds, PerFleet: true},
+			{Head: unusedTable, Fill: r.fillUnused, PerFleet: true},
+		},
+		Pages: []report.Page{{Path: "/nodes", About: "the nodes of the cluster", Text: r.nodesPage}},
 	}
 	if r.cfg.Cluster.Enabled() {
 		source.Tables = append(source.Tables, report.Table{Head: nodeTable(nil), Fill: func(_ context.Context, t *adminapi.Table, _ string) error {
@@ -237,6 +242,27 @@ func (r *running) fillHolds(_ context.Context, t *adminapi.Table, fleet string) 
 	for _, h := range holds[:min(len(holds), report.TopRows)] {
 		cells := []any{h.Fleet, h.For.String(), h.Times, report.TimeCell(h.Last)}
 		t.Rows = append(t.Rows, adminapi.Row{Key: h.Fleet + " " + h.For.String(), Cells: cells})
+	}
+	return nil
+}
+
+var unusedTable = adminapi.Table{
+	ID: adminapi.TableUnusedExports, Surface: name, Title: "Unused exports", Note: "Grants whose OpenTelemetry exports have had no record that can be used.",
+	Columns: []adminapi.Column{
+		{ID: "grant", Label: "Grant", Unit: adminapi.Text},
+		{ID: "fleet", Label: "Fleet", Unit: adminapi.Text},
+		{ID: "seen", Label: "Seen", Unit: adminapi.Text},
+		{ID: "exports", Label: "Exports", Unit: adminapi.Count},
+		{ID: "last", Label: "Last", Unit: adminapi.Time},
+	},
+}
+
+func (r *running) fillUnused(_ context.Context, t *adminapi.Table, fleet string) error {
+	list := slices.DeleteFunc(r.UnusedExports(), func(u otlpintake.Unused) bool { return fleet != "" && u.Fleet != fleet })
+	t.Total = len(list)
+	for _, u := range list[:min(len(list), report.TopRows)] {
+		cells := []any{report.TextCell(u.Grant), u.Fleet, u.Seen, u.Exports, report.TimeCell(u.Last)}
+		t.Rows = append(t.Rows, adminapi.Row{Key: u.Fleet + " " + u.Grant, Cells: cells})
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/board"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -23,6 +24,8 @@ import (
 )
 
 const (
+	envMaxBody         = "AEP_MAX_BODY"
+	envMaxExport       = "SLUICE_MAX_EXPORT"
 	envIngestRate      = "SLUICE_INGEST_RATE"
 	envIngestBurst     = "SLUICE_INGEST_BURST"
 	envHistory         = "SLUICE_HISTORY"
@@ -39,6 +42,7 @@ const (
 
 const (
 	// minHistoryBytes catches a missing unit, or a 1 that was meant as "on".
+	defaultMaxBatch     = 10_000
 	minHistoryBytes     = 1 << 20
 	defaultClusterBytes = 1 << 30
 	defaultHistoryAge   = 7 * 24 * time.Hour
@@ -61,6 +65,7 @@ var domainName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 type Module struct {
 	MaxBodyBytes   int64 // of a POST /events
 	MaxBatchEvents int   // in one body
+	MaxExportBytes int64 // of an OpenTelemetry export
 	MaxFrom        int   // resume positions in one from array
 	// Delay is how long routine events may wait for a subscriber that does not say,
 	// and MinDelay the least that one gets.
@@ -119,10 +124,11 @@ func (*Module) Routes() []surface.Route {
 // Declare implements surface.Module.
 func (m *Module) Declare(s *settings.Set) {
 	s.ListAfter(settings.EnvMaxSessions)
-	s.Add("AEP_MAX_BODY", "16MiB", settings.Bytes(&m.MaxBodyBytes, 1),
-		"maximum size of a POST /events body or an OpenTelemetry export")
-	s.Add("AEP_MAX_BATCH", "10000", settings.Int(&m.MaxBatchEvents, 1, math.MaxInt),
-		"maximum events in an NDJSON body, or mapped records in an OpenTelemetry export")
+	s.Add(envMaxBody, "16MiB", settings.Bytes(&m.MaxBodyBytes, 1),
+		"maximum size of a POST /events body; see also SLUICE_MAX_EXPORT")
+	s.Add("AEP_MAX_BATCH", strconv.Itoa(defaultMaxBatch), settings.Int(&m.MaxBatchEvents, 1, math.MaxInt),
+		"maximum events in an NDJSON body; if you lower it, also mapped records in an OpenTelemetry export")
+	m.declareExports(s)
 	m.MaxFrom, _ = strconv.Atoi(s.Value(settings.EnvMaxSessions)) // always a number
 	s.Optional("AEP_MAX_FROM", "same as AEP_MAX_SESSIONS", settings.Int(&m.MaxFrom, 0, math.MaxInt),
 		"maximum resume positions in one subscription")
@@ -161,6 +167,33 @@ func (m *Module) Declare(s *settings.Set) {
 	case (c.Enabled() || h.Enabled()) && h.MaxBytes < minHistoryBytes:
 		s.Fail(envHistory, fmt.Errorf("%s is %w: at least %s", settings.Quote(text), settings.ErrRange, units.FormatSize(minHistoryBytes)))
 	}
+}
+
+// declareExports applies AEP_MAX_BODY to exports only if the operator has set it, because
+// an exporter never retries a 413 (R2360).
+func (m *Module) declareExports(s *settings.Set) {
+	const most = otlpintake.MaxBodyBytes
+	s.Add(envMaxExport, "64MiB", settings.Bytes(&m.MaxExportBytes, 1),
+		"maximum size of an OpenTelemetry export after inflating, at most 64MiB; if you set only AEP_MAX_BODY, that applies")
+	if m.MaxExportBytes > most {
+		s.Fail(envMaxExport, fmt.Errorf("%s is %w: at most %s", settings.Quote(s.Text(envMaxExport)), settings.ErrRange, units.FormatSize(most)))
+	}
+	if s.Explicit(envMaxBody) && !s.Explicit(envMaxExport) {
+		m.MaxExportBytes = min(m.MaxBodyBytes, most)
+		s.FromPreset = slices.DeleteFunc(s.FromPreset, func(env string) bool { return env == envMaxExport })
+	}
+}
+
+// exportLimits returns the limits of an OpenTelemetry export (R2360, R2361).
+func (m *Module) exportLimits() otlpintake.Limits {
+	l := otlpintake.Limits{Bytes: m.MaxExportBytes, BytesSetting: envMaxExport, Records: math.MaxInt}
+	if m.MaxExportBytes == m.MaxBodyBytes {
+		l.BytesSetting += " or " + envMaxBody
+	}
+	if m.MaxBatchEvents < defaultMaxBatch {
+		l.Records = m.MaxBatchEvents
+	}
+	return l
 }
 
 func (c *Cluster) declare(s *settings.Set) {

@@ -76,3 +76,32 @@ func TestOTLPWithoutAToken(t *testing.T) {
 		t.Errorf("held:\n%s\nlog:\n%s", held, f.Log)
 	}
 }
+
+// Covers R2360.
+func TestOTLPHasItsOwnSizeLimit(t *testing.T) {
+	t.Parallel()
+	f := func(limit int, name string, env map[string]string) {
+		t.Helper()
+		r := fixture.Start(t, env)
+		head := r.Request("POST", "/v1/traces", "Content-Type: application/json", fmt.Sprint("Content-Length: ", limit+1))
+		fixture.WantStatusText(t, fmt.Sprint(env), r.Do(t, "POST", head), 413, fmt.Sprintf("%d bytes (%s)", limit, name))
+	}
+	f(64<<20, "fixed limit", nil)
+	f(64<<20, "fixed limit", map[string]string{"AEP_MAX_BODY": "1GiB"})
+	f(16<<20, "SLUICE_MAX_EXPORT or AEP_MAX_BODY", map[string]string{"AEP_MAX_BODY": "16MiB"})
+	f(32<<20, "SLUICE_MAX_EXPORT", map[string]string{"SLUICE_PROFILE": "edge"})
+	f(1000, "SLUICE_MAX_EXPORT or AEP_MAX_BODY", map[string]string{"SLUICE_PROFILE": "edge", "AEP_MAX_BODY": "1000"})
+	f(2000, "SLUICE_MAX_EXPORT", map[string]string{"SLUICE_MAX_EXPORT": "2000", "AEP_MAX_BODY": "1000"})
+}
+
+// Covers R2360, R2361.
+func TestOTLPTakesMoreThanAPostOfEvents(t *testing.T) {
+	t.Parallel()
+	f := fixture.Start(t, nil)
+	spans := []string{strings.Replace(relaytest.ChatSpan("s", 1), relaytest.Planted, strings.Repeat("x", 17<<20), 1)}
+	for range 10_000 { // one more than AEP_MAX_BATCH
+		spans = append(spans, relaytest.ChatSpan("s", len(spans)+1))
+	}
+	fixture.WantStatusText(t, "export", postExport(t, f, "/v1/traces", fixture.JSON, relaytest.Traces(spans...)), 200, "{}")
+	fixture.WantStatusText(t, "sessions", f.Get(t, "/sessions"), 200, `"input_tokens":10001`)
+}

@@ -180,6 +180,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"history", d.ifAEP(d.checkHistory)},
 		{"evictions", d.ifAEP(d.checkEvictions)},
 		{"events", d.ifAEP(d.checkEvents)},
+		{"otlp", d.ifAEP(d.checkExports)},
 		{"heartbeat", d.ifAEP(d.checkHeartbeat)},
 	} {
 		if err := d.run(ctx, c.name, c.check); err != nil {

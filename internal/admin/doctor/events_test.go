@@ -2,9 +2,11 @@ package doctor
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -38,4 +40,23 @@ func TestLostEvents(t *testing.T) {
 	want(t, after(http.StatusAccepted, reused...), "events", Warn, "reused id: 1")
 
 	want(t, examineClient(t, c, Options{}), "evictions", Skip, "--admin")
+}
+
+// Covers R2363.
+func TestUnusedExports(t *testing.T) {
+	t.Parallel()
+	r := testrelay.SpawnKilled(t, "SLUICE_SURFACES=aep")
+	after := func(span string) map[string]Finding {
+		t.Helper()
+		res, err := http.Post("http://"+r.Addr+"/v1/traces", "application/json", strings.NewReader(relaytest.Traces(span)))
+		if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
+			t.Fatalf("%+v, %v", res, err)
+		}
+		return examine(t, r.Addr, "", Options{Admin: "http://" + r.Admin})
+	}
+	found := after(`{"name":"SECRET","attributes":[{"key":"acme.\u001bprompt.SECRET","value":{"stringValue":"SECRET"}}]}`)
+	want(t, found, "otlp", Warn, "grant anonymous", "traces of test with the attributes acme.prompt")
+	poll.Until(t, "the warning to end", func() bool { // the relay caches its tables
+		return after(relaytest.ChatSpan("s", 1))["otlp"].Verdict == OK
+	})
 }

@@ -41,13 +41,8 @@ func UsesDefaultAdmin(relay *client.Relay) bool {
 // If only the tables fail, as they do while a loop is stuck, it returns the rest
 // along with the error.
 func ReadLastHour(ctx context.Context, o Options) (*LastHour, error) {
-	api, h := operatorAPI{base: o.Admin, timeout: o.Timeout, roots: o.Relay.Roots}, &LastHour{Admin: o.Admin}
-	token := o.Relay.Token
-	err := api.get(ctx, adminapi.PathViewer, &h.Viewer)
-	if errors.Is(err, errUnauthorized) && token != "" && !o.Relay.Saved {
-		api.token = token
-		err = api.get(ctx, adminapi.PathViewer, &h.Viewer)
-	}
+	h := &LastHour{Admin: o.Admin}
+	api, err := openOperatorAPI(ctx, o, adminapi.PathViewer, &h.Viewer)
 	if err == nil && h.Viewer.Fleet == "" {
 		h.Hour = new(adminapi.Hour)
 		err = api.get(ctx, adminapi.PathSeries, h.Hour)
@@ -66,6 +61,17 @@ type operatorAPI struct {
 	base, token string
 	timeout     time.Duration
 	roots       *x509.CertPool
+}
+
+// openOperatorAPI makes the first request, which tells whether the token is needed.
+func openOperatorAPI(ctx context.Context, o Options, path string, into any) (operatorAPI, error) {
+	api := operatorAPI{base: o.Admin, timeout: o.Timeout, roots: o.Relay.Roots}
+	err := api.get(ctx, path, into)
+	if errors.Is(err, errUnauthorized) && o.Relay.Token != "" && !o.Relay.Saved {
+		api.token = o.Relay.Token
+		err = api.get(ctx, path, into)
+	}
+	return api, err
 }
 
 func (o operatorAPI) get(ctx context.Context, path string, into any) error {

@@ -84,6 +84,9 @@ func (s *Surface) Counters() Counters {
 	return c
 }
 
+// UnusedExports lists the grants whose exports have all been useless. Any goroutine.
+func (s *Surface) UnusedExports() []otlpintake.Unused { return s.exports.Unused() }
+
 // cut counts a connection that the relay ends, and logs it unless the reason is
 // a shutdown. The line has no query or token (R15).
 func (s *Surface) cut(p *serve.Peer, kind, why string) {

@@ -19,7 +19,7 @@ func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
 	w, client := s.worker(x.Worker()), x.ClientAddr()
 	s.exports.Serve(x, otlpintake.Call{
 		Worker: w.Worker, Grant: grant, AuthErr: err, GuardErr: s.checkGuard(x.Head),
-		MaxBytes: s.cfg.MaxBodyBytes, MaxEvents: s.cfg.MaxBatchEvents,
+		Limits: s.cfg.Exports,
 		LogRefusal: func(r *otlpintake.Refusal) {
 			var from sender
 			if r.Event != nil {

@@ -196,7 +196,7 @@ func TestOnlyAFailureThatCanPassIsRetried(t *testing.T) {
 			r.startExport("blue", chats("a", 1, 2)...).wantSoon(want)
 			r.export("blue", chats("a", 1, 2)...) // the failed attempt holds no id
 			r.wantTokens("blue", "a", 2)
-			r.surface.cfg.MaxBatchEvents = 1
+			r.surface.cfg.Exports.Records = 1
 			r.startExport("blue", chats("a", 3, 4)...).wantSoon(" 413 ", "AEP_MAX_BATCH")
 			r.surface.SealRequests()
 			r.startExport("blue", chats("b", 3, 3)...).wantSoon(" 503 ", "Retry-After")

@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -57,7 +58,8 @@ func newRig(t testing.TB, budget int64) *rig {
 	r.surface = New(Config{
 		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now(), KeptBytes: 64 << 20},
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
-		Boot: "boot",
+		Exports: otlpintake.Limits{Bytes: otlpintake.MaxBodyBytes, Records: 10_000},
+		Boot:    "boot",
 	})
 	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget, Compress: fanout.CompressOn}, r.loop.Loop, set)

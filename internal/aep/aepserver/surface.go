@@ -33,6 +33,7 @@ type Config struct {
 	BufferEvents   int   // advertised (R55)
 	MaxBodyBytes   int64 // of one POST /events
 	MaxBatchEvents int
+	Exports        otlpintake.Limits
 	MaxFrom        int
 	Delay          time.Duration // of subscriptions that ask for none; at most aep.MaxDelay
 	MinDelay       time.Duration // of all subscriptions; likewise

@@ -6,7 +6,8 @@
 //
 // That goroutine computes only in one of a few slots, and numbers only in its sessions'
 // turn, which lasts until the events are stored. The [Intake] owns the slots, the turns
-// and the memory that fleets share (intake.go).
+// and the memory that fleets share (intake.go). It also knows the grants whose exports have
+// all been useless (unused.go).
 //
 // Thread rule: an Export belongs to its loop, but to its goroutine while that runs. An
 // export never waits for its sessions' turn while it holds a slot.

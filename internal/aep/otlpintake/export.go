@@ -1,7 +1,6 @@
 package otlpintake
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -81,7 +80,8 @@ func (e *Export) Add(p []byte) {
 	}
 }
 
-// Start has a whole body of that size stored, or returns why not. Loop only.
+// Start has a whole body stored, or returns why not. The body counts as so many bytes.
+// Loop only.
 func (e *Export) Start(bytes int64) *Refusal {
 	if !e.hold(bytes) {
 		return exportsFull()
@@ -103,7 +103,7 @@ func (e *Export) run() {
 // prepare returns the events that are new, numbered and admitted. It blocks.
 func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	var mapped []otlp.Event
-	e.intake.Compute(e.Fleet, func(slot *share.Turn) { mapped, r = e.decode(slot) })
+	e.decoders().Do(e.Fleet.Name, func(slot *share.Turn) { mapped, r = e.decode(slot) })
 	if r != nil || len(mapped) == 0 {
 		return nil, r
 	}
@@ -146,9 +146,7 @@ func (e *Export) seekOwners() error {
 
 // decode maps the body and drops it.
 func (e *Export) decode(slot *share.Turn) ([]otlp.Event, *Refusal) {
-	body := bytes.Join(e.pieces, nil)
-	e.pieces = nil
-	slot.Yield()
+	body := e.join(slot)
 	result, err := otlp.MapInSteps(e.Signal, e.Encoding, body, slot.Yield)
 	switch most := e.MaxEvents; {
 	case err != nil:
@@ -158,9 +156,26 @@ func (e *Export) decode(slot *share.Turn) ([]otlp.Event, *Refusal) {
 	case !e.hold(int64(len(result.Events)) * exportEventBytes):
 		return nil, exportsFull()
 	}
+	e.intake.noteUse(e.Grant, e.Worker.Loop().Now(), e.Signal, result)
 	e.counts = Counts{Mapped: int64(result.Mapped), Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
 	e.reason = result.Message
 	return result.Events, nil
+}
+
+// join returns the body, and drops its pieces. bytes.Join cannot be preempted, so a
+// garbage collection would stop every loop until it has copied a large body.
+func (e *Export) join(slot *share.Turn) []byte {
+	size := 0
+	for _, piece := range e.pieces {
+		size += len(piece)
+	}
+	body := make([]byte, 0, size)
+	for i, piece := range e.pieces {
+		body, e.pieces[i] = append(body, piece...), nil
+		slot.Yield()
+	}
+	e.pieces = nil
+	return body
 }
 
 type recordID struct{ session, id string }

@@ -20,10 +20,13 @@ const (
 	exportBaseBytes = 16 << 10
 	// exportEventBytes is an event as the mapper returns it, and as it is submitted.
 	exportEventBytes = 2 << 10
+	// largeExportBytes is the most that a body counts in the budget for exports. The rest
+	// stays in the budget for input, so that large exports leave room for other fleets'.
+	largeExportBytes = 8 << 20
 )
 
-// MaxBodyBytes is the largest body that the budget allows.
-const MaxBodyBytes = exportBudgetBytes / 2
+// MaxBodyBytes is the largest body, as OTLP recommends.
+const MaxBodyBytes = 64 << 20
 
 // Counts say what has become of OTLP records (R1231).
 type Counts struct{ Mapped, Dropped, Duplicate, Rejected int64 }
@@ -35,6 +38,8 @@ type Intake struct {
 	store  *store.Store
 	budget *share.Budget // of the exports that are not stored yet
 	turns  *share.Turns
+	large  *share.Turns // decodes large exports
+	uses   uses         // has its own lock
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
@@ -47,6 +52,7 @@ func New(h *hub.Hub, s *store.Store) *Intake {
 	return &Intake{
 		hub: h, store: s, budget: share.NewBudget(exportBudgetBytes), fleets: map[*hub.Fleet]*fleetExports{},
 		turns: share.NewTurns(exportSlots(), h.HeldNoter(hub.HeldForExports)),
+		large: share.NewTurns(1, h.HeldNoter(hub.HeldForExports)),
 	}
 }
 
@@ -113,6 +119,15 @@ func exportsFull() *Refusal {
 
 // Compute calls work, which must not wait, when the fleet has a slot.
 func (t *Intake) Compute(f *hub.Fleet, work func(*share.Turn)) { t.turns.Do(f.Name, work) }
+
+// decoders returns the slots that decode the export. A pass over a large body cannot give
+// way, so large exports have a slot of their own (R2362).
+func (e *Export) decoders() *share.Turns {
+	if e.held >= largeExportBytes {
+		return e.intake.large
+	}
+	return e.intake.turns
+}
 
 // Held returns the memory of the exports that are not stored yet, and the number of their
 // sessions.

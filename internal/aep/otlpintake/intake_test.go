@@ -2,11 +2,15 @@ package otlpintake
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Covers R1230.
@@ -40,4 +44,58 @@ func TestFleetsShareDecodersAndMemory(t *testing.T) {
 			t.Errorf("one fleet holds %d bytes, and leaves another no room", held)
 		}
 	})
+}
+
+// Covers R2362.
+func TestALargeExportLeavesTheSlotsToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, red, blue := New(new(hub.Hub), nil), &hub.Fleet{Name: "red"}, &hub.Fleet{Name: "blue"}
+		proceed := make(chan struct{})
+		defer close(proceed)
+		for range 4 {
+			large := in.NewExport(Origin{Fleet: red})
+			large.hold(largeExportBytes)
+			go large.decoders().Do(red.Name, func(*share.Turn) { <-proceed })
+		}
+		synctest.Wait()
+		small, decoded := in.NewExport(Origin{Fleet: blue}), false
+		if small.hold(1000) {
+			go small.decoders().Do(blue.Name, func(*share.Turn) { decoded = true })
+		}
+		synctest.Wait()
+		if !decoded {
+			t.Error("a small export waits for another fleet's large ones")
+		}
+	})
+}
+
+// Covers R2363.
+func TestUselessExportsAreReportedRarely(t *testing.T) {
+	var in Intake
+	now, useless := time.Unix(1e9, 0), otlp.Result{Dropped: 2}
+	f := func(grant string, signal otlp.Signal, result otlp.Result, want bool) {
+		t.Helper()
+		now = now.Add(time.Second)
+		if u, due := in.uses.add(&auth.Grant{Name: grant}, now, signal, result); due != want {
+			t.Errorf("%s: a log line is due: %v, with %+v", grant, due, u)
+		}
+	}
+	f("empty", otlp.Logs, otlp.Result{}, false)
+	f("a", otlp.Metrics, otlp.Result{}, true)
+	f("a", otlp.Metrics, otlp.Result{}, false)
+	f("a", otlp.Traces, useless, true)
+	f("a", otlp.Traces, useless, false)
+	now = now.Add(unusedLogInterval)
+	f("a", otlp.Traces, useless, true)
+	f("b", otlp.Traces, otlp.Result{Mapped: 1}, false)
+	f("b", otlp.Traces, useless, false)
+	if list := in.Unused(); len(list) != 1 || list[0].Grant != "a" || list[0].Exports != 5 || list[0].Records != 6 {
+		t.Errorf("%+v", list)
+	}
+	for i := range maxKnownGrants + 1 {
+		f(strconv.Itoa(i), otlp.Traces, useless, true)
+	}
+	if list := in.Unused(); len(list) != maxKnownGrants || list[len(list)-1].Grant != "1" {
+		t.Errorf("%d grants are known", len(list))
+	}
 }

@@ -16,15 +16,20 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
+// Limits bound one export.
+type Limits struct {
+	Bytes        int64  // of the inflated body; at most MaxBodyBytes
+	BytesSetting string // that gives Bytes
+	Records      int    // about agents
+}
+
 // Call is what the server knows of an OTLP request from its head.
 type Call struct {
 	Worker *store.Worker
 	Grant  *auth.Grant // valid unless AuthErr is set
 	// AuthErr is why the token is refused, and GuardErr why the origin is.
 	AuthErr, GuardErr error
-	// MaxBytes limits the inflated body, and MaxEvents the records about agents.
-	MaxBytes  int64
-	MaxEvents int
+	Limits            Limits
 	// LogRefusal is called by any goroutine.
 	LogRefusal func(*Refusal)
 }
@@ -43,7 +48,8 @@ type request struct {
 	x       *serve.Exchange
 	size    int64
 	account *share.Account // in the budget for bodies; nil for metrics
-	taken   int64
+	taken   int64          // of account, until Done
+	excess  int64          // of account, until the outcome is known
 	timeout loop.Timer
 	job     *Export // nil for metrics
 }
@@ -61,7 +67,7 @@ func (t *Intake) Serve(x *serve.Exchange, c Call) {
 		e.account = x.ChargeTo(e.fleet.Name)
 		e.job = t.NewExport(Origin{
 			Worker: e.Worker, Grant: e.Grant, Fleet: e.fleet, Client: e.client, Signal: e.signal, Encoding: format.Encoding,
-			MaxEvents: e.MaxEvents, Answer: e.answer, Dropped: e.LogRefusal,
+			MaxEvents: e.Limits.Records, Answer: e.answer, Dropped: e.LogRefusal,
 		})
 	}
 	x.RefuseWith(format.Refusal)
@@ -82,7 +88,7 @@ func (e *request) checkHead(h *http1.Head, knownType bool) *Refusal {
 		return &Refusal{Status: 403, Reason: hub.MissingRight(auth.Publish)}
 	case !knownType:
 		return &Refusal{Status: 415, Reason: "Content-Type must be application/x-protobuf or application/json"}
-	case h.ContentLength > e.maxBytes():
+	case h.ContentLength > e.Limits.Bytes:
 		return e.tooLarge()
 	case e.signal == otlp.Metrics:
 		return nil
@@ -96,21 +102,19 @@ func (e *request) checkHead(h *http1.Head, knownType bool) *Refusal {
 	return nil
 }
 
-func (e *request) maxBytes() int64 { return min(e.MaxBytes, MaxBodyBytes) }
-
 func (e *request) tooLarge() *Refusal {
-	limit := "AEP_MAX_BODY"
-	if e.maxBytes() < e.MaxBytes {
+	limit := e.Limits.BytesSetting
+	if e.Limits.Bytes == MaxBodyBytes {
 		limit = "fixed limit"
 	}
-	return &Refusal{Status: 413, Reason: fmt.Sprintf("the export is larger than %d bytes (%s); send smaller batches", e.maxBytes(), limit)}
+	return &Refusal{Status: 413, Reason: fmt.Sprintf("the export is larger than %d bytes (%s); send smaller batches", e.Limits.Bytes, limit)}
 }
 
 // Data implements serve.Body. The bytes are already inflated.
 func (e *request) Data(x *serve.Exchange, p []byte) {
 	e.size += int64(len(p))
 	switch {
-	case e.size > e.maxBytes():
+	case e.size > e.Limits.Bytes:
 		e.refuse(e.tooLarge())
 	case e.signal == otlp.Metrics:
 	case !x.TakeBudget(int64(len(p))):
@@ -128,13 +132,16 @@ func (e *request) End(x *serve.Exchange) {
 	case err != nil: // while the body arrived
 		e.refuse(&Refusal{Status: 401, Reason: err.Error()})
 	case e.signal == otlp.Metrics:
+		e.intake.noteUse(e.Grant, e.Worker.Loop().Now(), e.signal, otlp.Result{})
 		e.answer(nil, 0, "")
 	default:
-		if r := e.job.Start(e.size); r != nil {
+		counted := min(e.size, largeExportBytes)
+		if r := e.job.Start(counted); r != nil {
 			e.refuse(r)
 			return
 		}
-		e.Done() // the budget for exports has taken over
+		e.taken, e.excess = counted, e.size-counted
+		e.Done() // the budget for exports has taken over, but for the excess
 		x.Keep()
 		e.timeout.Fire = e.onTimeout
 		e.Worker.Loop().Schedule(&e.timeout, x.Now().Add(history.DefaultWait))
@@ -159,6 +166,9 @@ func (e *request) onTimeout() {
 // rejected.
 func (e *request) answer(r *Refusal, rejected int, reason string) {
 	e.Worker.Loop().Cancel(&e.timeout)
+	if e.excess > 0 {
+		e.account.Give(e.excess)
+	}
 	if r != nil {
 		e.refuse(r)
 		return

@@ -80,7 +80,7 @@ func TestDefaults(t *testing.T) {
 			SendBufferBytes: 262_144, Compress: fanout.CompressAuto, GCPercent: 100, MemoryLimitBytes: NoMemoryLimit,
 		},
 		Module: aep.Module{
-			MaxBodyBytes: 16_777_216, Board: true, Push: true, MaxBatchEvents: 10_000, MaxFrom: 500, WatchTick: time.Second,
+			MaxBodyBytes: 16_777_216, MaxExportBytes: 64 << 20, Board: true, Push: true, MaxBatchEvents: 10_000, MaxFrom: 500, WatchTick: time.Second,
 			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true}, Cluster: aep.Cluster{Name: "sluice"},
 		},
 		Sync: syncserver.DefaultConfig(), Firehose: firehoseserver.DefaultSettings(), AEPWS: aepwsserver.DefaultSettings(),
@@ -100,7 +100,7 @@ func TestDefaults(t *testing.T) {
 func TestEveryVariableIsRead(t *testing.T) {
 	got := mustRead(t,
 		"AEP_PORT=0", "AEP_HOST=relay.lan", "AEP_ORIGINS=https://dash.example, http://host:8080",
-		"AEP_TOKEN=t0p", "AEP_BUFFER=1", "AEP_MAX_SESSIONS=2", "AEP_MAX_BODY=3", "AEP_MAX_BATCH=4",
+		"AEP_TOKEN=t0p", "AEP_BUFFER=1", "AEP_MAX_SESSIONS=2", "AEP_MAX_BODY=3", "AEP_MAX_BATCH=4", "SLUICE_MAX_EXPORT=33",
 		"AEP_MAX_FROM=5", "SLUICE_BOARD=off", "SLUICE_PUSH=off", "SLUICE_PUSH_HOSTS=Push.example", "AEP_BUFFER_BYTES=6", "SLUICE_MAX_CONNS=7", "SLUICE_LOOPS=8",
 		"SLUICE_LOG_FORMAT=JSON", "SLUICE_LOG_LEVEL=Warn", "AEP_TOKEN_FILE=/run/tokens", "SLUICE_ADMIN=[::1]:9",
 		"SLUICE_ACCESS=/run/access",
@@ -153,7 +153,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		},
 		Module: aep.Module{
 			PushHosts:    []string{"push.example:443"},
-			MaxBodyBytes: 3, MaxBatchEvents: 4, MaxFrom: 5, WatchTick: 17 * time.Millisecond, IngestRate: 10, IngestBurst: 11,
+			MaxBodyBytes: 3, MaxExportBytes: 33, MaxBatchEvents: 4, MaxFrom: 5, WatchTick: 17 * time.Millisecond, IngestRate: 10, IngestBurst: 11,
 			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true},
 			Cluster: aep.Cluster{Name: "sluice"},
 		},
@@ -388,7 +388,11 @@ func TestListenAddrs(t *testing.T) {
 func TestVariablesMatchValues(t *testing.T) {
 	c := mustRead(t)
 	for _, v := range Variables() {
-		if first := v.Default[0]; first >= '0' && first <= '9' && mustRead(t, v.Env+"="+v.Default).String() != c.String() {
+		pairs := []string{v.Env + "=" + v.Default}
+		if v.Env == "AEP_MAX_BODY" { // set alone, it also limits exports (R2360)
+			pairs = append(pairs, "SLUICE_MAX_EXPORT=64MiB")
+		}
+		if first := v.Default[0]; first >= '0' && first <= '9' && mustRead(t, pairs...).String() != c.String() {
 			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, v.Value)
 		}
 		flagless := slices.Contains([]string{

@@ -69,7 +69,7 @@ func TestPresetPrecedence(t *testing.T) {
 func TestEveryPresetIsValid(t *testing.T) {
 	tuning := map[string]bool{
 		"AEP_BUFFER": true, "AEP_BUFFER_BYTES": true, "AEP_MAX_SESSIONS": true, "AEP_MAX_BODY": true, "AEP_MAX_BATCH": true,
-		"SLUICE_LOOPS": true, "SLUICE_SEND_BUFFER": true, EnvGCPercent: true, EnvMemoryLimit: true,
+		"SLUICE_MAX_EXPORT": true, "SLUICE_LOOPS": true, "SLUICE_SEND_BUFFER": true, EnvGCPercent: true, EnvMemoryLimit: true,
 	}
 	for _, name := range profiles.Names() {
 		values, err := profiles.Lookup(name)

@@ -28,7 +28,7 @@ func TestEveryTimeAndSizeAcceptsUnits(t *testing.T) {
 }
 
 func isSize(env string) bool {
-	return strings.HasSuffix(env, "_BYTES") || env == "AEP_MAX_BODY" || env == "SLUICE_SEND_BUFFER"
+	return strings.HasSuffix(env, "_BYTES") || env == "AEP_MAX_BODY" || env == "SLUICE_MAX_EXPORT" || env == "SLUICE_SEND_BUFFER"
 }
 
 func TestUnitErrorsSayWhatIsExpected(t *testing.T) {

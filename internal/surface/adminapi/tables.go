@@ -6,6 +6,10 @@ type Tables struct {
 	Tables []Table `json:"tables"`
 }
 
+// TableUnusedExports is the ID of a table that doctor reads. Its first cells are the
+// grant, its fleet and what was seen.
+const TableUnusedExports = "unused-exports"
+
 // Table is a bounded list that describes its own columns.
 type Table struct {
 	ID      string   `json:"id"`

@@ -146,6 +146,12 @@ func (s *Set) NoEffect(env, why string) { s.Fail(env, fmt.Errorf("%w: %s", ErrNo
 // Warn keeps a line for the log.
 func (s *Set) Warn(text string) { s.Warnings = append(s.Warnings, text) }
 
+// Explicit reports whether the environment or a flag sets a variable. A preset does not count.
+func (s *Set) Explicit(env string) bool {
+	text, _ := s.Lookup(env)
+	return text != ""
+}
+
 // Text returns the text of a variable, or the preset's if it is unset or empty.
 // Every secret is cleaned here.
 func (s *Set) Text(env string) string {
