@@ -44,8 +44,9 @@ Each problem is printed with its location:
 
 An array, a byte order mark or a pretty-printed batch is an error, because POST /events
 refuses it; "sluice emit" converts such files. Warnings cover likely mistakes: a
-duplicate, a seq or epoch that decreases within a session, a time that is not RFC 3339,
-or a command (which needs "emit --ws"). The payload in data is not checked.
+duplicate, a seq or epoch that decreases within a session, a run that ends twice, a time
+that is not RFC 3339, or a command (which needs "emit --ws"). The payload in data is
+not checked.
 
 Exit status: 0 all events are valid, 3 some are not, 1 a file cannot be read,
 78 usage error. Warnings do not change it.`

@@ -40,6 +40,7 @@ type Checker struct {
 	refusedForm, warnedTime bool              // in this file
 	events                  *recent[place]    // by source and id
 	positions               *recent[position] // by source and session
+	runEnds                 *recent[place]    // by session and run
 }
 
 // place is where an event was seen.
@@ -63,6 +64,7 @@ func New(o Options, report func(Problem)) *Checker {
 	return &Checker{
 		options: o, report: report,
 		events: newRecent[place](recentCount), positions: newRecent[position](recentCount),
+		runEnds: newRecent[place](recentCount),
 	}
 }
 
@@ -158,7 +160,8 @@ func (c *Checker) warnContent(e *aep.Event, rec input.Record) {
 	}
 }
 
-// remember records an event, and warns if it is a duplicate or out of order.
+// remember records an event, and warns if it is a duplicate, is out of order
+// or ends a run again.
 func (c *Checker) remember(e *aep.Event, line int64) {
 	here := place{line: line, file: int32(len(c.files) - 1)}
 	before, again := c.events.get(e.Source(), e.ID())
@@ -170,6 +173,26 @@ func (c *Checker) remember(e *aep.Event, line int64) {
 	if seq, ok := e.Seq(); ok && !aep.OnlyReports(e.Session()) { // several nodes may number it (R1241)
 		c.order(e, seq, here)
 	}
+	c.endRun(e, here)
+}
+
+// endRun warns if an event ends a run that has ended. AEP-0002 allows one end.
+func (c *Checker) endRun(e *aep.Event, here place) {
+	switch e.Type() {
+	case "run.finished", "run.failed", "run.cancelled":
+	default:
+		return
+	}
+	value, ok := e.Lookup("run")
+	if !ok {
+		return
+	}
+	run := string(value.AppendString(nil))
+	if before, again := c.runEnds.get(e.Session(), run); again {
+		c.warn(here.line, "R2334", "this run already ended at %s: a run has one end", c.where(before))
+		return
+	}
+	c.runEnds.put(e.Session(), run, here)
 }
 
 // order warns if an event's position does not exceed the last of its source and

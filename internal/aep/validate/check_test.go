@@ -275,3 +275,16 @@ func BenchmarkCheck(b *testing.B) {
 		}
 	}
 }
+
+func TestR2334ARunEndsOnce(t *testing.T) {
+	end := func(session string, seq int, kind, run string) string {
+		return strings.Replace(event(session, fmt.Sprint(seq), 0, seq), `"progress.status"`, fmt.Sprintf(`"run.%s","run":%q`, kind, run), 1) + "\n"
+	}
+	text := end("x", 1, "started", "r") + end("x", 2, "finished", "r") + end("x", 3, "finished", "other") +
+		end("y", 4, "finished", "r") + end("x", 5, "failed", "r") + end("x", 6, "cancelled", "r") + end("x", 2, "finished", "r")
+	const again = ": warning: R2334: this run already ended at line 2: a run has one end\n"
+	want := "f:5" + again + "f:6" + again + "f:7: warning: R161: same source and id as line 2: a relay keeps the first only\n"
+	if got, n := check(t, Options{}, text); got != want || n.Bad != 0 {
+		t.Errorf("%+v, got\n%swant\n%s", n, got, want)
+	}
+}
