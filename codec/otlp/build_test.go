@@ -173,3 +173,12 @@ var shorten = strings.NewReplacer("x.sluice.usage.reported", "usage", "gen_ai.us
 func typeAndData(e Event) string { return shorten.Replace(e.Type + " " + string(e.Data)) }
 
 func typeAndRun(e Event) string { return shorten.Replace(e.Type + " " + e.Run) }
+
+func marshal(t testing.TB, export proto.Message) []byte {
+	t.Helper()
+	body, err := proto.Marshal(export)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return body
+}

@@ -27,6 +27,10 @@ type Event struct {
 	Data []byte // a JSON object
 }
 
+// HasRecord reports whether the event stands for a record. The end of a session
+// that is named for a trace does not (R2332).
+func (e *Event) HasRecord() bool { return e.Type != sessionEnded }
+
 // AppendJSON appends the event as one line of AEP, without a line end, as the
 // event at seq of the session with that name.
 func (e *Event) AppendJSON(dst []byte, session string, seq int64) []byte {

@@ -86,6 +86,7 @@ func readJSON(m *mapper, body []byte) error {
 		m.origin = originOf(a)
 		return eachElement(scopes, func(scope []byte) error {
 			m.pause()
+			m.scope++
 			return m.eachIn(scope, names.records, readRecord)
 		})
 	})

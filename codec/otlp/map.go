@@ -27,36 +27,70 @@ var (
 	errTime       = errors.New("a time is out of range")
 )
 
-// Map decodes an uncompressed export and maps its records. The error says that
-// the body is not OTLP, and never quotes it. Body is borrowed until return.
+// Map decodes an uncompressed export and maps its records, with no memory of
+// earlier exports. The error says that the body is not OTLP, and never quotes it.
+// Body is borrowed until return.
 func Map(signal Signal, encoding Encoding, body []byte) (Result, error) {
 	return MapInSteps(signal, encoding, body, func() {})
 }
 
 // MapInSteps is like Map, and calls pause after each record and each pass over the body.
 func MapInSteps(signal Signal, encoding Encoding, body []byte, pause func()) (Result, error) {
-	if signal == Metrics || len(body) == 0 {
-		return Result{}, nil
+	b, err := Decode(signal, encoding, body, pause)
+	if err != nil {
+		return Result{}, err
 	}
-	m := &mapper{signal: signal, pause: pause}
+	return b.Map(new(Memory), pause), nil
+}
+
+// Batch is a decoded export whose spans are not mapped yet. It shares no memory
+// with the body. One goroutine uses it at a time.
+type Batch struct{ mapper mapper }
+
+// Decode is the first half of MapInSteps, for a caller that remembers traces.
+func Decode(signal Signal, encoding Encoding, body []byte, pause func()) (*Batch, error) {
+	b := &Batch{mapper{signal: signal, pause: pause}}
+	if signal == Metrics || len(body) == 0 {
+		return b, nil
+	}
 	read, format := readProtobuf, "protobuf"
 	if encoding == JSON {
 		read, format = readJSON, "JSON"
 	}
-	if err := read(m, body); err != nil {
-		return Result{}, fmt.Errorf("the body is not OTLP %s in %s: %w", signal, format, err)
+	if err := read(&b.mapper, body); err != nil {
+		return nil, fmt.Errorf("the body is not OTLP %s in %s: %w", signal, format, err)
 	}
-	m.mapSpans()
-	compared := 0
-	slices.SortStableFunc(m.Events, func(a, b Event) int {
-		compared++
-		if compared%256 == 0 { // a pause may cost more than a comparison
-			pause()
+	return b, nil
+}
+
+// Size returns the most events that the batch's records become, and the number
+// of its spans of any kind. It is for use before Map, like Traces.
+func (b *Batch) Size() (events, spans int) {
+	return len(b.mapper.Events) + 2*len(b.mapper.spans), len(b.mapper.order)
+}
+
+// Traces returns the trace id of each span, as 16 bytes. It may repeat one.
+func (b *Batch) Traces() []string {
+	var ids []string
+	for i, n := range b.mapper.order {
+		if i == 0 || n.id.trace != b.mapper.order[i-1].id.trace {
+			ids = append(ids, string(n.id.trace[:]))
 		}
+	}
+	return ids
+}
+
+// Map is the second half of MapInSteps. It maps the spans with what memory has
+// of their traces, and leaves memory as it is. Call it once.
+func (b *Batch) Map(memory *Memory, pause func()) Result {
+	m := &b.mapper
+	m.memory, m.pause = memory, pause
+	m.mapSpans()
+	sortInSteps(m.Events, pause, func(a, b Event) int {
 		return cmp.Or(a.Time.Compare(b.Time), rank(a.Type)-rank(b.Type))
 	})
 	slices.SortStableFunc(m.Requests, func(a, b Request) int { return a.Time.Compare(b.Time) })
-	return m.Result, nil
+	return m.Result
 }
 
 // rank orders events of the same time so that a run encloses its work.
@@ -66,6 +100,8 @@ func rank(eventType string) int {
 		return -1
 	case runFinished, runFailed:
 		return 1
+	case sessionEnded:
+		return 2
 	}
 	return 0
 }
@@ -81,9 +117,15 @@ type mapper struct {
 	ids   map[string]string // of log records, by a hash of all attributes that stays here
 	alike map[string]int    // how many different log records would have each id
 
-	spans    []*span             // of interest, in the export's order
-	links    map[spanID]link     // of all spans
-	sessions map[[16]byte]string // the first that a span of each trace names
+	spans []*span          // of interest, in the export's order
+	scope int              // the number of the current list of records
+	nodes map[spanID]*node // all spans
+	order []*node          // the same; by their ends after relate
+
+	// Set by Batch.Map. The maps hold changes to the memory until Remember.
+	memory  *Memory
+	awaited map[spanID]below // by the id of a span that has not ended
+	traces  map[[16]byte]*trace
 }
 
 // count records the outcome of one record.

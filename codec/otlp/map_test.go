@@ -112,10 +112,10 @@ func TestR1201Memory(t *testing.T) {
 func TestR1201IndexOfSpansIsBounded(t *testing.T) {
 	var m mapper
 	for i := range maxSpans + 10 {
-		m.link(spanID{trace: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}, link{session: "s"})
+		m.link(spanID{trace: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}, place{}, 0, nil)
 	}
-	if len(m.links) != maxSpans || len(m.sessions) != maxSpans {
-		t.Errorf("%d links, %d sessions", len(m.links), len(m.sessions))
+	if len(m.nodes) != maxSpans || len(m.order) != maxSpans {
+		t.Errorf("%d links, %d sessions", len(m.nodes), len(m.order))
 	}
 }
 

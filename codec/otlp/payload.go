@@ -5,6 +5,7 @@ import "strconv"
 // The core types that records become.
 const (
 	sessionStarted = "session.started"
+	sessionEnded   = "session.ended"
 	runStarted     = "run.started"
 	runFinished    = "run.finished"
 	runFailed      = "run.failed"

@@ -58,6 +58,7 @@ func readProtobuf(m *mapper, body []byte) error {
 		}
 		return eachMessage(group, 2, func(scope []byte) error {
 			m.pause()
+			m.scope++
 			return eachMessage(scope, 2, r.readRecord)
 		})
 	})

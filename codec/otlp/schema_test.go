@@ -46,7 +46,7 @@ func checkEvents(t *testing.T, r Result) {
 var schemas = sync.OnceValue(func() map[string]*schema {
 	all := map[string]*schema{}
 	for _, name := range []string{
-		"aep-event", sessionStarted, runStarted, runFinished, runFailed, toolRequested, toolCompleted, toolFailed, toolDenied,
+		"aep-event", sessionStarted, sessionEnded, runStarted, runFinished, runFailed, toolRequested, toolCompleted, toolFailed, toolDenied,
 	} {
 		dir := sharedDir + "aep/schemas/"
 		if name != "aep-event" {

@@ -74,15 +74,12 @@ type span struct {
 	origin     *origin
 	agent      string
 	start, end time.Time
-	name       string // of the agent, tool or model
+	name       string // of the agent or tool
+	model      string
 	callID     string
 	errorType  string // "" if the span did not fail
 	usage      usage
-
-	// Completed by relate.
-	session string
-	run     string
-	counted bool // other spans report its usage
+	logged     bool // its program's log records report its usage
 }
 
 // span notes a span, and reports whether it is of interest.
@@ -90,31 +87,32 @@ func (m *mapper) span(record *tracepb.Span) (bool, error) {
 	a := attributes(record.Attributes)
 	id, parent, ok := idsOf(record)
 	s := span{op: operationOf(a, parent == [8]byte{}), origin: m.origin, agent: m.origin.service}
-	s.session = a.session("gen_ai.conversation.id", "session.id", "gcp.vertex.agent.session_id")
+	session := a.session("gen_ai.conversation.id", "session.id", "gcp.vertex.agent.session_id")
 	if t := cmp.Or(m.origin.tool, toolByPrefix(record.Name)); t != nil {
 		// Its log records report the same calls and requests.
 		if s.op != opAgent {
 			s.op = 0
 		}
-		s.agent, s.counted = t.agent, true
-		s.session = cmp.Or(a.session(t.session), m.origin.session, s.session)
+		s.agent, s.logged = t.agent, true
+		session = cmp.Or(a.session(t.session), m.origin.session, session)
 	} else if s.agent == "" || strings.HasPrefix(s.agent, "unknown_service") {
 		s.agent = "unknown"
 	}
 	if s.op != 0 {
-		if s.usage = usageOf(a); s.op == opModel && !s.usage.reported() {
+		s.usage = usageOf(a)
+		if s.op == opModel && !s.usage.reported() {
 			s.op = 0
 		}
 	}
 	switch {
 	case s.op == 0:
 		if ok {
-			m.link(id, link{parent: parent, session: s.session})
+			m.link(id, place{parent: parent, named: session}, record.EndTimeUnixNano, nil)
 		}
 		return false, nil
 	case !ok:
 		return false, errSpanID
-	case m.links[id].span != nil:
+	case m.nodes[id] != nil && m.nodes[id].span != nil:
 		return false, nil // a copy
 	}
 	kept := s
@@ -126,9 +124,11 @@ func (m *mapper) span(record *tracepb.Span) (bool, error) {
 		return false, err
 	}
 	m.spans = append(m.spans, &kept)
-	m.link(id, link{parent, kept.session, &kept})
+	m.link(id, place{parent: parent, named: session}, record.EndTimeUnixNano, &kept)
 	return true, nil
 }
+
+var modelKeys = []string{keyModel, "gen_ai.response.model", "llm.request.model_name", "llm.model_name", "embedding.model_name"}
 
 func usageOf(a attributes) usage {
 	return usage{
@@ -148,19 +148,21 @@ func (s *span) read(record *tracepb.Span) error {
 	}
 	var ok bool
 	s.start, _ = timeOf(record.StartTimeUnixNano)
-	if s.end, ok = timeOf(max(record.StartTimeUnixNano, record.EndTimeUnixNano)); !ok {
+	s.end, ok = timeOf(max(record.StartTimeUnixNano, record.EndTimeUnixNano))
+	if !ok {
 		return errTime
 	}
 	a, fallback := attributes(record.Attributes), "error"
 	switch s.op {
 	case opAgent:
 		s.name = a.name("gen_ai.agent.name", "agent.name")
+		s.model = a.name(modelKeys...)
 	case opTool:
 		s.name = cmp.Or(a.name("gen_ai.tool.name", "tool.name"), "unknown")
 		s.callID = a.name("gen_ai.tool.call.id", "tool.id")
 		fallback = "tool_error"
 	case opModel:
-		s.name = a.name(keyModel, "gen_ai.response.model", "llm.request.model_name", "llm.model_name", "embedding.model_name")
+		s.model = a.name(modelKeys...)
 	}
 	code := record.Status.GetCode()
 	if code == tracepb.Status_STATUS_CODE_ERROR || code != tracepb.Status_STATUS_CODE_OK && a.text("error.type") != "" {
@@ -174,8 +176,9 @@ func (m *mapper) mapSpans() {
 	m.relate()
 	for _, s := range m.spans {
 		m.pause()
-		e := s.origin.event(s.agent, s.session)
-		e.Run, e.Subject = s.run, s.name
+		o := m.nodes[s.id].outcome
+		e := s.origin.event(s.agent, o.session)
+		e.Run, e.Subject = o.run, s.name
 		// The second event of a span has the first as its cause.
 		add := func(eventType string, at time.Time, data []byte) {
 			e.Cause, e.ID = e.ID, digest(eventType, string(s.id.trace[:]), string(s.id.span[:]))
@@ -185,12 +188,11 @@ func (m *mapper) mapSpans() {
 		duration := s.end.Sub(s.start).Round(time.Millisecond).Milliseconds()
 		switch s.op {
 		case opModel:
-			if s.counted {
+			if !o.counts {
 				m.Mapped, m.Dropped = m.Mapped-1, m.Dropped+1
 				continue
 			}
-			e.Subject = ""
-			add(aep.TypeUsage, s.end, usageData(s.name, s.usage))
+			add(aep.TypeUsage, s.end, usageData(s.model, o.counted))
 		case opTool:
 			add(toolRequested, s.start, toolData(s.name, s.callID).end())
 			data := toolData(s.name, s.callID).count("duration_ms", duration)
@@ -205,13 +207,14 @@ func (m *mapper) mapSpans() {
 			switch {
 			case s.errorType != "":
 				add(runFailed, s.end, data.text("reason", "error").failure(s.errorType).end())
-			case s.counted:
+			case !o.counts:
 				add(runFinished, s.end, data.end())
 			default:
-				add(runFinished, s.end, data.totals(s.usage).end())
+				add(runFinished, s.end, data.text(keyModel, s.model).totals(o.counted).end())
 			}
 		}
 	}
+	m.endStrays()
 }
 
 // spanID names a span.

@@ -181,10 +181,10 @@ func TestR1211UsageCountsOnce(t *testing.T) {
 	type spans = []*tracepb.Span
 	f(turn(), "usage trace", "usage trace")
 	f(spans{agent(1, 0, 0, 10)}, "run.finished trace")
-	f(spans{agent(2, 1, 10, 20), agent(1, 0, 0, 30)}, "run.finished trace")
-	f(spans{agent(3, 2, 10, 20), spanRecord(2, 1, "execute_tool", 0, 30, nil)})
+	f(spans{agent(2, 1, 10, 20), agent(1, 0, 0, 30)}, "run.finished span02")
+	f(spans{agent(3, 2, 10, 20), spanRecord(2, 1, "execute_tool", 0, 30, nil)}, "run.finished span03")
 	f(spans{agent(2, 1, 0, 10), agent(3, 1, 10, 20)}, "run.finished trace", "run.finished span03")
-	f(spans{agent(2, 1, 0, 10), agent(3, 1, 5, 20)}, "run.finished trace")
+	f(spans{agent(2, 1, 0, 10), agent(3, 1, 5, 20)}, "run.finished trace", "run.finished span03")
 
 	outer := spanRecord(2, 1, "chat", 0, 20, someTokens)
 	f(spans{spanRecord(4, 2, "chat", 5, 10, someTokens), outer}, "usage trace")

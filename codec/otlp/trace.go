@@ -3,114 +3,107 @@ package otlp
 import (
 	"cmp"
 	"encoding/hex"
+	"strconv"
 	"time"
 )
 
-const (
-	// maxAncestors bounds a walk up a trace, whose parents can form a cycle.
-	maxAncestors = 64
-	// clockSlack is how far a child may seem to reach out of its parent. The
-	// JavaScript SDK starts each span at a whole millisecond.
-	clockSlack = 2 * time.Millisecond
-)
+// trace is what is known of a trace as a whole.
+//
+// A span is exported when it ends, so its agent's span often comes in a later
+// export. Until then it belongs to the trace's open run, which the next
+// outermost agent takes as its own and ends.
+type trace struct {
+	session string // the first that one of its spans names
+	stray   stray
 
-// link is a span's place in its trace.
-type link struct {
-	parent  [8]byte
-	session string // that the span itself names
-	span    *span  // nil if it is of no interest
+	ended   int  // runs that were open
+	awaited bool // the open run has events
+	used    bool // and usage among them
 }
 
-func (m *mapper) link(id spanID, l link) {
-	if m.links == nil {
-		m.links, m.sessions = map[spanID]link{}, map[[16]byte]string{}
-	}
-	if l.span != nil || len(m.links) < maxSpans && m.links[id].span == nil {
-		m.links[id] = l
-		if l.session != "" && m.sessions[id.trace] == "" {
-			m.sessions[id.trace] = l.session
-		}
-	}
+// stray is the session that is named for a trace, while it has events and no end.
+type stray struct {
+	origin *origin // nil if there is none
+	agent  string
+	last   time.Time
 }
 
-// ancestry is what an export shows of a span's ancestors.
+func (m *mapper) traceOf(n *node) *trace { return m.traces[n.id.trace] }
+
+func (t *trace) openRun(id spanID) string {
+	if t.ended == 0 {
+		return id.traceText()
+	}
+	return id.traceText() + "-" + strconv.Itoa(t.ended+1)
+}
+
+// ancestry is what is known of a span's ancestors.
 type ancestry struct {
 	session            string // of the nearest that names one
-	nearest, outermost *span  // agents
+	nearest, outermost *node  // agents
 	inTool             bool
 	complete           bool // the root is among them
 }
 
-// relate gives each span its session (R1209) and its run (R1210), and decides
-// whose usage counts (R1211).
-//
-// A span is exported when it ends, so its agent's span often comes in a later
-// export. All that the two are sure to share is the trace id. That is
-// therefore the run's id, unless the export shows several agents in the trace.
+// newcomer is a span of interest that is not remembered.
+type newcomer struct {
+	*node
+	ancestry
+}
+
+// relate gives each span of interest its outcome: its usage (R1211), its session
+// (R1209) and its run (R1210).
 func (m *mapper) relate() {
-	ancestries := make([]ancestry, len(m.spans))
-	first := map[[16]byte]*span{} // the earliest outermost agent of each trace
-	for i, s := range m.spans {
+	m.sortByEnd()
+	m.awaited, m.traces = map[spanID]below{}, map[[16]byte]*trace{}
+	exported := m.order // without the ancestors that find adds
+	for _, n := range exported {
 		m.pause()
-		up := m.climb(s)
-		ancestries[i] = up
-		if f := first[s.id.trace]; s.op == opAgent && up.nearest == nil && !up.inTool && (f == nil || s.start.Before(f.start)) {
-			first[s.id.trace] = s
+		m.recall(n)
+		if m.traceOf(n) == nil {
+			m.traces[n.id.trace] = new(m.memory.trace(n.id.trace))
+		}
+		t := m.traceOf(n)
+		t.session = cmp.Or(t.session, n.named)
+	}
+	var newcomers []newcomer
+	for _, n := range exported {
+		m.pause()
+		if n.settled {
+			continue
+		}
+		m.settle(n)
+		if n.span != nil {
+			newcomers = append(newcomers, newcomer{node: n})
 		}
 	}
-	runOf := func(agent *span) string {
-		if agent == first[agent.id.trace] {
-			return agent.id.traceText()
-		}
-		return hex.EncodeToString(agent.id.span[:])
+	for i := range newcomers {
+		m.pause()
+		newcomers[i].ancestry = m.climb(newcomers[i].node)
 	}
-	for i, s := range m.spans {
-		up, f := ancestries[i], first[s.id.trace]
-		s.session = cmp.Or(s.session, up.session, m.sessions[s.id.trace], s.origin.session, s.id.traceText())
-		switch {
-		case s.op == opAgent:
-			s.run = runOf(s)
-			// Earlier exports may have put its requests into the trace's run,
-			// unless it began after that run's end.
-			if s != f && (up.nearest != nil || up.inTool || s.start.Before(f.end)) {
-				s.counted = true
-			}
-		case s.op == opTool && up.nearest != nil:
-			s.run = runOf(up.nearest)
-		case up.outermost != nil:
-			s.run = runOf(up.outermost)
-		case !up.complete:
-			s.run = s.id.traceText()
-		}
+	m.nameRuns(newcomers)
+	for _, n := range newcomers {
+		m.pause()
+		m.joinSession(n)
+		m.joinRun(n)
 	}
 }
 
-// climb visits a span's ancestors. It marks those whose usage includes the
-// span's, and stretches agents around it.
-func (m *mapper) climb(s *span) (up ancestry) {
-	at, direct := m.links[s.id], true
-	for range maxAncestors {
-		if up.complete = at.parent == [8]byte{}; up.complete {
-			break
-		}
-		var known bool
-		if at, known = m.links[spanID{s.id.trace, at.parent}]; !known || at.span == s {
-			break
-		}
-		up.session = cmp.Or(up.session, at.session)
-		switch p := at.span; {
-		case p == nil:
-		case p.op == opModel:
-			// A framework and the model's client both report one request.
-			p.counted = p.counted || direct && s.op == opModel
-		case p.op == opTool:
+// climb visits a span's ancestors, and stretches agents around it.
+func (m *mapper) climb(n *node) ancestry {
+	up := ancestry{complete: n.isRoot()}
+	for p := range m.ancestors(n) {
+		up.session, up.complete = cmp.Or(up.session, p.named), p.isRoot()
+		switch p.op() {
+		case opTool:
 			// An agent below this is another's subagent, even if that one's
 			// span is still to come.
-			up.inTool, up.outermost, direct = true, nil, false
-		default:
-			up.nearest, up.outermost, direct = cmp.Or(up.nearest, p), p, false
-			p.counted = p.counted || s.op == opModel
-			p.enclose(s)
+			up.inTool, up.outermost = true, nil
+		case opAgent:
+			up.nearest, up.outermost = cmp.Or(up.nearest, p), p
+			if p.span != nil {
+				p.span.enclose(n.span)
+			}
 		}
 	}
 	return up
@@ -124,5 +117,76 @@ func (s *span) enclose(child *span) {
 	}
 	if d := child.end.Sub(s.end); d > 0 && d <= clockSlack {
 		s.end = child.end
+	}
+}
+
+// nameRuns gives each agent a run that no other has (R2331).
+func (m *mapper) nameRuns(newcomers []newcomer) {
+	takers := map[*trace]*node{}
+	for _, n := range newcomers {
+		if n.op() != opAgent {
+			continue
+		}
+		n.outcome.run = hex.EncodeToString(n.id.span[:])
+		t := m.traceOf(n.node)
+		outermost := n.nearest == nil && !n.inTool
+		hides := t.used && n.outcome.counts // R1106 would count the larger of the two
+		earliest := takers[t] == nil || n.span.start.Before(takers[t].span.start)
+		if outermost && !hides && earliest && (t.ended == 0 || t.awaited) {
+			takers[t] = n.node
+		}
+	}
+	for t, n := range takers {
+		n.outcome.run = t.openRun(n.id)
+		t.ended++
+		t.awaited, t.used = false, false
+	}
+}
+
+// joinRun puts a tool call or a request into a run.
+func (m *mapper) joinRun(n newcomer) {
+	o, t := n.outcome, m.traceOf(n.node)
+	switch {
+	case o.op == opAgent || !o.hasEvents():
+	case o.op == opTool && n.nearest != nil:
+		o.run = n.nearest.outcome.run
+	case n.outermost != nil:
+		if o.op == opTool || !n.outermost.outcome.counts { // else its total would hide this usage (R1106)
+			o.run = n.outermost.outcome.run
+		}
+	case !n.complete:
+		o.run = t.openRun(n.id)
+		t.awaited = true
+		t.used = t.used || o.counts
+	}
+}
+
+func (o *outcome) hasEvents() bool { return o.op != opModel || o.counts }
+
+func (m *mapper) joinSession(n newcomer) {
+	o, t, s := n.outcome, m.traceOf(n.node), n.span
+	o.session = cmp.Or(n.named, n.session, t.session, s.origin.session)
+	if o.session != "" {
+		return
+	}
+	o.session = n.id.traceText()
+	if o.hasEvents() && !s.end.Before(t.stray.last) {
+		t.stray = stray{s.origin, s.agent, s.end}
+	}
+}
+
+// endStrays ends the sessions that are named for a trace whose conversation is
+// now known (R2332).
+func (m *mapper) endStrays() {
+	for _, n := range m.order {
+		t := m.traceOf(n)
+		if t.stray.origin == nil || t.session == "" || t.session == n.id.traceText() {
+			continue
+		}
+		e := t.stray.origin.event(t.stray.agent, n.id.traceText())
+		e.ID, e.Type = digest(sessionEnded, string(n.id.trace[:])), sessionEnded
+		e.Time, e.Data = t.stray.last, newObject().end()
+		m.add(e)
+		t.stray = stray{}
 	}
 }

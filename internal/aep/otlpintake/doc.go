@@ -4,13 +4,14 @@
 // then maps it with codec/otlp, drops the records whose ids the fleet holds, and numbers
 // and admits the rest, which the loop submits (export.go).
 //
-// That goroutine computes only in one of a few slots, and numbers only in its sessions'
-// turn, which lasts until the events are stored. The [Intake] owns the slots, the turns
-// and the memory that fleets share (intake.go). It also knows the grants whose exports have
-// all been useless (unused.go).
+// That goroutine computes only in one of a few slots. It maps only in its traces' turn and
+// numbers only in its sessions', which last until the events are stored (turn.go). Only then
+// does the fleet remember the spans. The [Intake] owns the slots, the turns and the memory
+// that fleets share (intake.go). It also knows the grants whose exports have all been
+// useless (unused.go).
 //
 // Thread rule: an Export belongs to its loop, but to its goroutine while that runs. An
-// export never waits for its sessions' turn while it holds a slot.
+// export never waits for a turn while it holds a slot.
 //
 // The contract is docs/protocols/otlp.md.
 package otlpintake

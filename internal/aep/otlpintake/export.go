@@ -61,7 +61,9 @@ type Export struct {
 	// Owned by the loop, but by prepare while that runs.
 	pieces [][]byte
 	held   int64 // of the budget for exports
-	turn   *sessionTurn
+	batch  *otlp.Batch
+	traces *turn // from mapping until the batch is remembered
+	turn   *turn // of its sessions
 	counts Counts
 	reason string // why the first record was rejected
 }
@@ -102,12 +104,22 @@ func (e *Export) run() {
 
 // prepare returns the events that are new, numbered and admitted. It blocks.
 func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
+	e.decoders().Do(e.Fleet.Name, func(slot *share.Turn) { r = e.decode(slot) })
+	if r != nil {
+		return nil, r
+	}
+	own := e.intake.of(e.Fleet)
+	e.traces = own.traces.await(e.batch.Traces())
 	var mapped []otlp.Event
-	e.decoders().Do(e.Fleet.Name, func(slot *share.Turn) { mapped, r = e.decode(slot) })
+	e.intake.Compute(e.Fleet, func(slot *share.Turn) { mapped, r = e.mapBatch(slot, &own.memory) })
 	if r != nil || len(mapped) == 0 {
 		return nil, r
 	}
-	e.turn = e.intake.of(e.Fleet).awaitTurn(mapped)
+	sessions := make([]string, len(mapped))
+	for i := range mapped {
+		sessions[i] = mapped[i].Session
+	}
+	e.turn = own.sessions.await(sessions)
 	caughtUp := make(chan error, 1)
 	e.intake.store.CatchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
 	if err := <-caughtUp; err != nil {
@@ -132,7 +144,7 @@ func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 func (e *Export) seekOwners() error {
 	var names []string
 	if e.Fleet.HasOwners() {
-		for _, session := range e.turn.sessions {
+		for _, session := range e.turn.keys {
 			names = e.Fleet.Summaries.Unsought(names, session+aep.ReportedSuffix)
 		}
 	}
@@ -144,17 +156,26 @@ func (e *Export) seekOwners() error {
 	return <-sought
 }
 
-// decode maps the body and drops it.
-func (e *Export) decode(slot *share.Turn) ([]otlp.Event, *Refusal) {
+// decode reads the body and drops it.
+func (e *Export) decode(slot *share.Turn) *Refusal {
 	body := e.join(slot)
-	result, err := otlp.MapInSteps(e.Signal, e.Encoding, body, slot.Yield)
-	switch most := e.MaxEvents; {
-	case err != nil:
-		return nil, &Refusal{Status: 400, Reason: err.Error()}
-	case result.Mapped > most:
+	batch, err := otlp.Decode(e.Signal, e.Encoding, body, slot.Yield)
+	if err != nil {
+		return &Refusal{Status: 400, Reason: err.Error()}
+	}
+	events, spans := batch.Size()
+	if !e.hold(int64(events)*exportEventBytes + int64(spans)*exportSpanBytes) {
+		return exportsFull()
+	}
+	e.batch = batch
+	return nil
+}
+
+// mapBatch returns the export's events. It needs the traces' turn.
+func (e *Export) mapBatch(slot *share.Turn, memory *otlp.Memory) ([]otlp.Event, *Refusal) {
+	result := e.batch.Map(memory, slot.Yield)
+	if most := e.MaxEvents; result.Mapped > most {
 		return nil, &Refusal{Status: 413, Reason: fmt.Sprintf("the export has more than %d records about agents (AEP_MAX_BATCH); send smaller batches", most)}
-	case !e.hold(int64(len(result.Events)) * exportEventBytes):
-		return nil, exportsFull()
 	}
 	e.intake.noteUse(e.Grant, e.Worker.Loop().Now(), e.Signal, result)
 	e.counts = Counts{Mapped: int64(result.Mapped), Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
@@ -204,16 +225,23 @@ func (e *Export) number(slot *share.Turn, mapped []otlp.Event) ([]*aep.Event, *R
 		if _, ok := highest[name]; !ok {
 			highest[name] = e.Fleet.HighestSeq(name)
 		}
+		if !m.HasRecord() && highest[name] == 0 {
+			continue // the session that it ends was deleted, or never allowed
+		}
 		seq, reason := max(now, highest[name]+1), ""
 		text = m.AppendJSON(text[:0], name, seq)
 		if ev, err := entry.ParseRecord(&scanner, &history.Record{Text: text}); err != nil {
 			reason = "a record makes no valid event: " + err.Error()
-		} else if reason = e.intake.hub.RightsRefusal(e.Grant, e.Fleet, ev); reason != "" {
+		} else if reason = e.intake.hub.RightsRefusal(e.Grant, e.Fleet, ev); reason == "" {
+			events = append(events, ev)
+			numbered[key], highest[name] = true, seq
+		} else if m.HasRecord() {
 			forbidden = &Refusal{Status: 403, Reason: reason, Event: ev}
-		} else {
-			events, numbered[key], highest[name] = append(events, ev), true, seq
 		}
-		rejected[record], e.reason = rejected[record] || reason != "", cmp.Or(e.reason, reason)
+		if m.HasRecord() {
+			rejected[record] = rejected[record] || reason != ""
+			e.reason = cmp.Or(e.reason, reason)
+		}
 	}
 	e.counts.recount(rejected)
 	if forbidden == nil {
@@ -293,7 +321,18 @@ func (e *Export) OnStored(ev *aep.Event, err error) {
 
 // finish releases what the export holds, counts it and answers. Loop only.
 func (e *Export) finish(r *Refusal) {
-	e.intake.of(e.Fleet).endTurn(e.turn)
+	own := e.intake.of(e.Fleet)
+	own.sessions.end(e.turn)
+	if batch, traces := e.batch, e.traces; r == nil {
+		go func() { // it takes too long for a loop
+			defer own.traces.end(traces)
+			defer e.Worker.Loop().Recover()
+			batch.Remember()
+		}()
+	} else {
+		own.traces.end(traces)
+	}
+	e.batch = nil
 	e.release()
 	if r == nil {
 		e.intake.count(e.counts)

@@ -20,6 +20,8 @@ const (
 	exportBaseBytes = 16 << 10
 	// exportEventBytes is an event as the mapper returns it, and as it is submitted.
 	exportEventBytes = 2 << 10
+	// exportSpanBytes is a span of any kind in the index of its export.
+	exportSpanBytes = 256
 	// largeExportBytes is the most that a body counts in the budget for exports. The rest
 	// stays in the budget for input, so that large exports leave room for other fleets'.
 	largeExportBytes = 8 << 20
@@ -78,8 +80,9 @@ func (t *Intake) Totals() Counts {
 
 // fleetExports is the state of one fleet's exports. Any goroutine.
 type fleetExports struct {
-	mu     sync.Mutex
-	latest map[string]*sessionTurn // by the tool's id; guarded by mu
+	memory otlp.Memory
+	// An export gets its traces' turn first, and then its sessions', by the tool's id.
+	traces, sessions queues
 }
 
 // of returns the state of a fleet's exports.
@@ -87,7 +90,7 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fleets[f] == nil {
-		t.fleets[f] = &fleetExports{latest: map[string]*sessionTurn{}}
+		t.fleets[f] = new(fleetExports)
 	}
 	return t.fleets[f]
 }
@@ -136,55 +139,7 @@ func (t *Intake) Held() (bytes int64, sessions int) {
 	bytes, fleets := t.budget.UsedBytes(), slices.Collect(maps.Values(t.fleets))
 	t.mu.Unlock()
 	for _, own := range fleets {
-		own.mu.Lock()
-		sessions += len(own.latest)
-		own.mu.Unlock()
+		sessions += own.sessions.len()
 	}
 	return bytes, sessions
-}
-
-// sessionTurn is an export's sole right to number the events of its sessions. It lasts
-// until they are stored, so the next export sees their ids and positions.
-type sessionTurn struct {
-	sessions []string
-	ended    chan struct{}
-}
-
-// awaitTurn waits for the earlier exports of the events' sessions. It joins all their
-// queues at once, so no two exports wait for each other.
-func (t *fleetExports) awaitTurn(events []otlp.Event) *sessionTurn {
-	turn := &sessionTurn{ended: make(chan struct{})}
-	var earlier []*sessionTurn
-	t.mu.Lock()
-	for i := range events {
-		name := events[i].Session
-		before := t.latest[name]
-		if before == turn {
-			continue
-		}
-		if before != nil {
-			earlier = append(earlier, before)
-		}
-		t.latest[name], turn.sessions = turn, append(turn.sessions, name)
-	}
-	t.mu.Unlock()
-	for _, before := range earlier {
-		<-before.ended
-	}
-	return turn
-}
-
-// endTurn does nothing with nil.
-func (t *fleetExports) endTurn(turn *sessionTurn) {
-	if turn == nil {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, name := range turn.sessions {
-		if t.latest[name] == turn {
-			delete(t.latest, name)
-		}
-	}
-	close(turn.ended)
 }
