@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -178,4 +180,17 @@ func TestUsageCountsOnceWhereverTheAdapterIsKilled(t *testing.T) {
 	restart(second, state, testTool+".usage.json")
 	second()
 	want(2)
+}
+
+// R2364
+func TestUsageThatVersion10LoggedIsNotAddedAgain(t *testing.T) {
+	r, body := newRig(t), claudeExport("s1", 1)
+	result, err := otlp.Map(otlp.Logs, otlp.JSON, []byte(body))
+	must(t, err)
+	must(t, client.WritePrivateJSON(filepath.Join(r.cfg.Dir, testTool+".usage.json"), []string{result.Events[0].ID}))
+	r.start().export("/v1/logs", body, 200)
+	r.export("/v1/logs", claudeExport("s1", 2), 200)
+	if u := r.status().Tools[0].Usage; u.Added != 1 {
+		t.Errorf("%+v", u)
+	}
 }

@@ -304,3 +304,22 @@ func TestExportsNeverHoldALoop(t *testing.T) {
 		broken.wantSoon(" 400 ", `"code":3`)
 	})
 }
+
+// Covers R2362.
+func TestALargeExportCountsAsInputUntilItIsStored(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		input, release := r.surface.workers[0].Budget(), log.Hold()
+		w := r.startExport("blue", relaytest.ChatSpan("a", 1)+strings.Repeat(" ", 10<<20))
+		w.wantSilence()
+		if held, _ := r.surface.exports.Held(); held>>20 != 8 || input.UsedBytes()>>20 != 2 {
+			t.Errorf("%d bytes count as an export, and %d as input", held, input.UsedBytes())
+		}
+		w.Reset()
+		release()
+		r.settle()
+		r.wantTokens("blue", "a", 1)
+		if n := input.UsedBytes(); n != 0 {
+			t.Errorf("%d bytes are still held", n)
+		}
+	})
+}
