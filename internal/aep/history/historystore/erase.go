@@ -46,15 +46,17 @@ func (e *eraser) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if !e.scrubbed { // first, so that the totals of usage have the events that go (R2300)
+		if left, err := e.leftCheckpoint(ctx); err != nil || !left {
+			return err
+		}
+	}
 	for e.next <= e.last {
 		if err := e.rewriteSlice(ctx); err != nil {
 			return err
 		}
 	}
 	if !e.scrubbed {
-		if left, err := e.leftCheckpoint(ctx); err != nil || !left {
-			return err
-		}
 		if err := l.scrub(ctx); err != nil {
 			return err
 		}
