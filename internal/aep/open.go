@@ -85,7 +85,8 @@ func (m *Module) attach(h *surface.Host) *running {
 	cfg := aepserver.Config{
 		Config: hub.Config{
 			Auth: h.Auth, Log: h.Log, Events: h.Events, Buffers: h.Buffers, Started: h.Started,
-			Rate: limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
+			UsageDays: m.UsageDays,
+			Rate:      limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
 		},
 		Guard:          h.Guard,
 		BufferEvents:   h.Buffers.Config().EventsPerSession,

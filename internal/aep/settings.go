@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/surface"
@@ -51,6 +52,7 @@ const (
 	defaultClusterName = "sluice"
 	minWatchTick       = 10 * time.Millisecond
 	maxWatchTick       = time.Minute
+	maxUsageDays       = 3660
 	maxReplicas        = 5 // JetStream's limit
 )
 
@@ -81,6 +83,8 @@ type Module struct {
 	// services besides the browsers' own.
 	Push      bool
 	PushHosts []string
+	// UsageDays is for how many days the totals of usage are kept.
+	UsageDays int
 	// History is in NATS if Cluster is enabled, otherwise in the data directory.
 	History History
 	Cluster Cluster
@@ -160,6 +164,8 @@ func (m *Module) Declare(s *settings.Set) {
 		"maximum age of the events in the stored history, at least 1m")
 	s.Add("SLUICE_HISTORY_SYNC", "on", settings.Enum(&h.Sync, "on off", true, false),
 		"sync the history to disk before acknowledging: on or off; with off, a power cut can lose acknowledged events")
+	s.Add(usage.EnvDays, "400", settings.Int(&m.UsageDays, 0, maxUsageDays),
+		"for how many days totals of tokens and cost are kept; 0 erases them")
 	c.declare(s)
 	switch text := s.Text(envHistory); {
 	case c.Enabled() && text == "":

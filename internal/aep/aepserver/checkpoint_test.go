@@ -24,6 +24,8 @@ type countingFile struct {
 	read, saved atomic.Int64
 	// extraBytes is added to the size of the summaries until one is erased.
 	extraBytes atomic.Int64
+	// cutsSaves makes it fail after the first part of each save.
+	cutsSaves atomic.Bool
 }
 
 func (l *countingFile) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
@@ -40,6 +42,9 @@ func (l *countingFile) Follow(ctx context.Context, from uint64, f func(uint64, [
 }
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
+	if !p.First && l.cutsSaves.Load() {
+		return errors.New("killed")
+	}
 	for _, it := range p.Items {
 		if it.Kind != history.ItemSummary {
 			continue

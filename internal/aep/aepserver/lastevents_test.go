@@ -65,7 +65,10 @@ func (r pagingRig) evict() {
 }
 
 type answerPage struct {
-	Events   []struct{ Seq int }
+	Events []struct{ Seq int }
+	Total  struct {
+		Input int `json:"input_tokens"`
+	}
 	Sessions []struct {
 		Session string
 		Events  int

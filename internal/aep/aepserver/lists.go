@@ -20,7 +20,9 @@ const (
 	maxQueryCount   = 10_000
 )
 
-var queryFields = []http1.Field{jsonType, corsField, {Name: "Cache-Control", Value: "no-store"}}
+var noStore = http1.Field{Name: "Cache-Control", Value: "no-store"}
+
+var queryFields = []http1.Field{jsonType, corsField, noStore}
 
 // parseQuery reads the fleet, the filter, the ceiling and the named count, and
 // narrows them to the grant. If it returns false, it has refused the request.
@@ -61,13 +63,13 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
 	switch since, valid := parseSince(text, x.Now()); {
 	case text == "" && q.Resume.IsFirst():
-		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) {
+		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) {
 			return aep.WithOutdated(s.queries.PlainSessions(ln, q), s.outage().Outdated), nil
 		})
 	case text == "" || !valid:
 		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
 	default:
-		s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) {
+		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) {
 			body, err := s.queries.SessionsSince(ln, q, since.UnixMilli())
 			return aep.WithOutdated(body, s.outage().Outdated), err
 		})
@@ -85,12 +87,12 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
 		return
 	}
-	s.runInLane(x, g, func(ln *listing.Lane) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
+	s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
 }
 
 // runInLane answers x with the result of build, which it calls off the loop. An error
 // is a message for the client. Loop only.
-func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*listing.Lane) ([]byte, error)) {
+func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Lane) ([]byte, error)) {
 	ln, err := s.queries.LaneOf(g)
 	if err == nil {
 		err = ln.Enter()
@@ -103,7 +105,7 @@ func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*listin
 	l := x.Loop()
 	go func() {
 		var body []byte
-		defer l.Later(func() { s.answerQuery(x, ln, body, err) })
+		defer l.Later(func() { s.answerQuery(x, ln, contentType, body, err) })
 		defer l.Recover()
 		body, err = build(ln)
 	}()
@@ -111,7 +113,7 @@ func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, build func(*listin
 
 // answerQuery sends a query's body, which is nil after a panic or at shutdown.
 // Loop only.
-func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Lane, body []byte, err error) {
+func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Lane, contentType string, body []byte, err error) {
 	ln.Leave()
 	switch {
 	case s.store.IsShut():
@@ -126,6 +128,7 @@ func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Lane, body []byte, 
 			unavailable(x, err.Error())
 			return
 		}
-		x.Lend(&http1.Response{Status: 200, Fields: queryFields, Body: body, KeepAlive: true}, release)
+		fields := []http1.Field{{Name: "Content-Type", Value: contentType}, corsField, noStore}
+		x.Lend(&http1.Response{Status: 200, Fields: fields, Body: body, KeepAlive: true}, release)
 	}
 }

@@ -56,7 +56,7 @@ func newRig(t testing.TB, budget int64) *rig {
 	events := stream.NewLog(1<<12, 64<<20)
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events)
 	r.surface = New(Config{
-		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now(), KeptBytes: 64 << 20},
+		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.clock.Now(), KeptBytes: 64 << 20, UsageDays: 20_000},
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
 		Exports: otlpintake.Limits{Bytes: otlpintake.MaxBodyBytes, Records: 10_000},
 		Boot:    "boot",

@@ -59,6 +59,7 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
+		"/usage":           {cors: true, methods: methods{"GET": (*Surface).getUsage}},
 		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},
 		"/devices/test":    {methods: methods{"POST": (*Surface).devices}},
 		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},

@@ -25,6 +25,8 @@ const (
 	ItemDeletion                     // a session's latest deletion marker
 	ItemSummary                      // a session's summary
 	ItemIDs                          // a run of a fleet's ids from OpenTelemetry
+	// ItemUsage is a part of the totals of usage. It outlasts its checkpoint.
+	ItemUsage
 )
 
 // ItemKey names an item. Its strings may have any bytes.
@@ -79,7 +81,8 @@ const (
 // Checkpoints stores a checkpoint beside a Log's batches. A Log may implement it.
 type Checkpoints interface {
 	// Load returns the items of the latest complete save and of all that it builds on,
-	// each key once, in any order, and none with nil Data.
+	// each key once, in any order, and none with nil Data. With ErrDamaged, it returns the
+	// latest items of kind ItemUsage that it can read.
 	Load(ctx context.Context) ([]Item, error)
 	// Turn does not block. The Journal asks about once a second, and before each save.
 	Turn() Turn
@@ -91,7 +94,7 @@ type Checkpoints interface {
 // Load leaves them out. It changes items in place: a part shows at once.
 type Archive interface {
 	Checkpoints
-	// Clear removes all items, and begins a lineage.
+	// Clear removes all items but those of kind ItemUsage, and begins a lineage.
 	Clear(ctx context.Context, lineage uint64) error
 	// Get returns an item, whose Data is nil if there is none.
 	Get(key ItemKey) (Item, error)

@@ -89,6 +89,7 @@ func (f *follower) reset(state State, store Checkpoints, sink Deriver) {
 // resume loads the checkpoint into the index and the sink.
 func (f *follower) resume(state State, store Checkpoints, sink Deriver) error {
 	items, err := store.Load(f.ctx)
+	sink.Keep(items)
 	if err != nil {
 		return err
 	}

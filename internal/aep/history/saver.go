@@ -32,6 +32,10 @@ const (
 // Only Upkeep may overlap another call.
 type Deriver interface {
 	Sink
+	// Keep precedes Reset with the checkpoint's items, usable or not, for those that outlast it.
+	Keep(items []Item)
+	// Lasting returns such items that have changed, or all. None is stored later than another item.
+	Lasting(whole bool) []Item
 	// Begin follows Reset if there will be checkpoints. archive may be nil.
 	Begin(archive Archive)
 	// Resume follows Begin if there is a checkpoint: state is from Cut, and items lacks
@@ -241,6 +245,9 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 		}
 		p.Items = append(p.Items, it)
 		bytes += len(it.Data)
+	}
+	if _, showsAtOnce := j.saver.store.(Archive); showsAtOnce || len(keys) == 0 {
+		p.Items = append(p.Items, j.saver.sink.Lasting(p.Whole)...)
 	}
 	return keys
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
@@ -72,15 +73,19 @@ func (k Checkpoint) Item(key history.ItemKey) (it history.Item) {
 
 // Saved implements history.Deriver.
 func (k Checkpoint) Saved(it history.Item) {
-	if f := k.Hub.Find(it.Fleet); it.Kind == history.ItemIDs {
+	switch f := k.Hub.Find(it.Fleet); it.Kind {
+	case history.ItemUsage:
+		k.Hub.Usage.Saved(it)
+	case history.ItemIDs:
 		f.ids.saved(runOf(it.ItemKey), it)
-	} else {
+	default:
 		f.Summaries.Saved(it)
 	}
 }
 
 // Discard implements history.Deriver.
 func (k Checkpoint) Discard() {
+	k.Hub.Usage.Discard()
 	for _, f := range k.Hub.All() {
 		f.ids.discard()
 		f.Summaries.Discard()
@@ -139,4 +144,15 @@ func summariesByFleet(items []history.Item) map[string][]history.Item {
 		}
 	}
 	return byFleet
+}
+
+// LoadUsage adds the totals among items, and the fleets that have some. last is the log's
+// last batch.
+func (k Checkpoint) LoadUsage(items []history.Item, last uint64) usage.Loaded {
+	for _, it := range items {
+		if it.Kind == history.ItemUsage && it.Fleet != "" {
+			k.Hub.StoredFleet(it.Fleet)
+		}
+	}
+	return k.Hub.Usage.Load(items, last)
 }

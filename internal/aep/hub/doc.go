@@ -1,7 +1,7 @@
 // Package hub holds what a node knows of each fleet, and decides who may change it.
 //
-// A [Fleet] has the session buffers, the summaries, the claims, and the latest ids from
-// OpenTelemetry. The package owns:
+// A [Fleet] has the session buffers, the summaries, the totals of usage, the claims, and the
+// latest ids from OpenTelemetry. The package owns:
 //
 //   - admit.go, rights.go: whether a grant may send an event, and what it may claim,
 //     reach and list.

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -20,6 +21,7 @@ type Fleet struct {
 	Key       entry.FleetKey
 	Buffers   *session.Buffers
 	Summaries *summary.Table
+	Usage     *usage.Book
 	Kept      Allowance // for filters, subscriptions, hellos and unread replies (R1833)
 	Claimed   Allowance // for claims (R1835)
 	auth      *auth.Auth
@@ -60,6 +62,7 @@ func (h *Hub) Find(name string) *Fleet {
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
 	f := &Fleet{Name: name, Key: entry.NthFleetKey(len(h.All())), Buffers: buffers, auth: h.Auth}
 	f.Kept, f.Claimed = Allowance{h.kept.Account(name)}, Allowance{h.claimed.Account(name)}
+	f.Usage = h.Usage.Of(name)
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })

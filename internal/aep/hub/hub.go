@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -25,6 +26,7 @@ type Config struct {
 	// KeptBytes is the size of the budget for subscriptions, and of that for claims;
 	// 0 for DefaultKeptBytes.
 	KeptBytes int64
+	UsageDays int // for how many days totals are kept
 }
 
 // Hub is the table of fleets. Lookups take no lock. Any goroutine.
@@ -32,6 +34,7 @@ type Hub struct {
 	// Immutable after construction.
 	*Config
 	Summaries     *summary.Set
+	Usage         *usage.Books
 	kept, claimed *share.Budget
 	// OnOwned, if it is set before serving, is told of each session that gets an owner.
 	OnOwned func(f *Fleet, session string)
@@ -49,7 +52,7 @@ type Hub struct {
 
 // New returns a hub with the default fleet.
 func New(cfg *Config) *Hub {
-	h := &Hub{Config: cfg, Summaries: summary.NewSet()}
+	h := &Hub{Config: cfg, Summaries: summary.NewSet(), Usage: usage.NewBooks(cfg.UsageDays, cfg.Started)}
 	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
 	h.StoredFleet(auth.DefaultFleet).TakePlace()
 	return h

@@ -31,14 +31,16 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
 func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamped bool) {
-	added := f.Summaries.Add(summary.Write{
+	w := summary.Write{
 		Event:   ev,
 		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
 		Pos:     h.Events.Next(),
 		Millis:  millis,
 		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
 		Stamped: stamped,
-	})
+	}
+	added := f.Summaries.Add(w)
+	f.spend(w, added)
 	if added.Repeats {
 		h.checkRepeatedQuestion(f, ev, added.Open)
 	}

@@ -47,6 +47,11 @@ func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, 
 	if err := k.Load(state, items); err != nil {
 		return asDamage(err)
 	}
+	if k.lacksTotals {
+		if err := k.recount(); err != nil {
+			return err
+		}
+	}
 	var archived []history.Item
 	for _, f := range k.s.hub.All() {
 		latest, err := k.latestArchived(f)
@@ -54,6 +59,13 @@ func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, 
 			return err
 		}
 		archived = append(archived, latest...)
+	}
+	if archive := k.s.archive.Load(); archive != nil { // another relay may have saved meanwhile (USAGE-1)
+		items, err := (*archive).Load(ctx)
+		if err != nil {
+			return err
+		}
+		k.LoadUsage(items, k.state.Last)
 	}
 	if err := k.LoadSummaries(archived); err != nil {
 		// The log goes on from the mark, so the others are still true. The full read

@@ -35,9 +35,12 @@ type sink struct {
 	state    history.State
 	dropped  map[string]uint64 // each fleet's latest lost batch that its summaries know of
 	// lacksStart says that the summaries begin with a trimmed log, until the next record.
-	lacksStart bool
-	upkeep     upkeep
-	salvaged   func() // loads what was intact in a damaged checkpoint, or nil
+	lacksStart  bool
+	upkeep      upkeep
+	salvaged    func()         // loads what was intact in a damaged checkpoint, or nil
+	lasting     []history.Item // from Keep, until the next Reset
+	hasRecord   bool           // a stored one has been applied since the last Reset
+	lacksTotals bool           // the checkpoint lacks some totals of usage that the log may have
 }
 
 // applied is the place of the last event that the sink has ingested. Rows in the live
@@ -52,6 +55,7 @@ type applied struct {
 func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
 	k.endPeers(func(*auth.Grant, bool) bool { return true })
+	k.reopenTotals(state)
 	k.s.hub.DropSessions()
 	k.s.hub.Summaries.SetHistoryBytes(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.hub.Summaries.Begin(0, state.MaxAge)
@@ -95,6 +99,7 @@ func (k *sink) noteLackingStarts() {
 // Dropped implements history.Sink (R1815). The peers that read those fleets end as after a
 // reset, and learn what they have missed when they resume.
 func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
+	k.noteDroppedTotals(fleets)
 	for name, drop := range fleets {
 		if drop.Batch <= k.dropped[name] {
 			continue
@@ -117,6 +122,7 @@ func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
 // Skipped implements history.Sink. Readers with a cursor are ended before any later
 // event. When they resume, they meet the damage in the log and get its gap (R832).
 func (k *sink) Skipped(end history.Cursor) {
+	k.s.hub.Usage.NoteLoss("", end.Batch, func() int64 { return cmp.Or(end.Time, time.Now().UnixMilli()) })
 	k.s.hub.Summaries.NoteLoss(summary.PlaceOf(end), end.Time)
 	k.noteLoss()
 	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
@@ -135,6 +141,7 @@ func (k *sink) noteLoss() {
 
 // Restored implements history.Sink.
 func (k *sink) Restored() {
+	k.s.hub.Usage.Recounted()
 	k.lacksStart = false
 	k.s.restoring.Store(false)
 }
@@ -172,6 +179,10 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	var f *hub.Fleet
 	for i := range records {
 		r := &records[i]
+		if !k.hasRecord && r.Kind != history.KindTransient {
+			k.hasRecord = true
+			k.s.hub.Usage.Begin(func() int64 { return r.After.Time })
+		}
 		if f == nil || f.Name != r.Fleet {
 			f = k.fleet(r.Fleet)
 			f.TakePlace()
@@ -193,7 +204,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			continue
 		}
 		if r.Kind == history.KindEvent {
-			k.s.recall(f, r.Session)
+			k.s.recallWithTwin(f, r.Session)
 		}
 		e := f.Key.StoredEntry(ev, r.After, r.Waited)
 		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamped) {

@@ -127,6 +127,7 @@ func (s *Store) Restoring() bool { return s.restoring.Load() }
 // Tick must be called every second.
 func (s *Store) Tick() {
 	s.tickGates()
+	s.hub.Usage.Expire(time.Now())
 	if !s.Durable() {
 		s.markTime()
 	}

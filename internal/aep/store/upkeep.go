@@ -65,7 +65,7 @@ func (k *sink) Upkeep() (due bool) {
 	if err := errors.Join(errs...); err != nil {
 		k.s.hub.Log.Warn("cannot erase old summaries from the checkpoint; trying again", "error", err)
 	}
-	return due
+	return k.s.hub.Usage.TakeDue() || due
 }
 
 // beginExpiries reports whether it has changed a summary.

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 // Limits of one session in the list (R60).
@@ -22,6 +23,7 @@ type story struct {
 	activity
 	facts
 	ledger *ledger // nil until an event reports usage
+	model  string  // from session.started, for usage that names none
 }
 
 // add takes an event. seen says that an earlier one had the same position, and
@@ -34,9 +36,14 @@ func (st *story) add(ev *aep.Event, seen, latest bool) {
 	if !seen {
 		st.learn(ev, latest)
 	}
+	if ev.Type() == "session.started" && (latest || st.model == "") {
+		st.model = usage.KeptName(ev.DataString("gen_ai.request.model"))
+	}
 }
 
-func (st *story) bytes() int { return st.activity.bytes() + st.facts.bytes() + st.ledger.bytes() }
+func (st *story) bytes() int {
+	return st.activity.bytes() + st.facts.bytes() + st.ledger.bytes() + len(st.model)
+}
 
 func (st *story) content() content {
 	open := st.questions()
@@ -54,7 +61,7 @@ func (st *story) content() content {
 		}
 	}
 	if st.ledger != nil {
-		c.usage = st.ledger.usage
+		c.usage = st.ledger.spent
 	}
 	return c
 }

@@ -6,7 +6,7 @@
 // buffer. A summary folds events that may come in any order and more than once:
 //
 //   - activity.go, toolcalls.go: open runs, questions and calls, and from them the state.
-//   - facts.go, usage.go: names, tokens and cost.
+//   - facts.go, usage.go: names, tokens and cost. totals.go: what those add to the totals over time.
 //   - owner.go: whose a session is. The first event in the log decides.
 //   - heard.go, stale.go: whether the session's source is alive, and still waits for answers.
 //   - claims.go, lists.go, people.go, window.go: which summaries and rows go first when

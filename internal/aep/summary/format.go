@@ -4,6 +4,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
@@ -61,7 +62,7 @@ func (s *stored) describe(c *fields.Codec) {
 	}
 	fields.Number(c, &m.labelLevel)
 	fields.Optional(c, &m.ledger, describeLedger)
-	// Older records end before either group.
+	// Older records end before any of these groups.
 	if c.Tail(true) {
 		fields.Text(c, &m.owner)
 	}
@@ -71,6 +72,20 @@ func (s *stored) describe(c *fields.Codec) {
 		fields.Number(c, &m.started)
 		m.facts.lastRun.describe(c)
 	}
+	if c.Tail(true) {
+		fields.Text(c, &m.model)
+		if m.ledger != nil {
+			fields.List(c, &m.ledger.unpaired, describeEntry)
+		}
+	}
+}
+
+func describeEntry(c *fields.Codec, e *usage.Entry) {
+	fields.Number(c, &e.Day)
+	for i := range e.Names {
+		fields.Text(c, &e.Names[i])
+	}
+	e.Amounts.Describe(c)
 }
 
 func describePosition(c *fields.Codec, at *stream.Sequence) {

@@ -27,7 +27,7 @@ type content struct {
 	facts
 	run, tool string
 	paused    bool
-	usage     usage
+	usage     spent
 	open      int
 	stale     staleQuestions
 	// questions are the last few open ones, oldest first, with nil for one that is

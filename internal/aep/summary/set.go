@@ -69,6 +69,13 @@ func (t *Table) Scratch() *Table {
 	return set.NewTable(t.fleet, nil)
 }
 
+// Scratch returns an empty set with the same limit.
+func (s *Set) Scratch() *Set {
+	scratch := NewSet()
+	scratch.SetHistoryBytes(s.historyBytes.Load())
+	return scratch
+}
+
 // Fit drops summaries until the set is within its limit. Call it after loading.
 func (t *Table) Fit() {
 	if t.set.exceeded() {

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 // Table is the table of one fleet's summaries. Any goroutine.
@@ -59,6 +60,8 @@ type Added struct {
 	// if the summary has its text.
 	Repeats bool
 	Open    *aep.Event
+	// Usage has its changes to the totals over time. The names may share the event's bytes.
+	Usage []usage.Entry
 }
 
 // Add adds an event to its session's summary, unless a checkpoint had it there already.
@@ -112,8 +115,17 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	m.acquit(ev, latest)
 	growth := t.hearSessionLocked(m, ev, latest, millis)
 	added.IsNew = m.events > events
+	if events == 0 {
+		var twin *summary
+		if added.Usage, twin = adopt(t.byName, m); twin != nil {
+			t.changedLocked(twin)
+		}
+	}
 	if added.IsNew {
-		m.count(ev, used)
+		grown := m.count(ev, used)
+		if used != (aep.Usage{}) {
+			added.Usage = append(added.Usage, spend(t.byName, m, ev, grown, usage.DayOf(millis)))
+		}
 	}
 	m.pos = w.Pos
 	m.millis = max(m.millis, millis)

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 const (
-	// costUnits is the number of units in one of a currency. Sums of whole units do
-	// not depend on the order of the events.
-	costUnits = 1e9
 	// maxAmount keeps sums from overflowing, and tokens exact in JavaScript.
 	maxAmount        = 1<<53 - 1
 	maxCurrencyBytes = 16
@@ -24,8 +24,8 @@ const (
 // amounts are input tokens, output tokens and cost, each from 0 to maxAmount.
 type amounts [3]int64
 
-// usage is what a session has used (R1106).
-type usage struct {
+// spent is what a session has used (R1106).
+type spent struct {
 	amounts
 	currency string // of the first cost
 }
@@ -34,8 +34,17 @@ type usage struct {
 // includes what the run's other events have reported, so a run counts with the
 // larger of the two.
 type ledger struct {
-	usage
+	spent
 	runs []runUsage // the latest few, until the session ends
+	// unpaired is what a session that only reports has added to the totals under its own names.
+	unpaired []usage.Entry
+}
+
+// growth is what an event has added to a ledger, or would have in its own currency.
+type growth struct {
+	amounts
+	priced   int64  // the tokens that the cost covers
+	currency string // in upper case; "" without a cost
 }
 
 type runUsage struct {
@@ -53,39 +62,90 @@ func usageOf(ev *aep.Event) aep.Usage {
 }
 
 // count follows add, once for each position. u is the event's usageOf.
-func (st *story) count(ev *aep.Event, u aep.Usage) {
+func (st *story) count(ev *aep.Event, u aep.Usage) (grown growth) {
 	if u != (aep.Usage{}) {
 		if st.ledger == nil {
 			st.ledger = new(ledger)
 		}
-		st.ledger.add(ev, u)
+		grown = st.ledger.add(ev, u)
 	}
 	if st.ledger != nil && st.hasEnded() {
 		st.ledger.runs = nil
 	}
+	return grown
 }
 
-func (l *ledger) add(ev *aep.Event, u aep.Usage) {
-	if l.currency == "" && u.Cost > 0 && len(u.Currency) <= maxCurrencyBytes {
+func (l *ledger) add(ev *aep.Event, u aep.Usage) (grown growth) {
+	if len(u.Currency) <= maxCurrencyBytes {
+		grown.currency = strings.ToUpper(u.Currency)
+	}
+	if l.currency == "" && u.Cost > 0 && grown.currency != "" {
 		l.currency = strings.Clone(u.Currency)
 	}
 	reported := amounts{min(u.InputTokens, maxAmount), min(u.OutputTokens, maxAmount)}
-	if strings.EqualFold(u.Currency, l.currency) {
-		reported[2] = int64(min(math.Round(u.Cost*costUnits), maxAmount))
+	cost := amounts{2: int64(min(math.Round(u.Cost*usage.CostUnits), maxAmount))}
+	isForeign := !strings.EqualFold(u.Currency, l.currency)
+	if !isForeign {
+		reported = reported.plus(cost)
 	}
-	run := &runUsage{}
+	isTotal := ev.Type() == "run.finished"
+	run := l.runOf(ev, 0)
+	earlier, partTokens := *run, run.parts[0]+run.parts[1]
+	grown.amounts = run.add(reported, isTotal)
+	l.amounts = l.plus(grown.amounts)
+	if grown.currency == "" {
+		return grown
+	}
+	if isForeign && u.Cost > 0 { // a row has one currency, and the totals have all
+		run = l.runOf(ev, xxhash.Sum64String(grown.currency))
+		earlier = *run
+		grown.amounts = grown.plus(run.add(cost, isTotal))
+	}
+	grown.priced = grown.amounts[0] + grown.amounts[1]
+	if isTotal && earlier.parts[2] == 0 && earlier.total == (amounts{}) { // its cost covers the other events
+		grown.priced += partTokens
+	}
+	return grown
+}
+
+// add returns by how much the run's usage has grown.
+func (run *runUsage) add(reported amounts, isTotal bool) (grown amounts) {
+	before := *run
+	if isTotal {
+		run.total = run.total.plus(reported)
+	} else {
+		run.parts = run.parts.plus(reported)
+	}
+	for i := range grown {
+		grown[i] = max(run.parts[i], run.total[i]) - max(before.parts[i], before.total[i])
+	}
+	return grown
+}
+
+func (a amounts) plus(b amounts) amounts {
+	for i := range a {
+		a[i] = min(a[i]+b[i], maxAmount)
+	}
+	return a
+}
+
+// in returns the tokens, and the cost if it is in a currency. l may be nil.
+func (l *ledger) in(currency string) amounts {
+	switch {
+	case l == nil:
+		return amounts{}
+	case strings.EqualFold(l.currency, currency):
+		return l.amounts
+	}
+	return amounts{l.amounts[0], l.amounts[1]}
+}
+
+// runOf returns the entry of an event's run. Each salt has entries of its own.
+func (l *ledger) runOf(ev *aep.Event, salt uint64) *runUsage {
 	if key, ok := runKey(ev); ok {
-		run = l.run(key)
+		return l.run(key ^ salt)
 	}
-	sum := &run.parts
-	if ev.Type() == "run.finished" {
-		sum = &run.total
-	}
-	for i, n := range reported {
-		before := max(run.parts[i], run.total[i])
-		sum[i] = min(sum[i]+n, maxAmount)
-		l.amounts[i] = min(l.amounts[i]+max(run.parts[i], run.total[i])-before, maxAmount)
-	}
+	return &runUsage{}
 }
 
 // run returns a run's entry and makes it the latest.
@@ -105,11 +165,18 @@ func (l *ledger) bytes() int {
 	if l == nil {
 		return 0
 	}
-	return int(unsafe.Sizeof(*l)) + len(l.currency) + cap(l.runs)*int(unsafe.Sizeof(runUsage{}))
+	size := int(unsafe.Sizeof(*l)) + len(l.currency) + cap(l.runs)*int(unsafe.Sizeof(runUsage{}))
+	size += cap(l.unpaired) * int(unsafe.Sizeof(usage.Entry{}))
+	for _, e := range l.unpaired {
+		for _, name := range e.Names {
+			size += len(name)
+		}
+	}
+	return size
 }
 
 // appendMember appends the member after a comma, unless nothing is used.
-func (u *usage) appendMember(b []byte) []byte {
+func (u *spent) appendMember(b []byte) []byte {
 	if u.amounts == (amounts{}) {
 		return b
 	}
@@ -121,7 +188,7 @@ func (u *usage) appendMember(b []byte) []byte {
 		}
 	}
 	if cost := u.amounts[2]; cost > 0 {
-		b = strconv.AppendFloat(append(b, `,"cost":`...), float64(cost)/costUnits, 'f', -1, 64)
+		b = strconv.AppendFloat(append(b, `,"cost":`...), float64(cost)/usage.CostUnits, 'f', -1, 64)
 		b = jsontext.AppendQuoted(append(b, `,"currency":`...), u.currency)
 	}
 	b[start] = '{' // in place of the first comma

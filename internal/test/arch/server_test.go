@@ -12,7 +12,7 @@ import (
 )
 
 // serverOrder lists the packages of the aep surface's server. Each imports only earlier ones.
-var serverOrder = expand("internal/aep/{summary,entry,hub,store,control,listing,otlpintake,aepserver}")
+var serverOrder = expand("internal/aep/{usage,summary,entry,hub,store,control,listing,otlpintake,aepserver}")
 
 // The most that one package under internal/aep, and one of its types, may have.
 const (

@@ -64,6 +64,7 @@ func TestR1351ResponsesAreAsDescribed(t *testing.T) {
 	service := pushtest.Start(t)
 	start(service.Settings(map[string]string{"AEP_TOKEN": plain, "SLUICE_ACCESS": accessFile})).devices(service.Subscribe())
 	start(nil).withoutTokens()
+	start(map[string]string{"SLUICE_USAGE_DAYS": "0"}).want(404, call("GET /usage"))
 	start(map[string]string{"SLUICE_MAX_CONNS": "1"}).atConnectionLimit(503)
 	start(map[string]string{"SLUICE_MAX_CONNS_PER_IP": "1"}).atConnectionLimit(429)
 
@@ -107,6 +108,10 @@ func (c checker) sessions() {
 	c.want(200, call("GET /sessions"))
 	c.want(200, call("GET /sessions?fleet=blue&capture=none&filter={}"))
 	c.want(200, call("GET /sessions/events?session=unknown"))
+	c.want(200, call("GET /usage?since=2026-01-01&until=2999-01-01&by=day,model&fleet=default&format=json"))
+	c.want(200, call("GET /usage?format=csv"))
+	c.want(200, call("GET /usage?format=table"))
+	c.want(400, call("GET /usage?by=session"))
 	for _, first := range []string{"GET /sessions?since=1h&limit=1", "GET /sessions/events?session=s&last=1"} {
 		next := fixture.Submatch(c.t, `"next":"(.*?)"`, string(c.want(200, call(first)).Body))
 		c.want(200, call(first+"&page="+next))

@@ -30,10 +30,12 @@ type agent struct {
 	exposed           bool // a loss may have taken events of it, which it has not resent
 	reordered         bool // it was exposed once, so events may have come late
 	mayBeMissing      bool // a loss may have taken all of them
+	uncounted         bool // a loss has taken all of them before they reached the totals
 }
 
 func (a *agent) reports() bool   { return strings.HasSuffix(a.session, ".otel") }
 func (a *agent) project() string { return "project-" + a.session }
+func (a *agent) person() string  { return "person-" + a.session }
 func (a *agent) String() string  { return a.fleet + "/" + a.session }
 
 func (a *agent) isDone() bool {
@@ -84,7 +86,7 @@ func (a *agent) add(typ, run, subject, text string, used usage) {
 	}}
 	switch {
 	case typ == "session.started":
-		e.Extra += fmt.Sprintf(`,"sluiceperson":%q`, text)
+		e.Extra += fmt.Sprintf(`,"sluiceperson":%q`, a.person())
 		e.Data = fmt.Sprintf(`{"label":%q}`, text)
 	case typ == "attention.requested":
 		e.Data = fmt.Sprintf(`{"prompt":%q}`, text)
@@ -111,7 +113,8 @@ func (a *agent) request(from int) (path, contentType, body string) {
 	for i := from; i < a.spans; i++ {
 		texts = append(texts, relaytest.ChatSpan(strings.TrimSuffix(a.session, ".otel"), i+1))
 	}
-	return "/v1/traces", "application/json", strings.Replace(relaytest.Traces(texts...), `"test"`, relaytest.Quote(a.secret), 1)
+	host := `"attributes":[{"key":"host.name","value":{"stringValue":` + relaytest.Quote(a.secret) + `}},`
+	return "/v1/traces", "application/json", strings.Replace(relaytest.Traces(texts...), `"attributes":[`, host, 1)
 }
 
 // letters returns text that neither compresses nor occurs by chance.

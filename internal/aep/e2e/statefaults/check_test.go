@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// checkRows checks STATEFAULTS-1 and STATEFAULTS-2 on every node.
+// checkRows checks STATEFAULTS-1, STATEFAULTS-2 and STATEFAULTS-5 on every node.
 func (w *world) checkRows() {
 	w.t.Helper()
 	for _, n := range w.nodes {
@@ -18,6 +18,9 @@ func (w *world) checkRows() {
 		for _, fleet := range fleets {
 			if err := w.compare(fleet, n.listed(fleet), true); err != nil {
 				w.t.Fatalf("the list of %s: %v", n.Addr, err)
+			}
+			if !w.hasLost && !w.lacksErased {
+				w.checkTotals(n, fleet)
 			}
 			if w.crowded {
 				continue

@@ -11,6 +11,8 @@
 //   - STATEFAULTS-3: once a deletion is erased, no file of history.db has the session's
 //     text.
 //   - STATEFAULTS-4: a replay after a restart gives what it gave before, or marks a gap.
+//   - STATEFAULTS-5: without a real loss, each node's totals of usage equal the model's,
+//     deleted sessions included.
 //
 // To repeat a run's steps, pass its seed with -state.seed.
 //

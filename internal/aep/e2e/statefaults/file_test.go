@@ -52,6 +52,7 @@ func (w *world) count(query string) (n int64) {
 func (w *world) damage(d damage) {
 	w.note("damage: %s", d.name)
 	w.withFile(script(d.sql))
+	w.lacksErased = w.lacksErased || d.name == "no table" && len(w.deleted) > 0
 	w.loseCheckpoint()
 }
 

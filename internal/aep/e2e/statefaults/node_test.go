@@ -17,8 +17,9 @@ import (
 // node is one run of a relay, as a client sees it.
 type node struct {
 	*process.Relay
-	t   *testing.T
-	log relaytest.LogBuffer
+	t       *testing.T
+	program string
+	log     relaytest.LogBuffer
 }
 
 func token(fleet string) string { return fleet + "-0123456789abcdef0123456789abcdef" }

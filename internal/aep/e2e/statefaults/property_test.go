@@ -72,7 +72,7 @@ type run struct {
 // work lets some agents publish. Names are few, so deleted sessions begin again.
 func (r *run) work() {
 	for range 1 + r.random.IntN(6) {
-		session := fmt.Sprint("s", r.random.IntN(8), pick(r.random, []string{"", "", "", ".otel"}))
+		session := fmt.Sprintf(pick(r.random, []string{"s%d", "s%d", "s%d", "t%d.otel"}), r.random.IntN(8)) // no twins
 		a := r.agent(pick(r.random, fleets), session)
 		count := r.random.IntN(5)
 		if a.count() == 0 {

@@ -46,6 +46,7 @@ func TestAFloodThatOvertakesTheCheckpointCostsOnlyItsFleet(t *testing.T) {
 	for _, wholeLog := range []bool{false, false, true} {
 		if wholeLog {
 			w.withFile(script("DROP TABLE checkpoint"))
+			gone.uncounted = true
 		}
 		n = w.start(current)
 		if n.readWholeLog() != wholeLog {

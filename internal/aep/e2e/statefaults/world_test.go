@@ -44,7 +44,9 @@ type world struct {
 	filled  int               // bytes of filler so far
 	padded  map[string]uint64 // events of each fleet's filler
 	hasLost bool              // there has been a real loss
-	steps   []string
+	// lacksErased says that totals were counted from a log from which a session was erased.
+	lacksErased bool
+	steps       []string
 }
 
 func newFileWorld(t *testing.T) *world {
@@ -85,7 +87,7 @@ func (w *world) explainFailure() {
 }
 
 func (w *world) start(program string) *node {
-	n := &node{t: w.t}
+	n := &node{t: w.t, program: program}
 	cmd := process.Command(program, []string{"serve"}, w.settings...)
 	cmd.Stderr = &n.log
 	var err error
@@ -260,4 +262,5 @@ func (w *world) delete(n *node, a *agent) {
 	n.do(a.fleet, "DELETE", "/sessions?session="+a.session, "text/plain", "")
 	w.agents = slices.DeleteFunc(w.agents, func(other *agent) bool { return other == a })
 	w.deleted = append(w.deleted, a)
+	w.lacksErased = w.lacksErased || n.program != current
 }

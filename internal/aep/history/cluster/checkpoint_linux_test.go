@@ -119,8 +119,8 @@ func TestBrokenChainIsRenewed(t *testing.T) {
 	a.turns.mu.Lock()
 	a.turns.own.next.PreviousSum++
 	a.turns.mu.Unlock()
-	a.saveItems(false, one, x)
-	b.expectLoad(history.ErrDamaged)
+	a.saveItems(false, one, item("y", []byte("y")))
+	b.expectLoad(history.ErrDamaged, x) // R2304: from the save before the damage
 	b.follow(1)
 	b.Turn()
 	a.awaitTurn(history.SaveWhole)

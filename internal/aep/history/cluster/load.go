@@ -4,13 +4,18 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// searchBytes is the size of one request in the search for a checkpoint.
-const searchBytes = 128 << 10
+const (
+	// searchBytes is the size of one request in the search for a checkpoint.
+	searchBytes = 128 << 10
+	// maxEarlierSaves bounds the search for an intact save behind a damaged one.
+	maxEarlierSaves = 8
+)
 
 var _ history.Checkpoints = (*Log)(nil)
 
@@ -21,19 +26,32 @@ func (l *Log) Load(ctx context.Context) ([]history.Item, error) {
 	if err != nil {
 		return nil, l.readError(err)
 	}
-	s := search{Log: l, first: max(info.State.FirstSeq, 1)}
-	if err := s.visit(ctx, s.first, info.State.LastSeq); err != nil {
-		return nil, l.readError(err)
+	items, end, err := l.loadUpTo(ctx, info.State.FirstSeq, info.State.LastSeq)
+	l.turns.load(end.Head)
+	// An earlier save may be intact, and the log then has what its totals lack.
+	for tries, earlier := 0, err; errors.Is(earlier, history.ErrDamaged) && end.number > 1 && tries < maxEarlierSaves; tries++ {
+		items, end, earlier = l.loadUpTo(ctx, info.State.FirstSeq, end.number-1)
+	}
+	return items, err
+}
+
+// loadUpTo loads the best save that ends no later than a message. If its chain is damaged,
+// end is the earliest piece that could be read.
+func (l *Log) loadUpTo(ctx context.Context, first, last uint64) (_ []history.Item, end piece, _ error) {
+	s := search{Log: l, first: max(first, 1), last: last}
+	if err := s.visit(ctx, s.first, last); err != nil {
+		return nil, end, l.readError(err)
 	}
 	if s.best.number == 0 {
-		return nil, cmp.Or(s.damage, history.ErrNoCheckpoint)
+		return nil, end, cmp.Or(s.damage, history.ErrNoCheckpoint)
 	}
-	l.turns.load(s.best.Head)
-	data, err := l.readChain(ctx, s.best)
+	end = s.best
+	data, err := l.readChain(ctx, &end)
 	if err != nil {
-		return nil, err
+		return nil, end, err
 	}
-	return decodeBlocks(data)
+	items, err := decodeBlocks(data)
+	return items, s.best, err
 }
 
 // search looks for the end of the best save. A save is stored after the batches that it
@@ -41,6 +59,7 @@ func (l *Log) Load(ctx context.Context) ([]history.Item, error) {
 type search struct {
 	*Log
 	first  uint64 // of the stream
+	last   uint64 // no later message counts
 	best   piece
 	damage error
 }
@@ -71,7 +90,7 @@ func (s *search) visit(ctx context.Context, from, to uint64) error {
 }
 
 func (s *search) consider(m message) {
-	if m.header.Get(headerKind) != kindCheckpoint {
+	if m.header.Get(headerKind) != kindCheckpoint || m.number > s.last {
 		return
 	}
 	p, err := openPiece(m)
@@ -85,8 +104,8 @@ func (s *search) consider(m message) {
 	}
 }
 
-// readChain returns the data of the chain that ends with p.
-func (l *Log) readChain(ctx context.Context, p piece) ([]byte, error) {
+// readChain returns the data of the chain that ends with p, which it moves back as it reads.
+func (l *Log) readChain(ctx context.Context, p *piece) ([]byte, error) {
 	pieces := [][]byte{p.data}
 	for p.Previous != 0 {
 		messages, err := l.fetch(ctx, p.Previous, 1, maxFetchBytes)
@@ -94,7 +113,7 @@ func (l *Log) readChain(ctx context.Context, p piece) ([]byte, error) {
 			return nil, l.readError(err)
 		}
 		if hasHole(messages, p.Previous) {
-			return nil, l.explainHole(ctx, p)
+			return nil, l.explainHole(ctx, *p)
 		}
 		previous, err := openPiece(messages[0])
 		if err != nil {
@@ -103,7 +122,7 @@ func (l *Log) readChain(ctx context.Context, p piece) ([]byte, error) {
 		if previous.sum != p.PreviousSum {
 			return nil, damaged("message %d was replaced", p.Previous)
 		}
-		p = previous
+		*p = previous
 		pieces = append(pieces, p.data)
 	}
 	slices.Reverse(pieces)

@@ -37,7 +37,10 @@ const (
 )
 
 const (
-	selectItems      = "SELECT kind, fleet, name, class, batch, record, millis, data FROM checkpoint "
+	selectItems = "SELECT kind, fleet, name, class, batch, record, millis, data FROM checkpoint "
+	// Clear keeps these rows, so a damaged column must not make them unreadable for good.
+	selectLasting    = "SELECT kind, CAST(fleet AS TEXT), CAST(name AS TEXT), 0, 0, 0, 0, CAST(data AS BLOB) FROM checkpoint WHERE kind = ?"
+	clearItems       = "DELETE FROM checkpoint WHERE rowid IN (SELECT rowid FROM checkpoint WHERE kind IS NOT ? LIMIT ?)"
 	summariesOf      = "INDEXED BY checkpoint_summaries WHERE kind = 4 AND fleet = ? AND class = ? "
 	deleteItem       = "DELETE FROM checkpoint WHERE kind = ? AND fleet = ? AND name = ?"
 	itemsPerClearing = 256
@@ -52,9 +55,10 @@ func (*Log) Turn() history.Turn { return history.SaveChanges }
 func (l *Log) Load(context.Context) ([]history.Item, error) {
 	items, err := l.items(selectItems+"WHERE kind IN (?, ?, ?)", history.ItemMark, history.ItemDeletion, history.ItemIDs)
 	if err != nil && strings.Contains(err.Error(), "no such table") {
-		err = history.ErrNoCheckpoint
+		return nil, history.ErrNoCheckpoint
 	}
-	return items, err
+	lasting, lastingErr := l.items(selectLasting, history.ItemUsage) // last, so that they are no older
+	return append(items, lasting...), errors.Join(err, lastingErr)
 }
 
 // Get implements history.Archive.
@@ -177,7 +181,7 @@ func (l *Log) Clear(ctx context.Context, lineage uint64) error {
 			if err := claimTurn(c, history.Part{Lineage: lineage}); err != nil {
 				return err
 			}
-			removed, err = c.Change("DELETE FROM checkpoint WHERE rowid IN (SELECT rowid FROM checkpoint LIMIT ?)", itemsPerClearing)
+			removed, err = c.Change(clearItems, history.ItemUsage, itemsPerClearing)
 			if err != nil || removed == 0 || t.latestDrop() == 0 {
 				return err
 			}

@@ -1,0 +1,41 @@
+package aepserver
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+)
+
+func (r *fileRig) wantTokens(want int) {
+	r.t.Helper()
+	if got := r.page("/usage?since=1999-01-01&until=2999-01-01").Total.Input; got != want {
+		r.t.Errorf("%d tokens in all, want %d", got, want)
+	}
+}
+
+// The summaries of the first part are then newer than the mark. Covers R2304 and USAGE-1.
+func TestTotalsSurviveAnUnfinishedSave(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.file.cutsSaves.Store(true)
+		for i := range 300 {
+			r.store(ofSession(fmt.Sprint("s", i), usageEvent(0, aep.TypeUsage, "", 10, "1")))
+		}
+		r.restart(t)
+		r.wantTokens(3000)
+	})
+}
+
+// Covers R2302.
+func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.store(usageEvent(0, aep.TypeUsage, "", 10, "1"))
+		r.crowd(200)
+		if _, held := r.surface.hub.StoredFleet("blue").Summaries.ExtentOf("s"); held {
+			t.Fatal("the summary is still in memory")
+		}
+		r.store(ofSession("s.otel", usageEvent(1, aep.TypeUsage, "", 10, "1")))
+		r.wantTokens(10)
+	})
+}

@@ -1,0 +1,147 @@
+package statefaults
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/released"
+)
+
+// totals is the answer of GET /usage.
+type totals struct {
+	CompleteSince time.Time `json:"complete_since"`
+	Total         struct {
+		Input int `json:"input_tokens"`
+		Cost  struct{ USD float64 }
+	}
+}
+
+func (n *node) totals(fleet string) (got totals) {
+	n.t.Helper()
+	n.catchUp()
+	must(n.t, json.Unmarshal(n.do(fleet, "GET", "/usage", "text/plain", "").Body, &got))
+	return got
+}
+
+func (t totals) usage() usage { return usage{t.Total.Input, t.Total.Cost.USD} }
+
+// checkTotals checks STATEFAULTS-5.
+func (w *world) checkTotals(n *node, fleet string) {
+	w.t.Helper()
+	if n.program != current {
+		return
+	}
+	var want usage
+	for _, a := range slices.Concat(w.agents, w.deleted) {
+		if a.fleet == fleet && !a.uncounted {
+			used := modelRow(a).Usage
+			want = usage{want.Input + used.Input, want.Cost + used.Cost}
+		}
+	}
+	if got := n.totals(fleet).usage(); got != want {
+		w.t.Fatalf("the totals of %s on %s are %+v, want %+v", fleet, n.Addr, got, want)
+	}
+}
+
+// Covers R2304 and R2306.
+func TestTotalsOutlastTheirCheckpoint(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	w.waiting("first")
+	began := n.totals(fleets[0]).CompleteSince
+	for _, d := range damages[:3] {
+		w.fill(2 * logBytes)
+		w.waiting(letters(w.random, 8)) // both in the log and in the totals
+		w.stop(n)
+		w.damage(d)
+		n = w.start(current)
+		w.checkTotals(n, fleets[0])
+		if since := n.totals(fleets[0]).CompleteSince; !since.Equal(began) {
+			t.Errorf("after %s, complete since %v, want %v", d.name, since, began)
+		}
+	}
+
+	// Only the loss of their own items costs them.
+	w.fillAs(fleets[:1], 2*logBytes)
+	w.stop(n)
+	w.withFile(script("DELETE FROM checkpoint WHERE kind = 6"))
+	if got := w.start(current).totals(fleets[0]); got.usage() != (usage{}) || !got.CompleteSince.After(began) {
+		t.Errorf("without their items, the totals of a trimmed log are %+v", got)
+	}
+}
+
+// Covers R2304 and R2306.
+func TestTotalsSayWhatARollbackHasTrimmed(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	w.waiting("counted")
+	began := n.totals(fleets[0]).CompleteSince
+	w.stop(n)
+	n = w.start(released.Program(t, released.V100))
+	w.waiting("trimmed").uncounted = true
+	w.fillAs(fleets[:1], 2*logBytes)
+	w.waiting("held")
+	w.stop(n)
+	n = w.start(current)
+	w.checkTotals(n, fleets[0])
+	if since := n.totals(fleets[0]).CompleteSince; !since.After(began) {
+		t.Errorf("complete since %v, although an event is missing", since)
+	}
+}
+
+// Covers R2305 and R2307.
+func TestTotalsAreCountedAgainFromTheLog(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	for _, sql := range []string{
+		"UPDATE checkpoint SET data = zeroblob(9) WHERE kind = 6 AND fleet = 'blue'",
+		"UPDATE checkpoint SET data = 7, batch = 'x' WHERE kind = 6",
+		"DELETE FROM checkpoint WHERE kind = 6",
+	} {
+		w.waiting(letters(w.random, 8))
+		w.advance(w.agent(fleets[0], "exporter.otel"), 3, true)
+		w.stop(n)
+		w.withFile(script(sql))
+		n = w.start(current)
+		w.checkRows()
+		if n.readWholeLog() {
+			t.Errorf("the summaries were dropped after %s", sql)
+		}
+	}
+
+	w.stop(n)
+	w.settings = append(w.settings, "SLUICE_USAGE_DAYS=0")
+	n = w.start(current)
+	w.waiting("meanwhile")
+	poll.Until(t, "the erasure", func() bool { return w.count("SELECT count(*) FROM checkpoint WHERE kind = 6") == 0 })
+	w.stop(n)
+	w.settings = w.settings[:len(w.settings)-1]
+	w.start(current)
+	w.checkRows()
+}
+
+// Covers R2300.
+func TestNodesAgreeOnTotalsInCluster(t *testing.T) {
+	t.Parallel()
+	w := newClusterWorld(t)
+	first := w.start(current)
+	w.delete(first, w.waiting("deleted"))
+	w.waiting("asker")
+	second := w.start(current)
+	w.fill(2 * logBytes)
+	w.waiting("later")
+	want := first.totals(fleets[0])
+	w.stop(first)
+	for _, n := range []*node{second, w.start(current)} {
+		if got := n.totals(fleets[0]); got != want {
+			t.Errorf("%s has %+v, want %+v", n.Addr, got, want)
+		}
+	}
+	w.checkRows()
+}

@@ -1,0 +1,56 @@
+package hub
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+)
+
+// Recount adds stored events to the totals of usage, and to nothing else. It has summaries
+// of its own. One goroutine at a time.
+type Recount struct {
+	hub    *Hub
+	set    *summary.Set
+	fleets map[string]*recounted
+}
+
+type recounted struct {
+	table *summary.Table
+	ids   reportedIDs
+}
+
+// NewRecount returns a recount whose summaries may take as much memory as the hub's.
+func (h *Hub) NewRecount() *Recount {
+	return &Recount{h, h.Summaries.Scratch(), map[string]*recounted{}}
+}
+
+func (r *Recount) of(fleet string) *recounted {
+	if r.fleets[fleet] == nil {
+		r.fleets[fleet] = &recounted{table: r.set.NewTable(fleet, func(int64) {})}
+	}
+	return r.fleets[fleet]
+}
+
+// Add takes the log's next event. For stamped, see [Hub.Insert].
+func (r *Recount) Add(fleet string, ev *aep.Event, after history.Cursor, stamped bool) {
+	f := r.of(fleet)
+	w := summary.Write{Event: ev, Stored: summary.PlaceOf(after), Millis: after.Time, Stamped: stamped}
+	w.KnownID = summary.OriginOf(ev.Session()).CountsByID() && f.ids.has(ev.Session(), ev.ID())
+	f.ids.add(ev.Session(), ev.ID())
+	r.hub.StoredFleet(fleet).spend(w, f.table.Add(w))
+}
+
+// Delete takes the log's next deletion.
+func (r *Recount) Delete(fleet, session string) {
+	f := r.of(fleet)
+	f.table.Delete(session, summary.Place{})
+	f.ids.delete(session)
+}
+
+// spend makes an event's changes to the totals.
+func (f *Fleet) spend(w summary.Write, added summary.Added) {
+	if added.Usage != nil {
+		f.Usage.Add(usage.Stamp{Batch: w.Stored.Batch, Index: w.Stored.Index, Millis: w.Millis}, added.Usage)
+	}
+}

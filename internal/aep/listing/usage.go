@@ -1,0 +1,50 @@
+package listing
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/aep/usage/breakdown"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// MayReadUsage returns why a grant may not read the totals, as a message for the client (R2313).
+func MayReadUsage(g *auth.Grant) error {
+	switch {
+	case !g.Can(auth.Observe):
+		return errors.New(hub.MissingRight(auth.Observe))
+	case g.Filter != nil:
+		return errors.New("the totals cover a whole fleet, and this token has a filter")
+	case g.Capture == aep.CeilingAt(aep.LevelNone):
+		return errors.New("this token's capture level, none, hides usage")
+	}
+	return nil
+}
+
+// Usage returns the body of GET /usage, for all fleets that g sees or for the named one.
+func (s *Queries) Usage(ln *Lane, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
+	// Nodes learn of fleets in any order, and this one decides what becomes "other".
+	fleets := slices.SortedFunc(slices.Values(s.hub.FleetsOf(g)), func(a, b *hub.Fleet) int { return strings.Compare(a.Name, b.Name) })
+	s.InTurn(ln, func() {
+		b := breakdown.NewBuilder(q)
+		var books []*usage.Book
+		for _, f := range fleets {
+			if fleet != "" && f.Name != fleet {
+				continue
+			}
+			books = append(books, f.Usage)
+			f.Usage.Each(q.Since, q.Until, func(e usage.Entry) {
+				ln.turn.Yield()
+				b.Add(f.Name, e)
+			})
+		}
+		answer := b.Answer(s.hub.Usage.CompleteSince(books...))
+		answer.Outdated = outdated
+		body = answer.Text(q.Format)
+	})
+	return body
+}

@@ -1,0 +1,85 @@
+package store
+
+import (
+	"sync"
+
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// This file keeps the totals of usage in step with the history (R2304 to R2306).
+
+// Keep implements history.Deriver.
+func (k *sink) Keep(items []history.Item) { k.lasting = items }
+
+// Lasting implements history.Deriver.
+func (k *sink) Lasting(whole bool) []history.Item {
+	k.s.hub.Usage.Advance(k.j.Stats().Applied)
+	return k.s.hub.Usage.Items(whole)
+}
+
+// reopenTotals begins a read-back. Totals of the same log stay, because it may no longer
+// have their events. It precedes any other change to the sink.
+func (k *sink) reopenTotals(log history.State) {
+	books, read := k.s.hub.Usage, k.s.applied.place.Batch
+	if log.Boot == k.state.Boot && read <= log.Last {
+		books.Advance(read)
+	} else {
+		books.Clear()
+	}
+	loaded := k.LoadUsage(k.lasting, log.Last)
+	k.lasting, k.hasRecord = nil, false
+	k.lacksTotals = books.AreKept() && (loaded.NoExtent || loaded.Damaged > 0)
+	if loaded.Damaged > 0 {
+		k.s.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
+	}
+	start := sync.OnceValue(k.startOfLog)
+	books.Begin(start)
+	if lost := log.Drops.Common(log.First); lost > 0 {
+		books.NoteLoss("", lost, start)
+	}
+	if log.Drops != nil {
+		k.noteDroppedTotals(log.Drops.Fleets)
+	}
+}
+
+func (k *sink) noteDroppedTotals(fleets map[string]history.Drop) {
+	for name, drop := range fleets {
+		k.s.hub.Usage.NoteLoss(name, drop.Batch, func() int64 { return drop.Millis })
+	}
+}
+
+// startOfLog returns when the oldest record was stored, or 0.
+func (k *sink) startOfLog() (millis int64) {
+	_ = k.j.Scan(func(r *history.Record) bool { // without it, the totals only promise less
+		millis = r.After.Time
+		return false
+	})
+	return millis
+}
+
+// recount fills the totals from the whole log, where the checkpoint's summaries would
+// hide its events.
+func (k *sink) recount() error {
+	k.s.hub.Log.Info("counting the totals of usage from the history")
+	r := k.s.hub.NewRecount()
+	return k.j.Scan(func(record *history.Record) bool {
+		if record.Kind == history.KindDelete {
+			r.Delete(record.Fleet, record.Session)
+		} else if ev, err := entry.ParseRecord(&k.scanner, record); err == nil {
+			r.Add(record.Fleet, ev, record.After, record.Stamped)
+		}
+		return true
+	})
+}
+
+// recallWithTwin is recall for an event. A session that comes into memory brings its twin,
+// so that what both report counts once.
+func (s *Store) recallWithTwin(f *hub.Fleet, session string) {
+	if unsaved, archived := f.Summaries.Locate(session); unsaved != nil || archived {
+		s.recall(f, session)
+		s.recall(f, summary.TwinOf(session))
+	}
+}

@@ -1,0 +1,157 @@
+package summary
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+)
+
+// This file says what an event changes in the totals over time (R2301, R2302).
+
+const (
+	// maxParts bounds the adapter's sessions that are compared with one twin.
+	maxParts = 256
+	// maxUnpaired bounds the totals that a twin remembers for an adapter that is late.
+	maxUnpaired = 16
+)
+
+// TwinOf returns the name under which a session's other half would be: the adapter's
+// for one that only reports, and the reverse.
+func TwinOf(session string) string {
+	if base, reports := strings.CutSuffix(session, aep.ReportedSuffix); reports {
+		return base
+	}
+	return withoutPart(session) + aep.ReportedSuffix
+}
+
+// withoutPart returns ID for ID.N, under which an ended session goes on.
+func withoutPart(session string) string {
+	lineage := Lineage(session)
+	return cmp.Or(lineage[2], lineage[1], session)
+}
+
+// pair is a session that only reports, and the adapter's sessions for the same work (R1246).
+type pair struct {
+	twin  *summary
+	parts []*summary // the latest last; empty unless both halves exist
+}
+
+func pairOf(all map[string]*summary, m *summary) (p pair) {
+	base, reports := strings.CutSuffix(m.name, aep.ReportedSuffix)
+	p.twin = m
+	if !reports {
+		p.twin = all[base+aep.ReportedSuffix]
+	}
+	if p.twin == nil && withoutPart(base) != base {
+		base = withoutPart(base)
+		p.twin = all[base+aep.ReportedSuffix]
+	}
+	if p.twin == nil {
+		return p
+	}
+	add := func(part *summary) {
+		if part != nil && (p.twin.owner == "" || p.twin.owner == part.owner) {
+			p.parts = append(p.parts, part)
+		}
+	}
+	add(all[base])
+	for n := 2; n <= maxParts; n++ {
+		part := all[base+"."+strconv.Itoa(n)]
+		if part == nil {
+			break
+		}
+		add(part)
+	}
+	if !reports && !slices.Contains(p.parts, m) {
+		add(m)
+	}
+	if !reports && !slices.Contains(p.parts, m) { // it has another owner
+		p.parts = nil
+	}
+	return p
+}
+
+// beyond returns the part of m's growth that the pair's other half has not counted.
+func (p pair) beyond(m *summary, grown growth) growth {
+	var own, other amounts
+	for _, part := range p.parts {
+		other = other.plus(part.ledger.in(grown.currency))
+	}
+	own = p.twin.ledger.in(grown.currency)
+	if m != p.twin {
+		own, other = other, own
+	}
+	for i, n := range grown.amounts {
+		if other[i] > 0 {
+			grown.amounts[i] = min(n, max(own[i]-other[i], 0))
+		}
+	}
+	grown.priced = min(grown.priced, grown.amounts[0]+grown.amounts[1])
+	return grown
+}
+
+// spend returns the change of an event by which m's usage has grown.
+func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day usage.Day) usage.Entry {
+	p, named := pairOf(all, m), m
+	if len(p.parts) > 0 {
+		grown = p.beyond(m, grown)
+	}
+	if len(p.parts) > 0 && m == p.twin {
+		named = p.parts[len(p.parts)-1]
+		m.ledger.unpaired = nil
+	}
+	model := cmp.Or(ev.DataString("gen_ai.request.model"), ev.DataString("gen_ai.response.model"), m.model)
+	e := usage.Entry{
+		Day:     day,
+		Names:   named.names(model, grown.currency),
+		Amounts: usage.Amounts{Input: grown.amounts[0], Output: grown.amounts[1], Priced: grown.priced, Cost: grown.amounts[2]},
+	}
+	if len(p.parts) == 0 && m.origin.reports {
+		m.ledger.noteUnpaired(e)
+	}
+	return e
+}
+
+func (m *summary) names(model, currency string) usage.Names {
+	return usage.Names{usage.Project: m.project, usage.Person: m.person, usage.Agent: m.agent, usage.Model: model, usage.Currency: currency}
+}
+
+func (l *ledger) noteUnpaired(e usage.Entry) {
+	for i, held := range l.unpaired {
+		if held.Day == e.Day && held.Names == e.Names {
+			l.unpaired[i].Amounts = held.Plus(e.Amounts)
+			return
+		}
+	}
+	if len(l.unpaired) < maxUnpaired && e.Amounts != (usage.Amounts{}) {
+		for i, name := range e.Names {
+			e.Names[i] = usage.KeptName(name)
+		}
+		l.unpaired = append(l.unpaired, e)
+	}
+}
+
+// adopt returns the changes that put under a new session's names what its twin has counted
+// so far, and that twin. Only a session's first event may do this: a replay then does it
+// exactly where the totals lack it.
+func adopt(all map[string]*summary, m *summary) (changes []usage.Entry, twin *summary) {
+	if m.origin.reports {
+		return nil, nil
+	}
+	p := pairOf(all, m)
+	if len(p.parts) != 1 || p.twin.ledger == nil || p.twin.ledger.unpaired == nil {
+		return nil, nil
+	}
+	for _, e := range p.twin.ledger.unpaired {
+		renamed := e
+		renamed.Names = m.names(e.Names[usage.Model], e.Names[usage.Currency])
+		e.Amounts = e.Negated()
+		changes = append(changes, e, renamed)
+	}
+	p.twin.ledger.unpaired = nil
+	return changes, p.twin
+}

@@ -1,0 +1,112 @@
+package summary
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// totalsRig adds up what a table says, and passes the summaries through their stored form
+// after each event.
+type totalsRig struct {
+	t      *testing.T
+	table  *Table
+	totals map[usage.Names]usage.Amounts
+}
+
+func newTotalsRig(t *testing.T) *totalsRig {
+	return &totalsRig{t, NewSet().NewTable("", nil), map[usage.Names]usage.Amounts{}}
+}
+
+func (r *totalsRig) add(events ...relaytest.Event) {
+	for _, e := range events {
+		for _, change := range r.table.Add(Write{Event: scanned(r.t, e.JSON()), Stamped: true}).Usage {
+			r.totals[change.Names] = r.totals[change.Names].Plus(change.Amounts)
+		}
+		next := NewSet().NewTable("", nil)
+		for _, name := range r.table.Unsaved(true) {
+			it := r.table.Item(name)
+			it.Name = name
+			if err := next.Load(it); err != nil {
+				r.t.Fatal(err)
+			}
+		}
+		r.table = next
+	}
+}
+
+func (r *totalsRig) want(want map[usage.Names]usage.Amounts) {
+	r.t.Helper()
+	maps.DeleteFunc(r.totals, func(_ usage.Names, a usage.Amounts) bool { return a == usage.Amounts{} })
+	if !maps.Equal(r.totals, want) {
+		r.t.Fatalf("\n got %v\nwant %v", r.totals, want)
+	}
+}
+
+func used(session, typ string, seq uint64, tokens int, more string) relaytest.Event {
+	return relaytest.Event{Session: session, Type: typ, Seq: seq, Run: "r", Data: fmt.Sprintf(`{"gen_ai.usage.input_tokens":%d%s}`, tokens, more)}
+}
+
+func costing(total int, currency string) string {
+	return fmt.Sprintf(`,"cost":{"total":%d,"currency":%q}`, total, currency)
+}
+
+// Covers R2301.
+func TestTotalsCountAsRowsDo(t *testing.T) {
+	r := newTotalsRig(t)
+	part := used("s", aep.TypeUsage, 1, 10, `,"gen_ai.request.model":"small"`)
+	r.add(relaytest.Event{Session: "s", Type: "session.started", Data: `{"gen_ai.request.model":"large"}`}, part, part)
+	r.add(used("s", "run.finished", 2, 30, costing(2, "usd")))
+	for i, typ := range []string{aep.TypeUsage, "run.finished"} {
+		e := used("s", typ, uint64(3+i), 5, costing(7, "EUR"))
+		e.Run = "second"
+		r.add(e)
+	}
+	r.want(map[usage.Names]usage.Amounts{
+		{"", "", "probe", "small", ""}:    {Input: 10},
+		{"", "", "probe", "large", "USD"}: {Input: 20, Priced: 30, Cost: 2e9},
+		{"", "", "probe", "large", "EUR"}: {Input: 5, Priced: 5, Cost: 7e9},
+	})
+}
+
+// Covers R2302.
+func TestATwinCountsOnceUnderTheAdaptersNames(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		adapter := []relaytest.Event{{Session: "id", Type: "session.started"}}
+		var twin []relaytest.Event
+		for i := range uint64(6) {
+			twin = append(twin, used("id.otel", aep.TypeUsage, i+1, 10, costing(1, "USD")))
+			if i < seed%7 { // the adapter may miss some
+				adapter = append(adapter, used([]string{"id", "id.2"}[i/3], aep.TypeUsage, i+1, 10, costing(1, "USD")))
+			}
+		}
+		for i := range adapter {
+			adapter[i].Agent, adapter[i].Extra = "claude-code", `"sluiceproject":"shop","sluiceperson":"alice"`
+		}
+		r := newTotalsRig(t)
+		for halves := [][]relaytest.Event{adapter, twin}; len(halves[0])+len(halves[1]) > 0; {
+			if i := random.IntN(2); len(halves[i]) > 0 {
+				r.add(halves[i][0])
+				halves[i] = halves[i][1:]
+			}
+		}
+		r.want(map[usage.Names]usage.Amounts{{"shop", "alice", "claude-code", "", "USD"}: {Input: 60, Priced: 60, Cost: 6e9}})
+	}
+}
+
+// Covers R1747 and R2302.
+func TestATwinOfAnotherOwnerCountsApart(t *testing.T) {
+	own, other := used("id", aep.TypeUsage, 0, 10, ""), used("id.otel", aep.TypeUsage, 0, 7, "")
+	own.Extra, other.Extra = `"sluiceowner":"alice"`, `"sluiceowner":"bob"`
+	for _, events := range [][]relaytest.Event{{own, other}, {other, own}} {
+		r := newTotalsRig(t)
+		r.add(events...)
+		r.want(map[usage.Names]usage.Amounts{{"", "alice", "probe"}: {Input: 10}, {"", "bob", "probe"}: {Input: 7}})
+	}
+}

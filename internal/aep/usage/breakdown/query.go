@@ -1,0 +1,81 @@
+package breakdown
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+// The defaults of a query.
+const (
+	DefaultSince = "30d"
+	DefaultBy    = "project"
+)
+
+// Parameters lists what [ParseQuery] reads.
+var Parameters = []string{"since", "until", "by", "format"}
+
+// The indexes of columns.
+const (
+	byDay = iota
+	byFleet
+	byProject
+	byPerson
+	byAgent
+	byModel
+	columnCount
+)
+
+var columns = [columnCount]string{"day", "fleet", "project", "person", "agent", "model"}
+
+// Query says which days to add up, and how (R2310).
+type Query struct {
+	Since, Until usage.Day
+	By           []string
+	Format       Format
+}
+
+// ParseQuery reads the parameters that value returns, which is "" for a missing one. An
+// error begins with the parameter's name.
+func ParseQuery(value func(name string) string, now time.Time) (q Query, err error) {
+	var ok bool
+	if q.Since, ok = parseSince(cmp.Or(value("since"), DefaultSince), now); !ok {
+		return q, errors.New("since must be an age such as 30d, a date such as 2026-01-31, or an RFC 3339 time")
+	}
+	q.Until = max(usage.DayOf(now.UnixMilli()), q.Since)
+	if text := value("until"); text != "" {
+		if q.Until, ok = usage.ParseDay(text); !ok || q.Until < q.Since {
+			return q, fmt.Errorf("until must be a date from %s on", q.Since)
+		}
+	}
+	for name := range strings.SplitSeq(cmp.Or(value("by"), DefaultBy), ",") {
+		name = strings.TrimSpace(name)
+		if !slices.Contains(columns[:], name) || slices.Contains(q.By, name) {
+			return q, fmt.Errorf("by must list some of %s, each once", strings.Join(columns[:], ", "))
+		}
+		q.By = append(q.By, name)
+	}
+	q.Format = Format(cmp.Or(value("format"), string(JSON)))
+	if q.Format.ContentType() == "" {
+		return q, errors.New("format must be json, csv or table")
+	}
+	return q, nil
+}
+
+// parseSince takes whole days for days of the calendar, of which today is the last.
+func parseSince(text string, now time.Time) (usage.Day, bool) {
+	if day, ok := usage.ParseDay(text); ok {
+		return day, true
+	}
+	if age, err := units.ParseDuration(text, 0); err == nil && age > 0 && strings.HasSuffix(text, "d") {
+		now = now.Add(24 * time.Hour)
+	}
+	t, ok := units.ParseTime(strings.ReplaceAll(text, " ", "+"), now, units.Ages{}) // R1554
+	return usage.DayOf(t.UnixMilli()), ok
+}
