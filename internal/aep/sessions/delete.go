@@ -29,7 +29,7 @@ func Delete(ctx context.Context, r *client.Relay, fleet, session string) (d Dele
 	if fleet != "" {
 		query.Set("fleet", fleet)
 	}
-	body, err := ask(ctx, r, http.MethodDelete, query, noDeleteRoute)
+	body, err := ask(ctx, r, http.MethodDelete, "/sessions", query, noDeleteRoute)
 	if err == nil && (json.Unmarshal(body, &d) != nil || d.History == "") {
 		return Deletion{}, fmt.Errorf("%s did not confirm the deletion: is this a Sluice relay?", r)
 	}

@@ -7,6 +7,7 @@
 //   - [Digests] finds the texts that a session holds under a question's ID, and
 //     [FetchAnswersFor] whose questions a token may answer.
 //   - [FetchOmitted] gets the questions that are too large for the list.
+//   - [FetchUsage] gets the totals of all sessions over time.
 //   - [Delete] deletes a session (DELETE /sessions, R820).
 //
 // All text that it formats is safe for a terminal.

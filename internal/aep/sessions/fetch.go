@@ -58,7 +58,7 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 	}
 	for {
 		query.Set("limit", strconv.Itoa(q.Limit-len(list.Sessions)))
-		body, err := ask(ctx, r, http.MethodGet, query, noRoute)
+		body, err := ask(ctx, r, http.MethodGet, "/sessions", query, noRoute)
 		if err != nil {
 			return List{}, err
 		}
@@ -79,10 +79,10 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 	}
 }
 
-// ask returns the body of a successful request to /sessions. missing is the
+// ask returns the body of a successful request. missing is the
 // advice if the relay lacks the route.
-func ask(ctx context.Context, r *client.Relay, method string, query url.Values, missing string) ([]byte, error) {
-	req, err := r.Request(ctx, method, "/sessions", query, nil)
+func ask(ctx context.Context, r *client.Relay, method, path string, query url.Values, missing string) ([]byte, error) {
+	req, err := r.Request(ctx, method, path, query, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,28 @@
+package sessions
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/aep/usage/breakdown"
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+const noUsage = "it keeps no totals of usage (GET /usage). It may be older than Sluice 1.1, or have " + usage.EnvDays + "=0"
+
+// FetchUsage returns what all sessions have used, for the parameters of GET /usage (R2310).
+func FetchUsage(ctx context.Context, r *client.Relay, query url.Values) (*breakdown.Answer, error) {
+	body, err := ask(ctx, r, http.MethodGet, "/usage", query, noUsage)
+	if err != nil {
+		return nil, err
+	}
+	var answer breakdown.Answer
+	if json.Unmarshal(body, &answer) != nil || answer.Rows == nil {
+		return nil, fmt.Errorf("%s did not answer with totals of usage: is this a Sluice relay?", r)
+	}
+	return &answer, nil
+}
