@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -113,7 +114,7 @@ func (p Packages) install(dir, home string) installed {
 	if result := p.npm(part); result.skip != "" || result.err != nil {
 		return result
 	}
-	if err := os.Rename(part, home); err != nil {
+	if err := os.Rename(part, home); err != nil && !errors.Is(err, fs.ErrExist) { // or another process was first
 		return installed{err: err}
 	}
 	return installed{modules: filepath.Join(home, "node_modules")}
