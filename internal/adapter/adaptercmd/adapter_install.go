@@ -313,7 +313,7 @@ func questionTimeout(s adapter.Settings) string {
 	if s.QuestionTimeoutGiven {
 		return s.QuestionTimeout.String()
 	}
-	return s.QuestionTimeout.String() + ", or 12h while Claude Code shows its own dialog"
+	return s.QuestionTimeout.String() + ", or 12h while the tool shows its own dialog"
 }
 
 func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {
