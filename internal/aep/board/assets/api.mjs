@@ -4,7 +4,7 @@
 import { token } from "./token.mjs";
 import { record, text } from "./wire.mjs";
 
-/** @import {AgentEvent, Place} from "./wire.mjs" */
+/** @import {AgentEvent, Place, Totals} from "./wire.mjs" */
 
 const timeout = 10_000;
 const tokenFaults = ["unauthorized", "token-expired", "token-revoked"]; // R640
@@ -30,6 +30,11 @@ function parsed(body) {
 	}
 }
 
+/** Sends a GET. The relay redirects none of them. @param {string} path */
+function request(path) {
+	return fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(timeout) });
+}
+
 /**
  * Returns the relay's answer, or throws.
  * @param {string} path @param {(answer: Record<string, unknown>) => boolean} isExpected
@@ -38,8 +43,7 @@ async function get(path, isExpected) {
 	/** @type {Response} */
 	let response;
 	try {
-		// The relay redirects none of these requests.
-		response = await fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(timeout) });
+		response = await request(path);
 	} catch {
 		isIntercepted = false;
 		throw new Error("the relay cannot be reached");
@@ -102,4 +106,16 @@ export async function refusal() {
 export async function sessionEvents({ session, fleet }, query) {
 	const path = `sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`;
 	return /** @type {{events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events)));
+}
+
+/**
+ * Reads totals of usage. The page works without them, so a refusal says nothing about the token or a proxy (R2382).
+ * @param {string} since @param {string} by
+ */
+export async function usageTotals(since, by) {
+	const response = await request(`usage?${new URLSearchParams({ since, by })}`);
+	if ([403, 404].includes(response.status)) throw new Declined(`status ${response.status}`);
+	const answer = parsed(await response.text());
+	if (!response.ok || !Array.isArray(answer.rows)) throw new Error(`no totals, status ${response.status}`);
+	return /** @type {Totals} */ (answer);
 }

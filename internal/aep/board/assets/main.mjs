@@ -12,6 +12,7 @@ import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
 import { askForToken, onSignIn, showAccount } from "./signin.mjs";
 import { setToken, token } from "./token.mjs";
+import { noteUsage, renewTotals } from "./totals.mjs";
 import { placeKey, record } from "./wire.mjs";
 
 /** @import {AgentEvent, Closing, Refusal, Row, Snapshot} from "./wire.mjs" */
@@ -40,10 +41,13 @@ function received(message) {
 			endSnapshot();
 			succeeded();
 			renewNotify();
+			renewTotals();
 			return repaint();
 		case "row": {
 			const row = /** @type {Row & {type: string}} */ (message);
-			const isUrgent = row.open_questions !== rows.get(placeKey(row))?.open_questions;
+			const before = rows.get(placeKey(row));
+			const isUrgent = row.open_questions !== before?.open_questions;
+			if (JSON.stringify(row.usage) !== JSON.stringify(before?.usage)) noteUsage();
 			putRow(row);
 			return repaint(isUrgent ? questionDelay : rowDelay);
 		}

@@ -2,6 +2,7 @@
 
 import { addressed } from "./address.mjs";
 import { isIntercepted } from "./api.mjs";
+import { showUsage } from "./chart.mjs";
 import { ownAddress } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
 import { showFleet } from "./fleet.mjs";
@@ -70,6 +71,8 @@ export function drawPage() {
 		if (view === "fleet") showRuns();
 		showNoQuestions();
 		if (view === "fleet") showFleet();
+		const hasUsage = showUsage(view === "fleet" || view === "empty");
+		setText(find("#empty-title"), hasUsage ? "No sessions right now" : "No agents yet");
 		showNotify();
 		if (destination !== undefined) scrollTo(0, destination);
 		if (linked && !isLinkShown) find(".linked").scrollIntoView({ block: "nearest" });

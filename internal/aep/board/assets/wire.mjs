@@ -55,6 +55,19 @@
  * @property {(AgentEvent | null)[]} [questions]
  */
 
+/**
+ * @typedef {object} DayTotal
+ * @property {string} day
+ * @property {string} fleet
+ * @property {string} [project]
+ * @property {string} [person]
+ * @property {number} input_tokens
+ * @property {number} output_tokens
+ * @property {number} tokens_without_cost
+ * @property {Record<string, number>} cost by currency
+ */
+
+/** @typedef {{since: string, until: string, complete_since: string, outdated?: string, rows: DayTotal[]}} Totals The answer of GET /usage. */
 /** @typedef {{type: string, now: string, may?: string[], answers_for?: string[], open?: boolean, outdated?: string}} Snapshot */
 /** @typedef {{type: string, reason: string, detail?: string}} Closing */
 /** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */

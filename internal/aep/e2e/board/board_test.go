@@ -109,6 +109,7 @@ func TestBoard(t *testing.T) {
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
+	run("usageIsCharted", access) // R2380, R2381, R2382
 	run("fleetsAreApart", access, plain)
 	run("signingIn", access)
 	run("joiningWithAnInvitation", access)

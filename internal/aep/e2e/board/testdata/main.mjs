@@ -10,9 +10,10 @@ import * as runs from "./runs.mjs";
 import { scenario, tell } from "./setup.mjs";
 import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
+import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...notify, ...reported, ...runs, ...trust };
+const scenarios = { ...access, ...cards, ...fleet, ...inbox, ...notify, ...reported, ...runs, ...trust, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

@@ -1,0 +1,80 @@
+// Keeps the relay's totals of the last 30 days (R2381). A past day does not
+// change, so after the first answer the page asks only for today.
+
+import { Declined, usageTotals } from "./api.mjs";
+import { repaint } from "./paint.mjs";
+
+/** @import {Totals} from "./wire.mjs" */
+/** @typedef {"project" | "person"} Dimension */
+
+const firstInterval = 2000; // a new user waits for the first figure
+const busyInterval = 30_000;
+const idleInterval = 300_000;
+
+/** @type {(Totals & {dimension: Dimension}) | undefined} */
+export let totals;
+/** Whether the latest request has failed, so that the totals may be old. */
+export let hasFailed = false;
+
+let isDeclined = false;
+let isAsking = false;
+let askedAt = -Infinity;
+/** @type {Dimension | undefined} */
+let askedFor;
+let hasNews = false;
+let needsAllDays = true;
+
+/** Takes note that a session has used more. */
+export function noteUsage() {
+	hasNews = true;
+}
+
+/** Takes note of a snapshot: the relay may be another one, or have other settings. */
+export function renewTotals() {
+	isDeclined = false;
+	hasNews = true;
+	needsAllDays = true;
+}
+
+/** Asks the relay if that is due. Call it only while the totals could be seen. @param {Dimension} dimension */
+export function refreshTotals(dimension) {
+	const isDue = dimension !== askedFor || performance.now() - askedAt >= interval();
+	if (isDue && !isAsking && !isDeclined) void ask(dimension);
+}
+
+function interval() {
+	if (hasFailed) return busyInterval;
+	if (!hasNews) return idleInterval;
+	return totals?.rows.length ? busyInterval : firstInterval;
+}
+
+/** @param {Dimension} dimension */
+async function ask(dimension) {
+	const held = needsAllDays || totals?.dimension !== dimension ? undefined : totals;
+	isAsking = true;
+	askedAt = performance.now();
+	askedFor = dimension;
+	hasNews = false;
+	needsAllDays = false;
+	try {
+		totals = { ...(await read(`day,fleet,${dimension}`, held)), dimension };
+		hasFailed = false;
+	} catch (error) {
+		hasFailed = true;
+		needsAllDays = true;
+		isDeclined = error instanceof Declined;
+		if (isDeclined) totals = undefined;
+	}
+	isAsking = false;
+	repaint();
+}
+
+/** @param {string} by @param {Totals | undefined} held @returns {Promise<Totals>} */
+async function read(by, held) {
+	if (held) {
+		const today = await usageTotals("1d", by);
+		const earlier = held.rows.filter(({ day }) => day !== today.until);
+		if (today.until === held.until) return { ...held, outdated: today.outdated, rows: [...earlier, ...today.rows] };
+	}
+	return usageTotals("30d", by);
+}
