@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
 	"github.com/sluice-relay/sluice/internal/test/otlptest"
 	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
@@ -20,47 +19,30 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var framework = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
-	Names: []string{"ai@7.0.173", "@ai-sdk/otel@1.0.173", "@ai-sdk/anthropic@4.0.105", "@opentelemetry/sdk-node@0.301.2"},
-}
-
-var langChain = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
-	Names: []string{
-		"langchain@1.6.2", "@langchain/core@1.4.0", "@langchain/anthropic@1.6.0",
-		"@arizeai/openinference-instrumentation-langchain@4.2.1", "@opentelemetry/sdk-node@0.301.2",
-	},
-}
-
 func TestVercelAISDK(t *testing.T) {
-	checkFramework(t, framework, "agent.mjs", "Vercel AI SDK", func(u scriptmodel.Usage) scriptmodel.Usage { return u })
+	checkFramework(t, otlptest.VercelAISDK, func(u scriptmodel.Usage) scriptmodel.Usage { return u })
 }
 
 func TestLangChain(t *testing.T) {
-	checkFramework(t, langChain, "langchain.mjs", "LangChain", func(u scriptmodel.Usage) scriptmodel.Usage {
+	checkFramework(t, otlptest.LangChain, func(u scriptmodel.Usage) scriptmodel.Usage {
 		u.CacheWrite = 0 // the instrumentation reports it only as part of the input
 		return u
 	})
 }
 
-// checkFramework runs a script of testdata with the telemetry.mjs under a heading of the
-// manual. exported returns what the framework exports of the model's usage.
-func checkFramework(t *testing.T, packages nodetest.Packages, name, heading string, exported func(scriptmodel.Usage) scriptmodel.Usage) {
-	modules := packages.Modules(t)
-	script, err := filepath.Abs(filepath.Join("testdata", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+// checkFramework runs a framework's agent with the manual's telemetry.mjs.
+// exported returns what the framework exports of the model's usage.
+func checkFramework(t *testing.T, framework otlptest.Framework, exported func(scriptmodel.Usage) scriptmodel.Usage) {
+	modules := framework.Packages.Modules(t)
 	eachEncoding(t, func(t *testing.T, e exporter) (scriptmodel.Usage, []string) {
 		model := new(scriptmodel.Model)
 		server := httptest.NewServer(model)
 		defer server.Close()
 		input := map[string]string{"customer": otlptest.Planted + "-argument"}
 		prompt := model.Script(scriptmodel.Use("lookup", input), scriptmodel.Use("refund", input))
-		out := e.run(`ln -s "$1" node_modules; cp "$2" agent.mjs; printf %s "$3" >telemetry.mjs; shift 3
+		out := e.run(`ln -s "$1" node_modules; printf %s "$2" >agent.mjs; printf %s "$3" >telemetry.mjs; shift 3
 			exec node --import ./telemetry.mjs agent.mjs "$@"`,
-			modules, script, e.proxy.Example(t, heading, "js"),
+			modules, framework.Script, e.proxy.Example(t, framework.Heading, "js"),
 			server.URL, prompt+" "+otlptest.Planted+"-prompt", otlptest.Planted+"-output")
 		if out != scriptmodel.Finished(prompt)+"\n" {
 			t.Errorf("the agent printed %q", out)
@@ -75,8 +57,9 @@ func checkFramework(t *testing.T, packages nodetest.Packages, name, heading stri
 }
 
 func TestGoExporter(t *testing.T) {
-	if os.Getenv(framework.Variable) == "" {
-		t.Skipf("%s is not set: run make test-clients", framework.Variable)
+	variable := otlptest.VercelAISDK.Packages.Variable
+	if os.Getenv(variable) == "" {
+		t.Skipf("%s is not set: run make test-clients", variable)
 	}
 	if out, err := exec.Command("go", "-C", "testdata/goagent", "mod", "download").CombinedOutput(); err != nil {
 		t.Skipf("cannot fetch the Go exporter: %v\n%s", err, out)
