@@ -517,8 +517,8 @@ RUN ?= .
 
 .PHONY: test-agents
 test-agents: TIMEOUT = 20m
-test-agents: sluice ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Chromium, Node 22 or micromamba)
-	AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+test-agents: sluice $(NATS) ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Chromium, Node 22 or micromamba)
+	$(WITH_NATS) AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/agents $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/adapter/e2e/agents
 
 # Litestream is built once, outside go.mod. The test uses none of its cloud SDKs,

@@ -68,7 +68,7 @@ func runIsolated(t *testing.T) {
 	}
 	defer os.RemoveAll(root)
 	env := []string{"PATH=" + filepath.Dir(os.Getenv(nodeVariable)) + ":" + systemPath, rootVariable + "=" + root}
-	for _, name := range []string{prefixVariable, toolsVariable, nodeVariable, programVariable, "SLUICE_SLOW", "SLUICE_CLIENTS", "SLUICE_PICTURES"} {
+	for _, name := range []string{prefixVariable, toolsVariable, nodeVariable, programVariable, "SLUICE_SLOW", "SLUICE_CLIENTS", "SLUICE_PICTURES", "SLUICE_NATS_SERVER"} {
 		env = append(env, name+"="+os.Getenv(name))
 	}
 	netns.Rerun(t, env)

@@ -28,6 +28,7 @@ type Request struct {
 	Header http.Header
 	Body   string
 	Prompt string // of the script that answers it, or ""
+	Usage  Usage  // what the answer has reported; zero until then
 }
 
 // Requests returns all requests so far, the oldest first.
@@ -79,7 +80,7 @@ func (m *Model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return // the agent has gone
 	}
 	seen := Request{Path: r.URL.Path, Header: r.Header, Body: string(body)}
-	out := reply{w: w, ids: &m.ids, spend: m.spend}
+	out := reply{w: w, ids: &m.ids}
 	vendor, known := apiAt(seen.Path)
 	if !known {
 		m.record(seen)
@@ -93,7 +94,8 @@ func (m *Model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c := vendor.read(in)
 	out.Step, seen.Prompt = m.next(c)
-	m.record(seen)
+	index := m.record(seen)
+	out.spend = func(writesCache bool) Usage { return m.spend(index, writesCache) }
 	if out.From != nil {
 		out.Step = out.From(seen.Body)
 	}
@@ -116,10 +118,11 @@ func (m *Model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	vendor.write(out)
 }
 
-func (m *Model) record(r Request) {
+func (m *Model) record(r Request) (index int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.requests = append(m.requests, r)
+	return len(m.requests) - 1
 }
 
 // reply is a step on its way to the agent.

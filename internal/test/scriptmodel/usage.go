@@ -14,10 +14,10 @@ func (m *Model) Usage() Usage {
 	return m.usage
 }
 
-// spend returns the usage of the next answer and adds it to the sum. The counts
+// spend returns the usage of a request's answer and adds it to the sum. The counts
 // vary, so that a lost answer and a repeated one do not cancel out. They stay
 // far below what makes an agent compact its conversation.
-func (m *Model) spend(writesCache bool) Usage {
+func (m *Model) spend(request int, writesCache bool) Usage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.usage.Requests % 50
@@ -25,6 +25,7 @@ func (m *Model) spend(writesCache bool) Usage {
 	if writesCache {
 		u.CacheWrite = 100 + 7*n
 	}
+	m.requests[request].Usage = u
 	m.usage.Requests++
 	m.usage.Input += u.Input
 	m.usage.Output += u.Output
