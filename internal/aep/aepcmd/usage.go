@@ -48,7 +48,7 @@ func (a *app) usageCommand() *cli.Command {
 		Usage:       "add up tokens and cost by project, person, agent, model or day",
 		Description: usageHelp,
 		Flags: append(cmdline.RelayFlags(),
-			&cli.StringFlag{Name: flagUsageSince, Value: breakdown.DefaultSince, Usage: "begin this `AGE` ago, or on a date such as 2026-01-31"},
+			&cli.StringFlag{Name: flagUsageSince, DefaultText: "30 days in all", Usage: "begin this `AGE` ago, or on a date such as 2026-01-31"},
 			&cli.StringFlag{Name: flagUsageUntil, Usage: "end with this `DATE`", DefaultText: "today"},
 			&cli.StringFlag{Name: flagUsageBy, Value: breakdown.DefaultBy, Usage: "comma-separated `NAMES` of a row: day, fleet, project, person, agent, model"},
 			&cli.StringFlag{Name: flagUsageFleet, Usage: "only this `FLEET`, for a token that reads all"},

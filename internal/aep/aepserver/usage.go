@@ -15,8 +15,9 @@ func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
 		text, _ := http1.QueryValue(x.Head.RawQuery, name)
 		return text
 	}
+	fleet := value("fleet")
 	q, invalid := breakdown.ParseQuery(value, x.Now())
-	switch refusal := listing.MayReadUsage(g); {
+	switch refusal := listing.MayReadUsage(g, fleet); {
 	case !s.guarded(x) || refuseRepeated(x, "fleet") || refuseRepeated(x, breakdown.Parameters...):
 	case refusal != nil:
 		forbid(x, -1, refusal.Error())
@@ -27,7 +28,6 @@ func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
 	case invalid != nil:
 		respond(x, 400, textCORSFields, []byte(invalid.Error()+"\n"))
 	default:
-		fleet := value("fleet")
 		s.runInLane(x, g, q.Format.ContentType(), func(ln *listing.Lane) ([]byte, error) {
 			return s.queries.Usage(ln, g, fleet, q, s.outage().Outdated), nil
 		})

@@ -42,10 +42,18 @@ func (r *Recount) Add(fleet string, ev *aep.Event, after history.Cursor, stamped
 }
 
 // Delete takes the log's next deletion.
-func (r *Recount) Delete(fleet, session string) {
+func (r *Recount) Delete(fleet, session string, after history.Cursor) {
 	f := r.of(fleet)
+	if _, wasRead := f.table.ExtentOf(session); !wasRead {
+		r.hub.NoteErased(fleet, after)
+	}
 	f.table.Delete(session, summary.Place{})
 	f.ids.delete(session)
+}
+
+// NoteErased says that a read-back has met the deletion of a session, but none of its events.
+func (h *Hub) NoteErased(fleet string, marker history.Cursor) {
+	h.Usage.NoteLoss(fleet, marker.Batch, func() int64 { return marker.Time })
 }
 
 // spend makes an event's changes to the totals.

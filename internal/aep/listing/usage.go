@@ -12,8 +12,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// MayReadUsage returns why a grant may not read the totals, as a message for the client (R2313).
-func MayReadUsage(g *auth.Grant) error {
+// MayReadUsage returns why a grant may not read the totals of a fleet, or with "" of those
+// that it sees. The error is a message for the client (R2313).
+func MayReadUsage(g *auth.Grant, fleet string) error {
 	switch {
 	case !g.Can(auth.Observe):
 		return errors.New(hub.MissingRight(auth.Observe))
@@ -21,6 +22,8 @@ func MayReadUsage(g *auth.Grant) error {
 		return errors.New("the totals cover a whole fleet, and this token has a filter")
 	case g.Capture == aep.CeilingAt(aep.LevelNone):
 		return errors.New("this token's capture level, none, hides usage")
+	case fleet != "" && fleet != g.Fleet && !g.AllFleets:
+		return errors.New("this token reads only the fleet " + g.Fleet)
 	}
 	return nil
 }

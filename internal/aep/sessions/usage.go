@@ -12,7 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-const noUsage = "it keeps no totals of usage (GET /usage). It may be older than Sluice 1.1, or have " + usage.EnvDays + "=0"
+const noUsage = "it needs Sluice 1.1, and " + usage.EnvDays + " above 0"
 
 // FetchUsage returns what all sessions have used, for the parameters of GET /usage (R2310).
 func FetchUsage(ctx context.Context, r *client.Relay, query url.Values) (*breakdown.Answer, error) {

@@ -191,6 +191,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			}
 		}
 		if r.Kind == history.KindDelete {
+			k.checkErased(f, r)
 			k.s.hub.DropSession(f, r.Session, summary.PlaceOf(r.After))
 			continue
 		}

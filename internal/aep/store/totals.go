@@ -51,6 +51,13 @@ func (k *sink) noteDroppedTotals(fleets map[string]history.Drop) {
 	}
 }
 
+// checkErased precedes a deletion.
+func (k *sink) checkErased(f *hub.Fleet, marker *history.Record) {
+	if k.s.restoring.Load() && !f.Knows(marker.Session) && !f.Summaries.HasArchived() {
+		k.s.hub.NoteErased(f.Name, marker.After)
+	}
+}
+
 // startOfLog returns when the oldest record was stored, or 0.
 func (k *sink) startOfLog() (millis int64) {
 	_ = k.j.Scan(func(r *history.Record) bool { // without it, the totals only promise less
@@ -67,7 +74,7 @@ func (k *sink) recount() error {
 	r := k.s.hub.NewRecount()
 	return k.j.Scan(func(record *history.Record) bool {
 		if record.Kind == history.KindDelete {
-			r.Delete(record.Fleet, record.Session)
+			r.Delete(record.Fleet, record.Session, record.After)
 		} else if ev, err := entry.ParseRecord(&k.scanner, record); err == nil {
 			r.Add(record.Fleet, ev, record.After, record.Stamped)
 		}

@@ -145,3 +145,24 @@ func TestNodesAgreeOnTotalsInCluster(t *testing.T) {
 	}
 	w.checkRows()
 }
+
+// Covers R2305.
+func TestARecountSaysThatItLacksAnErasedSession(t *testing.T) {
+	t.Parallel()
+	for _, sql := range []string{"DELETE FROM checkpoint WHERE kind = 6", "DROP TABLE checkpoint"} {
+		w := newFileWorld(t)
+		n := w.start(current)
+		w.waiting("kept")
+		began := n.totals(fleets[0]).CompleteSince
+		poll.Until(t, "a later time", func() bool { return time.Since(began) > time.Millisecond })
+		w.delete(n, w.waiting("erased"))
+		w.checkErased()
+		w.stop(n)
+		w.withFile(script(sql))
+		n = w.start(current)
+		if got := n.totals(fleets[0]); got.Total.Input != 1000 || !got.CompleteSince.After(began) {
+			t.Errorf("after %s: %+v, and before complete since %v", sql, got, began)
+		}
+		w.stop(n)
+	}
+}

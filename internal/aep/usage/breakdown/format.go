@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -84,7 +85,11 @@ func (a *Answer) csv() []byte {
 			record = append(record, strconv.FormatInt(n, 10))
 		}
 		for _, currency := range currencies {
-			record = append(record, costText(row.Cost, currency, -1, ""))
+			text := ""
+			if cost, ok := row.Cost[currency]; ok {
+				text = strconv.FormatFloat(cost, 'f', -1, 64)
+			}
+			record = append(record, text)
 		}
 		records = append(records, append(record, a.CompleteSince.UTC().Format(time.RFC3339)))
 	}
@@ -93,15 +98,16 @@ func (a *Answer) csv() []byte {
 	return []byte(out.String())
 }
 
-func costText(cost map[string]float64, currency string, decimals int, absent string) string {
-	amount, ok := cost[currency]
-	if !ok {
-		return absent
+func costText(s Sum, currency string) string {
+	cost, ok := s.Cost[currency]
+	cents := int64(math.Round(cost * 100))
+	switch {
+	case !ok:
+		return "-"
+	case cents == 0 && cost > 0:
+		return "<0.01"
 	}
-	if text := strconv.FormatFloat(amount, 'f', decimals, 64); text != "0.00" || amount == 0 {
-		return text
-	}
-	return "<0.01"
+	return fmt.Sprintf("%s.%02d", grouped(cents/100), cents%100)
 }
 
 func (a *Answer) table() []byte {
@@ -120,7 +126,7 @@ func (a *Answer) table() []byte {
 	add := func(name string, s Sum) {
 		cells := []string{grouped(s.InputTokens), grouped(s.OutputTokens)}
 		for _, currency := range currencies {
-			cells = append(cells, costText(s.Cost, currency, 2, "-"))
+			cells = append(cells, costText(s, currency))
 		}
 		if hasUnpriced {
 			cells = append(cells, grouped(s.TokensWithoutCost))

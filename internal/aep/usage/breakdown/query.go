@@ -12,11 +12,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
-// The defaults of a query.
-const (
-	DefaultSince = "30d"
-	DefaultBy    = "project"
-)
+// DefaultBy names the rows of a query that does not say.
+const DefaultBy = "project"
+
+const defaultDays = 30
 
 // Parameters lists what [ParseQuery] reads.
 var Parameters = []string{"since", "until", "by", "format"}
@@ -45,14 +44,18 @@ type Query struct {
 // error begins with the parameter's name.
 func ParseQuery(value func(name string) string, now time.Time) (q Query, err error) {
 	var ok bool
-	if q.Since, ok = parseSince(cmp.Or(value("since"), DefaultSince), now); !ok {
+	if q.Until, ok = usage.ParseDay(cmp.Or(value("until"), usage.DayOf(now.UnixMilli()).String())); !ok {
+		return q, errors.New("until must be a date such as 2026-01-31")
+	}
+	q.Since = q.Until - defaultDays + 1
+	if text := value("since"); text != "" {
+		q.Since, ok = parseSince(text, now)
+	}
+	if !ok {
 		return q, errors.New("since must be an age such as 30d, a date such as 2026-01-31, or an RFC 3339 time")
 	}
-	q.Until = max(usage.DayOf(now.UnixMilli()), q.Since)
-	if text := value("until"); text != "" {
-		if q.Until, ok = usage.ParseDay(text); !ok || q.Until < q.Since {
-			return q, fmt.Errorf("until must be a date from %s on", q.Since)
-		}
+	if q.Since > q.Until {
+		return q, fmt.Errorf("since must not be after the last day, %s", q.Until)
 	}
 	for name := range strings.SplitSeq(cmp.Or(value("by"), DefaultBy), ",") {
 		name = strings.TrimSpace(name)
