@@ -53,7 +53,7 @@ func TestRoutesOfDevices(t *testing.T) {
 	if got := d.Take(); len(got) != 1 || got[0].Title != "Notifications work" {
 		t.Errorf("got %+v", got)
 	}
-	d.AnswerWith(http.RedirectHandler(target.Endpoint, 307).ServeHTTP)
+	d.AnswerWith(http.RedirectHandler(target.Endpoint, http.StatusTemporaryRedirect).ServeHTTP)
 	wantOfDevices(t, f, "POST /devices/test", body, 200, `"status":307`)
 	if got := target.Take(); len(got) > 0 {
 		t.Errorf("the redirect was followed: %+v", got)
