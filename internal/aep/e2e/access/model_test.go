@@ -126,10 +126,14 @@ func (f *fleet) buffered() []*session {
 	return where(slices.Collect(maps.Values(f.sessions)), func(s *session) bool { return s.held != nil })
 }
 
-// buffer stores an event as R161 to R166 describe.
-func (f *fleet) buffer(e *event) {
+// buffer stores an event as R161 to R166 and R2258 describe.
+func (w *world) buffer(e *event) {
+	f := e.fleet
 	if f.held(e.Session) == nil {
 		if all := f.buffered(); len(all) == maxSessions {
+			if unclaimed := where(all, func(s *session) bool { return !w.isClaimed(f, s.held[0].Session) }); len(unclaimed) > 0 {
+				all = unclaimed
+			}
 			oldest := slices.MinFunc(all, func(a, b *session) int { return a.written - b.written })
 			oldest.floor, oldest.held = int(last(oldest.held).Seq), nil
 			f.evictions++
@@ -184,6 +188,8 @@ func (w *world) knows(g *grant, name string) bool {
 func (w *world) claimants(f *fleet, name string) []*client {
 	return where(w.clients, func(c *client) bool { return c.grant.fleet == f && c.holds(name) })
 }
+
+func (w *world) isClaimed(f *fleet, name string) bool { return len(w.claimants(f, name)) > 0 }
 
 // covers reports whether f covers a session that c claims (R644).
 func (f filter) covers(c *client, name string) bool {

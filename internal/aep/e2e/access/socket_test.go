@@ -48,7 +48,7 @@ func (w *world) accept(g *grant, e *event) {
 	e.fleet.stamp(g, e)
 	w.history = append(w.history, e)
 	if !e.NoSeq {
-		e.fleet.buffer(e)
+		w.buffer(e)
 	}
 	for _, c := range w.clients {
 		for _, v := range c.subs {
