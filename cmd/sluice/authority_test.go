@@ -32,6 +32,7 @@ var dialling = []string{
 	"adapter --url $URL --listen 127.0.0.1:0",
 	"aepws emit --url $URL $DIR/aepws.json",
 	"aepws tail --url $URL",
+	"ask --url $URL Deploy?",
 	"control cancel --url $URL --session s --run r",
 	"control pause --url $URL --session s",
 	"control respond --url $URL --session s --attention a --option o",
@@ -56,6 +57,7 @@ var dialling = []string{
 	"tail --url $URL --ws",
 	"timeline --url $URL s",
 	"token show --access $DIR/access.toml $TOKEN",
+	"usage --url $URL",
 }
 
 // notDialling has the commands that need no certificate authority of this kind.
