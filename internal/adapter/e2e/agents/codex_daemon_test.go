@@ -87,6 +87,7 @@ func TestCodexThroughItsDaemon(t *testing.T) {
 		})
 		w.Step("a subagent's question", func() {
 			win.AwaitFinished(win.Play(spawn(w.Model.Script(scriptmodel.Ask("touch ~/child")))))
+			win.AwaitText(codexDialog) // if it came later, it would take the next prompt's keys
 			s.Answer("--option", "allow")
 			w.AwaitFile("child")
 			s.AwaitEvent("delegation.subagent.stopped")

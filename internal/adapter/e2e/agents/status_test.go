@@ -114,7 +114,8 @@ func TestHookHidesTheDialog(t *testing.T) {
 		dialog := map[string]string{"codex": codexDialog, "qwen-code": "Allow execution"}[tool.Name]
 		w.Install(tool)
 		w.Sluice("adapter", "away")
-		win := w.Window(tool, "shop")
+		outsideDaemon := map[string][]string{"codex": {"-c", "model_reasoning_effort=low"}}[tool.Name]
+		win := w.Window(tool, "shop", outsideDaemon...)
 		prompt := win.Play(scriptmodel.Ask("touch ~/first"))
 		s := w.NextSession()
 		q := awaitHeldQuestion(w, s)
@@ -139,7 +140,7 @@ func TestHookHidesTheDialog(t *testing.T) {
 		win.Press("Escape")
 		s.AwaitState("idle")
 
-		// This is Codex's daemon, or the child of Qwen Code's launcher.
+		// This is Codex, or the child of Qwen Code's launcher.
 		w.Shell(`kill -9 $(grep -o '"pid":[0-9]*' ` + agenttest.StateDir + "/" + tool.Name + `.sessions.json | cut -d: -f2)`)
 		awaitKilled(w, s)
 	}, agenttest.Codex, agenttest.QwenCode)
