@@ -15,6 +15,8 @@ import (
 const (
 	// maxParts bounds the adapter's sessions that are compared with one twin.
 	maxParts = 256
+	// maxMissingParts is how many of those in a row may be deleted or too old.
+	maxMissingParts = 8
 	// maxUnpaired bounds the totals that a twin remembers for an adapter that is late.
 	maxUnpaired = 16
 )
@@ -59,12 +61,11 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 		}
 	}
 	add(all[base])
-	for n := 2; n <= maxParts; n++ {
-		part := all[base+"."+strconv.Itoa(n)]
-		if part == nil {
-			break
+	for n, found := 2, 1; n <= min(found+maxMissingParts+1, maxParts); n++ {
+		if part := all[base+"."+strconv.Itoa(n)]; part != nil {
+			add(part)
+			found = n
 		}
-		add(part)
 	}
 	if !reports && !slices.Contains(p.parts, m) {
 		add(m)

@@ -110,3 +110,18 @@ func TestATwinOfAnotherOwnerCountsApart(t *testing.T) {
 		r.want(map[usage.Names]usage.Amounts{{"", "alice", "probe"}: {Input: 10}, {"", "bob", "probe"}: {Input: 7}})
 	}
 }
+
+// Covers R2302.
+func TestATwinFindsAResumedSessionBehindADeletedOne(t *testing.T) {
+	r := newTotalsRig(t)
+	r.add(used("s", aep.TypeUsage, 0, 100, ""), used("s.otel", aep.TypeUsage, 1, 100, ""))
+	r.add(used("s.3", aep.TypeUsage, 0, 1000, ""), used("s.otel", aep.TypeUsage, 2, 1000, ""))
+	r.want(map[usage.Names]usage.Amounts{{"", "", "probe"}: {Input: 1100}})
+}
+
+// Covers R2301.
+func TestAFreeRunCoversOnlyItsOwnTokens(t *testing.T) {
+	r := newTotalsRig(t)
+	r.add(used("s", aep.TypeUsage, 0, 100, costing(0, "USD")), used("s", "run.finished", 1, 100, costing(0, "USD")))
+	r.want(map[usage.Names]usage.Amounts{{"", "", "probe", "", "USD"}: {Input: 100, Priced: 100}})
+}

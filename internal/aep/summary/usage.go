@@ -102,7 +102,7 @@ func (l *ledger) add(ev *aep.Event, u aep.Usage) (grown growth) {
 		grown.amounts = grown.plus(run.add(cost, isTotal))
 	}
 	grown.priced = grown.amounts[0] + grown.amounts[1]
-	if isTotal && earlier.parts[2] == 0 && earlier.total == (amounts{}) { // its cost covers the other events
+	if isTotal && u.Cost > 0 && earlier.parts[2] == 0 && earlier.total == (amounts{}) { // its cost covers the other events
 		grown.priced += partTokens
 	}
 	return grown
