@@ -15,6 +15,8 @@ type below struct {
 func (m *mapper) settle(n *node) {
 	sum := m.belowOf(n.id)
 	delete(m.awaited, n.id)
+	t := m.traceOf(n)
+	sum.requests = sum.requests || t.requests && n.isRoot() // a span in between may end later
 	if s := n.span; s != nil {
 		o := &outcome{op: s.op}
 		n.outcome = o
@@ -31,6 +33,7 @@ func (m *mapper) settle(n *node) {
 			sum.totals = sum.totals.plus(o.counted)
 		}
 	}
+	t.requests = t.requests || n.op() == opModel
 	n.settled = true
 	m.passUp(n, sum)
 }

@@ -185,6 +185,7 @@ func TestR1211UsageCountsOnce(t *testing.T) {
 	f(spans{agent(3, 2, 10, 20), spanRecord(2, 1, "execute_tool", 0, 30, nil)}, "run.finished span03")
 	f(spans{agent(2, 1, 0, 10), agent(3, 1, 10, 20)}, "run.finished trace", "run.finished span03")
 	f(spans{agent(2, 1, 0, 10), agent(3, 1, 5, 20)}, "run.finished trace", "run.finished span03")
+	f(spans{spanRecord(3, 2, "chat", 0, 10, someTokens), agent(1, 0, 0, 20), spanRecord(2, 1, "other", 0, 30, nil)}, "usage trace")
 
 	outer := spanRecord(2, 1, "chat", 0, 20, someTokens)
 	f(spans{spanRecord(4, 2, "chat", 5, 10, someTokens), outer}, "usage trace")

@@ -19,6 +19,8 @@ type trace struct {
 	ended   int  // runs that were open
 	awaited bool // the open run has events
 	used    bool // and usage among them
+
+	requests bool // one has ended
 }
 
 // stray is the session that is named for a trace, while it has events and no end.
