@@ -244,6 +244,8 @@ NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/test/a
 NO_RACE += %/e2e/conformance
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
+# They are slow with the detector, and seldom change.
+NO_RACE += internal/sync/device internal/sync/synccmd
 
 .PHONY: race-short
 race-short: $(NATS) ## run most packages' short tests with the race detector (builds nats-server once)
@@ -253,6 +255,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 test-slow: ## run what CI has no time for; do this before a release (70 minutes)
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
+	$(MAKE) cross
 	$(MAKE) test-portable
 	$(MAKE) test-tls
 	$(MAKE) fuzz
