@@ -52,11 +52,11 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 		base = withoutPart(base)
 		p.twin = all[base+aep.ReportedSuffix]
 	}
-	if p.twin == nil {
+	if p.twin == nil || !p.twin.joins(m) {
 		return p
 	}
 	add := func(part *summary) {
-		if part != nil && (p.twin.owner == "" || p.twin.owner == part.owner) {
+		if p.twin.joins(part) {
 			p.parts = append(p.parts, part)
 		}
 	}
@@ -67,13 +67,15 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 			found = n
 		}
 	}
-	if !reports && !slices.Contains(p.parts, m) {
-		add(m)
-	}
-	if !reports && !slices.Contains(p.parts, m) { // it has another owner
-		p.parts = nil
+	if !reports && !slices.Contains(p.parts, m) { // it lies beyond those
+		p.parts = append(p.parts, m)
 	}
 	return p
+}
+
+// joins reports whether a session, which may be nil, may share this twin's totals (R1747).
+func (m *summary) joins(part *summary) bool {
+	return part != nil && (m.owner == "" || m.owner == part.owner)
 }
 
 // beyond returns the part of m's growth that the pair's other half has not counted.
