@@ -247,12 +247,14 @@ func TestAskThatIsKilledLeavesAStaleQuestion(t *testing.T) {
 		t.Errorf("expires at %v, %v", expiry, err)
 	}
 
-	killed = w.ask("--timeout", "3s", "Deploy?")
-	second := w.row(func(r askRow) bool { return r.Session != first.Session && (len(r.Questions) > 0 || r.State == "ended") })
-	fixture.NoError(t, killed.Process.Kill())
-	second = w.row(func(r askRow) bool { return r.Session == second.Session && (r.Stale == 1 || r.State == "ended") })
-	if second.State == "ended" {
-		t.Skip("the question timed out before the kill")
+	var second askRow
+	earlier := map[string]bool{first.Session: true}
+	for timeout := time.Second; second.Stale == 0; timeout *= 2 { // a question may time out before the kill
+		killed = w.ask("--timeout", timeout.String(), "Deploy?")
+		second = w.row(func(r askRow) bool { return !earlier[r.Session] && (len(r.Questions) > 0 || r.State == "ended") })
+		earlier[second.Session] = true
+		_ = killed.Process.Kill() // it may have ended
+		second = w.row(func(r askRow) bool { return r.Session == second.Session && (r.Stale == 1 || r.State == "ended") })
 	}
 	if source := first.Questions[0].Source; source == second.Questions[0].Source {
 		t.Errorf("two calls have the source %s, so one keeps the other's question from becoming stale", source)
