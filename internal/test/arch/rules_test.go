@@ -98,7 +98,7 @@ var homes = func() map[string]home {
 		"github.com/schollz/progressbar/v3":   {code: commands},
 		"github.com/pelletier/go-toml/v2":     {code: []string{"internal/auth", "internal/adapter/install"}},
 		"github.com/boombuler/barcode":        {code: []string{"internal/aep/signin"}},
-		"github.com/rivo/uniseg":              {code: []string{"internal/client/render"}},
+		"github.com/rivo/uniseg":              {code: []string{"internal/client/render", "internal/aep/usage/breakdown"}},
 		"github.com/tailscale/hujson":         {code: []string{"internal/adapter/install"}},
 		"github.com/go-jose/go-jose/v4":       {code: []string{"internal/auth/signed"}},
 		"github.com/aymanbagabas/go-udiff":    {code: []string{"internal/adapter/install", "internal/adapter/hooks"}},

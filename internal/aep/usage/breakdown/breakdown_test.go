@@ -94,3 +94,14 @@ func FuzzQuery(f *testing.F) {
 		}
 	})
 }
+
+func TestATableAlignsWideNames(t *testing.T) {
+	b := NewBuilder(Query{By: []string{"project"}})
+	b.Add("", usage.Entry{Names: usage.Names{"店舗管理"}, Amounts: usage.Amounts{Input: 1, Priced: 1}})
+	const want = "PROJECT   INPUT  OUTPUT\n" +
+		"店舗管理      1       0\n" +
+		"TOTAL         1       0\n"
+	if got := string(b.Answer(time.Time{}).Text(Table)); !strings.HasPrefix(got, want) {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}

@@ -9,8 +9,9 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
+
+	"github.com/rivo/uniseg"
 
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
@@ -112,60 +113,63 @@ func costText(s Sum, currency string) string {
 
 func (a *Answer) table() []byte {
 	currencies, hasUnpriced := a.currencies(), a.Total.TokensWithoutCost > 0
-	head := []string{"INPUT", "OUTPUT"}
+	var head []string
+	for _, column := range a.By {
+		head = append(head, strings.ToUpper(plain(column)))
+	}
+	head = append(head, "INPUT", "OUTPUT")
 	for _, currency := range currencies {
 		head = append(head, plain(currency))
 	}
 	if hasUnpriced {
 		head = append(head, "TOKENS WITHOUT COST")
 	}
-	names, numbers := []string{""}, [][]string{head}
-	for _, column := range a.By {
-		names[0] += strings.ToUpper(plain(column)) + "\t"
-	}
-	add := func(name string, s Sum) {
-		cells := []string{grouped(s.InputTokens), grouped(s.OutputTokens)}
+	rows := [][]string{head}
+	add := func(cells []string, s Sum) {
+		cells = append(cells, grouped(s.InputTokens), grouped(s.OutputTokens))
 		for _, currency := range currencies {
 			cells = append(cells, costText(s, currency))
 		}
 		if hasUnpriced {
 			cells = append(cells, grouped(s.TokensWithoutCost))
 		}
-		names, numbers = append(names, name), append(numbers, cells)
+		rows = append(rows, cells)
 	}
 	for _, row := range a.Rows {
-		name := ""
+		var names []string
 		for _, column := range a.By {
-			name += cmp.Or(plain(row.name(column)), "-") + "\t"
+			names = append(names, cmp.Or(plain(row.name(column)), "-"))
 		}
-		add(name, row.Sum)
+		add(names, row.Sum)
 	}
-	add("TOTAL"+strings.Repeat("\t", len(a.By)), a.Total)
-
-	var out strings.Builder
-	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
-	for i, line := range alignRight(numbers) {
-		fmt.Fprintln(w, names[i]+line)
-	}
-	_ = w.Flush() // into memory
-	return []byte(out.String() + "\n" + strings.Join(a.Notes(), "\n") + "\n")
+	total := make([]string, len(a.By))
+	copy(total, []string{"TOTAL"})
+	add(total, a.Total)
+	return []byte(align(rows, len(a.By)) + "\n" + strings.Join(a.Notes(), "\n") + "\n")
 }
 
-// alignRight joins the cells of each row, which all have as many.
-func alignRight(rows [][]string) (lines []string) {
+// align writes rows that have equally many cells. So many columns are names, and the others
+// align right.
+func align(rows [][]string, names int) string {
 	widths := make([]int, len(rows[0]))
 	for _, cells := range rows {
 		for i, text := range cells {
-			widths[i] = max(widths[i], len(text))
+			widths[i] = max(widths[i], uniseg.StringWidth(text))
 		}
 	}
+	var out strings.Builder
 	for _, cells := range rows {
 		for i, text := range cells {
-			cells[i] = fmt.Sprintf("%*s", widths[i], text)
+			padding := strings.Repeat(" ", widths[i]-uniseg.StringWidth(text))
+			if i < names {
+				cells[i] = text + padding
+			} else {
+				cells[i] = padding + text
+			}
 		}
-		lines = append(lines, strings.Join(cells, "  "))
+		out.WriteString(strings.Join(cells, "  ") + "\n")
 	}
-	return lines
+	return out.String()
 }
 
 // grouped writes a number with commas.
