@@ -25,6 +25,9 @@ type Event struct {
 	Project, Host, Person string // Host is also part of Source
 
 	Data []byte // a JSON object
+
+	// Inherits says that its span names no session. With another Memory, it may get another.
+	Inherits bool
 }
 
 // HasRecord reports whether the event stands for a record. The end of a session

@@ -176,9 +176,10 @@ func (m *mapper) mapSpans() {
 	m.relate()
 	for _, s := range m.spans {
 		m.pause()
-		o := m.nodes[s.id].outcome
+		n := m.nodes[s.id]
+		o := n.outcome
 		e := s.origin.event(s.agent, o.session)
-		e.Run, e.Subject = o.run, s.name
+		e.Run, e.Subject, e.Inherits = o.run, s.name, n.named == ""
 		// The second event of a span has the first as its cause.
 		add := func(eventType string, at time.Time, data []byte) {
 			e.Cause, e.ID = e.ID, digest(eventType, string(s.id.trace[:]), string(s.id.span[:]))

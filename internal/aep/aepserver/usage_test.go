@@ -3,9 +3,11 @@ package aepserver
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 func (r *fileRig) wantTokens(want int) {
@@ -37,5 +39,44 @@ func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 		}
 		r.store(ofSession("s.otel", usageEvent(1, aep.TypeUsage, "", 10, "1")))
 		r.wantTokens(10)
+	})
+}
+
+// Covers R2302.
+func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		for _, session := range []string{"s", "s.2", "s.3"} {
+			r.store(ofSession(session, usageEvent(0, aep.TypeUsage, "", 10, "1")))
+		}
+		r.crowd(200)
+		r.store(ofSession("s.otel", usageEvent(1, aep.TypeUsage, "", 30, "3")))
+		r.wantTokens(30)
+	})
+}
+
+// Covers R1608 and R2300.
+func TestTotalsHaveWhatAnotherRelayHasSavedAhead(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		behind := fileRig{cfg: r.cfg}
+		behind.start(t)
+		r.crowd(200)
+		time.Sleep(15 * time.Second)
+		r.store(usageEvent(0, aep.TypeUsage, "", 10, "1"))
+		r.restart(t)
+		time.Sleep(15 * time.Second)
+		behind.wantTokens(10)
+	})
+}
+
+// Covers R2333.
+func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.export("blue", relaytest.ChatSpan("talk", 3))
+		r.export("blue", unnamedChild)
+		r.wantTokens(2)
+		r.restart(t)
+		r.export("blue", unnamedChild)
+		r.wantTokens(2)
+		r.wantListed("talk.otel:2")
 	})
 }

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// minReportedIDs is how many of its latest ids a fleet is sure to remember. It keeps up
-	// to twice as many, in about 6 MB.
+	// minReportedIDs is how many of its latest ids a fleet is sure to remember. Each has two
+	// keys, which take about 6 MB in all.
 	minReportedIDs = 1 << 16
 	// They are dropped, and saved, in runs of runIDs.
 	runIDs  = 1 << 12
-	maxRuns = 2 * minReportedIDs / runIDs
+	maxRuns = 2*minReportedIDs/runIDs + 1
 )
 
 // reportedIDs remembers the latest events of a fleet's sessions that come from
@@ -28,7 +28,8 @@ const (
 type reportedIDs struct {
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu. Each key has the clock of its addition. A session's deletion is the
-	// key with the empty id, which outlasts the ids that it cancels.
+	// key with the empty id, which outlasts the ids that it cancels. An id's second key has
+	// the empty session.
 	clocks map[uint64]uint64
 	clock  uint64              // the number of additions
 	runs   map[uint64][]uint64 // their keys; the run of one is clock / runIDs
@@ -49,12 +50,14 @@ func (t *reportedIDs) add(session, id string) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	run := t.clock / runIDs
-	if t.clock%runIDs == 0 && run >= maxRuns {
-		t.dropLocked(run - maxRuns)
+	for _, name := range [...]string{"", session} { // the first is also dropped first
+		run := t.clock / runIDs
+		if t.clock%runIDs == 0 && run >= maxRuns {
+			t.dropLocked(run - maxRuns)
+		}
+		t.addLocked(reportedKey(name, id))
+		t.changedLocked(run)
 	}
-	t.addLocked(reportedKey(session, id))
-	t.changedLocked(run)
 }
 
 func (t *reportedIDs) addLocked(key uint64) {
@@ -88,6 +91,14 @@ func (t *reportedIDs) has(session, id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.clocks[key] > t.clocks[deletion]
+}
+
+// hasElsewhere reports whether only another session has had an id.
+func (t *reportedIDs) hasElsewhere(session, id string) bool {
+	key, anywhere := reportedKey(session, id), reportedKey("", id)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.clocks[anywhere] > 0 && t.clocks[key] == 0
 }
 
 func (t *reportedIDs) delete(session string) { t.add(session, "") }

@@ -13,6 +13,9 @@ func (f *Fleet) HoldsReported(session, source, id string) bool {
 	return f.ids.has(session, id) || f.Buffers.Holds(session, entry.DedupeKeyOf(source, id))
 }
 
+// HeldElsewhere reports whether an id came from OpenTelemetry under another session's name.
+func (f *Fleet) HeldElsewhere(session, id string) bool { return f.ids.hasElsewhere(session, id) }
+
 // NumberedTwice reports whether ev is a record that is held under another seq, because
 // two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.
 func (f *Fleet) NumberedTwice(ev *aep.Event) bool {

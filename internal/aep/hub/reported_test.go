@@ -23,6 +23,14 @@ func TestReportedIDsAreBounded(t *testing.T) {
 	if ids.has("a.otel", "0") || !ids.has("a.otel", strconv.Itoa(n-minReportedIDs)) || ids.has("b.otel", strconv.Itoa(n-1)) || ids.has("a", "0") {
 		t.Errorf("wrong ids among %d", len(ids.clocks))
 	}
+	oldest := strconv.Itoa(n - minReportedIDs)
+	if !ids.hasElsewhere("b.otel", oldest) || ids.hasElsewhere("b.otel", "0") {
+		t.Error("wrong ids of other sessions")
+	}
+	ids.delete("a.otel")
+	if ids.has("a.otel", oldest) || ids.hasElsewhere("a.otel", oldest) {
+		t.Error("an id outlasts its session")
+	}
 }
 
 // Covers R1227.

@@ -33,6 +33,9 @@ func (s *Store) stored(f *hub.Fleet, session string) (history.Item, error) {
 func (s *Store) recall(f *hub.Fleet, session string) {
 	it, err := s.stored(f, session)
 	if err == nil && it.Data != nil {
+		err = s.recallTotals(f, it)
+	}
+	if err == nil && it.Data != nil {
 		err = f.Summaries.Load(it)
 	}
 	if err == nil {

@@ -86,7 +86,29 @@ func (k *sink) recount() error {
 // so that what both report counts once.
 func (s *Store) recallWithTwin(f *hub.Fleet, session string) {
 	if unsaved, archived := f.Summaries.Locate(session); unsaved != nil || archived {
-		s.recall(f, session)
-		s.recall(f, summary.TwinOf(session))
+		summary.RecallPair(session, func(name string) bool {
+			s.recall(f, name)
+			_, exists := f.Summaries.ExtentOf(name)
+			return exists
+		})
 	}
+}
+
+// recallTotals precedes the loading of a summary. If another relay has saved that with
+// events that this one has yet to read, the totals need them from there too (USAGE-1).
+func (s *Store) recallTotals(f *hub.Fleet, it history.Item) error {
+	archive, applied := s.archive.Load(), s.applied.place
+	if archive == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
+		return nil
+	}
+	for _, key := range s.hub.Usage.KeysOf(f.Name, applied.Time, it.Millis) {
+		day, err := (*archive).Get(key)
+		if err != nil {
+			return err
+		}
+		if day.Data != nil {
+			s.hub.Usage.Load([]history.Item{day}, 0)
+		}
+	}
+	return nil
 }

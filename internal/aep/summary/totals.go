@@ -21,13 +21,30 @@ const (
 	maxUnpaired = 16
 )
 
-// TwinOf returns the name under which a session's other half would be: the adapter's
-// for one that only reports, and the reverse.
-func TwinOf(session string) string {
-	if base, reports := strings.CutSuffix(session, aep.ReportedSuffix); reports {
-		return base
+// RecallPair names a session, and those with which it may share its totals. recall brings
+// a summary into memory, and reports whether there is one.
+func RecallPair(session string, recall func(name string) (exists bool)) {
+	exists := recall(session)
+	base, reports := strings.CutSuffix(session, aep.ReportedSuffix)
+	if reports {
+		exists = exists || recall(base) // most have no other half, so a new one asks only once
+	} else {
+		base = withoutPart(session)
+		exists = recall(base + aep.ReportedSuffix)
 	}
-	return withoutPart(session) + aep.ReportedSuffix
+	if exists {
+		eachPart(base, recall)
+	}
+}
+
+// eachPart visits ID, ID.2 and so on, until too many in a row do not exist.
+func eachPart(base string, visit func(name string) (exists bool)) {
+	visit(base)
+	for n, found := 2, 1; n <= min(found+maxMissingParts+1, maxParts); n++ {
+		if visit(base + "." + strconv.Itoa(n)) {
+			found = n
+		}
+	}
 }
 
 // withoutPart returns ID for ID.N, under which an ended session goes on.
@@ -55,18 +72,13 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 	if p.twin == nil || !p.twin.joins(m) {
 		return p
 	}
-	add := func(part *summary) {
+	eachPart(base, func(name string) bool {
+		part := all[name]
 		if p.twin.joins(part) {
 			p.parts = append(p.parts, part)
 		}
-	}
-	add(all[base])
-	for n, found := 2, 1; n <= min(found+maxMissingParts+1, maxParts); n++ {
-		if part := all[base+"."+strconv.Itoa(n)]; part != nil {
-			add(part)
-			found = n
-		}
-	}
+		return part != nil
+	})
 	if !reports && !slices.Contains(p.parts, m) { // it lies beyond those
 		p.parts = append(p.parts, m)
 	}
@@ -93,7 +105,9 @@ func (p pair) beyond(m *summary, grown growth) growth {
 			grown.amounts[i] = min(n, max(own[i]-other[i], 0))
 		}
 	}
-	grown.priced = min(grown.priced, grown.amounts[0]+grown.amounts[1])
+	if other[2] > 0 || grown.amounts[2] == 0 { // else this cost also covers the other half's tokens
+		grown.priced = min(grown.priced, grown.amounts[0]+grown.amounts[1])
+	}
 	return grown
 }
 

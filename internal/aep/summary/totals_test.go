@@ -125,3 +125,19 @@ func TestAFreeRunCoversOnlyItsOwnTokens(t *testing.T) {
 	r.add(used("s", aep.TypeUsage, 0, 100, costing(0, "USD")), used("s", "run.finished", 1, 100, costing(0, "USD")))
 	r.want(map[usage.Names]usage.Amounts{{"", "", "probe", "", "USD"}: {Input: 100, Priced: 100}})
 }
+
+// Covers R2302.
+func TestATwinsCostCoversTheTokensOfBoth(t *testing.T) {
+	unpriced, priced := used("s", aep.TypeUsage, 0, 100, ""), used("s.otel", aep.TypeUsage, 0, 100, costing(1, "USD"))
+	for _, events := range [][]relaytest.Event{{unpriced, priced}, {priced, unpriced}} {
+		r := newTotalsRig(t)
+		r.add(events...)
+		var sum usage.Amounts
+		for _, amounts := range r.totals {
+			sum = sum.Plus(amounts)
+		}
+		if want := (usage.Amounts{Input: 100, Priced: 100, Cost: 1e9}); sum != want {
+			t.Errorf("with %s first: %+v, want %+v", events[0].Session, sum, want)
+		}
+	}
+}

@@ -34,6 +34,21 @@ func (x *extent) describe(c *fields.Codec) {
 	})
 }
 
+func keyOf(fleet string, date Day) history.ItemKey {
+	return history.ItemKey{Kind: history.ItemUsage, Fleet: fleet, Name: date.String()}
+}
+
+// KeysOf returns the keys of a fleet's days from one time to another, in Unix milliseconds.
+// It leaves out those that are not kept.
+func (s *Books) KeysOf(fleet string, from, to int64) (keys []history.ItemKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for date := max(DayOf(from), s.first); date <= DayOf(to) && len(keys) < s.days; date++ {
+		keys = append(keys, keyOf(fleet, date))
+	}
+	return keys
+}
+
 // Loaded says what a checkpoint's items lack.
 type Loaded struct {
 	NoExtent bool // the checkpoint was written without totals, or that item is damaged
@@ -150,7 +165,7 @@ func (b *Book) appendItemsLocked(items []history.Item, fleet string, whole bool)
 		dates = maps.Keys(b.days)
 	}
 	for date := range dates {
-		it := history.Item{ItemKey: history.ItemKey{Kind: history.ItemUsage, Fleet: fleet, Name: date.String()}}
+		it := history.Item{ItemKey: keyOf(fleet, date)}
 		if d := b.days[date]; d != nil {
 			it.Data = d.pack()
 		}
