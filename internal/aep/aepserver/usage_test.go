@@ -54,6 +54,31 @@ func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 	})
 }
 
+// The adapter returns after an outage, and sends what its twin has reported. Covers R2302.
+func TestATwinCountsOnceAfterAClaimHasRecalledItsOtherHalf(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.store(typed(0, "session.started", ""))
+		r.store(ofSession("s.otel", usageEvent(0, aep.TypeUsage, "", 10, "1")))
+		r.crowd(200)
+		r.socketWith("t-blue", helloClaiming("a", "s"))
+		time.Sleep(time.Second)
+		r.store(usageEvent(1, aep.TypeUsage, "", 10, "1"))
+		r.wantTokens(10)
+	})
+}
+
+// A claimed session stays in memory longer than its twin. Covers R2302.
+func TestATwinCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.store(typed(0, "session.started", ""))
+		r.socketWith("t-blue", helloClaiming("a", "s"))
+		r.store(ofSession("s.otel", usageEvent(0, aep.TypeUsage, "", 10, "1")))
+		r.crowd(200)
+		r.store(usageEvent(1, aep.TypeUsage, "", 10, "1"))
+		r.wantTokens(10)
+	})
+}
+
 // Covers R1608 and R2300.
 func TestTotalsHaveWhatAnotherRelayHasSavedAhead(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {

@@ -3,6 +3,7 @@ package store
 import (
 	"sync"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -83,9 +84,18 @@ func (k *sink) recount() error {
 }
 
 // recallWithTwin is recall for an event. A session that comes into memory brings its twin,
-// so that what both report counts once.
-func (s *Store) recallWithTwin(f *hub.Fleet, session string) {
-	if unsaved, archived := f.Summaries.Locate(session); unsaved != nil || archived {
+// so that what both report counts once. So does an adapter's usage, because a claim recalls
+// and keeps only the adapter's session.
+func (s *Store) recallWithTwin(f *hub.Fleet, session string, ev *aep.Event) {
+	if !f.Summaries.HasArchived() {
+		return
+	}
+	mayBeStored := func(name string) bool {
+		unsaved, archived := f.Summaries.Locate(name)
+		return unsaved != nil || archived
+	}
+	twin := summary.TwinToCompare(ev)
+	if mayBeStored(session) || twin != "" && mayBeStored(twin) {
 		summary.RecallPair(session, func(name string) bool {
 			s.recall(f, name)
 			_, exists := f.Summaries.ExtentOf(name)

@@ -37,6 +37,15 @@ func RecallPair(session string, recall func(name string) (exists bool)) {
 	}
 }
 
+// TwinToCompare returns the session that may have reported an adapter's usage first, or ""
+// for any other event.
+func TwinToCompare(ev *aep.Event) string {
+	if strings.HasSuffix(ev.Session(), aep.ReportedSuffix) || usageOf(ev) == (aep.Usage{}) {
+		return ""
+	}
+	return withoutPart(ev.Session()) + aep.ReportedSuffix
+}
+
 // eachPart visits ID, ID.2 and so on, until too many in a row do not exist.
 func eachPart(base string, visit func(name string) (exists bool)) {
 	visit(base)
@@ -97,19 +106,24 @@ func (p pair) beyond(m *summary, grown growth) growth {
 		other = other.plus(part.ledger.in(grown.currency))
 	}
 	own = p.twin.ledger.in(grown.currency)
+	others := p.parts
 	if m != p.twin {
 		own, other = other, own
+		others = []*summary{p.twin}
 	}
 	for i, n := range grown.amounts {
 		if other[i] > 0 {
 			grown.amounts[i] = min(n, max(own[i]-other[i], 0))
 		}
 	}
-	if other[2] > 0 || grown.amounts[2] == 0 { // else this cost also covers the other half's tokens
+	if grown.amounts[2] == 0 || slices.ContainsFunc(others, (*summary).hasCost) { // else this cost also covers the other half's tokens
 		grown.priced = min(grown.priced, grown.amounts[0]+grown.amounts[1])
 	}
 	return grown
 }
+
+// hasCost reports whether the session has a cost in any currency.
+func (m *summary) hasCost() bool { return m.ledger != nil && m.ledger.amounts[2] > 0 }
 
 // spend returns the change of an event by which m's usage has grown.
 func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day usage.Day) usage.Entry {

@@ -141,3 +141,13 @@ func TestATwinsCostCoversTheTokensOfBoth(t *testing.T) {
 		}
 	}
 }
+
+// Covers R2302.
+func TestTwinsWithTwoCurrenciesCoverTheirTokensOnce(t *testing.T) {
+	r := newTotalsRig(t)
+	r.add(used("s", aep.TypeUsage, 0, 100, costing(1, "EUR")), used("s.otel", aep.TypeUsage, 0, 100, costing(1, "USD")))
+	r.want(map[usage.Names]usage.Amounts{
+		{"", "", "probe", "", "EUR"}: {Input: 100, Priced: 100, Cost: 1e9},
+		{"", "", "probe", "", "USD"}: {Cost: 1e9},
+	})
+}
