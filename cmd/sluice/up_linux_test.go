@@ -82,9 +82,9 @@ func (l *laptop) read(path string) string {
 
 // R1310
 func TestUpStopsGracefullyWithItsTerminal(t *testing.T) {
-	if signal.Ignored(syscall.SIGHUP) {
-		t.Skip("SIGHUP is ignored, as under nohup, and the command would inherit that")
-	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // else, under nohup, the command would inherit that it is ignored
+	defer signal.Stop(hangups)
 	newLaptop(t).start(nil, "up --port 0", upReady).stopWith(syscall.SIGHUP)
 }
 
