@@ -17,11 +17,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// countingFile is a history.db that counts the batches that are read, and the summaries
-// that are saved.
+// countingFile is a history.db that counts the batches that are read, the summaries
+// that are saved, and the items that are sought.
 type countingFile struct {
 	*historystore.Log
-	read, saved atomic.Int64
+	read, saved, sought atomic.Int64
 	// extraBytes is added to the size of the summaries until one is erased.
 	extraBytes atomic.Int64
 	// cutsSaves makes it fail after the first part of each save.
@@ -55,6 +55,11 @@ func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 		}
 	}
 	return l.Log.Save(ctx, p)
+}
+
+func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
+	l.sought.Add(1)
+	return l.Log.Get(key)
 }
 
 func (l *countingFile) SummaryBytes() (map[string]int64, error) {

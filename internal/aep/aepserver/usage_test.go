@@ -105,3 +105,15 @@ func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
 		r.wantListed("talk.otel:2")
 	})
 }
+
+func TestOnlyASessionsFirstEventSeeksItsTwin(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.crowd(200)
+		r.store(typed(0, "session.started", ""))
+		before := r.file.sought.Load()
+		r.store(usageEvent(1, aep.TypeUsage, "", 10, "1"), usageEvent(2, aep.TypeUsage, "", 10, "1"))
+		if more := r.file.sought.Load() - before; before == 0 || more > 0 {
+			t.Errorf("%d items were sought at first, and %d for usage", before, more)
+		}
+	})
+}

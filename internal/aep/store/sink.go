@@ -205,7 +205,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			continue
 		}
 		if r.Kind == history.KindEvent {
-			k.s.recallWithTwin(f, r.Session, ev)
+			k.s.recallWithTwin(f, ev)
 		}
 		e := f.Key.StoredEntry(ev, r.After, r.Waited)
 		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamped) {

@@ -83,25 +83,17 @@ func (k *sink) recount() error {
 	})
 }
 
-// recallWithTwin is recall for an event. A session that comes into memory brings its twin,
-// so that what both report counts once. So does an adapter's usage, because a claim recalls
-// and keeps only the adapter's session.
-func (s *Store) recallWithTwin(f *hub.Fleet, session string, ev *aep.Event) {
-	if !f.Summaries.HasArchived() {
+// recallWithTwin is recall for an event. The session brings its twin, so that what both
+// report counts once.
+func (s *Store) recallWithTwin(f *hub.Fleet, ev *aep.Event) {
+	if !f.Summaries.MayLackPair(ev) {
 		return
 	}
-	mayBeStored := func(name string) bool {
-		unsaved, archived := f.Summaries.Locate(name)
-		return unsaved != nil || archived
-	}
-	twin := summary.TwinToCompare(ev)
-	if mayBeStored(session) || twin != "" && mayBeStored(twin) {
-		summary.RecallPair(session, func(name string) bool {
-			s.recall(f, name)
-			_, exists := f.Summaries.ExtentOf(name)
-			return exists
-		})
-	}
+	summary.RecallPair(ev.Session(), func(name string) bool {
+		s.recall(f, name)
+		_, exists := f.Summaries.ExtentOf(name)
+		return exists
+	})
 }
 
 // recallTotals precedes the loading of a summary. If another relay has saved that with

@@ -28,7 +28,7 @@ func TestClaimedSummariesGoLast(t *testing.T) {
 	visited := 0
 	r.Each(new(aep.Filter), false, func(LastWrite) { visited++ })
 	var order []string
-	for m := r.oldestLocked(); m != nil; m = r.oldestLocked() {
+	for m := r.people.oldest(); m != nil; m = r.people.oldest() {
 		order = append(order, m.name)
 		r.Delete(m.name, Place{})
 	}

@@ -68,12 +68,12 @@ func (ps *people) Pop() any {
 	return p
 }
 
-// oldestLocked returns the summary that goes next, or nil if there is none.
-func (t *Table) oldestLocked() *summary {
-	if len(t.people) == 0 {
+// oldest returns the summary that goes next, or nil if there is none.
+func (ps people) oldest() *summary {
+	if len(ps) == 0 {
 		return nil
 	}
-	m, _ := t.people[0].oldest()
+	m, _ := ps[0].oldest()
 	return m
 }
 

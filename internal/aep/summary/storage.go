@@ -111,6 +111,7 @@ func (t *Table) evictLocked(m *summary) {
 		t.setUnsavedLocked(m.name, new(m.item()))
 	}
 	t.archived = true
+	pairOf(t.byName, m).split()
 	t.removeLocked(m)
 }
 

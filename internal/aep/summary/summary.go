@@ -50,6 +50,7 @@ type summary struct {
 	claim    claimState
 	inWindow bool // see rowWalk
 	moved    bool // a claim has put it ahead of summaries that may have been written later
+	hasPair  bool // its twin and that one's other sessions, if any, are in memory
 	hasRow   bool
 	wasHeard bool  // at the last sweep or write
 	size     int32 // bytes() after the latest write

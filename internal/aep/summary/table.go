@@ -121,6 +121,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 			t.changedLocked(twin)
 		}
 	}
+	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{} // see MayLackPair
 	if added.IsNew {
 		grown := m.count(ev, used)
 		if used != (aep.Usage{}) {
@@ -160,7 +161,7 @@ func (t *Table) shrink(share int64) {
 	questions := 0
 	t.mu.Lock()
 	for t.bytes > share && t.set.exceeded() {
-		m := t.oldestLocked()
+		m := t.people.oldest()
 		questions += len(m.questions())
 		t.evictLocked(m)
 	}

@@ -37,13 +37,16 @@ func RecallPair(session string, recall func(name string) (exists bool)) {
 	}
 }
 
-// TwinToCompare returns the session that may have reported an adapter's usage first, or ""
-// for any other event.
-func TwinToCompare(ev *aep.Event) string {
-	if strings.HasSuffix(ev.Session(), aep.ReportedSuffix) || usageOf(ev) == (aep.Usage{}) {
-		return ""
+// MayLackPair reports whether [RecallPair] must precede an event: if its session is not in
+// memory, or if it has usage and a half of its pair may have left.
+func (t *Table) MayLackPair(ev *aep.Event) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.archived {
+		return false
 	}
-	return withoutPart(ev.Session()) + aep.ReportedSuffix
+	m := t.byName[ev.Session()]
+	return m == nil || !m.hasPair && usageOf(ev) != aep.Usage{}
 }
 
 // eachPart visits ID, ID.2 and so on, until too many in a row do not exist.
@@ -92,6 +95,13 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 		p.parts = append(p.parts, m)
 	}
 	return p
+}
+
+// split notes that one of the pair leaves memory.
+func (p pair) split() {
+	for _, part := range p.parts {
+		part.hasPair, p.twin.hasPair = false, false
+	}
 }
 
 // joins reports whether a session, which may be nil, may share this twin's totals (R1747).
