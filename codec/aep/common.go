@@ -30,6 +30,16 @@ func CommonOf(e *Event) Common {
 	return Common(b)
 }
 
+// IsValid reports whether c consists of whole attributes. With and
+// Filter.MatchCommon need that, so check a Common that was read from storage.
+func (c Common) IsValid() bool {
+	at := 0
+	for at+commonHead <= len(c) {
+		at += commonHead + int(c[at+1]) + int(c[at+2])
+	}
+	return at == len(c)
+}
+
 // With returns those of the attributes that e has too, spelled the same. It
 // allocates only if it drops one.
 func (c Common) With(e *Event) Common {

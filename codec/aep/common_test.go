@@ -44,6 +44,9 @@ func TestMatchCommon(t *testing.T) {
 			t.Errorf("%.60s: got %t", text, got)
 		}
 	}
+	if !common.IsValid() || common[:len(common)-1].IsValid() || (common + "\x00").IsValid() {
+		t.Errorf("%q alone must be valid, not one byte less or more", common)
+	}
 	if n := testing.AllocsPerRun(10, func() { common = common.With(other) }); n != 0 {
 		t.Errorf("%v allocations for an event that agrees", n)
 	}

@@ -38,6 +38,7 @@ func (s *stored) describe(c *fields.Codec) {
 	fields.Number(c, &s.heardMillis)
 
 	fields.Text(c, &m.common)
+	c.Require(m.common.IsValid())
 	fields.Text(c, &m.agent)
 	fields.Number(c, &m.events)
 	fields.List(c, &m.seen, func(c *fields.Codec, r *seenRange) {
