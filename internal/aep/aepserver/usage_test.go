@@ -93,6 +93,30 @@ func TestTotalsHaveWhatAnotherRelayHasSavedAhead(t *testing.T) {
 	})
 }
 
+// Covers R1608 and R2300.
+func TestTotalsHaveWhatAnotherRelayHasErased(t *testing.T) {
+	f := func(sessions ...string) {
+		t.Helper()
+		withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+			behind := fileRig{cfg: r.cfg}
+			behind.start(t)
+			for _, session := range sessions {
+				r.store(ofSession(session, usageEvent(0, aep.TypeUsage, "", 10, "1")))
+			}
+			queryRig{rig: r.rig}.ask("DELETE /sessions?fleet=blue&session=erased", "Authorization: Bearer t-plain").wantSoon(" 200 ")
+			time.Sleep(15 * time.Second)
+			behind.wantTokens(10 * len(sessions))
+
+			behind.store(ofSession("later", usageEvent(0, aep.TypeUsage, "", 1, "1")))
+			behind.restart(t)
+			behind.wantTokens(10*len(sessions) + 1)
+		})
+	}
+	f("erased")
+	f("kept", "erased")
+	f("erased", "kept")
+}
+
 // Covers R2333.
 func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {

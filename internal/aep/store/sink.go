@@ -41,6 +41,8 @@ type sink struct {
 	lasting     []history.Item // from Keep, until the next Reset
 	hasRecord   bool           // a stored one has been applied since the last Reset
 	lacksTotals bool           // the checkpoint lacks some totals of usage that the log may have
+	// adopted has, for each fleet, the last mark of another relay whose totals were taken.
+	adopted map[string]uint64
 }
 
 // applied is the place of the last event that the sink has ingested. Rows in the live

@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -32,6 +33,7 @@ func (k *sink) reopenTotals(log history.State) {
 	}
 	loaded := k.LoadUsage(k.lasting, log.Last)
 	k.lasting, k.hasRecord = nil, false
+	k.adopted = map[string]uint64{}
 	k.lacksTotals = books.AreKept() && (loaded.NoExtent || loaded.Damaged > 0)
 	if loaded.Damaged > 0 {
 		k.s.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
@@ -54,9 +56,28 @@ func (k *sink) noteDroppedTotals(fleets map[string]history.Drop) {
 
 // checkErased precedes a deletion.
 func (k *sink) checkErased(f *hub.Fleet, marker *history.Record) {
-	if k.s.restoring.Load() && !f.Knows(marker.Session) && !f.Summaries.HasArchived() {
+	err := k.adoptErased(f, marker.After.Batch)
+	if err != nil || k.s.restoring.Load() && !f.Knows(marker.Session) && !f.Summaries.HasArchived() {
 		k.s.hub.NoteErased(f.Name, marker.After)
 	}
+}
+
+// adoptErased takes the totals of another relay that has saved beyond a deletion. That one
+// may have erased the session's events before this one has read them.
+func (k *sink) adoptErased(f *hub.Fleet, deletion uint64) error {
+	archive := k.s.archive.Load()
+	if archive == nil || deletion <= k.adopted[f.Name] {
+		return nil
+	}
+	mark, err := (*archive).Get(history.ItemKey{Kind: history.ItemMark})
+	if err != nil || mark.At.Batch < deletion {
+		return err
+	}
+	if err := k.s.adoptTotals(*archive, f, 0, time.Now().UnixMilli()); err != nil {
+		return err
+	}
+	k.adopted[f.Name] = mark.At.Batch
+	return nil
 }
 
 // startOfLog returns when the oldest record was stored, or 0.
@@ -103,14 +124,17 @@ func (s *Store) recallTotals(f *hub.Fleet, it history.Item) error {
 	if archive == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
 		return nil
 	}
-	for _, key := range s.hub.Usage.KeysOf(f.Name, applied.Time, it.Millis) {
-		day, err := (*archive).Get(key)
+	return s.adoptTotals(*archive, f, applied.Time, it.Millis)
+}
+
+// adoptTotals takes a fleet's saved days from one time to another, in Unix milliseconds.
+func (s *Store) adoptTotals(archive history.Archive, f *hub.Fleet, from, to int64) error {
+	for _, key := range s.hub.Usage.KeysOf(f.Name, from, to) {
+		day, err := archive.Get(key)
 		if err != nil {
 			return err
 		}
-		if day.Data != nil {
-			s.hub.Usage.Load([]history.Item{day}, 0)
-		}
+		s.hub.Usage.Adopt(day)
 	}
 	return nil
 }

@@ -118,7 +118,7 @@ func FuzzSheet(f *testing.F) {
 		data := append([]byte{history.CheckpointVersion}, body...)
 		data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 		b := NewBooks(1, noon).Of("f")
-		if b.load(DayOf(noon.UnixMilli()), data) {
+		if b.load(DayOf(noon.UnixMilli()), data, false) {
 			spend(b, 0, 0, Names{"new"})
 			if tokensByDay(b) == "" && len(b.current.open.lines) == 0 {
 				t.Error("a loaded sheet takes nothing")

@@ -67,7 +67,7 @@ func (s *Books) Load(items []history.Item, last uint64) (loaded Loaded) {
 			intact = s.loadExtentLocked(it.Data, last)
 			loaded.NoExtent = !intact
 		} else if date, ok := ParseDay(it.Name); ok && it.Kind == history.ItemUsage {
-			intact = s.ofLocked(it.Fleet).load(date, it.Data)
+			intact = s.ofLocked(it.Fleet).load(date, it.Data, false)
 		}
 		if !intact {
 			loaded.Damaged++
@@ -97,7 +97,15 @@ func (s *Books) loadExtentLocked(data []byte, last uint64) (intact bool) {
 	return true
 }
 
-func (b *Book) load(date Day, data []byte) (intact bool) {
+// Adopt takes a day that a relay further on in the log has saved. It may end with the same
+// event as the books' own, and still have more: events that were erased since.
+func (s *Books) Adopt(it history.Item) {
+	if date, ok := ParseDay(it.Name); ok && it.Data != nil {
+		s.Of(it.Fleet).load(date, it.Data, true)
+	}
+}
+
+func (b *Book) load(date Day, data []byte, winsTie bool) (intact bool) {
 	s, err := unpack(data)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -108,7 +116,7 @@ func (b *Book) load(date Day, data []byte) (intact bool) {
 		if held == nil {
 			b.damaged[date] = struct{}{}
 		}
-	case held == nil || !held.written.covers(s.written):
+	case held == nil || !held.written.covers(s.written) || winsTie && held.written == s.written:
 		if held == b.current {
 			b.current = nil
 		}
