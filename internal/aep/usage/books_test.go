@@ -91,6 +91,18 @@ func TestTheLogCanBeReadAgain(t *testing.T) {
 	}
 }
 
+// Covers R2304.
+func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
+	s := NewBooks(9, noon)
+	spend(s.Of("f"), 1, 0, Names{})
+	day := s.Items(false)[0]
+	s.Saved(day)
+	s.Adopt(history.Item{ItemKey: day.ItemKey, Data: []byte{1}})
+	if items, due := s.Items(false), s.TakeDue(); !due || string(items[0].Data) != string(day.Data) {
+		t.Errorf("a save is due: %t, of %+v", due, items)
+	}
+}
+
 // Covers R2306.
 func TestALossMovesOnlyItsFleetsCompleteness(t *testing.T) {
 	s := NewBooks(9, noon)

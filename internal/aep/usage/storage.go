@@ -100,9 +100,14 @@ func (s *Books) loadExtentLocked(data []byte, last uint64) (intact bool) {
 // Adopt takes a day that a relay further on in the log has saved. It may end with the same
 // event as the books' own, and still have more: events that were erased since.
 func (s *Books) Adopt(it history.Item) {
-	if date, ok := ParseDay(it.Name); ok && it.Data != nil {
-		s.Of(it.Fleet).load(date, it.Data, true)
+	date, ok := ParseDay(it.Name)
+	if !ok || it.Data == nil {
+		return
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	intact := s.ofLocked(it.Fleet).load(date, it.Data, true)
+	s.due = s.due || !intact
 }
 
 func (b *Book) load(date Day, data []byte, winsTie bool) (intact bool) {
