@@ -9,8 +9,7 @@
 //     package map of ARCHITECTURE.md. floors_test.go has the order within
 //     internal. A new arrow is a change to the table and to the map.
 //   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
-//     a file under docs names exists. The manual, and all hand-written pages
-//     together, stay within a number of words.
+//     a file under docs names exists.
 //   - Contracts: a test cites every rule of docs/protocols. A page defines a rule
 //     by starting a list item or table row with its number in bold. "make rules"
 //     prints all citations. docs/protocols/README.md says which page has which

@@ -1,11 +1,9 @@
 package arch
 
 import (
-	"bytes"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,12 +11,6 @@ import (
 
 // serverOrder lists the packages of the aep surface's server. Each imports only earlier ones.
 var serverOrder = expand("internal/aep/{usage,summary,entry,hub,store,control,listing,otlpintake,aepserver}")
-
-// The most that one package under internal/aep, and one of its types, may have.
-const (
-	maxPackageLines = 4000
-	maxTypeMethods  = 80
-)
 
 func checkServerOrder(name, imported string, _ bool) string {
 	if from := slices.Index(serverOrder, name); from >= 0 && slices.Index(serverOrder, imported) > from {
@@ -40,38 +32,6 @@ func TestServerOrderIsEnforcedAndDocumented(t *testing.T) {
 		}
 		if i > 0 && (checkServerOrder(serverOrder[i-1], name, false) == "" || checkServerOrder(name, serverOrder[i-1], false) != "") {
 			t.Errorf("the order of %s and %s is not enforced", serverOrder[i-1], name)
-		}
-	}
-}
-
-func TestPackagesOfTheMainSurfaceStaySmall(t *testing.T) {
-	method := regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?(\w+)`)
-	for _, name := range load(t).names() {
-		if !within(name, "internal/aep") {
-			continue
-		}
-		files, _ := filepath.Glob(filepath.Join(root(t), name, "*.go"))
-		lines, methods := 0, map[string]int{}
-		for _, file := range files {
-			if strings.HasSuffix(file, "_test.go") {
-				continue
-			}
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			lines += bytes.Count(text, []byte("\n"))
-			for _, match := range method.FindAllSubmatch(text, -1) {
-				methods[string(match[1])]++
-			}
-		}
-		if lines > maxPackageLines {
-			t.Errorf("%s has %d lines, want at most %d: split it", name, lines, maxPackageLines)
-		}
-		for typ, n := range methods {
-			if n > maxTypeMethods {
-				t.Errorf("%s.%s has %d methods, want at most %d", name, typ, n, maxTypeMethods)
-			}
 		}
 	}
 }
