@@ -11,8 +11,11 @@ import (
 	"testing"
 )
 
-// V100 is the commit of version 1.0.0.
-const V100 = "922439a348828f6214ba34997b828f9922d2e58f"
+// The commits of released versions.
+const (
+	V100 = "922439a348828f6214ba34997b828f9922d2e58f"
+	V110 = "c3186d3d07283d261383a7dcc91c6cfae75c6f0d"
+)
 
 // building keeps parallel tests from building the same program twice.
 var building sync.Mutex
