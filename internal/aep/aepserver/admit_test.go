@@ -40,9 +40,40 @@ func TestAHeldEventCountsOnceAgainstItsAddress(t *testing.T) {
 }
 
 func TestForbiddenMessagesCountAgainstTheirAddress(t *testing.T) {
-	for _, text := range []string{startOf("ann", "a"), pauseOf("ann", "a")} {
-		w := newRightsRig(t).joinFromAddress("wall", 1)
-		wantInOrder(t, w.answers(text, text), "unauthorized", "limit-exceeded", "SLUICE_INGEST_RATE")
+	command := pauseOf("ann", "a")
+	w := newRightsRig(t).joinFromAddress("wall", 1)
+	wantInOrder(t, w.answers(command, command), "unauthorized", "limit-exceeded", "SLUICE_INGEST_RATE")
+
+	r := newRightsRig(t)
+	w = r.joinFromAddress("wall", 1)
+	wantInOrder(t, w.answers(startOf("ann", "a")), "unauthorized")
+	for range 2 {
+		w.say(startOf("ann", "a"))
+		w.wantFrames("over the rate")
+		r.pass(time.Second + tick)
+		wantInOrder(t, w.answers(), "unauthorized")
+	}
+}
+
+// Covers R2400.
+func TestTheRateOfAnAddressSlowsASocket(t *testing.T) {
+	for _, grant := range []string{"blue", "slow"} {
+		r := newRightsRig(t)
+		reader := r.joinAs("wall", `{"type":"subscribe"}`)
+		w := r.joinFromAddress(grant, 1)
+		events := []string{notice(1, 0), notice(2, 0), notice(3, 0), notice(4, 0)}
+		w.say(events...)
+		w.say(`{"type":"ping","t":1}`)
+		w.send(clientFrame(relaytest.OpPing, ""))
+		r.pass(tick)
+		for _, ev := range events[:3] {
+			reader.wantFrames("one event a second", ev)
+			w.wantFrames("while an event waits")
+			r.pass(time.Second)
+		}
+		r.pass(3 * tick)
+		reader.wantFrames("the last event", events[3])
+		w.wantFrames("answers", `{"type":"pong","t":1}`, "pong")
 	}
 }
 

@@ -12,8 +12,8 @@
 //
 //   - scan: it is valid.
 //   - hub.Admit: the grant allows it, and the rates of its address and grant do. A
-//     request is refused for any of these. On a socket, the grant's rate holds an event
-//     instead (R649).
+//     request is refused for any of these. On a socket, a rate holds an event
+//     instead (R649, R2400).
 //   - store.Submit: the store takes it, and tells the submitter when it is stored. Only
 //     then does a 202 or a pong acknowledge it.
 //   - hub.Insert: it enters its summary, the log and its session's buffer.

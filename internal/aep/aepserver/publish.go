@@ -50,16 +50,25 @@ func (k *socket) onEvent(msg []byte) {
 		k.s.store.SeekOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterSeeking(err) }) })
 		return
 	}
-	client, now := k.peer.ClientAddr(), k.peer.Now()
+	d := k.admit(ev, k.peer.ClientAddr())
+	switch {
+	case !isCommand:
+		k.publish(ev, d)
+	case d.Failed == hub.CheckAddressRate: // a command never waits for a rate: it could come too late
+		k.deny(ev, d)
+	default:
+		k.onCommand(ev, msg, d)
+	}
+}
+
+// admit charges ev to the client's address, unless that is zero, and to the grant.
+func (k *socket) admit(ev *aep.Event, client netip.Addr) hub.Denial {
+	now := k.peer.Now()
 	d := k.s.hub.Admit(k.grant, k.fleet, client, now, ev)
 	if d.Failed == hub.CheckRights { // unlike a request, a forbidden message counts against its address
-		d = cmp.Or(k.s.hub.ChargeAddress(client, 1, now), d)
+		return cmp.Or(k.s.hub.ChargeAddress(client, 1, now), d)
 	}
-	if isCommand && d.Failed != hub.CheckAddressRate {
-		k.onCommand(ev, msg, d)
-	} else {
-		k.publish(ev, d)
-	}
+	return d
 }
 
 // wakeAfterSeeking has the message handled again. After a failure, that asks anew.
@@ -73,12 +82,11 @@ func (k *socket) wakeAfterSeeking(err error) {
 
 // publish submits, holds or refuses an event, as its admission says.
 func (k *socket) publish(ev *aep.Event, d hub.Denial) {
-	switch d.Failed {
-	case hub.CheckGrantRate:
+	switch {
+	case d.IsRate():
 		k.throttle(ev, d)
-	case hub.CheckRights, hub.CheckAddressRate:
-		k.s.hub.CountDenial(d)
-		k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: codeOf(d), Cause: ev.ID(), HasCause: true, Detail: d.Reason})
+	case d.Failed != 0:
+		k.deny(ev, d)
 	default:
 		k.grant.Count(auth.Published, 1)
 		if ev.Class() == aep.ClassOrdinary {
@@ -86,6 +94,12 @@ func (k *socket) publish(ev *aep.Event, d hub.Denial) {
 		}
 		k.submit(k.fleet.Stamp(&k.w.scanner, k.grant, ev))
 	}
+}
+
+// deny drops an event and tells its sender why.
+func (k *socket) deny(ev *aep.Event, d hub.Denial) {
+	k.s.hub.CountDenial(d)
+	k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: codeOf(d), Cause: ev.ID(), HasCause: true, Detail: d.Reason})
 }
 
 // codeOf returns the code of the error frame that reports d.
@@ -96,8 +110,8 @@ func codeOf(d hub.Denial) string {
 	return aep.CodeLimitExceeded
 }
 
-// throttle holds an event and further input until the grant's rate admits the
-// event (R649). Held input uses memory that all fleets share, so where reads
+// throttle holds an event and further input until every rate admits the
+// event (R649, R2400). Held input uses memory that all fleets share, so where reads
 // cannot pause, a sender more than one largest message ahead is disconnected.
 func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	k.wait(forRate, nil)
@@ -110,8 +124,13 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 			k.s.hub.CountDenial(d)
 			k.abandon(ev, d.Reason)
 		default:
-			again := k.s.hub.Admit(k.grant, k.fleet, netip.Addr{}, k.peer.Now(), ev) // its address is charged already
-			if k.publish(ev, again); again.Failed != hub.CheckGrantRate {
+			var uncharged netip.Addr // an event that has passed its address's rate does not count again
+			if d.Failed == hub.CheckAddressRate {
+				uncharged = k.peer.ClientAddr()
+			}
+			again := k.admit(ev, uncharged)
+			k.publish(ev, again)
+			if !again.IsRate() {
 				k.wake(forRate)
 			}
 		}

@@ -39,7 +39,7 @@ func TestSocketRefusalsAreExplainedAndLogged(t *testing.T) {
 	}
 	f("attention", strings.Replace(notice(0, 0), "progress.status", "log.emitted", 1))
 	f("nested too deep", strings.Repeat("[", 2000))
-	f("SLUICE_INGEST_RATE", notice(0, 0), notice(1, 0))
+	f("SLUICE_INGEST_RATE", notice(0, 0), pauseOf("ann", "s"))
 }
 
 func TestR332CloseNamesTheLimit(t *testing.T) {

@@ -14,7 +14,7 @@ const (
 	notWaiting waitReason = iota
 	forStored             // its earlier events are stored (R803)
 	forRoom               // the store accepts events again (R807)
-	forRate               // its grant's rate admits the current event (R649)
+	forRate               // every rate admits the current event (R649, R2400)
 	forCatchUp            // this node has the event that a subscription resumes from
 	forAnswer             // the current command, roster request or refresh has its outcome, or the event's owner is known
 )

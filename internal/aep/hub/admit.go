@@ -28,6 +28,9 @@ type Denial struct {
 	RetryAfter time.Duration // after a check of a rate
 }
 
+// IsRate reports whether the events would be admitted after a wait.
+func (d Denial) IsRate() bool { return d.Failed == CheckAddressRate || d.Failed == CheckGrantRate }
+
 // Admit decides whether g may send valid events to f now, all or none (R643,
 // R646, R649). It takes them from the allowance of the client's address and of
 // the grant and its fleet. The caller counts and answers a denial. Any goroutine.
