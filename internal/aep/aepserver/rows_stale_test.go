@@ -74,7 +74,7 @@ func TestWaitingRowLeavesAndReturnsWithItsAgent(t *testing.T) {
 			}
 			wantParts(t, r.get("/sessions"), `"state":"waiting"`, `"open_questions":1`)
 		}
-		r.write(typed(0, "attention.requested", ""))
+		r.write(typed(0, "attention.requested", `,"data":{"respond_via":["control"]}`))
 		after(ruleSilentRowFor-time.Second, 1)
 		after(time.Second, 0)
 		r.write(heartbeatOfX)
@@ -85,5 +85,33 @@ func TestWaitingRowLeavesAndReturnsWithItsAgent(t *testing.T) {
 		r.f.Summaries.SetClaimed("s", false)
 		after(ruleSilentRowFor-time.Second, 1)
 		after(time.Second, 0)
+	})
+}
+
+// Covers R1101.
+func TestWaitingRowStaysWhileAQuestionIsNotStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRowRig(t)
+		after := func(d time.Duration, rows int) {
+			t.Helper()
+			time.Sleep(d)
+			if got := len(r.surface.watches.RowsOf(r.f)); got != rows {
+				t.Errorf("%d rows, want %d", got, rows)
+			}
+		}
+		expiry := time.Now().Add(3 * ruleSilentRowFor).Format(time.RFC3339)
+		r.write(typed(0, "attention.requested", `,"data":{"respond_via":["oob"],"expires_at":"`+expiry+`"}`))
+		r.write(typed(1, "attention.requested", `,"data":{"respond_via":["control"]}`))
+		after(3*ruleSilentRowFor-time.Second, 1)
+		after(time.Second, 0)
+
+		r.write(typed(2, "attention.requested", `,"data":{"respond_via":["oob"]}`))
+		after(100*ruleSilentRowFor, 1)
+		r.write(typed(3, "attention.resolved", `,"subject":"e2"`))
+		after(ruleSilentRowFor-time.Second, 1)
+		after(time.Second, 0)
+
+		r.write(typed(4, "attention.requested", "")) // without data, it is never stale
+		after(100*ruleSilentRowFor, 1)
 	})
 }

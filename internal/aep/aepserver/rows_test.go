@@ -299,12 +299,12 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		r.wantChanges(true, "over")
 		wantRows("waits", "open")
 		time.Sleep(ruleSilentRowFor)
-		r.wantChanges(true, "open", "waits")
-		wantRows()
+		r.wantChanges(true, "open")
+		wantRows("waits") // its question has no data, so it is never stale
 		for i := range ruleMaxEndedRows + 1 {
 			r.write(sentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.surface.watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" { // "waits" is heard again
+		if rows := r.surface.watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" { // after "waits"
 			t.Errorf("%d rows", len(rows))
 		}
 	})

@@ -9,8 +9,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// never is later than any time, in Unix milliseconds.
-const never = math.MaxInt64
+// Times in Unix milliseconds. Neither is 0, which stands for no time.
+const (
+	longAgo = 1
+	never   = math.MaxInt64
+)
 
 // staleQuestions are the open questions that nobody seems to wait for (R1642). They
 // are derived whenever a row or a list is made.
@@ -29,13 +32,9 @@ func (t *Table) staleLocked(m *summary, now int64) (stale staleQuestions, nextEx
 	open := m.questions()
 	var ids []byte
 	for i, q := range open {
-		if q.event == nil {
-			continue
-		}
-		expiry := expiryOf(q.event)
-		if isStale := expiry <= now || isGone && q.event.AnswersByControl(); !isStale {
-			if expiry != never && (nextExpiry == 0 || expiry < nextExpiry) {
-				nextExpiry = expiry
+		if from := staleFrom(q.event, isGone); now < from {
+			if from != never && (nextExpiry == 0 || from < nextExpiry) {
+				nextExpiry = from
 			}
 			continue
 		}
@@ -48,6 +47,31 @@ func (t *Table) staleLocked(m *summary, now int64) (stale staleQuestions, nextEx
 		stale.ids = string(ids[1:])
 	}
 	return stale, nextExpiry
+}
+
+// allStaleFrom returns when the last of a session's open questions turns stale, provided
+// that nobody claims the session or hears its agent. Every sweep asks, so the result is
+// kept until the next write.
+func (m *summary) allStaleFrom() int64 {
+	if m.staleMillis == 0 {
+		m.staleMillis = longAgo
+		for _, q := range m.questions() {
+			m.staleMillis = max(m.staleMillis, staleFrom(q.event, m.origin.TakesCommands()))
+		}
+	}
+	return m.staleMillis
+}
+
+// staleFrom returns when a question of an unclaimed session turns stale. question is nil
+// if it was too large to keep. isGone says that no command can reach an agent that takes them.
+func staleFrom(question *aep.Event, isGone bool) int64 {
+	switch {
+	case question == nil:
+		return never
+	case isGone && question.AnswersByControl():
+		return longAgo
+	}
+	return expiryOf(question)
 }
 
 func expiryOf(question *aep.Event) int64 {

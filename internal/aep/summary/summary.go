@@ -58,6 +58,7 @@ type summary struct {
 	// In Unix milliseconds, or 0. Only this process knows them.
 	releasedMillis int64 // when its last claim ended
 	expiryMillis   int64 // when a question of its latest row expires
+	staleMillis    int64 // see allStaleFrom
 	keptMillis     int64 // when a relay last found its agent there, although it is old
 
 	Extent
@@ -109,6 +110,7 @@ func (m *summary) add(ev *aep.Event, at Place, knownID bool) (latest bool) {
 		m.story.add(ev, false, latest)
 	}
 	m.written = at
+	m.staleMillis = 0
 	return latest
 }
 

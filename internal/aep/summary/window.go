@@ -149,7 +149,10 @@ func (m *summary) isRecent(now int64) bool {
 	case m.hasEnded():
 		return now-m.millis < endedRowFor.Milliseconds()
 	case m.waits():
-		return m.claim == claimPresent || now-m.lastHeard() < silentRowFor.Milliseconds()
+		if m.claim == claimPresent || now-m.lastHeard() < silentRowFor.Milliseconds() {
+			return true
+		}
+		return now < m.allStaleFrom() // a question may still be answered out of band
 	}
 	return now-m.millis < silentRowFor.Milliseconds()
 }
