@@ -56,9 +56,9 @@ prints the decision: accepted or rejected.
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --values '{"1":"2"}'
 
 --session takes a session's ID or its project. A prefix is enough only for a
-generated ID, such as a UUID or ULID. Without --session, each command lists the
-sessions and open questions to choose from. Without --run, cancel stops the open
-run, or the subagents that have outlived the last one.
+generated ID, such as a UUID, a ULID or OpenCode's. Without --session, each command
+lists the sessions and open questions to choose from. Without --run, cancel stops
+the open run, or the subagents that have outlived the last one.
 Without --attention, respond shows the one open question, with its whole plan or
 diff, and asks. If a form offers it, --option decline refuses to fill it in.
 

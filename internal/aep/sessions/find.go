@@ -27,11 +27,16 @@ func (l List) Named(name string) []Session {
 	return matches.Sessions
 }
 
-// generatedID matches a UUID, a ULID or a long hexadecimal number at the start of an
-// ID, up to any suffix. It is compiled on first use, because every hook starts this program.
+// openCodeStart is what all of OpenCode's IDs start with.
+const openCodeStart = "ses_"
+
+// generatedID matches a UUID, a ULID, a long hexadecimal number or an ID of OpenCode at the
+// start of an ID, up to any suffix. It is compiled on first use, because every hook starts
+// this program.
 var generatedID = sync.OnceValue(func() *regexp.Regexp {
 	const uuid, ulid, hex = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `[0-7][0-9a-hjkmnp-tv-z]{25}`, `[0-9a-f]{32,}`
-	return regexp.MustCompile(`(?i)^(` + uuid + `|` + ulid + `|` + hex + `)(?:$|[^0-9a-z])`)
+	const openCode = openCodeStart + `[0-9a-f]{12}[0-9a-z]{14}` // a time, and a random part
+	return regexp.MustCompile(`(?i)^(` + uuid + `|` + ulid + `|` + hex + `|` + openCode + `)(?:$|[^0-9a-z])`)
 })
 
 // AnswersTo reports whether a command for this name may go to s (R1550). A prefix
@@ -40,6 +45,9 @@ var generatedID = sync.OnceValue(func() *regexp.Regexp {
 func (s Session) AnswersTo(name string) bool {
 	if s.Name == name || s.Project == name {
 		return true
+	}
+	if strings.HasPrefix(openCodeStart, name) { // such as "s", of which nothing is generated
+		return false
 	}
 	match := generatedID().FindStringSubmatch(s.Name)
 	return match != nil && strings.HasPrefix(match[1], name) && strings.Trim(match[1], "0123456789") != ""

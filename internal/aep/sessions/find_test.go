@@ -22,6 +22,14 @@ func TestPrefixCountsOnlyForAGeneratedID(t *testing.T) {
 		f("job-"+id, "job-"+id[:1], false)
 		f(id, id[1:5], false)
 	}
+	const openCode = "ses_d51867609ffe6B7Jn19U6oel9R"
+	f(openCode, "ses_d", true)
+	f(openCode, openCode[:20], true)
+	f(openCode+".2", openCode, true)
+	f(openCode+"x", "ses_d", false)
+	f(openCode, "s", false)
+	f(openCode, "ses_", false)
+	f("ses_nightly_build_of_the_shop1", "ses_nightly", false)
 	f("build-123", "build-12", false)
 	f("build-123", "build-123", true)
 	f("build-123", "shop", true)
