@@ -61,8 +61,11 @@ needs. STATE is one of:
 --state and --json use the relay's states, in which a stale session is waiting,
 a silent or paused one is active or idle, and one without a prompt is active.
 
-A session's title, and whether its last run failed, appear below its line. In a
-pipe or a file, they end the line instead.
+A session's title, and whether its last run failed, appear below its line.
+
+In a pipe or a file, they follow the last event instead. There, STATE is the
+relay's state or paused, and QUESTIONS is a number. Where a terminal would show
+another state, the line ends with it: (stale), (silent) or (idle).
 
 A session "may lack events" after the relay's history was restored or damaged.
 Its cost is then a lower bound.

@@ -130,11 +130,16 @@ func (c Change) Line() string {
 	if c.New == nil {
 		return c.Old.line("removed", "")
 	}
-	line := c.New.line(c.New.ShownState(), c.New.doing())
-	if c.Old != nil && line == c.Old.line(c.Old.ShownState(), c.Old.doing()) {
+	line := c.New.stateLine()
+	if c.Old != nil && line == c.Old.stateLine() {
 		return ""
 	}
 	return line
+}
+
+func (s *Session) stateLine() string {
+	state, note := s.pipedState()
+	return joinWords(s.line(state, s.doing()), note)
 }
 
 func (s *Session) line(state, doing string) string {

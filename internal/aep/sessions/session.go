@@ -86,6 +86,19 @@ func (s Session) ShownState() string {
 	return s.State
 }
 
+// pipedState splits ShownState for scripts, which match the relay's states and "paused"
+// (R2446). note is the word in parentheses where it differs from state, and else "".
+func (s Session) pipedState() (state, note string) {
+	state = s.State
+	if s.Paused && s.State != "waiting" && !s.Ended() {
+		state = "paused"
+	}
+	if shown := s.ShownState(); shown != state {
+		note = "(" + shown + ")"
+	}
+	return state, note
+}
+
 // codingTools are the agents that work only within a run.
 var codingTools = []string{"claude-code", "codex", "gemini-cli", "qwen-code", "vscode", "opencode"}
 

@@ -3,6 +3,7 @@ package sessions
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,20 +35,10 @@ const firstOrigin = 5
 // the agent.
 func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	t := table{dst: dst, o: o}
+	piped := o.Width == 0
 	rows, gists := make([]row, len(l.Sessions)), make([]string, len(l.Sessions))
 	for i, s := range l.Sessions {
-		last, _ := render.Parse(s.LastEvent)
-		rows[i] = row{s.Name, s.Agent, s.ShownState(), s.questionCount(), age(last.Time, now), s.Project, s.Host, s.Person}
-		if s.Fleet != "" {
-			rows[i][1] += " (" + s.Fleet + ")"
-		}
-		gists[i] = cmp.Or(last.Type, "-")
-		if summary := last.Summary(); summary != "" {
-			gists[i] += " " + summary
-		}
-		if s.silent() {
-			gists[i] = "(not heard from) " + gists[i]
-		}
+		rows[i], gists[i] = s.cells(piped, now)
 		t.measure(rows[i])
 	}
 	t.layOut()
@@ -55,12 +46,8 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 		t.row(render.Bold, heading, "", "LAST EVENT")
 	}
 	for i, s := range l.Sessions {
-		remarks := s.remarks()
-		if remarks != "" && o.Width == 0 { // a script expects no further line
-			gists[i], remarks = gists[i]+" "+remarks, ""
-		}
 		t.row(stateStyles[rows[i][2]], rows[i], s.Phrase(), gists[i])
-		if remarks != "" {
+		if remarks := s.remarks(); remarks != "" && !piped {
 			t.line(t.o.Width, render.Plain, "  "+remarks)
 		}
 		if s.Incomplete {
@@ -69,6 +56,36 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 		t.questions(s)
 	}
 	return t.dst
+}
+
+// cells returns a session's row, and the text that ends its line. A script reads the
+// columns by position and expects no further line, so in a pipe all else comes last (R2446).
+func (s Session) cells(piped bool, now time.Time) (r row, gist string) {
+	last, _ := render.Parse(s.LastEvent)
+	gist = joinWords(cmp.Or(last.Type, "-"), last.Summary())
+	var unheard string
+	if s.silent() && (!piped || s.State == "waiting") { // or else the note says "silent"
+		unheard = "(not heard from)"
+	}
+	state, questions := s.ShownState(), s.questionCount()
+	if piped {
+		var note string
+		state, note = s.pipedState()
+		questions = strconv.Itoa(s.OpenQuestions)
+		gist = joinWords(gist, s.remarks(), unheard, note)
+	} else {
+		gist = joinWords(unheard, gist)
+	}
+	agent := s.Agent
+	if s.Fleet != "" {
+		agent += " (" + s.Fleet + ")"
+	}
+	return row{s.Name, agent, state, questions, age(last.Time, now), s.Project, s.Host, s.Person}, gist
+}
+
+// joinWords joins the texts that are not empty with spaces.
+func joinWords(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), " ")
 }
 
 // questionCount counts the stale questions apart, as in "1+2 stale".

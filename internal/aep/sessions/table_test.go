@@ -93,3 +93,33 @@ func TestTitleAndFailureLeaveTheColumnsAlone(t *testing.T) {
 	s.State = "active"
 	f(s.remarks(), "")
 }
+
+// Covers R2446.
+func TestPipeKeepsTheStateAndEndsWithTheFinerWord(t *testing.T) {
+	f := func(members, wantRow, wantChange string) {
+		t.Helper()
+		var s Session
+		text := `{"session":"s","agent":"codex","last_event":{"type":"x.y"},` + members + `}`
+		if err := json.Unmarshal([]byte(text), &s); err != nil {
+			t.Fatal(err)
+		}
+		table := string(List{Sessions: []Session{s}}.AppendTable(nil, render.Options{}, time.Now()))
+		row := strings.Split(table, "\n")[1]
+		if got := strings.Join(strings.Fields(row), " "); got != wantRow {
+			t.Errorf("%s: the row is %q, want %q", members, got, wantRow)
+		}
+		if got := (Change{New: &s}).Line(); got != wantChange {
+			t.Errorf("%s: the change is %q, want %q", members, got, wantChange)
+		}
+	}
+	f(`"state":"active"`, "s codex active 0 - x.y", "active  s")
+	f(`"state":"active","heard":false,"title":"Fix"`,
+		`s codex active 0 - x.y "Fix" (silent)`, `active  s: (not heard from) "Fix" (silent)`)
+	f(`"state":"active","started":"2026-01-01T00:00:00Z"`, "s codex active 0 - x.y (idle)", "active  s (idle)")
+	f(`"state":"active","paused":true`, "s codex paused 0 - x.y", "paused  s")
+	f(`"state":"idle","paused":true,"heard":false`, "s codex paused 0 - x.y (silent)", "paused  s: (not heard from) (silent)")
+	f(`"state":"ended","paused":true,"heard":false`, "s codex ended 0 - x.y", "ended   s")
+	f(`"state":"waiting","paused":true,"open_questions":2,"stale_questions":1`, "s codex waiting 2 - x.y", "waiting s: a question")
+	f(`"state":"waiting","heard":false,"open_questions":2,"stale_questions":2`,
+		"s codex waiting 2 - x.y (not heard from) (stale)", "waiting s: (not heard from) a question (stale)")
+}

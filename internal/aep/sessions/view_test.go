@@ -183,7 +183,7 @@ silent   10m  gone     coder  (not heard from)`
 	for _, s := range v.Rows() {
 		list.Sessions = append(list.Sessions, *s)
 	}
-	text := string(list.AppendTable(nil, render.Options{}, ourClock))
+	text := string(list.AppendTable(nil, render.Options{Width: 200}, ourClock))
 	for part, n := range map[string]int{"1+1 stale": 1, " 1 stale": 1, "(not heard from)": 2, "nobody waits for it": 2} {
 		if strings.Count(text, part) != n || strings.Index(text, "Old?") < strings.Index(text, "New?") {
 			t.Errorf("want %q %d times, and the stale question last, in\n%s", part, n, text)
