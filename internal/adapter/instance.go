@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -31,6 +32,18 @@ type Instance struct {
 	// SecretVariables names the variables whose values hooks bring. It is empty in
 	// 1.0.0 and earlier.
 	SecretVariables string `json:"secret_env,omitempty"`
+	// Detached is [Config.Detached]. It is false in 1.1.0 and earlier: use [Instance.InForeground].
+	Detached bool `json:"detached,omitempty"`
+}
+
+// DetachedFlag names the flag with which an adapter is started in the background.
+const DetachedFlag = "detached"
+
+// InForeground reports whether a user or a supervisor has started the adapter. Its flags
+// and variables may then override the saved settings. An earlier release is told by its
+// command line, and counts as in the foreground if that cannot be read.
+func (in Instance) InForeground() bool {
+	return !in.Detached && !slices.Contains(platform.ProcessArgs(in.PID), "--"+DetachedFlag)
 }
 
 // Build identifies a program by its file. Builds of many commits share a version,

@@ -26,7 +26,7 @@ func TestPortOfAnotherAdapterIsTaken(t *testing.T) {
 func TestAdapterSavesOnlyTheDefaultPortThatTheUserStartedItOn(t *testing.T) {
 	f := func(listen string, detached, want bool) {
 		t.Helper()
-		cfg := Config{Settings: Settings{Listen: listen, HookKey: "key"}, Dir: t.TempDir(), AnyPort: detached}
+		cfg := Config{Settings: Settings{Listen: listen, HookKey: "key"}, Dir: t.TempDir(), Detached: detached}
 		must(t, saveHookKey(cfg))
 		s, err := LoadSettings(cfg.Dir)
 		if err != nil || s.HookKey != "key" || s.Listen != DefaultSettings().Listen || HasSavedPort(cfg.Dir) != want {

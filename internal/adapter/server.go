@@ -41,9 +41,10 @@ type Config struct {
 	Dir    string              // state directory
 	Getenv func(string) string // looks up SecretVariables
 	Log    *slog.Logger
-	// AnyPort picks a free port if Listen is taken, so that command hooks, which
-	// look up the address, keep working.
-	AnyPort bool
+	// Detached says that a hook or "install" has started the adapter in the background.
+	// It then picks a free port if Listen is taken, so that command hooks, which look up
+	// the address, keep working.
+	Detached bool
 }
 
 type server struct {
@@ -87,7 +88,10 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer func() { _ = listener.Close() }()
-	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build, SecretVariables: cfg.SecretVariables}
+	s.self = Instance{
+		PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build,
+		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached,
+	}
 	record := filepath.Join(cfg.Dir, instanceFile)
 	if err := errors.Join(saveHookKey(cfg), client.WritePrivateJSON(record, s.self)); err != nil {
 		return err
@@ -119,7 +123,7 @@ func listen(cfg Config) (net.Listener, error) {
 	switch {
 	case err == nil:
 		return listener, nil
-	case cfg.AnyPort:
+	case cfg.Detached:
 		cfg.Log.Error(portTaken(cfg.Listen), "error", err)
 		return net.Listen("tcp", "127.0.0.1:0")
 	}

@@ -77,7 +77,7 @@ func TestTakenPort(t *testing.T) {
 	if err := Run(t.Context(), r.cfg); err == nil || !strings.Contains(err.Error(), "--listen") {
 		t.Errorf("Run: %v", err)
 	}
-	r.cfg.AnyPort = true
+	r.cfg.Detached = true
 	if got := r.start().status().Warnings; len(got) != 1 || !strings.Contains(got[0], r.cfg.Listen) {
 		t.Errorf("warnings %q", got)
 	}

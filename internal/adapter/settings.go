@@ -200,7 +200,7 @@ func saveHookKey(cfg Config) error {
 	}
 	s := DefaultSettings()
 	s.HookKey = cfg.HookKey
-	if cfg.AnyPort || cfg.Listen != s.Listen {
+	if cfg.Detached || cfg.Listen != s.Listen {
 		s.Listen = ""
 	}
 	return s.Save(cfg.Dir)

@@ -24,7 +24,7 @@ const (
 	envAdapterDir = "SLUICE_ADAPTER_DIR"
 
 	flagStateDir = "state-dir"
-	flagDetached = "detached"
+	flagDetached = adapter.DetachedFlag
 )
 
 func (a *app) adapterCommand() *cli.Command {
@@ -36,7 +36,7 @@ func (a *app) adapterCommand() *cli.Command {
    sluice adapter install claude-code
    sluice adapter status
 
-Without a command, the adapter runs in the foreground. It uses the settings that "install" saved; flags and variables override them for this run.`,
+Without a command, the adapter runs in the foreground. It uses the settings that "install" saved; flags and variables override them for this run. "install" never restarts such an adapter.`,
 		Flags: append(adapterFlags(),
 			&cli.StringFlag{
 				Name: flagStateDir, Usage: "keep the adapter's settings and events in `DIR` [" + envAdapterDir + "]",
@@ -74,7 +74,7 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 	ctx, stop := a.UntilSignal(ctx)
 	defer stop()
 	err = adapter.Run(ctx, adapter.Config{
-		Settings: settings, Dir: dir, Getenv: a.Variable, Log: slog.New(slog.NewTextHandler(out, nil)), AnyPort: detached,
+		Settings: settings, Dir: dir, Getenv: a.Variable, Log: slog.New(slog.NewTextHandler(out, nil)), Detached: detached,
 	})
 	switch {
 	case !errors.Is(err, adapter.ErrRunning):
@@ -268,8 +268,13 @@ func startDetachedAdapter(ctx context.Context, dir string) (adapter.Instance, er
 	return adapter.Start(ctx, dir, cmd)
 }
 
-// restartAdapter makes a running adapter use the saved settings.
+// restartAdapter makes a running adapter use the saved settings. For one in the
+// foreground it only says how: its successor would lack its flags and variables (R2445).
 func (a *app) restartAdapter(ctx context.Context, dir string) error {
+	if advice := foregroundAdvice(dir); advice != "" {
+		a.printWarnings([]string{"the running adapter does not have the new settings; " + advice})
+		return nil
+	}
 	err := adapter.Stop(ctx, dir)
 	if errors.Is(err, adapter.ErrNotRunning) {
 		return nil
@@ -278,4 +283,14 @@ func (a *app) restartAdapter(ctx context.Context, dir string) error {
 		_, err = startDetachedAdapter(ctx, dir)
 	}
 	return err
+}
+
+// foregroundAdvice says how to restart the adapter in dir if it runs in the foreground.
+// Otherwise it returns "".
+func foregroundAdvice(dir string) string {
+	running, err := adapter.Find(dir)
+	if err != nil || !running.InForeground() {
+		return ""
+	}
+	return fmt.Sprintf("it runs in the foreground, so restart it yourself: end process %d and start it as before, or use its supervisor", running.PID)
 }

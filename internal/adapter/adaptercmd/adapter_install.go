@@ -27,7 +27,7 @@ func (a *app) adapterInstallCommand() *cli.Command {
 		ArgsUsage: "TOOL",
 		Description: "TOOL is one of " + strings.Join(install.Tools(), ", ") + `.
 
-Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program; it then replaces a running adapter, whose unsent events are kept. Unless flags or variables name others, the URL and token are those of your default login. The token needs only the right "publish". Of an invitation in its place, only the address and the publishing token are kept.
+Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program; it then replaces an adapter that runs in the background, whose unsent events are kept. One that runs in the foreground is yours to restart. Unless flags or variables name others, the URL and token are those of your default login. The token needs only the right "publish". Of an invitation in its place, only the address and the publishing token are kept.
 
    sluice adapter install claude-code --telemetry
    sluice adapter install claude-code --token-file adapter.token

@@ -1,6 +1,7 @@
 package adaptercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,10 +26,17 @@ func otherBuild(dir string) string {
 	return "another build"
 }
 
-// replaceOtherBuild restarts a running adapter that is not this program (R1540).
+// replaceOtherBuild restarts a running adapter that is not this program (R1540),
+// unless it runs in the foreground (R2445).
 func (a *app) replaceOtherBuild(ctx context.Context, cmd *cli.Command, dir string) error {
 	other := otherBuild(dir)
 	if other == "" {
+		return nil
+	}
+	if foregroundAdvice(dir) != "" {
+		if !a.brief { // an offer warns once, after all tools
+			a.printWarnings([]string{buildWarning(dir, "")})
+		}
 		return nil
 	}
 	if cmd.Bool("dry-run") {
@@ -42,14 +50,15 @@ func (a *app) replaceOtherBuild(ctx context.Context, cmd *cli.Command, dir strin
 	return nil
 }
 
-// buildWarning advises an install command if the adapter in dir is not this program
-// (R1541). Otherwise it returns "".
+// buildWarning advises an install command, or a restart by hand, if the adapter in dir
+// is not this program (R1541). Otherwise it returns "".
 func buildWarning(dir, install string) string {
 	other := otherBuild(dir)
 	if other == "" {
 		return ""
 	}
-	return fmt.Sprintf(`the running adapter is %s of sluice; to replace it, run "%s" again`, other, install)
+	advice := cmp.Or(foregroundAdvice(dir), fmt.Sprintf(`to replace it, run "%s" again`, install))
+	return fmt.Sprintf("the running adapter is %s of sluice; %s", other, advice)
 }
 
 // adviseInstall adds to a status what installing again would put right.

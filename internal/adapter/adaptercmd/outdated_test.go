@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/released"
 )
 
 func (s *simulatedTool) running() adapter.Instance {
@@ -58,6 +59,47 @@ func TestOnlyInstallReplacesAnotherBuild(t *testing.T) {
 	s.Serve("sluice serve")
 	if events := s.published("run.started"); strings.Count(events, `"type":"session.started"`) != 1 {
 		t.Errorf("the events from before the upgrade are %s", events)
+	}
+}
+
+// R2445
+func TestInstallLeavesAForegroundAdapterRunning(t *testing.T) {
+	f := func(name string, program func(*testing.T) string, wantBuild string) {
+		t.Run(name, func(t *testing.T) {
+			s := installTool(t, "codex", "--capture redacted")
+			s.StartScript(program(t)+" adapter --capture metadata", "127.0.0.1:8790")
+			own := s.running()
+			restart := fmt.Sprintf("it runs in the foreground, so restart it yourself: end process %d", own.PID)
+			leaves := func(script string, want ...string) {
+				t.Helper()
+				s.wantOutput("AEP_TOKEN= "+script, want...)
+				if s.running() != own {
+					t.Fatalf("%s replaced the adapter", script)
+				}
+			}
+			if wantBuild != "" {
+				leaves("sluice adapter status", wantBuild, restart)
+				leaves("sluice adapter install codex --dry-run", wantBuild, restart)
+				leaves("sluice adapter install codex --yes", wantBuild, restart)
+			}
+			leaves("sluice adapter install codex --yes --capture full", "does not have the new settings", restart)
+			s.notify("SessionStart")
+			s.published("session.started")
+			s.wantOutput("sluice adapter status", "capture      metadata")
+		})
+	}
+	f("this build", func(*testing.T) string { return "sluice" }, "")
+	f("1.0.0", func(t *testing.T) string { return released.Program(t, released.V100) }, "an older build")
+}
+
+// R1540, R2445
+func TestInstallReplacesTheBackgroundAdapterOfTheFirstRelease(t *testing.T) {
+	s := installTool(t, "codex", "")
+	s.RunScript(`echo '{"hook_event_name":"SessionStart","session_id":"s1"}' | ` + released.Program(t, released.V100) + " adapter hook codex")
+	old := s.running()
+	s.wantOutput("AEP_TOKEN= sluice adapter install codex --yes", "Replaced the running adapter")
+	if now := s.running(); now.PID == old.PID || !now.Detached {
+		t.Errorf("%+v runs after %+v", now, old)
 	}
 }
 
