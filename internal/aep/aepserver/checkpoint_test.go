@@ -26,6 +26,8 @@ type countingFile struct {
 	extraBytes atomic.Int64
 	// cutsSaves makes it fail after the first part of each save.
 	cutsSaves atomic.Bool
+	// getTime is how long each Get takes, as a time.Duration.
+	getTime atomic.Int64
 }
 
 func (l *countingFile) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
@@ -59,6 +61,7 @@ func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 
 func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
 	l.sought.Add(1)
+	time.Sleep(time.Duration(l.getTime.Load()))
 	return l.Log.Get(key)
 }
 
@@ -319,5 +322,22 @@ func TestStoredSummariesAreBounded(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		r.restart(t)
 		r.wantListed("new:1", "claimed:1", "s:1")
+	})
+}
+
+// A deletion wakes the saver, which wants the lock that the sink holds while it waits for
+// the file. If the saver's wait stopped the simulated clock, this test would hang.
+func TestTimePassesWhileTheSinkWaitsForTheFile(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.crowd(200)
+		r.file.getTime.Store(int64(time.Millisecond))
+		before := r.file.sought.Load()
+		r.submit(
+			history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "crowd199"},
+			history.Record{Fleet: "blue", Session: "new", Text: []byte(ofSession("new", typed(0, "session.started", "")))},
+		)
+		if r.file.sought.Load() == before {
+			t.Error("the sink did not read the file")
+		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 )
 
 // Defaults of Config.
@@ -72,7 +73,7 @@ type Journal struct {
 
 	wakeWriter, wakeBarriers signal
 
-	sinkMu sync.Mutex // serializes the calls of sink; taken before mu
+	sinkMu chanlock.Mutex // serializes the calls of sink; taken before mu
 	sink   Sink
 	limits State  // guarded by sinkMu: as of the latest read-back
 	placed Cursor // guarded by sinkMu: after the last stored record that sink was given

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
@@ -63,7 +63,7 @@ type saver struct {
 	bytes   atomic.Int64
 	deleted atomic.Uint64 // the last batch with a deletion marker
 
-	mu sync.Mutex // held during a save or a load; taken before the journal's sinkMu
+	mu chanlock.Mutex // held during a save or a load; taken before the journal's sinkMu
 	// Guarded by mu.
 	store   Checkpoints // nil if there are none
 	sink    Deriver

@@ -20,6 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 )
 
 // Limits of queries (R60).
@@ -55,9 +56,9 @@ type Lane struct {
 	pending atomic.Int64
 	unsent  *serve.Budget
 
-	reading sync.Mutex // held by a query that reads the history; taken before mu
+	reading chanlock.Mutex // held by a query that reads the history; taken before mu
 
-	mu sync.Mutex // held while a query reads memory, never on a loop
+	mu chanlock.Mutex // held while a query reads memory, never on a loop
 	// Guarded by mu: the summaries of the latest list, and its filter and ceiling.
 	// An Info holds a log position, so it is unique across fleets.
 	summaries map[session.Info]listed

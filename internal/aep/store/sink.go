@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -14,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
@@ -48,7 +48,7 @@ type sink struct {
 // applied is the place of the last event that the sink has ingested. Rows in the live
 // window take it, which keeps the window in the order of places.
 type applied struct {
-	mu    sync.Mutex // held while either appends; never taken on a loop
+	mu    chanlock.Mutex // held while either appends; never taken on a loop
 	place history.Cursor
 }
 

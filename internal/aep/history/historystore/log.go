@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
@@ -57,7 +57,7 @@ type Log struct {
 	failure atomic.Pointer[error]
 
 	// Guarded by writing, as is the write side of db.
-	writing    sync.Mutex
+	writing    chanlock.Mutex
 	closed     bool
 	attempt    attempt
 	probeBytes int64     // the size of the latest append that failed

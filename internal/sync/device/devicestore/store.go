@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
@@ -122,7 +123,7 @@ type Store struct {
 	db   *sqldb.DB
 
 	// Guarded by mu, which is held during writes and closing.
-	mu     sync.Mutex
+	mu     chanlock.Mutex
 	closed bool
 }
 
