@@ -305,6 +305,13 @@ vet: ## go vet
 lint: ## staticcheck
 	$(GO) tool staticcheck $(PKG)
 
+# govulncheck stays outside go.mod. It checks the standard library of the Go that runs it.
+GOVULNCHECK_VERSION := v1.11.0
+
+.PHONY: vulncheck
+vulncheck: ## fail if the code calls a function with a known vulnerability (needs vuln.go.dev, or a copy in VULNDB)
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION) $(VULNDB:%=-db '%') $(PKG)
+
 .PHONY: tidy-check
 tidy-check: ## fail if go.mod or go.sum is not what the code needs
 	$(GO) mod tidy -diff

@@ -21,7 +21,7 @@ jobs:
     # namespaces, which Docker's default capabilities, seccomp and AppArmor forbid.
     # --init reaps the processes that tests kill. Use this only on a disposable runner.
     container:
-      image: golang:1.26.8-bookworm
+      image: golang:1.26-bookworm
       options: --privileged --init --shm-size=1g --ulimit nofile=65536:65536
     steps:
       - uses: actions/checkout@v6

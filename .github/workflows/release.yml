@@ -13,6 +13,11 @@ jobs:
     permissions:
       contents: read
 
+  vulnerabilities:
+    uses: ./.github/workflows/vulnerabilities.yml
+    permissions:
+      contents: read
+
   # The build runs other projects' code, so its token cannot write.
   dist:
     runs-on: ubuntu-24.04
@@ -25,7 +30,9 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.8
+          # The newest patch, and not the one that the runner has cached.
+          go-version: "1.26"
+          check-latest: true
           cache: false
       - run: >-
           make dist VERSION="$GITHUB_REF_NAME"
@@ -38,7 +45,7 @@ jobs:
           retention-days: 7
 
   image:
-    needs: [test, dist]
+    needs: [test, vulnerabilities, dist]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -58,7 +65,7 @@ jobs:
           tags=(--tag "$image:${GITHUB_REF_NAME#v}")
           [[ $GITHUB_REF_NAME == *-* ]] || tags+=(--tag "$image:latest")
           docker buildx create --use
-          docker buildx build --push --platform linux/amd64,linux/arm64 "${tags[@]}" \
+          docker buildx build --pull --push --platform linux/amd64,linux/arm64 "${tags[@]}" \
             --build-arg VERSION="$GITHUB_REF_NAME" --build-arg COMMIT="$(git rev-parse HEAD)" \
             --label org.opencontainers.image.source="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --file docs/deploy/Dockerfile .

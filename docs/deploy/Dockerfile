@@ -1,7 +1,7 @@
 # Image of the sluice relay: one static binary, its licenses and the certificate
 # authorities, run as an unprivileged user. From the top of the repository:
 #
-#   docker build -f docs/deploy/Dockerfile \
+#   docker build --pull -f docs/deploy/Dockerfile \
 #     --build-arg COMMIT="$(git rev-parse HEAD)" -t sluice .
 #   docker run --rm -p 8787:8787 --ulimit nofile=65536 \
 #     -v "$PWD/tokens:/tokens:ro" -e AEP_TOKEN_FILE=/tokens sluice
@@ -17,10 +17,14 @@
 # use -p 443:8443 and keep /data in a named volume. Either way, port 8787 then
 # listens on loopback unless you set AEP_HOST.
 #
-# For a reproducible build, pin the builder:
-#   --build-arg BUILDER=golang:1.26.8-bookworm@sha256:...
+# With --pull, the builder has the newest patch of its Go release, and so that
+# release's security fixes. For a reproducible build, pin the builder instead:
+#   --build-arg BUILDER=golang:1.26-bookworm@sha256:...
 
-ARG BUILDER=golang:1.26.8-bookworm
+ARG BUILDER=toolchain
+
+# The default builder is a stage, because Dependabot reads FROM but not ARG.
+FROM --platform=${BUILDPLATFORM} golang:1.26-bookworm AS toolchain
 
 # Go compiles for the target platform, so no emulator is needed.
 FROM --platform=${BUILDPLATFORM} ${BUILDER} AS build

@@ -1,10 +1,14 @@
 package arch
 
 import (
+	"go/version"
+	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -59,4 +63,76 @@ func TestMakeSaysWhenGoIsTooOld(t *testing.T) {
 	f("echo go"+needed+".0", "run", "")
 	f("echo go1.100rc1", "run", "")
 	f("echo devel go1.100-1a2b3c", "run", "")
+}
+
+// readSettings returns a file of the repository without its comment lines.
+func readSettings(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root(t), name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return regexp.MustCompile(`(?m)^ *#.*\n`).ReplaceAllString(string(text), "")
+}
+
+// A pinned patch would keep Go's security fixes out of releases.
+func TestBuildsUseTheNewestPatchOfOneGo(t *testing.T) {
+	t.Parallel()
+	files, err := fs.Glob(os.DirFS(root(t)), ".github/workflows/*.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, "docs/deploy/Dockerfile")
+	named := regexp.MustCompile(`(?:go-version: "?|golang:)(\d[\d.]*)`)
+	releases := map[string][]string{}
+	for _, file := range files {
+		text := readSettings(t, file)
+		for _, match := range named.FindAllStringSubmatch(text, -1) {
+			release := "go" + match[1]
+			releases[release] = append(releases[release], file)
+		}
+		setups := strings.Count(text, "actions/setup-go@")
+		if strings.Count(text, "go-version: ") != setups || strings.Count(text, "check-latest: true") != setups {
+			t.Errorf("%s: each setup-go needs go-version and check-latest, or it may take an old patch", file)
+		}
+	}
+	if len(releases) != 1 {
+		t.Errorf("want one release of Go, got %v", releases)
+	}
+	for release, files := range releases {
+		if release != version.Lang(release) {
+			t.Errorf("%v pin the patch %s", files, release)
+		}
+		if version.Compare(release, "go"+neededGo(t)) < 0 {
+			t.Errorf("%v name %s, which is older than go.mod allows", files, release)
+		}
+	}
+}
+
+func TestDependabotWatchesEveryManifest(t *testing.T) {
+	t.Parallel()
+	watched := map[string][]string{} // directories by ecosystem
+	entry := regexp.MustCompile(`package-ecosystem: (\S+)\s+directories: \[(.*)\]`)
+	for _, match := range entry.FindAllStringSubmatch(readSettings(t, ".github/dependabot.yml"), -1) {
+		watched[match[1]] = strings.Split(match[2], ", ")
+	}
+	if !slices.Contains(watched["github-actions"], "/") {
+		t.Error("Dependabot does not watch the workflows")
+	}
+
+	list := exec.Command("git", "ls-files")
+	list.Dir = root(t)
+	files, err := list.Output()
+	if err != nil {
+		t.Skip("git cannot list the files:", err)
+	}
+	ecosystems := map[string]string{
+		"go.mod": "gomod", "Dockerfile": "docker", "package.json": "npm", "pyproject.toml": "pip", "requirements.txt": "pip",
+	}
+	for file := range strings.SplitSeq(string(files), "\n") {
+		ecosystem, isManifest := ecosystems[path.Base(file)]
+		if isManifest && !slices.Contains(watched[ecosystem], path.Dir("/"+file)) {
+			t.Errorf("Dependabot does not watch %s", file)
+		}
+	}
 }

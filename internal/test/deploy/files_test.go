@@ -196,22 +196,16 @@ func TestImageHasLicenses(t *testing.T) {
 	}
 }
 
-// The image is built as "make build" builds, by a Go that go.mod allows.
+// The image is built as "make build" builds.
 func TestDockerfile(t *testing.T) {
 	t.Parallel()
 	dockerfile := readDeploy(t, "Dockerfile")
-	makefile, gomod := readDeploy(t, "../../Makefile"), readDeploy(t, "../../go.mod")
+	makefile := readDeploy(t, "../../Makefile")
 	makefile = strings.ReplaceAll(makefile, " := ", "=")
 	for _, flag := range []string{"CGO_ENABLED=0", "-trimpath", "-buildvcs=false", "-X main.buildVersion=", "-X main.buildCommit=", "./cmd/sluice"} {
 		if !strings.Contains(dockerfile, flag) || !strings.Contains(makefile, flag) {
 			t.Errorf("%s is not in both Dockerfile and Makefile", flag)
 		}
-	}
-	_, version, _ := strings.Cut(gomod, "\ngo ")
-	version, _, _ = strings.Cut(version, "\n")
-	minor := version[:strings.LastIndexByte(version, '.')]
-	if want := "ARG BUILDER=golang:" + minor + "."; !strings.Contains(dockerfile, want) {
-		t.Errorf("no %q in the Dockerfile: go.mod asks for Go %s", want, version)
 	}
 	for line := range strings.SplitSeq(readDeploy(t, "Dockerfile.dockerignore"), "\n") {
 		if name, ok := strings.CutPrefix(line, "!"); ok {
