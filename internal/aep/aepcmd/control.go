@@ -24,6 +24,11 @@ const (
 	exitUnanswered = 4
 )
 
+// reclaimHint names a cause of a missing claim that the relay cannot tell from an agent
+// that has gone: identities are shared, so it never guesses whose connection it has (R2460).
+const reclaimHint = "An agent that still runs may have reconnected without claiming its session, as AEP's SDKs do " +
+	"after a restart of the relay. To claim it, the agent must send one of the session's events again."
+
 // Flags of the commands of control.
 const (
 	orderTimeout     = "timeout"
@@ -203,6 +208,9 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	r, err := send(ctx, relay, o)
+	if errors.Is(err, publish.ErrUnclaimed) {
+		a.printReclaimHint()
+	}
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
@@ -215,6 +223,8 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	}
 	return a.reportOrder(cmd, o, r)
 }
+
+func (a *app) printReclaimHint() { fmt.Fprintf(a.Stderr, "sluice control: %s\n", reclaimHint) }
 
 // orderUsage returns a usage error that points to the command's help.
 func orderUsage(cmd *cli.Command, err error) error {

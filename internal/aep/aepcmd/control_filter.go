@@ -31,7 +31,8 @@ type orderReport struct {
 	Reason  string `json:"reason,omitempty"`
 	End     string `json:"end,omitempty"` // type of the event that --wait got
 
-	code int // of the exit, if this were the only session
+	code      int  // of the exit, if this were the only session
+	unclaimed bool // no connection claims the session
 }
 
 // controlEach sends one command to each session that --filter selects. AEP has no
@@ -68,10 +69,15 @@ func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.R
 		}()
 	}
 	var codes []int
+	var anyUnclaimed bool
 	for i, report := range reports {
 		r := <-report
 		a.printReport(cmd, targets[i], r)
 		codes = append(codes, r.code)
+		anyUnclaimed = anyUnclaimed || r.unclaimed
+	}
+	if anyUnclaimed {
+		a.printReclaimHint()
 	}
 	for _, code := range []int{cmdline.ExitFailed, exitUnanswered, exitRejected} {
 		if slices.Contains(codes, code) {
@@ -134,6 +140,7 @@ func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay
 	switch {
 	case errors.Is(err, publish.ErrUnclaimed):
 		report.Result, report.Reason, report.code = "skipped", "its agent is not connected", exitRejected
+		report.unclaimed = true
 	case err != nil && r.Decision == publish.Unanswered:
 		report.Result, report.Reason, report.code = "failed", err.Error(), cmdline.ExitFailed
 	case r.Decision == publish.Rejected && o.Run != "" && s.Run == "": // no subagent has outlived that run

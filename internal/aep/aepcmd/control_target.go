@@ -96,6 +96,9 @@ func (a *app) runToCancel(ctx context.Context, cmd *cli.Command, s sessions.Sess
 // withOpenRun addresses a cancel to the run that runToCancel chooses.
 func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order) (publish.Order, error) {
 	s, err := a.findTarget(ctx, cmd, o.Session)
+	if errors.Is(err, errNoSession) {
+		a.printReclaimHint()
+	}
 	if err == nil {
 		o.Run, err = a.runToCancel(ctx, cmd, s)
 	}

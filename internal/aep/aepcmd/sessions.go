@@ -232,6 +232,7 @@ func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, probl
 		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %s\n", cmd.FullName(), client.Clean(list.Outdated))
 	case asking != "" && len(list.Sessions) == 0:
 		fmt.Fprintf(a.Stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
+		a.printReclaimHint() // a restart without a history forgets the session too
 	case asking != "" && list.Sessions[0].OpenQuestions == 0:
 		fmt.Fprintf(a.Stderr, "%s: session %q has no open questions\n", cmd.FullName(), asking)
 	case len(list.Sessions) == 0:

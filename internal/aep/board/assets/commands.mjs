@@ -23,7 +23,7 @@ const maxCommands = 256;
 // Refusals that pass by themselves. A retry has the same ID, so the agent acts once.
 const passing = ["unavailable", "unconfirmed"];
 const explanations = new Map([
-	["no-route", "the agent is not connected"],
+	["no-route", "the agent is not connected, or has reconnected without claiming its session"],
 	["unsupported", "the agent does not accept this command"],
 	["unauthorized", "this token may not send this command"],
 	["invalid", "the agent found it invalid, or no longer needs it"],

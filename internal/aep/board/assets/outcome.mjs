@@ -44,14 +44,18 @@ function closed(question) {
 /** @type {Outcome} */
 const accepted = { tone: "pending", text: "Accepted. Waiting for the agent to act…" };
 
+// The relay cannot tell an agent that has gone from one that is back and silent (R2461).
+const mayBeUnclaimed = "If it still runs, it may have reconnected without claiming its session.";
+
 /** Says why this page cannot answer an open question, if so. @param {Question} question */
 function obstacle({ event, row, stale }) {
-	if (stale) return row.heard ? "The question has expired, and its agent is not connected." : "The agent is no longer heard from. Probably nobody waits for this answer.";
+	if (stale && row.heard) return "The question has expired, and its agent is not connected.";
+	if (stale) return `The agent is no longer heard from, so probably nobody waits for this answer. ${mayBeUnclaimed}`;
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
 	if (!event.data) return "The question cannot be shown here. Answer in the agent’s terminal.";
-	if (!row.connected) return "The agent is not connected, so it cannot take an answer.";
+	if (!row.connected) return `The agent is not connected, so it cannot take an answer. ${mayBeUnclaimed}`;
 	return row.commands && !row.commands.includes(respond) ? "This agent takes no answers from here." : "";
 }
 

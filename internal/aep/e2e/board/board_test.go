@@ -95,6 +95,7 @@ func TestBoard(t *testing.T) {
 	run("answersByKeyboard", access)
 	run("outcomesOfAnswers", access)
 	run("questionsStayUnderTheFinger", access)
+	run("aSilentReconnectIsNamedAsACause", access) // R2461
 	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
 	run("cardsShowWhatIsAsked", access)         // R2150, R2151, R2152, R2153, R2154, R2157

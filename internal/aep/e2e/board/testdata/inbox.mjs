@@ -204,6 +204,21 @@ export async function textStaysText() {
 	await check("grant", "why", "name", "filled", "claim", "cancelled", "stopper");
 }
 
+export async function aSilentReconnectIsNamedAsACause() {
+	const agent = await connect();
+	const question = agent.start("job").ask(permission("make deploy"));
+	await agent.flush();
+	const page = await openBoard();
+	await until(() => button(card(page, question), "Allow").isEnabled());
+
+	agent.socket.close();
+	const reconnected = await connect();
+	await awaitText(card(page, question), "it may have reconnected without claiming its session");
+
+	reconnected.start("job", { epoch: 1 });
+	await until(() => button(card(page, question), "Allow").isEnabled());
+}
+
 export async function staleQuestionsAreSetApart() {
 	const dying = await connect();
 	const expired = dying.start("old", { sluiceproject: "blog" }).ask({ ...permission("make clean"), expires_at: "2020-01-01T00:00:00Z" });

@@ -116,7 +116,7 @@ export async function earlierCopiesMayHaveArrived() {
 	await row(page, "s2").getByRole("link").click();
 	await awaitText(page, "takes no commands");
 	cut();
-	await awaitText(card(page, unrouted), `${doubt} the agent is not connected.`);
+	await awaitText(card(page, unrouted), `${doubt} the agent is not connected, or has reconnected without claiming its session.`);
 	await awaitConnection(page, "live");
 	await checkAccessible(page);
 }
