@@ -80,8 +80,8 @@ func (c *Conn) account() *share.Account {
 	if c.x != nil {
 		return c.x.account()
 	}
-	if c.peer != nil {
-		if h, ok := c.peer.handler.(HolderHandler); ok {
+	if p := c.receiver(); p != nil {
+		if h, ok := p.handler.(HolderHandler); ok {
 			return c.w.cfg.Budget.Account(h.Holder())
 		}
 	}

@@ -66,7 +66,7 @@
 //   - Reply, Subscribe and Urgent can call fanout.Owner.Cut before they return.
 //     Check Peer.Gone after each.
 //   - Peer.CloseSocket ends the peer and its callbacks at once, and then awaits
-//     the handshake.
+//     the handshake. After Peer.CloseAndListen, OnText may follow OnClose.
 //   - A Close frame drops whatever the peer is still owed.
 //   - A connection over a cap is refused only after its request head, because
 //     an EventSource retries only after a 200.

@@ -56,9 +56,9 @@ func (c *Conn) answering() bool {
 		return true
 	case c.phase == phaseHTTP:
 		return c.blocked() || c.held != nil
-	case c.socket == nil || c.peer == nil:
+	case c.socket == nil || c.receiver() == nil:
 		return false
 	}
-	h, ok := c.peer.handler.(PendingHandler)
+	h, ok := c.receiver().handler.(PendingHandler)
 	return c.socket.holding || c.socket.hasBacklog() || ok && h.AnswersPending()
 }

@@ -25,7 +25,8 @@ type StreamHandler interface {
 	Stalled()
 	// OnShutdown is called when the relay shuts down.
 	OnShutdown()
-	// OnClose is called once, last, when the peer is gone or about to be closed.
+	// OnClose is called once, when the peer is gone or about to be closed. It is the
+	// last call, except after Peer.CloseAndListen.
 	OnClose()
 }
 
@@ -68,7 +69,7 @@ type LimitHandler interface {
 
 // Peer is the protocol's view of a connection that receives events: an SSE
 // stream or a WebSocket. Loop only. After the handler's OnClose its methods do
-// nothing.
+// nothing, but see CloseAndListen.
 type Peer struct {
 	c         *Conn
 	handler   StreamHandler

@@ -22,10 +22,11 @@ type HoldHandler interface {
 }
 
 func (c *Conn) reportHeldInput() {
-	if c.peer == nil {
+	p := c.receiver()
+	if p == nil {
 		return
 	}
-	if h, ok := c.peer.handler.(HoldHandler); ok {
+	if h, ok := p.handler.(HoldHandler); ok {
 		h.OnHeldInput()
 	}
 }
@@ -33,7 +34,7 @@ func (c *Conn) reportHeldInput() {
 // Postpone is Hold, except that Release first passes a copy of text to OnText.
 // Call it inside OnText, at most once.
 func (p *Peer) Postpone(text []byte) {
-	if !p.gone {
+	if p.Receives() {
 		p.c.socket.postpone(wsframe.Message{Op: wsframe.OpText, Payload: text})
 	}
 }
@@ -51,10 +52,11 @@ func (s *socket) hasPostponed() bool { return s.input != nil && s.input.postpone
 
 // postponeAck postpones a Ping or Close if the handler asks for it.
 func (c *Conn) postponeAck(msg wsframe.Message) bool {
-	if c.peer == nil {
+	p := c.receiver()
+	if p == nil {
 		return false
 	}
-	if h, ok := c.peer.handler.(AckHandler); !ok || !h.PostponeAck() {
+	if h, ok := p.handler.(AckHandler); !ok || !h.PostponeAck() {
 		return false
 	}
 	c.socket.postpone(msg)

@@ -142,10 +142,12 @@ type Worker struct {
 	// in one read have one share together.
 	inflateWork int
 
-	walks    walks
-	census   census
-	telling  telling
-	revoking revoking
+	walks   walks
+	census  census
+	telling telling
+	// listening has the peers of Peer.CloseAndListen. A field would enlarge every socket.
+	listening map[*Conn]*Peer
+	revoking  revoking
 
 	listed listings
 	ending *Peer // its end is already in disconnects

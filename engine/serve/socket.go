@@ -105,7 +105,7 @@ func (s *socket) hold(p []byte, given bool) {
 // transport cannot pause, input is buffered up to a quarter of the budget (R46).
 // WebSocket only.
 func (p *Peer) Hold() {
-	if s := p.c.socket; s != nil && !p.gone {
+	if s := p.c.socket; s != nil && p.Receives() {
 		s.holding = true
 	}
 }
@@ -124,7 +124,7 @@ func (p *Peer) HeldBytes() int {
 // large backlog is delivered over several turns.
 func (p *Peer) Release() {
 	c, s := p.c, p.c.socket
-	if p.gone || s == nil || !s.holding {
+	if !p.Receives() || s == nil || !s.holding {
 		return
 	}
 	s.holding = false
@@ -186,6 +186,12 @@ func (p *Peer) CloseSocket(code int, reason string, timeout time.Duration) {
 	if p.gone {
 		return
 	}
+	p.beginClose(code, reason, timeout)
+	p.c.skipHeld()
+}
+
+// beginClose ends the peer and queues the Close frame.
+func (p *Peer) beginClose(code int, reason string, timeout time.Duration) {
 	c := p.c
 	p.NoteEnd("closed-by-relay")
 	c.socket.closing = true
@@ -194,7 +200,6 @@ func (p *Peer) CloseSocket(code int, reason string, timeout time.Duration) {
 	c.out.Send(wsframe.AppendClose(nil, code, reason))
 	c.setDeadline(dueClose, timeout)
 	c.afterWrite()
-	c.skipHeld()
 }
 
 // skipHeld discards held messages up to the peer's Close frame. It uses its own
@@ -321,8 +326,9 @@ func (c *Conn) chargeSocket() {
 	}
 }
 
-// releaseSocket discards all buffered input.
+// releaseSocket discards all buffered input. No more messages are delivered.
 func (c *Conn) releaseSocket() {
+	delete(c.w.listening, c)
 	s := c.socket
 	if s.inflating() {
 		s.input.inflation.free()
@@ -364,9 +370,9 @@ func (c *Conn) onMessage(msg wsframe.Message) {
 			c.onPeerClose(msg.Code)
 		}
 	case wsframe.OpText:
-		if c.peer != nil {
+		if p := c.receiver(); p != nil {
 			defer c.contain()
-			c.peer.socketHandler().OnText(msg.Payload)
+			p.socketHandler().OnText(msg.Payload)
 		}
 	case wsframe.OpBinary:
 		if c.peer != nil {

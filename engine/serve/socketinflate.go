@@ -45,7 +45,8 @@ func (s *socket) startInflating(msg wsframe.Message) {
 func (c *Conn) inflate(share int) int {
 	input := c.socket.input
 	z := input.inflation
-	for c.peer != nil && !z.Done() {
+	wanted := c.receiver() != nil
+	for wanted && !z.Done() {
 		if share <= 0 {
 			z.Keep()
 			return 0
@@ -55,7 +56,7 @@ func (c *Conn) inflate(share int) int {
 	}
 	input.inflation = nil
 	defer z.free()
-	if c.peer == nil { // closing: only the peer's Close matters
+	if !wanted { // closing: only the peer's Close matters
 		return share
 	}
 	msg, err := z.Message()
