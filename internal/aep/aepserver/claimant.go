@@ -36,10 +36,10 @@ type claimed struct {
 	suspended bool
 }
 
-// claim adds or refreshes a claim (R145). Consumers have none. Beyond
+// claim adds or refreshes a claim (R145). Consumers and closed sockets have none. Beyond
 // maxClaims or the fleet's share, the least recently active claim is dropped (R146, R1835).
 func (k *socket) claim(session string) {
-	if k.Greeting.Load().Role == aep.RoleConsumer {
+	if k.Greeting.Load().Role == aep.RoleConsumer || k.peer.Gone() {
 		return
 	}
 	if k.claimed == nil {

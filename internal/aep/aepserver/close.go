@@ -63,12 +63,17 @@ func (k *socket) disconnect(why string, code int, reason string, timeout time.Du
 // closeWith finishes a partly written frame, drops the remaining output, sends
 // the last frames and closes the socket (R428).
 func (k *socket) closeWith(code int, reason string, timeout time.Duration, last ...[]byte) {
+	k.sendLast(reason, last...)
+	k.peer.CloseSocket(code, reason, timeout)
+}
+
+// sendLast is closeWith up to the Close frame.
+func (k *socket) sendLast(reason string, frames ...[]byte) {
 	k.peer.NoteEnd(reason)
 	k.peer.DropUnsent()
-	for _, frame := range last {
+	for _, frame := range frames {
 		k.peer.Send(frame)
 	}
-	k.peer.CloseSocket(code, reason, timeout)
 }
 
 // stopDelivery stops replay and live delivery. It returns the closing frame, which
@@ -120,8 +125,22 @@ func (k *socket) Finished() { k.peer.NotifyDrained() }
 // OnDrained implements serve.StreamHandler.
 func (k *socket) OnDrained() { k.shutDown() }
 
+// shutDown begins the closing handshake. A publisher sends until it sees the Close frame,
+// and many never resend, so a history takes their events until they answer it (R2401).
 func (k *socket) shutDown() {
-	k.closeWith(1001, "shutting down", serve.CloseTimeout, k.stopDelivery(aep.ReasonShuttingDown, ""))
+	const reason = "shutting down"
+	k.sendLast(reason, k.stopDelivery(aep.ReasonShuttingDown, ""))
+	if k.s.store.Durable() {
+		k.peer.CloseAndListen(1001, reason, serve.CloseTimeout)
+	} else {
+		k.peer.CloseSocket(1001, reason, serve.CloseTimeout)
+	}
+}
+
+// storesEvents reports whether the socket still takes events. Without a history, nobody
+// could receive those that come during a shutdown.
+func (k *socket) storesEvents() bool {
+	return k.peer.Receives() && (!k.ending || k.s.store.Durable())
 }
 
 // OnClose implements serve.StreamHandler. It releases subscriptions and claims

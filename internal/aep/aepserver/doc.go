@@ -25,6 +25,9 @@
 // wake resumes it (wait.go). Consumers that may be ahead of this node wait for its
 // history (catchup.go).
 //
+// With a history, a socket that a shutdown has closed still takes events, also after its
+// OnClose (close.go). The way in therefore asks Peer.Receives, not Peer.Gone.
+//
 // # Delays and grants
 //
 // The engine holds routine events back for a subscription's delay, which delay.go

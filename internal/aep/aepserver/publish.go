@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -37,6 +38,9 @@ func (k *socket) onEvent(msg []byte) {
 	}
 	isCommand := ev.Class() == aep.ClassCommand
 	switch {
+	case isCommand && k.ending:
+		k.refuse(&aep.ErrorFrame{Code: control.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down"})
+		return
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
 		k.wait(forStored, msg)
 		return
@@ -117,7 +121,7 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	k.wait(forRate, nil)
 	k.after(min(d.RetryAfter, throttleCheck), func() {
 		switch {
-		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
+		case !k.storesEvents(): // no pong has acknowledged ev
 			k.s.hub.CountDenial(d)
 			k.logRefusal(senderOfEvent(ev), "the connection ended while events were waiting: "+d.Reason)
 		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
@@ -166,7 +170,7 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 			k.s.store.NoteServed(k.w.Worker, &k.pace)
 			k.wake(forStored)
 		}
-	case k.peer.Gone():
+	case !k.peer.Receives():
 	case errors.Is(err, history.ErrFull): // since onEvent looked
 		k.wait(forRoom, nil)
 		k.whenStoreHasRoom(func() {
@@ -183,6 +187,9 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 // abandon logs that ev is dropped and closes the socket with 1013.
 func (k *socket) abandon(ev *aep.Event, reason string) {
 	k.logRefusal(senderOfEvent(ev), reason)
+	if k.peer.Gone() { // its Close frame is out already
+		return
+	}
 	k.s.cut(k.peer, "websocket", cutOverload)
 	k.closeWith(1013, aep.ReasonBackpressure, serve.CloseTimeout, k.stopDelivery(aep.ReasonBackpressure, reason))
 }

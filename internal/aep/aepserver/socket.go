@@ -56,7 +56,7 @@ type socket struct {
 	subs          *subscription // newest first; usually just one
 	claimed       *claimed      // nil while it has claimed nothing
 	unstoredBytes int32         // of its events that are submitted but not stored
-	ending        bool
+	ending        bool          // the relay shuts down
 	waitsFor      waitReason
 	caughtUp      bool // the postponed subscribe frame may proceed
 	pace          store.Pace
@@ -123,7 +123,8 @@ func (k *socket) LimitSetting() string {
 
 // OnText implements serve.SocketHandler: the table of R306.
 func (k *socket) OnText(msg []byte) {
-	if k.ending {
+	if !k.storesEvents() {
+		k.wait(forClose, nil) // a Pong behind this message would acknowledge it
 		return
 	}
 	k.heard()
@@ -145,6 +146,7 @@ func (k *socket) OnText(msg []byte) {
 		k.onHello(msg)
 	case isEventType(typ):
 		k.onEvent(msg)
+	case k.ending: // only events still count
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
 		if string(typ) != "ping" {
 			k.hurryCommit()

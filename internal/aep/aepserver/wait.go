@@ -17,6 +17,7 @@ const (
 	forRate               // every rate admits the current event (R649, R2400)
 	forCatchUp            // this node has the event that a subscription resumes from
 	forAnswer             // the current command, roster request or refresh has its outcome, or the event's owner is known
+	forClose              // the relay shuts down, and has no history
 )
 
 // wait holds the socket's input until wake is called with the same reason. If msg
@@ -41,14 +42,13 @@ func (k *socket) wake(why waitReason) {
 }
 
 // PostponeAck implements serve.AckHandler (R803): the engine postpones the Ping or
-// Close itself. A socket that is shutting down ignores events, so it must not
-// promise that they are durable.
+// Close itself.
 func (k *socket) PostponeAck() bool {
 	if k.unstoredBytes > 0 {
 		k.wait(forStored, nil)
 		return true
 	}
-	return k.ending && k.s.store.Durable()
+	return false
 }
 
 // after calls f on the loop after d, even if the socket has closed.
@@ -60,7 +60,7 @@ func (k *socket) after(d time.Duration, f func()) {
 // or the socket has closed.
 func (k *socket) whenStoreHasRoom(f func()) {
 	k.s.store.WhenRoom(k.w.Worker, func() {
-		if k.s.store.Accepts(k.fleet) || k.peer.Gone() {
+		if k.s.store.Accepts(k.fleet) || !k.peer.Receives() {
 			f()
 		} else {
 			k.whenStoreHasRoom(f)
