@@ -30,7 +30,8 @@
 //
 //   - OUTBOX-1: (epoch, seq) rises within a session (AEP-0001, section 7). A
 //     session gets a new epoch after a restart and after its log was removed.
-//   - OUTBOX-2: only a pong that follows an event acknowledges it.
+//   - OUTBOX-2: only a pong that follows an event acknowledges it, and not if the
+//     relay has refused the event for a temporary reason (PUBLISH-4).
 //   - OUTBOX-3: the log is bounded. Acknowledged segments are evicted first, and
 //     the loss of an unacknowledged event is counted and logged.
 //   - OUTBOX-4: the id of each of the latest maxUsage usage events is in state.json or

@@ -75,6 +75,7 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector) error {
 				o.status.LastRefusal = refusal.Reason
 			})
 		},
+		Notice:  func(text string) { o.cfg.Log.Warn(text) },
 		Totals:  func(s publish.Stats) { o.update(func() { o.status.Sent = sent + s.Events }) },
 		Settled: func(line int64) { o.update(func() { r.settleLocked(line) }) },
 	})

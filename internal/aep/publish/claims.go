@@ -13,10 +13,11 @@ const (
 	maxClaimBytes = 8 << 20
 )
 
-// claims keeps the last event sent in each session. A claim ends with its
+// claims keeps the last confirmed event of each session. A claim ends with its
 // connection (R146), and any event of the session renews it, even a duplicate
-// (R145), so a new connection sends these events first. At the bounds, the
-// least recently used session is evicted.
+// (R145), so a new connection sends these events first. An unconfirmed event
+// would overtake those before it. At the bounds, the least recently used session
+// is evicted.
 type claims struct {
 	order *list.List // of *claim, the oldest first
 	of    map[string]*list.Element

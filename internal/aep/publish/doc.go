@@ -21,10 +21,11 @@
 // order and replies keep that order (R309, R329). A ping after each batch
 // therefore acts as a barrier: its pong means that every earlier event was
 // accepted or refused, and the errors before the pong refer to those events.
-// Batches without a pong are resent on the next connection. Under a grant, whose
-// rate limit delays the pong, a batch is sent in parts (grant.go). A caller that
-// keeps its events can also get each pong's cursor, and ask later whether the
-// relay has lost them (fate.go).
+// Batches without a pong are resent on the next connection. A rate limit delays
+// the pong, so a batch is sent in parts. If the relay refuses a line at its rate
+// limit instead, sending goes back to that line (rate.go). A caller that keeps its
+// events can also get each pong's cursor, and ask later whether the relay has lost
+// them (fate.go).
 //
 // Thread rule: Run and Command may be called from any goroutine; the callbacks
 // of one call come one at a time.
@@ -37,6 +38,8 @@
 //     number of batches is held: two by HTTP, four by WebSocket.
 //   - PUBLISH-3: a refused line is reported once, and the rest of its batch is
 //     still sent.
+//   - PUBLISH-4: a line that is refused for a temporary reason counts as neither
+//     accepted nor refused, and no later line counts before it.
 //
 // Rule numbers are those of the relay's wire contract.
 package publish

@@ -20,8 +20,9 @@ const (
 // line locates a line, without its LF, in the body of a batch.
 type line struct {
 	start, end int
-	number     int64 // in the input, from 1
-	element    int64 // as in input.Record
+	number     int64  // in the input, from 1
+	element    int64  // as in input.Record
+	session    string // that it claims over a WebSocket, if the stream keeps claims
 }
 
 // batch holds consecutive input lines, ready to be sent.

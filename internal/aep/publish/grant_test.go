@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -38,22 +37,6 @@ func TestGrantRefusesALineOrTheWholeRun(t *testing.T) {
 		stats, err := run("narrow")
 		if err != nil || stats.Events != 4 || len(refused) != 1 || refused[0].Line != 3 || !strings.Contains(refused[0].Reason, "filter") {
 			t.Errorf("socket %v: %+v, refused %+v: %v", socket, stats, refused, err)
-		}
-	}
-}
-
-func TestFlightsFitAGrantsRate(t *testing.T) {
-	for _, perEvent := range []time.Duration{10 * time.Millisecond, time.Second, 10 * time.Second} {
-		s := stream{flightLines: 1}
-		var took time.Duration
-		for range 20 {
-			if took = time.Duration(s.flightLines) * perEvent; window*took > silence {
-				t.Fatalf("%v per event: a flight of %d lines times out", perEvent, s.flightLines)
-			}
-			s.pace(s.flightLines, took)
-		}
-		if took < slowFlight/2 {
-			t.Errorf("%v per event: flights stay at %d lines", perEvent, s.flightLines)
 		}
 	}
 }

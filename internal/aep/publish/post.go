@@ -17,6 +17,10 @@ import (
 // gets through.
 const attemptTimeout = 2 * time.Minute
 
+// maxOverRate is how often a request may exceed a rate limit before it is halved. A
+// large request needs the whole allowance, which never builds up while others use it.
+const maxOverRate = 2
+
 // span is the lines [from, to) of a batch.
 type span struct{ from, to int }
 
@@ -115,6 +119,7 @@ func (p *poster) fit(b *batch, s span) int {
 
 // deliver retries a request of n lines until it gets a definite response.
 func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error) {
+	limited := 0
 	for first := true; ; first = false {
 		p.stats.Requests++
 		if !first {
@@ -134,10 +139,22 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 			p.learn(a)
 			return a, nil
 		}
+		if isOverRate(err) {
+			limited++
+		}
 		if err := p.o.Wait(ctx, err); err != nil {
 			return a, err
 		}
+		if limited >= maxOverRate && n > 1 {
+			return answer{verdict: tooMuch}, nil
+		}
 	}
+}
+
+// isOverRate reports whether the relay has refused a request with 429.
+func isOverRate(err error) bool {
+	busy, ok := errors.AsType[*client.Busy](err)
+	return ok && busy.Status == http.StatusTooManyRequests
 }
 
 // learn keeps what the relay said about its limits.

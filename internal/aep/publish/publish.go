@@ -73,17 +73,19 @@ type Options struct {
 	Wait func(ctx context.Context, failure error) error
 
 	// Refused gets each refused line, Notice a sentence when an outage starts or
-	// ends, and Progress the input bytes completed since its last call. They may
-	// be nil. They are called one at a time and block sending.
+	// ends or a rate limit slows a WebSocket, and Progress the input bytes completed
+	// since its last call. They may be nil. They are called one at a time and block
+	// sending.
 	Refused  func(Refusal)
 	Notice   func(string)
 	Progress func(bytes int64)
 	// Warning, if set, gets the first line whose time is not RFC 3339.
 	Warning func(line int64, text string)
-	// Totals, if set, gets the statistics so far after each batch.
+	// Totals, if set, gets the statistics so far after each batch, and over a
+	// WebSocket after each confirmed part of one.
 	Totals func(Stats)
-	// Settled, if set, gets the number of the last line sent in each completed
-	// batch. That line and all earlier ones are accepted or refused.
+	// Settled, if set, then gets the number of the last line sent. That line and all
+	// earlier ones are accepted or refused.
 	Settled func(line int64)
 }
 
@@ -169,13 +171,18 @@ func (s *sender) finish(b *batch) {
 		s.o.Warning(b.warningLine, b.warning)
 	}
 	s.o.Progress(b.input)
+	s.reportSettled(b.lines)
+	s.feed.recycle(b)
+}
+
+// reportSettled reports that these lines and all earlier ones are accepted or refused.
+func (s *sender) reportSettled(lines []line) {
 	if s.o.Totals != nil {
 		s.o.Totals(s.stats)
 	}
-	if s.o.Settled != nil && len(b.lines) > 0 {
-		s.o.Settled(b.lines[len(b.lines)-1].number)
+	if s.o.Settled != nil && len(lines) > 0 {
+		s.o.Settled(lines[len(lines)-1].number)
 	}
-	s.feed.recycle(b)
 }
 
 func (s *sender) refuse(r Refusal) {

@@ -162,7 +162,7 @@ func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error
 }
 
 // greet exchanges hellos. An error frame before the relay's hello is final
-// (R306).
+// (R306), unless the relay is only short of room.
 func (c *socketConn) greet(ctx context.Context, h hello) error {
 	text, err := json.Marshal(h)
 	if err != nil {
@@ -181,6 +181,9 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 			c.hello = m.extensions()
 			return nil
 		case "error":
+			if m.isTemporary() {
+				return fmt.Errorf("the relay says %s", m.why())
+			}
 			return fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
 		}
 	}

@@ -55,15 +55,16 @@ type stream struct {
 	// oneByOne sends one line at a time, to find the oversized line that made the
 	// relay close (R332). It lasts until the backlog is confirmed.
 	oneByOne bool
-	// flightLines bounds a flight under a grant, and is 0 otherwise; see pace.
+	// flightLines bounds a flight; see pace.
 	flightLines int
+	limit       rateLimit
 }
 
 func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)
-	st := &stream{sender: s, claims: newClaims(), batches: batches}
+	st := &stream{sender: s, claims: newClaims(), batches: batches, limit: newRateLimit(s.o.Timeout)}
 	go func() {
 		defer close(batches)
 		for {
@@ -88,7 +89,7 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 			return s.stats, inputError(st.input)
 		case ctx.Err() != nil:
 			return s.stats, ctx.Err()
-		case errors.Is(err, ErrFinal), errors.Is(err, ErrRefusedLine):
+		case errors.Is(err, ErrFinal), errors.Is(err, ErrRefusedLine), errors.Is(err, ErrGaveUp):
 			return s.stats, err
 		}
 		if err := s.o.Wait(ctx, err); err != nil {
@@ -124,7 +125,8 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if err = s.adopt(conn.hello); err == nil && agent.OnHello != nil {
+	err = s.checkRights(conn.hello)
+	if err == nil && agent.OnHello != nil {
 		err = agent.OnHello(conn.hello.Boot, conn.hello.Cursor)
 	}
 	if err != nil {
@@ -149,6 +151,7 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 		conn.abandon()
 		<-read
 	}()
+	s.flightLines = 1
 	s.requeue()
 	return s.drive(ctx, conn, in)
 }
@@ -156,17 +159,24 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 // requeue moves unconfirmed flights to the front of the queue, after the events
 // that renew claims.
 func (s *stream) requeue() {
-	for i := range s.sent {
-		s.sent[i].again = true
-	}
-	again := slices.DeleteFunc(append(s.sent, s.queue...), func(f flight) bool { return f.claim })
-	s.sent, s.queue = nil, again
-	if len(again) == 0 {
+	s.recall()
+	s.queue = slices.DeleteFunc(s.queue, func(f flight) bool { return f.claim })
+	if len(s.queue) == 0 {
 		s.outage.over()
 	}
 	if b := s.claims.batch(); s.o.Socket.HelloClaims == 0 && len(b.lines) > 0 {
-		s.queue = append([]flight{{batch: b, span: span{0, len(b.lines)}, claim: true}}, again...)
+		s.queue = append([]flight{{batch: b, span: span{0, len(b.lines)}, claim: true}}, s.queue...)
 	}
+}
+
+// recall moves the flights under way to the front of the queue. Their pongs, and
+// the errors before those, are then ignored.
+func (s *stream) recall() {
+	for i := range s.sent {
+		s.sent[i].again = true
+	}
+	s.queue = append(s.sent, s.queue...)
+	s.sent = nil
 }
 
 // drive is the loop of a connection.
@@ -176,6 +186,9 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 	defer alarm.Stop()
 	for {
 		if len(s.queue) > 0 && len(s.sent) < s.window() {
+			if err := s.limit.pause(ctx); err != nil {
+				return false, err
+			}
 			if err := s.launch(ctx, conn); err != nil {
 				return false, s.broken(in, err)
 			}
@@ -223,7 +236,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 
 // window is how many flights may be under way.
 func (s *stream) window() int {
-	if s.oneByOne {
+	if s.oneByOne || s.limit.isRecent() {
 		return 1
 	}
 	return window
@@ -257,8 +270,7 @@ func (s *stream) screen(b *batch) {
 		if s.o.Strict && len(b.refused) > 0 && b.refused[0].Line < l.number {
 			break
 		}
-		text := b.text(i)
-		session, reason := s.inspect(text)
+		session, reason := s.inspect(b.text(i))
 		if reason != "" {
 			if s.o.Strict {
 				b.refused = b.refused[:0] // those lines come later
@@ -266,8 +278,8 @@ func (s *stream) screen(b *batch) {
 			b.refused = append(b.refused, b.refusal(i, reason))
 			continue
 		}
-		if session != "" && s.o.Socket.Claims == nil {
-			s.claims.add(session, text)
+		if s.o.Socket.Claims == nil {
+			l.session = session
 		}
 		kept = append(kept, l)
 	}
@@ -301,10 +313,10 @@ func (s *stream) inspect(text []byte) (session, reason string) {
 func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 	f := s.queue[0]
 	most := s.flightLines
-	if s.oneByOne && !f.claim {
+	if (s.oneByOne && !f.claim) || s.limit.isRecent() {
 		most = 1
 	}
-	if most > 0 && f.to-f.from > most {
+	if f.to-f.from > most {
 		rest := f
 		rest.from += most
 		f.to = rest.from
@@ -328,84 +340,6 @@ func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 	}
 	ping := strconv.AppendUint([]byte(`{"type":"ping","t":`), f.ping, 10)
 	return conn.write(ctx, append(ping, '}'))
-}
-
-// settle completes the flights that a pong confirms.
-func (s *stream) settle(r settled) error {
-	if onCursor := s.o.Socket.OnCursor; onCursor != nil && r.cursor != "" {
-		onCursor(r.cursor)
-	}
-	for len(s.sent) > 0 && s.sent[0].ping <= r.ping {
-		f := s.sent[0]
-		s.sent = s.sent[1:]
-		s.outage.over()
-		s.pace(f.to-f.from, time.Since(f.at))
-		if f.claim {
-			continue
-		}
-		err := s.count(f, r.errors)
-		r.errors = nil
-		if f.to == len(f.batch.lines) {
-			s.finish(f.batch)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if len(s.queue)+len(s.sent) == 0 {
-		s.oneByOne = false
-	}
-	return nil
-}
-
-// count counts the lines of a confirmed flight and reports the refused ones.
-func (s *stream) count(f flight, errs []*message) error {
-	var strict error
-	refused := map[int]bool{}
-	lines := s.linesOf(f, errs)
-	for _, m := range errs {
-		r := Refusal{Reason: m.why()}
-		if at := lines[m.cause()]; len(at) > 0 {
-			r, refused[at[0]] = f.batch.refusal(at[0], r.Reason), true
-			lines[m.cause()] = at[1:]
-		} else if cause := m.cause(); cause != "" {
-			// A late error for an undeliverable command (R397), whose line was already
-			// counted as accepted.
-			r.Reason += " (id " + client.Clean(cause) + ")"
-			s.stats.Events--
-		}
-		s.refuse(r)
-		if on := s.o.Socket.OnUnauthorized; on != nil && m.Code == "unauthorized" {
-			on(m.cause())
-		}
-		if strict == nil {
-			strict = s.strict(r)
-		}
-	}
-	for i := f.from; i < f.to; i++ {
-		if !refused[i] {
-			s.stats.Events++
-			s.stats.Bytes += int64(len(f.batch.text(i)) + 1)
-		}
-	}
-	return strict
-}
-
-// linesOf indexes the lines of a flight by id, if there are errors. Lines may
-// share an id; their errors arrive in line order.
-func (s *stream) linesOf(f flight, errs []*message) map[string][]int {
-	if len(errs) == 0 {
-		return nil
-	}
-	lines := map[string][]int{}
-	for i := f.from; i < f.to; i++ {
-		if s.scanner.Scan(f.batch.text(i)) == nil {
-			if id, ok := s.scanner.StringMember("id"); ok {
-				lines[id] = append(lines[id], i)
-			}
-		}
-	}
-	return lines
 }
 
 // TooLong reports whether a connection failed because the relay found a line too
@@ -439,9 +373,7 @@ func (s *stream) broken(in *inbox, err error) error {
 		r := Refusal{Line: f[0].batch.lines[f[0].from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
 		s.refuse(r)
 		s.sent = nil
-		if f[0].to == len(f[0].batch.lines) {
-			s.finish(f[0].batch)
-		}
+		s.advance(f[0])
 		if err := s.strict(r); err != nil {
 			return err
 		}

@@ -1,0 +1,90 @@
+package publish
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+const (
+	// slowFlight is how long a confirmation may take before flights shrink.
+	slowFlight = 2 * time.Second
+
+	// An error frame does not say how long to wait. The allowance grows meanwhile, by
+	// default for 2 s, so a pause that is too long costs little.
+	firstPause   = 50 * time.Millisecond
+	longestPause = time.Second
+	// limitMemory is how long after a temporary refusal lines are sent one at a time.
+	limitMemory = time.Minute
+)
+
+// pace sizes the next flights by how long one took. A rate limit delays the pong,
+// so a whole batch might time out and be sent again for ever (R2422).
+func (s *stream) pace(lines int, took time.Duration) {
+	if took > slowFlight {
+		s.flightLines = max(lines/2, 1)
+	} else {
+		s.flightLines = max(s.flightLines, 2*lines)
+	}
+}
+
+// isTemporary reports whether an error frame refuses what would pass later. Rates,
+// queues and sizes share a code, so the detail decides. An unknown limit counts as
+// permanent: otherwise one event could block all later ones for ever.
+func (m *message) isTemporary() bool {
+	switch m.Code {
+	case codeUnavailable:
+		return true
+	case aep.CodeLimitExceeded:
+		return strings.Contains(m.Detail, "per second") || strings.Contains(m.Detail, "are waiting")
+	}
+	return false
+}
+
+// rateLimit is what a stream knows of a relay that refuses lines for now, as
+// version 1.1.0 does at SLUICE_INGEST_RATE.
+//
+// Such a relay judges each line by itself, so a line can overtake a refused one.
+// Only a single line under way prevents that (R2421). This costs a round trip for
+// each, so it starts at the first refusal.
+type rateLimit struct {
+	refusal   error     // set until the pause after it has begun
+	refusedAt time.Time // of the latest refusal
+	outage    outage    // lasts until a line is accepted or refused for good
+}
+
+func newRateLimit(timeout time.Duration) rateLimit {
+	o := newOutage(timeout, func(string) {})
+	o.backoff = client.Backoff{First: firstPause, Longest: longestPause}
+	return rateLimit{outage: o}
+}
+
+// isRecent reports whether the relay is likely to refuse more lines.
+func (l *rateLimit) isRecent() bool { return time.Since(l.refusedAt) < limitMemory }
+
+// pause waits once after each refusal. The error is ErrGaveUp, or that of ctx.
+func (l *rateLimit) pause(ctx context.Context) error {
+	refusal := l.refusal
+	if refusal == nil {
+		return nil
+	}
+	l.refusal = nil
+	return l.outage.wait(ctx, refusal)
+}
+
+// goBack queues rest, whose first line was refused for now, and all that was sent
+// after it. Lines that have overtaken are sent again too, so that the last copy of
+// each arrives in order.
+func (s *stream) goBack(rest flight, refusal *message) {
+	s.sent = append([]flight{rest}, s.sent...)
+	s.recall()
+	s.limit.refusal = fmt.Errorf("the relay says %s", refusal.why())
+	if !s.limit.isRecent() {
+		s.o.Notice(fmt.Sprintf("%v; sending more slowly", s.limit.refusal))
+	}
+	s.limit.refusedAt = time.Now()
+}
