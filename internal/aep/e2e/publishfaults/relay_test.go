@@ -1,0 +1,83 @@
+//go:build linux
+
+package publishfaults
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+const token = "publisher-credential"
+
+// relay is a relay process with a history, which can start again on the same port.
+type relay struct {
+	t        *testing.T
+	program  string
+	addr     string
+	settings []string
+	running  *process.Relay
+}
+
+// newRelay prepares a relay, and leaves its port closed.
+func newRelay(t *testing.T, f fault) *relay {
+	port := testrelay.FixedPort(t)
+	access := fmt.Sprintf("[[grant]]\nname = 'agents'\ntoken = %q\nmay = ['publish', 'observe']\n%s\n", token, f.access)
+	settings := []string{
+		"AEP_PORT=" + port, "HOME=" + t.TempDir(), "SLUICE_SURFACES=aep",
+		"SLUICE_DATA=" + t.TempDir(), "SLUICE_HISTORY=64MiB", testrelay.Access(t, access),
+	}
+	return &relay{t: t, program: program, addr: "127.0.0.1:" + port, settings: append(settings, f.settings...)}
+}
+
+func (r *relay) start() {
+	p, err := process.StartRelay(r.program, []string{"serve"}, r.settings...)
+	must(r.t, err)
+	r.t.Cleanup(p.Kill)
+	r.running = p
+}
+
+func (r *relay) stop() {
+	if err := r.running.Stop(); err != nil {
+		r.t.Error(err)
+	}
+}
+
+func (r *relay) kill() { r.running.Kill() }
+
+// event has the attributes that the tests look at.
+type event struct {
+	ID, Type, Session string
+	Seq               int
+}
+
+// log returns the history, in its order and with its duplicates.
+func (r *relay) log() (events []event) {
+	s, err := relaytest.OpenStream(r.addr, relaytest.WithToken("/stream?cursor=start&live=0", token), relaytest.StreamOptions{})
+	must(r.t, err)
+	defer s.Close()
+	for {
+		b, err := s.Next(patience)
+		must(r.t, err)
+		if slices.Contains(b.Comments, "replay-complete") {
+			return events
+		}
+		if b.IsEvent() {
+			var e event
+			must(r.t, json.Unmarshal([]byte(b.Data), &e))
+			events = append(events, e)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
