@@ -92,14 +92,26 @@ func TestInstallLeavesAForegroundAdapterRunning(t *testing.T) {
 	f("1.0.0", func(t *testing.T) string { return released.Program(t, released.V100) }, "an older build")
 }
 
-// R1540, R2445
-func TestInstallReplacesTheBackgroundAdapterOfTheFirstRelease(t *testing.T) {
+// R1540, R2445: a person's steps in the upgrade guide, and her way back.
+func TestUpgradeFromTheFirstReleaseAndBack(t *testing.T) {
 	s := installTool(t, "codex", "")
-	s.RunScript(`echo '{"hook_event_name":"SessionStart","session_id":"s1"}' | ` + released.Program(t, released.V100) + " adapter hook codex")
+	first := "AEP_TOKEN= " + released.Program(t, released.V100) + " adapter "
+	startSession := func(id string) {
+		s.RunScript(`echo '{"hook_event_name":"SessionStart","session_id":"` + id + `"}' | ` + first + "hook codex")
+		poll.Until(t, "the relay has "+id, func() bool { return strings.Contains(s.RunScript("sluice sessions --json"), id) })
+	}
+	s.RunScript(first + "install codex --yes")
+	startSession("before")
 	old := s.running()
 	s.wantOutput("AEP_TOKEN= sluice adapter install codex --yes", "Replaced the running adapter")
 	if now := s.running(); now.PID == old.PID || !now.Detached {
 		t.Errorf("%+v runs after %+v", now, old)
+	}
+
+	s.RunScript(first + "install codex --yes; " + first + "stop")
+	startSession("afterwards")
+	if now := s.running(); now.Build != old.Build {
+		t.Errorf("%+v runs after the way back", now)
 	}
 }
 

@@ -168,7 +168,7 @@ func (m *machine) followSteps(user, steps string) (out string) {
 			out += m.await(user, line)
 		case strings.Contains(line, "sluice login"):
 			out += m.run(user, "exec <invitation; "+line)
-		case strings.Contains(line, "apt purge"), strings.Contains(line, "install claude-code"):
+		case strings.Contains(line, "apt purge"), strings.Contains(line, "--allow-downgrades"), strings.Contains(line, "install claude-code"):
 			out += m.run(user, "script -qec '"+line+"' /dev/null <<<$'y\\ny'")
 		default:
 			out += m.run(user, line)

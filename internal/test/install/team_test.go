@@ -79,7 +79,7 @@ func TestTeamFromThePackage(t *testing.T) {
 		s.remove()
 	})
 
-	t.Run("upgrade from 1.0.0", func(t *testing.T) {
+	t.Run("upgrade from 1.0.0 and back", func(t *testing.T) {
 		if firstDist == "" {
 			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V100)
 		}
@@ -91,8 +91,10 @@ func TestTeamFromThePackage(t *testing.T) {
 		const files = "sudo cat /etc/sluice/{sluice.env,team.env,tokens,access.toml}"
 		before := s.run(operator, files)
 
+		s.follow(operator, upgradePage, "Back up first")
+		s.ownsItsData()
 		s.download(dist)
-		contains(t, s.follow(operator, upgradePage, "Within 1.x"), "1 upgraded")
+		contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
 		s.serves("before")
 		s.run(operator, "sudo cmp /usr/bin/sluice /proc/$(sudo systemctl show --value -p MainPID sluice)/exe")
 		if after := s.run(operator, files); after != before {
@@ -105,15 +107,17 @@ func TestTeamFromThePackage(t *testing.T) {
 		s.run(operator, "sudo systemctl stop sluice-tls.socket sluice; sudo systemctl start sluice")
 		s.serves("before")
 		s.mistype()
+		s.turnOnOwners()
+		s.goBack(firstDist, dist)
 	})
 
 	t.Run("own certificate and a socket that is not enabled", func(t *testing.T) {
 		s := newServer(t, authority, cmp.Or(firstDist, dist))
 		s.run(operator, "sudo rm "+pebbleDropIn) // the relay refuses an authority without a domain
-		s.follow(operator, upgradePage, "Within 1.x")
+		s.follow(operator, upgradePage, "Upgrade the relay")
 		s.run(operator, "sudo systemctl enable --now sluice")
 		s.download(dist)
-		s.follow(operator, upgradePage, "Within 1.x")
+		s.follow(operator, upgradePage, "Upgrade the relay")
 		s.closedAfter("curl -fsS http://127.0.0.1:8787/readyz")
 		s.reboot()
 		s.closedAfter("curl -fsS http://127.0.0.1:8787/readyz")
@@ -293,6 +297,42 @@ func (s server) move(to server) server {
 	to.publish("since-the-move")
 	to.ownsItsData()
 	return to
+}
+
+// turnOnOwners repeats init with --owners after an upgrade, and adds what it prints.
+func (s server) turnOnOwners() {
+	advice := s.run(operator, "sudo sluice init --domain "+domain+" --owners")
+	tables := regexp.MustCompile(`(?m)^ +(\[.*\]|owners = true)$`).FindAllString(advice, -1)
+	contains(s.t, advice, "   owners = true")
+	s.write("/opt/owners.toml", strings.Join(tables, "\n"))
+	s.run(operator, "sudo tee -a /etc/sluice/access.toml </opt/owners.toml")
+	s.run(operator, "sudo sluice invite alice --fleet blue --answers-for '*'")
+	s.follow(operator, teamPage, "Change a setting")
+	s.serves()
+}
+
+// goBack returns to 1.0.0 twice: first with the events since the upgrade, and then
+// with the backup.
+func (s server) goBack(firstDist, dist string) {
+	s.publish("since-the-upgrade")
+	s.run(operator, `sudo sed -i '/^ *\(owners\|answers_for\) *=/d' /etc/sluice/access.toml`)
+	steps := manual.ExampleUnder(s.t, upgradePage, "Going back", "sh").Text
+	follow := func(steps string) string {
+		s.download(firstDist)
+		contains(s.t, s.followSteps(operator, steps), "1 downgraded")
+		return s.serves("before")
+	}
+	withoutRestore := regexp.MustCompile(`.*history restore.*\n`).ReplaceAllString(steps, "")
+	contains(s.t, follow(withoutRestore), "since-the-upgrade")
+
+	s.download(dist)
+	s.follow(operator, upgradePage, "Upgrade the relay")
+	s.serves("before", "since-the-upgrade")
+	if sessions := follow(steps); strings.Contains(sessions, "since-the-upgrade") {
+		s.t.Errorf("the history was not restored: %s", sessions)
+	}
+	s.publish("since-going-back")
+	s.ownsItsData()
 }
 
 // remove leaves nothing of Sluice on the server or in Bob's home.
