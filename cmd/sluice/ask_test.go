@@ -167,11 +167,11 @@ func TestAskExitsWithTheAnswer(t *testing.T) {
 	a.exits(t, 3, "Stopped by ada")
 
 	w.ask("--json", "--timeout", "1ms", "Deploy?").exits(t, 4, `{"outcome":"timeout"}`)
-	for _, signal := range []os.Signal{syscall.SIGINT, syscall.SIGTERM} {
+	for signal, code := range map[os.Signal]int{syscall.SIGINT: diedOfSignal, syscall.SIGTERM: 1} {
 		a = w.ask("Deploy?")
 		w.question()
 		fixture.NoError(t, a.Process.Signal(signal))
-		a.exits(t, 1, "")
+		a.exits(t, code, "")
 	}
 	rows := run(t, w.as(w.ada.Token), "sessions", "--json").Stdout
 	if strings.Count(rows, `"state":"ended"`) != 12 || strings.Contains(rows, "last_run") || strings.Contains(rows, `"questions":[{`) {

@@ -39,7 +39,8 @@
 //
 // Signals: SIGTERM or SIGINT ends the relay, a second one skips what is left
 // of the shutdown delay and the drain window (R460). SIGHUP reads the token file
-// again; it never ends the process. Nor does a closed stderr.
+// again; it never ends the process. Nor does a closed stderr. Package cmdline
+// decides how the other commands end after a signal (R2435).
 //
 // Thread rule: everything runs in main's goroutine, except signal forwarding,
 // the timers that explain a silence, and the relay's log writer.

@@ -22,6 +22,9 @@ const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamp
 	"- An input file named `-` is standard input. This does not apply to state and\n" +
 	"  cursor files, or the token file of `serve`, which are rewritten or read again.\n" +
 	"- Results go to standard output; notices and errors go to standard error.\n" +
+	"- An interrupted command never exits with 0. After Ctrl-C it dies of SIGINT, which stops a\n" +
+	"  script, and after SIGTERM it exits with 1. For a command that runs until it is stopped,\n" +
+	"  such as `serve` or `tail`, a signal is [the normal end](../protocols/signals.md).\n" +
 	"- On a narrow terminal, the `tail` commands omit or shorten other fields to keep each\n" +
 	"  event's type and summary visible. A pipe gets every field.\n\n" +
 	"| Command | Purpose |\n|---|---|\n"

@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -151,7 +149,7 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Bool(flagDoctorHour) {
 		return a.runLastHour(ctx, o, asJSON)
 	}
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := cmdline.CatchSignal(ctx)
 	defer stop()
 	ctx, unwritten := context.WithCancelCause(ctx)
 	defer unwritten(nil)

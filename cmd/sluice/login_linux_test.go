@@ -60,5 +60,5 @@ func TestLoginReadsTheWholePaste(t *testing.T) {
 	f("corrected", 0, text[:60]+"\rwrong\x15x\x7f"+text[60:]+"\r")
 	f("no invitation", cmdline.ExitUsage, "one\rtwo\r", "\r")
 	f("end of input", cmdline.ExitUsage, "\x04")
-	f("interrupted", cmdline.ExitFailed, "\x1b[200~\x03"+text+"\r")
+	f("interrupted", diedOfSignal, "\x1b[200~\x03"+text+"\r")
 }

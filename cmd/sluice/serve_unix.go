@@ -30,7 +30,8 @@ var runRelay = relay.Run
 
 // runServe reads the configuration and runs the relay until a signal.
 func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
-	// Do this first: an early SIGHUP must not end the process.
+	cmdline.RunUntilStopped(ctx)
+	// Catch signals first: an early SIGHUP must not end the process.
 	ctx, ctl, release := catchSignals(ctx)
 	if !a.Exits {
 		defer release()

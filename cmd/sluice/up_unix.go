@@ -23,6 +23,7 @@ import (
 
 // runUp runs the relay until a signal. Unlike serve, it ends with its terminal.
 func (a *app) runUp(ctx context.Context, cmd *cli.Command, steps upSteps) error {
+	cmdline.RunUntilStopped(ctx)
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}

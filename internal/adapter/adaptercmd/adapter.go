@@ -55,6 +55,7 @@ Without a command, the adapter runs in the foreground. It uses the settings that
 }
 
 func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
+	cmdline.RunUntilStopped(ctx)
 	if cmd.Args().Present() {
 		return cmdline.HelpOrUnknown(ctx, cmd)
 	}

@@ -59,6 +59,7 @@ The token needs only the right "publish". With a saved login, ask uses the adapt
 token. It rereads --token-file whenever it reconnects, so replace that file before
 its token expires. It waits 30 s for a relay that is down, and once the question is
 published, until --timeout. SIGINT and SIGTERM withdraw the question.
+` + cmdline.InterruptedHelp + `
 
 Secrets are redacted as the adapter does it, with the adapter's saved --secret-env,
 --keep-pii, --project-name and --person. The board shows up to 8 KiB of a command,
@@ -67,7 +68,7 @@ and 1 KiB of the question beside it.
 --json prints "outcome" (allowed, denied, answered, stopped or timeout), "option",
 "text" and "by". If the relay does not name the sender, "by_unverified" replaces "by".
 
-Exit status: 0 allowed or answered, 1 failure or interrupted, 3 denied or stopped from
+Exit status: 0 allowed or answered, 1 failure or SIGTERM, 3 denied or stopped from
 the board, 4 no answer in time, 78 usage error.`
 
 func (a *app) askCommand() *cli.Command {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -205,7 +203,7 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	} else {
 		o.Decided = a.printDecision
 	}
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := cmdline.CatchSignal(ctx)
 	defer stop()
 	r, err := send(ctx, relay, o)
 	if errors.Is(err, publish.ErrUnclaimed) {

@@ -92,6 +92,7 @@ func (a *app) demoCommand() *cli.Command {
 }
 
 func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
+	cmdline.RunUntilStopped(ctx)
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}

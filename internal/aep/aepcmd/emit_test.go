@@ -72,7 +72,7 @@ func TestEmitHelp(t *testing.T) {
 	}
 }
 
-// The first signal ends the input; what was read is in.
+// R2435: the first signal ends the input. What was read is in, but that is no success.
 func TestEmitSignal(t *testing.T) {
 	p := cmdtest.Serve(t)
 	r, w := io.Pipe()
@@ -91,7 +91,7 @@ func TestEmitSignal(t *testing.T) {
 	cmdtest.Raise(t, syscall.SIGINT)
 	select {
 	case o := <-done:
-		if o.Code != cmdline.ExitOK || !strings.Contains(o.Stderr, "1 events in") {
+		if o.Code != cmdline.ExitInterrupted || !strings.Contains(o.Stderr, "1 events in") {
 			t.Errorf("exit %d, %q", o.Code, o.Stderr)
 		}
 	case <-time.After(poll.Patience):

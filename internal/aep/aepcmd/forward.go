@@ -74,7 +74,9 @@ FILE.undelivered, next to the state file. A 2xx whose body reports a failure
 is not a delivery. For json, only "ok":false or "success":false reports one.
 
 Exit codes: 0 stopped by a signal, or --no-follow delivered everything;
-1 refused or failed; 78 invalid command line.`
+1 refused or failed; 78 invalid command line.
+
+With --no-follow, a signal is an interruption. ` + cmdline.InterruptedHelp
 
 func (a *app) forwardCommand() *cli.Command {
 	return &cli.Command{
@@ -114,6 +116,9 @@ func (a *app) forwardCommand() *cli.Command {
 }
 
 func (a *app) runForward(ctx context.Context, cmd *cli.Command) error {
+	if !noFollow(cmd) {
+		cmdline.RunUntilStopped(ctx)
+	}
 	o, err := a.forwardOptions(cmd)
 	if err != nil {
 		return cmdline.UsageError{Err: err}

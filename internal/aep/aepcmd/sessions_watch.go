@@ -31,6 +31,7 @@ const (
 
 // watchSessions runs "sessions --watch" until a signal.
 func (a *app) watchSessions(ctx context.Context, cmd *cli.Command, filter sessions.Filter) error {
+	cmdline.RunUntilStopped(ctx)
 	for _, name := range []string{flagSessionsSince, flagSessionsLimit} {
 		if cmd.IsSet(name) {
 			return cmdline.UsageError{Err: fmt.Errorf("--%s cannot be combined with --%s", flagSessionsWatch, name)}

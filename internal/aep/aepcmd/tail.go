@@ -89,7 +89,9 @@ only live events, it leaves out what precedes the file's earliest position.
 
 Exit codes: 0 stopped by a signal or a closed pipe, or --no-follow finished;
 1 refused or failed; 78 invalid command line. An unreachable relay is retried
-indefinitely, or tried five times in a row with --no-follow.`
+indefinitely, or tried five times in a row with --no-follow.
+
+With --no-follow, a signal is an interruption. ` + cmdline.InterruptedHelp
 
 func (a *app) tailCommand() *cli.Command {
 	return &cli.Command{
@@ -114,9 +116,12 @@ func (a *app) tailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagTailJSON, Usage: "print each event's JSON, one per line"},
 			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
 		),
-		Action: cmdline.TailAction(a.Env, a.tailOptions, a.runTail),
+		Action: cmdline.TailAction(a.Env, noFollow, a.tailOptions, a.runTail),
 	}
 }
+
+// noFollow reports whether a command ends after the stored events.
+func noFollow(cmd *cli.Command) bool { return cmd.Bool(flagTailNoFollow) }
 
 // followFlags returns the flags that choose a relay and select its events.
 func followFlags() []cli.Flag {

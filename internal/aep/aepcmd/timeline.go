@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/urfave/cli/v3"
 
@@ -130,7 +128,7 @@ func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.B
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := cmdline.CatchSignal(ctx)
 	defer stop()
 	switch err = b.Fetch(ctx, relay); {
 	case err != nil && b.Len() > 0 && !errors.Is(err, context.Canceled):

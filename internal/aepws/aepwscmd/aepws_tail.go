@@ -75,7 +75,9 @@ in that order of precedence.
 Exit codes: 0 stopped by a signal, by --count or by a closed pipe; 1 refused
 or failed, for example because the relay rejects the filter or another
 connection takes over the session; 78 invalid command line. An unreachable or
-full (503) relay is retried indefinitely.`
+full (503) relay is retried indefinitely.
+
+With --count, a signal is an interruption. ` + cmdline.InterruptedHelp
 
 func (a *app) aepwsTailCommand() *cli.Command {
 	values := func(name, usage string) cli.Flag {
@@ -105,9 +107,12 @@ func (a *app) aepwsTailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagAEPWSJSON, Usage: "print each event's JSON, one per line"},
 			&cli.Int64Flag{Name: flagAEPWSCount, Usage: "exit after `N` events", DefaultText: "never"},
 		),
-		Action: cmdline.TailAction(a.Env, a.aepwsTailOptions, a.runAEPWSTail),
+		Action: cmdline.TailAction(a.Env, hasCount, a.aepwsTailOptions, a.runAEPWSTail),
 	}
 }
+
+// hasCount reports whether tail ends by itself.
+func hasCount(cmd *cli.Command) bool { return cmd.Int64(flagAEPWSCount) > 0 }
 
 // runAEPWSTail follows a subscription until ctx ends or --count is reached.
 func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {

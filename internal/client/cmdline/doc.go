@@ -8,6 +8,10 @@
 // and the output of the tail commands. A surface's command package exports
 // Commands(*Env), and cmd/sluice lists them.
 //
+// [Env.Run] decides how an interrupted command ends. A command with something to
+// clean up calls [CatchSignal]; one that a signal ends normally first calls
+// [RunUntilStopped]. Only the latter may use package os/signal itself.
+//
 // Thread rule: any goroutine; [ProtectStderr] runs before others start, and a
 // [TailOutput] belongs to one goroutine.
 package cmdline

@@ -16,6 +16,10 @@ const (
 	ExitFailed  = 1  // a command failed, or the relay did not drain in time (R464)
 	ExitRefused = 3  // some events were refused and all others accepted
 	ExitUsage   = 78 // bad command line or configuration (R11); EX_CONFIG, because a Go crash exits with 2
+
+	// ExitInterrupted is what a shell reports of a process that has died of SIGINT.
+	// One that cannot die of it exits with this code (R2435).
+	ExitInterrupted = 130
 )
 
 // Env is the environment of sluice's commands, which tests replace. It is
@@ -25,8 +29,9 @@ type Env struct {
 	Environ        []string                    // os.Environ, for warnings and for programs that a command starts
 	Stdin          io.Reader                   // nil for os.Stdin
 	Stdout, Stderr io.Writer
-	// Exits is set if the process exits right after the command. Signals then stay
-	// caught, so that a late one cannot change the exit code (R460).
+	// Exits is set if the process exits right after the command. A signal may then
+	// end the process (R2435), and the relay's signals stay caught, so that a late one
+	// cannot change its exit code (R460).
 	Exits bool
 }
 
@@ -72,9 +77,21 @@ func Prepare(cmd *cli.Command) *cli.Command {
 	return cmd
 }
 
-// Run runs a command line, reports any error and returns the exit code.
+// Run runs a command line, reports any error and returns the exit code. SIGINT and
+// SIGTERM end a command at once, unless it catches them to clean up: see [CatchSignal].
+// Either way it has not succeeded, unless it has called [RunUntilStopped].
 func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
-	return Exit(e.Stderr, root.Name, root.Run(ctx, args), ExitUsage)
+	ctx, signals := e.watchSignals(ctx, root.Name)
+	err := root.Run(ctx, args)
+	interrupted := signals.stop()
+	code := Exit(e.Stderr, root.Name, err, ExitUsage)
+	if !interrupted {
+		return code
+	}
+	if err == nil || err.Error() == "" {
+		signals.report()
+	}
+	return signals.end()
 }
 
 // Variable returns a variable of the environment, "" if it is not set.

@@ -28,8 +28,6 @@ const (
 	ctrlC, ctrlD, ctrlU, del = 0x03, 0x04, 0x15, 0x7f
 )
 
-var errInterrupted = errors.New("interrupted")
-
 // AskSecret is [Env.AskPaste] with one question.
 func (e *Env) AskSecret(ctx context.Context, cmd *cli.Command, question string) (string, error) {
 	return e.AskPaste(ctx, cmd, question, func(string) string { return "" })
@@ -59,6 +57,9 @@ func (e *Env) AskPaste(ctx context.Context, cmd *cli.Command, question string, n
 		fmt.Fprint(e.Stderr, question, " ")
 		err = in.readAnswer(ctx, keys)
 		fmt.Fprint(e.Stderr, "\r\n")
+		if signals := interruptionOf(ctx); signals != nil && in.interrupted {
+			signals.typedOn(tty)
+		}
 		if err != nil {
 			return "", err
 		}

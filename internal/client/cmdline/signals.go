@@ -2,20 +2,41 @@ package cmdline
 
 import (
 	"context"
-	"os"
 	"os/signal"
 	"syscall"
 	"time"
 )
 
-// UntilSignal returns a context that the first SIGINT or SIGTERM cancels. A
-// second signal ends the process, in case the output is blocked. Outside tests
-// it also makes writes to a closed pipe fail instead of ending the process.
+// RunUntilStopped declares that a signal is the normal end of the command, which
+// therefore chooses its own exit code (R2436). Call it before catching signals.
+func RunUntilStopped(ctx context.Context) {
+	if in := interruptionOf(ctx); in != nil {
+		in.stop()
+	}
+}
+
+// CatchSignal returns a context that the first SIGINT or SIGTERM cancels, so that
+// the command can clean up. A second signal ends the process, in case the output
+// is blocked.
+func CatchSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+	in := interruptionOf(ctx)
+	if in == nil {
+		ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+		context.AfterFunc(ctx, stop)
+		return ctx, stop
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	release := in.catch(cancel)
+	return ctx, func() {
+		release()
+		cancel()
+	}
+}
+
+// UntilSignal is [CatchSignal] after [Env.SurviveClosedStdout].
 func (e *Env) UntilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	e.SurviveClosedStdout()
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop)
-	return ctx, stop
+	return CatchSignal(ctx)
 }
 
 // SurviveClosedStdout makes a write to a closed standard output fail with EPIPE
@@ -30,42 +51,31 @@ func (e *Env) SurviveClosedStdout() {
 // lines already read.
 const flushTimeout = 5 * time.Second
 
+// InterruptedHelp says how an interrupted command ends.
+const InterruptedHelp = `After SIGINT the command dies of that signal, which stops a script. After SIGTERM it
+exits with 1.`
+
 // EmitSignalsHelp describes [CatchEmitSignals].
 const EmitSignalsHelp = `The first SIGINT or SIGTERM stops reading and allows 5 s to send what was read. A
-second one exits at once.`
+second one stops at once. ` + InterruptedHelp
 
 // CatchEmitSignals closes stop on the first SIGINT or SIGTERM, and ends the
-// context on the second one or some time after the first.
+// context on the second one or some time after the first. Outside [Env.Run] it
+// catches nothing.
 func CatchEmitSignals(parent context.Context) (ctx context.Context, stop <-chan struct{}, release func()) {
 	ctx, cancel := context.WithCancel(parent)
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	stopped, released, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		var late <-chan time.Time
-		for first := true; ; {
-			select {
-			case <-signals:
-				if !first {
-					cancel()
-					return
-				}
-				first = false
-				close(stopped)
-				late = time.After(flushTimeout)
-			case <-late:
-				cancel()
-				return
-			case <-released:
-				return
-			}
-		}
-	}()
+	stopped := make(chan struct{})
+	in := interruptionOf(ctx)
+	if in == nil {
+		return ctx, stopped, cancel
+	}
+	stopReading := func() {
+		close(stopped)
+		time.AfterFunc(flushTimeout, cancel)
+	}
+	uncatch := in.catch(stopReading, cancel)
 	return ctx, stopped, func() {
-		signal.Stop(signals)
-		close(released)
-		<-done
+		uncatch()
 		cancel()
 	}
 }

@@ -98,9 +98,15 @@ func (o *TailOutput[E, N]) Flush() error {
 }
 
 // TailAction returns the action of a tail command: it reads the options, then
-// calls follow with a context that a signal cancels.
-func TailAction[O any](e *Env, options func(*cli.Command) (O, error), follow func(context.Context, *cli.Command, O) error) cli.ActionFunc {
+// calls follow with a context that a signal cancels. The command runs until it is
+// stopped, unless ends reports that its flags give it an end.
+func TailAction[O any](
+	e *Env, ends func(*cli.Command) bool, options func(*cli.Command) (O, error), follow func(context.Context, *cli.Command, O) error,
+) cli.ActionFunc {
 	return func(ctx context.Context, cmd *cli.Command) error {
+		if !ends(cmd) {
+			RunUntilStopped(ctx)
+		}
 		if err := NoArguments(cmd); err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ does not retry if the connection drops before the response, because the relay ma
 have accepted the frame.
 
 The first SIGINT or SIGTERM stops a file after the current frame; standard input
-is read for up to 5 s more. A second one exits at once.
+is read for up to 5 s more. A second one stops at once. ` + cmdline.InterruptedHelp + `
 
 Exit status: 0 everything was published, 1 failure, 78 usage error.`
 

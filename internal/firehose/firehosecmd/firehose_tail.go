@@ -64,7 +64,9 @@ reports it as outdated.
 Exit codes: 0 stopped by a signal, by --count or by a closed pipe; 1 refused
 or failed, for example because the cursor is ahead of the stream
 (FutureCursor); 78 invalid command line. An unreachable, busy (503) or full
-(429) relay is retried indefinitely.`
+(429) relay is retried indefinitely.
+
+With --count, a signal is an interruption. ` + cmdline.InterruptedHelp
 
 func (a *app) firehoseTailCommand() *cli.Command {
 	return &cli.Command{
@@ -81,9 +83,12 @@ func (a *app) firehoseTailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagFirehoseRaw, Usage: "write the binary frames unchanged"},
 			&cli.Int64Flag{Name: flagFirehoseCount, Usage: "exit after `N` numbered frames", DefaultText: "never"},
 		},
-		Action: cmdline.TailAction(a.Env, a.firehoseTailOptions, a.runFirehoseTail),
+		Action: cmdline.TailAction(a.Env, hasCount, a.firehoseTailOptions, a.runFirehoseTail),
 	}
 }
+
+// hasCount reports whether tail ends by itself.
+func hasCount(cmd *cli.Command) bool { return cmd.Int64(flagFirehoseCount) > 0 }
 
 // runFirehoseTail follows a stream until ctx ends or --count is reached.
 func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehoseclient.Options) error {

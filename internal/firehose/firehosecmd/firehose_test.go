@@ -161,7 +161,7 @@ func TestFirehosePipe(t *testing.T) {
 	if _, err := io.ReadFull(numbers, one); err != nil || string(one) != "1\n" {
 		t.Fatalf("%q, %v", one, err)
 	}
-	for _, cmd := range []*exec.Cmd{tail, publish} {
+	for _, cmd := range []*exec.Cmd{publish, tail} { // publish ends once tail has
 		if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 			t.Fatal(err)
 		}
@@ -170,9 +170,10 @@ func TestFirehosePipe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, cmd := range []*exec.Cmd{tail, publish} {
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("%v: %v", cmd.Args[1:], err)
+	for cmd, want := range map[*exec.Cmd]string{tail: "exit status 0", publish: "signal: interrupt"} {
+		_ = cmd.Wait() // the state tells
+		if got := cmd.ProcessState.String(); got != want {
+			t.Errorf("%v: %s, want %s", cmd.Args[1:], got, want)
 		}
 	}
 	lines := strings.Fields(string(one) + string(rest))

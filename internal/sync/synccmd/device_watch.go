@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
@@ -31,10 +32,16 @@ Exit codes: 0 stopped by a signal or a closed pipe, 1 failed, 78 the command
 line is wrong.`
 
 func (a *app) deviceWatchCommand() *cli.Command {
-	return a.deviceSubcommand("watch", "sync continuously and print changes", "", deviceWatchHelp, (*deviceRun).watch,
+	c := a.deviceSubcommand("watch", "sync continuously and print changes", "", deviceWatchHelp, (*deviceRun).watch,
 		&cli.BoolFlag{Name: flagDeviceBlobs, Usage: "fetch the content of all attached files too"},
 		&cli.Int64Flag{Name: flagDeviceAfter, Usage: "begin after this `CHANGE`; 0 prints all rows first", DefaultText: "new changes only"},
 		deviceJSONFlag("print one JSON object per line"))
+	action := c.Action
+	c.Action = func(ctx context.Context, cmd *cli.Command) error {
+		cmdline.RunUntilStopped(ctx)
+		return action(ctx, cmd)
+	}
+	return c
 }
 
 func (r *deviceRun) watch(ctx context.Context) error {

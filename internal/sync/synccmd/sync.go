@@ -9,10 +9,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -121,7 +119,7 @@ func syncSubcommand(name, usage, description string, run func(context.Context, *
 		Flags:       append(syncFlags(), flags...),
 		Before:      inheritFlags(flagSyncData, service.Flag, flagSyncJSON),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
-			ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+			ctx, stop := cmdline.CatchSignal(ctx)
 			defer stop()
 			err := withSyncData(ctx, cmd, run)
 			if _, usage := errors.AsType[cmdline.UsageError](err); err == nil || usage || err.Error() == "" {
