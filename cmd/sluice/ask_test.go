@@ -247,15 +247,22 @@ func TestAskThatIsKilledLeavesAStaleQuestion(t *testing.T) {
 		t.Errorf("expires at %v, %v", expiry, err)
 	}
 
-	var second askRow
-	earlier := map[string]bool{first.Session: true}
-	for timeout := time.Second; second.Stale == 0; timeout *= 2 { // a question may time out before the kill
-		killed = w.ask("--timeout", timeout.String(), "Deploy?")
-		second = w.row(func(r askRow) bool { return !earlier[r.Session] && (len(r.Questions) > 0 || r.State == "ended") })
-		earlier[second.Session] = true
-		_ = killed.Process.Kill() // it may have ended
-		second = w.row(func(r askRow) bool { return r.Session == second.Session && (r.Stale == 1 || r.State == "ended") })
+	// A kill would race with a short timeout. So this call runs to its end, and another
+	// relay gets what it has sent up to its question, from a socket that then breaks.
+	w.ask("--timeout", "1ms", "Deploy?").exits(t, 4, "")
+	other := newAskWorld(t, "")
+	socket := (&fixture.Relay{Addr: other.relay.Addr, Token: other.ada.AdapterToken}).Socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter"}`)
+	ended := w.row(func(r askRow) bool { return r.State == "ended" })
+	for line := range strings.Lines(run(t, w.as(w.ada.Token), "tail", "--no-follow", "--json", "--session", ended.Session).Stdout) {
+		socket.Say(strings.TrimSpace(line))
+		if strings.Contains(line, `"type":"attention.requested"`) {
+			break
+		}
 	}
+	socket.Barrier()
+	other.question() // not stale while its session is claimed
+	fixture.NoError(t, socket.Close())
+	second := other.row(func(r askRow) bool { return r.Stale == 1 })
 	if source := first.Questions[0].Source; source == second.Questions[0].Source {
 		t.Errorf("two calls have the source %s, so one keeps the other's question from becoming stale", source)
 	}
