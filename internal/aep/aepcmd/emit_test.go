@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
@@ -69,6 +70,28 @@ func TestEmitHelp(t *testing.T) {
 	o := sluice.Run(t, nil, nil, "emit", "--help")
 	if text := strings.Join(strings.Fields(o.Stdout), " "); !strings.Contains(text, "printed again with the same id") {
 		t.Errorf("%q", o.Stdout)
+	}
+}
+
+// R190: the help says what becomes of a file that is sent again.
+func TestEmitRepeats(t *testing.T) {
+	p := cmdtest.Serve(t)
+	env := []string{"SLUICE_URL=http://" + p.Addr}
+	for range 3 {
+		if o := sluice.Run(t, strings.NewReader(cmdtest.Event), env, "emit"); o.Code != cmdline.ExitOK {
+			t.Fatalf("%+v", o)
+		}
+	}
+	stream := (&fixture.Relay{Addr: p.Addr}).Get(t, "/stream?cursor=start&live=0").Body
+	if copies := strings.Count(string(stream), cmdtest.Event); copies != 3 {
+		t.Errorf("a reader gets %d copies, want 3", copies)
+	}
+	if o := sluice.Run(t, nil, env, "tail", "--no-follow", "--json"); o.Stdout != cmdtest.Event+"\n" {
+		t.Errorf("tail: %+v", o)
+	}
+	help := sluice.Run(t, nil, nil, "emit", "--help").Stdout
+	if !strings.Contains(strings.Join(strings.Fields(help), " "), "may get an event twice") {
+		t.Errorf("%q", help)
 	}
 }
 
