@@ -93,6 +93,7 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Counter("sluice_sessions_returned_total", "Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS.", c.SessionsReturned)
 	m.Counter("sluice_trimmed_events_total", "Events dropped from replay to stay within AEP_BUFFER_BYTES.", c.EventsTrimmed)
 	m.Counter("sluice_event_id_conflicts_total", "Events that reused an id with other content and are missing from replay.", c.IDConflicts)
+	m.Counter("sluice_rerun_events_total", "Events of an ended session that ran again without a new epoch. Its state and questions are not listed: raise epoch for each run.", c.Reruns)
 	m.Counter("sluice_question_second_texts_total", "Questions that repeated the id of an earlier one with another text.", c.SecondTexts)
 	m.Gauge("sluice_buffered_events", "Events kept for replay in all sessions.", u.BufferedEvents)
 	m.Gauge("sluice_buffered_bytes", "Bytes of the events kept for replay in all fleets. A fleet that reaches AEP_BUFFER_BYTES drops its old events.", u.BufferedBytes)

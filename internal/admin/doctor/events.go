@@ -36,7 +36,11 @@ func (d *doctor) checkEvents(context.Context) finding {
 	if conflicts > 0 {
 		seen += fmt.Sprintf(", missing from replay for a reused id: %.0f", conflicts)
 	}
-	if refused+conflicts > 0 {
+	reruns := d.metrics["sluice_rerun_events_total"]
+	if reruns > 0 {
+		seen += fmt.Sprintf(", of ended sessions that ran again without a new epoch: %.0f", reruns)
+	}
+	if refused+conflicts+reruns > 0 {
 		return warn(seen, "the relay's log names the emitters and the reasons; sluice validate checks a file of events")
 	}
 	return ok("%s", seen)

@@ -38,6 +38,8 @@ func TestLostEvents(t *testing.T) {
 	want(t, after(http.StatusBadRequest, relaytest.Event{Session: "c", Type: "log.emitted"}), "events", Warn, "invalid: 1", "log")
 	reused := []relaytest.Event{{ID: "x", Session: "c", Seq: 2}, {ID: "x", Session: "c", Seq: 3}}
 	want(t, after(http.StatusAccepted, reused...), "events", Warn, "reused id: 1")
+	rerun := []relaytest.Event{{Session: "d", Type: "session.ended"}, {Session: "d", Type: "session.started"}}
+	want(t, after(http.StatusAccepted, rerun...), "events", Warn, "without a new epoch: 1")
 
 	want(t, examineClient(t, c, Options{}), "evictions", Skip, "--admin")
 }

@@ -43,10 +43,13 @@ type Hub struct {
 	byName sync.Map
 	list   atomic.Pointer[[]*Fleet] // append-only; the default fleet is first
 
+	rerunSessions limit.Buckets[uint64] // spaces the warnings about one session
+
 	// Atomic.
 	OnNews            atomic.Pointer[NewsFunc] // nil while nobody listens
 	refused, overRate atomic.Int64
 	secondTexts       atomic.Int64
+	reruns            atomic.Int64
 	retention         retention
 }
 
@@ -67,6 +70,7 @@ type Counters struct {
 	EventsTrimmed    int64 // events dropped from replay for the byte limit
 	IDConflicts      int64 // events that reused an id with other content
 	SecondTexts      int64 // questions that repeated an id with other data
+	Reruns           int64 // events of ended sessions that ran again without a new epoch
 }
 
 // Counters returns the current values.
@@ -79,6 +83,7 @@ func (h *Hub) Counters() Counters {
 		EventsTrimmed:    h.retention.trimmed.Load(),
 		IDConflicts:      h.retention.conflicts.Load(),
 		SecondTexts:      h.secondTexts.Load(),
+		Reruns:           h.reruns.Load(),
 	}
 }
 

@@ -16,9 +16,13 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 	ev := entry.EventOf(e)
 	switch ev.Class() {
 	case aep.ClassOrdinary:
-		h.summarize(f, e, ev, millis, stamped)
+		added := h.summarize(f, e, ev, millis, stamped)
 		f.ids.add(e.Session, ev.ID())
-		h.noteOutcome(f, ev, f.Buffers.Insert(e, key))
+		outcome := f.Buffers.Insert(e, key)
+		h.noteOutcome(f, ev, outcome)
+		if added.Ended {
+			h.checkRerun(f, e, outcome, added.EndedMillis)
+		}
 	case aep.ClassLiveness:
 		f.Summaries.Hear(ev, millis)
 		h.Events.Append(e)
@@ -30,7 +34,7 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 // summarize adds a new entry to its session's summary. It precedes the entry's
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
-func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamped bool) {
+func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamped bool) summary.Added {
 	w := summary.Write{
 		Event:   ev,
 		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
@@ -53,6 +57,7 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 			(*tell)(f, ev, millis)
 		}
 	}
+	return added
 }
 
 // NewsFunc is told of a new question, or of a run that has finished or failed, once the

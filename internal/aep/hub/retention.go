@@ -26,7 +26,7 @@ type retention struct {
 
 // retentionLines limits one fleet's warnings, so that they hide no other's.
 type retentionLines struct {
-	evicted, returned, trimmed, conflicts, questions, secondTexts limit.Log
+	evicted, returned, trimmed, conflicts, questions, secondTexts, reruns limit.Log
 }
 
 func (r *retentionLines) init() {

@@ -60,6 +60,10 @@ type Added struct {
 	// if the summary has its text.
 	Repeats bool
 	Open    *aep.Event
+	// Ended says that its position is not after its session's end, so it changes no state.
+	// That end was stored at EndedMillis or earlier.
+	Ended       bool
+	EndedMillis int64
 	// Usage has its changes to the totals over time. The names may share the event's bytes.
 	Usage []usage.Entry
 }
@@ -110,6 +114,9 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	}
 	m.suspect = t.suspectsLocked(m, ev, millis)
 	added.Open, added.Repeats = m.earlierQuestion(ev)
+	if !m.origin.reports && !m.endedAt.Less(PositionOf(ev)) {
+		added.Ended, added.EndedMillis = true, m.since
+	}
 	asked, events := len(m.questions()), m.events
 	latest := m.add(ev, at, w.KnownID)
 	m.acquit(ev, latest)
