@@ -2,6 +2,7 @@ package http1
 
 import (
 	"bytes"
+	"iter"
 	"unicode/utf8"
 )
 
@@ -35,6 +36,19 @@ func QueryValues(rawQuery []byte, name string) (values []string) {
 		}
 	}
 	return values
+}
+
+// QueryPairs returns the name and value of each parameter that is not empty, both decoded
+// as by QueryValue. rawQuery is borrowed until the iteration ends. Any goroutine.
+func QueryPairs(rawQuery []byte) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for pair := range bytes.SplitSeq(rawQuery, []byte("&")) {
+			name, value, _ := bytes.Cut(pair, []byte("="))
+			if len(value) > 0 && !yield(formDecode(name), formDecode(value)) {
+				return
+			}
+		}
+	}
 }
 
 // RepeatedQuery returns the first of names that occurs in a query string with

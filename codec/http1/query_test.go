@@ -1,6 +1,7 @@
 package http1
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -184,6 +185,15 @@ func FuzzQuery(f *testing.F) {
 		}
 		if !utf8.ValidString(got) {
 			t.Errorf("%q of %q: %q is not UTF-8", name, query, got)
+		}
+		var values []string
+		for other, value := range QueryPairs(query) {
+			if other == name {
+				values = append(values, value)
+			}
+		}
+		if want := QueryValues(query, name); !slices.Equal(values, want) {
+			t.Errorf("%q of %q: the pairs have %q, want %q", name, query, values, want)
 		}
 	})
 }
