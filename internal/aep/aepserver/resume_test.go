@@ -40,14 +40,14 @@ func (r *rig) reconnect(query, id string) *wire {
 }
 
 // outline summarises the new blocks of an unchunked stream: events as publish
-// names them, other blocks in brackets.
+// names them, other blocks in brackets. It leaves out fromWarning.
 func (w *wire) outline() string {
 	var all []string
 	for _, block := range w.blocks(false) {
 		block = strings.TrimSpace(block)
 		if _, id, ok := strings.Cut(block, "\nid: "); ok {
 			all = append(all, strings.Replace(id, ":0:", "", 1))
-		} else {
+		} else if block != ": warning "+fromWarning {
 			all = append(all, "["+strings.TrimPrefix(block, ": ")+"]")
 		}
 	}

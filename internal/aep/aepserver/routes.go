@@ -106,9 +106,11 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		retryLater(x, 503, store.RestoringReason)
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
+			s.logIgnoredParameters(x, grant)
 			s.upgrade(x, grant)
 		}
 	case handle != nil:
+		s.logIgnoredParameters(x, grant)
 		handle(s, x, grant)
 	default:
 		respond(x, 404, corsFields, nil)

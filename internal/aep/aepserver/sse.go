@@ -32,6 +32,10 @@ const (
 
 	retryMinMillis = 1000 // R274
 	retryMaxMillis = 5000
+
+	// fromWarning says what AEP's way to resume leaves out (R2402).
+	fromWarning = "from replays only the sessions that it names, so it misses what a session that began meanwhile has sent; " +
+		"to miss nothing, resume with cursor"
 )
 
 var (
@@ -60,6 +64,8 @@ type streamRequest struct {
 	rows      *aep.RowFilter       // if set, it watches sessions instead of events
 	watched   *listing.RowSelector // of rows, once the fleet is known
 	userAgent uint64               // hash of User-Agent
+	ignored   string               // see ignoredParameters
+	missesNew bool                 // it gets fromWarning
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
@@ -134,6 +140,7 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 	if req.filter, req.ceiling, refusal = w.parseView(h); refusal != "" {
 		return req, refusal
 	}
+	req.ignored = ignoredParameters(h)
 	named := req.filter.Sessions() // only the client's own filter asks for a replay
 	req.filter, req.ceiling = hub.Narrow(grant, req.filter, req.ceiling)
 	positions, all, entries, err := aep.ParseFromQuery([]byte(get("from")), s.cfg.MaxFrom)
@@ -163,6 +170,10 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 		}
 	}
 	req.plan = planOf(positions, all)
+	if req.live && entries > 0 {
+		selected := req.filter.Sessions()
+		req.missesNew = len(selected) == 0 || len(extraSessions(selected, positions)) > 0
+	}
 	if req.live && entries == 0 && len(positions) > 0 {
 		req.plan = fanout.Plan{Resume: &fanout.Resume{Last: req.plan.From[0], Sessions: req.filter.Sessions()}}
 	}
@@ -258,7 +269,20 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		st.s.logDelayWarning(p, st.grant, req.delay)
 		opened = req.delay.AppendTo(slices.Clone(opened))
 	}
-	return st.appendDelay(st.appendNotice(st.block(opening), "open", opened), req.delay)
+	return st.appendWarnings(st.appendNotice(st.block(opening), "open", opened), req)
+}
+
+// appendWarnings appends the comments that say how the stream differs from what its client
+// may expect.
+func (st *eventStream) appendWarnings(dst []byte, req streamRequest) []byte {
+	dst = st.appendDelay(dst, req.delay)
+	if req.ignored != "" {
+		dst = append(dst, st.comment("warning "+req.ignored)...)
+	}
+	if req.missesNew {
+		dst = append(dst, st.comment("warning "+fromWarning)...)
+	}
+	return dst
 }
 
 func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {

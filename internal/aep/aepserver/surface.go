@@ -59,8 +59,9 @@ type Surface struct {
 	workers      []*worker
 
 	// Each has its own lock.
-	replayers sync.Map // by fleet
-	lines     limit.Log
+	replayers      sync.Map // by fleet
+	lines          limit.Log
+	parameterLines limit.Log
 
 	// Atomic.
 	boot    atomic.Pointer[bootTexts]
@@ -101,6 +102,7 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits(), parkedBodies: serve.NewBudget(maxParkedBodyBytes)}
+	s.parameterLines = limit.Log{Count: 5, Interval: time.Minute} // a client that polls repeats its mistake
 	tick := cmp.Or(cfg.WatchTick, DefaultWatchTick)
 	s.hub = hub.New(&s.cfg.Config)
 	s.hub.Divide(s.parkedBodies, hub.HeldForBodies)

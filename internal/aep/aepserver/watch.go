@@ -28,7 +28,7 @@ func (s *Surface) watchSessions(x *serve.Exchange, g *auth.Grant) {
 		return
 	}
 	delay, _ := http1.QueryValue(x.Head.RawQuery, "delay")
-	req := streamRequest{live: true, delay: s.delayOf(g, delay), rows: new(aep.RowFilter)}
+	req := streamRequest{live: true, delay: s.delayOf(g, delay), rows: new(aep.RowFilter), ignored: ignoredParameters(x.Head)}
 	for i, name := range aep.RowAttributes {
 		req.rows.Set(i, http1.QueryValues(x.Head.RawQuery, name))
 	}
@@ -57,7 +57,7 @@ func stateRefusal(f *aep.RowFilter) string {
 func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 	st.s.logDelayWarning(st.peer, st.grant, req.delay)
 	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: req.watched, Delay: req.delay}, nil)
-	return st.appendDelay(st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())), req.delay)
+	return st.appendWarnings(st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())), req)
 }
 
 // pingWatch sends a heartbeat that a page can see (R1129), and reports whether the

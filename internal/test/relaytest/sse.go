@@ -22,6 +22,9 @@ type Block struct {
 	Comments []string // text after ": " of each comment line
 }
 
+// IsFromWarning reports whether the block is the comment that a resume with from gets (R2402).
+func (b Block) IsFromWarning() bool { return strings.HasPrefix(b.Raw, ": warning from replays ") }
+
 // IsEvent reports whether the block dispatches an event.
 func (b Block) IsEvent() bool { return b.Data != "" }
 

@@ -88,7 +88,7 @@ func (c *client) next() (string, error) {
 		return c.describe([]byte(b.Data)), nil
 	case b.Retry != "":
 		return "open", nil
-	case len(b.Comments) == 0: // only a cursor
+	case b.IsFromWarning(), len(b.Comments) == 0: // the latter is only a cursor
 		return "ping", nil
 	default:
 		return b.Comments[0], nil

@@ -196,7 +196,7 @@ func joinOver(t *testing.T, f *fixture.Relay, binding, query, frame string) func
 				if err != nil || b.IsEvent() {
 					return b.Data, err
 				}
-				if b.Raw != ": ping" {
+				if b.Raw != ": ping" && !b.IsFromWarning() {
 					return "", fmt.Errorf("block %q", b.Raw)
 				}
 			}
@@ -313,8 +313,8 @@ func TestR192FirstLiveEvent(t *testing.T) {
 			s := f.Stream(t, c.query, relaytest.StreamOptions{})
 			e := relaytest.Event{Session: "s", Seq: uint64(i)}.JSON()
 			f.Post(t, e)
-			if b, err := s.Next(poll.Patience); err != nil || b.Data != e {
-				t.Fatalf("%s, round %d: stream got %q, %v", c.name, i, b.Raw, err)
+			if b := s.Block(); b.Data != e {
+				t.Fatalf("%s, round %d: stream got %q", c.name, i, b.Raw)
 			}
 			if got := w.Text(); got != e {
 				t.Fatalf("%s, round %d: socket got %s", c.name, i, got)
