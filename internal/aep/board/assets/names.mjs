@@ -6,8 +6,8 @@ import { placeKey } from "./wire.mjs";
 
 /** @import {Place, Row} from "./wire.mjs" */
 
-// A UUID, a hash or trace ID, or a ULID.
-const generated = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16}|\b[0-7][\dA-HJKMNP-TV-Z]{25}\b/i;
+// A UUID, a hash or trace ID, a ULID, or an ID of OpenCode.
+const generated = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16}|\b[0-7][\dA-HJKMNP-TV-Z]{25}\b|\bses_[\da-f]{12}[\da-z]{14}\b/i;
 
 /** Returns a name unless a machine made it up. @param {string} [name] */
 export const meaningful = (name = "") => (generated.test(name) ? "" : name);

@@ -9,6 +9,7 @@ import { awaitConnection, awaitText, button, checkAccessible, newProfile, openBo
 const script = "<img src=x onerror=alert(1)>";
 const closing = "Shall I round half up or half to even?";
 const uuid = /[\da-f]{8}-[\da-f]{4}-/;
+const openCodeID = "ses_d51867609ffeZB7Jn19U6oel9R";
 const claude = { agent: "claude-code" };
 
 /** @param {Page} page @param {string} session */
@@ -30,6 +31,7 @@ export async function runsEndInTheInbox() {
 	agent.start(broke, { agent: "codex" }).emit("run.failed", { reason: "rate_limit", error: { message: `429 ${script}` } });
 	(await connect({ accepts: ["control.cancel"] })).start(quiet, { ...claude, capture: "metadata" }).emit("run.finished", {});
 	agent.send({ aep: "0.1", id: "e1", type: "session.started", time: new Date(), source: "aep://laptop/agent/coder", ...claude, session: fresh, seq: 0 });
+	agent.start(openCodeID, { agent: "wrapper" });
 	agent.start("ci.otel").emit("run.finished", {});
 	agent.start("helper", {}, { parent: { session: done } }).emit("run.finished", { summary: "For my parent." });
 	await agent.flush();
@@ -46,6 +48,7 @@ export async function runsEndInTheInbox() {
 	await awaitText(row(page, broke), "Last run failed: rate limit");
 	await awaitText(row(page, fresh), /^Claude Code, .*\d\d:\d\d/);
 	await awaitText(row(page, fresh), "Idle");
+	await awaitText(row(page, openCodeID), /^wrapper/);
 	assert.doesNotMatch(await page.locator("body").innerText(), uuid);
 	assert.equal(await page.locator("main img[src=x]").count(), 0);
 	await checkAccessible(page);
