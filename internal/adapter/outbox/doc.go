@@ -9,7 +9,7 @@
 //
 // The file state.json records how much of each segment the relay has
 // acknowledged, with the last cursor and boot id. It is saved in the background.
-// If it is stale or lost, events are sent twice, and the relay deduplicates them.
+// If it is stale or lost, events are sent twice, with the same ids.
 //
 // Package publish does the sending. Each connection claims the open sessions in
 // its hello and reads the log from the first unacknowledged event. If the relay

@@ -4,7 +4,7 @@
 // connection for all agents.
 //
 // After a reconnect, events that no pong has confirmed (R309) are resent with
-// the same ids, which the relay deduplicates (R161), and the hello claims the
+// the same ids, so readers can drop the repeats, and the hello claims the
 // agent's sessions again. While the relay accepts nothing the fleet stands
 // still; its clock skips forward afterwards.
 //

@@ -9,9 +9,9 @@
 //
 // Over HTTP it sends one request at a time on one connection, so that events
 // stay in order (R79), and reads the next batch meanwhile. After no response or
-// a temporary error it resends the same bytes. Duplicates are harmless: the
-// relay deduplicates by source and id in each session (R161), and so do live
-// subscribers, which may see an event twice (R190). The relay refuses a batch
+// a temporary error it resends the same bytes. Only a session's buffer drops
+// such repeats (R161): live subscribers (R190) and the history get each copy,
+// so readers must drop them by source and id. The relay refuses a batch
 // as a whole (R71) and names the first bad line; that line is reported and the
 // others are resent. Other relays may answer 207 with a result per line. If
 // that report is unclear, the batch is halved until each line has its own
