@@ -2,8 +2,9 @@ package adapter
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
+
+	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
 const maxAcks = 1024
@@ -42,8 +43,11 @@ func (c *Acks) Find(command []byte) (_ Ack, found bool) {
 }
 
 func commandKey(text []byte) (key [sha256.Size]byte, ok bool) {
-	var command struct{ Source, ID string }
-	if json.Unmarshal(text, &command) != nil {
+	var command struct {
+		Source string `json:"source"`
+		ID     string `json:"id"`
+	}
+	if exactjson.Unmarshal(text, &command) != nil {
 		return key, false
 	}
 	return sha256.Sum256(fmt.Appendf(nil, "%q%q", command.Source, command.ID)), true

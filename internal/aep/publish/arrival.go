@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
 // mayHaveArrived reports whether the agent may have a copy that it has not
@@ -35,14 +36,15 @@ func (t *commandConn) doubts(m *message) bool {
 
 // rejection is what a control.rejected says. The capture level may have removed its data.
 type rejection struct {
-	Reason, Detail string
-	differs        bool
+	Reason  string `json:"reason"`
+	Detail  string `json:"detail"`
+	differs bool
 }
 
 func rejectionOf(m *message) (r rejection) {
 	var attributes map[string]json.RawMessage
 	_ = json.Unmarshal(m.text, &attributes) // it was decoded before
-	_ = json.Unmarshal(m.Data, &r)
+	_ = exactjson.Unmarshal(m.Data, &r)
 	r.differs = stringOf(attributes[aep.AttrReason]) == aep.ReasonQuestionDiffers
 	return r
 }

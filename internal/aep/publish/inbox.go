@@ -96,8 +96,7 @@ func (in *inbox) passOn(m *message) bool {
 }
 
 // senderOf must see every message. It returns the grant that the message before
-// named for this one, or "". It does not use a message's decoded members, because
-// package json ignores case, and a command's sender chooses its attributes.
+// named for this one, or "".
 func (in *inbox) senderOf(text []byte) string {
 	named := in.named
 	in.named = senderFrame{}

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"encoding/json"
 	"slices"
 	"testing"
 )
@@ -17,11 +16,7 @@ func TestSenderCountsForTheNextMessageOnly(t *testing.T) {
 		var got []string
 		in := newInbox(nil, &Socket{OnCommandFrom: func(_ []byte, sender string) { got = append(got, sender) }})
 		for _, text := range messages {
-			m := &message{text: []byte(text)}
-			if err := json.Unmarshal(m.text, m); err != nil {
-				t.Fatal(err)
-			}
-			in.keep(m, nil)
+			in.keep(parseMessage([]byte(text)), nil)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: senders %q, want %q", messages, got, want)
@@ -31,5 +26,14 @@ func TestSenderCountsForTheNextMessageOnly(t *testing.T) {
 	f([]string{named, `{"type":"control.pause","id":"d"}`, pause}, "", "")
 	f([]string{named, `{"type":"pong"}`, pause}, "")
 	f([]string{named, `{"type":"control.pause","id":"c","ID":"d"}`}, "bob")
-	f([]string{`{"type":"control.pause","id":"c","TYPE":"sender","grant":"alice"}`, pause}, "")
+	f([]string{`{"type":"control.pause","id":"c","TYPE":"sender","grant":"alice"}`, pause}, "", "")
+}
+
+// Covers R2543.
+func TestCommandCannotPassForAFrame(t *testing.T) {
+	in := newInbox(nil, &Socket{})
+	in.keep(parseMessage([]byte(`{"type":"control.pause","id":"c","Type":"pong","t":1}`)), nil)
+	if pongs, _ := in.take(); len(pongs) > 0 {
+		t.Errorf("a command has confirmed a batch: %+v", pongs)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
 const (
@@ -76,6 +77,17 @@ type message struct {
 	Seq     json.Number     `json:"seq"`
 	Data    json.RawMessage `json:"data"`
 	text    []byte
+}
+
+// parseMessage reads a message by exact names, as the relay does: the sender of an event
+// may add an attribute such as "TYPE". If a member has an unexpected type, the message
+// has no members.
+func parseMessage(text []byte) *message {
+	m := &message{text: text}
+	if exactjson.Unmarshal(text, m) != nil {
+		return &message{text: text}
+	}
+	return m
 }
 
 // cause returns the cause, "" when it is no string.
@@ -197,11 +209,7 @@ func (c *socketConn) read(ctx context.Context) (*message, error) {
 		if err != nil {
 			return nil, err
 		}
-		m := &message{text: text}
-		if json.Unmarshal(text, m) != nil {
-			// A member has an unexpected type: ignore the message.
-			m = &message{text: text}
-		}
+		m := parseMessage(text)
 		if m.Type != "ping" {
 			return m, nil
 		}
