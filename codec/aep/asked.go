@@ -12,7 +12,10 @@ var ErrQuestionDiffers = errors.New("the answer is not for the question that the
 
 // Asked holds the digests that an answer to one question may have. The zero
 // value, like that of a question without data, matches none. Any goroutine.
-type Asked struct{ published, lowered string }
+type Asked struct {
+	published, lowered string
+	level              Level // of the published event
+}
 
 // AskedIn returns the digests of an attention.requested, given as it was
 // published: that of its data, and that of its data at level metadata (R244).
@@ -22,10 +25,36 @@ func AskedIn(event []byte) (a Asked) {
 	if err != nil {
 		return a
 	}
+	var capture string
+	_ = json.Unmarshal(memberOf(trimSpace(event), "capture"), &capture) // may be absent
+	a.level = LevelMetadata
+	if level, ok := ParseLevel(capture); ok {
+		a.level = level
+	}
 	// Each fails only if there is no data.
 	a.published, _ = DigestOf(memberOf(trimSpace(event), "data"))
 	a.lowered, _ = DigestOf(memberOf(lowered, "data"))
 	return a
+}
+
+// CheckAt is [Asked.Check] for an answer that may state its reader's ceiling, which is
+// the raw value of MemberCeiling, or empty. A reader whose ceiling lets the question
+// pass was never sent its lowered form by a relay, so that form is somebody's forgery.
+// A malformed ceiling is an error that does not wrap ErrQuestionDiffers.
+func (a Asked) CheckAt(digests, ceiling []byte) error {
+	if len(ceiling) == 0 {
+		return a.Check(digests)
+	}
+	var name string
+	_ = json.Unmarshal(ceiling, &name) // another type is no level
+	limit, ok := ParseLevel(name)
+	if !ok {
+		return fmt.Errorf("data.%s must be none, metadata, redacted or full", MemberCeiling)
+	}
+	if _, isHidden := ResultLevel(a.level, true, CeilingAt(limit)); !isHidden {
+		a.lowered = ""
+	}
+	return a.Check(digests)
 }
 
 // Check checks the raw value of an answer's MemberDigests, which is empty if the

@@ -35,3 +35,32 @@ func TestAskedChecksEveryDigest(t *testing.T) {
 		}
 	}
 }
+
+// Covers R2540.
+func TestLoweredDigestNeedsACeilingThatHidesTheText(t *testing.T) {
+	const head = `{"aep":"0.1","id":"q","type":"attention.requested","time":"2026-01-01T00:00:00Z","source":"aep://host/a",` +
+		`"agent":"a","session":"s","seq":0,"data":{"kind":"permission","prompt":"rm"}`
+	published := []byte(`["` + sha256Of(`{"kind":"permission","prompt":"rm"}`) + `"]`)
+	lowered := []byte(`["` + sha256Of(`{"kind":"permission","prompt":"a requests permission"}`) + `"]`)
+	f := func(capture, hiding string) {
+		t.Helper()
+		asked := AskedIn([]byte(head + capture + "}"))
+		for _, ceiling := range []string{"", `"none"`, `"metadata"`, `"redacted"`, `"full"`} {
+			if err := asked.CheckAt(published, []byte(ceiling)); err != nil {
+				t.Errorf("%s under %s: %v", capture, ceiling, err)
+			}
+			hides := strings.Contains(hiding, strings.Trim(ceiling, `"`))
+			if err := asked.CheckAt(lowered, []byte(ceiling)); errors.Is(err, ErrQuestionDiffers) == hides {
+				t.Errorf("%s, lowered, under %s: %v", capture, ceiling, err)
+			}
+		}
+		for _, ceiling := range []string{`""`, `"Full"`, `"all"`, `null`, `3`, `["full"]`} {
+			if asked.CheckAt(published, []byte(ceiling)) == nil || asked.CheckAt(nil, []byte(ceiling)) == nil {
+				t.Errorf("the ceiling %s is accepted", ceiling)
+			}
+		}
+	}
+	f(``, "none")
+	f(`,"capture":"redacted"`, "none metadata")
+	f(`,"capture":"full"`, "none metadata redacted")
+}

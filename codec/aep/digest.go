@@ -21,6 +21,9 @@ const (
 	MemberDigests = "sluicedigests"
 	// MaxDigests is the most elements of MemberDigests.
 	MaxDigests = 64
+	// MemberCeiling is the member beside MemberDigests that names the capture level
+	// up to which the reader was sent the question.
+	MemberCeiling = "sluiceceiling"
 
 	// AttrReason is an attribute of control.rejected. It names the cause more
 	// exactly than data.reason can, and survives every capture level.

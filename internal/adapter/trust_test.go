@@ -140,3 +140,22 @@ func TestAStopKeepsItsReasonWithTheDefaultLevels(t *testing.T) {
 		r.expect("run.cancelled", want)
 	}
 }
+
+// R2540
+func TestLoweredQuestionIsNotAllowedByAReaderOfEverything(t *testing.T) {
+	r := newRig(t).withRelay(testToken)
+	r.start()
+	shown, reply := r.askAbout(t.Context(), "rm -rf data")
+	blank, err := aep.Downlevel(nil, []byte(shown), aep.LevelMetadata)
+	must(t, err)
+	allowAt := func(ceiling string) {
+		r.send(strings.Replace(r.allowShown(string(blank)), `"answer":`, `"sluiceceiling":"`+ceiling+`","answer":`, 1))
+	}
+	allowAt("full")
+	r.expect("control.rejected", `"sluicereason":"question-differs"`)
+	allowAt("metadata")
+	r.expect("control.accepted", "")
+	if got := <-reply; !strings.Contains(got, `"allow"`) {
+		t.Errorf("reply %q", got)
+	}
+}

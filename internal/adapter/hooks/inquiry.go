@@ -84,7 +84,7 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 	if len(choices) > 0 {
 		data["options"] = choices
 	}
-	in.question = c.ask(&question{decide: decide}, "", data).ID
+	in.question = c.ask(&question{decide: decide, refusal: OptionDeny}, "", data).ID
 	return in, c.result.Events
 }
 

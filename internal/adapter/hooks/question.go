@@ -34,6 +34,7 @@ type question struct {
 	draft         *Draft // while held, for asking again
 	fields        any
 	digests       aep.Asked // see Published
+	refusal       string    // ID of the option that refuses, if there is one
 	// decide checks an answer. It returns the answer as applied and the hook's
 	// reply. It is nil if only the tool can take the answer.
 	decide func(answer) (applied object, reply []byte, err error)
@@ -69,12 +70,6 @@ func (q *question) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-type answer struct {
-	Option string `json:"option"`
-	Text   string `json:"text"`
-	Values object `json:"values"`
-}
-
 // Command handles a command event. The first event of the result accepts or
 // rejects it. The result is empty if the command has no ID or session. The sender
 // is the grant that the relay named, or "".
@@ -87,7 +82,7 @@ func (m *Mapper) Command(text []byte, sender string, now time.Time) Result {
 	c.order = order{c.text("id"), sender}
 	if c.text("type") != respondCommand {
 		c.obey()
-	} else if err := c.respond(); err != nil {
+	} else if err := c.respond(text); err != nil {
 		d := c.reject("invalid", err.Error())
 		if errors.Is(err, aep.ErrQuestionDiffers) {
 			d.Reason = aep.ReasonQuestionDiffers
@@ -170,6 +165,7 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	}
 	q.dialog, q.subject = c.dialog(), subject
 	q.kind, _ = data["kind"].(string)
+	q.refusal = cmp.Or(q.refusal, refusalIn(data))
 	if wait := c.mapper.options.Waits[q.dialog]; wait > 0 && q.decide != nil {
 		q.held = true
 		data["respond_via"] = []any{"control"}
@@ -206,7 +202,7 @@ func (c *call) reject(reason, detail string) *Draft {
 }
 
 // respond applies an answer. If it fails, nothing has changed (HOOK-4).
-func (c *call) respond() error {
+func (c *call) respond(text []byte) error {
 	s, q := c.mapper.findQuestion(c.text("subject"))
 	if q == nil || s.ID != c.session.ID {
 		return errors.New("the session has no open question with this ID; it has timed out or has been answered, perhaps in the tool's window")
@@ -214,11 +210,11 @@ func (c *call) respond() error {
 	if q.decide == nil {
 		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
 	}
-	sent := c.child("data")
-	if err := q.digests.Check(sent[aep.MemberDigests]); err != nil {
+	sent, err := q.answerIn(text)
+	if err != nil {
 		return err
 	}
-	applied, reply, err := q.decide(member[answer](sent, "answer"))
+	applied, reply, err := q.decide(sent)
 	if err != nil {
 		return err
 	}

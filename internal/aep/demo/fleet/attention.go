@@ -33,6 +33,11 @@ type question struct {
 
 func (q *question) wantsText() bool { return q.kind != "form" && q.options == nil }
 
+// isDeniedBy reports whether an answer is a denial, which is safe whatever its sender saw.
+func (q *question) isDeniedBy(w *answer) bool {
+	return w != nil && w.Option == "deny" && slices.Contains(q.options, w.Option)
+}
+
 type answer struct {
 	Option string                     `json:"option"`
 	Text   string                     `json:"text"`

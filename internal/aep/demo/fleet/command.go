@@ -3,10 +3,12 @@ package fleet
 import (
 	"container/heap"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
 // Accepts are the commands that agents obey, as they declare it in their hello.
@@ -41,6 +43,7 @@ type commandData struct {
 	Reason  string          `json:"reason"`
 	Answer  *answer         `json:"answer"`
 	Digests json.RawMessage `json:"sluicedigests"`
+	Ceiling json.RawMessage `json:"sluiceceiling"`
 }
 
 // Command passes a command to an agent at a time since the start. The resulting
@@ -52,7 +55,10 @@ func (f *Fleet) Command(at time.Duration, agent int, text []byte, sender string)
 		return false
 	}
 	c := command{sender: sender}
-	wrong := json.Unmarshal(text, &c)
+	wrong := exactjson.Unmarshal(text, &c)
+	if c.Type == typeRespond {
+		wrong = exactjson.UnmarshalUnique(text, new(command))
+	}
 	if c.ID == "" || c.Session == "" || c.Source == "" || !slices.Contains(Accepts(), c.Type) {
 		return false
 	}
@@ -69,7 +75,7 @@ func (f *Fleet) Command(at time.Duration, agent int, text []byte, sender string)
 }
 
 // take plans the response to a command. malformed is set if a member has the
-// wrong type.
+// wrong type, or if an answer repeats one.
 func (a *agent) take(c *command, malformed error) bool {
 	key := c.Source + "\x00" + c.ID
 	ack, again := a.acks[key]
@@ -88,7 +94,7 @@ func (a *agent) take(c *command, malformed error) bool {
 	// A command is evaluated after the events of earlier commands. If it is
 	// accepted, its effects precede later commands.
 	a.urgent = append(a.urgent, a.actingFor(c, task{do: func() []byte {
-		reason, detail, follow := "invalid", "a member has the wrong type", []task(nil)
+		reason, detail, follow := "invalid", "a member is repeated or has the wrong type", []task(nil)
 		if malformed == nil {
 			reason, detail, follow = a.obey(c, s)
 		}
@@ -174,8 +180,10 @@ func (a *agent) respond(c *command, s *scope) (reason, detail string, follow []t
 	if q == nil || q.answered || q.scope != s || c.Subject != q.id && c.Cause != q.id {
 		return "invalid", "there is no such open request", nil
 	}
-	if err := q.digests.Check(c.Data.Digests); err != nil {
-		c.rejection = aep.ReasonQuestionDiffers
+	if err := q.digests.CheckAt(c.Data.Digests, c.Data.Ceiling); err != nil && !q.isDeniedBy(c.Data.Answer) {
+		if errors.Is(err, aep.ErrQuestionDiffers) {
+			c.rejection = aep.ReasonQuestionDiffers
+		}
 		return "invalid", err.Error(), nil
 	}
 	if wrong := q.check(c.Data.Answer); wrong != "" {

@@ -63,3 +63,26 @@ func TestSteeringNamesItsSender(t *testing.T) {
 		t.Errorf("%s", e.text)
 	}
 }
+
+// R2540, R2541, R2542
+func TestOnlyAClearAnswerToTheShownTextAllows(t *testing.T) {
+	r := newCommandRig(t, 1)
+	q := r.question("permission")
+	blank, _ := aep.Downlevel(nil, []byte(q.text), aep.LevelMetadata)
+	var lowered struct{ Data json.RawMessage }
+	if err := json.Unmarshal(blank, &lowered); err != nil {
+		t.Fatal(err)
+	}
+	digest, _ := aep.DigestOf(lowered.Data)
+	unseen := fmt.Sprintf(`,"sluicedigests":[%q],"sluiceceiling":"full"`, digest)
+	r.sender = "bob"
+	for i, answer := range []string{
+		`{"option":"allow"}` + unseen, `{"option":"allow"},"sluiceceiling":1`,
+		`{"option":"deny","Option":"allow"}`, `{"option":"deny","option":"allow"}`, `{"Option":"allow"}`,
+	} {
+		r.send(typeRespond, fmt.Sprint("c", i), q.Session, q.ID, `{"answer":`+answer+`}`)
+		r.wantBy("bob", "control.rejected")
+	}
+	r.send(typeRespond, "denial", q.Session, q.ID, `{"answer":{"option":"deny"}`+unseen+`}`)
+	r.wantBy("bob", "control.accepted", "attention.answered", "attention.resolved")
+}

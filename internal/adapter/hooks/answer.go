@@ -1,0 +1,50 @@
+package hooks
+
+import (
+	"encoding/json"
+	"errors"
+
+	"github.com/sluice-relay/sluice/internal/lib/exactjson"
+)
+
+type answer struct {
+	Option string `json:"option"`
+	Text   string `json:"text"`
+	Values object `json:"values"`
+}
+
+// answerIn returns the answer in a command, if it has one reading and is for the
+// question as it was asked (HOOK-7).
+func (q *question) answerIn(command []byte) (answer, error) {
+	var sent struct {
+		Data struct {
+			Answer  answer          `json:"answer"`
+			Digests json.RawMessage `json:"sluicedigests"`
+			Ceiling json.RawMessage `json:"sluiceceiling"`
+		} `json:"data"`
+	}
+	err := exactjson.UnmarshalUnique(command, &sent)
+	if errors.Is(err, exactjson.ErrRepeated) {
+		return answer{}, err
+	}
+	a := sent.Data.Answer
+	if err != nil {
+		a = answer{} // a member has another type; decide says what it needs
+	}
+	// A refusal is safe whatever its sender saw, and a forged text must not prevent it (R2541).
+	if q.refusal != "" && a.Option == q.refusal && len(a.Values) == 0 {
+		return a, nil
+	}
+	return a, q.digests.CheckAt(sent.Data.Digests, sent.Data.Ceiling)
+}
+
+// refusalIn returns the ID of the option that refuses the question with this data, or "".
+func refusalIn(data object) string {
+	options, _ := data["options"].([]choice)
+	for _, o := range options {
+		if o.ID == OptionDeny || o.ID == declineOption.ID {
+			return o.ID
+		}
+	}
+	return ""
+}
