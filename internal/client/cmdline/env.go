@@ -2,6 +2,7 @@ package cmdline
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -84,6 +85,9 @@ func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
 	ctx, signals := e.watchSignals(ctx, root.Name)
 	err := root.Run(ctx, args)
 	interrupted := signals.stop()
+	if interrupted && errors.Is(err, context.Canceled) {
+		err = errInterrupted
+	}
 	code := Exit(e.Stderr, root.Name, err, ExitUsage)
 	if !interrupted {
 		return code
