@@ -38,13 +38,13 @@ func QueryValues(rawQuery []byte, name string) (values []string) {
 	return values
 }
 
-// QueryPairs returns the name and value of each parameter that is not empty, both decoded
+// QueryPairs returns the name and value of each parameter that has a name, both decoded
 // as by QueryValue. rawQuery is borrowed until the iteration ends. Any goroutine.
 func QueryPairs(rawQuery []byte) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		for pair := range bytes.SplitSeq(rawQuery, []byte("&")) {
 			name, value, _ := bytes.Cut(pair, []byte("="))
-			if len(value) > 0 && !yield(formDecode(name), formDecode(value)) {
+			if len(name) > 0 && !yield(formDecode(name), formDecode(value)) {
 				return
 			}
 		}

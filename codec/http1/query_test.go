@@ -188,11 +188,11 @@ func FuzzQuery(f *testing.F) {
 		}
 		var values []string
 		for other, value := range QueryPairs(query) {
-			if other == name {
+			if other == name && value != "" {
 				values = append(values, value)
 			}
 		}
-		if want := QueryValues(query, name); !slices.Equal(values, want) {
+		if want := QueryValues(query, name); name != "" && !slices.Equal(values, want) {
 			t.Errorf("%q of %q: the pairs have %q, want %q", name, query, values, want)
 		}
 	})

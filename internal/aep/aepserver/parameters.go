@@ -48,10 +48,11 @@ func ignoredParameters(h *http1.Head) string {
 	var unknown, faults []string
 	for name, value := range http1.QueryPairs(h.RawQuery) {
 		isKnown := name == "access_token" || slices.Contains(known, name)
+		isSwitch := isKnown && slices.Contains(switches, name)
 		switch {
 		case !isKnown && len(unknown) < maxIgnoredNames:
 			unknown = appendOnce(unknown, fmt.Sprintf("%+.64q", name))
-		case isKnown && slices.Contains(switches, name) && value != "0" && value != "1":
+		case isSwitch && value != "" && value != "0" && value != "1":
 			faults = appendOnce(faults, name+" is ignored: it must be 0 or 1")
 		}
 	}

@@ -30,7 +30,8 @@ func TestAStreamWarnsOfIgnoredParameters(t *testing.T) {
 		"/stream?a=1&b=1&c=1&d=1&e=1&f=1&g=1&h=1&i=1": `"h" in the query`,
 		"/sessions?watch=1&limit=5":                   `"limit" in the query`,
 		"/sessions?watch=1&state=waiting":             "",
-		"/stream?session=&access_token=t&%6Cive=1":    "",
+		"/stream?session=":                            `"session" in the query`,
+		"/stream?&notices=&access_token=t&%6Cive=1":   "",
 	} {
 		r := newRig(t, 1<<20)
 		log := r.recordWarnings()
