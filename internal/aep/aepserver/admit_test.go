@@ -77,6 +77,19 @@ func TestTheRateOfAnAddressSlowsASocket(t *testing.T) {
 	}
 }
 
+// Covers R2400.
+func TestEventsThatWaitWhenTheirSocketEndsAreLoggedAtOnce(t *testing.T) {
+	r := newRightsRig(t)
+	log := r.recordWarnings()
+	w := r.joinFromAddress("blue", 1)
+	w.say(notice(1, 0), notice(2, 0), notice(3, 0))
+	w.Reset()
+	r.run()
+	if got := log.String(); !strings.Contains(got, "ended while events were waiting") {
+		t.Errorf("the log has %q", got)
+	}
+}
+
 // Covers R649, R807.
 func TestAHeldEventWaitsForAJournalThatHasFilledUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -147,6 +147,7 @@ func (k *socket) storesEvents() bool {
 // immediately (R334). The socket count falls last, so a lower count implies
 // finished cleanup.
 func (k *socket) OnClose() {
+	k.dropThrottled() // in a shutdown, the process may exit before the timer of throttle fires
 	k.fleet.Sockets.Remove(&k.Socket)
 	k.countSubscriptions(-k.Subscriptions.Load())
 	k.releaseClaims()

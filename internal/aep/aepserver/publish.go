@@ -119,11 +119,17 @@ func codeOf(d hub.Denial) string {
 // cannot pause, a sender more than one largest message ahead is disconnected.
 func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	k.wait(forRate, nil)
+	if k.w.throttled == nil {
+		k.w.throttled = map[*socket]throttled{}
+	}
+	k.w.throttled[k] = throttled{ev, d}
 	k.after(min(d.RetryAfter, throttleCheck), func() {
+		if !k.storesEvents() {
+			k.dropThrottled()
+			return
+		}
+		delete(k.w.throttled, k)
 		switch {
-		case !k.storesEvents(): // no pong has acknowledged ev
-			k.s.hub.CountDenial(d)
-			k.logRefusal(senderOfEvent(ev), "the connection ended while events were waiting: "+d.Reason)
 		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
 			k.s.hub.CountDenial(d)
 			k.abandon(ev, d.Reason)
@@ -139,6 +145,24 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 			}
 		}
 	})
+}
+
+// throttled is an event that waits for a rate.
+type throttled struct {
+	event  *aep.Event
+	denial hub.Denial
+}
+
+// dropThrottled counts and logs the event that waits, if there is one. No pong has
+// acknowledged it.
+func (k *socket) dropThrottled() {
+	held, ok := k.w.throttled[k]
+	if !ok {
+		return
+	}
+	delete(k.w.throttled, k)
+	k.s.hub.CountDenial(held.denial)
+	k.logRefusal(senderOfEvent(held.event), "the connection ended while events were waiting: "+held.denial.Reason)
 }
 
 // submit hands an admitted event to the store. Later events do not wait for it,

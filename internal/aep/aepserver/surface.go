@@ -77,6 +77,9 @@ type worker struct {
 	hello    parseCache[aep.Hello]
 	filter   parseCache[aep.Filter]
 	watchers map[*serve.Peer]*listing.Watcher
+
+	// throttled has the sockets that wait for a rate. A field would make every socket larger.
+	throttled map[*socket]throttled
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
