@@ -14,6 +14,9 @@
 //     session of a closed window would not end. It keeps a waiting thread anyway.
 //   - CODEX-3 Only a waiting thread is resumed, and without settings. Resuming loads
 //     an ended thread again, and settings would override the user's.
+//   - CODEX-4 A [Link] asks for the experimental API. The daemon removes
+//     additionalPermissions from the requests to any other client, and still grants
+//     them if that client accepts.
 //
 // Thread rule: all methods may be called from any goroutine.
 package codexlink

@@ -110,7 +110,11 @@ func (l *Link) run(socket string) error {
 
 // greet introduces the client, and learns the state of the loaded threads.
 func (l *Link) greet(r *rpc) error {
-	if err := r.call(l.ctx, "initialize", object{"clientInfo": object{"name": "sluice", "version": "1"}}, nil); err != nil {
+	hello := object{
+		"clientInfo":   object{"name": "sluice", "version": "1"},
+		"capabilities": object{"experimentalApi": true}, // or requests hide what they grant (CODEX-4)
+	}
+	if err := r.call(l.ctx, "initialize", hello, nil); err != nil {
 		return err
 	}
 	if err := r.send(l.ctx, object{"method": "initialized"}); err != nil {

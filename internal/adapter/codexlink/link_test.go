@@ -74,7 +74,10 @@ func (d *daemon) handle(text []byte) (replies []string) {
 	var m struct {
 		ID     json.RawMessage
 		Method string
-		Params struct{ ThreadID string }
+		Params struct {
+			ThreadID     string
+			Capabilities struct{ ExperimentalAPI bool }
+		}
 	}
 	_ = json.Unmarshal(text, &m)
 	d.mu.Lock()
@@ -86,6 +89,10 @@ func (d *daemon) handle(text []byte) (replies []string) {
 	d.got = append(d.got, m.Method+" "+m.Params.ThreadID)
 	var result any = object{}
 	switch m.Method {
+	case "initialize":
+		if !m.Params.Capabilities.ExperimentalAPI { // R2072
+			d.t.Error("the client would not be told of extra permissions")
+		}
 	case "initialized":
 		return nil
 	case "thread/loaded/list":
