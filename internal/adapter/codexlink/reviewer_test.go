@@ -51,7 +51,8 @@ func FuzzLatestTurnContext(f *testing.F) {
 	f.Add("{}\n", uint32(scanBytes-9))
 	f.Fuzz(func(t *testing.T, before string, padding uint32) {
 		text := before + "\n" + contextLine("t", "user") + strings.Repeat(" ", int(padding%(2*scanBytes)))
-		if got := latestTurnContext(strings.NewReader(text), int64(len(text))); got != (turnContext{"t", "user"}) {
+		file := transcript{text: strings.NewReader(text), size: int64(len(text))}
+		if got := file.latestTurnContext(); got != (turnContext{"t", "user"}) {
 			t.Errorf("got %v", got)
 		}
 	})
