@@ -36,9 +36,12 @@ type hold struct {
 // ask submits a hook that may be a question, and returns the reply for the tool.
 // ctx ends when the tool hangs up.
 func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) ([]byte, error) {
-	if w.agent == "codex" && codexlink.ReviewsItself(payload) {
-		w.hookCount.Add(1)
-		return nil, nil
+	if w.agent == "codex" {
+		if codexlink.ReviewsItself(payload) {
+			w.hookCount.Add(1)
+			return nil, nil
+		}
+		origin.Extra = codexExtra(payload)
 	}
 	connected, answerable := w.probe(ctx)
 	if !answerable {
@@ -49,6 +52,17 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 		return nil, err
 	}
 	return w.await(ctx, h), nil
+}
+
+func codexExtra(payload []byte) hooks.Extra {
+	extra, known := codexlink.ExtraPermissions(payload)
+	switch {
+	case extra:
+		return hooks.ExtraAsked
+	case known:
+		return hooks.ExtraNone
+	}
+	return hooks.ExtraUnknown
 }
 
 // await returns the reply to a submitted hook. The worker decides a race between

@@ -92,6 +92,36 @@ func TestRequestThatGrantsMoreIsLeftToTheWindow(t *testing.T) {
 	r.expect(r.request(commandApproval, "a", pushCommand, `"threadId":"unknown"`), "")
 }
 
+// R2072, R2560
+func TestHookThatGrantsMoreIsLeftToTheWindow(t *testing.T) {
+	for members, extra := range map[string]Extra{
+		`"tool_name":"Bash","tool_input":{"command":"make"}`:                                                 ExtraAsked,
+		`"tool_name":"Bash","tool_input":{"command":"make","description":"network-access http://host.test"}`: ExtraNone,
+		`"tool_name":"write_stdin","tool_input":{"session_id":1,"chars":"y\n"}`:                              ExtraNone,
+		`"tool_name":"request_permissions","tool_input":{"permissions":{"network":{"enabled":true}}}`:        ExtraNone,
+	} {
+		r := newDaemonRig(t)
+		r.connected = false
+		asked := r.awaitFrom(Origin{Extra: extra}, "PermissionRequest", members)
+		wantJSON(t, r.expect(asked, "attention.requested").Data["respond_via"], `["oob"]`)
+		r.expect(r.answer(asked.Events[0].ID, `{"option":"allow"}`), "control.rejected")
+		if len(r.Daemons()) != 1 {
+			t.Error("the hook has changed the session's origin")
+		}
+	}
+	// The daemon's request will show it.
+	r := newDaemonRig(t)
+	r.expect(r.hook("PermissionRequest", `"tool_name":"write_stdin"`), "")
+}
+
+// R2562
+func TestQuestionSaysThatExtraPermissionsAreUnknown(t *testing.T) {
+	r := newRig(t, codex)
+	asked := r.awaitFrom(Origin{Extra: ExtraUnknown}, "PermissionRequest", `"tool_name":"Bash","tool_input":{"command":"make"}`)
+	wantJSON(t, lastEvent(asked).Data["prompt"], `"Permission requested: Bash, perhaps with extra permissions — make"`)
+	wantJSON(t, lastEvent(asked).Data["respond_via"], `["control"]`)
+}
+
 // R2071, R2072
 func TestPatchComesFromItsOwnHook(t *testing.T) {
 	r := newDaemonRig(t)

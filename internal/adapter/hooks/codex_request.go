@@ -72,13 +72,36 @@ func (c *call) keepPatch() {
 // shows its dialog at once.
 func codexPermission(c *call) {
 	c.recordOrigin()
-	isThread := func(k keptHook) bool { return k.thread == c.thread() }
-	understood := c.toolName() == "Bash" || c.toolName() == "apply_patch" && slices.ContainsFunc(c.mapper.patches, isThread)
-	if understood && c.inDaemon() && !c.session.daemon.missed && c.keep(&c.mapper.awaited) {
+	if c.hasRequest() && c.inDaemon() && !c.session.daemon.missed && c.keep(&c.mapper.awaited) {
 		c.ensureRun()
 		return
 	}
+	c.showOnly = c.hookGrantsMore()
 	permissionRequested(c)
+}
+
+// hasRequest reports whether a question can be made from the request with which a
+// daemon follows this PermissionRequest.
+func (c *call) hasRequest() bool {
+	switch c.toolName() {
+	case "Bash", "write_stdin":
+		return true
+	case "apply_patch":
+		return slices.ContainsFunc(c.mapper.patches, func(k keptHook) bool { return k.thread == c.thread() })
+	}
+	return false
+}
+
+// hookGrantsMore is grantsMore for a PermissionRequest. One for access to a host looks
+// like that of the command which connects, except for its description.
+func (c *call) hookGrantsMore() bool {
+	switch c.toolName() {
+	case "Bash":
+		return c.origin.Extra == ExtraAsked || strings.HasPrefix(c.child("tool_input").text("description"), "network-access ")
+	case "write_stdin", "request_permissions":
+		return true
+	}
+	return false
 }
 
 // ShowMissedRequests publishes the questions that were left to a daemon in vain.

@@ -29,7 +29,19 @@ type Origin struct {
 	Rewakes bool `json:"rewakes,omitzero"`
 	// Ticket is set by a caller that waits for a reply in Result.Steering.
 	Ticket string `json:"-"`
+	// Extra is what Codex's transcript says about the command of a PermissionRequest.
+	Extra Extra `json:"-"`
 }
+
+// Extra says whether a command asks for permissions that its hook does not name.
+type Extra int
+
+// The values of Extra.
+const (
+	ExtraNone    Extra = iota
+	ExtraAsked         // it does, or the session allows that and hides the call
+	ExtraUnknown       // there is no transcript to tell
+)
 
 // Process identifies a process of this machine.
 type Process struct {
@@ -41,7 +53,11 @@ type Process struct {
 // tool posts itself relies on the session's last command hook.
 func (c *call) sessionOrigin() Origin {
 	origin := c.origin
-	origin.MayWait, origin.Rewakes, origin.Ticket = 0, false, "" // these belong to one hook
+	// These belong to one hook.
+	origin.MayWait = 0
+	origin.Rewakes = false
+	origin.Ticket = ""
+	origin.Extra = ExtraNone
 	return cmp.Or(origin, c.session.Origin)
 }
 

@@ -88,6 +88,9 @@ func (c *call) callInWords(input payload) string {
 	if member[bool](input, "dangerouslyDisableSandbox") {
 		words += " outside the sandbox"
 	}
+	if c.origin.Extra == ExtraUnknown {
+		words += ", perhaps with extra permissions"
+	}
 	if who := c.subagentInWords(); who != "" {
 		words += ", for " + who
 	}
