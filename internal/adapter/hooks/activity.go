@@ -15,6 +15,7 @@ type openCall struct {
 	key        string // what its end is recognized by
 	topic      string // what its permission request is recognized by
 	tool       string
+	dir        string // where it works, if that is not the session's folder
 	event, run string
 	started    time.Time
 }
@@ -44,7 +45,7 @@ func (c *call) emitTool(eventType string, data object) *Draft {
 }
 
 func (c *call) remember(key, topic string, d *Draft) {
-	open := openCall{key: key, topic: topic, tool: d.Subject, event: d.ID, run: d.Run, started: c.now}
+	open := openCall{key: key, topic: topic, tool: d.Subject, dir: c.otherDir(), event: d.ID, run: d.Run, started: c.now}
 	c.session.calls = appendBounded(c.session.calls, open, maxOpenCalls)
 }
 

@@ -135,6 +135,34 @@ func TestPatchComesFromItsOwnHook(t *testing.T) {
 	wantJSON(t, lastEvent(r.request(patchApproval, "unseen")).Data["respond_via"], `["oob"]`)
 }
 
+// R2563
+func TestQuestionNamesAnotherFolder(t *testing.T) {
+	const (
+		blog   = `"cwd":"/blog"`
+		remove = `"tool_name":"Bash","tool_input":{"command":"rm *"}`
+		text   = `*** Begin Patch\n*** Add File: a\n+x\n*** End Patch`
+		patch  = `"tool_name":"apply_patch","tool_input":{"command":"` + text + `"}`
+		script = `"tool_name":"Bash","tool_input":{"command":"apply_patch <<'EOF'\n` + text + `\nEOF"}`
+	)
+	expect := func(asked Result, after string) {
+		t.Helper()
+		if got := aep.ReadPrompt(lastEvent(asked).Data).After; got != after {
+			t.Errorf("the prompt ends with %q, want %q", got, after)
+		}
+	}
+	r := newDaemonRig(t)
+	r.hook("PermissionRequest", remove, blog)
+	expect(r.request(commandApproval, "a", pushCommand, blog), " in /blog")
+	r.hook("PreToolUse", script, blog, `"tool_use_id":"b"`)
+	r.hook("PreToolUse", patch, blog, `"tool_use_id":"c"`)
+	expect(r.request(patchApproval, "b"), " in /blog")
+
+	r.connected = false
+	expect(r.hook("PermissionRequest", patch), " in /blog")
+	expect(r.hook("PermissionRequest", remove, blog), " in /blog")
+	expect(r.hook("PermissionRequest", remove), "")
+}
+
 // R2073
 func TestDenialThatCameTooLateIsCorrected(t *testing.T) {
 	r := newDaemonRig(t)

@@ -147,7 +147,6 @@ func (m *Mapper) daemonRequest(method string, text []byte, now time.Time) (Resul
 	}
 	s, item := c.session, request.name("itemId")
 	if i := slices.IndexFunc(m.awaited, func(k keptHook) bool { return k.thread == c.thread() }); i >= 0 {
-		c.dir = m.awaited[i].payload.text("cwd")
 		m.awaited = slices.Delete(m.awaited, i, i+1)
 	}
 	s.daemon.missed = false
@@ -192,9 +191,7 @@ func topicOfRequest(request payload) string {
 func (c *call) describeRequest(method string, request payload) bool {
 	if method == commandApproval {
 		input := object{"command": withoutShell(request.text("command")), "description": request.text("reason")}
-		if dir := request.text("cwd"); dir != c.dir {
-			input["cwd"] = dir
-		}
+		c.payload["cwd"] = request["cwd"]
 		c.payload["tool_name"], c.payload["tool_input"] = encode("Bash"), encode(prune(input))
 		return request.text("command") != ""
 	}
@@ -202,6 +199,7 @@ func (c *call) describeRequest(method string, request payload) bool {
 	for _, k := range slices.Backward(c.mapper.patches) {
 		if k.thread == c.thread() && k.payload.name("tool_use_id") == request.name("itemId") {
 			c.payload["tool_name"], c.payload["tool_input"] = k.payload["tool_name"], k.payload["tool_input"]
+			c.payload["cwd"] = k.payload["cwd"]
 			return true
 		}
 	}

@@ -51,16 +51,48 @@ func (c *call) permissionPrompt() aep.Prompt {
 		p.Format = aep.FormatMarkdown
 	}
 	c.addDiff(&p, change)
-	if key == "" {
-		return p
-	}
-	if dir := cmp.Or(input.text("workdir"), input.text("directory"), input.text("dir_path"), input.text("cwd")); dir != "" {
+	if dir := c.dirOfCall(key, input); dir != "" {
 		p.After = " in " + dir
 	}
-	if description := input.text("description"); description != "" {
+	if description := input.text("description"); key != "" && description != "" {
 		p.After += " (" + description + ")"
 	}
 	return p
+}
+
+// dirOfCall returns the folder that a question must name, or "". key is the call's
+// targetKey. Codex and Claude Code give a command's folder only as the hook's cwd.
+func (c *call) dirOfCall(key string, input payload) string {
+	argument := cmp.Or(input.text("workdir"), input.text("directory"), input.text("dir_path"), input.text("cwd"))
+	switch {
+	case c.toolName() == "apply_patch":
+		return c.dirOfPatch()
+	case key == "command":
+		return cmp.Or(argument, c.otherDir())
+	case key == "":
+		return "" // all arguments are shown
+	}
+	return argument
+}
+
+// dirOfPatch returns the folder that a patch's paths are relative to, unless it is the
+// session's. For a patch in a shell command, only PreToolUse has it.
+func (c *call) dirOfPatch() string {
+	topic := c.toolTopic()
+	for _, open := range slices.Backward(c.session.calls) {
+		if open.topic == topic {
+			return open.dir
+		}
+	}
+	return c.otherDir()
+}
+
+// otherDir returns the hook's folder, unless the session started in it.
+func (c *call) otherDir() string {
+	if dir := c.text("cwd"); dir != c.session.Dir {
+		return dir
+	}
+	return ""
 }
 
 // addDiff gives a prompt an edit's change, if there is one and it may leave.

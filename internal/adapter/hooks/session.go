@@ -20,6 +20,7 @@ const (
 type session struct {
 	ID        string      `json:"id"`
 	Owner     Owner       `json:"owner,omitzero"`
+	Dir       string      `json:"dir,omitempty"` // as in session.started
 	Resumes   int         `json:"resumes,omitzero"`
 	Started   time.Time   `json:"started,omitzero"`
 	Seen      time.Time   `json:"seen"`
@@ -120,6 +121,7 @@ func (c *call) startSession(data object) *Draft {
 	data["client"] = object{"name": c.mapper.tool.Name}
 	data["gen_ai.request.model"] = c.name("model")
 	data["cwd"] = c.text("cwd")
+	s.Dir = c.name("cwd")
 	c.findOwner(data)
 	d := c.emit("session.started", "", data)
 	d.Metadata = []string{"trigger", "permission_mode", "agent_type"}

@@ -136,3 +136,37 @@ func TestCodexHidesTheArgumentsOfACall(t *testing.T) {
 		})
 	}, agenttest.Codex)
 }
+
+// R2563
+func TestCodexNamesAnotherFolder(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		w.Write(".codex/config.toml", "sandbox_mode = \"read-only\"\n"+w.Read(".codex/config.toml"))
+		inEachCodexChannel(w, func(win *agenttest.Window, s agenttest.Session) {
+			const patch = "apply_patch <<'EOF'\n*** Begin Patch\n*** Add File: notes\n+text\n*** End Patch\nEOF"
+			win.Play(
+				escalated("touch notes", arguments{"workdir": w.Path("blog")}),
+				scriptmodel.Use("exec_command", arguments{"cmd": patch, "workdir": w.Path("wiki")}),
+			)
+			for _, folder := range []string{" in ~/blog", " in ~/wiki"} {
+				q := s.Answer("--option", "deny")
+				if prompt, _ := q.Data["prompt"].(string); !strings.Contains(prompt, folder) {
+					w.Errorf("the prompt lacks %q: %s", folder, prompt)
+				}
+			}
+		})
+	}, agenttest.Codex)
+}
+
+// R1422, R2563
+func TestClaudeCodeSaysWhereACommandRuns(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		w.Write("shop/src/main.c", "")
+		w.Install(agenttest.ClaudeCode)
+		win := w.Window(agenttest.ClaudeCode, "shop")
+		win.Play(scriptmodel.Shell("cd src"), scriptmodel.Use("Bash", arguments{"command": "rm main.c", "dangerouslyDisableSandbox": true}))
+		q := w.NextSession().Answer("--option", "deny")
+		if q.Data["prompt"] != "Permission requested: Bash outside the sandbox — rm main.c in ~/shop/src" {
+			w.Errorf("the question is %s", q.JSON)
+		}
+	}, agenttest.ClaudeCode)
+}
