@@ -92,6 +92,7 @@ func TestEditShowsItsDiffOnlyIfContentMayLeave(t *testing.T) {
 	f(claudeCode, "NotebookEdit", `{"notebook_path":"a","cell_id":"c","edit_mode":"delete"}`, `@@ delete cell "c" @@`)
 	f(claudeCode, "mcp__fs__edit_file", `{"path":"a","edits":[{"oldText":"one","newText":"two"}]}`, "@@\n-one\n+two")
 	f(claudeCode, "Read", `{"file_path":"a"}`, "")
+	f(qwenCode, "notebook_edit", `{"notebook_path":"a","cell_id":"c","new_source":"one"}`, "@@ all of cell \"c\" @@\n+one")
 	f(qwenCode, "write_file", `{"file_path":"a","content":"one"}`, "@@ the whole file @@\n+one")
 	f(codex, "apply_patch", `{"command":"`+patch+`"}`, strings.ReplaceAll(patch, `\n`, "\n"))
 	f(codex, "Bash", `{"command":"apply_patch <<'E'\n`+patch+`\nE"}`, strings.ReplaceAll(patch, `\n`, "\n"))

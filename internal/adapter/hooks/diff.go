@@ -3,6 +3,7 @@ package hooks
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -39,7 +40,7 @@ func diffOfCall(tool string, input payload) string {
 			d.hunk(key, "", *text)
 		}
 	}
-	if tool == "NotebookEdit" {
+	if slices.Contains(targets["notebook_path"], tool) {
 		d.cell(input)
 	}
 	return d.text()

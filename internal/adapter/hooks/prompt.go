@@ -15,7 +15,7 @@ import (
 var targets = map[string][]string{
 	"command":       {"Bash", "bash", "shell", "PowerShell", "run_shell_command", "exec_command"},
 	"file_path":     {"Write", "Edit", "MultiEdit", "Read", "write_file", "edit", "replace", "read_file"},
-	"notebook_path": {"NotebookEdit"},
+	"notebook_path": {"NotebookEdit", "notebook_edit"},
 	"url":           {"WebFetch", "web_fetch"},
 	"plan":          {"ExitPlanMode", "exit_plan_mode"},
 }
