@@ -30,6 +30,27 @@ func CommonOf(e *Event) Common {
 	return Common(b)
 }
 
+// WithNote returns c with a note of at most 255 bytes about a session, which [Common.With]
+// keeps. c must have none yet.
+//
+// The note is the name of a first attribute that is marked as the core attribute session.
+// No event yields one, so no publisher can forge it. Versions without notes read past it, and
+// keep it if the session's name fits, because every event agrees with its value.
+func (c Common) WithNote(session, note string) Common {
+	session = session[:min(len(session), 255)]
+	head := []byte{byte(KindString), byte(len(note)), byte(len(session)), byte(coreSession)}
+	return Common(head) + Common(note) + Common(session) + c
+}
+
+// Note returns what [Common.WithNote] has added, or "".
+func (c Common) Note() string {
+	if c == "" || core(c[3]) != coreSession {
+		return ""
+	}
+	note, _, _ := c.first()
+	return note
+}
+
 // IsValid reports whether c consists of whole attributes. With and
 // Filter.MatchCommon need that, so check a Common that was read from storage.
 func (c Common) IsValid() bool {
@@ -48,6 +69,8 @@ func (c Common) With(e *Event) Common {
 		end := value + int(c[at+2])
 		var same bool
 		switch text, attr := string(c[value:end]), core(c[at+3]); {
+		case attr == coreSession: // the note
+			same = true
 		case attr < coreEpoch:
 			same = e.coreString(attr) == text
 		case attr == coreEpoch:

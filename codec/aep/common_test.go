@@ -51,3 +51,23 @@ func TestMatchCommon(t *testing.T) {
 		t.Errorf("%v allocations for an event that agrees", n)
 	}
 }
+
+// Covers R2524.
+func TestCommonKeepsItsNote(t *testing.T) {
+	for _, session := range []string{"s", strings.Repeat("s", 300)} {
+		var s Scanner
+		err := s.Scan([]byte(`{"aep":"0.1","id":"e","type":"run.started","time":"2026-01-01T00:00:00Z","source":"x","agent":"a","seq":0,"session":"` + session + `"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		e, err := s.Event()
+		if err != nil {
+			t.Fatal(err)
+		}
+		plain := CommonOf(e)
+		noted := plain.WithNote(session, "note").With(e)
+		if plain.Note() != "" || noted.Note() != "note" || !noted.IsValid() || !strings.HasSuffix(string(noted), string(plain)) {
+			t.Errorf("%q became %q", plain, noted)
+		}
+	}
+}

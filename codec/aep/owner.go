@@ -7,8 +7,19 @@ import (
 )
 
 // Owner returns the attribute [AttrOwner], or "" unless it is a string.
-func (e *Event) Owner() string {
-	v, _ := e.extension(AttrOwner)
+func (e *Event) Owner() string { return e.name(AttrOwner) }
+
+// Holder returns the attribute [AttrHolder], or "" unless it is a string.
+func (e *Event) Holder() string { return e.name(AttrHolder) }
+
+// IsExclusive reports whether the attribute [AttrExclusive] is true.
+func (e *Event) IsExclusive() bool {
+	v, _ := e.extension(AttrExclusive)
+	return v.Bool()
+}
+
+func (e *Event) name(attr string) string {
+	v, _ := e.extension(attr)
 	if v.kind != KindString {
 		return ""
 	}
@@ -18,25 +29,33 @@ func (e *Event) Owner() string {
 // WithOwner returns the event with [AttrOwner] as its last member, or without that
 // attribute if owner is "". The other members keep their spelling. An event that already
 // says so is returned as it is; any other is scanned anew, with s.
-func (s *Scanner) WithOwner(e *Event, owner string) *Event {
-	_, present := e.extension(AttrOwner)
-	if e.Owner() == owner && present == (owner != "") {
+func (s *Scanner) WithOwner(e *Event, owner string) *Event { return s.withName(e, AttrOwner, owner) }
+
+// WithHolder is [Scanner.WithOwner] for [AttrHolder].
+func (s *Scanner) WithHolder(e *Event, holder string) *Event {
+	return s.withName(e, AttrHolder, holder)
+}
+
+func (s *Scanner) withName(e *Event, attr, name string) *Event {
+	_, present := e.extension(attr)
+	if present == (name != "") && (!present || e.name(attr) == name) {
 		return e
 	}
-	text := append(make([]byte, 0, len(e.Text())+len(AttrOwner)+len(owner)+len(`,"":""`)), e.Text()...)
+	text := append(make([]byte, 0, len(e.Text())+len(attr)+len(name)+len(`,"":""`)), e.Text()...)
 	if present {
-		text = withoutMember(text, AttrOwner)
+		text = withoutMember(text, attr)
 	}
-	if owner != "" {
-		text = append(text[:len(text)-1], `,"`+AttrOwner+`":`...)
-		text = append(jsontext.AppendQuoted(text, owner), '}')
+	if name != "" {
+		text = append(text[:len(text)-1], `,"`...)
+		text = append(append(text, attr...), `":`...)
+		text = append(jsontext.AppendQuoted(text, name), '}')
 	}
 	err := s.Scan(text)
 	if err == nil {
 		e, err = s.Event()
 	}
 	if err != nil {
-		panic("aep: an event became invalid with its owner: " + err.Error())
+		panic("aep: an event became invalid with " + attr + ": " + err.Error())
 	}
 	return e
 }

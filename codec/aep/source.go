@@ -14,9 +14,14 @@ const (
 
 // Extension attributes that hold a name which the relay has verified.
 const (
-	AttrOwner = "sluiceowner" // the session's owner, written by the relay
-	AttrBy    = "sluiceby"    // the grant that sent a command, written by its target
+	AttrOwner  = "sluiceowner"  // the session's owner, written by the relay
+	AttrHolder = "sluiceholder" // who holds an exclusive session, written by the relay
+	AttrBy     = "sluiceby"     // the grant that sent a command, written by its target
 )
+
+// AttrExclusive, with the value true on a session's first event, asks a relay with owners
+// to let nobody else publish into the session or claim it.
+const AttrExclusive = "sluiceexclusive"
 
 // SourceHost returns the HOST of a source of the form aep://HOST/..., and "" for
 // any other. Any goroutine.
