@@ -79,6 +79,7 @@ type Grant struct {
 	MaxConnections  int
 	EventsPerSecond float64
 
+	holderID   string        // see Holder
 	credential credential    // 0 unless the token is in a tokenSet
 	token      *signed.Token // nil unless the token is signed
 	inURL      *Grant        // replaces this grant if the token came in a URL
@@ -144,6 +145,7 @@ func (s GrantSpec) Grant() (*Grant, error) {
 	g := &Grant{
 		Name: s.Name, Fleet: cmp.Or(s.Fleet, DefaultFleet), Expires: s.Expires, HasDelay: s.Delay != "",
 		MaxConnections: s.MaxConnections, EventsPerSecond: s.EventsPerSecond, AnswersFor: s.AnswersFor,
+		holderID: holderOf("grant", s.Name),
 	}
 	switch rate := s.EventsPerSecond; {
 	case s.Name == "" || len(s.Name) > maxNameBytes || !utf8.ValidString(s.Name) || strings.ContainsFunc(s.Name, unicode.IsControl):

@@ -2,6 +2,8 @@ package auth
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"strings"
 
@@ -52,6 +54,27 @@ func (g *Grant) ActsAs(owner string) bool {
 // the sessions of owner (R1714).
 func (g *Grant) MayAnswer(owner string) bool {
 	return g.ActsAs(owner) || signed.Covers(g.AnswersFor, owner)
+}
+
+// Holder returns what stands for g as the holder of an exclusive session (R2520). It is the
+// same on every node, and for every token of a listed name or of an issuer's subject.
+func (g *Grant) Holder() string {
+	if g.AllFleets {
+		return "plain"
+	}
+	return g.holderID
+}
+
+// holderOf returns a digest, because a subject may be kilobytes long. The result is stored.
+func holderOf(names ...string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x", names))
+	return hex.EncodeToString(sum[:16])
+}
+
+// ActsAsHolder reports whether g may publish into and claim the sessions of holder, which
+// is "" for a session that is not exclusive (R2521).
+func (g *Grant) ActsAsHolder(holder string) bool {
+	return holder == "" || g.AllFleets || g.holderID == holder
 }
 
 func checkAnswersFor(patterns []string) error {

@@ -3,6 +3,8 @@ package auth
 import (
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
 // Covers R1710.
@@ -42,5 +44,40 @@ func TestAChangeOfAnswersForEndsTheGrant(t *testing.T) {
 	loadAccess(t, a, wallGrant+"answers_for = ['ann']\n")
 	if a.Ended(g, g.Expires) == nil {
 		t.Error("the grant still answers for everybody")
+	}
+}
+
+// Covers R2520.
+func TestHolderIsTheSubjectWhateverItsName(t *testing.T) {
+	holder := func(issuer, sub, name, id string) string {
+		t.Helper()
+		g, err := grantOf(&signed.Token{Sub: sub, Claims: signed.Claims{Issuer: issuer, Subject: name, ID: id, May: []string{"publish"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g.Holder()
+	}
+	first := holder("ci", "deploy", "deploy", "1")
+	if renewed := holder("ci", "deploy", "renamed", "2"); renewed != first {
+		t.Errorf("a renewed token is %s, want %s", renewed, first)
+	}
+	listed, err := GrantSpec{Name: "deploy", May: []string{"publish"}}.Grant()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, other := range map[string]string{
+		"another subject with its name": holder("ci", "test", "deploy", "1"),
+		"another issuer's subject":      holder("cd", "deploy", "deploy", "1"),
+		"the same letters":              holder("cid", "eploy", "deploy", "1"),
+		"a listed grant":                listed.Holder(),
+		"a plain token":                 plainGrant.Holder(),
+	} {
+		if other == first || other == "" {
+			t.Errorf("%s is the holder %q", what, other)
+		}
+	}
+	// Histories have these values.
+	if got, want := first+" "+listed.Holder(), "7ccdd99b88f2f28f133f723e8ee5d59a c31e489a53e906030e82604607630f25"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -119,6 +119,7 @@ func grantOf(token *signed.Token) (*Grant, error) {
 	}
 	g.token, g.Expires = token, token.Until
 	g.Workload = token.Workload
+	g.holderID = holderOf("subject", token.Issuer, cmp.Or(token.Sub, g.Name))
 	return g, nil
 }
 

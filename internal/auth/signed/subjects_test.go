@@ -28,6 +28,9 @@ func TestSubjectsGetTheirTablesGrant(t *testing.T) {
 	s = trust(IssuerSpec{Keys: keys, Fleet: "red", May: []string{"publish"}, Subjects: []string{"one"}, Claims: map[string]string{"sub": "nickname"}})
 	f(`"sub":"two","nickname":"one"`, "subject (sub)")
 	f(`"sub":"one","nickname":"two"`, "red [publish]")
+	if token := must(s.Verify(sign(k, `"sub":"one","nickname":"two"`), epoch)); token.Sub != "one" {
+		t.Errorf("the token's own subject is %q", token.Sub)
+	}
 }
 
 // Covers R902.

@@ -55,6 +55,8 @@ type Token struct {
 	Until time.Time
 	// Workload says that the issuer lists its subject (R900).
 	Workload bool
+	// Sub is the claim sub itself. Subject may come from another claim, which users choose.
+	Sub string
 
 	policy     policy // of the issuer
 	thumbprint string // of the key
@@ -98,7 +100,7 @@ func (s Issuers) Verify(text string, now time.Time) (*Token, error) {
 	n := slices.IndexFunc(tables, func(i *Issuer) bool { return i.spec.Subjects == nil || subjects(i.spec.Subjects).covers(sub) })
 	i := tables[max(n, 0)]
 	claims, claimsErr := m.claims(&i.spec)
-	t := &Token{Claims: claims, Workload: i.spec.Subjects != nil, policy: i.policy}
+	t := &Token{Claims: claims, Workload: i.spec.Subjects != nil, Sub: sub, policy: i.policy}
 	// The signature comes first, so that a forged token cannot probe for the
 	// subjects and fleets of the access file.
 	switch t.thumbprint, err = i.source.verify(jws, t.IssuedAt, now); {
