@@ -34,11 +34,13 @@ type claimed struct {
 	heardAt   time.Time // Peer.LastHeard at the unanswered ping; else zero
 	deadline  loop.Timer
 	suspended bool
+	hasHeld   bool // some of its claims may be among the fleet's Holds
 }
 
 // claim adds or refreshes a claim (R145). Consumers and closed sockets have none. Beyond
 // maxClaims or the fleet's share, the least recently active claim is dropped (R146, R1835).
-func (k *socket) claim(session string) {
+// holder is the session's, or "".
+func (k *socket) claim(session, holder string) {
 	if k.Greeting.Load().Role == aep.RoleConsumer || k.peer.Gone() {
 		return
 	}
@@ -50,6 +52,9 @@ func (k *socket) claim(session string) {
 		k.claimed.deadline.Fire = k.onProbeTimeout
 	}
 	c := k.claimed
+	if holder != "" && holder == k.grant.Holder() {
+		k.hold(session)
+	}
 	if el := c.sessions[session]; el != nil {
 		c.recent.MoveToFront(el)
 		return
@@ -59,6 +64,7 @@ func (k *socket) claim(session string) {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
 		bytes -= claimSize(last)
+		k.releaseHold(last)
 		k.s.router.LeaveClaim(k.fleet, last, k.claimant())
 	}
 	k.fleet.Claimed.Resize(c.bytes, bytes)
@@ -69,6 +75,20 @@ func (k *socket) claim(session string) {
 	k.s.router.EnterClaim(k.fleet, name, k.claimant())
 }
 
+// hold marks a claim as the holder's, which outlasts the session's summary (R2523).
+func (k *socket) hold(session string) {
+	k.claimed.hasHeld = true
+	if !k.fleet.Holds.Has(session, k.claimant()) {
+		k.fleet.Holds.Add(strings.Clone(session), k.claimant())
+	}
+}
+
+func (k *socket) releaseHold(session string) {
+	if k.claimed.hasHeld {
+		k.fleet.Holds.Remove(session, k.claimant())
+	}
+}
+
 func claimSize(session string) int64 { return claimBytes + int64(aep.TextBytes(session)) }
 
 // claimListed claims the sessions of a hello and returns how many of them the
@@ -76,7 +96,7 @@ func claimSize(session string) int64 { return claimBytes + int64(aep.TextBytes(s
 func (k *socket) claimListed(h *aep.Hello) (refused int) {
 	for _, session := range h.Sessions {
 		if k.fleet.MayClaim(k.grant, h.Agent, session) {
-			k.claim(session)
+			k.claim(session, k.fleet.TenureOf(session).Holder)
 		} else {
 			refused++
 		}
@@ -130,9 +150,13 @@ func (k *socket) heard() {
 	c.Probing.Store(false)
 	if c.suspended {
 		c.suspended = false
-		for session := range c.sessions {
-			k.s.router.EnterClaim(k.fleet, session, k.claimant())
-		}
+		k.enterClaims()
+	}
+}
+
+func (k *socket) enterClaims() {
+	for session := range k.claimed.sessions {
+		k.s.router.EnterClaim(k.fleet, session, k.claimant())
 	}
 }
 
@@ -142,10 +166,35 @@ func (k *socket) withdrawClaims() {
 	}
 }
 
+func (k *socket) releaseHolds() {
+	for session := range k.claimed.sessions {
+		k.releaseHold(session)
+	}
+}
+
+// passClaims gives the claims to the socket's new token, if owners tell it from the old
+// one. Otherwise they would go on counting as those of a holder or an adapter (R2526).
+func (k *socket) passClaims() {
+	c := k.claimed
+	if c == nil || !k.fleet.HasOwners() {
+		return
+	}
+	if c.Grant.Holder() == k.grant.Holder() && c.Grant.Name == k.grant.Name {
+		return
+	}
+	k.releaseHolds()
+	k.withdrawClaims()
+	c.Grant = k.grant
+	if !c.suspended {
+		k.enterClaims()
+	}
+}
+
 // releaseClaims forgets the claims of a socket that has closed.
 func (k *socket) releaseClaims() {
 	if k.claimed != nil {
 		k.w.Loop().Cancel(&k.claimed.deadline)
+		k.releaseHolds()
 		k.withdrawClaims()
 		k.fleet.Claimed.Resize(k.claimed.bytes, 0)
 		k.claimed = nil

@@ -40,8 +40,8 @@ func (r *rig) loadPeople(owners bool) {
 
 func (r *rig) wantOwner(session, want string) {
 	r.t.Helper()
-	if got, exists := r.surface.hub.StoredFleet("blue").Summaries.Owner(session); got != want || !exists {
-		r.t.Errorf("the owner of %s is %q, want %q; it has a summary: %t", session, got, want, exists)
+	if got := r.surface.hub.StoredFleet("blue").Summaries.Tenure(session); got.Owner != want || !got.Exists {
+		r.t.Errorf("the owner of %s is %q, want %q; it has a summary: %t", session, got.Owner, want, got.Exists)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestTheLogDecidesBetweenTwoFirstEvents(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *fileRig) {
 		r.loadPeople(true)
 		for _, text := range []string{typed(0, "attention.requested", ","+ownedByAnn), typed(1, "session.ended", `,"sluiceowner":"bob"`), typed(2, "session.ended", "")} {
-			r.submit(history.Record{Stamped: true, Fleet: "blue", Session: "s", Text: []byte(text)})
+			r.submit(history.Record{Stamp: history.StampedHolder, Fleet: "blue", Session: "s", Text: []byte(text)})
 		}
 		r.wantOwner("s", "ann")
 		if row, _ := r.surface.hub.StoredFleet("blue").Summaries.Row("s"); !row.Waits() {
@@ -113,7 +113,7 @@ func TestAnOwnerOutlastsMemoryAndARestart(t *testing.T) {
 		r.crowd(200)
 		r.restart(t)
 		r.loadPeople(true)
-		if _, exists := r.surface.hub.StoredFleet("blue").Summaries.Owner("s"); exists {
+		if r.surface.hub.StoredFleet("blue").Summaries.Tenure("s").Exists {
 			t.Fatal("the summary is still in memory")
 		}
 		r.startPost("bob-agent", startOf("a", "new"), startOf("a", "s.2")).wantSoon(" 403 ", `"line":1`, "belongs to")

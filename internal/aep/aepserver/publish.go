@@ -93,10 +93,15 @@ func (k *socket) publish(ev *aep.Event, d hub.Denial) {
 		k.deny(ev, d)
 	default:
 		k.grant.Count(auth.Published, 1)
-		if ev.Class() == aep.ClassOrdinary {
-			k.claim(ev.Session())
+		var holder string
+		if k.fleet.HasOwners() {
+			ev = k.fleet.Stamp(&k.w.scanner, k.grant, ev)
+			holder = ev.Holder()
 		}
-		k.submit(k.fleet.Stamp(&k.w.scanner, k.grant, ev))
+		if ev.Class() == aep.ClassOrdinary {
+			k.claim(ev.Session(), holder)
+		}
+		k.submit(ev)
 	}
 }
 

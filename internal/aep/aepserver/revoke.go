@@ -87,5 +87,6 @@ func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
 		return aep.CodeLimitExceeded, next.ConnectReason()
 	}
 	k.grant = next
+	k.passClaims()
 	return "", ""
 }

@@ -66,9 +66,9 @@ func (r *Router) LeaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	r.noteClaim(f, session)
 }
 
-// noteOwner follows the first event of a session with an owner: earlier claims of others
-// no longer count.
-func (r *Router) noteOwner(f *hub.Fleet, session string) {
+// noteBeginning follows the first event of a session in a fleet with owners: earlier claims
+// may no longer count.
+func (r *Router) noteBeginning(f *hub.Fleet, session string) {
 	if _, count := f.Claims.Target(session); count > 0 {
 		r.noteClaim(f, strings.Clone(session))
 	}

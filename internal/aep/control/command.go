@@ -54,6 +54,7 @@ type Claimants struct {
 	Fleet       string
 	Unsupported bool
 	Forbidden   string        // the owner for whom the sender would have to answer, and may not
+	Unowned     bool          // the session has no owner, so Forbidden says nothing of its other claims
 	Uptime      time.Duration // of the claimant's node when it answered
 
 	local *hub.Claimant // if it is on this node
@@ -71,16 +72,16 @@ func (c Claimants) Claimant() *hub.Claimant { return c.local }
 func (r *Router) FindClaimants(g *auth.Grant, c Command) (found Claimants) {
 	for _, f := range r.hub.FleetsOf(g) {
 		first := f.FirstEvent(c.Session)
-		var forbidden string
-		if owner := f.OwnerOf(c.Session); c.needsOwner() && !g.MayAnswer(owner) {
-			forbidden = owner
-		}
-		f.EachClaimOn(c.Session, func(k *hub.Claimant) bool {
+		tenure := f.TenureOf(c.Session)
+		f.EachClaimUnder(tenure, c.Session, func(k *hub.Claimant) bool {
 			if k.ReachableBy(g.Filter, c.Session, first) {
 				h := k.Hello
 				found = Claimants{
-					Count: found.Count + 1, Fleet: f.Name, local: k, Forbidden: forbidden,
+					Count: found.Count + 1, Fleet: f.Name, local: k, Unowned: tenure.Owner == "",
 					Unsupported: h.AcceptsDeclared && !slices.Contains(h.Accepts, c.Type),
+				}
+				if owner := f.OwnerBehind(k, tenure); c.needsOwner() && !g.MayAnswer(owner) {
+					found.Forbidden = owner
 				}
 			}
 			return found.Count < 2
@@ -95,7 +96,7 @@ func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) 
 	switch {
 	case found.Count == 0:
 		return Refusal{aep.CodeNoRoute, "no connection claims this session"}
-	case found.Forbidden != "":
+	case found.Forbidden != "" && (found.Count == 1 || !found.Unowned):
 		return Refusal{aep.CodeUnauthorized, fmt.Sprintf("the session belongs to %q; this token may only cancel or pause it (answers_for)", found.Forbidden)}
 	case found.Count > 1:
 		return Refusal{aep.CodeAmbiguous, "more than one connection claims this session"}

@@ -68,7 +68,7 @@ type Router struct {
 // New returns the router of a single node. tick is that of the watches.
 func New(h *hub.Hub, s *store.Store, tick time.Duration) *Router {
 	r := &Router{hub: h, store: s, tick: tick}
-	h.OnOwned = r.noteOwner
+	h.OnBegin = r.noteBeginning
 	return r
 }
 

@@ -21,7 +21,7 @@ import (
 // Writer and serial identify the batch. Position is the record's place in the
 // batch, whose transient and durable records go into separate groups. A text that
 // is too long for one group is cut into pieces, marked in the kind's high bits. A position
-// with a needless last byte of zero marks a stamped record; any reader decodes it.
+// has as many needless bytes as the value of the record's Stamp; any reader decodes it.
 const Version = 1
 
 const (
@@ -52,13 +52,22 @@ const (
 	KindDelete                // drops the earlier events of Session in Fleet
 )
 
+// Stamp says which attributes the relay that admitted an event has written or removed, so
+// that they are true. The values are stored.
+type Stamp uint8
+
+// The stamps.
+const (
+	Unstamped     Stamp = iota // its fleet had no owners
+	StampedOwner               // the owner, by a relay of 1.1.0
+	StampedHolder              // the owner and the holder
+)
+
 // Record is one event or marker.
 type Record struct {
 	Kind  Kind
 	piece uint8
-	// Stamped says that the event was admitted while its fleet had owners, so that its
-	// text names its true owner or none.
-	Stamped bool
+	Stamp Stamp
 	// InCommit tells the Sink that CommitSink.Committed is about to follow.
 	InCommit bool
 	position uint32
@@ -133,7 +142,7 @@ type packer struct {
 
 func (p *packer) add(r *Record) {
 	b := binary.AppendUvarint(append(p.plain, byte(r.Kind)|r.piece), uint64(r.position))
-	if r.Stamped {
+	for range r.Stamp {
 		b[len(b)-1] |= 0x80
 		b = append(b, 0)
 	}
@@ -208,7 +217,7 @@ func (r *Record) read(b []byte) (rest []byte, err error) {
 	if r.Kind > KindDelete || n <= 0 || position > math.MaxUint32 {
 		return nil, ErrDamaged
 	}
-	r.Stamped = n > 1 && b[n] == 0
+	r.Stamp = stampOf(b[1 : 1+n])
 	r.position, b = uint32(position), b[1+n:]
 	var fields [3][]byte
 	for i := range fields {
@@ -226,6 +235,17 @@ func (r *Record) read(b []byte) (rest []byte, err error) {
 	}
 	r.Text = fields[2]
 	return b, nil
+}
+
+// stampOf counts the needless bytes of an encoded position.
+func stampOf(position []byte) Stamp {
+	switch n := len(position); {
+	case n < 2 || position[n-1] != 0:
+		return Unstamped
+	case n < 3 || position[n-2] != 0x80:
+		return StampedOwner
+	}
+	return StampedHolder
 }
 
 // Filter rewrites a group without the records that drop selects, which it sees

@@ -89,3 +89,16 @@ func FuzzUnpack(f *testing.F) {
 		}
 	})
 }
+
+// Covers R1710, R2524.
+func TestStampsSurviveAtEveryPosition(t *testing.T) {
+	var want []Record
+	for _, position := range []uint32{0, 1, 127, 128, 1 << 14, 1<<32 - 1} {
+		for stamp := range StampedHolder + 1 {
+			want = append(want, Record{Stamp: stamp, position: position, Session: "s", Text: []byte("{}")})
+		}
+	}
+	if got, err := Unpack(Pack(want).Data); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, %v\nwant %v", got, err, want)
+	}
+}

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -20,7 +21,6 @@ const (
 type Claimant struct {
 	// Immutable after construction.
 	Hello *aep.Hello
-	Grant *auth.Grant // at its first claim; a refresh keeps the filter and the person
 	Conn  interface {
 		Listed() *Socket
 		// Probe pings the socket, which then clears probing if it answers.
@@ -28,6 +28,10 @@ type Claimant struct {
 		// PostCommand sends it a command. done may run on any goroutine.
 		PostCommand(frame []byte, done func(sent bool))
 	}
+
+	// Read under the lock of one of its claims, and written only while it has none. A refresh
+	// keeps the filter and the person.
+	Grant *auth.Grant
 
 	// Atomic: a probe is on its way to the loop, or unanswered.
 	Probing atomic.Bool
@@ -101,6 +105,14 @@ func (c *Claims) Remove(session string, k *Claimant) {
 	} else {
 		sh.sessions[session] = list
 	}
+}
+
+// Has reports whether k claims a session.
+func (c *Claims) Has(session string, k *Claimant) bool {
+	sh := c.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return slices.Contains(sh.sessions[session], k)
 }
 
 // Target returns the only claimant of a session, and how many there are (R391,

@@ -6,6 +6,7 @@
 //   - admit.go, rights.go: whether a grant may send an event, and what it may claim,
 //     reach and list.
 //   - owners.go: whose a session is, and the name that its events carry.
+//   - holders.go: who alone may use an exclusive session, also after its deletion.
 //   - view.go: what a grant may read.
 //   - insert.go: all that an event or a deletion changes in memory. Events that the
 //     buffers lose to a limit or a reused id are counted and logged (retention.go).

@@ -27,6 +27,7 @@ type Fleet struct {
 	auth      *auth.Auth
 
 	Claims  Claims
+	Holds   Claims // the claims of holders on their sessions, also suspended ones; locked under Claims
 	Sockets Registry
 	opening opening
 	ids     reportedIDs

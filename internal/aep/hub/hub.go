@@ -36,8 +36,8 @@ type Hub struct {
 	Summaries     *summary.Set
 	Usage         *usage.Books
 	kept, claimed *share.Budget
-	// OnOwned, if it is set before serving, is told of each session that gets an owner.
-	OnOwned func(f *Fleet, session string)
+	// OnBegin, if it is set before serving, is told of each session that begins in a fleet with owners.
+	OnBegin func(f *Fleet, session string)
 
 	mu     sync.Mutex // held while a fleet is added
 	byName sync.Map

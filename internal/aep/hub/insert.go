@@ -5,18 +5,19 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // Insert appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). key is its entry.DedupeKey, and
-// millis when it was stored. stamped says that it was admitted while f had owners. The caller
+// millis when it was stored. stamp says under which setting it was admitted. The caller
 // has made room in the log. Any goroutine.
-func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, stamped bool) {
+func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, stamp history.Stamp) {
 	ev := entry.EventOf(e)
 	switch ev.Class() {
 	case aep.ClassOrdinary:
-		added := h.summarize(f, e, ev, millis, stamped)
+		added := h.summarize(f, e, ev, millis, stamp)
 		f.ids.add(e.Session, ev.ID())
 		outcome := f.Buffers.Insert(e, key)
 		h.noteOutcome(f, ev, outcome)
@@ -34,22 +35,22 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 // summarize adds a new entry to its session's summary. It precedes the entry's
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
-func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamped bool) summary.Added {
+func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamp history.Stamp) summary.Added {
 	w := summary.Write{
 		Event:   ev,
 		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
 		Pos:     h.Events.Next(),
 		Millis:  millis,
 		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
-		Stamped: stamped,
+		Stamp:   stamp,
 	}
 	added := f.Summaries.Add(w)
 	f.spend(w, added)
 	if added.Repeats {
 		h.checkRepeatedQuestion(f, ev, added.Open)
 	}
-	if added.Owned && h.OnOwned != nil {
-		h.OnOwned(f, e.Session)
+	if added.Began && h.OnBegin != nil {
+		h.OnBegin(f, e.Session)
 	}
 	switch ev.Type() {
 	case "attention.requested", "run.finished", "run.failed":

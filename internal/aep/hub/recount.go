@@ -32,10 +32,10 @@ func (r *Recount) of(fleet string) *recounted {
 	return r.fleets[fleet]
 }
 
-// Add takes the log's next event. For stamped, see [Hub.Insert].
-func (r *Recount) Add(fleet string, ev *aep.Event, after history.Cursor, stamped bool) {
+// Add takes the log's next event. For stamp, see [Hub.Insert].
+func (r *Recount) Add(fleet string, ev *aep.Event, after history.Cursor, stamp history.Stamp) {
 	f := r.of(fleet)
-	w := summary.Write{Event: ev, Stored: summary.PlaceOf(after), Millis: after.Time, Stamped: stamped}
+	w := summary.Write{Event: ev, Stored: summary.PlaceOf(after), Millis: after.Time, Stamp: stamp}
 	w.KnownID = summary.OriginOf(ev.Session()).CountsByID() && f.ids.has(ev.Session(), ev.ID())
 	f.ids.add(ev.Session(), ev.ID())
 	r.hub.StoredFleet(fleet).spend(w, f.table.Add(w))

@@ -44,7 +44,7 @@ func TestTheBufferRemembersAnIDThatManyHaveFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := h.Find(auth.DefaultFleet)
-	h.Insert(f, f.Key.Entry(ev), entry.DedupeKey(ev), 1, false)
+	h.Insert(f, f.Key.Entry(ev), entry.DedupeKey(ev), 1, history.Unstamped)
 	f.ids.clear()
 	if !f.HoldsReported("a.otel", "x", "e") || f.HoldsReported("a.otel", "x", "other") {
 		t.Error("the buffer does not decide")

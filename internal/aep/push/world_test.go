@@ -144,7 +144,7 @@ func (w *world) emitIn(fleet string, e relaytest.Event) relaytest.Event {
 	millis := time.Now().UnixMilli()
 	insert := func() {
 		f := w.hub.StoredFleet(fleet)
-		w.hub.Insert(f, f.Key.Entry(ev), entry.DedupeKey(ev), millis, true)
+		w.hub.Insert(f, f.Key.Entry(ev), entry.DedupeKey(ev), millis, history.StampedHolder)
 	}
 	insert()
 	w.history = append(w.history, insert)

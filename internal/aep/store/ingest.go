@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
@@ -13,17 +14,17 @@ import (
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
 func (s *Store) Ingest(f *hub.Fleet, e *stream.Entry) bool {
-	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)), f.HasOwners())
+	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)), f.CurrentStamp())
 }
 
-// ingestKeyed is Ingest for a caller that has the event's entry.DedupeKey. For stamped, see
+// ingestKeyed is Ingest for a caller that has the event's entry.DedupeKey. For stamp, see
 // [hub.Hub.Insert].
-func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stamped bool) bool {
+func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stamp history.Stamp) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	s.hub.Insert(f, e, key, s.storedAt(e), stamped)
+	s.hub.Insert(f, e, key, s.storedAt(e), stamp)
 	return true
 }
 

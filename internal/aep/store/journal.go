@@ -84,10 +84,10 @@ func (js journalStore) Submit(sub Submission) Progress {
 }
 
 func recordsOf(f *hub.Fleet, events []*aep.Event) []history.Record {
-	stamped := f.HasOwners()
+	stamp := f.CurrentStamp()
 	records := make([]history.Record, len(events))
 	for i, ev := range events {
-		records[i] = history.Record{Kind: history.KindEvent, Stamped: stamped, Fleet: f.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev}
+		records[i] = history.Record{Kind: history.KindEvent, Stamp: stamp, Fleet: f.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev}
 		if ev.Class() != aep.ClassOrdinary {
 			records[i].Kind = history.KindTransient // R805
 		}

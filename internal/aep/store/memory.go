@@ -75,7 +75,7 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *Submission) (n int, full bool
 	if len(sub.Events) > clockEvents {
 		deadline = l.Now().Add(loop.PassBudget)
 	}
-	stamped := sub.Fleet.HasOwners()
+	stamp := sub.Fleet.CurrentStamp()
 	run := &sub.Worker.run
 	defer clear(run.entries[:min(len(sub.Events), len(run.entries))])
 	for ; n < len(sub.Events); n++ {
@@ -87,7 +87,7 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *Submission) (n int, full bool
 			run.prepare(sub.Fleet, sub.Events[n:])
 		}
 		e := run.entries[at]
-		if !m.s.ingestKeyed(sub.Fleet, e, run.keys[at], stamped) {
+		if !m.s.ingestKeyed(sub.Fleet, e, run.keys[at], stamp) {
 			return n, true, nil
 		}
 		if sub.Receipt != nil && n == len(sub.Events)-1 {

@@ -210,7 +210,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			k.s.recallWithTwin(f, ev)
 		}
 		e := f.Key.StoredEntry(ev, r.After, r.Waited)
-		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamped) {
+		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamp) {
 			if !k.awaitRoom(ctx) {
 				return
 			}

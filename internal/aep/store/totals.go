@@ -98,7 +98,7 @@ func (k *sink) recount() error {
 		if record.Kind == history.KindDelete {
 			r.Delete(record.Fleet, record.Session, record.After)
 		} else if ev, err := entry.ParseRecord(&k.scanner, record); err == nil {
-			r.Add(record.Fleet, ev, record.After, record.Stamped)
+			r.Add(record.Fleet, ev, record.After, record.Stamp)
 		}
 		return true
 	})

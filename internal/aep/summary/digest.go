@@ -108,8 +108,7 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 		last := held[len(held)-1]
 		if !stored {
 			d = digestOf(held)
-			owner, _ := t.Owner(name)
-			d.own(owner)
+			d.own(t.Tenure(name).Owner)
 		} else if d.open == 0 && d.events < len(held) {
 			whole := d
 			d = digestOf(held)

@@ -7,7 +7,7 @@
 //
 //   - activity.go, toolcalls.go: open runs, questions and calls, and from them the state.
 //   - facts.go, usage.go: names, tokens and cost. totals.go: what those add to the totals over time.
-//   - owner.go: whose a session is. The first event in the log decides.
+//   - owner.go: a session's owner and holder. The first event in the log decides.
 //   - heard.go, stale.go: whether the session's source is alive, and still waits for answers.
 //   - claims.go, lists.go, people.go, window.go: which summaries and rows go first when
 //     there are too many.

@@ -12,10 +12,31 @@ import (
 // sessions of the largest request that the default settings allow.
 const maxSought = 1 << 15
 
-// soughtOwner is what the archive has said about a session.
-type soughtOwner struct {
-	owner  string
-	exists bool
+// Tenure says whose a session is. Its first event in the log decides all of it.
+type Tenure struct {
+	Exists bool
+	Stamp  history.Stamp // of the first event
+	Owner  string        // a person, or ""
+	Holder string        // the only publisher of an exclusive session, or ""
+}
+
+// noteTenure keeps what the first event says besides the owner. A relay of 1.1.0 takes a
+// further field of a summary for damage, so this is a note among the common attributes: the
+// stamp's byte, then the holder (R2524).
+func (m *summary) noteTenure(first *aep.Event, stamp history.Stamp) {
+	note := string(rune(stamp))
+	if stamp == history.StampedHolder {
+		note += first.Holder()
+	}
+	m.common = m.common.WithNote(m.name, note)
+}
+
+func (m *summary) tenure() Tenure {
+	t := Tenure{Exists: true, Owner: m.owner}
+	if note := m.common.Note(); note != "" {
+		t.Stamp, t.Holder = history.Stamp(note[0]), note[1:]
+	}
+	return t
 }
 
 // Lineage returns the names that decide a session's owner, in their order: its own, and
@@ -38,38 +59,36 @@ func Lineage(session string) (names [3]string) {
 	return names
 }
 
-// OwnerAmong returns the owner of a session, given what is known of single names. A
-// session that exists has its own owner, or none. decided is false if its first publisher
-// may have it.
-func OwnerAmong(session string, lookup func(name string) (owner string, exists bool)) (owner string, decided bool) {
-	if owner, exists := lookup(session); exists {
-		return owner, true
+// TenureAmong returns the tenure of a session, given what is known of single names. A
+// session that does not exist yet may have the owner of its lineage, but no holder.
+func TenureAmong(session string, lookup func(name string) Tenure) Tenure {
+	if own := lookup(session); own.Exists {
+		return own
 	}
 	lineage := Lineage(session)
 	for _, name := range lineage[1:] {
 		if name == "" {
 			break
 		}
-		if owner, _ := lookup(name); owner != "" {
-			return owner, true
+		if owner := lookup(name).Owner; owner != "" {
+			return Tenure{Owner: owner}
 		}
 	}
-	return "", false
+	return Tenure{}
 }
 
-// Owner returns the owner of a summary in memory, or of one that was sought in the archive.
-func (t *Table) Owner(name string) (owner string, exists bool) {
+// Tenure returns that of a summary in memory, or of one that was sought in the archive.
+func (t *Table) Tenure(name string) Tenure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.ownerLocked(name)
+	return t.tenureLocked(name)
 }
 
-func (t *Table) ownerLocked(name string) (owner string, exists bool) {
+func (t *Table) tenureLocked(name string) Tenure {
 	if m := t.byName[name]; m != nil {
-		return m.owner, true
+		return m.tenure()
 	}
-	sought := t.sought[name]
-	return sought.owner, sought.exists
+	return t.sought[name]
 }
 
 // Unsought appends the names that must be sought in the archive before a session's owner is known.
@@ -88,26 +107,32 @@ func (t *Table) Unsought(names []string, session string) []string {
 	return names
 }
 
-// NoteSought remembers the owner in an item of the archive, which has no Data if there is
+// NoteSought remembers the tenure in an item of the archive, which has no Data if there is
 // none. No event may be added between the reading and this call.
 func (t *Table) NoteSought(name string, it history.Item) {
-	var found soughtOwner
+	var found Tenure
 	if s, err := decode(name, it.Data); err == nil {
-		found = soughtOwner{s.owner, true}
+		found = s.tenure()
+		found.Holder = strings.Clone(found.Holder) // or it keeps all common attributes alive
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sought == nil || len(t.sought) >= maxSought {
-		t.sought = map[string]soughtOwner{}
+		t.sought = map[string]Tenure{}
 	}
 	t.sought[strings.Clone(name)] = found
 }
 
-// isStrayLocked reports whether an event was admitted for somebody other than the owner
-// whom the log had given its session by then (R1712).
-func (t *Table) isStrayLocked(ev *aep.Event) bool {
-	owner, _ := OwnerAmong(ev.Session(), t.ownerLocked)
-	return owner != "" && owner != ev.Owner()
+// isStrayLocked reports whether an event was admitted for somebody other than the owner or
+// the holder whom the log had given its session by then (R1712, R2522).
+func (t *Table) isStrayLocked(ev *aep.Event, stamp history.Stamp) bool {
+	tenure := TenureAmong(ev.Session(), t.tenureLocked)
+	if tenure.Owner != "" && tenure.Owner != ev.Owner() {
+		return true
+	}
+	// A relay of 1.1.0 names no holder, not even in the holder's own events.
+	knowsHolders := stamp == history.StampedHolder && tenure.Stamp == history.StampedHolder
+	return knowsHolders && tenure.Holder != ev.Holder()
 }
 
 // own makes a session its owner's, unless that is "".

@@ -37,8 +37,8 @@ type Table struct {
 	// item of one that has left it.
 	unsaved  map[string]*history.Item
 	archived bool // some summaries may be only in the archive
-	// sought has the owners that were read from the archive, until their summaries change.
-	sought map[string]soughtOwner
+	// sought has the tenures that were read from the archive, until their summaries change.
+	sought map[string]Tenure
 }
 
 // Write is an event on its way into the log.
@@ -49,13 +49,13 @@ type Write struct {
 	Pos     stream.Pos // the live log's next position
 	Millis  int64      // when it was stored
 	KnownID bool       // the fleet has its id; see [Origin.CountsByID]
-	Stamped bool       // the fleet had owners, so the relay has written the event's aep.AttrOwner
+	Stamp   history.Stamp
 }
 
 // Added says what an event has done to its summary.
 type Added struct {
 	IsNew bool // it is no resend
-	Owned bool // it has begun a session with an owner
+	Began bool // it has begun a session in a fleet with owners
 	// Repeats says that it is a question with the id of an earlier one. Open is that one,
 	// if the summary has its text.
 	Repeats bool
@@ -90,14 +90,15 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
-	if w.Stamped && t.isStrayLocked(ev) {
+	stamped := w.Stamp != history.Unstamped
+	if stamped && t.isStrayLocked(ev, w.Stamp) {
 		return false
 	}
 	if m == nil {
 		m = newSummary(ev.Session())
-		if w.Stamped {
+		if stamped {
 			m.own(ev.Owner())
-			added.Owned = m.owner != ""
+			added.Began = true
 		}
 		m.Extent = Extent{First: at.Batch, Forgotten: t.forgottenBatch}
 		m.written.Index = t.set.serial.Add(1)
@@ -119,6 +120,9 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	}
 	asked, events := len(m.questions()), m.events
 	latest := m.add(ev, at, w.KnownID)
+	if added.Began {
+		m.noteTenure(ev, w.Stamp)
+	}
 	m.acquit(ev, latest)
 	growth := t.hearSessionLocked(m, ev, latest, millis)
 	added.IsNew = m.events > events

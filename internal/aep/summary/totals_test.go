@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -25,7 +26,7 @@ func newTotalsRig(t *testing.T) *totalsRig {
 
 func (r *totalsRig) add(events ...relaytest.Event) {
 	for _, e := range events {
-		for _, change := range r.table.Add(Write{Event: scanned(r.t, e.JSON()), Stamped: true}).Usage {
+		for _, change := range r.table.Add(Write{Event: scanned(r.t, e.JSON()), Stamp: history.StampedHolder}).Usage {
 			r.totals[change.Names] = r.totals[change.Names].Plus(change.Amounts)
 		}
 		next := NewSet().NewTable("", nil)

@@ -105,6 +105,7 @@ type message struct {
 	position
 	Type, Capture, Code, Reason string
 	Owner                       string `json:"sluiceowner"`
+	Holder                      string `json:"sluiceholder"`
 	ID                          json.RawMessage
 	Grant                       string
 	Serial                      int
@@ -116,7 +117,7 @@ type message struct {
 
 // String describes an event.
 func (m message) String() string {
-	return describeEvent(m.Serial, m.Owner, m.Capture, strings.Contains(string(m.Data), secret))
+	return describeEvent(m.Serial, m.Owner, describeHolder(m.Holder), m.Capture, strings.Contains(string(m.Data), secret))
 }
 
 func (c *client) describe(text []byte) string {

@@ -22,21 +22,23 @@ var levels = []string{"none", "metadata", "redacted", "full"}
 
 type event struct {
 	relaytest.Event
-	serial int // unique, ascending; sent as an attribute
-	fleet  *fleet
-	owner  string // its attribute sluiceowner: forged until it is accepted
+	serial    int // unique, ascending; sent as an attribute
+	fleet     *fleet
+	owner     string // its attribute sluiceowner: forged until it is accepted
+	holder    string // likewise sluiceholder; see describeHolder
+	exclusive bool
 }
 
 // seenAt describes the event as a reader with that ceiling receives it (R242).
 func (e *event) seenAt(ceiling int) string {
 	if slices.Index(levels, e.Capture) <= ceiling {
-		return describeEvent(e.serial, e.owner, e.Capture, e.Data != "")
+		return describeEvent(e.serial, e.owner, e.holder, e.Capture, e.Data != "")
 	}
-	return describeEvent(e.serial, e.owner, levels[min(ceiling, 1)], false)
+	return describeEvent(e.serial, e.owner, e.holder, levels[min(ceiling, 1)], false)
 }
 
-func describeEvent(serial int, owner, level string, payload bool) string {
-	return fmt.Sprintf("event %d of %q at %s, payload %t", serial, owner, level, payload)
+func describeEvent(serial int, owner, holder, level string, payload bool) string {
+	return fmt.Sprintf("event %d of %q and %q at %s, payload %t", serial, owner, holder, level, payload)
 }
 
 func describeGap(session string, seq int) string {
@@ -113,6 +115,7 @@ type fleet struct {
 	evictions int
 	hasOwners bool
 	owners    map[string]string // of each session that has had an event; "" for none
+	holders   map[string]string // of the exclusive sessions: the subject of their first grant
 }
 
 func (f *fleet) held(name string) []*event {
@@ -215,7 +218,7 @@ func (w *world) mayUse(g *grant, name string) bool {
 }
 
 func (w *world) mayPublish(g *grant, e *event) bool {
-	return g.filter.matches(e) && w.mayUse(g, e.Session) && (e.NoSeq || g.actsAs(g.fleet.ownerOf(e.Session)))
+	return g.filter.matches(e) && w.mayUse(g, e.Session) && (e.NoSeq || g.actsIn(e.Session) && !g.isTooLate(e))
 }
 
 // reaches reports whether g's commands can use a claim of c (R645, R646).

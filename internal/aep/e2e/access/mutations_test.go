@@ -112,11 +112,25 @@ var mutations = map[string][]mutation{
 	},
 	"internal/aep/hub/owners.go": {
 		{"setting of owners", "«f.auth.HasOwners(f.Name)»", "true"},
-		{"owner of a publisher's session", "«!g.ActsAs(owner)» {\n\t\treturn fmt", "false"},
+		{"owner of a publisher's session", "«!g.ActsAs(t.Owner)» {\n\t\treturn fmt", "false"},
 		{"routing by anybody", "«ev.Class() != aep.ClassOrdinary»", "false"},
 		{"owner of a routed question", "owner = «f.OwnerOf(ev.Session())»\n", `""`},
-		{"forged owner", "WithOwner(ev, «owner»)", "max(owner, ev.Owner())"},
-		{"owner of a claim", "«!k.Grant.ActsAs(owner)»", "false"},
+		{"forged owner", "), «owner»)\n", "max(owner, ev.Owner())"},
+		{"forged holder", "WithHolder(ev, «holder»)", "max(holder, ev.Holder())"},
+		{"owner of a claim", "return «g.ActsAs(t.Owner)» &&", "true"},
+		{"holder of a claim", "«g.ActsAsHolder(t.Holder)»", "true"},
+		{"claims that do not count", "«!f.claimCounts(k, session, t)»", "false"},
+		{"owner behind a claim", "«k.Grant.OwnerOfNew()»", `""`},
+		{"setting of the owner behind a claim", "|| «!f.HasOwners()»", "false"},
+	},
+	"internal/aep/hub/holders.go": {
+		{"holder of a publisher's session", "«!g.ActsAsHolder(t.Holder)»", "false"},
+		{"late request to hold", "&& «insistsOnHolding(g, ev, t)»", "false"},
+		{"late request of a plain token", "«!g.AllFleets»", "true"},
+		{"request to hold", "!t.Exists && «ev.IsExclusive()»", "true"},
+	},
+	"internal/auth/signed.go": {
+		{"issuer of a holder", "«token.Issuer», cmp.Or", `""`},
 	},
 	"internal/aep/summary/owner.go": {
 		{"owner of a resumed session", "«Lineage(session)»\n\tfor _, name := range lineage", "[3]string{}"},
@@ -127,6 +141,7 @@ var mutations = map[string][]mutation{
 	"internal/auth/owners.go": {
 		{"person of a workload", "«g.Workload»", "false"},
 		{"first publisher of an owned session", "«!strings.HasSuffix(g.Name, AdapterSuffix)»", "false"},
+		{"plain token in an exclusive session", "«g.AllFleets» || g.holderID", "false"},
 		{"patterns of answers_for", "Covers(«g.AnswersFor»,", `[]string{"*"}`},
 	},
 	"internal/aep/aepserver/post.go": {
@@ -144,8 +159,8 @@ var mutations = map[string][]mutation{
 		{"owner of a buffered session", "«!filter.MatchOwner(first)»", "false"},
 		{"owner of a claimed session", "«!k.claimWithin(filter, session)»", "false"},
 		{"right to claim", "«!g.Can(auth.Publish)»:\n\t\treturn false", "false"},
-		{"owner of a session in hello", "«!g.ActsAs(f.OwnerOf(session))»:", "false"},
-		{"owner of listed claims", "«!k.Grant.ActsAs(f.OwnerOf(session))»", "false"},
+		{"owner of a session in hello", "«!actsFor(g, f.TenureOf(session))»:", "false"},
+		{"owner of listed claims", "«!f.claimCounts(k, session, f.TenureOf(session))»", "false"},
 		{"filter of a new claim", "«f.FirstEvent(session) == nil»", "false"},
 		{"owner of a listed session", "«!f.isForeign(filter, session)»", "true"},
 		{"reach of an unused session", "«filter == nil» || k.claimWithin", "true"},
@@ -159,6 +174,7 @@ var mutations = map[string][]mutation{
 		{"fleet of a target", "FleetsOf(«g») {\n\t\tfirst", allFleets},
 		{"filter of a target", "ReachableBy(«g.Filter»,", "nil"},
 		{"owner of a target", "«!g.MayAnswer(owner)»", "false"},
+		{"ambiguity among adapters", "«!found.Unowned»", "true"},
 		{"stopping by anybody", "«c.needsOwner()» &&", "true"},
 		{"sender only on request", "«!k.Hello.Senders»", "false"},
 		{"ambiguous command", "«f.Name != claimed»", "false"},
@@ -174,6 +190,35 @@ var mutations = map[string][]mutation{
 		{"view of a refresh", "«!k.grant.SameView(next)»", "false"},
 		{"person of a refresh", "«k.grant.Person() != next.Person()»", "false"},
 		{"rights of a refresh", "«k.grant.May&^auth.Operate != next.May&^auth.Operate»", "false"},
+	},
+}
+
+// scriptedTests are the tests of package aepserver that notice scriptedMutations.
+const scriptedTests = "^Test(Holder|AdaptersClaim)"
+
+// scriptedMutations remove the checks that need what the model lacks: a deletion, a change
+// of the setting, or a second node.
+var scriptedMutations = map[string][]mutation{
+	"internal/aep/hub/owners.go": {
+		{"holder of a deleted session", "«f.connectedHolder(session)»", `""`},
+		{"holder of a waiting event", "«first.Holder()»", `""`},
+		{"holder within a request", "holder = «first»", "holder"},
+		{"claim of a former holder", "«!f.hasLostHold(k, session, t)»", "true"},
+		{"session from before the setting", "|| «precedesSetting»", "false"},
+		{"exemption of a missing session", "«t.Exists» && t.Stamp", "true"},
+	},
+	"internal/aep/hub/holders.go": {
+		{"request to hold an older session", "«t.Stamp == history.StampedHolder»", "true"},
+	},
+	"internal/aep/summary/owner.go": {
+		{"event of another holder", "«tenure.Holder != ev.Holder()»", "false"},
+		{"event from a node without holders", ":= «stamp == history.StampedHolder»", "true"},
+		{"holder from a node without holders", "if «stamp == history.StampedHolder»", "true"},
+	},
+	"internal/aep/aepserver/claimant.go": {
+		{"hold of a listed session", "«k.fleet.TenureOf(session).Holder»", `""`},
+		{"end of a hold", "if «k.claimed.hasHeld»", "false"},
+		{"claims after a refresh", "c.Grant = «k.grant»", "c.Grant"},
 	},
 }
 
@@ -202,9 +247,9 @@ var allFleets = &auth.Grant{AllFleets: true}
 `
 
 // mutatedSources returns the contents of the overlay, by absolute path.
-func mutatedSources(t *testing.T) map[string]string {
+func mutatedSources(t *testing.T, table map[string][]mutation) map[string]string {
 	sources := map[string]string{}
-	for file, list := range mutations {
+	for file, list := range table {
 		path, err := filepath.Abs(filepath.Join("..", "..", "..", "..", file))
 		check(t, err)
 		data, err := os.ReadFile(path)
@@ -226,10 +271,10 @@ func mutatedSources(t *testing.T) map[string]string {
 	return sources
 }
 
-// buildMutant builds this package's tests with the mutated sources.
-func buildMutant(t *testing.T) string {
+// buildMutant builds the tests of a package with the mutated sources.
+func buildMutant(t *testing.T, table map[string][]mutation, pkg string) string {
 	dir, replace := t.TempDir(), map[string]string{}
-	for path, text := range mutatedSources(t) {
+	for path, text := range mutatedSources(t, table) {
 		file := filepath.Join(dir, fmt.Sprint(len(replace)))
 		check(t, os.WriteFile(file, []byte(text), 0o600))
 		replace[path] = file
@@ -238,21 +283,34 @@ func buildMutant(t *testing.T) string {
 	check(t, err)
 	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "mutant")
 	check(t, os.WriteFile(overlay, text, 0o600))
-	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program, pkg).CombinedOutput(); err != nil {
 		t.Fatalf("cannot build the mutant: %v\n%s", err, out)
 	}
 	return program
 }
 
-func TestMutationsMatchTheCode(t *testing.T) { mutatedSources(t) }
+func TestMutationsMatchTheCode(t *testing.T) {
+	mutatedSources(t, mutations)
+	mutatedSources(t, scriptedMutations)
+}
 
 func TestEachDroppedCheckIsNoticed(t *testing.T) {
+	t.Run("model", func(t *testing.T) {
+		checkMutations(t, mutations, ".", violation+": ", "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=100", "-access.timeout=3s")
+	})
+	t.Run("scripts", func(t *testing.T) {
+		checkMutations(t, scriptedMutations, "../../aepserver", "--- FAIL: ", "-test.run="+scriptedTests)
+	})
+}
+
+// checkMutations wants the tests of a package to print failure with each mutation.
+func checkMutations(t *testing.T, table map[string][]mutation, pkg, failure string, args ...string) {
 	if !*mutate {
 		t.Skip("run make test-mutations")
 	}
-	program := buildMutant(t)
+	program := buildMutant(t, table, pkg)
 	run := func(name string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), program, "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=100", "-access.timeout=3s")
+		cmd := exec.CommandContext(t.Context(), program, args...)
 		cmd.Env = append(os.Environ(), "ACCESS_MUTATION="+name)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
@@ -260,13 +318,13 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	if out, err := run(""); err != nil {
 		t.Fatalf("without a mutation: %v\n%s", err, out)
 	}
-	for _, list := range mutations {
+	for _, list := range table {
 		for _, m := range list {
 			t.Run(m.name, func(t *testing.T) {
 				out, _ := run(m.name)
-				_, difference, noticed := strings.Cut(out, violation+": ")
+				_, difference, noticed := strings.Cut(out, failure)
 				if !noticed {
-					t.Fatalf("the property test found no difference:\n%s", out)
+					t.Fatalf("the tests found no difference:\n%s", out)
 				}
 				first, _, _ := strings.Cut(difference, "\n")
 				t.Logf("%.120s", first)

@@ -21,7 +21,7 @@ func (w *world) dial(g *grant) {
 		"capabilities": object{"experimental": object{"sessions": []string{name}, "senders": c.senders}},
 	}))
 	c.expect("hello")
-	if !w.mayUse(g, name) || !g.actsAs(g.fleet.ownerOf(name)) || g.fleet.held(name) == nil && !g.filter.ownsClaim(c, name) {
+	if !w.mayUse(g, name) || !g.actsIn(name) || g.fleet.held(name) == nil && !g.filter.ownsClaim(c, name) {
 		c.expect("unauthorized")
 	} else if c.role != "consumer" {
 		c.claims[name] = true
@@ -80,7 +80,7 @@ func (w *world) command(c *client) {
 		c.expect("unauthorized")
 	case len(targets) == 0:
 		c.expect("no-route")
-	case !g.mayCommand(e.Type, g.fleet.ownerOf(e.Session)):
+	case !g.mayCommand(e.Type, ownerBehind(targets, e.Session)):
 		c.expect("unauthorized")
 	case len(targets) > 1 || slices.ContainsFunc(w.fleets, holdsToo):
 		c.expect("ambiguous")

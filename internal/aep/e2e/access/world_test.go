@@ -44,7 +44,7 @@ var (
 )
 
 // Covers R320, R402, R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846, R1122, R1124, R1125,
-// R1700, R1710, R1711, R1713 to R1715.
+// R1700, R1710, R1711, R1713 to R1715, R2520, R2521, R2525, R2526.
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
@@ -75,7 +75,7 @@ type world struct {
 func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 	w := &world{Rand: random, t: t, durable: durable}
 	for _, name := range []string{"default", "blue", "blue.2", "green"}[:2+w.IntN(3)] {
-		w.fleets = append(w.fleets, &fleet{name: name, hasOwners: !w.oneIn(3), owners: map[string]string{}, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
+		w.fleets = append(w.fleets, &fleet{name: name, hasOwners: !w.oneIn(3), owners: map[string]string{}, holders: map[string]string{}, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
 	}
 	w.grants = []*grant{{view: everything, name: "plain", identity: identity{label: "(plain)"}, token: "plain-token-of-the-test", fleet: w.fleets[0], plain: true, may: rights}}
 	for i := range grantsPerRelay {
@@ -120,11 +120,11 @@ func (w *world) issueTokens() string {
 	for _, g := range w.grants[1:] {
 		if g.workload {
 			file = fmt.Appendf(file, "[[issuer]]\nkeys = 'key.pub'\nissuer = %q\nsubjects = [%q]\nfleet = %q\nmay = %s\n", g.name, g.label, g.fleet.name, w.json(g.may))
-			g.token = w.sign(g, g.name, key)
+			g.token, g.issuer = w.sign(g, g.name, key), g.name
 			continue
 		}
 		if len(g.answersFor) == 0 && w.oneIn(3) {
-			g.token = w.sign(g, "sluice", key)
+			g.token, g.issuer = w.sign(g, "sluice", key), "sluice"
 			continue
 		}
 		g.token = g.name + "-token-of-the-test"
@@ -236,7 +236,12 @@ func (w *world) randomEvent(f *fleet, types []string) *event {
 	}
 	if w.oneIn(4) {
 		e.owner = pick(w, people...)
-		e.Extra += fmt.Sprintf(`,"sluiceowner":%q,"sluiceperson":%q`, e.owner, e.owner)
+		e.holder = e.owner
+		e.Extra += fmt.Sprintf(`,"sluiceowner":%[1]q,"sluiceperson":%[1]q,"sluiceholder":%[1]q`, e.owner)
+	}
+	if _, used := f.owners[e.Session]; w.oneIn(12) || (!used && w.oneIn(4)) {
+		e.exclusive = !w.oneIn(5)
+		e.Extra += fmt.Sprintf(`,"sluiceexclusive":%t`, e.exclusive)
 	}
 	return e
 }
