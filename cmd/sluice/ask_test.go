@@ -179,7 +179,7 @@ func TestAskExitsWithTheAnswer(t *testing.T) {
 	}
 }
 
-// R2252, R2254
+// R2252, R2254, R2545
 func TestAskFailsAtOnce(t *testing.T) {
 	w := newAskWorld(t, "")
 	f := func(env []string, code int, want string, args ...string) {
@@ -199,6 +199,10 @@ func TestAskFailsAtOnce(t *testing.T) {
 		"given twice":        {"--option", "a", "--option", "A", "Which?"},
 		"would exit with 0":  {"--option", "Deny", "Which?"},
 		"use ID=LABEL":       {"--option", "two words", "Which?"},
+		"a name is empty":    {"--for", "", "Deploy?"},
+		"is a pattern":       {"--for", "ada,ops/*", "Deploy?"},
+		"at most 32 people":  {"--for", strings.Repeat("a,", 32) + "a", "Deploy?"},
+		"longer than 256":    {"--for", strings.Repeat("a", 257), "Deploy?"},
 		"because of --help":  {"Deploy?", "--help"},
 	} {
 		f(w.as(w.ada.AdapterToken), cmdline.ExitUsage, want, args...)
@@ -229,7 +233,7 @@ func TestAskWithALoginRedactsAndSurvivesARestart(t *testing.T) {
 		t.Errorf("row: %+v", row)
 	}
 	data := row.Questions[0].Data
-	if data["prompt"] != "Use [REDACTED:secret]? — deploy [REDACTED:secret] [REDACTED:secret]" || data["command"] == nil {
+	if data["prompt"] != "[nightly] Use [REDACTED:secret]? — deploy [REDACTED:secret] [REDACTED:secret]" || data["command"] == nil {
 		t.Errorf("question: %v", data)
 	}
 	w.respond(row, 0, "--option", "go")

@@ -31,6 +31,9 @@ const (
 	// ReasonQuestionDiffers is the AttrReason for an answer whose MemberDigests
 	// do not all match the question that was asked.
 	ReasonQuestionDiffers = "question-differs"
+	// ReasonNotAsked is the AttrReason for an answer whose sender is not one of
+	// the people whom the question is for.
+	ReasonNotAsked = "not-asked"
 )
 
 // DigestOf returns the SHA-256 of the RFC 8785 form of a question's data, in

@@ -33,6 +33,8 @@ const (
 
 const (
 	maxAskOptions     = 16
+	maxAskPeople      = 32
+	maxAskNameBytes   = 256 // that of a grant
 	maxAskLabelBytes  = 200
 	maxAskStdinBytes  = 1 << 20
 	defaultAskTimeout = time.Hour
@@ -51,6 +53,10 @@ By default it offers Allow and Deny. Text other than "allow" denies, even "yes".
 Warning: with --option or --text, every answer except the option "deny" exits with
 0, even the text "no". Read the answer instead of using &&. With --text, the
 text "deny" counts as that option.
+
+Whoever may send commands to the session may answer, unless --for names the people.
+Give the names that "sluice people" lists. Nobody answers in their place: not a
+deputy, not an adapter's token and not a plain token. Others can still use Stop.
 
 Give - as the question or the command to read it from standard input. Put -- before
 a question that comes from elsewhere, or it may be taken for a flag such as --help.
@@ -84,7 +90,8 @@ func (a *app) askCommand() *cli.Command {
 			&cli.StringFlag{Name: "command", Usage: "show the `TEXT` to approve apart from the question", DefaultText: "none"},
 			&cli.StringSliceFlag{Name: "option", Usage: "offer `ID[=LABEL]` instead of Allow and Deny; may be repeated"},
 			&cli.BoolFlag{Name: "text", Usage: "take free text as the answer"},
-			&cli.StringFlag{Name: "label", Usage: "name the session `TEXT`, such as the job's name", DefaultText: "the git branch"},
+			&cli.StringFlag{Name: "label", Usage: "name the session `TEXT`, and show that before the question", DefaultText: "the git branch"},
+			&cli.StringSliceFlag{Name: "for", Usage: "take an answer only from `NAME,...`; may be repeated"},
 			&cmdline.DurationFlag{Name: "timeout", Usage: "wait this `DURATION` for an answer", Value: defaultAskTimeout},
 			&cli.BoolFlag{Name: "json", Usage: "print the answer as a JSON object"},
 			&cli.StringFlag{Name: "project-name", Usage: "the project's `NAME`, or none", DefaultText: "the repository's folder"},
@@ -161,6 +168,10 @@ func (a *app) askQuery(cmd *cli.Command) (q hooks.Query, err error) {
 	}
 	q.Prompt = aep.Prompt{Before: strings.ToValidUTF8(question, "\uFFFD"), Command: strings.ToValidUTF8(command, "\uFFFD")}
 	q.Dir, _ = os.Getwd() // without it, the session has no project
+	q.For, err = parsePeople(cmd.StringSlice("for"))
+	if err != nil {
+		return q, err
+	}
 	q.Options, err = parseOptions(cmd.StringSlice("option"))
 	return q, err
 }
@@ -171,6 +182,27 @@ func (a *app) readAskInput(cmd *cli.Command) (string, error) {
 		return "", fmt.Errorf("standard input has more than %d bytes (fixed limit)", maxAskStdinBytes)
 	}
 	return strings.TrimRight(string(text), "\r\n"), err
+}
+
+// parsePeople refuses an empty name, so that an unset variable opens no question to all.
+func parsePeople(flags []string) (people []string, err error) {
+	for _, flag := range flags {
+		for name := range strings.SplitSeq(flag, ",") {
+			name = strings.TrimSpace(name)
+			switch {
+			case name == "":
+				return nil, errors.New("--for: a name is empty")
+			case len(name) > maxAskNameBytes:
+				return nil, fmt.Errorf("--for: a name is longer than %d bytes (fixed limit)", maxAskNameBytes)
+			case strings.Contains(name, "*"):
+				return nil, fmt.Errorf("--for: %q is a pattern; give each name in full", name)
+			case len(people) == maxAskPeople:
+				return nil, fmt.Errorf("--for: at most %d people can be named (fixed limit)", maxAskPeople)
+			}
+			people = append(people, name)
+		}
+	}
+	return people, nil
 }
 
 func parseOptions(flags []string) (options []hooks.Option, err error) {

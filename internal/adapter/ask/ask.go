@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/adapter/outbox"
@@ -166,6 +167,7 @@ func (a *asker) command(c command) {
 func (a *asker) publish(drafts []hooks.Draft) (texts [][]byte) {
 	for _, d := range drafts {
 		event, _ := a.Names.EventOf(d, hooks.InquiryAgent, a.Redactor, time.Now()) // only titles are left out
+		event.Extra[aep.AttrExclusive] = true
 		event.Extra["seq"] = a.seq
 		a.seq++
 		text, err := event.Encode(a.source, hooks.InquiryAgent)

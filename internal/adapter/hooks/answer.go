@@ -3,6 +3,9 @@ package hooks
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
@@ -11,6 +14,23 @@ type answer struct {
 	Option string `json:"option"`
 	Text   string `json:"text"`
 	Values object `json:"values"`
+}
+
+var errNotAsked = errors.New("the question is only for")
+
+// checkSender fails if the question is for other people than the grant that the relay
+// has named. An adapter's grant is not its person's, because an agent can use it.
+func (q *question) checkSender(grant string) error {
+	people := strings.Join(q.people, " or ")
+	switch {
+	case len(q.people) == 0:
+		return nil
+	case grant == "":
+		return fmt.Errorf("%w %s, and the relay did not say who answered; upgrade the relay", errNotAsked, people)
+	case !slices.Contains(q.people, grant):
+		return fmt.Errorf("%w %s, and you answered as %s; you can still stop the session", errNotAsked, people, grant)
+	}
+	return nil
 }
 
 // answerIn returns the answer in a command, if it has one reading and is for the

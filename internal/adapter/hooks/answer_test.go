@@ -1,8 +1,10 @@
 package hooks
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 )
@@ -46,4 +48,27 @@ func TestAnswerIsReadByExactNames(t *testing.T) {
 	id = r.fire("Elicitation", `"requested_schema":{"properties":{"n":{"type":"number"},"N":{"type":"number"}}}`).Question
 	r.expectRefusal(r.answer(id, `{"values":{"n":1,"n":2}}`), "invalid")
 	r.expect(r.answer(id, `{"values":{"n":1,"N":2}}`), wasAnswered)
+}
+
+// R2545
+func TestInquiryTakesAnswersOnlyFromItsPeople(t *testing.T) {
+	r := newRig(t, claudeCode)
+	in, opening := NewInquiry(Query{For: []string{"ada", "bob"}, Timeout: time.Minute}, r.options, r.now)
+	asked := opening[len(opening)-1]
+	const command = `{"id":"c","type":%q,"agent":"ada","sluiceby":"ada","session":%q,"subject":%q,"data":{"answer":{"option":%q}}}`
+	respond := func(sender, option string) ([]Draft, *Verdict) {
+		return in.Command(fmt.Appendf(nil, command, respondCommand, asked.Session, asked.ID, option), sender, r.now)
+	}
+	for _, sender := range []string{"", "eve", "Ada", "ada/adapter", "(plain)"} {
+		for _, option := range []string{"allow", "deny"} {
+			events, verdict := respond(sender, option)
+			checkEvent(t, events[0])
+			if verdict != nil || events[0].Reason != aep.ReasonNotAsked || events[0].Data["reason"] != "unauthorized" {
+				t.Fatalf("%s from %q: %+v, %+v", option, sender, events, verdict)
+			}
+		}
+	}
+	if events, verdict := respond("bob", "allow"); verdict == nil || verdict.By != "bob" {
+		t.Errorf("%+v, %+v", events, verdict)
+	}
 }

@@ -26,7 +26,8 @@ type Query struct {
 	Prompt     aep.Prompt
 	Options    []Option
 	FreeText   bool
-	Label, Dir string // of the session
+	Label, Dir string   // of the session
+	For        []string // the only grants that may answer; empty for all
 	Timeout    time.Duration
 }
 
@@ -80,11 +81,14 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 		in.verdict = &v
 		return prune(object{"option": v.Option, "text": v.Text}), nil, nil
 	}
+	if q.Label != "" { // the session's name can change, but the digest covers the prompt
+		q.Prompt.Before = "[" + q.Label + "] " + q.Prompt.Before
+	}
 	data := object{"kind": kind, "prompt": q.Prompt}
 	if len(choices) > 0 {
 		data["options"] = choices
 	}
-	in.question = c.ask(&question{decide: decide, refusal: OptionDeny}, "", data).ID
+	in.question = c.ask(&question{decide: decide, refusal: OptionDeny, people: q.For}, "", data).ID
 	return in, c.result.Events
 }
 

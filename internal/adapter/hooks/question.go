@@ -34,6 +34,7 @@ type question struct {
 	draft         *Draft // while held, for asking again
 	fields        any
 	digests       aep.Asked // see Published
+	people        []string  // the only grants that may answer; empty for all
 	refusal       string    // ID of the option that refuses, if there is one
 	// decide checks an answer. It returns the answer as applied and the hook's
 	// reply. It is nil if only the tool can take the answer.
@@ -83,10 +84,7 @@ func (m *Mapper) Command(text []byte, sender string, now time.Time) Result {
 	if c.text("type") != respondCommand {
 		c.obey()
 	} else if err := c.respond(text); err != nil {
-		d := c.reject("invalid", err.Error())
-		if errors.Is(err, aep.ErrQuestionDiffers) {
-			d.Reason = aep.ReasonQuestionDiffers
-		}
+		c.rejectAnswer(err)
 	}
 	return c.result
 }
@@ -201,6 +199,18 @@ func (c *call) reject(reason, detail string) *Draft {
 	return d
 }
 
+// rejectAnswer names the cause in an attribute too, because a ceiling may hide the detail.
+func (c *call) rejectAnswer(err error) {
+	switch {
+	case errors.Is(err, errNotAsked):
+		c.reject("unauthorized", err.Error()).Reason = aep.ReasonNotAsked
+	case errors.Is(err, aep.ErrQuestionDiffers):
+		c.reject("invalid", err.Error()).Reason = aep.ReasonQuestionDiffers
+	default:
+		c.reject("invalid", err.Error())
+	}
+}
+
 // respond applies an answer. If it fails, nothing has changed (HOOK-4).
 func (c *call) respond(text []byte) error {
 	s, q := c.mapper.findQuestion(c.text("subject"))
@@ -209,6 +219,9 @@ func (c *call) respond(text []byte) error {
 	}
 	if q.decide == nil {
 		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
+	}
+	if err := q.checkSender(c.order.by); err != nil {
+		return err
 	}
 	sent, err := q.answerIn(text)
 	if err != nil {

@@ -36,15 +36,17 @@ func (t *commandConn) doubts(m *message) bool {
 
 // rejection is what a control.rejected says. The capture level may have removed its data.
 type rejection struct {
-	Reason  string `json:"reason"`
-	Detail  string `json:"detail"`
-	differs bool
+	Reason   string `json:"reason"`
+	Detail   string `json:"detail"`
+	notAsked bool
+	differs  bool
 }
 
 func rejectionOf(m *message) (r rejection) {
 	var attributes map[string]json.RawMessage
 	_ = json.Unmarshal(m.text, &attributes) // it was decoded before
 	_ = exactjson.Unmarshal(m.Data, &r)
+	r.notAsked = stringOf(attributes[aep.AttrReason]) == aep.ReasonNotAsked
 	r.differs = stringOf(attributes[aep.AttrReason]) == aep.ReasonQuestionDiffers
 	return r
 }

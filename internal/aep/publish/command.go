@@ -70,6 +70,8 @@ type Result struct {
 	Reason   string // of a rejection; safe for a terminal
 	// Differs says that the agent rejected an answer for its digests (R1742).
 	Differs bool
+	// NotAsked says that it rejected an answer because the question is for others (R2545).
+	NotAsked bool
 	// Refusal is why a later copy of an Unanswered command was refused, or nil. An
 	// earlier copy may have been applied.
 	Refusal error
@@ -444,6 +446,7 @@ func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, 
 		t.result.Decision = Rejected
 		t.result.Reason = why.String()
 		t.result.Differs = why.differs
+		t.result.NotAsked = why.notAsked
 		t.order.Decided(t.result)
 		return true, nil
 	}

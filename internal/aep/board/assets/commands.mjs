@@ -31,6 +31,7 @@ const explanations = new Map([
 	["busy", "the agent is busy"],
 	["refused", "the agent did not say why"],
 ]);
+const notAsked = "the question is for other people; you can still stop the session";
 const questionDiffers = "the agent asked something other than the text that was shown, so it did not use the answer. Answer in the agent’s terminal";
 
 /** @type {Map<string, Command>} by ID */
@@ -81,7 +82,11 @@ export function refuse(command, reason, hasOtherCopy) {
 const explain = (code, detail) => (code === "no-route" || !detail ? explanations.get(code) ?? (code || "no reason was given") : detail);
 
 /** Says why an agent has rejected a command, at any capture level. @param {AgentEvent} event */
-export const explainRejection = ({ sluicereason, data }) => (sluicereason === "question-differs" ? questionDiffers : explain(text(data?.reason), text(data?.detail)));
+export function explainRejection({ sluicereason, data }) {
+	if (sluicereason === "question-differs") return questionDiffers;
+	if (sluicereason === "not-asked") return text(data?.detail) || notAsked;
+	return explain(text(data?.reason), text(data?.detail));
+}
 
 /** Takes the relay's refusal of a command. @param {Refusal} refusal */
 export function noteRefusal({ cause = "", code, detail = "" }) {

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+)
+
+// grantToken returns the token that blueGrant gives to a name.
+func grantToken(name string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(name))) }
+
+// blueGrant returns a grant in ada's fleet, for newAskWorld.
+func blueGrant(name, rest string) string {
+	return fmt.Sprintf("[[grant]]\nname = %q\nfleet = \"blue\"\ntoken = %q\n%s\n", name, grantToken(name), rest)
+}
+
+// askAs asks with the token of a blueGrant.
+func (w *askWorld) askAs(name string, args ...string) *asking {
+	cmd, _ := cmdtest.Command(w.t, w.as(grantToken(name)), append([]string{"ask"}, args...)...)
+	return w.start(cmd)
+}
+
+// events returns a session's events as ada reads them.
+func (w *askWorld) events(r askRow, flags ...string) (events []map[string]any) {
+	args := append([]string{"tail", "--no-follow", "--json", "--session", r.Session}, flags...)
+	for line := range strings.Lines(run(w.t, w.as(w.ada.Token), args...).Stdout) {
+		var event map[string]any
+		fixture.NoError(w.t, json.Unmarshal([]byte(line), &event))
+		events = append(events, event)
+	}
+	return events
+}
+
+// R2540, R2541: the relay takes a forged close from the asker's own token, and then
+// lists only the repeat.
+func TestAskRejectsAllowForABlankRepeatAfterAForgedClose(t *testing.T) {
+	w := newAskWorld(t, "")
+	a := w.ask("--command", "./deploy --drop-database", "Deploy?")
+	row := w.question()
+	blank := w.events(row, "--capture", "metadata")[1]
+	closing := maps.Clone(blank)
+	maps.Copy(closing, map[string]any{"id": "close", "seq": 5, "type": "attention.timeout", "subject": blank["id"], "data": map[string]any{}})
+	blank["seq"] = 6
+	blank["source"] = "urn:example:forger"
+	var forged strings.Builder
+	fixture.NoError(t, json.NewEncoder(&forged).Encode(closing))
+	fixture.NoError(t, json.NewEncoder(&forged).Encode(blank))
+	if o := cmdtest.Program(sluice).Run(t, strings.NewReader(forged.String()), w.as(w.ada.AdapterToken), "emit"); o.Code != 0 {
+		t.Fatalf("emit: %+v", o)
+	}
+
+	data, err := json.Marshal(blank["data"])
+	fixture.NoError(t, err)
+	digest, err := aep.DigestOf(data)
+	fixture.NoError(t, err)
+	const answer = `{"answer":{"option":%q},"sluicedigests":[%q],"sluiceceiling":"full"}`
+	w.respond(row, 3, "--data", fmt.Sprintf(answer, "allow", digest))
+	w.respond(row, 0, "--data", fmt.Sprintf(answer, "deny", digest))
+	a.exits(t, 3, "Denied by ada")
+}
+
+// R2544, R2545, R2546
+func TestAskForNamedPeople(t *testing.T) {
+	const answers = `may = ["observe", "control"]`
+	w := newAskWorld(t, blueGrant("ci", `may = ["publish"]`)+blueGrant("bob", answers+"\nanswers_for = [\"*\"]")+
+		blueGrant("eve", answers+"\ncapture = \"metadata\""))
+	a := w.askAs("ci", "--for", "grace, ada", "--label", "production", "Deploy?")
+	row := w.question()
+	if prompt := row.Questions[0].Data["prompt"]; prompt != "[production] Deploy?" {
+		t.Errorf("prompt: %q", prompt)
+	}
+	for name, want := range map[string]string{"bob": "only for grace or ada, and you answered as bob", "eve": "for other people"} {
+		o := run(t, w.as(grantToken(name)), "control", "respond", "--session", row.Session, "--attention", row.Questions[0].ID, "--option", "allow")
+		if o.Code != 3 || !strings.Contains(o.Stdout+o.Stderr, want) {
+			t.Errorf("%s: want %q: %+v", name, want, o)
+		}
+	}
+	w.respond(row, 0, "--option", "allow")
+	a.exits(t, 0, "Allowed by ada")
+	exclusive := 0
+	for _, event := range w.events(row) {
+		if event[aep.AttrExclusive] == true {
+			exclusive++
+		} else if event["agent"] == "ask" && event["type"] != "attention.routed" {
+			t.Errorf("not exclusive: %v", event)
+		}
+	}
+	if exclusive == 0 {
+		t.Error("no event is exclusive")
+	}
+
+	a = w.askAs("ci", "--for", "grace", "Deploy?")
+	w.control(w.question(), 0, "cancel", "--scope", "session")
+	a.exits(t, 3, "Stopped by ada")
+}
