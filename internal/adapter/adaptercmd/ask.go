@@ -64,7 +64,8 @@ a question that comes from elsewhere, or it may be taken for a flag such as --he
 The token needs only the right "publish". With a saved login, ask uses the adapter's
 token. It rereads --token-file whenever it reconnects, so replace that file before
 its token expires. It waits 30 s for a relay that is down, and once the question is
-published, until --timeout. SIGINT and SIGTERM withdraw the question.
+published, until --timeout. SIGINT, SIGTERM and SIGHUP withdraw the question. So
+does the end of the calling program, if the output is a pipe that nobody reads.
 ` + cmdline.InterruptedHelp + `
 
 Secrets are redacted as the adapter does it, with the adapter's saved --secret-env,
@@ -74,7 +75,7 @@ and 1 KiB of the question beside it.
 --json prints "outcome" (allowed, denied, answered, stopped or timeout), "option",
 "text" and "by". If the relay does not name the sender, "by_unverified" replaces "by".
 
-Exit status: 0 allowed or answered, 1 failure or SIGTERM, 3 denied or stopped from
+Exit status: 0 allowed or answered, 1 failure or withdrawn, 3 denied or stopped from
 the board, 4 no answer in time, 78 usage error.`
 
 func (a *app) askCommand() *cli.Command {
@@ -113,6 +114,8 @@ func (a *app) runAsk(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, stop := a.UntilSignal(ctx)
 	defer stop()
+	ctx, release := a.UntilAbandoned(ctx)
+	defer release()
 	verdict, err := ask.Run(ctx, q, cfg)
 	switch {
 	case errors.Is(err, ask.ErrTimeout):
