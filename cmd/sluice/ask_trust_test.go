@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
@@ -99,4 +100,31 @@ func TestAskForNamedPeople(t *testing.T) {
 	a = w.askAs("ci", "--for", "grace", "Deploy?")
 	w.control(w.question(), 0, "cancel", "--scope", "session")
 	a.exits(t, 3, "Stopped by ada")
+}
+
+// R2548
+func TestAskRefusesInputInWhichItCannotFindSecrets(t *testing.T) {
+	w := newAskWorld(t, "")
+	const script = "DB_PASSWORD=hunter2hunter2 ./migrate\r\n"
+	widen := func(zeros string) string { return strings.Join(strings.Split(script, ""), zeros) + zeros }
+	for _, text := range []string{
+		"\xff\xfel\x00s\x00", "\xff\xfe" + widen("\x00"), "\x00" + widen("\x00"), widen("\x00\x00\x00"), "cd app\n" + widen("\x00"),
+	} {
+		for _, args := range [][]string{{"ask", "--timeout", "1ms", "--command", "-", "Run?"}, {"ask", "--timeout", "1ms", "-"}} {
+			o := cmdtest.Program(sluice).Run(t, strings.NewReader(text), w.as(w.ada.AdapterToken), args...)
+			if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "as UTF-8") {
+				t.Errorf("%q: %+v", text, o)
+			}
+		}
+	}
+
+	cmd, _ := cmdtest.Command(t, w.as(w.ada.AdapterToken), "ask", "-")
+	cmd.Stdin = strings.NewReader("\uFEFFDeploy?\r\n")
+	a := w.start(cmd)
+	row := w.question()
+	if prompt := row.Questions[0].Data["prompt"]; prompt != "Deploy?" {
+		t.Errorf("prompt: %q", prompt)
+	}
+	w.respond(row, 0, "--option", "allow")
+	a.exits(t, 0, "Allowed by ada")
 }

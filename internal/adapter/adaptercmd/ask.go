@@ -22,6 +22,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/redact"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -42,6 +43,10 @@ const (
 
 var optionID = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
+// wideText matches UTF-16 or UTF-32 that the start of an input does not give away, such as
+// what ">>" appends in Windows PowerShell 5.
+var wideText = regexp.MustCompile(`(?:[ -~]\x00{1,3}){8}`)
+
 const askHelp = `Puts a question on the board, waits, and prints the answer with who gave it:
 
    sluice ask "Deploy build 42 to production?" && ./deploy
@@ -58,8 +63,8 @@ Whoever may send commands to the session may answer, unless --for names the peop
 Give the names that "sluice people" lists. Nobody answers in their place: not a
 deputy, not an adapter's token and not a plain token. Others can still use Stop.
 
-Give - as the question or the command to read it from standard input. Put -- before
-a question that comes from elsewhere, or it may be taken for a flag such as --help.
+Give - as the question or the command to read it from standard input, as UTF-8. Put --
+before a question that comes from elsewhere, or it may be taken for a flag such as --help.
 
 The token needs only the right "publish". With a saved login, ask uses the adapter's
 token. It rereads --token-file whenever it reconnects, so replace that file before
@@ -179,10 +184,15 @@ func (a *app) askQuery(cmd *cli.Command) (q hooks.Query, err error) {
 	return q, err
 }
 
+// readAskInput refuses other encodings, in which no rule would find a secret. It does not
+// convert them, because a shell would run the bytes and not the text that was shown.
 func (a *app) readAskInput(cmd *cli.Command) (string, error) {
-	text, err := io.ReadAll(io.LimitReader(a.AnnouncedStdin(cmd), maxAskStdinBytes+1))
+	text, err := io.ReadAll(io.LimitReader(input.Decode(a.AnnouncedStdin(cmd)), maxAskStdinBytes+1))
 	if len(text) > maxAskStdinBytes {
 		return "", fmt.Errorf("standard input has more than %d bytes (fixed limit)", maxAskStdinBytes)
+	}
+	if wideText.Match(text) {
+		return "", errors.New("standard input has text in UTF-16 or UTF-32; save all of it as UTF-8")
 	}
 	return strings.TrimRight(string(text), "\r\n"), err
 }
