@@ -103,6 +103,7 @@ func TestBoard(t *testing.T) {
 	run("answersAreBound", access)
 	run("whoActedIsShown", access)
 	run("earlierCopiesMayHaveArrived", access)
+	run("questionForOthersSaysSo", access) // R2545
 	run("sessionsHaveOwners", testrelay.Access(t, team))
 	run("sessionIsSteered", access)
 	run("runsEndInTheInbox", access)

@@ -82,6 +82,19 @@ export async function whoActedIsShown() {
 	await checkAccessible(page);
 }
 
+export async function questionForOthersSaysSo() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const page = await openBoard("token=secret-blue");
+	for (const [detail, shown] of [[undefined, "the question is for other people"], ["the question is only for ada", "only for ada"]]) {
+		const asked = card(page, session.ask(permission("./deploy")));
+		await press(button(asked, "Allow"));
+		const { id: cause } = await agent.nextCommand();
+		session.emit("control.rejected", { reason: "unauthorized", detail }, { cause, capture: "redacted", sluicereason: "not-asked" });
+		await awaitText(asked, shown);
+	}
+}
+
 export async function earlierCopiesMayHaveArrived() {
 	const profile = await newProfile();
 	let cut = () => {};
