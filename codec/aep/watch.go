@@ -117,6 +117,19 @@ func WithAnswersFor(snapshot []byte, patterns []string) []byte {
 	return append(appendStrings(snapshot, patterns), '}')
 }
 
+// WithCeiling adds the member ceiling to a snapshot frame or a list of sessions (R2504),
+// and may overwrite object. It changes nothing if that is empty.
+func WithCeiling(object []byte, ceiling Ceiling) []byte {
+	if len(object) == 0 {
+		return object
+	}
+	level, limited := ceiling.Level()
+	if !limited {
+		level = LevelFull
+	}
+	return append(object[:len(object)-1], `,"ceiling":"`+level.String()+`"}`...)
+}
+
 // WithOutdated adds the member outdated to a snapshot frame or a list of sessions (R1630),
 // and may overwrite object. It changes nothing if either argument is empty.
 func WithOutdated(object []byte, reason string) []byte {
