@@ -64,14 +64,15 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	switch since, valid := parseSince(text, x.Now()); {
 	case text == "" && q.Resume.IsFirst():
 		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) {
-			return aep.WithOutdated(s.queries.PlainSessions(ln, q), s.outage().Outdated), nil
+			body := s.queries.PlainSessions(ln, q)
+			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), nil
 		})
 	case text == "" || !valid:
 		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
 	default:
 		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) {
 			body, err := s.queries.SessionsSince(ln, q, since.UnixMilli())
-			return aep.WithOutdated(body, s.outage().Outdated), err
+			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), err
 		})
 	}
 }

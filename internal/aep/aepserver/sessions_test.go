@@ -93,7 +93,7 @@ func typed(seq int, typ, members string) string {
 // Covers R57.
 func TestSessionsAreListedByRecency(t *testing.T) {
 	r := newQueryRig(t)
-	r.get("/sessions", `{"boot":"boot","sessions":[],"more":false}`)
+	r.get("/sessions", `{"boot":"boot","sessions":[],"more":false,"ceiling":"full"}`)
 	agent, question := r.socket(), typed(4, "attention.requested", `,"epoch":2`)
 	r.post(relaytest.Event{Session: "o\"ld"}.JSON())
 	agent.say(question)

@@ -184,3 +184,16 @@ func TestRowsStayCloseToTheLoops(t *testing.T) {
 		}
 	})
 }
+
+// Covers R2504.
+func TestSnapshotsAndListsStateTheReadersCeiling(t *testing.T) {
+	r := newQueryRig(t)
+	for query, level := range map[string]string{
+		"": "full", "&capture=none": "none", "&capture=metadata": "metadata", "&capture=redacted": "redacted", "&capture=full": "full",
+	} {
+		r.get("/sessions?limit=1"+query, `"ceiling":"`+level+`"`)
+		withEitherStore(t, func(t *testing.T, r *rig) {
+			wantInOrder(t, r.watchStream("blue", query).text(), `"type":"snapshot"`, `"ceiling":"`+level+`"`)
+		})
+	}
+}

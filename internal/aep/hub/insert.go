@@ -54,7 +54,7 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 	}
 	switch ev.Type() {
 	case "attention.requested", "run.finished", "run.failed":
-		if tell := h.OnNews.Load(); tell != nil && added.IsNew {
+		if tell := h.OnNews.Load(); tell != nil && added.IsNew && !added.WasOpen {
 			(*tell)(f, ev, millis)
 		}
 	}

@@ -116,6 +116,7 @@ func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 		may = auth.Observe
 	}
 	begin := aep.AppendSnapshot(nil, v.IDRaw, time.Now(), strings.Split(may.String(), ","), open)
+	begin = aep.WithCeiling(begin, entry.Ceilings[v.Selector.level])
 	var answersFor []string
 	answersFor, v.limited = v.s.hub.AnswersFor(*v.grant)
 	if v.limited {

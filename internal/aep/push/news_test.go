@@ -249,3 +249,16 @@ func TestR2214NobodyDelaysTheOthers(t *testing.T) {
 		}
 	})
 }
+
+// Covers R2500.
+func TestASecondTextIsNotAnnounced(t *testing.T) {
+	inWorld(t, func(w *world) {
+		forged := w.emit(question("s"))
+		pass(time.Minute)
+		d := w.device("ann")
+		forged.Seq, forged.Subject = 0, "Read"
+		w.emit(forged)
+		pass(long)
+		w.want(d)
+	})
+}

@@ -30,6 +30,7 @@ type List struct {
 	Sessions []Session `json:"sessions"`
 	More     bool      `json:"more"`     // some were left out
 	Outdated string    `json:"outdated"` // why the list may be old, or ""
+	Ceiling  string    `json:"ceiling"`  // the reader's capture ceiling, or "" from an older relay
 	// These come only with Query.Since, and only from a relay that has cursors.
 	Cursor     string `json:"cursor"`
 	Next       string `json:"next"`
@@ -68,6 +69,7 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 		}
 		for i := range page.Sessions {
 			page.Sessions[i].complete()
+			page.Sessions[i].Ceiling = page.Ceiling
 		}
 		page.Outdated = cmp.Or(page.Outdated, list.Outdated)
 		last := page.Next == "" || len(page.Sessions) == 0

@@ -44,6 +44,12 @@ type Session struct {
 	// has the IDs of the listed ones.
 	StaleQuestions int      `json:"stale_questions,omitempty"`
 	Stale          []string `json:"stale,omitempty"`
+	// Conflicts has the IDs of the listed questions that have come with another text too,
+	// and Renamed those of the ones that were asked before the session's names changed.
+	Conflicts []string `json:"conflicts,omitempty"`
+	Renamed   []string `json:"renamed,omitempty"`
+	// Ceiling is that of the List in which the session came.
+	Ceiling string `json:"-"`
 
 	Title   string    `json:"title,omitempty"`
 	Started time.Time `json:"started,omitzero"`

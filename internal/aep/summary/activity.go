@@ -24,7 +24,8 @@ const (
 var BeforeAll = stream.Sequence{Seq: -1}
 
 // activity derives a session's state from its events (R58). It compares their
-// positions, so they may come in any order and more than once.
+// positions, so they may come in any order and more than once. Only among the texts
+// under an open question's id does the order of arrival decide (repeats.go).
 type activity struct {
 	origin  Origin
 	endedAt stream.Sequence // of the last session.ended
@@ -50,7 +51,7 @@ type work struct {
 type mark struct {
 	at       stream.Sequence
 	key, run uint64     // hashes of its question or run, and of the run that it belongs to
-	name     string     // of an open run, or of a tool without its event
+	name     string     // of an open run, or of a tool without its event; for a question, see note
 	event    *aep.Event // of a question or a tool call, unless it is too large
 }
 
@@ -87,6 +88,7 @@ func runName(ev *aep.Event) string {
 // add takes an event. seen says that an earlier one had the same position.
 func (a *activity) add(ev *aep.Event, seen bool) {
 	m, typ := mark{at: a.occurrenceOf(ev)}, ev.Type()
+	isRepeat := typ == "attention.requested" && a.work.takeRepeat(ev)
 	// A command may be acknowledged after the end, and usage or a title reported.
 	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage || typ == aep.TypeTitled {
 		return
@@ -136,10 +138,8 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 		if run, ok := runKey(ev); ok {
 			m.run = run
 		}
-		if w := a.begin(); !w.isClosed(m, seen) {
-			m.event = keptQuestion(ev)
-			w.questions, _ = putMark(w.questions, m, maxOpenQuestions)
-			w.measure()
+		if w := a.begin(); !isRepeat && !w.isClosed(m, seen) {
+			w.ask(ev, m)
 		}
 	case "attention.answered", "attention.resolved", "attention.timeout":
 		id, _ := ev.Subject()
@@ -223,7 +223,7 @@ func (w *work) measure() {
 
 func (m *mark) textBytes() int {
 	if m.event != nil {
-		return m.event.SizeBytes()
+		return m.event.SizeBytes() + len(m.name)
 	}
 	return len(m.name)
 }
@@ -250,7 +250,7 @@ func putMark(list []mark, m mark, limit int) (_ []mark, dropped stream.Sequence)
 
 // keptQuestion returns ev, or as much of a large one as a list could show.
 func keptQuestion(ev *aep.Event) *aep.Event {
-	if len(ev.Text()) <= maxQuestionBytes {
+	if !isLarge(ev) {
 		return ev
 	}
 	var scanner aep.Scanner
@@ -268,23 +268,19 @@ func (a *activity) questions() []mark {
 	return a.work.questions
 }
 
-// earlierQuestion reports whether ev is a question whose id is open or was closed lately.
-// It returns the open one, if it has kept the text.
-func (a *activity) earlierQuestion(ev *aep.Event) (open *aep.Event, known bool) {
+// noteEarlierQuestion says in added whether ev is a question whose id is open or was
+// closed lately.
+func (a *activity) noteEarlierQuestion(ev *aep.Event, added *Added) {
 	if a.work == nil || ev.Type() != "attention.requested" {
-		return nil, false
+		return
 	}
 	key := questionKey(ev.ID())
-	hasKey := func(m mark) bool { return m.key == key }
-	i := slices.IndexFunc(a.work.questions, hasKey)
-	if i < 0 {
-		return nil, slices.ContainsFunc(a.work.closings, hasKey)
+	open := a.work.question(key)
+	added.WasOpen = open != nil
+	added.Repeats = added.WasOpen || slices.ContainsFunc(a.work.closings, func(m mark) bool { return m.key == key })
+	if added.WasOpen && open.hasData() {
+		added.Open = open.event
 	}
-	open = a.work.questions[i].event
-	if open == nil || !open.HasData() {
-		return nil, true
-	}
-	return open, true
 }
 
 func (a *activity) hasEnded() bool { return a.endedAt != BeforeAll && a.endedAt == a.latest }

@@ -32,10 +32,10 @@ func (st *story) add(ev *aep.Event, seen, latest bool) {
 	if st.started == 0 && st.latest == BeforeAll {
 		st.started = secondsOf(ev)
 	}
-	st.activity.add(ev, seen)
-	if !seen {
-		st.learn(ev, latest)
+	if !seen { // first, so that a question's own names do not rename it
+		st.learnNames(ev, latest)
 	}
+	st.activity.add(ev, seen)
 	if ev.Type() == "session.started" && (latest || st.model == "") {
 		st.model = usage.KeptName(ev.DataString("gen_ai.request.model"))
 	}
@@ -48,9 +48,11 @@ func (st *story) bytes() int {
 func (st *story) content() content {
 	open := st.questions()
 	c := content{state: st.state(), open: len(open), facts: st.facts}
-	for i, q := range open[max(len(open)-maxListedQuestions, 0):] {
+	listed := open[max(len(open)-maxListedQuestions, 0):]
+	for i, q := range listed {
 		c.questions[i] = q.event
 	}
+	c.conflicts, c.renamed = noted(listed, conflict), noted(listed, renamed)
 	if w := st.work; w != nil {
 		c.run, c.paused = w.run(), w.unpaused.Less(w.paused) && st.endedAt.Less(w.paused)
 		if len(w.runs) > 0 {

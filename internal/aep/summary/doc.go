@@ -6,6 +6,7 @@
 // buffer. A summary folds events that may come in any order and more than once:
 //
 //   - activity.go, toolcalls.go: open runs, questions and calls, and from them the state.
+//   - repeats.go: an open question keeps its first text, and notes a conflict or a new name.
 //   - facts.go, usage.go: names, tokens and cost. totals.go: what those add to the totals over time.
 //   - owner.go: a session's owner and holder. The first event in the log decides.
 //   - heard.go, stale.go: whether the session's source is alive, and still waits for answers.

@@ -32,7 +32,8 @@ type content struct {
 	stale     staleQuestions
 	// questions are the last few open ones, oldest first, with nil for one that is
 	// too large. See listedQuestions.
-	questions [maxListedQuestions]*aep.Event
+	questions          [maxListedQuestions]*aep.Event
+	conflicts, renamed listedSet
 }
 
 // Within reports whether a grant's filter, which may be nil, matches all of the
@@ -69,7 +70,7 @@ func (r *Row) Waits() bool { return r.open > 0 }
 
 // AsksAs reports whether two rows have the same open questions.
 func (r *Row) AsksAs(o *Row) bool {
-	return r.open == o.open && r.questions == o.questions
+	return r.open == o.open && r.questions == o.questions && r.conflicts == o.conflicts
 }
 
 // SelectedAs reports whether every watch that selects one of two rows selects both.
@@ -135,7 +136,8 @@ func (c *content) appendQuestions(b []byte, ceiling aep.Ceiling) []byte {
 		}
 		b = append(b, listedText(q, ceiling)...)
 	}
-	return append(b, ']')
+	b = c.appendIDs(append(b, ']'), "conflicts", c.conflicts)
+	return c.appendIDs(b, "renamed", c.renamed)
 }
 
 func (c *content) listedQuestions() []*aep.Event {

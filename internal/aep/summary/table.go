@@ -60,6 +60,7 @@ type Added struct {
 	// if the summary has its text.
 	Repeats bool
 	Open    *aep.Event
+	WasOpen bool // the earlier one is open
 	// Ended says that its position is not after its session's end, so it changes no state.
 	// That end was stored at EndedMillis or earlier.
 	Ended       bool
@@ -114,7 +115,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 		t.changedLocked(m)
 	}
 	m.suspect = t.suspectsLocked(m, ev, millis)
-	added.Open, added.Repeats = m.earlierQuestion(ev)
+	m.noteEarlierQuestion(ev, added)
 	if !m.origin.reports && !m.endedAt.Less(PositionOf(ev)) {
 		added.Ended, added.EndedMillis = true, m.since
 	}
@@ -148,7 +149,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	m.moved = false
 	growth += t.assignLocked(m)
 	t.listOf(m).push(m)
-	t.noteLocked(m, len(m.questions()) != asked)
+	t.noteLocked(m, len(m.questions()) != asked || added.WasOpen)
 	return t.resizeLocked(m, growth)
 }
 

@@ -26,13 +26,16 @@ func TopicOf(ev *aep.Event) Topic {
 
 // StandsIn reports whether a topic still calls for a person: the question is open, or the
 // run has an entry in the inbox (R2160). project is the session's, if the filter matches
-// all its events.
+// all its events and the question has not been renamed (R2502).
 func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (project string, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[topic.session]
 	if m == nil || !m.stands(topic) {
 		return "", false
+	}
+	if q := m.work.question(topic.question); q != nil && q.has(renamed) {
+		return "", true
 	}
 	if filter == nil || filter.MatchCommon(m.name, m.common) {
 		project = m.project
@@ -46,13 +49,7 @@ func (m *summary) stands(topic Topic) bool {
 		isListed := run.outcome == failed || run.outcome == finished && !m.origin.reports
 		return isListed && run.at == topic.at && m.parent == ""
 	}
-	open := m.questions()
-	for i := range open {
-		if open[i].key == topic.question {
-			return true
-		}
-	}
-	return false
+	return m.work.question(topic.question) != nil
 }
 
 // OpenQuestion is a question, and when its session was last written, in Unix milliseconds.

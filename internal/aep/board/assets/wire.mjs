@@ -52,6 +52,8 @@
  * @property {number} [open_questions]
  * @property {number} [stale_questions] how many of them nobody seems to wait for
  * @property {string[]} [stale] the IDs of the listed ones among those
+ * @property {string[]} [conflicts] the IDs of the listed questions that have come with another text too
+ * @property {string[]} [renamed] the IDs of those that were asked before the session's names changed
  * @property {(AgentEvent | null)[]} [questions]
  */
 

@@ -129,11 +129,13 @@ func fullSession() (events []string) {
 		{Type: "tool.requested", Data: `{"tool":{"name":"search"}}`},
 		{Type: "progress.status", Subject: "paused"},
 		{Type: "attention.requested", Severity: "notice", Capture: "full", Data: `{"kind":"permission","prompt":"Go on?","expires_at":"2020-01-01T00:00:00Z"}`},
+		{Type: "x.sluice.session.titled", Capture: "full", Data: `{"title":"Mend the till"}`},
 	} {
 		e.Session, e.Seq, e.Run, e.Extra = "s", uint64(i), "r", `"sluiceproject":"shop","sluiceperson":"alice","n":1,"b":true`
 		events = append(events, e.JSON())
 	}
-	return events
+	const question = 5
+	return append(events, strings.Replace(events[question], "Go on?", "Stop?", 1))
 }
 
 // claimFullSession connects the agent of fullSession, which fills in the rest.
@@ -191,7 +193,7 @@ func inUsage(names []string) (members []string) {
 
 func structMembers(t reflect.Type) (members []string) {
 	for _, field := range reflect.VisibleFields(t) {
-		if field.Anonymous {
+		if field.Anonymous || field.Tag.Get("json") == "-" {
 			continue
 		}
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")

@@ -1,0 +1,145 @@
+package summary
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
+
+// Any publisher of a session can repeat a question's id or rename the session, and
+// nothing in an event proves who sent it. So the text that came first stays, whatever
+// the positions say, and the row tells readers what has happened since.
+
+// note is something that has happened to an open question. Its mark keeps its notes
+// at the start of name, before the wording of a text that is too large to keep. Version
+// 1.1.0 stores that field and does not use it, but takes a new one for damage (R2503).
+type note string
+
+const (
+	conflict note = "!" // another text has come under its id (R2500)
+	renamed  note = "~" // its session has changed a name (R2502)
+)
+
+func (m *mark) has(n note) bool { return strings.Contains(m.name, string(n)) }
+
+// note changes the mark's size, so its work must be measured again.
+func (m *mark) note(n note) {
+	if !m.has(n) {
+		m.name = string(n) + m.name
+	}
+}
+
+// question returns the open question with a key, or nil. w may be nil.
+func (w *work) question(key uint64) *mark {
+	if w == nil {
+		return nil
+	}
+	i := slices.IndexFunc(w.questions, func(m mark) bool { return m.key == key })
+	if i < 0 {
+		return nil
+	}
+	return &w.questions[i]
+}
+
+// ask opens a question. m has its position, key and run.
+func (w *work) ask(ev *aep.Event, m mark) {
+	m.event = keptQuestion(ev)
+	if m.event != ev {
+		m.name = aep.WordingOf(ev.Text())
+	}
+	w.questions, _ = putMark(w.questions, m, maxOpenQuestions)
+	w.measure()
+}
+
+// takeRepeat reports whether a question's id is open already, and if so takes the
+// event. The mark keeps its position and its run, so what the asker sends to close the
+// question still closes it. w may be nil.
+func (w *work) takeRepeat(ev *aep.Event) bool {
+	first := w.question(questionKey(ev.ID()))
+	switch {
+	case first == nil:
+		return false
+	case first.has(conflict):
+	case !first.asksAs(ev):
+		first.note(conflict)
+		w.measure()
+	case first.yieldsTo(ev):
+		first.event = ev
+		w.measure()
+	}
+	return true
+}
+
+// asksAs reports whether ev has the wording of an open question.
+func (m *mark) asksAs(ev *aep.Event) bool {
+	if wording := strings.TrimLeft(m.name, string(conflict+renamed)); wording != "" {
+		return wording == aep.WordingOf(ev.Text())
+	}
+	if !m.hasData() && isLarge(ev) { // a summary of 1.1.0 has no wording to compare with
+		return m.at == PositionOf(ev)
+	}
+	if m.event == nil {
+		return false
+	}
+	return bytes.Equal(m.event.Text(), ev.Text()) || aep.WordingOf(m.event.Text()) == aep.WordingOf(ev.Text())
+}
+
+// yieldsTo reports whether an event with the question's wording gives it a later way of
+// answering (R2501). The owner is no part of a wording, because the relay may write another
+// one into a resend, but readers show it.
+func (m *mark) yieldsTo(ev *aep.Event) bool {
+	if !m.hasData() || isLarge(ev) || m.event.Owner() != ev.Owner() {
+		return false
+	}
+	return PositionOf(m.event).Less(PositionOf(ev)) && !m.event.SameData(ev)
+}
+
+func (m *mark) hasData() bool { return m.event != nil && m.event.HasData() }
+
+func isLarge(question *aep.Event) bool { return len(question.Text()) > maxQuestionBytes }
+
+// names returns the facts that a reader may show with a question that lacks its own.
+func (f *facts) names() [4]string { return [...]string{f.project, f.person, f.title, f.label} }
+
+// learnNames is learn, and notes a change of names on the open questions.
+func (st *story) learnNames(ev *aep.Event, latest bool) {
+	before := st.names()
+	st.learn(ev, latest)
+	open := st.questions()
+	if len(open) == 0 || st.names() == before {
+		return
+	}
+	for i := range open {
+		open[i].note(renamed)
+	}
+	st.work.measure()
+}
+
+// listedSet has a bit for each of a row's listed questions.
+type listedSet uint16
+
+func noted(listed []mark, n note) (set listedSet) {
+	for i := range listed {
+		if listed[i].has(n) {
+			set |= 1 << i
+		}
+	}
+	return set
+}
+
+// appendIDs appends a member with the ids of some listed questions, unless there are none.
+func (c *content) appendIDs(b []byte, name string, set listedSet) []byte {
+	var ids []byte
+	for i, q := range c.listedQuestions() {
+		if set&(1<<i) != 0 && q != nil && len(q.ID()) <= maxListedEventBytes {
+			ids = jsontext.AppendQuoted(append(ids, ','), q.ID())
+		}
+	}
+	if ids == nil {
+		return b
+	}
+	return append(append(append(b, `,"`+name+`":[`...), ids[1:]...), ']')
+}
