@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -66,9 +67,11 @@ Without --attention, respond shows the one open question, with its whole plan or
 diff, and asks. If a form offers it, --option decline refuses to fill it in.
 
 An answer carries a digest of the question as it was shown; with --attention, of
-every text that the relay holds under that ID, if the token may read them. The
-adapter rejects the answer unless each is what it asked. If a session has an
-owner, only cancel and pause are open to everybody with the right "control".
+the text that the relay holds under that ID, if the token may read it. The
+adapter rejects the answer unless that is what it asked. A question that has come
+with more than one text can only be denied; any other answer exits with 3. If a
+session has an owner, only cancel and pause are open to everybody with the right
+"control".
 
 --filter lists the open sessions that have a matching event, asks, sends one
 command to each, and prints each result. '{}' selects them all.
@@ -188,7 +191,11 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	case cancelsOpenRun(cmd, o):
 		o, err = a.withOpenRun(ctx, cmd, o)
 	case typ == publish.TypeRespond && o.Subject == "":
-		o, err = a.withOpenQuestion(ctx, cmd, o)
+		var shown sessions.Reading
+		o, shown, err = a.withOpenQuestion(ctx, cmd, o)
+		send = func(ctx context.Context, relay *client.Relay, o publish.Order) (publish.Result, error) {
+			return sendAnswer(ctx, relay, o, shown)
+		}
 	default:
 		send = func(ctx context.Context, relay *client.Relay, o publish.Order) (publish.Result, error) {
 			return a.sendByName(ctx, cmd, relay, o)
@@ -212,6 +219,8 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
+	case errors.Is(err, sessions.ErrConflict):
+		return cli.Exit(questionConflicts, exitRejected)
 	case errors.Is(err, publish.ErrNoRoute) && cmd.IsSet(orderID):
 		return fmt.Errorf("control: %w; if you have sent this --%s before, that copy may have been applied", err, orderID)
 	case errors.Is(err, publish.ErrNoRoute):

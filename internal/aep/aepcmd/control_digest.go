@@ -1,12 +1,12 @@
 package aepcmd
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"slices"
 
-	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/urfave/cli/v3"
+
 	"github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -16,7 +16,13 @@ import (
 const questionDiffers = "control: your answer was not applied, because the relay holds a text for this question " +
 	"that the agent did not ask; somebody may have forged it. Read and answer the question in the agent's own window"
 
-// sendUnseen sends a command. It binds an answer to every text that the session holds
+// questionConflicts explains sessions.ErrConflict.
+const questionConflicts = "control: nothing was sent, because the question has come with more than one text, and one may be forged. " +
+	"Deny it with --option deny (for a form, --option decline), or answer it in the agent's own window"
+
+const textsUnread = "warning: cannot read all texts of the question, so a forged one may go unnoticed: %v"
+
+// sendUnseen sends a command. Before an answer, it reads every text that the session holds
 // under the question's ID, because the user may have read any of them (R1741).
 func sendUnseen(ctx context.Context, relay *client.Relay, o publish.Order) (publish.Result, error) {
 	if o.Type != publish.TypeRespond {
@@ -24,33 +30,56 @@ func sendUnseen(ctx context.Context, relay *client.Relay, o publish.Order) (publ
 	}
 	lookup, cancel := context.WithTimeout(ctx, o.Window)
 	defer cancel()
-	digests := sessions.Digests{ID: o.Subject}
-	err := digests.Fetch(lookup, relay, o.Session)
+	reading := sessions.Reading{ID: o.Subject}
+	err := reading.Fetch(lookup, relay, o.Session)
 	switch {
 	case ctx.Err() != nil:
 		return publish.Result{}, errInterruptedEarly
 	case err != nil:
-		o.Notice(fmt.Sprintf("warning: cannot read all texts of the question, so the agent may not notice a forged one: %v", err))
+		o.Notice(fmt.Sprintf(textsUnread, err))
 	}
-	return publish.Command(ctx, relay, bound(o, digests))
+	return sendAnswer(ctx, relay, o, reading)
 }
 
-// bound returns an answer with digests. It leaves alone a payload that has its own.
-func bound(o publish.Order, digests sessions.Digests) publish.Order {
-	var members map[string]json.RawMessage
-	if len(digests.Sums) == 0 || json.Unmarshal(o.Data, &members) != nil || members[aep.MemberDigests] != nil {
-		return o
+// readListed reads a listed question, and looks for another text in the session's buffer.
+func (a *app) readListed(ctx context.Context, cmd *cli.Command, s sessions.Session, id string) sessions.Reading {
+	reading := sessions.Reading{ID: id}
+	reading.AddListed(s)
+	ctx, cancel := withResponseTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	relay, err := a.Relay(cmd)
+	if err == nil {
+		err = reading.FetchBuffered(ctx, relay, s.Name)
 	}
-	data := slices.Clone(o.Data[:len(o.Data)-1]) // o.Data is a compact object
-	if len(members) > 0 {
-		data = append(data, ',')
+	if err != nil {
+		fmt.Fprintf(a.Stderr, "%s: "+textsUnread+"\n", cmd.FullName(), err)
 	}
-	sums, _ := json.Marshal(digests.Sums) // strings cannot fail
-	o.Data = fmt.Appendf(data, "%q:%s}", aep.MemberDigests, sums)
-	// A digest lets a reader guess a short text, so it is as private as that text.
-	o.Capture = "redacted"
-	if digests.Full {
-		o.Capture = "full"
+	return reading
+}
+
+// sendAnswer binds an answer to what was read, and sends it. If the agent has asked
+// something else, a denial follows without its digest (R2507).
+func sendAnswer(ctx context.Context, relay *client.Relay, o publish.Order, reading sessions.Reading) (publish.Result, error) {
+	data, capture, err := reading.Bind(o.Data)
+	if err != nil {
+		return publish.Result{}, err
 	}
-	return o
+	bound := o
+	bound.Data, bound.Capture = data, cmp.Or(capture, o.Capture)
+	denial := sessions.Denial(o.Data)
+	if denial == nil || capture == "" {
+		return publish.Command(ctx, relay, bound)
+	}
+	bound.Decided = func(r publish.Result) {
+		if !r.Differs && o.Decided != nil {
+			o.Decided(r)
+		}
+	}
+	r, err := publish.Command(ctx, relay, bound)
+	if err != nil || !r.Differs {
+		return r, err
+	}
+	o.Notice("warning: the agent did not ask the text that the relay holds, which may be forged; denying what it did ask")
+	o.ID, o.Data = r.ID+"-unbound", denial // the agent repeats its decision on a known ID
+	return publish.Command(ctx, relay, o)
 }

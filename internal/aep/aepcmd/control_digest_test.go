@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -93,37 +92,28 @@ func TestAnswerCarriesDigests(t *testing.T) {
 		t.Errorf("sent %q in place of the payload's own digests", got)
 	}
 
-	s.seq = 2000
-	s.emit("ab1", "attention.timeout", `"subject":"q"`)
-	s.emit("ab2", "session.ended", `"severity":"info"`)
-	s.publish(questionLine("q", 2002, "full", "git log") + questionLine("q", 2000, "metadata", "same position"))
-	s.answers("--session ab1 --option allow --yes", "full", "git log")
-	s.answers(unseen, "full", "rm -rf data", "git log", "same position")
-	s.answers("--session shop --attention q --option allow", "full", "rm -rf data", "git log", "same position")
+	s.answers("--session ab1 --attention q --option deny", "redacted", "rm -rf data")
 
-	only := func(parameter string) string {
-		return " --url " + s.behind(func(r *http.Request) int {
-			if r.URL.Query().Has(parameter) {
-				return 0
-			}
-			return http.StatusForbidden
-		})
+	s.emit("ab2", "session.ended", `"severity":"info"`)
+	s.publish(questionLine("p", 2001, "full", "git log"))
+	const other = "--attention p --option allow"
+	s.answers("--session shop "+other, "full", "git log")
+	for _, place := range []string{"since", "from", "cursor"} {
+		s.answers("--session ab1 "+other+s.only(place), "full", "git log")
 	}
-	s.answers(unseen+only("since"), "full", "git log")
-	s.answers(unseen+only("from"), "redacted", "rm -rf data")
-	s.answers(unseen+only("nothing"), "")
+	s.answers(unseen+s.only("nothing"), "")
 	busy := s.behind(func(*http.Request) int { return http.StatusServiceUnavailable })
 	s.run("control respond --timeout 3s --url "+busy+" "+unseen, cmdline.ExitOK, "^accepted\n$", "warning: cannot read all texts")
+}
 
-	var flood string
-	for i := range 2 * aep.MaxDigests {
-		flood += questionLine("q", 3000+i, "metadata", fmt.Sprint("text ", i))
-	}
-	s.publish(flood)
-	s.run("control respond "+unseen, cmdline.ExitOK, "", "")
-	if _, got := s.lastAnswer(); len(got) != aep.MaxDigests {
-		t.Errorf("sent %d digests", len(got))
-	}
+// only returns a flag for a relay that refuses the reads without a parameter.
+func (s *steering) only(parameter string) string {
+	return " --url " + s.behind(func(r *http.Request) int {
+		if r.URL.Query().Has(parameter) {
+			return 0
+		}
+		return http.StatusForbidden
+	})
 }
 
 // Covers R1742.
@@ -178,9 +168,6 @@ func silentAgent(t *testing.T, addr, session string) *relaytest.WS {
 func TestRespondFetchesALargeQuestion(t *testing.T) {
 	s := newSteering(t)
 	plan := strings.Repeat(`A step of the plan.\n`, 2000) + "The last step."
-	s.publish(questionLine("q", 2000, "metadata", "an earlier text"))
-	s.seq = 2000
-	s.emit("ab1", "attention.timeout", `"subject":"q"`)
 	s.publish(questionLine("q", 2002, "full", plan))
 	const answer = "--session ab1 --option allow --yes"
 	s.run("control respond "+answer, cmdline.ExitOK, "^accepted\n$", `> The last step\.\n +id=q\n`)

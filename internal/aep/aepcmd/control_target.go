@@ -113,46 +113,71 @@ func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order
 
 // withOpenQuestion shows the one open question of a session, and addresses the answer
 // to it. It asks for the answer, or whether to send the one that the flags give.
-func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.Order) (publish.Order, error) {
-	missing := func(why string) error {
-		return orderUsage(cmd, fmt.Errorf("--%s is missing, and %s", orderAttention, why))
-	}
+func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.Order) (_ publish.Order, shown sessions.Reading, err error) {
 	s, err := a.findTarget(ctx, cmd, o.Session)
 	switch {
 	case errors.Is(err, errNoSession), err == nil && s.OpenQuestions == 0:
-		return o, a.offerSessions(ctx, cmd, cmp.Or(s.Name, o.Session), "--"+orderAttention+" is missing")
+		return o, shown, a.offerSessions(ctx, cmd, cmp.Or(s.Name, o.Session), "--"+orderAttention+" is missing")
 	case err != nil:
-		return o, err
+		return o, shown, err
 	}
 	if !a.answersFor(ctx, cmd, s).Covers(s) {
-		return o, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+
+		return o, shown, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+
 			"(answers_for in its grant); you can still cancel or pause it", s.Name, s.Owner)
 	}
-	s = a.withOmitted(ctx, cmd, s)
-	a.showSessions(s)
+	question, shown, err := a.showOpenQuestion(ctx, cmd, s)
+	if err != nil {
+		return o, shown, err
+	}
+	o = addressed(o, s)
+	o.Subject = question.ID
+	switch {
+	case shown.Conflict && o.Data != nil && sessions.Denial(o.Data) == nil:
+		err = cli.Exit(questionConflicts, exitRejected)
+	case cmd.Bool(orderYes):
+	case !cmdline.CanAsk(cmd):
+		err = needsAttention(cmd, "standard input is not a terminal to ask on; to answer this question, give the answer and --"+orderYes)
+	case o.Data == nil:
+		err = a.askForAnswer(cmd, question, shown.Conflict, &o)
+	case !a.Confirm(cmd, "Send your answer to question "+render.Escape(o.Subject)+"?"):
+		err = errNotSent
+	}
+	return o, shown, err
+}
+
+// showOpenQuestion shows a session's questions, and returns the one that a command can answer.
+func (a *app) showOpenQuestion(ctx context.Context, cmd *cli.Command, listed sessions.Session) (q render.Event, shown sessions.Reading, err error) {
+	s := a.withOmitted(ctx, cmd, listed)
 	open := slices.DeleteFunc(s.Open(), render.Event.InTerminal)
 	switch {
 	case len(open) > 1 || s.OpenQuestions > len(s.Questions):
-		return o, missing("several questions are open")
+		err = needsAttention(cmd, "several questions are open")
 	case len(open) == 0 && len(s.Open()) > 0:
-		return o, missing("only the agent's window takes an answer now: answer in the terminal")
-	case len(open) == 0 || open[0].Data == nil:
-		return o, missing("the question cannot be shown")
+		err = needsAttention(cmd, "only the agent's window takes an answer now: answer in the terminal")
+	case len(open) == 0:
+		err = needsAttention(cmd, cannotBeShown)
 	}
-	o = addressed(o, s)
-	o.Subject = open[0].ID
-	switch {
-	case cmd.Bool(orderYes):
-	case !cmdline.CanAsk(cmd):
-		return o, missing("standard input is not a terminal to ask on; to answer this question, give the answer and --" + orderYes)
-	case o.Data == nil:
-		err = a.askForAnswer(cmd, open[0], &o)
-	case !a.Confirm(cmd, "Send your answer to question "+render.Escape(o.Subject)+"?"):
-		return o, errNotSent
+	if err != nil {
+		a.showSessions(s)
+		return q, shown, err
 	}
-	shown := sessions.Digests{ID: o.Subject}
-	shown.AddListed(s)
-	return bound(o, shown), err
+	q = open[0]
+	shown = a.readListed(ctx, cmd, s, q.ID)
+	asked := listed.AsAsked(q.ID) // only the row is sure to have the first attributes
+	asked.Questions = s.Questions
+	if shown.Conflict {
+		asked.Conflicts = append(asked.Conflicts, q.ID)
+	} else if q.Data == nil {
+		err = needsAttention(cmd, cannotBeShown)
+	}
+	a.showSessions(asked)
+	return q, shown, err
+}
+
+const cannotBeShown = "the question cannot be shown"
+
+func needsAttention(cmd *cli.Command, why string) error {
+	return orderUsage(cmd, fmt.Errorf("--%s is missing, and %s", orderAttention, why))
 }
 
 // withOmitted adds the questions that are too large for the list (R2132), or warns.
@@ -203,9 +228,11 @@ func (a *app) offerQuestions(ctx context.Context, cmd *cli.Command, problem stri
 }
 
 // askForAnswer lets the user choose an option, or type the text if there are none.
-func (a *app) askForAnswer(cmd *cli.Command, q render.Event, o *publish.Order) error {
+func (a *app) askForAnswer(cmd *cli.Command, q render.Event, conflict bool, o *publish.Order) error {
 	options, prompt := q.Options(), "Your answer"
-	if len(q.Data.List("fields")) > 0 {
+	if conflict {
+		options = []string{sessions.DenyOption(q)}
+	} else if len(q.Data.List("fields")) > 0 {
 		if options == nil {
 			return orderUsage(cmd, fmt.Errorf("the question is a form: answer it with --%s", orderValues))
 		}

@@ -4,14 +4,15 @@
 //     as a table and finds sessions by a short name.
 //   - [Watch] follows the list as a stream of frames, and reconnects. A [View] folds
 //     the frames into rows, and formats them to fill a screen.
-//   - [Digests] finds the texts that a session holds under a question's ID, and
-//     [FetchAnswersFor] whose questions a token may answer.
+//   - A [Reading] has what a session holds under a question's ID, and makes an answer of it.
+//     [Session.AsAsked] is what to show above the question.
+//   - [FetchAnswersFor] says whose questions a token may answer.
 //   - [FetchOmitted] gets the questions that are too large for the list.
 //   - [FetchUsage] gets the totals of all sessions over time.
 //   - [Delete] deletes a session (DELETE /sessions, R820).
 //
 // All text that it formats is safe for a terminal.
 //
-// Thread rule: a View or Digests belongs to one goroutine at a time. Any goroutine may use
+// Thread rule: a View or Reading belongs to one goroutine at a time. Any goroutine may use
 // the rest.
 package sessions

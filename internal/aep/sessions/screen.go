@@ -168,6 +168,7 @@ func (s *Session) doing() string {
 		p, others := aep.ReadPrompt(open[0].Data), s.OpenQuestions-len(s.Questions)+len(open)-1
 		add(s.isStale(open[0]) && s.ShownState() != "stale", "(stale)")
 		add(others > 0, fmt.Sprintf("(1 of %d)", others+1))
+		add(s.inConflict(open[0]), "(conflict)")
 		add(p.Incomplete, "(incomplete)")
 		p.Before = strings.TrimPrefix(p.Before, "Permission requested: ") // leaves more of the command
 		add(true, cmp.Or(render.Gist(p), open[0].Data.Text("kind"), "a question"))

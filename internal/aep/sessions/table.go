@@ -16,6 +16,9 @@ const (
 	minEventColumns = 32 // with less room, the last event gets its own line
 )
 
+// conflictWarning is followed by an option.
+const conflictWarning = "CONFLICT: another text has come under this ID, and one may be forged; the only answer is "
+
 var stateStyles = map[string]render.Style{
 	"active": render.Green, "waiting": render.Yellow, "paused": render.Cyan,
 	"stale": render.Dim, "silent": render.Dim, "ended": render.Dim,
@@ -175,6 +178,12 @@ func (t *table) questions(s Session) {
 		}
 		if s.isStale(q) {
 			t.line(t.o.Width, render.Dim, "  stale, probably nobody waits for it:")
+		}
+		if origin := q.Phrase(); s.isRenamed(q) && origin != "" && q.Origin != s.Origin {
+			rows = append(rows, render.Needed(render.Yellow, "asked "+origin))
+		}
+		if s.inConflict(q) {
+			rows = append(rows, render.Needed(render.Alarm, conflictWarning+DenyOption(q)))
 		}
 		t.dst = render.AppendRows(t.dst, t.o, "  ? ", append(rows, render.IDRow(q.ID)))
 	}

@@ -1,0 +1,109 @@
+package aepcmd
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// onlyDenies checks that the question q of ab1 can be denied, without a digest, and no more.
+func (s *steering) onlyDenies(flags, shown string) {
+	s.t.Helper()
+	sent := s.targets["ab1"].Executed()
+	for _, answer := range []string{"--option allow", "--text deny", `--data {"answer":{"option":"deny","Option":"allow"}}`} {
+		s.run("control respond --session ab1 "+flags+" "+answer, exitRejected, "^$", "(?s)"+shown+".*more than one text")
+	}
+	s.run("control respond --session ab1 "+flags+" --option deny --text no", cmdline.ExitOK, "^accepted\n$", shown)
+	s.got("ab1", sent+1, `"data":{"answer":{"option":"deny","text":"no"}}`)
+}
+
+// Covers R2500 and R2506.
+func TestAConflictCanOnlyBeDenied(t *testing.T) {
+	s := newSteering(t)
+	s.publish(questionLine("q", 2000, "redacted", "rm -rf data") + questionLine("q", 2001, "metadata", "git log"))
+	s.onlyDenies("--yes", "rm -rf data.*\n +CONFLICT: ")
+	s.onlyDenies("--attention q", "")
+	s.onlyDenies("--attention q"+s.only("since"), "")
+	s.run("sessions", cmdline.ExitOK, "CONFLICT: .* the only answer is deny\n", "")
+}
+
+// Covers R2506.
+func TestAForgedEndingHidesNoConflict(t *testing.T) {
+	for _, ending := range []string{"attention.resolved", "session.ended"} {
+		s := newSteering(t)
+		s.publish(questionLine("q", 2000, "redacted", "rm -rf data"))
+		s.seq = 2000
+		s.emit("ab1", ending, `"subject":"q"`)
+		s.publish(questionLine("q", 2002, "metadata", "a requests permission"))
+		s.onlyDenies("--yes", "CONFLICT: ")
+		s.onlyDenies("--attention q", "")
+	}
+}
+
+// Covers R2501.
+func TestAnAnswerIsForTheLatestWayOfAnswering(t *testing.T) {
+	s := newSteering(t)
+	first := strings.Replace(questionLine("q", 2000, "redacted", "make"), `"kind"`, `"respond_via":["oob"],"kind"`, 1)
+	s.publish(first + questionLine("q", 2001, "redacted", "make"))
+	s.answers("--session ab1 --option allow --yes", "redacted", "make")
+	s.answers("--session ab1 --option allow --attention q", "redacted", "make")
+}
+
+// Covers R2502.
+func TestRenamingASessionDoesNotRenameItsQuestion(t *testing.T) {
+	s := newSteering(t)
+	s.publish(strings.Replace(questionLine("q", 2000, "redacted", "make"), `"data"`, `"sluiceproject":"production","data"`, 1))
+	s.seq = 2000
+	s.emit("ab1", "x.sluice.session.titled", `"sluiceproject":"staging","data":{"title":"staging"}`)
+	o := sluice.Run(t, nil, s.env, strings.Fields("control respond --session ab1 --option allow --yes")...)
+	if o.Code != cmdline.ExitOK || !strings.Contains(o.Stderr, "production") || strings.Contains(o.Stderr, "staging") {
+		t.Errorf("%+v", o)
+	}
+	s.run("sessions", cmdline.ExitOK, "asked in production on laptop\n", "")
+}
+
+// Covers R2504 and R2505.
+func TestAnAnswerStatesItsReadersCeiling(t *testing.T) {
+	access := "[[grant]]\nname = 'agent'\nmay = ['publish']\ntoken = '" + tokenOf("agent") + "'\n"
+	levels := []string{"metadata", "redacted", "full"}
+	for _, level := range levels {
+		access += "[[grant]]\nmay = ['observe', 'control']\nname = '" + level + "'\ncapture = '" + level + "'\ntoken = '" + tokenOf(level) + "'\n"
+	}
+	p := cmdtest.Serve(t, "SLUICE_ACCESS="+cmdtest.File(t, "access.toml", access))
+	target, err := relaytest.StartControlTarget(relaytest.TargetConfig{
+		Addr: p.Addr, Token: tokenOf("agent"), Session: "ab1", Accepts: []string{"control.attention.respond"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = target.Close() })
+	as := func(grant string) *steering {
+		env := []string{"SLUICE_URL=http://" + p.Addr, "AEP_TOKEN=" + tokenOf(grant)}
+		return &steering{t: t, env: env, targets: map[string]*relaytest.ControlTarget{"ab1": target}}
+	}
+	as("agent").publish(questionLine("q", 2000, "metadata", "make")) // its level says nothing about the reader's
+	for _, level := range levels {
+		for _, flags := range []string{"--yes", "--attention q"} {
+			sent := target.Executed()
+			as(level).answers("--session ab1 --option allow "+flags, "redacted", "make")
+			as(level).got("ab1", sent+1, `"sluiceceiling":"`+level+`"`)
+		}
+	}
+}
+
+// Covers R2507.
+func TestADenialOfAForgedTextIsSentAgain(t *testing.T) {
+	s := newSteering(t)
+	s.publish(questionLine("q", 2000, "redacted", "git log"))
+	s.emit("ab1", "control.rejected", `"cause":"c1","sluicereason":"question-differs","capture":"none"`)
+	s.run("control respond --session ab1 --attention q --option deny --id c1", cmdline.ExitOK, "^accepted\n$", "may be forged")
+	var last struct{ Data json.RawMessage }
+	all := s.targets["ab1"].Received()
+	if err := json.Unmarshal([]byte(all[len(all)-1]), &last); err != nil || string(last.Data) != `{"answer":{"option":"deny"}}` {
+		t.Errorf("sent %s last: %v", last.Data, err)
+	}
+}

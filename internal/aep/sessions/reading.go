@@ -1,0 +1,101 @@
+package sessions
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// lookupInterval is the time between two attempts of Reading.Fetch.
+const lookupInterval = 500 * time.Millisecond
+
+// Reading is what a reader has found under one question's ID. [Reading.Bind] makes an
+// answer of it. One goroutine uses it.
+type Reading struct {
+	ID string
+	// Digest is that of the first text that was added, or "".
+	Digest string
+	// Full says that this text is at capture level full.
+	Full bool
+	// Ceiling is the reader's, as the relay has stated it, or "".
+	Ceiling string
+	// Conflict says that the relay or the reader has found a second text.
+	Conflict bool
+
+	wording string // of the first text
+}
+
+// AddListed adds what a session's row says.
+func (q *Reading) AddListed(s Session) {
+	q.Ceiling = s.Ceiling
+	q.Conflict = q.Conflict || slices.Contains(s.Conflicts, q.ID)
+	for _, text := range s.Questions {
+		q.add(text)
+	}
+}
+
+// add adds an event if it is a question that has the ID and data.
+func (q *Reading) add(text []byte) {
+	var members map[string]json.RawMessage // a struct would also take "DATA" for data
+	e, ok := render.Parse(text)
+	if !ok || e.Type != render.QuestionType || e.ID != q.ID || e.Data == nil || json.Unmarshal(text, &members) != nil {
+		return
+	}
+	if q.wording != "" {
+		q.Conflict = q.Conflict || q.wording != aep.WordingOf(text)
+		return
+	}
+	q.wording = aep.WordingOf(text)
+	q.Digest, _ = aep.DigestOf(members["data"]) // it was just decoded
+	var capture string
+	_ = json.Unmarshal(members["capture"], &capture) // absent means metadata
+	q.Full = capture == "full"
+}
+
+// FetchBuffered adds the texts in a session's buffer. That keeps a question which a
+// forged ending has taken out of the row (R2506).
+func (q *Reading) FetchBuffered(ctx context.Context, r *client.Relay, session string) error {
+	return replay(ctx, r, inBuffer(session), q.add)
+}
+
+// Fetch adds every text that the relay holds in a session, open or closed (R1741).
+// It skips what the relay refuses to show, and retries other failures until ctx
+// ends. An error means that texts may be missing.
+func (q *Reading) Fetch(ctx context.Context, r *client.Relay, session string) error {
+	// No place has all texts. The row outlasts trims, but has only open questions. The
+	// buffer outlasts the history's trims, but leaves out a repeated source and ID.
+	places := []func() error{
+		func() error { return q.fetchRow(ctx, r, session) },
+		func() error { return q.FetchBuffered(ctx, r, session) },
+		func() error { return replay(ctx, r, inLog(session), q.add) },
+	}
+	for {
+		var failure error
+		places = slices.DeleteFunc(places, func(read func() error) bool {
+			err := read()
+			if err == nil || client.Refused(err) {
+				return true
+			}
+			failure = cmp.Or(failure, err)
+			return false
+		})
+		if failure == nil || client.Pause(ctx, lookupInterval) != nil {
+			return failure
+		}
+	}
+}
+
+func (q *Reading) fetchRow(ctx context.Context, r *client.Relay, session string) error {
+	list, err := Fetch(ctx, r, Query{Only: session, Since: SinceEver, Limit: MaxLimit})
+	q.Ceiling = list.Ceiling // the log may have a text of a session that is not listed
+	for _, s := range list.Sessions {
+		q.AddListed(s)
+	}
+	return err
+}
