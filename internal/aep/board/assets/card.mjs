@@ -3,9 +3,9 @@
 
 import "./composing.mjs";
 import { addressOf } from "./address.mjs";
-import { newCommand, problemOf, refuse, sendCommand } from "./commands.mjs";
+import { newCommand, problemOf, sendCommand } from "./commands.mjs";
+import { bind, denialOf, inConflict } from "./consent.mjs";
 import { element, showDiff, showLabel, showPlan } from "./content.mjs";
-import { digestOf } from "./digest.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { readFields, readValues, showFields } from "./form.mjs";
 import { visible } from "./format.mjs";
@@ -16,12 +16,12 @@ import { reveal } from "./reveal.mjs";
 import { isForOthers, now, relay } from "./rows.mjs";
 import { steadily, unsettle } from "./steady.mjs";
 import { text } from "./wire.mjs";
-import { age, fleetName, joined, nameOf, ownerOf, span } from "./words.mjs";
+import { age, fleetName, joined, span } from "./words.mjs";
 
+/** @import {Answer} from "./consent.mjs" */
 /** @import {Choice} from "./prompt.mjs" */
 /** @import {Question} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
-/** @typedef {{option?: string, text?: string, values?: object}} Answer */
 
 const maxAttempts = 8;
 const expiryShownWithin = 600_000;
@@ -29,7 +29,7 @@ const expiryShownWithin = 600_000;
 const adapterWarning = /^\[WARNING: [a-z ,']{1,60}\] /;
 const planRequest = "Permission requested: ExitPlanMode";
 
-/** @type {WeakMap<HTMLElement, AgentEvent>} what each card was built from */
+/** @type {WeakMap<HTMLElement, {event: AgentEvent, conflict: boolean}>} what each card was built from */
 const built = new WeakMap();
 
 /** @param {string} selector @param {HTMLElement} card */
@@ -37,13 +37,14 @@ const control = (selector, card) => /** @type {HTMLInputElement} */ (find(select
 
 /** @param {HTMLElement} card @param {Question} question */
 export function showCard(card, question) {
-	const { row, event } = question;
-	if (built.get(card) !== event) build(card, question);
-	const title = row.project || nameOf(row);
+	const { row, event, heading: { title, task, who } } = question;
+	const from = built.get(card);
+	const hasNewConflict = !question.closedAt && !from?.conflict && inConflict(question);
+	if (from?.event !== event || hasNewConflict) build(card, question);
 	card.ariaLabel = visible(`Question from ${title}`);
 	setText(find("h3 a", card), title);
-	setText(find(".who", card), joined(fleetName(row.fleet), ownerOf(row)));
-	setText(find(".task", card), row.project ? nameOf(row) : "");
+	setText(find(".who", card), joined(fleetName(row.fleet), who));
+	setText(find(".task", card), task);
 	const waited = age(event.time);
 	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && "Stale", waited && `${waited} ago`, expiry(event)));
 
@@ -60,7 +61,6 @@ export function showCard(card, question) {
 	card.classList.toggle("closed", question.closedAt > 0);
 	card.classList.toggle("stale", question.stale === true);
 	card.classList.toggle("others", isForOthers(row));
-	if (!question.closedAt) find(".disputed", card).hidden = !question.disputed;
 	// Only a card that has had buttons keeps their room.
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");
@@ -74,23 +74,25 @@ function expiry({ data }) {
 	return left > 0 && left < expiryShownWithin ? `${span(left)} left` : "";
 }
 
-/** Shows the parts that depend only on the event. @param {HTMLElement} card @param {Question} question */
+/** Shows the parts that depend only on the event, and on whether it is in conflict. @param {HTMLElement} card @param {Question} question */
 function build(card, question) {
 	const { event } = question;
 	const prompt = readPrompt(event);
-	built.set(card, event);
+	const conflict = inConflict(question);
+	built.set(card, { event, conflict });
+	if (conflict) card.dataset.step = "answer"; // takes back a second step
 	card.dataset.question = event.id;
 	find("h3 a", card).setAttribute("href", addressOf(question.row, event.id));
 	showPrompt(card, event, prompt);
-	find(".disputed", card).hidden = !question.disputed;
+	find(".disputed", card).hidden = !conflict;
 
-	const fields = readFields(event);
-	const options = readChoices(event.data?.options).filter((option) => fields.length === 0 || declines(option));
+	const fields = conflict ? [] : readFields(event);
+	const options = conflict ? [denialOf(event)] : readChoices(event.data?.options).filter((option) => fields.length === 0 || declines(option));
 	const refusal = options.find(({ id }) => id === "deny" || id === "decline");
 	const isChoice = fields.length === 0 && options.length > 0;
 	const [reply, reason] = [control(".reply", card), control(".reason input", card)];
 	/** @param {Answer} answer */
-	const submit = (answer) => void sendAnswer(question, event, answer);
+	const submit = (answer) => sendAnswer(question, event, answer);
 	/** @param {string} label @param {Answer} answer */
 	const consent = (label, answer) => (prompt.incomplete ? askAgain(card, label, () => submit(answer)) : submit(answer));
 	showFields(find(".fields", card), fields);
@@ -185,19 +187,11 @@ function askAgain(card, label, confirmed) {
 }
 
 /** @param {Question} question @param {AgentEvent} shown what the card was built from @param {Answer} answer */
-async function sendAnswer(question, shown, answer) {
-	if (outcomeOf(question) || !relay.live) return;
-	const capture = answer.text || answer.values ? "redacted" : undefined; // the level of free text (AEP-0004)
-	const command = newCommand(respond, { session: question.row.session, subject: shown.id, cause: shown.id, capture, data: { answer } });
+function sendAnswer(question, shown, answer) {
+	const bound = bind(question, shown, answer);
+	if (!bound || outcomeOf(question) || !relay.live) return;
+	const command = newCommand(respond, { session: question.row.session, subject: shown.id, cause: shown.id, ...bound });
 	question.attempts = [...question.attempts, command].slice(-maxAttempts);
+	sendCommand(command);
 	paintNow();
-	try {
-		const digest = await digestOf(shown.data);
-		// A digest lets a reader guess the text, so it has the text's level.
-		if (digest) Object.assign(command.event, { capture: shown.capture === "full" ? "full" : "redacted", data: { answer, sluicedigests: [digest] } });
-		sendCommand(command);
-	} catch {
-		refuse(command, "this browser cannot bind an answer to the question’s text. Answer in the agent’s terminal", false);
-		paintNow();
-	}
 }

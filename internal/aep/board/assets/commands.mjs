@@ -13,6 +13,7 @@ import { isCommand, remember, text } from "./wire.mjs";
  * @property {AgentEvent} event
  * @property {"sending" | "accepted" | "refused" | "unconfirmed"} state
  * @property {string} reason why it, or its latest copy, was refused
+ * @property {boolean} [differs] the agent has asked something other than its digest says
  * @property {number} copies how many were sent that the relay has not turned back
  * @property {AgentEvent} [outcome] the latest other event that it caused
  */
@@ -73,7 +74,7 @@ function giveUp(command) {
 }
 
 /** A refusal speaks for one copy only (R1754). @param {Command} command @param {string} reason @param {boolean} hasOtherCopy */
-export function refuse(command, reason, hasOtherCopy) {
+function refuse(command, reason, hasOtherCopy) {
 	command.state = hasOtherCopy ? "unconfirmed" : "refused";
 	command.reason = reason.replace(/\.$/, "");
 }
@@ -106,6 +107,7 @@ export function noteEffect(event) {
 	const hasOtherCopy = command.copies > 1;
 	if (event.type !== "control.rejected") command.state = "accepted";
 	else if (command.state !== "accepted" || !hasOtherCopy) refuse(command, explainRejection(event), hasOtherCopy);
+	if (event.type === "control.rejected") command.differs ||= event.sluicereason === "question-differs";
 	if (!event.type.startsWith("control.")) command.outcome = event;
 	repaint();
 }

@@ -3,11 +3,12 @@
 
 import { actorOf, verified } from "./actor.mjs";
 import { explainRejection } from "./commands.mjs";
+import { differ } from "./consent.mjs";
 import { describeEnding } from "./ending.mjs";
 import { meaningful } from "./names.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { endingTypes } from "./questions.mjs";
-import { differ, keyOf, record, text } from "./wire.mjs";
+import { keyOf, record, text } from "./wire.mjs";
 import { capital, causeOf, excerpt, joined, replyOf, span } from "./words.mjs";
 
 /** @import {Ending} from "./questions.mjs" */

@@ -46,7 +46,7 @@ function received(message) {
 		case "row": {
 			const row = /** @type {Row & {type: string}} */ (message);
 			const before = rows.get(placeKey(row));
-			const isUrgent = row.open_questions !== before?.open_questions;
+			const isUrgent = row.open_questions !== before?.open_questions || row.conflicts?.length !== before?.conflicts?.length;
 			if (JSON.stringify(row.usage) !== JSON.stringify(before?.usage)) noteUsage();
 			putRow(row);
 			return repaint(isUrgent ? questionDelay : rowDelay);

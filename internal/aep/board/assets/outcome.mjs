@@ -1,6 +1,7 @@
 // Says what has become of a question, and of this page's answer to it.
 
 import { isInDoubt } from "./commands.mjs";
+import { inConflict } from "./consent.mjs";
 import { chosen, describeEnding } from "./ending.mjs";
 import { takesCommand } from "./prompt.mjs";
 import { endingOf } from "./questions.mjs";
@@ -48,13 +49,14 @@ const accepted = { tone: "pending", text: "Accepted. Waiting for the agent to ac
 const mayBeUnclaimed = "If it still runs, it may have reconnected without claiming its session.";
 
 /** Says why this page cannot answer an open question, if so. @param {Question} question */
-function obstacle({ event, row, stale }) {
+function obstacle(question) {
+	const { event, row, stale } = question;
 	if (stale && row.heard) return "The question has expired, and its agent is not connected.";
 	if (stale) return `The agent is no longer heard from, so probably nobody waits for this answer. ${mayBeUnclaimed}`;
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
-	if (!event.data) return "The question cannot be shown here. Answer in the agent’s terminal.";
+	if (!event.data && !inConflict(question)) return "The question cannot be shown here. Answer in the agent’s terminal.";
 	if (!row.connected) return `The agent is not connected, so it cannot take an answer. ${mayBeUnclaimed}`;
 	return row.commands && !row.commands.includes(respond) ? "This agent takes no answers from here." : "";
 }

@@ -3,13 +3,15 @@
 
 import { sessionEvents } from "./api.mjs";
 import { noteEffect } from "./commands.mjs";
+import { differ, headingOf } from "./consent.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
-import { hasNamesake, isForOthers, rows } from "./rows.mjs";
-import { differ, eventKey, keyOf, placeKey, remember } from "./wire.mjs";
-import { count, nameOf } from "./words.mjs";
+import { ceiling, hasNamesake, isForOthers, rows } from "./rows.mjs";
+import { eventKey, keyOf, placeKey, remember } from "./wire.mjs";
+import { count } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
+/** @import {Heading} from "./consent.mjs" */
 /** @import {AgentEvent, Row} from "./wire.mjs" */
 
 /**
@@ -17,6 +19,8 @@ import { count, nameOf } from "./words.mjs";
  * @property {string} key
  * @property {AgentEvent} event
  * @property {Row} row its session, as last seen
+ * @property {Heading} heading as the page first saw it
+ * @property {string} [ceiling] at which its row last listed it
  * @property {number} closedAt by performance.now(); 0 while it is open
  * @property {boolean} [stale] as its row last listed it
  * @property {boolean} [disputed] another text has come under its ID
@@ -60,7 +64,7 @@ export function syncQuestions() {
 		for (const event of row.questions ?? []) {
 			if (!event) continue;
 			const key = questionKey(row, event);
-			if (!questions.has(key) && !listed.has(key)) fresh.push({ key, event, row, closedAt: 0, attempts: [], stale: row.stale?.includes(event.id) });
+			if (!questions.has(key) && !listed.has(key)) fresh.push(newQuestion(key, row, event));
 			listed.add(key);
 		}
 	}
@@ -73,7 +77,13 @@ export function syncQuestions() {
 	}
 	const news = fresh.filter(({ stale, row }) => !stale && !isForOthers(row));
 	if (news.length > 1) announce(count(news.length, "new question"));
-	else if (news.length) announce(`New question from ${news[0].row.project || nameOf(news[0].row)}: ${readPrompt(news[0].event).ask.slice(0, 200)}`);
+	else if (news.length) announce(`New question from ${news[0].heading.title}: ${readPrompt(news[0].event).ask.slice(0, 200)}`);
+}
+
+/** @param {string} key @param {Row} row @param {AgentEvent} event @returns {Question} */
+function newQuestion(key, row, event) {
+	const [stale, disputed] = [row.stale?.includes(event.id), row.conflicts?.includes(event.id)];
+	return { key, event, row, heading: headingOf(row, event), ceiling, closedAt: 0, attempts: [], stale, disputed };
 }
 
 /** A card never changes its text: another text or position under the same ID gets its own (R1751). @param {Row} row @param {AgentEvent} event */
@@ -106,6 +116,8 @@ function update(question, isListed) {
 	const row = rows.get(placeKey(question.row));
 	const hasEnded = Object.keys(endingOf(question)).length > 0;
 	question.row = row ?? question.row;
+	question.disputed ||= row?.conflicts?.includes(question.event.id);
+	if (isListed) question.ceiling = ceiling;
 	if (isListed || row?.connected) question.stale = row?.stale?.includes(question.event.id);
 	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
 	else if (!question.closedAt) Object.assign(question, { closedAt: performance.now(), ending: hasNamesake(question.row) ? {} : undefined });
@@ -117,8 +129,8 @@ function update(question, isListed) {
 /** Reads a question that is too large for its row (R60). @param {Question} question */
 async function fetchText(question) {
 	const { events } = await matching(question, { id: question.event.id });
-	const { epoch = 0, seq } = question.event;
-	const listed = events.filter((event) => (event.epoch ?? 0) === epoch && event.seq === seq);
+	const { source, epoch = 0, seq } = question.event;
+	const listed = events.filter((event) => event.source === source && (event.epoch ?? 0) === epoch && event.seq === seq);
 	const whole = listed.find((event) => event.data && JSON.stringify(event.data.prompt ?? "").length <= maxPromptLength);
 	if (whole) question.event = whole;
 	repaint();

@@ -10,6 +10,10 @@ export let rows = new Map();
 /** @type {Map<string, Row> | undefined} */
 let arriving;
 let arrivingOutdated = "";
+/** @type {string | undefined} the capture ceiling at which the rows were sent (R2504) */
+export let ceiling;
+/** @type {string | undefined} */
+let arrivingCeiling;
 let clockOffset = 0;
 /** @type {string[] | undefined} the owners whom the token answers for, if its fleet has owners */
 let answersFor;
@@ -24,6 +28,7 @@ export const now = () => Date.now() + clockOffset;
 export function beginSnapshot(snapshot) {
 	arriving = new Map();
 	arrivingOutdated = snapshot.outdated ?? "";
+	arrivingCeiling = snapshot.ceiling;
 	clockOffset = Date.parse(snapshot.now) - Date.now() || 0;
 	relay.open = snapshot.open === true;
 	relay.mayControl = snapshot.may?.includes("control") ?? false;
@@ -33,6 +38,7 @@ export function beginSnapshot(snapshot) {
 export function endSnapshot() {
 	rows = arriving ?? rows;
 	arriving = undefined;
+	ceiling = arrivingCeiling;
 	relay.loaded = true;
 	relay.outdated = arrivingOutdated;
 	relay.live = !relay.outdated;

@@ -14,6 +14,8 @@
  * @property {string} [cause]
  * @property {string} [severity]
  * @property {string} [capture]
+ * @property {unknown} [sluiceproject]
+ * @property {unknown} [sluiceperson]
  * @property {unknown} [sluiceby] the grant that sent the command behind it
  * @property {unknown} [sluicereason] the cause of a rejection, at every capture level
  * @property {number} [epoch]
@@ -70,7 +72,7 @@
  */
 
 /** @typedef {{since: string, until: string, complete_since: string, outdated?: string, rows: DayTotal[]}} Totals The answer of GET /usage. */
-/** @typedef {{type: string, now: string, may?: string[], answers_for?: string[], open?: boolean, outdated?: string}} Snapshot */
+/** @typedef {{type: string, now: string, may?: string[], answers_for?: string[], ceiling?: string, open?: boolean, outdated?: string}} Snapshot */
 /** @typedef {{type: string, reason: string, detail?: string}} Closing */
 /** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */
 
@@ -93,9 +95,6 @@ export const isCommand = ({ type }) => /^(control\.(attention\.respond|cancel|pa
 
 /** Joins names into a key for a Map. @param {(string | undefined)[]} names */
 export const keyOf = (...names) => JSON.stringify(names.map((name) => name ?? ""));
-
-/** Reports whether two questions are known to have different texts. @param {AgentEvent} a @param {AgentEvent} b */
-export const differ = (a, b) => !!a.data && !!b.data && JSON.stringify(a.data) !== JSON.stringify(b.data);
 
 /** Tells events apart, and also the texts that share a question's ID. @param {AgentEvent} event */
 export const eventKey = ({ source, id, type, data }) => keyOf(source, id, type === "attention.requested" ? JSON.stringify(data) : "");

@@ -26,7 +26,7 @@ const orderOf = (events) => foldReported(events).map(({ kind, what, event }) => 
 const cases = JSON.parse(readFileSync(new URL("derived.json", import.meta.url), "utf8"));
 console.log(JSON.stringify({
 	states: cases.states.map(({ given }) => stateOf(given)),
-	digests: await Promise.all(cases.digests.map(({ given }) => digestOf(JSON.parse(given)))),
+	digests: cases.digests.map(({ given }) => digestOf(JSON.parse(given))),
 	twins: cases.twins.map(({ given }) => usageOfShown(given)),
 	orders: cases.orders.map(({ given }) => orderOf(given)),
 }));

@@ -26,11 +26,19 @@ export async function answersAreBound() {
 	await awaitText(first, "Another text has replaced this one");
 	await awaitText(second, "more than one text");
 	assert.equal(await button(first, "Allow").count(), 0);
-	await press(button(second, "Allow"));
+	assert.equal(await button(second, "Allow").count(), 0);
+	await press(button(second, "Deny"));
+	assert.deepEqual((await agent.nextCommand()).data, { answer: { option: "deny" } });
+
+	// Only the agent can tell that this text is forged. A denial must then work all the same.
+	const unknown = card(page, session.emit("attention.requested", permission("git status"), { capture: "full" }));
+	await press(button(unknown, "Allow"));
 	const forged = await agent.nextCommand();
-	assert.deepEqual([forged.capture, forged.data], ["full", { answer: { option: "allow" }, sluicedigests: digests("git log -10") }]);
+	assert.deepEqual([forged.capture, forged.data], ["full", { answer: { option: "allow" }, sluicedigests: digests("git status"), sluiceceiling: "full" }]);
 	session.emit("control.rejected", { reason: "invalid" }, { cause: forged.id, capture: "metadata", sluicereason: "question-differs" });
-	await awaitText(second, "Refused: the agent asked something other than the text that was shown");
+	await awaitText(unknown, "Refused: the agent asked something other than the text that was shown");
+	await press(button(unknown, "Deny"));
+	assert.deepEqual((await agent.nextCommand()).data, { answer: { option: "deny" } });
 	for (const shown of ["rm -rf data", "git log -10", "a second text", "The agent asked something other"]) await awaitText(page.locator("#entries"), shown);
 	await checkAccessible(page);
 
@@ -43,9 +51,32 @@ export async function answersAreBound() {
 
 	const insecure = await newProfile();
 	await insecure.addInitScript(() => Reflect.deleteProperty(Crypto.prototype, "subtle"));
-	await press(button(card(await openTab("token=secret-blue", insecure), id), "Deny"));
-	const plain = await agent.nextCommand();
-	assert.deepEqual([plain.capture, plain.data], [undefined, { answer: { option: "deny" } }]);
+	await press(button(card(await openTab("token=secret-blue", insecure), session.ask(permission("make"))), "Allow"));
+	assert.deepEqual((await agent.nextCommand()).data.sluicedigests, digests("make"));
+}
+
+export async function aConflictCanOnlyBeDenied() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const id = session.ask(permission("rm -rf data", { incomplete: true }));
+	const early = await openBoard("token=secret-blue");
+	await press(button(card(early, id), "Allow"));
+	await button(card(early, id), "Allow anyway").waitFor();
+
+	session.emit("attention.requested", permission("git log -10"), { id, sluiceproject: "staging" });
+	session.emit("x.sluice.session.titled", { title: "staging" }, { sluiceproject: "staging" });
+	await agent.flush();
+	for (const page of [early, await openBoard("token=secret-blue")]) {
+		await awaitText(row(page, "s1"), "staging");
+		await awaitText(card(page, id), "more than one text");
+		const shown = await card(page, id).innerText();
+		assert.match(shown, /shop.*rm -rf data/s);
+		assert.doesNotMatch(shown, /staging|git log/);
+		assert.deepEqual(await card(page, id).getByRole("button").allInnerTexts(), ["Deny"]);
+		await checkAccessible(page);
+		await press(button(card(page, id), "Deny"));
+		assert.deepEqual((await agent.nextCommand()).data, { answer: { option: "deny" } });
+	}
 }
 
 export async function whoActedIsShown() {
