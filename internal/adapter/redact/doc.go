@@ -12,7 +12,8 @@
 // A secret is recognized by its name (names.go, assignment.go), by its place in
 // a command line or connection string (programs.go, rules.go), or by its form
 // (forms.go). What only says where a secret comes from stays (reference.go). The
-// search takes time in proportion to the text.
+// rules search both the text and what a terminal shows of it (screen.go,
+// escape.go). The search takes time in proportion to the text.
 //
 // Patterns cannot find every secret: an encoded one, or a password in prose,
 // passes unless it is listed in [Options].
@@ -36,4 +37,7 @@
 //     is sent, whatever the description says. A command that is cut, or whose
 //     hidden secret may be more than data to a shell, is marked incomplete.
 //     So is a plan that is cut, and a diff that is cut or hides any text.
+//   - REDACT-8 What a rule finds in the visible text is replaced in the
+//     original. Escapes stay, except inside a match, which makes a command or a
+//     diff incomplete.
 package redact

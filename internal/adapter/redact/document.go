@@ -49,7 +49,7 @@ func (r *Redactor) diff(s string, limit int) (text string, incomplete bool) {
 		matches[i].end += sort.SearchInts(marks, m.end)
 	}
 	matches = slices.DeleteFunc(matches, func(m match) bool { return m.start >= end })
-	hidden := slices.ContainsFunc(matches, func(m match) bool { return m.class != home })
+	hidden := slices.ContainsFunc(matches, func(m match) bool { return m.class != home }) || disguised(s, matches)
 	text, cut := fitJSON(replace(s, matches, end), limit)
 	return text, hidden || cut || end < len(s)
 }

@@ -67,7 +67,7 @@ func (g *gate) permission(out map[string]any) {
 // reports whether the command may do more than the text shows.
 func (r *Redactor) command(s string, limit int) (text string, hidden []string, incomplete bool) {
 	matches, end := r.search(s, limit, command)
-	incomplete = end < len(s)
+	incomplete = end < len(s) || disguised(s, matches)
 	for _, m := range matches {
 		if m.class == secret {
 			value := s[m.start:min(m.end, end)]
@@ -99,6 +99,8 @@ var (
 	scheme = lazy(`^(?i:bearer|basic|token|bot|apikey|api-token|digest) `)
 	// commandPlace ends the text before the name of a program.
 	commandPlace = lazy("(?:^|[;|&(`\n]|(?:^|\\s)\\w+=[^\\s\"']*[ \t])[ \t]*$")
+	// arrow ends the text before a new value, and to a shell before a file to write.
+	arrow = lazy(`[-=]>[ \t]*$`)
 )
 
 func withoutScheme(value string) string { return value[len(scheme().FindString(value)):] }
@@ -113,5 +115,5 @@ func mayRun(before, value string) bool {
 	value = unquote(value)
 	before = strings.ReplaceAll(before[max(0, len(before)-contextBytes):], "\\\n", "")
 	return strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || strings.ContainsRune("$`;|&<>()\\\"'*?[{#", r) }) ||
-		commandPlace().MatchString(before)
+		commandPlace().MatchString(before) || arrow().MatchString(before)
 }

@@ -13,6 +13,9 @@ const (
 	// lookaheadBytes is how far patterns search past a cut. It exceeds the
 	// longest email address and the shortest match of every rule.
 	lookaheadBytes = 512
+	// escapeFactor is how many bytes a visible one may take, if each has a colour
+	// of its own.
+	escapeFactor = 32
 
 	truncated = "[TRUNCATED]"
 )
@@ -82,7 +85,33 @@ func (r *Redactor) search(s string, limit int, k kind) (matches []match, end int
 	if r == nil {
 		return nil, end
 	}
-	return slices.DeleteFunc(merge(r.find(s, end, k)), func(m match) bool { return m.start >= end }), end
+	return slices.DeleteFunc(merge(r.findRawAndSeen(s, end, k)), func(m match) bool { return m.start >= end }), end
+}
+
+// findRawAndSeen is find for both s and what a person sees of it (REDACT-8).
+func (r *Redactor) findRawAndSeen(s string, end int, k kind) []match {
+	found := r.find(s, end, k)
+	reach := lookaheadBytes
+	for _, value := range r.secrets {
+		reach = max(reach, len(value))
+	}
+	if !hasEscapes(s[:min(len(s), end+reach)]) {
+		return found
+	}
+	window := s[:min(len(s), end+reach*escapeFactor)]
+	findSeen := func(v *screen) []match {
+		text := string(v.text)
+		if len(window) < len(s) {
+			text += closers
+		}
+		return v.inRaw(r.find(text, v.offset(end), k))
+	}
+	v := see(window, false)
+	found = append(v.withoutEdges(found), findSeen(v)...)
+	if v.erases {
+		found = append(found, findSeen(see(window, true))...)
+	}
+	return found
 }
 
 // runeStart returns the last place in s, up to i, at which no character is split.

@@ -94,6 +94,7 @@ func BenchmarkText(b *testing.B) {
 		"near-misses": strings.Repeat("eyJa@--://a:", 1<<16),
 		"flags":       strings.Repeat(`curl,"-u,"mysql"-p1:2"`, 1<<15),
 		"addresses":   strings.Repeat("a@b.cd,", 1<<16),
+		"coloured":    strings.Repeat("\x1b[34;1m\"name\"\x1b[0m: \x1b[0;32m1\x1b[0m\n", 1<<15),
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

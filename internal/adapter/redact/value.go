@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 )
 
 const (
@@ -105,7 +106,7 @@ func (c *copier) array(in []any, depth int) []any {
 		}
 		s, _ := v.(string)
 		out = append(out, c.named(v, afterFlag, depth))
-		afterFlag = flagSecrecy(s) == always
+		afterFlag = flagSecrecy(s) == always || (strings.Contains(s, "-") && flagSecrecy(visible(s)) == always)
 	}
 	return out
 }
@@ -122,10 +123,16 @@ func (c *copier) object(in map[string]any, depth int) map[string]any {
 			c.left -= valueBytes
 			out[name] = c.text(s, command)
 		} else {
-			out[name] = c.named(in[key], isCredential(key) || isText && secrecyOf(key) == ifRandom && isName(s) && looksRandom(s), depth)
+			seen := visible(key)
+			out[name] = c.named(in[key], holdsSecret(key, s) || (seen != key && holdsSecret(seen, s)), depth)
 		}
 	}
 	return out
+}
+
+// holdsSecret judges a member by its key, and by its value if that is text.
+func holdsSecret(key, text string) bool {
+	return isCredential(key) || (secrecyOf(key) == ifRandom && isName(text) && looksRandom(text))
 }
 
 // named copies a value, or hides it if its name says that it is a credential.
