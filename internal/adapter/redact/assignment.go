@@ -5,7 +5,8 @@ import "strings"
 // findAssignments appends the values that follow a secret's name and "=" or
 // ":", in a shell, a header, a URL, a connection string, JSON, YAML or code.
 func findAssignments(found []match, s string) []match {
-	hidden := 0 // where the last value ends
+	hidden := 0  // where the last value ends
+	changed := 0 // how far new values have been sought
 	for i := 0; i < len(s); i++ {
 		if s[i] != '=' && s[i] != ':' {
 			continue
@@ -17,8 +18,12 @@ func findAssignments(found []match, s string) []match {
 		if level == never || a.value < hidden && quotedEnd(s, a.value) <= hidden {
 			continue
 		}
-		if m, ok := a.find(s, level); ok {
+		m, ok := a.find(s, level)
+		if ok {
 			found, hidden = append(found, m), max(hidden, m.end)
+		}
+		if m.end > changed {
+			found, changed = findNewValues(found, s, m.end, level, a.stops(s))
 		}
 	}
 	return found
@@ -92,27 +97,43 @@ func (a assignment) isEmpty(s string) bool {
 	return between != "" && strings.HasPrefix(after[len(between):], a.name+a.sign)
 }
 
+// find returns the value, and reports whether it is to be hidden.
 func (a assignment) find(s string, level secrecy) (match, bool) {
-	stops := ""
+	if level == always {
+		if end := longValueEnd(s, a.value); end > a.value {
+			return match{a.value, end, secret}, true
+		}
+	}
 	switch {
 	case a.quoted && level == always && oneOf("{[")(s[a.value]):
 		closer := s[a.value] + 2 // in ASCII, for both kinds of bracket
 		return match{a.value, min(len(s), span(s, a.value, func(c byte) bool { return c != closer })+1), secret}, true
-	case a.isEmpty(s):
+	case a.isEmpty(s), isPlaceholder(s[a.value:]):
 		return match{}, false
-	case strings.HasSuffix(s[:a.start], "${") && !a.quoted: // a default
-		stops = "}"
-		if s[a.value] == '-' {
-			a.value++
-		}
-	case a.quoted:
-		stops = ",}"
-	case a.before == '?' || a.before == '&':
-		stops = "&"
-	case a.before == ';':
-		stops = ";"
+	case a.isDefault(s) && s[a.value] == '-':
+		a.value++
 	}
-	return findValue(s, a.value, level, stops)
+	return findValue(s, a.value, level, a.stops(s))
+}
+
+// isDefault reports whether the value is a variable's default, as in ${NAME:-VALUE}.
+func (a assignment) isDefault(s string) bool {
+	return strings.HasSuffix(s[:a.start], "${") && !a.quoted
+}
+
+// stops returns the bytes, besides spaces, that end the value.
+func (a assignment) stops(s string) string {
+	switch {
+	case a.isDefault(s):
+		return "}"
+	case a.quoted:
+		return ",}"
+	case a.before == '?' || a.before == '&':
+		return "&"
+	case a.before == ';':
+		return ";"
+	}
+	return ""
 }
 
 var fileName = lazy(`\.[a-z]{2,4}$`)
@@ -192,17 +213,22 @@ func unquote(s string) string {
 }
 
 // namedValue is a name and a value in two members, as in Kubernetes' and AWS's
-// lists of variables, or in two attributes of XML.
-var namedValue = lazy(`(?i)(?:name|key)[\\"']*\s*[=:][\s\\"']*([\w.-]+)[\s\\"',]+(?:parameter|--)?value[\\"']*(?:\s*[=:]\s*| +)(` + quoted + `|[^\s"',}]+)`)
+// lists of variables, or in two attributes of XML. A plan or a diff may mark the
+// value's line.
+var namedValue = lazy(`(?i)(?:name|key)[\\"']*\s*[=:][\s\\"']*([\w.-]+)[\s\\"',]+(?:[~+<>-][ \t]+"?)?(?:parameter|--)?value[\\"']*(?:\s*[=:]\s*| +)(` + quoted + `|[^\s"',}]+)`)
 
 func findNamedValues(found []match, s, lower string) []match {
 	if !strings.Contains(lower, "value") {
 		return found
 	}
 	for _, m := range namedValue().FindAllStringSubmatchIndex(s, -1) {
-		if secrecyOf(s[m[2]:m[3]]) == always && isLiteral(s[m[4]:m[5]]) {
+		if secrecyOf(s[m[2]:m[3]]) != always || isPlaceholder(s[m[4]:]) {
+			continue
+		}
+		if isLiteral(s[m[4]:m[5]]) {
 			found = append(found, match{m[4], m[5], secret})
 		}
+		found = findNewNamedValues(found, s, m[5])
 	}
 	return found
 }

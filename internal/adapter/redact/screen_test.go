@@ -45,7 +45,8 @@ func TestEscapesHideNoValueAndNoKey(t *testing.T) {
 	for _, v := range []any{
 		"ZZ\x1b[1mZ-Z\x1b[0mZZ", "AKIA\x1b[31mZZZZZZZZ\x1b[0mZZZZZZZZ", "ZZZ\x1b[1m@\x1b[0mexample.com",
 		"\x1b[1mtoken\x1b[0m=ZZZ\b\b\b   ", "t\btoken=Z\bZZ\bZ", "t\x00o\x00k\x00e\x00n\x00=\x00Z\x00Z\x00",
-		"\x1b]8;;https://me:ZZZ@example.com\alink", map[string]any{"pass\u200bword": "ZZZ"},
+		"\x1b]8;;https://me:ZZZ@example.com\alink",
+		map[string]any{"pass\u200bword": "ZZZ"},
 		[]any{"\x1b[1m--token\x1b[0m", "ZZZ"},
 	} {
 		if got := string(encode(r.value(v))); strings.Contains(got, "Z") {

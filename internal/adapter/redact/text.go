@@ -171,6 +171,7 @@ func (r *Redactor) find(s string, end int, k kind) []match {
 	}
 	found = append(found, withoutVariables(findNamedValues(placed, s, lower), s)...)
 	found = findManifestData(found, s, lower)
+	found = findChangesInWords(found, s)
 	return r.findPersonal(found, s, lower, k)
 }
 

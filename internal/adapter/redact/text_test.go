@@ -71,6 +71,7 @@ func TestTruncationKeepsNoPartOfASecret(t *testing.T) {
 }
 
 func FuzzText(f *testing.F) {
+	f.Add("token = <<-EOT\n", `name: pw value: a -> [-b-]{+`, 99)
 	f.Add(`token="a `, "\" /home/é", 12)
 	r := New(Options{Home: "/srv/me", Secrets: []string{"abab"}})
 	f.Fuzz(func(t *testing.T, before, after string, limit int) {
@@ -93,6 +94,7 @@ func BenchmarkText(b *testing.B) {
 		"nested-keys": strings.Repeat("token:", 1<<17),
 		"near-misses": strings.Repeat("eyJa@--://a:", 1<<16),
 		"flags":       strings.Repeat(`curl,"-u,"mysql"-p1:2"`, 1<<15),
+		"arrows":      strings.Repeat("key=a -> ", 1<<16),
 		"addresses":   strings.Repeat("a@b.cd,", 1<<16),
 		"coloured":    strings.Repeat("\x1b[34;1m\"name\"\x1b[0m: \x1b[0;32m1\x1b[0m\n", 1<<15),
 	} {
