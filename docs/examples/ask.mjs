@@ -9,11 +9,28 @@ import { execFile } from "node:child_process";
  */
 export function ask(question, command, signal) {
 	return new Promise((resolve) => {
-		const args = ["ask", "--command", "-", "--", question];
+		const args = ["ask", "--json", "--command", "-", "--", question];
 		const child = execFile("sluice", args, { signal }, (error, stdout, stderr) => {
 			const lastError = stderr.trim().split("\n").at(-1);
-			resolve({ allowed: !error, text: stdout.trim() || lastError || String(error) });
+			const { outcome, by, text } = readAnswer(stdout);
+			const verdict = by ? `${outcome} by ${by}` : outcome;
+			resolve({
+				allowed: !error && outcome === "allowed",
+				text: [verdict, text].filter(Boolean).join(": ") || lastError || String(error ?? "no answer"),
+			});
 		});
 		child.stdin?.on("error", () => {}).end(command); // the exit code reports a failure
 	});
+}
+
+/**
+ * @param {string} stdout What "sluice ask --json" has printed.
+ * @returns {{outcome?: string, by?: string, text?: string}} Empty if that is no answer.
+ */
+function readAnswer(stdout) {
+	try {
+		return JSON.parse(stdout) ?? {};
+	} catch {
+		return {};
+	}
 }
