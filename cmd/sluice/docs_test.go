@@ -21,6 +21,8 @@ const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamp
 	"- Times and sizes accept [units](settings.md#units), such as `10m`, `7d` and `1GiB`.\n" +
 	"- An input file named `-` is standard input. This does not apply to state and\n" +
 	"  cursor files, or the token file of `serve`, which are rewritten or read again.\n" +
+	"- A flag's value, and whatever follows `--`, is text and never a flag. As the last argument,\n" +
+	"  the text `--generate-shell-completion` is refused, because completion scripts send it.\n" +
 	"- Results go to standard output; notices and errors go to standard error.\n" +
 	"- An interrupted command never exits with 0. After Ctrl-C it dies of SIGINT, which stops a\n" +
 	"  script, and after SIGTERM it exits with 1. For a command that runs until it is stopped,\n" +

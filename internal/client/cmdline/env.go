@@ -84,6 +84,9 @@ func Prepare(cmd *cli.Command) *cli.Command {
 func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
 	ctx, signals := e.watchSignals(ctx, root.Name)
 	err := root.Run(ctx, args)
+	if err == nil {
+		err = e.checkCompletion(root, args)
+	}
 	interrupted := signals.stop()
 	if interrupted && errors.Is(err, context.Canceled) {
 		err = errInterrupted

@@ -11,7 +11,8 @@ import (
 )
 
 // SuccessApproves is a key of a command's Metadata. Scripts take such a command's exit
-// code 0 for an approval, so its help is a UsageError if it is also given arguments.
+// code 0 for an approval, so its help is a UsageError if it is also given arguments,
+// and so is a request for completions.
 const SuccessApproves = "success-approves"
 
 // commandLike matches text that is too short to be a phrase or a key.
