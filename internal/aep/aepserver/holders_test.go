@@ -98,10 +98,12 @@ func TestHolderFollowsTheFirstEventOfARequest(t *testing.T) {
 
 // Covers R2521.
 func TestHolderIsKnownWhileItsFirstEventWaits(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
 		r.loadPeople(true)
+		release := log.Hold()
 		first := r.startPost("blue", exclusiveQuestion)
 		wantInOrder(t, r.answerToPost("bob", typed(1, "session.ended", "")), " 403 ", isExclusive)
+		release()
 		first.wantSoon(" 202 ")
 	})
 }
@@ -234,7 +236,7 @@ func TestHolderLosesItsClaimWithItsToken(t *testing.T) {
 func TestAdaptersClaimStandsInForTheOwner(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		r.loadPeople(true)
-		agent := r.socketWith("t-ann-agent", helloClaiming("a", "s")) // as after a restart or a restore
+		agent := r.socketWith("t-ann-agent", helloClaiming("a", "s")) // as after a restart
 		check := func() {
 			t.Helper()
 			r.wantResumeRefused("bob", stillBelongsAnn)
@@ -255,6 +257,25 @@ func TestAdaptersClaimStandsInForTheOwner(t *testing.T) {
 		r.deleteFromBlue()
 		r.startPost("bob-agent", startOf("b", "s")).wantSoon(" 202 ")
 		r.wantResumeRefused("bob", "no-route")
+	})
+}
+
+// Covers R2525.
+func TestAdaptersClaimStandsInAfterARestore(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		r.loadPeople(true)
+		r.startPost("bob", startOf("b", "earlier")).wantSoon(" 202 ")
+		r.startPost("ann-agent", startOf("a", "s")).wantSoon(" 202 ")
+		r.wantOwner("s", "ann")
+		log.SetBack(1)
+		restored := newHistoryRig(t, history.Config{Log: log})
+		restored.loadPeople(true)
+		if !restored.tenure("earlier").Exists || restored.tenure("s").Exists {
+			t.Fatal("want only the earlier session")
+		}
+		agent := restored.socketWith("t-ann-agent", helloClaiming("a", "s"))
+		restored.wantResumeRefused("bob", stillBelongsAnn)
+		restored.wantResumed("ann", agent)
 	})
 }
 

@@ -63,10 +63,12 @@ func TestSessionsFromBeforeTheSettingHaveNoOwner(t *testing.T) {
 
 // Covers R1711, R1713.
 func TestASessionHasItsOwnerWhileItsFirstEventWaits(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
 		r.loadPeople(true)
+		release := log.Hold()
 		first := r.startPost("ann-agent", startOf("a", "s"))
 		wantInOrder(t, r.answerToPost("bob-agent", startOf("a", "s.2")), " 403 ", `belongs to \"ann\"`)
+		release()
 		first.wantSoon(" 202 ")
 	})
 }
