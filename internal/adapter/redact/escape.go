@@ -29,6 +29,8 @@ func escapeAt(s string, i int) (size int, shown string) {
 		return size, "\n"
 	case ' ' <= r && r <= '~', '\t' <= r && r <= '\f':
 		return 0, ""
+	case unicode.Is(commonScripts, r):
+		return 0, ""
 	case unicode.In(r, unicode.Cc, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point):
 		return size, ""
 	case unicode.Is(unicode.Zs, r):
@@ -36,6 +38,15 @@ func escapeAt(s string, i int) (size int, shown string) {
 	}
 	return 0, ""
 }
+
+// commonScripts has no unseen character, and spares most text the larger tables:
+// Latin, Greek, Cyrillic, Hebrew, Chinese, Japanese and Korean.
+var commonScripts = &unicode.RangeTable{R16: []unicode.Range16{
+	{Lo: 0x00ae, Hi: 0x034e, Stride: 1},
+	{Lo: 0x0350, Hi: 0x05ff, Stride: 1},
+	{Lo: 0x3001, Hi: 0x3163, Stride: 1},
+	{Lo: 0x3165, Hi: 0xd7ff, Stride: 1},
+}}
 
 const (
 	escape          = 0x1b

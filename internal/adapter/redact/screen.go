@@ -65,7 +65,9 @@ func see(s string, erase bool) *screen {
 // hasEscapes reports whether a person sees anything else than s.
 func hasEscapes(s string) bool {
 	for i := 0; i < len(s); i++ {
-		if c := s[i]; ' ' <= c && c <= '~' && c != '\\' && c != '^' {
+		c := s[i]
+		isPlain := ' ' <= c && c <= '~' && c != '\\' && c != '^'
+		if isPlain || !utf8.RuneStart(c) {
 			continue
 		}
 		if size, _ := escapeAt(s, i); size > 0 {
