@@ -28,6 +28,7 @@ func TestAConflictCanOnlyBeDenied(t *testing.T) {
 	s.onlyDenies("--yes", "rm -rf data.*\n +CONFLICT: ")
 	s.onlyDenies("--attention q", "")
 	s.onlyDenies("--attention q"+s.only("since"), "")
+	s.run(`control respond --session ab1 --yes --data {"sluicedigests":["own"]}`, cmdline.ExitOK, "^accepted\n$", "CONFLICT: ")
 	s.run("sessions", cmdline.ExitOK, "CONFLICT: .* the only answer is deny\n", "")
 }
 

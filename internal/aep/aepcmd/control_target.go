@@ -131,8 +131,9 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	}
 	o = addressed(o, s)
 	o.Subject = question.ID
+	_, _, refusal := shown.Bind(o.Data)
 	switch {
-	case shown.Conflict && o.Data != nil && sessions.Denial(o.Data) == nil:
+	case errors.Is(refusal, sessions.ErrConflict):
 		err = cli.Exit(questionConflicts, exitRejected)
 	case cmd.Bool(orderYes):
 	case !cmdline.CanAsk(cmd):

@@ -20,8 +20,15 @@ const (
 )
 
 // Bind returns the data of an answer as it is to be sent, and the capture level that it
-// then needs, or "". data is a compact JSON object. The error is ErrConflict.
+// then needs, or "". data is a compact JSON object. It may fail with ErrConflict.
 func (q *Reading) Bind(data json.RawMessage) (bound json.RawMessage, capture string, err error) {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(data, &members); err != nil {
+		return nil, "", err
+	}
+	if members[aep.MemberDigests] != nil { // its author has bound it, and the agent checks that (R1740)
+		return data, "", nil
+	}
 	if q.Conflict {
 		// The text at hand may be the forged one, and its digest would void the denial.
 		if denial := Denial(data); denial != nil {
@@ -29,8 +36,7 @@ func (q *Reading) Bind(data json.RawMessage) (bound json.RawMessage, capture str
 		}
 		return nil, "", ErrConflict
 	}
-	var members map[string]json.RawMessage
-	if q.Digest == "" || json.Unmarshal(data, &members) != nil || members[aep.MemberDigests] != nil {
+	if q.Digest == "" {
 		return data, "", nil
 	}
 	bound = slices.Clone(data[:len(data)-1])
