@@ -124,3 +124,23 @@ console.log(allowed, text.slice(0, 24));`
 	fixture.NoError(t, os.WriteFile(filepath.Join(dir, "sluice"), []byte("#!/bin/sh\n"), 0o700))
 	start("process.env.PATH = process.cwd();", "Deploy?").exits(t, 0, "false no answer")
 }
+
+// R2252
+func TestAskWithAQuestionNeverSucceedsUnasked(t *testing.T) {
+	for typed, want := range map[string]int{
+		"ask Deploy? --help --unknown":     cmdline.ExitUsage,
+		"ask -h --unknown Deploy?":         cmdline.ExitUsage,
+		"ask --help --timeout soon -":      cmdline.ExitUsage,
+		"ask --help --unknown -- --deploy": cmdline.ExitUsage,
+		"ask Deploy? --help --label":       cmdline.ExitUsage,
+		"--version ask Deploy?":            cmdline.ExitUsage,
+		"ask --help":                       cmdline.ExitOK,
+		"ask --label nightly --help":       cmdline.ExitOK,
+		"timeline ask s1 --help":           cmdline.ExitOK,
+	} {
+		ran, o := parse(t, strings.Fields(typed)...)
+		if ran != nil || o.Code != want {
+			t.Errorf("%q: ran: %t, exit code %d, want %d", typed, ran != nil, o.Code, want)
+		}
+	}
+}

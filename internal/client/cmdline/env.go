@@ -83,9 +83,13 @@ func Prepare(cmd *cli.Command) *cli.Command {
 // Either way it has not succeeded, unless it has called [RunUntilStopped].
 func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
 	ctx, signals := e.watchSignals(ctx, root.Name)
+	checkAction := requireAction(root, args)
 	err := root.Run(ctx, args)
 	if err == nil {
 		err = e.checkCompletion(root, args)
+	}
+	if err == nil {
+		err = checkAction()
 	}
 	interrupted := signals.stop()
 	if interrupted && errors.Is(err, context.Canceled) {
