@@ -284,7 +284,7 @@ func answerOf(q hooks.Query, v hooks.Verdict) askAnswer {
 	}
 	switch {
 	case v.Stopped:
-		answer.Outcome = "stopped"
+		answer.Outcome, answer.Option = "stopped", ""
 	case v.Option == hooks.OptionDeny:
 		answer.Outcome = "denied"
 	case len(q.Options) == 0 && !q.FreeText:

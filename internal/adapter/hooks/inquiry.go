@@ -34,7 +34,7 @@ type Query struct {
 // Verdict is what a person has decided about a Query.
 type Verdict struct {
 	Option, Text string
-	Stopped      bool   // by control.cancel, whose reason is Text
+	Stopped      bool   // by control.cancel or a denial that was not offered; Text is the reason
 	By           string // the sender's grant, or "" if the relay did not name it
 	Agent        string // what the sender calls itself
 }
@@ -115,6 +115,11 @@ func (q Query) interpret(a answer) (Verdict, error) {
 	isText := q.FreeText && v.Option == "" && v.Text != ""
 	switch {
 	case len(a.Values) == 0 && (isOffered || isText):
+		return v, nil
+	case len(a.Values) == 0 && v.Option == OptionDeny:
+		// Readers offer nothing else in a conflict (R2506). The caller expects no option but
+		// its own, so it learns of a stop, which it must expect anyway.
+		v.Stopped = true
 		return v, nil
 	case q.FreeText:
 		return v, errors.New("answer with text")
