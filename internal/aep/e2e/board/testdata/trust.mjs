@@ -117,7 +117,8 @@ export async function questionForOthersSaysSo() {
 	const agent = await connect();
 	const session = agent.start("s1");
 	const page = await openBoard("token=secret-blue");
-	for (const [detail, shown] of [[undefined, "the question is for other people"], ["the question is only for ada", "only for ada"]]) {
+	const rejections = [{ shown: "the question is for other people" }, { detail: "the question is only for ada", shown: "only for ada" }];
+	for (const { detail, shown } of rejections) {
 		const asked = card(page, session.ask(permission("./deploy")));
 		await press(button(asked, "Allow"));
 		const { id: cause } = await agent.nextCommand();
