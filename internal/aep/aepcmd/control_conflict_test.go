@@ -108,3 +108,14 @@ func TestADenialOfAForgedTextIsSentAgain(t *testing.T) {
 		t.Errorf("sent %s last: %v", last.Data, err)
 	}
 }
+
+// Covers R1741.
+func TestAnAnswerWithoutATextIsReported(t *testing.T) {
+	s := newSteering(t)
+	const respond = "control respond --session ab1 --attention q "
+	s.run(respond+"--option allow", cmdline.ExitOK, "^accepted\n$", "holds no text")
+	s.run(respond+"--option deny", cmdline.ExitOK, "^accepted\n$", "^$")
+	s.run(respond+`--data {"sluicedigests":["own"]}`, cmdline.ExitOK, "^accepted\n$", "^$")
+	s.publish(questionLine("q", 2000, "redacted", "make"))
+	s.run(respond+"--option allow", cmdline.ExitOK, "^accepted\n$", "^$")
+}

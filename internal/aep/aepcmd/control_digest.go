@@ -22,6 +22,9 @@ const questionConflicts = "control: nothing was sent, because the question has c
 
 const textsUnread = "warning: cannot read all texts of the question, so a forged one may go unnoticed: %v"
 
+const textMissing = "warning: the relay holds no text of this question, so the agent has taken your answer unchecked; " +
+	"if the session was deleted, the text that you read may have been forged"
+
 // sendUnseen sends a command. Before an answer, it reads every text that the session holds
 // under the question's ID, because the user may have read any of them (R1741).
 func sendUnseen(ctx context.Context, relay *client.Relay, o publish.Order) (publish.Result, error) {
@@ -38,7 +41,12 @@ func sendUnseen(ctx context.Context, relay *client.Relay, o publish.Order) (publ
 	case err != nil:
 		o.Notice(fmt.Sprintf(textsUnread, err))
 	}
-	return sendAnswer(ctx, relay, o, reading)
+	r, err := sendAnswer(ctx, relay, o, reading)
+	// Not earlier: the session's name may prove to be a short one, under which nothing is stored.
+	if r.Decision == publish.Accepted && reading.LeavesUnchecked(o.Data) {
+		o.Notice(textMissing)
+	}
+	return r, err
 }
 
 // readListed reads a listed question, and looks for another text in the session's buffer.

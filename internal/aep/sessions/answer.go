@@ -56,6 +56,16 @@ func (q *Reading) Bind(data json.RawMessage) (bound json.RawMessage, capture str
 	return append(bound, '}'), capture, nil
 }
 
+// LeavesUnchecked reports whether an answer other than a denial goes without a digest,
+// although the reader would have been sent the text if the relay held it.
+func (q *Reading) LeavesUnchecked(data json.RawMessage) bool {
+	if q.Digest != "" || q.Ceiling == "" || q.Ceiling == "none" || Denial(data) != nil {
+		return false
+	}
+	var members map[string]json.RawMessage
+	return json.Unmarshal(data, &members) == nil && members[aep.MemberDigests] == nil
+}
+
 // Denial returns the data of an answer that only denies, perhaps with a reason, and nil
 // for any other. It spells the data anew, so that no agent can read more into it.
 func Denial(data json.RawMessage) json.RawMessage {
