@@ -226,9 +226,14 @@ var scriptedMutations = map[string][]mutation{
 // mutations and a variable selects one.
 const switchSource = `package %s
 
-import "os"
+import (
+	"encoding/json"
+	"os"
+)
 
 var mutation = os.Getenv("ACCESS_MUTATION")
+
+var looseUnmarshal = json.Unmarshal
 
 func mutated[T any](name string, with, without T) T {
 	if name == mutation {
@@ -255,18 +260,25 @@ func mutatedSources(t *testing.T, table map[string][]mutation) map[string]string
 		data, err := os.ReadFile(path)
 		check(t, err)
 		text, dir := string(data), filepath.Dir(path)
+		isScript := filepath.Ext(path) == ".mjs" // the tests run it in Node
 		for _, m := range list {
 			original := strings.NewReplacer("«", "", "»", "").Replace(m.code)
 			if n := strings.Count(text, original); n != 1 {
 				t.Fatalf("%s has %q %d times, want once: update the mutation %q", file, original, n, m.name)
 			}
 			call := strings.NewReplacer("«", fmt.Sprintf("mutated(%q, ", m.name), "»", ", "+m.without+")")
+			if isScript {
+				call = strings.NewReplacer("«", fmt.Sprintf("(process.env.ACCESS_MUTATION === %q ? %s : (", m.name, m.without), "»", "))")
+			}
 			text = strings.Replace(text, original, call.Replace(m.code), 1)
 			if m.without == allFleets {
 				sources[filepath.Join(dir, "mutation_grant.go")] = fmt.Sprintf(grantSource, filepath.Base(dir))
 			}
 		}
-		sources[path], sources[filepath.Join(dir, "mutation.go")] = text, fmt.Sprintf(switchSource, filepath.Base(dir))
+		sources[path] = text
+		if !isScript {
+			sources[filepath.Join(dir, "mutation.go")] = fmt.Sprintf(switchSource, filepath.Base(dir))
+		}
 	}
 	return sources
 }
@@ -292,6 +304,9 @@ func buildMutant(t *testing.T, table map[string][]mutation, pkg string) string {
 func TestMutationsMatchTheCode(t *testing.T) {
 	mutatedSources(t, mutations)
 	mutatedSources(t, scriptedMutations)
+	for _, trial := range approvalTrials {
+		mutatedSources(t, trial.mutations)
+	}
 }
 
 func TestEachDroppedCheckIsNoticed(t *testing.T) {
@@ -300,6 +315,14 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	})
 	t.Run("scripts", func(t *testing.T) {
 		checkMutations(t, scriptedMutations, "../../aepserver", "--- FAIL: ", "-test.run="+scriptedTests)
+	})
+	t.Run("approval", func(t *testing.T) {
+		for _, trial := range approvalTrials {
+			t.Run(filepath.Base(trial.pkg), func(t *testing.T) {
+				t.Parallel()
+				checkMutations(t, trial.mutations, "../../../../"+trial.pkg, "--- FAIL: ", "-test.failfast", "-test.run="+trial.tests)
+			})
+		}
 	})
 }
 
@@ -311,6 +334,7 @@ func checkMutations(t *testing.T, table map[string][]mutation, pkg, failure stri
 	program := buildMutant(t, table, pkg)
 	run := func(name string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), program, args...)
+		cmd.Dir = pkg
 		cmd.Env = append(os.Environ(), "ACCESS_MUTATION="+name)
 		out, err := cmd.CombinedOutput()
 		return string(out), err

@@ -1,0 +1,128 @@
+package access
+
+// trial is some mutations, and the tests of one package that notice each of them.
+type trial struct {
+	pkg, tests string
+	mutations  map[string][]mutation
+}
+
+// looseUnmarshal ignores the case of names and takes repeated ones. It is declared in switchSource.
+const looseUnmarshal = "looseUnmarshal"
+
+// approvalTrials remove the checks that bind an answer to the text that was asked and shown.
+// Several guard against one forgery, so most need a narrower test than the property of
+// package approval. Those of the board need Node.
+var approvalTrials = []trial{
+	{"codec/aep", "^Test(LoweredDigest|Wording)", map[string][]mutation{
+		"codec/aep/asked.go": {
+			{"lowered digest under any ceiling", "; «!isHidden» {", "!isHidden && false"},
+			{"unknown ceiling", "if «!ok» {\n\t\treturn fmt", "false"},
+			{"level of the question", "a.level = «level»", "a.level"},
+		},
+		"codec/aep/wording.go": {
+			{"attributes of a wording", "«memberOf(event, name)»", "nil"},
+			{"data of a wording", `«memberOf(event, "data")»`, "nil"},
+		},
+	}},
+	{"internal/adapter/hooks", "^Test(OnlyARefusal|AnswerIsRead|InquiryTakes)", map[string][]mutation{
+		"internal/adapter/hooks/answer.go": {
+			{"ceiling of an answer", "Digests, «sent.Data.Ceiling»)", "nil"},
+			{"exact names of an answer", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
+			{"refusal with any digest", `«q.refusal != ""» &&`, "false"},
+			{"only a refusal with any digest", "«a.Option == q.refusal»", "true"},
+			{"refusal with values", "«len(a.Values) == 0»", "true"},
+			{"sender who was not asked", "«!slices.Contains(q.people, grant)»", "false"},
+		},
+		"internal/adapter/hooks/inquiry.go": {
+			{"people of a question", "people: «q.For»", "nil"},
+		},
+	}},
+	{"internal/adapter", "^TestCommandCannotTake", map[string][]mutation{
+		"internal/adapter/acks.go": {{"exact names of a retry", "«exactjson.Unmarshal»(", looseUnmarshal}},
+	}},
+	{"internal/aep/publish", "^TestCommandCannotPass", map[string][]mutation{
+		"internal/aep/publish/socket.go": {{"exact names of a frame", "«exactjson.Unmarshal»(", looseUnmarshal}},
+	}},
+	{"internal/aep/demo/fleet", "^TestOnlyAClearAnswer", map[string][]mutation{
+		"internal/aep/demo/fleet/command.go": {
+			{"ceiling of an answer to the demo", "Digests, «c.Data.Ceiling»)", "nil"},
+			{"repeated names in the demo", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
+			{"refusal in the demo", "«!q.isDeniedBy(c.Data.Answer)»", "true"},
+		},
+	}},
+	{"internal/aep/summary", "^Test(TheFirstText|ALargeQuestionIsCompared|AnotherWayOf|ANewName)", map[string][]mutation{
+		"internal/aep/summary/activity.go": {
+			{"first text of a question", "; «!isRepeat» &&", "true"},
+		},
+		"internal/aep/summary/repeats.go": {
+			{"mark of a conflict", "«!first.asksAs(ev)»", "false"},
+			{"wording of a large question", "«wording == aep.WordingOf(ev.Text())»", "true"},
+			{"position of another way", "«PositionOf(m.event).Less(PositionOf(ev))»", "true"},
+			{"mark of a new name", "«st.names() == before»", "st.names() == before || true"},
+		},
+	}},
+	{"internal/aep/sessions", "^Test(OnlyAPlainDenial|ARelayThatStates)", map[string][]mutation{
+		"internal/aep/sessions/answer.go": {
+			{"option of a denial", "«option != optionDeny» &&", "false"},
+			{"members of a denial", `«name != "option"» &&`, "false"},
+			{"members beside a denial", "«len(members) != 1»", "false"},
+			{"names from an older relay", `|| «s.Ceiling == ""»`, "false"},
+		},
+	}},
+	{"internal/aep/aepcmd", "^Test(AConflict|AForgedEnding|RenamingASession|AnAnswerStates|ADenialOfAForged|AnAnswerWithoutAText)", map[string][]mutation{
+		"internal/aep/sessions/answer.go": {
+			{"only a denial in a conflict", "if «q.Conflict» {", "false"},
+			{"ceiling that control states", `«q.Ceiling != ""» &&`, "false"},
+			{"new names above a question", "«s.isRenamed(q)» ||", "false"},
+		},
+		"internal/aep/sessions/reading.go": {
+			{"conflict that a row reports", "«slices.Contains(s.Conflicts, q.ID)»", "false"},
+			{"conflict that control finds", "«q.wording != aep.WordingOf(text)»", "false"},
+		},
+		"internal/aep/sessions/table.go": {
+			{"warning of a conflict", "«s.inConflict(q)»", "false"},
+		},
+		"internal/aep/aepcmd/control_digest.go": {
+			{"texts in the buffer", "if «err == nil» {\n\t\terr = reading.FetchBuffered", "false"},
+			{"second denial", "|| «!r.Differs» {", "true"},
+			{"warning of an unchecked answer", "«reading.LeavesUnchecked(o.Data)»", "false"},
+		},
+	}},
+	{"internal/aep/board", "^TestBoardDecides", map[string][]mutation{
+		"internal/aep/board/assets/consent.mjs": {
+			{"new names on a card", "«row.renamed?.includes(event.id)»", "false"},
+			{"only Deny on a card", "«answer.option !== denialOf(shown).id»", "false"},
+			{"conflict that the agent reports", "«attempts.some(({ differs }) => differs)»", "false"},
+			{"card without a text", "«!shown.data»", "false"},
+			{"ceiling that the board states", "«question.ceiling»", "undefined"},
+		},
+	}},
+	{"internal/adapter/e2e/approval", "^Test(BoardOffers|AllowApproves)", map[string][]mutation{
+		"internal/aep/board/assets/questions.mjs": {
+			{"conflict of a new card", ", «row.conflicts?.includes(event.id)»]", "false"},
+			{"conflict of a shown card", "«row?.conflicts?.includes(question.event.id)»", "false"},
+			{"conflict among cards", "«differ(earlier.event, question.event)»", "false"},
+		},
+		"internal/aep/board/assets/rows.mjs": {
+			{"ceiling of a snapshot", "= «snapshot.ceiling»", "undefined"},
+		},
+	}},
+	{"cmd/sluice", "^TestAsk(ForNamedPeople|RefusesInput|Withdraws|FailsAtOnce)", map[string][]mutation{
+		"internal/adapter/ask/ask.go": {
+			{"exclusive session", "[aep.AttrExclusive] = «true»", "false"},
+		},
+		"internal/adapter/hooks/inquiry.go": {
+			{"label in the question", `«q.Label != ""» { //`, "false"},
+		},
+		"internal/adapter/adaptercmd/ask.go": {
+			{"wide text within the input", "«wideText.Match(text)»", "false"},
+			{"pattern among the people", `«strings.Contains(name, "*")»`, "false"},
+			{"empty name among the people", `«name == ""»`, "false"},
+		},
+		"internal/client/cmdline/abandoned.go": {
+			{"ignored hangup", "«signal.Ignored(syscall.SIGHUP)»", "false"},
+			{"reader of an orphan", "«platform.ReaderGone(out)»", "true"},
+			{"parent of an unread command", "«platform.ParentEnded()»", "true"},
+		},
+	}},
+}
