@@ -40,7 +40,7 @@ func (s *Queries) Usage(ln *Lane, g *auth.Grant, fleet string, q breakdown.Query
 				continue
 			}
 			books = append(books, f.Usage)
-			f.Usage.Each(q.Since, q.Until, func(e usage.Entry) {
+			f.Usage.Each(q.Since, q.Until, func(e usage.Total) {
 				ln.turn.Yield()
 				b.Add(f.Name, e)
 			})

@@ -74,7 +74,7 @@ func (b *Book) openLocked(date Day) *day {
 
 // Each visits the totals of the days from one to another, the latest day first. It holds
 // no lock meanwhile.
-func (b *Book) Each(from, to Day, visit func(Entry)) {
+func (b *Book) Each(from, to Day, visit func(Total)) {
 	b.mu.Lock()
 	packed := map[Day][]byte{}
 	for date, d := range b.days {
@@ -87,7 +87,7 @@ func (b *Book) Each(from, to Day, visit func(Entry)) {
 		s, _ := unpack(packed[date]) // as above
 		for _, l := range s.lines {
 			if l.Amounts != (Amounts{}) {
-				visit(Entry{date, s.namesOf(l.key), l.Amounts})
+				visit(Total{date, WholeDay, s.namesOf(l.key), l.Amounts})
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func spend(b *Book, batch uint64, days int, names Names) {
 
 func tokensByDay(b *Book) string {
 	var text []string
-	b.Each(0, 1<<30, func(e Entry) { text = append(text, fmt.Sprint(e.Day, "=", e.Input)) })
+	b.Each(0, 1<<30, func(e Total) { text = append(text, fmt.Sprint(e.Day, "=", e.Input)) })
 	return strings.Join(text, " ")
 }
 
@@ -35,7 +35,7 @@ func TestADayIsBoundedAndLosesNothing(t *testing.T) {
 		spend(b, uint64(i+1), 0, Names{long, fmt.Sprint(i % 100), fmt.Sprint(i / 100), "", fmt.Sprint(i % 20)})
 	}
 	var lines, sum, others int64
-	b.Each(0, 1<<30, func(e Entry) {
+	b.Each(0, 1<<30, func(e Total) {
 		lines++
 		sum += e.Input
 		if e.Names[Person] == Other {

@@ -37,7 +37,11 @@ const (
 	dimensions
 )
 
-// Other stands for the names beyond a bound.
+// Overflow stands for the names beyond a bound. It is not valid UTF-8, so no publisher can
+// use it.
+const Overflow = "\xffother"
+
+// Other is how version 1.1.0 spells Overflow, in what it stores and in its reports.
 const Other = "other"
 
 // Names say what an amount belongs to. One that the agent did not send is "".
@@ -62,6 +66,17 @@ func (a Amounts) Negated() Amounts { return Amounts{-a.Input, -a.Output, -a.Pric
 // Entry is a total, or a change to one.
 type Entry struct {
 	Day   Day
+	Names Names
+	Amounts
+}
+
+// WholeDay is the hour of a total that has none.
+const WholeDay = -1
+
+// Total is what was spent under some names at some time.
+type Total struct {
+	Day   Day
+	Hour  int // 0 to 23 in UTC, or WholeDay
 	Names Names
 	Amounts
 }

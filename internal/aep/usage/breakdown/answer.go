@@ -83,7 +83,7 @@ func NewBuilder(q Query) *Builder {
 }
 
 // Add adds one of a fleet's totals.
-func (b *Builder) Add(fleet string, e usage.Entry) {
+func (b *Builder) Add(fleet string, e usage.Total) {
 	n := e.Names
 	key := b.keyOf(e.Day, [...]string{"", fleet, n[usage.Project], n[usage.Person], n[usage.Agent], n[usage.Model]})
 	if b.groups[key] == nil && len(b.groups) >= maxRows {

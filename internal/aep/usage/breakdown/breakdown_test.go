@@ -50,7 +50,7 @@ func TestAnAnswerIsBoundedAndLosesNothing(t *testing.T) {
 	b := NewBuilder(Query{By: []string{"day", "project"}})
 	for i := range 2 * maxRows {
 		names := usage.Names{usage.Project: fmt.Sprint(i), usage.Currency: fmt.Sprint(i % 40)}
-		b.Add("f", usage.Entry{Day: usage.Day(i % 2), Names: names, Amounts: usage.Amounts{Input: 1, Cost: usage.CostUnits}})
+		b.Add("f", usage.Total{Day: usage.Day(i % 2), Names: names, Amounts: usage.Amounts{Input: 1, Cost: usage.CostUnits}})
 	}
 	a := b.Answer(now)
 	last := a.Rows[len(a.Rows)-1]
@@ -69,7 +69,7 @@ func FuzzANameStaysText(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, name string) {
 		b := NewBuilder(Query{By: []string{"person", "project"}})
-		b.Add("f", usage.Entry{Names: usage.Names{name, name, "", "", name}, Amounts: usage.Amounts{Input: 1}})
+		b.Add("f", usage.Total{Names: usage.Names{name, name, "", "", name}, Amounts: usage.Amounts{Input: 1}})
 		a := b.Answer(now)
 		text := string(a.Text(CSV))
 		if records, err := csv.NewReader(strings.NewReader(text)).ReadAll(); err != nil || len(records) != 2 {
@@ -97,7 +97,7 @@ func FuzzQuery(f *testing.F) {
 
 func TestATableAlignsWideNames(t *testing.T) {
 	b := NewBuilder(Query{By: []string{"project"}})
-	b.Add("", usage.Entry{Names: usage.Names{"店舗管理"}, Amounts: usage.Amounts{Input: 1, Priced: 1}})
+	b.Add("", usage.Total{Names: usage.Names{"店舗管理"}, Amounts: usage.Amounts{Input: 1, Priced: 1}})
 	const want = "PROJECT   INPUT  OUTPUT\n" +
 		"店舗管理      1       0\n" +
 		"TOTAL         1       0\n"
