@@ -40,7 +40,7 @@ type Config struct {
 	PollInterval   time.Duration                   // between looks for other relays' rows, default 50 ms
 	UpkeepInterval time.Duration                   // between rounds of background work, default 1 s
 	Now            func() time.Time                // default time.Now
-	freeBytes      func(dir string) (int64, error) // for tests
+	FreeBytes      func(dir string) (int64, error) // of the volume; default platform.FreeBytes
 }
 
 // Log implements history.Log.
@@ -95,7 +95,7 @@ func (l *Log) openFile() (err error) {
 		return err
 	}
 	sqldb.Create(path, 0o600) // SQLite would make the file readable by everyone
-	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, FreeBytes: l.cfg.freeBytes}
+	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, FreeBytes: l.cfg.FreeBytes}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"
 	}

@@ -14,7 +14,7 @@ const volumeBytes = 6 << 20
 // onSmallVolume simulates a volume of the given size, and fails the test if the
 // files ever outgrow it.
 func onSmallVolume(t *testing.T, cfg Config, size *atomic.Int64) *Log {
-	cfg.freeBytes = func(string) (int64, error) {
+	cfg.FreeBytes = func(string) (int64, error) {
 		free := size.Load() - sqldb.Size(cfg.Path) - sqldb.Size(cfg.Path+"-wal")
 		if free < 0 {
 			t.Errorf("the files exceed their volume by %d bytes", -free)
