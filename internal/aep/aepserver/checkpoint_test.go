@@ -28,6 +28,28 @@ type countingFile struct {
 	cutsSaves atomic.Bool
 	// getTime is how long each Get takes, as a time.Duration.
 	getTime atomic.Int64
+	faults  fileFaults // or nil
+}
+
+// fileFaults can fail a save, and hold back the follower.
+type fileFaults interface {
+	beforeSave(history.Part) error
+	beforeBatch(ctx context.Context, number uint64) error
+}
+
+func (l *countingFile) FollowPast(ctx context.Context, from uint64, f func(uint64, [][]byte) error, hole func(history.Hole) error) error {
+	if l.faults == nil {
+		return l.Log.FollowPast(ctx, from, f, hole)
+	}
+	return l.Log.FollowPast(ctx, from, func(number uint64, parts [][]byte) error {
+		if err := l.faults.beforeBatch(ctx, number); err != nil {
+			return err
+		}
+		if err := f(number, parts); err != nil {
+			return err
+		}
+		return l.faults.beforeBatch(ctx, number+1) // before the next read of the file
+	}, hole)
 }
 
 func (l *countingFile) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
@@ -46,6 +68,11 @@ func (l *countingFile) Follow(ctx context.Context, from uint64, f func(uint64, [
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 	if !p.First && l.cutsSaves.Load() {
 		return errors.New("killed")
+	}
+	if l.faults != nil {
+		if err := l.faults.beforeSave(p); err != nil {
+			return err
+		}
 	}
 	for _, it := range p.Items {
 		if it.Kind != history.ItemSummary {
@@ -74,8 +101,9 @@ func (l *countingFile) SummaryBytes() (map[string]int64, error) {
 // fileRig is a node on a history.db, in simulated time.
 type fileRig struct {
 	pagingRig
-	file *countingFile
-	cfg  historystore.Config
+	file   *countingFile
+	cfg    historystore.Config
+	faults fileFaults // or nil
 }
 
 func withFile(t *testing.T, cfg historystore.Config, test func(*testing.T, *fileRig)) {
@@ -94,7 +122,7 @@ func (r *fileRig) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = log.Close() })
-	r.file = &countingFile{Log: log}
+	r.file = &countingFile{Log: log, faults: r.faults}
 	r.rig = newHistoryRig(t, history.Config{Log: r.file})
 }
 
