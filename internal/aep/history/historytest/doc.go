@@ -1,4 +1,5 @@
 // Package historytest has what tests of the history share: Memory, a log with
-// faults; Run, the suite that every history.Log must pass; and Ledger, the model
-// of what a reader with a cursor is owed.
+// faults; Run, the suite that every history.Log must pass; MemoryBucket and
+// RunBucket, the same for a history.Bucket; and Ledger, the model of what a reader
+// with a cursor is owed.
 package historytest
