@@ -31,9 +31,10 @@ func startNodes(t *testing.T, settings ...string) (other *fixture, nodes []*fixt
 	return other, nodes
 }
 
-// startNATS runs three servers with nats.conf and returns a node's settings.
-func startNATS(t *testing.T) []string {
-	program, dir := natstest.Program(t), t.TempDir()
+// startNATS runs three servers with nats.conf and returns a node's settings. Each
+// server keeps its data in a folder of dir.
+func startNATS(t *testing.T, dir string) []string {
+	program := natstest.Program(t)
 	writeCertificate(t, dir)
 	text := exchange(t, readDeploy(t, "nats.conf"), "4GB", "64MB",
 		"/etc/nats/server.pem", dir+"/cert.pem", "/etc/nats/ca.pem", dir+"/cert.pem", "/etc/nats/server.key", dir+"/key.pem")
@@ -82,10 +83,15 @@ func TestProxySpreadsOnlyAEPOverNodes(t *testing.T) {
 	})
 }
 
-// Covers R808, R811, R820.
+// Covers R808, R811, R820, R2620.
 func TestClusterFromTheDeploymentFiles(t *testing.T) {
 	t.Parallel()
-	f, nodes := startNodes(t, startNATS(t)...)
+	dir := t.TempDir()
+	f, nodes := startNodes(t, startNATS(t, dir)...)
+	poll.Until(t, "the bucket on all three servers", func() bool {
+		copies, err := filepath.Glob(filepath.Join(dir, "nats-?", "jetstream", "*", "streams", "KV_sluice_usage"))
+		return err == nil && len(copies) == 3
+	})
 	nodes[0].post(relaytest.Event{ID: "1", Session: "kept"}.JSON(), relaytest.Event{ID: "2", Session: "secret"}.JSON())
 	if err := nodes[0].shutdown(); err != nil {
 		t.Fatal(err)

@@ -120,11 +120,17 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// Leader waits until a running server leads a stream, and returns that server.
-func (c *Cluster) Leader() (leader *Server) {
+// Leader waits until a running server leads a stream that is no key-value bucket, and
+// returns that server.
+func (c *Cluster) Leader() *Server { return c.leader(false) }
+
+// BucketLeader is like Leader for a key-value bucket.
+func (c *Cluster) BucketLeader() *Server { return c.leader(true) }
+
+func (c *Cluster) leader(ofBucket bool) (leader *Server) {
 	c.Servers[0].await("a stream leader", func() bool {
 		for _, s := range c.Servers {
-			if s.cmd != nil && (len(c.Servers) == 1 || s.leads()) {
+			if s.cmd != nil && (len(c.Servers) == 1 || s.leads(ofBucket)) {
 				leader = s
 			}
 		}
@@ -133,16 +139,19 @@ func (c *Cluster) Leader() (leader *Server) {
 	return leader
 }
 
-func (s *Server) leads() bool {
+func (s *Server) leads(bucket bool) bool {
 	var report struct {
 		Accounts []struct {
-			Streams []struct{ Cluster struct{ Leader string } } `json:"stream_detail"`
+			Streams []struct {
+				Name    string
+				Cluster struct{ Leader string }
+			} `json:"stream_detail"`
 		} `json:"account_details"`
 	}
 	s.get("/jsz?streams=true", &report)
 	for _, account := range report.Accounts {
 		for _, stream := range account.Streams {
-			if stream.Cluster.Leader == s.Name {
+			if stream.Cluster.Leader == s.Name && strings.HasPrefix(stream.Name, "KV_") == bucket {
 				return true
 			}
 		}

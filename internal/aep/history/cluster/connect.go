@@ -51,6 +51,7 @@ const (
 	codeNoLeader        = 10008
 	codeMessageTooLong  = 10054
 	codeSealed          = 10109
+	codeSubjectBusy     = 10164 // another message for the subject is being replicated
 	codeNoLifetimes     = 10166
 	codeNoBatches       = 10174
 	codeBatchIncomplete = 10176

@@ -7,6 +7,9 @@
 //     and a batch of several groups is published atomically.
 //   - Checkpoints: chains of messages in the same stream, which one node writes
 //     and renews before the stream drops them.
+//   - The bucket: a history.Bucket in a key-value bucket, which retention does not
+//     touch. An item is a head, and chunks if it is large. Only the head is ever
+//     replaced, by a compare-and-set, so a write shows whole or not at all.
 //   - Nodes: the list of live nodes, made from the heartbeats in the stream, and
 //     requests between nodes.
 //

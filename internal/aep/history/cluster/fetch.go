@@ -16,15 +16,50 @@ const (
 	maxFetchBytes    = 4 << 20
 )
 
+// getter reads a stream's messages by number.
+type getter struct {
+	nc       *nats.Conn
+	api      func(request string) string
+	subjects string // a pattern for the messages to read
+	filters  bool   // the stream has others
+}
+
+func (l *Log) getter() getter { return getter{nc: l.nc, api: l.api, subjects: l.subject()} }
+
+func (l *Log) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
+	return l.getter().fetch(ctx, from, count, maxBytes)
+}
+
+func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
+	return l.getter().askLeader(ctx, number)
+}
+
+// scan visits the messages from a number on, until visit returns false or the leader has
+// no more.
+func (g getter) scan(ctx context.Context, from uint64, visit func(message) bool) error {
+	for {
+		messages, err := g.fetch(ctx, from, maxFetchMessages, maxFetchBytes)
+		if len(messages) == 0 {
+			return err
+		}
+		for _, m := range messages {
+			if !visit(m) {
+				return nil
+			}
+			from = m.number + 1
+		}
+	}
+}
+
 // fetch returns up to count stored messages from a number on, or from the oldest
 // if that is 0. A replica may be lagging, so only the leader can say that the
 // first is gone.
-func (l *Log) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
-	messages := l.askReplica(ctx, max(from, 1), count, maxBytes)
+func (g getter) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
+	messages := g.askReplica(ctx, max(from, 1), count, maxBytes)
 	if len(messages) > 0 && messages[0].number == from {
 		return messages, nil
 	}
-	m, err := l.askLeader(ctx, max(from, 1))
+	m, err := g.askLeader(ctx, max(from, 1))
 	if err != nil || m.number == 0 {
 		return nil, err
 	}
@@ -43,19 +78,21 @@ func hasHole(messages []message, from uint64) bool {
 }
 
 // askReplica makes a direct get and returns what arrives before any error.
-func (l *Log) askReplica(ctx context.Context, from uint64, count, maxBytes int) (messages []message) {
+func (g getter) askReplica(ctx context.Context, from uint64, count, maxBytes int) (messages []message) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	inbox, err := l.nc.SubscribeSync(l.nc.NewInbox())
+	inbox, err := g.nc.SubscribeSync(g.nc.NewInbox())
 	if err != nil {
 		return nil
 	}
 	defer inbox.Unsubscribe()
 	request := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, from, count, maxBytes)
-	if count == 1 { // for a batch, the server would count all later messages
+	if g.filters {
+		request = fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d,"next_by_subj":%q}`, from, count, maxBytes, g.subjects)
+	} else if count == 1 { // for a batch, the server would count all later messages
 		request = fmt.Appendf(nil, `{"seq":%d}`, from)
 	}
-	if l.nc.PublishRequest(l.api("DIRECT.GET"), inbox.Subject, request) != nil {
+	if g.nc.PublishRequest(g.api("DIRECT.GET"), inbox.Subject, request) != nil {
 		return nil
 	}
 	for previous := uint64(0); len(messages) < count; {
@@ -76,17 +113,18 @@ func (l *Log) askReplica(ctx context.Context, from uint64, count, maxBytes int) 
 
 // askLeader returns the first message from number on, or the zero message. The
 // client's GetMsg would ask any replica.
-func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
+func (g getter) askLeader(ctx context.Context, number uint64) (message, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, l.subject())
-	reply, err := l.nc.RequestWithContext(ctx, l.api("STREAM.MSG.GET"), request)
+	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, g.subjects)
+	reply, err := g.nc.RequestWithContext(ctx, g.api("STREAM.MSG.GET"), request)
 	if err != nil {
 		return message{}, err
 	}
 	var answer struct {
 		Error   *jetstream.APIError
 		Message struct {
+			Subject    string
 			Seq        uint64
 			Time       time.Time
 			Hdrs, Data []byte
@@ -100,5 +138,5 @@ func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
 	}
 	m := answer.Message
 	header, _ := nats.DecodeHeadersMsg(m.Hdrs) // a message without headers only advances the number
-	return message{mark{m.Seq, m.Time}, header, m.Data}, nil
+	return message{mark{m.Seq, m.Time}, header, m.Data, m.Subject}, nil
 }

@@ -69,7 +69,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 			allowed[missing] = "other"
 		}
 		users = append(users, fmt.Sprintf("{user: u%d, password: p, permissions: {publish: %q, subscribe: %q}}",
-			missing, allowed[:len(publish)], allowed[len(publish):]))
+			missing, slices.Concat(allowed[:len(publish)], bucketPermissions), allowed[len(publish):]))
 	}
 	cfg := testConfig(natstest.Start(t, 1, "authorization {users: ["+strings.ReplaceAll(strings.Join(users, ","), `" "`, `","`)+"]}"))
 	cfg.User, cfg.Password = fmt.Sprint("u", len(all)), "p"
@@ -78,6 +78,9 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 	last := r.add("two parts")
 	r.follow(0).expect("two parts")
 	r.expectRead(1, last, 0, "two parts")
+	large := item("large", noise(2*maxChunkBytes))
+	r.put(large, large)
+	r.expectItems(large)
 	for i, subject := range all {
 		want := "publish to " + subject
 		if i >= len(publish) {

@@ -29,8 +29,9 @@ type Log struct {
 	nc     *nats.Conn
 	js     jetstream.JetStream
 	nodes  *Nodes
-	stream string // its name
-	prefix string // of all subjects
+	bucket *bucket // nil in a source
+	stream string  // its name
+	prefix string  // of all subjects
 
 	reached  atomic.Uint64 // the last number that Follow delivered
 	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
@@ -67,6 +68,7 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 	}
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.beating.Go(func() { l.keepBeating(ctx) })
+	l.beating.Go(func() { l.bucket.keepTrying(ctx) })
 	return l, nil
 }
 
@@ -86,6 +88,10 @@ func (l *Log) join(ctx context.Context) error {
 	}
 	l.warnOfSettings(info.Config)
 	l.nodes, err = newNodes(l.nc, l.prefix, rand.Text()[:12], l.cfg.Version, l.cfg.Heartbeat)
+	if err != nil {
+		return err
+	}
+	l.bucket, err = l.openBucket(ctx)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,9 @@ const (
 	headerDurable = "Sluice-Durable" // how many parts of the batch are durable
 )
 
+// headerPending is NATS's: how many messages a replica has after this one of a direct get.
+const headerPending = "Nats-Num-Pending"
+
 // Values of headerKind.
 const (
 	kindDurable    = "durable"
@@ -50,8 +53,9 @@ type mark struct {
 // message is a stored message, however it was read.
 type message struct {
 	mark
-	header nats.Header
-	data   []byte
+	header  nats.Header
+	data    []byte
+	subject string
 }
 
 // received reads a republished message or an answer to a direct get. The number
@@ -61,7 +65,7 @@ func received(m *nats.Msg) message {
 	if err != nil {
 		return message{}
 	}
-	return message{mark{headerNumber(m.Header, jetstream.SequenceHeader), stored}, m.Header, m.Data}
+	return message{mark{headerNumber(m.Header, jetstream.SequenceHeader), stored}, m.Header, m.Data, m.Header.Get(jetstream.SubjectHeader)}
 }
 
 func headerNumber(h nats.Header, name string) uint64 {

@@ -39,7 +39,7 @@ func (i identity) boot() string {
 
 // lookUp asks the leader for the stream's state. It creates a missing stream.
 func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
-	stream, err := l.find(ctx)
+	stream, err := l.find(ctx, l.stream)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		stream, err = l.create(ctx)
 	}
@@ -49,25 +49,34 @@ func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	// During an election a replica may answer, with a state that is behind.
-	info := stream.CachedInfo()
-	if info.Config.Replicas > 1 && (info.Cluster == nil || info.Cluster.Leader == "") {
-		return nil, fmt.Errorf("%w: the stream has no leader", ErrUnavailable)
+	info, err := fromLeader(stream)
+	if err != nil {
+		return nil, err
 	}
 	l.maxBytes.Store(info.Config.MaxBytes)
 	return info, nil
 }
 
-func (l *Log) find(ctx context.Context) (jetstream.Stream, error) {
+// fromLeader returns the state that came with a stream. During an election a replica may
+// answer, with a state that is behind.
+func fromLeader(stream jetstream.Stream) (*jetstream.StreamInfo, error) {
+	info := stream.CachedInfo()
+	if info.Config.Replicas > 1 && (info.Cluster == nil || info.Cluster.Leader == "") {
+		return nil, fmt.Errorf("%w: the stream has no leader", ErrUnavailable)
+	}
+	return info, nil
+}
+
+func (l *Log) find(ctx context.Context, name string) (jetstream.Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return l.js.Stream(ctx, l.stream)
+	return l.js.Stream(ctx, name)
 }
 
 // create makes the stream, unless one in another domain has its subject (R864).
 func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
 	if _, err := l.publish(ctx, newProbe(l.subject())); errorCode(err) != 0 {
-		stream, err := l.find(ctx) // another node may have been faster
+		stream, err := l.find(ctx, l.stream) // another node may have been faster
 		if errors.Is(err, jetstream.ErrStreamNotFound) {
 			err = errOtherStream
 		}

@@ -1,0 +1,207 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// bucketRetryBeats is the number of heartbeats between two attempts to get a bucket.
+const bucketRetryBeats = 5
+
+// errNoBucket means that a repeat will not help until an operator has changed something.
+var errNoBucket = errors.New("the bucket cannot be used")
+
+// bucket is a history.Bucket in a JetStream key-value bucket (R2620).
+//
+// It uses the bucket's stream directly. The client's KeyValue would need permissions for
+// the account's state and for consumers, and it reads from replicas that may be behind.
+type bucket struct {
+	// Immutable after Open.
+	log       *Log
+	name      string
+	writer    string // begins the id of each of this node's writes
+	mayUse    bool   // the NATS user has the permissions to read and write
+	mayCreate bool
+
+	// Atomic. It is also true while NATS does not answer: Read and Write then fail.
+	usable atomic.Bool
+
+	// Owned by the caller of Read, Write and Rewind.
+	known      map[history.ItemKey]revision
+	position   uint64                // the last Read has covered the stream up to this number
+	lastRead   *jetstream.StreamInfo // at its start; nil if the next Read is whole
+	maxValue   int32                 // the stream's max_msg_size then; 0 or less for none
+	writes     uint64
+	hasWritten bool          // since the last Read
+	sweptAt    time.Time     // by the server's clock
+	sweepDue   bool          // there may be chunks without a head
+	orphanAge  time.Duration // see defaultOrphanAge
+}
+
+var _ history.BucketLog = (*Log)(nil)
+
+// Bucket returns the cluster's bucket, or nil if this node cannot use one now (R2624).
+func (l *Log) Bucket() history.Bucket {
+	if l.bucket == nil || !l.bucket.usable.Load() {
+		return nil
+	}
+	return l.bucket
+}
+
+// openBucket finds or creates the bucket. A node works without one, so it fails only if
+// the connection does.
+func (l *Log) openBucket(ctx context.Context) (*bucket, error) {
+	b := &bucket{
+		log: l, name: l.cfg.Name + "_usage", writer: l.nodes.id + "-",
+		known: map[history.ItemKey]revision{}, orphanAge: defaultOrphanAge,
+	}
+	create := b.api("STREAM.CREATE")
+	var missing []string
+	for _, subject := range []string{b.route(b.subject(">")), b.api("STREAM.INFO"), b.api("DIRECT.GET"), b.api("STREAM.MSG.GET"), create} {
+		denied, err := l.denies(true, strings.ReplaceAll(subject, ">", "probe"))
+		if err != nil {
+			return nil, err
+		}
+		if denied {
+			missing = append(missing, "publish to "+subject)
+		}
+	}
+	b.mayCreate = !slices.Contains(missing, "publish to "+create)
+	b.mayUse = len(missing) == 0 || (len(missing) == 1 && !b.mayCreate)
+	if !b.mayUse {
+		b.warn(fmt.Errorf("the NATS user lacks permission to %s", strings.Join(missing, ", ")))
+		return b, nil
+	}
+	b.usable.Store(true)
+	_, _ = b.lookUp(ctx) // it has warned, or Read will try again
+	return b, nil
+}
+
+func (b *bucket) warn(reason error) {
+	b.log.cfg.Logger.Warn("no key-value bucket for the totals of usage, so they last only as long as the stream's checkpoint",
+		"bucket", b.name, "reason", reason)
+}
+
+// keepTrying looks for the bucket while this node has none.
+func (b *bucket) keepTrying(ctx context.Context) {
+	for b.mayUse && sleep(ctx, bucketRetryBeats*b.log.cfg.Heartbeat) {
+		if b.usable.Load() {
+			continue
+		}
+		if _, err := b.lookUp(ctx); err == nil {
+			b.log.cfg.Logger.Info("the key-value bucket for the totals of usage is available", "bucket", b.name)
+			b.usable.Store(true)
+		}
+	}
+}
+
+func (b *bucket) stream() string            { return "KV_" + b.name }
+func (b *bucket) subject(key string) string { return "$KV." + b.name + "." + key }
+func (b *bucket) api(request string) string {
+	return b.log.apiPrefix() + request + "." + b.stream()
+}
+
+// route returns where to publish for a subject. NATS does not pass $KV between domains.
+func (b *bucket) route(subject string) string {
+	if b.log.cfg.Domain == "" {
+		return subject
+	}
+	return b.log.apiPrefix() + subject
+}
+
+// getter reads the keys that match a pattern.
+func (b *bucket) getter(pattern string) getter {
+	return getter{nc: b.log.nc, api: b.api, subjects: b.subject(pattern), filters: true}
+}
+
+// lookUp asks the leader for the state of the bucket's stream. It creates a missing one,
+// and gives the bucket up if NATS refuses that. Any goroutine.
+func (b *bucket) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
+	stream, err := b.log.find(ctx, b.stream())
+	if errors.Is(err, jetstream.ErrStreamNotFound) {
+		stream, err = b.create(ctx)
+	}
+	if err == nil {
+		err = b.checkFeatures(stream.CachedInfo().Config)
+	}
+	if errors.Is(err, errNoBucket) && b.usable.CompareAndSwap(true, false) {
+		b.warn(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return fromLeader(stream)
+}
+
+// create makes the stream that "nats kv add" would, beside the log's and with as many replicas.
+func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
+	if !b.mayCreate {
+		return nil, fmt.Errorf("%w: the NATS user lacks permission to publish to %s", errNoBucket, b.api("STREAM.CREATE"))
+	}
+	log, err := b.log.lookUp(ctx) // if the account has room for one stream, the log gets it
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	stream, err := b.log.js.CreateStream(ctx, jetstream.StreamConfig{
+		Name:              b.stream(),
+		Description:       "Totals of usage of a Sluice cluster",
+		Subjects:          []string{b.subject(">")},
+		Storage:           jetstream.FileStorage,
+		Replicas:          log.Config.Replicas,
+		Placement:         log.Config.Placement,
+		MaxMsgsPerSubject: 1,
+		Discard:           jetstream.DiscardNew,
+		AllowDirect:       true,
+		AllowRollup:       true,
+		AllowMsgTTL:       true,
+		DenyDelete:        true,
+		Metadata:          map[string]string{keyID: rand.Text()},
+	})
+	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another node was faster
+		return b.log.find(ctx, b.stream())
+	}
+	if code := errorCode(err); code != 0 && code != codeNoLeader {
+		if stream, err := b.log.find(ctx, b.stream()); err == nil { // the other's took the room, or the subject
+			return stream, nil
+		}
+		return nil, fmt.Errorf("%w: NATS refuses to create the stream %s: %w", errNoBucket, b.stream(), err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	b.log.cfg.Logger.Info("created the key-value bucket for the totals of usage", "bucket", b.name, "replicas", log.Config.Replicas)
+	return stream, nil
+}
+
+// checkFeatures refuses a stream that would lose items, or keep erased ones.
+func (b *bucket) checkFeatures(have jetstream.StreamConfig) error {
+	for _, feature := range []struct {
+		name    string
+		present bool
+	}{
+		{"the single subject " + b.subject(">"), slices.Equal(have.Subjects, []string{b.subject(">")})},
+		{"file storage", have.Storage == jetstream.FileStorage},
+		{"max_msgs_per_subject of 1", have.MaxMsgsPerSubject == 1},
+		{"max_age of 0", have.MaxAge == 0},
+		{"limits that discard new messages", have.Retention == jetstream.LimitsPolicy && have.Discard == jetstream.DiscardNew},
+		{"allow_direct", have.AllowDirect},
+		{"allow_msg_ttl", have.AllowMsgTTL},
+	} {
+		if !feature.present {
+			return fmt.Errorf("%w: the stream %s needs %s", errNoBucket, b.stream(), feature.name)
+		}
+	}
+	return nil
+}
