@@ -15,6 +15,9 @@ const (
 	maxQuestions = 4
 )
 
+// spanTokens lets either half of a pair be ahead of the other.
+const spanTokens = 200
+
 // agent publishes one session, from its start to its deletion.
 type agent struct {
 	fleet, session string
@@ -26,6 +29,9 @@ type agent struct {
 	events []event
 	spans  int // in place of events, if it reports by OpenTelemetry
 
+	published usage // that of its row after its latest request
+	counted   usage // what it has added to the totals
+
 	bornAt, writtenAt int  // the world's filler at its first and latest write
 	exposed           bool // a loss may have taken events of it, which it has not resent
 	reordered         bool // it was exposed once, so events may have come late
@@ -34,6 +40,7 @@ type agent struct {
 }
 
 func (a *agent) reports() bool   { return strings.HasSuffix(a.session, ".otel") }
+func (a *agent) job() string     { return strings.Split(a.session, ".")[0] }
 func (a *agent) project() string { return "project-" + a.session }
 func (a *agent) person() string  { return "person-" + a.session }
 func (a *agent) String() string  { return a.fleet + "/" + a.session }
@@ -111,7 +118,8 @@ func (a *agent) request(from int) (path, contentType, body string) {
 		return "/events", "application/x-ndjson", relaytest.NDJSON(texts...)
 	}
 	for i := from; i < a.spans; i++ {
-		texts = append(texts, relaytest.ChatSpan(strings.TrimSuffix(a.session, ".otel"), i+1))
+		span := relaytest.ChatSpan(a.job(), i+1)
+		texts = append(texts, strings.Replace(span, `"intValue":"1"`, fmt.Sprintf(`"intValue":"%d"`, spanTokens), 1))
 	}
 	host := `"attributes":[{"key":"host.name","value":{"stringValue":` + relaytest.Quote(a.secret) + `}},`
 	return "/v1/traces", "application/json", strings.Replace(relaytest.Traces(texts...), `"attributes":[`, host, 1)

@@ -41,7 +41,7 @@ type event struct {
 // relay, and knows nothing of logs or checkpoints.
 func modelRow(a *agent) row {
 	if a.reports() {
-		return row{Session: a.session, Agent: "test", Host: a.secret, State: "active", Events: a.spans, Usage: usage{Input: a.spans}}
+		return row{Session: a.session, Agent: "test", Host: a.secret, State: "active", Events: a.spans, Usage: usage{Input: a.spans * spanTokens}}
 	}
 	r := row{Session: a.session, Agent: "probe", Project: a.project(), Host: a.secret, Events: len(a.events)}
 	parts, totals := map[string]usage{}, map[string]usage{}

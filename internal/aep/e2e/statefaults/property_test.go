@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
-// Covers R1600, R1603, R1606, R1607 and R1609.
+// Covers R1600, R1603, R1606, R1607, R1609 and R2302.
 func TestRowsEqualTheModel(t *testing.T) {
 	t.Parallel()
 	runRounds(t, newFileWorld, 1)
@@ -69,10 +69,11 @@ type run struct {
 	overtaken int
 }
 
-// work lets some agents publish. Names are few, so deleted sessions begin again.
+// work lets some agents publish. Names are few, so deleted sessions begin again, and most
+// have a twin.
 func (r *run) work() {
 	for range 1 + r.random.IntN(6) {
-		session := fmt.Sprintf(pick(r.random, []string{"s%d", "s%d", "s%d", "t%d.otel"}), r.random.IntN(8)) // no twins
+		session := fmt.Sprintf(pick(r.random, []string{"s%d", "s%d", "s%d.2", "s%d.otel"}), r.random.IntN(5))
 		a := r.agent(pick(r.random, fleets), session)
 		count := r.random.IntN(5)
 		if a.count() == 0 {

@@ -28,6 +28,32 @@ func (n *node) totals(fleet string) (got totals) {
 
 func (t totals) usage() usage { return usage{t.Total.Input, t.Total.Cost.USD} }
 
+func (u usage) plus(v usage) usage { return usage{u.Input + v.Input, u.Cost + v.Cost} }
+
+// countUsage follows an agent's request, which adds to the totals what its job's usage has grown by.
+func (w *world) countUsage(a *agent) {
+	before := w.usageOfJob(a)
+	a.published = modelRow(a).Usage
+	after := w.usageOfJob(a)
+	a.counted = a.counted.plus(usage{after.Input - before.Input, after.Cost - before.Cost})
+}
+
+// usageOfJob counts ID and ID.2 together, or their twin, whichever has more of each number.
+// A deleted session no longer covers what the other half reports.
+func (w *world) usageOfJob(of *agent) usage {
+	var parts, twin usage
+	for _, a := range w.agents {
+		switch {
+		case a.fleet != of.fleet || a.job() != of.job():
+		case a.reports():
+			twin = a.published
+		default:
+			parts = parts.plus(a.published)
+		}
+	}
+	return usage{max(parts.Input, twin.Input), max(parts.Cost, twin.Cost)}
+}
+
 // checkTotals checks STATEFAULTS-5.
 func (w *world) checkTotals(n *node, fleet string) {
 	w.t.Helper()
@@ -37,8 +63,7 @@ func (w *world) checkTotals(n *node, fleet string) {
 	var want usage
 	for _, a := range slices.Concat(w.agents, w.deleted) {
 		if a.fleet == fleet && !a.uncounted {
-			used := modelRow(a).Usage
-			want = usage{want.Input + used.Input, want.Cost + used.Cost}
+			want = want.plus(a.counted)
 		}
 	}
 	if got := n.totals(fleet).usage(); got != want {

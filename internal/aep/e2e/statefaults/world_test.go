@@ -180,6 +180,7 @@ func (w *world) publish(a *agent, from int) {
 	}
 	path, contentType, body := a.request(from)
 	n.do(a.fleet, "POST", path, contentType, body)
+	w.countUsage(a)
 }
 
 // waiting returns a new agent that has a label, usage and an open question.
