@@ -273,7 +273,7 @@ test-recipes: ## run the recipes of docs/reference/ask.md with the real framewor
 
 .PHONY: test-mutations
 test-mutations: ## drop each check of access and approval in turn; a test must fail (needs Node)
-	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/aep/e2e/access -access.mutate
+	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents

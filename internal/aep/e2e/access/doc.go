@@ -9,8 +9,5 @@
 // test. The flag -access.seed repeats a run, and -access.relays makes it longer.
 //
 // "make test-mutations" removes the relay's access checks one at a time and
-// expects that test to fail each time. Checks that only a deletion, a reload or a second
-// node reaches must fail a test of package aepserver instead. Add new checks to the tables in
-// mutations_test.go. It does the same with the checks that bind an answer to its question,
-// in rows, readers and askers: their tables are in mutations_approval_test.go.
+// expects that test to fail each time. Add new checks to internal/test/mutations.
 package access

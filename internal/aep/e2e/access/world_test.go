@@ -259,6 +259,7 @@ func (w *world) note(format string, args ...any) {
 }
 
 // violation marks a difference between relay and model in the test's output.
+// Package mutations looks for it.
 const violation = "the relay differs from the model"
 
 func (w *world) fail(format string, args ...any) {

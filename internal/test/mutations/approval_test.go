@@ -1,4 +1,4 @@
-package access
+package mutations
 
 // trial is some mutations, and the tests of one package that notice each of them.
 type trial struct {

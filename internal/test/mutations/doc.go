@@ -1,0 +1,11 @@
+// Package mutations disables conditions of the product one at a time, and expects a test
+// to fail each time. It has only tests. Run them with "make test-mutations"; "make test" only
+// checks that the tables still match the code.
+//
+// Add a new condition to the table of its subject:
+//
+//   - access_test.go: fleets, grants and owners. The model of internal/aep/e2e/access must
+//     notice, or a test of package aepserver if only a deletion, a reload or a second node
+//     reaches the check.
+//   - approval_test.go: what binds an answer to its question, in rows, readers and askers.
+package mutations
