@@ -272,7 +272,7 @@ test-recipes: ## run the recipes of docs/reference/ask.md with the real framewor
 	SLUICE_SLOW=1 SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestAskRecipes$$' ./cmd/sluice
 
 .PHONY: test-mutations
-test-mutations: ## drop each check of access and approval in turn; a test must fail (needs Node)
+test-mutations: ## drop each check of access, approval and totals in turn; a test must fail (needs Node)
 	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
 
 .PHONY: check

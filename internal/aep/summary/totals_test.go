@@ -152,3 +152,56 @@ func TestTwinsWithTwoCurrenciesCoverTheirTokensOnce(t *testing.T) {
 		{"", "", "probe", "", "USD"}: {Cost: 1e9},
 	})
 }
+
+// A row keeps one currency, so neither half's row shows the other cost. Covers R2301 and R2302.
+func TestASecondCurrencyCountsInAPair(t *testing.T) {
+	r := newTotalsRig(t)
+	r.add(used("s.otel", aep.TypeUsage, 0, 10, ""))
+	r.add(used("s", aep.TypeUsage, 0, 10, costing(1, "USD")), used("s", aep.TypeUsage, 1, 10, costing(7, "EUR")))
+	if got := r.totals[usage.Names{"", "", "probe", "", "EUR"}].Cost; got != 7e9 {
+		t.Errorf("the cost in the second currency is %d", got)
+	}
+}
+
+// Covers R2302.
+func TestAPartCountsOnceAmongItsPair(t *testing.T) {
+	for _, part := range []string{"s.2", "s.20"} { // nobody looks for the second, but it finds its twin
+		r := newTotalsRig(t)
+		r.add(used("s", aep.TypeUsage, 0, 10, ""), used("s.otel", aep.TypeUsage, 0, 100, ""))
+		r.add(used(part, aep.TypeUsage, 0, 95, ""))
+		r.want(map[usage.Names]usage.Amounts{{"", "", "probe"}: {Input: 105}})
+	}
+}
+
+// Covers R2302.
+func TestATwinRemembersOnlySomeTotalsForItsAdapter(t *testing.T) {
+	r := newTotalsRig(t)
+	want := map[usage.Names]usage.Amounts{}
+	for i := range uint64(17) {
+		model := fmt.Sprint("model", i)
+		r.add(used("s.otel", aep.TypeUsage, i, 10, fmt.Sprintf(`,"gen_ai.request.model":%q`, model)))
+		agent := "adapter"
+		if i == 16 {
+			agent = "probe"
+		}
+		want[usage.Names{"", "", agent, model}] = usage.Amounts{Input: 10}
+	}
+	r.add(relaytest.Event{Session: "s", Type: "session.started", Agent: "adapter"})
+	r.want(want)
+}
+
+// A save may end between the two halves, so that the twin's item is from before the adapter's
+// first event, which the totals have. Covers R2302 and R1603.
+func TestATwinsTotalsMoveOnceAfterAnUnfinishedSave(t *testing.T) {
+	r := newTotalsRig(t)
+	r.add(used("s.otel", aep.TypeUsage, 0, 10, ""))
+	older := r.table.Item("s.otel")
+	older.Name = "s.otel"
+	r.add(relaytest.Event{Session: "s", Type: "session.started", Agent: "adapter"})
+	r.table.Delete("s.otel", Place{})
+	if err := r.table.Load(older); err != nil {
+		t.Fatal(err)
+	}
+	r.add(relaytest.Event{Session: "s.2", Type: "session.started", Agent: "adapter"})
+	r.want(map[usage.Names]usage.Amounts{{"", "", "adapter"}: {Input: 10}})
+}

@@ -208,4 +208,3 @@ var scriptedMutations = map[string][]mutation{
 		{"claims after a refresh", "c.Grant = «k.grant»", "c.Grant"},
 	},
 }
-

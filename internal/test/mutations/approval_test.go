@@ -1,11 +1,5 @@
 package mutations
 
-// trial is some mutations, and the tests of one package that notice each of them.
-type trial struct {
-	pkg, tests string
-	mutations  map[string][]mutation
-}
-
 // looseUnmarshal ignores the case of names and takes repeated ones. It is declared in switchSource.
 const looseUnmarshal = "looseUnmarshal"
 

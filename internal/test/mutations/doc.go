@@ -8,4 +8,5 @@
 //     notice, or a test of package aepserver if only a deletion, a reload or a second node
 //     reaches the check.
 //   - approval_test.go: what binds an answer to its question, in rows, readers and askers.
+//   - derived_test.go: what keeps the state that is derived from the log exact.
 package mutations

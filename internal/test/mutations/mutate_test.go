@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -102,7 +103,7 @@ func buildMutant(t *testing.T, table map[string][]mutation, pkg string) string {
 func TestMutationsMatchTheCode(t *testing.T) {
 	mutatedSources(t, accessMutations)
 	mutatedSources(t, scriptedMutations)
-	for _, trial := range approvalTrials {
+	for _, trial := range slices.Concat(approvalTrials, derivedTrials) {
 		mutatedSources(t, trial.mutations)
 	}
 }
@@ -114,14 +115,23 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	t.Run("scripts", func(t *testing.T) {
 		checkMutations(t, scriptedMutations, "internal/aep/aepserver", "--- FAIL: ", "-test.run="+scriptedTests)
 	})
-	t.Run("approval", func(t *testing.T) {
-		for _, trial := range approvalTrials {
-			t.Run(filepath.Base(trial.pkg), func(t *testing.T) {
-				t.Parallel()
-				checkMutations(t, trial.mutations, trial.pkg, "--- FAIL: ", "-test.failfast", "-test.run="+trial.tests)
-			})
-		}
-	})
+	t.Run("approval", func(t *testing.T) { checkTrials(t, approvalTrials) })
+	t.Run("derived", func(t *testing.T) { checkTrials(t, derivedTrials) })
+}
+
+// trial is some mutations, and the tests of one package that notice each of them.
+type trial struct {
+	pkg, tests string
+	mutations  map[string][]mutation
+}
+
+func checkTrials(t *testing.T, trials []trial) {
+	for _, trial := range trials {
+		t.Run(filepath.Base(trial.pkg), func(t *testing.T) {
+			t.Parallel()
+			checkMutations(t, trial.mutations, trial.pkg, "--- FAIL: ", "-test.failfast", "-test.run="+trial.tests)
+		})
+	}
 }
 
 // checkMutations wants the tests of a package to print failure with each mutation.
