@@ -14,10 +14,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// Flags of usage. The first four are the route's parameters.
+// Flags of usage. The first five are the route's parameters.
 const (
 	flagUsageSince = "since"
 	flagUsageUntil = "until"
+	flagUsageZone  = "tz"
 	flagUsageBy    = "by"
 	flagUsageFleet = "fleet"
 	flagUsageJSON  = "json"
@@ -28,15 +29,22 @@ const usageHelp = `Add up the tokens and the cost that agents have reported:
 
    sluice usage
    sluice usage --since 30d --by project,person
-   sluice usage --since 2026-01-01 --until 2026-01-31 --by day,model --csv
+   sluice usage --since yesterday --by day --tz local
+   sluice usage --since 2026-01 --until 2026-01 --by day,model --csv
 
-The relay keeps a total for each UTC day on which it stored the events, so only
-whole days count. 30d is today and the 29 days before it.
+Only whole days count: UTC days, or those of --tz. A day is a date, today or
+yesterday. A month means its first day for --since, and its last for --until.
+--since 1w, or 7d, is today and the 6 days before it; --until 1w ends before them.
+
+The relay regroups its totals by the hour, and keeps hours for up to 35 days.
+Where that cannot give a day of your zone exactly, the report calls the day
+approximate.
 
 Sluice has no price list. Tokens whose agent reports no cost are counted apart,
 and currencies are never added up. Each answer says since when the totals are
-complete. A name is "-" if the agent sent none, and "other" beyond the relay's
-bounds. In CSV, a name that looks like a formula gets an apostrophe.
+complete. A name is "-" if the agent sent none. Beyond the relay's bounds it is
+"other", in a row that is marked as folded. In CSV, a name that looks like a
+formula gets an apostrophe.
 
 The token needs the right "observe", no filter, and a capture level above none.
 
@@ -48,8 +56,9 @@ func (a *app) usageCommand() *cli.Command {
 		Usage:       "add up tokens and cost by project, person, agent, model or day",
 		Description: usageHelp,
 		Flags: append(cmdline.RelayFlags(),
-			&cli.StringFlag{Name: flagUsageSince, DefaultText: "30 days in all", Usage: "begin this `AGE` ago, or on a date such as 2026-01-31"},
-			&cli.StringFlag{Name: flagUsageUntil, Usage: "end with this `DATE`", DefaultText: "today"},
+			&cli.StringFlag{Name: flagUsageSince, DefaultText: "30 days in all", Usage: "begin with this `DAY`, such as 2026-01-31, 2026-01, yesterday or 1w"},
+			&cli.StringFlag{Name: flagUsageUntil, Usage: "end with this `DAY`", DefaultText: "today"},
+			&cli.StringFlag{Name: flagUsageZone, Usage: "count days in this time `ZONE`, such as America/Los_Angeles or local", DefaultText: "UTC"},
 			&cli.StringFlag{Name: flagUsageBy, Value: breakdown.DefaultBy, Usage: "comma-separated `NAMES` of a row: day, fleet, project, person, agent, model"},
 			&cli.StringFlag{Name: flagUsageFleet, Usage: "only this `FLEET`, for a token that reads all"},
 			&cli.BoolFlag{Name: flagUsageJSON, Usage: "print JSON"},
@@ -60,7 +69,7 @@ func (a *app) usageCommand() *cli.Command {
 }
 
 func (a *app) runUsage(ctx context.Context, cmd *cli.Command) error {
-	query, err := usageQuery(cmd)
+	query, err := a.usageQuery(cmd)
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
@@ -73,6 +82,9 @@ func (a *app) runUsage(ctx context.Context, cmd *cli.Command) error {
 	answer, err := sessions.FetchUsage(ctx, relay, query)
 	if err != nil {
 		return fmt.Errorf("usage: %w", err)
+	}
+	if query.Has(flagUsageZone) && answer.Zone == "" {
+		fmt.Fprintf(a.Stderr, "sluice usage: the relay is too old for --%s, so these are UTC days\n", flagUsageZone)
 	}
 	switch {
 	case cmd.Bool(flagUsageJSON):
@@ -92,8 +104,8 @@ func (a *app) runUsage(ctx context.Context, cmd *cli.Command) error {
 }
 
 // usageQuery checks the command line, and returns the route's parameters.
-func usageQuery(cmd *cli.Command) (url.Values, error) {
-	parameters := []string{flagUsageSince, flagUsageUntil, flagUsageBy, flagUsageFleet}
+func (a *app) usageQuery(cmd *cli.Command) (url.Values, error) {
+	parameters := []string{flagUsageSince, flagUsageUntil, flagUsageZone, flagUsageBy, flagUsageFleet}
 	if err := cmdline.NotEmpty(cmd, parameters...); err != nil {
 		return nil, err
 	}
@@ -109,8 +121,20 @@ func usageQuery(cmd *cli.Command) (url.Values, error) {
 			query.Set(name, value)
 		}
 	}
-	if _, err := breakdown.ParseQuery(query.Get, time.Now()); err != nil {
+	if query.Get(flagUsageZone) == localZone {
+		name, err := localZoneName(a.Lookup, systemZoneFile)
+		if err != nil {
+			return nil, fmt.Errorf("--%s %s: %w; name a zone such as America/Los_Angeles", flagUsageZone, localZone, err)
+		}
+		query.Set(flagUsageZone, name)
+	}
+	q, err := breakdown.ParseQuery(query.Get, time.Now())
+	if err != nil {
 		return nil, fmt.Errorf("--%w", err)
+	}
+	if breakdown.NeedsDates(query.Get(flagUsageSince), query.Get(flagUsageUntil)) {
+		query.Set(flagUsageSince, q.Since.String())
+		query.Set(flagUsageUntil, q.Until.String())
 	}
 	return query, nil
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 const usageAccess = `grant = [
@@ -49,5 +51,18 @@ TOTAL            1,207      30  0.25                    7
 	f("narrow", "", cmdline.ExitFailed, "has a filter")
 	f("blind", "", cmdline.ExitFailed, "hides usage")
 	f("reader", "--by session", cmdline.ExitUsage, "--by must list")
+	f("reader", "--tz Asia/Tokyo --since yesterday", cmdline.ExitOK, "Days in Asia/Tokyo from")
+	f("reader", "--tz Mars/Olympus", cmdline.ExitUsage, "--tz must name a time zone")
 	f("reader", "--json --csv", cmdline.ExitUsage, "cannot be combined")
+}
+
+// Covers R2646.
+func TestUsageWithAReleasedRelay(t *testing.T) {
+	p := testrelay.Exec(t, released.Program(t, released.V110), []string{"serve"}, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir())
+	for _, args := range []string{"--since 1w", "--since yesterday", "--since 2026-01", "--until today", "--since 2w --until 1w", "--since 36h"} {
+		o := sluice.Run(t, nil, nil, append([]string{"usage", "--url", p.Addr, "--tz", "Pacific/Kiritimati"}, strings.Fields(args)...)...)
+		if o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, "UTC days from") || !strings.Contains(o.Stderr, "too old for --tz") {
+			t.Errorf("%s: exit %d:\n%s%s", args, o.Code, o.Stdout, o.Stderr)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package aepserver
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -91,6 +92,9 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 	s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
 }
 
+// invalidQuery is a mistake in a request's parameters that was found off the loop.
+type invalidQuery struct{ error }
+
 // runInLane answers x with the result of build, which it calls off the loop. An error
 // is a message for the client. Loop only.
 func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Lane) ([]byte, error)) {
@@ -119,6 +123,8 @@ func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Lane, contentType s
 	switch {
 	case s.store.IsShut():
 		unavailable(x, "shutting down")
+	case errors.As(err, new(invalidQuery)):
+		respond(x, 400, textCORSFields, []byte(err.Error()+"\n"))
 	case err != nil:
 		unavailable(x, "cannot read the history: "+err.Error())
 	case body == nil:

@@ -31,7 +31,7 @@ var parametersOf = map[string][]string{
 }
 
 // switches are the parameters for which any value but 0 and 1 means the default.
-var switches = []string{"live", "notices", "compress", "watch"}
+var switches = []string{"live", "notices", "compress", "watch", "large"}
 
 // ignoredParameters returns a warning about the parameters of a GET that have no effect, or
 // "" (R2404). They are not refused, because clients may send parameters that the relay does

@@ -11,25 +11,35 @@ import (
 
 // getUsage implements GET /usage (R2310).
 func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
-	value := func(name string) string {
-		text, _ := http1.QueryValue(x.Head.RawQuery, name)
-		return text
+	if !s.guarded(x) {
+		return
 	}
-	fleet := value("fleet")
-	q, invalid := breakdown.ParseQuery(value, x.Now())
-	switch refusal := listing.MayReadUsage(g, fleet); {
-	case !s.guarded(x) || refuseRepeated(x, "fleet") || refuseRepeated(x, breakdown.Parameters...):
-	case refusal != nil:
-		forbid(x, -1, refusal.Error())
-	case !s.hub.Usage.AreKept():
+	if refuseRepeated(x, parametersOf["/usage"]...) {
+		return
+	}
+	fleet, _ := http1.QueryValue(x.Head.RawQuery, "fleet")
+	if err := listing.MayReadUsage(g, fleet); err != nil {
+		forbid(x, -1, err.Error())
+		return
+	}
+	if !s.hub.Usage.AreKept() {
 		respond(x, 404, textCORSFields, []byte("this relay keeps no totals of usage ("+usage.EnvDays+" is 0)\n"))
-	case value("filter") != "": // a proxy may have added it to restrict the client
-		respond(x, 400, textCORSFields, []byte("the totals cover a whole fleet, and take no filter\n"))
-	case invalid != nil:
-		respond(x, 400, textCORSFields, []byte(invalid.Error()+"\n"))
-	default:
-		s.runInLane(x, g, q.Format.ContentType(), func(ln *listing.Lane) ([]byte, error) {
-			return s.queries.Usage(ln, g, fleet, q, s.outage().Outdated), nil
-		})
+		return
 	}
+	if _, hasFilter := http1.QueryValue(x.Head.RawQuery, "filter"); hasFilter { // a proxy may have added it to restrict the client
+		respond(x, 400, textCORSFields, []byte("the totals cover a whole fleet, and take no filter\n"))
+		return
+	}
+	values := map[string]string{}
+	for _, name := range breakdown.Parameters {
+		values[name], _ = http1.QueryValue(x.Head.RawQuery, name)
+	}
+	now := x.Now()
+	s.runInLane(x, g, breakdown.FormatOf(values["format"]).ContentType(), func(ln *listing.Lane) ([]byte, error) {
+		q, err := breakdown.ParseQuery(func(name string) string { return values[name] }, now) // it may read a zone's file
+		if err != nil {
+			return nil, invalidQuery{err}
+		}
+		return s.queries.Usage(ln, g, fleet, q, s.outage().Outdated), nil
+	})
 }

@@ -33,21 +33,17 @@ func (s *Queries) Usage(ln *Lane, g *auth.Grant, fleet string, q breakdown.Query
 	// Nodes learn of fleets in any order, and this one decides what becomes "other".
 	fleets := slices.SortedFunc(slices.Values(s.hub.FleetsOf(g)), func(a, b *hub.Fleet) int { return strings.Compare(a.Name, b.Name) })
 	s.InTurn(ln, func() {
-		b := breakdown.NewBuilder(q)
+		b := breakdown.NewBuilder(q, ln.turn.Yield)
+		first, last := q.UTCDays()
 		var books []*usage.Book
 		for _, f := range fleets {
 			if fleet != "" && f.Name != fleet {
 				continue
 			}
 			books = append(books, f.Usage)
-			f.Usage.Each(q.Since, q.Until, func(e usage.Total) {
-				ln.turn.Yield()
-				b.Add(f.Name, e)
-			})
+			f.Usage.Each(first, last, func(t usage.Total) { b.Add(f.Name, t) })
 		}
-		answer := b.Answer(s.hub.Usage.CompleteSince(books...))
-		answer.Outdated = outdated
-		body = answer.Text(q.Format)
+		body = b.Text(s.hub.Usage.CompleteSince(books...), outdated)
 	})
 	return body
 }

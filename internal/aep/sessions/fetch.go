@@ -84,6 +84,11 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 // ask returns the body of a successful request. missing is the
 // advice if the relay lacks the route.
 func ask(ctx context.Context, r *client.Relay, method, path string, query url.Values, missing string) ([]byte, error) {
+	return askUpTo(ctx, r, method, path, query, missing, maxListBytes)
+}
+
+// askUpTo is ask for a response of up to maxBytes.
+func askUpTo(ctx context.Context, r *client.Relay, method, path string, query url.Values, missing string, maxBytes int) ([]byte, error) {
 	req, err := r.Request(ctx, method, path, query, nil)
 	if err != nil {
 		return nil, err
@@ -96,12 +101,12 @@ func ask(ctx context.Context, r *client.Relay, method, path string, query url.Va
 	if resp.StatusCode != http.StatusOK {
 		return nil, answerError(r, resp, missing)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxListBytes+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(maxBytes)+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading the relay's response: %w", err)
-	case len(body) > maxListBytes:
-		return nil, fmt.Errorf("the relay's response is larger than %d bytes (fixed limit)", maxListBytes)
+	case len(body) > maxBytes:
+		return nil, fmt.Errorf("the relay's response is larger than %d bytes (fixed limit)", maxBytes)
 	}
 	return body, nil
 }

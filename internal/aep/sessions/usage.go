@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 
@@ -16,7 +17,9 @@ const noUsage = "it needs Sluice 1.1, and " + usage.EnvDays + " above 0"
 
 // FetchUsage returns what all sessions have used, for the parameters of GET /usage (R2310).
 func FetchUsage(ctx context.Context, r *client.Relay, query url.Values) (*breakdown.Answer, error) {
-	body, err := ask(ctx, r, http.MethodGet, "/usage", query, noUsage)
+	large := url.Values{"large": {"1"}}
+	maps.Copy(large, query)
+	body, err := askUpTo(ctx, r, http.MethodGet, "/usage", large, noUsage, 2*breakdown.MaxRowBytes)
 	if err != nil {
 		return nil, err
 	}

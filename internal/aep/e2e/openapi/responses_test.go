@@ -111,7 +111,9 @@ func (c checker) sessions() {
 	c.want(200, call("GET /usage?since=2026-01-01&until=2999-01-01&by=day,model&fleet=default&format=json"))
 	c.want(200, call("GET /usage?format=csv"))
 	c.want(200, call("GET /usage?format=table"))
+	c.want(200, call("GET /usage?since=1w&until=today&tz=Asia/Kolkata&large=1"))
 	c.want(400, call("GET /usage?by=session"))
+	c.want(400, call("GET /usage?tz=Mars/Olympus"))
 	for _, first := range []string{"GET /sessions?since=1h&limit=1", "GET /sessions/events?session=s&last=1"} {
 		next := fixture.Submatch(c.t, `"next":"(.*?)"`, string(c.want(200, call(first)).Body))
 		c.want(200, call(first+"&page="+next))

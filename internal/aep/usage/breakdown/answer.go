@@ -8,13 +8,16 @@ import (
 
 // Answer is the body of GET /usage.
 type Answer struct {
-	Since         string    `json:"since"`
-	Until         string    `json:"until"`
-	CompleteSince time.Time `json:"complete_since"`
-	By            []string  `json:"by"`
-	Rows          []Row     `json:"rows"`
-	Total         Sum       `json:"total"`
-	Outdated      string    `json:"outdated,omitempty"` // why it may be old
+	Since         string           `json:"since"`
+	Until         string           `json:"until"`
+	Zone          string           `json:"tz,omitempty"` // "" if none was asked for, or the relay is of 1.1.0
+	CompleteSince time.Time        `json:"complete_since"`
+	By            []string         `json:"by"`
+	Rows          []Row            `json:"rows"`
+	Total         Sum              `json:"total"`
+	Outdated      string           `json:"outdated,omitempty"` // why it may be old
+	Approximate   []ApproximateDay `json:"approximate,omitempty"`
+	Folded        []Fold           `json:"folded,omitempty"`
 }
 
 // Row has the names that the query asks for. The others are nil.
@@ -26,6 +29,9 @@ type Row struct {
 	Agent   *string `json:"agent,omitempty"`
 	Model   *string `json:"model,omitempty"`
 	Sum
+	// Folded lists the columns, or "currency", in which "other" stands for the overflow. A
+	// publisher can use that name too.
+	Folded []string `json:"folded,omitempty"`
 }
 
 // Sum is tokens, and cost by currency.
@@ -34,6 +40,19 @@ type Sum struct {
 	OutputTokens      int64              `json:"output_tokens"`
 	TokensWithoutCost int64              `json:"tokens_without_cost"`
 	Cost              map[string]float64 `json:"cost"`
+}
+
+// ApproximateDay may have usage of a neighbouring day, or lack some of its own (R2641).
+type ApproximateDay struct {
+	Day    string `json:"day"`
+	Reason string `json:"reason"`
+}
+
+// Fold is the usage that has lost some of its names to one limit (R2643).
+type Fold struct {
+	Limit string   `json:"limit"`
+	Names []string `json:"names"` // as in [Row.Folded]
+	Sum
 }
 
 func (r *Row) names() [columnCount]**string {
@@ -49,3 +68,17 @@ func (r *Row) name(column string) string {
 }
 
 func (a *Answer) currencies() []string { return slices.Sorted(maps.Keys(a.Total.Cost)) }
+
+// reasonsByDay says why rows are approximate, by their day. That is "" in an answer that is not by day.
+func (a *Answer) reasonsByDay() map[string][]string {
+	reasons := map[string][]string{}
+	for _, d := range a.Approximate {
+		if !slices.Contains(a.By, columns[byDay]) {
+			d.Day = ""
+		}
+		if !slices.Contains(reasons[d.Day], d.Reason) {
+			reasons[d.Day] = append(reasons[d.Day], d.Reason)
+		}
+	}
+	return reasons
+}

@@ -2,108 +2,230 @@ package breakdown
 
 import (
 	"cmp"
+	"maps"
+	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// Beyond these, the rest adds up as usage.Other (R2311).
+// The ids of names that need no room.
 const (
-	maxRows       = 10_000
-	maxCurrencies = 16
+	emptyID    = 0 // also of the columns that are not asked for
+	overflowID = 1
+	unknownID  = math.MaxUint32 // a new name when the rows are full; no group has it
 )
 
 // Builder adds up totals.
+//
+// A report can have many rows, so it keeps them as small groups with numbers for names, and
+// makes each [Row] only while it is written.
 type Builder struct {
-	query      Query
-	wanted     [columnCount]bool
-	groups     map[groupKey]byCurrency
+	query  Query
+	pause  func()
+	wanted [columnCount]bool
+
+	days        map[span]usage.Day
+	approximate map[ApproximateDay]struct{}
+
+	names      []string // by id
+	ids        map[string]uint32
+	currencies map[string]string // one copy of each
+	groups     []*group          // in the order of their first totals
+	byKey      map[groupKey]*group
 	total      byCurrency
-	currencies map[string]struct{}
+	folds      [limitCount]fold
+}
+
+// group is what becomes a row.
+type group struct {
+	key     groupKey
+	amounts byCurrency
 }
 
 type groupKey struct {
-	day   usage.Day
-	names [columnCount]string
+	day usage.Day
+	ids [columnCount]uint32 // that of the day's column is unused
 }
 
-type byCurrency map[string]usage.Amounts
-
-// NewBuilder returns a builder without totals.
-func NewBuilder(q Query) *Builder {
-	b := &Builder{query: q, groups: map[groupKey]byCurrency{}, total: byCurrency{}, currencies: map[string]struct{}{}}
+// NewBuilder returns a builder without totals. It calls pause for each total and row, so
+// that its caller can give way to other work.
+func NewBuilder(q Query, pause func()) *Builder {
+	b := &Builder{
+		query:       q,
+		pause:       pause,
+		days:        map[span]usage.Day{},
+		approximate: map[ApproximateDay]struct{}{},
+		names:       []string{emptyID: "", overflowID: usage.Overflow},
+		ids:         map[string]uint32{"": emptyID, usage.Overflow: overflowID},
+		currencies:  map[string]string{},
+		byKey:       map[groupKey]*group{},
+	}
 	for i, column := range columns {
 		b.wanted[i] = slices.Contains(q.By, column)
 	}
 	return b
 }
 
-// Add adds one of a fleet's totals.
-func (b *Builder) Add(fleet string, e usage.Total) {
-	n := e.Names
-	key := b.keyOf(e.Day, [...]string{"", fleet, n[usage.Project], n[usage.Person], n[usage.Agent], n[usage.Model]})
-	if b.groups[key] == nil && len(b.groups) >= maxRows {
-		key = b.keyOf(e.Day, [...]string{"", usage.Other, usage.Other, usage.Other, usage.Other, usage.Other})
+// Add adds one of a fleet's totals, unless it counts under a day outside the query's.
+func (b *Builder) Add(fleet string, t usage.Total) {
+	b.pause()
+	day := b.dayOf(span{t.Day, t.Hour})
+	if !b.query.includes(day) {
+		return
 	}
-	if b.groups[key] == nil {
-		b.groups[key] = byCurrency{}
+	key := b.keyOf(day, fleet, t.Names)
+	currency := b.currencyOf(t.Names[usage.Currency])
+	if lost := lostNames(key, t.Names[usage.Currency] == usage.Overflow); lost != nil {
+		b.folds[limitOfTotals].add(lost, currency, t.Amounts)
 	}
-	currency := n[usage.Currency]
-	if _, known := b.currencies[currency]; !known && len(b.currencies) >= maxCurrencies {
-		currency = usage.Other
+	if currency != t.Names[usage.Currency] {
+		b.folds[limitOfCurrencies].add([]string{currencyName}, currency, t.Amounts)
 	}
-	b.currencies[currency] = struct{}{}
-	b.groups[key][currency] = b.groups[key][currency].Plus(e.Amounts)
-	b.total[currency] = b.total[currency].Plus(e.Amounts)
+	b.total.add(currency, t.Amounts)
+	if len(b.groups) >= maxRows && b.byKey[key] == nil {
+		b.addFolded(limitOfRows, key, currency, t.Amounts)
+		return
+	}
+	b.groupOf(key).amounts.add(currency, t.Amounts)
 }
 
-func (b *Builder) keyOf(day usage.Day, names [columnCount]string) (key groupKey) {
+// dayOf returns the day under which a span counts, and notes the days that this makes approximate.
+func (b *Builder) dayOf(s span) usage.Day {
+	if day, ok := b.days[s]; ok {
+		return day
+	}
+	day, first, last := b.query.place(s)
+	b.days[s] = day
+	// Without a row for each day, only the ends of the period matter.
+	isWithin := !b.wanted[byDay] && b.query.includes(first) && b.query.includes(last)
+	if first == last || isWithin {
+		return day
+	}
+	reason := splitHour
+	if s.hour == usage.WholeDay {
+		reason = wholeDay
+	}
+	for _, side := range []usage.Day{first, last} {
+		if b.query.includes(side) {
+			b.approximate[ApproximateDay{side.String(), reason}] = struct{}{}
+		}
+	}
+	return day
+}
+
+func (b *Builder) keyOf(day usage.Day, fleet string, n usage.Names) (key groupKey) {
 	if b.wanted[byDay] {
 		key.day = day
 	}
-	for i, name := range names {
+	names := [columnCount]string{byFleet: fleet, byProject: n[usage.Project], byPerson: n[usage.Person], byAgent: n[usage.Agent], byModel: n[usage.Model]}
+	for i := byFleet; i < columnCount; i++ {
 		if b.wanted[i] {
-			key.names[i] = name
+			key.ids[i] = b.idOf(names[i])
 		}
 	}
 	return key
 }
 
-// Answer returns the rows in the order of their names.
-func (b *Builder) Answer(completeSince time.Time) *Answer {
-	a := &Answer{Since: b.query.Since.String(), Until: b.query.Until.String(), CompleteSince: completeSince, By: b.query.By}
-	a.Total = b.total.sum()
-	a.Rows = make([]Row, 0, len(b.groups))
-	for key, amounts := range b.groups {
-		row := Row{Sum: amounts.sum()}
-		key.names[byDay] = key.day.String()
-		for i, name := range row.names() {
-			if b.wanted[i] {
-				*name = &key.names[i]
-			}
-		}
-		a.Rows = append(a.Rows, row)
+func (b *Builder) idOf(name string) uint32 {
+	if id, ok := b.ids[name]; ok {
+		return id
 	}
-	slices.SortFunc(a.Rows, func(x, y Row) (order int) {
-		for _, column := range a.By {
-			order = cmp.Or(order, cmp.Compare(x.name(column), y.name(column)))
-		}
-		return order
-	})
-	return a
+	if len(b.groups) >= maxRows {
+		return unknownID
+	}
+	name = strings.Clone(name) // or it may keep a whole day's totals alive
+	id := uint32(len(b.names))
+	b.names = append(b.names, name)
+	b.ids[name] = id
+	return id
 }
 
-func (amounts byCurrency) sum() Sum {
-	s := Sum{Cost: map[string]float64{}}
-	var all usage.Amounts
-	for currency, a := range amounts {
-		all = all.Plus(a)
-		if currency != "" && a.Cost >= 0 {
-			s.Cost[currency] = float64(a.Cost) / usage.CostUnits
+func (b *Builder) currencyOf(name string) string {
+	if held, ok := b.currencies[name]; ok {
+		return held
+	}
+	if len(b.currencies) >= maxCurrencies {
+		return usage.Overflow
+	}
+	name = strings.Clone(name)
+	b.currencies[name] = name
+	return name
+}
+
+func (b *Builder) groupOf(key groupKey) *group {
+	g := b.byKey[key]
+	if g == nil {
+		g = &group{key: key}
+		b.byKey[key] = g
+		b.groups = append(b.groups, g)
+	}
+	return g
+}
+
+// Text returns the answer in the query's format, and ends the builder's use.
+func (b *Builder) Text(completeSince time.Time, outdated string) []byte {
+	b.foldBeyondSize()
+	b.groups = slices.DeleteFunc(b.groups, func(g *group) bool { return len(g.amounts) == 0 })
+	b.sortGroups()
+	a := &Answer{
+		Since:         b.query.Since.String(),
+		Until:         b.query.Until.String(),
+		Zone:          b.query.zone,
+		CompleteSince: completeSince,
+		By:            b.query.By,
+		Total:         b.total.sum(),
+		Outdated:      outdated,
+		Folded:        b.folded(),
+	}
+	a.Approximate = slices.SortedFunc(maps.Keys(b.approximate), func(x, y ApproximateDay) int {
+		return cmp.Or(cmp.Compare(x.Day, y.Day), cmp.Compare(x.Reason, y.Reason))
+	})
+	return a.write(b.query.Format, b.rows)
+}
+
+// sortGroups orders them by the query's columns. No name sorts after [usage.Overflow].
+func (b *Builder) sortGroups() {
+	var order []int
+	for _, column := range b.query.By {
+		order = append(order, slices.Index(columns[:], column))
+	}
+	slices.SortFunc(b.groups, func(x, y *group) int {
+		b.pause()
+		for _, i := range order {
+			if i == byDay && x.key.day != y.key.day {
+				return cmp.Compare(x.key.day, y.key.day)
+			}
+			if x.key.ids[i] != y.key.ids[i] {
+				return strings.Compare(b.names[x.key.ids[i]], b.names[y.key.ids[i]])
+			}
+		}
+		return 0
+	})
+}
+
+func (b *Builder) rows(yield func(Row) bool) {
+	for _, g := range b.groups {
+		b.pause()
+		if !yield(b.rowOf(g)) {
+			return
 		}
 	}
-	s.InputTokens, s.OutputTokens = max(all.Input, 0), max(all.Output, 0)
-	s.TokensWithoutCost = max(s.InputTokens+s.OutputTokens-max(all.Priced, 0), 0)
-	return s
+}
+
+func (b *Builder) rowOf(g *group) Row {
+	row := Row{Sum: g.amounts.sum(), Folded: lostNames(g.key, g.amounts.indexOf(usage.Overflow) >= 0)}
+	for i, field := range row.names() {
+		if !b.wanted[i] {
+			continue
+		}
+		name := shown(b.names[g.key.ids[i]])
+		if i == byDay {
+			name = g.key.day.String()
+		}
+		*field = &name
+	}
+	return row
 }

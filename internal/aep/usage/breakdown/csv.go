@@ -1,8 +1,12 @@
 package breakdown
 
 import (
+	"bytes"
 	"encoding/csv"
+	"iter"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,36 +19,65 @@ var formula = regexp.MustCompile(`(^|[;,])([\pZ"]*[-+=@－＋＝＠])`)
 // cell makes a name text for a spreadsheet (R2312).
 func cell(name string) string { return formula.ReplaceAllString(plain(name), "$1'$2") }
 
-func (a *Answer) csv() []byte {
-	var records [][]string
-	var head []string
+// csv has no place for notes, so what they say of zones and folding is in further columns.
+// These come last, and only in an answer that needs them (R2644).
+func (a *Answer) csv(rows iter.Seq[Row]) []byte {
+	var out bytes.Buffer
+	w := csv.NewWriter(&out) // writing into memory does not fail
+	currencies := a.currencies()
+	_ = w.Write(a.csvHead(currencies))
+	reasons := a.reasonsByDay()
+	unsaid := maps.Clone(reasons)
+	for row := range rows {
+		day := row.name(columns[byDay])
+		_ = w.Write(a.csvRecord(row, currencies, reasons[day]))
+		delete(unsaid, day)
+	}
+	for _, day := range slices.Sorted(maps.Keys(unsaid)) { // all its usage may count under its neighbour
+		_ = w.Write(a.csvRecord(Row{Day: &day}, currencies, reasons[day]))
+	}
+	w.Flush()
+	return out.Bytes()
+}
+
+func (a *Answer) csvHead(currencies []string) (head []string) {
 	for _, column := range a.By {
 		head = append(head, cell(column))
 	}
 	head = append(head, "input_tokens", "output_tokens", "tokens_without_cost")
-	currencies := a.currencies()
 	for _, currency := range currencies {
 		head = append(head, cell("cost_"+currency))
 	}
-	records = append(records, append(head, "complete_since"))
-	for _, row := range a.Rows {
-		var record []string
-		for _, column := range a.By {
-			record = append(record, cell(row.name(column)))
-		}
-		for _, n := range []int64{row.InputTokens, row.OutputTokens, row.TokensWithoutCost} {
-			record = append(record, strconv.FormatInt(n, 10))
-		}
-		for _, currency := range currencies {
-			text := ""
-			if cost, ok := row.Cost[currency]; ok {
-				text = strconv.FormatFloat(cost, 'f', -1, 64)
-			}
-			record = append(record, text)
-		}
-		records = append(records, append(record, a.CompleteSince.UTC().Format(time.RFC3339)))
+	head = append(head, "complete_since")
+	if a.Zone != "" {
+		head = append(head, "tz", "approximate")
 	}
-	var out strings.Builder
-	_ = csv.NewWriter(&out).WriteAll(records) // into memory
-	return []byte(out.String())
+	if len(a.Folded) > 0 {
+		head = append(head, "folded")
+	}
+	return head
+}
+
+func (a *Answer) csvRecord(row Row, currencies, reasons []string) (record []string) {
+	for _, column := range a.By {
+		record = append(record, cell(row.name(column)))
+	}
+	for _, n := range []int64{row.InputTokens, row.OutputTokens, row.TokensWithoutCost} {
+		record = append(record, strconv.FormatInt(n, 10))
+	}
+	for _, currency := range currencies {
+		text := ""
+		if cost, ok := row.Cost[currency]; ok {
+			text = strconv.FormatFloat(cost, 'f', -1, 64)
+		}
+		record = append(record, text)
+	}
+	record = append(record, a.CompleteSince.UTC().Format(time.RFC3339))
+	if a.Zone != "" {
+		record = append(record, cell(a.Zone), cell(strings.Join(reasons, " ")))
+	}
+	if len(a.Folded) > 0 {
+		record = append(record, cell(strings.Join(row.Folded, " ")))
+	}
+	return record
 }

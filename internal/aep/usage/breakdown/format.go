@@ -1,7 +1,11 @@
 package breakdown
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
+	"iter"
+	"slices"
 
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
@@ -16,21 +20,47 @@ const (
 	Table Format = "table"
 )
 
+// FormatOf returns the format that a query's parameter names, which may be unknown.
+func FormatOf(parameter string) Format { return cmp.Or(Format(parameter), JSON) }
+
 // ContentType returns "" for an unknown format.
 func (f Format) ContentType() string {
 	return map[Format]string{JSON: "application/json", CSV: "text/csv; charset=utf-8", Table: "text/plain; charset=utf-8"}[f]
 }
 
 // Text returns the answer in a format.
-func (a *Answer) Text(f Format) []byte {
+func (a *Answer) Text(f Format) []byte { return a.write(f, slices.Values(a.Rows)) }
+
+// write takes rows in place of the answer's own, and may read them twice.
+func (a *Answer) write(f Format, rows iter.Seq[Row]) []byte {
 	switch f {
 	case CSV:
-		return a.csv()
+		return a.csv(rows)
 	case Table:
-		return a.table()
+		return a.table(rows)
 	}
-	text, _ := json.Marshal(a) // its numbers are finite
-	return append(text, '\n')
+	return a.json(rows)
+}
+
+func (a *Answer) json(rows iter.Seq[Row]) []byte {
+	const opening = `"rows":[` // no string can contain this, because its quotes are escaped
+	frame := *a
+	frame.Rows = []Row{}
+	text, _ := json.Marshal(frame) // its numbers are finite
+	before, after, _ := bytes.Cut(text, []byte(opening))
+	var out bytes.Buffer
+	out.Write(before)
+	out.WriteString(opening)
+	separator := ""
+	for row := range rows {
+		text, _ := json.Marshal(row)
+		out.WriteString(separator)
+		out.Write(text)
+		separator = ","
+	}
+	out.Write(after)
+	out.WriteByte('\n')
+	return out.Bytes()
 }
 
 func plain(text string) string { return termsafe.Replace(text, '?') }

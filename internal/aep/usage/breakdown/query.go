@@ -9,16 +9,13 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/usage"
-	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // DefaultBy names the rows of a query that does not say.
 const DefaultBy = "project"
 
-const defaultDays = 30
-
 // Parameters lists what [ParseQuery] reads.
-var Parameters = []string{"since", "until", "by", "format"}
+var Parameters = []string{"since", "until", "tz", "by", "format", "large"}
 
 // The indexes of columns.
 const (
@@ -35,27 +32,26 @@ var columns = [columnCount]string{"day", "fleet", "project", "person", "agent", 
 
 // Query says which days to add up, and how (R2310).
 type Query struct {
-	Since, Until usage.Day
+	Since, Until usage.Day // dates in the zone
 	By           []string
 	Format       Format
+
+	zone     string    // "" unless one was asked for
+	now      time.Time // in the zone
+	maxBytes int       // of all rows
 }
 
 // ParseQuery reads the parameters that value returns, which is "" for a missing one. An
-// error begins with the parameter's name.
+// error begins with the parameter's name. It may read a zone's file, so no loop calls it.
 func ParseQuery(value func(name string) string, now time.Time) (q Query, err error) {
-	var ok bool
-	if q.Until, ok = usage.ParseDay(cmp.Or(value("until"), usage.DayOf(now.UnixMilli()).String())); !ok {
-		return q, errors.New("until must be a date such as 2026-01-31")
+	q.zone = withPlus(value("tz"))
+	zone, err := loadZone(q.zone)
+	if err != nil {
+		return q, err
 	}
-	q.Since = q.Until - defaultDays + 1
-	if text := value("since"); text != "" {
-		q.Since, ok = parseSince(text, now)
-	}
-	if !ok {
-		return q, errors.New("since must be an age such as 30d, a date such as 2026-01-31, or an RFC 3339 time")
-	}
-	if q.Since > q.Until {
-		return q, fmt.Errorf("since must not be after the last day, %s", q.Until)
+	q.now = now.In(zone)
+	if err := q.parsePeriod(value("since"), value("until")); err != nil {
+		return q, err
 	}
 	for name := range strings.SplitSeq(cmp.Or(value("by"), DefaultBy), ",") {
 		name = strings.TrimSpace(name)
@@ -64,21 +60,23 @@ func ParseQuery(value func(name string) string, now time.Time) (q Query, err err
 		}
 		q.By = append(q.By, name)
 	}
-	q.Format = Format(cmp.Or(value("format"), string(JSON)))
+	q.Format = FormatOf(value("format"))
 	if q.Format.ContentType() == "" {
 		return q, errors.New("format must be json, csv or table")
+	}
+	q.maxBytes = MaxRowBytes
+	if q.Format == JSON && value("large") != "1" {
+		q.maxBytes = maxSmallRowBytes
 	}
 	return q, nil
 }
 
-// parseSince takes whole days for days of the calendar, of which today is the last.
-func parseSince(text string, now time.Time) (usage.Day, bool) {
-	if day, ok := usage.ParseDay(text); ok {
-		return day, true
+// UTCDays returns the first and the last UTC day whose totals the query needs.
+func (q *Query) UTCDays() (first, last usage.Day) {
+	if q.now.Location() == time.UTC {
+		return q.Since, q.Until
 	}
-	if age, err := units.ParseDuration(text, 0); err == nil && age > 0 && strings.HasSuffix(text, "d") {
-		now = now.Add(24 * time.Hour)
-	}
-	t, ok := units.ParseTime(strings.ReplaceAll(text, " ", "+"), now, units.Ages{}) // R1554
-	return usage.DayOf(t.UnixMilli()), ok
+	return q.Since - 1, q.Until + 1
 }
+
+func (q *Query) includes(day usage.Day) bool { return q.Since <= day && day <= q.Until }

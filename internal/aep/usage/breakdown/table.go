@@ -1,14 +1,114 @@
 package breakdown
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"strconv"
 	"strings"
 
 	"github.com/rivo/uniseg"
 )
+
+// line has the cells of a table's line. Its remark follows the last column, where no name can imitate it.
+type line struct {
+	cells  []string
+	remark string
+}
+
+func (a *Answer) table(rows iter.Seq[Row]) []byte {
+	out := align(a.lines(rows), len(a.By))
+	out.WriteString("\n" + strings.Join(a.Notes(), "\n") + "\n")
+	return out.Bytes()
+}
+
+// lines returns the head, the rows and the total.
+func (a *Answer) lines(rows iter.Seq[Row]) iter.Seq[line] {
+	currencies := a.currencies()
+	reasons := a.reasonsByDay()
+	return func(yield func(line) bool) {
+		if !yield(line{cells: a.tableHead(currencies)}) {
+			return
+		}
+		for row := range rows {
+			var names []string
+			for _, column := range a.By {
+				names = append(names, cmp.Or(plain(row.name(column)), "-"))
+			}
+			isApproximate := row.Day != nil && reasons[*row.Day] != nil
+			if !yield(line{a.appendFigures(names, row.Sum, currencies), remarkOn(row, isApproximate)}) {
+				return
+			}
+		}
+		total := make([]string, len(a.By))
+		copy(total, []string{"TOTAL"})
+		yield(line{cells: a.appendFigures(total, a.Total, currencies)})
+	}
+}
+
+func (a *Answer) tableHead(currencies []string) (head []string) {
+	for _, column := range a.By {
+		head = append(head, strings.ToUpper(plain(column)))
+	}
+	head = append(head, "INPUT", "OUTPUT")
+	for _, currency := range currencies {
+		head = append(head, plain(currency))
+	}
+	if a.Total.TokensWithoutCost > 0 {
+		head = append(head, "TOKENS WITHOUT COST")
+	}
+	return head
+}
+
+func (a *Answer) appendFigures(cells []string, s Sum, currencies []string) []string {
+	cells = append(cells, grouped(s.InputTokens), grouped(s.OutputTokens))
+	for _, currency := range currencies {
+		cells = append(cells, costText(s, currency))
+	}
+	if a.Total.TokensWithoutCost > 0 {
+		cells = append(cells, grouped(s.TokensWithoutCost))
+	}
+	return cells
+}
+
+func remarkOn(row Row, isApproximate bool) (remark string) {
+	if isApproximate {
+		remark += "  (approximate)"
+	}
+	if len(row.Folded) > 0 {
+		remark += "  (folded: " + plain(strings.Join(row.Folded, ", ")) + ")"
+	}
+	return remark
+}
+
+// align writes lines that have equally many cells. So many columns are names, and the others
+// align right.
+func align(lines iter.Seq[line], names int) *bytes.Buffer {
+	var widths []int
+	for l := range lines {
+		if widths == nil {
+			widths = make([]int, len(l.cells))
+		}
+		for i, text := range l.cells {
+			widths[i] = max(widths[i], uniseg.StringWidth(text))
+		}
+	}
+	out := new(bytes.Buffer)
+	for l := range lines {
+		for i, text := range l.cells {
+			padding := strings.Repeat(" ", widths[i]-uniseg.StringWidth(text))
+			if i < names {
+				l.cells[i] = text + padding
+			} else {
+				l.cells[i] = padding + text
+			}
+		}
+		out.WriteString(strings.Join(l.cells, "  ") + l.remark + "\n")
+	}
+	return out
+}
 
 func costText(s Sum, currency string) string {
 	cost, ok := s.Cost[currency]
@@ -20,67 +120,6 @@ func costText(s Sum, currency string) string {
 		return "<0.01"
 	}
 	return fmt.Sprintf("%s.%02d", grouped(cents/100), cents%100)
-}
-
-func (a *Answer) table() []byte {
-	currencies, hasUnpriced := a.currencies(), a.Total.TokensWithoutCost > 0
-	var head []string
-	for _, column := range a.By {
-		head = append(head, strings.ToUpper(plain(column)))
-	}
-	head = append(head, "INPUT", "OUTPUT")
-	for _, currency := range currencies {
-		head = append(head, plain(currency))
-	}
-	if hasUnpriced {
-		head = append(head, "TOKENS WITHOUT COST")
-	}
-	rows := [][]string{head}
-	add := func(cells []string, s Sum) {
-		cells = append(cells, grouped(s.InputTokens), grouped(s.OutputTokens))
-		for _, currency := range currencies {
-			cells = append(cells, costText(s, currency))
-		}
-		if hasUnpriced {
-			cells = append(cells, grouped(s.TokensWithoutCost))
-		}
-		rows = append(rows, cells)
-	}
-	for _, row := range a.Rows {
-		var names []string
-		for _, column := range a.By {
-			names = append(names, cmp.Or(plain(row.name(column)), "-"))
-		}
-		add(names, row.Sum)
-	}
-	total := make([]string, len(a.By))
-	copy(total, []string{"TOTAL"})
-	add(total, a.Total)
-	return []byte(align(rows, len(a.By)) + "\n" + strings.Join(a.Notes(), "\n") + "\n")
-}
-
-// align writes rows that have equally many cells. So many columns are names, and the others
-// align right.
-func align(rows [][]string, names int) string {
-	widths := make([]int, len(rows[0]))
-	for _, cells := range rows {
-		for i, text := range cells {
-			widths[i] = max(widths[i], uniseg.StringWidth(text))
-		}
-	}
-	var out strings.Builder
-	for _, cells := range rows {
-		for i, text := range cells {
-			padding := strings.Repeat(" ", widths[i]-uniseg.StringWidth(text))
-			if i < names {
-				cells[i] = text + padding
-			} else {
-				cells[i] = padding + text
-			}
-		}
-		out.WriteString(strings.Join(cells, "  ") + "\n")
-	}
-	return out.String()
 }
 
 // grouped writes a number with commas.
