@@ -44,8 +44,8 @@ func (k Checkpoint) describeName(c *fields.Codec, f *Fleet) *Fleet {
 func (k Checkpoint) Cut(whole bool) (state []byte, keys []history.ItemKey) {
 	clocks := map[*Fleet]uint64{}
 	for _, f := range k.Hub.All() {
-		clocks[f] = f.ids.clock
-		for _, run := range f.ids.cut(whole) {
+		clocks[f] = f.IDs.Clock()
+		for _, run := range f.IDs.Cut(whole) {
 			keys = append(keys, history.ItemKey{Kind: history.ItemIDs, Fleet: f.Name, Name: strconv.FormatUint(run, 10)})
 		}
 		for _, name := range f.Summaries.Unsaved(whole) {
@@ -63,7 +63,7 @@ func runOf(key history.ItemKey) uint64 {
 // Item implements history.Deriver.
 func (k Checkpoint) Item(key history.ItemKey) (it history.Item) {
 	if f := k.Hub.Find(key.Fleet); key.Kind == history.ItemIDs {
-		it = f.ids.item(runOf(key))
+		it = f.IDs.Item(runOf(key))
 	} else {
 		it = f.Summaries.Item(key.Name)
 	}
@@ -77,7 +77,7 @@ func (k Checkpoint) Saved(it history.Item) {
 	case history.ItemUsage:
 		k.Hub.Usage.Saved(it)
 	case history.ItemIDs:
-		f.ids.saved(runOf(it.ItemKey), it)
+		f.IDs.Saved(runOf(it.ItemKey), it)
 	default:
 		f.Summaries.Saved(it)
 	}
@@ -87,7 +87,7 @@ func (k Checkpoint) Saved(it history.Item) {
 func (k Checkpoint) Discard() {
 	k.Hub.Usage.Discard()
 	for _, f := range k.Hub.All() {
-		f.ids.discard()
+		f.IDs.Discard()
 		f.Summaries.Discard()
 	}
 }
@@ -109,7 +109,7 @@ func (k Checkpoint) Load(state []byte, items []history.Item) error {
 		runs[it.Fleet][runOf(it.ItemKey)] = it.Data
 	}
 	for f, clock := range clocks {
-		if err := f.ids.load(clock, runs[f.Name]); err != nil {
+		if err := f.IDs.Load(clock, runs[f.Name]); err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,7 @@ type Fleet struct {
 	Holds   Claims // the claims of holders on their sessions, also suspended ones; locked under Claims
 	Sockets Registry
 	opening opening
-	ids     reportedIDs
+	IDs     ReportedIDs
 	held    heldCounts
 	lines   retentionLines
 	written limit.Buckets[struct{}] // for bytes_per_second

@@ -22,10 +22,10 @@ const (
 	maxRuns = 2*minReportedIDs/runIDs + 1
 )
 
-// reportedIDs remembers the latest events of a fleet's sessions that come from
+// ReportedIDs remembers the latest events of a fleet's sessions that come from
 // OpenTelemetry, whether or not a buffer still has them (R1227). Ingest fills it, so it
 // has other nodes' events and those that are read back. Any goroutine.
-type reportedIDs struct {
+type ReportedIDs struct {
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu. Each key has the clock of its addition. A session's deletion is the
 	// key with the empty id, which outlasts the ids that it cancels. An id's second key has
@@ -43,8 +43,8 @@ func reportedKey(session, id string) uint64 {
 	return xxhash.Sum64String(session) ^ bits.RotateLeft64(xxhash.Sum64String(id), 1)
 }
 
-// add does nothing for other sessions.
-func (t *reportedIDs) add(session, id string) {
+// Add remembers an id. It does nothing for sessions that do not count by id.
+func (t *ReportedIDs) Add(session, id string) {
 	if !summary.OriginOf(session).CountsByID() {
 		return
 	}
@@ -60,7 +60,7 @@ func (t *reportedIDs) add(session, id string) {
 	}
 }
 
-func (t *reportedIDs) addLocked(key uint64) {
+func (t *ReportedIDs) addLocked(key uint64) {
 	if t.clocks == nil {
 		t.clocks, t.runs = map[uint64]uint64{}, map[uint64][]uint64{}
 	}
@@ -70,7 +70,7 @@ func (t *reportedIDs) addLocked(key uint64) {
 	t.clocks[key] = t.clock
 }
 
-func (t *reportedIDs) dropLocked(run uint64) {
+func (t *ReportedIDs) dropLocked(run uint64) {
 	for _, key := range t.runs[run] {
 		if t.clocks[key] <= (run+1)*runIDs {
 			delete(t.clocks, key)
@@ -80,13 +80,14 @@ func (t *reportedIDs) dropLocked(run uint64) {
 	t.changedLocked(run)
 }
 
-func (t *reportedIDs) changedLocked(run uint64) {
+func (t *ReportedIDs) changedLocked(run uint64) {
 	if t.unsaved != nil {
 		t.unsaved[run] = struct{}{}
 	}
 }
 
-func (t *reportedIDs) has(session, id string) bool {
+// Has reports whether a session has had an id since its last deletion.
+func (t *ReportedIDs) Has(session, id string) bool {
 	key, deletion := reportedKey(session, id), reportedKey(session, "")
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,23 +95,31 @@ func (t *reportedIDs) has(session, id string) bool {
 }
 
 // hasElsewhere reports whether only another session has had an id.
-func (t *reportedIDs) hasElsewhere(session, id string) bool {
+func (t *ReportedIDs) hasElsewhere(session, id string) bool {
 	key, anywhere := reportedKey(session, id), reportedKey("", id)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.clocks[anywhere] > 0 && t.clocks[key] == 0
 }
 
-func (t *reportedIDs) delete(session string) { t.add(session, "") }
+// Delete cancels a session's ids.
+func (t *ReportedIDs) Delete(session string) { t.Add(session, "") }
 
-func (t *reportedIDs) clear() {
+func (t *ReportedIDs) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clocks, t.runs, t.unsaved, t.clock = nil, nil, nil, 0
 }
 
-// cut returns the runs to save, and from now on notes those that change.
-func (t *reportedIDs) cut(whole bool) []uint64 {
+// Clock returns the number of additions. A checkpoint's mark keeps it for Load.
+func (t *ReportedIDs) Clock() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.clock
+}
+
+// Cut returns the runs to save, and from now on notes those that change.
+func (t *ReportedIDs) Cut(whole bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if whole || t.unsaved == nil {
@@ -122,8 +131,8 @@ func (t *reportedIDs) cut(whole bool) []uint64 {
 	return slices.Collect(maps.Keys(t.unsaved))
 }
 
-// item returns a run without its key, and without Data if it is dropped.
-func (t *reportedIDs) item(run uint64) (it history.Item) {
+// Item returns a run without its key, and without Data if it is dropped.
+func (t *ReportedIDs) Item(run uint64) (it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if keys := t.runs[run]; keys != nil {
@@ -133,7 +142,8 @@ func (t *reportedIDs) item(run uint64) (it history.Item) {
 	return it
 }
 
-func (t *reportedIDs) saved(run uint64, it history.Item) {
+// Saved notes that an item is stored. Its run stays unsaved if it has grown since.
+func (t *ReportedIDs) Saved(run uint64, it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.runs[run]) == int(it.At.Index) {
@@ -141,14 +151,15 @@ func (t *reportedIDs) saved(run uint64, it history.Item) {
 	}
 }
 
-func (t *reportedIDs) discard() {
+// Discard forgets what is unsaved, so that the next Cut returns all runs.
+func (t *ReportedIDs) Discard() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.unsaved = nil
 }
 
-// load fills an empty table with the stored runs, as they were at a clock.
-func (t *reportedIDs) load(clock uint64, runs map[uint64][]byte) error {
+// Load fills an empty table with the stored runs, as they were at a clock.
+func (t *ReportedIDs) Load(clock uint64, runs map[uint64][]byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, run := range slices.Sorted(maps.Keys(runs)) {

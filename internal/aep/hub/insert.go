@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 // Insert appends a new entry of fleet f to the log and, if it is an ordinary event,
@@ -18,7 +19,7 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 	switch ev.Class() {
 	case aep.ClassOrdinary:
 		added := h.summarize(f, e, ev, millis, stamp)
-		f.ids.add(e.Session, ev.ID())
+		f.IDs.Add(e.Session, ev.ID())
 		outcome := f.Buffers.Insert(e, key)
 		h.noteOutcome(f, ev, outcome)
 		if added.Ended {
@@ -45,7 +46,7 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 		Stamp:   stamp,
 	}
 	added := f.Summaries.Add(w)
-	f.spend(w, added)
+	f.Spend(w, added)
 	if added.Repeats {
 		h.checkRepeatedQuestion(f, ev, added.Open)
 	}
@@ -61,6 +62,13 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 	return added
 }
 
+// Spend makes an event's changes to the totals of usage.
+func (f *Fleet) Spend(w summary.Write, added summary.Added) {
+	if added.Usage != nil {
+		f.Usage.Add(usage.Stamp{Batch: w.Stored.Batch, Index: w.Stored.Index, Millis: w.Millis}, added.Usage)
+	}
+}
+
 // NewsFunc is told of a new question, or of a run that has finished or failed, once the
 // summary has it. millis is when it was stored. It runs on loops, so it must not block.
 type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
@@ -71,7 +79,7 @@ type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
 func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 	before := f.Buffers.Delete(name)
 	f.Summaries.Delete(name, marker)
-	f.ids.delete(name)
+	f.IDs.Delete(name)
 	h.Events.Withdraw(before, func(e *stream.Entry) bool {
 		if e.Session != name {
 			return false
@@ -85,7 +93,7 @@ func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 func (h *Hub) DropSessions() {
 	for _, f := range h.All() {
 		f.Buffers.Clear()
-		f.ids.clear()
+		f.IDs.clear()
 		f.Summaries.Clear()
 	}
 	h.Events.Withdraw(h.Events.Next(), func(*stream.Entry) bool { return true })

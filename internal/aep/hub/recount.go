@@ -4,7 +4,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
-	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 // Recount adds stored events to the totals of usage, and to nothing else. It has summaries
@@ -17,7 +16,7 @@ type Recount struct {
 
 type recounted struct {
 	table *summary.Table
-	ids   reportedIDs
+	ids   ReportedIDs
 }
 
 // NewRecount returns a recount whose summaries may take as much memory as the hub's.
@@ -36,9 +35,9 @@ func (r *Recount) of(fleet string) *recounted {
 func (r *Recount) Add(fleet string, ev *aep.Event, after history.Cursor, stamp history.Stamp) {
 	f := r.of(fleet)
 	w := summary.Write{Event: ev, Stored: summary.PlaceOf(after), Millis: after.Time, Stamp: stamp}
-	w.KnownID = summary.OriginOf(ev.Session()).CountsByID() && f.ids.has(ev.Session(), ev.ID())
-	f.ids.add(ev.Session(), ev.ID())
-	r.hub.StoredFleet(fleet).spend(w, f.table.Add(w))
+	w.KnownID = summary.OriginOf(ev.Session()).CountsByID() && f.ids.Has(ev.Session(), ev.ID())
+	f.ids.Add(ev.Session(), ev.ID())
+	r.hub.StoredFleet(fleet).Spend(w, f.table.Add(w))
 }
 
 // Delete takes the log's next deletion.
@@ -48,17 +47,10 @@ func (r *Recount) Delete(fleet, session string, after history.Cursor) {
 		r.hub.NoteErased(fleet, after)
 	}
 	f.table.Delete(session, summary.Place{})
-	f.ids.delete(session)
+	f.ids.Delete(session)
 }
 
 // NoteErased says that a read-back has met the deletion of a session, but none of its events.
 func (h *Hub) NoteErased(fleet string, marker history.Cursor) {
 	h.Usage.NoteLoss(fleet, marker.Batch, func() int64 { return marker.Time })
-}
-
-// spend makes an event's changes to the totals.
-func (f *Fleet) spend(w summary.Write, added summary.Added) {
-	if added.Usage != nil {
-		f.Usage.Add(usage.Stamp{Batch: w.Stored.Batch, Index: w.Stored.Index, Millis: w.Millis}, added.Usage)
-	}
 }

@@ -10,11 +10,11 @@ import (
 // HoldsReported reports whether the fleet has an event of a session that comes from
 // OpenTelemetry, in its buffer or among the latest ids.
 func (f *Fleet) HoldsReported(session, source, id string) bool {
-	return f.ids.has(session, id) || f.Buffers.Holds(session, entry.DedupeKeyOf(source, id))
+	return f.IDs.Has(session, id) || f.Buffers.Holds(session, entry.DedupeKeyOf(source, id))
 }
 
 // HeldElsewhere reports whether an id came from OpenTelemetry under another session's name.
-func (f *Fleet) HeldElsewhere(session, id string) bool { return f.ids.hasElsewhere(session, id) }
+func (f *Fleet) HeldElsewhere(session, id string) bool { return f.IDs.hasElsewhere(session, id) }
 
 // NumberedTwice reports whether ev is a record that is held under another seq, because
 // two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.

@@ -14,21 +14,21 @@ import (
 
 // Covers R1227.
 func TestReportedIDsAreBounded(t *testing.T) {
-	var ids reportedIDs
+	var ids ReportedIDs
 	const n = 2*minReportedIDs + 1
 	for i := range n {
-		ids.add("a.otel", strconv.Itoa(i))
+		ids.Add("a.otel", strconv.Itoa(i))
 	}
-	ids.add("a", "0")
-	if ids.has("a.otel", "0") || !ids.has("a.otel", strconv.Itoa(n-minReportedIDs)) || ids.has("b.otel", strconv.Itoa(n-1)) || ids.has("a", "0") {
+	ids.Add("a", "0")
+	if ids.Has("a.otel", "0") || !ids.Has("a.otel", strconv.Itoa(n-minReportedIDs)) || ids.Has("b.otel", strconv.Itoa(n-1)) || ids.Has("a", "0") {
 		t.Errorf("wrong ids among %d", len(ids.clocks))
 	}
 	oldest := strconv.Itoa(n - minReportedIDs)
 	if !ids.hasElsewhere("b.otel", oldest) || ids.hasElsewhere("b.otel", "0") {
 		t.Error("wrong ids of other sessions")
 	}
-	ids.delete("a.otel")
-	if ids.has("a.otel", oldest) || ids.hasElsewhere("a.otel", oldest) {
+	ids.Delete("a.otel")
+	if ids.Has("a.otel", oldest) || ids.hasElsewhere("a.otel", oldest) {
 		t.Error("an id outlasts its session")
 	}
 }
@@ -45,7 +45,7 @@ func TestTheBufferRemembersAnIDThatManyHaveFollowed(t *testing.T) {
 	}
 	f := h.Find(auth.DefaultFleet)
 	h.Insert(f, f.Key.Entry(ev), entry.DedupeKey(ev), 1, history.Unstamped)
-	f.ids.clear()
+	f.IDs.clear()
 	if !f.HoldsReported("a.otel", "x", "e") || f.HoldsReported("a.otel", "x", "other") {
 		t.Error("the buffer does not decide")
 	}
