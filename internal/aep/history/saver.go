@@ -32,16 +32,22 @@ const (
 // Only Upkeep may overlap another call.
 type Deriver interface {
 	Sink
+	ItemSource
 	// Keep precedes Reset with the checkpoint's items, usable or not, for those that outlast it.
 	Keep(items []Item)
-	// Lasting returns such items that have changed, or all. None is stored later than another item.
-	Lasting(whole bool) []Item
 	// Begin follows Reset if there will be checkpoints. archive may be nil.
 	Begin(archive Archive)
 	// Resume follows Begin if there is a checkpoint: state is from Cut, and items lacks
 	// the summaries that an archive has. The sink is then given the batches after placed.
 	// An item may already reflect some of them. After an error comes another Reset.
 	Resume(ctx context.Context, placed Cursor, state []byte, items []Item) error
+}
+
+// ItemSource is the part of a Deriver that a save reads.
+type ItemSource interface {
+	// Lasting returns the items that outlast a checkpoint and have changed, or all of them.
+	// None is stored later than another item.
+	Lasting(whole bool) []Item
 	// Cut returns the state that has no item, and the keys of the items that have changed
 	// since they were saved, or of all.
 	Cut(whole bool) (state []byte, keys []ItemKey)

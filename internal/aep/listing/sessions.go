@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
+	"github.com/sluice-relay/sluice/internal/aep/derived"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -154,8 +154,8 @@ func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error)
 	})
 	var cutoff summary.Place
 	for _, f := range q.Fleets {
-		found, err := s.store.ReadArchive(store.ArchiveQuery{
-			Turn: q.Grant.Fleet, Fleet: f, Filter: q.Filter, Before: q.Resume.at, Millis: millis, Count: q.Count,
+		found, err := s.store.ReadArchive(q.Grant.Fleet, derived.ArchiveQuery{
+			Fleet: f, Filter: q.Filter, Before: q.Resume.at, Millis: millis, Count: q.Count,
 		})
 		if err != nil {
 			return nil, err

@@ -13,9 +13,10 @@
 // place is in the live window: the history in jobs (past_journal.go), or the buffers
 // (past_memory.go). Lists of sessions read through the backend too (queries.go).
 //
-// The sink is also what the journal keeps in checkpoints. It resumes from one (resume.go),
-// reads summaries that are not in memory from the archive (archive.go), and erases old
-// ones (upkeep.go, shrink.go).
+// The sink leaves summaries, totals and ids to package derived, and tells it of each start,
+// record and loss. After a start from a checkpoint it refills the buffers itself, because
+// that needs room in the live window (refill.go). Reads of summaries that are not in memory
+// run in their fleets' turns (recall.go, owners.go).
 //
 // It knows no request and no socket; [Hooks] has the two things that it needs of them.
 //

@@ -20,7 +20,8 @@ type journalStore struct {
 // Call it after attach and before serving.
 func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
-	return &sink{Checkpoint: hub.Checkpoint{Hub: s.hub}, s: s, j: j}
+	s.derived.UseJournal(j)
+	return &sink{ItemSource: s.derived, s: s, j: j, derived: s.derived}
 }
 
 func (js journalStore) Accepts(f *hub.Fleet) bool { return js.j.HasRoom(f.Name) }

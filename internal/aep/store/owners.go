@@ -7,6 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
+// ownersPerTurn is how many owners are read before other fleets get their turn.
+const ownersPerTurn = 256
+
 // Unsought returns the names whose owners decide the admission of events, but may be only
 // in the archive (R1716). It is nearly always empty.
 func Unsought(f *hub.Fleet, events ...*aep.Event) (names []string) {
@@ -34,7 +37,7 @@ func (s *Store) SeekOwners(f *hub.Fleet, names []string, done func(error)) {
 		}
 	}
 	step = func() {
-		some := names[:min(len(names), archivePage)]
+		some := names[:min(len(names), ownersPerTurn)]
 		names = names[len(some):]
 		for _, name := range some {
 			s.seekOwner(f, name)
@@ -48,10 +51,8 @@ func (s *Store) SeekOwners(f *hub.Fleet, names []string, done func(error)) {
 	next()
 }
 
-// seekOwner takes a summary that cannot be read for none, as its recall will.
 func (s *Store) seekOwner(f *hub.Fleet, name string) {
 	s.applied.mu.Lock()
 	defer s.applied.mu.Unlock()
-	it, _ := s.stored(f, name)
-	f.Summaries.NoteSought(name, it)
+	s.derived.SeekOwner(f, name)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/derived"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -41,7 +42,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}}
 	var wants []*history.Want
 	for _, f := range k.s.hub.All() {
-		wants = append(wants, r.wantsOf(k.fleet(f.Name), upTo)...)
+		wants = append(wants, r.wantsOf(k.derived.Fleet(f.Name), upTo)...)
 	}
 	if err := k.j.Gather(ctx, upTo, wants, r.noteLoss); err != nil {
 		return err
@@ -52,7 +53,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	defer k.s.Ring()
 	for _, next := range slices.Backward(r.found) {
 		if next.fleet == nil {
-			k.noteLoss()
+			k.derived.NoteLoss()
 			continue
 		}
 		if at, ok := r.forgotten[next.fleet]; ok && at.Compare(next.at) < 0 {
@@ -92,7 +93,7 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	bounds := f.Buffers.Config()
 	// A summary that is newer than upTo may have displaced nobody until then.
 	held := bounds.Sessions + sort.Search(len(writes), func(i int) bool { return writes[i].At.Batch <= upTo })
-	most := held + rememberedSessions*bounds.Sessions
+	most := held + derived.RememberedSessions*bounds.Sessions
 	if len(writes) > most || f.Summaries.HasArchived() || forgotten > 0 {
 		r.forgotten[f] = summary.Place{Batch: forgotten, Index: math.MaxUint32}
 		if len(writes) > 0 {

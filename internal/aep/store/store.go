@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/derived"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -63,6 +64,7 @@ type Store struct {
 	// Immutable once it serves.
 	backend
 	hub      *hub.Hub
+	derived  *derived.State
 	hooks    Hooks
 	progress chan struct{} // wakes a sink that waits for the loops
 	workers  []*Worker
@@ -78,8 +80,7 @@ type Store struct {
 
 	// Atomic.
 	boot       atomic.Pointer[bootID]
-	window     atomic.Pointer[window]          // with a history
-	archive    atomic.Pointer[history.Archive] // nil unless the history has one
+	window     atomic.Pointer[window] // with a history
 	restoring  atomic.Bool
 	shut       atomic.Bool
 	waiting    atomic.Int64 // loops on which ingest waits for room
@@ -99,7 +100,7 @@ type Store struct {
 
 // New returns a store in memory. boot is its id (R55), until a history sets its own.
 func New(h *hub.Hub, boot string, hooks Hooks) *Store {
-	s := &Store{hub: h, hooks: hooks, progress: make(chan struct{}, 1)}
+	s := &Store{hub: h, derived: derived.New(h), hooks: hooks, progress: make(chan struct{}, 1)}
 	s.backend = memoryStore{s}
 	s.setBoot(boot)
 	return s
@@ -127,7 +128,7 @@ func (s *Store) Restoring() bool { return s.restoring.Load() }
 // Tick must be called every second.
 func (s *Store) Tick() {
 	s.tickGates()
-	s.hub.Usage.Expire(time.Now())
+	s.derived.ExpireTotals(time.Now())
 	if !s.Durable() {
 		s.markTime()
 	}

@@ -1,6 +1,7 @@
-package store
+package derived
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,72 +15,83 @@ import (
 )
 
 const (
-	// rememberedSessions times a fleet's session limit is how many evicted sessions its
+	// RememberedSessions times a fleet's session limit is how many evicted sessions its
 	// buffers are sure to remember, so that a replay can mark them.
-	rememberedSessions = 4
+	RememberedSessions = 4
 	// archivePage is how many summaries one read of the archive returns.
 	archivePage = 256
 )
 
-var _ history.Deriver = (*sink)(nil)
+// Reset begins a read-back, after the hub has dropped its sessions.
+func (d *State) Reset(log history.State) {
+	d.reopenTotals(log)
+	d.hub.Summaries.SetHistoryBytes(cmp.Or(log.MaxBytes, 1<<30))
+	d.hub.Summaries.Begin(0, log.MaxAge)
+	d.archive.Store(nil)
+	d.log, d.lacksStart = log, log.Drops.Common(log.First) > 0
+	d.place, d.readingBack = log.Start(), true
+	d.lastLoss = 0
+	if d.lacksStart {
+		d.NoteLoss()
+	}
+	d.dropped = map[string]uint64{}
+	d.eachDrop(func(f *hub.Fleet, drop history.Drop) {
+		d.dropped[f.Name] = drop.Batch
+		f.Buffers.NoteLoss(d.hub.Events.Next())
+	})
+	d.noteLackingStarts()
+}
 
 // Begin implements history.Deriver.
-func (k *sink) Begin(archive history.Archive) {
+func (d *State) Begin(archive history.Archive) {
 	keeping := summary.InCheckpoints
 	if archive != nil {
 		keeping = summary.InArchive
-		k.s.archive.Store(&archive)
+		d.archive.Store(&archive)
 	}
-	k.s.hub.Summaries.Begin(keeping, k.state.MaxAge)
-	if k.salvaged != nil {
-		k.salvaged()
-		k.salvaged = nil
+	d.hub.Summaries.Begin(keeping, d.log.MaxAge)
+	if d.salvaged != nil {
+		d.salvaged()
+		d.salvaged = nil
 	}
-	k.noteLackingStarts()
-	k.upkeep = newUpkeep(time.Now())
+	d.noteLackingStarts()
+	d.upkeep = newUpkeep(time.Now())
 }
 
 // Resume implements history.Deriver (R1604).
-func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, items []history.Item) error {
-	k.lacksStart = false
-	k.s.hub.Summaries.ForgetLosses() // the checkpoint says what its summaries lack
-	clear(k.dropped)
-	if err := k.Load(state, items); err != nil {
+func (d *State) Resume(ctx context.Context, state []byte, items []history.Item) error {
+	d.lacksStart = false
+	d.hub.Summaries.ForgetLosses() // the checkpoint says what its summaries lack
+	clear(d.dropped)
+	if err := d.load(state, items); err != nil {
 		return asDamage(err)
 	}
-	if k.lacksTotals {
-		if err := k.recount(); err != nil {
+	if d.lacksTotals {
+		if err := d.recount(); err != nil {
 			return err
 		}
 	}
 	var archived []history.Item
-	for _, f := range k.s.hub.All() {
-		latest, err := k.latestArchived(f)
+	for _, f := range d.hub.All() {
+		latest, err := d.latestArchived(f)
 		if err != nil {
 			return err
 		}
 		archived = append(archived, latest...)
 	}
-	if archive := k.s.archive.Load(); archive != nil { // another relay may have saved meanwhile (USAGE-1)
+	if archive := d.archive.Load(); archive != nil { // another relay may have saved meanwhile (USAGE-1)
 		items, err := (*archive).Load(ctx)
 		if err != nil {
 			return err
 		}
-		k.LoadUsage(items, k.state.Last)
+		d.loadUsage(items, d.log.Last)
 	}
-	if err := k.LoadSummaries(archived); err != nil {
+	if err := d.loadSummaries(archived); err != nil {
 		// The log goes on from the mark, so the others are still true. The full read
 		// counts nothing twice.
-		k.salvaged = func() { k.Salvage(state, archived, k.state) }
+		d.salvaged = func() { d.salvage(state, archived, d.log) }
 		return asDamage(err)
 	}
-	k.s.applied.mu.Lock()
-	defer k.s.applied.mu.Unlock()
-	if err := k.refill(ctx, placed.Batch); err != nil {
-		return err
-	}
-	k.s.window.Store(&window{k.s.hub.Events.Next(), placed})
-	k.s.applied.place = placed
 	return nil
 }
 
@@ -91,13 +103,13 @@ func asDamage(err error) error {
 }
 
 // latestArchived returns those of a fleet's summaries that may have a row or a buffer.
-func (k *sink) latestArchived(f *hub.Fleet) (all []history.Item, _ error) {
-	archive := k.s.archive.Load()
+func (d *State) latestArchived(f *hub.Fleet) (all []history.Item, _ error) {
+	archive := d.archive.Load()
 	if archive == nil {
 		return nil, nil
 	}
 	for class := range uint8(history.Classes) {
-		items, err := k.latestOfClass(*archive, f, class)
+		items, err := d.latestOfClass(*archive, f, class)
 		if err != nil {
 			return nil, err
 		}
@@ -108,9 +120,9 @@ func (k *sink) latestArchived(f *hub.Fleet) (all []history.Item, _ error) {
 
 // latestOfClass returns the newest summaries of a class, and beyond those the ones to which
 // their people's shares may give a row (R1863).
-func (k *sink) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
-	rows, room := int64(summary.RowsOfClass(class)), k.s.hub.Summaries.Limit()
-	newest := max(int(rows), (1+rememberedSessions)*f.Buffers.SessionLimit())
+func (d *State) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
+	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
+	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())
 	counts, sizes, now := summary.Holdings{}, summary.Holdings{}, time.Now().UnixMilli()
 	counted := 0 // of taken; a small archive needs no counts
 	var bytes, mostRows, mostBytes int64

@@ -1,4 +1,4 @@
-package store
+package derived
 
 import (
 	"errors"
@@ -36,49 +36,43 @@ func newUpkeep(now time.Time) upkeep {
 	return upkeep{returnBy: first, nextAt: first, measureAt: first}
 }
 
-// Saved implements history.Deriver.
-func (k *sink) Saved(it history.Item) {
-	k.upkeep.savedBytes += int64(len(it.Data))
-	k.Checkpoint.Saved(it)
-}
-
 // Upkeep implements history.Deriver.
-func (k *sink) Upkeep() (due bool) {
-	now, u := time.Now(), &k.upkeep
+func (d *State) Upkeep() (due bool) {
+	now, u := time.Now(), &d.upkeep
 	var errs []error
 	if !now.Before(u.nextAt) && len(u.expiries) == 0 {
 		u.nextAt = now.Add(upkeepInterval)
-		due = k.beginExpiries(now.UnixMilli())
+		due = d.beginExpiries(now.UnixMilli())
 	}
 	u.expiries = slices.DeleteFunc(u.expiries, func(e *expiry) bool {
-		erased, err := e.round(k.s.archive.Load(), now.UnixMilli())
+		erased, err := e.round(d.archive.Load(), now.UnixMilli())
 		due = due || erased
 		errs = append(errs, err)
 		return err != nil || e.isDone()
 	})
-	if archive := k.s.archive.Load(); archive != nil {
+	if archive := d.archive.Load(); archive != nil {
 		mayBegin := !due && now.After(u.returnBy) // what this round has erased is still in the archive
-		erased, err := k.shrinkArchive(*archive, now, mayBegin)
+		erased, err := d.shrinkArchive(*archive, now, mayBegin)
 		due = due || erased
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
-		k.s.hub.Log.Warn("cannot erase old summaries from the checkpoint; trying again", "error", err)
+		d.hub.Log.Warn("cannot erase old summaries from the checkpoint; trying again", "error", err)
 	}
-	return k.s.hub.Usage.TakeDue() || due
+	return d.totalsAreDue() || due
 }
 
 // beginExpiries reports whether it has changed a summary.
-func (k *sink) beginExpiries(now int64) (changed bool) {
-	if k.state.MaxAge == 0 {
+func (d *State) beginExpiries(now int64) (changed bool) {
+	if d.log.MaxAge == 0 {
 		return false
 	}
-	for _, f := range k.s.hub.All() {
-		e := &expiry{fleet: f, before: now - k.state.MaxAge.Milliseconds(), walk: archiveWalk{fleet: f.Name}}
+	for _, f := range d.hub.All() {
+		e := &expiry{fleet: f, before: now - d.log.MaxAge.Milliseconds(), walk: archiveWalk{fleet: f.Name}}
 		var kept bool
 		e.silent, kept = f.Summaries.Aging(e.before, now)
 		changed = changed || kept
-		k.upkeep.expiries = append(k.upkeep.expiries, e)
+		d.upkeep.expiries = append(d.upkeep.expiries, e)
 	}
 	return changed
 }

@@ -1,4 +1,4 @@
-package store
+package derived
 
 import (
 	"context"
@@ -17,9 +17,9 @@ const maxListedBytes = 16 << 20
 
 // stored returns a session's summary if it is not in memory. Data is nil if there is none.
 // It blocks.
-func (s *Store) stored(f *hub.Fleet, session string) (history.Item, error) {
+func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
 	unsaved, archived := f.Summaries.Locate(session)
-	archive := s.archive.Load()
+	archive := d.archive.Load()
 	switch {
 	case unsaved != nil:
 		return *unsaved, nil
@@ -29,11 +29,12 @@ func (s *Store) stored(f *hub.Fleet, session string) (history.Item, error) {
 	return (*archive).Get(history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: session})
 }
 
-// recall brings a session's summary back into memory (R1602). The caller holds applied.mu.
-func (s *Store) recall(f *hub.Fleet, session string) {
-	it, err := s.stored(f, session)
+// Recall brings a session's summary back into memory (R1602). It blocks. It must not
+// overlap a read-back's start or the applying of a record.
+func (d *State) Recall(f *hub.Fleet, session string) {
+	it, err := d.stored(f, session)
 	if err == nil && it.Data != nil {
-		err = s.recallTotals(f, it)
+		err = d.recallTotals(f, it)
 	}
 	if err == nil && it.Data != nil {
 		err = f.Summaries.Load(it)
@@ -41,34 +42,25 @@ func (s *Store) recall(f *hub.Fleet, session string) {
 	if err == nil {
 		return
 	}
-	it.Name, it.At, it.Millis = session, s.applied.place, time.Now().UnixMilli()
+	it.Name, it.At, it.Millis = session, d.place, time.Now().UnixMilli()
 	f.Summaries.Forget(it)
-	if skipped, ok := s.lines.Allow(time.Now()); ok {
-		s.hub.Log.Warn("cannot read a session's summary from the checkpoint; it is incomplete from now on", "error", err,
+	if skipped, ok := d.lines.Allow(time.Now()); ok {
+		d.hub.Log.Warn("cannot read a session's summary from the checkpoint; it is incomplete from now on", "error", err,
 			"session", termsafe.ForLog(session), "fleet", f.Name, "lines_left_out", skipped)
 	}
 }
 
-// Recall has the summary of a newly claimed session brought back into memory, so that it
-// gets its row. It does not block.
-func (s *Store) Recall(f *hub.Fleet, session string) {
-	if unsaved, archived := f.Summaries.Locate(session); unsaved == nil && !archived {
-		return
-	}
-	_ = s.inBackground(f.Name, func() {
-		s.applied.mu.Lock()
-		defer s.applied.mu.Unlock()
-		if !s.restoring.Load() {
-			s.recall(f, session)
-			f.Summaries.Fit()
-		}
-	})
+// SeekOwner reads a session's owner from the archive. It takes a summary that cannot be read
+// for none, as Recall will. It blocks, and must not overlap the applying of a record.
+func (d *State) SeekOwner(f *hub.Fleet, session string) {
+	it, _ := d.stored(f, session)
+	f.Summaries.NoteSought(session, it)
 }
 
 // TableOf returns a table with a session's summary, if there is one: the fleet's, or a
 // scratch table. It blocks.
-func (s *Store) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
-	it, err := s.stored(f, session)
+func (d *State) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
+	it, err := d.stored(f, session)
 	if err != nil || it.Data == nil {
 		return f.Summaries, err
 	}
@@ -78,7 +70,6 @@ func (s *Store) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
 
 // ArchiveQuery asks for a fleet's summaries that are not in memory, the newest first.
 type ArchiveQuery struct {
-	Turn   string // the fleet in whose turn it reads
 	Fleet  *hub.Fleet
 	Filter *aep.Filter
 	Before summary.Place // zero for the newest
@@ -94,9 +85,12 @@ type Archived struct {
 	Damaged bool // some could not be read
 }
 
-// ReadArchive blocks.
-func (s *Store) ReadArchive(q ArchiveQuery) (found Archived, err error) {
-	archive := s.archive.Load()
+// Stepper calls step until that returns false or fails, and lets other work in between.
+type Stepper func(step func(context.Context) (more bool, err error)) error
+
+// ReadArchive answers a query, one summary in each step. It blocks.
+func (d *State) ReadArchive(q ArchiveQuery, inSteps Stepper) (found Archived, err error) {
+	archive := d.archive.Load()
 	if archive == nil || !q.Fleet.Summaries.HasArchived() {
 		return found, nil
 	}
@@ -112,7 +106,7 @@ func (s *Store) ReadArchive(q ArchiveQuery) (found Archived, err error) {
 	}
 	found.Table = q.Fleet.Summaries.Scratch()
 	room := maxListedBytes
-	err = s.InSteps(q.Turn, func(context.Context) (more bool, err error) {
+	err = inSteps(func(context.Context) (more bool, err error) {
 		it, from, err := nextNewest(lists)
 		if err != nil || from == nil || it.Millis < q.Millis {
 			return false, err

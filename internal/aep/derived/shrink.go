@@ -1,4 +1,4 @@
-package store
+package derived
 
 import (
 	"slices"
@@ -41,11 +41,11 @@ type fleetCut struct {
 
 // shrinkArchive does a round of shrinking, and reports whether it has erased a summary. If
 // none is under way, it begins one if it may and if the archive is over its limit.
-func (k *sink) shrinkArchive(archive history.Archive, now time.Time, mayBegin bool) (erased bool, err error) {
-	u, limit := &k.upkeep, max(k.state.MaxBytes/archiveShare, minArchiveBytes)
+func (d *State) shrinkArchive(archive history.Archive, now time.Time, mayBegin bool) (erased bool, err error) {
+	u, limit := &d.upkeep, max(d.log.MaxBytes/archiveShare, minArchiveBytes)
 	if u.shrinking == nil && mayBegin && (now.After(u.measureAt) || u.savedBytes > limit/8) {
 		u.savedBytes, u.measureAt = 0, now.Add(measureInterval)
-		u.shrinking, err = k.measure(archive, limit)
+		u.shrinking, err = d.measure(archive, limit)
 	}
 	s := u.shrinking
 	switch {
@@ -54,7 +54,7 @@ func (k *sink) shrinkArchive(archive history.Archive, now time.Time, mayBegin bo
 		erased, err = s.erase(archive)
 	default:
 		err = s.count(archive)
-		k.warnOfCuts(s)
+		d.warnOfCuts(s)
 	}
 	if erased || err != nil {
 		u.measureAt = now.Add(upkeepInterval)
@@ -66,13 +66,13 @@ func (k *sink) shrinkArchive(archive history.Archive, now time.Time, mayBegin bo
 }
 
 // measure returns nil if the archive is within its limit.
-func (k *sink) measure(archive history.Archive, limit int64) (*shrinking, error) {
+func (d *State) measure(archive history.Archive, limit int64) (*shrinking, error) {
 	sizes, err := archive.SummaryBytes()
 	s := &shrinking{limit: limit, excess: -limit}
 	for name, size := range sizes {
 		s.excess += size
 		s.fleets = append(s.fleets, &fleetCut{
-			fleet: k.s.hub.StoredFleet(name), walk: archiveWalk{fleet: name}, bytes: size, people: summary.Holdings{},
+			fleet: d.hub.StoredFleet(name), walk: archiveWalk{fleet: name}, bytes: size, people: summary.Holdings{},
 		})
 	}
 	if err != nil || s.excess <= 0 {
@@ -105,14 +105,14 @@ func (s *shrinking) count(archive history.Archive) error {
 	return nil
 }
 
-func (k *sink) warnOfCuts(s *shrinking) {
+func (d *State) warnOfCuts(s *shrinking) {
 	if !s.counted {
 		return
 	}
 	for _, c := range s.fleets {
 		c.fleet.NoteHeld(hub.HeldForHistory)
-		if skipped, ok := k.s.lines.Allow(time.Now()); ok {
-			k.s.hub.Log.Warn("stored summaries are at their limit, forgetting the oldest; raise SLUICE_HISTORY or lower SLUICE_HISTORY_AGE",
+		if skipped, ok := d.lines.Allow(time.Now()); ok {
+			d.hub.Log.Warn("stored summaries are at their limit, forgetting the oldest; raise SLUICE_HISTORY or lower SLUICE_HISTORY_AGE",
 				"limit", s.limit, "fleet", c.fleet.Name, "lines_left_out", skipped)
 		}
 	}

@@ -1,0 +1,147 @@
+package derived
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+// This file turns the state into the items of a checkpoint, and back. Nothing in it
+// overlaps an insert.
+
+// describe passes the state that has no item. clocks has that of each fleet's ids.
+func (d *State) describe(c *fields.Codec, clocks map[*hub.Fleet]uint64) {
+	d.hub.Summaries.DescribeState(c)
+	fleets := d.hub.All()
+	losers := slices.DeleteFunc(slices.Clone(fleets), func(f *hub.Fleet) bool { return !f.Summaries.HasLoss() })
+	fields.List(c, &fleets, func(c *fields.Codec, f **hub.Fleet) {
+		fleet := d.describeName(c, *f)
+		fleet.Summaries.DescribeState(c)
+		clock := clocks[fleet]
+		fields.Number(c, &clock)
+		clocks[fleet] = clock
+	})
+	if c.Tail(len(losers) > 0) {
+		fields.List(c, &losers, func(c *fields.Codec, f **hub.Fleet) { d.describeName(c, *f).Summaries.DescribeLoss(c) })
+	}
+}
+
+// describeName passes a fleet's name, and returns the fleet of that name.
+func (d *State) describeName(c *fields.Codec, f *hub.Fleet) *hub.Fleet {
+	var name string
+	if !c.Reading() {
+		name = f.Name
+	}
+	fields.Text(c, &name)
+	return d.hub.StoredFleet(name)
+}
+
+// Cut implements history.Deriver.
+func (d *State) Cut(whole bool) (state []byte, keys []history.ItemKey) {
+	clocks := map[*hub.Fleet]uint64{}
+	for _, f := range d.hub.All() {
+		clocks[f] = f.IDs.Clock()
+		for _, run := range f.IDs.Cut(whole) {
+			keys = append(keys, history.ItemKey{Kind: history.ItemIDs, Fleet: f.Name, Name: strconv.FormatUint(run, 10)})
+		}
+		for _, name := range f.Summaries.Unsaved(whole) {
+			keys = append(keys, history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: name})
+		}
+	}
+	return fields.Write(history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, clocks) }), keys
+}
+
+func runOf(key history.ItemKey) uint64 {
+	run, _ := strconv.ParseUint(key.Name, 10, 64)
+	return run
+}
+
+// Item implements history.Deriver.
+func (d *State) Item(key history.ItemKey) (it history.Item) {
+	if f := d.hub.Find(key.Fleet); key.Kind == history.ItemIDs {
+		it = f.IDs.Item(runOf(key))
+	} else {
+		it = f.Summaries.Item(key.Name)
+	}
+	it.ItemKey = key
+	return it
+}
+
+// Saved implements history.Deriver.
+func (d *State) Saved(it history.Item) {
+	d.upkeep.savedBytes += int64(len(it.Data))
+	switch f := d.hub.Find(it.Fleet); it.Kind {
+	case history.ItemUsage:
+		d.savedTotals(it)
+	case history.ItemIDs:
+		f.IDs.Saved(runOf(it.ItemKey), it)
+	default:
+		f.Summaries.Saved(it)
+	}
+}
+
+// Discard implements history.Deriver.
+func (d *State) Discard() {
+	d.discardTotals()
+	for _, f := range d.hub.All() {
+		f.IDs.Discard()
+		f.Summaries.Discard()
+	}
+}
+
+// load fills an empty hub from the state that Cut has returned, and from items.
+func (d *State) load(state []byte, items []history.Item) error {
+	clocks := map[*hub.Fleet]uint64{}
+	if err := fields.Read(state, history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, clocks) }); err != nil {
+		return err
+	}
+	runs := map[string]map[uint64][]byte{}
+	for _, it := range items {
+		if it.Kind != history.ItemIDs {
+			continue
+		}
+		if runs[it.Fleet] == nil {
+			runs[it.Fleet] = map[uint64][]byte{}
+		}
+		runs[it.Fleet][runOf(it.ItemKey)] = it.Data
+	}
+	for f, clock := range clocks {
+		if err := f.IDs.Load(clock, runs[f.Name]); err != nil {
+			return err
+		}
+	}
+	return d.loadSummaries(items)
+}
+
+// loadSummaries adds the summaries among items.
+func (d *State) loadSummaries(items []history.Item) error {
+	for name, items := range summariesByFleet(items) {
+		if err := d.hub.StoredFleet(name).Summaries.LoadAll(items); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// salvage fills an empty hub with the intact summaries of a checkpoint that is replaced.
+func (d *State) salvage(state []byte, items []history.Item, log history.State) {
+	if d.load(state, nil) != nil {
+		return
+	}
+	for name, items := range summariesByFleet(items) {
+		d.hub.StoredFleet(name).Summaries.Salvage(items, log.Drops.Through(log.First, name)+1)
+	}
+}
+
+func summariesByFleet(items []history.Item) map[string][]history.Item {
+	byFleet := map[string][]history.Item{}
+	for _, it := range items {
+		if it.Kind == history.ItemSummary {
+			byFleet[it.Fleet] = append(byFleet[it.Fleet], it)
+		}
+	}
+	return byFleet
+}

@@ -1,0 +1,89 @@
+package derived
+
+import (
+	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+)
+
+// indexSampling is the number of batches between readings of the index's size.
+const indexSampling = 256
+
+// State keeps what a hub derives from the log in step with that log and its checkpoint.
+// Only the journal's sink may call it, unless a method says otherwise.
+type State struct {
+	// Immutable once the relay serves.
+	hub     *hub.Hub
+	journal *history.Journal // nil without a history
+
+	// Any goroutine.
+	archive atomic.Pointer[history.Archive] // nil unless the history has one
+	lines   limit.Log
+
+	// Owned by the journal's sink.
+	log         history.State  // as of the start of the latest read-back
+	place       history.Cursor // after the last event that was applied
+	readingBack bool
+	batches     int               // how many were applied
+	lastLoss    stream.Pos        // where events of all fleets were last missing, or 0
+	dropped     map[string]uint64 // each fleet's latest lost batch that its summaries know of
+	// lacksStart says that the summaries begin with a trimmed log, until the next record.
+	lacksStart  bool
+	salvaged    func()         // loads what was intact in a damaged checkpoint, or nil
+	lasting     []history.Item // from Keep, until the next Reset
+	hasRecord   bool           // a stored one has been applied in or since the latest read-back
+	lacksTotals bool           // the checkpoint lacks some totals of usage that the log may have
+	// adopted has, for each fleet, the last mark of another relay whose totals were taken.
+	adopted map[string]uint64
+
+	// Owned by the journal's saver.
+	upkeep upkeep
+}
+
+// New returns the state of a hub that has no history yet.
+func New(h *hub.Hub) *State { return &State{hub: h} }
+
+// UseJournal gives the state its history. Call it before the journal starts.
+func (d *State) UseJournal(j *history.Journal) { d.journal = j }
+
+// Fleet returns the fleet of a record, ready for events from the log.
+func (d *State) Fleet(name string) *hub.Fleet {
+	f := d.hub.StoredFleet(name)
+	f.Buffers.NoteLoss(d.lastLoss) // the fleet may be newer than the loss
+	f.Buffers.ExpectRewinds()      // R855
+	return f
+}
+
+// BeforeBatch precedes a batch whose first record ends at a place.
+func (d *State) BeforeBatch(first history.Cursor) {
+	d.batches++
+	if d.batches%indexSampling == 0 {
+		d.hub.Summaries.SetIndexBytes(d.journal.IndexBytes())
+	}
+	if d.lacksStart && first.Time != 0 {
+		d.lacksStart = false
+		d.hub.Summaries.NoteLoss(summary.Place{}, first.Time)
+	}
+}
+
+// BeforeRecord precedes each record.
+func (d *State) BeforeRecord(r *history.Record) {
+	if !d.hasRecord && r.Kind != history.KindTransient {
+		d.hasRecord = true
+		d.beginTotals(r.After.Time)
+	}
+}
+
+// Advance says that the hub has all events up to a place.
+func (d *State) Advance(place history.Cursor) { d.place = place }
+
+// Restored ends a read-back.
+func (d *State) Restored() {
+	d.endRecounts()
+	d.lacksStart = false
+	d.readingBack = false
+}

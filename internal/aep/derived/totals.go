@@ -1,0 +1,170 @@
+package derived
+
+import (
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+)
+
+// This file keeps the totals of usage in step with the history (R2304 to R2306).
+
+// Keep implements history.Deriver.
+func (d *State) Keep(items []history.Item) { d.lasting = items }
+
+// Lasting implements history.Deriver.
+func (d *State) Lasting(whole bool) []history.Item {
+	d.hub.Usage.Advance(d.journal.Stats().Applied)
+	return d.hub.Usage.Items(whole)
+}
+
+// reopenTotals begins a read-back. Totals of the same log stay, because it may no longer
+// have their events. It precedes any other change to the sink.
+func (d *State) reopenTotals(log history.State) {
+	books, read := d.hub.Usage, d.place.Batch
+	if log.Boot == d.log.Boot && read <= log.Last {
+		books.Advance(read)
+	} else {
+		books.Clear()
+	}
+	loaded := d.loadUsage(d.lasting, log.Last)
+	d.lasting, d.hasRecord = nil, false
+	d.adopted = map[string]uint64{}
+	d.lacksTotals = books.AreKept() && (loaded.NoExtent || loaded.Damaged > 0)
+	if loaded.Damaged > 0 {
+		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
+	}
+	start := sync.OnceValue(d.startOfLog)
+	books.Begin(start)
+	if lost := log.Drops.Common(log.First); lost > 0 {
+		books.NoteLoss("", lost, start)
+	}
+	if log.Drops != nil {
+		d.noteDroppedTotals(log.Drops.Fleets)
+	}
+}
+
+// loadUsage adds the totals among items, and the fleets that have some. last is the log's
+// last batch.
+func (d *State) loadUsage(items []history.Item, last uint64) usage.Loaded {
+	for _, it := range items {
+		if it.Kind == history.ItemUsage && it.Fleet != "" {
+			d.hub.StoredFleet(it.Fleet)
+		}
+	}
+	return d.hub.Usage.Load(items, last)
+}
+
+func (d *State) noteDroppedTotals(fleets map[string]history.Drop) {
+	for name, drop := range fleets {
+		d.hub.Usage.NoteLoss(name, drop.Batch, func() int64 { return drop.Millis })
+	}
+}
+
+// BeforeDeletion precedes a deletion.
+func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
+	err := d.adoptErased(f, marker.After.Batch)
+	if err != nil || d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasArchived() {
+		d.noteErased(f.Name, marker.After)
+	}
+}
+
+// adoptErased takes the totals of another relay that has saved beyond a deletion. That one
+// may have erased the session's events before this one has read them.
+func (d *State) adoptErased(f *hub.Fleet, deletion uint64) error {
+	archive := d.archive.Load()
+	if archive == nil || deletion <= d.adopted[f.Name] {
+		return nil
+	}
+	mark, err := (*archive).Get(history.ItemKey{Kind: history.ItemMark})
+	if err != nil || mark.At.Batch < deletion {
+		return err
+	}
+	if err := d.adoptTotals(*archive, f, 0, time.Now().UnixMilli()); err != nil {
+		return err
+	}
+	d.adopted[f.Name] = mark.At.Batch
+	return nil
+}
+
+// startOfLog returns when the oldest record was stored, or 0.
+func (d *State) startOfLog() (millis int64) {
+	_ = d.journal.Scan(func(r *history.Record) bool { // without it, the totals only promise less
+		millis = r.After.Time
+		return false
+	})
+	return millis
+}
+
+// recount fills the totals from the whole log, where the checkpoint's summaries would
+// hide its events.
+func (d *State) recount() error {
+	d.hub.Log.Info("counting the totals of usage from the history")
+	r := d.newRecount()
+	var scanner aep.Scanner
+	return d.journal.Scan(func(record *history.Record) bool {
+		if record.Kind == history.KindDelete {
+			r.delete(record.Fleet, record.Session, record.After)
+		} else if ev, err := entry.ParseRecord(&scanner, record); err == nil {
+			r.add(record.Fleet, ev, record.After, record.Stamp)
+		}
+		return true
+	})
+}
+
+// RecallWithTwin is Recall for an event. The session brings its twin, so that what both
+// report counts once.
+func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
+	if !f.Summaries.MayLackPair(ev) {
+		return
+	}
+	summary.RecallPair(ev.Session(), func(name string) bool {
+		d.Recall(f, name)
+		_, exists := f.Summaries.ExtentOf(name)
+		return exists
+	})
+}
+
+// recallTotals precedes the loading of a summary. If another relay has saved that with
+// events that this one has yet to read, the totals need them from there too (USAGE-1).
+func (d *State) recallTotals(f *hub.Fleet, it history.Item) error {
+	archive, applied := d.archive.Load(), d.place
+	if archive == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
+		return nil
+	}
+	return d.adoptTotals(*archive, f, applied.Time, it.Millis)
+}
+
+// adoptTotals takes a fleet's saved days from one time to another, in Unix milliseconds.
+func (d *State) adoptTotals(archive history.Archive, f *hub.Fleet, from, to int64) error {
+	for _, key := range d.hub.Usage.KeysOf(f.Name, from, to) {
+		day, err := archive.Get(key)
+		if err != nil {
+			return err
+		}
+		d.hub.Usage.Adopt(day)
+	}
+	return nil
+}
+
+// beginTotals says when the log begins, in case it was empty at the start.
+func (d *State) beginTotals(millis int64) { d.hub.Usage.Begin(func() int64 { return millis }) }
+
+// endRecounts says that a read-back has made up for damaged totals as far as it can.
+func (d *State) endRecounts() { d.hub.Usage.Recounted() }
+
+func (d *State) savedTotals(it history.Item) { d.hub.Usage.Saved(it) }
+
+func (d *State) discardTotals() { d.hub.Usage.Discard() }
+
+// totalsAreDue reports, once, that stored totals must go or be replaced.
+func (d *State) totalsAreDue() bool { return d.hub.Usage.TakeDue() }
+
+// ExpireTotals removes the totals that are too old, with or without a history. Call it
+// every second. Any goroutine.
+func (d *State) ExpireTotals(now time.Time) { d.hub.Usage.Expire(now) }
