@@ -39,7 +39,7 @@ func (d *State) describeName(c *fields.Codec, f *hub.Fleet) *hub.Fleet {
 	return d.hub.StoredFleet(name)
 }
 
-// Cut implements history.Deriver.
+// Cut implements history.ItemSource.
 func (d *State) Cut(whole bool) (state []byte, keys []history.ItemKey) {
 	clocks := map[*hub.Fleet]uint64{}
 	for _, f := range d.hub.All() {
@@ -59,7 +59,7 @@ func runOf(key history.ItemKey) uint64 {
 	return run
 }
 
-// Item implements history.Deriver.
+// Item implements history.ItemSource.
 func (d *State) Item(key history.ItemKey) (it history.Item) {
 	if f := d.hub.Find(key.Fleet); key.Kind == history.ItemIDs {
 		it = f.IDs.Item(runOf(key))
@@ -70,7 +70,7 @@ func (d *State) Item(key history.ItemKey) (it history.Item) {
 	return it
 }
 
-// Saved implements history.Deriver.
+// Saved implements history.ItemSource.
 func (d *State) Saved(it history.Item) {
 	d.upkeep.savedBytes += int64(len(it.Data))
 	switch f := d.hub.Find(it.Fleet); it.Kind {
@@ -83,7 +83,7 @@ func (d *State) Saved(it history.Item) {
 	}
 }
 
-// Discard implements history.Deriver.
+// Discard implements history.ItemSource.
 func (d *State) Discard() {
 	d.discardTotals()
 	for _, f := range d.hub.All() {
@@ -124,16 +124,6 @@ func (d *State) loadSummaries(items []history.Item) error {
 		}
 	}
 	return nil
-}
-
-// salvage fills an empty hub with the intact summaries of a checkpoint that is replaced.
-func (d *State) salvage(state []byte, items []history.Item, log history.State) {
-	if d.load(state, nil) != nil {
-		return
-	}
-	for name, items := range summariesByFleet(items) {
-		d.hub.StoredFleet(name).Summaries.Salvage(items, log.Drops.Through(log.First, name)+1)
-	}
 }
 
 func summariesByFleet(items []history.Item) map[string][]history.Item {

@@ -6,26 +6,35 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
-	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// eachDrop visits the fleets that had lost batches when the read-back began.
-func (d *State) eachDrop(visit func(*hub.Fleet, history.Drop)) {
+// loseTrimmed tells of all that retention had removed when the read-back began (R1607).
+func (d *State) loseTrimmed() {
+	if lost := d.log.Drops.Common(d.log.First); lost > 0 {
+		d.lacksStart = true
+		d.hub.Usage.NoteLoss("", lost, d.startOfLog)
+		d.hub.Summaries.NoteLoss(summary.Place{}, time.Now().UnixMilli())
+		d.NoteLoss()
+	}
 	if d.log.Drops == nil {
 		return
 	}
+	d.noteDroppedTotals(d.log.Drops.Fleets)
 	for name, drop := range d.log.Drops.Fleets {
-		visit(d.hub.StoredFleet(name), drop)
+		d.dropped[name] = drop.Batch
+		f := d.hub.StoredFleet(name)
+		f.Summaries.NoteLoss(summary.Place{}, drop.Millis)
+		f.Buffers.NoteLoss(d.hub.Events.Next())
 	}
 }
 
-// noteLackingStarts tells empty summaries what retention has removed (R1607).
-func (d *State) noteLackingStarts() {
-	if d.lacksStart {
-		d.hub.Summaries.NoteLoss(summary.Place{}, time.Now().UnixMilli())
-	}
-	d.eachDrop(func(f *hub.Fleet, drop history.Drop) { f.Summaries.NoteLoss(summary.Place{}, drop.Millis) })
+// forgetSummaryLosses takes back what loseTrimmed has told the summaries. A checkpoint has
+// the trimmed events, and says itself what its summaries lack.
+func (d *State) forgetSummaryLosses() {
+	d.hub.Summaries.ForgetLosses()
+	d.lacksStart = false
+	clear(d.dropped)
 }
 
 // Dropped takes a hole in the log.

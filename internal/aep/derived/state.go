@@ -25,23 +25,26 @@ type State struct {
 	lines   limit.Log
 
 	// Owned by the journal's sink.
-	log         history.State  // as of the start of the latest read-back
+	reading
+	batches int // how many were applied
+
+	// Owned by the journal's saver, which waits while Open runs.
+	upkeep upkeep
+}
+
+// reading is what lasts from one Open to the next.
+type reading struct {
+	log         history.State  // as of Open
 	place       history.Cursor // after the last event that was applied
-	readingBack bool
-	batches     int               // how many were applied
-	lastLoss    stream.Pos        // where events of all fleets were last missing, or 0
-	dropped     map[string]uint64 // each fleet's latest lost batch that its summaries know of
-	// lacksStart says that the summaries begin with a trimmed log, until the next record.
-	lacksStart  bool
-	salvaged    func()         // loads what was intact in a damaged checkpoint, or nil
-	lasting     []history.Item // from Keep, until the next Reset
-	hasRecord   bool           // a stored one has been applied in or since the latest read-back
-	lacksTotals bool           // the checkpoint lacks some totals of usage that the log may have
+	readingBack bool           // until Restored
+	hasRecord   bool           // a stored one has been applied
+	// lacksStart says that the summaries begin with a trimmed log, and wait for the first
+	// record to tell them when that log begins.
+	lacksStart bool
+	lastLoss   stream.Pos        // where events of all fleets were last missing, or 0
+	dropped    map[string]uint64 // each fleet's latest lost batch that its summaries know of
 	// adopted has, for each fleet, the last mark of another relay whose totals were taken.
 	adopted map[string]uint64
-
-	// Owned by the journal's saver.
-	upkeep upkeep
 }
 
 // New returns the state of a hub that has no history yet.
@@ -58,7 +61,8 @@ func (d *State) Fleet(name string) *hub.Fleet {
 	return f
 }
 
-// BeforeBatch precedes a batch whose first record ends at a place.
+// BeforeBatch precedes a batch whose first record ends at a place. The log's first batch
+// tells the summaries by when the trimmed ones were stored.
 func (d *State) BeforeBatch(first history.Cursor) {
 	d.batches++
 	if d.batches%indexSampling == 0 {
@@ -70,7 +74,8 @@ func (d *State) BeforeBatch(first history.Cursor) {
 	}
 }
 
-// BeforeRecord precedes each record.
+// BeforeRecord precedes each record. The first stored one begins the totals of a log that
+// was empty.
 func (d *State) BeforeRecord(r *history.Record) {
 	if !d.hasRecord && r.Kind != history.KindTransient {
 		d.hasRecord = true

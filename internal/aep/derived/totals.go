@@ -1,7 +1,6 @@
 package derived
 
 import (
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -14,44 +13,35 @@ import (
 
 // This file keeps the totals of usage in step with the history (R2304 to R2306).
 
-// Keep implements history.Deriver.
-func (d *State) Keep(items []history.Item) { d.lasting = items }
-
-// Lasting implements history.Deriver.
+// Lasting implements history.ItemSource.
 func (d *State) Lasting(whole bool) []history.Item {
 	d.hub.Usage.Advance(d.journal.Stats().Applied)
 	return d.hub.Usage.Items(whole)
 }
 
-// reopenTotals begins a read-back. Totals of the same log stay, because it may no longer
-// have their events. It precedes any other change to the sink.
-func (d *State) reopenTotals(log history.State) {
+// openTotals loads the totals, whether or not the rest of the checkpoint is of use. It
+// reports whether the checkpoint lacks some that the log may have.
+//
+// Totals in memory stay if the log is still the same, because it may no longer have their
+// events. So this precedes any other change to the state.
+func (d *State) openTotals(start history.Start) (lacking bool) {
 	books, read := d.hub.Usage, d.place.Batch
-	if log.Boot == d.log.Boot && read <= log.Last {
+	if start.Log.Boot == d.log.Boot && read <= start.Log.Last {
 		books.Advance(read)
 	} else {
 		books.Clear()
 	}
-	loaded := d.loadUsage(d.lasting, log.Last)
-	d.lasting, d.hasRecord = nil, false
-	d.adopted = map[string]uint64{}
-	d.lacksTotals = books.AreKept() && (loaded.NoExtent || loaded.Damaged > 0)
+	loaded := d.loadTotals(start.Items, start.Log.Last)
 	if loaded.Damaged > 0 {
 		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
 	}
-	start := sync.OnceValue(d.startOfLog)
-	books.Begin(start)
-	if lost := log.Drops.Common(log.First); lost > 0 {
-		books.NoteLoss("", lost, start)
-	}
-	if log.Drops != nil {
-		d.noteDroppedTotals(log.Drops.Fleets)
-	}
+	books.Begin(d.startOfLog)
+	return books.AreKept() && (loaded.NoExtent || loaded.Damaged > 0)
 }
 
-// loadUsage adds the totals among items, and the fleets that have some. last is the log's
+// loadTotals adds the totals among items, and the fleets that have some. last is the log's
 // last batch.
-func (d *State) loadUsage(items []history.Item, last uint64) usage.Loaded {
+func (d *State) loadTotals(items []history.Item, last uint64) usage.Loaded {
 	for _, it := range items {
 		if it.Kind == history.ItemUsage && it.Fleet != "" {
 			d.hub.StoredFleet(it.Fleet)
@@ -66,10 +56,12 @@ func (d *State) noteDroppedTotals(fleets map[string]history.Drop) {
 	}
 }
 
-// BeforeDeletion precedes a deletion.
+// BeforeDeletion precedes a deletion's marker. A deletion leaves the totals alone, but it
+// erases the session's events from the log, perhaps before this relay has counted them.
 func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	err := d.adoptErased(f, marker.After.Batch)
-	if err != nil || d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasArchived() {
+	neverRead := d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasArchived()
+	if err != nil || neverRead {
 		d.noteErased(f.Name, marker.After)
 	}
 }

@@ -36,7 +36,7 @@ func newUpkeep(now time.Time) upkeep {
 	return upkeep{returnBy: first, nextAt: first, measureAt: first}
 }
 
-// Upkeep implements history.Deriver.
+// Upkeep implements history.ItemSource.
 func (d *State) Upkeep() (due bool) {
 	now, u := time.Now(), &d.upkeep
 	var errs []error

@@ -14,9 +14,11 @@
 // Journal schedules. The Journal keeps an index for that.
 //
 // If the Log implements Checkpoints, the Journal saves its index and its sink's state
-// there (saver.go), and a start reads only the batches that follow (resume.go). A save
-// does not stop the journal, so an item may be newer than the checkpoint's mark. Whoever
-// loads an item must therefore cut it back, or skip what it already has.
+// there (saver.go), and a start reads only the batches that follow (resume.go). The sink
+// gets all that it needs for that in one [Start].
+//
+// A save does not stop the journal, so an item may be newer than the checkpoint's mark.
+// Whoever loads an item must therefore cut it back, or skip what it already has.
 //
 // Thread rule: one mutex guards a Journal's queue and its batch in flight, and
 // another its index.

@@ -33,12 +33,18 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s.store, s.reread, f.unusable = nil, reread, nil
 	store, canStore := f.cfg.Log.(Checkpoints)
 	sink, canDerive := f.sink.(Deriver)
+	start := Start{Log: state}
 	if !canStore || !canDerive {
-		f.reset(state, nil, nil)
-		return nil
+		return f.beginWithOldest(start)
 	}
 	s.sink, s.savedAt, s.retry = sink, time.Now(), false
-	err := f.resume(state, store, sink)
+	start.Saves = true
+	start.Archive, _ = store.(Archive)
+	var err error
+	start.Items, err = store.Load(f.ctx)
+	if err == nil {
+		start.Salvage, err = f.resume(start, sink)
+	}
 	unusable := errors.Is(err, ErrNoCheckpoint) || errors.Is(err, ErrDamaged) || errors.Is(err, errNotContinued)
 	if err != nil && !unusable && (f.loadFailures < maxLoadFailures || f.ctx.Err() != nil) {
 		f.loadFailures++
@@ -50,77 +56,100 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 		return nil
 	}
 
-	s.lineage, s.number, s.retry = rand.Uint64(), 0, true
-	if archive, ok := store.(Archive); ok && !unusable {
-		store, sink = nil, nil // it may be the only copy, and the next start may reach it
-	} else if ok {
-		if err := archive.Clear(f.ctx, s.lineage); err != nil {
-			f.cfg.Logger.Warn("cannot begin a checkpoint, so the next start reads the whole history too", "error", err)
-			store, sink = nil, nil
-		}
+	s.lineage, s.number = rand.Uint64(), 0
+	s.retry, f.unusable = true, err
+	// An archive that is only out of reach stays as it is. It may be the only copy, and the
+	// next start may reach it.
+	if start.Archive == nil || (unusable && f.clear(start.Archive)) {
+		s.store = store
+		return f.beginWithOldest(start)
 	}
-	s.store, f.unusable = store, err
-	f.reset(state, store, sink)
-	return nil
+	return f.beginWithOldest(Start{Log: state, Items: start.Items})
 }
 
-// reset empties the index and the sink. store and sink are nil without checkpoints.
-func (f *follower) reset(state State, store Checkpoints, sink Deriver) {
+// clear makes room for a new checkpoint, and reports whether it could.
+func (f *follower) clear(archive Archive) bool {
+	err := archive.Clear(f.ctx, f.saver.lineage)
+	if err != nil {
+		f.cfg.Logger.Warn("cannot begin a checkpoint, so the next start reads the whole history too", "error", err)
+	}
+	return err == nil
+}
+
+// beginWithOldest starts a read-back of the whole log.
+func (f *follower) beginWithOldest(start Start) error {
+	f.reset(start)
+	sink, canDerive := f.sink.(Deriver)
+	if !canDerive {
+		return nil
+	}
+	f.sinkMu.Lock()
+	defer f.sinkMu.Unlock()
+	_, err := sink.Open(f.ctx, start)
+	return err
+}
+
+// reset empties the index and the sink.
+func (f *follower) reset(start Start) {
+	state := start.Log
 	f.next, f.reportedAt = 0, time.Now()
 	if state.First <= 1 || state.Drops.Common(state.First) < state.First-1 {
 		f.next = max(state.First, 1) // the sink expects some fleet's whole log, so a trim must be noticed
 	}
 	f.erasedTo = state.Drops.deletions(state.First)
-	archive, _ := store.(Archive)
 	f.update(func() { f.state, f.head = state, state.Start() })
 	f.sinkMu.Lock()
 	defer f.sinkMu.Unlock()
 	f.placed, f.limits = state.Start(), state
 	f.saver.bytes.Store(0)
 	f.saver.deleted.Store(0)
-	f.index.reset(state, store != nil, archive)
+	f.index.reset(state, start.Saves, start.Archive)
 	f.ledger.reset(state, nil)
 	f.sink.Reset(state)
-	if sink != nil {
-		sink.Begin(archive)
-	}
 }
 
-// resume loads the checkpoint into the index and the sink.
-func (f *follower) resume(state State, store Checkpoints, sink Deriver) error {
-	items, err := store.Load(f.ctx)
-	sink.Keep(items)
+// resume loads the checkpoint into the index and the sink. With an error, it may return
+// what the sink has salvaged.
+func (f *follower) resume(start Start, sink Deriver) (*Salvage, error) {
+	m, err := readMark(start)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	i := slices.IndexFunc(items, func(it Item) bool { return it.ItemKey == markKey })
-	if i < 0 {
-		return ErrNoCheckpoint
-	}
-	var m mark
-	if err := fields.Read(items[i].Data, CheckpointVersion, m.describe); err != nil {
-		return fmt.Errorf("%w: the checkpoint's mark: %w", ErrDamaged, err)
-	}
-	m.placed.Log = Hash(state.Boot)
-	if state.Drops, err = f.checkContinues(&m); err != nil {
-		return err
+	start.Log.Drops, err = f.checkContinues(m)
+	if err != nil {
+		return nil, err
 	}
 
-	f.reset(state, store, sink)
+	f.reset(start)
 	f.sinkMu.Lock()
 	defer f.sinkMu.Unlock()
 	f.placed = m.placed
-	f.ledger.reset(state, m.runs)
-	f.ledger.trim(state.First, state.Drops) // what went while no relay ran is not counted
-	if err := f.index.resume(&m, items); err != nil {
-		return err
+	f.ledger.reset(start.Log, m.runs)
+	f.ledger.trim(start.Log.First, start.Log.Drops) // what went while no relay ran is not counted
+	if err := f.index.resume(m, start.Items); err != nil {
+		return nil, err
 	}
-	if err := sink.Resume(f.ctx, m.placed, m.sink, items); err != nil {
-		return err
+	start.Mark = &StartMark{Placed: m.placed, State: m.sink}
+	if salvage, err := sink.Open(f.ctx, start); err != nil {
+		return salvage, err
 	}
 	f.saver.lineage, f.saver.number = m.lineage, m.number
 	f.next = m.number + 1
-	return nil
+	return nil, nil
+}
+
+// readMark finds the mark among a checkpoint's items.
+func readMark(start Start) (*mark, error) {
+	i := slices.IndexFunc(start.Items, func(it Item) bool { return it.ItemKey == markKey })
+	if i < 0 {
+		return nil, ErrNoCheckpoint
+	}
+	m := new(mark)
+	if err := fields.Read(start.Items[i].Data, CheckpointVersion, m.describe); err != nil {
+		return nil, fmt.Errorf("%w: the checkpoint's mark: %w", ErrDamaged, err)
+	}
+	m.placed.Log = Hash(start.Log.Boot)
+	return m, nil
 }
 
 // checkContinues makes sure that the log has all deletions that follow a mark, and can say

@@ -33,14 +33,12 @@ const (
 type Deriver interface {
 	Sink
 	ItemSource
-	// Keep precedes Reset with the checkpoint's items, usable or not, for those that outlast it.
-	Keep(items []Item)
-	// Begin follows Reset if there will be checkpoints. archive may be nil.
-	Begin(archive Archive)
-	// Resume follows Begin if there is a checkpoint: state is from Cut, and items lacks
-	// the summaries that an archive has. The sink is then given the batches after placed.
-	// An item may already reflect some of them. After an error comes another Reset.
-	Resume(ctx context.Context, placed Cursor, state []byte, items []Item) error
+	// Open follows Reset, whether or not there are checkpoints. The sink is then given the
+	// batches after start.Mark, or all. An item may already reflect some of them.
+	//
+	// Only a start with a mark can fail. Another Reset follows then, and if the checkpoint
+	// is replaced, the next Open gets back what this one could salvage from it, or nil.
+	Open(ctx context.Context, start Start) (*Salvage, error)
 }
 
 // ItemSource is the part of a Deriver that a save reads.

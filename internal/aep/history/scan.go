@@ -1,7 +1,7 @@
 package history
 
 // Scan passes the log's stored records to visit, the oldest first, until that returns
-// false. It leaves out damaged batches. A Sink calls it while it is reset or resumed.
+// false. It leaves out damaged batches. A Sink calls it while it is opened.
 func (j *Journal) Scan(visit func(*Record) (more bool)) error {
 	for from, to := max(j.First(), 1), j.State().Last; from <= to; {
 		slice, err := j.read(j.ctx, from, to, pageBytes)

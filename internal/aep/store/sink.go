@@ -47,28 +47,24 @@ func (k *sink) Reset(state history.State) {
 	k.s.window.Store(&window{k.s.hub.Events.Next(), state.Start()})
 	k.s.applied.place = state.Start()
 	k.s.applied.mu.Unlock()
-	k.derived.Reset(state)
 }
 
-// Keep implements history.Deriver.
-func (k *sink) Keep(items []history.Item) { k.derived.Keep(items) }
-
-// Begin implements history.Deriver.
-func (k *sink) Begin(archive history.Archive) { k.derived.Begin(archive) }
-
-// Resume implements history.Deriver.
-func (k *sink) Resume(ctx context.Context, placed history.Cursor, state []byte, items []history.Item) error {
-	if err := k.derived.Resume(ctx, state, items); err != nil {
-		return err
+// Open implements history.Deriver. A checkpoint has no events, so the buffers get theirs
+// back from the log.
+func (k *sink) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
+	salvage, err := k.derived.Open(ctx, start)
+	if err != nil || start.Mark == nil {
+		return salvage, err
 	}
+	placed := start.Mark.Placed
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	if err := k.refill(ctx, placed.Batch); err != nil {
-		return err
+		return nil, err
 	}
 	k.s.window.Store(&window{k.s.hub.Events.Next(), placed})
 	k.advance(placed)
-	return nil
+	return nil, nil
 }
 
 // advance notes that memory has all events up to a place. The caller holds applied.mu.

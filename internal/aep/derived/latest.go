@@ -1,0 +1,90 @@
+package derived
+
+import (
+	"math"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// This file chooses the summaries that a start loads from the archive.
+
+const (
+	// RememberedSessions times a fleet's session limit is how many evicted sessions its
+	// buffers are sure to remember, so that a replay can mark them.
+	RememberedSessions = 4
+	// archivePage is how many summaries one read of the archive returns.
+	archivePage = 256
+)
+
+// latestArchived returns the summaries of all fleets that may have a row or a buffer.
+func (d *State) latestArchived(archive history.Archive) (all []history.Item, _ error) {
+	for _, f := range d.hub.All() {
+		for class := range uint8(history.Classes) {
+			items, err := d.latestOfClass(archive, f, class)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, items...)
+		}
+	}
+	return all, nil
+}
+
+// latestOfClass returns the newest summaries of a class, and beyond those the ones to which
+// their people's shares may give a row (R1863).
+func (d *State) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
+	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
+	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())
+	counts, sizes, now := summary.Holdings{}, summary.Holdings{}, time.Now().UnixMilli()
+	counted := 0 // of taken; a small archive needs no counts
+	var bytes, mostRows, mostBytes int64
+	for before := afterAll; ; {
+		items, err := archive.Summaries(f.Name, class, before, archivePage)
+		if err != nil {
+			return nil, err
+		}
+		if len(taken) < newest && bytes < room {
+			taken = append(taken, items...)
+			bytes += dataBytes(items)
+		} else if len(items) > 0 {
+			f.Summaries.NoteArchived()
+			if !summary.MayHaveRow(items[0], now) {
+				return taken, nil
+			}
+			if counted < len(taken) {
+				countPeople(counts, sizes, taken[counted:])
+				counted = len(taken)
+				mostRows, mostBytes = counts.Level(int64(counted)-rows+1), sizes.Level(sizes.Sum().Amount-room+1)
+			}
+			for _, it := range items {
+				if person := counts.PersonIn(it); counts[person].Amount <= mostRows && sizes[person].Amount <= mostBytes {
+					taken = append(taken, it)
+				}
+			}
+		}
+		if len(items) < archivePage {
+			return taken, nil
+		}
+		before = items[len(items)-1].At
+	}
+}
+
+func countPeople(counts, sizes summary.Holdings, items []history.Item) {
+	for _, it := range items {
+		person := counts.PersonIn(it)
+		counts.Add(person, summary.Holding{Amount: 1})
+		sizes.Add(person, summary.Holding{Amount: int64(len(it.Data))})
+	}
+}
+
+var afterAll = history.Cursor{Batch: math.MaxUint64}
+
+func dataBytes(items []history.Item) (n int64) {
+	for _, it := range items {
+		n += int64(len(it.Data))
+	}
+	return n
+}

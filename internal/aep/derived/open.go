@@ -1,0 +1,108 @@
+package derived
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+// Open begins a read-back, as history.Deriver describes. The hub has just dropped its
+// sessions, so only the totals are left of an earlier one.
+//
+// It first sets everything up for a read of the whole log, with the losses that the log's
+// trims mean for that. A checkpoint then takes back those losses that it makes up for.
+func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
+	lacksTotals := d.openTotals(start) // it compares the log with the earlier one
+	d.begin(start)
+	if start.Salvage != nil {
+		d.loadSalvage(start.Salvage)
+	}
+	d.loseTrimmed()
+	if start.Mark == nil {
+		return nil, nil
+	}
+	d.forgetSummaryLosses()
+	if err := d.load(start.Mark.State, start.Items); err != nil {
+		return nil, asDamage(err)
+	}
+	if lacksTotals {
+		if err := d.recount(); err != nil {
+			return nil, err
+		}
+	}
+	if start.Archive == nil {
+		return nil, nil
+	}
+	return d.loadArchived(ctx, start)
+}
+
+// begin forgets the earlier read-back.
+func (d *State) begin(start history.Start) {
+	d.reading = reading{
+		log:         start.Log,
+		place:       start.Log.Start(),
+		readingBack: true,
+		dropped:     map[string]uint64{},
+		adopted:     map[string]uint64{},
+	}
+	d.upkeep = newUpkeep(time.Now())
+
+	var keeping summary.Keeping // only in memory
+	var archive *history.Archive
+	if start.Archive != nil {
+		keeping = summary.InArchive
+		archive = new(start.Archive) // a copy, or it would keep the start's items alive
+	} else if start.Saves {
+		keeping = summary.InCheckpoints
+	}
+	d.archive.Store(archive)
+	d.hub.Summaries.SetHistoryBytes(cmp.Or(start.Log.MaxBytes, 1<<30))
+	d.hub.Summaries.Begin(keeping, start.Log.MaxAge)
+}
+
+// loadArchived loads those of the archive's summaries that belong in memory (R1604).
+func (d *State) loadArchived(ctx context.Context, start history.Start) (*history.Salvage, error) {
+	summaries, err := d.latestArchived(start.Archive)
+	if err != nil {
+		return nil, err
+	}
+	// Another relay may have saved since start.Items was read. The totals must not be older
+	// than these summaries (USAGE-1), so they are read again after them.
+	items, err := start.Archive.Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d.loadTotals(items, start.Log.Last)
+	if err := d.loadSummaries(summaries); err != nil {
+		// The log goes on from the mark, so the intact summaries are still true, and may be
+		// all that is left of trimmed events. The read of the whole log counts nothing twice.
+		return &history.Salvage{State: start.Mark.State, Items: summaries}, asDamage(err)
+	}
+	return nil, nil
+}
+
+// loadSalvage fills the empty hub with the intact summaries of a checkpoint that is replaced.
+func (d *State) loadSalvage(salvage *history.Salvage) {
+	if d.load(salvage.State, nil) != nil {
+		return
+	}
+	for name, items := range summariesByFleet(salvage.Items) {
+		oldest := d.log.Drops.Through(d.log.First, name) + 1
+		d.hub.StoredFleet(name).Summaries.Salvage(items, oldest)
+	}
+}
+
+// asDamage marks an error of decoding, so that the journal gives the checkpoint up instead
+// of trying again.
+func asDamage(err error) error {
+	if errors.Is(err, fields.ErrInvalid) {
+		return fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
+	}
+	return err
+}

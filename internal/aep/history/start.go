@@ -1,0 +1,30 @@
+package history
+
+// Start is all that a [Deriver] needs to begin a read-back.
+type Start struct {
+	Log State
+	// Items is what the checkpoint has, even if it is of no use, because the items of kind
+	// ItemUsage outlast it. It lacks the summaries that an archive has.
+	Items []Item
+	// Saves says that there will be checkpoints. If not, the fields below are nil.
+	Saves bool
+	// Archive is nil unless the log has one.
+	Archive Archive
+	// Mark is nil unless the log continues the checkpoint.
+	Mark *StartMark
+	// Salvage is from the Open that has just failed, or nil. There is no Mark then.
+	Salvage *Salvage
+}
+
+// StartMark is the sink's part of a checkpoint's mark.
+type StartMark struct {
+	Placed Cursor // after the last stored record that the checkpoint covers
+	State  []byte // from ItemSource.Cut
+}
+
+// Salvage is what a sink wants to keep of a damaged checkpoint. The sink cannot leave it in
+// its memory or in the archive, because both are emptied before the log is read again.
+type Salvage struct {
+	State []byte // the mark's
+	Items []Item // some may be damaged
+}
