@@ -9,23 +9,128 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// loseTrimmed tells of all that retention had removed when the read-back began (R1607).
+// Cause says why events are missing. [State.Lose] has what follows from each.
+type Cause uint8
+
+// The causes of a loss.
+const (
+	// TrimmedBeforeStart is what retention had removed when the read-back began.
+	TrimmedBeforeStart Cause = iota + 1
+	// TrimmedUnread is a hole in the log: retention has overtaken this relay.
+	TrimmedUnread
+	// DamagedBatch is a batch or an event that is stored but cannot be read.
+	DamagedBatch
+	// ErasedUnread is a session whose events a deletion has erased before they were counted.
+	ErasedUnread
+	// NotRefilled is what a start from a checkpoint could not give back to the buffers.
+	NotRefilled
+)
+
+// Loss says that events are missing.
+type Loss struct {
+	Cause Cause
+	// Fleet is whose events they were, or "" if they may be anybody's. TrimmedUnread and
+	// ErasedUnread always name one.
+	Fleet string
+	// Through is where the loss ends. No lost event was stored after its Time, unless that is
+	// 0 for unknown. Of a trim's, only Batch and Time count. NotRefilled needs none.
+	Through history.Cursor
+}
+
+// Trimmed returns the loss of a fleet's batches up to a dropped one.
+func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
+	return Loss{Cause: cause, Fleet: fleet, Through: history.Cursor{Batch: drop.Batch, Time: drop.Millis}}
+}
+
+// Lose tells of a loss all that it makes incomplete, each in its own unit (DERIVED-3):
+//
+//   - The totals count in time: they are complete only since the loss (R2306). They ignore
+//     the loss of batches that they have counted.
+//   - The summaries count in places of the log. Those that were last written before the
+//     place are incomplete, and so are those that soon begin in mid-session (R1607).
+//   - The buffers count in positions of the live window. The loss lies before the next
+//     one, and a replay across it reports a gap (R817).
+//
+// The cause decides which of them it reaches:
+//
+//	Cause               Totals  Summaries                    Buffers
+//	TrimmedBeforeStart  yes     those to come; none exists   yes
+//	TrimmedUnread       yes     once for each dropped batch  the same
+//	DamagedBatch        yes     yes                          yes
+//	ErasedUnread        yes     no: the session is gone      no: the same
+//	NotRefilled         no      no: the checkpoint has them  yes
+func (d *State) Lose(l Loss) {
+	switch l.Cause {
+	case TrimmedBeforeStart:
+		d.tellTotals(l)
+		d.tellSummaries(l.Fleet, summary.Place{}, l.Through.Time)
+		d.tellBuffers(l.Fleet)
+	case TrimmedUnread:
+		d.tellTotals(l)
+		if l.Through.Batch <= d.dropped[l.Fleet] {
+			return // a read-back meets the holes that its start has told of
+		}
+		d.dropped[l.Fleet] = l.Through.Batch
+		f := d.Fleet(l.Fleet) // this may be all that the log has of it
+		d.tellSummaries(f.Name, summary.Place{Batch: l.Through.Batch, Index: math.MaxUint32}, l.Through.Time)
+		d.tellBuffers(f.Name)
+	case DamagedBatch:
+		d.tellTotals(l)
+		d.tellSummaries(l.Fleet, summary.PlaceOf(l.Through), l.Through.Time)
+		d.tellBuffers(l.Fleet)
+	case ErasedUnread:
+		d.tellTotals(l)
+	case NotRefilled:
+		d.tellBuffers(l.Fleet)
+	}
+}
+
+func (d *State) tellTotals(l Loss) {
+	d.hub.Usage.NoteLoss(l.Fleet, l.Through.Batch, func() int64 {
+		if l.Cause == TrimmedBeforeStart && l.Fleet == "" {
+			return d.startOfLog() // a read of the log, so only if the totals ask
+		}
+		if l.Cause == DamagedBatch {
+			return cmp.Or(l.Through.Time, time.Now().UnixMilli())
+		}
+		return l.Through.Time
+	})
+}
+
+func (d *State) tellSummaries(fleet string, at summary.Place, millis int64) {
+	if fleet == "" {
+		d.hub.Summaries.NoteLoss(at, millis)
+		return
+	}
+	d.hub.StoredFleet(fleet).Summaries.NoteLoss(at, millis)
+}
+
+func (d *State) tellBuffers(fleet string) {
+	next := d.hub.Events.Next()
+	if fleet != "" {
+		d.hub.StoredFleet(fleet).Buffers.NoteLoss(next)
+		return
+	}
+	d.lastLoss = next // for the fleets that do not exist yet; see Fleet
+	for _, f := range d.hub.All() {
+		f.Buffers.NoteLoss(next)
+	}
+}
+
+// loseTrimmed tells of all that retention had removed when the read-back began.
 func (d *State) loseTrimmed() {
 	if lost := d.log.Drops.Common(d.log.First); lost > 0 {
+		// The log does not say when these were stored. The present stands in for that until
+		// the first record tells better; see BeforeBatch.
 		d.lacksStart = true
-		d.hub.Usage.NoteLoss("", lost, d.startOfLog)
-		d.hub.Summaries.NoteLoss(summary.Place{}, time.Now().UnixMilli())
-		d.NoteLoss()
+		d.Lose(Loss{Cause: TrimmedBeforeStart, Through: history.Cursor{Batch: lost, Time: time.Now().UnixMilli()}})
 	}
 	if d.log.Drops == nil {
 		return
 	}
-	d.noteDroppedTotals(d.log.Drops.Fleets)
-	for name, drop := range d.log.Drops.Fleets {
-		d.dropped[name] = drop.Batch
-		f := d.hub.StoredFleet(name)
-		f.Summaries.NoteLoss(summary.Place{}, drop.Millis)
-		f.Buffers.NoteLoss(d.hub.Events.Next())
+	for fleet, drop := range d.log.Drops.Fleets {
+		d.dropped[fleet] = drop.Batch
+		d.Lose(Trimmed(TrimmedBeforeStart, fleet, drop))
 	}
 }
 
@@ -35,38 +140,4 @@ func (d *State) forgetSummaryLosses() {
 	d.hub.Summaries.ForgetLosses()
 	d.lacksStart = false
 	clear(d.dropped)
-}
-
-// Dropped takes a hole in the log.
-func (d *State) Dropped(fleets map[string]history.Drop) {
-	d.noteDroppedTotals(fleets)
-	for name, drop := range fleets {
-		if drop.Batch <= d.dropped[name] {
-			continue
-		}
-		d.dropped[name] = drop.Batch
-		f := d.Fleet(name)
-		f.Summaries.NoteLoss(summary.Place{Batch: drop.Batch, Index: math.MaxUint32}, drop.Millis)
-		f.Buffers.NoteLoss(d.hub.Events.Next())
-	}
-}
-
-// Skipped takes a damaged batch.
-func (d *State) Skipped(end history.Cursor) {
-	d.hub.Usage.NoteLoss("", end.Batch, func() int64 { return cmp.Or(end.Time, time.Now().UnixMilli()) })
-	d.hub.Summaries.NoteLoss(summary.PlaceOf(end), end.Time)
-	d.NoteLoss()
-}
-
-// NoteLoss makes replays from the buffers mark the loss (R817).
-func (d *State) NoteLoss() {
-	d.lastLoss = d.hub.Events.Next()
-	for _, f := range d.hub.All() {
-		f.Buffers.NoteLoss(d.lastLoss)
-	}
-}
-
-// noteErased says that a read-back has met the deletion of a session, but none of its events.
-func (d *State) noteErased(fleet string, marker history.Cursor) {
-	d.hub.Usage.NoteLoss(fleet, marker.Batch, func() int64 { return marker.Time })
 }

@@ -45,7 +45,7 @@ func (r *recount) add(fleet string, ev *aep.Event, after history.Cursor, stamp h
 func (r *recount) delete(fleet, session string, after history.Cursor) {
 	f := r.of(fleet)
 	if _, wasRead := f.table.ExtentOf(session); !wasRead {
-		r.state.noteErased(fleet, after)
+		r.state.Lose(Loss{Cause: ErasedUnread, Fleet: fleet, Through: after})
 	}
 	f.table.Delete(session, summary.Place{})
 	f.ids.Delete(session)

@@ -11,7 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// This file keeps the totals of usage in step with the history (R2304 to R2306).
+// This file keeps the totals of usage in step with the history (R2304 to R2306). Apart
+// from Lose, nothing else in this package calls package usage.
 
 // Lasting implements history.ItemSource.
 func (d *State) Lasting(whole bool) []history.Item {
@@ -50,19 +51,13 @@ func (d *State) loadTotals(items []history.Item, last uint64) usage.Loaded {
 	return d.hub.Usage.Load(items, last)
 }
 
-func (d *State) noteDroppedTotals(fleets map[string]history.Drop) {
-	for name, drop := range fleets {
-		d.hub.Usage.NoteLoss(name, drop.Batch, func() int64 { return drop.Millis })
-	}
-}
-
 // BeforeDeletion precedes a deletion's marker. A deletion leaves the totals alone, but it
 // erases the session's events from the log, perhaps before this relay has counted them.
 func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	err := d.adoptErased(f, marker.After.Batch)
 	neverRead := d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasArchived()
 	if err != nil || neverRead {
-		d.noteErased(f.Name, marker.After)
+		d.Lose(Loss{Cause: ErasedUnread, Fleet: f.Name, Through: marker.After})
 	}
 }
 

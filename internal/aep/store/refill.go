@@ -48,12 +48,12 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 		return err
 	}
 	for f := range r.partial {
-		f.Buffers.NoteLoss(k.s.hub.Events.Next())
+		k.derived.Lose(derived.Loss{Cause: derived.NotRefilled, Fleet: f.Name})
 	}
 	defer k.s.Ring()
 	for _, next := range slices.Backward(r.found) {
 		if next.fleet == nil {
-			k.derived.NoteLoss()
+			k.derived.Lose(derived.Loss{Cause: derived.NotRefilled})
 			continue
 		}
 		if at, ok := r.forgotten[next.fleet]; ok && at.Compare(next.at) < 0 {

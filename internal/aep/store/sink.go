@@ -76,7 +76,9 @@ func (k *sink) advance(place history.Cursor) {
 // Dropped implements history.Sink (R1815). The peers that read those fleets end as after a
 // reset, and learn what they have missed when they resume.
 func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
-	k.derived.Dropped(fleets)
+	for fleet, drop := range fleets {
+		k.derived.Lose(derived.Trimmed(derived.TrimmedUnread, fleet, drop))
+	}
 	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
 	if k.s.restoring.Load() {
 		return
@@ -90,7 +92,7 @@ func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
 // Skipped implements history.Sink. Readers with a cursor are ended before any later
 // event. When they resume, they meet the damage in the log and get its gap (R832).
 func (k *sink) Skipped(end history.Cursor) {
-	k.derived.Skipped(end)
+	k.derived.Lose(derived.Loss{Cause: derived.DamagedBatch, Through: end})
 	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
 	if !k.s.restoring.Load() {
 		k.endPeers(func(_ *auth.Grant, hasCursor bool) bool { return hasCursor })
