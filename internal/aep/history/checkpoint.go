@@ -76,6 +76,8 @@ const (
 	SaveChanges Turn = iota // what has changed since its last save, whenever it likes
 	SaveWhole               // all items, now
 	SaveNothing             // another node saves; this one's next save is whole
+	SaveNow                 // what has changed, now: retention is about to pass the mark
+	LoadAgain               // nothing: the stored checkpoint knows more than this node
 )
 
 // Checkpoints stores a checkpoint beside a Log's batches. A Log may implement it.
@@ -86,16 +88,22 @@ type Checkpoints interface {
 	Load(ctx context.Context) ([]Item, error)
 	// Turn does not block. The Journal asks about once a second, and before each save.
 	Turn() Turn
+	// Overtaken reports whether retention has passed the checkpoint, so that a start would
+	// lack events, as of a few seconds ago. It does not block.
+	Overtaken() bool
 	// Save stores a part. Appends must not wait for more than a few milliseconds.
 	Save(ctx context.Context, p Part) error
 }
 
 // Archive is Checkpoints whose summaries and segments are read when they are needed, so
-// Load leaves them out. It changes items in place: a part shows at once.
+// Load leaves them out. It changes items in place: a part shows at once. Its Log drops
+// no batch above the mark, but asks for a save first.
 type Archive interface {
 	Checkpoints
 	// Clear removes all items but those of kind ItemUsage, and begins a lineage.
 	Clear(ctx context.Context, lineage uint64) error
+	// SaveFailed lets retention and erasure go on without a save, until one is complete.
+	SaveFailed()
 	// Get returns an item, whose Data is nil if there is none.
 	Get(key ItemKey) (Item, error)
 	// Summaries returns up to limit of a fleet's summaries in a class that were last

@@ -53,6 +53,9 @@ type Stats struct {
 	Resets       int64 // read-backs after the first
 	Damaged      int64 // unreadable batches that were skipped
 	DroppedEarly int64 // about how many events the log dropped before their age
+	Saves        int64 // complete saves of the checkpoint
+	SaveFailures int64
+	Overtaken    bool // see Checkpoints.Overtaken
 	Restoring    bool
 	CommitTime   time.Duration // total duration of Batches
 	StalledFor   time.Duration // age of the batch in flight
@@ -120,6 +123,7 @@ func New(cfg Config) *Journal {
 	j.shared = time.NewTimer(SharedWait)
 	j.shared.Stop()
 	j.saver.wake = make(signal, 1)
+	j.saver.ended = make(signal, 1)
 	j.jobs = share.NewTurns(cfg.Readers, cfg.ReadsHeld)
 	j.ctx, j.stop = context.WithCancelCause(context.Background())
 	return j

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 const (
 	// A checkpoint is due after saveBytes of events, which bounds what a start reads, or
-	// after 1/saveShare of the log's size or age, which keeps it ahead of retention.
+	// after 1/saveShare of the log's size or age, so that retention seldom has to ask for one.
 	saveBytes = 16 << 20
 	saveShare = 8
 	// longestUnsaved bounds the wait on a quiet relay.
@@ -27,6 +28,8 @@ const (
 	// behindPause lets this relay catch up with another that shares the file.
 	behindPause = 100 * time.Millisecond
 )
+
+var errKnowsLess = errors.New("another node has saved a checkpoint with events that this one has never read")
 
 // Deriver is a Sink whose state a Journal keeps in checkpoints, if its Log can store them.
 // Only Upkeep may overlap another call.
@@ -61,7 +64,8 @@ type ItemSource interface {
 
 // saver is the Journal's state for checkpoints (R1600 to R1603).
 type saver struct {
-	wake signal
+	wake  signal
+	ended signal // a save has succeeded or failed
 
 	// Atomic. What the sink has got since the last cut.
 	bytes   atomic.Int64
@@ -104,7 +108,8 @@ func dueBytes(state State) int64 {
 
 // keepSaving is the goroutine that writes checkpoints.
 func (j *Journal) keepSaving() {
-	if _, ok := j.cfg.Log.(Checkpoints); !ok {
+	store, ok := j.cfg.Log.(Checkpoints)
+	if !ok {
 		return
 	}
 	tick := time.NewTicker(savePoll)
@@ -116,13 +121,43 @@ func (j *Journal) keepSaving() {
 		case <-j.ctx.Done():
 			return
 		}
-		switch err := j.saveIfDue(false); {
+		err := j.saveIfDue(false)
+		overtaken := store.Overtaken()
+		j.mu.Lock()
+		j.stats.Overtaken = overtaken
+		j.mu.Unlock()
+		switch {
 		case errors.Is(err, ErrBehind):
 			j.sleep(behindPause)
 			j.saver.wake.send()
 		case err != nil:
 			j.sleep(savePoll)
 		}
+	}
+}
+
+// awaitSave lets an append wait for the save that the log has asked for. The wait is short,
+// because another relay may be the one that saves.
+func (j *Journal) awaitSave() {
+	j.saver.wake.send()
+	select {
+	case <-j.saver.ended:
+	case <-time.After(j.cfg.Retry):
+	case <-j.ctx.Done():
+	}
+}
+
+// saveLast saves at a stop. The store may then ask for a mark that covers that save's own
+// messages, which this relay must first have read.
+func (j *Journal) saveLast() {
+	store, ok := j.cfg.Log.(Checkpoints)
+	if !ok {
+		return
+	}
+	err := j.saveIfDue(true)
+	if err == nil && store.Turn() == SaveNow {
+		j.sleep(behindPause)
+		_ = j.saveIfDue(true) // it logs a failure
 	}
 }
 
@@ -133,18 +168,30 @@ func (j *Journal) saveIfDue(now bool) error {
 	defer s.mu.Unlock()
 	_, archives := s.store.(Archive)
 	restoring := j.Stats().Restoring
-	if s.store == nil || restoring && !archives {
+	if s.store == nil {
+		if !restoring {
+			j.releaseTrims() // no save is coming
+		}
+		return nil
+	}
+	if restoring && !archives {
 		return nil
 	}
 	if !restoring && s.sink.Upkeep() {
 		s.retry = true
 	}
 	turn := s.store.Turn()
+	if turn == LoadAgain {
+		s.store = nil
+		s.reread(fmt.Errorf("%w: %w", ErrLost, errKnowsLess))
+		return nil
+	}
 	if turn == SaveNothing {
 		j.discardLocked()
 		return nil
 	}
-	if turn != SaveWhole && !j.isDueLocked(now) {
+	asked := turn == SaveWhole || (turn == SaveNow && j.Stats().Applied > s.number)
+	if !asked && !j.isDueLocked(now) {
 		return nil
 	}
 	err := j.saveLocked(turn == SaveWhole)
@@ -152,18 +199,38 @@ func (j *Journal) saveIfDue(now bool) error {
 	switch {
 	case err == nil:
 		s.failing = false
+		j.countSave(&j.stats.Saves)
 	case errors.Is(err, ErrBehind), j.ctx.Err() != nil:
 	case errors.Is(err, ErrSuperseded):
 		s.store = nil
 		s.reread(errors.Join(ErrReplaced, err))
-	case !s.failing:
+	default:
+		if !s.failing {
+			j.cfg.Logger.Warn("cannot save the checkpoint; trying again", "error", err)
+		}
 		s.failing = true
-		j.cfg.Logger.Warn("cannot save the checkpoint; trying again", "error", err)
+		j.releaseTrims()
+		j.countSave(&j.stats.SaveFailures)
 	}
 	if err != nil && !archives {
 		j.discardLocked()
 	}
 	return err
+}
+
+// releaseTrims keeps ingest and erasure from waiting for a save that fails (R2603).
+func (j *Journal) releaseTrims() {
+	if archive, ok := j.cfg.Log.(Archive); ok {
+		archive.SaveFailed()
+	}
+}
+
+// countSave ends a save. counter is a field of the journal's stats.
+func (j *Journal) countSave(counter *int64) {
+	j.mu.Lock()
+	*counter++
+	j.mu.Unlock()
+	j.saver.ended.send()
 }
 
 func (j *Journal) isDueLocked(now bool) bool {

@@ -97,7 +97,7 @@ func (j *Journal) write() {
 	for {
 		f := w.nextFlight()
 		if f == nil {
-			_ = j.saveIfDue(true) // without it, the next start only reads more
+			j.saveLast()
 			return
 		}
 		err := w.store(f)
@@ -215,6 +215,9 @@ func (w *writer) commit(f *flight, batches []NewBatch) error {
 			if !w.awaitApplied(f, last, resets) {
 				continue
 			}
+		case errors.Is(err, ErrUnsaved):
+			w.awaitSave()
+			continue
 		case errors.Is(err, ErrRejected):
 			w.noteFailure(f)
 			return err

@@ -42,6 +42,7 @@ type offer struct {
 	Saves    bool   `json:"saves,omitempty"`    // the node can save them
 	Partial  bool   `json:"partial,omitempty"`  // its state may lack what was trimmed
 	Unusable uint64 `json:"unusable,omitempty"` // the head of a chain that it could not start from
+	Earliest uint64 `json:"earliest,omitempty"` // the first event in its state; 1 with a checkpoint
 }
 
 // Nodes is the list of live nodes, and sends requests to them (R816). Any
@@ -171,6 +172,18 @@ func (n *Nodes) savers() (list []presence) {
 		}
 	}
 	return list
+}
+
+// offerOf returns the last offer of a chain's writer, which may be leaving.
+func (n *Nodes) offerOf(writer [12]byte) offer {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for id, p := range n.known {
+		if writerID(id) == writer {
+			return p.offer
+		}
+	}
+	return offer{}
 }
 
 // Silence returns the time since this node's heartbeat last came back. Before the

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +19,14 @@ const (
 	deletionBeats    = 30 // heartbeats from a whole save to one for a deletion
 	maxBackOffBeats  = 128
 	maxHeads         = 8
+	// A chain is renewed after 1/ageShare of the stream's age limit, or later if its copies
+	// would then take more than 1/copiesShare of the stream.
+	ageShare    = 8
+	copiesShare = 16
+	// A stopping node renews it after 1/stopAgeShare, so a rolling restart costs one whole save.
+	stopAgeShare = 64
+	// maxReloads bounds the resets of a node that can never use the others' chains.
+	maxReloads = 3
 	// storedOverhead is about what the stream counts for a message beside its data.
 	storedOverhead = 192
 )
@@ -32,6 +41,7 @@ type turns struct {
 	loaded  uint64 // the head of the chain that Load found last
 	backOff int    // heartbeats
 	retryAt time.Time
+	reloads int  // answers of LoadAgain since the last start from a chain
 	asked   bool // the Journal calls Turn
 }
 
@@ -44,6 +54,8 @@ type view struct {
 	maxAge   time.Duration
 
 	now       time.Time // of the last message, by the stream's clock
+	began     uint64    // the number of the first message
+	earliest  uint64    // that of the first durable group; 1 after a start from a chain
 	lastEvent uint64    // the number of the last durable group
 	total     tally
 	recent    [2]int64  // bytes with a lifetime, in this period of TransientAge and the one before
@@ -83,42 +95,53 @@ func (l *Log) Turn() history.Turn {
 	return turn
 }
 
+// Overtaken reports whether the stream has dropped an event, and has no chain.
+func (l *Log) Overtaken() bool {
+	t := &l.turns
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.earliest != 0 && max(t.earliest, t.latest.Head) < t.first
+}
+
 func (t *turns) decideLocked(nodes *Nodes, beat time.Duration) history.Turn {
-	if t.identity == nil || time.Now().Before(t.retryAt) {
+	leaving := nodes.leaving.Load()
+	if t.identity == nil {
+		return history.SaveNothing
+	}
+	if !leaving && t.knowsLessLocked(nodes) {
+		t.reloads++
+		return history.LoadAgain
+	}
+	if !leaving && time.Now().Before(t.retryAt) {
 		return history.SaveNothing
 	}
 	savers := nodes.savers()
-	due := t.dueLocked(beat) || t.latest.Head != 0 && (t.unusable == t.latest.Head ||
-		slices.ContainsFunc(savers, func(p presence) bool { return p.Unusable == t.latest.Head }))
+	due := t.dueLocked(beat, leaving) || t.isUnusableLocked(savers)
 	if t.own.next.Head != 0 && t.own.next.Head == t.latest.Head {
-		if due || t.saving || t.own.changes > max(t.latest.WholeBytes, minOutweighBytes) {
-			return history.SaveWhole
-		}
-		return history.SaveChanges
+		return t.continueLocked(due, leaving)
 	}
 
 	// A stopping node cannot wait for its turn: the others may be dead, and its state the last copy.
 	unsaved := t.latest.Head == 0 && t.lastEvent > 0
-	if nodes.leaving.Load() && !t.partial && (due || unsaved) {
+	if leaving && !t.partial && (due || unsaved) {
 		return history.SaveWhole
 	}
 
 	// The writer of the latest chain stays, so that a node that joins costs no whole save.
-	rank, writerLives := 0, false
-	for _, p := range savers {
-		if writerID(p.ID) == t.latest.Writer {
-			writerLives = true
-			rank++
-		} else if p.Partial == t.partial && p.ID < nodes.id || t.partial && !p.Partial {
-			rank++
-		}
+	ahead, writerLives := t.placeLocked(nodes.id, savers)
+	rank := ahead
+	if writerLives {
+		rank++
 	}
 	if t.latest.Writer == writerID(nodes.id) {
 		rank = 0
 	}
-	due = due || !writerLives && t.lastEvent > t.latest.Number
+	if t.isUrgentLocked(ahead, savers, beat) {
+		return history.SaveWhole
+	}
+	due = due || (!writerLives && t.lastEvent > t.latest.Number)
 	patience := silentBeats * beat
-	if !due || nodes.leaving.Load() && rank > 0 || t.now.Sub(t.underWay) < patience {
+	if !due || (leaving && rank > 0) || t.now.Sub(t.underWay) < patience {
 		t.dueSince = time.Time{}
 		return history.SaveNothing
 	}
@@ -131,21 +154,102 @@ func (t *turns) decideLocked(nodes *Nodes, beat time.Duration) history.Turn {
 	return history.SaveWhole
 }
 
-// dueLocked reports whether the latest chain must be renewed.
-func (t *turns) dueLocked(beat time.Duration) bool {
+// continueLocked is the turn of the latest chain's writer.
+func (t *turns) continueLocked(due, leaving bool) history.Turn {
+	if due || t.saving || t.own.changes > max(t.latest.WholeBytes, minOutweighBytes) {
+		return history.SaveWhole
+	}
+	// In a long pause, all that precedes the head expires. If the mark does not reach the
+	// head, a start could then not tell whether a deletion was between them.
+	if leaving && t.latest.Number+1 < t.latest.Head {
+		return history.SaveNow
+	}
+	return history.SaveChanges
+}
+
+// placeLocked returns how many savers, apart from the writer, take over before this node.
+func (t *turns) placeLocked(self string, savers []presence) (ahead int, writerLives bool) {
+	for _, p := range savers {
+		knowsMore := t.partial && !p.Partial
+		winsTie := p.Partial == t.partial && p.ID < self
+		if writerID(p.ID) == t.latest.Writer {
+			writerLives = true
+		} else if knowsMore || winsTie {
+			ahead++
+		}
+	}
+	return ahead, writerLives
+}
+
+// isUrgentLocked reports whether this node must take over without waiting for the writer. A
+// killed one counts as live for seconds, in which a burst can turn the stream over. So the
+// next two nodes go by bytes: one saves when a third of the stream is left, the other at a
+// sixth. If all did, their saves would be a burst too (R2610).
+func (t *turns) isUrgentLocked(ahead int, savers []presence, beat time.Duration) bool {
+	if t.maxBytes <= 0 || t.earliest == 0 || ahead > 1 || t.now.Sub(t.underWay) < beat {
+		return false
+	}
+	if t.partial && slices.ContainsFunc(savers, func(p presence) bool { return !p.Partial }) {
+		return false
+	}
+	return t.maxBytes-t.sinceHeadLocked() < t.maxBytes/3>>ahead
+}
+
+// knowsLessLocked reports whether the latest chain has events that the stream had dropped
+// before this node started. If the node kept its state, it would one day save that in the
+// chain's place (R2612).
+func (t *turns) knowsLessLocked(nodes *Nodes) bool {
+	usable := t.latest.Head != 0 && t.latest.Head >= t.first && t.latest.Head != t.unusable
+	if !t.partial || !usable || t.reloads >= maxReloads {
+		return false
+	}
+	earliest := nodes.offerOf(t.latest.Writer).Earliest
+	return earliest != 0 && earliest < t.began
+}
+
+// isUnusableLocked reports whether a node could not start from the latest chain.
+func (t *turns) isUnusableLocked(savers []presence) bool {
 	if t.latest.Head == 0 {
 		return false
 	}
-	age, before := t.now.Sub(t.latestHead.stored), t.latestHead.before
-	since := t.total.lasting - before.lasting + min(t.total.expiring-before.expiring, t.recent[0]+t.recent[1])
+	return t.unusable == t.latest.Head || slices.ContainsFunc(savers, func(p presence) bool { return p.Unusable == t.latest.Head })
+}
+
+// dueLocked reports whether the latest chain must be renewed.
+func (t *turns) dueLocked(beat time.Duration, leaving bool) bool {
+	if t.latest.Head == 0 {
+		return false
+	}
+	age := t.now.Sub(t.latestHead.stored)
 	afterDeletion := deletionBeats * beat
 	if t.maxBytes > 0 { // once more for each percent of the stream that a whole save takes
 		afterDeletion *= time.Duration(1 + 100*t.latest.WholeBytes/t.maxBytes)
 	}
 	return t.latest.Head < t.first ||
-		t.maxBytes > 0 && since > t.maxBytes/2 ||
-		t.maxAge > 0 && age > t.maxAge/3*2 ||
-		t.latest.Deleted && age > afterDeletion
+		(t.maxBytes > 0 && t.sinceHeadLocked() > t.maxBytes/2) ||
+		(t.maxAge > 0 && age > t.renewalAgeLocked(leaving)) ||
+		(t.latest.Deleted && age > afterDeletion)
+}
+
+// renewalAgeLocked returns the age at which a chain is renewed. A chain expires with its
+// head, so what is left of the stream's age limit is the longest pause that it outlasts
+// (R2611).
+func (t *turns) renewalAgeLocked(leaving bool) time.Duration {
+	if leaving {
+		return t.maxAge / stopAgeShare
+	}
+	var part float64
+	if t.maxBytes > 0 {
+		part = copiesShare * float64(t.latest.WholeBytes) / float64(t.maxBytes)
+	}
+	return time.Duration(min(max(part, 1.0/ageShare), 2.0/3) * float64(t.maxAge))
+}
+
+// sinceHeadLocked returns how much of the stream is taken from the latest chain's head on.
+// Without a chain, that is all that this node has read.
+func (t *turns) sinceHeadLocked() int64 {
+	before := t.latestHead.before
+	return t.total.lasting - before.lasting + min(t.total.expiring-before.expiring, t.recent[0]+t.recent[1])
 }
 
 // load notes the head of the chain that Load has found, or 0.
@@ -163,6 +267,8 @@ func (t *turns) restart(from uint64) {
 	t.view = view{partial: from == 0}
 	if from <= 1 {
 		t.unusable = t.loaded
+	} else {
+		t.earliest, t.reloads = 1, 0
 	}
 }
 
@@ -183,6 +289,7 @@ func (t *turns) observe(m message, kind string, transientAge time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.now = m.stored
+	t.began = cmp.Or(t.began, m.number)
 	if t.now.Sub(t.period) > transientAge {
 		t.period, t.recent = t.now, [2]int64{0, t.recent[0]}
 	}
@@ -198,6 +305,7 @@ func (t *turns) observe(m message, kind string, transientAge time.Duration) {
 	}
 	switch {
 	case kind == kindDurable:
+		t.earliest = cmp.Or(t.earliest, m.number)
 		t.lastEvent = m.number
 	case p.Last:
 		t.adoptLocked(p.link)
@@ -240,7 +348,7 @@ func (t *turns) bytesSince(number uint64) int64 {
 func (t *turns) offer() offer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return offer{Saves: t.asked && t.identity != nil, Partial: t.partial, Unusable: t.unusable}
+	return offer{Saves: t.asked && t.identity != nil, Partial: t.partial, Unusable: t.unusable, Earliest: t.earliest}
 }
 
 // begin starts a save. It returns nil for changes that have nothing to build on.

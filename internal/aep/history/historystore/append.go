@@ -81,7 +81,7 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 			}
 			return l.insert(c, t, rows)
 		})
-		if errors.Is(err, history.ErrRejected) {
+		if errors.Is(err, history.ErrRejected) || errors.Is(err, history.ErrUnsaved) {
 			return err
 		}
 		l.failure.Store(&err)
@@ -92,11 +92,14 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 		close(l.latest.Swap(latest).superseded)
 		return nil
 	})
+	if errors.Is(err, history.ErrUnsaved) {
+		l.readMark() // for the next try: another relay may have saved
+	}
 	if err != nil {
 		return 0, err
 	}
 	if deletes {
-		l.wakeEraser()
+		l.wakeUpkeep()
 	}
 	return last, nil
 }
@@ -115,6 +118,9 @@ func (l *Log) insert(c *sqldb.Conn, t *totals, rows []newRow) error {
 		if err := l.trim(c, t, bytes+sliceBytes); err != nil {
 			return err
 		}
+	}
+	if t.held && l.isFarTooLarge(t.bytes) {
+		return l.guard.holdAppend()
 	}
 	t.incoming = nil
 	for _, row := range rows {

@@ -44,12 +44,11 @@ const (
 	summariesOf      = "INDEXED BY checkpoint_summaries WHERE kind = 4 AND fleet = ? AND class = ? "
 	deleteItem       = "DELETE FROM checkpoint WHERE kind = ? AND fleet = ? AND name = ?"
 	itemsPerClearing = 256
+	// itemOverhead is about what an item's row and index entries take beside its data and key.
+	itemOverhead = 96
 )
 
 var _ history.Archive = (*Log)(nil)
-
-// Turn implements history.Checkpoints. Relays that share the file all save (R1608).
-func (*Log) Turn() history.Turn { return history.SaveChanges }
 
 // Load implements history.Checkpoints.
 func (l *Log) Load(context.Context) ([]history.Item, error) {
@@ -122,10 +121,14 @@ func (l *Log) SummaryBytes() (map[string]int64, error) {
 func (l *Log) Save(ctx context.Context, p history.Part) error {
 	size := 0
 	for _, it := range p.Items {
-		size += len(it.Data)
+		size += len(it.Data) + 2*(len(it.Fleet)+len(it.Name)) + itemOverhead
 	}
-	err := l.writeUnsynced(ctx, size, func(c *sqldb.Conn, _ *totals) error {
+	err := l.writeUnsynced(ctx, size, func(c *sqldb.Conn, t *totals) error {
 		if err := claimTurn(c, p); err != nil {
+			return err
+		}
+		before, err := l.measure(c)
+		if err != nil {
 			return err
 		}
 		for _, it := range p.Items {
@@ -133,15 +136,24 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 				return err
 			}
 		}
+		if err := l.checkLogRoom(c, t, before); err != nil {
+			return err
+		}
 		if p.Last && p.Deleted != 0 { // an earlier release may have finished erasing it
 			return c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", p.Deleted)
 		}
 		return nil
 	})
-	if err == nil && p.Last && p.Deleted != 0 {
-		l.wakeEraser()
+	if err != nil || !p.Last {
+		return err
 	}
-	return err
+	trimWaits := l.guard.wantsSave()
+	l.readMark()
+	l.guard.setFailed(false)
+	if trimWaits || p.Deleted != 0 {
+		l.wakeUpkeep()
+	}
+	return nil
 }
 
 // claimTurn refuses a part that could replace an item with an older value.
@@ -158,6 +170,14 @@ func claimTurn(c *sqldb.Conn, p history.Part) error {
 		return history.ErrSuperseded
 	case uint64(asOf) > p.AsOf:
 		return history.ErrBehind
+	}
+	if p.Last {
+		// The log may be trimmed up to the mark, which therefore never goes back. One that
+		// is ahead of all items is damaged.
+		mark, err := storedMark(c)
+		if err == nil && p.Number < mark && mark <= uint64(asOf) {
+			return history.ErrBehind
+		}
 	}
 	return schema.SetNumber(c, asOfKey, int64(p.AsOf))
 }
@@ -176,6 +196,7 @@ func (l *Log) Clear(ctx context.Context, lineage uint64) error {
 		return errors.Join(c.Script(createCheckpoint), c.Exec("DELETE FROM checkpoint WHERE kind = ?", history.ItemMark),
 			schema.SetNumber(c, lineageKey, int64(lineage)), schema.SetNumber(c, asOfKey, 0))
 	})
+	l.readMark()
 	for removed := int64(1); err == nil && removed > 0; {
 		err = l.writeUnsynced(ctx, 0, func(c *sqldb.Conn, t *totals) (err error) {
 			if err := claimTurn(c, history.Part{Lineage: lineage}); err != nil {

@@ -76,8 +76,9 @@ func (e *eraser) run(ctx context.Context) error {
 }
 
 // leftCheckpoint reports whether the sessions are gone from the checkpoint (R1606). A
-// journal saves one that has passed the markers at once. If none does, the summaries are
-// removed here; a start rebuilds any that began anew from the batches after the mark.
+// journal saves one that has passed the markers at once. If none does, or if saves
+// fail, the summaries are removed here; a start rebuilds any that began anew from the
+// batches after the mark.
 func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
 	l := e.log
 	mark, err := l.Get(history.ItemKey{Kind: history.ItemMark})
@@ -87,7 +88,7 @@ func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
 	if e.waitsSince.IsZero() {
 		e.waitsSince = l.cfg.Now()
 	}
-	if l.cfg.Now().Sub(e.waitsSince).Abs() < checkpointWait {
+	if !l.guard.hasFailed() && l.cfg.Now().Sub(e.waitsSince).Abs() < checkpointWait {
 		return false, nil
 	}
 	err = l.write(ctx, func(c *sqldb.Conn, _ *totals) error {
@@ -99,13 +100,6 @@ func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
 		return nil
 	})
 	return err == nil, err
-}
-
-func (l *Log) wakeEraser() {
-	select {
-	case l.deleted <- struct{}{}:
-	default:
-	}
 }
 
 // plan collects the pending markers.

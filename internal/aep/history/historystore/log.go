@@ -49,12 +49,13 @@ type Log struct {
 	cfg     Config
 	db      *sqldb.DB
 	boot    string
-	deleted chan struct{} // holds one token to wake the background goroutine
+	wake    chan struct{} // holds one token to wake the background goroutine
 	stop    context.CancelFunc
 	stopped chan struct{}
 
 	latest  atomic.Pointer[appended]
 	failure atomic.Pointer[error]
+	guard   guard
 
 	// Guarded by writing, as is the write side of db.
 	writing    chanlock.Mutex
@@ -76,7 +77,7 @@ func Open(cfg Config) (*Log, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	l := &Log{cfg: cfg, deleted: make(chan struct{}, 1), stopped: make(chan struct{})}
+	l := &Log{cfg: cfg, wake: make(chan struct{}, 1), stopped: make(chan struct{})}
 	l.trimmedAt = cfg.Now() // a crash may have left trimmed rows in the WAL
 	l.latest.Store(&appended{superseded: make(chan struct{})})
 	if err := l.openFile(); err != nil {
@@ -84,6 +85,7 @@ func Open(cfg Config) (*Log, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
+	l.readMark()
 	_ = l.retain(ctx) // before the read-back; upkeep retries and logs a failure
 	go l.upkeep(ctx)
 	return l, nil

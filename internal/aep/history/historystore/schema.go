@@ -112,6 +112,7 @@ type totals struct {
 	shares
 	// These are not stored.
 	incoming []newRow // counted, but not inserted yet
+	held     bool     // the guard has stopped a trim
 	squeezed []string // the fleets that have lost rows because they held most
 }
 

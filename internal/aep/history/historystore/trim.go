@@ -86,7 +86,7 @@ func (l *Log) expired(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, error) 
 func (l *Log) nextToGo(c *sqldb.Conn, t *totals, budget int64) (rows []oldRow, forShare bool, err error) {
 	rows, err = l.expired(c, t, budget)
 	if err != nil || len(rows) > 0 || !l.tooLarge(t.bytes) || t.goesInOrder() {
-		return rows, false, err
+		return l.released(t, rows), false, err
 	}
 	for _, h := range t.largestFirst(func(s size) int64 { return s.bytes }) {
 		rows, err = oldestOf(c, h, t.spared, min(t.bytes-l.cfg.MaxBytes, h.size.bytes/stepShare, budget))
@@ -94,7 +94,15 @@ func (l *Log) nextToGo(c *sqldb.Conn, t *totals, budget int64) (rows []oldRow, f
 			break
 		}
 	}
-	return rows, true, err
+	return l.released(t, rows), true, err
+}
+
+// released returns those of the next rows that the guard lets go. No others go in place of
+// the rest, or a fleet would pay for another's flood.
+func (l *Log) released(t *totals, rows []oldRow) []oldRow {
+	free := l.guard.release(rows)
+	t.held = len(free) == 0 && len(rows) > 0
+	return free
 }
 
 // trim drops about budget bytes of the rows that exceed a limit (R808, R1811).

@@ -21,15 +21,23 @@ func (l *Log) upkeep(ctx context.Context) {
 	for failing := false; ; {
 		select {
 		case <-tick.C:
-		case <-l.deleted:
+		case <-l.wake:
 		case <-ctx.Done():
 			return
 		}
+		l.readMark() // another relay may have saved
 		err := errors.Join(l.retain(ctx), e.run(ctx), l.asWriter(ctx, l.checkFile))
 		if err != nil && !failing && ctx.Err() == nil {
 			l.cfg.Logger.Warn("cannot remove expired or deleted events from the history; retrying", "path", l.cfg.Path, "error", err)
 		}
 		failing = err != nil
+	}
+}
+
+func (l *Log) wakeUpkeep() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -51,7 +59,7 @@ func (l *Log) checkFile() error {
 	return nil
 }
 
-// retain trims until the log is within its limits.
+// retain trims until the log is within its limits, or the guard holds the next row.
 func (l *Log) retain(ctx context.Context) error {
 	for {
 		var due bool

@@ -1,8 +1,10 @@
 package historystore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -17,23 +19,60 @@ const largeRowBytes = 1 << 20
 // sharedCommitBytes is a closer bound of the same: a larger row is one request (R802).
 const sharedCommitBytes = 192 << 10
 
+const (
+	// On a full volume, appends leave 1/saveRoomShare of the file unused for saves, up to
+	// maxSaveRoomPages. Otherwise a save would have to drop the rows that it is to cover.
+	saveRoomShare    = 8
+	maxSaveRoomPages = 16 << 20 / sqldb.PageBytes
+	// Saves in turn leave 1/logRoomShare of the file to the log, up to maxLogRoomPages,
+	// which holds the largest commits.
+	logRoomShare    = 4
+	maxLogRoomPages = 4 << 20 / sqldb.PageBytes
+	// roomTries is how often a write other than an append makes room, twice as much each
+	// time. Its size does not tell how many pages it needs: any item may split a page of
+	// each index.
+	roomTries = 4
+)
+
+var errNoLogRoom = errors.New("the disk is full, and the checkpoint would leave no room for events: free space")
+
 // writeLocked runs f in a transaction that adds about size bytes, in rows if it appends.
 // If the file cannot grow, it repeats f after a trim in the same transaction, so that no
 // row is lost unless that helps (R853).
 func (l *Log) writeLocked(size int, rows []newRow, f func(*sqldb.Conn, *totals) error) error {
-	err := l.transact(func(c *sqldb.Conn, t *totals) error {
+	const treePages = 4 // a new leaf may split its parents
+	pages := int64(size/(sqldb.PageBytes-4) + treePages + len(rows)/2)
+	err := l.transactAfter(f, func(c *sqldb.Conn, t *totals) error {
 		if room := max(l.db.Room(), largeRowBytes); int64(size) > room {
 			return fmt.Errorf("%w: the relay's disk has room for %s at once", history.ErrRejected, units.RoundSize(room))
 		}
-		return f(c, t)
+		return l.keepSaveRoom(c, t, pages, rows)
 	})
-	if !errors.Is(err, sqldb.ErrDiskFull) {
-		return err
+	tries := roomTries
+	if len(rows) > 0 {
+		tries = 1
 	}
+	for try := 0; try < tries && errors.Is(err, sqldb.ErrDiskFull); try++ {
+		if try > 0 {
+			l.db.CheckpointPaused() // it may be the WAL that has no room
+		}
+		err = l.transactAfter(f, func(c *sqldb.Conn, t *totals) error {
+			err := l.freePages(c, t, pages<<try, rows)
+			if err == nil && t.held {
+				return l.guard.holdAppend()
+			}
+			return err
+		})
+	}
+	return err
+}
+
+// transactAfter runs makeRoom and f in one transaction, and warns if that has cost rows.
+func (l *Log) transactAfter(f, makeRoom func(*sqldb.Conn, *totals) error) error {
 	var kept int64
-	err = l.transact(func(c *sqldb.Conn, t *totals) error {
+	err := l.transact(func(c *sqldb.Conn, t *totals) error {
 		before := t.bytes
-		if err := l.freePages(c, t, size, rows); err != nil {
+		if err := makeRoom(c, t); err != nil {
 			return err
 		}
 		if t.bytes != before {
@@ -49,19 +88,83 @@ func (l *Log) writeLocked(size int, rows []newRow, f func(*sqldb.Conn, *totals) 
 	return err
 }
 
-// freePages trims until the unused pages hold the bytes of a write.
-func (l *Log) freePages(c *sqldb.Conn, t *totals, bytes int, incoming []newRow) error {
-	const treePages = 4 // a new leaf may split its parents
+// space counts the file's pages near the end of its volume. Elsewhere it is zero.
+type space struct {
+	limit int64 // that the file may have
+	free  int64 // that it has, and does not use
+	spare int64 // those, and the ones by which it may grow
+}
+
+func (l *Log) measure(c *sqldb.Conn) (space, error) {
+	if l.db.Room() == math.MaxInt64 {
+		return space{}, nil
+	}
+	limit, limitErr := c.Int("PRAGMA max_page_count")
+	pages, pagesErr := c.Int("PRAGMA page_count")
+	free, freeErr := c.Int("PRAGMA freelist_count")
+	return space{limit: limit, free: free, spare: limit - pages + free}, cmp.Or(limitErr, pagesErr, freeErr)
+}
+
+// keepSaveRoom precedes an append of some pages, and trims so that a save fits after it
+// (R2602). While the guard holds that trim, appends may use half of the room.
+func (l *Log) keepSaveRoom(c *sqldb.Conn, t *totals, pages int64, incoming []newRow) error {
+	if len(incoming) == 0 || !l.guard.isActive() {
+		return nil
+	}
+	s, err := l.measure(c)
+	room := min(s.limit/saveRoomShare, maxSaveRoomPages)
+	lacking := room + pages - s.spare
+	if err != nil || room == 0 || lacking <= 0 {
+		return err
+	}
+	// The room grows in steps, because each freed page is zeroed through the WAL.
+	err = l.freePages(c, t, s.free+min(lacking, 2*pages), incoming)
+	if errors.Is(err, history.ErrRejected) { // only if it does not fit at all
+		return nil
+	}
+	if err != nil || !t.held {
+		return err
+	}
+	s, err = l.measure(c)
+	if err == nil && s.spare-pages < room/2 {
+		return l.guard.holdAppend()
+	}
+	return err
+}
+
+// checkLogRoom refuses a part of a save that has taken pages which appends need. Summaries
+// outlast their events, so on a small volume they would otherwise push out the whole log.
+func (l *Log) checkLogRoom(c *sqldb.Conn, t *totals, before space) error {
+	s, err := l.measure(c)
+	if err != nil || s.spare >= before.spare || t.trimmed < t.mixed { // the rows of 1.0.0 have no known size
+		return err
+	}
+	var packed int64
+	for i := range t.holders {
+		packed += t.holders[i].size.packed
+	}
+	if s.spare+packed/sqldb.PageBytes < min(s.limit/logRoomShare, maxLogRoomPages) {
+		return errNoLogRoom
+	}
+	return nil
+}
+
+// freePages trims until the file has some unused pages. Only an append minds the guard: a
+// save cannot wait for itself, and erasure waits for none.
+func (l *Log) freePages(c *sqldb.Conn, t *totals, pages int64, incoming []newRow) error {
 	if !t.goesInOrder() {
 		if err := t.recount(c); err != nil {
 			return err
 		}
 	}
-	for need := int64(bytes/(sqldb.PageBytes-4) + treePages + len(incoming)/2); ; {
-		if free, err := c.Int("PRAGMA freelist_count"); err != nil || free >= need {
+	for {
+		if free, err := c.Int("PRAGMA freelist_count"); err != nil || free >= pages {
 			return err
 		}
 		rows, forShare, err := nextForRoom(c, *t, incoming)
+		if len(incoming) > 0 {
+			rows = l.released(t, rows)
+		}
 		if err != nil || len(rows) == 0 {
 			return err
 		}
