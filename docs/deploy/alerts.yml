@@ -254,6 +254,24 @@ groups:
           summary: "The history drops events before their age. Raise SLUICE_HISTORY, limit the largest writer, or lower SLUICE_HISTORY_AGE."
           description: "sluice_history_dropped_early_events_total: About how many events the history dropped for space before SLUICE_HISTORY_AGE. The log names the largest writer."
 
+      - alert: SluiceCheckpointFailing
+        expr: 'rate(sluice_checkpoint_failures_total[5m]) > 0'
+        for: 6m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay keeps failing to save its checkpoint. The log says why."
+          description: "sluice_checkpoint_failures_total: Saves of the checkpoint that failed. The history is trimmed anyway."
+
+      - alert: SluiceCheckpointOvertaken
+        expr: 'sluice_checkpoint_overtaken == 1'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A restart would lose questions and usage. Keep the relay running, and let it save: the log says what fails."
+          description: "sluice_checkpoint_overtaken: 1 while the history has dropped events that no checkpoint covers, so that a restart would lose their questions and usage, otherwise 0."
+
       - alert: SluiceNodeIsolated
         expr: 'sluice_cluster_silence_seconds > 12'
         for: 1m

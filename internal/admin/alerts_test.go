@@ -128,6 +128,14 @@ var alerts = []alert{
 	rising("HistoryDamaged", critical, "sluice_history_damaged_batches_total", "Part of the history is unreadable."),
 	rising("HistoryDropsEarly", warning, "sluice_history_dropped_early_events_total", "The history drops events before their age. Raise SLUICE_HISTORY, limit the largest writer, or lower SLUICE_HISTORY_AGE."),
 	{
+		"CheckpointFailing", warning, "6m", `rate(sluice_checkpoint_failures_total[5m]) > 0`, "The relay keeps failing to save its checkpoint. The log says why.",
+		`sluice_checkpoint_failures_total`, "0+0x17 9+0x2", "0+1x20",
+	},
+	{
+		"CheckpointOvertaken", critical, "2m", `sluice_checkpoint_overtaken == 1`, "A restart would lose questions and usage. Keep the relay running, and let it save: the log says what fails.",
+		`sluice_checkpoint_overtaken`, "0+0x19 1", "1+0x20",
+	},
+	{
 		"NodeIsolated", critical, "1m", `sluice_cluster_silence_seconds > 12`, "The node has lost contact with NATS.",
 		`sluice_cluster_silence_seconds`, "2+0x20", "0+60x20",
 	},

@@ -38,7 +38,7 @@ func surfaceMetrics() (m report.Metrics) {
 			Holds: []hub.Hold{{Fleet: "blue", For: hub.HeldForEvents, Times: 193}},
 		})
 	aep.HistoryMetrics(&m,
-		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, StalledFor: 809 * time.Second},
+		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, Saves: 815, SaveFailures: 816, Overtaken: true, StalledFor: 809 * time.Second},
 		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)

@@ -130,7 +130,10 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Counter("sluice_history_resets_total", "Times that the relay ended its streams and read the history back, because it had missed events or the log was replaced.", st.Resets)
 	m.Counter("sluice_history_damaged_batches_total", "Unreadable batches that were skipped. Their events are lost.", st.Damaged)
 	m.Counter("sluice_history_dropped_early_events_total", "About how many events the history dropped for space before SLUICE_HISTORY_AGE. The log names the largest writer.", st.DroppedEarly)
+	m.Counter("sluice_checkpoint_saves_total", "Saves of the checkpoint that this relay completed.", st.Saves)
+	m.Counter("sluice_checkpoint_failures_total", "Saves of the checkpoint that failed. The history is trimmed anyway.", st.SaveFailures)
 
+	m.Gauge("sluice_checkpoint_overtaken", "1 while the history has dropped events that no checkpoint covers, so that a restart would lose their questions and usage, otherwise 0.", st.Overtaken)
 	m.Gauge("sluice_history_position", "Number of the last log entry that this relay has applied. Comparable between nodes.", st.Applied)
 	m.Gauge("sluice_history_waiting_bytes", "Bytes of events waiting to be appended.", st.WaitingBytes)
 	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)

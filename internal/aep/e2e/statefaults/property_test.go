@@ -151,10 +151,14 @@ func (r *run) startAll(mayBeBad bool) {
 	if mayBeBad {
 		r.savedAt = 0
 	}
+	ranOn := len(r.nodes) > 0
 	for len(r.nodes) < r.size {
 		n := r.start(current)
 		if !n.readWholeLog() || !r.mayBeTrimmed(0) {
 			continue
+		}
+		if r.dir == "" && ranOn { // a reset would fail the next requests (R2612)
+			n.awaitReload()
 		}
 		if r.filled-r.savedAt <= logBytes/4 { // a chain may begin half a stream earlier (R1623)
 			r.t.Fatalf("%s has not used the checkpoint", n.Addr)

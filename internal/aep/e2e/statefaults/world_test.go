@@ -67,7 +67,7 @@ func newWorld(t *testing.T, settings ...string) *world {
 	}
 	w := &world{t: t, random: seeds.Rand(t), padded: map[string]uint64{}, settings: append(settings,
 		testrelay.Access(t, grants.String()), fmt.Sprint("SLUICE_HISTORY=", logBytes>>20, "MiB"),
-		"AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=off", "SLUICE_SURFACES=aep", "SLUICE_WATCH_TICK=10ms")}
+		"AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=127.0.0.1:0", "SLUICE_SURFACES=aep", "SLUICE_WATCH_TICK=10ms")}
 	t.Cleanup(w.explainFailure)
 	return w
 }
@@ -91,7 +91,7 @@ func (w *world) start(program string) *node {
 	cmd := process.Command(program, []string{"serve"}, w.settings...)
 	cmd.Stderr = &n.log
 	var err error
-	n.Relay, err = process.StartRelayCommand(cmd)
+	n.Relay, err = process.StartWithAdmin(cmd)
 	must(w.t, err)
 	w.t.Cleanup(n.Kill)
 	// The log and the address come through two pipes. This line follows all warnings of the start.
@@ -211,9 +211,12 @@ func (w *world) fillAs(all []string, bytes int) {
 
 // pad publishes the next event of a fleet's filler.
 func (w *world) pad(n *node, fleet string) {
-	e := relaytest.Event{Agent: "crowd", Session: fillerSession, Seq: w.padded[fleet], Data: fmt.Sprintf(`{"pad":%q}`, letters(w.random, fillerBytes))}
+	n.do(fleet, "POST", "/events", "application/json", w.filler(w.padded[fleet]))
 	w.padded[fleet]++
-	n.do(fleet, "POST", "/events", "application/json", e.JSON())
+}
+
+func (w *world) filler(seq uint64) string {
+	return relaytest.Event{Agent: "crowd", Session: fillerSession, Seq: seq, Data: fmt.Sprintf(`{"pad":%q}`, letters(w.random, fillerBytes))}.JSON()
 }
 
 // crowd publishes more summaries to the first fleet than memory has room for (R845).
