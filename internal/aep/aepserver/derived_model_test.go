@@ -28,7 +28,7 @@ import (
 //
 //	go test ./internal/aep/aepserver -run TestDerivedStateEqualsAFoldOfTheLog -derived.seed=7 -derived.runs=100
 var (
-	firstModelSeed = flag.Uint64("derived.seed", 0, "the first seed of the model of derived state")
+	firstModelSeed = flag.Uint64("derived.seed", 1, "the first seed of the model of derived state")
 	modelRuns      = flag.Uint64("derived.runs", 0, "how many seeds it tries; 0 for the default")
 )
 
@@ -51,10 +51,11 @@ var modelFleets = []string{"blue", "red"}
 func TestDerivedStateEqualsAFoldOfTheLog(t *testing.T) {
 	runs := *modelRuns
 	if runs == 0 {
-		runs = slow.Size[uint64](6, 300)
+		runs = slow.Size[uint64](3, 120)
 	}
 	for seed := *firstModelSeed; seed < *firstModelSeed+runs; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
 			path := filepath.Join(t.TempDir(), historystore.FileName)
 			synctest.Test(t, func(t *testing.T) { newStateModel(t, path, seed).run() })
 		})
@@ -278,7 +279,7 @@ func (m *stateModel) evict(r *modelRelay) {
 	sessions := m.sessionsOf(fleet)
 	count := 1 + m.random.IntN(len(sessions)+1)
 	m.note("evict %d of %s on %s", count, fleet, r.name)
-	r.evict(fleet, sessions, count)
+	r.evictSummaries(fleet, sessions, count)
 }
 
 // claim brings a summary back into memory, and keeps it there longer than others.

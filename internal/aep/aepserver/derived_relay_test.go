@@ -123,9 +123,9 @@ func (r *modelRelay) spreadNextSave(fleet string, sessions []string) {
 	}
 }
 
-// evict presses on the memory for summaries until some of a fleet's have left it. The
+// evictSummaries presses on the memory for summaries until some of a fleet's have left it. The
 // ballast bypasses the log, because storing 8 MiB would take most of the test's time.
-func (r *modelRelay) evict(fleet string, sessions []string, count int) {
+func (r *fileRig) evictSummaries(fleet string, sessions []string, count int) {
 	set, table := r.surface.hub.Summaries, r.surface.hub.StoredFleet(fleet).Summaries
 	held := func() (n int) {
 		for _, session := range sessions {
@@ -179,8 +179,8 @@ var ballast = sync.OnceValues(func() (large, small []*aep.Event) {
 	return large, small
 })
 
-// get decodes the answer to a fleet's query.
-func (r *modelRelay) get(fleet, target string, answer any) {
+// query decodes the answer to a fleet's query.
+func (r *fileRig) query(fleet, target string, answer any) {
 	r.t.Helper()
 	hops := make(chan func(), 1)
 	r.loop.BindHop(func(f func()) { hops <- f })
@@ -189,7 +189,7 @@ func (r *modelRelay) get(fleet, target string, answer any) {
 	(<-hops)()
 	r.run()
 	if err := json.Unmarshal([]byte(w.wantResponse(" 200 ")), answer); err != nil {
-		r.t.Fatalf("%s on %s: %v", target, r.name, err)
+		r.t.Fatalf("%s: %v", target, err)
 	}
 }
 
@@ -215,7 +215,7 @@ func (r *modelRelay) rows(fleet string) map[string]listedRow {
 			}
 		}
 	}
-	r.get(fleet, "/sessions?since=1999-01-01T00:00:00Z&limit=1000", &page)
+	r.query(fleet, "/sessions?since=1999-01-01T00:00:00Z&limit=1000", &page)
 	rows := map[string]listedRow{}
 	for _, s := range page.Sessions {
 		if _, twice := rows[s.Session]; twice || page.More {
@@ -242,7 +242,7 @@ func (r *modelRelay) totals(fleet string) (map[string]jobTotals, time.Time) {
 			Cost                struct{ USD int }
 		}
 	}
-	r.get(fleet, "/usage?since=1999-01-01&until=2999-01-01&by=day,project,agent", &answer)
+	r.query(fleet, "/usage?since=1999-01-01&until=2999-01-01&by=day,project,agent", &answer)
 	all := map[string]jobTotals{}
 	for _, row := range answer.Rows {
 		if all[row.Project] == nil {
