@@ -54,6 +54,19 @@ func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 	})
 }
 
+// Covers R2302.
+func TestANewTwinFindsAResumedSessionWhoseFirstPartIsGone(t *testing.T) {
+	for _, wait := range []time.Duration{0, 11 * time.Minute} { // before and after a save
+		withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+			r.store(ofSession("s.2", usageEvent(0, aep.TypeUsage, "", 10, "1")))
+			time.Sleep(wait)
+			r.evictSummaries("blue", []string{"s.2"}, 1)
+			r.store(ofSession("s.otel", usageEvent(1, aep.TypeUsage, "", 10, "1")))
+			r.wantTokens(10)
+		})
+	}
+}
+
 // The adapter returns after an outage, and sends what its twin has reported. Covers R2302.
 func TestATwinCountsOnceAfterAClaimHasRecalledItsOtherHalf(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {

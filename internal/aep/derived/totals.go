@@ -110,11 +110,20 @@ func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
 	if !f.Summaries.MayLackPair(ev) {
 		return
 	}
-	summary.RecallPair(ev.Session(), func(name string) bool {
+	recall := func(name string) bool {
 		d.Recall(f, name)
 		_, exists := f.Summaries.ExtentOf(name)
 		return exists
-	})
+	}
+	isStored := func(from, before string) bool {
+		archive := d.archive.Load()
+		if archive == nil {
+			return false
+		}
+		found, err := (*archive).HasSummary(f.Name, from, before)
+		return found || err != nil // Recall deals with the error
+	}
+	f.Summaries.RecallPair(ev.Session(), recall, isStored)
 }
 
 // recallTotals precedes the loading of a summary. If another relay has saved that with

@@ -111,6 +111,8 @@ type Archive interface {
 	Summaries(fleet string, class uint8, before Cursor, limit int) ([]Item, error)
 	// Oldest is the reverse: those written after a place, the oldest first.
 	Oldest(fleet string, class uint8, after Cursor, limit int) ([]Item, error)
+	// HasSummary reports whether a fleet has a summary with from <= name < before.
+	HasSummary(fleet, from, before string) (bool, error)
 	// SummaryBytes returns the size of each fleet's summaries. It reads a whole index.
 	SummaryBytes() (map[string]int64, error)
 }

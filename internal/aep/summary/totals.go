@@ -22,12 +22,15 @@ const (
 )
 
 // RecallPair names a session, and those with which it may share its totals. recall brings
-// a summary into memory, and reports whether there is one.
-func RecallPair(session string, recall func(name string) (exists bool)) {
+// a summary into memory, and reports whether there is one. isStored reports whether the
+// archive may have a name from one on and before another.
+func (t *Table) RecallPair(session string, recall func(name string) (exists bool), isStored func(from, before string) bool) {
 	exists := recall(session)
 	base, reports := strings.CutSuffix(session, aep.ReportedSuffix)
 	if reports {
-		exists = exists || recall(base) // most have no other half, so a new one asks only once
+		// Most have no other half, so a new one asks the archive only once. ID itself may be
+		// gone, so that question covers each ID.N: a colon follows the digits.
+		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
 		base = withoutPart(session)
 		exists = recall(base + aep.ReportedSuffix)
@@ -37,7 +40,19 @@ func RecallPair(session string, recall func(name string) (exists bool)) {
 	}
 }
 
-// MayLackPair reports whether [RecallPair] must precede an event: if its session is not in
+// holdsPart reports whether one of the adapter's sessions is in memory, or waits to be saved.
+func (t *Table) holdsPart(base string) (found bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	eachPart(base, func(name string) bool {
+		_, isUnsaved := t.unsaved[name]
+		found = found || isUnsaved || t.byName[name] != nil
+		return false
+	})
+	return found
+}
+
+// MayLackPair reports whether [Table.RecallPair] must precede an event: if its session is not in
 // memory, or if it has usage and a half of its pair may have left.
 func (t *Table) MayLackPair(ev *aep.Event) bool {
 	t.mu.Lock()

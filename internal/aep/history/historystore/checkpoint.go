@@ -101,6 +101,15 @@ func (l *Log) items(query string, args ...any) (items []history.Item, err error)
 	return items, err
 }
 
+// HasSummary implements history.Archive.
+func (l *Log) HasSummary(fleet, from, before string) (found bool, err error) {
+	const query = "SELECT EXISTS (SELECT 1 FROM checkpoint WHERE kind = ? AND fleet = ? AND name >= ? AND name < ?)"
+	err = l.db.Read(func(c *sqldb.Conn) error {
+		return c.Row(query, []any{history.ItemSummary, fleet, from, before}, &found)
+	})
+	return found, err
+}
+
 // SummaryBytes implements history.Archive.
 func (l *Log) SummaryBytes() (map[string]int64, error) {
 	const query = "SELECT fleet, sum(size) FROM checkpoint INDEXED BY checkpoint_summaries WHERE kind = 4 GROUP BY fleet"
