@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -65,6 +66,30 @@ func TestANewTwinFindsAResumedSessionWhoseFirstPartIsGone(t *testing.T) {
 			r.wantTokens(10)
 		})
 	}
+}
+
+// The relay that is behind never reads the first session of the adapter. Covers R1608 and R2302.
+func TestATwinsTotalsMoveOnceAfterAnotherRelayHasErasedItsOtherHalf(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
+		r.store(ofSession("s.otel", usageEvent(0, aep.TypeUsage, "", 10, "1")))
+		behind := fileRig{cfg: r.cfg}
+		behind.start(t)
+		behind.evictSummaries("blue", []string{"s.otel"}, 1)
+		r.store(startOf("adapter", "s"))
+		r.submit(history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "s"})
+		time.Sleep(15 * time.Second)
+		behind.store(startOf("adapter", "s.2"))
+		var answer struct {
+			Rows []struct {
+				Agent string
+				Input int `json:"input_tokens"`
+			}
+		}
+		behind.query("blue", "/usage?since=1999-01-01&until=2999-01-01&by=agent", &answer)
+		if got := fmt.Sprint(answer.Rows); got != "[{adapter 10}]" {
+			t.Errorf("the totals are %s", got)
+		}
+	})
 }
 
 // The adapter returns after an outage, and sends what its twin has reported. Covers R2302.

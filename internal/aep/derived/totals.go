@@ -59,6 +59,9 @@ func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	if err != nil || neverRead {
 		d.Lose(Loss{Cause: ErasedUnread, Fleet: f.Name, Through: marker.After})
 	}
+	for _, twin := range summary.TwinsOf(marker.Session) { // a deletion may change it
+		d.Recall(f, twin)
+	}
 }
 
 // adoptErased takes the totals of another relay that has saved beyond a deletion. That one

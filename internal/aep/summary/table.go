@@ -203,6 +203,7 @@ func (t *Table) Delete(name string, marker Place) {
 	if m := t.byName[name]; m == nil || marker == (Place{}) || m.written.Compare(marker) < 0 {
 		t.eraseLocked(name)
 	}
+	t.noteAdoptedLocked(name, marker)
 }
 
 // Clear empties the table, and leaves its checkpoint alone.

@@ -211,3 +211,28 @@ func adopt(all map[string]*summary, m *summary) (changes []usage.Entry, twin *su
 	p.twin.ledger.unpaired = nil
 	return changes, p.twin
 }
+
+// TwinsOf returns the names that the twin of an adapter's session can have.
+func TwinsOf(session string) []string {
+	if aep.OnlyReports(session) {
+		return nil
+	}
+	return slices.Compact([]string{session + aep.ReportedSuffix, withoutPart(session) + aep.ReportedSuffix})
+}
+
+// noteAdoptedLocked follows the deletion of an adapter's session. That session has adopted
+// all that its twin had counted, but the twin may not know: its item may be older than the
+// session's, or another relay may have erased the session's events before this one read them.
+// The next session would then move the same totals again.
+func (t *Table) noteAdoptedLocked(session string, marker Place) {
+	for _, name := range TwinsOf(session) {
+		twin := t.byName[name]
+		if twin == nil || twin.ledger == nil || twin.ledger.unpaired == nil {
+			continue
+		}
+		if twin.written.Compare(marker) < 0 {
+			twin.ledger.unpaired = nil
+			t.changedLocked(twin)
+		}
+	}
+}
