@@ -413,9 +413,6 @@ func (m *stateModel) noteDrops() {
 
 // lastSafeBatch returns the batch up to which a trim must cost nothing.
 func (m *stateModel) lastSafeBatch() uint64 {
-	if trimsOvertakeSaves {
-		return 0
-	}
 	safe := uint64(allBatches)
 	for _, r := range m.relays {
 		if r.lags() {
@@ -431,9 +428,6 @@ func (m *stateModel) lastSafeBatch() uint64 {
 	}
 	return safe
 }
-
-// trimsOvertakeSaves says that any trim may be a loss (R1600).
-const trimsOvertakeSaves = true
 
 func (m *stateModel) expose(j *job) {
 	if !j.exposed {
