@@ -51,6 +51,7 @@ func (d *State) Cut(whole bool) (state []byte, keys []history.ItemKey) {
 			keys = append(keys, history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: name})
 		}
 	}
+	keys = append(keys, d.receiptKeys(whole)...)
 	return fields.Write(history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, clocks) }), keys
 }
 
@@ -61,9 +62,12 @@ func runOf(key history.ItemKey) uint64 {
 
 // Item implements history.ItemSource.
 func (d *State) Item(key history.ItemKey) (it history.Item) {
-	if f := d.hub.Find(key.Fleet); key.Kind == history.ItemIDs {
+	switch f := d.hub.Find(key.Fleet); key.Kind {
+	case history.ItemTotals:
+		it = d.receiptItem(key)
+	case history.ItemIDs:
 		it = f.IDs.Item(runOf(key))
-	} else {
+	default:
 		it = f.Summaries.Item(key.Name)
 	}
 	it.ItemKey = key
@@ -74,7 +78,7 @@ func (d *State) Item(key history.ItemKey) (it history.Item) {
 func (d *State) Saved(it history.Item) {
 	d.upkeep.savedBytes += int64(len(it.Data))
 	switch f := d.hub.Find(it.Fleet); it.Kind {
-	case history.ItemUsage:
+	case history.ItemUsage, history.ItemTotals:
 		d.savedTotals(it)
 	case history.ItemIDs:
 		f.IDs.Saved(runOf(it.ItemKey), it)

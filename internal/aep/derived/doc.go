@@ -23,6 +23,7 @@
 //   - loss.go: the one way in which missing events are told, and whom each cause reaches.
 //   - checkpoint.go: the items to save, and loading them.
 //   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
+//   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
 //   - archive.go: summaries for which memory has no room.
 //   - upkeep.go, shrink.go: erasing summaries for their age, or for the archive's size.
 //
@@ -47,8 +48,8 @@
 //
 // # Thread rule
 //
-// The journal calls a State through the store's sink, one call at a time. Only Upkeep may
-// overlap those, and never Open. The store calls Recall and SeekOwner under the lock with
+// The journal calls a State through the store's sink, one call at a time. Only Upkeep and
+// SyncBucket may overlap those, and never Open. The store calls Recall and SeekOwner under the lock with
 // which it applies records. Any goroutine may call TableOf, ReadArchive and ExpireTotals.
 // All but the last may read the archive, so no loop calls them.
 //

@@ -18,7 +18,9 @@ import (
 // It first sets everything up for a read of the whole log, with the losses that the log's
 // trims mean for that. A checkpoint then takes back those losses that it makes up for.
 func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
-	lacksTotals := d.openTotals(start) // it compares the log with the earlier one
+	d.bucketMu.Lock()
+	defer d.bucketMu.Unlock()
+	lacksTotals := d.openTotals(ctx, start) // it compares the log with the earlier one
 	d.begin(start)
 	if start.Salvage != nil {
 		d.loadSalvage(start.Salvage)

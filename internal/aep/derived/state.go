@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
@@ -23,6 +24,9 @@ type State struct {
 	// Any goroutine.
 	archive atomic.Pointer[history.Archive] // nil unless the history has one
 	lines   limit.Log
+
+	// bucketMu is held by Open and by a sync with the bucket, across their I/O.
+	bucketMu chanlock.Mutex
 
 	// Owned by the journal's sink.
 	reading

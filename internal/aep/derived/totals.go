@@ -1,6 +1,7 @@
 package derived
 
 import (
+	"context"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -12,7 +13,7 @@ import (
 )
 
 // This file keeps the totals of usage in step with the history (R2304 to R2306). Apart
-// from Lose, nothing else in this package calls package usage.
+// from Lose and bucket.go, nothing else in this package calls package usage.
 
 // Lasting implements history.ItemSource.
 func (d *State) Lasting(whole bool) []history.Item {
@@ -25,30 +26,36 @@ func (d *State) Lasting(whole bool) []history.Item {
 //
 // Totals in memory stay if the log is still the same, because it may no longer have their
 // events. So this precedes any other change to the state.
-func (d *State) openTotals(start history.Start) (lacking bool) {
+func (d *State) openTotals(ctx context.Context, start history.Start) (lacking bool) {
 	books, read := d.hub.Usage, d.place.Batch
+	books.UseBucket(start.Bucket != nil)
 	if start.Log.Boot == d.log.Boot && read <= start.Log.Last {
 		books.Advance(read)
 	} else {
-		books.Clear()
+		books.ChangeLog()
 	}
 	loaded := d.loadTotals(start.Items, start.Log.Last)
 	if loaded.Damaged > 0 {
 		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
 	}
+	shared := d.openBucket(ctx, start)
 	books.Begin(d.startOfLog)
-	return books.AreKept() && (loaded.NoExtent || loaded.Damaged > 0)
+	return books.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
 }
 
-// loadTotals adds the totals among items, and the fleets that have some. last is the log's
-// last batch.
+// loadTotals adds the totals among items. last is the log's last batch.
 func (d *State) loadTotals(items []history.Item, last uint64) usage.Loaded {
+	d.addFleetsOf(items)
+	return d.hub.Usage.Load(items, last)
+}
+
+// addFleetsOf makes sure that reports find the fleets that have totals among items.
+func (d *State) addFleetsOf(items []history.Item) {
 	for _, it := range items {
-		if it.Kind == history.ItemUsage && it.Fleet != "" {
+		if it.Kind.IsUsage() && it.Fleet != "" {
 			d.hub.StoredFleet(it.Fleet)
 		}
 	}
-	return d.hub.Usage.Load(items, last)
 }
 
 // BeforeDeletion precedes a deletion's marker. A deletion leaves the totals alone, but it
@@ -141,13 +148,12 @@ func (d *State) recallTotals(f *hub.Fleet, it history.Item) error {
 
 // adoptTotals takes a fleet's saved days from one time to another, in Unix milliseconds.
 func (d *State) adoptTotals(archive history.Archive, f *hub.Fleet, from, to int64) error {
-	for _, key := range d.hub.Usage.KeysOf(f.Name, from, to) {
-		day, err := archive.Get(key)
-		if err != nil {
-			return err
-		}
-		d.hub.Usage.Adopt(day)
+	first, before := usage.NamesOf(from, to)
+	items, err := archive.Usage(f.Name, first, before)
+	if err != nil {
+		return err
 	}
+	d.hub.Usage.Adopt(items)
 	return nil
 }
 
@@ -157,6 +163,10 @@ func (d *State) beginTotals(millis int64) { d.hub.Usage.Begin(func() int64 { ret
 // endRecounts says that a read-back has made up for damaged totals as far as it can.
 func (d *State) endRecounts() { d.hub.Usage.Recounted() }
 
+func (d *State) receiptKeys(whole bool) []history.ItemKey { return d.hub.Usage.ReceiptKeys(whole) }
+
+func (d *State) receiptItem(key history.ItemKey) history.Item { return d.hub.Usage.ReceiptItem(key) }
+
 func (d *State) savedTotals(it history.Item) { d.hub.Usage.Saved(it) }
 
 func (d *State) discardTotals() { d.hub.Usage.Discard() }
@@ -164,6 +174,9 @@ func (d *State) discardTotals() { d.hub.Usage.Discard() }
 // totalsAreDue reports, once, that stored totals must go or be replaced.
 func (d *State) totalsAreDue() bool { return d.hub.Usage.TakeDue() }
 
-// ExpireTotals removes the totals that are too old, with or without a history. Call it
-// every second. Any goroutine.
-func (d *State) ExpireTotals(now time.Time) { d.hub.Usage.Expire(now) }
+// ExpireTotals removes the totals that are too old, and folds those that take too much
+// memory, with or without a history. Call it every second, off the loops.
+func (d *State) ExpireTotals(now time.Time) {
+	d.hub.Usage.Expire(now)
+	d.hub.Usage.Fit(now)
+}

@@ -25,9 +25,14 @@ const (
 	ItemDeletion                     // a session's latest deletion marker
 	ItemSummary                      // a session's summary
 	ItemIDs                          // a run of a fleet's ids from OpenTelemetry
-	// ItemUsage is a part of the totals of usage. It outlasts its checkpoint.
+	// ItemUsage is a part of the totals of usage, as version 1.1.0 reads them.
 	ItemUsage
+	// ItemTotals is a part of their details, which 1.1.0 ignores.
+	ItemTotals
 )
+
+// IsUsage reports whether an item of this kind outlasts its checkpoint.
+func (k ItemKind) IsUsage() bool { return k == ItemUsage || k == ItemTotals }
 
 // ItemKey names an item. Its strings may have any bytes.
 type ItemKey struct {
@@ -84,7 +89,7 @@ const (
 type Checkpoints interface {
 	// Load returns the items of the latest complete save and of all that it builds on,
 	// each key once, in any order, and none with nil Data. With ErrDamaged, it returns the
-	// latest items of kind ItemUsage that it can read.
+	// latest items of usage that it can read.
 	Load(ctx context.Context) ([]Item, error)
 	// Turn does not block. The Journal asks about once a second, and before each save.
 	Turn() Turn
@@ -100,12 +105,14 @@ type Checkpoints interface {
 // no batch above the mark, but asks for a save first.
 type Archive interface {
 	Checkpoints
-	// Clear removes all items but those of kind ItemUsage, and begins a lineage.
+	// Clear removes all items but those of usage, and begins a lineage.
 	Clear(ctx context.Context, lineage uint64) error
 	// SaveFailed lets retention and erasure go on without a save, until one is complete.
 	SaveFailed()
 	// Get returns an item, whose Data is nil if there is none.
 	Get(key ItemKey) (Item, error)
+	// Usage returns a fleet's items of usage with from <= Name < before, all as of one save.
+	Usage(fleet, from, before string) ([]Item, error)
 	// Summaries returns up to limit of a fleet's summaries in a class that were last
 	// written before a place, the newest first.
 	Summaries(fleet string, class uint8, before Cursor, limit int) ([]Item, error)

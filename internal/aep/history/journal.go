@@ -155,6 +155,7 @@ func (j *Journal) run() {
 	wg.Go(j.passBarriers)
 	wg.Go(j.followTrims)
 	wg.Go(j.keepSaving)
+	wg.Go(j.keepSyncing)
 	wg.Go((&follower{Journal: j}).run)
 	wg.Wait()
 	j.abandon()

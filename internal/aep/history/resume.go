@@ -33,7 +33,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s.store, s.reread, f.unusable = nil, reread, nil
 	store, canStore := f.cfg.Log.(Checkpoints)
 	sink, canDerive := f.sink.(Deriver)
-	start := Start{Log: state}
+	start := Start{Log: state, Bucket: f.bucket()}
 	if !canStore || !canDerive {
 		return f.beginWithOldest(start)
 	}
@@ -64,7 +64,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 		s.store = store
 		return f.beginWithOldest(start)
 	}
-	return f.beginWithOldest(Start{Log: state, Items: start.Items})
+	return f.beginWithOldest(Start{Log: state, Items: start.Items, Bucket: start.Bucket})
 }
 
 // clear makes room for a new checkpoint, and reports whether it could.

@@ -42,6 +42,10 @@ type Deriver interface {
 	// Only a start with a mark can fail. Another Reset follows then, and if the checkpoint
 	// is replaced, the next Open gets back what this one could salvage from it, or nil.
 	Open(ctx context.Context, start Start) (*Salvage, error)
+	// SyncBucket takes from a bucket what other nodes know better, and writes what it lacks.
+	// Unless urgent, it may leave that to another node. The bucket is nil while a BucketLog
+	// has none. It may overlap any other call.
+	SyncBucket(ctx context.Context, bucket Bucket, urgent bool) error
 }
 
 // ItemSource is the part of a Deriver that a save reads.

@@ -3,9 +3,11 @@ package history
 // Start is all that a [Deriver] needs to begin a read-back.
 type Start struct {
 	Log State
-	// Items is what the checkpoint has, even if it is of no use, because the items of kind
-	// ItemUsage outlast it. It lacks the summaries that an archive has.
+	// Items is what the checkpoint has, even if it is of no use, because the items of
+	// usage outlast it. It lacks the summaries that an archive has.
 	Items []Item
+	// Bucket is nil unless the log has one.
+	Bucket Bucket
 	// Saves says that there will be checkpoints. If not, the fields below are nil.
 	Saves bool
 	// Archive is nil unless the log has one.

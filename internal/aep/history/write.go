@@ -98,6 +98,7 @@ func (j *Journal) write() {
 		f := w.nextFlight()
 		if f == nil {
 			j.saveLast()
+			j.syncLast()
 			return
 		}
 		err := w.store(f)

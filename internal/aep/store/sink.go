@@ -49,6 +49,11 @@ func (k *sink) Reset(state history.State) {
 	k.s.applied.mu.Unlock()
 }
 
+// SyncBucket implements history.Deriver.
+func (k *sink) SyncBucket(ctx context.Context, bucket history.Bucket, urgent bool) error {
+	return k.derived.SyncBucket(ctx, bucket, urgent)
+}
+
 // Open implements history.Deriver. A checkpoint has no events, so the buffers get theirs
 // back from the log.
 func (k *sink) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {

@@ -65,8 +65,8 @@ type Added struct {
 	// That end was stored at EndedMillis or earlier.
 	Ended       bool
 	EndedMillis int64
-	// Usage has its changes to the totals over time. The names may share the event's bytes.
-	Usage []usage.Entry
+	// Usage is its change to the totals over time, or nil.
+	Usage *usage.Change
 }
 
 // Add adds an event to its session's summary, unless a checkpoint had it there already.
@@ -128,8 +128,8 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	growth := t.hearSessionLocked(m, ev, latest, millis)
 	added.IsNew = m.events > events
 	if events == 0 {
-		var twin *summary
-		if added.Usage, twin = adopt(t.byName, m); twin != nil {
+		if moves, twin := adopt(t.byName, m); twin != nil {
+			added.Usage = &usage.Change{Moves: moves}
 			t.changedLocked(twin)
 		}
 	}
@@ -137,7 +137,10 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	if added.IsNew {
 		grown := m.count(ev, used)
 		if used != (aep.Usage{}) {
-			added.Usage = append(added.Usage, spend(t.byName, m, ev, grown, usage.DayOf(millis)))
+			if added.Usage == nil {
+				added.Usage = new(usage.Change)
+			}
+			added.Usage.Spent = spendingOf(m, ev, grown, spend(t.byName, m, ev, grown, usage.DayOf(millis)))
 		}
 	}
 	m.pos = w.Pos

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
@@ -172,6 +174,33 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 	return e
 }
 
+// spendingOf adds to an event's change what the totals need to place it in time, and to
+// recognize it if an earlier summary of its session has counted it.
+func spendingOf(m *summary, ev *aep.Event, grown growth, e usage.Entry) usage.Spending {
+	s := usage.Spending{
+		Names:      e.Names,
+		Amounts:    e.Amounts,
+		Session:    xxhash.Sum64String(m.name),
+		Position:   PositionOf(ev),
+		Renumbered: m.origin.CountsByID(),
+		EndsRun:    ev.Type() == "run.finished",
+		Reported:   grown.reported.inTotals(),
+		Before:     grown.before.inTotals().Weight(),
+		After:      m.ledger.amounts.inTotals().Weight(),
+	}
+	if happened, ok := ev.Time(); ok {
+		s.Millis = happened.UnixMilli()
+	}
+	if key, ok := runKey(ev); ok {
+		s.Run = key
+	}
+	return s
+}
+
+func (a amounts) inTotals() usage.Amounts {
+	return usage.Amounts{Input: a[0], Output: a[1], Cost: a[2]}
+}
+
 func (m *summary) names(model, currency string) usage.Names {
 	return usage.Names{usage.Project: m.project, usage.Person: m.person, usage.Agent: m.agent, usage.Model: model, usage.Currency: currency}
 }
@@ -191,10 +220,10 @@ func (l *ledger) noteUnpaired(e usage.Entry) {
 	}
 }
 
-// adopt returns the changes that put under a new session's names what its twin has counted
+// adopt returns the moves that put under a new session's names what its twin has counted
 // so far, and that twin. Only a session's first event may do this: a replay then does it
 // exactly where the totals lack it.
-func adopt(all map[string]*summary, m *summary) (changes []usage.Entry, twin *summary) {
+func adopt(all map[string]*summary, m *summary) (moves []usage.Move, twin *summary) {
 	if m.origin.reports {
 		return nil, nil
 	}
@@ -203,13 +232,10 @@ func adopt(all map[string]*summary, m *summary) (changes []usage.Entry, twin *su
 		return nil, nil
 	}
 	for _, e := range p.twin.ledger.unpaired {
-		renamed := e
-		renamed.Names = m.names(e.Names[usage.Model], e.Names[usage.Currency])
-		e.Amounts = e.Negated()
-		changes = append(changes, e, renamed)
+		moves = append(moves, usage.Move{Entry: e, To: m.names(e.Names[usage.Model], e.Names[usage.Currency])})
 	}
 	p.twin.ledger.unpaired = nil
-	return changes, p.twin
+	return moves, p.twin
 }
 
 // TwinsOf returns the names that the twin of an adapter's session can have.

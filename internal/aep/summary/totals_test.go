@@ -26,8 +26,12 @@ func newTotalsRig(t *testing.T) *totalsRig {
 
 func (r *totalsRig) add(events ...relaytest.Event) {
 	for _, e := range events {
-		for _, change := range r.table.Add(Write{Event: scanned(r.t, e.JSON()), Stamp: history.StampedHolder}).Usage {
-			r.totals[change.Names] = r.totals[change.Names].Plus(change.Amounts)
+		if change := r.table.Add(Write{Event: scanned(r.t, e.JSON()), Stamp: history.StampedHolder}).Usage; change != nil {
+			for _, move := range change.Moves {
+				r.totals[move.Names] = r.totals[move.Names].Plus(move.Negated())
+				r.totals[move.To] = r.totals[move.To].Plus(move.Amounts)
+			}
+			r.totals[change.Spent.Names] = r.totals[change.Spent.Names].Plus(change.Spent.Amounts)
 		}
 		next := NewSet().NewTable("", nil)
 		for _, name := range r.table.Unsaved(true) {

@@ -45,6 +45,9 @@ type growth struct {
 	amounts
 	priced   int64  // the tokens that the cost covers
 	currency string // in upper case; "" without a cost
+
+	reported amounts // what the event says
+	before   amounts // the ledger's, without the event
 }
 
 type runUsage struct {
@@ -84,6 +87,7 @@ func (l *ledger) add(ev *aep.Event, u aep.Usage) (grown growth) {
 	}
 	reported := amounts{min(u.InputTokens, maxAmount), min(u.OutputTokens, maxAmount)}
 	cost := amounts{2: int64(min(math.Round(u.Cost*usage.CostUnits), maxAmount))}
+	grown.reported, grown.before = reported.plus(cost), l.amounts
 	isForeign := !strings.EqualFold(u.Currency, l.currency)
 	if !isForeign {
 		reported = reported.plus(cost)

@@ -10,113 +10,145 @@ import (
 type Book struct {
 	mu sync.Mutex
 	// Guarded by mu.
-	first   Day // earlier days are not kept
-	days    map[Day]*day
-	current *day // the one with an open sheet, or nil
+	first    Day // earlier days are not kept
+	days     map[Day]*day
+	receipts receipts
+	since    int64            // in Unix milliseconds; see Books.since
+	damaged  map[Day]struct{} // they lack events that the log may still have
+	size     size
+	resized  bool // size is out of date
+
+	// Guarded by mu. How the checkpoint differs; see storage.go.
 	unsaved map[Day]struct{}
-	damaged map[Day]struct{} // their items were unreadable at the last load
-	since   int64            // in Unix milliseconds; see Books.since
+	stored  map[Day]*storedDay
+
+	// Guarded by mu. How the bucket differs; see bucket.go.
+	inBucket map[Day]version
+	recent   recentPostings
 }
 
-// day has a sheet in one form or in both.
-type day struct {
-	written Stamp
-	packed  []byte // immutable; nil if the open sheet has changed
-	open    *openSheet
-}
-
-func (d *day) pack() []byte {
-	if d.packed == nil {
-		d.open.written = d.written
-		d.packed = slices.Clone(d.open.pack()) // without spare capacity
-	}
-	return d.packed
-}
-
-// Add makes the changes that one event causes, except on days that have counted it. It
-// reuses the slice.
-func (b *Book) Add(at Stamp, changes []Entry) {
+// Add makes the change that one event causes, except on days that have counted it.
+func (b *Book) Add(at Stamp, change *Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	changes = slices.DeleteFunc(changes, func(e Entry) bool {
-		d := b.days[e.Day]
-		return e.Day < b.first || d != nil && d.written.covers(at)
-	})
-	for _, e := range changes {
-		d := b.openLocked(e.Day)
-		d.open.add(e.Names, e.Amounts)
-		d.written = Stamp{at.Batch, at.Index, max(at.Millis, d.written.Millis)}
-		d.packed = nil
-		if at.Batch != 0 {
-			b.unsaved[e.Day] = struct{}{}
+	var room [2]posting
+	postings := room[:0]
+	for _, m := range change.Moves {
+		if b.days[m.Day] != nil {
+			to := m.To.kept()
+			postings = append(postings, posting{at: at, date: m.Day, names: m.Names, amounts: m.Amounts, to: &to})
 		}
 	}
+	if spent := &change.Spent; DayOf(at.Millis) >= b.first {
+		p := posting{at: at, date: DayOf(at.Millis), names: spent.Names, slot: slotOf(spent.Millis, at.Millis)}
+		p.amounts = b.receipts.correct(at, spent)
+		// Even if its receipt has left nothing, the day must get the event's stamp. A receipt
+		// corrects an event only once, and the log may be read again.
+		if spent.Amounts != (Amounts{}) {
+			postings = append(postings, p)
+		}
+	}
+	// The first posting gives its day the event's stamp, so all are judged before any is applied.
+	postings = slices.DeleteFunc(postings, func(p posting) bool {
+		d := b.days[p.date]
+		return d != nil && d.written.covers(at)
+	})
+	for i := range postings {
+		b.postLocked(&postings[i])
+	}
 }
 
-func (b *Book) openLocked(date Day) *day {
-	d := b.days[date]
+func (b *Book) postLocked(p *posting) {
+	d := b.days[p.date]
 	if d == nil {
 		d = new(day)
-		b.days[date] = d
+		b.days[p.date] = d
 	}
-	if d == b.current {
-		return d
-	}
-	if b.current != nil {
-		b.current.pack()
-		b.current.open = nil
-	}
-	s, _ := unpack(d.packed) // it was checked when it was loaded
-	d.open = open(s)
-	b.current = d
-	return d
+	d.post(p)
+	b.recent.add(p)
+	b.changedLocked(p.date, d)
 }
 
-// Each visits the totals of the days from one to another, the latest day first. It holds
-// no lock meanwhile.
+// changedLocked follows any change to a day, and its removal.
+func (b *Book) changedLocked(date Day, d *day) {
+	b.resized = true
+	if d.written.Batch != 0 { // it is 0 without a history
+		b.unsaved[date] = struct{}{}
+	}
+}
+
+// Each visits the totals of what happened from one UTC day to another, roughly the latest
+// first. One time and names may come several times. It holds no lock meanwhile.
 func (b *Book) Each(from, to Day, visit func(Total)) {
+	b.packPages()
 	b.mu.Lock()
-	packed := map[Day][]byte{}
+	from = max(from, b.first)
+	days := map[Day]*day{}
 	for date, d := range b.days {
-		if from <= date && date <= to {
-			packed[date] = d.pack()
+		if from <= date && date-maxLateDays <= to {
+			days[date] = d.packed()
 		}
 	}
 	b.mu.Unlock()
-	for _, date := range slices.Backward(slices.Sorted(maps.Keys(packed))) {
-		s, _ := unpack(packed[date]) // as above
-		for _, l := range s.lines {
-			if l.Amounts != (Amounts{}) {
-				visit(Total{date, WholeDay, s.namesOf(l.key), l.Amounts})
+	for _, date := range slices.Backward(slices.Sorted(maps.Keys(days))) {
+		days[date].each(func(names Names, c cell) {
+			t := c.slot.total(date)
+			if from <= t.Day && t.Day <= to && c.Amounts != (Amounts{}) {
+				t.Names, t.Amounts = names, c.Amounts
+				visit(t)
 			}
+		})
+	}
+}
+
+// packPages packs the pages that have changed, and lets Add in between them. Without a
+// history, Add runs on a loop, which must not wait while a large day is packed.
+func (b *Book) packPages() {
+	for range fullBounds.lines / pageLines { // events may change pages as fast as they are packed
+		if !b.packPage() {
+			return
 		}
 	}
 }
 
-// expire removes the days before first, and reports whether the checkpoint must lose some.
-func (b *Book) expire(first Day) (due bool) {
+func (b *Book) packPage() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, d := range b.days {
+		if d.open != nil && d.packPage() {
+			b.resized = true
+			return true
+		}
+	}
+	return false
+}
+
+// expire removes the days before first, and the receipts from before a time. It reports
+// whether the checkpoint must lose something.
+func (b *Book) expire(first Day, receiptsMillis int64) (due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.first = first
 	for date, d := range b.days {
-		if date >= first {
-			continue
-		}
-		delete(b.days, date)
-		if d == b.current {
-			b.current = nil
-		}
-		if d.written.Batch != 0 {
-			b.unsaved[date] = struct{}{}
-			due = true
+		if date < first {
+			delete(b.days, date)
+			b.changedLocked(date, d)
+			due = due || d.written.Batch != 0
 		}
 	}
-	return due
+	return b.receipts.expire(receiptsMillis) || due
 }
 
 func (b *Book) clear() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.days, b.unsaved, b.damaged = map[Day]*day{}, map[Day]struct{}{}, map[Day]struct{}{}
-	b.current, b.since = nil, 0
+	b.days = map[Day]*day{}
+	b.receipts = receipts{since: b.receipts.since}
+	b.since = 0
+	b.damaged = map[Day]struct{}{}
+	b.resized = true
+	b.unsaved = map[Day]struct{}{}
+	b.stored = map[Day]*storedDay{}
+	b.inBucket = map[Day]version{}
+	b.recent = recentPostings{isKept: b.recent.isKept}
 }

@@ -2,7 +2,8 @@ package usage
 
 import (
 	"cmp"
-	"math"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -12,23 +13,31 @@ const EnvDays = "SLUICE_USAGE_DAYS"
 
 // Books has the totals of all fleets.
 type Books struct {
-	days int // immutable; 0 keeps nothing
+	// Immutable after construction.
+	days   int // 0 keeps nothing
+	budget budget
 
 	mu sync.Mutex
 	// Guarded by mu.
 	byFleet map[string]*Book
-	first   Day
+	today   Day
+	first   Day // earlier days are not kept
 	// since is the time, in Unix milliseconds, from which no event is missing, unless a
 	// book has a later one. With 0, it is that of the log's next record.
 	since   int64
 	through uint64 // the batches up to here are counted, or since says that they are lost
-	stored  bool   // the checkpoint has the item with these
+	lost    uint64 // no batch after this one is missing in any book
+	stored  bool   // the checkpoint has the item with since and through
 	due     bool   // the checkpoint has items that must go
+
+	// Guarded by mu. See bucket.go.
+	hasBucket bool
+	sharing   sharing
 }
 
 // NewBooks returns books that keep a number of days, and are complete from now on.
 func NewBooks(days int, now time.Time) *Books {
-	s := &Books{days: days, byFleet: map[string]*Book{}, since: now.UnixMilli()}
+	s := &Books{days: days, budget: defaultBudget, byFleet: map[string]*Book{}, since: now.UnixMilli()}
 	s.Expire(now)
 	return s
 }
@@ -46,31 +55,53 @@ func (s *Books) Of(fleet string) *Book {
 func (s *Books) ofLocked(fleet string) *Book {
 	b := s.byFleet[fleet]
 	if b == nil {
-		b = &Book{first: s.first}
+		b = new(Book)
+		b.recent.isKept = s.hasBucket
 		b.clear()
+		b.expire(s.first, s.receiptsSinceLocked())
 		s.byFleet[fleet] = b
 	}
 	return b
 }
 
-// Expire removes the days that are too old (R2307). It is cheap until the day changes.
-func (s *Books) Expire(now time.Time) {
-	first := Day(math.MaxInt32)
-	if s.AreKept() {
-		first = DayOf(now.UnixMilli()) - Day(s.days) + 1
-	}
+func (s *Books) all() []*Book {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if first != s.first {
-		s.first = first
-		s.expireLocked()
+	return slices.Collect(maps.Values(s.byFleet))
+}
+
+// eachBookLocked calls visit in the order of the fleets' names, with each book's mutex held.
+func (s *Books) eachBookLocked(visit func(fleet string, b *Book)) {
+	for _, fleet := range slices.Sorted(maps.Keys(s.byFleet)) {
+		b := s.byFleet[fleet]
+		b.mu.Lock()
+		visit(fleet, b)
+		b.mu.Unlock()
 	}
 }
 
-func (s *Books) expireLocked() {
-	for _, b := range s.byFleet {
-		s.due = b.expire(s.first) || s.due
+// Expire removes the days that are too old (R2307). It is cheap until the day changes.
+func (s *Books) Expire(now time.Time) {
+	today := DayOf(now.UnixMilli())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if today == s.today {
+		return
 	}
+	s.today, s.first = today, noDay
+	if s.AreKept() {
+		s.first = today - Day(s.days) + 1
+	}
+	for _, b := range s.byFleet {
+		s.due = b.expire(s.first, s.receiptsSinceLocked()) || s.due
+	}
+	s.limitSinceLocked()
+}
+
+func (s *Books) receiptsSinceLocked() int64 { return max(s.first, s.today-receiptDays).millis() }
+
+// limitSinceLocked keeps the books from promising days that have expired.
+func (s *Books) limitSinceLocked() {
 	if s.since != 0 && s.AreKept() {
 		s.since = max(s.since, s.first.millis())
 	}
@@ -96,22 +127,28 @@ func (s *Books) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	millis = sync.OnceValue(millis)
+	uncounted := batch > s.through
+	if uncounted {
+		s.lost = max(s.lost, batch)
+	}
 	books := s.byFleet
-	if fleet != "" {
+	switch {
+	case fleet != "":
 		books = map[string]*Book{fleet: s.ofLocked(fleet)}
-	} else if batch > s.through && millis() == 0 {
+	case uncounted && millis() == 0:
 		s.since = 0
-	} else if batch > s.through {
+	case uncounted:
 		s.since = max(s.since, millis())
 	}
 	for _, b := range books {
 		b.mu.Lock()
-		if fleet != "" && batch > s.through {
+		if fleet != "" && uncounted {
 			b.since = max(b.since, millis())
 		}
-		for date := range b.damaged {
+		for date := range b.damaged { // these needed batches that were counted once
 			if lost := cmp.Or(millis(), time.Now().UnixMilli()); lost >= date.millis() {
 				b.since = max(b.since, min(lost, (date+1).millis()))
+				s.lost = max(s.lost, batch)
 			}
 		}
 		b.mu.Unlock()
@@ -125,7 +162,7 @@ func (s *Books) Begin(millis func() int64) {
 	defer s.mu.Unlock()
 	if s.since == 0 && s.AreKept() {
 		s.since = millis()
-		s.expireLocked()
+		s.limitSinceLocked()
 	}
 }
 
@@ -136,12 +173,20 @@ func (s *Books) Advance(batch uint64) {
 	s.through = max(s.through, batch)
 }
 
-// Clear forgets all totals, and leaves their checkpoint alone.
-func (s *Books) Clear() {
+// ChangeLog says that another log follows, which numbers its batches anew. Without a bucket,
+// the totals belong to their log, so the books forget them and leave the checkpoint alone.
+func (s *Books) ChangeLog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	isFirstLog := s.through == 0
+	s.through = 0
+	s.lost = 0
+	s.stored = false
+	if s.hasBucket && !isFirstLog {
+		return
+	}
+	s.since = 0
 	for _, b := range s.byFleet {
 		b.clear()
 	}
-	s.since, s.through, s.stored = 0, 0, false
 }

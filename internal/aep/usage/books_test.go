@@ -1,9 +1,9 @@
 package usage
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,128 +13,282 @@ import (
 
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 
-// spend adds a token that was stored some days after noon.
-func spend(b *Book, batch uint64, days int, names Names) {
-	millis := noon.AddDate(0, 0, days).UnixMilli()
-	b.Add(Stamp{Batch: batch, Millis: millis}, []Entry{{DayOf(millis), names, Amounts{Input: 1}}})
+// stampAt is that of a batch which was stored some time after noon.
+func stampAt(batch uint64, after time.Duration) Stamp {
+	return Stamp{Batch: batch, Millis: noon.Add(after).UnixMilli()}
 }
 
-func tokensByDay(b *Book) string {
+func tokens(n int64, names Names) *Change {
+	return &Change{Spent: Spending{Names: names, Amounts: Amounts{Input: n}}}
+}
+
+// spend adds a token that was stored some days after noon.
+func spend(b *Book, batch uint64, days int, names Names) {
+	b.Add(stampAt(batch, time.Duration(days)*24*time.Hour), tokens(1, names))
+}
+
+// tokensBy lists the tokens of each key, in the order of the keys.
+func tokensBy(b *Book, key func(Total) string) string {
+	sums := map[string]int64{}
+	b.Each(0, 1<<30, func(t Total) { sums[key(t)] += t.Input })
 	var text []string
-	b.Each(0, 1<<30, func(e Total) { text = append(text, fmt.Sprint(e.Day, "=", e.Input)) })
+	for _, name := range slices.Sorted(maps.Keys(sums)) {
+		text = append(text, fmt.Sprint(name, "=", sums[name]))
+	}
 	return strings.Join(text, " ")
+}
+
+func dayOf(t Total) string     { return t.Day.String() }
+func hourOf(t Total) string    { return fmt.Sprint(t.Day.String()[5:], "@", t.Hour) }
+func projectOf(t Total) string { return t.Names[Project] }
+
+func wantTokens(t *testing.T, b *Book, key func(Total) string, want string) {
+	t.Helper()
+	if got := tokensBy(b, key); got != want {
+		t.Errorf("\n got %q\nwant %q", got, want)
+	}
+}
+
+// shelf is a checkpoint.
+type shelf map[history.ItemKey][]byte
+
+// save stores what has changed, and returns how many items that took.
+func (sh shelf) save(s *Books) int {
+	items := s.Items(false)
+	for _, key := range s.ReceiptKeys(false) {
+		items = append(items, s.ReceiptItem(key))
+	}
+	for _, it := range items {
+		sh[it.ItemKey] = it.Data
+		if it.Data == nil {
+			delete(sh, it.ItemKey)
+		}
+		s.Saved(it)
+	}
+	return len(items)
+}
+
+func (sh shelf) items() (items []history.Item) {
+	for key, data := range sh {
+		items = append(items, history.Item{ItemKey: key, Data: data})
+	}
+	return items
+}
+
+// open starts a relay that keeps some days.
+func (sh shelf) open(days int) (*Books, Loaded) {
+	s := NewBooks(days, noon)
+	s.ChangeLog()
+	loaded := s.Load(sh.items(), 1<<40)
+	return s, loaded
+}
+
+// Covers R2314.
+func TestUsageCountsWhenItHappened(t *testing.T) {
+	f := func(ago time.Duration, want string) {
+		t.Helper()
+		b := NewBooks(30, noon).Of("f")
+		change := tokens(1, Names{})
+		change.Spent.Millis = noon.Add(-ago).UnixMilli()
+		b.Add(stampAt(1, 0), change)
+		wantTokens(t, b, hourOf, want)
+	}
+	f(0, "01-31@12=1")
+	f(time.Millisecond, "01-31@11=1")
+	f(13*time.Hour, "01-30@23=1")
+	f(7*24*time.Hour, "01-24@12=1")
+	f(7*24*time.Hour+time.Millisecond, "01-31@12=1")
+	f(-13*time.Hour, "01-31@12=1")
+}
+
+// Covers R2314.
+func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
+	b := NewBooks(3, noon).Of("f")
+	for i, daysAgo := range []int{0, 2, 3} {
+		change := tokens(1, Names{})
+		change.Spent.Millis = noon.AddDate(0, 0, -daysAgo).UnixMilli()
+		b.Add(stampAt(uint64(i+1), 0), change)
+	}
+	var found []string
+	b.Each(0, DayOf(noon.UnixMilli())-1, func(t Total) { found = append(found, dayOf(t)) })
+	if !slices.Equal(found, []string{"2026-01-29"}) { // the day before that is not kept
+		t.Error(found)
+	}
+}
+
+// Covers R2302 and USAGE-3.
+func TestAMoveKeepsTheHours(t *testing.T) {
+	b := NewBooks(9, noon).Of("f")
+	twin, adapter := Names{"twin"}, Names{"adapter"}
+	b.Add(stampAt(1, 0), tokens(5, twin)) // of another session
+	b.Add(stampAt(2, time.Hour), tokens(3, twin))
+	b.Add(stampAt(3, 2*time.Hour), tokens(4, twin))
+	move := &Change{Moves: []Move{{Entry{DayOf(noon.UnixMilli()), twin, Amounts{Input: 7}}, adapter}}}
+	for range 2 { // the log is read again
+		b.Add(stampAt(4, 20*time.Hour), move)
+	}
+	wantTokens(t, b, func(t Total) string { return projectOf(t) + hourOf(t) }, "adapter01-31@13=3 adapter01-31@14=4 twin01-31@12=5")
+}
+
+// Covers R2303 and USAGE-2.
+func TestALargeTeamHasExactRows(t *testing.T) {
+	s, saved := NewBooks(9, noon), shelf{}
+	namesOf := func(i int) Names {
+		return Names{fmt.Sprint("project-", i/5), fmt.Sprint("person-", i/50), "coder", fmt.Sprint("model-", i%5), "USD"}
+	}
+	const lines = 2000 * 10 * 5
+	for i := range lines {
+		s.Of("f").Add(stampAt(uint64(i+1), 0), tokens(int64(i+1), namesOf(i)))
+	}
+	s.Fit(noon)
+	saved.save(s)
+	s.Of("f").Add(stampAt(lines+1, time.Hour), tokens(1, Names{"other"}))
+	if n := saved.save(s); n != 3 {
+		t.Errorf("one event changed %d items, want its page, the outline and the extent", n)
+	}
+	loaded, result := saved.open(9)
+	found := 0
+	loaded.Of("f").Each(0, 1<<30, func(total Total) {
+		found++
+		if total.Names != namesOf(int(total.Input-1)) && total.Names != (Names{"other"}) {
+			t.Fatalf("%d tokens under %q", total.Input, total.Names)
+		}
+	})
+	outline, err := dayOfOutline(saved[outlineKey("f", DayOf(noon.UnixMilli()))])
+	if found != lines+1 || result.NeedsRecount() || err != nil || outline.weight != lines*(lines+1)/2+1 {
+		t.Errorf("%d totals, %+v, outline: %v", found, result, err)
+	}
+	for key, data := range saved {
+		if len(data) > 64<<10 {
+			t.Errorf("%v has %d bytes", key, len(data))
+		}
+	}
 }
 
 // Covers R2303.
 func TestADayIsBoundedAndLosesNothing(t *testing.T) {
-	s := NewBooks(1, noon)
-	b := s.Of("f")
-	const events = 3 * maxLines
+	b := NewBooks(1, noon).Of("f")
+	b.days[DayOf(noon.UnixMilli())] = &day{open: newLineTable(smallBounds)}
+	const events = 3 * maxOutlineLines
 	for i := range events {
 		long := fmt.Sprint(i, "\xff", strings.Repeat("é", 200))
 		spend(b, uint64(i+1), 0, Names{long, fmt.Sprint(i % 100), fmt.Sprint(i / 100), "", fmt.Sprint(i % 20)})
 	}
-	var lines, sum, others int64
-	b.Each(0, 1<<30, func(e Total) {
+	var lines, all, overflow int64
+	b.Each(0, 1<<30, func(total Total) {
 		lines++
-		sum += e.Input
-		if e.Names[Person] == Other {
-			others += e.Input
+		all += total.Input
+		if total.Names[Person] == Overflow {
+			overflow += total.Input
 		}
-		if len(e.Names[Project]) > maxNameBytes {
-			t.Errorf("a name of %d bytes", len(e.Names[Project]))
+		if len(total.Names[Project]) > maxNameBytes {
+			t.Errorf("a name of %d bytes", len(total.Names[Project]))
 		}
 	})
-	if size := len(s.Items(true)[0].Data); sum != events || others != events-maxLines || lines > maxLines+maxCurrencies+fixedIDs || size > 64<<10 {
-		t.Errorf("%d tokens, %d of them others', in %d lines and %d bytes", sum, others, lines, size)
+	if all != events || overflow != events-maxOutlineLines || lines > maxOutlineLines+maxCurrencies+fixedIDs {
+		t.Errorf("%d tokens, %d of them in the overflow, in %d lines", all, overflow, lines)
+	}
+}
+
+// Covers R2315.
+func TestOldHoursFoldIntoTheirDays(t *testing.T) {
+	s, saved := NewBooks(400, noon), shelf{}
+	b := s.Of("f")
+	late := tokens(4, Names{})
+	late.Spent.Millis = noon.Add(-13 * time.Hour).UnixMilli()
+	b.Add(stampAt(1, 0), tokens(1, Names{}))
+	b.Add(stampAt(2, time.Hour), late)
+	b.Add(stampAt(3, time.Hour), tokens(2, Names{}))
+	b.Add(stampAt(4, 24*time.Hour), tokens(8, Names{}))
+	saved.save(s)
+	s.Fit(noon.AddDate(0, 0, hourlyDays-1))
+	wantTokens(t, b, hourOf, "01-30@23=4 01-31@12=1 01-31@13=2 02-01@12=8")
+	s.Fit(noon.AddDate(0, 0, hourlyDays))
+	saved.save(s)
+	loaded, _ := saved.open(400)
+	wantTokens(t, loaded.Of("f"), hourOf, "01-30@-1=4 01-31@-1=3 02-01@12=8")
+}
+
+// Covers R2315.
+func TestTheFleetWithMostHoursFoldsItsOldest(t *testing.T) {
+	s := NewBooks(9, noon)
+	s.budget.extraCells = 3
+	for i, hour := range []time.Duration{0, 1, 2, 24, 25, 26} {
+		s.Of("busy").Add(stampAt(uint64(i+1), hour*time.Hour), tokens(1, Names{}))
+	}
+	s.Of("calm").Add(stampAt(7, -24*time.Hour), tokens(1, Names{}))
+	s.Of("calm").Add(stampAt(8, -23*time.Hour), tokens(1, Names{}))
+	s.Fit(noon)
+	wantTokens(t, s.Of("busy"), hourOf, "01-31@-1=3 02-01@12=1 02-01@13=1 02-01@14=1")
+	wantTokens(t, s.Of("calm"), hourOf, "01-30@12=1 01-30@13=1")
+}
+
+// Covers R2315.
+func TestBeyondItsMemoryADayKeepsItsLargestLines(t *testing.T) {
+	s, saved := NewBooks(9, noon), shelf{}
+	const lines = 3 * maxOutlineLines
+	for i := range lines {
+		s.Of("f").Add(stampAt(uint64(i+1), 0), tokens(1, Names{fmt.Sprint(i % 100), fmt.Sprint(i / 100)}))
+	}
+	s.Of("f").Add(stampAt(lines+1, 0), tokens(1000, Names{"large"}))
+	saved.save(s)
+	s.budget.bytes = 1
+	s.Fit(noon)
+	saved.save(s)
+	loaded, result := saved.open(9)
+	got := tokensBy(loaded.Of("f"), func(t Total) string { return strings.Trim(projectOf(t), "0123456789") })
+	if want := fmt.Sprintf("=%d large=1000 %s=%d", maxOutlineLines-1, Overflow, lines-maxOutlineLines+1); got != want || result.NeedsRecount() {
+		t.Errorf("got %q, want %q; %+v", got, want, result)
 	}
 }
 
 // Covers R2306 and R2307.
 func TestOldDaysGo(t *testing.T) {
-	s := NewBooks(2, noon)
+	s, saved := NewBooks(2, noon), shelf{}
 	b := s.Of("f")
 	for day := range 2 {
 		spend(b, uint64(day+1), day, Names{})
 	}
-	for _, it := range s.Items(false) {
-		s.Saved(it)
-	}
+	saved.save(s)
 	s.Expire(noon.AddDate(0, 0, 2))
 	spend(b, 3, 0, Names{})
-	items := s.Items(false)
-	if got := tokensByDay(b); got != "2026-02-01=1" || len(items) != 2 || items[0].Name != "2026-01-31" || items[0].Data != nil || !s.TakeDue() {
-		t.Errorf("kept %s, and saves %+v", got, items)
+	wantTokens(t, b, dayOf, "2026-02-01=1")
+	if due, changed := s.TakeDue(), saved.save(s); !due || changed != 3 || len(saved) != 3 {
+		t.Errorf("due: %t; %d items changed, and %d are left", due, changed, len(saved))
 	}
 	if since := s.CompleteSince(b); !since.Equal(noon.Add(12 * time.Hour)) {
 		t.Errorf("complete since %v", since)
 	}
 }
 
-// Covers R2304.
-func TestTheLogCanBeReadAgain(t *testing.T) {
-	old, s := NewBooks(9, noon), NewBooks(9, noon)
-	for day := range 3 {
-		spend(old.Of("f"), uint64(day+1), day/2, Names{})
-	}
-	s.Clear()
-	s.Load(old.Items(true), 9)
-	b := s.Of("f")
-	for day := range 4 {
-		spend(b, uint64(day+1), day/2, Names{})
-	}
-	s.Load(old.Items(true), 9) // what memory has is newer
-	later := noon.Add(25 * time.Hour).UnixMilli()
-	b.Add(Stamp{Batch: 1, Millis: later}, []Entry{{Day: DayOf(later), Amounts: Amounts{Input: 10}}}) // a restored log uses the number again
-	if got := tokensByDay(b); got != "2026-02-01=12 2026-01-31=2" {
-		t.Error(got)
-	}
-}
-
-// Covers R2304.
-func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
-	s := NewBooks(9, noon)
-	spend(s.Of("f"), 1, 0, Names{})
-	day := s.Items(false)[0]
-	s.Saved(day)
-	s.Adopt(history.Item{ItemKey: day.ItemKey, Data: []byte{1}})
-	if items, due := s.Items(false), s.TakeDue(); !due || string(items[0].Data) != string(day.Data) {
-		t.Errorf("a save is due: %t, of %+v", due, items)
+// Covers R2307.
+func TestZeroDaysEraseEverything(t *testing.T) {
+	s, saved := NewBooks(2, noon), shelf{}
+	change := tokens(1, Names{})
+	change.Spent.Session = 1
+	s.Of("f").Add(stampAt(1, 0), change)
+	saved.save(s)
+	s, _ = saved.open(0)
+	s.Of("f").Add(stampAt(2, 0), change)
+	if due, changed := s.TakeDue(), saved.save(s); !due || changed != 4 || len(saved) != 0 {
+		t.Errorf("due: %t; %d items changed, and %d are left", due, changed, len(saved))
 	}
 }
 
 // Covers R2306.
 func TestALossMovesOnlyItsFleetsCompleteness(t *testing.T) {
-	s := NewBooks(9, noon)
+	s, saved := NewBooks(9, noon), shelf{}
 	hours := func(n time.Duration) func() int64 { return noon.Add(n * time.Hour).UnixMilli }
 	s.Advance(10)
 	s.NoteLoss("", 10, hours(9)) // all of it was counted
 	s.NoteLoss("flood", 11, hours(2))
-	loaded := NewBooks(9, noon)
-	loaded.Clear()
-	loaded.Load(append(s.Items(true), history.Item{ItemKey: history.ItemKey{Kind: history.ItemUsage, Fleet: "damaged", Name: "2026-01-31"}, Data: []byte{1}}), 11)
+	saved.save(s)
+	saved[outlineKey("damaged", DayOf(noon.UnixMilli()))] = []byte{1}
+	loaded, _ := saved.open(9)
 	loaded.NoteLoss("", 5, hours(30))
 	for fleet, want := range map[string]time.Duration{"calm": 0, "flood": 2, "damaged": 12} {
 		if got := loaded.CompleteSince(loaded.Of(fleet)).Sub(noon); got != want*time.Hour {
 			t.Errorf("%s is complete after %v, want %d hours", fleet, got, want)
 		}
 	}
-}
-
-func FuzzSheet(f *testing.F) {
-	s := NewBooks(1, noon)
-	spend(s.Of("f"), 1, 0, Names{"shop", "alice", "codex", "small", "USD"})
-	packed := s.Items(true)[0].Data
-	f.Add(packed[1 : len(packed)-4])
-	f.Fuzz(func(t *testing.T, body []byte) {
-		data := append([]byte{history.CheckpointVersion}, body...)
-		data = binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
-		b := NewBooks(1, noon).Of("f")
-		if b.load(DayOf(noon.UnixMilli()), data, false) {
-			spend(b, 0, 0, Names{"new"})
-			if tokensByDay(b) == "" && len(b.current.open.lines) == 0 {
-				t.Error("a loaded sheet takes nothing")
-			}
-		}
-	})
 }

@@ -1,6 +1,13 @@
 package usage
 
-import "time"
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+)
 
 // CostUnits is the number of units in one of a currency. Sums of whole units do not
 // depend on the order of the events.
@@ -9,7 +16,13 @@ const CostUnits = 1e9
 // maxAmount keeps sums from overflowing.
 const maxAmount = 1<<62 - 1
 
-const dayMillis = 24 * 60 * 60 * 1000
+const (
+	hourMillis = 60 * 60 * 1000
+	dayMillis  = 24 * hourMillis
+)
+
+// maxNameBytes is the length to which a name is cut (R2303).
+const maxNameBytes = 128
 
 // Day is a UTC day, counted from 1970.
 type Day int32
@@ -47,6 +60,18 @@ const Other = "other"
 // Names say what an amount belongs to. One that the agent did not send is "".
 type Names [dimensions]string
 
+// KeptName returns a copy of a name as totals have it: valid UTF-8 of bounded size.
+func KeptName(name string) string {
+	return strings.Clone(termsafe.Truncate(strings.ToValidUTF8(name, "?"), maxNameBytes, ""))
+}
+
+func (n Names) kept() Names {
+	for i, name := range n {
+		n[i] = KeptName(name)
+	}
+	return n
+}
+
 // Amounts are tokens and cost.
 type Amounts struct {
 	Input, Output int64
@@ -56,14 +81,37 @@ type Amounts struct {
 
 // Plus saturates instead of overflowing.
 func (a Amounts) Plus(b Amounts) Amounts {
-	sum := func(x, y int64) int64 { return max(min(x+y, maxAmount), -maxAmount) }
 	return Amounts{sum(a.Input, b.Input), sum(a.Output, b.Output), sum(a.Priced, b.Priced), sum(a.Cost, b.Cost)}
+}
+
+func sum(x, y int64) int64 { return max(min(x+y, maxAmount), -maxAmount) }
+
+// Weight adds tokens and cost. It means nothing by itself, but it grows with every event
+// that is counted, so it tells which of two sums has counted more.
+func (a Amounts) Weight() int64 { return sum(sum(a.Input, a.Output), a.Cost) }
+
+// positive returns a with 0 in place of each negative number.
+func (a Amounts) positive() Amounts {
+	return Amounts{max(a.Input, 0), max(a.Output, 0), max(a.Priced, 0), max(a.Cost, 0)}
+}
+
+// atMost returns the smaller of each pair of numbers.
+func (a Amounts) atMost(b Amounts) Amounts {
+	return Amounts{min(a.Input, b.Input), min(a.Output, b.Output), min(a.Priced, b.Priced), min(a.Cost, b.Cost)}
+}
+
+// Describe passes the amounts in their stored order.
+func (a *Amounts) Describe(c *fields.Codec) {
+	for _, n := range [...]*int64{&a.Input, &a.Output, &a.Priced, &a.Cost} {
+		fields.Number(c, n)
+		c.Require(-maxAmount <= *n && *n <= maxAmount)
+	}
 }
 
 // Negated returns the amounts that take a back.
 func (a Amounts) Negated() Amounts { return Amounts{-a.Input, -a.Output, -a.Priced, -a.Cost} }
 
-// Entry is a total, or a change to one.
+// Entry is what was spent under some names by events that arrived on one day.
 type Entry struct {
 	Day   Day
 	Names Names
@@ -91,6 +139,25 @@ type Stamp struct {
 // covers reports whether an event is not later than s. The time decides too, because a
 // restored log can use a batch's number again.
 func (s Stamp) covers(event Stamp) bool {
-	inOrder := event.Batch < s.Batch || event.Batch == s.Batch && event.Index <= s.Index
+	inOrder := event.Batch < s.Batch || (event.Batch == s.Batch && event.Index <= s.Index)
 	return event.Batch != 0 && inOrder && event.Millis <= s.Millis
+}
+
+// compare orders the stamps of two copies of the same totals. The time comes first: in a
+// stamp of totals it never goes back, while a new log numbers its batches from 1 again.
+func (s Stamp) compare(other Stamp) int {
+	return cmp.Or(cmp.Compare(s.Millis, other.Millis), cmp.Compare(s.Batch, other.Batch), cmp.Compare(s.Index, other.Index))
+}
+
+func later(a, b Stamp) Stamp {
+	if a.compare(b) < 0 {
+		return b
+	}
+	return a
+}
+
+func (s *Stamp) describe(c *fields.Codec) {
+	fields.Number(c, &s.Batch)
+	fields.Number(c, &s.Index)
+	fields.Number(c, &s.Millis)
 }

@@ -3,79 +3,244 @@ package usage
 import (
 	"bytes"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// A day's item has its fleet and its date as key. The extent's has neither.
+// This file keeps the books in step with a checkpoint. It makes and takes items; the caller
+// stores them. All but the extent have their fleet in the key.
+//
+//	Kind        Name           Holds
+//	ItemUsage   (none)         the extent
+//	ItemUsage   2026-01-31     a day's outline
+//	ItemTotals  2026-01-31/0   a page of that day
+//	ItemTotals  receipts/0     a page of receipts
+
 var extentKey = history.ItemKey{Kind: history.ItemUsage}
 
-// extent says what the stored days cover.
-type extent struct {
-	since   int64
-	through uint64
-	fleets  []fleetSince
-}
+const receiptsName = "receipts"
 
-type fleetSince struct {
-	name  string
-	since int64
-}
-
-// describe is the stored format.
-func (x *extent) describe(c *fields.Codec) {
-	fields.Number(c, &x.since)
-	fields.Number(c, &x.through)
-	fields.List(c, &x.fleets, func(c *fields.Codec, f *fleetSince) {
-		fields.Text(c, &f.name)
-		fields.Number(c, &f.since)
-	})
-}
-
-func keyOf(fleet string, date Day) history.ItemKey {
+func outlineKey(fleet string, date Day) history.ItemKey {
 	return history.ItemKey{Kind: history.ItemUsage, Fleet: fleet, Name: date.String()}
 }
 
-// KeysOf returns the keys of a fleet's days from one time to another, in Unix milliseconds.
-// It leaves out those that are not kept.
-func (s *Books) KeysOf(fleet string, from, to int64) (keys []history.ItemKey) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for date := max(DayOf(from), s.first); date <= DayOf(to) && len(keys) < s.days; date++ {
-		keys = append(keys, keyOf(fleet, date))
-	}
-	return keys
+func pageKey(fleet, of string, number int) history.ItemKey {
+	return history.ItemKey{Kind: history.ItemTotals, Fleet: fleet, Name: of + "/" + strconv.Itoa(number)}
 }
 
-// Loaded says what a checkpoint's items lack.
+// parsePageKey reverses pageKey.
+func parsePageKey(key history.ItemKey) (of string, number int, ok bool) {
+	of, digits, _ := strings.Cut(key.Name, "/")
+	number, err := strconv.Atoi(digits)
+	most := fullBounds.lines / pageLines // the lines of the overflow may begin one more
+	if of == receiptsName {
+		most = receiptPages - 1
+	}
+	return of, number, key.Kind == history.ItemTotals && err == nil && 0 <= number && number <= most
+}
+
+// parseDayKey reads the key of an outline, whose number is -1, or of a day's page.
+func parseDayKey(key history.ItemKey) (date Day, number int, ok bool) {
+	name, number, ok := parsePageKey(key)
+	if key.Kind == history.ItemUsage {
+		name, number = key.Name, -1
+	} else if !ok {
+		return 0, 0, false
+	}
+	date, ok = ParseDay(name)
+	return date, number, ok
+}
+
+// storedDay is what the checkpoint has of a day, as far as this relay knows. It shares the
+// day's bytes unless that has changed since.
+type storedDay struct {
+	outline []byte
+	pages   map[int][]byte
+}
+
+// set notes an item's data, which is nil if it is erased. number is from parseDayKey.
+func (s *storedDay) set(number int, data []byte) {
+	switch {
+	case number < 0:
+		s.outline = data
+	case data == nil:
+		delete(s.pages, number)
+	case s.pages == nil:
+		s.pages = map[int][]byte{number: data}
+	default:
+		s.pages[number] = data
+	}
+}
+
+func (s *storedDay) equal(other *storedDay) bool {
+	return other != nil && bytes.Equal(s.outline, other.outline) && maps.EqualFunc(s.pages, other.pages, bytes.Equal)
+}
+
+// copies returns the day as its pages and its outline have it, and how many of these two are
+// damaged. They are one copy unless version 1.1.0 has changed the outline.
+func (s *storedDay) copies() (copies []*day, damaged int) {
+	var paged *day
+	if len(s.pages) > 0 {
+		pages := make([][]byte, len(s.pages))
+		for number := range pages {
+			pages[number] = s.pages[number] // a missing one cannot be read
+		}
+		var err error
+		paged, err = dayOfPages(pages)
+		if err != nil {
+			damaged++
+		} else {
+			copies = append(copies, paged)
+		}
+	}
+	if s.outline == nil {
+		return copies, damaged
+	}
+	outlined, err := dayOfOutline(s.outline)
+	switch {
+	case err != nil:
+		damaged++
+	case paged != nil && paged.written == outlined.written && paged.weight == outlined.weight:
+		paged.outline = s.outline
+	default:
+		copies = append(copies, outlined)
+	}
+	return copies, damaged
+}
+
+// Loaded says what the books lack after they have taken stored items.
 type Loaded struct {
 	NoExtent bool // the checkpoint was written without totals, or that item is damaged
 	Damaged  int  // items that could not be read
+	Behind   bool // a day lacks events that the checkpoint's summaries have
 }
 
-// Load takes those of a checkpoint's items that are newer than what the books have. last
-// is the log's last batch.
+// NeedsRecount reports whether the log may have usage that a start from the checkpoint misses.
+func (l Loaded) NeedsRecount() bool { return l.NoExtent || l.Damaged > 0 || l.Behind }
+
+// Load takes what a checkpoint's items know better than the books, before the log is read
+// back. last is the log's last batch.
 func (s *Books) Load(items []history.Item, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for key, stored := range groupByDay(items) {
+		damaged, lacksEvents := s.loadDayLocked(key, stored)
+		loaded.Damaged += damaged
+		loaded.Behind = loaded.Behind || lacksEvents
+		if lacksEvents {
+			s.noteDamagedLocked(key)
+		}
+	}
 	loaded.NoExtent = true
 	for _, it := range items {
-		intact := true
-		if it.ItemKey == extentKey {
-			intact = s.loadExtentLocked(it.Data, last)
-			loaded.NoExtent = !intact
-		} else if date, ok := ParseDay(it.Name); ok && it.Kind == history.ItemUsage {
-			intact = s.ofLocked(it.Fleet).load(date, it.Data, false)
+		if of, number, ok := parsePageKey(it.ItemKey); ok && of == receiptsName {
+			s.ofLocked(it.Fleet).loadReceipts(number, it.Data)
 		}
-		if !intact {
+		if it.ItemKey != extentKey {
+			continue
+		}
+		loaded.NoExtent = !s.loadExtentLocked(it.Data, last)
+		if loaded.NoExtent {
 			loaded.Damaged++
 		}
 	}
-	s.due = s.due || s.stored && !s.AreKept() || loaded.Damaged > 0
-	s.expireLocked()
+	mustErase := s.stored && !s.AreKept()
+	s.due = s.due || mustErase || loaded.Damaged > 0
 	return loaded
+}
+
+// NamesOf returns the range of the names that the items of some days have, for
+// history.Archive. The times are in Unix milliseconds.
+func NamesOf(from, to int64) (first, before string) {
+	return DayOf(from).String(), (DayOf(to) + 1).String()
+}
+
+// Adopt takes the days that a relay further on in the log has saved. One may end with the
+// same event as the books' own, and still have more: events that were erased since.
+func (s *Books) Adopt(items []history.Item) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, stored := range groupByDay(items) {
+		damaged, lacksEvents := s.loadDayLocked(key, stored)
+		s.due = s.due || damaged > 0
+		if lacksEvents {
+			s.noteLackLocked(key)
+		}
+	}
+}
+
+type dayKey struct {
+	fleet string
+	date  Day
+}
+
+func groupByDay(items []history.Item) map[dayKey]*storedDay {
+	days := map[dayKey]*storedDay{}
+	for _, it := range items {
+		date, number, ok := parseDayKey(it.ItemKey)
+		if !ok || it.Data == nil {
+			continue
+		}
+		key := dayKey{it.Fleet, date}
+		if days[key] == nil {
+			days[key] = new(storedDay)
+		}
+		days[key].set(number, it.Data)
+	}
+	return days
+}
+
+// loadDayLocked merges a stored day, and notes that the next save must compare it. It reports
+// how many of its forms are damaged, and whether the result may lack events.
+func (s *Books) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacksEvents bool) {
+	b := s.ofLocked(key.fleet)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.days[key.date] != nil && stored.equal(b.stored[key.date]) { // it was loaded or saved here
+		return 0, false
+	}
+	b.stored[key.date] = stored
+	b.unsaved[key.date] = struct{}{}
+	if key.date < b.first {
+		s.due = true
+		return 0, false
+	}
+	copies, damaged := stored.copies()
+	for _, d := range copies {
+		lacksEvents = b.mergeLocked(key.date, d, s.through) || lacksEvents
+	}
+	return damaged, lacksEvents || b.days[key.date] == nil
+}
+
+// noteDamagedLocked says that a day lacks events, unless the read-back finds them.
+func (s *Books) noteDamagedLocked(key dayKey) {
+	b := s.ofLocked(key.fleet)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.damaged[key.date] = struct{}{}
+}
+
+// noteLackLocked says that a day lacks events which no read-back will bring.
+func (s *Books) noteLackLocked(key dayKey) {
+	b := s.ofLocked(key.fleet)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.since = max(b.since, min(time.Now().UnixMilli(), (key.date+1).millis()))
+	s.lost = max(s.lost, s.through)
+}
+
+func (b *Book) loadReceipts(number int, data []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.receipts.merge(number, data, math.MaxUint64) {
+		b.receipts.page(number).changes++
+	}
 }
 
 func (s *Books) loadExtentLocked(data []byte, last uint64) (intact bool) {
@@ -84,86 +249,43 @@ func (s *Books) loadExtentLocked(data []byte, last uint64) (intact bool) {
 	if fields.Read(data, history.CheckpointVersion, x.describe) != nil {
 		return false
 	}
-	if s.since != 0 && x.through <= s.through {
-		return true
-	}
-	s.since, s.through = x.since, min(x.through, last)
-	for _, f := range x.fleets {
-		b := s.ofLocked(f.name)
-		b.mu.Lock()
-		b.since = max(b.since, f.since)
-		b.mu.Unlock()
+	// A relay that reads back again has its own extent. An older one would make it report
+	// the batches in between as lost, although it has counted them.
+	if s.since == 0 || x.through > s.through {
+		s.continueFromLocked(&x, last)
 	}
 	return true
 }
 
-// Adopt takes a day that a relay further on in the log has saved. It may end with the same
-// event as the books' own, and still have more: events that were erased since.
-func (s *Books) Adopt(it history.Item) {
-	date, ok := ParseDay(it.Name)
-	if !ok || it.Data == nil {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	intact := s.ofLocked(it.Fleet).load(date, it.Data, true)
-	s.due = s.due || !intact
-}
-
-func (b *Book) load(date Day, data []byte, winsTie bool) (intact bool) {
-	s, err := unpack(data)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	held := b.days[date]
-	switch {
-	case err != nil:
-		b.unsaved[date] = struct{}{}
-		if held == nil {
-			b.damaged[date] = struct{}{}
-		}
-	case held == nil || !held.written.covers(s.written) || winsTie && held.written == s.written:
-		if held == b.current {
-			b.current = nil
-		}
-		b.days[date] = &day{written: s.written, packed: data}
-	case held.written != s.written:
-		b.unsaved[date] = struct{}{}
-	}
-	return err == nil
-}
-
-// Recounted says that the log has been read for the days whose items were damaged.
+// Recounted says that the log has been read for the days that lacked events.
 func (s *Books) Recounted() {
-	s.eachBook(func(b *Book) { clear(b.damaged) })
-}
-
-// eachBook calls visit with each book's mutex held.
-func (s *Books) eachBook(visit func(*Book)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, b := range s.byFleet {
-		b.mu.Lock()
-		visit(b)
-		b.mu.Unlock()
-	}
+	s.eachBookLocked(func(_ string, b *Book) { clear(b.damaged) })
 }
 
-// Items returns the extent, and the days that have changed since they were saved, or all.
-// An item that must go has no Data.
+// Items returns the extent, and the outlines and pages that have changed since they were
+// saved, or all. An item that must go has no Data. Pages that a bucket keeps are left out.
 func (s *Books) Items(whole bool) (items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := extent{since: s.since, through: s.through}
-	for _, fleet := range slices.Sorted(maps.Keys(s.byFleet)) {
-		b := s.byFleet[fleet]
-		b.mu.Lock()
-		items = b.appendItemsLocked(items, fleet, whole)
-		if b.since > s.since {
-			x.fleets = append(x.fleets, fleetSince{fleet, b.since})
+	s.eachBookLocked(func(fleet string, b *Book) {
+		if whole {
+			clear(b.stored)
+			for date := range b.days {
+				b.unsaved[date] = struct{}{}
+			}
 		}
-		b.mu.Unlock()
-	}
+		for date := range b.unsaved {
+			changed := b.changesLocked(fleet, date, !s.hasBucket)
+			if len(changed) == 0 {
+				delete(b.unsaved, date)
+			}
+			items = append(items, changed...)
+		}
+	})
 	if s.AreKept() {
+		x := s.extentLocked()
 		return append(items, history.Item{ItemKey: extentKey, Data: fields.Write(history.CheckpointVersion, x.describe)})
 	}
 	if s.stored {
@@ -172,22 +294,69 @@ func (s *Books) Items(whole bool) (items []history.Item) {
 	return items
 }
 
-func (b *Book) appendItemsLocked(items []history.Item, fleet string, whole bool) []history.Item {
-	dates := maps.Keys(b.unsaved)
-	if whole {
-		dates = maps.Keys(b.days)
+// changesLocked returns the items in which a day differs from what is stored.
+func (b *Book) changesLocked(fleet string, date Day, withPages bool) (items []history.Item) {
+	stored := b.stored[date]
+	if stored == nil {
+		stored = new(storedDay)
 	}
-	for date := range dates {
-		it := history.Item{ItemKey: keyOf(fleet, date)}
-		if d := b.days[date]; d != nil {
-			it.Data = d.pack()
+	var current day // without any data if it has expired
+	if d := b.days[date]; d != nil {
+		b.resized = true
+		current.outline = d.packedOutline()
+		if withPages {
+			current.pages = d.packed().pages
 		}
-		items = append(items, it)
+	}
+	if differs(current.outline, stored.outline) {
+		items = append(items, history.Item{ItemKey: outlineKey(fleet, date), Data: current.outline})
+	}
+	for number, data := range current.pages {
+		if differs(data, stored.pages[number]) {
+			items = append(items, history.Item{ItemKey: pageKey(fleet, date.String(), number), Data: data})
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(stored.pages)) {
+		if number >= len(current.pages) {
+			items = append(items, history.Item{ItemKey: pageKey(fleet, date.String(), number)})
+		}
 	}
 	return items
 }
 
-// Saved notes that an item is stored. Its day stays unsaved if it has changed since.
+// differs tells nil, a missing item, from an empty one, which is damaged.
+func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal(a, b) }
+
+// ReceiptKeys returns the keys of the pages of receipts that have changed since they were
+// saved, or of all. Unlike days, they need not be saved with every summary. A bucket keeps
+// them too.
+func (s *Books) ReceiptKeys(whole bool) (keys []history.ItemKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.hasBucket {
+		return nil
+	}
+	s.eachBookLocked(func(fleet string, b *Book) {
+		for number, p := range b.receipts.pages {
+			if whole || p.saved != p.changes {
+				keys = append(keys, pageKey(fleet, receiptsName, number))
+			}
+		}
+	})
+	return keys
+}
+
+// ReceiptItem returns the item for one of the ReceiptKeys.
+func (s *Books) ReceiptItem(key history.ItemKey) history.Item {
+	_, number, _ := parsePageKey(key)
+	b := s.Of(key.Fleet)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := b.receipts.page(number)
+	return history.Item{ItemKey: key, Data: p.pack(), At: history.Cursor{Index: p.changes}}
+}
+
+// Saved notes that an item is stored. The next save finds out what has changed since.
 func (s *Books) Saved(it history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -195,18 +364,34 @@ func (s *Books) Saved(it history.Item) {
 		s.stored = it.Data != nil
 		return
 	}
-	date, _ := ParseDay(it.Name)
 	b := s.ofLocked(it.Fleet)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if d := b.days[date]; d == nil && it.Data == nil || d != nil && d.packed != nil && bytes.Equal(d.packed, it.Data) {
-		delete(b.unsaved, date)
+	date, number, isOfDay := parseDayKey(it.ItemKey)
+	if !isOfDay {
+		_, number, _ = parsePageKey(it.ItemKey)
+		b.receipts.page(number).saved = it.At.Index
+		return
+	}
+	stored := b.stored[date]
+	if stored == nil {
+		stored = new(storedDay)
+		b.stored[date] = stored
+	}
+	stored.set(number, it.Data)
+	if stored.outline == nil && len(stored.pages) == 0 {
+		delete(b.stored, date)
 	}
 }
 
-// Discard forgets what is unsaved.
+// Discard forgets what is unsaved, because the next save is whole.
 func (s *Books) Discard() {
-	s.eachBook(func(b *Book) { clear(b.unsaved) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.eachBookLocked(func(_ string, b *Book) {
+		clear(b.unsaved)
+		clear(b.stored)
+	})
 }
 
 // TakeDue reports, once, that the checkpoint has items that must go or be replaced.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -37,9 +36,7 @@ const (
 )
 
 const (
-	selectItems = "SELECT kind, fleet, name, class, batch, record, millis, data FROM checkpoint "
-	// Clear keeps these rows, so a damaged column must not make them unreadable for good.
-	selectLasting    = "SELECT kind, CAST(fleet AS TEXT), CAST(name AS TEXT), 0, 0, 0, 0, CAST(data AS BLOB) FROM checkpoint WHERE kind = ?"
+	selectItems      = "SELECT kind, fleet, name, class, batch, record, millis, data FROM checkpoint "
 	clearItems       = "DELETE FROM checkpoint WHERE rowid IN (SELECT rowid FROM checkpoint WHERE kind IS NOT ? LIMIT ?)"
 	summariesOf      = "INDEXED BY checkpoint_summaries WHERE kind = 4 AND fleet = ? AND class = ? "
 	deleteItem       = "DELETE FROM checkpoint WHERE kind = ? AND fleet = ? AND name = ?"
@@ -53,10 +50,10 @@ var _ history.Archive = (*Log)(nil)
 // Load implements history.Checkpoints.
 func (l *Log) Load(context.Context) ([]history.Item, error) {
 	items, err := l.items(selectItems+"WHERE kind IN (?, ?, ?)", history.ItemMark, history.ItemDeletion, history.ItemIDs)
-	if err != nil && strings.Contains(err.Error(), "no such table") {
+	if isMissingTable(err) {
 		return nil, history.ErrNoCheckpoint
 	}
-	lasting, lastingErr := l.items(selectLasting, history.ItemUsage) // last, so that they are no older
+	lasting, lastingErr := l.usageItems("") // last, so that they are no older
 	return append(items, lasting...), errors.Join(err, lastingErr)
 }
 
@@ -192,6 +189,9 @@ func claimTurn(c *sqldb.Conn, p history.Part) error {
 }
 
 func putItem(c *sqldb.Conn, it history.Item) error {
+	if it.Kind == history.ItemTotals {
+		return putTotals(c, it)
+	}
 	if it.Data == nil {
 		return c.Exec(deleteItem, it.Kind, it.Fleet, it.Name)
 	}

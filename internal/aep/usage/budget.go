@@ -1,0 +1,181 @@
+package usage
+
+import (
+	"math"
+	"time"
+)
+
+// hourlyDays is for how many days of arrival, today included, totals keep their hours. It
+// is a month and the margin that its first day needs in another time zone.
+const hourlyDays = 35
+
+// budget bounds the totals of all fleets together (R2315).
+type budget struct {
+	// extraCells counts only what hours cost: the cells beyond the first of each line. One
+	// takes about 15 bytes packed, and openCellBytes while its day is written.
+	extraCells int
+	bytes      int64
+}
+
+var defaultBudget = budget{extraCells: 1 << 20, bytes: 256 << 20}
+
+// noDay is later than any real day.
+const noDay = Day(math.MaxInt32)
+
+// size is what a book takes of the budget, and where it can give some back.
+type size struct {
+	extraCells int
+	bytes      int64
+
+	// The oldest days of their kind, or noDay.
+	withHours      Day
+	withExtraCells Day
+	withManyLines  Day
+}
+
+// Fit folds the hours of old days, and keeps the totals within their budget. The fleet that
+// has most gives up detail, on its oldest days first; no amount leaves its sum. Fit is cheap
+// if there is nothing to fold, but may otherwise take a while: never call it on a loop.
+func (s *Books) Fit(now time.Time) {
+	books := s.all()
+	for _, b := range books {
+		b.closeEarlierDays()
+		for date := b.measure().withHours; date <= DayOf(now.UnixMilli())-hourlyDays; date = b.measure().withHours {
+			b.reduce(date, byDay)
+		}
+	}
+	for s.reduceLargest(books) {
+	}
+}
+
+// reduceLargest reduces one day if the books are over their budget, and reports whether it has.
+func (s *Books) reduceLargest(books []*Book) bool {
+	var all, mostCells, mostBytes size
+	var hasMostCells, hasMostBytes *Book
+	for _, b := range books {
+		size := b.measure()
+		all.extraCells += size.extraCells
+		all.bytes += size.bytes
+		if size.withExtraCells != noDay && size.extraCells > mostCells.extraCells {
+			hasMostCells, mostCells = b, size
+		}
+		if size.withManyLines != noDay && size.bytes > mostBytes.bytes {
+			hasMostBytes, mostBytes = b, size
+		}
+	}
+	tooLarge := all.bytes > s.budget.bytes
+	switch {
+	case all.extraCells > s.budget.extraCells && hasMostCells != nil:
+		hasMostCells.reduce(mostCells.withExtraCells, byDay)
+	case tooLarge && hasMostBytes != nil:
+		hasMostBytes.reduce(mostBytes.withManyLines, largestLines)
+	default:
+		return false
+	}
+	return true
+}
+
+func (b *Book) measure() size {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.resized {
+		return b.size
+	}
+	s := size{withHours: noDay, withExtraCells: noDay, withManyLines: noDay}
+	for date, d := range b.days {
+		bytes := d.bytes()
+		s.bytes += bytes
+		s.extraCells += d.extraCells
+		if d.detail == byHour {
+			s.withHours = min(s.withHours, date)
+		}
+		if d.detail == byHour && d.extraCells > 0 {
+			s.withExtraCells = min(s.withExtraCells, date)
+		}
+		if d.detail != largestLines && d.exceedsSmallBounds() {
+			s.withManyLines = min(s.withManyLines, date)
+		}
+	}
+	b.size, b.resized = s, false
+	return s
+}
+
+// exceedsSmallBounds reports whether a day would become smaller with only its largest lines.
+func (d *day) exceedsSmallBounds() bool {
+	const smallPageBytes = 96 << 10 // more than a page within smallBounds usually takes
+	if len(d.pages) > smallBounds.lines/pageLines {
+		return true
+	}
+	for _, data := range d.pages {
+		if len(data) > smallPageBytes {
+			return true
+		}
+	}
+	return false
+}
+
+// reduce replaces a day with one of less detail. It holds the lock meanwhile only if an
+// event changes that day first.
+func (b *Book) reduce(date Day, to detail) {
+	b.packPages()
+	b.mu.Lock()
+	d := b.days[date]
+	if d == nil {
+		b.mu.Unlock()
+		return
+	}
+	before := d.packed()
+	b.mu.Unlock()
+
+	less := before.reduced(to)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.days[date] != d { // another copy has replaced it, and will be measured again
+		return
+	}
+	if d.version != before.version {
+		less = d.packed().reduced(to)
+	}
+	b.days[date] = less
+	b.changedLocked(date, less)
+}
+
+// closeEarlierDays packs the open days but the latest. A move or a wrong clock opens those.
+func (b *Book) closeEarlierDays() {
+	if !b.hasEarlierOpenDay() {
+		return
+	}
+	b.packPages()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	latest := b.latestLocked()
+	for date, d := range b.days {
+		if d.open != nil && date != latest {
+			b.days[date] = d.packed()
+		}
+	}
+}
+
+func (b *Book) hasEarlierOpenDay() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.resized { // opening a day is a change
+		return false
+	}
+	latest := b.latestLocked()
+	for date, d := range b.days {
+		if d.open != nil && date != latest {
+			return true
+		}
+	}
+	return false
+}
+
+func (b *Book) latestLocked() Day {
+	latest := Day(math.MinInt32)
+	for date := range b.days {
+		latest = max(latest, date)
+	}
+	return latest
+}

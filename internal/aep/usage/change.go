@@ -1,0 +1,86 @@
+package usage
+
+import "github.com/sluice-relay/sluice/engine/stream"
+
+// maxLateDays is how long before its arrival usage may have happened. The adapter keeps
+// undelivered events for that long; an earlier time is more likely a wrong clock.
+const maxLateDays = 7
+
+// Change is what one event does to the totals. Its names may share the event's bytes.
+type Change struct {
+	// Moves come first. They put under other names what earlier events have spent.
+	Moves []Move
+	Spent Spending // without Amounts if the event has no usage
+}
+
+// Move takes amounts from the names of its Entry, whose Day is that of their arrival.
+type Move struct {
+	Entry
+	To Names
+}
+
+// Spending is what an event adds, as far as its session's summary knows.
+type Spending struct {
+	Names Names
+	Amounts
+	Millis int64 // the event's own time, or 0
+
+	// The other fields tell what to leave out if an earlier summary has counted it. See receipt.
+
+	Session  uint64 // a hash of its name; 0 if the event has no usage
+	Position stream.Sequence
+	// Renumbered says that the relay chose the position, so that a resend may get another.
+	Renumbered bool
+	Run        uint64  // a hash of its name, or 0
+	EndsRun    bool    // Reported is the run's total
+	Reported   Amounts // as the event says
+	// Before and After are the Weight of all that the summary has counted, without this
+	// event and with it.
+	Before, After int64
+}
+
+// posting is one change to one day, after the receipts have corrected it.
+type posting struct {
+	at      Stamp
+	date    Day // of the arrival
+	names   Names
+	amounts Amounts
+	slot    slot   // unused in a move, which keeps the times that it finds
+	to      *Names // nil unless it is a move
+}
+
+// weight returns by how much the posting makes its day heavier.
+func (p *posting) weight() int64 {
+	if p.to != nil {
+		return 0
+	}
+	return p.amounts.Weight()
+}
+
+// slot says when usage happened, counted from the day of its arrival.
+type slot struct {
+	daysEarlier uint8 // at most maxLateDays
+	hour        uint8 // in UTC, or anyHour
+}
+
+const anyHour = 24
+
+// slotOf places an event by its own time if that is plausible, and otherwise by its arrival (R2314).
+func slotOf(happened, arrived int64) slot {
+	if happened > arrived || happened < arrived-maxLateDays*dayMillis {
+		happened = arrived
+	}
+	return slot{
+		daysEarlier: uint8(DayOf(arrived) - DayOf(happened)),
+		hour:        uint8(happened % dayMillis / hourMillis),
+	}
+}
+
+// total returns a total with the slot's time, for an arrival on a day.
+func (s slot) total(arrival Day) Total {
+	t := Total{Day: arrival - Day(s.daysEarlier), Hour: int(s.hour)}
+	if s.hour == anyHour {
+		t.Hour = WholeDay
+	}
+	return t
+}

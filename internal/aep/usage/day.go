@@ -1,0 +1,283 @@
+package usage
+
+import (
+	"cmp"
+	"slices"
+)
+
+// detail says how much a day has given up to save memory. The values are stored.
+type detail uint8
+
+const (
+	byHour       detail = iota
+	byDay               // its hours are folded into their days
+	largestLines        // and all but its largest lines into the overflow
+)
+
+// version says how much a copy of a day knows, so that two copies can be compared.
+type version struct {
+	written Stamp // the latest event that it has counted
+	weight  int64 // of all its amounts
+	// vague is the part of the weight that came from an outline, and so lacks its real
+	// time and perhaps its names.
+	vague  int64
+	detail detail
+}
+
+// day has the totals of the events that arrived for one fleet on one UTC day.
+//
+// It is packed, open or both. A day that only version 1.1.0 has written has an outline and
+// no pages until something changes it.
+type day struct {
+	version
+	// The stored forms. Each is immutable, and nil if the open table has changed it.
+	outline []byte
+	pages   [][]byte
+
+	open       *lineTable // nil unless the day is being written
+	extraCells int        // see lineTable
+	loaded     Stamp      // the events up to here came with a stored copy, not one by one
+}
+
+// dayOfOutline returns the day that an outline describes.
+func dayOfOutline(data []byte) (*day, error) {
+	o, err := unpackOutline(data)
+	if err != nil {
+		return nil, err
+	}
+	d := &day{outline: data, loaded: o.written}
+	d.written = o.written
+	for _, l := range o.lines {
+		d.weight = sum(d.weight, l.Weight())
+	}
+	d.vague = d.weight
+	d.detail = byDay
+	return d, nil
+}
+
+// dayOfPages returns the day that has these pages. It lacks its outline.
+func dayOfPages(pages [][]byte) (*day, error) {
+	d := &day{pages: pages}
+	for _, data := range pages {
+		p, err := unpackPage(data)
+		if err != nil {
+			return nil, err
+		}
+		d.written = later(d.written, p.written)
+		d.vague = max(d.vague, p.vague)
+		d.detail = max(d.detail, p.detail)
+		for i, c := range p.cells {
+			d.weight = sum(d.weight, c.Weight())
+			if i > 0 && p.cells[i-1].line == c.line && c.slot.hour != anyHour {
+				d.extraCells++
+			}
+		}
+	}
+	d.loaded = d.written
+	return d, nil
+}
+
+// each visits the cells of a packed day. Its bytes were checked when they were loaded.
+func (d *day) each(visit func(Names, cell)) {
+	if len(d.pages) == 0 && d.outline != nil {
+		o, _ := unpackOutline(d.outline)
+		o.each(visit)
+	}
+	for _, data := range d.pages {
+		p, _ := unpackPage(data)
+		p.each(visit)
+	}
+}
+
+// table opens the day.
+func (d *day) table() *lineTable {
+	if d.open != nil {
+		return d.open
+	}
+	if len(d.pages) == 0 { // what is added from now on has its hour
+		d.detail = byHour
+	}
+	t := newLineTable(d.detail.bounds())
+	linesAfter := make([]int, 0, len(d.pages))
+	if len(d.pages) == 0 {
+		d.each(func(names Names, c cell) { t.add(t.lineOf(names), c) })
+	}
+	for _, data := range d.pages {
+		p, _ := unpackPage(data)
+		for _, key := range p.keys { // a line without cells keeps its place too
+			t.lineOf(namesOf(p.names, key))
+		}
+		p.each(func(names Names, c cell) { t.add(t.lineOf(names), c) })
+		linesAfter = append(linesAfter, len(t.lines))
+	}
+	// A page stays as it is stored only if it still has the same lines. Two relays that
+	// disagreed can leave pages that overlap.
+	count := (len(t.lines) + pageLines - 1) / pageLines
+	aligned := count == len(d.pages)
+	for i, lines := range linesAfter {
+		aligned = aligned && lines == min((i+1)*pageLines, len(t.lines))
+	}
+	if !aligned {
+		d.pages = make([][]byte, count)
+	}
+	d.open = t
+	return t
+}
+
+func (d detail) bounds() bounds {
+	if d == largestLines {
+		return smallBounds
+	}
+	return fullBounds
+}
+
+// changeLine returns the index of the line for some names, and notes that it changes.
+func (d *day) changeLine(names Names) int {
+	i := d.table().lineOf(names)
+	if number := i / pageLines; number < len(d.pages) {
+		d.pages[number] = nil
+	} else {
+		d.pages = append(d.pages, nil)
+	}
+	d.outline = nil
+	return i
+}
+
+// add adds a cell under some names, and returns those names as the day keeps them.
+func (d *day) add(names Names, c cell) Names {
+	i := d.changeLine(names)
+	if d.detail != byHour {
+		c.slot.hour = anyHour
+	}
+	d.open.add(i, c)
+	d.extraCells = d.open.extraCells
+	return namesOf(d.open.names, d.open.lines[i].key)
+}
+
+// post applies a posting, and replaces its names with ones that share no event's bytes.
+func (d *day) post(p *posting) {
+	d.written = Stamp{p.at.Batch, p.at.Index, max(p.at.Millis, d.written.Millis)}
+	d.weight = sum(d.weight, p.weight())
+	if p.to == nil {
+		p.names = d.add(p.names, cell{p.slot, p.amounts})
+		return
+	}
+	from := d.changeLine(p.names)
+	for _, c := range d.open.take(from, p.amounts) {
+		d.add(*p.to, c)
+	}
+}
+
+// absorb adds what another copy has beyond this one, as far as their outlines tell. Both
+// then have the same weight and stamp.
+func (d *day) absorb(other *day) {
+	theirs, _ := unpackOutline(other.packedOutline())
+	ours := d.table().outline
+	var order []Names
+	lacking := map[Names]Amounts{}
+	note := func(names Names, amounts Amounts) {
+		if _, known := lacking[names]; !known {
+			order = append(order, names)
+		}
+		lacking[names] = lacking[names].Plus(amounts)
+	}
+	for _, l := range theirs.lines {
+		note(theirs.namesOf(l.key), l.Amounts)
+	}
+	for _, l := range ours.lines {
+		note(ours.namesOf(l.key), l.Negated())
+	}
+	restore := theirs.overflowRestorer()
+	for _, names := range order {
+		if lacking[names] != (Amounts{}) {
+			d.adjust(restore(names), lacking[names])
+		}
+	}
+	d.vague = sum(d.vague, max(other.weight-d.weight, 0))
+	d.weight = other.weight
+	d.written = other.written
+	d.loaded = other.written
+	d.outline = nil
+	clear(d.pages) // each has the stamp, which may have gone back
+}
+
+// adjust changes a line by amounts of an unknown time. They are negative where the other
+// copy has moved a twin's usage.
+func (d *day) adjust(names Names, by Amounts) {
+	line := d.changeLine(names)
+	for _, c := range d.open.take(line, by.Negated().positive()) {
+		by = by.Plus(c.Amounts)
+	}
+	if by != (Amounts{}) {
+		d.add(names, cell{slot{hour: anyHour}, by})
+	}
+}
+
+// packPage packs one page that has changed, and reports whether there was one.
+func (d *day) packPage() bool {
+	number := slices.IndexFunc(d.pages, func(data []byte) bool { return data == nil })
+	if number < 0 {
+		return false
+	}
+	p := d.open.page(number)
+	p.version = d.version
+	d.pages[number] = p.pack()
+	return true
+}
+
+func (d *day) packedOutline() []byte {
+	if d.outline == nil {
+		o := d.table().outline
+		o.written = d.written
+		d.outline = o.pack()
+	}
+	return d.outline
+}
+
+// packed returns a copy of the day that shares only immutable bytes with it.
+func (d *day) packed() *day {
+	d.packedOutline()
+	for d.packPage() {
+	}
+	copied := *d
+	copied.pages = slices.Clone(d.pages)
+	copied.open = nil
+	return &copied
+}
+
+// reduced returns a packed day with less detail. The receiver is packed.
+func (d *day) reduced(to detail) *day {
+	type found struct {
+		names Names
+		cell
+	}
+	var cells []found
+	weights := map[Names]int64{}
+	d.each(func(names Names, c cell) {
+		if c.Amounts != (Amounts{}) {
+			cells = append(cells, found{names, c})
+			weights[names] = sum(weights[names], c.Weight())
+		}
+	})
+	if to == largestLines {
+		slices.SortStableFunc(cells, func(a, b found) int { return cmp.Compare(weights[b.names], weights[a.names]) })
+	}
+	less := &day{version: d.version, loaded: d.loaded, open: newLineTable(to.bounds())}
+	less.detail = to
+	for _, c := range cells {
+		less.add(c.names, c.cell)
+	}
+	return less.packed()
+}
+
+// bytes estimates the day's memory.
+func (d *day) bytes() int64 {
+	n := int64(len(d.outline))
+	for _, data := range d.pages {
+		n += int64(len(data))
+	}
+	if d.open != nil {
+		n += d.open.bytes()
+	}
+	return n
+}

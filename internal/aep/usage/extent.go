@@ -1,0 +1,94 @@
+package usage
+
+import (
+	"cmp"
+
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
+
+// extent says which events some stored totals cover. See the fields of Books.
+type extent struct {
+	since   int64
+	through uint64
+	fleets  []fleetSince // those that are complete only since a later time
+}
+
+type fleetSince struct {
+	name  string
+	since int64
+}
+
+// describe is the stored format. It must not change: 1.1.0 takes anything else for damage.
+func (x *extent) describe(c *fields.Codec) {
+	fields.Number(c, &x.since)
+	fields.Number(c, &x.through)
+	fields.List(c, &x.fleets, func(c *fields.Codec, f *fleetSince) {
+		fields.Text(c, &f.name)
+		fields.Number(c, &f.since)
+	})
+}
+
+// sinceOf returns the time from which a fleet's totals are complete. That of an extent which
+// waits for its log's next record is later than any other.
+func (x *extent) sinceOf(fleet string) int64 {
+	since := cmp.Or(x.since, noDay.millis())
+	for _, f := range x.fleets {
+		if f.name == fleet {
+			since = max(since, f.since)
+		}
+	}
+	return since
+}
+
+// beginsBefore reports whether x promises more than another extent for any fleet.
+func (x *extent) beginsBefore(other *extent) bool {
+	for _, f := range other.fleets {
+		if x.sinceOf(f.name) < other.sinceOf(f.name) {
+			return true
+		}
+	}
+	return x.sinceOf("") < other.sinceOf("")
+}
+
+func (s *Books) extentLocked() extent {
+	x := extent{since: s.since, through: s.through}
+	s.eachBookLocked(func(fleet string, b *Book) {
+		if b.since > s.since {
+			x.fleets = append(x.fleets, fleetSince{fleet, b.since})
+		}
+	})
+	return x
+}
+
+// continueFromLocked takes over an extent that goes further in the log than the books do.
+// last is the log's last batch.
+func (s *Books) continueFromLocked(x *extent, last uint64) {
+	s.since = x.since
+	s.through = min(x.through, last)
+	s.lost = s.through // an extent does not say where its losses were
+	s.limitSinceLocked()
+	for _, f := range x.fleets {
+		b := s.ofLocked(f.name)
+		b.mu.Lock()
+		b.since = max(b.since, f.since)
+		b.mu.Unlock()
+	}
+}
+
+// extendBackLocked takes the earlier start of an extent that overlaps what the books have.
+// Its days must have been merged.
+func (s *Books) extendBackLocked(x *extent) {
+	own := s.extentLocked()
+	if x.sinceOf("") < own.sinceOf("") {
+		s.since = x.since
+		s.limitSinceLocked()
+	}
+	for _, f := range x.fleets {
+		s.ofLocked(f.name)
+	}
+	s.eachBookLocked(func(fleet string, b *Book) {
+		if since := min(own.sinceOf(fleet), x.sinceOf(fleet)); since != noDay.millis() {
+			b.since = since
+		}
+	})
+}

@@ -1,0 +1,73 @@
+package usage
+
+import "github.com/sluice-relay/sluice/internal/lib/fields"
+
+// formatVersion is that of pages, receipts and the bucket's items. A later release must
+// read this one too: after a trim, they are the only copy of what they say.
+const formatVersion = 1
+
+// pageLines is how many lines a page has, except a day's last. A save rewrites only the
+// pages that have changed. With usual names, one takes 20 to 60 KiB.
+const pageLines = 1024
+
+// page is a run of a day's lines in their stored form. It needs no other page to be read.
+type page struct {
+	// Those of the day, when the page last changed.
+	version
+
+	names []string
+	keys  []lineKey // with indexes into names
+	cells []pageCell
+}
+
+// pageCell is what one line has for one time.
+type pageCell struct {
+	line uint32 // an index into keys
+	cell
+}
+
+func (p *page) pack() []byte { return trimmed(fields.Write(formatVersion, p.describe)) }
+
+func unpackPage(data []byte) (p page, err error) {
+	err = fields.Read(data, formatVersion, p.describe)
+	return p, err
+}
+
+// describe is the stored format. The weight is left out, because the cells add up to it.
+func (p *page) describe(c *fields.Codec) {
+	p.written.describe(c)
+	fields.Number(c, &p.vague)
+	fields.Number(c, &p.detail)
+	c.Require(p.vague >= 0 && p.detail <= largestLines)
+	fields.List(c, &p.names, fields.Text)
+	fields.List(c, &p.keys, func(c *fields.Codec, key *lineKey) {
+		for i := range key {
+			fields.Number(c, &key[i])
+			c.Require(int(key[i]) < len(p.names))
+		}
+	})
+	fields.List(c, &p.cells, func(c *fields.Codec, cell *pageCell) {
+		fields.Number(c, &cell.line)
+		fields.Number(c, &cell.slot.daysEarlier)
+		fields.Number(c, &cell.slot.hour)
+		c.Require(int(cell.line) < len(p.keys) && cell.slot.daysEarlier <= maxLateDays && cell.slot.hour <= anyHour)
+		cell.Amounts.Describe(c)
+	})
+}
+
+// each visits the page's cells in the order of their lines.
+func (p *page) each(visit func(Names, cell)) {
+	for _, c := range p.cells {
+		visit(namesOf(p.names, p.keys[c.line]), c.cell)
+	}
+}
+
+func namesOf(table []string, key lineKey) (names Names) {
+	for i, id := range key {
+		names[i] = table[id]
+	}
+	return names
+}
+
+// trimmed returns data without spare capacity, because it may be kept for a year.
+func trimmed(data []byte) []byte { return append(make([]byte, 0, len(data)), data...) }
