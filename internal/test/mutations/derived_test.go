@@ -11,4 +11,24 @@ var derivedTrials = []trial{
 			{"adoption by a later part", "«len(p.parts) != 1»", "len(p.parts) == 0"},
 		},
 	}},
+	{"internal/aep/usage", "^Test", map[string][]mutation{
+		"internal/aep/usage/storage.go": {
+			{"older extent", "«x.through > s.through»", "true"},
+			{"day that has changed since its save", "|| «!bytes.Equal(a, b)»", "false"},
+		},
+		"internal/aep/usage/book.go": {
+			{"event that a day has counted", "«d != nil && d.written.covers(at)»", "d == nil && false"},
+		},
+		"internal/aep/usage/merge.go": {
+			{"heavier copy wins", "«cmp.Compare(caughtUp.weight, ours.weight)»", "0"},
+			{"finer copy stays", "«sum(light.vague, heavy.weight-light.weight) < heavy.vague»", "light.vague < 0 && heavy.vague < 0"},
+		},
+		"internal/aep/usage/receipt.go": {
+			{"lost summary", "«s.Before < r.weight»", "false"},
+			{"new session under an old name", "«s.Millis <= r.forgotten.millis»", "true"},
+		},
+		"internal/aep/usage/bucket.go": {
+			{"extent that reaches past the losses", "if «reachesPastLosses» {", "reachesPastLosses || true"},
+		},
+	}},
 }
