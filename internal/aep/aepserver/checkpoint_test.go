@@ -2,7 +2,6 @@ package aepserver
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,21 +13,13 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
-	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// countingFile is a history.db that counts the batches that are read, the summaries
-// that are saved, and the items that are sought.
+// countingFile is a history.db that counts the batches that are read.
 type countingFile struct {
 	*historystore.Log
-	read, saved, sought atomic.Int64
-	// extraBytes is added to the size of the summaries until one is erased.
-	extraBytes atomic.Int64
-	// cutsSaves makes it fail after the first part of each save.
-	cutsSaves atomic.Bool
-	// getTime is how long each Get takes, as a time.Duration.
-	getTime atomic.Int64
-	faults  fileFaults // or nil
+	read   atomic.Int64
+	faults fileFaults // or nil
 }
 
 // fileFaults can fail a save, and hold back the follower.
@@ -66,36 +57,12 @@ func (l *countingFile) Follow(ctx context.Context, from uint64, f func(uint64, [
 }
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
-	if !p.First && l.cutsSaves.Load() {
-		return errors.New("killed")
-	}
 	if l.faults != nil {
 		if err := l.faults.beforeSave(p); err != nil {
 			return err
 		}
 	}
-	for _, it := range p.Items {
-		if it.Kind != history.ItemSummary {
-			continue
-		}
-		l.saved.Add(1)
-		if it.Data == nil {
-			l.extraBytes.Store(0)
-		}
-	}
 	return l.Log.Save(ctx, p)
-}
-
-func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
-	l.sought.Add(1)
-	time.Sleep(time.Duration(l.getTime.Load()))
-	return l.Log.Get(key)
-}
-
-func (l *countingFile) SummaryBytes() (map[string]int64, error) {
-	sizes, err := l.Log.SummaryBytes()
-	sizes["blue"] += l.extraBytes.Load()
-	return sizes, err
 }
 
 // fileRig is a node on a history.db, in simulated time.
@@ -236,47 +203,6 @@ func TestForgottenSessionsMakeNoGapInOthers(t *testing.T) {
 	})
 }
 
-// Covers R1605.
-func TestADamagedSummaryCostsNoOther(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *fileRig) {
-		r.store(typed(0, "attention.requested", ""))
-		crowd := r.crowd(40)
-		r.store(startOf("b", "damaged"))
-		r.restart(t)
-		db, err := sqldb.Open(sqldb.Source(r.cfg.Path, 0))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(db.Exec("UPDATE checkpoint SET data = x'00' WHERE name = 'damaged'"), db.Close()); err != nil {
-			t.Fatal(err)
-		}
-		for range 2 {
-			r.restart(t)
-			r.wantListed(slices.Concat([]string{"damaged:1"}, crowd, []string{"s:1"})...)
-		}
-	})
-}
-
-// Covers R1601.
-func TestASaveWritesOnlyWhatHasChanged(t *testing.T) {
-	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
-		wantSavedAfter := func(d time.Duration, want int64) {
-			t.Helper()
-			time.Sleep(d)
-			if n := r.file.saved.Swap(0); n != want {
-				t.Errorf("%d summaries were saved, want %d", n, want)
-			}
-		}
-		for i := range 200 {
-			r.store(startOf("b", fmt.Sprint("other", i)))
-		}
-		wantSavedAfter(9*time.Minute, 0)
-		wantSavedAfter(2*time.Minute, 200)
-		r.store(ofSession("other7", typed(1, "progress.status", "")))
-		wantSavedAfter(30*time.Minute, 1)
-	})
-}
-
 // Covers R1602, R1603.
 func TestSummariesWithoutRoomStayInTheFile(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *fileRig) {
@@ -313,59 +239,5 @@ func TestSummariesExpireUnlessTheirAgentIsThere(t *testing.T) {
 		r.wantListed()
 		r.restart(t)
 		r.wantListed()
-	})
-}
-
-// Covers R1608, R1610.
-func TestASecondRelaySparesTheSummariesOfClaimedSessions(t *testing.T) {
-	withFile(t, historystore.Config{MaxAge: 10 * time.Minute}, func(t *testing.T, r *fileRig) {
-		r.store(startOf("ann", "claimed"))
-		r.socketWith("t-blue", helloClaiming("ann", "claimed"))
-		time.Sleep(15 * time.Second)
-		other := fileRig{cfg: r.cfg}
-		other.start(t)
-		for range 100 {
-			time.Sleep(10 * time.Second)
-			if _, kept := other.surface.hub.StoredFleet("blue").Summaries.ExtentOf("claimed"); !kept {
-				t.Fatal("the other relay has erased the summary")
-			}
-		}
-	})
-}
-
-// Covers R1611.
-func TestStoredSummariesAreBounded(t *testing.T) {
-	withFile(t, historystore.Config{}, func(t *testing.T, r *fileRig) {
-		r.store(typed(0, "attention.requested", ""))
-		r.store(startOf("ann", "claimed"))
-		r.store(startOf("b", "old"))
-		r.store(startOf("b", "new"))
-		r.restart(t)
-		r.socketWith("t-blue", helloClaiming("ann", "claimed"))
-		sizes, err := r.file.SummaryBytes()
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.file.extraBytes.Store(256<<20 - sizes["blue"] + 1)
-		time.Sleep(3 * time.Minute)
-		r.restart(t)
-		r.wantListed("new:1", "claimed:1", "s:1")
-	})
-}
-
-// A deletion wakes the saver, which wants the lock that the sink holds while it waits for
-// the file. If the saver's wait stopped the simulated clock, this test would hang.
-func TestTimePassesWhileTheSinkWaitsForTheFile(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		r.crowd(200)
-		r.file.getTime.Store(int64(time.Millisecond))
-		before := r.file.sought.Load()
-		r.submit(
-			history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "crowd199"},
-			history.Record{Fleet: "blue", Session: "new", Text: []byte(ofSession("new", typed(0, "session.started", "")))},
-		)
-		if r.file.sought.Load() == before {
-			t.Error("the sink did not read the file")
-		}
 	})
 }

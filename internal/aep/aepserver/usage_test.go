@@ -18,43 +18,6 @@ func (r *fileRig) wantTokens(want int) {
 	}
 }
 
-// The summaries of the first part are then newer than the mark. Covers R2304 and USAGE-1.
-func TestTotalsSurviveAnUnfinishedSave(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		r.file.cutsSaves.Store(true)
-		for i := range 300 {
-			r.store(ofSession(fmt.Sprint("s", i), usageEvent(0, aep.TypeUsage, "", 10, "1")))
-		}
-		r.restart(t)
-		r.wantTokens(3000)
-	})
-}
-
-// Covers R2302.
-func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		r.store(usageEvent(0, aep.TypeUsage, "", 10, "1"))
-		r.crowd(200)
-		if _, held := r.surface.hub.StoredFleet("blue").Summaries.ExtentOf("s"); held {
-			t.Fatal("the summary is still in memory")
-		}
-		r.store(ofSession("s.otel", usageEvent(1, aep.TypeUsage, "", 10, "1")))
-		r.wantTokens(10)
-	})
-}
-
-// Covers R2302.
-func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		for _, session := range []string{"s", "s.2", "s.3"} {
-			r.store(ofSession(session, usageEvent(0, aep.TypeUsage, "", 10, "1")))
-		}
-		r.crowd(200)
-		r.store(ofSession("s.otel", usageEvent(1, aep.TypeUsage, "", 30, "3")))
-		r.wantTokens(30)
-	})
-}
-
 // Covers R2302.
 func TestANewTwinFindsAResumedSessionWhoseFirstPartIsGone(t *testing.T) {
 	for _, wait := range []time.Duration{0, 11 * time.Minute} { // before and after a save
@@ -105,56 +68,6 @@ func TestATwinCountsOnceAfterAClaimHasRecalledItsOtherHalf(t *testing.T) {
 	})
 }
 
-// A claimed session stays in memory longer than its twin. Covers R2302.
-func TestATwinCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		r.store(typed(0, "session.started", ""))
-		r.socketWith("t-blue", helloClaiming("a", "s"))
-		r.store(ofSession("s.otel", usageEvent(0, aep.TypeUsage, "", 10, "1")))
-		r.crowd(200)
-		r.store(usageEvent(1, aep.TypeUsage, "", 10, "1"))
-		r.wantTokens(10)
-	})
-}
-
-// Covers R1608 and R2300.
-func TestTotalsHaveWhatAnotherRelayHasSavedAhead(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		behind := fileRig{cfg: r.cfg}
-		behind.start(t)
-		r.crowd(200)
-		time.Sleep(15 * time.Second)
-		r.store(usageEvent(0, aep.TypeUsage, "", 10, "1"))
-		r.restart(t)
-		time.Sleep(15 * time.Second)
-		behind.wantTokens(10)
-	})
-}
-
-// Covers R1608 and R2300.
-func TestTotalsHaveWhatAnotherRelayHasErased(t *testing.T) {
-	f := func(sessions ...string) {
-		t.Helper()
-		withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-			behind := fileRig{cfg: r.cfg}
-			behind.start(t)
-			for _, session := range sessions {
-				r.store(ofSession(session, usageEvent(0, aep.TypeUsage, "", 10, "1")))
-			}
-			queryRig{rig: r.rig}.ask("DELETE /sessions?fleet=blue&session=erased", "Authorization: Bearer t-plain").wantSoon(" 200 ")
-			time.Sleep(15 * time.Second)
-			behind.wantTokens(10 * len(sessions))
-
-			behind.store(ofSession("later", usageEvent(0, aep.TypeUsage, "", 1, "1")))
-			behind.restart(t)
-			behind.wantTokens(10*len(sessions) + 1)
-		})
-	}
-	f("erased")
-	f("kept", "erased")
-	f("erased", "kept")
-}
-
 // Covers R2333.
 func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
@@ -165,17 +78,5 @@ func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
 		r.export("blue", unnamedChild)
 		r.wantTokens(2)
 		r.wantListed("talk.otel:2")
-	})
-}
-
-func TestOnlyASessionsFirstEventSeeksItsTwin(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *fileRig) {
-		r.crowd(200)
-		r.store(typed(0, "session.started", ""))
-		before := r.file.sought.Load()
-		r.store(usageEvent(1, aep.TypeUsage, "", 10, "1"), usageEvent(2, aep.TypeUsage, "", 10, "1"))
-		if more := r.file.sought.Load() - before; before == 0 || more > 0 {
-			t.Errorf("%d items were sought at first, and %d for usage", before, more)
-		}
 	})
 }

@@ -1,0 +1,54 @@
+package derived_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+// Covers R1605.
+func TestADamagedSummaryCostsNoOther(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *rig) {
+		r.store(typed(0, "attention.requested", ""))
+		crowd := r.crowd(40)
+		r.store(startOf("damaged"))
+		r.restart(t)
+		db, err := sqldb.Open(sqldb.Source(r.cfg.Path, 0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(db.Exec("UPDATE checkpoint SET data = x'00' WHERE name = 'damaged'"), db.Close()); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			r.restart(t)
+			r.wantListed(slices.Concat([]string{"damaged:1"}, crowd, []string{"s:1"})...)
+		}
+	})
+}
+
+// Covers R1863.
+func TestAStartLoadsEachPersonsRows(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
+		r.store(questionsOf("alice", 1, 1)...)
+		var ended []string
+		for i := range 1500 {
+			ended = append(ended, ofSession(fmt.Sprint("end", i), typed(0, "session.ended", fmt.Sprintf(`,"sluiceperson":"p%d"`, min(i/300, 1)))))
+		}
+		for some := range slices.Chunk(append(ended, questionsOf("bob", 10_500, 1)...), 500) {
+			r.store(some...)
+		}
+		rows := func() []string {
+			return slices.Sorted(slices.Values(r.hub.StoredFleet("blue").Summaries.RowNames()))
+		}
+		before := rows()
+		r.restart(t)
+		if after := rows(); !slices.Equal(before, after) || !slices.Contains(after, "alice0") || !slices.Contains(after, "end0") {
+			t.Errorf("%d rows before and %d after; want the same, with alice0 and end0", len(before), len(after))
+		}
+	})
+}

@@ -1,0 +1,253 @@
+package derived_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/derived"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// countingFile is a history.db that counts the summaries that are saved, and the items that
+// are sought.
+type countingFile struct {
+	*historystore.Log
+	saved, sought atomic.Int64
+	// extraBytes is added to the size of the summaries until one is erased.
+	extraBytes atomic.Int64
+	// cutsSaves makes it fail after the first part of each save.
+	cutsSaves atomic.Bool
+	// getTime is how long each Get takes, as a time.Duration.
+	getTime atomic.Int64
+}
+
+func (l *countingFile) Save(ctx context.Context, p history.Part) error {
+	if !p.First && l.cutsSaves.Load() {
+		return errors.New("killed")
+	}
+	for _, it := range p.Items {
+		if it.Kind != history.ItemSummary {
+			continue
+		}
+		l.saved.Add(1)
+		if it.Data == nil {
+			l.extraBytes.Store(0)
+		}
+	}
+	return l.Log.Save(ctx, p)
+}
+
+func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
+	l.sought.Add(1)
+	time.Sleep(time.Duration(l.getTime.Load()))
+	return l.Log.Get(key)
+}
+
+func (l *countingFile) SummaryBytes() (map[string]int64, error) {
+	sizes, err := l.Log.SummaryBytes()
+	sizes["blue"] += l.extraBytes.Load()
+	return sizes, err
+}
+
+// rig is a node on a history.db, in simulated time. It has the real sink, but no loop and no
+// socket. Its events belong to the fleet blue.
+type rig struct {
+	t       *testing.T
+	cfg     historystore.Config
+	file    *countingFile
+	hub     *hub.Hub
+	node    *store.Store
+	journal *history.Journal
+}
+
+func withFile(t *testing.T, cfg historystore.Config, test func(*testing.T, *rig)) {
+	cfg.Path, cfg.NoSync = filepath.Join(t.TempDir(), historystore.FileName), true
+	cfg.PollInterval, cfg.UpkeepInterval = 10*time.Second, 10*time.Second
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{cfg: cfg}
+		r.start(t)
+		test(t, r)
+	})
+}
+
+func newHub() *hub.Hub {
+	events := stream.NewLog(1<<12, 64<<20)
+	return hub.New(&hub.Config{
+		Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Started: time.Now(), UsageDays: 400,
+		Buffers: session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events),
+	})
+}
+
+func (r *rig) start(t *testing.T) {
+	log, err := historystore.Open(r.cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	r.t = t
+	r.file = &countingFile{Log: log}
+	r.hub = newHub()
+	r.node = store.New(r.hub, "boot", store.Hooks{OnBoot: func(string) {}}) // it has no peers to end
+	r.node.Attach(nil)
+	j := history.New(history.Config{Log: r.file})
+	r.journal = j
+	if err := j.Start(t.Context(), r.node.UseJournal(j)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = j.Close(t.Context()) })
+}
+
+func (r *rig) restart(t *testing.T) {
+	if err := errors.Join(r.journal.Close(t.Context()), r.file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	r.start(t)
+}
+
+// submit stores one batch, and waits until it is applied.
+func (r *rig) submit(records ...history.Record) {
+	r.t.Helper()
+	done := make(chan error, 1)
+	err := r.journal.Submit(records, func(err error) { done <- err })
+	if err == nil {
+		err = <-done
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rig) store(events ...string) {
+	r.t.Helper()
+	var records []history.Record
+	for _, text := range events {
+		var ev struct{ Session string }
+		if err := json.Unmarshal([]byte(text), &ev); err != nil {
+			r.t.Fatal(err)
+		}
+		records = append(records, history.Record{Fleet: "blue", Session: ev.Session, Text: []byte(text)})
+	}
+	r.submit(records...)
+}
+
+// crowd stores n sessions with large questions, and returns them as they are listed. Each has
+// its own person, so that they push out anybody's summaries.
+func (r *rig) crowd(n int) (listed []string) {
+	for i := range n {
+		name := fmt.Sprint("crowd", i)
+		r.store(ofSession(name, questionOf(name, 60<<10)))
+		listed = slices.Insert(listed, 0, name+":1")
+	}
+	return listed
+}
+
+// claim does what an agent's socket does when it claims a session.
+func (r *rig) claim(session string) {
+	f := r.hub.StoredFleet("blue")
+	r.node.Recall(f, session)
+	f.Summaries.SetClaimed(session, true)
+	synctest.Wait()
+}
+
+// wantListed checks all summaries, in memory or not, as "name:events" and the latest first.
+func (r *rig) wantListed(want ...string) {
+	r.t.Helper()
+	f, all := r.hub.StoredFleet("blue"), new(aep.Filter)
+	archived, err := r.node.ReadArchive("blue", derived.ArchiveQuery{Fleet: f, Filter: all, Count: math.MaxInt})
+	if err != nil || archived.Damaged || archived.Cutoff != (summary.Place{}) {
+		r.t.Fatalf("the archive answers %+v, %v", archived, err)
+	}
+	var writes []summary.LastWrite
+	for _, table := range []*summary.Table{f.Summaries, archived.Table} {
+		if table != nil {
+			table.Each(all, false, func(w summary.LastWrite) { writes = append(writes, w) })
+		}
+	}
+	slices.SortFunc(writes, func(a, b summary.LastWrite) int { return b.At.Compare(a.At) })
+	var got []string
+	for _, w := range writes {
+		got = append(got, fmt.Sprint(w.Session, ":", r.eventsOf(w.Session)))
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("listed %v, want %v", got, want)
+	}
+}
+
+// eventsOf returns the number of events in a session's summary, as a list shows it.
+func (r *rig) eventsOf(session string) int {
+	r.t.Helper()
+	table, err := r.node.TableOf(r.hub.StoredFleet("blue"), session)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	digest, found := table.Digest(session, new(aep.Filter))
+	if !found {
+		r.t.Fatalf("%s has no summary", session)
+	}
+	var listed struct{ Events int }
+	members := digest.Text(nil, aep.CeilingAt(aep.LevelNone))
+	if err := json.Unmarshal(fmt.Appendf(nil, "{%s}", members), &listed); err != nil {
+		r.t.Fatal(err)
+	}
+	return listed.Events
+}
+
+func (r *rig) wantTokens(want int) {
+	r.t.Helper()
+	got := 0
+	today := usage.DayOf(time.Now().UnixMilli())
+	r.hub.StoredFleet("blue").Usage.Each(today-1, today, func(total usage.Total) { got += int(total.Input) })
+	if got != want {
+		r.t.Errorf("%d tokens in all, want %d", got, want)
+	}
+}
+
+// typed returns an event of the session s.
+func typed(seq int, typ, members string) string {
+	return fmt.Sprintf(`{"aep":"0.1","id":"e%d","type":%q,"time":"t","source":"x","agent":"a","session":"s","seq":%[1]d%[3]s}`,
+		seq, typ, members)
+}
+
+func ofSession(name, text string) string {
+	return strings.Replace(text, `"session":"s"`, fmt.Sprintf(`"session":%q`, name), 1)
+}
+
+func startOf(session string) string { return ofSession(session, typed(1, "session.started", "")) }
+
+func usageEvent(seq, tokens int, cost string) string {
+	return typed(seq, aep.TypeUsage, fmt.Sprintf(`,"data":{"gen_ai.usage.input_tokens":%d,"gen_ai.usage.output_tokens":1,`+
+		`"cost":{"total":%s,"currency":"USD"}}`, tokens, cost))
+}
+
+func questionOf(person string, promptBytes int) string {
+	return typed(0, "attention.requested", fmt.Sprintf(`,"sluiceperson":%q,"data":{"prompt":%q}`, person, strings.Repeat("x", promptBytes)))
+}
+
+// questionsOf returns a question in each of the sessions PERSON0 and so on.
+func questionsOf(person string, n, promptBytes int) (events []string) {
+	text := questionOf(person, promptBytes)
+	for i := range n {
+		events = append(events, ofSession(fmt.Sprint(person, i), text))
+	}
+	return events
+}
