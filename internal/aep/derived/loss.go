@@ -55,9 +55,9 @@ func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
 //
 //	Cause               Totals  Summaries                    Buffers
 //	TrimmedBeforeStart  yes     those to come; none exists   yes
-//	TrimmedUnread       yes     once for each dropped batch  the same
+//	TrimmedUnread       yes     once for each dropped batch  likewise
 //	DamagedBatch        yes     yes                          yes
-//	ErasedUnread        yes     no: the session is gone      no: the same
+//	ErasedUnread        yes     no: the session is gone      no: likewise
 //	NotRefilled         no      no: the checkpoint has them  yes
 func (d *State) Lose(l Loss) {
 	switch l.Cause {

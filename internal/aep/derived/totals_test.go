@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 )
 
-// The summaries of the first part are then newer than the mark. Covers R2304 and USAGE-1.
+// The summaries of the first part are then newer than the mark. Covers R2304, USAGE-1 and DERIVED-1.
 func TestTotalsSurviveAnUnfinishedSave(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		r.file.cutsSaves.Store(true)
