@@ -65,6 +65,7 @@ func (b *Book) postLocked(p *posting) {
 		b.days[p.date] = d
 	}
 	d.post(p)
+	p.at = d.written // whose time never goes back, so that it compares with another copy's
 	b.recent.add(p)
 	b.changedLocked(p.date, d)
 }

@@ -220,6 +220,35 @@ func TestCountingGoesOnInANewLog(t *testing.T) {
 	}
 }
 
+// The old log's events have higher numbers than the new one's. One node changes the log
+// before it takes the other's copy, and one after. Covers R2318.
+func TestRecentEventsOfTheOldLogCountOnce(t *testing.T) {
+	for _, noticesLate := range []bool{false, true} {
+		r := newClusterRig(t)
+		r.publish(9)
+		since := r.stampOf(1)
+		first, second := r.start(9, 0, nil), r.start(9, 0, nil)
+		r.settle()
+		r.boot, r.began, r.changes = "second", time.Second, nil
+		change := func(n *node) {
+			n.ChangeLog()
+			n.read, n.seen = 0, nil
+			n.LoadBucket(n.pull(), r.boot, r.last())
+		}
+		change(first)
+		r.publish(2)
+		first.readTo(2)
+		first.sync()
+		if noticesLate {
+			second.Pull(second.pull(), Progress{Boot: "first", Batch: 9}, noon.Add(2*time.Second))
+		}
+		change(second)
+		r.settle()
+		first.wantAll(since)
+		second.wantAll(since)
+	}
+}
+
 // Covers R2318.
 func TestOneNodeWritesWhileAllAgree(t *testing.T) {
 	r := newClusterRig(t)

@@ -107,10 +107,11 @@ func (r *recentPostings) drop(n int) {
 // reaches reports whether all postings after a stamp are there.
 func (r *recentPostings) reaches(s Stamp) bool { return r.isKept && s.compare(r.dropped) >= 0 }
 
-// after returns a day's postings that a stamp does not cover.
+// after returns a day's postings that are later than a copy's stamp. Their batches cannot
+// tell that: those of a log that has been replaced may have the higher numbers.
 func (r *recentPostings) after(date Day, s Stamp) (postings []posting) {
 	for _, p := range r.postings {
-		if p.date == date && !s.covers(p.at) {
+		if p.date == date && p.at.compare(s) > 0 {
 			postings = append(postings, p)
 		}
 	}
