@@ -1,5 +1,6 @@
 // Package derived owns what a relay derives from its log and keeps in checkpoints: the
-// summaries, the totals of usage, and the ids from OpenTelemetry.
+// summaries, the totals of usage, and the ids from OpenTelemetry. The terms are explained in
+// docs/contributing/internals.md, which also has the path of a start.
 //
 // # The problem
 //
@@ -14,8 +15,114 @@
 // says that none is older than it. Whatever a relay finds, each event must count once, or
 // the state must say that it is incomplete.
 //
+// The totals make this hard, because they do not read events. A summary decides what an
+// event adds to them: only it can tell a resend, a run's total that repeats the run's parts,
+// or tokens that a twin has reported already.
+//
+//	log -> summary -> "this event adds 300 tokens" -> a day of totals
+//
+// A summary says nothing about an event that it already has. So totals may be ahead of a
+// summary, but what they lack of it stays lost. Most of this package follows from that.
+//
+// # Invariants
+//
+//   - DERIVED-1: an event counts once, however often the log is read. A start reads on from
+//     the mark, so it meets events that newer items have. A summary and a day of totals each
+//     know how far they reach, and skip those. The ids are cut back to the mark.
+//   - DERIVED-2: totals in memory are never older than a summary in memory. A save keeps
+//     that order (USAGE-1). Whoever loads a summary that may be ahead of this relay reads
+//     the stored totals after it. If a checkpoint's totals are missing or damaged, a start
+//     counts them again with scratch summaries, since the loaded ones would say nothing.
+//   - DERIVED-3: no loss is silent. Events of the log that will never be applied go through
+//     [State.Lose] before any later event is applied.
+//   - DERIVED-4: totals outlast their checkpoint. A start loads them even if it can use nothing
+//     else, and a new read-back of the same log keeps those in memory. With a bucket, they
+//     outlast the log too.
+//   - DERIVED-5: an event never begins a second summary beside a stored one. A summary that is
+//     not in memory is recalled before its session's next event, and with it its twin, which
+//     reports the same usage. If that fails, the new summary is marked as incomplete.
+//   - DERIVED-6: a relay that knows less does not overwrite one that knows more. A file
+//     refuses the save of a relay that is behind. A bucket refuses the write of a node that has
+//     not read its latest copy, and of two copies of a day, the one that has counted more wins.
+//
+// # A crash between two parts of a save
+//
+// With SQLite, each part is a commit of its own, and shows at once. The stored mark is at
+// batch 100. At batch 120 the relay begins a save, and notes that sessions A and B have changed.
+// It writes the first part at batch 125, and is killed at 130, before the last part.
+//
+//	Item            Part    Stored as of
+//	A's summary     first   125
+//	today's totals  each    125
+//	B's summary     last    100
+//	the mark        last    100; it would have been 120
+//
+// The next start loads these, and reads from 101:
+//
+//	Events            The summary   The totals
+//	A's, 101 to 125   skips them    are not asked, and have them
+//	B's, 101 to 125   adds them     are asked, and skip them
+//	all, 126 to 130   adds them     add them
+//
+// Had the totals waited for the last part, they would be at 100, and nothing would ever give
+// them A's usage from 101 to 125. That is why every part has the days that have changed. In a
+// cluster, a save counts only once its last part is stored, so only that part has them.
+//
+// # Two relays on one file
+//
+// In a rolling update, P and Q follow the same log and save into the same checkpoint. Say
+// that P has read and saved up to batch 200, and Q is at 150.
+//
+//   - Q wants to save. Its items would replace newer ones, so the file refuses them with
+//     history.ErrBehind. Q tries again, and succeeds once it has caught up.
+//   - Q recalls a summary that P has saved as of 190. It will skip that session's events up to
+//     there, so Q first takes P's totals for those days (recallTotals).
+//   - A session was deleted at 180, and P has erased its events before Q could read them. At the
+//     deletion's marker, Q sees that the stored mark is beyond it, and takes P's totals
+//     (adoptErased). Both copies of the day may end with the same event, so the one that has
+//     counted more wins, not the later one.
+//   - P's save lets retention drop batches that Q has not read. Q meets a hole, and reports the
+//     loss for the fleets that had batches in it.
+//   - P has just started, found the checkpoint damaged, and begun another. Q's next save gets
+//     history.ErrSuperseded, and Q resets and loads the new one.
+//
+// # A cluster and its bucket
+//
+// Every node applies every event, so each has all of the state in memory, and there is no
+// archive. One node at a time writes the checkpoint, as a chain of messages in the stream.
+// Retention treats those like events: a long pause, or a burst after the writer's death, can
+// take the whole chain. Summaries are then made again from what is left, and say what they
+// may lack. Totals of 400 days cannot be made again from a stream of a few days.
+//
+// So the totals also live in a key-value bucket, which retention does not touch. A node reads
+// it at a start, after the checkpoint. Every few seconds and at a stop, it reads what has
+// changed, merges that, and writes what the bucket lacks. A write fails if another node's
+// came between, so no node needs to be the writer. Package usage has the rule for merging,
+// and an example.
+//
+// The bucket may be seconds behind a saved summary. So the checkpoint still has each day's
+// outline, which keeps DERIVED-2, and is all that a node of version 1.1.0 reads. Without a
+// bucket, the checkpoint has the days' pages too.
+//
+// # Saving ahead of trimming
+//
+// An event above the mark is the only stored copy of what was derived from it. If retention
+// drops it, a running relay notices nothing, and the next start lacks it. Package history
+// keeps saves ahead, in a way that fits each log:
+//
+//   - With SQLite, every trim stops at the stored mark and asks for a save. Meanwhile the log may
+//     exceed its size by a margin, and beyond that, publishers wait. On a full volume, appends
+//     leave room for the save (historystore/guard.go).
+//   - JetStream trims without asking. So a chain is renewed early and at a stop, and in a burst
+//     other nodes take over without waiting for a writer that may be dead (cluster/turn.go).
+//
+// If a save fails, trimming goes on, because ingest and erasure matter more than derived
+// state. A metric says so at once, and a start before the next save marks the loss.
+//
+// # Files
+//
 // The hub holds the state and adds each event to it; packages summary and usage know what an
-// event means. A [State] decides everything else:
+// event means, and package history when to save. A [State] decides everything else:
 //
 //   - open.go: the one start, with or without a checkpoint. latest.go chooses the summaries
 //     that it loads from the archive.
@@ -29,29 +136,29 @@
 //
 // It knows no loop, socket or reader, and appends nothing to the live window.
 //
-// # Invariants
-//
-//   - DERIVED-1: an event counts once, however often the log is read. A start reads on from
-//     the mark, so it meets events that newer items have. A summary and a day of totals each
-//     know how far they reach, and skip those. The ids are cut back to the mark.
-//   - DERIVED-2: totals in memory are never older than a summary in memory. A summary adds
-//     nothing for an event that it has, so totals that lacked the event would never get it.
-//     A save keeps that order (USAGE-1). Whoever loads a summary that may be ahead of this
-//     relay reads the stored totals after it.
-//   - DERIVED-3: no loss is silent. Events of the log that will never be applied go through
-//     [State.Lose] before any later event is applied.
-//   - DERIVED-4: totals outlast their checkpoint. A start loads them even if it can use nothing
-//     else, and a new read-back of the same log keeps those in memory.
-//   - DERIVED-5: an event never begins a second summary beside a stored one. A summary that is
-//     not in memory is recalled before its session's next event, and with it its twin, which
-//     reports the same usage. If that fails, the new summary is marked as incomplete.
-//
 // # Thread rule
 //
 // The journal calls a State through the store's sink, one call at a time. Only Upkeep and
-// SyncBucket may overlap those, and never Open. The store calls Recall and SeekOwner under the lock with
-// which it applies records. Any goroutine may call TableOf, ReadArchive and ExpireTotals.
-// All but the last may read the archive, so no loop calls them.
+// SyncBucket may overlap those, and never Open. The store calls Recall and SeekOwner under the
+// lock with which it applies records. Any goroutine may call TableOf, ReadArchive and
+// ExpireTotals. They may read the archive or take long, so no loop calls them.
 //
-// The contracts are docs/protocols/checkpoints.md and usage.md.
+// # Rejected designs
+//
+//   - Reading the whole log at each start, as version 1.0.0 does: the start grows with the log,
+//     and a trim takes waiting questions with it.
+//   - A snapshot at one place: ingest would stop until all that has changed is encoded and
+//     written. Items that know their own place need only a short stop for each part.
+//   - Adding up the summaries for a report: usage would leave with its session.
+//   - Saving by the log's size alone: a fleet's share, a full volume or one large request can
+//     cause a trim long before that. So the trim asks for the save.
+//   - Holding trims until a save succeeds: a save that keeps failing would stop ingest.
+//   - Telling buffers, summaries and totals of a loss separately: each counts in another
+//     unit, and every caller had to know which of them its cause reaches.
+//   - New fields in the existing items: version 1.1.0 takes them for damage, so it could run
+//     neither beside this version nor after it.
+//
+// The contracts are docs/protocols/checkpoints.md and usage.md. The model in
+// aepserver/derived_model_test.go compares relays on one file with a plain fold of the log,
+// after each step of a random mix of events, cut saves, kills and trims.
 package derived

@@ -18,10 +18,35 @@
 // gets all that it needs for that in one [Start].
 //
 // A save does not stop the journal, so an item may be newer than the checkpoint's mark.
-// Whoever loads an item must therefore cut it back, or skip what it already has.
+// Whoever loads an item must therefore cut it back, or skip what it already has. Package
+// derived has the design, with examples.
+//
+// A [BucketLog] has a [Bucket] beside it, for items that must outlast the log. The Journal
+// has its sink sync with that on a goroutine of its own (bucketsync.go).
 //
 // Thread rule: one mutex guards a Journal's queue and its batch in flight, and
-// another its index.
+// another its index. Before them come the saver's lock and then the sink's, which are held
+// across I/O.
+//
+// Invariants:
+//
+//   - HISTORY-1: between two Resets, the sink gets each batch once and in the log's order, or
+//     is told that it was skipped or dropped. So all nodes derive the same state. Any other
+//     gap, and a log that was replaced, cause a Reset.
+//   - HISTORY-2: a submission succeeds only when the log has stored it and the sink has passed
+//     its batch, so a publisher can read what it wrote. An append whose outcome is unknown is
+//     repeated under the same id, which stores nothing twice.
+//   - HISTORY-3: no item is older than the mark, so a start needs no batch up to it for the
+//     items. A save takes its mark between two batches, encodes the items after that, and
+//     stores the mark last. It may therefore be abandoned after any part.
+//   - HISTORY-4: no start finds a summary that is newer than the totals of usage, which could
+//     never catch up with it (USAGE-1). So the changed totals go into every part of an
+//     Archive's save, and elsewhere into the last.
+//   - HISTORY-5: an Archive drops no batch above its mark, because nothing else has what was
+//     derived from it. It gives that up only if a save fails, stalls or needs the room, and
+//     then reports that it is overtaken (R2600 to R2604).
+//   - HISTORY-6: a start continues from a checkpoint only if the log still has every deletion
+//     after its mark. Otherwise a deleted session could come back.
 //
 // The contracts are docs/protocols/history.md, checkpoints.md, cursor.md and sharing.md.
 package history

@@ -19,5 +19,20 @@
 // Thread rule: any goroutine. A session's buffer may be read under a claim's lock, never
 // the reverse.
 //
+// Invariants:
+//
+//   - HUB-1: a summary has an event before the live window does. So a list with a cursor has
+//     all that precedes the cursor.
+//   - HUB-2: an event enters its session's buffer and the live window in one step. So one
+//     position divides replay from live, with no gap and no repeat (CORE-2).
+//   - HUB-3: an event adds to the totals only what its summary says, in the same Insert. A save
+//     comes between two batches, so it never finds a summary ahead of the totals (USAGE-1).
+//   - HUB-4: a request is admitted whole or not at all. Rights are checked before rates, so a
+//     request without the right uses up no allowance.
+//   - HUB-5: a deletion removes a session from the buffers, the summaries, the ids and the live
+//     window. The totals keep its usage.
+//   - HUB-6: a Fleet lasts until the relay stops, so a pointer to it stays valid, also across
+//     a reset.
+//
 // The contracts are docs/protocols/access.md and trust.md.
 package hub

@@ -23,5 +23,21 @@
 // Thread rule: a [Worker] and a Reader belong to their loop. Any goroutine may use a
 // Store, unless a method says otherwise.
 //
+// Invariants:
+//
+//   - STORE-1: with a history, a stored event reaches memory only through the sink, also on the
+//     node that took it. So every node has the log's order, and no subscriber sees an event
+//     that the log has refused.
+//   - STORE-2: ingest overtakes no loop. It reserves room first, and leaves half of the live
+//     window to members that catch up.
+//   - STORE-3: with a history, the live window is in the order of places, so that a Reader can
+//     find its cursor there. Rows have no place of their own, and take that of the last event.
+//   - STORE-4: no peer takes a read-back for live events. A reset ends all peers first, and
+//     admits none until the read-back is over.
+//   - STORE-5: no cursor passes a loss unnoticed. The readers that a hole or a damaged batch
+//     concerns are ended before the next event, and get the gap when they resume.
+//   - STORE-6: a recall never overlaps the applying of a record, which could begin a second
+//     summary of the same session (DERIVED-5). Both hold applied.mu.
+//
 // The contracts are docs/protocols/history.md and cursor.md.
 package store

@@ -24,5 +24,22 @@
 // Thread rule: any goroutine, unless a method says otherwise. Each table has one
 // mutex, under which nothing else is locked.
 //
+// Invariants:
+//
+//   - SUMMARY-1: an event that is stored at or before a summary's latest write changes nothing.
+//     So the log can be read again from any place (DERIVED-1).
+//   - SUMMARY-2: a resend adds nothing to a session's count of events, or to its usage. Its
+//     position tells it, or its id if the session only reports. The memory for both is bounded.
+//   - SUMMARY-3: a session's owner and holder come from its first event in the log, under the
+//     setting with which that was admitted. So nodes with different settings agree on them.
+//   - SUMMARY-4: a twin and its adapter's sessions report the same work, so each adds to the
+//     totals only what goes beyond the other half. Their rows stay apart.
+//   - SUMMARY-5: with an archive, a summary that leaves memory for lack of room can still be
+//     found: in the archive, or among those that wait to be saved. If too many wait, the table
+//     notes the loss, and the session's next summary is incomplete.
+//   - SUMMARY-6: the stored format gains no field, because version 1.1.0 would take that for
+//     damage. What is new goes where that version reads past it, as in repeats.go.
+//   - SUMMARY-7: a Row never changes once it is made, so loops share it without a lock.
+//
 // The contracts are docs/protocols/cursor.md, section 3, and aep-sessions.md.
 package summary
