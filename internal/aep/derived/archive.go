@@ -29,8 +29,9 @@ func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
 	return (*archive).Get(history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: session})
 }
 
-// Recall brings a session's summary back into memory (R1602). It blocks. It must not
-// overlap a read-back's start or the applying of a record.
+// Recall brings a session's summary back into memory, so that the next event or claim
+// continues it instead of beginning another (R1602). It blocks. It must not overlap a
+// read-back's start or the applying of a record.
 func (d *State) Recall(f *hub.Fleet, session string) {
 	it, err := d.stored(f, session)
 	if err == nil && it.Data != nil {

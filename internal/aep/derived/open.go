@@ -68,7 +68,8 @@ func (d *State) begin(start history.Start) {
 	d.hub.Summaries.Begin(keeping, start.Log.MaxAge)
 }
 
-// loadArchived loads those of the archive's summaries that belong in memory (R1604).
+// loadArchived loads only those of the archive's summaries that may have a row or a buffer,
+// so that a large archive does not slow the start (R1604).
 func (d *State) loadArchived(ctx context.Context, start history.Start) (*history.Salvage, error) {
 	summaries, err := d.latestArchived(start.Archive)
 	if err != nil {

@@ -61,7 +61,8 @@ func (d *State) UseJournal(j *history.Journal) { d.journal = j }
 func (d *State) Fleet(name string) *hub.Fleet {
 	f := d.hub.StoredFleet(name)
 	f.Buffers.NoteLoss(d.lastLoss) // the fleet may be newer than the loss
-	f.Buffers.ExpectRewinds()      // R855
+	// A file may have been copied back, so a reader may know events that the log never had (R855).
+	f.Buffers.ExpectRewinds()
 	return f
 }
 

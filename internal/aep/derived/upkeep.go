@@ -21,7 +21,8 @@ const (
 	readsPerRound = 32 * archivePage
 )
 
-// upkeep is the state of erasing summaries (R1610, R1611). Owned by the journal's saver.
+// upkeep is the state of erasing summaries. A trim leaves them alone, so they need limits of
+// their own: an age, and the archive's size (R1610, R1611). Owned by the journal's saver.
 type upkeep struct {
 	returnBy, nextAt, measureAt time.Time
 	savedBytes                  int64 // since the last measurement

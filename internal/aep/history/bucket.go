@@ -2,17 +2,22 @@ package history
 
 import "context"
 
-// Bucket keeps items where the log's retention does not touch them. Several nodes share it. One goroutine at a time.
+// Bucket keeps items where the log's retention does not touch them. Several nodes share it.
+// One goroutine at a time.
 type Bucket interface {
-	// Read returns the items that have changed since the last successful Read, except by this node's own Writes; an erased one has no Data.
-	// With whole, they are all that the bucket has: at the first call, after Rewind, and after the bucket was restored or made anew.
+	// Read returns the items that have changed since the last successful Read, except by this
+	// node's own Writes; an erased one has no Data. With whole, they are all that the bucket
+	// has: at the first call, after Rewind, and after the bucket was restored or made anew.
 	// An item that cannot be put together has empty, non-nil Data.
 	Read(ctx context.Context) (items []Item, whole bool, err error)
-	// Write replaces an item, all or nothing, or erases it if it has no Data. It fails with ErrBehind, and changes nothing, if another node has changed that item since this one last read or wrote it.
+	// Write replaces an item, all or nothing, or erases it if it has no Data. It fails with
+	// ErrBehind, and changes nothing, if another node has changed that item since this one
+	// last read or wrote it.
 	Write(ctx context.Context, it Item) error
 	// Rewind makes the next Read whole.
 	Rewind()
 }
 
-// BucketLog is a Log that may have a Bucket. Bucket returns nil if it has none now, as without the permission. It does not block.
+// BucketLog is a Log that may have a Bucket. Bucket returns nil if it has none now, as
+// without the permission. It does not block.
 type BucketLog interface{ Bucket() Bucket }

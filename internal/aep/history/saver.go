@@ -32,7 +32,7 @@ const (
 var errKnowsLess = errors.New("another node has saved a checkpoint with events that this one has never read")
 
 // Deriver is a Sink whose state a Journal keeps in checkpoints, if its Log can store them.
-// Only Upkeep may overlap another call.
+// Only Upkeep and SyncBucket may overlap another call.
 type Deriver interface {
 	Sink
 	ItemSource
@@ -66,7 +66,8 @@ type ItemSource interface {
 	Upkeep() (due bool)
 }
 
-// saver is the Journal's state for checkpoints (R1600 to R1603).
+// saver knows when a checkpoint is due, and where the last one ended. It saves while events
+// go on, so that a start reads little and a trim takes nothing from a summary (R1600 to R1603).
 type saver struct {
 	wake  signal
 	ended signal // a save has succeeded or failed
@@ -321,6 +322,8 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 		p.Items = append(p.Items, it)
 		bytes += len(it.Data)
 	}
+	// A start may find any part of an archive without the next one, so each needs totals
+	// that are as new as its summaries (HISTORY-4).
 	if _, showsAtOnce := j.saver.store.(Archive); showsAtOnce || len(keys) == 0 {
 		p.Items = append(p.Items, j.saver.sink.Lasting(p.Whole)...)
 	}

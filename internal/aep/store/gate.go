@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
-// The units of a gate are events of the usual size (R1801).
+// The units of a gate are events of the usual size. A large one counts as several, so that a
+// fleet gains nothing by sending fewer and larger ones (R1801).
 const (
 	// gateEvents is how many may be admitted and unmatched. With twice as many, the
 	// other fleets' questions took more than twice as long.

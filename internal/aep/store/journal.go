@@ -51,7 +51,7 @@ func (js journalStore) Submit(sub Submission) Progress {
 	case sub.Pipelined:
 		add = js.j.Enqueue
 	case sub.Ahead:
-		add = js.j.SubmitAhead // R868
+		add = js.j.SubmitAhead // a full disk must not refuse a command, which is never stored (R868)
 	}
 	records, receipt := recordsOf(f, sub.Events), sub.Receipt
 	records[count-1].Receipt = receipt
@@ -90,7 +90,7 @@ func recordsOf(f *hub.Fleet, events []*aep.Event) []history.Record {
 	for i, ev := range events {
 		records[i] = history.Record{Kind: history.KindEvent, Stamp: stamp, Fleet: f.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev}
 		if ev.Class() != aep.ClassOrdinary {
-			records[i].Kind = history.KindTransient // R805
+			records[i].Kind = history.KindTransient // heartbeats and commands matter only live (R805)
 		}
 	}
 	return records

@@ -152,7 +152,8 @@ func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
 // rebuffer is Ingest for an event that the summaries and the ids already have.
 func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry) bool {
 	key := entry.DedupeKey(entry.EventOf(e))
-	if summary.OriginOf(e.Session).CountsByID() && f.Buffers.Holds(e.Session, key) { // R1229
+	// Two nodes may have stored the same record of an export, under two positions (R1229).
+	if summary.OriginOf(e.Session).CountsByID() && f.Buffers.Holds(e.Session, key) {
 		return true
 	}
 	if !s.reserve(int64(e.SizeBytes)) {

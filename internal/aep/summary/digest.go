@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// Limits of one session in the list (R60).
+// Limits of one session in the list, so that no publisher can make a page large (R60).
 const (
 	maxListedQuestions  = 10
 	maxListedEventBytes = 16 << 10

@@ -74,7 +74,8 @@ func (m *summary) lapsed(now int64) bool {
 	return now-m.millis >= reportsFor.Milliseconds() && m.origin.reports
 }
 
-// heard implements R1102 and R1244.
+// heard reports whether a session's source seems alive: it has lately sent any event or
+// heartbeat (R1102). For a session that only reports, only its own events count (R1244).
 func (m *summary) heard(now int64) bool {
 	if m.origin.reports { // its source may be that of many others
 		return !m.lapsed(now)

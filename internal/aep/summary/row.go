@@ -54,7 +54,7 @@ func (r *Row) AppendFrame(b []byte, ceiling aep.Ceiling) []byte {
 	return append(b, '}')
 }
 
-// RemovalText returns the message of R1124.
+// RemovalText returns the message that tells a watcher to drop this row (R1124).
 func (r *Row) RemovalText() []byte {
 	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), r.Session)
 	return append(appendText(b, "fleet", r.fleet), '}')

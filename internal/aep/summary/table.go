@@ -88,7 +88,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, state := t.byName[ev.Session()], ""
-	if m != nil && durable && at.Compare(m.written) <= 0 {
+	if m != nil && durable && at.Compare(m.written) <= 0 { // it was saved with this event (SUMMARY-1)
 		return false
 	}
 	stamped := w.Stamp != history.Unstamped

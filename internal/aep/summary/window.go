@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Which sessions have a row (R1101).
+// Which sessions have a row. Every watch begins with a snapshot of the rows, so there are
+// fewer of them than summaries (R1101).
 const (
 	maxRows      = 10_000 // of a fleet's waiting sessions, and again of its other open ones
 	maxEndedRows = 1000
