@@ -109,11 +109,13 @@ export async function sessionEvents({ session, fleet }, query) {
 }
 
 /**
- * Reads totals of usage. The page works without them, so a refusal says nothing about the token or a proxy (R2382).
+ * Reads totals of usage, by the browser's days (R2647). The page works without them, so a refusal says nothing about the token or a proxy (R2382).
  * @param {string} since @param {string} by
  */
 export async function usageTotals(since, by) {
-	const response = await request(`usage?${new URLSearchParams({ since, by })}`);
+	const ask = (/** @type {string} */ tz) => request(`usage?${new URLSearchParams({ since, by, tz })}`);
+	let response = await ask(new Intl.DateTimeFormat().resolvedOptions().timeZone || "UTC");
+	if (response.status === 400) response = await ask("UTC"); // the relay does not know the browser's zone
 	if ([403, 404].includes(response.status)) throw new Declined(`status ${response.status}`);
 	const answer = parsed(await response.text());
 	if (!response.ok || !Array.isArray(answer.rows)) throw new Error(`no totals, status ${response.status}`);

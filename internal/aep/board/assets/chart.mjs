@@ -19,7 +19,6 @@ const colours = ["c0", "c1", "c2", "c3", "c4"];
 const restColour = "c7";
 const dayLength = 86_400_000;
 const dayFormat = new Intl.DateTimeFormat("en", { month: "short", day: "numeric", timeZone: "UTC" });
-const timeFormat = new Intl.DateTimeFormat("en", { dateStyle: "medium", timeStyle: "short", hourCycle: "h23", timeZone: "UTC" });
 
 /** @type {Measure} */
 const tokens = { key: "tokens", label: "Tokens", of: (row) => row.input_tokens + row.output_tokens, format: short };
@@ -41,7 +40,7 @@ export function showUsage(isInView) {
 		showSum(find("#usage-today"), shown.rows.filter(({ day }) => day === shown.until));
 		showSum(find("#usage-month"), shown.rows);
 		showChart(shown, shown.dimension);
-		showLimits(shown);
+		showLimits(shown, shown.dimension);
 		drawn = shown;
 	}
 	return true;
@@ -64,12 +63,27 @@ function showSum(element, rows) {
 	setText(find(".unpriced", element), unpriced ? `${cost ? short(unpriced) : "all"} without a cost` : "");
 }
 
-/** @param {Totals} shown */
-function showLimits({ rows, complete_since }) {
+/**
+ * Reports whether a row is the relay's own rest. A relay of 1.1.0, which names no zone, does not mark that.
+ * @param {Totals} shown @param {DayTotal} row @param {Dimension} dimension
+ */
+const isFolded = ({ tz }, row, dimension) => (tz ? Boolean(row.folded?.includes(dimension)) : row[dimension] === "other");
+
+/** Says whose days these are, and what the figures lack. @param {Totals} shown @param {Dimension} dimension */
+function showLimits(shown, dimension) {
+	const { rows, complete_since, tz = "UTC", approximate = [] } = shown;
+	setText(find("#usage-zone"), tz === "UTC" ? "by UTC day" : `by day in ${tz.replaceAll("_", " ")}`);
+	const notes = [];
 	const since = Date.parse(complete_since);
-	const complete = Number.isNaN(since) ? "" : `Complete since ${timeFormat.format(since)} UTC.`;
-	const unpriced = rows.some((row) => row.tokens_without_cost > 0) ? "Cost is what the agents report, and some report none." : "";
-	setText(find("#usage-limits"), `${complete} ${unpriced}`.trim());
+	if (!Number.isNaN(since)) {
+		const time = new Intl.DateTimeFormat("en", { dateStyle: "medium", timeStyle: "short", hourCycle: "h23", timeZone: tz }).format(since);
+		notes.push(`Complete since ${time}${tz === "UTC" ? " UTC" : ""}.`);
+	}
+	const days = new Set(approximate.map(({ day }) => day)).size;
+	if (days) notes.push(`${days === 1 ? "1 day is" : `${days} days are`} approximate: some totals reach across midnight in this zone.`);
+	if (rows.some((row) => isFolded(shown, row, dimension))) notes.push(`Some usage is beyond the relay's bounds and has no ${dimension}, so named figures may be too low.`);
+	if (rows.some((row) => row.tokens_without_cost > 0)) notes.push("Cost is what the agents report, and some report none.");
+	setText(find("#usage-limits"), notes.join(" "));
 }
 
 /** Returns each currency, the most often used first, and then tokens. @param {DayTotal[]} rows @returns {Measure[]} */
@@ -86,14 +100,14 @@ function measuresOf(rows) {
 	return [...costs, tokens];
 }
 
-/** Returns the largest series, and one for the rest. @param {DayTotal[]} rows @param {Dimension} dimension @param {Measure} measure */
-function seriesOf(rows, dimension, measure) {
+/** Returns the largest series, and one for the rest. @param {Totals} shown @param {Dimension} dimension @param {Measure} measure */
+function seriesOf(shown, dimension, measure) {
 	/** @param {DayTotal} row */
-	const key = (row) => keyOf(row[dimension], row.fleet);
-	const counted = rows.filter((row) => measure.of(row) > 0);
+	const key = (row) => (isFolded(shown, row, dimension) ? "" : keyOf(row[dimension], row.fleet));
+	const counted = shown.rows.filter((row) => measure.of(row) > 0);
 	/** @type {Map<string, Series>} */
 	const named = new Map();
-	for (const row of counted.filter((row) => row[dimension] !== "other")) { // the relay's own rest
+	for (const row of counted.filter((row) => !isFolded(shown, row, dimension))) {
 		const title = joined(row[dimension] || `No ${dimension}`, row.fleet !== "default" && fleetName(row.fleet));
 		const series = named.get(key(row)) ?? { title, colour: "", sum: 0, byDay: new Map() };
 		series.sum += measure.of(row);
@@ -111,12 +125,13 @@ function seriesOf(rows, dimension, measure) {
 }
 
 /** Returns each day's total and its parts, oldest first. @param {Totals} shown @param {Series[]} series */
-function daysOf({ since, until }, series) {
+function daysOf({ since, until, approximate = [] }, series) {
 	const first = Date.parse(since);
 	return Array.from({ length: (Date.parse(until) - first) / dayLength + 1 }, (_, i) => {
 		const day = new Date(first + i * dayLength).toISOString().slice(0, 10);
 		const parts = series.map(({ title, colour, byDay }) => ({ title, colour, amount: byDay.get(day) ?? 0 })).filter(({ amount }) => amount);
-		return { name: dayName(day), parts, total: sum(parts, ({ amount }) => amount) };
+		const remark = approximate.some((other) => other.day === day) ? "approximate" : "";
+		return { name: dayName(day), remark, parts, total: sum(parts, ({ amount }) => amount) };
 	});
 }
 
@@ -136,7 +151,7 @@ function showChart(shown, dimension) {
 	});
 	measureChoice.value = measure.key;
 
-	const series = seriesOf(shown.rows, dimension, measure);
+	const series = seriesOf(shown, dimension, measure);
 	const days = daysOf(shown, series);
 	const peak = days.reduce((a, b) => (b.total > a.total ? b : a));
 	const top = ceilingOf(Math.max(peak.total, measure === tokens ? 10 : 0.1));
@@ -148,7 +163,7 @@ function showChart(shown, dimension) {
 	renderList(find("#chart-scale"), "piece", [top, top / 2], byIndex, (label, amount) => setText(label, measure.format(amount).replace(".00", "")));
 	renderList(find("#chart-dates"), "piece", [days[0].name, days[days.length >> 1].name, "Today"], byIndex, setText);
 	renderList(find("#chart-days"), "piece", days, byIndex, (column, day) => {
-		column.title = [joined(day.name, day.total && measure.format(day.total)), ...partsOf(day)].map(visible).join("\n");
+		column.title = [joined(day.name, day.total && measure.format(day.total), day.remark), ...partsOf(day)].map(visible).join("\n");
 		renderList(column, "piece", day.parts, byIndex, (part, { colour, amount }) => {
 			part.style.setProperty("--dot", `var(--${colour})`);
 			part.style.height = `${100 * amount / top}%`;
@@ -161,7 +176,7 @@ function showChart(shown, dimension) {
 	});
 	setText(find("#usage caption"), subject);
 	renderList(find("#usage tbody"), "day", days.filter(({ total }) => total).reverse(), byIndex, (line, day) => {
-		setText(find("th", line), day.name);
+		setText(find("th", line), joined(day.name, day.remark));
 		setText(find(".amount", line), measure.format(day.total));
 		renderList(find("ul", line), "share", partsOf(day), byIndex, setText);
 	});

@@ -1,5 +1,5 @@
-// Keeps the relay's totals of the last 30 days (R2381). A past day does not
-// change, so after the first answer the page asks only for today.
+// Keeps the relay's totals of the last 30 days (R2381). A past day changes only
+// when usage arrives late, so the page mostly asks only for today.
 
 import { Declined, usageTotals } from "./api.mjs";
 import { repaint } from "./paint.mjs";
@@ -19,6 +19,7 @@ export let hasFailed = false;
 let isDeclined = false;
 let isAsking = false;
 let askedAt = -Infinity;
+let readAllAt = -Infinity;
 /** @type {Dimension | undefined} */
 let askedFor;
 let hasNews = false;
@@ -50,7 +51,8 @@ function interval() {
 
 /** @param {Dimension} dimension */
 async function ask(dimension) {
-	const held = needsAllDays || totals?.dimension !== dimension ? undefined : totals;
+	const isPastFresh = !needsAllDays && performance.now() - readAllAt < idleInterval;
+	const held = isPastFresh && totals?.dimension === dimension && totals.rows.length ? totals : undefined;
 	isAsking = true;
 	askedAt = performance.now();
 	askedFor = dimension;
@@ -73,8 +75,13 @@ async function ask(dimension) {
 async function read(by, held) {
 	if (held) {
 		const today = await usageTotals("1d", by);
-		const earlier = held.rows.filter(({ day }) => day !== today.until);
-		if (today.until === held.until) return { ...held, outdated: today.outdated, rows: [...earlier, ...today.rows] };
+		const isEarlier = (/** @type {{day: string}} */ { day }) => day !== today.until;
+		if (today.until === held.until && today.tz === held.tz) {
+			const rows = [...held.rows.filter(isEarlier), ...today.rows];
+			const approximate = [...(held.approximate ?? []).filter(isEarlier), ...(today.approximate ?? [])];
+			return { ...held, outdated: today.outdated, rows, approximate };
+		}
 	}
+	readAllAt = askedAt;
 	return usageTotals("30d", by);
 }

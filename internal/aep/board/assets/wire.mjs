@@ -69,9 +69,20 @@
  * @property {number} output_tokens
  * @property {number} tokens_without_cost
  * @property {Record<string, number>} cost by currency
+ * @property {string[]} [folded] the members in which "other" is no name
  */
 
-/** @typedef {{since: string, until: string, complete_since: string, outdated?: string, rows: DayTotal[]}} Totals The answer of GET /usage. */
+/**
+ * @typedef {object} Totals The answer of GET /usage.
+ * @property {string} since
+ * @property {string} until
+ * @property {string} [tz] missing from a relay of 1.1.0, which has only UTC days
+ * @property {string} complete_since
+ * @property {string} [outdated]
+ * @property {DayTotal[]} rows
+ * @property {{day: string, reason: string}[]} [approximate]
+ */
+
 /** @typedef {{type: string, now: string, may?: string[], answers_for?: string[], ceiling?: string, open?: boolean, outdated?: string}} Snapshot */
 /** @typedef {{type: string, reason: string, detail?: string}} Closing */
 /** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */

@@ -112,7 +112,8 @@ func TestBoard(t *testing.T) {
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
-	run("usageIsCharted", access) // R2380, R2381, R2382
+	run("usageIsCharted", access)          // R2380, R2381, R2382
+	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)
 	run("signingIn", access)
 	run("joiningWithAnInvitation", access)

@@ -16,8 +16,8 @@ const profiles = [];
 export const problems = [];
 
 /** Returns a phone's browser without stored data. stopClock needs hasOwnClock. */
-export async function newProfile({ hasOwnClock = false, isMobile = false, deviceScaleFactor = 1, width = 400 } = {}) {
-	const profile = await browser.newContext({ viewport: { width, height: 800 }, hasTouch: true, isMobile, deviceScaleFactor });
+export async function newProfile({ hasOwnClock = false, isMobile = false, deviceScaleFactor = 1, width = 400, timezoneId = "UTC" } = {}) {
+	const profile = await browser.newContext({ viewport: { width, height: 800 }, hasTouch: true, isMobile, deviceScaleFactor, timezoneId });
 	profile.setDefaultTimeout(patience);
 	if (hasOwnClock) await profile.clock.install();
 	profiles.push(profile);

@@ -20,7 +20,7 @@ export async function usageIsCharted() {
 	spend("wiki", "bob");
 	await agent.flush();
 
-	// The relay counts by the day of storing, so the test adds the earlier days to its answer.
+	// No event can count 29 days ago or fill the totals here, so the test adds those rows to the relay's answer.
 	const profile = await newProfile({ width: 390 });
 	/** @type {(string | null)[]} */
 	const asked = [];
@@ -30,7 +30,10 @@ export async function usageIsCharted() {
 		asked.push(query.get("since"));
 		if (status) return route.fulfill({ status, body: "no" });
 		const json = await (await route.fetch()).json();
-		if (query.get("since") === "30d" && json.by.includes("project")) json.rows.push(...["a", "b", "c", "d", "other"].map((name, i) => earlier(json.since, name, 10 + i)));
+		if (query.get("since") === "30d" && json.by.includes("project")) {
+			json.rows.push(...["a", "b", "c", "other"].map((name, i) => earlier(json.since, name, 10 + i)));
+			json.rows.push({ ...earlier(json.since, "other", 14), folded: ["project"] });
+		}
 		return route.fulfill({ json });
 	});
 	const page = await openTab("token=secret-wall", profile);
@@ -39,7 +42,8 @@ export async function usageIsCharted() {
 	const awaitLegend = (...want) => until(async () => String(await usage.locator("ol li").allTextContents()) === String(want));
 	for (const text of ["€40.00 + $5.00", "4K tokens", "1K without a cost"]) await awaitText(page.locator("#usage-today"), text);
 	await awaitText(usage, /Complete since .* UTC/);
-	await awaitLegend("d$13.00", "c$12.00", "b$11.00", "a$10.00", "shop$3.00", "All others$16.00");
+	await awaitLegend("other$13.00", "c$12.00", "b$11.00", "a$10.00", "shop$3.00", "All others$16.00");
+	await awaitText(usage, "named figures may be too low");
 	await usage.getByRole("img", { name: "The highest is $60.00" }).waitFor();
 	assert.equal(await page.locator("#chart-days > *").count(), 30);
 	await usage.getByText("Show as a table").click();
@@ -70,6 +74,9 @@ export async function usageIsCharted() {
 	assert.deepEqual(asked, ["30d", "30d", "1d"]);
 	await checkAccessible(page);
 
+	for (let minutes = 0; minutes < 5; minutes++) await skipMinute(); // usage may have arrived late
+	await until(async () => asked.at(-1) === "30d");
+
 	status = 503;
 	spend("shop", "alice");
 	await skipMinute();
@@ -79,4 +86,43 @@ export async function usageIsCharted() {
 	await usage.waitFor({ state: "hidden" });
 	await awaitConnection(page, "live");
 	assert.equal(await page.locator("#trouble").isVisible(), false);
+}
+
+export async function usageHasTheBrowsersDays() {
+	const started = Date.now();
+	const agent = await connect();
+	agent.start("job", { sluiceproject: "other" }).emit("x.sluice.usage.reported", { "gen_ai.usage.input_tokens": 1000 });
+	await agent.flush();
+
+	/** Opens the board on a way to the relay that changes the zone. @param {string} timezoneId @param {(tz: string) => string} change */
+	const open = async (timezoneId, change) => {
+		const profile = await newProfile({ timezoneId });
+		await profile.route(/\/usage\?/, async (route) => {
+			const url = new URL(route.request().url());
+			url.searchParams.set("tz", change(url.searchParams.get("tz") ?? ""));
+			const response = await route.fetch({ url: url.href });
+			if (!response.ok()) return route.fulfill({ response });
+			const json = await response.json();
+			if (json.tz === "America/St_Johns") json.approximate = [{ day: json.until, reason: "split_hour" }];
+			return route.fulfill({ json });
+		});
+		const page = await openTab("token=secret-wall", profile);
+		await awaitText(page.locator("#usage-month"), "1K tokens");
+		return page.getByRole("region", { name: "Usage" });
+	};
+
+	// At any time, one of these zones has another date than UTC.
+	for (const timeZone of ["Pacific/Kiritimati", "Pacific/Pago_Pago"]) {
+		const date = (/** @type {number} */ time) => new Intl.DateTimeFormat("en", { month: "short", day: "numeric", timeZone }).format(time);
+		const usage = await open(timeZone, (tz) => tz);
+		await awaitText(usage, `by day in ${timeZone.replace("_", " ")}`);
+		await awaitText(usage.locator("ol"), "other1K");
+		assert.ok([date(started), date(Date.now())].includes(String(await usage.locator("tbody th").textContent())));
+	}
+	await awaitText(await open("America/St_Johns", (tz) => tz), "1 day is approximate");
+
+	const ignoring = await open("Pacific/Kiritimati", () => ""); // as a relay of 1.1.0 does
+	await awaitText(ignoring, "by UTC day");
+	await awaitText(ignoring.locator("ol"), "All others1K");
+	await awaitText(await open("Pacific/Kiritimati", (tz) => (tz === "UTC" ? tz : "Mars/Olympus")), "by UTC day");
 }
