@@ -18,7 +18,8 @@ import (
 )
 
 // derivedCases is testdata/derived.json. It has what both the commands, in Go, and
-// the board, in JavaScript, derive from rows and events.
+// the board, in JavaScript, derive from rows and events. The relay's totals must agree
+// with what they show of twins.
 type derivedCases struct {
 	States  []derivedCase[sessions.Session, string]
 	Digests []derivedCase[string, string] // of JSON text
@@ -31,6 +32,8 @@ type derivedCase[In, Out any] struct {
 	Name            string
 	Given           In
 	Want, Go, Board *Out
+	// UnshownCost is what only the relay's totals have, because a row has one currency.
+	UnshownCost map[string]float64 `json:"unshown_cost"`
 }
 
 // usages has the rows that are shown, by "session" or "fleet/session".
@@ -54,7 +57,7 @@ const (
 	onBoard
 )
 
-// Covers R1245 and R1246.
+// Covers R1245, R1246 and R2650.
 func TestGoDerivesTheSharedCases(t *testing.T) {
 	cases := readCases(t)
 	var got derived
@@ -75,7 +78,7 @@ func TestGoDerivesTheSharedCases(t *testing.T) {
 	cases.check(t, inGo, got)
 }
 
-// Covers R1245, R1246 and R1750.
+// Covers R1245, R1246, R1750 and R2650.
 func TestBoardDerivesTheSharedCases(t *testing.T) {
 	var got derived
 	runOnAssets(t, "derived.mjs", &got)

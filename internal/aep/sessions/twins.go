@@ -1,10 +1,10 @@
 package sessions
 
 import (
-	"strconv"
+	"cmp"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/pairing"
 )
 
 // withoutTwins leaves out each session that only reports if an adapter publishes the
@@ -14,24 +14,21 @@ import (
 func withoutTwins(all []*Session) (kept []*Session) {
 	type pair struct {
 		twin, latest *Session
-		part         int   // of latest
-		counted      Usage // by the adapter's sessions
+		part         uint32 // of latest
+		counted      Usage  // by the adapter's sessions, in the twin's currency
 	}
 	pairs := map[key]*pair{}
 	for _, s := range all {
-		if aep.OnlyReports(s.Name) {
-			pairs[key{s.Fleet, strings.TrimSuffix(s.Name, aep.ReportedSuffix)}] = &pair{twin: s}
+		if id, isTwin := pairing.CutTwin(s.Name); isTwin {
+			pairs[key{s.Fleet, id}] = &pair{twin: s, counted: Usage{Currency: s.Usage.Currency}}
 		}
 	}
 	for _, s := range all {
-		p, part := pairs[key{s.Fleet, s.Name}], 1
-		if dot := strings.LastIndexByte(s.Name, '.'); p == nil && dot > 0 { // an ended session goes on as ID.2
-			p = pairs[key{s.Fleet, s.Name[:dot]}]
-			part, _ = strconv.Atoi(s.Name[dot+1:])
-		}
-		if p == nil || part < 1 || aep.OnlyReports(s.Name) {
+		id, part, ok := pairing.Find(s.Name, func(id string) bool { return pairs[key{s.Fleet, id}] != nil })
+		if !ok {
 			continue
 		}
+		p := pairs[key{s.Fleet, id}]
 		if p.twin.Owner != "" && p.twin.Owner != s.Owner {
 			continue
 		}
@@ -63,8 +60,9 @@ func withoutTwins(all []*Session) (kept []*Session) {
 func (u Usage) plus(v Usage) Usage {
 	u.InputTokens += v.InputTokens
 	u.OutputTokens += v.OutputTokens
-	if u.Currency == "" || u.Currency == v.Currency {
-		u.Cost, u.Currency = u.Cost+v.Cost, v.Currency
+	u.Currency = cmp.Or(u.Currency, v.Currency)
+	if strings.EqualFold(u.Currency, v.Currency) {
+		u.Cost += v.Cost
 	}
 	return u
 }

@@ -1,11 +1,11 @@
 package summary
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/pairing"
 )
 
 // maxSought bounds what a table remembers of the archive's owners. It exceeds the
@@ -43,18 +43,12 @@ func (m *summary) tenure() Tenure {
 // for ID.N also that of ID.(N-1) and ID (R1713). Unused elements are empty.
 func Lineage(session string) (names [3]string) {
 	names[0] = session
-	dot := strings.LastIndexByte(session, '.')
-	if dot <= 0 || dot == len(session)-1 || session[dot+1] < '1' || session[dot+1] > '9' {
-		return names
+	id, part := pairing.Split(session)
+	if part > 1 {
+		names[1] = pairing.Part(id, part-1)
 	}
-	n, err := strconv.ParseUint(session[dot+1:], 10, 32)
-	switch base := session[:dot]; {
-	case err != nil || n < 2:
-	case n == 2:
-		names[1] = base
-	default:
-		names[1] = base + "." + strconv.FormatUint(n-1, 10)
-		names[2] = base
+	if part > 2 {
+		names[2] = id
 	}
 	return names
 }

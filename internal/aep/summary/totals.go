@@ -3,12 +3,11 @@ package summary
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/pairing"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
@@ -28,14 +27,13 @@ const (
 // archive may have a name from one on and before another.
 func (t *Table) RecallPair(session string, recall func(name string) (exists bool), isStored func(from, before string) bool) {
 	exists := recall(session)
-	base, reports := strings.CutSuffix(session, aep.ReportedSuffix)
+	base, reports := pairing.CutTwin(session)
 	if reports {
 		// Most have no other half, so a new one asks the archive only once. ID itself may be
 		// gone, so that question covers each ID.N: a colon follows the digits.
 		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
-		base = withoutPart(session)
-		exists = recall(base + aep.ReportedSuffix)
+		base, _, exists = pairing.Find(session, func(id string) bool { return recall(pairing.Twin(id)) })
 	}
 	if exists {
 		eachPart(base, recall)
@@ -70,16 +68,10 @@ func (t *Table) MayLackPair(ev *aep.Event) bool {
 func eachPart(base string, visit func(name string) (exists bool)) {
 	visit(base)
 	for n, found := 2, 1; n <= min(found+maxMissingParts+1, maxParts); n++ {
-		if visit(base + "." + strconv.Itoa(n)) {
+		if visit(pairing.Part(base, uint32(n))) {
 			found = n
 		}
 	}
-}
-
-// withoutPart returns ID for ID.N, under which an ended session goes on.
-func withoutPart(session string) string {
-	lineage := Lineage(session)
-	return cmp.Or(lineage[2], lineage[1], session)
 }
 
 // pair is a session that only reports, and the adapter's sessions for the same work (R1246).
@@ -89,21 +81,19 @@ type pair struct {
 }
 
 func pairOf(all map[string]*summary, m *summary) (p pair) {
-	base, reports := strings.CutSuffix(m.name, aep.ReportedSuffix)
-	p.twin = m
-	if !reports {
-		p.twin = all[base+aep.ReportedSuffix]
-	}
-	if p.twin == nil && withoutPart(base) != base {
-		base = withoutPart(base)
-		p.twin = all[base+aep.ReportedSuffix]
+	base, reports := pairing.CutTwin(m.name)
+	if reports {
+		p.twin = m
+	} else if id, _, ok := pairing.Find(m.name, func(id string) bool { return all[pairing.Twin(id)] != nil }); ok {
+		base = id
+		p.twin = all[pairing.Twin(id)]
 	}
 	if p.twin == nil || !p.twin.joins(m) {
 		return p
 	}
 	eachPart(base, func(name string) bool {
 		part := all[name]
-		if p.twin.joins(part) {
+		if p.twin.joins(part) && !aep.OnlyReports(name) {
 			p.parts = append(p.parts, part)
 		}
 		return part != nil
@@ -243,7 +233,8 @@ func TwinsOf(session string) []string {
 	if aep.OnlyReports(session) {
 		return nil
 	}
-	return slices.Compact([]string{session + aep.ReportedSuffix, withoutPart(session) + aep.ReportedSuffix})
+	id, _ := pairing.Split(session)
+	return slices.Compact([]string{pairing.Twin(session), pairing.Twin(id)})
 }
 
 // noteAdoptedLocked follows the deletion of an adapter's session. That session has adopted

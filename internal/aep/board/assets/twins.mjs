@@ -7,20 +7,30 @@ import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
 
 /** @import {Row, Usage} from "./wire.mjs" */
 
-/** Returns a row's twin, and which part of it the row is: an ended session goes on as ID.2. @param {Row} row @returns {[Row | undefined, number]} */
+const maxPart = 2 ** 32 - 1;
+
+/**
+ * Returns a row's twin, and which part of it the row is: an ended session goes on as ID.2.
+ * This repeats the relay's rule, which is in Go's package pairing (R2650).
+ * @param {Row} row @returns {[Row | undefined, number]}
+ */
 function twinOf({ session, fleet }) {
 	const find = (/** @type {string} */ id) => rows.get(placeKey({ session: id + reportedSuffix, fleet }));
 	const exact = find(session);
-	const resumed = exact ? null : /^(.+)\.([1-9]\d*)$/.exec(session);
-	return resumed ? [find(resumed[1]), Number(resumed[2])] : [exact, 1];
+	const [, id, number] = /^(.+)\.([1-9]\d*)$/s.exec(session) ?? [];
+	const part = Number(number);
+	return !exact && part >= 2 && part <= maxPart ? [find(id), part] : [exact, 1];
 }
 
 /** Returns the latest part's usage, with what the twin has used beyond all parts. @param {Row} latest @param {Row[]} parts @param {Row} twin @returns {Usage} */
 function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
-	/** @param {"input_tokens" | "output_tokens" | "cost"} name */
-	const sum = (name) => (own[name] ?? 0) + Math.max(parts.reduce((rest, { usage }) => rest - (usage?.[name] ?? 0), reported[name] ?? 0), 0);
+	/** @param {"input_tokens" | "output_tokens" | "cost"} name @param {Row[]} counted */
+	const sum = (name, counted) => (own[name] ?? 0) + Math.max(counted.reduce((rest, { usage }) => rest - (usage?.[name] ?? 0), reported[name] ?? 0), 0);
+	/** @param {string | undefined} currency */
+	const isReported = (currency) => currency?.toUpperCase() === reported.currency?.toUpperCase();
 	const currency = own.currency ?? reported.currency;
-	return { input_tokens: sum("input_tokens"), output_tokens: sum("output_tokens"), cost: currency === reported.currency ? sum("cost") : own.cost, currency };
+	const cost = isReported(currency) ? sum("cost", parts.filter(({ usage }) => isReported(usage?.currency))) : own.cost;
+	return { input_tokens: sum("input_tokens", parts), output_tokens: sum("output_tokens", parts), cost, currency };
 }
 
 /** Returns the rows to show, by placeKey. @returns {Map<string, Row>} */

@@ -1,0 +1,56 @@
+package pairing
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// Split returns ID and N for the name ID.N, and otherwise the name and 1. N is a number as
+// the adapter writes it: from 2 to 4,294,967,295, without a sign or a leading zero.
+func Split(session string) (id string, part uint32) {
+	dot := strings.LastIndexByte(session, '.')
+	number := session[dot+1:]
+	if dot <= 0 || number == "" || number[0] < '1' || number[0] > '9' {
+		return session, 1
+	}
+	n, err := strconv.ParseUint(number, 10, 32)
+	if err != nil || n < 2 {
+		return session, 1
+	}
+	return session[:dot], uint32(n)
+}
+
+// Part returns the name of an ID's part, counted from 1.
+func Part(id string, part uint32) string {
+	if part == 1 {
+		return id
+	}
+	return id + "." + strconv.FormatUint(uint64(part), 10)
+}
+
+// Twin returns the name of an ID's twin.
+func Twin(id string) string { return id + aep.ReportedSuffix }
+
+// CutTwin returns the ID of a twin, and reports whether the session is one.
+func CutTwin(session string) (id string, isTwin bool) {
+	if !aep.OnlyReports(session) {
+		return session, false
+	}
+	return strings.TrimSuffix(session, aep.ReportedSuffix), true
+}
+
+// Find returns the ID whose twin a session pairs with, and which part of that ID it is.
+// A tool's own ID may end in a number, so a twin of the whole name comes first. A twin is
+// no part of another.
+func Find(session string, hasTwin func(id string) bool) (id string, part uint32, ok bool) {
+	if aep.OnlyReports(session) {
+		return "", 0, false
+	}
+	if hasTwin(session) {
+		return session, 1, true
+	}
+	id, part = Split(session)
+	return id, part, part > 1 && hasTwin(id)
+}

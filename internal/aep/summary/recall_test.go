@@ -1,0 +1,28 @@
+package summary
+
+import (
+	"slices"
+	"testing"
+)
+
+// Covers R2302 and R2650.
+func TestRecallPairFindsTheOtherHalf(t *testing.T) {
+	f := func(session string, archived []string, want ...string) {
+		t.Helper()
+		var got []string
+		recall := func(name string) bool {
+			exists := slices.Contains(archived, name)
+			if exists {
+				got = append(got, name)
+			}
+			return exists
+		}
+		NewSet().NewTable("", nil).RecallPair(session, recall, func(_, _ string) bool { return true })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s among %q recalls %q, want %q", session, archived, got, want)
+		}
+	}
+	f("job.3", []string{"job", "job.2", "job.otel"}, "job.otel", "job", "job.2")
+	f("job.3", []string{"job.otel", "job.3.otel"}, "job.3.otel")
+	f("job.1", []string{"job", "job.otel"})
+}
