@@ -3,6 +3,7 @@ package aepcmd
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -54,6 +55,24 @@ TOTAL            1,207      30  0.25                    7
 	f("reader", "--tz Asia/Tokyo --since yesterday", cmdline.ExitOK, "Days in Asia/Tokyo from")
 	f("reader", "--tz Mars/Olympus", cmdline.ExitUsage, "--tz must name a time zone")
 	f("reader", "--json --csv", cmdline.ExitUsage, "cannot be combined")
+}
+
+// At any time, one of these zones has another date than UTC. Covers R2640 and R2646.
+func TestUsageHasTheReadersDay(t *testing.T) {
+	p := fixture.Start(t, nil)
+	before := time.Now()
+	p.Post(t, relaytest.Event{Type: aep.TypeUsage, Session: "a", Data: `{"gen_ai.usage.input_tokens":7}`}.JSON())
+	after := time.Now()
+	for name, hours := range map[string]int{"Pacific/Kiritimati": 14, "Etc/GMT+12": -12} {
+		o := sluice.Run(t, nil, []string{"TZ=" + name}, "usage", "--url", p.Addr, "--tz", "local", "--by", "day", "--csv")
+		hasDayOf := func(at time.Time) bool {
+			return strings.Contains(o.Stdout, "\n"+at.In(time.FixedZone("", hours*3600)).Format(time.DateOnly)+",7,")
+		}
+		hasDay := hasDayOf(before) || hasDayOf(after)
+		if !hasDay || !strings.Contains(o.Stdout, ","+name+",") {
+			t.Errorf("in %s:\n%s%s", name, o.Stdout, o.Stderr)
+		}
+	}
 }
 
 // Covers R2646.
