@@ -268,7 +268,8 @@ func (s *Books) compareExtentsLocked(boot string) {
 // read is. Unless urgent, it leaves the latest events to another node that is writing them.
 //
 // If write returns history.ErrBehind, so does Push, and the caller should pull again. One
-// item that cannot be written does not hold up the others.
+// item that cannot be written does not hold up the others, except that a fleet's receipts
+// wait for its days.
 func (s *Books) Push(read Progress, urgent bool, write func(history.Item) error) error {
 	s.mu.Lock()
 	if s.sharing.othersAct && !s.sharing.knowsMore && !urgent {
@@ -283,8 +284,16 @@ func (s *Books) Push(read Progress, urgent bool, write func(history.Item) error)
 
 	var errs []error
 	for fleet, b := range books {
+		lacksDay := false
 		for _, u := range b.unshared(fleet) {
+			_, isDay := ParseDay(u.key.Name)
+			if lacksDay && !isDay {
+				// A receipt no longer corrects the events that it has. A start that found
+				// one ahead of its day would count a resend among them.
+				break
+			}
 			if _, isAhead := postponed[u.key]; isAhead {
+				lacksDay = lacksDay || isDay
 				continue
 			}
 			err := write(history.Item{ItemKey: u.key, Data: u.pack()})
@@ -294,6 +303,7 @@ func (s *Books) Push(read Progress, urgent bool, write func(history.Item) error)
 				b.mu.Unlock()
 				continue
 			}
+			lacksDay = lacksDay || isDay
 			errs = append(errs, err)
 			if len(errs) >= maxFailedWrites {
 				return errors.Join(errs...)

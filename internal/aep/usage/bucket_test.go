@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -285,5 +286,39 @@ func TestTheBucketIsErasedAndFilledAgain(t *testing.T) {
 	r.settle()
 	if len(r.bucket) != 0 {
 		t.Errorf("%d items are left", len(r.bucket))
+	}
+}
+
+// Covers R2316 and R2318.
+func TestAResendCountsOnceIfItsDayCouldNotBeWritten(t *testing.T) {
+	r := newClusterRig(t)
+	event := tokens(100, Names{"p"})
+	event.Spent.Session = 1
+	event.Spent.After = event.Spent.Weight()
+	r.changes = append(r.changes, event)
+	first := r.start(9, 0, nil)
+	r.settle()
+
+	r.changes = append(r.changes, event) // to a new summary, which takes it for new
+	first.readTo(r.last())
+	errAway := errors.New("no answer")
+	err := first.Push(Progress{Boot: r.boot, Batch: first.read}, true, func(it history.Item) error {
+		if _, isDay := ParseDay(it.Name); isDay {
+			return errAway
+		}
+		r.bucket[it.ItemKey] = it.Data
+		return nil
+	})
+	if !errors.Is(err, errAway) {
+		t.Fatalf("the push has returned %v", err)
+	}
+
+	second := r.start(9, 0, nil)
+	second.readTo(r.last())
+	var got Amounts
+	today := DayOf(noon.UnixMilli())
+	second.Of("f").Each(today, today, func(total Total) { got = got.Plus(total.Amounts) })
+	if got != event.Spent.Amounts {
+		t.Errorf("a node that starts has %+v, want %+v", got, event.Spent.Amounts)
 	}
 }
