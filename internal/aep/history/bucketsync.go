@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -8,6 +9,15 @@ import (
 // bucketPoll is the time between two syncs with the bucket. If all nodes are killed at once, the
 // checkpoint and the log still have the usage since then.
 const bucketPoll = 5 * time.Second
+
+// farewellWait bounds how long a stop waits to read the log's last heartbeat.
+const farewellWait = time.Second
+
+// BeatingLog is a Log that stores heartbeats between its batches.
+type BeatingLog interface {
+	// StopBeating stores a last heartbeat, and returns its number. Follow goes on.
+	StopBeating(ctx context.Context) (last uint64, err error)
+}
 
 // bucket returns nil unless the log has one now.
 func (j *Journal) bucket() Bucket {
@@ -51,8 +61,32 @@ func (j *Journal) syncBucket(urgent bool) error {
 }
 
 // syncLast syncs at a stop.
+//
+// The bucket also notes how far the log is counted. Later messages may expire before a node
+// starts again, and nothing would then tell that they held no events. So this node first
+// stores its last one, and reads it (R2625). The totals do not wait for that.
 func (j *Journal) syncLast() {
-	if err := j.syncBucket(true); err != nil {
+	err := j.syncBucket(true)
+	if err == nil && j.bucket() != nil && j.readFarewell() {
+		err = j.syncBucket(true)
+	}
+	if err != nil {
 		j.cfg.Logger.Warn("cannot save the totals of usage in the bucket", "error", err)
 	}
+}
+
+// readFarewell ends the log's own messages, and reports whether the follower has read the last.
+func (j *Journal) readFarewell() bool {
+	log, ok := j.cfg.Log.(BeatingLog)
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(j.ctx, farewellWait)
+	defer cancel()
+	last, err := log.StopBeating(ctx)
+	for err == nil && j.Stats().Applied < last {
+		j.sleep(time.Millisecond)
+		err = ctx.Err()
+	}
+	return err == nil
 }

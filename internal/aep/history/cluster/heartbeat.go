@@ -50,7 +50,7 @@ func (l *Log) beat(ctx context.Context) error {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	m := l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load(), l.turns.offer()))
+	m := l.newHeartbeat()
 	m.Reply = answers.Subject
 	if err = l.nc.PublishMsg(m); err == nil {
 		err = nextAck(ctx, answers)
@@ -66,6 +66,10 @@ func (l *Log) beat(ctx context.Context) error {
 		}
 	}()
 	return err
+}
+
+func (l *Log) newHeartbeat() *nats.Msg {
+	return l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load(), l.turns.offer()))
 }
 
 func nextAck(ctx context.Context, answers *nats.Subscription) error {

@@ -45,10 +45,14 @@ type Log struct {
 
 	stop    context.CancelFunc
 	beating sync.WaitGroup
+	hasLeft atomic.Bool // the last heartbeat is stored
 	closing sync.Once
 }
 
-var _ history.Log = (*Log)(nil)
+var (
+	_ history.Log        = (*Log)(nil)
+	_ history.BeatingLog = (*Log)(nil)
+)
 
 // Open connects, creates the stream if there is none, and starts the heartbeat.
 // Call it again if the error is ErrUnavailable.
@@ -152,13 +156,22 @@ func (l *Log) partBytes(info *jetstream.StreamInfo) int {
 	return int(min(maxPartBytes, payload-headerRoom))
 }
 
+// StopBeating leaves the node list with a last heartbeat, and returns its number.
+func (l *Log) StopBeating(ctx context.Context) (last uint64, err error) {
+	l.stop()
+	l.beating.Wait()
+	l.nodes.Leave()
+	ack, err := l.publish(ctx, l.newHeartbeat())
+	l.hasLeft.Store(err == nil)
+	return ack.Sequence, err
+}
+
 // Close leaves the node list and disconnects.
 func (l *Log) Close() error {
 	l.closing.Do(func() {
-		l.stop()
-		l.beating.Wait()
-		l.nodes.Leave()
-		_ = l.beat(context.Background()) // without it, the others notice the silence
+		if !l.hasLeft.Load() {
+			_, _ = l.StopBeating(context.Background()) // without it, the others notice the silence
+		}
 		l.nc.Close()
 	})
 	return nil
