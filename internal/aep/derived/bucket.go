@@ -17,7 +17,11 @@ const maxSyncTries = 3
 
 // openBucket loads the bucket's totals. A start does not depend on that: the next sync brings
 // what is missing, and until then the totals may promise less. The caller holds bucketMu.
-func (d *State) openBucket(ctx context.Context, start history.Start) (loaded usage.Loaded) {
+//
+// leavesLog says that the totals have events of a log that has been replaced. The bucket then
+// gets them at once. The new log's checkpoint will have their sum but no receipts, and a node
+// that started from it would count the adapters' resends.
+func (d *State) openBucket(ctx context.Context, start history.Start, leavesLog bool) (loaded usage.Loaded) {
 	if start.Bucket == nil {
 		return loaded
 	}
@@ -27,7 +31,12 @@ func (d *State) openBucket(ctx context.Context, start history.Start) (loaded usa
 		d.hub.Log.Warn("cannot read the totals of usage from the bucket; starting without them, and trying again", "error", err)
 		return loaded
 	}
-	return d.hub.Usage.LoadBucket(pulled, start.Log.Boot, start.Log.Last)
+	loaded = d.hub.Usage.LoadBucket(pulled, start.Log.Boot, start.Log.Last)
+	if leavesLog {
+		read := usage.Progress{Boot: start.Log.Boot, Millis: d.place.Time}
+		_ = d.push(ctx, start.Bucket, read, true) // another node was faster, or the next sync reports it
+	}
+	return loaded
 }
 
 func (d *State) readBucket(ctx context.Context, bucket history.Bucket) (usage.Pulled, error) {
@@ -68,5 +77,9 @@ func (d *State) syncOnce(ctx context.Context, bucket history.Bucket, urgent bool
 		return err
 	}
 	d.hub.Usage.Pull(pulled, read, time.Now())
+	return d.push(ctx, bucket, read, urgent)
+}
+
+func (d *State) push(ctx context.Context, bucket history.Bucket, read usage.Progress, urgent bool) error {
 	return d.hub.Usage.Push(read, urgent, func(it history.Item) error { return bucket.Write(ctx, it) })
 }

@@ -29,16 +29,16 @@ func (d *State) Lasting(whole bool) []history.Item {
 func (d *State) openTotals(ctx context.Context, start history.Start) (lacking bool) {
 	books, read := d.hub.Usage, d.place.Batch
 	books.UseBucket(start.Bucket != nil)
-	if start.Log.Boot == d.log.Boot && read <= start.Log.Last {
-		books.Advance(read)
-	} else {
+	books.Advance(read)
+	isOtherLog := start.Log.Boot != d.log.Boot || read > start.Log.Last
+	if isOtherLog {
 		books.ChangeLog()
 	}
 	loaded := d.loadTotals(start.Items, start.Log.Last)
 	if loaded.Damaged > 0 {
 		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
 	}
-	shared := d.openBucket(ctx, start)
+	shared := d.openBucket(ctx, start, isOtherLog && read > 0)
 	books.Begin(d.startOfLog)
 	return books.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
 }
