@@ -117,10 +117,14 @@ func (r *rig) start(t *testing.T) {
 	t.Cleanup(func() { _ = j.Close(t.Context()) })
 }
 
-func (r *rig) restart(t *testing.T) {
+func (r *rig) stop(t *testing.T) {
 	if err := errors.Join(r.journal.Close(t.Context()), r.file.Close()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func (r *rig) restart(t *testing.T) {
+	r.stop(t)
 	r.start(t)
 }
 

@@ -2,6 +2,7 @@ package derived
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -82,7 +83,7 @@ func (d *State) adoptErased(f *hub.Fleet, deletion uint64) error {
 	if err != nil || mark.At.Batch < deletion {
 		return err
 	}
-	if err := d.adoptTotals(*archive, f, 0, time.Now().UnixMilli()); err != nil {
+	if err := d.adoptTotals(*archive, f, 0); err != nil {
 		return err
 	}
 	d.adopted[f.Name] = mark.At.Batch
@@ -143,12 +144,25 @@ func (d *State) recallTotals(f *hub.Fleet, it history.Item) error {
 	if archive == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
 		return nil
 	}
-	return d.adoptTotals(*archive, f, applied.Time, it.Millis)
+	if d.mayHaveTwin(f, it.Name) { // its first event may have moved the twin's totals, on any day
+		return d.adoptTotals(*archive, f, 0)
+	}
+	return d.adoptTotals(*archive, f, applied.Time)
 }
 
-// adoptTotals takes a fleet's saved days from one time to another, in Unix milliseconds.
-func (d *State) adoptTotals(archive history.Archive, f *hub.Fleet, from, to int64) error {
-	first, before := usage.NamesOf(from, to)
+func (d *State) mayHaveTwin(f *hub.Fleet, session string) bool {
+	return slices.ContainsFunc(summary.TwinsOf(session), func(twin string) bool {
+		if _, isInMemory := f.Summaries.ExtentOf(twin); isInMemory {
+			return true
+		}
+		it, err := d.stored(f, twin)
+		return it.Data != nil || err != nil
+	})
+}
+
+// adoptTotals takes a fleet's saved receipts, and its days since a time in Unix milliseconds.
+func (d *State) adoptTotals(archive history.Archive, f *hub.Fleet, since int64) error {
+	first, before := usage.NamesSince(since)
 	items, err := archive.Usage(f.Name, first, before)
 	if err != nil {
 		return err

@@ -2,11 +2,13 @@ package derived_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 // The summaries of the first part are then newer than the mark. Covers R2304, USAGE-1 and DERIVED-1.
@@ -94,6 +96,44 @@ func TestTotalsHaveWhatAnotherRelayHasErased(t *testing.T) {
 	f("erased")
 	f("kept", "erased")
 	f("erased", "kept")
+}
+
+// Covers R1608 and R2316.
+func TestReceiptsHaveWhatAnotherRelayHasErased(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+		behind := rig{cfg: r.cfg}
+		behind.start(t)
+		r.store(usageEvent(0, 10, "1"))
+		r.submit(history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "s"})
+		time.Sleep(15 * time.Second)
+		behind.store(usageEvent(0, 10, "1"))
+		behind.wantTokens(10)
+	})
+}
+
+// The relay that is behind finds the adapter's first event in its summary already, so it must
+// take the day whose totals that event has moved. Covers R1608 and R2302.
+func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+		first := usage.DayOf(time.Now().UnixMilli())
+		r.store(ofSession("s.otel", usageEvent(0, 10, "1")))
+		r.stop(t)
+		time.Sleep(24 * time.Hour)
+		r.start(t)
+		r.store(startOf("other"))
+		behind := rig{cfg: r.cfg}
+		behind.start(t)
+		fleet := behind.hub.StoredFleet("blue")
+		fleet.Summaries.NoteArchived()
+		r.store(typed(0, "session.started", `,"sluiceproject":"shop"`))
+		r.restart(t)
+		time.Sleep(15 * time.Second)
+		var projects []string
+		fleet.Usage.Each(first, first, func(total usage.Total) { projects = append(projects, total.Names[usage.Project]) })
+		if !slices.Equal(projects, []string{"shop"}) {
+			t.Errorf("the twin's day has the projects %q", projects)
+		}
+	})
 }
 
 func TestOnlyASessionsFirstEventSeeksItsTwin(t *testing.T) {

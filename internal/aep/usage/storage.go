@@ -137,11 +137,9 @@ func (s *Books) Load(items []history.Item, last uint64) (loaded Loaded) {
 			s.noteDamagedLocked(key)
 		}
 	}
+	s.loadReceiptsLocked(items)
 	loaded.NoExtent = true
 	for _, it := range items {
-		if of, number, ok := parsePageKey(it.ItemKey); ok && of == receiptsName {
-			s.ofLocked(it.Fleet).loadReceipts(number, it.Data)
-		}
 		if it.ItemKey != extentKey {
 			continue
 		}
@@ -155,14 +153,16 @@ func (s *Books) Load(items []history.Item, last uint64) (loaded Loaded) {
 	return loaded
 }
 
-// NamesOf returns the range of the names that the items of some days have, for
-// history.Archive. The times are in Unix milliseconds.
-func NamesOf(from, to int64) (first, before string) {
-	return DayOf(from).String(), (DayOf(to) + 1).String()
+// NamesSince returns, for history.Archive, the range of the names that the receipts have, and
+// the days from a time on. That is in Unix milliseconds.
+func NamesSince(millis int64) (first, before string) {
+	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"
 }
 
-// Adopt takes the days that a relay further on in the log has saved. One may end with the
-// same event as the books' own, and still have more: events that were erased since.
+// Adopt takes the days and the receipts that a relay further on in the log has saved. A day may
+// end with the same event as the books' own, and still have more: events that were erased since.
+// items must have each day with events that the books have yet to be given, because a receipt
+// that is ahead no longer corrects those.
 func (s *Books) Adopt(items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,6 +173,7 @@ func (s *Books) Adopt(items []history.Item) {
 			s.noteLackLocked(key)
 		}
 	}
+	s.loadReceiptsLocked(items)
 }
 
 type dayKey struct {
@@ -233,6 +234,14 @@ func (s *Books) noteLackLocked(key dayKey) {
 	defer b.mu.Unlock()
 	b.since = max(b.since, min(time.Now().UnixMilli(), (key.date+1).millis()))
 	s.lost = max(s.lost, s.through)
+}
+
+func (s *Books) loadReceiptsLocked(items []history.Item) {
+	for _, it := range items {
+		if of, number, ok := parsePageKey(it.ItemKey); ok && of == receiptsName {
+			s.ofLocked(it.Fleet).loadReceipts(number, it.Data)
+		}
+	}
 }
 
 func (b *Book) loadReceipts(number int, data []byte) {
@@ -328,8 +337,8 @@ func (b *Book) changesLocked(fleet string, date Day, withPages bool) (items []hi
 func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal(a, b) }
 
 // ReceiptKeys returns the keys of the pages of receipts that have changed since they were
-// saved, or of all. Unlike days, they need not be saved with every summary. A bucket keeps
-// them too.
+// saved, or of all. They are saved before the summaries but, unlike days, not again with each
+// part, which would cost a busy fleet a megabyte each time. A bucket keeps them too.
 func (s *Books) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
