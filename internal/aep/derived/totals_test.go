@@ -98,6 +98,21 @@ func TestTotalsHaveWhatAnotherRelayHasErased(t *testing.T) {
 	f("erased", "kept")
 }
 
+// Covers R2316.
+func TestAReceiptSurvivesAnUnfinishedSave(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+		r.file.cutsSaves.Store(true)
+		r.store(usageEvent(0, 10, "1"))
+		for i := range 100 {
+			r.store(startOf(fmt.Sprint("t", i)))
+		}
+		r.restart(t)
+		r.submit(history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "s"})
+		r.store(usageEvent(0, 10, "1"))
+		r.wantTokens(10)
+	})
+}
+
 // Covers R1608 and R2316.
 func TestReceiptsHaveWhatAnotherRelayHasErased(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {

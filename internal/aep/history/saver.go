@@ -282,7 +282,7 @@ func (j *Journal) saveLocked(whole bool) error {
 		return stopped
 	}
 	m.sink = state
-	slices.SortFunc(sinkKeys, ItemKey.compare) // neighbours share a page of an archive
+	slices.SortFunc(sinkKeys, ItemKey.compare)
 	keys = slices.Concat(keys, sinkKeys)
 	markItem := Item{ItemKey: markKey, At: Cursor{Batch: m.number}, Data: fields.Write(CheckpointVersion, m.describe)}
 
@@ -342,7 +342,15 @@ func (j *Journal) noteSaved(items []Item) {
 	}
 }
 
+// compare orders the keys of a save. Neighbours share a page of an archive. Totals come first:
+// if the save ends early, the next start does not give them the events that a summary has.
 func (k ItemKey) compare(other ItemKey) int {
+	if k.Kind.IsUsage() != other.Kind.IsUsage() {
+		if k.Kind.IsUsage() {
+			return -1
+		}
+		return 1
+	}
 	return cmp.Or(cmp.Compare(k.Kind, other.Kind), cmp.Compare(k.Fleet, other.Fleet), cmp.Compare(k.Name, other.Name))
 }
 
