@@ -18,7 +18,9 @@ import (
 
 // Lasting implements history.ItemSource.
 func (d *State) Lasting(whole bool) []history.Item {
-	d.hub.Usage.Advance(d.journal.Stats().Applied)
+	// The journal counts a batch as applied a moment after the hub has it. A save in between
+	// lets retention take the batch, which the totals would then report as lost.
+	d.hub.Usage.Advance(max(d.journal.Stats().Applied, d.place.Batch))
 	return d.hub.Usage.Items(whole)
 }
 
