@@ -26,6 +26,14 @@ type countingFile struct {
 type fileFaults interface {
 	beforeSave(history.Part) error
 	beforeBatch(ctx context.Context, number uint64) error
+	isKilled() bool
+}
+
+// SaveFailed is lost on a relay that is killed, which must not begin to trim.
+func (l *countingFile) SaveFailed() {
+	if l.faults == nil || !l.faults.isKilled() {
+		l.Log.SaveFailed()
+	}
 }
 
 func (l *countingFile) FollowPast(ctx context.Context, from uint64, f func(uint64, [][]byte) error, hole func(history.Hole) error) error {

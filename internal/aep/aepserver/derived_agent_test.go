@@ -30,6 +30,7 @@ type job struct {
 	fleet, name string
 	agents      map[string]*modelAgent // by session
 	log         []logRecord            // what the history has stored for them
+	clocks      map[string]time.Time   // by session: the latest time of an event under that name
 
 	firstBatch  uint64 // of its first record
 	exposed     bool   // a fault may have cost the relays some of its events
@@ -49,8 +50,9 @@ type spending struct{ input, output, cost int }
 // modelEvent is an event with what its text says. A resend is the same pointer.
 type modelEvent struct {
 	relaytest.Event
-	time time.Time
-	used spending
+	agent *modelAgent
+	time  time.Time
+	used  spending
 }
 
 // modelAgent publishes one session.
@@ -70,8 +72,23 @@ func agentOf(session string) string {
 	return adapterName
 }
 
+// lateness lists how long before its arrival an event may say that it happened. The first is
+// a clock that is ahead, and the last is too long ago to be believed.
+var lateness = []time.Duration{-time.Minute, 0, 0, 0, 5 * time.Hour, 20 * time.Hour, 6*24*time.Hour + 23*time.Hour, 9 * 24 * time.Hour}
+
+// nextTime returns the time of a new event. It never goes back under one session's name.
+func (a *modelAgent) nextTime(random *rand.Rand) time.Time {
+	at := time.Now().Add(-pickFrom(random, lateness))
+	if last := a.job.clocks[a.session]; !at.After(last) {
+		at = last.Add(time.Millisecond)
+	}
+	a.job.clocks[a.session] = at
+	return at
+}
+
 // act adds an event that fits the session's state, unless the session is complete.
-func (a *modelAgent) act(random *rand.Rand, at time.Time) {
+func (a *modelAgent) act(random *rand.Rand) {
+	at := a.nextTime(random)
 	used := spending{input: 1 + random.IntN(1000), output: random.IntN(50), cost: random.IntN(3) * random.IntN(20)}
 	if isTwin(a.session) {
 		if len(a.events) < maxTwinEvents {
@@ -127,5 +144,5 @@ func (a *modelAgent) add(e relaytest.Event, at time.Time, used spending) {
 		}
 		e.Data = fmt.Sprintf(`{"gen_ai.usage.input_tokens":%d,"gen_ai.usage.output_tokens":%d%s}`, used.input, used.output, cost)
 	}
-	a.events = append(a.events, &modelEvent{Event: e, time: at, used: used})
+	a.events = append(a.events, &modelEvent{Event: e, agent: a, time: at, used: used})
 }

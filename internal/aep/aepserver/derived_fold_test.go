@@ -15,15 +15,14 @@ import (
 type miscount string
 
 const (
-	resendAfterDeletion miscount = "a resend to a deleted session counts again (R2301)"
-	runAcrossDeletion   miscount = "a run's total is not matched with the parts that a deletion has removed"
+	exportAfterDeletion miscount = "what OpenTelemetry resends to a deleted session counts again (R2316)"
 	pairAcrossDeletion  miscount = "a deleted half of a pair no longer covers what the other half reports (R2302)"
-	lostSummary         miscount = "after a loss, a lost summary miscounts as a deleted one does"
+	lostHalf            miscount = "a pair's lost summary miscounts as a deleted one does"
 	partsAfterTheEnd    miscount = "a run's parts that arrive after the session's end are not matched with its total (R1106)"
 )
 
 // acceptedMiscounts has all that the model lets pass.
-var acceptedMiscounts = []miscount{resendAfterDeletion, runAcrossDeletion, pairAcrossDeletion, lostSummary, partsAfterTheEnd}
+var acceptedMiscounts = []miscount{exportAfterDeletion, pairAcrossDeletion, lostHalf, partsAfterTheEnd}
 
 func isAccepted(m miscount) bool { return slices.Contains(acceptedMiscounts, m) }
 
@@ -38,6 +37,11 @@ func (s spending) minus(o spending) spending {
 // atLeast returns the larger of each number.
 func (s spending) atLeast(o spending) spending {
 	return spending{max(s.input, o.input), max(s.output, o.output), max(s.cost, o.cost)}
+}
+
+// atMost returns the smaller of each number.
+func (s spending) atMost(o spending) spending {
+	return spending{min(s.input, o.input), min(s.output, o.output), min(s.cost, o.cost)}
 }
 
 // foldedSession is what a session's events say.
@@ -168,22 +172,42 @@ func (totals jobTotals) add(key totalKey, more spending) {
 	}
 }
 
-// foldTotals returns a job's totals. Each event adds what the job's usage grows by.
-func foldTotals(log []logRecord) jobTotals {
+// dayOf returns the day on which an event's usage counts.
+func dayOf(r logRecord, zone *time.Location) string {
+	at := r.event.time
+	if at.After(r.stored) || r.stored.Sub(at) > 7*24*time.Hour {
+		at = r.stored
+	}
+	return at.In(zone).Format(time.DateOnly)
+}
+
+// foldTotals returns a job's totals. An event adds what the job's usage grows by, but nothing
+// that its agent has reported before, even if the session was deleted since.
+func foldTotals(log []logRecord, zone *time.Location) jobTotals {
 	totals, held := jobTotals{}, sessionEvents{}
+	reported := map[*modelAgent][]*modelEvent{}
 	unpaired := jobTotals{} // what the twin has counted under its own name
 	for _, r := range log {
-		if r.event == nil {
-			delete(held, r.session)
+		e := r.event
+		if e == nil {
+			if isAccepted(pairAcrossDeletion) {
+				delete(held, r.session)
+			}
 			if isTwin(r.session) {
 				clear(unpaired)
 			}
 			continue
 		}
-		before := held.used()
-		held.add(r.event)
-		grown := held.used().minus(before)
-		key := totalKey{r.stored.UTC().Format(time.DateOnly), adapterName}
+		jobBefore, agentBefore := held.used(), foldSession(reported[e.agent]).used
+		held.add(e)
+		if !slices.Contains(reported[e.agent], e) {
+			reported[e.agent] = append(reported[e.agent], e)
+		}
+		grown := held.used().minus(jobBefore)
+		if !isTwin(r.session) || !isAccepted(exportAfterDeletion) {
+			grown = grown.atMost(foldSession(reported[e.agent]).used.minus(agentBefore))
+		}
+		key := totalKey{dayOf(r, zone), adapterName}
 		if isTwin(r.session) && !held.hasPart() {
 			key.agent = twinName
 			unpaired.add(key, grown)

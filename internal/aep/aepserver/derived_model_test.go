@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -47,7 +48,11 @@ const (
 // modelFleets have jobs with the same names.
 var modelFleets = []string{"blue", "red"}
 
-// Covers R1600, R1602, R1603, R1607, R1608, R1815, R2300, R2301, R2302, R2304, R2306 and USAGE-1.
+// modelZones are those of the readers. Their offsets are those of January, when the simulated time begins.
+var modelZones = []*time.Location{time.UTC, time.FixedZone("America/Los_Angeles", -8*3600), time.FixedZone("Asia/Tokyo", 9*3600)}
+
+// Covers R1600, R1602, R1603, R1607, R1608, R1815, R2300, R2301, R2302, R2304, R2306, R2314,
+// R2316, R2600 and USAGE-1.
 func TestDerivedStateEqualsAFoldOfTheLog(t *testing.T) {
 	runs := *modelRuns
 	if runs == 0 {
@@ -79,6 +84,7 @@ type stateModel struct {
 
 // newStateModel goes through all kinds of file and numbers of relays in six seeds.
 func newStateModel(t *testing.T, path string, seed uint64) *stateModel {
+	time.Sleep(time.Until(simloop.NewClock().Now())) // a rig expires totals by its loop's clock
 	m := &stateModel{t: t, random: rand.New(rand.NewPCG(seed, 0)), fillers: map[string]uint64{}, drops: new(history.Drops)}
 	m.cfg = historystore.Config{Path: path, NoSync: true, PollInterval: modelPoll, UpkeepInterval: modelPoll}
 	switch seed % 3 {
@@ -147,7 +153,7 @@ func (m *stateModel) disturb(losses bool) {
 		m.restart(i)
 	case choice < 12:
 		m.note("kill %s", r.name)
-		r.cutSaves(0)
+		r.killAfter(0)
 		m.restart(i)
 	case choice < 15:
 		m.cutSave(r)
@@ -203,7 +209,10 @@ func (m *stateModel) logState() history.State {
 func (m *stateModel) anyJob() *job {
 	if len(m.jobs) == 0 || m.random.IntN(12) == 0 {
 		n := len(m.jobs)
-		m.jobs = append(m.jobs, &job{fleet: modelFleets[n%2], name: fmt.Sprint("job", n/2), agents: map[string]*modelAgent{}})
+		m.jobs = append(m.jobs, &job{
+			fleet: modelFleets[n%2], name: fmt.Sprint("job", n/2),
+			agents: map[string]*modelAgent{}, clocks: map[string]time.Time{},
+		})
 	}
 	return pickFrom(m.random, m.jobs[max(len(m.jobs)-3, 0):])
 }
@@ -222,7 +231,7 @@ func (m *stateModel) publish() {
 		from = m.random.IntN(from + 1)
 	}
 	for range m.random.IntN(5) {
-		a.act(m.random, time.Now())
+		a.act(m.random)
 	}
 	if from == len(a.events) {
 		return
@@ -231,7 +240,7 @@ func (m *stateModel) publish() {
 	var told []string
 	for _, e := range a.events[from:] {
 		records = append(records, history.Record{Fleet: j.fleet, Session: session, Text: []byte(e.JSON())})
-		told = append(told, fmt.Sprint(e.Type, e.used))
+		told = append(told, fmt.Sprint(e.Type, e.used, e.time.UTC().Format("@02T15")))
 	}
 	r := m.writer()
 	stored := m.submit(r, records...)
@@ -300,9 +309,9 @@ func (m *stateModel) cutSave(r *modelRelay) {
 	j := m.anyJob()
 	sessions := slices.Sorted(maps.Keys(j.agents))
 	parts := 1 + m.random.IntN(len(sessions)+1)
-	m.note("stop %s after %d parts of a save, with one part each for %s of %s", r.name, parts, sessions, j.fleet)
+	m.note("kill %s after %d parts of a save, with one part each for %s of %s", r.name, parts, sessions, j.fleet)
 	r.spreadNextSave(j.fleet, sessions)
-	r.cutSaves(parts)
+	r.killAfter(parts)
 }
 
 func (m *stateModel) toggleSaves(r *modelRelay) {
@@ -438,16 +447,17 @@ func (m *stateModel) expose(j *job) {
 }
 
 func (m *stateModel) check(r *modelRelay) {
+	zone := pickFrom(m.random, modelZones)
 	for _, fleet := range modelFleets {
 		rows := r.rows(fleet)
-		totals, completeSince := r.totals(fleet)
+		totals, completeSince := r.totals(fleet, zone)
 		if completeSince.After(m.began) && !m.hasLost {
 			m.t.Fatalf("without a loss, the totals of %s on %s are complete since %v", fleet, r.name, completeSince)
 		}
 		for _, j := range m.jobs {
 			if j.fleet == fleet && len(j.log) > 0 {
 				m.checkRows(r, j, rows)
-				m.checkTotals(r, j, totals[j.name], completeSince)
+				m.checkTotals(r, j, zone, totals[j.name], completeSince)
 				delete(totals, j.name)
 			}
 		}
@@ -477,12 +487,13 @@ func (m *stateModel) checkRows(r *modelRelay, j *job, rows map[string]listedRow)
 	}
 }
 
-func (m *stateModel) checkTotals(r *modelRelay, j *job, got jobTotals, completeSince time.Time) {
-	want := foldTotals(j.log)
+func (m *stateModel) checkTotals(r *modelRelay, j *job, zone *time.Location, got jobTotals, completeSince time.Time) {
+	want := foldTotals(j.log, zone)
 	saysIncomplete := !completeSince.Before(j.log[0].stored)
-	isExcused := saysIncomplete || (j.lostSummary && isAccepted(lostSummary))
+	hasTwin := slices.ContainsFunc(j.log, func(r logRecord) bool { return isTwin(r.session) })
+	isExcused := saysIncomplete || (hasTwin && j.lostSummary && isAccepted(lostHalf))
 	if maps.Equal(got, want) || (j.exposed && isExcused) {
 		return
 	}
-	m.t.Fatalf("the totals of %s/%s on %s, complete since %v:\n got %+v\nwant %+v", j.fleet, j.name, r.name, completeSince, got, want)
+	m.t.Fatalf("the totals of %s/%s on %s, in %v, complete since %v:\n got %+v\nwant %+v", j.fleet, j.name, r.name, zone, completeSince, got, want)
 }

@@ -34,6 +34,7 @@ type modelRelay struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	partsOfSave int           // how many parts of each save succeed
+	killed      bool          // a save that fails stands for the end of the process
 	part        int           // of the current save
 	readsTo     uint64        // the last batch that the follower may read
 	moved       chan struct{} // closed when readsTo changes
@@ -57,6 +58,20 @@ func (r *modelRelay) cutSaves(parts int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.partsOfSave = parts
+}
+
+// killAfter makes the next stop a kill, after some parts of its save.
+func (r *modelRelay) killAfter(parts int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.partsOfSave = parts
+	r.killed = true
+}
+
+func (r *modelRelay) isKilled() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.killed
 }
 
 func (r *modelRelay) savesFail() bool {
@@ -232,7 +247,7 @@ func (r *modelRelay) rows(fleet string) map[string]listedRow {
 }
 
 // totals returns a fleet's totals by job, and since when they are complete.
-func (r *modelRelay) totals(fleet string) (map[string]jobTotals, time.Time) {
+func (r *modelRelay) totals(fleet string, zone *time.Location) (map[string]jobTotals, time.Time) {
 	var answer struct {
 		CompleteSince time.Time `json:"complete_since"`
 		Rows          []struct {
@@ -242,7 +257,7 @@ func (r *modelRelay) totals(fleet string) (map[string]jobTotals, time.Time) {
 			Cost                struct{ USD int }
 		}
 	}
-	r.query(fleet, "/usage?since=1999-01-01&until=2999-01-01&by=day,project,agent", &answer)
+	r.query(fleet, "/usage?since=1999-01-01&until=2999-01-01&by=day,project,agent&tz="+zone.String(), &answer)
 	all := map[string]jobTotals{}
 	for _, row := range answer.Rows {
 		if all[row.Project] == nil {
