@@ -80,3 +80,20 @@ func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
 		r.wantListed("talk.otel:2")
 	})
 }
+
+// The second relay looks at the file every 10 s, and is overtaken each time. Covers R2605.
+func TestARelayThatIsOvertakenLoadsWhatAnotherHasSaved(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *fileRig) {
+		behind := fileRig{cfg: r.cfg}
+		behind.start(t)
+		for round, resets := range []int64{1, 2, 3, 3} {
+			r.store(usageEvent(round, aep.TypeUsage, "", 10, "1"))
+			r.crowd(30)
+			time.Sleep(11 * time.Second)
+			if got := behind.journal.Stats().Resets; got != resets {
+				t.Fatalf("%d resets in round %d, want %d", got, round, resets)
+			}
+		}
+		behind.wantTokens(30) // the last round's are a loss, as R1815 says
+	})
+}

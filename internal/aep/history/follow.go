@@ -14,6 +14,13 @@ import (
 // progress before Start gives up.
 const startWaits = 5
 
+// A relay that keeps falling behind another loads its checkpoint at most maxReloads times
+// in a reloadPeriod. Each time ends the streams of all fleets.
+const (
+	maxReloads   = 3
+	reloadPeriod = time.Minute
+)
+
 // follower is the goroutine that reads the log into the sink.
 type follower struct {
 	*Journal
@@ -27,9 +34,12 @@ type follower struct {
 	erasedTo     uint64 // the deletions up to here were done before the sink got anything
 
 	following    context.Context // ends when the current read-back's state is of no more use
+	saves        bool            // the current read-back has checkpoints
 	loadFailures int
 	unusable     error // why the checkpoint is not used, until that is logged
 	reportedAt   time.Time
+	reloads      int // since reloadsFrom
+	reloadsFrom  time.Time
 }
 
 func (f *follower) run() {
@@ -124,10 +134,14 @@ func (f *follower) ownBatch(parts [][]byte) *batch {
 }
 
 // passHole goes on after batches that were dropped before they were read. Only their
-// fleets have a loss, unless a deletion may be among them (R1815).
+// fleets have a loss, unless a deletion may be among them (R1815), or the checkpoint
+// makes up for them.
 func (f *follower) passHole(h Hole) error {
 	if missed := h.Drops.deletions(0); missed >= h.From && missed > f.erasedTo {
 		return ErrLost
+	}
+	if f.isSavedAhead(h) && f.takeReload() {
+		return fmt.Errorf("%w: %w", ErrLost, errKnowsLess)
 	}
 	fleets := maps.Clone(h.Drops.Fleets)
 	maps.DeleteFunc(fleets, func(_ string, d Drop) bool { return d.Batch < h.From })
@@ -141,6 +155,26 @@ func (f *follower) passHole(h Hole) error {
 	f.sinkMu.Unlock()
 	f.advance(h.To, nil)
 	return nil
+}
+
+// isSavedAhead reports whether another relay has saved what it derived from a hole. If this
+// one went on without that, its next save would replace it with less (R2605).
+func (f *follower) isSavedAhead(h Hole) bool {
+	archive, ok := f.cfg.Log.(Archive)
+	if !ok || !f.saves {
+		return false
+	}
+	mark, err := archive.Get(markKey)
+	return err == nil && mark.At.Batch >= h.From
+}
+
+// takeReload reports whether the checkpoint may be loaded once more.
+func (f *follower) takeReload() bool {
+	if time.Since(f.reloadsFrom) >= reloadPeriod {
+		f.reloads, f.reloadsFrom = 0, time.Now()
+	}
+	f.reloads++
+	return f.reloads <= maxReloads
 }
 
 func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {

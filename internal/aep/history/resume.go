@@ -97,6 +97,7 @@ func (f *follower) reset(start Start) {
 		f.next = max(state.First, 1) // the sink expects some fleet's whole log, so a trim must be noticed
 	}
 	f.erasedTo = state.Drops.deletions(state.First)
+	f.saves = start.Saves
 	f.update(func() { f.state, f.head = state, state.Start() })
 	f.sinkMu.Lock()
 	defer f.sinkMu.Unlock()

@@ -29,7 +29,7 @@ const (
 	behindPause = 100 * time.Millisecond
 )
 
-var errKnowsLess = errors.New("another node has saved a checkpoint with events that this one has never read")
+var errKnowsLess = errors.New("another relay has saved a checkpoint with events that this one has never read")
 
 // Deriver is a Sink whose state a Journal keeps in checkpoints, if its Log can store them.
 // Only Upkeep and SyncBucket may overlap another call.
