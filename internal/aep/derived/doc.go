@@ -68,6 +68,9 @@
 // them A's usage from 101 to 125. That is why every part has the days that have changed. In a
 // cluster, a save counts only once its last part is stored, so only that part has them.
 //
+// Receipts, which keep a resend from counting after its summary is lost, also learn only from
+// summaries. They are too large to go into every part, so they come once, before the summaries.
+//
 // # Two relays on one file
 //
 // In a rolling update, P and Q follow the same log and save into the same checkpoint. Say
@@ -76,7 +79,7 @@
 //   - Q wants to save. Its items would replace newer ones, so the file refuses them with
 //     history.ErrBehind. Q tries again, and succeeds once it has caught up.
 //   - Q recalls a summary that P has saved as of 190. It will skip that session's events up to
-//     there, so Q first takes P's totals for those days (recallTotals).
+//     there, so Q first takes P's totals and receipts (recallTotals).
 //   - A session was deleted at 180, and P has erased its events before Q could read them. At the
 //     deletion's marker, Q sees that the stored mark is beyond it, and takes P's totals
 //     (adoptErased). Both copies of the day may end with the same event, so the one that has
