@@ -18,8 +18,8 @@ const (
 	maxListedAgentBytes = 1024
 )
 
-// story is what follows from a session's events.
-type story struct {
+// sessionState is what follows from a session's events.
+type sessionState struct {
 	activity
 	facts
 	ledger *ledger // nil until an event reports usage
@@ -28,7 +28,7 @@ type story struct {
 
 // add takes an event. seen says that an earlier one had the same position, and
 // latest that all had a lower one.
-func (st *story) add(ev *aep.Event, seen, latest bool) {
+func (st *sessionState) add(ev *aep.Event, seen, latest bool) {
 	if st.started == 0 && st.latest == BeforeAll {
 		st.started = secondsOf(ev)
 	}
@@ -41,11 +41,11 @@ func (st *story) add(ev *aep.Event, seen, latest bool) {
 	}
 }
 
-func (st *story) bytes() int {
+func (st *sessionState) bytes() int {
 	return st.activity.bytes() + st.facts.bytes() + st.ledger.bytes() + len(st.model)
 }
 
-func (st *story) content() content {
+func (st *sessionState) content() content {
 	open := st.questions()
 	c := content{state: st.state(), open: len(open), facts: st.facts}
 	listed := open[max(len(open)-maxListedQuestions, 0):]
@@ -80,7 +80,7 @@ type Digest struct {
 // digestOf folds a session's events, which are in order and not empty.
 func digestOf(events []*aep.Event) Digest {
 	last := events[len(events)-1]
-	st := story{activity: newActivity(last.Session())}
+	st := sessionState{activity: newActivity(last.Session())}
 	source := ""
 	for i, ev := range events {
 		if i > 0 && PositionOf(ev) == PositionOf(events[i-1]) && !st.origin.reports {

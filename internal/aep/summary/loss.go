@@ -115,9 +115,9 @@ func isBeginning(ev *aep.Event) bool {
 	return trigger != "resume" && trigger != "compact"
 }
 
-// acquit ends the suspicion once a summary has every position from the session's beginning
+// clearIncomplete ends the suspicion once a summary has every position from the session's beginning
 // to its end, or to an event that has come after the loss. Call it after ev is added.
-func (m *summary) acquit(ev *aep.Event, latest bool) {
+func (m *summary) clearIncomplete(ev *aep.Event, latest bool) {
 	if PositionOf(ev) == m.seen[0].from {
 		m.began = isBeginning(ev)
 	}

@@ -105,7 +105,7 @@ func isLarge(question *aep.Event) bool { return len(question.Text()) > maxQuesti
 func (f *facts) names() [4]string { return [...]string{f.project, f.person, f.title, f.label} }
 
 // learnNames is learn, and notes a change of names on the open questions.
-func (st *story) learnNames(ev *aep.Event, latest bool) {
+func (st *sessionState) learnNames(ev *aep.Event, latest bool) {
 	before := st.names()
 	st.learn(ev, latest)
 	open := st.questions()

@@ -30,7 +30,7 @@ type summary struct {
 	holder       *person
 	older, newer *summary // in a list of the holder
 
-	story
+	sessionState
 	common aep.Common
 	agent  string // of the last event
 	events int    // distinct positions, or ids (R1242)
@@ -65,7 +65,7 @@ type summary struct {
 }
 
 func newSummary(session string) *summary {
-	return &summary{name: strings.Clone(session), story: story{activity: newActivity(session)}}
+	return &summary{name: strings.Clone(session), sessionState: sessionState{activity: newActivity(session)}}
 }
 
 // Place is the part of a cursor that orders events.
@@ -105,9 +105,9 @@ func (m *summary) add(ev *aep.Event, at Place, knownID bool) (latest bool) {
 		m.noteLate(at.Batch)
 	}
 	if !m.origin.reports {
-		m.story.add(ev, m.see(position), latest)
+		m.sessionState.add(ev, m.see(position), latest)
 	} else if !m.seeReport(position, knownID) {
-		m.story.add(ev, false, latest)
+		m.sessionState.add(ev, false, latest)
 	}
 	m.written = at
 	m.staleMillis = 0
@@ -159,6 +159,6 @@ func (m *summary) joinSeen(i int) {
 func (m *summary) waits() bool { return len(m.questions()) > 0 }
 
 func (m *summary) bytes() int64 {
-	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.story.bytes() +
+	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.sessionState.bytes() +
 		8*cap(m.zones) + cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
 }

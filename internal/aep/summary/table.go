@@ -124,7 +124,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	if added.Began {
 		m.noteTenure(ev, w.Stamp)
 	}
-	m.acquit(ev, latest)
+	m.clearIncomplete(ev, latest)
 	growth := t.hearSessionLocked(m, ev, latest, millis)
 	added.IsNew = m.events > events
 	if events == 0 {

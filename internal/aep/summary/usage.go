@@ -65,7 +65,7 @@ func usageOf(ev *aep.Event) aep.Usage {
 }
 
 // count follows add, once for each position. u is the event's usageOf.
-func (st *story) count(ev *aep.Event, u aep.Usage) (grown growth) {
+func (st *sessionState) count(ev *aep.Event, u aep.Usage) (grown growth) {
 	if u != (aep.Usage{}) {
 		if st.ledger == nil {
 			st.ledger = new(ledger)
