@@ -16,8 +16,8 @@ import (
 // This file keeps the totals of usage in step with the history (R2304 to R2306). Apart
 // from Lose and bucket.go, nothing else in this package calls package usage.
 
-// Lasting implements history.ItemSource.
-func (d *State) Lasting(whole bool) []history.Item {
+// UsageItems implements history.ItemSource.
+func (d *State) UsageItems(whole bool) []history.Item {
 	// The journal counts a batch as applied a moment after the hub has it. A save in between
 	// lets retention take the batch, which the totals would then report as lost.
 	d.hub.Usage.Advance(max(d.journal.Stats().Applied, d.place.Batch))

@@ -50,9 +50,9 @@ type Deriver interface {
 
 // ItemSource is the part of a Deriver that a save reads.
 type ItemSource interface {
-	// Lasting returns the items that outlast a checkpoint and have changed, or all of them.
+	// UsageItems returns the items that outlast a checkpoint and have changed, or all of them.
 	// None is stored later than another item.
-	Lasting(whole bool) []Item
+	UsageItems(whole bool) []Item
 	// Cut returns the state that has no item, and the keys of the items that have changed
 	// since they were saved, or of all.
 	Cut(whole bool) (state []byte, keys []ItemKey)
@@ -325,7 +325,7 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 	// A start may find any part of an archive without the next one, so each needs totals
 	// that are as new as its summaries (HISTORY-4).
 	if _, showsAtOnce := j.saver.store.(Archive); showsAtOnce || len(keys) == 0 {
-		p.Items = append(p.Items, j.saver.sink.Lasting(p.Whole)...)
+		p.Items = append(p.Items, j.saver.sink.UsageItems(p.Whole)...)
 	}
 	return keys
 }
