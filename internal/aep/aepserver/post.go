@@ -294,7 +294,7 @@ func (b *body) End(x *serve.Exchange) {
 			return
 		}
 	}
-	names := store.Unsought(b.fleet, b.events...)
+	names := store.OwnersToLoad(b.fleet, b.events...)
 	if len(names) == 0 {
 		b.admit(x)
 		return

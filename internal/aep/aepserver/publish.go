@@ -49,7 +49,7 @@ func (k *socket) onEvent(msg []byte) {
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
 	}
-	if names := store.Unsought(k.fleet, ev); len(names) > 0 {
+	if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {
 		k.wait(forAnswer, msg)
 		k.s.store.SeekOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterSeeking(err) }) })
 		return

@@ -145,7 +145,7 @@ func (e *Export) seekOwners() error {
 	var names []string
 	if e.Fleet.HasOwners() {
 		for _, session := range e.turn.keys {
-			names = e.Fleet.Summaries.Unsought(names, session+aep.ReportedSuffix)
+			names = e.Fleet.Summaries.OwnersToLoad(names, session+aep.ReportedSuffix)
 		}
 	}
 	if len(names) == 0 {

@@ -10,9 +10,9 @@ import (
 // ownersPerTurn is how many owners are read before other fleets get their turn.
 const ownersPerTurn = 256
 
-// Unsought returns the names whose owners decide the admission of events, but may be only
+// OwnersToLoad returns the names whose owners decide the admission of events, but may be only
 // in the archive (R1716). It is nearly always empty.
-func Unsought(f *hub.Fleet, events ...*aep.Event) (names []string) {
+func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	if !f.HasOwners() {
 		return nil
 	}
@@ -20,7 +20,7 @@ func Unsought(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	for _, ev := range events {
 		if ev.Session() != last {
 			last = ev.Session()
-			names = f.Summaries.Unsought(names, last)
+			names = f.Summaries.OwnersToLoad(names, last)
 		}
 	}
 	slices.Sort(names)

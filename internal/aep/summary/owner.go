@@ -85,8 +85,8 @@ func (t *Table) tenureLocked(name string) Tenure {
 	return t.sought[name]
 }
 
-// Unsought appends the names that must be sought in the archive before a session's owner is known.
-func (t *Table) Unsought(names []string, session string) []string {
+// OwnersToLoad appends the names that must be sought in the archive before a session's owner is known.
+func (t *Table) OwnersToLoad(names []string, session string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.archived || t.byName[session] != nil {
