@@ -155,7 +155,7 @@ func (k *socket) OnClose() {
 	k.reader().Close()
 	k.w.closeWatcher(k.peer)
 	k.subs = nil
-	k.s.store.NoteHaste(k.peer, false)
+	k.s.store.NoteLowLatency(k.peer, false)
 	k.grant.Disconnect()
 	k.fleet.Open.Add(-1)
 }

@@ -23,9 +23,9 @@ func (k *socket) hurryCommit() {
 // noteDelays must be called when the socket's subscriptions or its watch have changed.
 func (k *socket) noteDelays() {
 	v := k.w.watchers[k.peer]
-	hasty := v != nil && v.Selector != nil && store.IsHasty(v.Delay.InForce)
-	for sub := k.subs; sub != nil && !hasty; sub = sub.next {
-		hasty = store.IsHasty(time.Duration(sub.DelayMillis) * time.Millisecond)
+	lowLatency := v != nil && v.Selector != nil && store.IsLowLatency(v.Delay.InForce)
+	for sub := k.subs; sub != nil && !lowLatency; sub = sub.next {
+		lowLatency = store.IsLowLatency(time.Duration(sub.DelayMillis) * time.Millisecond)
 	}
-	k.s.store.NoteHaste(k.peer, hasty)
+	k.s.store.NoteLowLatency(k.peer, lowLatency)
 }

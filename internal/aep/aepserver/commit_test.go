@@ -102,7 +102,7 @@ func TestWhatEndsTheWaitForACommit(t *testing.T) {
 		"a request":            func(r *rig, _ *wire) { r.answerToPost("red", routine(1)) },
 		"a replay":             func(r *rig, _ *wire) { r.surface.store.CatchUp(func(error) {}) },
 		"a shutdown":           func(r *rig, _ *wire) { r.surface.SealRequests() },
-		"a hasty reader":       func(r *rig, _ *wire) { r.joinAs("wall", `{"type":"subscribe","delay":"0"}`) },
+		"a low-latency reader": func(r *rig, _ *wire) { r.joinAs("wall", `{"type":"subscribe","delay":"0"}`) },
 		"an error":             other(strings.Replace(routine(2), `{`, `{"severity":"error",`, 1)),
 		"an answer":            other(relaytest.Event{ID: "a", Session: "s", Seq: 2, Type: "attention.answered"}.JSON()),
 	} {
@@ -160,7 +160,7 @@ func TestASocketThatAwaitsEachPongIsNotSlowedDown(t *testing.T) {
 }
 
 // Covers R1912.
-func TestNothingWaitsForACommitWhileAReaderIsHasty(t *testing.T) {
+func TestNothingWaitsForACommitWhileAReaderWantsLowLatency(t *testing.T) {
 	get := func(target string) func(*rig, string) *wire {
 		return func(r *rig, delay string) *wire {
 			w := r.dial()
@@ -186,9 +186,9 @@ func TestNothingWaitsForACommitWhileAReaderIsHasty(t *testing.T) {
 				}
 				patient := open(r, "50ms")
 				want("with 25 ms", true)
-				hasty := open(r, "49ms")
+				lowLatency := open(r, "49ms")
 				want("with 24 ms", false)
-				hasty.Reset()
+				lowLatency.Reset()
 				want("after a disconnect", true)
 				if name == "subscribe" || name == "watch" {
 					w := open(r, "0")

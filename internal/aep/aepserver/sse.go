@@ -245,7 +245,7 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	st.peer = p
 	if st.live {
 		st.fleet.Streams.Add(1)
-		st.s.store.NoteHaste(p, store.IsHasty(req.delay.InForce))
+		st.s.store.NoteLowLatency(p, store.IsLowLatency(req.delay.InForce))
 		p.SetTimer(pingInterval)
 	}
 	wire := entry.WirePlain
@@ -416,7 +416,7 @@ func (st *eventStream) OnClose() {
 	st.grant.Disconnect()
 	if st.live {
 		st.live = false
-		st.s.store.NoteHaste(st.peer, false)
+		st.s.store.NoteLowLatency(st.peer, false)
 		st.fleet.Streams.Add(-1)
 	}
 }

@@ -19,7 +19,7 @@ type Pace struct{ streak uint8 }
 
 // ShareCommits lets routine events wait for a shared commit, if the default delay of
 // subscriptions has room for that (R1910). Call it before serving.
-func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsHasty(delay) }
+func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLatency(delay) }
 
 // SharesCommits reports whether any event may wait.
 func (s *Store) SharesCommits() bool { return s.sharesCommits }
@@ -35,7 +35,7 @@ func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event) bool {
 	} else {
 		p.streak = 0
 	}
-	return p.streak < BusyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.hastyReaders.Load() == 0
+	return p.streak < BusyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.lowLatencyReaders.Load() == 0
 }
 
 // NoteServed records that all events of a socket are stored. Loop only.
@@ -45,24 +45,24 @@ func (s *Store) NoteServed(w *Worker, p *Pace) {
 	}
 }
 
-// IsHasty reports whether a reader's delay has no room for a shared commit: for the wait,
+// IsLowLatency reports whether a reader's delay has no room for a shared commit: for the wait,
 // and as long again for the commit itself.
-func IsHasty(delay time.Duration) bool { return delay < 2*history.SharedWait }
+func IsLowLatency(delay time.Duration) bool { return delay < 2*history.SharedWait }
 
-// NoteHaste records whether a connection reads with such a delay (R1912). Loop only.
-func (s *Store) NoteHaste(p *serve.Peer, hasty bool) {
+// NoteLowLatency records whether a connection reads with such a delay (R1912). Loop only.
+func (s *Store) NoteLowLatency(p *serve.Peer, lowLatency bool) {
 	if !s.sharesCommits {
 		return
 	}
 	w := s.workers[slices.IndexFunc(s.workers, func(w *Worker) bool { return w.Worker == p.Worker() })]
-	switch _, was := w.hasty[p]; {
-	case hasty && !was:
-		w.hasty[p] = struct{}{}
-		s.hastyReaders.Add(1)
+	switch _, was := w.lowLatency[p]; {
+	case lowLatency && !was:
+		w.lowLatency[p] = struct{}{}
+		s.lowLatencyReaders.Add(1)
 		s.Hurry(w)
-	case was && !hasty:
-		delete(w.hasty, p)
-		s.hastyReaders.Add(-1)
+	case was && !lowLatency:
+		delete(w.lowLatency, p)
+		s.lowLatencyReaders.Add(-1)
 	}
 }
 

@@ -90,8 +90,8 @@ type Store struct {
 	pagesRead  atomic.Int64
 	pageBytes  atomic.Int64
 
-	// Atomic. The sum of the workers' hasty connections.
-	hastyReaders atomic.Int64
+	// Atomic. The sum of the workers' low-latency connections.
+	lowLatencyReaders atomic.Int64
 
 	// Atomic. How far every loop had read the log when reserve last looked.
 	slowestAt     atomic.Uint64

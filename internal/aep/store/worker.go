@@ -22,8 +22,8 @@ type Worker struct {
 	results  results      // has its own lock
 	flushDue bool         // a flush of the journal is posted
 
-	hasty  map[*serve.Peer]struct{} // see NoteHaste
-	served recentSockets            // see NoteServed
+	lowLatency map[*serve.Peer]struct{} // see NoteLowLatency
+	served     recentSockets            // see NoteServed
 }
 
 // Attach returns a worker for each of the loops' own, in the same order. Call it once,
@@ -31,7 +31,7 @@ type Worker struct {
 func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 	var sets []*fanout.Set
 	for _, w := range workers {
-		own := &Worker{Worker: w, ringAll: s.Ring, hasty: map[*serve.Peer]struct{}{}}
+		own := &Worker{Worker: w, ringAll: s.Ring, lowLatency: map[*serve.Peer]struct{}{}}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
 		w.Set().IsFlood = s.gates.usage.isFlood
