@@ -31,13 +31,13 @@ const (
 type gate struct {
 	key entry.FleetKey // immutable
 
-	mu sync.Mutex // only usage.mu is locked under it
+	mu sync.Mutex // only floodDetector.mu is locked under it
 	// Guarded by mu.
 	load      int            // admitted, and not known to be matched
 	unmatched []storedEvents // the part of load that is in the log, oldest first
 	waiting   share.Queue[*heldSubmission]
 	recent    int64           // its events, halved each second
-	floods    bool            // see usage
+	floods    bool            // see floodDetector
 	senders   map[any]*sender // of this second, while the gate was busy
 }
 

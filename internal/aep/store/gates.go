@@ -29,7 +29,7 @@ type gates struct {
 	latestTick  atomic.Int64 // when latest last published
 	sharedUntil atomic.Int64 // the tick until which several fleets count as publishing
 	stalled     atomic.Bool
-	usage       usage
+	detector    floodDetector
 
 	mu sync.Mutex // taken before a gate's
 	// Guarded by mu.
@@ -70,9 +70,9 @@ func (s *Store) Submit(sub Submission) Progress {
 	sub.gate = g
 	sub.cost = costOf(sub.Events)
 	g.mu.Lock()
-	s.gates.usage.addLocked(g, sub.cost)
+	s.gates.detector.addLocked(g, sub.cost)
 	if g.load >= busyEvents {
-		s.gates.usage.judgeLocked(g)
+		s.gates.detector.judgeLocked(g)
 		s.catchUpLocked(g)
 	}
 	admitted := g.admitLocked(&sub)
@@ -195,7 +195,7 @@ func (s *Store) tickGates() {
 		g := value.(*gate)
 		g.mu.Lock()
 		g.senders = nil
-		s.gates.usage.decayLocked(g)
+		s.gates.detector.decayLocked(g)
 		g.matchedLocked(s.slowestReached(g.floods))
 		g.mu.Unlock()
 		return true

@@ -9,17 +9,17 @@ import (
 func TestOnlyAFleetFarAboveTheOthersFloods(t *testing.T) {
 	f := func(seconds int, events []int, want ...int) {
 		t.Helper()
-		var u usage
+		var d floodDetector
 		gates := make([]gate, len(events))
 		for i, n := range events {
-			u.addLocked(&gates[i], n)
+			d.addLocked(&gates[i], n)
 		}
 		var got []int
 		for i := range gates {
-			u.judgeLocked(&gates[i])
+			d.judgeLocked(&gates[i])
 		}
 		for i := range seconds * len(gates) {
-			u.decayLocked(&gates[i%len(gates)])
+			d.decayLocked(&gates[i%len(gates)])
 		}
 		for i := range gates {
 			if gates[i].floods {

@@ -16,9 +16,9 @@ const (
 	floodFactor = 4
 )
 
-// usage compares the fleets' recent events, and knows which of them flood. Its methods that
+// floodDetector compares the fleets' recent events, and knows which of them flood. Its methods that
 // end in Locked need the gate's lock. Any goroutine.
-type usage struct {
+type floodDetector struct {
 	// Atomic.
 	events, fleets atomic.Int64 // the sum of the gates' recent, and how many have any
 	flooding       atomic.Pointer[[]entry.FleetKey]
@@ -26,49 +26,49 @@ type usage struct {
 	mu sync.Mutex // held while flooding is replaced; taken after a gate's
 }
 
-func (u *usage) addLocked(g *gate, events int) {
+func (d *floodDetector) addLocked(g *gate, events int) {
 	if g.recent == 0 {
-		u.fleets.Add(1)
+		d.fleets.Add(1)
 	}
 	g.recent += int64(events)
-	u.events.Add(int64(events))
+	d.events.Add(int64(events))
 }
 
 // decayLocked halves a gate's recent events.
-func (u *usage) decayLocked(g *gate) {
+func (d *floodDetector) decayLocked(g *gate) {
 	if g.recent == 1 {
-		u.fleets.Add(-1)
+		d.fleets.Add(-1)
 	}
-	u.events.Add(g.recent/2 - g.recent)
+	d.events.Add(g.recent/2 - g.recent)
 	g.recent /= 2
 	if g.floods {
-		u.judgeLocked(g)
+		d.judgeLocked(g)
 	}
 }
 
 // judgeLocked decides anew whether a fleet floods.
-func (u *usage) judgeLocked(g *gate) {
-	others := u.fleets.Load() - 1
-	floods := g.recent >= floodEvents && g.recent*others >= floodFactor*(u.events.Load()-g.recent)
+func (d *floodDetector) judgeLocked(g *gate) {
+	others := d.fleets.Load() - 1
+	floods := g.recent >= floodEvents && g.recent*others >= floodFactor*(d.events.Load()-g.recent)
 	if floods == g.floods {
 		return
 	}
 	g.floods = floods
-	u.mu.Lock()
-	defer u.mu.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	var keys []entry.FleetKey
-	if old := u.flooding.Load(); old != nil {
+	if old := d.flooding.Load(); old != nil {
 		keys = slices.DeleteFunc(slices.Clone(*old), func(key entry.FleetKey) bool { return key == g.key })
 	}
 	if floods {
 		keys = append(keys, g.key)
 	}
-	u.flooding.Store(&keys)
+	d.flooding.Store(&keys)
 }
 
 // isFlood implements fanout.Set.IsFlood. Commands and their acknowledgements keep their priority.
-func (u *usage) isFlood(e *stream.Entry) bool {
-	keys := u.flooding.Load()
+func (d *floodDetector) isFlood(e *stream.Entry) bool {
+	keys := d.flooding.Load()
 	if keys == nil || len(*keys) == 0 {
 		return false
 	}
