@@ -62,7 +62,7 @@ func (f *feed) acknowledge(k subscriber, ack *aepws.AckRequest) {
 // matchesID reports whether a subscription id refers to s. Nil refers to all.
 func (s *sub) matchesID(id []byte) bool { return id == nil || string(id) == s.group.key.id }
 
-// freed resumes paused subscriptions if budget was freed.
+// freed resumes paused subscriptions if slots of the unackedTable were freed.
 func (f *feed) freed(k subscriber, freed bool) {
 	su := k.subs()
 	if !freed || su.behind == 0 {

@@ -33,7 +33,7 @@ type cycle struct {
 }
 
 func newCycle(t testing.TB, held int) *cycle {
-	c := &cycle{w: newWindow(newBudget(newPlan(t, testPolicy()))), held: int64(held)}
+	c := &cycle{w: newWindow(newUnackedTable(newPlan(t, testPolicy()))), held: int64(held)}
 	for range held - 1 {
 		c.next++
 		_ = c.w.sent(c.next, idOf(c.next), 0)
@@ -127,7 +127,7 @@ func BenchmarkWindow(b *testing.B) {
 func BenchmarkDue(b *testing.B) {
 	policy := testPolicy()
 	policy.attempts = maxAttempts
-	w := newWindow(newBudget(newPlan(b, policy)))
+	w := newWindow(newUnackedTable(newPlan(b, policy)))
 	list := make([]overdue, 0, 64)
 	b.ReportAllocs()
 	n, number, now := 0, int64(0), time.Duration(0)
@@ -148,11 +148,11 @@ func BenchmarkDue(b *testing.B) {
 
 // BenchmarkEnd ends a subscription with 1,000 unacknowledged events.
 func BenchmarkEnd(b *testing.B) {
-	budget := newBudget(newPlan(b, testPolicy()))
+	table := newUnackedTable(newPlan(b, testPolicy()))
 	b.ReportAllocs()
 	for b.Loop() {
 		b.StopTimer()
-		w := newWindow(budget)
+		w := newWindow(table)
 		for n := range int64(1000) {
 			_ = w.sent(n+1, idOf(n+1), 0)
 		}

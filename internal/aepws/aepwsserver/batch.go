@@ -140,7 +140,7 @@ func (b *batch) cut(first, room int) int {
 }
 
 // send writes frames[first:] to one subscription, as far as its socket and its
-// session's budget allow, and returns the index of the first unsent frame. If
+// session's unackedTable allow, and returns the index of the first unsent frame. If
 // it stops early with a drained socket, the client must acknowledge first.
 func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
 	to := len(b.frames)

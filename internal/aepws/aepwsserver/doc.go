@@ -33,7 +33,7 @@
 // cost nothing per delivery. A session.opened with an unverified token holds the
 // socket's input, and is handled again after the check.
 //
-// Thread rule: feeds, subscriptions, sockets, sessions, windows, budgets and
+// Thread rule: feeds, subscriptions, sockets, sessions, windows, unackedTables and
 // loopStates belong to their loop; loopState.answers has a mutex. Any goroutine
 // may use the hub and the tail, but only the log's goroutine calls append and
 // committed. The directory has one mutex per shard, held for one map access.
@@ -53,7 +53,7 @@
 //     never moves earlier.
 //   - AEPWS-6: along a window, numbers ascend and attempt counts never rise.
 //     Among equal attempt counts, the event sent first is due first.
-//   - AEPWS-7: a session's windows together stay within the budget's limit.
+//   - AEPWS-7: a session's windows together stay within the limit of its unackedTable.
 //   - AEPWS-8: a subscription receives events in ascending order, except for
 //     redeliveries. If events are dropped, the next delivery says how many
 //     (B52, B60).

@@ -16,9 +16,9 @@ type subscriber interface {
 	session() string
 	tenant() string
 	scope() scope
-	author() *aepws.Author // shared by the loop
-	subs() *subscriptions  // the feed's state, initially zero
-	inflight() *budget     // shared by the session's windows
+	author() *aepws.Author   // shared by the loop
+	subs() *subscriptions    // the feed's state, initially zero
+	inflight() *unackedTable // shared by the session's windows
 }
 
 // cause holds the id and correlation_id (nil if absent) of the event being

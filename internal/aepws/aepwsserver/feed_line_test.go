@@ -30,7 +30,7 @@ type line struct {
 	of      string // tenant
 	kept    subscriptions
 	expect  []string // answers, of the model
-	unacked *budget
+	unacked *unackedTable
 }
 
 func (n *line) peer() *serve.Peer     { return n.conn }
@@ -40,9 +40,9 @@ func (n *line) tenant() string        { return n.of }
 func (n *line) author() *codec.Author { return n.writer }
 func (n *line) subs() *subscriptions  { return &n.kept }
 
-func (n *line) inflight() *budget {
+func (n *line) inflight() *unackedTable {
 	if n.unacked == nil {
-		n.unacked = newBudget(n.r.plan)
+		n.unacked = newUnackedTable(n.r.plan)
 	}
 	return n.unacked
 }

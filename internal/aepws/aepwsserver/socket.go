@@ -40,7 +40,7 @@ type socket struct {
 	check        *tokenCheck   // nil unless a token is being verified
 	owner        string        // of the session in the directory
 	subscribed   subscriptions // managed by the feed
-	unacked      *budget       // nil until the feed asks for it
+	unacked      *unackedTable // nil until the feed asks for it
 	answers      []*publication
 	pending      int   // appends without an answer
 	pendingBytes int64 // their size
@@ -68,10 +68,10 @@ func (k *socket) scope() scope          { return k.s.scopeOf(k.grant) }
 func (k *socket) author() *aepws.Author { return k.l.author }
 func (k *socket) subs() *subscriptions  { return &k.subscribed }
 
-// inflight returns the session's budget, allocating it on first use.
-func (k *socket) inflight() *budget {
+// inflight returns the session's unackedTable, allocating it on first use.
+func (k *socket) inflight() *unackedTable {
 	if k.unacked == nil {
-		k.unacked = newBudget(k.s.plan)
+		k.unacked = newUnackedTable(k.s.plan)
 	}
 	return k.unacked
 }

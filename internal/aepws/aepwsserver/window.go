@@ -13,7 +13,7 @@ var (
 )
 
 // window tracks the unacknowledged deliveries of an at_least_once or replayable
-// subscription (B57, B58, B60), as a linked list in the budget's slots, ordered
+// subscription (B57, B58, B60), as a linked list in the unackedTable's slots, ordered
 // by number. The delay depends only on the attempt, so events on the same
 // attempt form a run, with higher attempts first (AEPWS-6). Finding the next
 // deadline takes one look at the head of each run.
@@ -22,8 +22,8 @@ var (
 // fixed moment no earlier than the relay's start. A clock that goes backwards
 // is treated as stopped. Owned by the loop.
 type window struct {
-	budget *budget // immutable
-	salt   uint64  // immutable
+	unacked *unackedTable // immutable
+	salt    uint64        // immutable
 
 	head, tail     uint16              // slots + 1; 0: empty
 	starts         [maxAttempts]uint16 // the first of those sent i+1 times; 0: none
@@ -35,9 +35,9 @@ type window struct {
 	ended          bool
 }
 
-func newWindow(b *budget) *window {
-	b.windows++
-	return &window{budget: b, salt: b.windows * 0x9e3779b97f4a7c15}
+func newWindow(t *unackedTable) *window {
+	t.windows++
+	return &window{unacked: t, salt: t.windows * 0x9e3779b97f4a7c15}
 }
 
 // key salts an id's hash, because a session's windows share one table and may
@@ -63,15 +63,15 @@ func (w *window) sent(number int64, id uint64, now time.Duration) error {
 		return errWindowEnded
 	case number <= w.last:
 		return errWindowOrder
-	case w.budget.full():
+	case w.unacked.full():
 		return errWindowFull
 	}
 	w.now = max(w.now, now)
-	slot := w.budget.take(unacked{number: number, key: w.key(id), due: w.dueAfter(1), prev: w.tail})
+	slot := w.unacked.take(unacked{number: number, key: w.key(id), due: w.dueAfter(1), prev: w.tail})
 	if w.tail == 0 {
 		w.head = slot
 	} else {
-		w.budget.at(w.tail).next = slot
+		w.unacked.at(w.tail).next = slot
 	}
 	if w.starts[0] == 0 {
 		w.starts[0] = slot
@@ -113,12 +113,12 @@ func (w *window) reject(id uint64, number int64, now time.Duration) (o overdue, 
 func (w *window) due(now time.Duration, list []overdue) []overdue {
 	w.now = max(w.now, now)
 	tick := uint32(w.now / dueTick)
-	for n := w.budget.plan.attempts; n >= 1; n-- {
-		for slot := w.starts[n-1]; slot != 0 && w.budget.at(slot).due <= tick; slot = w.starts[n-1] {
+	for n := w.unacked.plan.attempts; n >= 1; n-- {
+		for slot := w.starts[n-1]; slot != 0 && w.unacked.at(slot).due <= tick; slot = w.starts[n-1] {
 			if len(list) == cap(list) {
 				return list
 			}
-			if n < w.budget.plan.attempts {
+			if n < w.unacked.plan.attempts {
 				list = append(list, w.again(slot, n+1))
 				continue
 			}
@@ -134,11 +134,11 @@ func (w *window) due(now time.Duration, list []overdue) []overdue {
 
 // next returns the earliest deadline, if any.
 func (w *window) next() (at time.Duration, ok bool) {
-	for _, slot := range w.starts[:w.budget.plan.attempts] {
+	for _, slot := range w.starts[:w.unacked.plan.attempts] {
 		if slot == 0 {
 			continue
 		}
-		if due := time.Duration(w.budget.at(slot).due) * dueTick; !ok || due < at {
+		if due := time.Duration(w.unacked.at(slot).due) * dueTick; !ok || due < at {
 			at, ok = due, true
 		}
 	}
@@ -149,8 +149,8 @@ func (w *window) next() (at time.Duration, ok bool) {
 // events.
 func (w *window) end() {
 	for slot := w.head; slot != 0; {
-		next := w.budget.at(slot).next
-		w.budget.put(slot)
+		next := w.unacked.at(slot).next
+		w.unacked.put(slot)
 		slot = next
 	}
 	w.head, w.tail, w.count, w.ended = 0, 0, 0, true
@@ -162,14 +162,14 @@ func (w *window) find(id uint64, number int64) uint16 {
 	if w.count == 0 {
 		return 0
 	}
-	return w.budget.find(w.key(id), number)
+	return w.unacked.find(w.key(id), number)
 }
 
 // again moves the head of a run to the end of the run for attempt n. Its place
 // in the list does not change (AEPWS-6).
 func (w *window) again(slot uint16, n int) overdue {
 	w.advanceRun(slot)
-	e := w.budget.at(slot)
+	e := w.unacked.at(slot)
 	e.due = w.dueAfter(n)
 	if w.starts[n-1] == 0 {
 		w.starts[n-1] = slot
@@ -179,26 +179,26 @@ func (w *window) again(slot uint16, n int) overdue {
 
 func (w *window) remove(slot uint16) {
 	w.advanceRun(slot)
-	e := w.budget.at(slot)
+	e := w.unacked.at(slot)
 	if e.prev == 0 {
 		w.head = e.next
 	} else {
-		w.budget.at(e.prev).next = e.next
+		w.unacked.at(e.prev).next = e.next
 	}
 	if e.next == 0 {
 		w.tail = e.prev
 	} else {
-		w.budget.at(e.next).prev = e.prev
+		w.unacked.at(e.next).prev = e.prev
 	}
 	w.count--
-	w.budget.put(slot)
+	w.unacked.put(slot)
 }
 
 // advanceRun moves a run's head past slot, if slot is a head. The run becomes
 // empty if the next slot heads another run.
 func (w *window) advanceRun(slot uint16) {
-	next, first := w.budget.at(slot).next, -1
-	for i, start := range w.starts[:w.budget.plan.attempts] {
+	next, first := w.unacked.at(slot).next, -1
+	for i, start := range w.starts[:w.unacked.plan.attempts] {
 		switch start {
 		case 0:
 		case slot:
@@ -215,12 +215,12 @@ func (w *window) advanceRun(slot uint16) {
 // attempt returns how often an event was sent, by finding the run that contains
 // it.
 func (w *window) attempt(slot uint16) int {
-	number, from, n := w.budget.at(slot).number, int64(0), 0
-	for i, start := range w.starts[:w.budget.plan.attempts] {
+	number, from, n := w.unacked.at(slot).number, int64(0), 0
+	for i, start := range w.starts[:w.unacked.plan.attempts] {
 		if start == 0 {
 			continue
 		}
-		if begin := w.budget.at(start).number; begin <= number && begin > from {
+		if begin := w.unacked.at(start).number; begin <= number && begin > from {
 			from, n = begin, i+1
 		}
 	}
@@ -229,12 +229,12 @@ func (w *window) attempt(slot uint16) int {
 
 // dueAfter returns the deadline of attempt n if it is sent now.
 func (w *window) dueAfter(n int) uint32 {
-	return ticksUp(w.now) + w.budget.plan.delays[n]
+	return ticksUp(w.now) + w.unacked.plan.delays[n]
 }
 
 func (w *window) deadLetter(slot uint16) overdue {
-	e, n := w.budget.at(slot), w.attempt(slot)
-	sent := time.Duration(e.due-w.budget.plan.delays[n]) * dueTick
+	e, n := w.unacked.at(slot), w.attempt(slot)
+	sent := time.Duration(e.due-w.unacked.plan.delays[n]) * dueTick
 	return overdue{number: e.number, dead: true, attempt: n, sentAt: min(sent, w.now)}
 }
 

@@ -120,9 +120,9 @@ func (m *slowWindow) next() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// checkWindows holds the windows of a budget to AEPWS-6 and AEPWS-7: their lists and the
+// checkWindows holds the windows of a table to AEPWS-6 and AEPWS-7: their lists and the
 // free list have each slot once, and the table each slot of a window.
-func checkWindows(t testing.TB, seed any, b *budget, windows ...*window) {
+func checkWindows(t testing.TB, seed any, b *unackedTable, windows ...*window) {
 	t.Helper()
 	seen := make(map[uint16]bool, len(b.slots))
 	visit := func(slot uint16) {
@@ -174,7 +174,7 @@ func checkWindows(t testing.TB, seed any, b *budget, windows ...*window) {
 	}
 	if used != b.used || used != filed || used > b.plan.unacked || cap(b.slots) > b.plan.unacked ||
 		len(seen) != len(b.slots) || len(b.table) > max(32, 4*cap(b.slots)) {
-		t.Fatalf("seed %v: AEPWS-7: %d used, budget says %d of %d, %d slots, %d in lists, %d in the table of %d",
+		t.Fatalf("seed %v: AEPWS-7: %d used, table says %d of %d, %d slots, %d in lists, %d in the table of %d",
 			seed, used, b.used, b.plan.unacked, len(b.slots), len(seen), filed, len(b.table))
 	}
 }
@@ -185,7 +185,7 @@ type windowTrial struct {
 	t       testing.TB
 	seed    any
 	pick    func(n int) int
-	b       *budget
+	b       *unackedTable
 	windows [3]*window
 	models  [3]*slowWindow
 	now     time.Duration
@@ -202,7 +202,7 @@ func newWindowTrial(t testing.TB, seed any, pick func(n int) int) *windowTrial {
 		attempts:   1 + pick(maxAttempts),
 		unacked:    1 + pick(40),
 	})
-	tr := &windowTrial{t: t, seed: seed, pick: pick, b: newBudget(plan)}
+	tr := &windowTrial{t: t, seed: seed, pick: pick, b: newUnackedTable(plan)}
 	for i := range tr.windows {
 		tr.renew(i)
 	}

@@ -234,7 +234,7 @@ func TestWindowScripts(t *testing.T) {
 			if c.change != nil {
 				c.change(&p)
 			}
-			w := newWindow(newBudget(newPlan(t, p)))
+			w := newWindow(newUnackedTable(newPlan(t, p)))
 			for line := range strings.Lines(c.script) {
 				if line = strings.TrimSpace(line); line == "" {
 					continue
@@ -243,7 +243,7 @@ func TestWindowScripts(t *testing.T) {
 				if got := windowCommand(t, w, command); got != strings.TrimSpace(want) {
 					t.Errorf("%s\n got %s", line, got)
 				}
-				checkWindows(t, "script", w.budget, w)
+				checkWindows(t, "script", w.unacked, w)
 			}
 		})
 	}
@@ -322,12 +322,12 @@ func overdueText(list []overdue) string {
 	return b.String()
 }
 
-// TestBudgetBound: AEPWS-7, windows share the bound, memory too, and give it back.
-func TestBudgetBound(t *testing.T) {
+// TestUnackedTableBound: AEPWS-7, windows share the bound, memory too, and give it back.
+func TestUnackedTableBound(t *testing.T) {
 	for _, limit := range []int{1, 15, 16, 17, 1000, maxUnackedLimit} {
 		p := testPolicy()
 		p.unacked = limit
-		b := newBudget(newPlan(t, p))
+		b := newUnackedTable(newPlan(t, p))
 		windows := []*window{newWindow(b), newWindow(b), newWindow(b)}
 		for round := range 3 {
 			base := int64(round) * int64(limit)
@@ -367,7 +367,7 @@ func TestBudgetBound(t *testing.T) {
 			}
 		}
 	}
-	b := newBudget(newPlan(t, testPolicy()))
+	b := newUnackedTable(newPlan(t, testPolicy()))
 	w := newWindow(b)
 	_ = w.sent(1, 1, 0)
 	if b.trim(); !w.ack(1, 0) {
