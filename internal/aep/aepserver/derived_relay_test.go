@@ -157,7 +157,7 @@ func (r *fileRig) evictSummaries(fleet string, sessions []string, count int) {
 		table.Add(summary.Write{Event: ev, Pos: math.MaxInt32, Millis: time.Now().UnixMilli()})
 		added = append(added, ev.Session())
 	}
-	for i := 0; set.Bytes()+largeBallastBytes+4<<10 < set.Limit(); i++ {
+	for i := 0; i < len(large) && set.Bytes()+largeBallastBytes+(8<<10) < set.Limit(); i++ {
 		add(large[i])
 	}
 	for i := 0; i < len(small) && held() > keep; i++ { // small steps let only some go
