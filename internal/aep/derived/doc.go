@@ -44,6 +44,7 @@
 //   - DERIVED-6: a relay that knows less does not overwrite one that knows more. A file
 //     refuses the save of a relay that is behind. A bucket refuses the write of a node that has
 //     not read its latest copy, and of two copies of a day, the one that has counted more wins.
+//     The exception is a relay that retention keeps overtaking; see below.
 //
 // # A crash between two parts of a save
 //
@@ -84,8 +85,9 @@
 //     deletion's marker, Q sees that the stored mark is beyond it, and takes P's totals
 //     (adoptErased). Both copies of the day may end with the same event, so the one that has
 //     counted more wins, not the later one.
-//   - P's save lets retention drop batches that Q has not read. Q meets a hole, and reports the
-//     loss for the fleets that had batches in it.
+//   - P's save lets retention drop batches that Q has not read. If Q went on past the hole, its
+//     next save would replace P's with less. So Q resets and loads the checkpoint. A reset ends
+//     all streams, so after three in a minute Q only reports the loss for the hole's fleets.
 //   - P has just started, found the checkpoint damaged, and begun another. Q's next save gets
 //     history.ErrSuperseded, and Q resets and loads the new one.
 //
