@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -88,6 +89,8 @@ func (a *agent) ask(run string) {
 func (a *agent) add(typ, run, subject, text string, used usage) {
 	e := event{text: text, usage: used, Event: relaytest.Event{
 		ID: relaytest.NewID(), Type: typ, Source: "aep://" + a.secret + "/agent/probe",
+		// Its time tells a new session under a deleted one's name from a resend (R2316).
+		Time:    time.Now().UTC().Format(time.RFC3339Nano),
 		Session: a.session, Seq: uint64(len(a.events)), Run: run, Subject: subject,
 		Extra: fmt.Sprintf(`"sluiceproject":%q`, a.project()),
 	}}
