@@ -2,6 +2,7 @@ package statefaults
 
 import (
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/released"
 )
@@ -63,5 +64,26 @@ func TestTotalsOnTheWayBackAndForwardInCluster(t *testing.T) {
 			s.pause()
 			s.expectTokens(s.start(current))
 		})
+	}
+}
+
+// The release finds no checkpoint, so it saves one that lacks the bucket's days. Of the day
+// that both have, nothing tells what they share, so only the heavier copy is certain.
+//
+// Covers R2306, R2317 and R2318.
+func TestTotalsOutlastAReleaseThatKnowsLessInCluster(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "")
+	n := s.start(current)
+	s.storeAt(&spender{session: "old"}, time.Now().AddDate(0, 0, -3))
+	sameDay := s.spend(n, &spender{session: "before"})
+	s.pause()
+	paused := time.Now().Truncate(time.Millisecond)
+	s.spend(s.start(released.Program(t, released.V110)), &spender{session: "meanwhile"})
+	s.stopAll()
+	got := s.start(current).totals(fleets[0])
+	admitsLack := got.Total.Input == s.tokens-sameDay && !got.CompleteSince.Before(paused)
+	if got.Total.Input != s.tokens && !admitsLack {
+		t.Errorf("it has %+v of %d tokens, and the pause ended at %v", got, s.tokens, paused)
 	}
 }
