@@ -10,6 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/released"
 )
 
+// deleteTotals removes both stored forms of the totals.
+const deleteTotals = "DELETE FROM checkpoint WHERE kind = 6; DELETE FROM usage_totals"
+
 // totals is the answer of GET /usage.
 type totals struct {
 	CompleteSince time.Time `json:"complete_since"`
@@ -93,7 +96,7 @@ func TestTotalsOutlastTheirCheckpoint(t *testing.T) {
 	// Only the loss of their own items costs them.
 	w.fillAs(fleets[:1], 2*logBytes)
 	w.stop(n)
-	w.withFile(script("DELETE FROM checkpoint WHERE kind = 6"))
+	w.withFile(script(deleteTotals))
 	if got := w.start(current).totals(fleets[0]); got.usage() != (usage{}) || !got.CompleteSince.After(began) {
 		t.Errorf("without their items, the totals of a trimmed log are %+v", got)
 	}
@@ -125,9 +128,9 @@ func TestTotalsAreCountedAgainFromTheLog(t *testing.T) {
 	w := newFileWorld(t)
 	n := w.start(current)
 	for _, sql := range []string{
-		"UPDATE checkpoint SET data = zeroblob(9) WHERE kind = 6 AND fleet = 'blue'",
-		"UPDATE checkpoint SET data = 7, batch = 'x' WHERE kind = 6",
-		"DELETE FROM checkpoint WHERE kind = 6",
+		"UPDATE checkpoint SET data = zeroblob(9) WHERE kind = 6 AND fleet = 'blue'; UPDATE usage_totals SET data = zeroblob(9)",
+		"UPDATE checkpoint SET data = 7, batch = 'x' WHERE kind = 6; UPDATE usage_totals SET data = 7",
+		deleteTotals,
 	} {
 		w.waiting(letters(w.random, 8))
 		w.advance(w.agent(fleets[0], "exporter.otel"), 3, true)
@@ -144,7 +147,9 @@ func TestTotalsAreCountedAgainFromTheLog(t *testing.T) {
 	w.settings = append(w.settings, "SLUICE_USAGE_DAYS=0")
 	n = w.start(current)
 	w.waiting("meanwhile")
-	poll.Until(t, "the erasure", func() bool { return w.count("SELECT count(*) FROM checkpoint WHERE kind = 6") == 0 })
+	poll.Until(t, "the erasure", func() bool {
+		return w.count("SELECT count(*) FROM checkpoint WHERE kind = 6")+w.count("SELECT count(*) FROM usage_totals") == 0
+	})
 	w.stop(n)
 	w.settings = w.settings[:len(w.settings)-1]
 	w.start(current)
@@ -174,7 +179,7 @@ func TestNodesAgreeOnTotalsInCluster(t *testing.T) {
 // Covers R2305.
 func TestARecountSaysThatItLacksAnErasedSession(t *testing.T) {
 	t.Parallel()
-	for _, sql := range []string{"DELETE FROM checkpoint WHERE kind = 6", "DROP TABLE checkpoint"} {
+	for _, sql := range []string{deleteTotals, "DROP TABLE checkpoint; DROP TABLE usage_totals"} {
 		w := newFileWorld(t)
 		n := w.start(current)
 		w.waiting("kept")
