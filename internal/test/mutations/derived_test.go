@@ -32,3 +32,21 @@ var derivedTrials = []trial{
 		},
 	}},
 }
+
+// modelMutations each break one promise of derived state. They show that the steps of the model
+// in package aepserver still reach what it is meant to check.
+var modelMutations = map[string][]mutation{
+	"internal/aep/history/saver.go": {
+		{"totals with each part of a save", "; «showsAtOnce» || len(keys) == 0", "showsAtOnce && false"},
+	},
+	"internal/aep/history/historystore/guard.go": {
+		{"trim behind the mark", "return «r.number > g.mark»", "false"},
+	},
+	"internal/aep/summary/table.go": {
+		{"event that a saved summary has", "«at.Compare(m.written) <= 0»", "false"},
+	},
+	"internal/aep/derived/totals.go": {
+		{"pair that has left memory", "«!f.Summaries.MayLackPair(ev)»", "!f.Summaries.MayLackPair(ev) || f.Summaries.HighestSeq(ev.Session()) > 0"},
+		{"totals of a relay that has erased", "«mark.At.Batch < deletion»", "true"},
+	},
+}

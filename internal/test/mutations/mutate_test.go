@@ -103,6 +103,7 @@ func buildMutant(t *testing.T, table map[string][]mutation, pkg string) string {
 func TestMutationsMatchTheCode(t *testing.T) {
 	mutatedSources(t, accessMutations)
 	mutatedSources(t, scriptedMutations)
+	mutatedSources(t, modelMutations)
 	for _, trial := range slices.Concat(approvalTrials, derivedTrials) {
 		mutatedSources(t, trial.mutations)
 	}
@@ -117,6 +118,9 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	})
 	t.Run("approval", func(t *testing.T) { checkTrials(t, approvalTrials) })
 	t.Run("derived", func(t *testing.T) { checkTrials(t, derivedTrials) })
+	t.Run("fold", func(t *testing.T) {
+		checkMutations(t, modelMutations, "internal/aep/aepserver", "--- FAIL: ", "-test.run=^TestDerivedState", "-derived.runs=12")
+	})
 }
 
 // trial is some mutations, and the tests of one package that notice each of them.
