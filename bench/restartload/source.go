@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
@@ -116,8 +117,12 @@ func (s *source) feed(ctx context.Context, total int64, relays ...*harness.Relay
 			chunks <- chunk
 		}
 	}()
+	// Whoever comes first shares the cores with the making of the next chunk, which costs it
+	// about a tenth more CPU time. So the relays take turns at that.
+	order := slices.Clone(relays)
 	for chunk := range chunks {
-		for _, relay := range relays {
+		slices.Reverse(order)
+		for _, relay := range order {
 			if err := post(ctx, relay, chunk); err != nil {
 				cancel(err)
 			}
