@@ -3,7 +3,6 @@ package aep
 import (
 	"bytes"
 	"math"
-	"slices"
 	"strings"
 	"unsafe"
 
@@ -93,7 +92,8 @@ func (s *Scanner) build() *Event {
 	e.body = body.String()
 	size := int(unsafe.Sizeof(*e)) + body.Cap()
 	if len(d.attrs) > 0 {
-		e.attrs = slices.Clone(d.attrs)
+		e.attrs = make([]attr, len(d.attrs))
+		copy(e.attrs, d.attrs)
 		size += cap(e.attrs) * int(unsafe.Sizeof(attr{}))
 	}
 	if d.index != nil {

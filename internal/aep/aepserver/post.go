@@ -242,9 +242,9 @@ func (b *body) scan(x *serve.Exchange, text []byte) bool {
 		return true
 	}
 	ev, err := b.w.scanner.Event()
-	var refused *aep.EnvelopeError
+	refused, isInvalid := errors.AsType[*aep.EnvelopeError](err) // errors.As would allocate for each event
 	switch {
-	case errors.As(err, &refused):
+	case isInvalid:
 		b.notEvent.note(line, refused.Error())
 		b.dropEvents(senderOf(&b.w.scanner))
 	case b.command.set:

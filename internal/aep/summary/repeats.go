@@ -106,10 +106,14 @@ func (f *facts) names() [4]string { return [...]string{f.project, f.person, f.ti
 
 // learnNames is learn, and notes a change of names on the open questions.
 func (st *sessionState) learnNames(ev *aep.Event, latest bool) {
+	open := st.questions()
+	if len(open) == 0 {
+		st.learn(ev, latest)
+		return
+	}
 	before := st.names()
 	st.learn(ev, latest)
-	open := st.questions()
-	if len(open) == 0 || st.names() == before {
+	if st.names() == before {
 		return
 	}
 	for i := range open {

@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -152,7 +153,7 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 		named = p.parts[len(p.parts)-1]
 		m.ledger.unpaired = nil
 	}
-	model := cmp.Or(ev.DataString("gen_ai.request.model"), ev.DataString("gen_ai.response.model"), m.model)
+	model := cmp.Or(modelOf(ev), m.model)
 	e := usage.Entry{
 		Day:     day,
 		Names:   named.names(model, grown.currency),
@@ -162,6 +163,17 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 		m.ledger.noteUnpaired(e)
 	}
 	return e
+}
+
+// modelOf returns the model that an event names, or "".
+func modelOf(ev *aep.Event) string {
+	if !bytes.Contains(ev.Text(), []byte(".model")) { // searching is much faster than the walks
+		return ""
+	}
+	if model := ev.DataString("gen_ai.request.model"); model != "" {
+		return model
+	}
+	return ev.DataString("gen_ai.response.model")
 }
 
 // spendingOf adds to an event's change what the totals need to place it in time, and to
