@@ -1,0 +1,52 @@
+package statefaults
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/released"
+)
+
+// The release adds only to the outlines, so each start of this version finds pages that are
+// behind them. After a kill, the log has events that neither form has.
+//
+// Covers R2304, R2306 and R2317.
+func TestTotalsOnTheWayBackAndForward(t *testing.T) {
+	t.Parallel()
+	release := released.Program(t, released.V110)
+	for name, tt := range map[string]struct{ trims, kills bool }{
+		"the log has the events":    {},
+		"only the totals have them": {trims: true},
+		"each relay is killed":      {kills: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newFileWorld(t)
+			n := w.start(release)
+			job := w.waiting("job")
+			began := n.totals(fleets[0]).CompleteSince
+			want := job.counted
+			for turn, next := range []string{current, release, current, release, current} {
+				want = want.plus(w.waiting(fmt.Sprint("early", turn)).counted)
+				if tt.trims {
+					w.fillAs(fleets[:1], 2*logBytes)
+				}
+				want = want.plus(w.waiting(fmt.Sprint("late", turn)).counted)
+				if tt.kills {
+					w.kill(n)
+				} else {
+					w.stop(n)
+				}
+
+				n = w.start(next)
+				w.publish(job, 0) // a resend
+				got := n.totals(fleets[0])
+				if got.usage() != want || !got.CompleteSince.Equal(began) {
+					t.Fatalf("after change %d the totals are %+v, want %+v since %v", turn, got, want, began)
+				}
+			}
+			w.checkRows()
+			w.stop(n)
+		})
+	}
+}
