@@ -2,11 +2,13 @@ package statefaults
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/released"
 )
 
@@ -120,6 +122,30 @@ func TestTotalsSayWhatARollbackHasTrimmed(t *testing.T) {
 	if since := n.totals(fleets[0]).CompleteSince; !since.After(began) {
 		t.Errorf("complete since %v, although an event is missing", since)
 	}
+}
+
+// A quiet relay never moves its WAL into the file, which would keep the deleted rows.
+//
+// Covers R2307.
+func TestErasedTotalsLeaveTheFileOfARunningRelay(t *testing.T) {
+	t.Parallel()
+	w := newFileWorld(t)
+	n := w.start(current)
+	a := w.agent(fleets[0], "job")
+	spending := relaytest.Event{
+		Type: "x.sluice.usage.reported", Agent: "coder", Session: a.session,
+		Extra: fmt.Sprintf(`"sluiceperson":%q`, a.secret), Data: `{"gen_ai.usage.input_tokens":5}`,
+	}
+	n.do(a.fleet, "POST", "/events", "application/json", spending.JSON())
+	w.delete(n, a)
+	n.awaitLine("erased deleted sessions", 1)
+	w.stop(n)
+	if !w.stores(a) {
+		t.Fatal("the totals do not name the person")
+	}
+	w.settings = append(w.settings, "SLUICE_USAGE_DAYS=0")
+	w.start(current)
+	poll.Until(t, "the erasure", func() bool { return !w.stores(a) })
 }
 
 // Covers R2305 and R2307.

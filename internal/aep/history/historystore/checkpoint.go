@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -144,6 +145,12 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 		}
 		if err := l.checkLogRoom(c, t, before); err != nil {
 			return err
+		}
+		if p.AsOf != 0 && slices.ContainsFunc(p.Items, endsTotals) {
+			// The totals name people, and a deleted row's bytes stay until the eraser has passed.
+			if err := c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", p.AsOf); err != nil {
+				return err
+			}
 		}
 		if p.Last && p.Deleted != 0 { // an earlier release may have finished erasing it
 			return c.Exec("INSERT OR IGNORE INTO deletions VALUES (?)", p.Deleted)

@@ -36,6 +36,11 @@ func (l *Log) usageItems(condition string, args ...any) ([]history.Item, error) 
 	return items, err
 }
 
+// endsTotals reports whether an item removes the totals' extent, which goes only with all of them (R2307).
+func endsTotals(it history.Item) bool {
+	return it.ItemKey == history.ItemKey{Kind: history.ItemUsage} && it.Data == nil
+}
+
 func isMissingTable(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "no such table")
 }
