@@ -30,7 +30,7 @@ type follower struct {
 	live         bool   // and is complete
 	wasLive      bool
 	failingSince time.Time
-	buf          []Record
+	unpacker     unpacker
 	erasedTo     uint64 // the deletions up to here were done before the sink got anything
 
 	following    context.Context // ends when the current read-back's state is of no more use
@@ -177,15 +177,19 @@ func (f *follower) takeReload() bool {
 	return f.reloads <= maxReloads
 }
 
-func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {
-	if f.buf, err = unpackBatch(f.buf, nil, parts); err != nil {
+func (f *follower) applyPacked(number uint64, parts [][]byte) error {
+	if len(parts) == 0 { // only the number advances
+		return nil
+	}
+	records, err := f.unpacker.unpack(parts)
+	if err != nil {
 		return err
 	}
 	if number <= f.restoreTo {
-		f.buf = slices.DeleteFunc(f.buf, func(r Record) bool { return r.Kind == KindTransient })
+		records = slices.DeleteFunc(records, func(r Record) bool { return r.Kind == KindTransient })
 	}
-	f.apply(number, parts, f.buf)
-	clear(f.buf)
+	f.apply(number, parts, records)
+	clear(records)
 	return nil
 }
 

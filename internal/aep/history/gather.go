@@ -28,7 +28,7 @@ type Want struct {
 
 // Gather passes the events up to a batch to those that want them, the newest first. Its
 // work follows what they take, not the log's size. damaged is told of each unreadable
-// batch on the way. A Deriver calls it in Resume.
+// batch on the way. A Deriver calls it in Open.
 func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damaged func()) error {
 	byKey := make(map[sessionKey]*Want, len(wants))
 	for _, w := range wants {
@@ -95,8 +95,9 @@ func (j *Journal) gatherRun(ctx context.Context, from, to uint64, wants map[sess
 		from = slice.Next
 	}
 	log := Cursor{Log: j.placed.Log}
+	var u unpacker
 	for _, b := range slices.Backward(batches) {
-		records, err := unpackBatch(nil, nil, b.Parts)
+		records, err := u.unpack(b.Parts)
 		if errors.Is(err, ErrDamaged) {
 			j.countDamage(b.Number, b.Parts)
 			damaged()

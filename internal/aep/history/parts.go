@@ -74,6 +74,22 @@ func unpackBatch(buf []Record, room []byte, parts [][]byte) (records []Record, e
 	return joinPieces(records), nil
 }
 
+// unpacker unpacks one batch after another into the same memory. A start reads thousands,
+// and would otherwise spend much of its time on collecting them. The zero value is ready.
+type unpacker struct {
+	records []Record
+	texts   []byte
+}
+
+// unpack is unpackBatch. The records and their texts are borrowed until the next call.
+func (u *unpacker) unpack(parts [][]byte) (records []Record, err error) {
+	if u.texts == nil {
+		u.texts = make([]byte, maxBatchBytes) // a larger batch gets its own
+	}
+	u.records, err = unpackBatch(u.records, u.texts, parts)
+	return u.records, err
+}
+
 // joinPieces reassembles cut records, and drops those that lost a piece to
 // expiry or deletion.
 func joinPieces(records []Record) []Record {

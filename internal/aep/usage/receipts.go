@@ -27,6 +27,7 @@ type receiptPage struct {
 	changes   uint32 // counts them
 	// The value of changes with which the page was saved in the checkpoint, and in the bucket.
 	saved, shared uint32
+	loaded        uint64 // a hash of the item that was loaded last
 }
 
 func (rs *receipts) page(number int) *receiptPage {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
@@ -247,8 +249,13 @@ func (s *Books) loadReceiptsLocked(items []history.Item) {
 func (b *Book) loadReceipts(number int, data []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	page, hash := b.receipts.page(number), xxhash.Sum64(data)
+	if hash == page.loaded { // a start reads the totals twice
+		return
+	}
+	page.loaded = hash
 	if !b.receipts.merge(number, data, math.MaxUint64) {
-		b.receipts.page(number).changes++
+		page.changes++
 	}
 }
 
