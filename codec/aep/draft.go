@@ -80,7 +80,7 @@ func (s *Scanner) begin() {
 // zeroing the memory and copying it.
 func (s *Scanner) build() *Event {
 	d := &s.draft
-	e := new(Event)
+	e, room := allocateEvent(len(d.attrs))
 	*e = d.event
 	length := s.end - s.start
 	var header [maxHeaderLength]byte
@@ -92,8 +92,7 @@ func (s *Scanner) build() *Event {
 	e.body = body.String()
 	size := int(unsafe.Sizeof(*e)) + body.Cap()
 	if len(d.attrs) > 0 {
-		e.attrs = make([]attr, len(d.attrs))
-		copy(e.attrs, d.attrs)
+		e.attrs = append(room, d.attrs...)
 		size += cap(e.attrs) * int(unsafe.Sizeof(attr{}))
 	}
 	if d.index != nil {
@@ -123,4 +122,26 @@ func (s *Scanner) at(p span) []byte {
 		return s.draft.tail[p.offset-end:][:p.length]
 	}
 	return s.text[p.offset-s.draft.shift:][:p.length]
+}
+
+// allocateEvent returns a zero event, and empty room for its attributes. Most events have a
+// few, which then share the event's allocation. These sizes fill the allocator's classes.
+func allocateEvent(attrs int) (*Event, []attr) {
+	switch {
+	case attrs == 0:
+		return new(Event), nil
+	case attrs <= 4:
+		both := new(struct {
+			event Event
+			attrs [4]attr
+		})
+		return &both.event, both.attrs[:0]
+	case attrs <= 8:
+		both := new(struct {
+			event Event
+			attrs [8]attr
+		})
+		return &both.event, both.attrs[:0]
+	}
+	return new(Event), make([]attr, 0, attrs)
 }

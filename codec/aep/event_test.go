@@ -355,10 +355,10 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// TestEventAllocations holds the memory of an event: its struct, its bytes,
+// TestEventAllocations holds the memory of an event: its bytes, and its struct with
 // its extension attributes.
 func TestEventAllocations(t *testing.T) {
-	for text, want := range map[string]float64{plainEvent: 2, fullEvent: 3} {
+	for text, want := range map[string]float64{plainEvent: 2, fullEvent: 2} {
 		var s Scanner
 		raw := []byte(text)
 		var size int

@@ -128,7 +128,16 @@ type encoded struct {
 // NewEntry returns an entry for ev whose base frame is frame. The frame is
 // shared from now on and must not change (STREAM-2).
 func NewEntry(ev Event, frame []byte) *Entry {
-	return &Entry{Event: ev, frame: frame, SizeBytes: int32(cap(frame))}
+	e := new(Entry)
+	e.Init(ev, frame)
+	return e
+}
+
+// Init is NewEntry for a zero entry that is part of a larger allocation.
+func (e *Entry) Init(ev Event, frame []byte) {
+	e.Event = ev
+	e.frame = frame
+	e.SizeBytes = int32(cap(frame))
 }
 
 // Pos returns the entry's position in its log, 0 before it was appended.

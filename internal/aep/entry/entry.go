@@ -13,7 +13,12 @@ import (
 const OverheadBytes = 128
 
 func newEntry(ev *aep.Event) *stream.Entry {
-	e := stream.NewEntry((*logged)(ev), ev.Frame())
+	return initEntry(new(stream.Entry), ev)
+}
+
+// initEntry fills and returns a zero entry.
+func initEntry(e *stream.Entry, ev *aep.Event) *stream.Entry {
+	e.Init((*logged)(ev), ev.Frame())
 	e.Session = ev.Session()
 	if seq, ok := ev.Seq(); ok {
 		e.Sequence, e.Sequenced = stream.Sequence{Epoch: ev.Epoch(), Seq: seq}, true
@@ -80,12 +85,17 @@ func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 // StoredEntry is entry for an event with a place in the history, which arrived
 // that long ago.
 func (k FleetKey) StoredEntry(ev *aep.Event, after history.Cursor, waited time.Duration) *stream.Entry {
-	e := newEntry(ev)
-	e.Event = &storedEvent{
+	both := new(struct { // one allocation
+		entry stream.Entry
+		event storedEvent
+	})
+	both.event = storedEvent{
 		fleetEvent: fleetEvent{(*logged)(ev), k},
 		batch:      after.Batch, millis: after.Time, index: after.Index, check: after.Check, log: after.Log, kind: after.Kind, whole: after.Whole,
 		waitedMillis: uint16(min((waited + time.Millisecond - 1).Milliseconds(), math.MaxUint16)),
 	}
+	e := initEntry(&both.entry, ev)
+	e.Event = &both.event
 	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
 	return e
 }
