@@ -277,5 +277,7 @@ func (w *world) equal(what string, got, want any) {
 
 func (w *world) check(err error) {
 	w.t.Helper()
-	check(w.t, err)
+	if err != nil {
+		w.t.Fatal(err)
+	}
 }
