@@ -77,10 +77,11 @@ type Digest struct {
 	content
 }
 
-// digestOf folds a session's events, which are in order and not empty.
-func digestOf(events []*aep.Event) Digest {
+// digestOf folds a session's events, which are in order and not empty. owner may be "".
+func digestOf(events []*aep.Event, owner string) Digest {
 	last := events[len(events)-1]
 	st := sessionState{activity: newActivity(last.Session())}
+	st.own(owner) // first, so that no event's person renames a question
 	source := ""
 	for i, ev := range events {
 		if i > 0 && PositionOf(ev) == PositionOf(events[i-1]) && !st.origin.reports {
@@ -109,11 +110,10 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 	case len(held) > 0:
 		last := held[len(held)-1]
 		if !stored {
-			d = digestOf(held)
-			d.own(t.Tenure(name).Owner)
+			d = digestOf(held, t.Tenure(name).Owner)
 		} else if d.open == 0 && d.events < len(held) {
 			whole := d
-			d = digestOf(held)
+			d = digestOf(held, whole.owner)
 			d.facts, d.usage = whole.facts, whole.usage
 		}
 		d.agent = listedAgent(last)

@@ -148,3 +148,17 @@ func TestANewNameIsNotedOnOpenQuestions(t *testing.T) {
 		}
 	}
 }
+
+// Covers R2502. A reader without the summary gets a fold of the buffer.
+func TestAnEventCannotRenameAnOwner(t *testing.T) {
+	r := newTableRig(t)
+	r.sought = map[string]Tenure{"s": {Exists: true, Owner: "ann"}}
+	held := []*aep.Event{
+		scanned(t, questionText(1, deploy)),
+		scanned(t, eventText(2, "progress.status", `,"sluiceperson":"bob"`)),
+	}
+	listed, _ := r.Describe("s", held, new(aep.Filter), aep.NoCeiling)
+	if text := string(listed); strings.Contains(text, `"renamed"`) || !strings.Contains(text, `"person":"ann"`) {
+		t.Errorf("want the person ann and no renamed question, got %s", text)
+	}
+}
