@@ -26,6 +26,7 @@ type event struct {
 	fleet     *fleet
 	owner     string // its attribute sluiceowner: forged until it is accepted
 	holder    string // likewise sluiceholder; see describeHolder
+	person    string // its attribute sluiceperson
 	exclusive bool
 }
 

@@ -28,14 +28,6 @@ func (g *grant) agree(v view, events []*event) bool {
 		!slices.ContainsFunc(events, func(e *event) bool { return !slices.Equal(tested(e), tested(events[0])) })
 }
 
-func openQuestions(events []*event) []*event {
-	byID := map[string]*event{}
-	for _, q := range where(events, func(q *event) bool { return q.Type == "attention.requested" }) {
-		byID[q.ID] = q
-	}
-	return where(events, func(q *event) bool { return byID[q.ID] == q })
-}
-
 // summary describes a session as g's list shows it, and returns the serial that
 // orders it, or 0 if it is not listed (R670, R842, R844).
 func (w *world) summary(g *grant, v view, f *fleet, name string, since bool) (text string, recency int) {
@@ -55,7 +47,7 @@ func (w *world) summary(g *grant, v view, f *fleet, name string, since bool) (te
 		end = last(counted)
 	}
 	if len(open) > 0 {
-		state, shown = "waiting", g.shown(v, last(open))[0]
+		state, shown = "waiting", g.shown(v, last(open).first)[0]
 	}
 	if slices.Contains(held, end) || since && w.durable {
 		shown = g.shown(v, end)[0]
@@ -63,7 +55,7 @@ func (w *world) summary(g *grant, v view, f *fleet, name string, since bool) (te
 	if recency = end.serial; !since && (!g.filtered() || whole && len(open) > 0) {
 		recency = last(all).serial
 	}
-	return fmt.Sprintln(f.name, name, end.Agent, state, len(counted), end.Seq, shown, g.shown(v, open...), len(w.claimants(f, name)) > 0, ownership(f.owners[name], f.owners[name])), recency
+	return fmt.Sprintln(f.name, name, end.Agent, state, len(counted), end.Seq, shown, open.shownTo(g, v), len(w.claimants(f, name)) > 0, ownership(f.owners[name], f.owners[name])), recency
 }
 
 // summaries describes the sessions that g may list, in the order of the list.
@@ -106,7 +98,7 @@ func (w *world) listSessions(g *grant) {
 		var got []string
 		for _, s := range body.Sessions {
 			got = append(got, fmt.Sprintln(cmp.Or(s.Fleet, "default"), s.Name, s.Agent, s.State, s.Events, s.Position.Seq,
-				s.Last, s.Questions, s.Connected, ownership(s.Owner, s.Person)))
+				s.Last, describeQuestions(s.Questions, s.Conflicts, s.Renamed), s.Connected, ownership(s.Owner, s.Person)))
 		}
 		w.equal("the list", got, want[:min(limit, len(want))])
 		if w.equal("more", body.More, len(want) > limit); !body.More || since == "" {

@@ -33,7 +33,7 @@ func (w *world) rowsFor(g *grant, v *watch, n int) map[string]string {
 				state = "waiting"
 			}
 			if agent := last(all).Agent; v.rowFilter.allows("state", state) && v.rowFilter.allows("agent", agent) {
-				rows[f.name+" "+name] = fmt.Sprint(agent, " ", state, g.shown(v.view, open...), ownership(f.owners[name], f.owners[name]))
+				rows[f.name+" "+name] = fmt.Sprint(agent, " ", state, " ", open.shownTo(g, v.view), " ", ownership(f.owners[name], f.owners[name]))
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func (c *client) takeRow(text []byte) {
 		}
 		delete(v.rows, key)
 	default:
-		v.rows[key] = fmt.Sprint(m.Agent, " ", m.State, m.Questions, ownership(m.Owner, m.Person))
+		v.rows[key] = fmt.Sprint(m.Agent, " ", m.State, " ", describeQuestions(m.Questions, m.Conflicts, m.Renamed), " ", ownership(m.Owner, m.Person))
 		for n := len(w.history); w.rowsFor(c.grant, v, n)[key] != v.rows[key]; n-- {
 			if n == 0 {
 				w.fail("%s received a row that it never could see: %s", c.name, text)

@@ -44,7 +44,7 @@ var (
 )
 
 // Covers R320, R402, R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846, R1122, R1124, R1125,
-// R1700, R1710, R1711, R1713 to R1715, R2520, R2521, R2525, R2526.
+// R1700, R1710, R1711, R1713 to R1715, R2500, R2502, R2520, R2521, R2525, R2526.
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
@@ -237,6 +237,7 @@ func (w *world) randomEvent(f *fleet, types []string) *event {
 	if w.oneIn(4) {
 		e.owner = pick(w, people...)
 		e.holder = e.owner
+		e.person = e.owner
 		e.Extra += fmt.Sprintf(`,"sluiceowner":%[1]q,"sluiceperson":%[1]q,"sluiceholder":%[1]q`, e.owner)
 	}
 	if _, used := f.owners[e.Session]; w.oneIn(12) || (!used && w.oneIn(4)) {
