@@ -348,7 +348,7 @@ fuzz: ## run each fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: $(if $(ONLY),bench-suite,bench-fleet) ## measure a fleet on the relay and Bun, deployed and in memory (15 minutes)
+bench: $(if $(ONLY),bench-suite,bench-fleet) ## measure a fleet and streams on the relay and Bun (under 20 minutes)
 
 FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
@@ -356,8 +356,12 @@ FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $
 bench-fleet: build bun
 	$(FLEET)
 
+.PHONY: bench-streams
+bench-streams: build bun ## measure only the streams of "make bench" (4 minutes)
+	$(FLEET) --only streams
+
 .PHONY: bench-fleet-all
-bench-fleet-all: build peers ## the same, and the servers without a delay, NATS and Centrifugo too
+bench-fleet-all: build peers ## "make bench", and the servers without a delay, NATS and Centrifugo too
 	$(FLEET) --only '*'
 
 # These need no flags of their own.

@@ -27,9 +27,9 @@ const deflateOffer = "Sec-WebSocket-Extensions: permessage-deflate; client_max_w
 // share tells a client process which connections it holds: every Of-th, from Index.
 type share struct {
 	Server     string
+	Form       Form
 	Addr, Cert string
 	Shape      Shape
-	Fleets     bool // each team is a fleet with its own token
 	Noisy      bool // one fleet is not measured, and clients neither compress nor ping
 	Index, Of  int
 }
@@ -94,15 +94,15 @@ func (s share) connect(ctx context.Context) (*load.Crowd, error) {
 }
 
 // likeRealClients reports whether consumers offer compression and agents ping.
-func (s share) likeRealClients() bool { return s.Fleets && !s.Noisy }
+func (s share) likeRealClients() bool { return s.Form == Deployed && !s.Noisy }
 
 // member returns a connection with its handshake.
 func (s share) member(r role) load.Member {
-	m, token := s.Shape.member(r, s.Fleets), ""
-	if s.Fleets {
+	m, token := s.Shape.member(r, s.Form.isDeployed()), ""
+	if s.Form.isDeployed() {
 		token = tokenOf(name('t', r.team))
 	}
-	serverNamed(s.Server).dialect.greet(&m, r, token)
+	s.Form.server(s.Server).dialect.greet(&m, r, token)
 	if s.Noisy && r.team == noisyTeam {
 		m.Lanes = 0
 	}
@@ -134,7 +134,7 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 		script.Events[i], _, _ = e.draw(o.First + i)
 	}
 	var text, message []byte
-	d := serverNamed(s.Server).dialect
+	d := s.Form.server(s.Server).dialect
 	script.Encode = func(dst []byte, number int) []byte {
 		cue, pattern, random := e.draw(number)
 		agent := int(cue.Source)

@@ -5,6 +5,7 @@
 // For each server, [Form] and round, [Run] connects the fleet once, measures fixed
 // rates, and searches for the highest rate at which routine events and questions
 // stay within their limits. It then measures the first row of the [Table].
+// The form [Streams] has another load: agents that send text, each to two viewers.
 //
 // [Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
 // disturbs the relay, and a probe in the calling process times what the others get.

@@ -30,8 +30,8 @@ const (
 	minHeadBytes = 120
 )
 
-// events makes a fleet's events from those of the demo. It belongs to one
-// goroutine.
+// events makes a fleet's events from those of the demo, or the text of streams.
+// It belongs to one goroutine.
 type events struct {
 	shape    Shape
 	patterns [load.Lanes][][]byte // the members that follow the head, and the brace
@@ -54,6 +54,9 @@ func newEvents(s Shape) (*events, error) {
 			return nil, fmt.Errorf("an event of the demo: %w", err)
 		}
 		e.patterns[lane] = append(e.patterns[lane], pattern)
+	}
+	if s.Streams {
+		e.patterns[laneRoutine] = textPatterns(s)
 	}
 	return e, nil
 }
@@ -100,6 +103,7 @@ func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) 
 // cue returns an event's agent and kind, and random numbers for its pattern and id.
 func (s Shape) cue(number int) (cue load.Cue, pattern, id uint64) {
 	switch {
+	case s.Streams: // all are routine
 	case number%questionEvery == questionEvery/2:
 		cue.Lane = laneQuestion
 	case number%errorEvery == errorEvery/2:

@@ -6,9 +6,10 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"time"
 )
 
-// Form is how a server is set up.
+// Form is how a server is set up, and under which load.
 type Form string
 
 // The forms.
@@ -19,13 +20,68 @@ const (
 	// Plain and TLS keep events in memory, and have one fleet without tokens.
 	Plain Form = "plain"
 	TLS   Form = "tls"
+	// Streams is deployed too, with another load: the agents of one fleet send text as
+	// they produce it, each to a few viewers. The other forms have the fleet's load.
+	Streams Form = "streams"
 )
 
 // forms is in the order of the report.
-var forms = []Form{Deployed, Plain, TLS}
+var forms = []Form{Deployed, Plain, TLS, Streams}
 
 func (f Form) title() string {
-	return map[Form]string{Deployed: "Deployed", Plain: "In memory, plain", TLS: "In memory, TLS"}[f]
+	return map[Form]string{Deployed: "Deployed", Plain: "In memory, plain", TLS: "In memory, TLS", Streams: "Streams"}[f]
+}
+
+// isDeployed reports whether the relay has tokens and a synced history.
+func (f Form) isDeployed() bool { return f == Deployed || f == Streams }
+
+// shape returns the agents and consumers, for a fleet of that many consumers.
+func (f Form) shape(consumers int) Shape {
+	if f == Streams {
+		return streamsOf(consumers)
+	}
+	return shapeOf(consumers)
+}
+
+// delay returns how long routine events may wait, where they do.
+func (f Form) delay() time.Duration {
+	if f == Streams {
+		return streamDelay
+	}
+	return delay
+}
+
+// routineLimit returns the bound on the p99 of routine events at a sustained rate.
+func (f Form) routineLimit() time.Duration {
+	if f == Streams {
+		return streamLimit
+	}
+	return routineLimit
+}
+
+// fixedRates returns the rates at which CPU is compared.
+func (f Form) fixedRates() []float64 {
+	switch f {
+	case Deployed:
+		return []float64{quietRate, commonRate}
+	case Streams:
+		return []float64{lowStreamRate, highStreamRate}
+	}
+	return []float64{commonRate}
+}
+
+// servers returns the contestants, in the order of the report.
+func (f Form) servers() []server {
+	if f == Streams {
+		return streamServers
+	}
+	return servers
+}
+
+// server returns one of the contestants.
+func (f Form) server(name string) *server {
+	all := f.servers()
+	return &all[slices.IndexFunc(all, func(s server) bool { return s.name == name })]
 }
 
 // environment returns a server's variables. For a deployed relay, it makes s.dir.
@@ -36,7 +92,7 @@ func (s *stage) environment(shape Shape) (env []string, err error) {
 		return slices.Concat(s.server.env, []string{"BENCH_FLEETS=1"}), nil
 	case !s.server.isRelay():
 		return s.server.env, nil
-	case s.form != Deployed:
+	case !s.form.isDeployed():
 		// A loop on a client's core would starve the client, whose lag counts as the relay's.
 		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
 		return append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...), nil
@@ -54,7 +110,7 @@ func (s *stage) environment(shape Shape) (env []string, err error) {
 		"SLUICE_ACCESS=" + access,
 		"SLUICE_DATA=" + filepath.Join(s.dir, "data"),
 		fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20),
-		fmt.Sprint("SLUICE_DELAY=", delay),
+		fmt.Sprint("SLUICE_DELAY=", s.form.delay()),
 		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
 	}
 	return append(env, o.Env...), os.WriteFile(access, accessFile(shape), 0o600)

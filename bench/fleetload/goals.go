@@ -39,10 +39,13 @@ var (
 	eitherBun = []string{bunDelay, bunDeflate}
 
 	goals = []goal{
-		{Deployed, "highest events/s", highestRate, "%.0f", eitherBun, 1, true},
+		{Deployed, "highest events/s", highestRate, "%.0f", eitherBun, 1.3, true},
 		{Deployed, "cores at 200 events/s", atRate(quietRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Deployed, "cores at 1,000 events/s", atRate(commonRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Deployed, "MB/s at 1,000 events/s, against no compression", atRate(commonRate, megabytes), "%.1f", []string{bunDelay}, 0.6, false},
+		{Streams, "highest events/s", highestRate, "%.0f", eitherBun, 1, true},
+		{Streams, "cores at 5,000 events/s", atRate(lowStreamRate, serverCores), "%.3f", eitherBun, 1.15, false},
+		{Streams, "cores at 15,000 events/s", atRate(highStreamRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Plain, "cores at 1,000 events/s", atRate(commonRate, serverCores), "%.3f", eitherBun, 1, false},
 		{Plain, "highest events/s", highestRate, "%.0f", eitherBun, 1.1, true},
 		{TLS, "cores at 1,000 events/s", atRate(commonRate, serverCores), "%.3f", eitherBun, 1, false},
@@ -72,7 +75,7 @@ func (g goal) compare(r *Results) (own, rival, ratios spread) {
 
 // writeGoals writes the goals that the run has figures for.
 func (r *Results) writeGoals(p *page) {
-	head := "\n## Goals\n\nThe relay against the better Bun of the same round. Both have a delay of " + delay.String() + ".\n\n" +
+	head := "\n## Goals\n\nThe relay against the better Bun of the same round. Both have the same delay.\n\n" +
 		"| Form | Measure | Sluice | Bun | Ratio | Goal | Met in |\n|---|---|--:|--:|--:|---|---|\n"
 	for _, g := range goals {
 		own, rival, ratios := g.compare(r)

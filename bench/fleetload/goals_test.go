@@ -29,7 +29,7 @@ func TestGoalsCompareWithTheBetterBunOfEachRound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| 9000 (4000 to 12000) | 6000 (5000 to 6000) | 1.50x (0.80x to 2.00x) | at least 1.00x | 2 of 3 rounds |",
+		"| 9000 (4000 to 12000) | 6000 (5000 to 6000) | 1.50x (0.80x to 2.00x) | at least 1.30x | 2 of 3 rounds |",
 		"| 1.50x (1.50x to 1.50x) | at most 1.15x | 0 of 3 rounds |",
 		"| 0.50x (0.50x to 0.50x) | at most 0.60x | 3 of 3 rounds |",
 		"filled all cores for sluice-delay-deployed in round 3",

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// CPU is compared at commonRate, and in the deployed form also at quietRate.
+	// The fleet's CPU is compared at commonRate, and in the deployed form also at quietRate.
 	quietRate, commonRate = 200, 1000
 
 	// maxRepeats is how often a disturbed step is repeated.
@@ -42,11 +42,7 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 		return fixed(o.Step, o.Rates...)
 	}
 	// These come first, so that an overload leaves nothing behind in them.
-	compared := []float64{commonRate}
-	if s.form == Deployed {
-		compared = []float64{quietRate, commonRate}
-	}
-	if err := fixed(2*o.Step, compared...); err != nil {
+	if err := fixed(2*o.Step, s.form.fixedRates()...); err != nil {
 		return err
 	}
 	from, began := origin{s.server.firstRate, 2}, time.Now()

@@ -26,6 +26,8 @@ type Latency struct {
 
 // Point is the result of one step.
 type Point struct {
+	form Form // sets the limit of routine events
+
 	Rate float64 `json:"events_per_second"`
 
 	Routine   Latency `json:"routine"`
@@ -84,7 +86,7 @@ func (p Point) wrong() int64 { return p.Repeated + p.Disordered + p.Foreign + p.
 func (p Point) complete() bool { return p.Missing+p.Unanswered+p.ConnsLost+p.wrong() == 0 }
 
 func (p Point) sustained() bool {
-	return p.complete() && p.Routine.P99 < routineLimit && p.Questions.P99 < questionLimit
+	return p.complete() && p.Routine.P99 < p.form.routineLimit() && p.Questions.P99 < questionLimit
 }
 
 // disturbed reports whether the hypervisor took more than a few percent of the time.
@@ -98,8 +100,12 @@ func (p Point) clientBound() bool {
 
 // String returns a line of progress.
 func (p Point) String() string {
-	text := fmt.Sprintf("%6.0f/s: p99 of questions %s, routine %s; cores: server %.3f, client %.2f (lag %s); %.0f MB/s, %.0f writes/s for %.0f needed, %.0f wake-ups/s",
-		p.Rate, millis(p.Questions.P99), millis(p.Routine.P99), p.ServerCores, p.ClientCores, millis(p.ClientLag),
+	latencies := "routine " + millis(p.Routine.P99)
+	if p.Questions.P99 > 0 {
+		latencies = "questions " + millis(p.Questions.P99) + ", " + latencies
+	}
+	text := fmt.Sprintf("%6.0f/s: p99 of %s; cores: server %.3f, client %.2f (lag %s); %.0f MB/s, %.0f writes/s for %.0f needed, %.0f wake-ups/s",
+		p.Rate, latencies, p.ServerCores, p.ClientCores, millis(p.ClientLag),
 		p.BytesPerSecond/1e6, p.Writes.toConsumers(), p.Needed.toConsumers(), p.WakeUps)
 	if p.disturbed() {
 		text += fmt.Sprintf("; %.0f%% stolen", 100*p.Stolen)

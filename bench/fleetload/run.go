@@ -69,6 +69,7 @@ var (
 type Results struct {
 	Machine report.Machine `json:"machine"`
 	Shape   Shape          `json:"fleet"`
+	Streams Shape          `json:"streams"`
 	Clients int            `json:"client_processes"`
 	Step    time.Duration  `json:"step_ns"`
 	Took    time.Duration  `json:"took_ns"`
@@ -95,13 +96,20 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 		return nil, err
 	}
 	shape, began := shapeOf(o.Consumers), time.Now()
-	if o.Clients, err = readLimits().fit(shape.connections(), o.Clients); err != nil {
+	connections := 0
+	if flood {
+		connections = shape.connections()
+	}
+	for _, s := range stages {
+		connections = max(connections, s.form.shape(o.Consumers).connections())
+	}
+	if o.Clients, err = readLimits().fit(connections, o.Clients); err != nil {
 		return nil, err
 	}
 	if _, err := exec.LookPath(o.Relay); err != nil {
 		return nil, err
 	}
-	r := &Results{Machine: report.Describe(), Shape: shape, Clients: o.Clients, Step: o.Step}
+	r := &Results{Machine: report.Describe(), Shape: shape, Streams: streamsOf(o.Consumers), Clients: o.Clients, Step: o.Step}
 	r.Flood = Table{Shape: shape, Step: 3 * o.Step} // for enough questions
 	var failed error
 	for round := 1; round <= o.Rounds; round++ {
@@ -172,8 +180,8 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 		return wanted
 	}
 	for _, form := range forms {
-		for i := range servers {
-			s := &stage{options: o, server: &servers[i], form: form}
+		for _, contestant := range form.servers() {
+			s := &stage{options: o, server: &contestant, form: form}
 			if s.server.runsAs(form) && wants(s.server.delayed, s.label(), s.server.name, string(form)) {
 				stages = append(stages, s)
 			}
@@ -186,7 +194,7 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 	}
 	for _, pattern := range o.Only {
 		if !used[pattern] {
-			return nil, false, fmt.Errorf("%w: no part matches %q: name deployed, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
+			return nil, false, fmt.Errorf("%w: no part matches %q: name deployed, plain, tls, streams, flood, or one of %s, alone or as SERVER-FORM",
 				ErrOptions, pattern, strings.Join(names, ", "))
 		}
 	}

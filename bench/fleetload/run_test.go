@@ -53,7 +53,11 @@ func TestQuickRun(t *testing.T) {
 		}
 		// An event reaches 3 consumers of its session, 38 of its team and, in one fleet of
 		// two, 1 of everything.
-		if p := c.Fixed[0]; !p.complete() || p.Deliveries < 300*41 || p.Questions.Max == 0 || p.ServerCores == 0 {
+		readers := int64(41)
+		if c.Form == Streams {
+			readers = streamViewers
+		}
+		if p := c.Fixed[0]; !p.complete() || p.Deliveries < 300*readers || (p.Questions.Max == 0) != (c.Form == Streams) || p.ServerCores == 0 {
 			t.Errorf("%s, %s: %+v", c.Server, c.Form, p)
 		}
 		if p := c.Fixed[0]; p.Writes.toConsumers() == 0 || p.Needed.toConsumers() == 0 || (p.Pongs.Max > 0) != (c.Form == Deployed) {
@@ -67,6 +71,9 @@ func TestQuickRun(t *testing.T) {
 	var page strings.Builder
 	if err := r.WriteMarkdown(&page); err != nil || !strings.Contains(page.String(), "| Sluice, delay=250ms | 1000 |") {
 		t.Errorf("%v:\n%s", err, &page)
+	}
+	if !strings.Contains(page.String(), "| Sluice, delay=50ms | 1000 |") || strings.Contains(page.String(), "NaN") {
+		t.Errorf("the streams:\n%s", &page)
 	}
 	if err := r.WriteFiles(dir); err != nil {
 		t.Fatal(err)
@@ -82,7 +89,7 @@ func TestQuickRun(t *testing.T) {
 		} `xml:"g"`
 	}
 	text, _ = os.ReadFile(filepath.Join(dir, FilePlot))
-	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 6 || len(plot.Panels[3].Lines) != 2 {
+	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 7 || len(plot.Panels[3].Lines) != 2 {
 		t.Errorf("%v: %+v", err, plot)
 	}
 }
@@ -92,7 +99,8 @@ func TestOnlySelectsParts(t *testing.T) {
 		"sluice":           "sluice-plain sluice-tls",
 		"bun*-tls,flood":   "bun-delay-tls bun-tls flood",
 		"deployed":         "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed",
-		"":                 "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed sluice-delay-plain bun-delay-plain sluice-delay-tls bun-delay-tls flood",
+		"":                 "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed sluice-delay-plain bun-delay-plain sluice-delay-tls bun-delay-tls sluice-delay-streams bun-delay-streams flood",
+		"streams":          "sluice-delay-streams bun-delay-streams",
 		"nats-plain,nats":  "nats-plain nats-tls",
 		"sluice-delay-tls": "sluice-delay-tls",
 	} {

@@ -106,5 +106,5 @@ func (c *Curve) stumbled() bool {
 	last := len(c.Points) - 1
 	p := c.Points[last]
 	return slices.IndexFunc(c.Points, func(p Point) bool { return !p.sustained() }) == last &&
-		p.complete() && p.Questions.P50 < questionLimit/4
+		p.complete() && p.Questions.P50 < questionLimit/4 && p.Routine.P50 < p.form.routineLimit()/2
 }

@@ -99,7 +99,7 @@ func (m Serial) record(ctx context.Context, o Options, dir string) (p profiles, 
 	if s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, s.server.program, false, env...); err != nil {
 		return p, err
 	}
-	if err := s.startClient(ctx, share{Server: s.server.name, Addr: s.process.Addr, Shape: shape, Of: 1}); err != nil {
+	if err := s.startClient(ctx, share{Server: s.server.name, Form: s.form, Addr: s.process.Addr, Shape: shape, Of: 1}); err != nil {
 		return p, err
 	}
 	if _, err := s.collect(); err != nil {

@@ -2,7 +2,6 @@ package fleetload
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
-// delay is how long routine events may wait, where they do.
+// delay is how long the fleet's routine events may wait, where they do.
 const delay = 250 * time.Millisecond
 
 // server is one contestant. Immutable.
@@ -34,7 +33,7 @@ const (
 
 var bunDelayEnv = fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())
 
-// servers is in the order of the report.
+// servers are the contestants under the fleet's load, in the order of the report.
 var servers = []server{
 	{
 		name: sluiceDelay, color: "#e5532d", title: "Sluice, delay=" + delay.String(), program: report.TargetSluice, firstRate: 4 * commonRate,
@@ -55,15 +54,13 @@ var servers = []server{
 }
 
 // serverNamed returns one of servers.
-func serverNamed(name string) *server {
-	return &servers[slices.IndexFunc(servers, func(s server) bool { return s.name == name })]
-}
+func serverNamed(name string) *server { return Plain.server(name) }
 
 func (s *server) isRelay() bool { return s.program == report.TargetSluice }
 
 // runsAs reports whether a server is measured in a form.
 func (s *server) runsAs(f Form) bool {
-	if f == Deployed {
+	if f.isDeployed() {
 		return s.delayed
 	}
 	return s.name != bunDeflate // no consumer offers compression

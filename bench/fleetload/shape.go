@@ -18,6 +18,9 @@ type Shape struct {
 	OfTeam       int `json:"of_team"`
 	OfQuestions  int `json:"of_questions"`
 	OfEverything int `json:"of_everything"`
+
+	// Streams means that the agents send text instead of the demo's events.
+	Streams bool `json:"streams,omitempty"`
 }
 
 // shapeOf scales the standard fleet. A larger one has more teams of the same size,

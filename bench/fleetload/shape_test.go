@@ -38,7 +38,7 @@ func TestThreeOfFourConsumersOfferCompression(t *testing.T) {
 	offersOfTeam := make([]int, s.Teams)
 	for i := range s.connections() {
 		r := s.role(i)
-		m := share{Server: sluiceDelay, Shape: s, Fleets: true}.member(r)
+		m := share{Server: sluiceDelay, Form: Deployed, Shape: s}.member(r)
 		if offers := strings.HasSuffix(string(m.Request), "\r\n"+deflateOffer+"\r\n"); offers != (m.Deflate != load.NoDeflate) {
 			t.Fatalf("%v: %q", m.Deflate, m.Request)
 		}

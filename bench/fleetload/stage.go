@@ -74,7 +74,7 @@ func (s *stage) open(ctx context.Context) error {
 // connect starts the server and connects the fleet.
 func (s *stage) connect(ctx context.Context) (err error) {
 	o, began := s.options, time.Now()
-	shape := shapeOf(o.Consumers)
+	shape := s.form.shape(o.Consumers)
 	env, err := s.environment(shape)
 	if err != nil {
 		return err
@@ -85,8 +85,8 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	}
 	for i := range o.Clients {
 		err := s.startClient(ctx, share{
-			Server: s.server.name, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
-			Fleets: s.form == Deployed, Noisy: s.act != "", Index: i, Of: o.Clients,
+			Server: s.server.name, Form: s.form, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
+			Noisy: s.act != "", Index: i, Of: o.Clients,
 		})
 		if err != nil {
 			return err
@@ -207,6 +207,7 @@ func (s *stage) play(ctx context.Context, rate float64, length time.Duration, me
 	}
 	serverAfter, clientAfter := s.cpu()
 	p := pointOf(rate, length, t)
+	p.form = s.form
 	p.ServerCores = max(0, serverAfter-serverBefore).Seconds() / length.Seconds()
 	p.ClientCores = (clientAfter - clientBefore).Seconds() / length.Seconds()
 	p.Stolen = load.ReadTicks().StolenSince(ticks)

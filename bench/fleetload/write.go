@@ -35,7 +35,7 @@ func (r *Results) WriteFiles(dir string) error {
 
 // shown returns each server's median round in a form.
 func (r *Results) shown(f Form) (curves []*Curve) {
-	for _, s := range servers {
+	for _, s := range f.servers() {
 		if c := r.curve(s.name, f); c != nil {
 			curves = append(curves, c)
 		}
@@ -43,30 +43,40 @@ func (r *Results) shown(f Form) (curves []*Curve) {
 	return curves
 }
 
-// plot has a panel for each form and kind of event. It leaves out steps that
+// plot has a panel for each form and kind of event that it has. It leaves out steps that
 // lost events, because those have no p99.
 func (r *Results) plot() report.RatePlot {
 	var plot report.RatePlot
 	for _, f := range forms {
 		questions := report.RatePanel{Title: f.title() + ": p99 of questions", Limit: questionLimit}
-		routine := report.RatePanel{Title: f.title() + ": p99 of routine events", Limit: routineLimit}
+		routine := report.RatePanel{Title: f.title() + ": p99 of routine events", Limit: f.routineLimit()}
 		for _, c := range r.shown(f) {
-			s := serverNamed(c.Server)
+			s := f.server(c.Server)
 			q := report.RateLine{Name: s.title, Color: s.color, Dashed: !s.delayed}
 			e := q
 			points := slices.Concat(c.Fixed, c.Points)
 			for _, p := range slices.SortedFunc(slices.Values(points), func(a, b Point) int { return cmp.Compare(a.Rate, b.Rate) }) {
-				if last, _ := lastAt(points, p.Rate); p == last && p.complete() && p.Questions.P99 > 0 {
+				if last, _ := lastAt(points, p.Rate); p != last || !p.complete() {
+					continue
+				}
+				if p.Questions.P99 > 0 {
 					q.Points = append(q.Points, report.RatePoint{Rate: p.Rate, Latency: p.Questions.P99})
+				}
+				if p.Routine.P99 > 0 {
 					e.Points = append(e.Points, report.RatePoint{Rate: p.Rate, Latency: p.Routine.P99})
 				}
 			}
 			if len(q.Points) > 0 {
-				questions.Lines, routine.Lines = append(questions.Lines, q), append(routine.Lines, e)
+				questions.Lines = append(questions.Lines, q)
+			}
+			if len(e.Points) > 0 {
+				routine.Lines = append(routine.Lines, e)
 			}
 		}
-		if len(questions.Lines) > 0 {
-			plot.Panels = append(plot.Panels, questions, routine)
+		for _, panel := range []report.RatePanel{questions, routine} {
+			if len(panel.Lines) > 0 {
+				plot.Panels = append(plot.Panels, panel)
+			}
 		}
 	}
 	return plot
@@ -80,17 +90,14 @@ func (p *page) linef(format string, args ...any) { _, _ = fmt.Fprintf(p, format+
 // WriteMarkdown writes the report.
 func (r *Results) WriteMarkdown(out io.Writer) error {
 	var p page
-	s := r.Shape
 	p.linef("# A fleet\n\n%s. Client processes: %d, on the same cores. The run took %v.\n", r.Machine, r.Clients, r.Took)
 	p.linef("Figures are medians of the rounds, with their range in brackets. The servers alternate.")
+	p.linef("CPU is in cores. Memory is resident, and the relay's includes the events of earlier steps, which it keeps for replay.")
 	r.writeGoals(&p)
 	r.writeCaveats(&p)
-	p.linef("\n## The load\n")
-	p.linef("%d agents in %d teams publish single events. Of %d consumers, %d follow a session, %d a team, %d all questions and %d everything.",
-		s.Agents, s.Teams, s.consumers(), s.OfSession, s.OfTeam, s.OfQuestions, s.OfEverything)
-	p.linef("A rate is sustained if for %v nothing is lost, the p99 of routine events is under %v and that of questions under %v.",
-		r.Step, routineLimit, questionLimit)
-	p.linef("CPU is in cores. Memory is resident, and the relay's includes the events of earlier steps, which it keeps for replay.")
+	if len(r.Flood.Rows) > 0 || slices.ContainsFunc(r.Curves, func(c *Curve) bool { return c.Form != Streams }) {
+		r.describeFleet(&p)
+	}
 	for _, f := range forms {
 		curves := r.shown(f)
 		if len(curves) == 0 {
@@ -100,6 +107,9 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 		if f == Deployed {
 			p.linef("\nTLS, and each team is a fleet whose consumers see nothing else. Three of four consumers offer compression, and agents ping after each event.")
 			p.linef("The relay also has a token for each fleet, a synced history and the default number of loops.")
+		}
+		if f == Streams {
+			r.describeStreams(&p)
 		}
 		r.writeFixed(&p, f)
 		r.writeHighest(&p, curves)
@@ -116,4 +126,14 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	}
 	_, err := p.WriteTo(out)
 	return err
+}
+
+// describeFleet writes the load of all forms but Streams.
+func (r *Results) describeFleet(p *page) {
+	s := r.Shape
+	p.linef("\n## The fleet's load\n")
+	p.linef("%d agents in %d teams publish single events. Of %d consumers, %d follow a session, %d a team, %d all questions and %d everything.",
+		s.Agents, s.Teams, s.consumers(), s.OfSession, s.OfTeam, s.OfQuestions, s.OfEverything)
+	p.linef("A rate is sustained if for %v nothing is lost, the p99 of routine events is under %v and that of questions under %v.",
+		r.Step, routineLimit, questionLimit)
 }

@@ -19,8 +19,13 @@ func (s steps) spread(of func(Point) float64) (values spread) {
 
 func (s steps) median(of func(Point) float64) float64 { return s.spread(of).median() }
 
+// p99 is empty for a kind that the steps do not have.
 func (s steps) p99(of func(Point) Latency) string {
-	return millis(time.Duration(s.median(func(p Point) float64 { return float64(of(p).P99) })))
+	median := s.median(func(p Point) float64 { return float64(of(p).P99) })
+	if median == 0 {
+		return ""
+	}
+	return millis(time.Duration(median))
 }
 
 // columns are the headings of steps.cells.
@@ -56,13 +61,13 @@ func (r *Results) eachFixed(f Form, row func(s *server, at steps)) {
 	}
 	slices.Sort(rates)
 	for _, rate := range slices.Compact(rates) {
-		for i := range servers {
+		for _, s := range f.servers() {
 			var at steps
-			for _, c := range r.rounds(servers[i].name, f) {
+			for _, c := range r.rounds(s.name, f) {
 				at = append(at, slices.DeleteFunc(slices.Clone(c.Fixed), func(p Point) bool { return p.Rate != rate })...)
 			}
 			if len(at) > 0 {
-				row(&servers[i], at)
+				row(&s, at)
 			}
 		}
 	}
@@ -81,7 +86,11 @@ func (r *Results) writeWrites(p *page, f Form) {
 	p.linef("\nWrites a second: to all consumers, and to one consumer of each kind. Brackets have what the load needs.\n")
 	p.linef("| Server | Events/s | All | Session | Team | Questions | Everything | To agents | Pongs, p99 | All `write` calls | Wake-ups/s |")
 	p.linef("|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|")
-	counts := [...]int{followsSession: r.Shape.OfSession, r.Shape.OfTeam, r.Shape.OfQuestions, r.Shape.OfEverything}
+	shape := r.Shape
+	if f == Streams {
+		shape = r.Streams
+	}
+	counts := [...]int{followsSession: shape.OfSession, shape.OfTeam, shape.OfQuestions, shape.OfEverything}
 	r.eachFixed(f, func(s *server, at steps) {
 		pair := func(format string, of func(Writes) float64) string {
 			return fmt.Sprintf(format+" ("+format+")",
@@ -89,12 +98,14 @@ func (r *Results) writeWrites(p *page, f Form) {
 		}
 		cells := []string{pair("%.0f", Writes.toConsumers)}
 		for kind := followsSession; kind <= followsEverything; kind++ {
-			cells = append(cells, pair("%.2f", func(w Writes) float64 { return w[kind] / float64(counts[kind]) }))
+			cell := ""
+			if counts[kind] > 0 {
+				cell = pair("%.2f", func(w Writes) float64 { return w[kind] / float64(counts[kind]) })
+			}
+			cells = append(cells, cell)
 		}
-		pongs, calls := "", ""
-		if f == Deployed {
-			pongs = at.p99(func(p Point) Latency { return p.Pongs })
-		}
+		pongs := at.p99(func(p Point) Latency { return p.Pongs })
+		calls := ""
 		if s.isRelay() {
 			calls = fmt.Sprintf("%.0f", at.median(func(p Point) float64 { return p.WriteCalls }))
 		}
@@ -121,7 +132,7 @@ func (r *Results) writeHighest(p *page, curves []*Curve) {
 		if at, ok := lastAt(c.Points, c.Highest); ok {
 			cells = steps{at}.cells()
 		}
-		p.linef("%s| %s | %s | %s | %s |", head, serverNamed(c.Server).title, highest.text("%.0f"), failed, cells)
+		p.linef("%s| %s | %s | %s | %s |", head, c.Form.server(c.Server).title, highest.text("%.0f"), failed, cells)
 		head = ""
 	}
 }

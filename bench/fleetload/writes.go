@@ -34,7 +34,7 @@ func (s Shape) groupOf(p part, agent int, fleets bool) group {
 // neededWrites returns the writes of a server that holds each routine event for
 // the whole delay, unless an urgent one takes it along. One that is late needs fewer.
 func (s *stage) neededWrites(first int, rate float64, length time.Duration) (w Writes) {
-	shape, fleets := shapeOf(s.options.Consumers), s.form == Deployed
+	shape, fleets := s.form.shape(s.options.Consumers), s.form.isDeployed()
 	sizes := map[group]float64{}
 	for i := range shape.connections() {
 		r := shape.role(i)
@@ -43,8 +43,8 @@ func (s *stage) neededWrites(first int, rate float64, length time.Duration) (w W
 		}
 		sizes[shape.groupOf(r.part, r.agent, fleets)]++
 	}
-	held := int(rate * delay.Seconds()) // the delay, in events
-	open := map[group]int{}             // the first event that is too late for a batch
+	held := int(rate * s.form.delay().Seconds()) // the delay, in events
+	open := map[group]int{}                      // the first event that is too late for a batch
 	for i := range eventsIn(length, rate) {
 		cue, _, _ := shape.cue(first + i)
 		for p := followsSession; p <= followsEverything; p++ {
@@ -61,7 +61,7 @@ func (s *stage) neededWrites(first int, rate float64, length time.Duration) (w W
 			}
 		}
 	}
-	if fleets {
+	if s.form == Deployed {
 		w[publishes] = rate // pongs
 	}
 	return w

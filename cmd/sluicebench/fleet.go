@@ -27,12 +27,16 @@ under 100 ms. The servers alternate for three rounds. Then one fleet floods, as 
 Writes fleet.md, fleet.json and fleet.svg to the --out directory.
 
 The forms are deployed (TLS, tokens, a history, compression and pings), and plain and
-tls, which are in memory. The servers are sluice-delay, bun-delay and bun-deflate, and
-on request sluice, bun, nats and centrifugo, which have no deployed form. "make peers"
-installs the peers; missing ones are skipped. A part is a server, a form, SERVER-FORM
-or flood.
+tls, which are in memory. The form streams is deployed too, with another load: 500
+agents of one fleet send events of 300 bytes without pings, each to two viewers with
+a delay of 50 ms. Its p99 must stay under 250 ms.
+
+The servers are sluice-delay, bun-delay and bun-deflate, and on request sluice, bun,
+nats and centrifugo, which run only in memory. "make peers" installs the peers;
+missing ones are skipped. A part is a server, a form, SERVER-FORM or flood.
 
    sluicebench fleet --only deployed
+   sluicebench fleet --only streams
    sluicebench fleet --only '*'
    sluicebench fleet --only sluice-delay-deployed --rates 1000 --step 8s --profile
    sluicebench fleet --only sluice-delay-plain --consumers 1000000`

@@ -9,6 +9,9 @@
 // With BENCH_FLEETS, nobody sees beyond their team: "all" is the team's topic, and
 // each team has its own topic for questions. With BENCH_COMPRESS, long batches are
 // compressed for the consumers that offer it.
+//
+// With BENCH_SESSIONS_ONLY, every consumer follows a session, so no other topic
+// is published.
 
 /** @typedef {import("bun").ServerWebSocket<{topic: string | null}>} Socket */
 /** @typedef {{type: string, session: string, team: string, severity?: string, t?: number}} AgentEvent */
@@ -18,6 +21,7 @@ const { BENCH_CERT: cert, BENCH_KEY: key } = process.env;
 const delay = Number(process.env.BENCH_DELAY_MS ?? 0);
 const fleets = Boolean(process.env.BENCH_FLEETS);
 const compress = Boolean(process.env.BENCH_COMPRESS);
+const sessionsOnly = Boolean(process.env.BENCH_SESSIONS_ONLY);
 const fullLength = 64 * 1024;
 // A single event shrinks too little to pay for its compression.
 const compressedLength = 1024;
@@ -85,6 +89,10 @@ const server = Bun.serve({
       }
       const question = event.type === "attention.requested";
       const urgent = question || event.severity === "error" || event.severity === "critical";
+      if (sessionsOnly) {
+        send(event.session, text, urgent);
+        return;
+      }
       if (question) send(fleets ? `questions.${event.team}` : "questions", text, urgent);
       send(event.session, text, urgent);
       send(event.team, text, urgent);
