@@ -357,7 +357,7 @@ bench-fleet: build bun
 	$(FLEET)
 
 .PHONY: bench-streams
-bench-streams: build bun ## measure only the streams of "make bench" (4 minutes)
+bench-streams: build bun ## measure only the streams of "make bench" (5 minutes)
 	$(FLEET) --only streams
 
 .PHONY: bench-fleet-all

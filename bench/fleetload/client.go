@@ -38,7 +38,9 @@ type share struct {
 type order struct {
 	First, Events int
 	Rate          float64
+	AskEvery      int // as in offer
 	Start         time.Time
+	Settle        time.Duration
 	Drain         time.Duration
 	Profile       string // file for a CPU profile of the first process, "" for none
 }
@@ -129,7 +131,8 @@ func trusting(certFile string) (*tls.Config, error) {
 }
 
 func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) (_ *load.Tally, err error) {
-	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Drain: o.Drain}
+	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Settle: o.Settle, Drain: o.Drain}
+	e.askEvery = o.AskEvery
 	for i := range script.Events {
 		script.Events[i], _, _ = e.draw(o.First + i)
 	}

@@ -4,7 +4,9 @@
 //
 // For each server, [Form] and round, [Run] connects the fleet once, measures fixed
 // rates, and searches for the highest rate at which routine events and questions
-// stay within their limits. It then measures the first row of the [Table].
+// stay within their limits. A deployed server then gets an [Overload]. Last, Run
+// measures the first row of the [Table].
+//
 // The form [Streams] has another load: agents that send text, each to two viewers.
 //
 // [Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet

@@ -36,6 +36,7 @@ type events struct {
 	shape    Shape
 	patterns [load.Lanes][][]byte // the members that follow the head, and the brace
 	seq      []int64              // the next of each session
+	askEvery int                  // as in offer, for the step that is being played
 }
 
 func newEvents(s Shape) (*events, error) {
@@ -93,7 +94,7 @@ func patternOf(text []byte) (pattern []byte, lane uint8, err error) {
 
 // draw returns the event with a number: the same in every process.
 func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) {
-	cue, choice, random := e.shape.cue(number)
+	cue, choice, random := e.shape.cue(number, e.askEvery)
 	patterns := e.patterns[cue.Lane]
 	pattern = patterns[choice%uint64(len(patterns))]
 	cue.MinBytes = uint16(minHeadBytes + len(pattern))
@@ -101,7 +102,8 @@ func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) 
 }
 
 // cue returns an event's agent and kind, and random numbers for its pattern and id.
-func (s Shape) cue(number int) (cue load.Cue, pattern, id uint64) {
+// askEvery is as in offer.
+func (s Shape) cue(number, askEvery int) (cue load.Cue, pattern, id uint64) {
 	switch {
 	case s.Streams: // all are routine
 	case number%questionEvery == questionEvery/2:
@@ -112,7 +114,11 @@ func (s Shape) cue(number int) (cue load.Cue, pattern, id uint64) {
 	var r rand.PCG
 	r.Seed(uint64(number), uint64(load.Mark(number)))
 	pattern = r.Uint64()
-	cue.Source = int32(r.Uint64() % uint64(s.Agents))
+	agent := r.Uint64()
+	cue.Source = int32(agent % uint64(s.Agents))
+	if askEvery > 0 {
+		cue = s.quietCue(number, askEvery, cue.Lane, agent)
+	}
 	return cue, pattern, r.Uint64()
 }
 

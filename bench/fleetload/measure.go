@@ -21,30 +21,39 @@ const (
 func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 	defer s.close()
 	o := s.options
-	step := func(rate float64, length time.Duration, searching bool) (Point, error) {
-		p, err := c.undisturbed(searching, func() (Point, error) { return s.step(ctx, rate, length) })
-		if errors.Is(err, scenario.ErrUnavailable) {
-			err = fmt.Errorf("%s is not installed", s.server.title)
-		}
-		return p, err
-	}
-	fixed := func(length time.Duration, rates ...float64) error {
-		for _, rate := range rates {
-			p, err := step(rate, length, false)
-			if err != nil {
-				return err
-			}
-			c.Fixed = append(c.Fixed, p)
-		}
-		return nil
-	}
 	if len(o.Rates) > 0 {
-		return fixed(o.Step, o.Rates...)
+		err := s.fixed(ctx, c, o.Step, o.Rates)
+		if err != nil || !o.Overload {
+			return err
+		}
+		return s.overload(ctx, c, c.Fixed[len(c.Fixed)-1])
 	}
 	// These come first, so that an overload leaves nothing behind in them.
-	if err := fixed(2*o.Step, s.form.fixedRates()...); err != nil {
+	if err := s.fixed(ctx, c, o.longStep(), s.form.fixedRates()); err != nil {
 		return err
 	}
+	if err := s.search(ctx, c, earlier); err != nil {
+		return err
+	}
+	highest, _ := lastAt(c.Points, c.Highest)
+	return s.overload(ctx, c, highest)
+}
+
+// fixed adds a step at each rate.
+func (s *stage) fixed(ctx context.Context, c *Curve, length time.Duration, rates []float64) error {
+	for _, rate := range rates {
+		p, err := s.try(ctx, c, offer{rate: rate, length: length}, false)
+		if err != nil {
+			return err
+		}
+		c.Fixed = append(c.Fixed, p)
+	}
+	return nil
+}
+
+// search finds the highest sustained rate.
+func (s *stage) search(ctx context.Context, c, earlier *Curve) error {
+	o := s.options
 	from, began := origin{s.server.firstRate, 2}, time.Now()
 	if earlier != nil && earlier.Highest > 0 {
 		from = origin{earlier.Highest, precision * precision}
@@ -54,12 +63,45 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 		if rate == 0 {
 			return nil
 		}
-		p, err := step(rate, o.Step, true)
+		p, err := s.try(ctx, c, offer{rate: rate, length: o.Step}, true)
 		if err != nil {
 			return err
 		}
 		c.add(p)
 	}
+}
+
+// overload offers a deployed server more than in its highest step, if it has one.
+func (s *stage) overload(ctx context.Context, c *Curve, highest Point) error {
+	if !s.form.isDeployed() || highest.Deliveries == 0 {
+		return nil
+	}
+	p, err := s.try(ctx, c, overloadOf(highest.Rate, s.options.longStep()), false)
+	if err != nil {
+		return err
+	}
+	c.Overload = &Overload{Step: p, Highest: float64(highest.Deliveries) / s.options.Step.Seconds()}
+	return nil
+}
+
+// try measures a step that the hypervisor does not disturb.
+func (s *stage) try(ctx context.Context, c *Curve, of offer, searching bool) (Point, error) {
+	p, err := c.undisturbed(searching, func() (Point, error) { return s.step(ctx, of) })
+	if errors.Is(err, scenario.ErrUnavailable) {
+		err = fmt.Errorf("%s is not installed", s.server.title)
+	}
+	return p, err
+}
+
+// planned returns how long a round takes if the search uses its budget, and the server
+// keeps its highest rate in the overload. Starting and connecting are not in it.
+func (s *stage) planned() time.Duration {
+	o := s.options
+	sum := o.warmUpLength() + time.Duration(len(s.form.fixedRates()))*o.longStep() + o.Budget
+	if s.form.isDeployed() {
+		sum += time.Duration(overloadFactor * float64(o.longStep()))
+	}
+	return sum
 }
 
 // undisturbed plays a step, and again while the hypervisor disturbs it. It returns

@@ -207,7 +207,7 @@ func (s *stage) disturb(ctx context.Context, n *noise, a act, length time.Durati
 	if a.floods {
 		others.Go(func() { row.Rate, _, rateErr = s.noisyRates(func() { pause(ctx, length) }) })
 	}
-	row.Usual, playErr = s.play(ctx, s.options.usualRate(), length, true)
+	row.Usual, playErr = s.play(ctx, offer{rate: s.options.usualRate(), length: length}, true)
 	others.Wait()
 	actErr := stop()
 	row.GrowthBytes = growth()

@@ -50,6 +50,9 @@ type Point struct {
 	WriteCalls float64 `json:"write_calls"` // only of the relay
 	WakeUps    float64 `json:"wake_ups"`
 
+	// SteadyDeliveries are those of a second, from a fifth of the step to its end.
+	SteadyDeliveries float64 `json:"steady_deliveries_per_second"`
+
 	Deliveries int64 `json:"deliveries"`
 	Unread     int64 `json:"deliveries_only_counted"`
 	Unanswered int64 `json:"pings_unanswered"`

@@ -36,6 +36,9 @@ type Options struct {
 
 	// Rates, if any, replace the search.
 	Rates []float64
+	// Overload takes the last of Rates for the highest rate, and adds the overload
+	// that follows every search in a deployed form.
+	Overload bool
 
 	// Only selects parts: servers, forms, "flood", or patterns (path.Match) of
 	// SERVER-FORM. None means the servers with a delay, and the flood. For Neighbours
@@ -53,8 +56,8 @@ type Options struct {
 
 // The full run, and a smoke test with meaningless figures.
 var (
-	Standard = Options{Consumers: StandardConsumers, Rounds: 3, Step: 2500 * time.Millisecond, Budget: 30 * time.Second}
-	Quick    = Options{Consumers: MinConsumers, Clients: 2, Rounds: 1, Step: 300 * time.Millisecond, Rates: []float64{commonRate}}
+	Standard = Options{Consumers: StandardConsumers, Rounds: 3, Step: 2500 * time.Millisecond, Budget: 25 * time.Second}
+	Quick    = Options{Consumers: MinConsumers, Clients: 2, Rounds: 1, Step: 300 * time.Millisecond, Rates: []float64{commonRate}, Overload: true}
 )
 
 // Errors that callers may branch on.
@@ -81,6 +84,25 @@ type Results struct {
 func (o Options) WithRounds(n int) Options {
 	o.Rounds = n
 	return o
+}
+
+func (o *Options) warmUpLength() time.Duration { return min(o.Step, time.Second) }
+
+// longStep is the length of the steps that come before and after a search.
+func (o *Options) longStep() time.Duration { return 2 * o.Step }
+
+// floodStep is long enough for its questions.
+func (o *Options) floodStep() time.Duration { return 3 * o.Step }
+
+// planned returns the planned duration of a run whose searches have a budget.
+func (o *Options) planned(stages []*stage, flood bool) (sum time.Duration) {
+	for _, s := range stages {
+		sum += time.Duration(o.Rounds) * s.planned()
+	}
+	if flood { // two rows, and half a step alone
+		sum += 2*(o.warmUpLength()+o.floodStep()) + o.floodStep()/2
+	}
+	return sum.Round(time.Second)
 }
 
 func (o *Options) logf(format string, args ...any) {
@@ -110,7 +132,10 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 		return nil, err
 	}
 	r := &Results{Machine: report.Describe(), Shape: shape, Streams: streamsOf(o.Consumers), Clients: o.Clients, Step: o.Step}
-	r.Flood = Table{Shape: shape, Step: 3 * o.Step} // for enough questions
+	r.Flood = Table{Shape: shape, Step: o.floodStep()}
+	if len(o.Rates) == 0 && o.Budget > 0 {
+		o.logf("the steps are planned to take %v", o.planned(stages, flood))
+	}
 	var failed error
 	for round := 1; round <= o.Rounds; round++ {
 		for _, s := range stages {

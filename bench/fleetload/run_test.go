@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -63,6 +64,14 @@ func TestQuickRun(t *testing.T) {
 		if p := c.Fixed[0]; p.Writes.toConsumers() == 0 || p.Needed.toConsumers() == 0 || (p.Pongs.Max > 0) != (c.Form == Deployed) {
 			t.Errorf("the writes of %s, %s: %+v", c.Server, c.Form, p)
 		}
+		if (c.Overload != nil) != c.Form.isDeployed() {
+			t.Fatalf("the overload of %s, %s: %+v", c.Server, c.Form, c.Overload)
+		}
+		if o := c.Overload; o != nil {
+			if p := o.Step; !p.complete() || p.Rate != 1500 || p.Questions.Max == 0 || o.Highest < float64(999*readers) {
+				t.Errorf("the overload of %s, %s: %+v", c.Server, c.Form, o)
+			}
+		}
 	}
 	if rows := r.Flood.Rows; len(rows) != 2 || !rows[0].Usual.complete() || rows[1].Alone == 0 || rows[1].Fault != "" {
 		t.Errorf("the flood: %+v", rows)
@@ -91,6 +100,14 @@ func TestQuickRun(t *testing.T) {
 	text, _ = os.ReadFile(filepath.Join(dir, FilePlot))
 	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 7 || len(plot.Panels[3].Lines) != 2 {
 		t.Errorf("%v: %+v", err, plot)
+	}
+}
+
+func TestTheStandardRunLeavesTimeToConnectWithin20Minutes(t *testing.T) {
+	o := Standard
+	stages, flood, err := o.plan()
+	if got := o.planned(stages, flood); err != nil || got < 10*time.Minute || got > 18*time.Minute {
+		t.Errorf("planned: %v, %v", got, err)
 	}
 }
 

@@ -24,6 +24,9 @@ type Curve struct {
 	Discarded []Point `json:"discarded,omitempty"` // because the hypervisor disturbed them
 	Note      string  `json:"note,omitempty"`      // why it is missing or ended early
 
+	// Overload is nil in memory, and if no rate was sustained.
+	Overload *Overload `json:"overload,omitempty"`
+
 	// Highest is the highest sustained rate, and Failed the next that was tried.
 	// Either is 0 if there is none.
 	Highest float64 `json:"highest_rate"`

@@ -108,7 +108,7 @@ func (m Serial) record(ctx context.Context, o Options, dir string) (p profiles, 
 	var failed error
 	o.During = func(_, admin string) { failed = p.fetch(admin, dir, m.Length) }
 	for round := range m.Rounds + 1 {
-		point, err := s.play(ctx, m.Rate, m.Length, round > 0)
+		point, err := s.play(ctx, offer{rate: m.Rate, length: m.Length}, round > 0)
 		if err = errors.Join(err, failed); err != nil {
 			return p, err
 		}

@@ -62,7 +62,7 @@ func TestNeededWrites(t *testing.T) {
 	// A team has 50 events a second. One of 40 is urgent, so a batch lasts about 220 ms.
 	for server, want := range map[string]float64{sluiceDelay: 4.5, "sluice": 50} {
 		s := &stage{options: &Standard, server: serverNamed(server), form: Deployed}
-		w := s.neededWrites(0, commonRate, 20*time.Second)
+		w := s.neededWrites(0, offer{rate: commonRate, length: 20 * time.Second})
 		if got := w[followsTeam] / 3800; math.Abs(got-want) > 0.2 || w[publishes] != commonRate {
 			t.Errorf("%s: %.2f writes to a consumer of a team, want %v: %v", server, got, want, w)
 		}

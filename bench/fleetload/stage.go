@@ -48,6 +48,16 @@ type stage struct {
 	next    int       // the number of the next event
 }
 
+// offer is what the agents publish in a step.
+type offer struct {
+	rate   float64
+	length time.Duration
+
+	// askEvery is 0 for the usual events. In an overload, one event in that many is
+	// a quiet agent's question.
+	askEvery int
+}
+
 // client is a process that runs Client.
 type client struct {
 	cmd     *exec.Cmd
@@ -100,7 +110,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 }
 
 func (s *stage) warmUp(ctx context.Context) error {
-	warmUp, err := s.play(ctx, s.server.firstRate/2, min(s.options.Step, time.Second), false)
+	warmUp, err := s.play(ctx, offer{rate: s.server.firstRate / 2, length: s.options.warmUpLength()}, false)
 	if err == nil && !warmUp.complete() {
 		err = fmt.Errorf("the warm-up failed: %s", warmUp)
 	}
@@ -159,18 +169,18 @@ func (s *stage) close() {
 
 // step measures one rate, on a new server if the last step left a backlog
 // (FLEETLOAD-1).
-func (s *stage) step(ctx context.Context, rate float64, length time.Duration) (Point, error) {
+func (s *stage) step(ctx context.Context, of offer) (Point, error) {
 	if s.clients == nil {
 		if err := s.open(ctx); err != nil {
 			return Point{}, err
 		}
 	}
 	first := s.next
-	p, err := s.play(ctx, rate, length, true)
+	p, err := s.play(ctx, of, true)
 	if err != nil {
 		return p, err
 	}
-	p.Needed = s.neededWrites(first, rate, length)
+	p.Needed = s.neededWrites(first, of)
 	s.options.logf("%-21s %s", s.label(), p)
 	if !p.complete() {
 		s.close()
@@ -180,8 +190,10 @@ func (s *stage) step(ctx context.Context, rate float64, length time.Duration) (P
 
 // play has the clients publish at a rate. The server's CPU time counts until the
 // last delivery.
-func (s *stage) play(ctx context.Context, rate float64, length time.Duration, measured bool) (Point, error) {
-	o := order{First: s.next, Events: eventsIn(length, rate), Rate: rate, Drain: maxDrain}
+func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error) {
+	rate, length := of.rate, of.length
+	o := order{First: s.next, Events: eventsIn(length, rate), Rate: rate, AskEvery: of.askEvery, Drain: maxDrain}
+	o.Settle = length / 5 // until the first batches fall due, a server delivers less
 	if s.act != "" {
 		o.Drain = noisyDrain
 	}
@@ -208,6 +220,7 @@ func (s *stage) play(ctx context.Context, rate float64, length time.Duration, me
 	serverAfter, clientAfter := s.cpu()
 	p := pointOf(rate, length, t)
 	p.form = s.form
+	p.SteadyDeliveries = float64(t.Steady) / (length - o.Settle).Seconds()
 	p.ServerCores = max(0, serverAfter-serverBefore).Seconds() / length.Seconds()
 	p.ClientCores = (clientAfter - clientBefore).Seconds() / length.Seconds()
 	p.Stolen = load.ReadTicks().StolenSince(ticks)

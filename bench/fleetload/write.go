@@ -95,6 +95,7 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	p.linef("CPU is in cores. Memory is resident, and the relay's includes the events of earlier steps, which it keeps for replay.")
 	r.writeGoals(&p)
 	r.writeCaveats(&p)
+	r.writeOverloads(&p)
 	if len(r.Flood.Rows) > 0 || slices.ContainsFunc(r.Curves, func(c *Curve) bool { return c.Form != Streams }) {
 		r.describeFleet(&p)
 	}

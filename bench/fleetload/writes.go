@@ -1,8 +1,6 @@
 package fleetload
 
 import (
-	"time"
-
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
@@ -33,7 +31,8 @@ func (s Shape) groupOf(p part, agent int, fleets bool) group {
 
 // neededWrites returns the writes of a server that holds each routine event for
 // the whole delay, unless an urgent one takes it along. One that is late needs fewer.
-func (s *stage) neededWrites(first int, rate float64, length time.Duration) (w Writes) {
+func (s *stage) neededWrites(first int, of offer) (w Writes) {
+	rate, length := of.rate, of.length
 	shape, fleets := s.form.shape(s.options.Consumers), s.form.isDeployed()
 	sizes := map[group]float64{}
 	for i := range shape.connections() {
@@ -46,7 +45,7 @@ func (s *stage) neededWrites(first int, rate float64, length time.Duration) (w W
 	held := int(rate * s.form.delay().Seconds()) // the delay, in events
 	open := map[group]int{}                      // the first event that is too late for a batch
 	for i := range eventsIn(length, rate) {
-		cue, _, _ := shape.cue(first + i)
+		cue, _, _ := shape.cue(first+i, of.askEvery)
 		for p := followsSession; p <= followsEverything; p++ {
 			if p == followsQuestions && cue.Lane != laneQuestion {
 				continue

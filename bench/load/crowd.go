@@ -150,8 +150,7 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 		t.Reads++
 		t.Bytes += int64(len(b))
 		t.Corrupt += f.corrupt
-		w.deliver(s, f.numbers, now()-w.base)
-		w.count(s, f.unread)
+		w.receive(s, f, now()-w.base)
 	}
 	if s.publishes && w.script.Ping != nil {
 		w.answered(w.outboxes[s.from], bytes.Count(b, w.script.Pong))
@@ -169,6 +168,16 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 		w.flush(o)
 	default:
 		_, _ = cn.send(f.replies)
+	}
+}
+
+// receive accounts for the events of a consumer's read, at a time since the start.
+func (w *Crowd) receive(s *seat, f *found, at int64) {
+	before := w.tally.Deliveries
+	w.deliver(s, f.numbers, at)
+	w.count(s, f.unread)
+	if at >= int64(w.script.Settle) && float64(at) < float64(len(w.script.Events))*w.interval {
+		w.tally.Steady += w.tally.Deliveries - before
 	}
 }
 

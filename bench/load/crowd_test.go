@@ -43,6 +43,21 @@ func TestCrowdChecksEachSourcesOrder(t *testing.T) {
 	f("of another lane", 2, Tally{Deliveries: 1, Foreign: 1}, 10, 12)
 }
 
+func TestSteadyLeavesOutTheStartAndTheBacklog(t *testing.T) {
+	for at, want := range map[time.Duration]int64{0: 0, time.Millisecond: 3, 4*time.Millisecond - 1: 3, 4 * time.Millisecond: 0} {
+		s := crowdScript()
+		s.Settle = time.Millisecond
+		w := Crowd{script: &s, tally: NewTally(), last: make([]int32, 3), interval: 1e9 / s.Rate}
+		read := found{numbers: []int64{int64(Mark(10)), int64(Mark(10)), int64(Mark(11))}, unread: 1}
+		w.receive(&seat{count: 3, lanes: 3, due: 4}, &read, int64(at))
+		sum := NewTally()
+		sum.Merge(w.tally)
+		if sum.Steady != want || sum.Deliveries != 3 {
+			t.Errorf("at %v: %d of %d deliveries, want %d of 3", at, sum.Steady, sum.Deliveries, want)
+		}
+	}
+}
+
 func TestCrowdPlaysAScript(t *testing.T) {
 	for _, dropped := range []int64{0, 1} {
 		h := newHub(t)

@@ -45,6 +45,9 @@ type Script struct {
 	// Linger is how long after the last event the crowd reads in any case.
 	Linger time.Duration
 
+	// Settle is how long after Start the count of Tally.Steady begins.
+	Settle time.Duration
+
 	// Last, if not nil, gets the latency of each event's last delivery. It is as
 	// long as Events.
 	Last []time.Duration
@@ -65,6 +68,10 @@ type Tally struct {
 	Reads, Bytes     int64 // of consumers
 	Unread           int64 // deliveries that were only counted; they have no latency
 	Unanswered       int64 // pings
+
+	// Steady are the deliveries that arrived from Script.Settle until the script's
+	// events were all due. A backlog that arrives later is not among them.
+	Steady int64
 
 	// Segments are the TCP segments with data that each group received. On loopback
 	// that is one for each write of the server, unless it is tens of kilobytes long.
@@ -95,6 +102,7 @@ func NewTally() *Tally {
 func (t *Tally) Merge(o *Tally) {
 	t.Owed += o.Owed
 	t.Deliveries += o.Deliveries
+	t.Steady += o.Steady
 	t.Reads += o.Reads
 	t.Bytes += o.Bytes
 	t.Repeated += o.Repeated

@@ -14,15 +14,17 @@ import (
 )
 
 const (
-	fleetClient = "fleet-client"
-	flagRate    = "rate"
-	flagStep    = "step"
+	fleetClient  = "fleet-client"
+	flagOverload = "overload"
+	flagRate     = "rate"
+	flagStep     = "step"
 )
 
 const fleetHelp = `2,000 agents in 20 teams publish single events to 10,000 consumers. For each
 server and form, it measures CPU, bytes and writes at fixed rates, and finds the
 highest rate at which the p99 of routine events stays under 1 s and that of questions
-under 100 ms. The servers alternate for three rounds. Then one fleet floods, as in
+under 100 ms. A deployed server is then offered 1.5 times its highest rate. The servers
+alternate for three rounds. Then one fleet floods, as in
 "sluicebench neighbours --only sockets".
 Writes fleet.md, fleet.json and fleet.svg to the --out directory.
 
@@ -37,6 +39,7 @@ missing ones are skipped. A part is a server, a form, SERVER-FORM or flood.
 
    sluicebench fleet --only deployed
    sluicebench fleet --only streams
+   sluicebench fleet --only sluice-delay-streams --rates 30000 --overload
    sluicebench fleet --only '*'
    sluicebench fleet --only sluice-delay-deployed --rates 1000 --step 8s --profile
    sluicebench fleet --only sluice-delay-plain --consumers 1000000`
@@ -56,6 +59,7 @@ func (a *app) fleetCommand() *cli.Command {
 		&cli.IntFlag{Name: "consumers", Value: fleetload.StandardConsumers, Usage: "scale the fleet to `N` consumers"},
 		&cli.IntFlag{Name: "clients", Usage: "`N` client processes", DefaultText: "half the cores"},
 		&cli.FloatSliceFlag{Name: flagRate, Aliases: []string{"rates"}, Usage: "measure these comma-separated `RATES`, in events a second, instead of searching; one round unless --rounds is given"},
+		&cli.BoolFlag{Name: flagOverload, Usage: "with --rates, take the last for the highest rate, and offer deployed servers 1.5 times as much"},
 		&cmdline.DurationFlag{Name: flagStep, Value: fleetload.Standard.Step, Usage: "`DURATION` of each rate"},
 		&cli.BoolFlag{Name: "profile", Usage: "also write profiles of the relay and the client, for each part's last step"},
 	)
@@ -86,6 +90,9 @@ func (a *app) runFleet(ctx context.Context, cmd *cli.Command) (*fleetload.Result
 	if cmd.IsSet(flagRate) {
 		o.Rates = cmd.FloatSlice(flagRate)
 		o.Rounds = max(cmd.Int(flagRounds), 1)
+	}
+	if cmd.IsSet(flagOverload) {
+		o.Overload = cmd.Bool(flagOverload)
 	}
 	if cmd.IsSet(flagStep) {
 		o.Step = cmd.Duration(flagStep)

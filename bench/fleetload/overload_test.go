@@ -1,0 +1,66 @@
+package fleetload
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestQuietAgentsAskAllQuestionsAndSendNothingElse(t *testing.T) {
+	for _, s := range []Shape{shapeOf(StandardConsumers), shapeOf(MinConsumers), streamsOf(StandardConsumers), streamsOf(MinConsumers)} {
+		of := overloadOf(8000, 5*time.Second)
+		questions := 0
+		asked, others := map[int32]int{}, map[int32]int{}
+		for n := range eventsIn(of.length, of.rate) {
+			cue, _, _ := s.cue(n, of.askEvery)
+			if cue.Source < 0 || int(cue.Source) >= s.Agents {
+				t.Fatalf("%+v: agent %d", s, cue.Source)
+			}
+			if cue.Lane == laneQuestion {
+				asked[cue.Source]++
+				questions++
+			} else {
+				others[cue.Source]++
+			}
+		}
+		if of.rate != 12_000 || questions != 200 || len(asked)+len(others) != s.Agents || len(asked) != max(1, s.Agents/20) {
+			t.Errorf("%+v at %v: %d questions, %d quiet agents, %d others", s, of.rate, questions, len(asked), len(others))
+		}
+		for agent, n := range asked {
+			if others[agent] > 0 || n != questions/len(asked) {
+				t.Errorf("%+v: agent %d has %d questions and %d other events", s, agent, n, others[agent])
+			}
+		}
+	}
+}
+
+func TestOverloadCountsTheRoundsThatMetEachGoal(t *testing.T) {
+	r := Results{Streams: streamsOf(StandardConsumers)}
+	add := func(delivered float64, questions time.Duration, missing int64) {
+		c := &Curve{Server: sluiceDelay, Form: Streams, Round: len(r.Curves) + 1}
+		c.add(Point{Rate: 1000})
+		step := Point{Rate: 1500, SteadyDeliveries: delivered, Questions: Latency{P99: questions}, Missing: missing}
+		c.Overload = &Overload{Step: step, Highest: 2000}
+		r.Curves = append(r.Curves, c)
+	}
+	add(1800, 250*time.Millisecond, 0)
+	add(2200, 251*time.Millisecond, 0)
+	add(1000, 10*time.Millisecond, 7) // the missing ones may be questions
+	var page strings.Builder
+	if err := r.WriteMarkdown(&page); err != nil {
+		t.Fatal(err)
+	}
+	const want = "| Streams | Sluice, delay=50ms | 1500 | 1800 | 0.90 (0.50 to 1.10) | 2 of 3 rounds | 250 (10 to 251) | 1 of 3 rounds | 0.0 ms | 7 deliveries missing"
+	if !strings.Contains(page.String(), want) {
+		t.Errorf("want %q:\n%s", want, &page)
+	}
+}
+
+func TestNoOverloadWithoutASustainedRate(t *testing.T) {
+	s := &stage{options: &Standard, server: Streams.server(sluiceDelay), form: Streams}
+	var c Curve
+	err := s.overload(t.Context(), &c, Point{})
+	if err != nil || c.Overload != nil {
+		t.Errorf("%+v, %v", c.Overload, err)
+	}
+}
