@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -160,7 +161,14 @@ func (t team) checkSecondText(s agenttest.Session, win *agenttest.Window) {
 	t.as("alice/adapter", 0, "", "emit", t.file(closing, second))
 	t.as("alice", 0, "git log -10", "sessions", "--json")
 
-	t.as("alice", 3, "the agent did not ask", respond(q, "--option", "allow")...)
+	t.as("alice", 3, "more than one text", respond(q, "--option", "allow")...)
+	// A client that sees only the second text sends its digest, and then the adapter decides.
+	digest, err := aep.DigestOf([]byte(second.Data))
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer := `{"answer":{"option":"allow"},"sluicedigests":["` + digest + `"]}`
+	t.as("alice", 3, "the agent did not ask", respond(q, "--data", answer)...)
 	if rejected := s.AwaitEvent("control.rejected"); !strings.Contains(rejected.JSON, `"sluicereason":"question-differs"`) {
 		t.Errorf("%s", rejected.JSON)
 	}
