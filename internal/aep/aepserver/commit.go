@@ -13,7 +13,7 @@ func (s *Surface) ShareCommits() { s.store.ShareCommits(max(s.cfg.Delay, s.cfg.M
 // OnHeldInput implements serve.HoldHandler.
 func (k *socket) OnHeldInput() { k.hurryCommit() }
 
-// hurryCommit ends the wait of the socket's event, if it has one that waits.
+// hurryCommit ends the wait of the socket's events, if it has any.
 func (k *socket) hurryCommit() {
 	if k.unstoredBytes > 0 && k.s.store.SharesCommits() {
 		k.s.store.Hurry(k.w.Worker)

@@ -2,11 +2,13 @@ package aepserver
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -76,6 +78,61 @@ func TestQuietSocketsShareACommit(t *testing.T) {
 	})
 }
 
+// padded is a routine event with that many more bytes.
+func padded(seq uint64, bytes int) string {
+	return strings.Replace(routine(seq), `{`, `{"pad":"`+strings.Repeat("x", bytes)+`",`, 1)
+}
+
+// Covers R1910.
+func TestAStreamOfEventsSharesCommits(t *testing.T) {
+	withSharedCommits(t, func(t *testing.T, r *rig) {
+		w := r.joinAs("blue")
+		for seq := range uint64(100) {
+			w.say(routine(seq))
+			r.elapse(5 * time.Millisecond)
+		}
+		if stats := r.journal.Stats(); stats.Batches != 20 || stats.Records != 100 {
+			t.Errorf("%d commits have %d events, want 20 and 100", stats.Batches, stats.Records)
+		}
+	})
+}
+
+// Covers R803, R1910.
+func TestEventsPassAPingThatWaits(t *testing.T) {
+	for name, pings := range map[string]int{"a few pings": 3, "more than can be owed": 3 * maxOwedPongs} {
+		t.Run(name, func(t *testing.T) {
+			withSharedCommits(t, func(t *testing.T, r *rig) {
+				w := r.joinAs("blue")
+				var want string
+				for i := range pings {
+					w.say(routine(uint64(i)), fmt.Sprintf(`{"type":"ping","t":%d}`, i))
+					want += string(entry.TextFrame(fmt.Appendf(nil, `{"type":"pong","t":%d}`, i)))
+				}
+				r.elapse(history.SharedWait)
+				if got := w.text(); got != want {
+					t.Errorf("got %q, want %q", got, want)
+				}
+				if commits := r.journal.Stats().Batches; pings <= maxOwedPongs && commits != 1 {
+					t.Errorf("%d commits", commits)
+				}
+			})
+		})
+	}
+}
+
+// Covers R803.
+func TestARefusalDoesNotOvertakeAPong(t *testing.T) {
+	withSharedCommits(t, func(t *testing.T, r *rig) {
+		w := r.joinAs("blue")
+		w.say(routine(1), pingText, "{", "[", routine(2), pingText)
+		r.elapse(history.SharedWait)
+		types := regexp.MustCompile(`pong|error`).FindAllString(w.text(), -1)
+		if got := strings.Join(types, " "); got != "pong error error pong" {
+			t.Errorf("got %s", got)
+		}
+	})
+}
+
 // Covers R1910.
 func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
@@ -94,17 +151,19 @@ func TestWhatEndsTheWaitForACommit(t *testing.T) {
 		return func(r *rig, _ *wire) { r.joinAs("blue").say(event) }
 	}
 	for name, act := range map[string]func(*rig, *wire){
-		"another event":        func(_ *rig, w *wire) { w.say(routine(2)) },
-		"input after the ping": func(_ *rig, w *wire) { w.say(pingText, routine(2)) },
-		"a frame":              func(_ *rig, w *wire) { w.say(`{"type":"roster"}`) },
-		"a command":            func(_ *rig, w *wire) { w.say(pauseOf("ann", "nobody")) },
-		"a close":              func(_ *rig, w *wire) { w.send(closeFrame) },
-		"a request":            func(r *rig, _ *wire) { r.answerToPost("red", routine(1)) },
-		"a replay":             func(r *rig, _ *wire) { r.surface.store.CatchUp(func(error) {}) },
-		"a shutdown":           func(r *rig, _ *wire) { r.surface.SealRequests() },
-		"a low-latency reader": func(r *rig, _ *wire) { r.joinAs("wall", `{"type":"subscribe","delay":"0"}`) },
-		"an error":             other(strings.Replace(routine(2), `{`, `{"severity":"error",`, 1)),
-		"an answer":            other(relaytest.Event{ID: "a", Session: "s", Seq: 2, Type: "attention.answered"}.JSON()),
+		"a ping after many events": func(_ *rig, w *wire) { w.say(padded(2, awaitedBytes), pingText) },
+		"a full batch":             func(_ *rig, w *wire) { w.say(padded(2, 50<<10), padded(3, 50<<10), padded(4, 50<<10)) },
+		"a refusal after a ping":   func(_ *rig, w *wire) { w.say(pingText, "{") },
+		"input after a Ping":       func(_ *rig, w *wire) { w.send(clientFrame(relaytest.OpPing, "")); w.say(routine(2)) },
+		"a frame":                  func(_ *rig, w *wire) { w.say(`{"type":"roster"}`) },
+		"a command":                func(_ *rig, w *wire) { w.say(pauseOf("ann", "nobody")) },
+		"a close":                  func(_ *rig, w *wire) { w.send(closeFrame) },
+		"a request":                func(r *rig, _ *wire) { r.answerToPost("red", routine(1)) },
+		"a replay":                 func(r *rig, _ *wire) { r.surface.store.CatchUp(func(error) {}) },
+		"a shutdown":               func(r *rig, _ *wire) { r.surface.SealRequests() },
+		"a low-latency reader":     func(r *rig, _ *wire) { r.joinAs("wall", `{"type":"subscribe","delay":"0"}`) },
+		"an error":                 other(strings.Replace(routine(2), `{`, `{"severity":"error",`, 1)),
+		"an answer":                other(relaytest.Event{ID: "a", Session: "s", Seq: 2, Type: "attention.answered"}.JSON()),
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSharedCommits(t, func(t *testing.T, r *rig) {

@@ -26,7 +26,6 @@ const (
 // onEvent handles the event that the worker has just scanned from msg: a command
 // is routed, any other event is published.
 func (k *socket) onEvent(msg []byte) {
-	k.hurryCommit()
 	sc := &k.w.scanner
 	ev, err := sc.Event()
 	if err != nil {
@@ -42,6 +41,7 @@ func (k *socket) onEvent(msg []byte) {
 		k.refuse(&aep.ErrorFrame{Code: control.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down"})
 		return
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
+		k.hurryCommit()
 		k.wait(forStored, msg)
 		return
 	case !isCommand && !k.s.store.Accepts(k.fleet):
@@ -174,7 +174,7 @@ func (k *socket) dropThrottled() {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	sub := store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}
-	sub.MayWait = k.unstoredBytes == 0 && k.s.store.MayWait(k.w.Worker, &k.pace, ev)
+	sub.MayWait = k.s.store.MayWait(k.w.Worker, &k.pace, ev, k.unstoredBytes > 0)
 	k.unstoredBytes += unstoredSize(ev)
 	k.chargeUnstored(ev, 1)
 	if k.s.store.SubmitOne(sub, ev) == store.Blocked {
@@ -193,10 +193,14 @@ func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUns
 func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)
 	k.chargeUnstored(ev, -1)
+	if err != nil && !errors.Is(err, history.ErrFull) {
+		k.owed = nil
+	}
 	switch {
 	case err == nil:
-		if k.unstoredBytes == 0 {
-			k.s.store.NoteServed(k.w.Worker, &k.pace)
+		k.sendOwed(unstoredSize(ev))
+		if k.unstoredBytes == 0 && k.waitsFor == forStored {
+			k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
 			k.wake(forStored)
 		}
 	case !k.peer.Receives():

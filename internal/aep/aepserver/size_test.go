@@ -12,7 +12,7 @@ func TestSizes(t *testing.T) {
 		name      string
 		got, most uintptr
 	}{
-		{"socket", unsafe.Sizeof(socket{}), 96},
+		{"socket", unsafe.Sizeof(socket{}), 112},
 		{"subscription, the engine's Sub included", unsafe.Sizeof(subscription{}), 112},
 		{"eventStream", unsafe.Sizeof(eventStream{}), 48},
 	} {

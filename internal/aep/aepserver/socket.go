@@ -55,6 +55,7 @@ type socket struct {
 	grant         *auth.Grant
 	subs          *subscription // newest first; usually just one
 	claimed       *claimed      // nil while it has claimed nothing
+	owed          *owedReplies  // nil until a ping has waited for events
 	unstoredBytes int32         // of its events that are submitted but not stored
 	ending        bool          // the relay shuts down
 	waitsFor      waitReason
@@ -99,7 +100,7 @@ func (k *socket) fail(why string, f *aep.ErrorFrame, code int, reason string) {
 // refuse sends an error frame.
 func (k *socket) refuse(f *aep.ErrorFrame) {
 	k.peer.NoteRefusal("aep error "+f.Code, "")
-	k.peer.Reply(entry.TextFrame(aep.AppendError(nil, f)))
+	k.replyAfterPongs(entry.TextFrame(aep.AppendError(nil, f)))
 }
 
 // refuseEvent sends an error frame and logs whose event is dropped. from is empty
@@ -147,10 +148,10 @@ func (k *socket) OnText(msg []byte) {
 	case isEventType(typ):
 		k.onEvent(msg)
 	case k.ending: // only events still count
+	case string(typ) == "ping":
+		k.onPing(msg)
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
-		if string(typ) != "ping" {
-			k.hurryCommit()
-		}
+		k.hurryCommit()
 		k.wait(forStored, msg)
 	default:
 		k.onFrame(typ, msg)
@@ -217,7 +218,7 @@ func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
 	})
 }
 
-// onFrame handles a message that is not an event.
+// onFrame handles a message that is neither an event nor a ping.
 func (k *socket) onFrame(typ, msg []byte) {
 	switch string(typ) {
 	case "subscribe":
@@ -239,15 +240,5 @@ func (k *socket) onFrame(typ, msg []byte) {
 		}
 	case "refresh":
 		k.onRefresh()
-	case "ping":
-		if k.s.sealed.Load() {
-			return // a pong would acknowledge the preceding events
-		}
-		t, _ := k.w.scanner.RawMember("t")
-		pong := aep.AppendPong(nil, t)
-		if k.Greeting.Load().Cursor { // R838
-			pong = append(k.s.store.Head().Append(append(pong[:len(pong)-1], `,"cursor":"`...)), `"}`...)
-		}
-		k.peer.Reply(entry.TextFrame(pong))
 	}
 }

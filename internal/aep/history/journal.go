@@ -86,20 +86,22 @@ type Journal struct {
 	jobs   *share.Turns
 	saver  saver
 
-	mu       sync.Mutex
-	state    State
-	head     Cursor        // placed, as of stats.Applied
-	longest  time.Duration // see TakeLongestCommit
-	stats    Stats
-	queue    []*waiter
-	due      bool        // the queue does not wait for shared
-	shared   *time.Timer // ends the wait of the queue's first submission
-	flight   *flight
-	barriers []*waiter   // wait for the next reading of the log's last number
-	asked    []*waiter   // wait for the current one
-	expiry   *time.Timer // nil unless armed
-	started  bool
-	closing  bool
+	mu      sync.Mutex
+	state   State
+	head    Cursor        // placed, as of stats.Applied
+	longest time.Duration // see TakeLongestCommit
+	stats   Stats
+	queue   []*waiter
+	due     bool        // the queue does not wait for shared
+	shared  *time.Timer // ends the wait of the queue's first submission
+	// sharedBytes is the size of the queue, while that is not due.
+	sharedBytes int
+	flight      *flight
+	barriers    []*waiter   // wait for the next reading of the log's last number
+	asked       []*waiter   // wait for the current one
+	expiry      *time.Timer // nil unless armed
+	started     bool
+	closing     bool
 }
 
 // New returns a Journal that does nothing until Start.

@@ -12,6 +12,10 @@ const recordCost = 512
 // SharedWait is how long a submission of EnqueueShared may wait for others (R1910).
 const SharedWait = 25 * time.Millisecond
 
+// sharedEnoughBytes ends that wait. It leaves room for what comes until the writer has
+// woken, which would otherwise overflow the batch and need a commit of its own.
+const sharedEnoughBytes = maxBatchBytes * 7 / 8
+
 // waiter is a submission or a barrier.
 type waiter struct {
 	records  []Record
@@ -114,7 +118,13 @@ func (j *Journal) submit(w *waiter, mayWait bool) error {
 		j.due = true
 	case len(j.queue) == 1:
 		j.due = false
+		j.sharedBytes = w.bytes
 		j.shared.Reset(SharedWait)
+	case !j.due:
+		j.sharedBytes += w.bytes
+		if j.sharedBytes >= sharedEnoughBytes {
+			j.flushLocked()
+		}
 	}
 	return nil
 }

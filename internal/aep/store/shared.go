@@ -9,13 +9,20 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// BusyStreak is how many events in a row must each follow the commit of the one before for
-// their socket to count as busy. Fewer are common: a tool ends, and the next one starts.
+// BusyStreak is how many events in a row must each follow the acknowledgement of the one
+// before for their socket to count as busy. Fewer are common: a tool ends, and the next one starts.
 const BusyStreak = 3
 
-// Pace says how quickly a socket's events follow their commits. Its address stands for the
-// socket. Owned by the socket's loop.
-type Pace struct{ streak uint8 }
+// followsWithin is how soon after an acknowledgement an event counts as waiting for it.
+const followsWithin = 2 * history.SharedWait
+
+// Pace says whether a socket awaits an acknowledgement before it sends more. Shared commits
+// would hold such a publisher to 40 round trips a second. Owned by the socket's loop.
+type Pace struct {
+	acknowledgedAt uint32 // in milliseconds since the loop began; it may wrap around
+	acknowledged   bool   // and no event has come since
+	streak         uint8
+}
 
 // ShareCommits lets routine events wait for a shared commit, if the default delay of
 // subscriptions has room for that (R1910). Call it before serving.
@@ -25,24 +32,31 @@ func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLate
 func (s *Store) SharesCommits() bool { return s.sharesCommits }
 
 // MayWait reports whether an event may wait for a shared commit (R1911). Call it once for each
-// event of a socket that has no other one unstored. Loop only.
-func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event) bool {
+// event of a socket. follows says that the socket has another one unstored. Loop only.
+func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event, follows bool) bool {
 	if !s.sharesCommits {
 		return false
 	}
-	if w.served.has(p, w.Loop().Now()) {
+	switch {
+	case p.acknowledged && w.millis()-p.acknowledgedAt < uint32(followsWithin.Milliseconds()):
 		p.streak = min(p.streak+1, BusyStreak)
-	} else {
+	case !follows:
 		p.streak = 0
 	}
+	p.acknowledged = false
 	return p.streak < BusyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.lowLatencyReaders.Load() == 0
 }
 
-// NoteServed records that all events of a socket are stored. Loop only.
-func (s *Store) NoteServed(w *Worker, p *Pace) {
+// NoteAcknowledged records that a socket has got an answer which waited for its events. Loop only.
+func (s *Store) NoteAcknowledged(w *Worker, p *Pace) {
 	if s.sharesCommits {
-		w.served.add(p, w.Loop().Now())
+		p.acknowledged = true
+		p.acknowledgedAt = w.millis()
 	}
+}
+
+func (w *Worker) millis() uint32 {
+	return uint32(w.Loop().Now().Sub(w.Loop().Began()).Milliseconds())
 }
 
 // IsLowLatency reports whether a reader's delay has no room for a shared commit: for the wait,
@@ -63,39 +77,5 @@ func (s *Store) NoteLowLatency(p *serve.Peer, lowLatency bool) {
 	case was && !lowLatency:
 		delete(w.lowLatency, p)
 		s.lowLatencyReaders.Add(-1)
-	}
-}
-
-// recentSockets holds each socket for one to two times history.SharedWait. A time in each
-// socket would move all of them to the next size class. Owned by a loop.
-type recentSockets struct {
-	current, previous map[*Pace]struct{}
-	since             time.Time // of current
-}
-
-func (r *recentSockets) add(p *Pace, now time.Time) {
-	r.advance(now)
-	if r.current == nil {
-		r.current = map[*Pace]struct{}{}
-	}
-	r.current[p] = struct{}{}
-}
-
-func (r *recentSockets) has(p *Pace, now time.Time) bool {
-	r.advance(now)
-	_, inCurrent := r.current[p]
-	_, inPrevious := r.previous[p]
-	return inCurrent || inPrevious
-}
-
-func (r *recentSockets) advance(now time.Time) {
-	switch age := now.Sub(r.since); {
-	case age >= 2*history.SharedWait:
-		r.current, r.previous = nil, nil
-		r.since = now
-	case age >= history.SharedWait:
-		r.current, r.previous = r.previous, r.current
-		clear(r.current)
-		r.since = r.since.Add(history.SharedWait)
 	}
 }

@@ -23,7 +23,6 @@ type Worker struct {
 	flushDue bool         // a flush of the journal is posted
 
 	lowLatency map[*serve.Peer]struct{} // see NoteLowLatency
-	served     recentSockets            // see NoteServed
 }
 
 // Attach returns a worker for each of the loops' own, in the same order. Call it once,
