@@ -9,8 +9,14 @@ import (
 	"strconv"
 	"time"
 
-	_ "modernc.org/sqlite" // the driver
+	"modernc.org/sqlite"
 )
+
+// A commit needs a file's data and size on the disk, but not its times, which would cost
+// another write. SQLite's own builds use fdatasync too.
+func init() {
+	_, _ = sqlite.Fdatasync(true) // macOS and Windows have none
+}
 
 // Conn is one connection with its prepared statements. One goroutine at a time.
 // Its errors have gone through Classify.
