@@ -247,3 +247,26 @@ func TestMakeDir(t *testing.T) {
 		}
 	}
 }
+
+func TestDataVersionShowsWhetherAnotherConnectionHasCommitted(t *testing.T) {
+	own, path := fresh(t, "journal_mode(WAL)")
+	wantErr(t, "create", own.Script("CREATE TABLE t (n)"), nil)
+	other := open(t, path)
+	f := func(between string, wantChange bool) {
+		t.Helper()
+		wantErr(t, "insert", own.Exec("INSERT INTO t VALUES (1)"), nil)
+		before, err := own.DataVersion()
+		wantErr(t, "version", err, nil)
+		wantErr(t, between, other.Script(between), nil)
+		wantErr(t, "begin", own.Begin(), nil)
+		defer own.Rollback()
+		after, err := own.DataVersion()
+		wantErr(t, "version", err, nil)
+		if changed := after != before; changed != wantChange {
+			t.Errorf("after %q: changed is %t", between, changed)
+		}
+	}
+	f("SELECT count(*) FROM t", false)
+	f("INSERT INTO t VALUES (2)", true)
+	f("INSERT INTO t VALUES (3); PRAGMA wal_checkpoint(TRUNCATE)", true)
+}

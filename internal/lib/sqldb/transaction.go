@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"modernc.org/sqlite"
 )
 
 // Begin starts a transaction and takes the write lock at once, so that its
@@ -21,6 +23,16 @@ func (c *Conn) Begin() error {
 // Rollback ends the transaction, which SQLite may have ended itself.
 func (c *Conn) Rollback() {
 	_ = c.Exec("ROLLBACK") // "no transaction is active" is the good case
+}
+
+// DataVersion returns a number that changes with each commit of this connection, and when a
+// transaction begins after a commit of any other. It costs far less than a query.
+func (c *Conn) DataVersion() (version uint32, err error) {
+	err = c.conn.Raw(func(driver any) (err error) {
+		version, err = driver.(sqlite.FileControl).FileControlDataVersion("main")
+		return err
+	})
+	return version, Classify(err)
 }
 
 // Transaction runs f between Begin and COMMIT; a failure leaves no trace. It

@@ -61,6 +61,7 @@ type Log struct {
 	writing    chanlock.Mutex
 	closed     bool
 	attempt    attempt
+	committed  committedTotals
 	probeBytes int64     // the size of the latest append that failed
 	trimmedAt  time.Time // of the first trim since the WAL was emptied, or zero
 	warnedAt   time.Time // of a full disk
@@ -183,7 +184,7 @@ func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {
 	if err := l.db.Begin(); err != nil {
 		return err
 	}
-	t, err := loadTotals(c)
+	t, err := l.committed.take(c)
 	if err == nil {
 		err = f(c, t)
 	}
@@ -200,5 +201,6 @@ func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {
 	for _, fleet := range t.squeezed {
 		l.cfg.Squeezed(fleet)
 	}
+	l.committed.keep(c, t)
 	return nil
 }

@@ -134,6 +134,32 @@ func (t *totals) save(c *sqldb.Conn) error {
 	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?, shares = ?", t.trimmed, t.last, t.bytes, column)
 }
 
+// committedTotals are those of the writer's latest commit. They save the next transaction a
+// query, unless the file has changed in between. The zero value has none.
+type committedTotals struct {
+	totals  *totals
+	version uint32 // of the file's data
+}
+
+// keep directly follows the commit of t.
+func (k *committedTotals) keep(c *sqldb.Conn, t *totals) {
+	if version, err := c.DataVersion(); err == nil {
+		*t = totals{extent: t.extent, shares: t.shares}
+		*k = committedTotals{t, version}
+	}
+}
+
+// take returns the totals for a transaction that has just begun. It forgets them, because
+// the transaction may change them and then fail.
+func (k *committedTotals) take(c *sqldb.Conn) (*totals, error) {
+	t := k.totals
+	k.totals = nil
+	if version, err := c.DataVersion(); t != nil && err == nil && version == k.version {
+		return t, nil
+	}
+	return loadTotals(c)
+}
+
 // batch is a decoded row.
 type batch struct {
 	number uint64
