@@ -20,6 +20,7 @@ type Options struct {
 
 	Readers             int    // read connections, default 1
 	ReaderCacheKiB      int    // default 4096
+	WriterCacheKiB      int    // default 16384
 	Synchronous         string // SQLite's pragma, default FULL
 	AutoCheckpointPages int    // default AutoCheckpointPages
 
@@ -58,7 +59,8 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 		}
 	}
 	Create(o.Path, 0o644) // SQLite's own mode
-	w, err := Open(Source(o.Path, o.Busy, "foreign_keys(ON)", "cache_size(-16384)", "temp_store(MEMORY)",
+	w, err := Open(Source(o.Path, o.Busy, "foreign_keys(ON)", "temp_store(MEMORY)",
+		fmt.Sprintf("cache_size(-%d)", cmp.Or(o.WriterCacheKiB, 16384)),
 		"synchronous("+cmp.Or(o.Synchronous, "FULL")+")",
 		fmt.Sprintf("wal_autocheckpoint(%d)", o.AutoCheckpointPages),
 		fmt.Sprintf("journal_size_limit(%d)", WALKeepBytes)))

@@ -21,6 +21,10 @@ const FileName = "history.db"
 // busyTimeout bounds one wait for another process's write lock.
 const busyTimeout = 2 * time.Second
 
+// writerCacheKiB holds the pages of a commit. The writer does not read its rows again, so a
+// larger cache would only spread them over memory that the processor has to fetch.
+const writerCacheKiB = 2048
+
 var errClosed = errors.New("the history is closed")
 
 // Config configures a Log. Only Path is required.
@@ -98,7 +102,10 @@ func (l *Log) openFile() (err error) {
 		return err
 	}
 	sqldb.Create(path, 0o600) // SQLite would make the file readable by everyone
-	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, FreeBytes: l.cfg.FreeBytes}
+	o := sqldb.Options{
+		Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, FreeBytes: l.cfg.FreeBytes,
+		Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, WriterCacheKiB: writerCacheKiB,
+	}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"
 	}
