@@ -78,6 +78,7 @@ type Buffers struct {
 	protected func(session string) bool // see Protect; may be nil
 
 	shards  [Shards]shard
+	holders [Shards]holders // apart from the shards, which every insert writes to
 	dropped record
 
 	// Atomic. Changed under the shard lock of the entry they count.
@@ -171,7 +172,7 @@ func (b *Buffers) Events() int64 { return b.events.Load() }
 func (b *Buffers) Bytes() int64 { return b.bytes.Load() }
 
 func (b *Buffers) shard(session string) *shard {
-	return &b.shards[maphash.String(b.seed, session)%Shards]
+	return &b.shards[b.hashOf(session)%Shards]
 }
 
 // putHeld puts e into its session, if there is one.

@@ -82,6 +82,7 @@ func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 // holds evict and sh.mu.
 func (b *Buffers) removeLocked(sh *shard, s *buffer) {
 	delete(sh.sessions, s.name)
+	b.noteEmptyLocked(s)
 	for l := range sh.lists {
 		sh.lists[l].remove(s)
 	}
@@ -125,6 +126,7 @@ func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 		b.countLocked(before, s.size())
 		if s.order.count == 0 {
 			sh.lists[holdingSession].remove(s)
+			b.noteEmptyLocked(s)
 		}
 	})
 	return n, found

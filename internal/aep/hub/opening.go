@@ -27,7 +27,7 @@ func (f *Fleet) BeginSessions(events []*aep.Event) (opened []string) {
 			continue
 		}
 		last = ev.Session()
-		if f.Buffers.First(last) == nil {
+		if !f.Buffers.HasEntries(last) {
 			f.opening.hold(ev)
 			opened = append(opened, last)
 		}
