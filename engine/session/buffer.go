@@ -115,8 +115,8 @@ func (s *buffer) conflictsWith(e *stream.Entry, key Key) bool {
 // highest returns the highest position that the buffer ever saw (R170).
 // Entries leave lowest first, so it is held or it is the floor.
 func (s *buffer) highest() stream.Sequence {
-	if l := s.order.last(); l != nil && s.floor.Less(l.entry.Sequence) {
-		return l.entry.Sequence
+	if s.order.count > 0 && s.floor.Less(s.order.top.Sequence) {
+		return s.order.top.Sequence
 	}
 	return s.floor
 }

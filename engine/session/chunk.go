@@ -47,9 +47,10 @@ func (c *chunk) insert(i int, s slot) {
 		return
 	}
 	c.slots = append(c.slots, s)
-	live := c.live()
-	copy(live[i+1:], live[i:])
-	live[i] = s
+	if live := c.live(); i < len(live)-1 {
+		copy(live[i+1:], live[i:])
+		live[i] = s
+	}
 }
 
 // lowest returns the lowest position of the live slots.

@@ -47,8 +47,12 @@ func (p point) below(e *stream.Entry) bool {
 // entirely for each event of a descending batch (R470).
 type ordered struct {
 	chunks []*chunk // none is empty
-	count  int
-	mixed  bool // an entry was inserted below another: Pos may not ascend
+	// The last chunk and the point of its last slot. With them, an append reads no slot
+	// and no entry, which have usually left the processor's cache since the last one.
+	tail  *chunk
+	top   point
+	count int
+	mixed bool // an entry was inserted below another: Pos may not ascend
 }
 
 // place is an index into the list. Slot len(live) of a chunk is the same place
@@ -68,16 +72,15 @@ func (o *ordered) last() *slot {
 	if o.count == 0 {
 		return nil
 	}
-	c := o.chunks[len(o.chunks)-1]
-	return &c.slots[len(c.slots)-1]
+	return &o.tail.slots[len(o.tail.slots)-1]
 }
 
 // above returns the place of the first slot above p, as an index into the chunk
 // that holds the slot before it. The list is not empty.
 func (o *ordered) above(p point) place {
 	c := len(o.chunks) - 1
-	if last := o.last(); !p.below(last.entry) {
-		return place{c, len(o.chunks[c].live())}
+	if !p.below(o.last().entry) {
+		return place{c, len(o.tail.live())}
 	}
 	c = searchFromEnd(c+1, func(i int) bool { return p.below(o.chunks[i].live()[0].entry) })
 	if c == 0 {
@@ -117,20 +120,25 @@ func (o *ordered) find(p point) (place, bool) {
 
 // insert adds s at its place. No slot has the same point.
 func (o *ordered) insert(s slot) {
-	o.count++
-	if len(o.chunks) == 0 {
-		c := newChunk(firstSlots)
-		c.insert(0, s)
-		o.chunks = append(o.chunks, c)
-		return
+	if o.count == 0 {
+		o.tail = newChunk(firstSlots)
+		o.chunks = append(o.chunks, o.tail)
 	}
-	at := o.above(pointOf(s.entry))
-	c := o.chunks[at.chunk]
-	o.mixed = o.mixed || at != place{len(o.chunks) - 1, len(c.live())}
+	c := o.tail
+	at := place{len(o.chunks) - 1, len(c.live())}
+	if o.count == 0 || o.top.below(s.entry) {
+		o.top = pointOf(s.entry)
+	} else {
+		at = o.above(pointOf(s.entry))
+		c = o.chunks[at.chunk]
+		o.mixed = true
+	}
 	if !c.reserve(at.slot) {
 		c, at.slot = o.split(at)
+		o.tail = o.chunks[len(o.chunks)-1]
 	}
 	c.insert(at.slot, s)
+	o.count++
 }
 
 // split makes room at a place in a full chunk, and returns the chunk and the
@@ -174,7 +182,7 @@ func (o *ordered) removeFirst() slot {
 	o.count--
 	switch {
 	case o.count == 0:
-		o.chunks, o.mixed = nil, false
+		*o = ordered{}
 	case c.start == len(c.slots):
 		o.chunks = slices.Delete(o.chunks, 0, 1)
 	}

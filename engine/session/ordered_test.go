@@ -29,6 +29,9 @@ func checkOrdered(t testing.TB, o *ordered, want []slot) {
 		}
 		got = append(got, live...)
 	}
+	if n := len(got); n > 0 && (o.tail != o.chunks[len(o.chunks)-1] || o.top != pointOf(got[n-1].entry)) {
+		t.Fatalf("the tail, or its point %v, is not the last", o.top)
+	}
 	if !slices.Equal(got, want) || o.count != len(want) {
 		t.Fatalf("%d slots, count %d, want %d: not as the model", len(got), o.count, len(want))
 	}
