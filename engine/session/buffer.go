@@ -91,6 +91,16 @@ func (s *buffer) trimFirst() {
 	s.raiseFloor(sl.entry)
 }
 
+// trimAll is trimFirst for all entries, without reading any. The buffer is not empty.
+func (s *buffer) trimAll() {
+	for _, c := range s.order.chunks {
+		s.lost = max(s.lost, c.high)
+	}
+	s.floor, s.whole = s.highest(), false
+	s.order, s.keys = ordered{}, keySet{}
+	s.bytes = 0
+}
+
 // raiseFloor records the loss of e.
 func (s *buffer) raiseFloor(e *stream.Entry) {
 	s.lost, s.whole = max(s.lost, e.Pos()), false

@@ -120,6 +120,10 @@ func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 	found = b.withOldestLocked(holdingSession, func(sh *shard, s *buffer) {
 		before := s.size()
 		spare := b.bytes.Load() - target
+		if s.bytes <= spare {
+			n = s.order.count
+			s.trimAll()
+		}
 		for ; n < trimRun && s.order.count > 0 && before.bytes-s.bytes < spare; n++ {
 			s.trimFirst()
 		}
