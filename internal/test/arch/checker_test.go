@@ -45,7 +45,7 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("gnet elsewhere", "engine/serve", gnet, "imported only by [engine/netloop]")
 	f("fasthttp elsewhere", "engine/serve", "github.com/valyala/fasthttp", "imported only by [codec/http1]")
 	f("gobwas elsewhere", "engine/serve", "github.com/gobwas/ws/wsutil", "imported only by [codec/wsframe]")
-	f("sonic at home", "internal/aep/aepserver", "github.com/bytedance/sonic/ast", "")
+	f("sonic at home", "codec/jsontext", "github.com/bytedance/sonic/ast", "")
 	f("sonic elsewhere", "internal/relay", "github.com/bytedance/sonic", "is imported only by")
 	f("cbor at home", "codec/dagcbor", "github.com/fxamacker/cbor/v2", "")
 	f("cbor elsewhere", "codec/firehose", "github.com/fxamacker/cbor/v2", "imported only by [codec/dagcbor]")

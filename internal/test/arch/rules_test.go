@@ -71,7 +71,6 @@ type home struct {
 // homes has every third-party library by its module or package path. A
 // library that is not listed may not be imported at all.
 var homes = func() map[string]home {
-	jsonCodecs := home{code: append([]string{"codec/aep", "codec/aepws", "codec/syncwire"}, protocols...)}
 	m := map[string]home{
 		gnet:                                  {code: []string{"engine/netloop"}},
 		"golang.org/x/sys":                    {code: []string{"engine/netloop", "bench/load", "bench/nodeload", "internal/lib/platform"}},
@@ -85,7 +84,7 @@ var homes = func() map[string]home {
 		"go.opentelemetry.io/proto/otlp":      {code: []string{"codec/otlp"}, tests: []string{"internal", "bench"}},
 		"google.golang.org/protobuf":          {code: []string{"codec/otlp"}, tests: []string{"internal", "bench"}},
 		"github.com/nats-io/nats.go":          {code: []string{"internal/aep/history/cluster"}, tests: []string{"internal/aep/e2e/contract", "internal/aep/e2e/statefaults"}},
-		"github.com/bytedance/sonic":          jsonCodecs,
+		"github.com/bytedance/sonic":          {code: []string{"codec/aep", "codec/jsontext", "internal/lib/bulkjson", "internal/firehose/firehoseserver"}, tests: []string{"codec/otlp", "internal/aep/summary"}},
 		"golang.org/x/crypto/acme":            {code: []string{"internal/relay/certs"}},
 		"github.com/oklog/ulid/v2":            {code: []string{"codec/aepws"}},
 		"github.com/fxamacker/cbor/v2":        {code: []string{"codec/dagcbor"}, tests: []string{"codec/firehose"}},
