@@ -7,6 +7,7 @@ type Members struct {
 	Start, End int    // span of the current member in the object
 
 	text []byte
+	long bool // see LongMembersOf
 }
 
 // MembersOf returns an iterator over raw, whose first byte must be '{'.
@@ -26,9 +27,12 @@ func (m *Members) Next() bool {
 		return false
 	}
 	i = SkipSpace(text, i+1)
-	if i < len(text) && text[i] == '"' {
+	switch {
+	case i < len(text) && text[i] == '"':
 		end = StringEnd(text, i) // saves a call in the common case
-	} else {
+	case m.long:
+		end = longValueEnd(text, i, maxSkipLevels)
+	default:
 		end = valueEnd(text, i)
 	}
 	m.End, m.Value = end, text[i:end:end]
@@ -44,6 +48,7 @@ type Elements struct {
 
 	text []byte
 	end  int
+	long bool // see LongElementsOf
 }
 
 // ElementsOf returns an iterator over raw, whose first byte must be '['.
@@ -55,7 +60,11 @@ func (e *Elements) Next() bool {
 	if i >= len(e.text) {
 		return false
 	}
-	e.end = valueEnd(e.text, i)
+	if e.long {
+		e.end = longValueEnd(e.text, i, maxSkipLevels)
+	} else {
+		e.end = valueEnd(e.text, i)
+	}
 	e.Value = e.text[i:e.end:e.end]
 	return e.end > i
 }

@@ -282,7 +282,7 @@ func eachMember(raw []byte, visit func(name, value []byte) error) error {
 	if raw[0] != '{' {
 		return errObject
 	}
-	for members := jsontext.MembersOf(raw); members.Next(); {
+	for members := jsontext.LongMembersOf(raw); members.Next(); {
 		if members.Value[0] != 'n' {
 			if err := visit(unquoted(members.RawName), members.Value); err != nil {
 				return err
@@ -300,7 +300,7 @@ func eachElement(raw []byte, visit func([]byte) error) error {
 	if raw[0] != '[' {
 		return errArray
 	}
-	for elements := jsontext.ElementsOf(raw); elements.Next(); {
+	for elements := jsontext.LongElementsOf(raw); elements.Next(); {
 		if err := visit(elements.Value); err != nil {
 			return err
 		}
