@@ -3,12 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/lib/bulkjson"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 )
@@ -105,7 +105,7 @@ func writeUnavailable(w http.ResponseWriter, err error) {
 }
 
 func writeJSON(w http.ResponseWriter, value any) {
-	body, err := json.Marshal(value)
+	body, err := bulkjson.Marshal(value)
 	if err != nil {
 		writeText(w, http.StatusInternalServerError, err.Error()+"\n")
 		return

@@ -19,7 +19,7 @@ func parseAt(text string, at time.Time) (Query, error) {
 	return ParseQuery(values.Get, at)
 }
 
-func query(t *testing.T, text string) Query {
+func query(t testing.TB, text string) Query {
 	t.Helper()
 	q, err := parseAt(text, now)
 	if err != nil {

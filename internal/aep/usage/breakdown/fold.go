@@ -1,10 +1,10 @@
 package breakdown
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/lib/bulkjson"
 )
 
 // The bounds of a report. Beyond them, the rest adds up as "other" (R2311).
@@ -93,7 +93,7 @@ func (b *Builder) foldBeyondSize() {
 		if len(g.amounts) == 0 || g.key == b.restOf(g.key) {
 			continue
 		}
-		text, _ := json.Marshal(b.rowOf(g)) // its numbers are finite
+		text, _ := bulkjson.Marshal(b.rowOf(g)) // its numbers are finite
 		room -= max(len(text)+len(","), padded)
 		if room >= 0 {
 			continue

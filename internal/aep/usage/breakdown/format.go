@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/sluice-relay/sluice/internal/lib/bulkjson"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
@@ -53,7 +54,7 @@ func (a *Answer) json(rows iter.Seq[Row]) []byte {
 	out.WriteString(opening)
 	separator := ""
 	for row := range rows {
-		text, _ := json.Marshal(row)
+		text, _ := bulkjson.Marshal(row)
 		out.WriteString(separator)
 		out.Write(text)
 		separator = ","

@@ -1,0 +1,19 @@
+package bulkjson
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/bytedance/sonic"
+)
+
+// Marshal is [json.Marshal], with the same text and the same errors. The one
+// exception is that omitempty keeps a float of -0.
+func Marshal(v any) ([]byte, error) {
+	text, err := sonic.ConfigStd.Marshal(v)
+	// Sonic spells \b and \f as numbers. Hardly any text has them.
+	if err != nil || bytes.Contains(text, []byte(`\u000`)) {
+		return json.Marshal(v)
+	}
+	return text, nil
+}
