@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/bytedance/sonic"
+	"github.com/bytedance/sonic/decoder"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
@@ -66,22 +67,23 @@ type (
 		Cursor  json.RawMessage `json:"cursor"`
 		Since   json.RawMessage `json:"since"`
 	}
+	rowFilterWire map[string]json.RawMessage
 )
 
 // CompileDecoders compiles the frame decoders, which otherwise happens at first
 // use. A server calls it at start so that its first client does not wait. Any
 // error recurs at the first decode.
 func CompileDecoders() {
-	for _, v := range []any{
-		helloWire{},
-		identityWire{},
-		capabilitiesWire{},
-		experimentalWire{},
-		controlWire{},
-		subscribeWire{},
-	} {
-		_ = sonic.Pretouch(reflect.TypeOf(v))
-	}
+	// sonic.Pretouch would also compile encoders, and both again for pointers.
+	_ = decoder.PretouchMany([]reflect.Type{
+		reflect.TypeFor[helloWire](),
+		reflect.TypeFor[identityWire](),
+		reflect.TypeFor[capabilitiesWire](),
+		reflect.TypeFor[experimentalWire](),
+		reflect.TypeFor[controlWire](),
+		reflect.TypeFor[subscribeWire](),
+		reflect.TypeFor[rowFilterWire](),
+	})
 }
 
 // Hello holds the parts of a client's hello that the relay keeps (R311, R312).

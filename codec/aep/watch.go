@@ -63,7 +63,7 @@ func (f *RowFilter) Canonical() string {
 // strings or arrays of strings. Nil matches every row. The error is a message for
 // the client. Any goroutine.
 func ParseRowFilter(raw []byte) (f RowFilter, _ error) {
-	var members map[string]json.RawMessage
+	var members rowFilterWire
 	if raw != nil && (new(Scanner).Scan(raw) != nil || decodeObject(raw, &members) != nil) {
 		return f, errors.New("filter must be a JSON object")
 	}
