@@ -86,6 +86,7 @@ type Counters struct {
 
 // NewSurface returns a surface. Attach must be called before it serves.
 func NewSurface(cfg Settings, parts Parts) *Surface {
+	errorBody("", "") // or sonic would compile its encoder on a loop, at the first refusal
 	return &Surface{
 		cfg: cfg, parts: parts, run: rand.Uint64(),
 		frames: limit.NewQuota(cfg.FramesPerSecond, limit.PerSecond, "frames", "FIREHOSE_FRAMES_PER_SECOND", time.Now()),
