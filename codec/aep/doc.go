@@ -40,7 +40,9 @@
 //
 //   - Re-encoding events: numbers, order and escapes would change (R194).
 //   - Validating forwarded bytes with sonic: its skipping paths accept bad
-//     escapes and control characters.
+//     escapes and control characters, and it is no faster for a usual event.
+//   - Writing frames with sonic: appending is as fast, or faster. Sonic decodes
+//     hello, subscribe and watch. bench/baseline/json.md has the figures.
 //
 // Rule numbers refer to the AEP relay's wire contract.
 package aep
