@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
@@ -63,36 +62,53 @@ func TestAskWithdrawsWhenItsCallerIsGone(t *testing.T) {
 		syscall.CloseOnExec(fds[1])
 		return os.NewFile(uintptr(fds[0]), "reader"), os.NewFile(uintptr(fds[1]), "writer"), nil
 	}
-	start := func(pipe func() (r, w *os.File, err error)) (kill func(), output *os.File, row askRow) {
+	type caller struct {
+		kill   func()
+		output *os.File
+		row    askRow
+	}
+	known := map[string]bool{}
+	start := func(pipe func() (r, w *os.File, err error)) caller {
 		output, writer, err := pipe()
 		fixture.NoError(t, err)
 		shell := w.askFromScript(`"$@"; exit`)
 		shell.Stdout = writer
 		fixture.NoError(t, shell.Start())
 		fixture.NoError(t, writer.Close())
-		kill = func() {
+		kill := func() {
 			fixture.NoError(t, shell.Process.Kill())
 			_ = shell.Wait() // it was killed
 		}
-		return kill, output, w.question()
-	}
-	const severalChecks = 600 * time.Millisecond
-
-	for _, pipe := range []func() (r, w *os.File, err error){os.Pipe, socketPair} {
-		kill, output, row := start(pipe)
-		fixture.NoError(t, output.Close())
-		time.Sleep(severalChecks)
-		w.question() // its parent still waits
-		kill()
-		w.awaitWithdrawal(row)
+		row := w.row(func(r askRow) bool { return !known[r.Session] && len(r.Questions) > r.Stale })
+		known[row.Session] = true
+		return caller{kill, output, row}
 	}
 
-	kill, output, row := start(os.Pipe)
-	kill()
-	time.Sleep(severalChecks)
-	w.respond(row, 0, "--option", "allow") // somebody still reads
-	if text, err := io.ReadAll(output); err != nil || !strings.Contains(string(text), "Allowed by ada") {
+	unread := []caller{start(os.Pipe), start(socketPair)}
+	for _, c := range unread {
+		fixture.NoError(t, c.output.Close())
+	}
+	orphan := start(os.Pipe)
+	orphan.kill()
+
+	// A check that finds nothing leaves no trace. But this command starts later and checks
+	// at the same interval, so once it has withdrawn, the others have checked too.
+	last := start(os.Pipe)
+	fixture.NoError(t, last.output.Close())
+	last.kill()
+	w.awaitWithdrawal(last.row)
+
+	for _, c := range unread {
+		w.row(func(r askRow) bool { return r.Session == c.row.Session && len(r.Questions) > r.Stale }) // its parent still waits
+	}
+	for _, c := range unread {
+		c.kill()
+		w.awaitWithdrawal(c.row)
+	}
+
+	w.respond(orphan.row, 0, "--option", "allow") // somebody still reads
+	if text, err := io.ReadAll(orphan.output); err != nil || !strings.Contains(string(text), "Allowed by ada") {
 		t.Errorf("%q, %v", text, err)
 	}
-	fixture.NoError(t, output.Close())
+	fixture.NoError(t, orphan.output.Close())
 }
