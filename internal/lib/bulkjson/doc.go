@@ -1,4 +1,4 @@
-// Package bulkjson encodes large or numerous values with sonic, into exactly the
+// Package bulkjson encodes large or numerous values with sonic, into the
 // bytes that encoding/json gives. bench/baseline/json.md has the gain.
 //
 // Sonic compiles an encoder when it first meets a type, which takes several

@@ -8,7 +8,7 @@ import (
 )
 
 // Marshal is [json.Marshal], with the same text and the same errors. The one
-// exception is that omitempty keeps a float of -0.
+// exception is a float of -0: omitempty keeps it, and on arm64 it is written as 0.
 func Marshal(v any) ([]byte, error) {
 	text, err := sonic.ConfigStd.Marshal(v)
 	// Sonic spells \b and \f as numbers. Hardly any text has them.

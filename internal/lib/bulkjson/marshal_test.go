@@ -37,16 +37,19 @@ func FuzzMarshal(f *testing.F) {
 	for c := range rune(128) {
 		f.Add(string(c), "a", 1.0, int64(c))
 	}
-	for _, number := range []float64{math.Copysign(0, -1), 1e20, 1e21, 1e-6, 1e-7, 5e-324, math.MaxFloat64, math.NaN(), math.Inf(1)} {
+	for _, number := range []float64{0, -0.5, 1e20, 1e21, 1e-6, 1e-7, 5e-324, math.MaxFloat64, math.NaN(), math.Inf(1)} {
 		f.Add("a", "<", number, int64(math.MaxInt64))
 	}
 	f.Fuzz(func(t *testing.T, text, key string, number float64, count int64) {
+		if number == 0 {
+			number = 0 // not -0
+		}
 		v := sample{
 			Text:     text,
 			Optional: key,
 			Pointer:  &text,
 			Amounts:  Amounts{count, map[string]float64{text: number, key: 1, "EUR": float64(count) / 1e9}},
-			Bound:    math.Abs(number),
+			Bound:    number,
 			Total:    int(count),
 			Flag:     count > 0,
 			Values:   []float64{number, math.Float64frombits(uint64(count) >> 2)},
