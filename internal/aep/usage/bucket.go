@@ -139,7 +139,7 @@ func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]history.Item {
 		s.eachBookLocked(func(_ string, b *Book) {
 			clear(b.inBucket)
 			for _, page := range b.receipts.pages {
-				page.markUnshared()
+				page.outdated = true
 			}
 		})
 	}
@@ -151,8 +151,6 @@ func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]history.Item {
 	s.sharing.othersAct = len(p.Items) > 0
 	return items
 }
-
-func (p *receiptPage) markUnshared() { p.shared = p.changes - 1 }
 
 // stampOf returns the stamp of a day's item, and zero for any other.
 func stampOf(it history.Item) Stamp {
@@ -182,8 +180,9 @@ func (s *Books) pullLocked(it history.Item, upTo uint64) (key dayKey, lacksEvent
 	if of, number, ok := parsePageKey(it.ItemKey); ok && of == receiptsName {
 		page := b.receipts.page(number)
 		page.shared = page.changes
-		if it.Data != nil && !b.receipts.merge(number, it.Data, upTo) {
-			page.markUnshared()
+		page.outdated = false
+		if it.Data != nil {
+			page.outdated = !b.receipts.merge(number, it.Data, upTo)
 		}
 		return key, false
 	}
@@ -376,11 +375,15 @@ func (b *Book) unshared(fleet string) (updates []update) {
 		})
 	}
 	for number, page := range b.receipts.pages {
-		if page.shared == page.changes {
+		if page.shared == page.changes && !page.outdated {
 			continue
 		}
 		data, changes := page.pack(), page.changes
-		updates = append(updates, update{pageKey(fleet, receiptsName, number), func() []byte { return data }, func() { page.shared = changes }})
+		updates = append(updates, update{
+			key:               pageKey(fleet, receiptsName, number),
+			pack:              func() []byte { return data },
+			noteWrittenLocked: func() { page.shared, page.outdated = changes, false },
+		})
 	}
 	return updates
 }

@@ -27,6 +27,7 @@ type receiptPage struct {
 	changes   uint32 // counts them
 	// The value of changes with which the page was saved in the checkpoint, and in the bucket.
 	saved, shared uint32
+	outdated      bool   // the bucket's copy must be replaced, even without a change
 	loaded        uint64 // a hash of the item that was loaded last
 }
 
