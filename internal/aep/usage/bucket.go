@@ -64,7 +64,7 @@ func (d *sharedDay) describe(c *fields.Codec) {
 // sharing is what the books know of the bucket as a whole.
 type sharing struct {
 	extent    *sharedExtent // nil if it has none
-	postponed map[history.ItemKey]history.Item
+	postponed map[history.ItemKey]pulledItem
 	othersAct bool // another node has written since the Pull before the last
 	knowsMore bool // this node has something that the others lack, not only later events
 }
@@ -117,7 +117,7 @@ func (s *Books) Pull(p Pulled, read Progress, now time.Time) {
 	s.through = max(s.through, read.Batch)
 	for _, it := range s.beginPullLocked(p) {
 		// Two copies can be compared only at the same place. Ours gets there in a moment.
-		if written := stampOf(it); written.Batch > s.through && now.UnixMilli()-written.Millis < lagMillis {
+		if d := it.day; d != nil && d.written.Batch > s.through && now.UnixMilli()-d.written.Millis < lagMillis {
 			s.sharing.postponed[it.ItemKey] = it
 			continue
 		}
@@ -132,8 +132,8 @@ func (s *Books) Pull(p Pulled, read Progress, now time.Time) {
 }
 
 // beginPullLocked returns the items to merge: the new ones, and those that were postponed.
-func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]history.Item {
-	items := map[history.ItemKey]history.Item{}
+func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
+	items := map[history.ItemKey]pulledItem{}
 	if p.Whole {
 		s.sharing = sharing{knowsMore: true}
 		s.eachBookLocked(func(_ string, b *Book) {
@@ -145,25 +145,28 @@ func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]history.Item {
 	}
 	maps.Copy(items, s.sharing.postponed)
 	for _, it := range p.Items {
-		items[it.ItemKey] = it
+		items[it.ItemKey] = decodePulled(it)
 	}
-	s.sharing.postponed = map[history.ItemKey]history.Item{}
+	s.sharing.postponed = map[history.ItemKey]pulledItem{}
 	s.sharing.othersAct = len(p.Items) > 0
 	return items
 }
 
-// stampOf returns the stamp of a day's item, and zero for any other.
-func stampOf(it history.Item) Stamp {
-	var shared sharedDay
-	if _, isDay := ParseDay(it.Name); !isDay || fields.Read(it.Data, formatVersion, shared.describe) != nil {
-		return Stamp{}
+// pulledItem is an item of the bucket.
+type pulledItem struct {
+	history.Item
+	day *day // nil unless it is an intact day
+}
+
+func decodePulled(it history.Item) pulledItem {
+	if _, isDay := ParseDay(it.Name); !isDay {
+		return pulledItem{Item: it}
 	}
-	o, _ := unpackOutline(shared.outline) // pullLocked finds any damage
-	return o.written
+	return pulledItem{it, dayOfShared(it.Data)}
 }
 
 // pullLocked merges one item. It takes no receipts of events after a batch.
-func (s *Books) pullLocked(it history.Item, upTo uint64) (key dayKey, lacksEvents bool) {
+func (s *Books) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents bool) {
 	if it.ItemKey == sharedExtentKey {
 		s.sharing.extent = nil
 		if it.Data != nil {
@@ -190,15 +193,15 @@ func (s *Books) pullLocked(it history.Item, upTo uint64) (key dayKey, lacksEvent
 	if !ok {
 		return key, false
 	}
-	knowsMore, lacksEvents := b.pullDayLocked(date, it.Data, s.through)
+	knowsMore, lacksEvents := b.pullDayLocked(date, it, s.through)
 	s.sharing.knowsMore = s.sharing.knowsMore || knowsMore
 	return dayKey{it.Fleet, date}, lacksEvents
 }
 
 // pullDayLocked merges a day's item. knowsMore says that the item is worse than what the book
 // had at the same place, or must go.
-func (b *Book) pullDayLocked(date Day, data []byte, readUpTo uint64) (knowsMore, lacksEvents bool) {
-	if data == nil { // another node has expired it, as this one is about to
+func (b *Book) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (knowsMore, lacksEvents bool) {
+	if it.Data == nil { // another node has expired it, as this one is about to
 		delete(b.inBucket, date)
 		if d := b.days[date]; d != nil {
 			b.inBucket[date] = d.version
@@ -209,7 +212,7 @@ func (b *Book) pullDayLocked(date Day, data []byte, readUpTo uint64) (knowsMore,
 	if date < b.first {
 		return true, false
 	}
-	theirs := dayOfShared(data)
+	theirs := it.day
 	if theirs == nil {
 		return true, b.days[date] == nil
 	}
