@@ -76,6 +76,7 @@ func (j *Journal) syncLast() {
 }
 
 // readFarewell ends the log's own messages, and reports whether the follower has read the last.
+// Only the writer calls it, once the journal is closing.
 func (j *Journal) readFarewell() bool {
 	log, ok := j.cfg.Log.(BeatingLog)
 	if !ok {
@@ -84,9 +85,5 @@ func (j *Journal) readFarewell() bool {
 	ctx, cancel := context.WithTimeout(j.ctx, farewellWait)
 	defer cancel()
 	last, err := log.StopBeating(ctx)
-	for err == nil && j.Stats().Applied < last {
-		j.sleep(time.Millisecond)
-		err = ctx.Err()
-	}
-	return err == nil
+	return err == nil && j.await(ctx, j.wakeWriter, func() bool { return j.stats.Applied >= last })
 }

@@ -242,7 +242,7 @@ func (f *follower) update(change func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change()
-	if f.flight != nil || len(f.queue) > 0 {
+	if f.flight != nil || len(f.queue) > 0 || f.closing {
 		f.wakeWriter.send()
 	}
 	if len(f.asked)+len(f.barriers) > 0 {
