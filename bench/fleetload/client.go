@@ -18,8 +18,10 @@ import (
 	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
-// connectTimeout allows for the TLS handshakes of a large node.
-const connectTimeout = 5 * time.Minute
+// connectTimeout allows for that many TLS handshakes on a busy machine.
+func connectTimeout(connections int) time.Duration {
+	return 30*time.Second + time.Duration(connections)*3*time.Millisecond
+}
 
 // deflateOffer is the header that Chromium sends.
 const deflateOffer = "Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n"
@@ -80,7 +82,7 @@ func Client(ctx context.Context, in io.Reader, out io.Writer) error {
 }
 
 func (s share) connect(ctx context.Context) (*load.Crowd, error) {
-	o := load.Options{Addr: s.Addr, Timeout: connectTimeout, Subnet: byte(s.Index)}
+	o := load.Options{Addr: s.Addr, Timeout: connectTimeout(s.Shape.connections()), Subnet: byte(s.Index)}
 	if s.Cert != "" {
 		config, err := trusting(s.Cert)
 		if err != nil {
@@ -138,14 +140,24 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 	}
 	var text, message []byte
 	d := s.Form.server(s.Server).dialect
+	k, keeps := d.(keeper)
+	frame := scenario.AppendMessage[[]byte]
+	if keeps {
+		frame = k.frame
+	}
 	script.Encode = func(dst []byte, number int) []byte {
 		cue, pattern, random := e.draw(number)
 		agent := int(cue.Source)
 		text = e.appendText(text[:0], number, agent, pattern, random)
 		message = d.wrap(message[:0], text, role{agent: agent, team: agent / s.Shape.teamSize()}, cue.Lane == laneQuestion)
-		return scenario.AppendMessage(dst, message)
+		return frame(dst, message)
 	}
-	if s.likeRealClients() {
+	switch {
+	case !s.likeRealClients():
+	case keeps:
+		script.Pong = []byte(k.ack())
+		script.Ping = func(dst []byte, _ int32) []byte { return dst }
+	default:
 		script.Pong = []byte(`"pong"`)
 		script.Ping = func(dst []byte, agent int32) []byte {
 			text = strconv.AppendInt(append(text[:0], `{"type":"ping","t":`...), e.seq[agent], 10)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -15,7 +16,8 @@ type Form string
 // The forms.
 const (
 	// Deployed has TLS, a fleet and a token for each team, a synced history, a delay
-	// and the default number of loops. Bun has only TLS and the delay.
+	// and the default number of loops. Bun has only TLS and the delay, and NATS and
+	// Centrifugo have TLS and their own histories.
 	Deployed Form = "deployed"
 	// Plain and TLS keep events in memory, and have one fleet without tokens.
 	Plain Form = "plain"
@@ -24,6 +26,9 @@ const (
 	// they produce it, each to a few viewers. The other forms have the fleet's load.
 	Streams Form = "streams"
 )
+
+// deployedHistoryBytes is the size that "sluice init" sets.
+const deployedHistoryBytes = 1 << 30
 
 // forms is in the order of the report.
 var forms = []Form{Deployed, Plain, TLS, Streams}
@@ -72,10 +77,13 @@ func (f Form) fixedRates() []float64 {
 
 // servers returns the contestants, in the order of the report.
 func (f Form) servers() []server {
-	if f == Streams {
+	switch f {
+	case Deployed:
+		return deployedServers
+	case Streams:
 		return streamServers
 	}
-	return servers
+	return memoryServers
 }
 
 // server returns one of the contestants.
@@ -84,10 +92,14 @@ func (f Form) server(name string) *server {
 	return &all[slices.IndexFunc(all, func(s server) bool { return s.name == name })]
 }
 
-// environment returns a server's variables. For a deployed relay, it makes s.dir.
+// environment returns a server's variables. For one with a history, it makes s.dir.
 func (s *stage) environment(shape Shape) (env []string, err error) {
 	o := s.options
+	_, keeps := s.server.dialect.(keeper)
 	switch {
+	case keeps:
+		s.dir, err = os.MkdirTemp("", "sluicebench")
+		return append([]string{"BENCH_DATA=" + strconv.Quote(s.dir)}, s.server.env...), err // NATS parses the value
 	case !s.server.isRelay() && s.form == Deployed:
 		return slices.Concat(s.server.env, []string{"BENCH_FLEETS=1"}), nil
 	case !s.server.isRelay():
@@ -101,7 +113,7 @@ func (s *stage) environment(shape Shape) (env []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	history := max(1<<30, historyBytes(shape)) // as "sluice init" sets it
+	history := max(deployedHistoryBytes, historyBytes(shape))
 	if s.act != "" {
 		history = historyBytes(shape)
 	}

@@ -207,15 +207,17 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 	for _, form := range forms {
 		for _, contestant := range form.servers() {
 			s := &stage{options: o, server: &contestant, form: form}
-			if s.server.runsAs(form) && wants(s.server.delayed, s.label(), s.server.name, string(form)) {
+			if wants(form.isDeployed() && !s.server.onRequest, s.label(), s.server.name, string(form)) {
 				stages = append(stages, s)
 			}
 		}
 	}
 	flood = wants(true, floodLabel)
 	var names []string
-	for _, s := range servers {
-		names = append(names, s.name)
+	for _, s := range slices.Concat(deployedServers, memoryServers) {
+		if !slices.Contains(names, s.name) {
+			names = append(names, s.name)
+		}
 	}
 	for _, pattern := range o.Only {
 		if !used[pattern] {

@@ -1,8 +1,8 @@
 package fleetload
 
 import (
+	"context"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
@@ -19,52 +19,95 @@ type server struct {
 	program     string // for scenario.Launch
 	env         []string
 	delayed     bool
-	color       string  // in the plot, on a light or a dark ground
+	color       string  // in the plots, on a light or a dark ground
 	firstRate   float64 // where the search begins
 	dialect     dialect
+
+	// These are for the deployed forms.
+	history   string // what it keeps, in a few words
+	onRequest bool   // it runs only if Options.Only selects it
 }
 
-// The servers that the goals compare.
+// The servers that the report compares.
 const (
-	sluiceDelay = "sluice-delay"
-	bunDelay    = "bun-delay"
-	bunDeflate  = "bun-deflate"
+	sluiceDelay    = "sluice-delay"
+	bunDelay       = "bun-delay"
+	bunDeflate     = "bun-deflate"
+	natsName       = "nats"
+	centrifugoName = "centrifugo"
 )
 
-var bunDelayEnv = fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())
+// The servers' colours.
+const (
+	sluiceColor     = "#e5532d"
+	bunColor        = "#2f81f7"
+	bunDeflateColor = "#bf8700"
+	natsColor       = "#1a9e77"
+	centrifugoColor = "#a371f7"
+)
 
-// servers are the contestants under the fleet's load, in the order of the report.
-var servers = []server{
-	{
-		name: sluiceDelay, color: "#e5532d", title: "Sluice, delay=" + delay.String(), program: report.TargetSluice, firstRate: 4 * commonRate,
-		delayed: true, dialect: sluice{delay: delay},
-	},
-	{name: "sluice", color: "#e5532d", title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
-	{
-		name: bunDelay, color: "#2f81f7", title: "Bun, delay in JavaScript", program: "bun-fleet.js", firstRate: 4 * commonRate, dialect: bun{packed: true},
-		delayed: true, env: []string{bunDelayEnv},
-	},
-	{
-		name: bunDeflate, color: "#bf8700", title: "Bun, delay and compression", program: "bun-fleet.js", firstRate: 2 * commonRate, dialect: bun{packed: true},
-		delayed: true, env: []string{bunDelayEnv, "BENCH_COMPRESS=1"},
-	},
-	{name: "bun", color: "#2f81f7", title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},
-	{name: "nats", color: "#1a9e77", title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
-	{name: "centrifugo", color: "#a371f7", title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 8, dialect: centrifugo{}},
+// memoryServers are the contestants in the forms Plain and TLS, in the order of the report.
+var memoryServers = []server{
+	delayedRelay(delay, 4*commonRate),
+	{name: "sluice", color: sluiceColor, title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
+	delayedBun(delay, 4*commonRate),
+	{name: "bun", color: bunColor, title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},
+	{name: natsName, color: natsColor, title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
+	{name: centrifugoName, color: centrifugoColor, title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 8, dialect: centrifugo{}},
 }
 
-// serverNamed returns one of servers.
+// deployedServers are the same for the form Deployed.
+var deployedServers = []server{
+	delayedRelay(delay, 4*commonRate),
+	deployedNATS(jetStream{acked: true}, quietRate),
+	deployedCentrifugo(centrifugoHistory{teams: true}, quietRate),
+	delayedBun(delay, 4*commonRate),
+	compressingBun(),
+}
+
+func delayedRelay(delay time.Duration, firstRate float64) server {
+	return server{
+		name: sluiceDelay, color: sluiceColor, title: "Sluice, delay=" + delay.String(), history: "on disk, synced",
+		program: report.TargetSluice, firstRate: firstRate, delayed: true, dialect: sluice{delay: delay},
+	}
+}
+
+func delayedBun(delay time.Duration, firstRate float64, env ...string) server {
+	return server{
+		name: bunDelay, color: bunColor, title: "Bun, delay in JavaScript", history: "none",
+		program: "bun-fleet.js", firstRate: firstRate, delayed: true, dialect: bun{packed: true},
+		env: append(env, fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())),
+	}
+}
+
+// compressingBun sends fewer bytes than the other Bun, for more CPU.
+func compressingBun() server {
+	s := delayedBun(delay, 2*commonRate, "BENCH_COMPRESS=1")
+	s.name = bunDeflate
+	s.title = "Bun, delay and compression"
+	s.color = bunDeflateColor
+	s.onRequest = true
+	return s
+}
+
+func deployedNATS(d jetStream, firstRate float64) server {
+	return server{
+		name: natsName, color: natsColor, title: "NATS JetStream", history: "on disk, not synced",
+		program: "nats-deployed.conf", firstRate: firstRate, dialect: d,
+	}
+}
+
+func deployedCentrifugo(d centrifugoHistory, firstRate float64) server {
+	return server{
+		name: centrifugoName, color: centrifugoColor, title: "Centrifugo", history: "in memory",
+		program: "centrifugo-deployed.json", firstRate: firstRate, dialect: d,
+	}
+}
+
+// serverNamed returns one of memoryServers.
 func serverNamed(name string) *server { return Plain.server(name) }
 
 func (s *server) isRelay() bool { return s.program == report.TargetSluice }
-
-// runsAs reports whether a server is measured in a form.
-func (s *server) runsAs(f Form) bool {
-	if f.isDeployed() {
-		return s.delayed
-	}
-	return s.name != bunDeflate // no consumer offers compression
-}
 
 // dialect is a server's protocol above WebSocket.
 type dialect interface {
@@ -72,6 +115,21 @@ type dialect interface {
 	greet(m *load.Member, r role, token string)
 	// wrap appends the text of the message that publishes an agent's event.
 	wrap(dst, event []byte, agent role, question bool) []byte
+}
+
+// keeper is the dialect of a peer with a history.
+type keeper interface {
+	dialect
+	// frame appends what wrap made, as a WebSocket message.
+	frame(dst, message []byte) []byte
+	// ack returns what the answer to an event contains once. The answer stands for
+	// the relay's pong, so the peer's agents send no pings.
+	ack() string
+	// prepare sets up a new server's history.
+	prepare(ctx context.Context, at scenario.Server, shape Shape) error
+	// verify checks that the history has the first events, all of them delivered.
+	// dir is the server's data directory.
+	verify(ctx context.Context, at scenario.Server, shape Shape, dir string, events int) error
 }
 
 // messages returns a client's WebSocket messages.
@@ -85,6 +143,17 @@ func messages(texts ...string) (frames []byte) {
 // topic returns what a consumer follows, for servers without filters.
 func (r role) topic() string {
 	return [...]string{"", name('s', r.agent), name('t', r.team), "questions", "all"}[r.part]
+}
+
+// fleetTopic is topic if teams are fleets.
+func (r role) fleetTopic() string {
+	switch r.part {
+	case followsEverything:
+		return name('t', r.team)
+	case followsQuestions:
+		return r.topic() + "." + name('t', r.team)
+	}
+	return r.topic()
 }
 
 type sluice struct{ delay time.Duration }
@@ -116,57 +185,9 @@ type bun struct {
 
 func (b bun) greet(m *load.Member, r role, token string) {
 	topic := r.topic()
-	switch {
-	case token == "":
-	case r.part == followsEverything: // of its fleet
-		topic = name('t', r.team)
-	case r.part == followsQuestions:
-		topic += "." + name('t', r.team)
+	if token != "" {
+		topic = r.fleetTopic()
 	}
 	m.Request, m.Packed = scenario.Upgrade("/?topic="+topic, token), b.packed
 }
 
-// nats has the subjects TEAM.SESSION.q for questions and TEAM.SESSION.e for others.
-type nats struct{}
-
-func (nats) greet(m *load.Member, r role, _ string) {
-	text, team := `CONNECT {"verbose":false,"pedantic":false}`+"\r\n", name('t', r.team)
-	if r.part != publishes {
-		text += "SUB " + [...]string{"", team + "." + r.topic() + ".*", team + ".>", "*.*.q", ">"}[r.part] + " 1\r\n"
-	}
-	m.Request, m.After, m.Ready, m.Packed = scenario.Upgrade("/", ""), messages(text+"PING\r\n"), "PONG", true
-}
-
-func (nats) wrap(dst, event []byte, agent role, question bool) []byte {
-	kind := ".e "
-	if question {
-		kind = ".q "
-	}
-	dst = appendName(append(dst, "PUB "...), 't', agent.team)
-	dst = appendName(append(dst, '.'), 's', agent.agent)
-	dst = strconv.AppendInt(append(dst, kind...), int64(len(event)), 10)
-	return append(append(append(dst, "\r\n"...), event...), "\r\n"...)
-}
-
-// centrifugo has no wildcards, so one message publishes an event to each of its
-// channels.
-type centrifugo struct{}
-
-func (centrifugo) greet(m *load.Member, r role, _ string) {
-	m.Request, m.Packed = scenario.Upgrade("/connection/websocket", ""), true
-	m.After, m.Ready = messages(`{"id":1,"connect":{}}`), `"connect"`
-	if r.part != publishes {
-		m.After = append(m.After, messages(`{"id":2,"subscribe":{"channel":"`+r.topic()+`"}}`)...)
-		m.Ready = `"id":2,"subscribe"`
-	}
-}
-
-func (centrifugo) wrap(dst, event []byte, agent role, question bool) []byte {
-	for _, agent.part = range []part{followsQuestions, followsSession, followsTeam, followsEverything} {
-		if question || agent.part != followsQuestions {
-			dst = append(append(dst, `{"id":3,"publish":{"channel":"`...), agent.topic()...)
-			dst = append(append(append(dst, `","data":`...), event...), "}}\n"...)
-		}
-	}
-	return dst[:len(dst)-1]
-}

@@ -43,7 +43,7 @@ type stage struct {
 
 	// Owned by the calling goroutine.
 	process scenario.Server
-	dir     string    // of a deployed relay
+	dir     string    // of a server with a history
 	clients []*client // none while closed
 	next    int       // the number of the next event
 }
@@ -73,12 +73,26 @@ func (s *stage) label() string {
 
 func partName(server string, f Form) string { return server + "-" + string(f) }
 
-// open starts the server, connects the fleet and warms both up.
+// open starts the server, connects the fleet and warms both up. A peer with a
+// history must then have the events of the warm-up in it.
 func (s *stage) open(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	return s.warmUp(ctx)
+	s.next = 0
+	if err := s.warmUp(ctx); err != nil {
+		return err
+	}
+	k, keeps := s.server.dialect.(keeper)
+	if !keeps {
+		return nil
+	}
+	warmUp := s.warmUpOffer()
+	err := k.verify(ctx, s.process, s.form.shape(s.options.Consumers), s.dir, eventsIn(warmUp.length, warmUp.rate))
+	if err != nil {
+		return fmt.Errorf("checking its history: %w", err)
+	}
+	return nil
 }
 
 // connect starts the server and connects the fleet.
@@ -92,6 +106,11 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.form != Plain, env...)
 	if err != nil {
 		return err
+	}
+	if k, keeps := s.server.dialect.(keeper); keeps {
+		if err := k.prepare(ctx, s.process, shape); err != nil {
+			return fmt.Errorf("setting up its history: %w", err)
+		}
 	}
 	for i := range o.Clients {
 		err := s.startClient(ctx, share{
@@ -109,8 +128,12 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	return nil
 }
 
+func (s *stage) warmUpOffer() offer {
+	return offer{rate: s.server.firstRate / 2, length: s.options.warmUpLength()}
+}
+
 func (s *stage) warmUp(ctx context.Context) error {
-	warmUp, err := s.play(ctx, offer{rate: s.server.firstRate / 2, length: s.options.warmUpLength()}, false)
+	warmUp, err := s.play(ctx, s.warmUpOffer(), false)
 	if err == nil && !warmUp.complete() {
 		err = fmt.Errorf("the warm-up failed: %s", warmUp)
 	}

@@ -5,8 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"time"
-
-	"github.com/sluice-relay/sluice/bench/report"
 )
 
 const (
@@ -30,14 +28,10 @@ const (
 
 // streamServers are the contestants in the form Streams. No viewer offers compression.
 var streamServers = []server{
-	{
-		name: sluiceDelay, color: "#e5532d", title: "Sluice, delay=" + streamDelay.String(), program: report.TargetSluice, firstRate: firstStreamRate,
-		delayed: true, dialect: sluice{delay: streamDelay},
-	},
-	{
-		name: bunDelay, color: "#2f81f7", title: "Bun, delay in JavaScript", program: "bun-fleet.js", firstRate: firstStreamRate, dialect: bun{packed: true},
-		delayed: true, env: []string{fmt.Sprint("BENCH_DELAY_MS=", streamDelay.Milliseconds()), "BENCH_SESSIONS_ONLY=1"},
-	},
+	delayedRelay(streamDelay, firstStreamRate),
+	deployedNATS(jetStream{}, lowStreamRate),
+	deployedCentrifugo(centrifugoHistory{}, lowStreamRate),
+	delayedBun(streamDelay, firstStreamRate, "BENCH_SESSIONS_ONLY=1"),
 }
 
 // streamsOf returns the streams that go with a fleet of that many consumers. They
@@ -76,6 +70,6 @@ func textPatterns(s Shape) [][]byte {
 func (r *Results) describeStreams(p *page) {
 	p.linef("\n%d agents of one fleet send single events of %d bytes, without pings. Each has %d viewers, with a delay of %v and no compression.",
 		r.Streams.Agents, streamEventBytes, streamViewers, streamDelay)
-	p.linef("Both servers have TLS. The relay also has a token, a synced history and the default number of loops.")
+	p.linef("All servers have TLS. The relay also has a token, a synced history and the default number of loops. NATS and Centrifugo have no delay.")
 	p.linef("A rate is sustained if for %v nothing is lost and the p99 is under %v.", r.Step, streamLimit)
 }

@@ -2,7 +2,19 @@ package scenario
 
 import (
 	"context"
-	"strings"
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"path"
+	"time"
+
+	"github.com/coder/websocket"
+)
+
+// The bounds of Server.Ask.
+const (
+	askTimeout     = 10 * time.Second
+	maxAnswerBytes = 4 << 20
 )
 
 // Server is a running server for another suite's load. The caller must stop it.
@@ -12,21 +24,58 @@ type Server struct {
 	Cert  string // file with its certificate, "" without TLS
 	PID   int
 	Stop  func()
+
+	tls *tls.Config // for its clients, nil without TLS
 }
 
-// Launch starts the relay, a peer, or Bun with the script of that name, and
-// waits until it listens. env is added to the server's environment. The error is
+// Launch starts the relay or a peer, and waits until it listens. The name of a
+// script (.js) starts Bun with it, and that of a configuration NATS (.conf) or
+// Centrifugo (.json). env is added to the server's environment. The error is
 // ErrUnavailable if the program is not installed.
 func Launch(ctx context.Context, o Options, name string, secure bool, env ...string) (Server, error) {
 	t := targetOf(name)
-	if strings.HasSuffix(name, ".js") {
+	switch path.Ext(name) {
+	case ".js":
 		t = bun{script: name}
+	case ".conf":
+		t = nats{config: name}
+	case ".json":
+		t = centrifugo{config: name}
 	}
 	s, err := start(ctx, &o, t, secure, env)
 	if err != nil {
 		return Server{}, err
 	}
-	return Server{Addr: s.addr, Admin: s.admin, Cert: s.cert, PID: s.pid(), Stop: s.stop}, nil
+	return Server{Addr: s.addr, Admin: s.admin, Cert: s.cert, PID: s.pid(), Stop: s.stop, tls: s.tls}, nil
+}
+
+// Ask sends one message to a server with TLS, on a new WebSocket. It joins the
+// messages that follow until complete accepts them, and returns them.
+func (s Server) Ask(ctx context.Context, path, message string, complete func(answer []byte) bool) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tls.Clone()}}
+	conn, _, err := websocket.Dial(ctx, "wss://"+s.Addr+path, &websocket.DialOptions{HTTPClient: client})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.CloseNow() }()
+	conn.SetReadLimit(maxAnswerBytes)
+	if err := conn.Write(ctx, websocket.MessageText, []byte(message)); err != nil {
+		return nil, err
+	}
+	var answer []byte
+	for !complete(answer) {
+		if len(answer) > maxAnswerBytes {
+			return nil, fmt.Errorf("no complete answer in %d bytes", len(answer))
+		}
+		_, piece, err := conn.Read(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("after %.200q: %w", answer, err)
+		}
+		answer = append(answer, piece...)
+	}
+	return answer, nil
 }
 
 // Upgrade returns a WebSocket request for path, with a bearer token unless that
@@ -42,4 +91,13 @@ func Upgrade(path, token string) []byte {
 // AppendMessage appends a client's WebSocket text message.
 func AppendMessage[T string | []byte](dst []byte, text T) []byte {
 	return append(appendHeader(dst, len(text)), text...)
+}
+
+// AppendBinary appends a client's binary WebSocket message.
+func AppendBinary(dst, data []byte) []byte {
+	const finalBinary = 0x82
+	first := len(dst)
+	dst = AppendMessage(dst, data)
+	dst[first] = finalBinary
+	return dst
 }

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
@@ -29,17 +30,19 @@ func (b bun) command(o *Options, at site) (args, env []string) {
 		append(at.environ(), "DO_NOT_TRACK=1")
 }
 
-// nats is core NATS over WebSocket.
-type nats struct{}
+// nats is NATS over WebSocket.
+type nats struct {
+	config string // "" for core NATS
+}
 
 const natsConnect = `CONNECT {"verbose":false,"pedantic":false}` + "\r\n"
 
-func (nats) command(o *Options, at site) (args, env []string) {
+func (n nats) command(o *Options, at site) (args, env []string) {
 	conf := "nats.conf"
 	if at.cert != "" {
 		conf = "nats-tls.conf"
 	}
-	return []string{filepath.Join(o.Peers, "nats-server"), "--config", filepath.Join(o.Peers, conf)}, at.environ()
+	return []string{filepath.Join(o.Peers, "nats-server"), "--config", filepath.Join(o.Peers, cmp.Or(n.config, conf))}, at.environ()
 }
 
 func (nats) consumer(c *load.Class, _ ask) {
@@ -57,12 +60,15 @@ func (nats) publisher(s *template, _ bool) load.Publisher {
 }
 
 // centrifugo is the open-source server with its JSON client protocol.
-type centrifugo struct{}
+type centrifugo struct {
+	config string // "" for no history
+}
 
 const centrifugoPath = "/connection/websocket"
 
-func (centrifugo) command(o *Options, at site) (args, env []string) {
-	return []string{filepath.Join(o.Peers, "centrifugo"), "--config", filepath.Join(o.Peers, "centrifugo.json")},
+func (c centrifugo) command(o *Options, at site) (args, env []string) {
+	config := cmp.Or(c.config, "centrifugo.json")
+	return []string{filepath.Join(o.Peers, "centrifugo"), "--config", filepath.Join(o.Peers, config)},
 		// Centrifugo starts even without its file, so these do not depend on it.
 		[]string{
 			fmt.Sprint("CENTRIFUGO_HTTP_SERVER_PORT=", at.port), "CENTRIFUGO_HTTP_SERVER_ADDRESS=127.0.0.1",
