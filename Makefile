@@ -348,20 +348,20 @@ fuzz: ## run each fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: $(if $(ONLY),bench-suite,bench-fleet) ## measure a fleet and streams on the relay and Bun (under 20 minutes)
+bench: $(if $(ONLY),bench-suite,bench-fleet) ## compare the relay with NATS, Centrifugo and Bun (16 minutes)
 
 FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
 .PHONY: bench-fleet
-bench-fleet: build bun
+bench-fleet: build peers
 	$(FLEET)
 
 .PHONY: bench-streams
-bench-streams: build bun ## measure only the streams of "make bench" (5 minutes)
+bench-streams: build peers ## measure only the streams of "make bench" (7 minutes)
 	$(FLEET) --only streams
 
 .PHONY: bench-fleet-all
-bench-fleet-all: build peers ## "make bench", and the servers without a delay, NATS and Centrifugo too
+bench-fleet-all: build peers ## "make bench", and the forms in memory, Bun with compression and a flood
 	$(FLEET) --only '*'
 
 # These need no flags of their own.
@@ -417,8 +417,9 @@ PEERS ?= bin/peers
 
 .PHONY: peers
 peers: bun ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
-	$(MAKE) '$(NATS)' && cp '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
-	GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
+	$(MAKE) '$(NATS)' && cp -f '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
+	$(GO) version -m '$(PEERS)/centrifugo' 2>/dev/null | grep -q 'centrifugo/v6[[:space:]]$(CENTRIFUGO_VERSION)[[:space:]]' || \
+		GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
 
 .PHONY: bun
 bun:

@@ -5,7 +5,8 @@
 // For each server, [Form] and round, [Run] connects the fleet once, measures fixed
 // rates, and searches for the highest rate at which routine events and questions
 // stay within their limits. A deployed server then gets an [Overload]. Last, Run
-// measures the first row of the [Table].
+// measures one step with a [Large] fleet, and on request the first row of the [Table].
+// The report leads with each deployed server's [Standing].
 //
 // The form [Streams] has another load: agents that send text, each to two viewers.
 //
@@ -35,4 +36,6 @@
 //     consumer that does not inflate is checked by its number of messages.
 //   - FLEETLOAD-3: one stall does not end a search. Unless it runs out of steps, it
 //     ends only below a rate that has failed twice.
+//   - FLEETLOAD-4: a peer that is reported with a history is measured only after that
+//     history has shown the events of the warm-up.
 package fleetload

@@ -31,7 +31,7 @@ const (
 const deployedHistoryBytes = 1 << 30
 
 // forms is in the order of the report.
-var forms = []Form{Deployed, Plain, TLS, Streams}
+var forms = []Form{Deployed, Streams, Plain, TLS}
 
 func (f Form) title() string {
 	return map[Form]string{Deployed: "Deployed", Plain: "In memory, plain", TLS: "In memory, TLS", Streams: "Streams"}[f]

@@ -8,7 +8,12 @@ import (
 // figure is one number of a round. It is 0 if the round does not have it.
 type figure func(*Curve) float64
 
-func highestRate(c *Curve) float64 { return c.Highest }
+func highestRate(c *Curve) float64 {
+	if c.Unfinished {
+		return 0
+	}
+	return c.Highest
+}
 
 // atRate returns a figure of the step at a fixed rate, if that step was complete.
 func atRate(rate float64, of func(Point) float64) figure {
@@ -75,7 +80,7 @@ func (g goal) compare(r *Results) (own, rival, ratios spread) {
 
 // writeGoals writes the goals that the run has figures for.
 func (r *Results) writeGoals(p *page) {
-	head := "\n## Goals\n\nThe relay against the better Bun of the same round. Both have the same delay.\n\n" +
+	head := "\n## Goals\n\nThe relay against Bun in the same round, or the better Bun if two ran. Both have the same delay.\n\n" +
 		"| Form | Measure | Sluice | Bun | Ratio | Goal | Met in |\n|---|---|--:|--:|--:|---|---|\n"
 	for _, g := range goals {
 		own, rival, ratios := g.compare(r)

@@ -28,15 +28,46 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 		}
 		return s.overload(ctx, c, c.Fixed[len(c.Fixed)-1])
 	}
-	// These come first, so that an overload leaves nothing behind in them.
-	if err := s.fixed(ctx, c, o.longStep(), s.form.fixedRates()); err != nil {
+	// Fixed rates come first, so that an overload leaves nothing behind in them. But one
+	// that the server is likely to fail waits for the search, to save a collapse.
+	likely, doubtful := s.fixedRates()
+	if err := s.fixed(ctx, c, o.fixedStep(), likely); err != nil {
 		return err
 	}
 	if err := s.search(ctx, c, earlier); err != nil {
+		c.Unfinished = true
+		return err
+	}
+	if err := s.fixed(ctx, c, o.fixedStep(), c.withinReach(doubtful)); err != nil {
 		return err
 	}
 	highest, _ := lastAt(c.Points, c.Highest)
 	return s.overload(ctx, c, highest)
+}
+
+// fixedRates splits the form's fixed rates after the one at which the search begins.
+func (s *stage) fixedRates() (likely, doubtful []float64) {
+	for _, rate := range s.form.fixedRates() {
+		if rate <= s.server.firstRate {
+			likely = append(likely, rate)
+		} else {
+			doubtful = append(doubtful, rate)
+		}
+	}
+	return likely, doubtful
+}
+
+// withinReach returns the rates below the one at which the search failed, and
+// records the others.
+func (c *Curve) withinReach(rates []float64) (within []float64) {
+	for _, rate := range rates {
+		if c.Failed > 0 && rate >= c.Failed {
+			c.Beyond = append(c.Beyond, rate)
+		} else {
+			within = append(within, rate)
+		}
+	}
+	return within
 }
 
 // fixed adds a step at each rate.
@@ -59,7 +90,7 @@ func (s *stage) search(ctx context.Context, c, earlier *Curve) error {
 		from = origin{earlier.Highest, precision * precision}
 	}
 	for {
-		rate := c.nextRate(from, o.Budget > 0 && time.Since(began) > o.Budget)
+		rate := c.nextRate(from, o.Budget > 0 && time.Since(began) > o.budget(c.Round))
 		if rate == 0 {
 			return nil
 		}
@@ -94,10 +125,12 @@ func (s *stage) try(ctx context.Context, c *Curve, of offer, searching bool) (Po
 }
 
 // planned returns how long a round takes if the search uses its budget, and the server
-// keeps its highest rate in the overload. Starting and connecting are not in it.
-func (s *stage) planned() time.Duration {
+// keeps its highest rate in the overload. Starting, connecting and doubtful fixed rates
+// are not in it.
+func (s *stage) planned(round int) time.Duration {
 	o := s.options
-	sum := o.warmUpLength() + time.Duration(len(s.form.fixedRates()))*o.longStep() + o.Budget
+	likely, _ := s.fixedRates()
+	sum := o.warmUpLength() + time.Duration(len(likely))*o.fixedStep() + o.budget(round)
 	if s.form.isDeployed() {
 		sum += time.Duration(overloadFactor * float64(o.longStep()))
 	}

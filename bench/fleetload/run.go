@@ -26,12 +26,13 @@ type Options struct {
 	Client []string // the command that runs Client
 
 	Consumers int
+	Large     int // the most consumers of the part "large"
 	Clients   int // processes; 0 derives it from the cores and descriptors
 	Rounds    int
 	Step      time.Duration // how long each rate is published
 
-	// Budget is how long a search may take before it settles for a rough result;
-	// 0 is no bound.
+	// Budget is how long the first round's search may take before it settles for a
+	// rough result; 0 is no bound.
 	Budget time.Duration
 
 	// Rates, if any, replace the search.
@@ -40,9 +41,9 @@ type Options struct {
 	// that follows every search in a deployed form.
 	Overload bool
 
-	// Only selects parts: servers, forms, "flood", or patterns (path.Match) of
-	// SERVER-FORM. None means the servers with a delay, and the flood. For Neighbours
-	// it names rows, and none means all.
+	// Only selects parts: servers, forms, "large", "flood", or patterns (path.Match) of
+	// SERVER-FORM. None means both deployed forms without bun-deflate, and "large". For
+	// Neighbours it names rows, and none means all.
 	Only []string
 
 	Progress io.Writer
@@ -56,8 +57,8 @@ type Options struct {
 
 // The full run, and a smoke test with meaningless figures.
 var (
-	Standard = Options{Consumers: StandardConsumers, Rounds: 3, Step: 2500 * time.Millisecond, Budget: 25 * time.Second}
-	Quick    = Options{Consumers: MinConsumers, Clients: 2, Rounds: 1, Step: 300 * time.Millisecond, Rates: []float64{commonRate}, Overload: true}
+	Standard = Options{Consumers: StandardConsumers, Large: maxLarge, Rounds: 3, Step: 2500 * time.Millisecond, Budget: 20 * time.Second}
+	Quick    = Options{Consumers: MinConsumers, Large: 2 * MinConsumers, Clients: 2, Rounds: 1, Step: 300 * time.Millisecond, Rates: []float64{commonRate}, Overload: true}
 )
 
 // Errors that callers may branch on.
@@ -70,6 +71,8 @@ var (
 
 // Results is all that a run measured.
 type Results struct {
+	Comparison []Standing `json:"comparison"` // follows from Curves
+
 	Machine report.Machine `json:"machine"`
 	Shape   Shape          `json:"fleet"`
 	Streams Shape          `json:"streams"`
@@ -77,6 +80,7 @@ type Results struct {
 	Step    time.Duration  `json:"step_ns"`
 	Took    time.Duration  `json:"took_ns"`
 	Curves  []*Curve       `json:"curves"`
+	Large   Large          `json:"large"`
 	Flood   Table          `json:"flood"`
 }
 
@@ -88,18 +92,39 @@ func (o Options) WithRounds(n int) Options {
 
 func (o *Options) warmUpLength() time.Duration { return min(o.Step, time.Second) }
 
-// longStep is the length of the steps that come before and after a search.
+// fixedStep is the length of a step at one of a form's fixed rates.
+func (o *Options) fixedStep() time.Duration { return o.Step * 3 / 2 }
+
+// budget is less after the first round, since later searches begin near their result.
+func (o *Options) budget(round int) time.Duration {
+	if round > 1 {
+		return o.Budget * 3 / 4
+	}
+	return o.Budget
+}
+
+// longStep is the length of an overload, and of the step of Large.
 func (o *Options) longStep() time.Duration { return 2 * o.Step }
 
 // floodStep is long enough for its questions.
 func (o *Options) floodStep() time.Duration { return 3 * o.Step }
 
+// parts is what a run measures.
+type parts struct {
+	stages []*stage  // in each round
+	large  []*server // once
+	flood  bool
+}
+
 // planned returns the planned duration of a run whose searches have a budget.
-func (o *Options) planned(stages []*stage, flood bool) (sum time.Duration) {
-	for _, s := range stages {
-		sum += time.Duration(o.Rounds) * s.planned()
+func (o *Options) planned(of parts) (sum time.Duration) {
+	for _, s := range of.stages {
+		for round := 1; round <= o.Rounds; round++ {
+			sum += s.planned(round)
+		}
 	}
-	if flood { // two rows, and half a step alone
+	sum += time.Duration(len(of.large)) * (o.warmUpLength() + o.longStep())
+	if of.flood { // two rows, and half a step alone
 		sum += 2*(o.warmUpLength()+o.floodStep()) + o.floodStep()/2
 	}
 	return sum.Round(time.Second)
@@ -109,20 +134,21 @@ func (o *Options) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(o.Progress, format+"\n", args...)
 }
 
-// Run measures each selected server in each round, in alternating order. A peer
-// that is missing or fails gets a note. Results are nil with any error but
-// ErrRelay.
+// Run measures each selected server in each round, in alternating order. A part
+// that is missing or fails gets a note, and the others go on. Results come with
+// ErrRelay, and with the context's error as far as the run got. They are nil with
+// any other error.
 func Run(ctx context.Context, o Options) (*Results, error) {
-	stages, flood, err := o.plan()
+	selected, err := o.plan()
 	if err != nil {
 		return nil, err
 	}
 	shape, began := shapeOf(o.Consumers), time.Now()
 	connections := 0
-	if flood {
+	if selected.flood {
 		connections = shape.connections()
 	}
-	for _, s := range stages {
+	for _, s := range selected.stages {
 		connections = max(connections, s.form.shape(o.Consumers).connections())
 	}
 	if o.Clients, err = readLimits().fit(connections, o.Clients); err != nil {
@@ -134,36 +160,49 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 	r := &Results{Machine: report.Describe(), Shape: shape, Streams: streamsOf(o.Consumers), Clients: o.Clients, Step: o.Step}
 	r.Flood = Table{Shape: shape, Step: o.floodStep()}
 	if len(o.Rates) == 0 && o.Budget > 0 {
-		o.logf("the steps are planned to take %v", o.planned(stages, flood))
+		o.logf("the steps are planned to take %v; connecting adds to that", o.planned(selected))
 	}
-	var failed error
-	for round := 1; round <= o.Rounds; round++ {
+	failed := r.addRounds(ctx, selected.stages, o.Rounds)
+	if len(selected.large) > 0 && ctx.Err() == nil {
+		failed = cmp.Or(failed, r.Large.measure(ctx, o, selected.large))
+	}
+	if selected.flood && ctx.Err() == nil {
+		acts, _ := actsNamed([]string{floodAct}) // it exists
+		failed = cmp.Or(failed, r.Flood.addRound(ctx, &o, acts))
+	}
+	r.Took = time.Since(began).Round(time.Second)
+	r.Comparison = r.standings()
+	return r, cmp.Or(ctx.Err(), failed)
+}
+
+// addRounds measures the stages until the context ends. It returns the relay's first failure.
+func (r *Results) addRounds(ctx context.Context, stages []*stage, rounds int) (failed error) {
+	for round := 1; round <= rounds; round++ {
 		for _, s := range stages {
 			c := &Curve{Server: s.server.name, Form: s.form, Round: round}
 			err := s.measure(ctx, c, r.curve(c.Server, c.Form))
 			if ctx.Err() != nil {
-				return nil, ctx.Err()
+				return failed
 			}
-			if err != nil {
-				c.Note = err.Error()
-				o.logf("%-21s %v", s.label(), err)
-			}
-			if err != nil && s.server.isRelay() {
-				failed = cmp.Or(failed, fmt.Errorf("%w: %s: %w", ErrRelay, s.label(), err))
-			}
+			failed = cmp.Or(failed, s.note(c, err))
 			r.Curves = append(r.Curves, c)
 		}
 		slices.Reverse(stages)
 	}
-	if flood {
-		selected, _ := actsNamed([]string{floodAct}) // it exists
-		failed = cmp.Or(failed, r.Flood.addRound(ctx, &o, selected))
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
+	return failed
+}
+
+// note records in c why it ended early, if it did. It returns ErrRelay if the server is the relay.
+func (s *stage) note(c *Curve, err error) error {
+	if err == nil {
+		return nil
 	}
-	r.Took = time.Since(began).Round(time.Second)
-	return r, failed
+	c.Note = err.Error()
+	s.options.logf("%-21s %v", s.label(), err)
+	if !s.server.isRelay() {
+		return nil
+	}
+	return fmt.Errorf("%w: %s: %w", ErrRelay, s.label(), err)
 }
 
 // usualRate is what the fleets publish while one of them is noisy.
@@ -188,9 +227,9 @@ func (o *Options) check() error {
 }
 
 // plan checks the options and returns the parts that they select.
-func (o *Options) plan() (stages []*stage, flood bool, err error) {
+func (o *Options) plan() (selected parts, err error) {
 	if err := o.check(); err != nil {
-		return nil, false, err
+		return parts{}, err
 	}
 	used := map[string]bool{}
 	wants := func(usual bool, names ...string) bool {
@@ -208,11 +247,16 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 		for _, contestant := range form.servers() {
 			s := &stage{options: o, server: &contestant, form: form}
 			if wants(form.isDeployed() && !s.server.onRequest, s.label(), s.server.name, string(form)) {
-				stages = append(stages, s)
+				selected.stages = append(selected.stages, s)
 			}
 		}
 	}
-	flood = wants(true, floodLabel)
+	for _, name := range largeServers {
+		if wants(true, name+"-"+largeLabel, largeLabel) {
+			selected.large = append(selected.large, Deployed.server(name))
+		}
+	}
+	selected.flood = wants(false, floodLabel)
 	var names []string
 	for _, s := range slices.Concat(deployedServers, memoryServers) {
 		if !slices.Contains(names, s.name) {
@@ -221,11 +265,11 @@ func (o *Options) plan() (stages []*stage, flood bool, err error) {
 	}
 	for _, pattern := range o.Only {
 		if !used[pattern] {
-			return nil, false, fmt.Errorf("%w: no part matches %q: name deployed, plain, tls, streams, flood, or one of %s, alone or as SERVER-FORM",
+			return parts{}, fmt.Errorf("%w: no part matches %q: name deployed, streams, large, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
 				ErrOptions, pattern, strings.Join(names, ", "))
 		}
 	}
-	return stages, flood, nil
+	return selected, nil
 }
 
 // curve returns a server's round with the median highest rate, nil if none ran.

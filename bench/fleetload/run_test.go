@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -31,22 +32,31 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// TestQuickRun uses two client processes.
-func TestQuickRun(t *testing.T) {
-	t.Parallel()
+// quickOptions returns the options of a smoke test of these parts.
+func quickOptions(t *testing.T, peers string, only ...string) Options {
+	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, o := t.TempDir(), Quick
-	o.Relay, o.Client, o.Peers, o.Progress = self, []string{self, "client"}, dir, io.Discard
-	o.Only = []string{"*"}
+	o := Quick
+	o.Relay, o.Client = self, []string{self, "client"}
+	o.Peers, o.Only = peers, only
+	o.Progress = io.Discard
+	return o
+}
+
+// TestQuickRun uses two client processes.
+func TestQuickRun(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	o := quickOptions(t, dir, "*")
 	r, err := Run(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range r.Curves {
-		if !serverNamed(c.Server).isRelay() {
+		if !c.Form.server(c.Server).isRelay() {
 			if !strings.Contains(c.Note, "is not installed") {
 				t.Errorf("a missing peer: %+v", c)
 			}
@@ -73,6 +83,9 @@ func TestQuickRun(t *testing.T) {
 			}
 		}
 	}
+	if large := r.Large.Curves; len(large) != 2 || !large[0].Fixed[0].complete() || r.Large.Shape.consumers() != 400 || large[1].Note == "" {
+		t.Errorf("the large step: %+v", r.Large)
+	}
 	if rows := r.Flood.Rows; len(rows) != 2 || !rows[0].Usual.complete() || rows[1].Alone == 0 || rows[1].Fault != "" {
 		t.Errorf("the flood: %+v", rows)
 	}
@@ -83,6 +96,9 @@ func TestQuickRun(t *testing.T) {
 	}
 	if !strings.Contains(page.String(), "| Sluice, delay=50ms | 1000 |") || strings.Contains(page.String(), "NaN") {
 		t.Errorf("the streams:\n%s", &page)
+	}
+	if !strings.Contains(page.String(), "## 400 consumers") {
+		t.Errorf("the large step:\n%s", &page)
 	}
 	if err := r.WriteFiles(dir); err != nil {
 		t.Fatal(err)
@@ -97,38 +113,59 @@ func TestQuickRun(t *testing.T) {
 			Lines []struct{} `xml:"polyline"`
 		} `xml:"g"`
 	}
-	text, _ = os.ReadFile(filepath.Join(dir, FilePlot))
-	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 7 || len(plot.Panels[3].Lines) != 2 {
+	text, _ = os.ReadFile(filepath.Join(dir, FileLatency))
+	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 7 || len(plot.Panels[4].Lines) != 2 {
 		t.Errorf("%v: %+v", err, plot)
+	}
+}
+
+func TestAnInterruptedRunKeepsItsResults(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	o := quickOptions(t, t.TempDir(), "sluice-delay-plain", "sluice-plain")
+	o.During = func(part, _ string) {
+		if part == "sluice-plain" {
+			cancel()
+		}
+	}
+	r, err := Run(ctx, o)
+	if !errors.Is(err, context.Canceled) || r == nil || len(r.Curves) != 1 || len(r.Curves[0].Fixed) != 1 {
+		t.Errorf("%v: %+v", err, r)
 	}
 }
 
 func TestTheStandardRunLeavesTimeToConnectWithin20Minutes(t *testing.T) {
 	o := Standard
-	stages, flood, err := o.plan()
-	if got := o.planned(stages, flood); err != nil || got < 10*time.Minute || got > 18*time.Minute {
+	selected, err := o.plan()
+	if got := o.planned(selected); err != nil || got < 10*time.Minute || got > 14*time.Minute {
 		t.Errorf("planned: %v, %v", got, err)
 	}
 }
 
 func TestOnlySelectsParts(t *testing.T) {
 	for only, want := range map[string]string{
-		"sluice":           "sluice-plain sluice-tls",
-		"bun*-tls,flood":   "bun-delay-tls bun-tls flood",
-		"deployed":         "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed",
-		"":                 "sluice-delay-deployed bun-delay-deployed bun-deflate-deployed sluice-delay-plain bun-delay-plain sluice-delay-tls bun-delay-tls sluice-delay-streams bun-delay-streams flood",
-		"streams":          "sluice-delay-streams bun-delay-streams",
-		"nats-plain,nats":  "nats-plain nats-tls",
+		"sluice":         "sluice-plain sluice-tls",
+		"bun*-tls,flood": "bun-delay-tls bun-tls flood",
+		"deployed":       "sluice-delay-deployed nats-deployed centrifugo-deployed bun-delay-deployed bun-deflate-deployed",
+		"": "sluice-delay-deployed nats-deployed centrifugo-deployed bun-delay-deployed " +
+			"sluice-delay-streams nats-streams centrifugo-streams bun-delay-streams sluice-delay-large bun-delay-large",
+		"streams":          "sluice-delay-streams nats-streams centrifugo-streams bun-delay-streams",
+		"nats-plain,nats":  "nats-deployed nats-streams nats-plain nats-tls",
+		"large":            "sluice-delay-large bun-delay-large",
 		"sluice-delay-tls": "sluice-delay-tls",
 	} {
 		o := Quick
 		o.Only = strings.Fields(strings.ReplaceAll(only, ",", " "))
-		stages, flood, err := o.plan()
+		selected, err := o.plan()
 		var got []string
-		for _, s := range stages {
+		for _, s := range selected.stages {
 			got = append(got, s.label())
 		}
-		if flood {
+		for _, s := range selected.large {
+			got = append(got, s.name+"-"+largeLabel)
+		}
+		if selected.flood {
 			got = append(got, floodLabel)
 		}
 		if err != nil || strings.Join(got, " ") != want {

@@ -24,6 +24,11 @@ type Curve struct {
 	Discarded []Point `json:"discarded,omitempty"` // because the hypervisor disturbed them
 	Note      string  `json:"note,omitempty"`      // why it is missing or ended early
 
+	// Beyond are the fixed rates that were not tried, because the search failed at or below them.
+	Beyond []float64 `json:"fixed_rates_beyond,omitempty"`
+	// Unfinished means that an error ended the search, so Highest may be too low.
+	Unfinished bool `json:"unfinished,omitempty"`
+
 	// Overload is nil in memory, and if no rate was sustained.
 	Overload *Overload `json:"overload,omitempty"`
 

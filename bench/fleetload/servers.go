@@ -190,4 +190,3 @@ func (b bun) greet(m *load.Member, r role, token string) {
 	}
 	m.Request, m.Packed = scenario.Upgrade("/?topic="+topic, token), b.packed
 }
-

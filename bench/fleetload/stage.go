@@ -40,6 +40,7 @@ type stage struct {
 	server  *server
 	form    Form
 	act     string // the name of the row, if one fleet is noisy
+	large   bool   // the options are those of Large
 
 	// Owned by the calling goroutine.
 	process scenario.Server
@@ -68,13 +69,16 @@ type client struct {
 
 // label returns what --only matches, and names the profiles.
 func (s *stage) label() string {
+	if s.large {
+		return s.server.name + "-" + largeLabel
+	}
 	return cmp.Or(s.act, partName(s.server.name, s.form))
 }
 
 func partName(server string, f Form) string { return server + "-" + string(f) }
 
 // open starts the server, connects the fleet and warms both up. A peer with a
-// history must then have the events of the warm-up in it.
+// history must then have the events of the warm-up in it (FLEETLOAD-4).
 func (s *stage) open(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err

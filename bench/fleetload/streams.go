@@ -29,8 +29,8 @@ const (
 // streamServers are the contestants in the form Streams. No viewer offers compression.
 var streamServers = []server{
 	delayedRelay(streamDelay, firstStreamRate),
-	deployedNATS(jetStream{}, lowStreamRate),
-	deployedCentrifugo(centrifugoHistory{}, lowStreamRate),
+	deployedNATS(jetStream{}, firstStreamRate),
+	deployedCentrifugo(centrifugoHistory{}, firstStreamRate),
 	delayedBun(streamDelay, firstStreamRate, "BENCH_SESSIONS_ONLY=1"),
 }
 

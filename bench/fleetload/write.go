@@ -17,18 +17,23 @@ import (
 // The files that WriteFiles writes.
 const (
 	FileJSON = "fleet.json"
-	FilePlot = "fleet.svg"
+	// FilePlot has the highest rates, and FileLatency the latencies on the way there.
+	FilePlot    = "fleet.svg"
+	FileLatency = "fleet-latency.svg"
 )
 
-// WriteFiles writes the figures and their plot into dir.
+// WriteFiles writes the figures and their plots into dir.
 func (r *Results) WriteFiles(dir string) error {
 	text, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
 		return err
 	}
 	err = os.WriteFile(filepath.Join(dir, FileJSON), append(text, '\n'), 0o644)
-	if plot := r.plot(); len(plot.Panels) > 0 {
+	if plot := r.comparisonPlot(); len(plot.Panels) > 0 {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, FilePlot), plot.SVG(), 0o644))
+	}
+	if plot := r.latencyPlot(); len(plot.Panels) > 0 {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, FileLatency), plot.SVG(), 0o644))
 	}
 	return err
 }
@@ -43,9 +48,9 @@ func (r *Results) shown(f Form) (curves []*Curve) {
 	return curves
 }
 
-// plot has a panel for each form and kind of event that it has. It leaves out steps that
+// latencyPlot has a panel for each form and kind of event that it has. It leaves out steps that
 // lost events, because those have no p99.
-func (r *Results) plot() report.RatePlot {
+func (r *Results) latencyPlot() report.RatePlot {
 	var plot report.RatePlot
 	for _, f := range forms {
 		questions := report.RatePanel{Title: f.title() + ": p99 of questions", Limit: questionLimit}
@@ -93,9 +98,10 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	p.linef("# A fleet\n\n%s. Client processes: %d, on the same cores. The run took %v.\n", r.Machine, r.Clients, r.Took)
 	p.linef("Figures are medians of the rounds, with their range in brackets. The servers alternate.")
 	p.linef("CPU is in cores. Memory is resident, and the relay's includes the events of earlier steps, which it keeps for replay.")
+	r.writeComparison(&p)
 	r.writeGoals(&p)
-	r.writeCaveats(&p)
 	r.writeOverloads(&p)
+	r.writeCaveats(&p)
 	if len(r.Flood.Rows) > 0 || slices.ContainsFunc(r.Curves, func(c *Curve) bool { return c.Form != Streams }) {
 		r.describeFleet(&p)
 	}
@@ -108,14 +114,16 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 		if f == Deployed {
 			p.linef("\nTLS, and each team is a fleet whose consumers see nothing else. Three of four consumers offer compression, and agents ping after each event.")
 			p.linef("The relay also has a token for each fleet, a synced history and the default number of loops.")
+			p.linef("NATS and Centrifugo have no delay and decline compression. They acknowledge each event, which counts as the pong.")
 		}
 		if f == Streams {
 			r.describeStreams(&p)
 		}
-		r.writeFixed(&p, f)
+		writeFixed(&p, r.fixedRows(f))
 		r.writeHighest(&p, curves)
 		r.writeWrites(&p, f)
 	}
+	r.Large.write(&p)
 	if len(r.Flood.Rows) > 0 {
 		p.linef("\n## One fleet floods\n")
 		r.Flood.write(&p)

@@ -31,6 +31,9 @@ func (s steps) p99(of func(Point) Latency) string {
 // columns are the headings of steps.cells.
 const columns = "Server CPU | Client CPU | Sent, MB/s | Questions, p99 | Routine, p99 | Memory"
 
+// noCells stands for steps.cells where there is no step.
+const noCells = "| | | | |"
+
 func (s steps) cells() string {
 	return fmt.Sprintf("%s | %.2f | %s | %s | %s | %.0f MB", s.spread(serverCores).text("%.3f"),
 		s.median(func(p Point) float64 { return p.ClientCores }), s.spread(megabytes).text("%.1f"),
@@ -38,8 +41,9 @@ func (s steps) cells() string {
 		s.median(func(p Point) float64 { return float64(p.MemoryBytes) / 1e6 }))
 }
 
-// verdict says in how many rounds the rate was sustained.
-func (s steps) verdict() string {
+// verdict says in how many rounds the rate was sustained. In that many more, it was
+// beyond the server's limit.
+func (s steps) verdict(beyond int) string {
 	sustained, faults := 0, ""
 	for _, p := range s {
 		if p.sustained() {
@@ -48,13 +52,25 @@ func (s steps) verdict() string {
 			faults = "; " + p.faults()
 		}
 	}
-	return fmt.Sprintf("%d of %d%s", sustained, len(s), faults)
+	if beyond > 0 {
+		faults += fmt.Sprintf("; not tried in %d, where the search had already failed", beyond)
+	}
+	return fmt.Sprintf("%d of %d%s", sustained, len(s)+beyond, faults)
 }
 
-// eachFixed calls row for each fixed rate of a form, and each server that ran it.
-func (r *Results) eachFixed(f Form, row func(s *server, at steps)) {
+// fixedRow is one server at one fixed rate.
+type fixedRow struct {
+	server *server
+	rate   float64
+	at     steps
+	beyond int // rounds in which the rate was not tried
+}
+
+// fixedRows returns a row for each fixed rate of a form, and each server that got to it.
+func (r *Results) fixedRows(f Form) (rows []fixedRow) {
 	var rates []float64
 	for _, c := range r.Curves {
+		rates = append(rates, c.Beyond...)
 		for _, p := range c.Fixed {
 			rates = append(rates, p.Rate)
 		}
@@ -62,23 +78,31 @@ func (r *Results) eachFixed(f Form, row func(s *server, at steps)) {
 	slices.Sort(rates)
 	for _, rate := range slices.Compact(rates) {
 		for _, s := range f.servers() {
-			var at steps
+			row := fixedRow{server: &s, rate: rate}
 			for _, c := range r.rounds(s.name, f) {
-				at = append(at, slices.DeleteFunc(slices.Clone(c.Fixed), func(p Point) bool { return p.Rate != rate })...)
+				row.at = append(row.at, slices.DeleteFunc(slices.Clone(c.Fixed), func(p Point) bool { return p.Rate != rate })...)
+				if slices.Contains(c.Beyond, rate) {
+					row.beyond++
+				}
 			}
-			if len(at) > 0 {
-				row(&s, at)
+			if len(row.at)+row.beyond > 0 {
+				rows = append(rows, row)
 			}
 		}
 	}
+	return rows
 }
 
-// writeFixed writes the steps at fixed rates.
-func (r *Results) writeFixed(p *page, f Form) {
+// writeFixed writes steps at fixed rates.
+func writeFixed(p *page, rows []fixedRow) {
 	p.linef("\n| Server | Events/s | %s | Sustained |\n|---|--:|--:|--:|--:|--:|--:|--:|---|", columns)
-	r.eachFixed(f, func(s *server, at steps) {
-		p.linef("| %s | %.0f | %s | %s |", s.title, at[0].Rate, at.cells(), at.verdict())
-	})
+	for _, row := range rows {
+		cells := noCells
+		if len(row.at) > 0 {
+			cells = row.at.cells()
+		}
+		p.linef("| %s | %.0f | %s | %s |", row.server.title, row.rate, cells, row.at.verdict(row.beyond))
+	}
 }
 
 // writeWrites writes how often the servers write and wake up at the fixed rates.
@@ -91,7 +115,11 @@ func (r *Results) writeWrites(p *page, f Form) {
 		shape = r.Streams
 	}
 	counts := [...]int{followsSession: shape.OfSession, shape.OfTeam, shape.OfQuestions, shape.OfEverything}
-	r.eachFixed(f, func(s *server, at steps) {
+	for _, row := range r.fixedRows(f) {
+		s, at := row.server, row.at
+		if len(at) == 0 {
+			continue
+		}
 		pair := func(format string, of func(Writes) float64) string {
 			return fmt.Sprintf(format+" ("+format+")",
 				at.median(func(p Point) float64 { return of(p.Writes) }), at.median(func(p Point) float64 { return of(p.Needed) }))
@@ -111,7 +139,7 @@ func (r *Results) writeWrites(p *page, f Form) {
 		}
 		p.linef("| %s | %.0f | %s | %s | %s | %s | %.0f |", s.title, at[0].Rate, strings.Join(cells, " | "),
 			pair("%.0f", func(w Writes) float64 { return w[publishes] }), pongs, calls, at.median(func(p Point) float64 { return p.WakeUps }))
-	})
+	}
 }
 
 // writeHighest writes each server's highest rate, and the median round's step there.
@@ -125,7 +153,7 @@ func (r *Results) writeHighest(p *page, curves []*Curve) {
 		for _, round := range r.rounds(c.Server, c.Form) {
 			highest = append(highest, round.Highest)
 		}
-		failed, cells := "not found", "| | | | |"
+		failed, cells := "not found", noCells
 		if c.Failed > 0 {
 			failed = fmt.Sprintf("%.0f", c.Failed)
 		}
@@ -139,6 +167,7 @@ func (r *Results) writeHighest(p *page, curves []*Curve) {
 
 // writeCaveats says where the client or the hypervisor may have decided a figure.
 func (r *Results) writeCaveats(p *page) {
+	p.linef("\n## Caveats")
 	var repeated, kept int
 	head := "\n"
 	for _, c := range r.Curves {

@@ -15,15 +15,16 @@ const (
 	panelLeft, panelRight   = 62, 22
 	panelTop, panelBottom   = 34, 48
 	legendHeight            = 62
-	legendColumn            = 240
+	legendColumn            = 210
 )
 
 // ratePlotStyle follows the reader's colour scheme. The plot has its own ground,
 // so it stays readable on a page with the other scheme.
 const ratePlotStyle = `svg{--ground:#fff;--ink:#1f2328;--grid:#d8dee4}` +
 	`@media(prefers-color-scheme:dark){svg{--ground:#0d1117;--ink:#e6edf3;--grid:#30363d}}` +
-	`rect{fill:var(--ground,#fff)}text{fill:var(--ink,#000);font:13px sans-serif}.title{font-weight:bold}` +
-	`.grid{stroke:var(--grid,#ddd)}.limit{stroke:var(--ink,#000);stroke-dasharray:2 3}`
+	`.ground{fill:var(--ground,#fff)}text{fill:var(--ink,#000);font:13px sans-serif}.title{font-weight:bold}` +
+	`.grid{stroke:var(--grid,#ddd)}.limit{stroke:var(--ink,#000);stroke-dasharray:2 3}` +
+	`.range{stroke:var(--ink,#000)}.note{font-size:12px;opacity:.7}`
 
 // RatePlot shows latency against rate on logarithmic axes, two panels to a row.
 // It is drawn here because the chart library has no dark scheme that follows
@@ -81,9 +82,7 @@ func (p RatePlot) SVG() []byte {
 
 	var b bytes.Buffer
 	height := legendHeight + (len(p.Panels)+1)/2*panelHeight
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img">`+
-		"\n<title>Latency against the rate of events</title>\n<style>%[3]s</style>\n"+`<rect width="100%%" height="100%%"/>`+"\n",
-		plotWidth, height, ratePlotStyle)
+	beginSVG(&b, "Latency against the rate of events", height)
 	for i, l := range legend {
 		left, top := float64(panelLeft+i/2*legendColumn), float64(22+i%2*22)
 		l.draw(&b, [][2]float64{{left, top}, {left + 36, top}})
@@ -145,6 +144,13 @@ func (l RateLine) draw(b *bytes.Buffer, points [][2]float64) {
 		fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`, at[0], at[1], l.Color)
 	}
 	b.WriteByte('\n')
+}
+
+// beginSVG opens a plot that follows the reader's colour scheme.
+func beginSVG(b *bytes.Buffer, title string, height int) {
+	fmt.Fprintf(b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img">`+
+		"\n<title>%[3]s</title>\n<style>%[4]s</style>\n"+`<rect class="ground" width="100%%" height="100%%"/>`+"\n",
+		plotWidth, height, html.EscapeString(title), ratePlotStyle)
 }
 
 func writeLabel(b *bytes.Buffer, x, y float64, anchor, text string) {

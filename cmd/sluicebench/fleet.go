@@ -20,25 +20,30 @@ const (
 	flagStep     = "step"
 )
 
-const fleetHelp = `2,000 agents in 20 teams publish single events to 10,000 consumers. For each
-server and form, it measures CPU, bytes and writes at fixed rates, and finds the
-highest rate at which the p99 of routine events stays under 1 s and that of questions
-under 100 ms. A deployed server is then offered 1.5 times its highest rate. The servers
-alternate for three rounds. Then one fleet floods, as in
-"sluicebench neighbours --only sockets".
-Writes fleet.md, fleet.json and fleet.svg to the --out directory.
+const fleetHelp = `Compares the relay with NATS JetStream, Centrifugo and a Bun script under two loads.
+For each, it measures CPU, bytes and writes at fixed rates, finds the highest rate that
+the server sustains, and then offers it 1.5 times as much. The servers alternate for
+three rounds, which takes about 16 minutes. Writes fleet.md, fleet.json, fleet.svg and
+fleet-latency.svg to the --out directory, even if a part fails or the run is interrupted.
 
-The forms are deployed (TLS, tokens, a history, compression and pings), and plain and
-tls, which are in memory. The form streams is deployed too, with another load: 500
-agents of one fleet send events of 300 bytes without pings, each to two viewers with
-a delay of 50 ms. Its p99 must stay under 250 ms.
+A part is a server, SERVER-FORM, or one of these. The first three run by default.
 
-The servers are sluice-delay, bun-delay and bun-deflate, and on request sluice, bun,
-nats and centrifugo, which run only in memory. "make peers" installs the peers;
-missing ones are skipped. A part is a server, a form, SERVER-FORM or flood.
+   deployed    2,000 agents in 20 teams publish single events to 10,000 consumers, with
+               TLS and a history. The p99 of routine events must stay under 1 s, and
+               that of questions under 100 ms.
+   streams     500 agents send events of 300 bytes, each to two viewers, with TLS and a
+               history. The p99 must stay under 250 ms.
+   large       One step of deployed on the relay and Bun, with as many consumers as the
+               limit of descriptors allows, up to 50,000.
+   plain, tls  The load of deployed, in memory.
+   flood       One fleet floods, as in "sluicebench neighbours --only sockets".
 
-   sluicebench fleet --only deployed
+The servers are sluice-delay, nats, centrifugo and bun-delay, and on request bun-deflate
+(only deployed), sluice and bun (only in memory). "make peers" installs the peers;
+missing ones are skipped.
+
    sluicebench fleet --only streams
+   sluicebench fleet --only sluice-delay-deployed,bun-delay-deployed
    sluicebench fleet --only sluice-delay-streams --rates 30000 --overload
    sluicebench fleet --only '*'
    sluicebench fleet --only sluice-delay-deployed --rates 1000 --step 8s --profile
@@ -52,7 +57,8 @@ func (a *app) fleetCommand() *cli.Command {
 			if results, failed = a.runFleet(ctx, cmd); results == nil {
 				return failed
 			}
-			return errors.Join(results.WriteFiles(cmd.String(flagOut)), results.WriteMarkdown(out))
+			failed = errors.Join(failed, results.WriteFiles(cmd.String(flagOut)))
+			return results.WriteMarkdown(out)
 		},
 		peersFlag(),
 		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `PARTS`"},
