@@ -14,8 +14,8 @@ const (
 	panelWidth, panelHeight = plotWidth / 2, 310
 	panelLeft, panelRight   = 62, 22
 	panelTop, panelBottom   = 34, 48
-	legendHeight            = 62
-	legendColumn            = 210
+	legendColumns           = 3
+	legendColumn, legendRow = 260, 22
 )
 
 // ratePlotStyle follows the reader's colour scheme. The plot has its own ground,
@@ -81,10 +81,11 @@ func (p RatePlot) SVG() []byte {
 	x, y = decades{x.low - 0.1, x.high + 0.1}, decades{math.Floor(y.low), y.high + 0.2}
 
 	var b bytes.Buffer
+	legendHeight := 18 + (len(legend)+legendColumns-1)/legendColumns*legendRow
 	height := legendHeight + (len(p.Panels)+1)/2*panelHeight
 	beginSVG(&b, "Latency against the rate of events", height)
 	for i, l := range legend {
-		left, top := float64(panelLeft+i/2*legendColumn), float64(22+i%2*22)
+		left, top := float64(panelLeft+i%legendColumns*legendColumn), float64((1+i/legendColumns)*legendRow)
 		l.draw(&b, [][2]float64{{left, top}, {left + 36, top}})
 		writeLabel(&b, left+46, top+4, "start", l.Name)
 	}
