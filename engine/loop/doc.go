@@ -6,7 +6,7 @@
 //
 // A turn processes mail, then timers, then drainers, for about PassBudget. What
 // is left continues in another turn, and the reactor reads its sockets in
-// between.
+// between, for about as long.
 //
 // Doorbell: Ring sets a pending flag and schedules a turn if the flag was
 // clear. A producer publishes its work (appends to the log, posts mail) before

@@ -148,6 +148,9 @@ func (l *Loop) Ring() {
 	}
 }
 
+// IsRung reports whether a turn is scheduled. Any goroutine.
+func (l *Loop) IsRung() bool { return l.bell.Load() == bellRung }
+
 // ring schedules a turn. The state must be bellRung.
 func (l *Loop) ring() {
 	if err := l.execute(); err != nil {

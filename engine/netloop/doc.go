@@ -24,6 +24,7 @@
 //     counting, so that pending registrations are included.
 //   - A connection is read in pieces of 16 KiB, for 64 KiB or half a
 //     millisecond at most before the others get their turn.
+//   - After a millisecond of reads, a turn that is due runs between two of them.
 //   - Write is write(2) on the descriptor. One goroutine reports writability
 //     from a second epoll set (EPOLLOUT, EPOLLONESHOT).
 //   - A socket pair in each event loop is its doorbell and nothing more; work
@@ -87,4 +88,7 @@
 //   - Waiting in poll(2) at the end of OnTraffic, to spare the runtime.Gosched with
 //     which gnet wakes a second thread before each sleep: as many wake-ups, and the
 //     same CPU.
+//   - Reading routine events only once a tick, as a network card moderates its
+//     interrupts: half the wake-ups, but at most 5 % less CPU, and questions wait 2 ms.
+//   - Huge pages for the heap, by madvise(2): about 5 % less CPU, within the noise.
 package netloop

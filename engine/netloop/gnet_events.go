@@ -34,7 +34,11 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *conn:
-		return c.traffic(g)
+		action := c.traffic(g)
+		if c.r.turnIsOverdue() {
+			c.r.run()
+		}
+		return action
 	case *keeper:
 		_, _ = g.Discard(-1)
 		c.reactor.run()

@@ -9,10 +9,6 @@ import (
 	"sync/atomic"
 )
 
-// roundStride is how many connections of a round are read before a turn that is
-// due: about a millisecond.
-const roundStride = 128
-
 // reactorDriver is the net driver's part of a reactor: a goroutine that works in
 // rounds.
 type reactorDriver struct {
@@ -91,8 +87,9 @@ func (r *reactor) examineReady() {
 		c.queued = false
 	}
 	r.readyMu.Unlock()
-	for i, c := range r.round {
-		if c.examine(); (i+1)%roundStride == 0 && r.rung.Swap(false) {
+	for _, c := range r.round {
+		c.examine()
+		if r.turnIsOverdue() && r.rung.Swap(false) {
 			r.run()
 		}
 	}

@@ -3,7 +3,6 @@
 package netloop
 
 import (
-	"net"
 	"os"
 	"runtime"
 	"slices"
@@ -59,34 +58,3 @@ func TestWriteDoesNotWaitForTheArmedGoroutine(t *testing.T) {
 	wantErr(t, "OnClose", recv(t, "OnClose", p.closed), nil)
 }
 
-// Timers and deliveries do not wait for the end of a round over many connections.
-func TestLongRoundHasTurns(t *testing.T) {
-	const conns = roundStride + 10
-	peers, reads, readsAtTurn := make(chan *peer, conns), 0, make(chan int, 1)
-	s := serve(t, Config{}, with(peers, func(p *peer) {
-		p.data = func(p *peer, _ []byte) {
-			if reads++; reads == 1 {
-				_ = p.l.Post(func() { readsAtTurn <- reads })
-			}
-		}
-	}))
-	var clients []net.Conn
-	for range conns {
-		clients = append(clients, s.dial(t))
-		recv(t, "connection", peers)
-	}
-	r := s.reactors[0]
-	onLoop(t, r.loop, func() { // the loop waits until all are ready
-		for _, nc := range clients {
-			_, _ = nc.Write([]byte{1})
-		}
-		poll.Until(t, "all connections are ready", func() bool {
-			r.readyMu.Lock()
-			defer r.readyMu.Unlock()
-			return len(r.ready) == conns
-		})
-	})
-	if n := recv(t, "a turn", readsAtTurn); n > roundStride {
-		t.Errorf("%d reads before the turn", n)
-	}
-}

@@ -18,7 +18,8 @@ type reactor struct {
 
 	// Owned by the loop.
 	meter    meter
-	waking   []*conn // taken from writable, being handled
+	rungAt   time.Duration // meter.Busy when a read first found the loop rung; else 0
+	waking   []*conn       // taken from writable, being handled
 	wakingAt int
 	doomed   []*conn         // to be closed, each at most once
 	reasons  map[*conn]error // errors for OnClose; none for an orderly close
@@ -48,6 +49,21 @@ func (r *reactor) run() {
 	defer r.meter.leave()
 	r.turn()
 	r.closeSoon() // connections marked after Drain ran
+	r.rungAt = 0
+}
+
+// turnIsOverdue reports, after a read, whether reads have kept a turn waiting for as long as
+// a turn may take. One poll can report thousands of sockets. With only one turn for each poll,
+// a busy loop would spend its time on taking events, and deliver them ever later. When the two
+// alternate, input waits instead, and gets cheaper, because each read then brings more. Loop only.
+func (r *reactor) turnIsOverdue() bool {
+	if !r.loop.IsRung() {
+		return false
+	}
+	if r.rungAt == 0 {
+		r.rungAt = r.meter.Busy
+	}
+	return r.meter.Busy-r.rungAt >= loop.PassBudget
 }
 
 func (r *reactor) turn() {

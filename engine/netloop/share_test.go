@@ -1,6 +1,7 @@
 package netloop
 
 import (
+	"net"
 	"runtime"
 	"strings"
 	"testing"
@@ -76,3 +77,31 @@ func TestBusyLoopReads(t *testing.T) {
 type endless struct{}
 
 func (endless) Drain(time.Time) (more bool) { return true }
+
+// Timers and deliveries do not wait until all connections with input have been read.
+func TestTurnsAlternateWithReads(t *testing.T) {
+	const conns = 20
+	peers, reads, readsAtTurn := make(chan *peer, conns), 0, make(chan int, 1)
+	s := serve(t, Config{}, with(peers, func(p *peer) {
+		p.data = func(p *peer, _ []byte) {
+			reads++
+			if reads == 1 {
+				_ = p.l.Post(func() { readsAtTurn <- reads })
+			}
+			time.Sleep(loop.PassBudget) // the cost of this read
+		}
+	}))
+	var clients []net.Conn
+	for range conns {
+		clients = append(clients, s.dial(t))
+		recv(t, "connection", peers)
+	}
+	onLoop(t, s.reactors[0].loop, func() { // so that one poll finds them all
+		for _, nc := range clients {
+			_, _ = nc.Write([]byte{1})
+		}
+	})
+	if n := recv(t, "a turn", readsAtTurn); n > 2 {
+		t.Errorf("%d reads before the turn", n)
+	}
+}
