@@ -55,6 +55,9 @@ func (k *socket) claim(session, holder string) {
 	if holder != "" && holder == k.grant.Holder() {
 		k.hold(session)
 	}
+	if latest := c.recent.Front(); latest != nil && latest.Value.(string) == session {
+		return
+	}
 	if el := c.sessions[session]; el != nil {
 		c.recent.MoveToFront(el)
 		return

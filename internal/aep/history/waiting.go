@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 // recordCost estimates the memory of a waiting record beyond its text.
@@ -20,8 +22,9 @@ const sharedEnoughBytes = maxBatchBytes * 7 / 8
 type waiter struct {
 	records  []Record
 	bytes    int
-	deadline time.Time   // zero for none
-	done     func(error) // nil once it is taken to be called
+	account  *share.Account // of a submission's fleet
+	deadline time.Time      // zero for none
+	done     func(error)    // nil once it is taken to be called
 }
 
 func (w *waiter) cost() int64 { return int64(w.bytes + len(w.records)*recordCost) }
@@ -63,7 +66,8 @@ func (j *Journal) Submit(records []Record, done func(error)) error {
 
 // Enqueue is Submit for a socket, whose events must have no holes: it never
 // times out. After ErrFull the caller must offer the same records again. The
-// caller must call Flush after the last records that it has at hand.
+// caller must call Flush after the last records that it has at hand. It gets the slice back
+// when done is called with nil.
 func (j *Journal) Enqueue(records []Record, done func(error)) error {
 	return j.submit(&waiter{records: records, done: done}, false)
 }
@@ -98,20 +102,20 @@ func (j *Journal) submit(w *waiter, mayWait bool) error {
 		w.records[i].arrived = arrived
 		w.bytes += w.records[i].size()
 	}
+	w.account = j.budget.Account(w.fleet())
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closing {
 		return ErrClosed
 	}
-	account := j.budget.Account(w.fleet())
-	if !account.HasRoom() {
+	if !w.account.HasRoom() {
 		j.stats.Refused++
 		return fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", ErrFull, j.cfg.BudgetBytes)
 	}
 	if !w.deadline.IsZero() {
 		j.expireIn(j.cfg.Wait)
 	}
-	account.Charge(w.cost())
+	w.account.Charge(w.cost())
 	j.queue = append(j.queue, w)
 	switch {
 	case !mayWait:
@@ -147,8 +151,12 @@ func (j *Journal) flushLocked() {
 // HasRoom reports whether the budget admits another submission of the fleet, of any size.
 func (j *Journal) HasRoom(fleet string) bool { return j.budget.Account(fleet).HasRoom() }
 
-// release returns a submission's budget.
-func (j *Journal) release(w *waiter) { j.budget.Account(w.fleet()).Give(w.cost()) }
+// release returns a submission's budget. A barrier has none.
+func (j *Journal) release(w *waiter) {
+	if w.account != nil {
+		w.account.Give(w.cost())
+	}
+}
 
 // expireIn arms the one timer for all deadlines, unless it is armed. It needs mu.
 func (j *Journal) expireIn(d time.Duration) {

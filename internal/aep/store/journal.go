@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
@@ -38,62 +37,29 @@ func (js journalStore) CatchUp(done func(error)) {
 // Submit does not wait for the append. It fails at once if the journal is full
 // (R807).
 func (js journalStore) Submit(sub Submission) Progress {
-	w, f, from, first, count := sub.Worker, sub.Fleet, sub.From, sub.Events[0], len(sub.Events)
-	var opened []string
-	if js.s.hub.Auth.Enabled() {
-		opened = f.BeginSessions(sub.Events)
-	}
-	add := js.j.Submit
+	p := sub.Worker.newPending(js, &sub)
 	waits := sub.MayWait && !js.s.IsShut()
+	var err error
 	switch {
 	case waits:
-		add = js.j.EnqueueShared
+		err = js.j.EnqueueShared(p.records, p.done)
 	case sub.Pipelined:
-		add = js.j.Enqueue
-	case sub.Ahead:
-		add = js.j.SubmitAhead // a full disk must not refuse a command, which is never stored (R868)
+		err = js.j.Enqueue(p.records, p.done)
+	case sub.Ahead: // a full disk must not refuse a command, which is never stored (R868)
+		err = js.j.SubmitAhead(p.records, p.done)
+	default:
+		err = js.j.Submit(p.records, p.done)
 	}
-	records, receipt := recordsOf(f, sub.Events), sub.Receipt
-	records[count-1].Receipt = receipt
-	gate, cost, ahead := sub.gate, sub.cost, sub.Ahead
-	err := add(records, func(err error) {
-		js.s.settle(gate, cost)
-		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
-			*receipt = js.Head()
-		}
-		w.addResult(func() {
-			f.EndOpening(opened)
-			if err == nil {
-				js.s.ingested.Add(int64(count))
-			}
-			from.OnStored(first, err)
-		})
-		if err != nil || ahead { // otherwise sink.Committed follows
-			w.postResults()
-		}
-	})
 	if err != nil {
-		js.s.settle(gate, cost)
-		f.EndOpening(opened)
-		from.OnStored(first, err)
+		js.s.settle(sub.gate, sub.cost)
+		p.err = err
+		p.report()
 		return Finished
 	}
 	if sub.Pipelined && !waits {
-		js.Hurry(w)
+		js.Hurry(sub.Worker)
 	}
 	return Queued
-}
-
-func recordsOf(f *hub.Fleet, events []*aep.Event) []history.Record {
-	stamp := f.CurrentStamp()
-	records := make([]history.Record, len(events))
-	for i, ev := range events {
-		records[i] = history.Record{Kind: history.KindEvent, Stamp: stamp, Fleet: f.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev}
-		if ev.Class() != aep.ClassOrdinary {
-			records[i].Kind = history.KindTransient // heartbeats and commands matter only live (R805)
-		}
-	}
-	return records
 }
 
 // Hurry flushes the journal after the loop's current reads, so that a burst forms one

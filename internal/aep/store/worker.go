@@ -18,6 +18,7 @@ type Worker struct {
 	waits    atomic.Bool  // room is not empty; read by other loops
 	retry    loop.Timer   // polls for room
 	spare    []*aep.Event // empty; see SubmitOne
+	pendings []*pending   // spare ones
 	run      entryRun     // empty; see ingestSome
 	results  results      // has its own lock
 	flushDue bool         // a flush of the journal is posted
@@ -47,6 +48,8 @@ type results struct {
 	mu     sync.Mutex
 	queue  []func()
 	posted bool
+
+	spare []func() // an empty queue; owned by the loop
 }
 
 // OnLoop runs f on w's loop. Any goroutine.
@@ -75,9 +78,15 @@ func (w *Worker) postResults() {
 func (w *Worker) runResults() {
 	w.results.mu.Lock()
 	queue := w.results.queue
-	w.results.queue, w.results.posted = nil, false
+	w.results.queue = w.results.spare
+	w.results.posted = false
 	w.results.mu.Unlock()
+	w.results.spare = nil // a result may read the loop's mail, and so get here again
 	for _, f := range queue {
 		w.Loop().Contain(f)
+	}
+	if cap(queue) <= maxSparePendings {
+		clear(queue)
+		w.results.spare = queue[:0]
 	}
 }

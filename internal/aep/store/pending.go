@@ -1,0 +1,93 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// maxSparePendings is about the events of two full commits. They take 400 KB.
+const maxSparePendings = 1024
+
+// pending is a submission on its way through the journal. Those of single events are used
+// again, so that a socket's event needs no memory of its own here. The journal's goroutine
+// has it from the submission until finish, and the loop before and after.
+type pending struct {
+	// Set once.
+	worker *Worker
+	done   func(error) // finish, bound once
+	result func()      // report, likewise
+
+	js      journalStore
+	sub     Submission // without Events, which are borrowed
+	first   *aep.Event
+	records []history.Record
+	opened  []string // see hub.Fleet.BeginSessions
+	err     error
+}
+
+// newPending makes the records of a submission. Loop only.
+func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
+	var p *pending
+	if last := len(w.pendings) - 1; last >= 0 && len(sub.Events) == 1 {
+		p = w.pendings[last]
+		w.pendings = w.pendings[:last]
+	} else {
+		p = &pending{worker: w}
+		p.done = p.finish
+		p.result = p.report
+	}
+	p.js = js
+	p.sub = *sub
+	p.sub.Events = nil
+	p.first = sub.Events[0]
+	if js.s.hub.Auth.Enabled() {
+		p.opened = sub.Fleet.BeginSessions(sub.Events)
+	}
+
+	stamp := sub.Fleet.CurrentStamp()
+	p.records = slices.Grow(p.records, len(sub.Events))
+	for _, ev := range sub.Events {
+		kind := history.KindEvent
+		if ev.Class() != aep.ClassOrdinary {
+			kind = history.KindTransient // heartbeats and commands matter only live (R805)
+		}
+		p.records = append(p.records, history.Record{
+			Kind: kind, Stamp: stamp, Fleet: sub.Fleet.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev,
+		})
+	}
+	p.records[len(p.records)-1].Receipt = sub.Receipt
+	return p
+}
+
+// finish takes the journal's answer to the loop.
+func (p *pending) finish(err error) {
+	p.js.s.settle(p.sub.gate, p.sub.cost)
+	if receipt := p.sub.Receipt; err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
+		*receipt = p.js.Head()
+	}
+	p.err = err
+	w, ahead := p.worker, p.sub.Ahead // the loop may take p back at once
+	w.addResult(p.result)
+	if err != nil || ahead { // otherwise sink.Committed follows
+		w.postResults()
+	}
+}
+
+// report tells the submitter. Loop only.
+func (p *pending) report() {
+	p.sub.Fleet.EndOpening(p.opened)
+	if p.err == nil {
+		p.js.s.ingested.Add(int64(len(p.records)))
+	}
+	p.sub.From.OnStored(p.first, p.err)
+
+	// After an error, the journal may still hold the records.
+	w := p.worker
+	if p.err == nil && p.sub.Pipelined && len(p.records) == 1 && len(w.pendings) < maxSparePendings {
+		clear(p.records)
+		*p = pending{worker: w, done: p.done, result: p.result, records: p.records[:0]}
+		w.pendings = append(w.pendings, p)
+	}
+}
