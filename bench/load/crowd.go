@@ -51,6 +51,8 @@ type outbox struct {
 	key    int32
 	unsent []byte
 	pings  []int32 // the events whose pings have no pong yet, as indexes in the script
+
+	gathers bool // it is in Crowd.gathered
 }
 
 // Crowd holds publishers and consumers on one epoll. See the package comment for
@@ -62,6 +64,7 @@ type Crowd struct {
 
 	// Owned by the calling goroutine.
 	outboxes []*outbox // by source; nil if another process has it
+	gathered []*outbox // those that are written in the next turn; see Script.Gather
 	last     []int32   // per consumer and source: 1 + the last event received
 	shape    shape
 	script   *Script
@@ -250,27 +253,44 @@ func (w *Crowd) spacing(mark int64) int {
 }
 
 // publish sends the events that are due and belong to this process. An event
-// for a full outbox is dropped, and so counts as lost.
-func (w *Crowd) publish() {
+// for a full outbox is dropped, and so counts as lost. With Script.Gather, those
+// beyond the first atOnce wait for the next turn.
+func (w *Crowd) publish(atOnce int) {
 	s := w.script
 	for t := float64(now() - w.base); w.next < len(s.Events) && float64(w.next)*w.interval <= t; w.next++ {
-		if o := w.outboxes[s.Events[w.next].Source]; o != nil && len(o.unsent) < maxUnsent {
-			o.unsent = s.Encode(o.unsent, s.First+w.next)
+		o := w.outboxes[s.Events[w.next].Source]
+		if o == nil || len(o.unsent) >= maxUnsent {
+			continue
+		}
+		if s.Gather && atOnce <= 0 && !o.gathers {
+			o.gathers = true
+			w.gathered = append(w.gathered, o)
+		}
+		atOnce--
+		o.unsent = s.Encode(o.unsent, s.First+w.next)
+		w.flush(o)
+		if s.Ping != nil {
+			o.unsent = s.Ping(o.unsent, s.Events[w.next].Source)
+			o.pings = append(o.pings, int32(w.next))
+			w.tally.Unanswered++
 			w.flush(o)
-			if s.Ping != nil {
-				o.unsent = s.Ping(o.unsent, s.Events[w.next].Source)
-				o.pings = append(o.pings, int32(w.next))
-				w.tally.Unanswered++
-				w.flush(o)
-			}
 		}
 	}
+}
+
+// flushGathered writes what publish has left for this turn.
+func (w *Crowd) flushGathered() {
+	for _, o := range w.gathered {
+		o.gathers = false
+		w.flush(o)
+	}
+	w.gathered = w.gathered[:0]
 }
 
 // flush writes what waits, as far as the socket takes it.
 func (w *Crowd) flush(o *outbox) {
 	cn := &w.client.consumers[o.key]
-	for len(o.unsent) > 0 && cn.state == stateOpen {
+	for len(o.unsent) > 0 && !o.gathers && cn.state == stateOpen {
 		switch n, e := cn.send(o.unsent); e {
 		case 0:
 			o.unsent = o.unsent[:copy(o.unsent, o.unsent[n:])]

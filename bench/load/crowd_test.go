@@ -58,6 +58,20 @@ func TestSteadyLeavesOutTheStartAndTheBacklog(t *testing.T) {
 	}
 }
 
+func TestALateCrowdGathersASourcesEvents(t *testing.T) {
+	s := crowdScript()
+	s.Gather = true
+	w := Crowd{script: &s, client: &Client{consumers: make([]consumer, 1)}, outboxes: []*outbox{{}, {}, {}}}
+	w.publish(1) // all are due
+	if want := []*outbox{w.outboxes[1], w.outboxes[0], w.outboxes[2]}; !slices.Equal(w.gathered, want) {
+		t.Errorf("%d sources wait for the next turn, want all three in the order of their events", len(w.gathered))
+	}
+	w.flushGathered()
+	if len(w.gathered) > 0 || w.outboxes[0].gathers {
+		t.Error("sources still wait after the next turn")
+	}
+}
+
 func TestCrowdPlaysAScript(t *testing.T) {
 	for _, dropped := range []int64{0, 1} {
 		h := newHub(t)

@@ -47,6 +47,9 @@ type Script struct {
 
 	// Settle is how long after Start the count of Tally.Steady begins.
 	Settle time.Duration
+	// Gather lets a crowd that cannot keep up write several events of a source at once. It
+	// would otherwise spend its turns on writes, and read ever later.
+	Gather bool
 
 	// Last, if not nil, gets the latency of each event's last delivery. It is as
 	// long as Events.
@@ -149,7 +152,7 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	draining := func() bool {
 		return (t.Deliveries < t.Owed || t.Unanswered > 0) && t.ConnsLost == 0 && now() < end+int64(s.Drain)
 	}
-	for w.next < len(s.Events) || draining() || s.Linger > 0 && now() < end+int64(s.Linger) {
+	for w.next < len(s.Events) || len(w.gathered) > 0 || draining() || s.Linger > 0 && now() < end+int64(s.Linger) {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("load: %w", err)
 		}
@@ -231,10 +234,11 @@ func (w *Crowd) turn() error {
 	}
 	pending := append(c.again, events...)
 	c.again, c.spare = c.spare[:0], pending
-	w.publish()
+	w.flushGathered()
+	w.publish(len(w.outboxes))
 	for i, e := range pending {
 		if i%readsPerPace == readsPerPace-1 {
-			w.publish()
+			w.publish(readsPerPace)
 		}
 		w.ready(e.Fd, e.Events)
 	}
