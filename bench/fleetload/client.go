@@ -44,6 +44,7 @@ type order struct {
 	Start         time.Time
 	Settle        time.Duration
 	Drain         time.Duration
+	Linger        time.Duration
 	Profile       string // file for a CPU profile of the first process, "" for none
 }
 
@@ -134,6 +135,8 @@ func trusting(certFile string) (*tls.Config, error) {
 
 func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) (_ *load.Tally, err error) {
 	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Settle: o.Settle, Drain: o.Drain}
+	script.Linger = o.Linger
+	script.Gather = o.AskEvery != 0 // an overload of the server may be one of the client too
 	e.askEvery = o.AskEvery
 	for i := range script.Events {
 		script.Events[i], _, _ = e.draw(o.First + i)

@@ -143,9 +143,10 @@ func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error 
 			stop := n.start(ctx, a)
 			defer stop()
 			var deliveries float64
-			row.Alone, deliveries, err = s.noisyRates(func() { pause(ctx, t.Step/2) })
+			var readErr error
+			row.Alone, deliveries, err = s.noisyRates(func() { readErr = s.read(t.Step / 2) })
 			row.AloneDelivered = deliveries / t.Shape.routineReaders()
-			return err
+			return errors.Join(err, readErr)
 		})
 		if err != nil {
 			return fmt.Errorf("alone: %w", err)
@@ -163,6 +164,17 @@ func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error 
 	if err != nil || again.Usual.Stolen < row.Usual.Stolen || again.Usual.wrong() > 0 {
 		*row = again
 	}
+	return err
+}
+
+// read has the consumers read for some time, while their agents publish nothing. Consumers
+// that did not read would stall, and cost the relay no more writes.
+func (s *stage) read(length time.Duration) error {
+	o := order{First: s.next, Rate: 1, Start: time.Now(), Linger: length}
+	for _, c := range s.clients {
+		_ = c.orders.Encode(o) // collect reports a client that has ended
+	}
+	_, err := s.collect()
 	return err
 }
 
