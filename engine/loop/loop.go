@@ -65,6 +65,8 @@ type Loop struct {
 	alarm  alarm
 	stats  Stats
 
+	readsLate bool // see ReadsLate
+
 	// Guarded by mu.
 	mu    sync.Mutex
 	inbox []func()
@@ -253,6 +255,14 @@ func (l *Loop) endTurn(more bool) {
 	l.bell.Store(bellRung)
 	l.ring()
 }
+
+// SetReadsLate is for the reactor, which calls it before a turn. After true, it must run
+// another turn with false. Loop only.
+func (l *Loop) SetReadsLate(late bool) { l.readsLate = late }
+
+// ReadsLate reports whether the reactor has been reading the sockets of one poll for long, so
+// that new input waits. Loop only.
+func (l *Loop) ReadsLate() bool { return l.readsLate }
 
 // ReadMail runs posted functions outside a turn. A connection calls it before
 // handling input, so that mail posted before the input was sent takes effect

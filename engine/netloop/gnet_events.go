@@ -36,12 +36,12 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	case *conn:
 		action := c.traffic(g)
 		if c.r.turnIsOverdue() {
-			c.r.run()
+			c.r.runBetweenReads()
 		}
 		return action
 	case *keeper:
 		_, _ = g.Discard(-1)
-		c.reactor.run()
+		c.reactor.answerBell()
 	}
 	return gnet.None
 }

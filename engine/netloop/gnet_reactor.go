@@ -5,9 +5,13 @@ package netloop
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/panjf2000/gnet/v2"
 )
+
+// longPoll is how long the sockets of one poll may take before reads count as late.
+const longPoll = 20 * time.Millisecond
 
 // reactorDriver is gnet's part of a reactor.
 type reactorDriver struct {
@@ -19,6 +23,7 @@ type reactorDriver struct {
 	closing  bool               // Run is scheduled
 	current  *conn              // inside its OnOpen or OnTraffic
 	detached map[*conn]struct{} // half-closed, and unknown to gnet
+	pollFrom time.Duration      // meter.Busy at the first turn between reads since answerBell; else 0
 
 	// Atomic.
 	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
@@ -37,6 +42,24 @@ func (r *reactor) execute() error {
 		return nil
 	}
 	return ringBell(r.bell)
+}
+
+// answerBell runs the turn that the doorbell has asked for. Loop only.
+func (r *reactor) answerBell() {
+	r.pollFrom = 0
+	r.loop.SetReadsLate(false)
+	r.run()
+}
+
+// runBetweenReads runs an overdue turn. The doorbell waits among the other sockets, so the time
+// for which it stays unanswered is also what new input waits (R2713). It has rung, so
+// answerBell follows. Loop only.
+func (r *reactor) runBetweenReads() {
+	if r.pollFrom == 0 {
+		r.pollFrom = r.meter.Busy
+	}
+	r.loop.SetReadsLate(r.meter.Busy-r.pollFrom >= longPoll)
+	r.run()
 }
 
 // doom puts c on the list of connections to close. Loop only.

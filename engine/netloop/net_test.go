@@ -57,4 +57,3 @@ func TestWriteDoesNotWaitForTheArmedGoroutine(t *testing.T) {
 	})
 	wantErr(t, "OnClose", recv(t, "OnClose", p.closed), nil)
 }
-
