@@ -27,6 +27,8 @@ const (
 // schedule decides when p is sent, now that it has a record of e for sub.
 func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 	switch {
+	case p.size >= s.limits.BatchBytes && s.mayExceed(sub):
+		s.scheduleSurplus(p, e, sub)
 	case p.size >= s.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= s.mirrorBatchBytes()):
 		if !p.full {
 			p.full = true

@@ -68,11 +68,13 @@
 // not ring it, and it reads them at its next beat, on which its timers also fall (doze.go).
 //
 // The owner may say that an entry belongs to a flood. Its batches then have no priority, and
-// its publisher can wait until they are written (flood.go).
+// its publisher can wait until they are written (flood.go). A set also tells all publishers to
+// wait while it is behind (behind.go). Where they do, matching goes on past a full batch,
+// which is then written in pieces (surplus.go).
 //
-// Thread rule: everything is loop only, except Waker.Ring, Set.Active, Set.FloodFrom
-// and Set.Reached. If a selector or an event panics, only the members of the
-// affected group are ended.
+// Thread rule: everything is loop only, except Waker.Ring, Set.Active, Set.FloodFrom,
+// Set.BehindFrom and Set.Reached. If a selector or an event panics, only the members
+// of the affected group are ended.
 //
 // Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15, and
 // the contract of the delay.
@@ -99,7 +101,8 @@
 //     and nothing compressed in between. A unit holds only frames that each of
 //     its recipients may see.
 //   - FANOUT-6: a group has at most one open and one sealed batch. Matching waits
-//     while an open one is full, or one is a quarter of the window behind.
+//     while an open one is full and may take no surplus, or one is a quarter of the
+//     window behind.
 //   - FANOUT-7: a mirror's queued entries are dropped before its member is shed,
 //     paced or cut, and those in the log never keep a blocked member from skimming.
 //   - FANOUT-8: a member that keeps more than OrdinaryBytes is charged to its owner's

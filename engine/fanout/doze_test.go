@@ -135,7 +135,9 @@ func TestALoopThatStaysBehindStillLetsEventsWait(t *testing.T) {
 	for range 6 {
 		appendUnread("s0", perStep)
 		r.Clock.Advance(50 * time.Millisecond)
+		r.Clock.SetLook(time.Millisecond)
 		r.Sets[0].Drain(r.Clock.Now())
+		r.Clock.SetLook(0)
 		if at, _, _ := r.Sets[0].Reached(); at == r.Log.Next() {
 			t.Fatal("the loop has caught up")
 		}

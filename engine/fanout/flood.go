@@ -7,8 +7,8 @@ import (
 )
 
 // floods lists the batches that entries of a flood have made due. Such a batch gets no
-// higher rank than routine ones, and its publisher waits until it is written. It therefore
-// stays below BatchBytes, and never stops the matching of other entries.
+// higher rank than routine ones, and its publisher waits until it is written. One request
+// can still take it beyond BatchBytes; see surplus.
 type floods struct {
 	due  pendingList   // by floodAt; owned by the loop
 	from atomic.Uint64 // floodAt of the first of due, or 0

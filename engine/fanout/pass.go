@@ -30,9 +30,14 @@ const (
 	maxRest = 20 * time.Millisecond
 )
 
+// minMatch is the least time for a step of matching, even if mail has used up the turn.
+// A question has no rank until it is matched.
+const minMatch = loop.PassBudget / 2
+
 // Drain implements loop.Drainer. It alternates between matching, writing the
 // batches that are due, and members that are catching up, until deadline.
 func (s *Set) Drain(deadline time.Time) (more bool) {
+	s.reportBehind()
 	turn := s.fullTurns % turnCycle
 	s.fullTurns++
 	if turn == choresTurn && !s.runChores(deadline) {
@@ -66,6 +71,9 @@ func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
 	now, until := s.lp.Now(), deadline
 	if s.dueCount() > 0 {
 		until = deadline.Add(-loop.PassBudget / 2) // the rest is for writes
+	}
+	if least := now.Add(minMatch); until.Before(least) {
+		until = least
 	}
 	if matches {
 		s.matchNew(now, until)

@@ -34,6 +34,7 @@ type pending struct {
 	group *Group
 	rank  rank
 	full  bool // counted in Set.full
+	large bool // counted in surplus.batches: all publishers wait until it is written
 	links [3]link
 
 	first      stream.Pos // of its first record
@@ -43,6 +44,7 @@ type pending struct {
 	cause   stream.Pos
 	planned time.Duration
 	floodAt stream.Pos // of the entry of a flood that made it due, or 0
+	surplus int        // how many records it has taken beyond BatchBytes
 
 	// While it is open.
 	recs    []Record
@@ -85,6 +87,19 @@ func (l *pendingList) push(p *pending, by int) {
 	l.count++
 }
 
+// insertAfter puts p behind an element of l.
+func (l *pendingList) insertAfter(prev, p *pending, by int) {
+	next := prev.links[by].next
+	if next == nil {
+		l.push(p, by)
+		return
+	}
+	p.links[by] = link{prev, next}
+	prev.links[by].next = p
+	next.links[by].prev = p
+	l.count++
+}
+
 // remove does nothing unless p is in a list of that kind, which must be l.
 func (l *pendingList) remove(p *pending, by int) {
 	at := p.links[by]
@@ -107,15 +122,20 @@ func (l *pendingList) remove(p *pending, by int) {
 
 // open begins the next batch of g with the entry at first.
 func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *pending {
-	p := popSpare(&s.pendings)
-	if p == nil {
-		p = new(pending)
-		p.timer.Fire = func() { s.raise(p, p.group.leastRank()) }
-	}
+	p := s.newPending()
 	p.group, p.first, p.firstBytes, p.recs = g, first, firstBytes, p.few[:0]
 	g.open = p
 	if s.unsent.push(p, byAge); s.young == nil {
 		s.young = p
+	}
+	return p
+}
+
+func (s *Set) newPending() *pending {
+	p := popSpare(&s.pendings)
+	if p == nil {
+		p = new(pending)
+		p.timer.Fire = func() { s.raise(p, p.group.leastRank()) }
 	}
 	return p
 }
@@ -151,6 +171,8 @@ func (s *Set) retire(p *pending) {
 	}
 	s.unsent.remove(p, byAge)
 	s.due[p.rank].remove(p, byTurn)
+	s.endSurplus(p)
+	s.noteWritten()
 	if p.floodAt != 0 {
 		s.endFlood(p)
 	}

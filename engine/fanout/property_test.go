@@ -2,6 +2,7 @@ package fanout_test
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -67,6 +68,9 @@ type shape struct {
 
 	codings    []fanout.Coding // given to the connections in turn
 	minMembers int
+
+	publishersWait bool // so batches may exceed BatchBytes
+	floods         bool // the entries of some sessions are a flood
 }
 
 // codingMixes are the codings of a run. The zero value is none.
@@ -105,6 +109,9 @@ func newShape(rng *rand.Rand) shape {
 
 		codings:    codingMixes[rng.IntN(len(codingMixes))],
 		minMembers: pick(1, 1, 2),
+
+		publishersWait: rng.IntN(2) == 0,
+		floods:         rng.IntN(3) == 0,
 	}
 }
 
@@ -144,13 +151,27 @@ func play(sh shape, ops []op) (err error) {
 		engine: simloop.New(sh.cfg), byName: map[string]*stream.Entry{},
 		soft: sh.cfg.Limits.SoftBytes, hard: sh.cfg.Limits.HardBytes,
 	}
+	for _, set := range r.engine.Sets {
+		set.PublishersWait = sh.publishersWait
+		set.IsFlood = func(e *stream.Entry) bool { return sh.floods && strings.ContainsAny(e.Session, "024") }
+	}
 	for i := range sh.first {
 		r.connect(op{a: i, b: 7 * i})
 	}
 	for _, o := range ops {
 		opKinds[o.kind].do(r, o)
 	}
-	return r.finish()
+	if err := r.finish(); err != nil {
+		return err
+	}
+	for _, set := range r.engine.Sets {
+		_, behind := set.BehindFrom()
+		_, unwritten := set.FloodFrom()
+		if behind || unwritten {
+			return errors.New("all is written, and publishers still wait")
+		}
+	}
+	return nil
 }
 
 // finish lets every peer take what it is owed and checks everything.

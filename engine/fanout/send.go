@@ -13,6 +13,7 @@ import (
 func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 	for p := s.nextDue(oldest); p != nil; p = s.nextDue(oldest) {
 		if !s.send(p, deadline) {
+			s.noteUnwritten()
 			return false
 		}
 		s.finish(p)
@@ -78,7 +79,9 @@ func (s *Set) send(p *pending, deadline time.Time) (served bool) {
 			m.answers = false
 			m.proceed()
 		}
-		if s.pass.writes++; s.pass.writes%s.limits.LookWrites == 0 && !s.lp.Now().Before(deadline) {
+		s.pass.writes++
+		looks := s.pass.writes%s.limits.LookWrites == 0 || p.floodAt != 0 // a flood's writes are long
+		if looks && !s.lp.Now().Before(deadline) {
 			return false
 		}
 	}
@@ -88,6 +91,7 @@ func (s *Set) send(p *pending, deadline time.Time) (served bool) {
 // seal moves the records of p into a batch, and builds its bytes.
 func (s *Set) seal(p *pending) {
 	g, b := p.group, s.newBatch()
+	rest := s.cutPiece(p)
 	b.recs, b.refs = append(b.recs, p.recs...), 1
 	if g.delays {
 		b.recs = slices.DeleteFunc(b.recs, withdrawn)
@@ -96,6 +100,9 @@ func (s *Set) seal(p *pending) {
 	g.sealed, p.batch = p, b
 	if r, ok := g.trailerOf(b.recs); ok {
 		b.recs, b.trailers = append(b.recs, r), 1
+	}
+	if len(rest) > 0 {
+		s.openRest(p, rest)
 	}
 	b.size = sizeOf(b.recs)
 	s.chooseCompression(g)

@@ -88,6 +88,8 @@ type Set struct {
 	rest       loop.Timer // while it is set, routine batches wait
 	doze       doze
 	floods     floods
+	surplus    surplus
+	behind     behind
 	fullTurns  int // in a row, that ended with batches due
 
 	unsent pendingList        // all, oldest first
@@ -142,6 +144,9 @@ type Set struct {
 	// IsFlood, when set, reports whether an entry's publisher floods the log, and waits for
 	// FloodFrom. It is called for each entry that has a match. Set before use.
 	IsFlood func(*stream.Entry) bool
+	// PublishersWait says that all publishers wait for BehindFrom, so that matching need not
+	// wait for a full batch. Set before use.
+	PublishersWait bool
 }
 
 // Stats are a set's counters. Owned by the loop.
