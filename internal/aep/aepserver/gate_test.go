@@ -13,6 +13,8 @@ import (
 
 const ruleGateEvents, ruleSpareEvents, ruleOthersSeconds = 64, 16, 60 // R1801, R1802
 
+const ruleAloneEvents, ruleTurnEvents = 2048, 32 // R2710
+
 // burst returns n events of a session.
 func burst(session string, n int) (events []string) {
 	for seq := range n {
@@ -80,16 +82,34 @@ func TestAFleetHasOneLargeRequestAtATime(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
 		release := log.Hold()
 		posts := []*wire{
-			r.startPost("blue", burst("a", 100)...), r.startPost("blue", burst("b", 100)...),
-			r.startPost("blue", burst("c", 100)...), r.startPost("red", startOf("a", "other")),
+			r.startPost("blue", burst("a", 200)...), r.startPost("blue", burst("b", 200)...),
+			r.startPost("blue", burst("c", 200)...), r.startPost("red", startOf("a", "other")),
 		}
 		posts[1].Reset() // its events are stored all the same (R79)
 		release()
 		posts[2].wantSoon(" 202 ")
 		frames := reader.frames()
 		got := []int{placeOf(frames, "a"), placeOf(frames, "other"), placeOf(frames, "b"), placeOf(frames, "c")}
-		if !slices.Equal(got, []int{0, 100, 101, 201}) {
+		if !slices.Equal(got, []int{0, 200, 201, 401}) {
 			t.Errorf("the requests begin at %v", got)
+		}
+	})
+}
+
+// Covers R1804.
+func TestAFloodGetsTwiceTheRoom(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
+		flood := r.joinAs("blue")
+		flood.say(burst("before", 300)...)
+		r.settle()
+		reader.frames()
+		release := log.Hold()
+		flood.say(burst("flood", 300)...)
+		question := r.startPost("red", startOf("a", "other"))
+		release()
+		question.wantSoon(" 202 ")
+		if ahead := placeOf(reader.frames(), "other"); ahead != 2*ruleGateEvents {
+			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
 	})
 }
@@ -113,7 +133,7 @@ func TestEventsCountUntilTheLoopHasMatchedThem(t *testing.T) {
 }
 
 // Covers R1801.
-func TestAFleetThatPublishesAloneIsNotHeld(t *testing.T) {
+func TestAFleetThatPublishesAloneGetsMoreRoom(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
 		for range ruleOthersSeconds {
 			r.surface.Tick()
@@ -124,6 +144,70 @@ func TestAFleetThatPublishesAloneIsNotHeld(t *testing.T) {
 		r.settle()
 		wantWhole(t, reader.frames(), "flood", 300)
 		r.wantHeldForEvents()
+	})
+}
+
+// withBusySockets has sockets of one fleet send more than its gate admits, while the log takes
+// nothing. It calls meanwhile, and returns what a reader gets in the end.
+func withBusySockets(t *testing.T, r *rig, log *historytest.Memory, meanwhile func()) []string {
+	const sockets, events = 8, 400
+	reader, release := r.joinAs("plain", `{"type":"subscribe"}`), log.Hold()
+	for i := range sockets {
+		r.joinAs("blue").say(burst(fmt.Sprint("busy", i), events)...)
+	}
+	meanwhile()
+	release()
+	r.settle()
+	frames := reader.frames()
+	for i := range sockets {
+		wantWhole(t, frames, fmt.Sprint("busy", i), events)
+	}
+	return frames
+}
+
+// Covers R1802, R2710.
+func TestAQuestionPassesTheBacklogOfAFleetThatPublishesAlone(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		frames := withBusySockets(t, r, log, func() {
+			for i := range 2 * ruleSpareEvents { // these are quiet too, and use up their places
+				r.joinAs("blue").say(burst(fmt.Sprint("quiet", i), 1)...)
+			}
+			r.joinAs("blue").say(ofSession("asks", typed(0, "attention.requested", "")))
+		})
+		if ahead := placeOf(frames, "asks"); ahead != ruleAloneEvents+ruleSpareEvents {
+			t.Errorf("%d events were ahead of the question", ahead)
+		}
+		r.wantHeldForEvents("blue")
+	})
+}
+
+// Covers R2710.
+func TestAHeldSocketSendsSeveralEventsInItsTurn(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		frames := withBusySockets(t, r, log, func() {})
+		firstHeld := slices.Index(frames, burst("busy7", 5)[4]) // four have passed as those of a quiet socket
+		turn := frames[firstHeld:][:ruleTurnEvents]
+		if others := slices.IndexFunc(turn, func(f string) bool { return !strings.Contains(f, "busy7") }); others >= 0 {
+			t.Errorf("the socket's turn ended after %d events", others)
+		}
+	})
+}
+
+// Covers R2710.
+func TestLargeRequestsOfAFleetThatPublishesAloneOverlap(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		release := log.Hold()
+		var posts []*wire
+		for range 4 {
+			posts = append(posts, r.startPost("blue", burst("a", 1000)...))
+		}
+		r.wantHeldForEvents()
+		posts = append(posts, r.startPost("blue", burst("a", 1000)...))
+		r.wantHeldForEvents("blue")
+		release()
+		for _, post := range posts {
+			post.wantSoon(" 202 ")
+		}
 	})
 }
 

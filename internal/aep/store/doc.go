@@ -6,8 +6,9 @@
 // Either tells the [Submitter] when its events are stored.
 //
 // Ingest waits for loops that are half a window behind, but never for a consumer
-// (R425; ingest.go). While several fleets publish, each passes a gate first, which keeps
-// its backlog short (gates.go). A quiet socket's event may wait to share a commit (shared.go).
+// (R425; ingest.go). With a history, or while several fleets publish, each fleet passes a gate
+// first, which keeps its backlog short (gates.go). A quiet socket's event may wait to share
+// a commit (shared.go).
 //
 // A subscription with a cursor has a [Reader], which reads the backend's past until its
 // place is in the live window: the history in jobs (past_journal.go), or the buffers

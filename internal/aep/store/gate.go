@@ -12,27 +12,40 @@ import (
 // The units of a gate are events of the usual size. A large one counts as several, so that a
 // fleet gains nothing by sending fewer and larger ones (R1801).
 const (
-	// gateEvents is how many may be admitted and unmatched. With twice as many, the
-	// other fleets' questions took more than twice as long.
+	// gateEvents is how many may be admitted and unmatched. Twenty busy fleets have
+	// twenty times as many ahead of a question.
 	gateEvents = 64
+	// floodGateEvents replaces it for a flood, whose events count for longer and whose
+	// batches give way (R1804). With gateEvents, it got a quarter of its rate alone.
+	floodGateEvents = 2 * gateEvents
 	// eventBytes is the text that counts as one more event.
 	eventBytes = 4 << 10
 	// A sender is quiet while it has sent fewer than quietEvents in this second. It may
-	// use spareEvents beyond gateEvents, so that a Stop passes its fleet's flood.
+	// use spareEvents beyond gateEvents, so that a Stop passes its fleet's flood. Its questions
+	// and commands may use as many again, because in an overload many senders are quiet.
 	quietEvents = 4
 	spareEvents = 16
-	// busyEvents is the load from which a gate looks at the loops and counts senders.
-	busyEvents = gateEvents / 2
+
+	// aloneEvents replaces gateEvents for a fleet that publishes alone (R2710). It fills
+	// several commits, so that the journal never waits for events.
+	aloneEvents = 2048
+	// aloneRequest is the most that one submission of such a fleet counts, so that a large
+	// request is stored while the one before it is delivered.
+	aloneRequest = aloneEvents / 4
+	// A released sender gets one part in gateTurns of the limit. If it had to queue again
+	// for each event, a busy relay would get slower just when it is behind.
+	gateTurns = 64
 )
 
 // gate holds a fleet's submissions while too much of it is admitted and not yet matched
-// by the loops. Everything that it admits is ahead of the other fleets' next events, in
+// by the loops. Everything that it admits is ahead of the next question, in
 // the journal and in the log. Any goroutine.
 type gate struct {
 	key entry.FleetKey // immutable
 
 	mu sync.Mutex // only floodDetector.mu is locked under it
 	// Guarded by mu.
+	limit     int            // of load, as of the latest submission
 	load      int            // admitted, and not known to be matched
 	unmatched []storedEvents // the part of load that is in the log, oldest first
 	waiting   share.Queue[*heldSubmission]
@@ -56,6 +69,23 @@ type sender struct {
 type heldSubmission struct {
 	Submission
 	opened []string // see hub.Fleet.BeginSessions
+	extra  int      // the room that its release has set aside for the sender's next events
+}
+
+// senderTurn is the room that a sender has left while its held input is handled. Owned by its loop.
+type senderTurn struct {
+	gate   *gate
+	sender any
+	left   int
+}
+
+// take uses the turn's room for a submission, and reports whether it could.
+func (t *senderTurn) take(sub *Submission) bool {
+	if t.left < sub.cost || t.sender != sub.Sender || t.gate != sub.gate {
+		return false
+	}
+	t.left -= sub.cost
+	return true
 }
 
 // costOf returns the load of a submission's events.
@@ -67,16 +97,23 @@ func costOf(events []*aep.Event) int {
 	return len(events) + bytes/eventBytes
 }
 
+// busyLocked reports whether the load is high enough to look at the loops and count senders.
+func (g *gate) busyLocked() bool { return g.load >= g.limit/2 }
+
 // admitLocked adds a submission to the load if it need not wait.
 func (g *gate) admitLocked(sub *Submission) bool {
-	if g.load < busyEvents && g.waiting.Len() == 0 {
+	if !g.busyLocked() && g.waiting.Len() == 0 {
 		g.load += sub.cost
 		return true
 	}
 	from := g.senderLocked(sub.Sender)
 	from.events += sub.cost
-	hasRoom := g.load < gateEvents && g.waiting.Len() == 0
-	isQuiet := from.events <= quietEvents && g.load < gateEvents+spareEvents
+	hasRoom := g.load < g.limit && g.waiting.Len() == 0
+	spare := spareEvents
+	if sub.Events[0].Awaited() {
+		spare *= 2
+	}
+	isQuiet := from.events <= quietEvents && g.load < g.limit+spare
 	if !hasRoom && !isQuiet {
 		return false
 	}
@@ -103,6 +140,10 @@ func (g *gate) holdLocked(h *heldSubmission) {
 
 // storedLocked notes that admitted events are before a position of the log, or have failed.
 func (g *gate) storedLocked(cost int, before stream.Pos) {
+	if last := len(g.unmatched) - 1; last >= 0 && g.unmatched[last].before == before { // the same commit
+		g.unmatched[last].count += cost
+		return
+	}
 	g.unmatched = append(g.unmatched, storedEvents{before, cost})
 }
 
@@ -118,10 +159,19 @@ func (g *gate) matchedLocked(reached stream.Pos) {
 
 // releaseLocked admits the submissions that now have room, or all of them.
 func (g *gate) releaseLocked(all bool) (released []*heldSubmission) {
-	for g.waiting.Len() > 0 && (all || g.load < gateEvents) {
+	for g.waiting.Len() > 0 && (all || g.load < g.limit) {
 		h := g.waiting.Pop()
-		g.load += h.cost
+		h.extra = max(g.limit/gateTurns-h.cost, 0)
+		g.load += h.cost + h.extra
 		released = append(released, h)
 	}
 	return released
+}
+
+// endTurnLocked takes the unused part of h.extra off the load, and charges the rest to the sender.
+func (g *gate) endTurnLocked(h *heldSubmission, left int) {
+	g.load -= left
+	from := g.senderLocked(h.Sender)
+	from.events += h.extra - left
+	g.waiting.Charge(&from.Flow, int64(h.extra-left))
 }

@@ -18,8 +18,9 @@ const (
 	stallLimit = time.Second
 )
 
-// gates share the loops' time among the fleets that publish. A fleet that publishes alone
-// passes no gate, and reads no clock. Any goroutine.
+// gates share the loops' time among the fleets that publish, and keep the queues of an
+// overloaded relay short. Without a history, a fleet that publishes alone passes no gate.
+// Nothing here reads a clock. Any goroutine.
 type gates struct {
 	byFleet sync.Map // *gate by *hub.Fleet
 
@@ -63,16 +64,31 @@ func (gs *gates) of(f *hub.Fleet) *gate {
 // Submit stores the events in order, once their fleet has room (R1801), and tells their
 // submitter once. Loop only.
 func (s *Store) Submit(sub Submission) Progress {
-	if !s.gates.notePublisher(sub.Fleet) || s.gates.stalled.Load() {
+	shared := s.gates.notePublisher(sub.Fleet)
+	if (!shared && !s.Durable()) || s.gates.stalled.Load() {
 		return s.backend.Submit(sub)
 	}
 	g := s.gates.of(sub.Fleet)
 	sub.gate = g
 	sub.cost = costOf(sub.Events)
+	if sub.Worker.turn.take(&sub) {
+		return s.backend.Submit(sub)
+	}
 	g.mu.Lock()
-	s.gates.detector.addLocked(g, sub.cost)
-	if g.load >= busyEvents {
+	if shared {
+		g.limit = gateEvents
+		s.gates.detector.addLocked(g, sub.cost)
+	} else {
+		g.limit = aloneEvents
+		sub.cost = min(sub.cost, aloneRequest)
+	}
+	if shared && g.load+sub.cost > gateEvents/2 { // the first large request can be a flood
 		s.gates.detector.judgeLocked(g)
+	}
+	if shared && g.floods {
+		g.limit = floodGateEvents
+	}
+	if g.busyLocked() {
 		s.catchUpLocked(g)
 	}
 	admitted := g.admitLocked(&sub)
@@ -110,8 +126,8 @@ func (s *Store) catchUpLocked(g *gate) {
 	if len(g.unmatched) == 0 {
 		return
 	}
-	g.matchedLocked(s.slowestReached(g.floods))
-	if len(g.unmatched) == 0 || g.load < busyEvents {
+	g.matchedLocked(s.passedLocked(g))
+	if len(g.unmatched) == 0 || !g.busyLocked() {
 		return
 	}
 	s.ringBehind(g.unmatched[len(g.unmatched)-1].before)
@@ -126,19 +142,31 @@ func (s *Store) ringBehind(wanted stream.Pos) {
 	}
 }
 
-// slowestReached returns the position before which every loop has matched the log. For
-// a flood, the batches that it has made due must be written too.
-func (s *Store) slowestReached(flood bool) stream.Pos {
+// slowestReached returns the position before which every loop has matched the log.
+func (s *Store) slowestReached() stream.Pos {
 	slowest := s.hub.Events.Next()
 	for _, w := range s.workers {
 		if at, _, follows := w.Set().Reached(); follows {
 			slowest = min(slowest, at)
 		}
-		if at, unwritten := w.Set().FloodFrom(); flood && unwritten {
-			slowest = min(slowest, at)
-		}
 	}
 	return slowest
+}
+
+// passedLocked returns the position before which events no longer count at a gate. They are
+// matched, and by no loop that is behind (R2711). For a flood, the batches that it has made due
+// are written too.
+func (s *Store) passedLocked(g *gate) stream.Pos {
+	passed := s.slowestReached()
+	for _, w := range s.workers {
+		if at, behind := w.Set().BehindFrom(); behind {
+			passed = min(passed, at)
+		}
+		if at, unwritten := w.Set().FloodFrom(); g.floods && unwritten {
+			passed = min(passed, at)
+		}
+	}
+	return passed
 }
 
 // settle tells a submission's gate, if it has one, that its events are in the log or have
@@ -179,11 +207,29 @@ func (s *Store) releaseHeld() {
 	gs.holds.Store(len(gs.holding) > 0)
 }
 
+// submitReleased submits what has waited. A socket then handles its held input at once, which
+// may use the room of its turn.
 func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
+	if h.extra > 0 {
+		h.Worker.turn = senderTurn{h.gate, h.Sender, h.extra}
+		defer s.endTurn(h)
+	}
 	if from, ok := h.From.(Pipeline); ok && progress == Queued {
 		from.OnQueued()
+	}
+}
+
+// endTurn gives back the room that a released sender has not used.
+func (s *Store) endTurn(h *heldSubmission) {
+	left := h.Worker.turn.left
+	h.Worker.turn = senderTurn{}
+	h.gate.mu.Lock()
+	h.gate.endTurnLocked(h, left)
+	h.gate.mu.Unlock()
+	if left > 0 {
+		s.releaseHeld()
 	}
 }
 
@@ -196,7 +242,7 @@ func (s *Store) tickGates() {
 		g.mu.Lock()
 		g.senders = nil
 		s.gates.detector.decayLocked(g)
-		g.matchedLocked(s.slowestReached(g.floods))
+		g.matchedLocked(s.passedLocked(g))
 		g.mu.Unlock()
 		return true
 	})

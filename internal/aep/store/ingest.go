@@ -145,7 +145,7 @@ func (s *Store) storedAt(e *stream.Entry) int64 {
 // Matched reports whether every loop has read the log below a position, and wakes those
 // that have not. Any goroutine.
 func (s *Store) Matched(below stream.Pos) bool {
-	if s.slowestReached(false) >= below {
+	if s.slowestReached() >= below {
 		return true
 	}
 	s.ringBehind(below)

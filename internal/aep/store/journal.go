@@ -20,6 +20,9 @@ type journalStore struct {
 func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
 	s.derived.UseJournal(j)
+	for _, w := range s.workers {
+		w.Set().PublishersWait = true // every fleet has a gate
+	}
 	return &sink{ItemSource: s.derived, s: s, j: j, derived: s.derived}
 }
 

@@ -20,6 +20,7 @@ type Worker struct {
 	spare    []*aep.Event // empty; see SubmitOne
 	pendings []*pending   // spare ones
 	run      entryRun     // empty; see ingestSome
+	turn     senderTurn   // see submitReleased
 	results  results      // has its own lock
 	flushDue bool         // a flush of the journal is posted
 
