@@ -141,7 +141,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestProfiledPartsOfTheFleet(t *testing.T) {
-	for pattern, want := range map[string]int{"fleet-*": 5, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 0} {
+	for pattern, want := range map[string]int{"fleet-*": 6, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 0} {
 		if got := fleetParts([]string{pattern}); len(got) != want {
 			t.Errorf("%s: %v, want %d parts", pattern, got, want)
 		}

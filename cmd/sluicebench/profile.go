@@ -25,16 +25,21 @@ import (
 const flagLength = "length"
 
 const profileHelp = `Runs loads against the relay and records its CPU, heap, lock and wait profiles
-meanwhile, one file each, as LOAD.cpu.pprof and so on. The default is the fleet on
-a deployed relay, fleet-delay-deployed. --only also takes fleet-plain, fleet-tls,
-fleet-delay-plain, fleet-delay-tls and the scenarios of "sluicebench list".
+meanwhile, one file each, as LOAD.cpu.pprof and so on. The default is both loads of
+a deployed relay, fleet-delay-deployed and fleet-delay-streams. --only also takes fleet-plain,
+fleet-tls, fleet-delay-plain, fleet-delay-tls and the scenarios of "sluicebench list".
 
    sluicebench profile --out profiles/out
    sluicebench profile --only fanout-ws-10k-one --length 20s
    go tool pprof -http=: bin/sluice profiles/out/fleet-delay-deployed.cpu.pprof`
 
-// profiledRate keeps two cores busy without a delay, in events per second.
-const profiledRate = 2500
+// These rates, in events per second, keep about one core busy in a deployed relay.
+const (
+	profiledRate       = 2500
+	profiledStreamRate = 20_000
+)
+
+const streamsPart = "sluice-delay-streams"
 
 func (a *app) profileCommand() *cli.Command {
 	return &cli.Command{
@@ -43,7 +48,7 @@ func (a *app) profileCommand() *cli.Command {
 		Description: profileHelp,
 		Flags: []cli.Flag{
 			relayFlag(),
-			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"fleet-delay-deployed"}, Usage: "run only loads that match `PATTERN`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"fleet-delay-deployed", "fleet-delay-streams"}, Usage: "run only loads that match `PATTERN`; may be repeated"},
 			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
 			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
@@ -69,9 +74,17 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		Targets: []string{report.TargetSluice}, Rounds: 1,
 		Progress: progress(a.stderr), During: r.record, Length: length,
 	})
-	if parts := fleetParts(cmd.StringSlice(flagOnly)); len(parts) > 0 && (err == nil || errors.Is(err, scenario.ErrNothing)) {
+	for _, part := range fleetParts(cmd.StringSlice(flagOnly)) {
+		if err != nil && !errors.Is(err, scenario.ErrNothing) {
+			break
+		}
 		o := fleetload.Standard.WithRounds(1)
-		o.Only, o.Rates, o.Step = parts, []float64{profiledRate}, length
+		o.Only = []string{part}
+		o.Step = length
+		o.Rates = []float64{profiledRate}
+		if part == streamsPart {
+			o.Rates = []float64{profiledStreamRate}
+		}
 		o.During = func(part, admin string) { r.record(fleetLoad(part), admin) }
 		_, err = a.playFleet(ctx, cmd, o)
 	}
@@ -86,7 +99,7 @@ func fleetLoad(part string) string { return "fleet" + strings.TrimPrefix(part, r
 
 // fleetParts returns the parts of the fleet whose loads match a pattern.
 func fleetParts(patterns []string) []string {
-	parts := []string{"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls", "sluice-delay-deployed"}
+	parts := []string{"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls", "sluice-delay-deployed", streamsPart}
 	return slices.DeleteFunc(parts, func(part string) bool {
 		return !slices.ContainsFunc(patterns, func(pattern string) bool {
 			match, _ := path.Match(pattern, fleetLoad(part))
