@@ -10,7 +10,9 @@ import (
 // acknowledges the messages before it.
 type AckHandler interface {
 	// PostponeAck is called before such an answer. If it returns true, the frame and
-	// all later input wait for Peer.Release, and then it is called again.
+	// all later input wait for Peer.Release, and then it is called again. While a
+	// PendingHandler owes answers, it is also called before a binary message and before a
+	// protocol error, so that neither ends the connection ahead of those answers.
 	PostponeAck() bool
 }
 
@@ -66,8 +68,27 @@ func (c *Conn) postponeAck(msg wsframe.Message) bool {
 	return true
 }
 
+// postponeBehindAnswers postpones msg if the handler still owes answers and asks for it.
+func (c *Conn) postponeBehindAnswers(msg wsframe.Message) bool {
+	p := c.receiver()
+	if p == nil {
+		return false
+	}
+	h, ok := p.handler.(PendingHandler)
+	if !ok || !h.AnswersPending() || !c.postponeAck(msg) {
+		return false
+	}
+	c.reportHeldInput()
+	return true
+}
+
 func (c *Conn) handlePostponed() {
-	msg := *c.socket.input.postponed
-	c.socket.input.postponed = nil
+	input := c.socket.input
+	msg, fault := *input.postponed, input.fault
+	input.postponed, input.fault = nil, nil
+	if fault != nil {
+		c.failSocket(fault)
+		return
+	}
 	c.onMessage(msg)
 }

@@ -46,6 +46,7 @@ type unread struct {
 	taken     int64            // budget reserved for this input and an unfinished message
 	inflation *inflation       // the message before held; nil if none
 	postponed *wsframe.Message // likewise; see Peer.Postpone
+	fault     error            // a protocol error, for which an empty postponed stands
 }
 
 // pongs tracks possibly unsent pongs by the output offset at which each is
@@ -375,7 +376,7 @@ func (c *Conn) onMessage(msg wsframe.Message) {
 			p.socketHandler().OnText(msg.Payload)
 		}
 	case wsframe.OpBinary:
-		if c.peer != nil {
+		if c.peer != nil && !c.postponeBehindAnswers(msg) {
 			defer c.contain()
 			c.peer.socketHandler().OnBinary(msg.Payload)
 		}

@@ -42,6 +42,10 @@ func (c *Conn) notifyFault(err *wsframe.Error) (last []byte) {
 // failSocket closes a connection that violated the protocol. Others are
 // unaffected (R333).
 func (c *Conn) failSocket(err error) {
+	if c.postponeBehindAnswers(wsframe.Message{}) {
+		c.socket.input.fault = err
+		return
+	}
 	c.w.stats.ProtocolErrors++
 	c.noteEnd("websocket-protocol")
 	code, reason := 1002, ""

@@ -202,20 +202,70 @@ func TestAHeldFleetDoesNotWaitForACommit(t *testing.T) {
 
 // Covers R1911.
 func TestASocketThatAwaitsEachPongIsNotSlowedDown(t *testing.T) {
-	withSharedCommits(t, func(t *testing.T, r *rig) {
-		w, began := r.joinAs("blue"), time.Now()
-		const events, roundTrip = 50, 20 * time.Millisecond
-		for seq := range uint64(events) {
-			w.say(routine(seq), pingText)
-			for r.elapse(0); !w.gotPong(); {
-				r.elapse(time.Millisecond)
-			}
-			r.elapse(roundTrip)
-		}
-		if waited := time.Since(began) - events*roundTrip; waited != store.BusyStreak*history.SharedWait {
-			t.Errorf("it waited %s in all", waited)
-		}
-	})
+	pingFrame := func(w *wire) { w.say(pingText) }
+	webSocketPing := func(w *wire) { w.send(clientFrame(relaytest.OpPing, "")) }
+	for name, c := range map[string]struct {
+		events int           // before each ping
+		pause  time.Duration // after each event, in which its commit can end
+		ping   func(*wire)
+	}{
+		"the ping follows at once":          {1, 0, pingFrame},
+		"the ping comes after the commit":   {1, 4 * time.Millisecond, pingFrame},
+		"two events before each ping":       {2, 4 * time.Millisecond, pingFrame},
+		"a WebSocket Ping after the commit": {1, 4 * time.Millisecond, webSocketPing},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSharedCommits(t, func(t *testing.T, r *rig) {
+				w := r.joinAs("blue")
+				seq, waits := uint64(0), 0
+				for range 20 {
+					for range c.events {
+						seq++
+						w.say(routine(seq))
+						if c.pause > 0 {
+							r.elapse(c.pause)
+						}
+					}
+					c.ping(w)
+					r.elapse(0)
+					if w.text() == "" {
+						waits++
+						for w.text() == "" {
+							r.elapse(time.Millisecond)
+						}
+					}
+					r.elapse(20 * time.Millisecond) // the round trip
+				}
+				if waits != store.BusyStreak {
+					t.Errorf("%d pongs have waited, want %d", waits, store.BusyStreak)
+				}
+			})
+		})
+	}
+}
+
+// Covers R803.
+func TestAMessageThatEndsTheSocketDoesNotOvertakeAPong(t *testing.T) {
+	for name, frame := range map[string]string{
+		"binary":       clientFrame(relaytest.OpBinary, "x"),
+		"too large":    "\x81\xff\x00\x00\x00\x00\x40\x00\x00\x00\x00\x00\x00\x00",
+		"not masked":   "\x81\x01x",
+		"invalid text": clientFrame(relaytest.OpText, "\xff"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSharedCommits(t, func(t *testing.T, r *rig) {
+				w := r.joinAs("blue")
+				w.say(routine(1), pingText)
+				w.send(frame)
+				r.elapse(0)
+				got := w.text()
+				pong := string(entry.TextFrame([]byte(`{"type":"pong"}`)))
+				if !strings.HasPrefix(got, pong) || !strings.Contains(got, "\x88") {
+					t.Errorf("got %q, want a pong and then a Close", got)
+				}
+			})
+		})
+	}
 }
 
 // Covers R1912.

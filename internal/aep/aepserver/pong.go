@@ -80,7 +80,6 @@ func (k *socket) sendOwed(storedBytes int32) {
 			continue
 		}
 		k.sendPong(pong.t[:pong.tBytes])
-		k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
 	}
 	owed.pongs = waiting
 	if len(waiting) == 0 && owed.refusal != nil {
@@ -105,4 +104,5 @@ func (k *socket) sendPong(t []byte) {
 		pong = append(pong, `"}`...)
 	}
 	k.peer.Reply(entry.TextFrame(pong))
+	k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
 }

@@ -174,7 +174,7 @@ func (k *socket) dropThrottled() {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	sub := store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}
-	sub.MayWait = k.s.store.MayWait(k.w.Worker, &k.pace, ev, k.unstoredBytes > 0)
+	sub.MayWait = k.s.store.MayWait(k.w.Worker, &k.pace, ev)
 	k.unstoredBytes += unstoredSize(ev)
 	k.chargeUnstored(ev, 1)
 	if k.s.store.SubmitOne(sub, ev) == store.Blocked {

@@ -48,6 +48,7 @@ func (k *socket) PostponeAck() bool {
 		k.wait(forStored, nil)
 		return true
 	}
+	k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
 	return false
 }
 

@@ -7,8 +7,8 @@
 //
 // Ingest waits for loops that are half a window behind, but never for a consumer
 // (R425; ingest.go). With a history, or while several fleets publish, each fleet passes a gate
-// first, which keeps its backlog short (gates.go). A quiet socket's event may wait to share
-// a commit (shared.go).
+// first, which keeps its backlog short (gates.go). A socket's routine event may wait to
+// share a commit (shared.go).
 //
 // A subscription with a cursor has a [Reader], which reads the backend's past until its
 // place is in the live window: the history in jobs (past_journal.go), or the buffers

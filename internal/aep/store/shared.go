@@ -32,22 +32,24 @@ func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLate
 func (s *Store) SharesCommits() bool { return s.sharesCommits }
 
 // MayWait reports whether an event may wait for a shared commit (R1911). Call it once for each
-// event of a socket. follows says that the socket has another one unstored. Loop only.
-func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event, follows bool) bool {
+// event of a socket. Loop only.
+func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event) bool {
 	if !s.sharesCommits {
 		return false
 	}
 	switch {
-	case p.acknowledged && w.millis()-p.acknowledgedAt < uint32(followsWithin.Milliseconds()):
-		p.streak = min(p.streak+1, BusyStreak)
-	case !follows:
+	case w.millis()-p.acknowledgedAt >= uint32(followsWithin.Milliseconds()):
 		p.streak = 0
+	case p.acknowledged:
+		p.streak = min(p.streak+1, BusyStreak)
 	}
 	p.acknowledged = false
 	return p.streak < BusyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.lowLatencyReaders.Load() == 0
 }
 
-// NoteAcknowledged records that a socket has got an answer which waited for its events. Loop only.
+// NoteAcknowledged records that a socket has got an answer which acknowledges its events. One
+// that did not wait counts too: a busy socket's events are often stored before its ping comes.
+// Loop only.
 func (s *Store) NoteAcknowledged(w *Worker, p *Pace) {
 	if s.sharesCommits {
 		p.acknowledged = true
