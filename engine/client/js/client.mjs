@@ -1,0 +1,1401 @@
+// Sluice's client for Node 22, Bun and browsers. client.d.mts documents the API, and numbers such
+// as R2754 are rules of the relay's contract, docs/protocols/clients.md.
+//
+// It is one file so that a page can import it from the relay. Inside it, a SluiceError is final,
+// and any other error is an outage that a retry may overcome.
+
+/** @import * as api from "./client.mjs" */
+/** @typedef {Record<string, any>} Json An object that has not been checked. */
+/** @typedef {"token" | "adapter_token"} TokenUse */
+
+const MiB = 1 << 20;
+const respondType = "control.attention.respond";
+const cancelType = "control.cancel";
+const levels = ["none", "metadata", "redacted", "full"];
+const encoder = new TextEncoder();
+
+// A static import of Node's modules would not load in a browser.
+const runtime = globalThis.process?.getBuiltinModule === undefined ? undefined : globalThis.process;
+
+export class SluiceError extends Error {
+	name = "SluiceError";
+
+	/** @param {api.ErrorKind} kind @param {string} message */
+	constructor(kind, message, reason = "") {
+		super(message);
+		this.kind = kind;
+		this.reason = reason;
+	}
+}
+
+/** @param {unknown} condition @param {string} message @returns {asserts condition} */
+function demand(condition, message) {
+	if (!condition) throw new SluiceError("usage", message);
+}
+
+/** @param {unknown} value @returns {value is Json} */
+const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+/** @param {unknown} value @returns {value is string} */
+const isName = (value) => typeof value === "string" && value !== "";
+/** @param {unknown} value */
+const isPositive = (value) => typeof value === "number" && value > 0;
+/** @param {string} type */
+const isCommand = (type) => /^(control\.(attention\.respond|cancel|pause|resume)$|x\.[^.]+\.control\.)/.test(type);
+/** @param {any} error Node's fetch has its reason in the cause. @returns {string} */
+const describe = (error) => [error?.message ?? String(error), error?.cause?.code].filter(Boolean).join(": ");
+/** @param {Uint32Array} words */
+const hex = (words) => Array.from(words, (word) => word.toString(16).padStart(8, "0")).join("");
+// Pages on plain HTTP have no crypto.randomUUID.
+const newID = () => hex(crypto.getRandomValues(new Uint32Array(4)));
+/** A longer time would overflow, and fire at once. @param {number} ms @param {() => void} action */
+const later = (ms, action) => setTimeout(action, Math.min(ms, 2 ** 31 - 1));
+/** @typedef {ReturnType<typeof later> | undefined} Timer */
+
+/** Returns the object that a JSON text holds, if it holds one. @param {string} text @returns {Json | undefined} */
+function parse(text) {
+	try {
+		const value = JSON.parse(text);
+		return isObject(value) ? value : undefined;
+	} catch {
+		return undefined;
+	}
+}
+
+/** @param {object} value */
+function stringify(value) {
+	try {
+		return JSON.stringify(value);
+	} catch (error) {
+		throw new SluiceError("usage", `the value is not JSON: ${describe(error)}`);
+	}
+}
+
+/** Returns a promise, and the functions that settle it. Safari 16 lacks Promise.withResolvers. */
+function deferred() {
+	const result = /** @type {{promise: Promise<any>, resolve: (value?: any) => void, reject: (error: unknown) => void}} */ ({});
+	result.promise = new Promise((resolve, reject) => Object.assign(result, { resolve, reject }));
+	return result;
+}
+
+/** Runs action when the signal aborts, unless the returned function is called first. @param {AbortSignal | undefined} signal @param {() => void} action */
+function onAbort(signal, action) {
+	if (signal?.aborted) action();
+	signal?.addEventListener("abort", action);
+	return () => signal?.removeEventListener("abort", action);
+}
+
+/**
+ * Waits for a promise, but fails when the signal aborts or the time has passed.
+ * @template T @param {Promise<T>} promise @param {number} ms @param {AbortSignal} signal @param {string} what @returns {Promise<T>}
+ */
+function within(promise, ms, signal, what) {
+	const result = deferred();
+	const timer = later(ms, () => result.reject(new Error(`${what} took over ${ms} ms`)));
+	const forget = onAbort(signal, () => result.reject(signal.reason));
+	promise.then(result.resolve, result.reject);
+	return result.promise.finally(forget).finally(() => clearTimeout(timer));
+}
+
+/** @param {number} ms @param {AbortSignal} [signal] */
+function sleep(ms, signal) {
+	const result = deferred();
+	const timer = later(ms, result.resolve);
+	const forget = onAbort(signal, () => result.reject(signal?.reason));
+	return result.promise.finally(forget).finally(() => clearTimeout(timer));
+}
+
+/** Remembers at least the last `limit` events by source and id, and at most twice as many. @template T */
+class Recent {
+	/** @type {Map<string, T>[]} the newer first */
+	#generations = [new Map(), new Map()];
+
+	/** @param {number} limit */
+	constructor(limit) {
+		this.limit = limit;
+	}
+
+	/** @param {Json} event */
+	get({ source, id }) {
+		const key = JSON.stringify([source, id]);
+		return this.#generations[0].get(key) ?? this.#generations[1].get(key);
+	}
+
+	/** @param {Json} event @param {T} value */
+	set({ source, id }, value) {
+		if (this.#generations[0].size >= this.limit) this.#generations = [new Map(), this.#generations[0]];
+		this.#generations[0].set(JSON.stringify([source, id]), value);
+	}
+}
+
+// ---- Digests
+
+/** Returns the SHA-256 of the canonical form (R1730). @type {typeof api.digest} */
+export const digest = (data) => hex(sha256(encoder.encode(canonical(data))));
+
+/** Returns the form of RFC 8785, which takes its numbers, escapes and order from JavaScript. @param {unknown} value @returns {string} */
+function canonical(value) {
+	if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
+	if (!isObject(value)) return JSON.stringify(value) ?? "null";
+	const names = Object.keys(value).filter((name) => value[name] !== undefined).sort();
+	return `{${names.map((name) => `${JSON.stringify(name)}:${canonical(value[name])}`).join(",")}}`;
+}
+
+/** @type {number[]} */
+const primes = [];
+for (let n = 2; primes.length < 64; n++) if (primes.every((prime) => n % prime !== 0)) primes.push(n);
+/** Returns the first 32 bits of a number's fraction. @param {number} root */
+const fraction = (root) => Math.floor((root % 1) * 2 ** 32);
+const initialHash = primes.slice(0, 8).map(Math.sqrt).map(fraction);
+const roundConstants = primes.map(Math.cbrt).map(fraction);
+/** @param {number} word @param {number} bits */
+const rotate = (word, bits) => (word >>> bits) | (word << (32 - bits));
+
+/** FIPS 180-4, since pages on plain HTTP have no crypto.subtle. The arrays keep each sum modulo 2^32. @param {Uint8Array} message */
+function sha256(message) {
+	const padded = new Uint8Array(Math.ceil((message.length + 9) / 64) * 64);
+	const words = new DataView(padded.buffer);
+	padded.set(message);
+	padded[message.length] = 0x80;
+	words.setBigUint64(padded.length - 8, BigInt(message.length * 8));
+	const hash = Uint32Array.from(initialHash);
+	const w = new Uint32Array(64);
+	for (let block = 0; block < padded.length; block += 64) {
+		for (let t = 0; t < 16; t++) w[t] = words.getUint32(block + 4 * t);
+		for (let t = 16; t < 64; t++) {
+			const [x, y] = [w[t - 15], w[t - 2]];
+			w[t] = w[t - 16] + (rotate(x, 7) ^ rotate(x, 18) ^ (x >>> 3)) + w[t - 7] + (rotate(y, 17) ^ rotate(y, 19) ^ (y >>> 10));
+		}
+		const state = hash.slice();
+		for (let t = 0; t < 64; t++) {
+			const [a, b, c, , e, f, g, h] = state;
+			const t1 = h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + ((e & f) ^ (~e & g)) + roundConstants[t] + w[t];
+			const t2 = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
+			state.copyWithin(1, 0, 7);
+			state[4] += t1;
+			state[0] = t1 + t2;
+		}
+		for (let i = 0; i < 8; i++) hash[i] += state[i];
+	}
+	return hash;
+}
+
+// ---- Address and token (R2751, R2752)
+
+/** @param {unknown} value */
+const isToken = (value) => typeof value === "string" && /^[ -~]+$/.test(value);
+/** Reports whether a saved or invited token may go to an address in normal form. @param {string} url */
+const isSecure = (url) => /^(https:|http:\/\/(localhost|127(\.\d+){3}|\[::1\])([:/]|$))/.test(url);
+/** Returns what follows each start of an invitation, without what mail and chat insert. @param {string} text */
+const invitationsIn = (text) => text.replace(/[^\w-]/g, "").split("sluice_invitation_", 20).slice(1);
+
+/** Returns the one spelling of an address. Its errors never quote it, since it may hold a secret. @param {unknown} address */
+function normalAddress(address) {
+	demand(isName(address), "the address must be a string");
+	demand(invitationsIn(address).length === 0, "an invitation is a token, not an address");
+	demand(!/^unix:/i.test(address), "the address cannot be a Unix socket");
+	let url;
+	try {
+		url = new URL(address.includes("://") ? address : `http://${address}`);
+	} catch {
+		throw new SluiceError("usage", "the address is not a URL");
+	}
+	demand(/^https?:$/.test(url.protocol), "the address must start with http:// or https://");
+	demand(!url.username && !url.password && !/[?#]/.test(address), "the address cannot have a user, a query or a fragment");
+	return url.origin + url.pathname.replace(/\/+$/, "");
+}
+
+/** Reads the JSON object at the start of a text in base64url (R1320). @param {string} encoded */
+function decodeInvitation(encoded) {
+	const length = Math.min(encoded.length, 1000);
+	const whole = encoded.slice(0, length % 4 === 1 ? length - 1 : length);
+	const bytes = Uint8Array.from(atob(whole.replaceAll("-", "+").replaceAll("_", "/")), (byte) => byte.charCodeAt(0));
+	const text = new TextDecoder().decode(bytes);
+	// Only the object's end tells where the following words begin.
+	const found = [...text.matchAll(/\}/g)].map(({ index }) => parse(text.slice(0, index + 1))).find(Boolean);
+	return isToken(found?.token) && isToken(found?.adapter_token) && /^https?:\/\//.test(found?.url) ? found : undefined;
+}
+
+/** Returns the login that a token or an invitation stands for. @param {unknown} text @param {string} url empty if any will do */
+function loginOf(text, url) {
+	demand(typeof text === "string", "a token must be a string");
+	const candidates = invitationsIn(text);
+	if (candidates.length === 0) {
+		const token = text.trim();
+		demand(token === "" || isToken(token), "a token has only printable ASCII characters");
+		return { url, token, adapter_token: token };
+	}
+	const invitation = candidates.map(decodeInvitation).find(Boolean);
+	demand(invitation, "the invitation is incomplete or damaged");
+	const own = normalAddress(invitation.url);
+	demand(isSecure(own), `the invitation's address, ${own}, would send its tokens unencrypted`);
+	demand(url === "" || url === own, `the invitation is for ${own}, not for ${url}; nothing was sent`);
+	return { url: own, token: invitation.token, adapter_token: invitation.adapter_token };
+}
+
+/** @param {string} path */
+function readFile(path) {
+	const fs = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:fs");
+	try {
+		demand(fs.statSync(path).size <= MiB, "it is over 1 MiB");
+		return fs.readFileSync(path, "utf8");
+	} catch (error) {
+		throw new SluiceError("usage", `cannot read ${path}: ${describe(error)}`);
+	}
+}
+
+/** Returns a function that rereads a token file, and keeps the last token while the file is being replaced. @param {string} path */
+function tokenFile(path) {
+	demand(invitationsIn(path).length === 0, "AEP_TOKEN_FILE must name a file; put an invitation into AEP_TOKEN");
+	let last = "";
+	return () => {
+		try {
+			const text = readFile(path);
+			const first = text.split("\n").map((line) => line.trim()).find((line) => line !== "" && !line.startsWith("#"));
+			demand(first, `${path} holds no token`);
+			last = invitationsIn(text).length > 0 ? text : first;
+		} catch (error) {
+			if (last === "") throw error;
+		}
+		return last;
+	};
+}
+
+/** Returns the login that "sluice login" or "sluice up" has saved. @param {string} url empty for the default */
+function savedLogin(url) {
+	if (!runtime) return undefined;
+	const { env, platform } = runtime;
+	const { isAbsolute, join } = runtime.getBuiltinModule("node:path");
+	const usual = platform === "win32" ? env.LOCALAPPDATA : env.HOME && join(env.HOME, ".local", "state");
+	const state = isAbsolute(env.XDG_STATE_HOME ?? "") ? env.XDG_STATE_HOME : usual;
+	const path = state && join(state, "sluice", "logins.json");
+	if (!path || !runtime.getBuiltinModule("node:fs").existsSync(path)) return undefined;
+	const file = parse(readFile(path));
+	const logins = file?.logins;
+	demand(file?.version === 1 && Array.isArray(logins), `${path} is not a file of logins of version 1`);
+	const isValid = logins.every((login) => isName(login?.url) && isSecure(login.url) && isToken(login.token));
+	demand(isValid, `${path} has a login that "sluice login" does not save`);
+	const login = logins.find((saved) => url === "" || saved.url === url);
+	return login && { url: normalAddress(login.url), token: login.token, adapter_token: login.up === true ? login.token : login.adapter_token };
+}
+
+/** Returns when a signed token expires, in Unix milliseconds, or NaN. @param {string} token */
+function expiryOf(token) {
+	try {
+		return parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")))?.exp * 1000;
+	} catch {
+		return NaN;
+	}
+}
+
+// ---- Connections (R2757)
+
+/** A response other than a success. Retry decides whether it is final. */
+class HTTPError extends Error {
+	/** @param {number} status @param {string} body */
+	constructor(status, body) {
+		const json = parse(body);
+		super(`the relay answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`);
+		this.status = status;
+		this.code = isName(json?.error) ? json.error : "";
+	}
+}
+
+/** The relay's address and tokens, and what all parts of a client share. */
+class Relay {
+	/** @type {api.Options["token"]} */
+	#source;
+	#login;
+	hasAnswered = false;
+	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
+
+	/** @param {api.Options} options */
+	constructor({ url, token, agent = "client", timeout = 30_000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+		demand(isName(agent), "agent must be a name");
+		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
+		const env = runtime?.env ?? {};
+		const given = url || env.SLUICE_URL;
+		const address = given ? normalAddress(given) : "";
+		this.#source = token || env.AEP_TOKEN?.trim();
+		if (this.#source) {
+			this.#login = loginOf(typeof this.#source === "function" ? "" : this.#source, address);
+		} else if (env.AEP_TOKEN_FILE) {
+			this.#source = tokenFile(env.AEP_TOKEN_FILE);
+			this.#login = loginOf(this.#source(), address);
+		} else {
+			this.#login = savedLogin(address) ?? loginOf("", address);
+		}
+		const servedFrom = /^https?:/.test(import.meta.url) ? new URL(".", import.meta.url).href : "127.0.0.1:8787";
+		this.url = this.#login.url || normalAddress(servedFrom);
+		this.renews = typeof this.#source === "function";
+		this.hasToken = this.renews || this.#login.token !== "";
+		this.agent = agent;
+		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
+		this.timeout = timeout;
+		/** @param {api.SluiceError} error */
+		this.report = (error) => void Promise.resolve(error).then(onProblem).catch(() => {});
+	}
+
+	/** @param {TokenUse} use @param {AbortSignal} signal @returns {Promise<string>} */
+	async token(use, signal) {
+		if (typeof this.#source !== "function") return this.#login[use];
+		const text = Promise.resolve().then(this.#source).catch((error) => {
+			throw new Error(`the token function failed: ${describe(error)}`);
+		});
+		return loginOf(await within(text, this.timeout, signal, "the token function"), this.url)[use];
+	}
+
+	/** Returns a successful response. @param {string} path @param {string} token @param {AbortSignal} signal */
+	async get(path, token, signal, accept = "application/json") {
+		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
+		const response = await fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store" });
+		if (response.status >= 400) throw new HTTPError(response.status, await response.text());
+		if (!response.ok) throw new SluiceError("unreachable", `${this.url} redirects, and no request follows that: use the relay's own address`);
+		return response;
+	}
+
+	/**
+	 * Opens a WebSocket, and passes each message to receive until that returns a result. It fails when the connection ends.
+	 * @template T @param {string} token @param {Json} hello @param {"publish" | "control"} right @param {AbortSignal} signal
+	 * @param {(message: Json, text: string, socket: WebSocket) => T | void} receive The relay's hello comes first.
+	 * @returns {Promise<T>}
+	 */
+	async converse(token, hello, right, signal, receive) {
+		const socket = this.#dial(token);
+		const end = deferred();
+		const expect = (/** @type {number} */ ms) => later(ms, () => end.reject(new Error(`the relay was silent for ${ms / 1000} s`)));
+		let watchdog = expect(10_000);
+		let isOpen = false;
+		let isGreeted = false;
+		/** @param {string} text */
+		const take = (text) => {
+			const message = parse(text) ?? {};
+			if (!isGreeted) checkHello(message, right);
+			isGreeted = true;
+			this.hasAnswered = true;
+			clearTimeout(watchdog);
+			watchdog = expect(60_000); // the relay pings every 25 s
+			if (message.type === "ping") socket.send(JSON.stringify({ type: "pong", t: message.t }));
+			const result = receive(message, text, socket);
+			if (result !== undefined) end.resolve(result);
+		};
+		socket.onopen = () => {
+			isOpen = true;
+			socket.send(JSON.stringify({ type: "hello", versions: ["0.1"], identity: { agent: this.agent, instance: this.host }, ...hello }));
+		};
+		socket.onmessage = ({ data }) => {
+			try {
+				take(data);
+			} catch (error) {
+				socket.onmessage = null;
+				end.reject(error);
+			}
+		};
+		socket.onerror = () => end.resolve(); // Node 22 fires no close after it
+		socket.onclose = () => end.resolve();
+		const forget = onAbort(signal, () => end.reject(signal.reason));
+		const result = await end.promise.finally(() => {
+			forget();
+			clearTimeout(watchdog);
+			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
+			socket.close(1000);
+		});
+		if (result !== undefined) return result;
+		if (isOpen) throw new Error("the connection has ended");
+		// A WebSocket hides why its handshake failed, so ask over HTTP. Without a token, use a route that checks the origin too.
+		await withChild(signal, (child) => within(this.get(token ? "/.well-known/aep" : "/connections", token, child), 10_000, child, "the request"));
+		throw new Error("the WebSocket handshake has failed");
+	}
+
+	/** @param {string} token */
+	#dial(token) {
+		const url = `${this.url.replace("http", "ws")}/socket`;
+		if (token === "") return new WebSocket(url);
+		if (!runtime) return new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`); // a browser cannot set a header
+		return new WebSocket(url, /** @type {any} */ ({ headers: { Authorization: `Bearer ${token}` } }));
+	}
+}
+
+/** @param {Json} message the first on a socket @param {string} right */
+function checkHello({ type, code, detail, capabilities }, right) {
+	if (type !== "hello") throw new Error(`the relay does not accept the connection: ${detail ?? code ?? type}`);
+	const may = capabilities?.experimental?.may;
+	if (Array.isArray(may) && !may.includes(right)) throw new SluiceError("unauthorized", `the token lacks the right "${right}"`, "unauthorized");
+}
+
+/** Runs work with a signal that aborts with the parent, or afterwards. @template T @param {AbortSignal} parent @param {(signal: AbortSignal) => Promise<T>} work */
+async function withChild(parent, work) {
+	const child = new AbortController();
+	const forget = onAbort(parent, () => child.abort(parent.reason));
+	try {
+		return await work(child.signal);
+	} finally {
+		forget();
+		child.abort();
+	}
+}
+
+/** Reports whether an error frame refuses what would pass later. Rates and sizes share a code (R2420). @param {Json} frame */
+const isTemporary = ({ code, detail }) => code === "unavailable" || (code === "limit-exceeded" && /per second|are waiting/.test(detail));
+
+/** Decides whether to try again after a failure, and when. */
+class Retry {
+	#failures = 0;
+	#denials = 0;
+	#relay;
+	#isReported = false;
+	/** Of the latest failure, if nothing has succeeded since. */
+	cause = "";
+
+	/** @param {Relay} relay */
+	constructor(relay) {
+		this.#relay = relay;
+	}
+
+	succeeded() {
+		this.#failures = 0;
+		this.#denials = 0;
+		this.#isReported = false;
+		this.cause = "";
+	}
+
+	nextDelay() {
+		this.#failures++;
+		return Math.min(50 * 2 ** this.#failures, 5000) * (0.5 + Math.random() / 2);
+	}
+
+	/** Waits until the next attempt is due, or throws the final error. @param {unknown} error @param {AbortSignal} signal */
+	async after(error, signal) {
+		signal.throwIfAborted();
+		if (error instanceof SluiceError) throw error;
+		if (error instanceof HTTPError) this.#judge(error);
+		this.cause = describe(error);
+		if (!this.#isReported) this.#relay.report(this.unreachable("; retrying"));
+		this.#isReported = true;
+		await sleep(this.nextDelay(), signal);
+	}
+
+	/** @param {HTTPError} error */
+	#judge({ status, code, message }) {
+		this.#denials = status === 401 && code !== "token-expired" ? this.#denials + 1 : 0;
+		if (status >= 500 || status === 408 || status === 429) return;
+		if (status === 404 && this.#relay.hasAnswered) return; // a proxy has lost the relay
+		if (status === 401 && this.#relay.renews && this.#denials < 3) return;
+		if (status === 401 || status === 403) throw new SluiceError("unauthorized", message, code);
+		throw new SluiceError("refused", message, status === 400 ? "invalid-filter" : code);
+	}
+
+	/** Repeats an attempt until it returns. @template T @param {AbortSignal} signal @param {() => Promise<T>} attempt */
+	async run(signal, attempt) {
+		for (;;) {
+			try {
+				return await attempt();
+			} catch (error) {
+				await this.after(error, signal);
+			}
+		}
+	}
+
+	unreachable(suffix = "") {
+		return new SluiceError("unreachable", `cannot reach the relay at ${this.#relay.url}: ${this.cause || "it does not answer"}${suffix}`);
+	}
+}
+
+// ---- Publishing (R2754 to R2756)
+
+/**
+ * @typedef {object} Entry An event's text, and its place in the queue.
+ * @property {string} id
+ * @property {string} type
+ * @property {string} text
+ * @property {number} size
+ * @property {boolean} [isQueued]
+ * @property {boolean} [isUrgent] somebody waits for its confirmation
+ * @property {(refusal?: SluiceError) => void} [settled]
+ */
+
+/** @param {Json} event @returns {Entry} */
+function entryOf(event, text = stringify(event)) {
+	const { id, type } = event;
+	demand(isName(id) && isName(type) && type.includes("."), "an event needs an id, and a type with a dot");
+	demand(!isCommand(type), `${type} is a command: send it with command()`);
+	const size = Math.max(encoder.encode(text).length, 256);
+	demand(size <= MiB, `the event ${type} has ${size} bytes, and the limit is 1 MiB`);
+	return { id, type, text, size };
+}
+
+/** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a flight. */
+class Outbox {
+	/** @type {Entry[]} */
+	queue = [];
+	#bytes = 0;
+	#batch = 8;
+	#limitedUntil = 0;
+	/** @type {Set<ReturnType<typeof deferred>>} */
+	#flushes = new Set();
+	/** @type {SluiceError | undefined} the first since the last flush */
+	#refusal;
+	#refusals = 0;
+	/** @type {unknown} */
+	failure;
+
+	// These belong to the current connection.
+	/** @type {WebSocket | undefined} */
+	#socket;
+	#written = 0; // entries at the start of the queue
+	#unpinged = 0; // the last of those
+	/** @type {{count: number, at: number}[]} count is 0 for a flight that will be sent again */
+	#flights = [];
+	/** @type {Map<string, Json>} the error frames since the last pong, by cause */
+	#errors = new Map();
+	/** @type {Timer} */
+	#lazyPing;
+	/** @type {Timer} */
+	#pause;
+
+	/** @param {Relay} relay @param {number} maxPending */
+	constructor(relay, maxPending) {
+		demand(isPositive(maxPending), "maxPending must be a positive number of bytes");
+		this.relay = relay;
+		this.maxPending = maxPending;
+		this.retry = new Retry(relay);
+	}
+
+	/** Reports whether the client may still add its own events, which can exceed maxPending. */
+	hasReserve() {
+		return this.#bytes < this.maxPending + MiB;
+	}
+
+	/** @param {Entry} entry */
+	checkRoom({ size, type }) {
+		if (this.failure) throw this.failure;
+		demand(size <= this.maxPending, `the event ${type} has ${size} bytes, which is more than maxPending`);
+		if (this.#bytes + size <= this.maxPending) return;
+		this.#hurry();
+		const advice = this.retry.cause ? this.retry.unreachable().message : "await flush() between bursts";
+		throw new SluiceError("full", `${this.queue.length} unconfirmed events fill maxPending; ${advice}`);
+	}
+
+	/** @param {Entry} entry */
+	add(entry) {
+		entry.isQueued = true;
+		this.#bytes += entry.size;
+		this.queue.push(entry);
+		this.#write();
+	}
+
+	/** @param {WebSocket} socket @param {Entry[]} again confirmed events that the relay may have lost */
+	attach(socket, again) {
+		for (const entry of again) {
+			entry.isQueued = true;
+			this.#bytes += entry.size;
+		}
+		this.queue = again.concat(this.queue);
+		this.#socket = socket;
+		if (this.queue.length === 0) this.#ping(); // only a pong ends the outage
+		this.#write();
+	}
+
+	detach() {
+		clearTimeout(this.#lazyPing);
+		clearTimeout(this.#pause);
+		this.#pause = undefined;
+		this.#socket = undefined;
+		this.#written = 0;
+		this.#unpinged = 0;
+		this.#flights = [];
+		this.#errors.clear();
+	}
+
+	#write() {
+		if (!this.#socket || this.#pause) return;
+		// After a temporary refusal, only a single event under way keeps the order (R2421).
+		const isLimited = performance.now() < this.#limitedUntil;
+		while (this.#written < this.queue.length && this.#flights.length < (isLimited ? 1 : 4)) {
+			const entry = this.queue[this.#written];
+			this.#socket.send(entry.text);
+			this.#written++;
+			this.#unpinged++;
+			if (isLimited || entry.isUrgent || this.#unpinged >= this.#batch) this.#ping();
+			else if (this.#unpinged === 1) this.#lazyPing = later(100, () => this.#ping());
+		}
+	}
+
+	#ping() {
+		clearTimeout(this.#lazyPing);
+		this.#socket?.send(`{"type":"ping","t":${Date.now()}}`);
+		this.#flights.push({ count: this.#unpinged, at: performance.now() });
+		this.#unpinged = 0;
+	}
+
+	#hurry() {
+		const last = this.queue.at(-1);
+		if (last) last.isUrgent = true;
+		if (this.#unpinged > 0) this.#ping();
+	}
+
+	/** @param {Json} frame */
+	noteError(frame) {
+		const { code, cause, detail = code } = frame;
+		if (isName(cause)) this.#errors.set(cause, frame);
+		else if (code === "bad-json" || code === "invalid-event") this.#refuse("an event", frame);
+		else this.relay.report(new SluiceError(code === "unauthorized" ? code : "refused", `the relay says: ${detail}`, code));
+	}
+
+	notePong() {
+		const { count, at } = this.#flights.shift() ?? { count: 0, at: performance.now() };
+		const errors = this.#errors;
+		this.#errors = new Map();
+		// A rate limit delays the pong, and a flight must not outlast the watchdog (R2422).
+		if (performance.now() - at > 2000) this.#batch = Math.ceil(this.#batch / 2);
+		else if (count >= this.#batch) this.#batch = Math.min(2 * this.#batch, 1024);
+
+		const postponed = this.queue.slice(0, count).findIndex(({ id }) => isTemporary(errors.get(id) ?? {}));
+		const settled = this.queue.splice(0, postponed < 0 ? count : postponed);
+		this.#written -= settled.length;
+		if (settled.length > 0 || this.queue.length === 0) this.retry.succeeded();
+		if (postponed >= 0) this.#goBack(errors.get(this.queue[0].id)?.detail);
+		for (const entry of settled) {
+			entry.isQueued = false;
+			this.#bytes -= entry.size;
+		}
+		for (const entry of settled) {
+			const error = errors.get(entry.id);
+			const refusal = error && this.#refuse(`the event ${entry.type} (${entry.id})`, error);
+			entry.settled?.(refusal);
+		}
+		if (settled.length > 0) this.#flushes.forEach((flush) => flush.resolve());
+		this.#write();
+	}
+
+	/** Sends the whole queue again after a pause, and ignores the answers to what is under way. @param {string} cause */
+	#goBack(cause) {
+		if (this.#unpinged > 0) this.#ping();
+		for (const flight of this.#flights) flight.count = 0;
+		this.#written = 0;
+		this.#limitedUntil = performance.now() + 60_000;
+		this.retry.cause = cause;
+		this.#pause = later(this.retry.nextDelay(), () => {
+			this.#pause = undefined;
+			this.#write();
+		});
+	}
+
+	/** @param {string} what @param {Json} frame */
+	#refuse(what, { code, detail = code }) {
+		const refusal = new SluiceError("refused", `the relay refuses ${what}: ${detail}`, code);
+		this.#refusal ??= refusal;
+		this.#refusals++;
+		this.relay.report(refusal);
+		return refusal;
+	}
+
+	/** Reports whether a flush has received the error. @param {unknown} error */
+	fail(error) {
+		this.failure = error;
+		this.#flushes.forEach((flush) => flush.reject(error));
+		return this.#flushes.size > 0;
+	}
+
+	async flush() {
+		if (this.failure) throw this.failure;
+		const last = this.queue.at(-1);
+		this.#hurry();
+		while (last?.isQueued) await this.#progress();
+		const [refusal, others] = [this.#refusal, this.#refusals - 1];
+		this.#refusal = undefined;
+		this.#refusals = 0;
+		if (refusal) throw others > 0 ? new SluiceError("refused", `${refusal.message} (and ${others} more)`, refusal.reason) : refusal;
+	}
+
+	#progress() {
+		if (this.failure) throw this.failure;
+		const flush = deferred();
+		const timer = later(this.relay.timeout, () => flush.reject(this.retry.unreachable(`; ${this.queue.length} events are not confirmed`)));
+		this.#flushes.add(flush);
+		return flush.promise.finally(() => {
+			clearTimeout(timer);
+			this.#flushes.delete(flush);
+		});
+	}
+}
+
+/** @param {string} type @param {Json} own the members that the client fills in @param {unknown} data @param {Json} attributes */
+function envelope(type, own, data, attributes) {
+	demand(data === undefined || isObject(data), "data must be an object");
+	demand(isObject(attributes), "attributes must be an object");
+	const reserved = Object.keys(attributes).find((name) => /^(aep|id|type|time|source|agent|session|epoch|seq|data)$/.test(name));
+	demand(reserved === undefined, `the client fills in "${reserved}", so it cannot be an attribute`);
+	const capture = attributes.capture ?? (data && "full"); // nothing is redacted
+	return { aep: "0.1", id: newID(), type, time: new Date().toISOString(), ...own, ...attributes, capture, data };
+}
+
+/** Numbers a session's events, and holds its open questions. */
+class Session {
+	/** @type {Map<string, Question>} by ID */
+	questions = new Map();
+	/** @type {"new" | "open" | "ended"} */
+	state = "new";
+	seq = 0;
+	/** Another emitter numbers the events, so this one repeats its last position (R2759). */
+	isBorrowed = false;
+
+	/** @param {Publisher} publisher @param {string} name @param {number} epoch @param {boolean} isShared */
+	constructor(publisher, name, epoch, isShared) {
+		this.publisher = publisher;
+		this.name = name;
+		this.epoch = epoch;
+		this.isShared = isShared;
+		this.source = `${publisher.relay.source}/session/${encodeURIComponent(name)}`;
+		/** @type {api.Session} */
+		this.handle = Object.freeze({ name, emit: this.emit.bind(this), ask: this.ask.bind(this) });
+	}
+
+	/** @param {string} type @param {unknown} data @param {Json} attributes */
+	#draft(type, data, attributes) {
+		const { source, name: session, epoch, seq } = this;
+		const own = { source, agent: this.publisher.relay.agent, session, epoch, seq, sluiceexclusive: this.isShared ? undefined : true };
+		return entryOf(envelope(type, own, data, attributes));
+	}
+
+	/** @param {Entry} entry */
+	#commit(entry) {
+		if (!this.isBorrowed) this.seq++;
+		this.publisher.add(entry, this);
+		return entry;
+	}
+
+	/** Publishes an acknowledgement or an outcome, also if the queue is full. @param {string} type @param {unknown} data @param {Json} attributes */
+	reply(type, data, attributes) {
+		return this.#commit(this.#draft(type, data, attributes));
+	}
+
+	/** @param {string} type @param {object} [data] @param {api.Attributes} [attributes] */
+	emit(type, data, attributes = {}) {
+		const entry = this.#draft(type, data, attributes);
+		this.publisher.admit(entry);
+		if (type !== "session.ended" || this.questions.size === 0) return this.#commit(entry).id;
+		this.dismissAll("its session has ended");
+		return this.reply(type, data, attributes).id; // the outcomes have taken its seq
+	}
+
+	/** @param {string} prompt @param {api.AskOptions} [options] @returns {Promise<api.Answer>} */
+	async ask(prompt, options = {}) {
+		options.signal?.throwIfAborted();
+		demand(this.questions.size < 32, "a session can have at most 32 open questions");
+		const question = new Question(this, prompt, options);
+		if (!this.publisher.relay.hasToken) throw new SluiceError("unauthorized", "ask needs a token, because a relay without one takes no answers");
+		const entry = this.#draft("attention.requested", question.data, { severity: "notice", capture: question.capture });
+		this.publisher.admit(entry);
+		entry.isUrgent = true;
+		return question.open(this.#commit(entry), options.signal);
+	}
+
+	/** @param {string} why @param {Json} [command] the attributes that name the command which stops the questions */
+	dismissAll(why, command) {
+		for (const question of this.questions.values()) question.dismiss(new SluiceError("cancelled", `the question was withdrawn: ${why}`), command);
+	}
+}
+
+// ---- Asking (R2760, R2761)
+
+/** Why a command is rejected: data.reason, data.detail and the attribute sluicereason. @typedef {[string, string, string?]} Rejection */
+
+/** Reports whether readers that ignore case could disagree on one of the names. @param {unknown} object @param {string[]} names */
+function hasTwoSpellings(object, names) {
+	const spellings = Object.keys(isObject(object) ? object : {}).map((name) => name.toUpperCase());
+	return names.some((name) => spellings.indexOf(name.toUpperCase()) !== spellings.lastIndexOf(name.toUpperCase()));
+}
+
+/** Reports whether a JSON object repeats a name at any depth: its text then has more members than its value. @param {string} text */
+function repeatsName(text) {
+	let members = 0;
+	let isQuoted = false;
+	for (let i = 0; i < text.length; i++) {
+		if (text[i] === "\\") i++;
+		else if (text[i] === '"') isQuoted = !isQuoted;
+		else if (text[i] === ":" && !isQuoted) members++;
+	}
+	/** @param {any} value @returns {number} */
+	const count = (value) => (typeof value === "object" && value !== null ? Object.values(value) : [])
+		.reduce((sum, member) => sum + count(member) + (Array.isArray(value) ? 0 : 1), 0);
+	return count(JSON.parse(text)) !== members;
+}
+
+class Question {
+	#result = deferred();
+	#askedAt = performance.now();
+	/** @type {Timer} */
+	#timer;
+	#forget = () => {};
+	entry = /** @type {Entry} */ ({});
+
+	/** @param {Session} session @param {string} prompt @param {api.AskOptions} options */
+	constructor(session, prompt, { options = [], text = false, from = [], capture = "full", timeout = 3_600_000 }) {
+		demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
+		demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
+		demand(options.length <= 16, "a question can have at most 16 options");
+		demand(!text || options.length === 0, "a question takes either options or text");
+		demand(Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*")), "from must list exact names");
+		demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
+		demand(isPositive(timeout) && timeout < 2 ** 31, "timeout must be a positive number of milliseconds, up to 24 days");
+		const isPermission = !text && options.length === 0;
+		const choices = isPermission ? [{ id: "allow", label: "Allow" }, { id: "deny", label: "Deny" }] : options.map((id) => ({ id, label: id }));
+		this.session = session;
+		this.from = [...from];
+		this.capture = capture;
+		this.timeout = timeout;
+		this.data = {
+			kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices,
+			respond_via: ["control"], expires_at: new Date(Date.now() + timeout).toISOString().replace(/\.\d+/, ""),
+		};
+	}
+
+	/** @param {Entry} entry the queued question @param {AbortSignal} [signal] */
+	open(entry, signal) {
+		const { outbox, relay } = this.session.publisher;
+		this.entry = entry;
+		this.session.questions.set(entry.id, this);
+		// A question that nobody could see does not time out.
+		this.#timer = later(relay.timeout, () => this.dismiss(outbox.retry.unreachable("; the question was withdrawn")));
+		entry.settled = (refusal) => {
+			clearTimeout(this.#timer);
+			if (refusal) this.fail(refusal);
+			else this.#timer = later(this.#askedAt + this.timeout - performance.now(), () => this.#expire());
+		};
+		this.#forget = onAbort(signal, () => this.dismiss(signal?.reason));
+		return this.#result.promise;
+	}
+
+	#close() {
+		clearTimeout(this.#timer);
+		this.#forget();
+		this.entry.settled = undefined;
+		this.session.questions.delete(this.entry.id);
+	}
+
+	/** @param {unknown} error */
+	fail(error) {
+		this.#close();
+		this.#result.reject(error);
+	}
+
+	/** @param {string} type @param {Json} data @param {Json} attributes */
+	#note(type, data, attributes) {
+		this.session.reply(type, data, { subject: this.entry.id, cause: this.entry.id, ...attributes });
+	}
+
+	/** @param {string} resolution @param {Json} [command] */
+	#resolve(resolution, command) {
+		this.#note("attention.resolved", { resolution, latency_ms: Math.round(performance.now() - this.#askedAt) }, { severity: "notice", ...command });
+	}
+
+	#expire() {
+		this.#note("attention.timeout", { after_ms: Math.round(this.timeout) }, { severity: "warning" });
+		this.fail(new SluiceError("timeout", `nobody answered within ${this.timeout} ms`));
+	}
+
+	/** @param {unknown} error @param {Json} [command] */
+	dismiss(error, command) {
+		this.#resolve("dismissed", command);
+		this.fail(error);
+	}
+
+	/** Returns the answer in a command, or why it does not count. @param {Json} command @param {string} by @returns {{option: string, text: string} | Rejection} */
+	read(command, by) {
+		const { answer } = command.data ?? {};
+		if (this.from.length > 0 && !this.from.includes(by)) return ["unauthorized", `only ${this.from.join(", ")} may answer this question`, "not-asked"];
+		const isAmbiguous = hasTwoSpellings(command, ["data"]) || hasTwoSpellings(command.data, ["answer", "sluicedigests", "sluiceceiling"]) ||
+			hasTwoSpellings(answer, ["option", "text", "values"]);
+		if (isAmbiguous) return ["invalid", "the answer has a member in two spellings"];
+		const { option = "", text = "", values } = isObject(answer) ? answer : {};
+		if (typeof option !== "string" || typeof text !== "string") return ["invalid", "option and text must be strings"];
+		if (text.length > 1 << 17) return ["invalid", "the text is too long"]; // attention.answered repeats it
+		const hasValues = Object.keys(values ?? {}).length > 0;
+		// A forged text must not keep a person from refusing (R2541).
+		const mismatch = option === "deny" && !hasValues ? undefined : this.#checkDigests(command.data ?? {});
+		if (mismatch) return mismatch;
+		return hasValues ? ["invalid", "this question takes no values"] : this.#interpret(option, text.trim());
+	}
+
+	/** @param {Json} data an answer's @returns {Rejection | undefined} */
+	#checkDigests({ sluicedigests: digests, sluiceceiling: ceiling }) {
+		if (ceiling !== undefined && !levels.includes(ceiling)) return ["invalid", "data.sluiceceiling must be none, metadata, redacted or full"];
+		if (digests === undefined) return undefined;
+		const valid = [digest(this.data)];
+		// A reader who may see the text never got the lowered form from the relay, so that would be a forgery (R2540).
+		if (levels.indexOf(ceiling) < levels.indexOf(this.capture)) {
+			const prompt = `${this.session.publisher.relay.agent} requests ${this.data.kind}`;
+			valid.push(digest({ ...this.data, prompt, options: this.data.options?.map(({ id }) => ({ id, label: id })) }));
+		}
+		const matches = Array.isArray(digests) && digests.length >= 1 && digests.length <= 64 && digests.every((sent) => valid.includes(sent));
+		return matches ? undefined : ["invalid", "the answer is not for the question that the agent asked", "question-differs"];
+	}
+
+	/** @param {string} option @param {string} text @returns {{option: string, text: string} | Rejection} */
+	#interpret(option, text) {
+		const offered = this.data.options?.map(({ id }) => id) ?? ["deny"];
+		const named = offered.find((id) => id === text) ?? offered.find((id) => id.toLowerCase() === text.toLowerCase());
+		if (option === "" && named !== undefined) return { option: named, text: "" };
+		if (option === "deny" || offered.includes(option)) return { option, text };
+		if (option === "" && text !== "" && this.data.kind === "permission") return { option: "deny", text };
+		if (option === "" && text !== "" && !this.data.options) return { option, text };
+		return ["invalid", this.data.options ? "answer with one of the question's options" : "answer with text"];
+	}
+
+	/** @param {{option: string, text: string}} answer @param {string} by @param {Json} command */
+	apply({ option, text }, by, command) {
+		const link = { cause: command.id, sluiceby: by || undefined };
+		const answer = { option: option || undefined, text: text || undefined };
+		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
+		this.#resolve("answered", link);
+		// In a conflict, readers offer only "deny", even if the question does not (R2506).
+		const isStop = option === "deny" && this.data.options?.every(({ id }) => id !== "deny");
+		if (isStop) return this.fail(new SluiceError("cancelled", `the question was refused by ${by || "somebody"}`));
+		this.#close();
+		this.#result.resolve({ allowed: option === "allow", option, text, by });
+	}
+}
+
+// ---- The publishing socket, and the commands that it receives (R2755, R2758, R2759)
+
+class Publisher {
+	/** @type {Map<string, Session>} the least recently used first */
+	#sessions = new Map();
+	#epoch = 0;
+	/** @type {AbortController | undefined} set by the first event */
+	#link;
+	/** @type {Json | undefined} the previous message on the socket */
+	#previous;
+	/** @type {Recent<{ack?: Entry}>} */
+	#seen = new Recent(4096);
+	#turn = Promise.resolve(); // of the last handler
+	#waiting = 0;
+	isClosed = false;
+
+	/** @param {Relay} relay @param {api.Options} options */
+	constructor(relay, { commands = {}, maxPending = 8 * MiB }) {
+		this.relay = relay;
+		this.outbox = new Outbox(relay, maxPending);
+		this.handlers = new Map(Object.entries(commands));
+		for (const [type, handler] of this.handlers) demand(isCommand(type) && typeof handler === "function", `commands: ${type} must be a command's type, with a function`);
+	}
+
+	/** @param {string} name @param {boolean} isShared */
+	session(name, isShared) {
+		demand(isName(name) && encoder.encode(name).length <= 1024 && !/\p{Cs}/u.test(name), "a session's name must be a text of 1 to 1,024 bytes");
+		const known = this.#sessions.get(name);
+		if (known && known.state !== "ended" && !known.isBorrowed) return known;
+		this.#epoch = Math.max(Date.now(), this.#epoch + 1);
+		return this.#use(new Session(this, name, this.#epoch, isShared));
+	}
+
+	/** @param {Session} session */
+	#use(session) {
+		this.#sessions.delete(session.name);
+		this.#sessions.set(session.name, session);
+		for (const { name, questions } of this.#sessions.size > 10_000 ? this.#sessions.values() : []) {
+			if (questions.size > 0) continue;
+			this.#sessions.delete(name);
+			break;
+		}
+		return session;
+	}
+
+	/** Throws unless the caller may add an event. @param {Entry} entry */
+	admit(entry) {
+		demand(!this.isClosed, "the client is closed");
+		this.outbox.checkRoom(entry);
+	}
+
+	/** @param {Entry} entry @param {Session} [session] */
+	add(entry, session) {
+		if (session && !entry.type.startsWith("control.")) session.state = entry.type === "session.ended" ? "ended" : "open";
+		if (session) this.#use(session);
+		this.outbox.add(entry);
+		if (this.#link) return;
+		this.#link = new AbortController();
+		void this.#run(this.#link.signal);
+	}
+
+	/** @param {object | string} given */
+	send(given) {
+		const text = typeof given === "string" ? given : stringify(given);
+		const event = parse(text);
+		demand(event, "an event must be a JSON object");
+		const entry = entryOf(event, text);
+		this.admit(entry);
+		const { session: name, epoch = 0, seq } = event;
+		// The relay judges the rest. An event without a position claims no session.
+		if (!isName(name) || /\p{Cs}/u.test(name) || !Number.isInteger(seq) || !Number.isInteger(epoch)) return this.add(entry);
+		const session = this.#sessions.get(name) ?? Object.assign(new Session(this, name, epoch, true), { isBorrowed: true });
+		if (session.isBorrowed) Object.assign(session, { epoch, seq });
+		if (entry.type === "session.ended") session.dismissAll("its session has ended");
+		this.add(entry, session);
+	}
+
+	#questions() {
+		return [...this.#sessions.values()].flatMap((session) => [...session.questions.values()]);
+	}
+
+	/** @param {AbortSignal} signal */
+	async #run(signal) {
+		try {
+			await this.outbox.retry.run(signal, () => withChild(signal, (connection) => this.#connect(connection)));
+		} catch (error) {
+			const questions = this.#questions();
+			const isHeard = this.outbox.fail(error) || questions.length > 0;
+			for (const question of questions) question.fail(error);
+			if (!isHeard && !signal.aborted) this.relay.report(/** @type {SluiceError} */ (error));
+		}
+	}
+
+	/** @param {AbortSignal} signal */
+	async #connect(signal) {
+		const token = await this.relay.token("adapter_token", signal);
+		const accepts = [...new Set([respondType, cancelType, ...this.handlers.keys()])];
+		const hello = { role: "emitter", capabilities: { control: { accepts }, experimental: { senders: true, sessions: this.#claims() } } };
+		await this.relay.converse(token, hello, "publish", signal, (message, text, socket) => {
+			if (message.type === "hello") {
+				this.outbox.attach(socket, this.#questions().map(({ entry }) => entry).filter(({ isQueued }) => !isQueued));
+				this.#renew(token, socket, signal).catch(() => {}); // the connection has ended
+			}
+			if (message.type === "pong") this.outbox.notePong();
+			if (message.type === "error") this.outbox.noteError(message);
+			if (message.type?.includes(".")) this.#receive(message, text);
+			this.#previous = message;
+		}).finally(() => this.outbox.detach());
+	}
+
+	/** Returns the most recently used open sessions that fit into a hello (R332). */
+	#claims() {
+		let room = 48 << 10;
+		const names = [...this.#sessions.values()].filter(({ state }) => state === "open").map(({ name }) => name);
+		return names.reverse().filter((name) => {
+			room -= encoder.encode(JSON.stringify(name)).length + 1;
+			return room >= 0;
+		});
+	}
+
+	/** Replaces a signed token at half of its remaining life. @param {string} token @param {WebSocket} socket @param {AbortSignal} signal */
+	async #renew(token, socket, signal) {
+		while (this.relay.renews && expiryOf(token) > 0) {
+			await sleep(Math.max((expiryOf(token) - Date.now()) / 2, 1000), signal);
+			const next = await this.relay.token("adapter_token", signal).catch((error) => {
+				signal.throwIfAborted();
+				this.relay.report(new SluiceError("unauthorized", `cannot renew the token: ${describe(error)}`));
+				return token;
+			});
+			if (next !== token) socket.send(JSON.stringify({ type: "refresh", token: next }));
+			token = next;
+		}
+	}
+
+	/** @param {Json} event a command @param {string} text */
+	#receive(event, text) {
+		// The sender of a dropped command retries. An acknowledgement repeats the ID, so that must fit into an event.
+		if (this.isClosed || !this.outbox.hasReserve() || event.id.length > 4096) return;
+		const known = this.#seen.get(event);
+		if (known?.ack) this.outbox.add({ ...known.ack });
+		if (known) return;
+
+		const by = this.#previous?.type === "sender" && this.#previous.id === event.id ? String(this.#previous.grant ?? "") : "";
+		const link = { cause: event.id, sluiceby: by || undefined };
+		const session = this.#sessions.get(event.session) ?? this.session(event.session, true);
+		const question = event.type === respondType ? session.questions.get(event.subject) : undefined;
+		const stopsQuestions = event.type === cancelType && session.questions.size > 0;
+		const handler = this.handlers.get(event.type);
+		if (handler && !question && !stopsQuestions && this.#waiting >= 64) return;
+
+		/** @type {{ack?: Entry}} */
+		const record = {};
+		this.#seen.set(event, record);
+		/** @param {Rejection} [rejection] */
+		const acknowledge = (rejection) => {
+			const [reason, detail, sluicereason] = rejection ?? [];
+			if (!rejection) record.ack = session.reply("control.accepted", undefined, link);
+			else record.ack = session.reply("control.rejected", { reason, detail }, { ...link, severity: "warning", sluicereason });
+		};
+		const command = { event: /** @type {api.Event} */ (event), by, session: session.handle };
+		if (repeatsName(text)) return acknowledge(["invalid", "the command repeats a member's name"]);
+		if (question) {
+			const answer = question.read(event, by);
+			if (Array.isArray(answer)) return acknowledge(answer);
+			acknowledge();
+			return question.apply(answer, by, event);
+		}
+		if (stopsQuestions) {
+			acknowledge();
+			session.dismissAll(`it was stopped by ${by || "somebody"}`, link);
+			if (!handler || this.#waiting >= 64) return;
+			return this.#handle(handler, command, (rejection) => rejection && this.relay.report(new SluiceError("rejected", `the handler of ${cancelType} failed: ${rejection[1]}`)));
+		}
+		if (handler) return this.#handle(handler, command, acknowledge);
+		acknowledge(event.type === respondType ? ["invalid", "the session has no open question with this ID"] : ["unsupported", `${event.type} has no handler`]);
+	}
+
+	/** Runs a handler after the earlier ones. @param {api.Handler} handler @param {api.Command} command @param {(rejection?: Rejection) => void} done */
+	#handle(handler, command, done) {
+		this.#waiting++;
+		this.#turn = this.#turn.then(async () => {
+			this.#waiting--;
+			if (this.isClosed) return;
+			/** @type {Rejection | undefined} */
+			let rejection;
+			try {
+				await handler(command);
+			} catch (error) {
+				rejection = ["refused", describe(error).slice(0, 500)];
+			}
+			done(rejection);
+		});
+	}
+
+	async close() {
+		this.isClosed = true;
+		for (const session of [...this.#sessions.values()]) session.dismissAll("the client is closed");
+		await sleep(0); // a handler that has told its program to end is acknowledged first
+		try {
+			await this.outbox.flush();
+		} finally {
+			this.#link?.abort(new SluiceError("usage", "the client is closed"));
+		}
+	}
+}
+
+// ---- Sending a command (R2762)
+
+/** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {AbortSignal} signal */
+async function bindAnswer(relay, data, question, signal) {
+	const list = await (await relay.get("/sessions?limit=1", await relay.token("token", signal), signal)).json();
+	return { ...data, sluicedigests: [digest(question.data)], sluiceceiling: list.ceiling };
+}
+
+/** One command. It counts the copies that may have arrived, because a refusal speaks for one copy only (R1743). */
+class Order {
+	#startedAt = performance.now();
+	#copies = 0;
+	#rejections = 0;
+	#isSubscribed = false;
+	/** @type {SluiceError | undefined} */
+	#refusal;
+	/** @type {Timer} */
+	#timer;
+
+	/** @param {Relay} relay @param {string} session @param {string} type @param {unknown} data @param {api.CommandOptions} options */
+	constructor(relay, session, type, data, { question, id = newID(), attributes = {}, timeout = 10_000 }) {
+		demand(isName(session) && isName(id), "a command's session and id must be names");
+		demand(isName(type) && isCommand(type), `${type} is not a command's type`);
+		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
+		const about = question && { subject: question.id, cause: question.id };
+		/** @type {Json} */
+		this.event = envelope(type, { id, source: relay.source, agent: relay.agent, session }, data, { ...attributes, ...about });
+		demand(encoder.encode(stringify(this.event)).length <= MiB, "the command is over 1 MiB");
+		demand(!question || isName(question.id), "the question must be an event");
+		demand(!question || question.data || this.event.data?.answer?.option === "deny", "a question without data can only be denied");
+		if (!relay.hasToken) throw new SluiceError("unauthorized", "a command needs a token");
+		this.relay = relay;
+		this.question = question;
+		this.timeout = timeout;
+	}
+
+	/** @param {AbortController} call @returns {Promise<api.Event>} */
+	async run(call) {
+		const { relay, event, question } = this;
+		const { signal } = call;
+		const retry = new Retry(relay);
+		const deadline = later(this.timeout, () => call.abort(this.#refusal ?? retry.unreachable()));
+		try {
+			if (question?.data) event.data = await retry.run(signal, () => bindAnswer(relay, event.data, question, signal));
+			const text = JSON.stringify(event);
+			return await retry.run(signal, async () => {
+				const receive = (/** @type {Json} */ message, /** @type {string} */ _, /** @type {WebSocket} */ socket) => this.#receive(message, socket, text);
+				return relay.converse(await relay.token("token", signal), { role: "consumer" }, "control", signal, receive).finally(() => clearTimeout(this.#timer));
+			});
+		} catch (error) {
+			const isRejected = error instanceof SluiceError && error.kind === "rejected";
+			if (isRejected || this.#copies === 0) throw error;
+			throw new SluiceError("unanswered", `the agent has not acknowledged ${event.type}, which may have been applied`);
+		} finally {
+			clearTimeout(deadline);
+		}
+	}
+
+	/** @param {Json} message @param {WebSocket} socket @param {string} text the command @returns {api.Event | void} */
+	#receive(message, socket, text) {
+		const { session, id } = this.event;
+		const sendIn = (/** @type {number} */ ms) => {
+			clearTimeout(this.#timer);
+			this.#timer = later(ms, send);
+		};
+		const send = () => {
+			socket.send(text);
+			this.#copies++;
+			sendIn(this.timeout / 4);
+		};
+		if (message.type === "hello") {
+			this.#isSubscribed = false;
+			this.#rejections = 0; // the replay repeats them
+			socket.send(JSON.stringify({ type: "subscribe", id: "ack", filter: { session, cause: id }, from: [{ session }], delay: "0" }));
+		} else if (message.type === "subscribed") {
+			this.#isSubscribed = true;
+			send();
+		} else if (message.type === "error" && !this.#isSubscribed) {
+			const why = `the relay does not show the agent's acknowledgement: ${message.detail}`;
+			throw isTemporary(message) ? new Error(why) : new SluiceError(message.code === "unauthorized" ? "unauthorized" : "refused", why, message.code);
+		} else if (message.type === "error" && message.cause === id) {
+			if (this.#noteRefusal(message)) sendIn(500);
+		} else if (message.session === session && message.cause === id) {
+			if (message.type === "control.accepted") return /** @type {api.Event} */ (message);
+			if (message.type === "control.rejected") this.#noteRejection(message);
+		}
+	}
+
+	/** Reports whether to retry soon, or throws if the refusal is the result. @param {Json} frame */
+	#noteRefusal(frame) {
+		const { code, detail = code } = frame;
+		if (code !== "unconfirmed") this.#copies--;
+		this.#refusal = new SluiceError("refused", `the relay refuses ${this.event.type}: ${detail}`, code);
+		// An agent that is reconnecting has no claim for a moment.
+		const mayReturn = code === "no-route" && (this.#copies > 0 || performance.now() - this.#startedAt < 3000);
+		if (mayReturn || isTemporary(frame) || code === "unconfirmed" || code === "ambiguous") return true;
+		if (this.#copies === 0) throw this.#refusal;
+		return false;
+	}
+
+	/** @param {Json} event */
+	#noteRejection({ sluicereason, data }) {
+		const reason = [sluicereason, data?.reason].find(isName) ?? "";
+		this.#rejections++;
+		// An agent that has restarted may reject the copy of a command that it has applied.
+		const isVague = reason === "" || reason === "invalid";
+		if (isVague && this.#rejections < this.#copies) return;
+		throw new SluiceError("rejected", `the agent rejects ${this.event.type}: ${data?.detail ?? (reason || "it gives no reason")}`, reason);
+	}
+}
+
+// ---- Following (R2763)
+
+/**
+ * Yields the complete blocks of one stream of server-sent events. It reads only when asked, so TCP holds the relay back.
+ * @param {Relay} relay @param {string} path @param {AbortSignal} signal
+ */
+async function* blocksOf(relay, path, signal) {
+	const request = new AbortController();
+	const forget = onAbort(signal, () => request.abort(signal.reason));
+	try {
+		const opening = relay.get(path, await relay.token("token", signal), request.signal, "text/event-stream");
+		const { body } = await within(opening, 10_000, signal, "opening the stream");
+		const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader();
+		const decoder = new TextDecoder();
+		/** @type {{event?: string, data?: string, id?: string}} */
+		let block = {};
+		for (let rest = ""; ;) {
+			const { value, done } = await within(reader.read(), 75_000, signal, "the relay's heartbeat");
+			if (done) return;
+			const lines = decoder.decode(value, { stream: true }).split("\n");
+			lines[0] = rest + lines[0];
+			rest = lines.pop() ?? "";
+			if (rest.length > 16 * MiB) throw new SluiceError("refused", "the stream has an event over 16 MiB");
+			for (const line of lines) {
+				const [prefix, name] = /^(event|data|id): ?/.exec(line) ?? [];
+				if (prefix) Object.assign(block, { [name]: line.slice(prefix.length) });
+				if (line !== "") continue;
+				yield block;
+				signal.throwIfAborted();
+				block = {};
+			}
+		}
+	} finally {
+		forget();
+		request.abort();
+	}
+}
+
+/** @param {Relay} relay @param {api.FollowOptions} options @param {AbortController} call @returns {AsyncGenerator<api.Item, void, void>} */
+async function* itemsOf(relay, { filter, cursor = "now", delay }, call) {
+	demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
+	demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
+	const query = new URLSearchParams({ cursor });
+	if (filter !== undefined) query.set("filter", stringify(filter));
+	if (delay !== undefined) query.set("delay", `${Math.floor(delay)}ms`);
+	const retry = new Retry(relay);
+	const seen = new Recent(16_384);
+	const contact = later(relay.timeout, () => call.abort(retry.unreachable()));
+	call.signal.addEventListener("abort", () => clearTimeout(contact));
+	for (;;) {
+		try {
+			for await (const { event: name, data, id } of blocksOf(relay, `/stream?${query}`, call.signal)) {
+				if (id) {
+					cursor = id;
+					clearTimeout(contact);
+					retry.succeeded();
+					relay.hasAnswered = true;
+				}
+				if (data === undefined) continue;
+				const event = parse(data);
+				if (!event) throw new SluiceError("refused", "the stream has a message that is not a JSON object");
+				if (name === "gap") yield { gap: event.reason, cursor };
+				if (name !== undefined || seen.get(event)) continue;
+				seen.set(event, true);
+				yield { event: /** @type {api.Event} */ (event), cursor };
+			}
+			await sleep(retry.nextDelay(), call.signal); // an orderly end, as at a token's expiry, is no outage
+		} catch (error) {
+			await retry.after(error, call.signal);
+		}
+		query.set("cursor", cursor);
+	}
+}
+
+// ---- The client
+
+/** @type {typeof api.connect} */
+export function connect(options = {}) {
+	demand(isObject(options), "connect takes an object, such as { url, token }");
+	const relay = new Relay(options);
+	const publisher = new Publisher(relay, options);
+	const closed = new SluiceError("cancelled", "the client is closed");
+	/** @type {Set<AbortController>} the commands and follows in progress */
+	const calls = new Set();
+	const checkOpen = () => demand(!publisher.isClosed, closed.message);
+
+	return {
+		session(name, { shared = false } = {}) {
+			checkOpen();
+			return publisher.session(name ?? `${relay.agent}-${newID()}`, shared).handle;
+		},
+		send: (event) => publisher.send(event),
+		async flush() {
+			checkOpen();
+			await publisher.outbox.flush();
+		},
+		async command(session, type, data, commandOptions = {}) {
+			checkOpen();
+			const order = new Order(relay, session, type, data, commandOptions);
+			const call = new AbortController();
+			calls.add(call);
+			return order.run(call).finally(() => calls.delete(call));
+		},
+		async *follow(followOptions = {}) {
+			checkOpen();
+			const { signal } = followOptions;
+			const call = new AbortController();
+			const forget = onAbort(signal, () => call.abort(signal?.reason));
+			calls.add(call);
+			try {
+				yield* itemsOf(relay, followOptions, call);
+			} catch (error) {
+				if (error !== closed) throw error;
+			} finally {
+				forget();
+				call.abort();
+				calls.delete(call);
+			}
+		},
+		async close() {
+			if (publisher.isClosed) return;
+			calls.forEach((call) => call.abort(closed));
+			await publisher.close();
+		},
+	};
+}
