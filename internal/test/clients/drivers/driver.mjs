@@ -1,0 +1,95 @@
+// Lets the suite drive the JavaScript client, in Node or Bun. Each line of standard
+// input is a request, which runs concurrently and gets one line in reply.
+
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect, SluiceError } from "../../../../engine/client/js/client.mjs";
+
+/** @import {Client, Command, Item} from "../../../../engine/client/js/client.mjs" */
+
+/** @type {Client} */
+let client;
+/** @type {AsyncGenerator<Item, void, void>} */
+let items;
+let following = new AbortController();
+/** @type {Map<number, AbortController>} by the request's number */
+const questions = new Map();
+
+/** @param {object} line */
+const print = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
+
+/** @param {any} error */
+function describe(error) {
+	const foreignKind = error.name === "AbortError" ? "cancelled" : "other";
+	return { kind: error instanceof SluiceError ? error.kind : foreignKind, reason: error.reason ?? "", message: error.message, done: error.done };
+}
+
+/** @param {Command} command */
+async function handle({ event, by, session }) {
+	print({ handled: { event, by, session: session.name } });
+	if (event.data?.sleep) await sleep(event.data.sleep);
+	if (event.data?.fail) throw new Error(event.data.fail);
+	if (event.data?.emit) session.emit(event.data.emit);
+}
+
+/** @type {Record<string, (request: any) => unknown>} */
+const operations = {
+	connect({ url, token, token_from, agent, max_pending, timeout, commands = [] }) {
+		client = connect({
+			url, agent, timeout, maxPending: max_pending,
+			token: token_from ? () => readFileSync(token_from, "utf8").trim() : token,
+			commands: Object.fromEntries(commands.map((/** @type {string} */ type) => [type, handle])),
+			onProblem: (error) => print({ problem: describe(error) }),
+		});
+	},
+	emit({ session: name, shared, type, data, attributes, count, first = 0 }) {
+		const session = client.session(name, { shared });
+		if (count === undefined) return session.emit(type, data, attributes);
+		let id;
+		for (let done = 0; done < count; done++) {
+			try {
+				id = session.emit(type, { ...data, i: first + done }, attributes);
+			} catch (error) {
+				throw Object.assign(/** @type {Error} */ (error), { done });
+			}
+		}
+		return id;
+	},
+	send: ({ event }) => client.send(event),
+	flush: () => client.flush(),
+	close: () => client.close(),
+	ask({ n, session, prompt, options, text, from, capture, timeout }) {
+		const withdrawal = new AbortController();
+		questions.set(n, withdrawal);
+		return client.session(session).ask(prompt, { options, text, from, capture, timeout, signal: withdrawal.signal });
+	},
+	abort: ({ target }) => questions.get(target)?.abort(),
+	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
+	follow({ filter, cursor, delay }) {
+		following.abort();
+		following = new AbortController();
+		items = client.follow({ filter, cursor, delay, signal: following.signal });
+	},
+	async next({ count = 1 }) {
+		const taken = [];
+		while (taken.length < count) {
+			const { value, done } = await items.next();
+			if (done) break;
+			taken.push(value);
+		}
+		return taken;
+	},
+};
+
+/** @param {string} line */
+async function serve(line) {
+	const request = JSON.parse(line);
+	try {
+		print({ n: request.n, result: (await operations[request.op](request)) ?? null });
+	} catch (error) {
+		print({ n: request.n, error: describe(error) });
+	}
+}
+
+createInterface({ input: process.stdin }).on("line", serve).on("close", () => process.exit(0));
