@@ -29,7 +29,7 @@ var (
 	exampleTools = regexp.MustCompile(`\b(cmp|curl|gzip|jq|node|openssl|python3)\s`)
 	// tooOld reports whether an interpreter lacks what the examples use.
 	tooOld = map[string]func() bool{
-		"node":    cachedFailure("node", "--experimental-websocket", "-e", "WebSocket"),
+		"node":    cachedFailure("node", "--experimental-websocket", "-e", "WebSocket, process.getBuiltinModule('fs')"),
 		"python3": cachedFailure("python3", "-c", "import sys; assert sys.version_info >= (3, 10)"),
 	}
 )
@@ -65,6 +65,7 @@ func NewRunner(t *testing.T, env ...string) *Runner {
 	r := &Runner{T: t, Dir: t.TempDir(), ports: map[string]string{}, StopRelay: func() {}}
 	r.Save("bin/sluice", programScript)
 	r.Save("bin/claude", "#!/bin/sh\necho 2.1.358\n") // "adapter install" must not run the machine's own
+	r.linkClient()
 	r.Env = []string{"TEST_BINARY=" + cmdtest.Binary(t), "HOME=" + r.Dir, "PATH=" + r.Dir + "/bin:" + os.Getenv("PATH")}
 	defaults := []string{
 		"AEP_HOST=127.0.0.1", "AEP_PORT=8787", "SLUICE_ADMIN=127.0.0.1:8788", "SLUICE_URL=http://127.0.0.1:8787",
@@ -74,6 +75,21 @@ func NewRunner(t *testing.T, env ...string) *Runner {
 		r.Env = append(r.Env, r.Rewrite(variable))
 	}
 	return r
+}
+
+// linkClient lets the examples import the JavaScript client, as if it were installed.
+func (r *Runner) linkClient() {
+	link := filepath.Join(r.Dir, "node_modules/@sluice-relay/client")
+	source, err := filepath.Abs(Path(r.T, "../engine/client/js"))
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(link), 0o700)
+	}
+	if err == nil {
+		err = os.Symlink(source, link)
+	}
+	if err != nil {
+		r.T.Fatal(err)
+	}
 }
 
 // Rewrite replaces the manual's ports with the runner's.
