@@ -1,0 +1,319 @@
+package clients
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// prompt has characters that encoders of JSON spell differently.
+const prompt = "Run <./deploy> & \"drop\" é€😀\u2028\x7f\x1b\n?"
+
+// answer is what ask returns.
+type answer struct {
+	Allowed          bool
+	Option, Text, By string
+}
+
+func (c call) wantAnswer(want answer) {
+	c.t.Helper()
+	if got := decode[answer](c.t, c.result()); got != want {
+		c.t.Errorf("the answer is %+v, want %+v", got, want)
+	}
+}
+
+// ask begins a question, and returns it once the relay has it.
+func (m *team) ask(d *driver, session string, options object) (call, event) {
+	m.t.Helper()
+	members := object{"session": session, "prompt": prompt}
+	maps.Copy(members, options)
+	return d.begin("ask", members), m.await(session, "attention.requested")
+}
+
+// respond answers a question with this data, and returns the acknowledgement.
+func (p *peer) respond(question event, data string) event {
+	p.t.Helper()
+	return p.command(relaytest.Event{Type: "control.attention.respond", Session: question.Session, Subject: question.ID, Capture: "full", Data: data})
+}
+
+// wantRejection checks an acknowledgement's data.reason and sluicereason.
+func wantRejection(t *testing.T, what string, ack event, reason, sluiceReason string) {
+	t.Helper()
+	if ack.Type != "control.rejected" || decode[object](t, ack.Data)["reason"] != reason || ack.SluiceReason != sluiceReason {
+		t.Fatalf("%s gets %s, want a rejection as %s %s", what, ack.text, reason, sluiceReason)
+	}
+}
+
+// digests returns the digest of a question, and that of its form at the level metadata.
+func digests(t *testing.T, question event) (whole, lowered string) {
+	whole, err := aep.DigestOf(question.Data)
+	must(t, err)
+	text, err := aep.Downlevel(nil, []byte(question.text), aep.LevelMetadata)
+	must(t, err)
+	lowered, err = aep.DigestOf(decode[event](t, text).Data)
+	must(t, err)
+	return whole, lowered
+}
+
+// allow returns the data of an Allow. An empty ceiling is left out.
+func allow(digest, ceiling string) string {
+	if ceiling != "" {
+		ceiling = `,"sluiceceiling":"` + ceiling + `"`
+	}
+	return `{"answer":{"option":"allow"},"sluicedigests":["` + digest + `"]` + ceiling + `}`
+}
+
+// Without a history, the relay knows the question only if the client repeats it (R2755, R2760, R2761).
+func TestAQuestionOutlastsARestart(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", nil)
+		asking, question := team.ask(alice, "deploy", nil)
+		data := decode[struct{ Kind, Prompt string }](t, question.Data)
+		if data.Kind != "permission" || data.Prompt != prompt || question.Capture != "full" || question.Severity != "notice" {
+			t.Errorf("the question is %s", question.text)
+		}
+
+		team.relay.Kill()
+		team.start()
+		wrong := team.dial(machine.people["alice"].Token, "deploy").respond(question, allow(strings.Repeat("0", 64), "full"))
+		wantRejection(t, "a wrong digest", wrong, "invalid", "question-differs")
+
+		alice.do("flush", nil)
+		team.stop()
+		team.start("SLUICE_HISTORY=0")
+		if again := team.await("deploy", "attention.requested"); again.text != question.text {
+			t.Errorf("the question returns as %s", again.text)
+		}
+		out, code := team.sluice(machine.people["carol"].Token, "control", "respond", "--session", "deploy", "--attention", question.ID, "--option", "allow", "--wait")
+		if code != 0 {
+			t.Fatalf("control respond exits with %d: %s", code, out)
+		}
+		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "carol"})
+		alice.do("close", nil)
+		for _, e := range team.wantTypes("deploy", "attention.requested", "control.accepted", "attention.answered", "attention.resolved")[1:] {
+			if e.SluiceBy != "carol" || e.Cause == "" {
+				t.Errorf("an outcome lacks its sender or cause: %s", e.text)
+			}
+		}
+	})
+}
+
+// R2761
+func TestAYesCountsOnlyForWhatWasAsked(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", nil)
+		asking, question := team.ask(alice, "s", nil)
+		whole, lowered := digests(t, question)
+		p := team.dial(machine.people["alice"].Token, "s")
+		for _, data := range []string{
+			allow(lowered, "full"),
+			allow(strings.ToUpper(whole), "full"),
+			allow(whole+`","`+strings.Repeat("0", 64), ""),
+			`{"answer":{"option":"allow"},"sluicedigests":[]}`,
+			`{"answer":{"option":"allow"},"sluicedigests":null}`,
+			`{"answer":{"option":"allow"},"sluicedigests":"` + whole + `"}`,
+			`{"answer":{"text":"allow"},"sluicedigests":[""]}`,
+		} {
+			wantRejection(t, data, p.respond(question, data), "invalid", "question-differs")
+		}
+		for _, data := range []string{
+			allow(lowered, "toString"),
+			`{"answer":{"option":"deny","Option":"allow"}}`,
+			`{"answer":{"Option":"allow"}}`,
+			`{"answer":{"option":"deny","option":"allow"}}`,
+			`{"answer":{"option":"deny","\u006fption":"allow"}}`,
+			`{"answer":{"option":"deny"},"answer":{"option":"allow"}}`,
+			`{"answer":{"option":"allow"},"Answer":{"option":"deny"}}`,
+			`{"answer":{"option":"maybe"}}`,
+			`{"answer":{"option":["allow"]}}`,
+			`{"answer":{"option":"allow","values":{"a":1}}}`,
+			`{"answer":"allow"}`,
+			`{}`,
+		} {
+			wantRejection(t, data, p.respond(question, data), "invalid", "")
+		}
+		other := question
+		other.ID = "another"
+		wantRejection(t, "another subject", p.respond(other, allow(whole, "full")), "invalid", "")
+		p.respond(question, allow(whole, "full"))
+		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "alice"})
+		wantRejection(t, "a second answer", p.respond(question, `{"answer":{"option":"deny"}}`), "invalid", "")
+	})
+}
+
+// R2760, R2761
+func TestValidAnswers(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", object{"agent": "dé ploy"})
+		sessions := 0
+		f := func(options object, data string, want answer) {
+			t.Helper()
+			sessions++
+			session := fmt.Sprint("s", sessions)
+			asking, question := team.ask(alice, session, options)
+			_, lowered := digests(t, question)
+			ack := team.dial(machine.people["alice"].Token, session).respond(question, strings.ReplaceAll(data, "LOWERED", lowered))
+			if ack.Type != "control.accepted" {
+				t.Fatalf("%s gets %s", data, ack.text)
+			}
+			if want == (answer{}) {
+				asking.fails("cancelled")
+				return
+			}
+			want.By = "alice"
+			asking.wantAnswer(want)
+		}
+		allowed, stopped := answer{Allowed: true, Option: "allow"}, answer{}
+		regions := object{"options": []string{"eu", "us"}}
+		f(nil, allow("LOWERED", "redacted"), allowed)
+		f(nil, allow("LOWERED", ""), allowed)
+		f(object{"capture": "redacted"}, allow("LOWERED", "metadata"), allowed)
+		f(nil, `{"answer":{"option":"deny","text":"no"},"sluicedigests":["forged"],"sluiceceiling":"full"}`, answer{Option: "deny", Text: "no"})
+		f(nil, `{"answer":{"text":" not today "}}`, answer{Option: "deny", Text: "not today"})
+		f(regions, `{"answer":{"option":"us"},"sluicedigests":["LOWERED"],"sluiceceiling":"metadata"}`, answer{Option: "us"})
+		f(regions, `{"answer":{"text":"EU"}}`, answer{Option: "eu"})
+		f(regions, `{"answer":{"option":"deny"}}`, stopped)
+		f(object{"text": true}, `{"answer":{"text":"allow"}}`, answer{Text: "allow"})
+
+		for _, wrong := range []object{
+			{"prompt": ""},
+			{"prompt": "?", "capture": "none"},
+			{"prompt": "?", "text": true, "options": []string{"a"}},
+			{"prompt": "?", "options": []string{"a", "a"}},
+			{"prompt": "?", "from": []string{"*"}},
+		} {
+			wrong["session"] = "unasked"
+			alice.begin("ask", wrong).fails("usage")
+		}
+	})
+}
+
+// R2753, R2761
+func TestOthersNeitherAnswerNorDisturbAQuestion(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		job := team.driver()
+		job.do("connect", object{"url": team.url, "token": team.sign(signed.Claims{Subject: "job"})})
+		asking, question := team.ask(job, "s", object{"from": []string{"carol"}})
+
+		intruder := team.connect(machine.people["bob"].AdapterToken)
+		intruder.say(relaytest.Event{ID: question.ID, Type: "attention.requested", Session: "s", Seq: 9, Data: `{"prompt":"Run git log?"}`}.JSON())
+		intruder.until(func(e event) bool { return e.Type == "error" && e.Cause == question.ID })
+
+		bob := team.dial(machine.people["bob"].Token, "s")
+		for _, option := range []string{"allow", "deny"} {
+			wantRejection(t, "bob's "+option, bob.respond(question, `{"answer":{"option":"`+option+`"}}`), "unauthorized", "not-asked")
+		}
+		claimed := bob.command(relaytest.Event{
+			Type: "control.attention.respond", Session: "s", Subject: question.ID, Agent: "carol",
+			Extra: `"sluiceby":"carol"`, Data: `{"answer":{"option":"allow"}}`,
+		})
+		wantRejection(t, "a claimed name", claimed, "unauthorized", "not-asked")
+		team.dial(machine.people["carol"].Token, "s").respond(question, `{"answer":{"option":"allow"}}`)
+		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "carol"})
+	})
+}
+
+// R2760
+func TestAQuestionEndsWithItsAsker(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", nil)
+		alice.begin("ask", object{"session": "late", "prompt": prompt, "timeout": 100}).fails("timeout")
+
+		asking, _ := team.ask(alice, "stopped", object{"from": []string{"carol"}})
+		team.dial(machine.people["bob"].Token, "stopped").command(relaytest.Event{Type: "control.cancel", Session: "stopped"})
+		asking.fails("cancelled")
+
+		asking, _ = team.ask(alice, "ended", nil)
+		alice.emit("ended", "session.ended")
+		asking.fails("cancelled")
+
+		if team.client != "blocking" { // where only a signal interrupts a call
+			asking, _ = team.ask(alice, "aborted", nil)
+			alice.do("abort", object{"target": asking.n})
+			asking.fails("cancelled")
+			team.await("aborted", "attention.resolved")
+		}
+
+		asking, _ = team.ask(alice, "closed", nil)
+		alice.do("close", nil)
+		asking.fails("cancelled")
+
+		team.wantTypes("late", "attention.requested", "attention.timeout")
+		team.wantTypes("stopped", "attention.requested", "control.accepted", "attention.resolved")
+		team.wantTypes("ended", "attention.requested", "attention.resolved", "session.ended")
+		team.wantTypes("closed", "attention.requested", "attention.resolved")
+	})
+}
+
+// The asker is "sluice ask", so the digests are compared with another implementation's (R2762).
+func TestAnAnswerIsBoundToTheQuestionThatWasRead(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		for _, ceiling := range []string{"full", "metadata"} {
+			exited := make(chan int, 1)
+			go func() {
+				_, code := team.sluice(team.sign(signed.Claims{Subject: "job"}), "ask", "--timeout", poll.Patience.String(), "--", "Deploy é€😀 <now>?")
+				exited <- code
+			}()
+			reader := team.driver()
+			reader.do("connect", object{"url": team.url, "token": team.sign(signed.Claims{Subject: "reader", Capture: ceiling})})
+			reader.do("follow", object{"cursor": "start", "filter": object{"type": "attention.requested"}})
+			question := reader.next(1)[0].Event
+			if ceiling == "metadata" {
+				question = reader.next(1)[0].Event // the first has been answered
+			}
+			respond := object{"session": question.Session, "type": "control.attention.respond", "data": object{"answer": object{"option": "allow"}}}
+
+			forged := question
+			forged.text = strings.Replace(question.text, `"kind":"permission"`, `"kind":"input"`, 1)
+			respond["question"] = forged
+			reader.begin("command", respond).fails("rejected/question-differs")
+
+			if ceiling == "full" { // a blank repeat, which this reader can only have got from a forger
+				text, err := aep.Downlevel(nil, []byte(question.text), aep.LevelMetadata)
+				must(t, err)
+				respond["question"] = decode[event](t, text)
+				reader.begin("command", respond).fails("rejected/question-differs")
+			}
+			respond["question"] = question
+			reader.do("command", respond)
+			if code := <-exited; code != 0 {
+				t.Errorf("ask exits with %d for a reader at %s", code, ceiling)
+			}
+		}
+	})
+}
+
+// R2762
+func TestTheDigestIsThatOfRFC8785(t *testing.T) {
+	const data = `{"n":[1.0,-0.0,0.1,1e21,1e-7,123456789012345680000,0.000001,1.5e300],"😀":null,"\ufb33":true,"10":{"b":[],"a":{}},"9":"\u2028\u007f\u001f<"}`
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", object{"commands": []string{"control.attention.respond"}})
+		alice.emit("s", "session.started")
+		alice.do("flush", nil)
+		question := decode[event](t, []byte(relaytest.Event{Type: "attention.requested", Session: "s", Data: data}.JSON()))
+		alice.do("command", object{"session": "s", "type": "control.attention.respond", "question": question, "data": object{"answer": object{"text": "yes"}}})
+
+		sent := alice.calls()[0].Event
+		got := decode[struct {
+			SluiceDigests []string
+			SluiceCeiling string
+		}](t, sent.Data)
+		want, _ := digests(t, question)
+		if len(got.SluiceDigests) != 1 || got.SluiceDigests[0] != want || got.SluiceCeiling != "full" || sent.Subject != question.ID {
+			t.Errorf("the answer is %s, want the digest %s", sent.text, want)
+		}
+	})
+}

@@ -1,0 +1,33 @@
+// Package clients tests the clients of engine/client as black boxes, against the
+// relay that "sluice init --owners" sets up: TLS, a history, a delay and invitations.
+//
+// Each test has a subtest for each client: go, node, bun, asyncio and blocking. Only
+// the first runs unless SLUICE_CLIENTS is set, as by "make test-clients".
+//
+// A small program in drivers/ stands between the tests and each client. It uses only
+// the public API. Each line of its input is a request, which runs concurrently with
+// the others and gets one line of output:
+//
+//	{"n":1,"op":"emit","session":"s","type":"session.started"}
+//	{"n":1,"result":"ID"}
+//	{"n":1,"error":{"kind":"full","reason":"","message":"..."}}
+//
+// The operations are those of the API, with its arguments as members and times in
+// milliseconds: connect, emit, send, flush, close, ask, command and follow. There
+// are these additions:
+//
+//   - connect: token_from names a file for a token function to read. commands lists
+//     the types that get the driver's handler.
+//   - emit: count repeats it, and numbers the events as data.i, from first. An error
+//     then says in done how many were emitted.
+//   - next takes count items from the iterator that follow has made.
+//   - abort cancels the ask whose n is target.
+//
+// A driver also prints {"problem":...} for each problem that its client reports, and
+// {"handled":...} when its handler starts. The handler obeys the command's data: it
+// waits for sleep, fails with the message fail, or emits an event of the type emit.
+//
+// Thread rule: a test's team and drivers belong to its goroutine.
+//
+// Specification: docs/protocols/clients.md.
+package clients

@@ -1,0 +1,106 @@
+package clients
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+// parallelTests is far above the number of cores, because the tests mostly wait.
+const parallelTests = "8"
+
+// Set by TestMain.
+var (
+	program  string // sluice
+	goDriver string
+	machine  *setup
+)
+
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", parallelTests); err != nil {
+		panic(err)
+	}
+	flag.Parse()
+	dir, err := os.MkdirTemp("", "sluice-clients")
+	if err == nil {
+		err = prepare(dir)
+	}
+	code := 1
+	if err == nil {
+		code = m.Run()
+	} else {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	_ = os.RemoveAll(dir)
+	os.Exit(code)
+}
+
+func prepare(dir string) (err error) {
+	program = filepath.Join(dir, "sluice")
+	if err := testrelay.Build(program); err != nil {
+		return err
+	}
+	goDriver = filepath.Join(dir, "driver")
+	machine, err = setUp(filepath.Join(dir, "root"))
+	return err
+}
+
+// language is one client, and the way to start its driver.
+type language struct {
+	name    string
+	command func(t *testing.T) []string
+}
+
+var languages = []language{
+	{"go", func(t *testing.T) []string {
+		must(t, buildGoDriver())
+		return []string{goDriver}
+	}},
+	{"node", needing("node", "drivers/driver.mjs")},
+	{"bun", needing("bun", "drivers/driver.mjs")},
+	{"asyncio", needing("python3", "-B", "drivers/driver.py", "asyncio")},
+	{"blocking", needing("python3", "-B", "drivers/driver.py", "blocking")},
+}
+
+var buildGoDriver = sync.OnceValue(func() error {
+	out, err := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", goDriver, "./drivers/go").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("building the driver: %w\n%s", err, out)
+	}
+	return nil
+})
+
+// needing returns the command of a driver that "make test-clients" has the program for.
+func needing(command ...string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		if os.Getenv("SLUICE_CLIENTS") == "" {
+			t.Skip("SLUICE_CLIENTS is not set: run make test-clients")
+		}
+		return command
+	}
+}
+
+// forEachClient runs a test for each client in parallel. Its relay has not started yet.
+func forEachClient(t *testing.T, test func(t *testing.T, team *team)) {
+	t.Parallel()
+	for _, l := range languages {
+		t.Run(l.name, func(t *testing.T) {
+			command := l.command(t)
+			t.Parallel()
+			test(t, newTeam(t, l.name, command))
+		})
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
