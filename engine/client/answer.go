@@ -1,0 +1,153 @@
+package client
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	maxDigests = 64
+	// maxAnswerBytes keeps attention.answered under 1 MiB, even if all of it needs escapes.
+	maxAnswerBytes = 128 << 10
+)
+
+var errQuestionDiffers = errors.New("the answer is for another text than the one that was asked")
+
+// answerLocked applies or rejects an answer (R2761), and returns the acknowledgement.
+// Unique says that the command repeats no member's name.
+func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
+	if len(q.From) > 0 && !slices.Contains(q.From, command.By) {
+		detail := "the question is only for " + strings.Join(q.From, " or ")
+		return command.rejectLocked("unauthorized", detail, Attributes{"sluicereason": "not-asked"})
+	}
+	if !unique {
+		return command.rejectLocked("invalid", "the command repeats a member's name", nil)
+	}
+	answer, err := q.answerIn(value(command.Event.Raw))
+	switch {
+	case errors.Is(err, errQuestionDiffers):
+		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "question-differs"})
+	case err != nil:
+		return command.rejectLocked("invalid", err.Error(), nil)
+	}
+	ack = command.acceptLocked()
+	given := object{}
+	if answer.Option != "" {
+		given["option"] = answer.Option
+	}
+	if answer.Text != "" {
+		given["text"] = answer.Text
+	}
+	by := cmp.Or(command.By, fmt.Sprintf("%.256s", command.Event.Agent))
+	q.session.replyLocked("attention.answered", object{"answer": given, "by": by, "via": "control"},
+		Attributes{"subject": q.id, "capture": q.Capture}, command)
+	answer.By = command.By
+	if answer.Option != "" && !slices.Contains(q.Options, answer.Option) {
+		// Readers offer only "deny" for a question in conflict (R2506), but the caller
+		// expects no option that it has not offered.
+		answer, err = Answer{}, failure(KindCancelled, "", "%s has declined to answer", by)
+	}
+	q.resolveLocked("answered", command, answer, err)
+	return ack
+}
+
+// answerIn returns the answer in a command, if it has one reading and fits the question.
+func (q *question) answerIn(command value) (Answer, error) {
+	data := command.get("data")
+	given := data.get("answer")
+	if hasTwoSpellings(command, "data") || hasTwoSpellings(data, "answer", "sluicedigests", "sluiceceiling") ||
+		hasTwoSpellings(given, "option", "text", "values") {
+		return Answer{}, errors.New("the command has a member in two spellings")
+	}
+	for _, member := range []value{given.get("option"), given.get("text")} {
+		if member != nil && (!member.isString() || len(member) > maxAnswerBytes) {
+			return Answer{}, errors.New("an answer's option and text are strings of at most 128 KiB")
+		}
+	}
+	a := Answer{Option: given.text("option"), Text: strings.TrimSpace(given.text("text"))}
+	var values object
+	member := given.get("values")
+	hasValues := member != nil && (json.Unmarshal(member, &values) != nil || len(values) > 0)
+	// A refusal is safe whatever its sender saw, and a forged text must not prevent it (R2541).
+	if a.Option != "deny" || hasValues {
+		if err := q.checkShown(data); err != nil {
+			return Answer{}, err
+		}
+	}
+	if hasValues {
+		return Answer{}, errors.New("the question takes no values")
+	}
+	return q.interpret(a)
+}
+
+func hasTwoSpellings(v value, names ...string) bool {
+	for _, wanted := range names {
+		count := 0
+		for name := range v.members() {
+			if strings.EqualFold(string(name), wanted) {
+				count++
+			}
+		}
+		if count > 1 {
+			return true
+		}
+	}
+	return false
+}
+
+// checkShown fails unless the sender has seen this question. The form without its
+// text counts only for a reader who could not get the text (R2540).
+func (q *question) checkShown(data value) error {
+	isHidden := true
+	if ceiling := data.get("sluiceceiling"); ceiling != nil {
+		level := slices.Index(levels, ceiling.text())
+		if level < 0 {
+			return errors.New("data.sluiceceiling must be none, metadata, redacted or full")
+		}
+		isHidden = level < slices.Index(levels, q.Capture)
+	}
+	member := data.get("sluicedigests")
+	if member == nil {
+		return nil
+	}
+	var digests []string
+	if json.Unmarshal(member, &digests) != nil || len(digests) == 0 || len(digests) > maxDigests {
+		return errQuestionDiffers
+	}
+	for _, d := range digests {
+		if d != q.digest && (d != q.lowered || !isHidden) {
+			return errQuestionDiffers
+		}
+	}
+	return nil
+}
+
+// interpret maps an answer to the question's options.
+func (q *question) interpret(a Answer) (Answer, error) {
+	if a.Option == "" && a.Text != "" {
+		named := slices.Index(q.Options, a.Text)
+		if named < 0 {
+			named = slices.IndexFunc(q.Options, func(id string) bool { return strings.EqualFold(id, a.Text) })
+		}
+		switch {
+		case named >= 0:
+			a = Answer{Option: q.Options[named]}
+		case q.kind == "permission":
+			a.Option = "deny"
+		case q.Text:
+			return a, nil
+		}
+	}
+	a.Allowed = a.Option == "allow"
+	switch {
+	case a.Option == "deny", slices.Contains(q.Options, a.Option):
+		return a, nil
+	case q.Text:
+		return Answer{}, errors.New("answer with text")
+	}
+	return Answer{}, errors.New("answer with one of the question's options")
+}

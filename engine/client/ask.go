@@ -1,0 +1,219 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	maxOptions   = 16
+	maxQuestions = 32 // open ones in a session
+)
+
+// levels are the capture levels, the lowest first.
+var levels = []string{"none", "metadata", "redacted", "full"}
+
+// Question is what [Session.Ask] asks. Without Options and Text it asks for
+// permission, with the options "allow" and "deny".
+type Question struct {
+	Prompt  string
+	Options []string // up to 16 answers to choose from
+	Text    bool     // ask for free text instead
+	From    []string // the only grants that may answer; empty for all
+	// Capture is the question's level: "metadata", "redacted" or "full", the default.
+	// Nothing is redacted. A reader with a lower ceiling does not see the prompt.
+	Capture string
+	Timeout time.Duration // the default is one hour
+}
+
+// Answer is what a person has decided.
+type Answer struct {
+	Allowed bool // Option is "allow"
+	Option  string
+	Text    string
+	By      string // the sender's grant, verified by the relay; empty if it has named none
+}
+
+// question is a Question that has been asked.
+type question struct {
+	// Immutable once it is queued.
+	Question
+	session         *Session
+	id, kind        string
+	text            []byte
+	digest, lowered string // of its data, and of what a lower ceiling leaves of that
+	asked           time.Time
+	confirmed, done chan struct{}
+
+	// Guarded by Client.mu until done is closed.
+	answer Answer
+	err    error
+}
+
+// Ask publishes a question and waits for the first valid answer, also over a restart
+// of the relay. It rejects an answer to another text than this one, and one that it
+// did not offer. A denial is an Answer, not an error.
+//
+// It fails with [KindTimeout] if nobody answers. It withdraws the question and fails
+// with [KindCancelled] if ctx ends, the session ends or is stopped, or the client is
+// closed.
+func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
+	c := s.client
+	q, err := s.newQuestion(asked)
+	if err != nil {
+		return Answer{}, err
+	}
+	if err := q.publish(ctx); err != nil {
+		return Answer{}, err
+	}
+	// A question that nobody could see yet does not time out.
+	confirmed, deadline := q.confirmed, time.After(c.options.Timeout)
+	for waiting := true; waiting; {
+		select {
+		case <-confirmed:
+			confirmed = nil
+			deadline = time.After(q.Timeout - time.Since(q.asked))
+		case <-deadline:
+			waiting = false
+		case <-ctx.Done():
+			waiting = false
+		case <-q.done:
+			waiting = false
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !slices.Contains(c.questions, q):
+	case ctx.Err() != nil:
+		q.resolveLocked("dismissed", nil, Answer{}, cancelled(ctx))
+	case confirmed != nil:
+		q.resolveLocked("dismissed", nil, Answer{}, c.relay.unreachable(c.outage))
+	default:
+		s.replyLocked("attention.timeout", object{"after_ms": q.Timeout.Milliseconds()},
+			Attributes{"severity": "warning", "subject": q.id, "capture": "metadata"}, nil)
+		q.endLocked(Answer{}, failure(KindTimeout, "", "nobody answered within %v", q.Timeout))
+	}
+	return q.answer, q.err
+}
+
+func (s *Session) newQuestion(asked Question) (q *question, err error) {
+	asked.Capture = cmp.Or(asked.Capture, "full")
+	asked.Timeout = cmp.Or(asked.Timeout, time.Hour)
+	distinct := slices.Compact(slices.Sorted(slices.Values(asked.Options)))
+	switch {
+	case asked.Prompt == "", asked.Timeout < 0:
+		return nil, usage("a question needs a prompt, and its timeout cannot be negative")
+	case asked.Text && len(asked.Options) > 0:
+		return nil, usage("a question has options or takes text, not both")
+	case len(distinct) != len(asked.Options), len(distinct) > maxOptions, slices.Contains(distinct, ""):
+		return nil, usage("a question has up to %d options, which are distinct and not empty", maxOptions)
+	case slices.Contains(asked.From, ""), slices.Contains(asked.From, "*"):
+		return nil, usage("From needs exact names; leave it empty to let anybody answer")
+	case !slices.Contains(levels[1:], asked.Capture):
+		return nil, usage("a question's capture is metadata, redacted or full, not %q", asked.Capture)
+	case !s.client.relay.hasToken():
+		return nil, errNoToken
+	}
+	q = &question{
+		Question: asked, session: s, id: s.client.newID(), kind: "input", asked: time.Now(),
+		confirmed: make(chan struct{}), done: make(chan struct{}),
+	}
+	labels := q.Options
+	if !q.Text && len(q.Options) == 0 {
+		q.kind = "permission"
+		q.Options = []string{"allow", "deny"}
+		labels = []string{"Allow", "Deny"}
+	}
+	data := q.data(q.Prompt, labels)
+	q.digest = digest(data)
+	q.lowered = digest(q.data(s.client.options.Agent+" requests "+q.kind, q.Options)) // R249, R250
+	q.text, err = draft(q.id, "attention.requested", s.origin, data, Attributes{"severity": "notice", "capture": q.Capture})
+	return q, err
+}
+
+func (q *question) data(prompt string, labels []string) []byte {
+	expires := q.asked.Add(q.Timeout).Add(time.Second - 1).UTC() // rounded up
+	data := object{"kind": q.kind, "prompt": prompt, "respond_via": []string{"control"}, "expires_at": expires.Format(time.RFC3339)}
+	var options []object
+	for i, id := range q.Options {
+		options = append(options, object{"id": id, "label": labels[i]})
+	}
+	if options != nil {
+		data["options"] = options
+	}
+	return encode(data)
+}
+
+func (q *question) publish(ctx context.Context) error {
+	s, c := q.session, q.session.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.roomLocked(ctx, len(q.text)+positionBytes); err != nil {
+		return err
+	}
+	switch {
+	case ctx.Err() != nil:
+		return cancelled(ctx)
+	case s.asking == maxQuestions:
+		return usage("a session has at most %d open questions", maxQuestions)
+	}
+	s.asking++
+	s.noteLocked("attention.requested")
+	q.text = s.pushLocked(pending{text: q.text, id: q.id, typ: "attention.requested", question: q})
+	c.questions = append(c.questions, q)
+	c.awaitLocked()
+	return nil
+}
+
+func (q *question) isConfirmed() bool {
+	select {
+	case <-q.confirmed:
+		return true
+	default:
+		return false
+	}
+}
+
+// resolveLocked publishes that the question is closed, and ends it.
+func (q *question) resolveLocked(resolution string, cause *Command, answer Answer, err error) {
+	q.session.replyLocked("attention.resolved", object{"resolution": resolution, "latency_ms": time.Since(q.asked).Milliseconds()},
+		Attributes{"severity": "notice", "subject": q.id, "capture": "metadata"}, cause)
+	q.endLocked(answer, err)
+}
+
+// endLocked makes Ask return, unless the question has ended already.
+func (q *question) endLocked(answer Answer, err error) {
+	c := q.session.client
+	if i := slices.Index(c.questions, q); i >= 0 {
+		c.questions = slices.Delete(c.questions, i, i+1)
+		q.session.asking--
+		q.answer, q.err = answer, err
+		close(q.done)
+	}
+}
+
+// questionLocked returns the open question with an id, or nil.
+func (c *Client) questionLocked(id string) *question {
+	for _, q := range c.questions {
+		if q.id == id {
+			return q
+		}
+	}
+	return nil
+}
+
+func (c *Client) isAskingLocked(selects func(*question) bool) bool {
+	return slices.ContainsFunc(c.questions, selects)
+}
+
+// dismissLocked withdraws the selected questions. Cause may be nil.
+func (c *Client) dismissLocked(selects func(*question) bool, cause *Command, why string) {
+	for _, q := range slices.Clone(c.questions) {
+		if selects(q) {
+			q.resolveLocked("dismissed", cause, Answer{}, failure(KindCancelled, "", "the question was withdrawn: %s", why))
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package client
+
+import (
+	"cmp"
+	"container/list"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"maps"
+	"net/url"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Options configures a Client. The zero value uses the environment or the saved login.
+type Options struct {
+	// URL is the relay's address. It defaults to SLUICE_URL, the invitation's or the
+	// saved login's, or http://127.0.0.1:8787.
+	URL string
+	// Token is a token or an invitation. It defaults to AEP_TOKEN, the file
+	// AEP_TOKEN_FILE, or the saved login for the address.
+	Token string
+	// TokenFunc replaces Token. It is called for each connection, and before a
+	// signed token expires.
+	TokenFunc func(context.Context) (string, error)
+	// Agent names this program in its events. The default is "client".
+	Agent string
+	// Commands has a handler for each type of command that the sessions accept.
+	// Handlers run one at a time, and once however often a command is retried. An
+	// error rejects the command. The context ends with Close.
+	Commands map[string]func(context.Context, Command) error
+	// OnProblem gets what no call is waiting for: the start of an outage, a refused
+	// event, or a handler's panic. It may be called from several goroutines, and must
+	// not block. The default is slog.Warn.
+	OnProblem func(error)
+	// MaxPending bounds the bytes of unconfirmed events. The default is 8 MiB.
+	MaxPending int
+	// Timeout is how long a call waits for a relay that makes no progress. The
+	// default is 30 s.
+	Timeout time.Duration
+}
+
+// Client is a link to one relay.
+type Client struct {
+	// Immutable after construction.
+	options  Options
+	relay    *relay
+	host     string
+	source   string
+	idPrefix string
+	life     context.Context // ends when Close begins
+	end      context.CancelFunc
+	wake     chan struct{} // the link has something to write
+	inbox    chan job
+
+	// Guarded by mu.
+	mu sync.Mutex
+	queue
+	sessions  map[string]*list.Element // of recent
+	recent    list.List                // of *Session, the most recently used first
+	epoch     int64                    // of the newest session
+	questions []*question              // open ones, the oldest first
+	acks      memory[*[]byte]          // an acknowledgement is nil while its handler runs
+	stopLink  func()                   // nil until the first event
+	handled   chan struct{}            // closed when no handler runs any more
+
+	// Atomic.
+	ids atomic.Uint64
+}
+
+// Connect chooses the relay's address and token. It does not use the network: the
+// first event, command or read does. Call [Client.Close] when done.
+func Connect(o Options) (*Client, error) {
+	if o.MaxPending < 0 || o.Timeout < 0 {
+		return nil, usage("MaxPending and Timeout cannot be negative")
+	}
+	o.Agent = cmp.Or(o.Agent, "client")
+	o.MaxPending = cmp.Or(o.MaxPending, 8<<20)
+	o.Timeout = cmp.Or(o.Timeout, 30*time.Second)
+	o.Commands = maps.Clone(o.Commands)
+	for typ, handler := range o.Commands {
+		if !isCommand(typ) || handler == nil {
+			return nil, usage("%q is not a command, or has no handler", typ)
+		}
+	}
+	if o.OnProblem == nil {
+		o.OnProblem = func(err error) { slog.Warn(err.Error()) }
+	}
+	r, err := chooseRelay(o)
+	if err != nil {
+		return nil, err
+	}
+	host, _ := os.Hostname() // empty after an error
+	c := &Client{
+		options: o, relay: r, host: cmp.Or(host, "localhost"), idPrefix: rand.Text()[:16] + "-",
+		wake: make(chan struct{}, 1), inbox: make(chan job, maxWaitingCommands),
+		queue:    queue{changed: make(chan struct{})},
+		sessions: map[string]*list.Element{}, acks: memory[*[]byte]{limit: maxRememberedCommands},
+	}
+	c.source = "aep://" + url.PathEscape(c.host) + "/agent/" + url.PathEscape(o.Agent)
+	c.life, c.end = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// Close withdraws open questions, ends reads and commands, flushes and disconnects.
+// It releases everything even if it returns the error of [Client.Flush]. A context
+// that has ended prevents the flush; see [context.WithoutCancel]. A second call does
+// nothing.
+func (c *Client) Close(ctx context.Context) error {
+	c.mu.Lock()
+	if c.life.Err() != nil {
+		c.mu.Unlock()
+		return nil
+	}
+	c.end()
+	c.dismissLocked(func(*question) bool { return true }, nil, "the client was closed")
+	stopLink := c.stopLink
+	c.mu.Unlock()
+	if stopLink == nil {
+		return nil
+	}
+	// A handler often makes its program exit, and its acknowledgement should still go
+	// out. The wait is short because the handler itself may be the caller.
+	select {
+	case <-c.handled:
+	case <-time.After(time.Second):
+	}
+	err := c.flush(ctx)
+	c.fail(errClosed)
+	stopLink()
+	return err
+}
+
+func (c *Client) newID() string { return c.idPrefix + strconv.FormatUint(c.ids.Add(1), 36) }
+
+func (c *Client) identity() object { return object{"agent": c.options.Agent, "instance": c.host} }
+
+// untilClose returns a context that also ends with Close, with the cause errClosed.
+func (c *Client) untilClose(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(c.life, func() { cancel(errClosed) })
+	return ctx, func(cause error) {
+		stop()
+		cancel(cause)
+	}
+}

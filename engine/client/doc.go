@@ -1,0 +1,29 @@
+// Package client publishes events to a Sluice relay, follows them, asks people
+// questions, and sends and handles commands.
+//
+// [Connect] returns a [Client]. A [Session] numbers its events, and the client
+// keeps each one until the relay has confirmed it. It reconnects, resends and
+// renews tokens by itself. [Client.Follow] resumes from its cursor, drops
+// repeats and reports gaps.
+//
+// Nothing is redacted. An event with data has the capture level "full" unless
+// the caller names another, so a reader with a lower ceiling gets only its
+// metadata. The queue is in memory: to keep events, call [Client.Close] or
+// [Client.Flush] before the program exits.
+//
+// The package imports only the standard library and coder/websocket.
+//
+// Thread rule: any goroutine may use a Client or a Session. One mutex guards all
+// their state, and is never held during I/O or a callback.
+//
+// Invariants:
+//
+//   - LINK-1: an event leaves the queue only with the pong that follows it.
+//   - LINK-2: the order of a session's events in the queue is that of their seq,
+//     which has no holes.
+//   - LINK-3: reading never waits for writing or for a handler, because the relay
+//     stops reading from a client that does not read.
+//   - LINK-4: an *Error ends the attempts to connect; any other error passes.
+//
+// The contract is docs/protocols/clients.md.
+package client

@@ -1,0 +1,222 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+const (
+	// streamSilence is three heartbeats (R274).
+	streamSilence = 75 * time.Second
+	// maxRememberedEvents is more than a publisher resends after a reconnect.
+	maxRememberedEvents = 16_384
+)
+
+// FollowOptions selects what [Client.Follow] reads.
+type FollowOptions struct {
+	// Filter has a value, or a list of values, for each attribute to test, such as
+	// {"type": "attention.*"}. Nil selects all events.
+	Filter map[string]any
+	// Cursor is "now", the default; "start"; or the Cursor of an earlier Item.
+	Cursor string
+	// Delay is how long the relay may hold routine events to send them together.
+	// Zero is the relay's default, and a negative value asks for none.
+	Delay time.Duration
+}
+
+// Item is an event, or a gap at which events may be missing.
+type Item struct {
+	Event  *Event // nil for a gap
+	Gap    string // the reason, such as "trimmed"
+	Cursor string // resumes right after this item
+}
+
+// Follow yields the selected events once and in order, also over a restart of the
+// relay. It starts to read when the loop does, and reads only as fast as the loop
+// runs.
+//
+// An error is the last pair. It has [KindUnreachable] only if no stream opens within
+// [Options.Timeout] of the start; later outages are waited out. Close ends the loop
+// without an error.
+func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
+		f := &follower{
+			client: c, attempts: attempts{relay: c.relay}, cursor: cmp.Or(o.Cursor, "now"),
+			seen: memory[struct{}]{limit: maxRememberedEvents}, yield: yield,
+		}
+		if err := f.run(ctx, o); err != nil {
+			yield(Item{}, err)
+		}
+	}
+}
+
+// follower is the state of one loop over Follow (R2763).
+type follower struct {
+	attempts
+	client *Client
+	cursor string
+	seen   memory[struct{}]
+	yield  func(Item, error) bool
+	start  *time.Timer // gives up unless a stream opens
+}
+
+// errLeft means that the caller has left the loop.
+var errLeft = errors.New("the loop has ended")
+
+func (f *follower) run(caller context.Context, o FollowOptions) error {
+	if f.client.life.Err() != nil {
+		return errClosed
+	}
+	query := url.Values{}
+	if len(o.Filter) > 0 {
+		filter, err := marshal(o.Filter)
+		if err != nil {
+			return err
+		}
+		query.Set("filter", string(filter))
+	}
+	if o.Delay != 0 {
+		query.Set("delay", strconv.FormatInt(max(o.Delay.Milliseconds(), 0), 10)+"ms")
+	}
+	ctx, cancel := f.client.untilClose(caller)
+	defer cancel(nil)
+	f.start = time.AfterFunc(f.relay.timeout, func() { cancel(errSilent) })
+	defer f.start.Stop()
+	var outage error
+	for ctx.Err() == nil {
+		query.Set("cursor", f.cursor)
+		err := f.stream(ctx, query)
+		if errors.Is(err, errLeft) {
+			return nil
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusBadRequest {
+			return failure(KindRefused, "invalid-filter", "the relay refuses the filter: %s", refusal.detail)
+		}
+		if final := f.final(err); final != nil {
+			return final
+		}
+		if f.wait == 0 {
+			f.client.options.OnProblem(f.relay.unreachable(err))
+		}
+		outage = err
+		sleep(ctx, f.next())
+	}
+	switch {
+	case caller.Err() != nil:
+		return cancelled(caller)
+	case f.client.life.Err() != nil:
+		return nil
+	}
+	return f.relay.unreachable(outage)
+}
+
+// stream returns why one connection has ended.
+func (f *follower) stream(ctx context.Context, query url.Values) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(f.relay.timeout+streamSilence, cancel)
+	defer silence.Stop()
+	body, err := f.relay.get(ctx, "/stream", query, "text/event-stream")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	return readBlocks(watched{body, silence}, func(b block) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if f.wait != 0 || !f.worked {
+			f.start.Stop()
+			f.succeeded()
+		}
+		return f.deliver(b)
+	})
+}
+
+func (f *follower) deliver(b block) error {
+	f.cursor = cmp.Or(b.id, f.cursor)
+	item := Item{Cursor: f.cursor}
+	switch data := parseObject(b.data); {
+	case data == nil:
+		return nil
+	case b.name == "gap":
+		item.Gap = cmp.Or(data.text("reason"), "unknown")
+	case b.name == "":
+		item.Event = new(eventOf(data))
+		if _, repeated := f.seen.remember(item.Event, struct{}{}); repeated {
+			return nil
+		}
+	default:
+		return nil
+	}
+	if !f.yield(item, nil) {
+		return errLeft
+	}
+	return nil
+}
+
+// watched runs a timer only while a read waits, so a slow caller is no silence.
+type watched struct {
+	body    io.Reader
+	silence *time.Timer
+}
+
+func (w watched) Read(p []byte) (int, error) {
+	w.silence.Reset(streamSilence)
+	defer w.silence.Stop()
+	return w.body.Read(p)
+}
+
+// block is a message of server-sent events. Its data is transferred.
+type block struct {
+	name, id string
+	data     []byte
+}
+
+// readBlocks passes each complete block to handle, until either fails.
+func readBlocks(r io.Reader, handle func(block) error) error {
+	tooLong := failure(KindRefused, "limit-exceeded", "an event is longer than 16 MiB")
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, 32<<10), maxMessageBytes+1<<10)
+	var b block
+	for lines.Scan() {
+		field, text, _ := bytes.Cut(lines.Bytes(), []byte(":"))
+		text = bytes.TrimPrefix(text, []byte(" "))
+		switch string(field) {
+		case "event":
+			b.name = string(text)
+		case "id":
+			b.id = string(text)
+		case "data":
+			if len(b.data)+len(text) > maxMessageBytes {
+				return tooLong
+			}
+			if b.data != nil {
+				b.data = append(b.data, '\n')
+			}
+			b.data = append(b.data, text...)
+		}
+		if len(lines.Bytes()) == 0 {
+			if err := handle(b); err != nil {
+				return err
+			}
+			b = block{}
+		}
+	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return tooLong
+	}
+	return cmp.Or(lines.Err(), errors.New("the stream has ended"))
+}

@@ -1,0 +1,125 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"runtime/debug"
+)
+
+const (
+	maxWaitingCommands    = 64
+	maxRememberedCommands = 4096
+	// replyBytes is how far the client's own events may exceed MaxPending.
+	replyBytes = 1 << 20
+	// maxCommandIDBytes bounds the remembered acknowledgements, which repeat the id.
+	maxCommandIDBytes = 1024
+)
+
+// Command is a command for one of the client's sessions.
+type Command struct {
+	Event   Event
+	By      string // the sender's grant, verified by the relay; empty if it has named none
+	Session *Session
+}
+
+// job is a command on its way to its handler.
+type job struct {
+	Command
+	ack *[]byte // guarded by Client.mu; set already if a cancel has stopped a question
+}
+
+// receive acts on a command once, and repeats the acknowledgement to its retries
+// (R2759). A command that it drops is retried by its sender.
+func (c *Client) receive(command Command) {
+	e := &command.Event
+	form, _ := canonical(e.Raw, maxDepth)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.bytes-replyBytes > c.options.MaxPending || e.ID == "" || len(e.ID) > maxCommandIDBytes || e.Session == "" {
+		return
+	}
+	if ack, retried := c.acks.find(e); retried {
+		if *ack != nil {
+			c.pushLocked(pending{text: *ack, id: value(*ack).text("id"), typ: value(*ack).text("type")})
+		}
+		return
+	}
+	command.Session = c.knownSessionLocked(e.Session)
+	inSession := func(q *question) bool { return q.session.name == e.Session }
+	j := job{command, new([]byte)}
+	hasHandler := c.options.Commands[e.Type] != nil
+	q := c.questionLocked(e.Subject)
+	switch {
+	case e.Type == typeRespond && q != nil && inSession(q):
+		*j.ack = q.answerLocked(&command, form != nil)
+	case form == nil:
+		*j.ack = command.rejectLocked("invalid", "the command repeats a member's name", nil)
+	case e.Type == typeCancel && c.isAskingLocked(inSession):
+		*j.ack = command.acceptLocked()
+		c.dismissLocked(inSession, &command, "somebody has stopped the session")
+		if hasHandler {
+			c.offer(j)
+		}
+	case hasHandler:
+		if !c.offer(j) {
+			return
+		}
+	case e.Type == typeRespond:
+		*j.ack = command.rejectLocked("invalid", "no such question is open", nil)
+	default:
+		*j.ack = command.rejectLocked("unsupported", "the agent has no handler for this command", nil)
+	}
+	c.acks.remember(e, j.ack)
+}
+
+// offer reports whether there was room for the job.
+func (c *Client) offer(j job) bool {
+	select {
+	case c.inbox <- j:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *Client) runHandlers() {
+	defer close(c.handled)
+	for c.life.Err() == nil {
+		select {
+		case <-c.life.Done():
+		case j := <-c.inbox:
+			err := c.handle(c.life, j.Command)
+			c.mu.Lock()
+			switch {
+			case *j.ack != nil:
+			case err != nil:
+				*j.ack = j.rejectLocked("refused", err.Error(), nil)
+			default:
+				*j.ack = j.acceptLocked()
+			}
+			c.mu.Unlock()
+		}
+	}
+}
+
+// handle calls the handler. As in net/http, its panic does not end the program.
+func (c *Client) handle(ctx context.Context, command Command) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the handler of %s has failed", command.Event.Type)
+			c.options.OnProblem(failure(KindRejected, "refused", "%v: %v: %s", err, cause, debug.Stack()))
+		}
+	}()
+	return c.options.Commands[command.Event.Type](ctx, command)
+}
+
+func (c *Command) acceptLocked() (ack []byte) {
+	return c.Session.replyLocked(typeAccepted, nil, nil, c)
+}
+
+func (c *Command) rejectLocked(reason, detail string, attributes Attributes) (ack []byte) {
+	all := Attributes{"severity": "warning"}
+	maps.Copy(all, attributes)
+	return c.Session.replyLocked(typeRejected, object{"reason": reason, "detail": fmt.Sprintf("%.500s", detail)}, all, c)
+}

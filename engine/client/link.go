@@ -1,0 +1,352 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// A rate limit delays a pong, so a batch starts small and grows while pongs are
+	// quick. A large one could time out and be resent for ever (R2755).
+	firstBatch = 8
+	maxBatch   = 1024
+	quickPong  = 2 * time.Second
+	// maxFlights batches are fewer events than readers remember to drop repeats.
+	maxFlights = 4
+	// lazyPing is how long a partial batch waits for more, while no call waits for it.
+	lazyPing = 100 * time.Millisecond
+	// caution is how long events go one at a time after a passing refusal. Only that
+	// keeps a later event from overtaking a refused one (R2756).
+	caution = time.Minute
+)
+
+// link carries the queue to the relay over one connection after another. Messages
+// take effect in order, so a pong confirms the events before its ping, except those
+// that an error frame has named since the last pong.
+type link struct {
+	// Immutable after construction.
+	*Client
+
+	// Guarded by Client.mu.
+	connections  attempts
+	resends      attempts // after passing refusals
+	pausedUntil  time.Time
+	carefulUntil time.Time
+	pings        int64
+	progress
+}
+
+// progress is how far one connection has got with the queue.
+type progress struct {
+	batch    int
+	first    [][]byte  // messages to write before the queue's
+	flights  []flight  // the oldest first
+	written  int       // events of the queue
+	unpinged int       // the last of those, which are in no flight yet
+	begun    time.Time // when the first of those was written
+	refused  []value   // error frames since the last pong
+}
+
+// flight is a batch whose pong is due.
+type flight struct {
+	ping  int64
+	count int
+	sent  time.Time
+}
+
+// startLocked starts the goroutines of the link and of the handlers.
+func (c *Client) startLocked() {
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &link{Client: c, connections: attempts{relay: c.relay}}
+	var running sync.WaitGroup
+	running.Go(func() { l.run(ctx) })
+	c.stopLink = func() {
+		cancel()
+		running.Wait()
+	}
+	c.handled = make(chan struct{})
+	go c.runHandlers()
+}
+
+func (l *link) run(ctx context.Context) {
+	for {
+		err := l.connection(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		l.mu.Lock()
+		final := l.connections.final(err)
+		isFirst := l.connections.wait == 0
+		wait := l.connections.next()
+		l.outage = err
+		l.mu.Unlock()
+		if final != nil {
+			l.fail(final)
+			l.options.OnProblem(final)
+			return
+		}
+		if isFirst {
+			l.options.OnProblem(l.relay.unreachable(err))
+		}
+		sleep(ctx, wait)
+	}
+}
+
+// connection returns why one connection has ended.
+func (l *link) connection(ctx context.Context) error {
+	s, err := l.relay.dial(ctx, l.hello, "publish")
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	l.progress = progress{batch: firstBatch}
+	for _, q := range l.questions {
+		if q.isConfirmed() { // a relay without a history has lost it
+			l.first = append(l.first, q.text)
+		}
+	}
+	l.first = append(l.first, l.pingLocked())
+	l.mu.Unlock()
+
+	stop := context.AfterFunc(ctx, s.close)
+	defer stop()
+	open, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { l.write(open, s) })
+	running.Go(func() { l.refresh(open, s) })
+	err = l.read(s)
+	cancel()
+	s.abandon()
+	running.Wait()
+	return err
+}
+
+func (l *link) hello() object {
+	accepts := slices.AppendSeq([]string{typeRespond, typeCancel}, maps.Keys(l.options.Commands))
+	slices.Sort(accepts)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return object{"role": "emitter", "identity": l.identity(), "capabilities": object{
+		"control":      object{"accepts": slices.Compact(accepts)},
+		"experimental": object{"senders": true, "sessions": l.claimsLocked()},
+	}}
+}
+
+// write leaves a failure to the reader, which may still find pongs before it.
+func (l *link) write(ctx context.Context, s *socket) {
+	var texts [][]byte
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		var due time.Time
+		texts, due = l.next(texts[:0])
+		if len(texts) > 0 {
+			if s.write(texts...) != nil {
+				return
+			}
+			clear(texts)
+			continue
+		}
+		if !due.IsZero() {
+			timer.Reset(time.Until(due))
+		}
+		select {
+		case <-l.wake:
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// next appends the messages to write now. It also returns when more are due, or the
+// zero time if only a wake can bring more.
+func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	texts = append(texts, l.first...)
+	l.first = nil
+	now := time.Now()
+	batch, flights := l.batch, maxFlights
+	if now.Before(l.carefulUntil) {
+		batch, flights = 1, 1
+	}
+	switch {
+	case len(l.flights) >= flights:
+		return texts, due
+	case now.Before(l.pausedUntil):
+		return texts, l.pausedUntil
+	case l.unpinged == 0:
+		l.begun = now
+	}
+	for l.written < len(l.events) && l.unpinged < batch {
+		texts = append(texts, l.events[l.written].text)
+		l.written++
+		l.unpinged++
+	}
+	if l.unpinged == 0 {
+		return texts, due
+	}
+	due = l.begun.Add(lazyPing)
+	isAwaited := l.settled+int64(l.written-l.unpinged) < l.awaited
+	if l.unpinged >= batch || isAwaited || !now.Before(due) {
+		texts = append(texts, l.pingLocked())
+	}
+	return texts, due
+}
+
+// pingLocked returns a ping that makes a flight of the events since the last one.
+func (l *link) pingLocked() []byte {
+	l.pings++
+	l.flights = append(l.flights, flight{l.pings, l.unpinged, time.Now()})
+	l.unpinged = 0
+	return []byte(`{"type":"ping","t":` + strconv.FormatInt(l.pings, 10) + "}")
+}
+
+// refresh replaces a signed token when half of its remaining life has passed (R2758).
+func (l *link) refresh(ctx context.Context, s *socket) {
+	for token := s.token; l.relay.renew != nil; {
+		end, expires := expiry(token)
+		if !expires || !sleep(ctx, max(time.Until(end)/2, time.Second)) {
+			return
+		}
+		// After a failure the old token may still last until the next try.
+		if fresh, err := l.relay.token(ctx, true); err == nil && fresh != token {
+			token = fresh
+			l.writeFirst(encode(object{"type": "refresh", "token": token}))
+		}
+	}
+}
+
+// writeFirst has the writer send a frame. It drops one that would pile up, since
+// the connection is stuck then.
+func (l *link) writeFirst(frame []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.first) < len(l.questions)+16 {
+		l.first = append(l.first, frame)
+	}
+	l.wakeLink()
+}
+
+func (l *link) read(s *socket) error {
+	var previous value
+	for {
+		m, err := s.read(context.Background())
+		if err != nil {
+			return err
+		}
+		var problems []error
+		switch typ := m.text("type"); {
+		case typ == "ping":
+			l.writeFirst([]byte(`{"type":"pong"}`))
+		case typ == "pong":
+			problems, err = l.confirm(integerOf(m.get("t")))
+		case typ == "error":
+			problems = l.noteError(m)
+		case strings.Contains(typ, "."):
+			command := Command{Event: eventOf(m)}
+			if previous.text("type") == "sender" && previous.text("id") == command.Event.ID {
+				command.By = previous.text("grant")
+			}
+			l.receive(command)
+		}
+		previous = m
+		for _, problem := range problems {
+			l.options.OnProblem(problem)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// noteError keeps an event's refusal for the next pong, and returns other errors.
+func (l *link) noteError(frame value) (problems []error) {
+	code := frame.text("code")
+	if frame.text("cause") == "" && code != "bad-json" && code != "invalid-event" {
+		kind := KindRefused
+		if code == "unauthorized" {
+			kind = KindUnauthorized
+		}
+		return []error{failure(kind, code, "the relay says %s", explain(frame))}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.refused) < maxFlights*maxBatch+len(l.questions) { // one for each event under way
+		l.refused = append(l.refused, frame)
+	}
+	return nil
+}
+
+// confirm settles the flight that a pong ends. An error ends the connection.
+func (l *link) confirm(ping int64) (problems []error, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer l.wakeLink()
+	refused := l.refused
+	l.refused = nil
+	if len(l.flights) == 0 || l.flights[0].ping != ping {
+		return nil, nil // of a flight that goBackLocked has given up
+	}
+	f := l.flights[0]
+	l.flights = l.flights[1:]
+	l.connections.succeeded()
+	next := 0 // refusals come in the order of their events
+	for _, frame := range refused {
+		id := frame.text("cause")
+		p := pending{id: id, typ: "event"}
+		if i := slices.IndexFunc(l.events[next:f.count], func(p pending) bool { return p.id == id }); i >= 0 {
+			if passes(frame) {
+				l.goBackLocked(next+i, frame)
+				return problems, nil
+			}
+			p = l.events[next+i]
+			next += i + 1
+		} else if q := l.questionLocked(id); q != nil && q.isConfirmed() { // it was sent again
+			if passes(frame) {
+				return problems, fmt.Errorf("the relay says %s", explain(frame))
+			}
+			p.question = q
+		} else if f.count == 0 {
+			continue // of an event that will be sent again
+		}
+		refusal := failure(KindRefused, frame.text("code"), "the relay refuses %.100s %.100q: %s", p.typ, p.id, explain(frame))
+		l.refusal = cmp.Or(l.refusal, refusal)
+		l.refusals++
+		problems = append(problems, refusal)
+		if p.question != nil {
+			p.question.endLocked(Answer{}, refusal)
+		}
+	}
+	l.written -= f.count
+	l.settleLocked(f.count)
+	if f.count > 0 {
+		l.outage = nil
+		l.resends.succeeded()
+	}
+	if time.Since(f.sent) > quickPong {
+		l.batch = max(l.batch/2, 1)
+	} else if f.count >= l.batch {
+		l.batch = min(2*l.batch, maxBatch)
+	}
+	return problems, nil
+}
+
+// goBackLocked settles the events before one that was refused for now, and sends
+// the others again. An empty flight first absorbs the replies to their old copies.
+func (l *link) goBackLocked(taken int, frame value) {
+	l.settleLocked(taken)
+	l.outage = fmt.Errorf("the relay says %s", explain(frame))
+	l.progress = progress{batch: 1, first: l.first}
+	l.first = append(l.first, l.pingLocked())
+	l.pausedUntil = time.Now().Add(l.resends.next())
+	l.carefulUntil = time.Now().Add(caution)
+}
