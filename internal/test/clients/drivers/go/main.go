@@ -1,0 +1,226 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/client"
+)
+
+type object = map[string]any
+
+// request has the members of all operations. Durations are in milliseconds.
+type request struct {
+	N, Target, Count, First int
+	Op, URL, Token, Agent   string
+	TokenFrom               string `json:"token_from"`
+	MaxPending              int    `json:"max_pending"`
+	Timeout                 time.Duration
+	Delay                   *time.Duration
+	Commands, Options, From []string
+	Session, Type, ID       string
+	Prompt, Capture, Cursor string
+	Shared, Text            bool
+	Data, Event, Question   json.RawMessage
+	Attributes              client.Attributes
+	Filter                  object
+}
+
+type driver struct {
+	// The suite awaits the replies to connect and follow before it uses these.
+	client *client.Client
+	next   func() (client.Item, error, bool)
+	leave  func()
+
+	cancels sync.Map // of requests in progress, by their number
+	output  sync.Mutex
+}
+
+func main() {
+	d := &driver{leave: func() {}}
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, 8<<20)
+	for lines.Scan() {
+		var r request
+		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+			d.print(object{"n": r.N, "error": describe(err)})
+			continue
+		}
+		r.Timeout *= time.Millisecond
+		ctx, cancel := context.WithCancel(context.Background())
+		d.cancels.Store(r.N, cancel)
+		go func() {
+			defer d.cancels.Delete(r.N)
+			result, err := d.do(ctx, r)
+			if err == nil {
+				d.print(object{"n": r.N, "result": result})
+				return
+			}
+			failure := describe(err)
+			if r.Op == "emit" && r.Count > 0 {
+				failure["done"] = result
+			}
+			d.print(object{"n": r.N, "error": failure})
+		}()
+	}
+}
+
+func (d *driver) print(line object) {
+	d.output.Lock()
+	defer d.output.Unlock()
+	if err := json.NewEncoder(os.Stdout).Encode(line); err != nil {
+		panic(err)
+	}
+}
+
+func describe(err error) object {
+	if e, ok := errors.AsType[*client.Error](err); ok {
+		return object{"kind": e.Kind, "reason": e.Reason, "message": e.Error()}
+	}
+	return object{"kind": "other", "reason": "", "message": err.Error()}
+}
+
+func (d *driver) do(ctx context.Context, r request) (any, error) {
+	switch r.Op {
+	case "connect":
+		return nil, d.connect(r)
+	case "emit":
+		return d.emit(ctx, r)
+	case "send":
+		return nil, d.client.Send(ctx, r.Event)
+	case "flush":
+		return nil, d.client.Flush(ctx)
+	case "close":
+		return nil, d.client.Close(ctx)
+	case "ask":
+		a, err := d.session(r).Ask(ctx, client.Question{
+			Prompt: r.Prompt, Options: r.Options, Text: r.Text, From: r.From, Capture: r.Capture, Timeout: r.Timeout,
+		})
+		return object{"allowed": a.Allowed, "option": a.Option, "text": a.Text, "by": a.By}, err
+	case "abort":
+		if cancel, running := d.cancels.Load(r.Target); running {
+			cancel.(context.CancelFunc)()
+		}
+		return nil, nil
+	case "command":
+		return d.command(ctx, r)
+	case "follow":
+		d.follow(r)
+		return nil, nil
+	case "next":
+		return d.take(max(r.Count, 1))
+	}
+	return nil, fmt.Errorf("unknown operation %q", r.Op)
+}
+
+func (d *driver) connect(r request) (err error) {
+	o := client.Options{
+		URL: r.URL, Token: r.Token, Agent: r.Agent, MaxPending: r.MaxPending, Timeout: r.Timeout,
+		Commands:  map[string]func(context.Context, client.Command) error{},
+		OnProblem: func(err error) { d.print(object{"problem": describe(err)}) },
+	}
+	if r.TokenFrom != "" {
+		o.TokenFunc = func(context.Context) (string, error) {
+			text, err := os.ReadFile(r.TokenFrom)
+			return strings.TrimSpace(string(text)), err
+		}
+	}
+	for _, typ := range r.Commands {
+		o.Commands[typ] = d.handle
+	}
+	d.client, err = client.Connect(o)
+	return err
+}
+
+func (d *driver) handle(ctx context.Context, c client.Command) error {
+	d.print(object{"handled": object{"event": c.Event.Raw, "by": c.By, "session": c.Session.Name()}})
+	var data struct {
+		Sleep      time.Duration
+		Fail, Emit string
+	}
+	_ = json.Unmarshal(c.Event.Data, &data) // other data asks for nothing
+	time.Sleep(data.Sleep * time.Millisecond)
+	switch {
+	case data.Fail != "":
+		return errors.New(data.Fail)
+	case data.Emit != "":
+		_, err := c.Session.Emit(ctx, data.Emit, nil)
+		return err
+	}
+	return nil
+}
+
+func (d *driver) session(r request) *client.Session {
+	if r.Shared {
+		return d.client.SharedSession(r.Session)
+	}
+	return d.client.Session(r.Session)
+}
+
+// emit returns the last id, or with an error how many events it has emitted.
+func (d *driver) emit(ctx context.Context, r request) (result any, err error) {
+	s := d.session(r)
+	if r.Count == 0 {
+		return s.Emit(ctx, r.Type, r.Data, r.Attributes)
+	}
+	var given object
+	_ = json.Unmarshal(r.Data, &given) // there may be none
+	for done := range r.Count {
+		data := object{"i": r.First + done}
+		maps.Copy(data, given)
+		if result, err = s.Emit(ctx, r.Type, data, r.Attributes); err != nil {
+			return done, err
+		}
+	}
+	return result, nil
+}
+
+func (d *driver) command(ctx context.Context, r request) (any, error) {
+	o := client.Order{Session: r.Session, Type: r.Type, Data: r.Data, ID: r.ID, Attributes: r.Attributes, Timeout: r.Timeout}
+	if r.Question != nil {
+		if err := json.Unmarshal(r.Question, &o.Question); err != nil {
+			return nil, err
+		}
+	}
+	ack, err := d.client.Command(ctx, o)
+	return ack.Raw, err
+}
+
+func (d *driver) follow(r request) {
+	d.leave()
+	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor}
+	if r.Delay != nil {
+		o.Delay = *r.Delay * time.Millisecond
+		if o.Delay == 0 {
+			o.Delay = -1
+		}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	d.next, _ = iter.Pull2(d.client.Follow(ctx, o)) // stopping it would race with a waiting next
+	d.leave = cancel
+}
+
+func (d *driver) take(count int) (any, error) {
+	items := []object{}
+	for next := d.next; len(items) < count; {
+		item, err, more := next()
+		switch {
+		case err != nil, !more:
+			return items, err
+		case item.Event != nil:
+			items = append(items, object{"event": item.Event.Raw, "cursor": item.Cursor})
+		default:
+			items = append(items, object{"gap": item.Gap, "cursor": item.Cursor})
+		}
+	}
+	return items, nil
+}
