@@ -1,0 +1,20 @@
+"""A client of the Sluice relay for asyncio. sluice_client.blocking needs no loop.
+
+    async with connect(agent="deployer") as sluice:
+        session = sluice.session("deploy-1")
+        await session.emit("session.started")
+        answer = await session.ask("Deploy to production?")
+
+Nothing is redacted. Questions and events with data have the capture level "full"
+unless the caller names another, and a reader with a lower ceiling gets only
+their metadata.
+"""
+
+from ._client import Client, connect
+from ._errors import SluiceError
+from ._follow import Item
+from ._inbox import Command
+from ._question import Answer
+from ._session import Session
+
+__all__ = ["Answer", "Client", "Command", "Item", "Session", "SluiceError", "connect"]

@@ -1,0 +1,205 @@
+"""The client, which joins the parts."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncGenerator, Callable, Mapping
+from contextlib import suppress
+from typing import Any, final
+
+from ._access import Access, Token
+from ._command import Delivery
+from ._errors import SluiceError, require
+from ._events import Event, decode, encode, is_command, new_event, new_id, source_of
+from ._follow import Follower, Item
+from ._inbox import Handler, Inbox
+from ._outbox import Outbox
+from ._publisher import publish
+from ._relay import Relay
+from ._session import Session, Sessions, check_type
+
+_HASTY_CLOSE_SECONDS = 5
+
+
+def connect(
+    url: str | None = None,
+    token: Token | None = None,
+    *,
+    agent: str = "client",
+    commands: Mapping[str, Handler] | None = None,
+    on_problem: Callable[[SluiceError], None] | None = None,
+    max_pending: int = 8 << 20,
+    timeout: float = 30,
+) -> Client:
+    """Returns a client, which opens its connections when it needs them.
+
+    url and token default to SLUICE_URL, AEP_TOKEN or AEP_TOKEN_FILE, and then to
+    the saved login. token is a token, an invitation, or a function that is called
+    for each connection and before an expiry.
+
+    commands has a handler for each type of command. A handler accepts a command
+    by returning, and rejects it by raising. on_problem gets the errors that no
+    call waits for; by default they are logged. max_pending bounds the bytes that
+    the relay has not confirmed. A call fails after timeout seconds without progress.
+    """
+    require(isinstance(agent, str) and agent, "agent must be a name")
+    require(max_pending > 0, "max_pending must be positive")
+    require(timeout > 0, "timeout must be positive")
+    for type, handler in (commands or {}).items():
+        require(is_command(type), f"{type} is not the type of a command")
+        require(callable(handler), f"the handler of {type} is not a function")
+
+    def report(error: SluiceError) -> None:
+        with suppress(Exception):
+            (on_problem or logging.getLogger("sluice_client").warning)(error)
+
+    relay = Relay(Access(url, token), agent, timeout, report)
+    return Client(relay, commands or {}, max_pending)
+
+
+@final
+class Client:
+    """A link to a relay, for one event loop. Get it from connect, and close it."""
+
+    def __init__(
+        self, relay: Relay, commands: Mapping[str, Handler], max_pending: int
+    ) -> None:
+        self._relay = relay
+        self._outbox = Outbox(relay, max_pending, self._start_publishing)
+        self._sessions = Sessions(relay, self._outbox)
+        self._inbox = Inbox(self._sessions, commands)
+        self._publisher: asyncio.Task[None] | None = None
+
+    async def __aenter__(self) -> Client:
+        return self
+
+    async def __aexit__(self, error_type: object, *_: object) -> None:
+        if error_type is None:
+            await self.close()
+        else:
+            await self._close_hastily()
+
+    def session(self, name: str | None = None, *, shared: bool = False) -> Session:
+        """Returns the open session of this name, or a new one.
+
+        In a fleet with owners, no other grant can publish into it unless it is shared.
+        """
+        self._relay.require_open()
+        name = name or f"{self._relay.agent}-{new_id()}"
+        require(isinstance(name, str), "a session's name must be a string")
+        return self._sessions.open(name, shared)
+
+    async def send(self, event: Mapping[str, Any] | str) -> None:
+        """Queues a finished event unchanged. Waits while the queue is full."""
+        self._relay.require_open()
+        if isinstance(event, str):
+            text = event.encode(errors="backslashreplace")
+        else:
+            text = encode(dict(event) if isinstance(event, Mapping) else event)
+        members = decode(text)
+        id = members.get("id")
+        require(isinstance(id, str) and id, "an event is a JSON object with an id")
+        check_type(members.get("type"))
+        await self._outbox.make_room(len(text))
+        self._sessions.note_finished(members)
+        self._outbox.add(members["id"], members["type"], text)
+
+    async def flush(self) -> None:
+        """Returns when the relay has confirmed all earlier events.
+
+        Raises the first refusal since the last flush. If the relay is unreachable,
+        the events stay queued.
+        """
+        self._relay.require_open()
+        await self._outbox.flush()
+
+    async def command(
+        self,
+        session: str,
+        type: str,
+        data: Mapping[str, Any] | None = None,
+        *,
+        question: Mapping[str, Any] | None = None,
+        id: str | None = None,
+        timeout: float = 10,
+        **attributes: str | int | bool,
+    ) -> dict[str, Any]:
+        """Sends a command, and returns the agent's control.accepted.
+
+        To answer a question, pass its event: the answer then counts only for that
+        text. After the error "unanswered", the command may have been applied.
+        """
+        relay = self._relay
+        relay.require_open()
+        require(isinstance(session, str) and session, "a command needs a session")
+        require(is_command(type), f"{type} is not the type of a command")
+        require(timeout > 0, "timeout must be positive")
+        origin = {"source": source_of(relay.agent), "agent": relay.agent}
+        event = new_event({**origin, "session": session}, type, data, attributes)
+        event["id"] = id or event["id"]
+        delivery = Delivery(relay, event, timeout)
+        if question is not None:
+            require(isinstance(question, Mapping), "question must be an event")
+            delivery.bind(question)
+        relay.require_token()
+        return await delivery.run()
+
+    def follow(
+        self,
+        filter: Mapping[str, Any] | None = None,
+        *,
+        cursor: str = "now",
+        delay: float | None = None,
+    ) -> AsyncGenerator[Item, None]:
+        """Yields events and gaps after a cursor, which may be "now" or "start".
+
+        It connects at the first item, and reads only as fast as the caller.
+        delay is how many seconds routine events may wait in the relay.
+        """
+        self._relay.require_open()
+        return Follower(self._relay, filter, cursor, delay).items()
+
+    async def close(self) -> None:
+        """Withdraws open questions, flushes, and disconnects even if that fails."""
+        await self._close(self._relay.timeout)
+
+    async def _close_hastily(self) -> None:
+        """Closes without delaying or hiding an exception that is under way."""
+        try:
+            await self._close(min(self._relay.timeout, _HASTY_CLOSE_SECONDS))
+        except SluiceError as error:
+            self._relay.report(error)
+
+    async def _close(self, patience: float) -> None:
+        sessions = self._sessions
+        if sessions.is_closing:
+            return
+        sessions.is_closing = True
+        try:
+            for name in list(sessions.asking):
+                for asking in sessions.questions(name):
+                    asking.dismiss(SluiceError("cancelled", "the client is closing"))
+            await self._inbox.close(patience)
+            await self._outbox.flush(patience)
+            while self._outbox:  # other tasks have emitted meanwhile
+                await self._outbox.flush(patience)
+        finally:
+            self._outbox.fail(SluiceError("usage", "the client is closed"))
+            if self._publisher:
+                self._publisher.cancel()
+            await self._relay.close()
+            if self._publisher:
+                await asyncio.wait([self._publisher])
+
+    def _start_publishing(self) -> None:
+        if self._publisher is None:
+            receive = self._inbox.receive
+            work = publish(self._relay, self._outbox, self._capabilities, receive)
+            self._publisher = asyncio.create_task(work)
+
+    def _capabilities(self) -> Event:
+        return {
+            "control": {"accepts": self._inbox.accepts},
+            "experimental": {"senders": True, "sessions": self._sessions.claims()},
+        }

@@ -1,0 +1,165 @@
+"""The events that the relay has not confirmed, and who waits for them (R2754)."""
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ._errors import Report, SluiceError, require
+from ._relay import Attempts, Relay
+from ._waiting import Signal
+
+_MAX_EVENT_BYTES = 1 << 20  # what every relay takes on a socket (R332)
+_MIN_EVENT_BYTES = 256  # stands for the cost of an entry
+_RESERVE_BYTES = 1 << 20  # for acknowledgements and the outcomes of questions
+
+
+@dataclass(eq=False, slots=True)
+class Entry:
+    """A queued event."""
+
+    number: int
+    id: str
+    type: str
+    text: bytes
+    queued: bool = True
+
+
+class Outbox:
+    """A bounded queue. The events in written precede those in unwritten."""
+
+    def __init__(self, relay: Relay, max_bytes: int, start: Callable[[], None]) -> None:
+        self.unwritten: deque[Entry] = deque()
+        self.written: deque[Entry] = deque()  # on the current connection
+        # Open questions, which each connection repeats, and whom to tell of a refusal.
+        self.held: dict[Entry, Report] = {}
+        self.attempts = Attempts(relay)
+        self.writable = Signal()  # the writer has something to do
+        self.waiting = 0  # callers that wait for a confirmation
+        self.failure: SluiceError | None = None  # final
+
+        self._relay = relay
+        self._max_bytes = max_bytes
+        self._start = start
+        self._bytes = 0
+        self._added = 0  # the number of the last entry
+        self._settled = 0  # entries up to this number are confirmed or refused
+        self._progress_at = 0.0
+        self._changed = Signal()
+        self._turn = asyncio.Lock()  # keeps the callers that wait for room in order
+        self._refusal: SluiceError | None = None  # the first since the last flush
+        self._refusals = 0
+
+    def __len__(self) -> int:
+        return len(self.written) + len(self.unwritten)
+
+    async def make_room(self, size: int) -> None:
+        """Returns when an event fits. Call add before the next await."""
+        limit = min(self._max_bytes, _MAX_EVENT_BYTES)
+        require(size <= limit, f"the event has {size} bytes, and the limit is {limit}")
+        room = max(self._max_bytes - max(size, _MIN_EVENT_BYTES), 0)
+        since = time.monotonic()
+        async with self._turn:
+            if self._added % 256 == 255:  # a loop of emits must not starve the socket
+                await asyncio.sleep(0)
+            fits = await self.until(lambda: self._bytes <= room, since)
+        self.check()
+        if not fits:
+            cause = self.attempts.unreachable()
+            raise SluiceError("full", f"{len(self)} events fill the queue; {cause}")
+
+    def has_reserve(self) -> bool:
+        return self._bytes < self._max_bytes + _RESERVE_BYTES
+
+    def add(self, id: str, type: str, text: bytes) -> Entry:
+        self._added += 1
+        entry = Entry(self._added, id, type, text)
+        self._bytes += max(len(text), _MIN_EVENT_BYTES)
+        self.unwritten.append(entry)
+        self._start()
+        self.writable.notify()
+        return entry
+
+    def release(self, entry: Entry) -> None:
+        """Stops repeating a question."""
+        del self.held[entry]
+        self._changed.notify()
+
+    def rewind(self) -> None:
+        """Makes the events that were written, but not confirmed, due again."""
+        self.unwritten.extendleft(reversed(self.written))
+        self.written.clear()
+
+    def repeat_questions(self) -> None:
+        """Puts the open questions first, because the relay may have lost them."""
+        for entry in reversed(self.held):
+            if not entry.queued:
+                entry.queued = True
+                self._bytes += max(len(entry.text), _MIN_EVENT_BYTES)
+                self.unwritten.appendleft(entry)
+
+    def settle(self) -> Entry:
+        """Removes the oldest written event."""
+        entry = self.written.popleft()
+        entry.queued = False
+        self._bytes -= max(len(entry.text), _MIN_EVENT_BYTES)
+        self._settled = max(self._settled, entry.number)
+        self._progress_at = time.monotonic()
+        self._changed.notify()
+        return entry
+
+    def refused(self, error: SluiceError, entry: Entry | None = None) -> None:
+        self._refusal = self._refusal or error
+        self._refusals += 1
+        self._relay.report(error)
+        if entry is not None and entry in self.held:
+            self.held[entry](error)
+
+    def fail(self, error: SluiceError) -> None:
+        """Fails all waiting and later calls."""
+        self.failure = self.failure or error
+        for tell in list(self.held.values()):
+            tell(error)
+        self._changed.notify()
+
+    def check(self) -> None:
+        if self.failure:
+            # Raising one object again and again would grow its traceback.
+            raise SluiceError(*self.failure.args)
+
+    async def until(
+        self, done: Callable[[], bool], since: float, patience: float | None = None
+    ) -> bool:
+        """Waits for done, and gives up if the relay confirms nothing for too long."""
+        patience = patience or self._relay.timeout
+        while not done():
+            self.check()
+            left = max(since, self._progress_at) + patience - time.monotonic()
+            if left <= 0:
+                return False
+            self.waiting += 1
+            self.writable.notify()
+            try:
+                await self._changed.wait(left)
+            finally:
+                self.waiting -= 1
+        return True
+
+    async def flush(self, patience: float | None = None) -> None:
+        since = time.monotonic()
+        async with self._turn:  # includes the events that wait for room
+            last = self._added
+        try:
+            if not await self.until(lambda: self._settled >= last, since, patience):
+                raise self.attempts.unreachable()
+            self.check()
+        except SluiceError as error:
+            message = f"{error}; {len(self)} events are not confirmed"
+            raise SluiceError(error.kind, message, error.reason) from None
+        refusal, others = self._refusal, self._refusals - 1
+        self._refusal = None
+        self._refusals = 0
+        if refusal:
+            more = f" (and {others} more)" if others else ""
+            raise SluiceError("refused", f"{refusal}{more}", refusal.reason)

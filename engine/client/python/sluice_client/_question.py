@@ -1,0 +1,152 @@
+"""What a question says, and which answers it takes (R2760, R2761). No I/O."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ._errors import require
+from ._events import Event, child, decode, digest, encode, string, timestamp
+
+_LEVELS = ("none", "metadata", "redacted", "full")
+_MAX_OPTIONS = 16
+_MAX_DIGESTS = 64
+_MAX_ANSWER_BYTES = 512 << 10  # the outcome repeats it, and must fit in an event
+
+
+@dataclass(frozen=True)
+class Answer:
+    """A person's answer. by is the grant that the relay has named as its sender.
+
+    allowed is true for the option "allow". What is absent is "".
+    """
+
+    allowed: bool
+    option: str
+    text: str
+    by: str
+
+    def __bool__(self) -> bool:
+        """Keeps "if session.ask(...)" from taking a denial for a yes."""
+        return self.allowed
+
+
+class Rejection(Exception):
+    """Why a command gets control.rejected. cause is the attribute sluicereason."""
+
+    def __init__(self, reason: str, detail: str, cause: str = "") -> None:
+        super().__init__(detail)
+        self.reason = reason
+        self.cause = cause
+
+
+def _are_names(names: Sequence[str]) -> bool:
+    return not isinstance(names, str) and all(isinstance(n, str) and n for n in names)
+
+
+class Question:
+    """A question as its asker has worded it."""
+
+    def __init__(
+        self,
+        agent: str,
+        prompt: str,
+        *,
+        options: Sequence[str],
+        text: bool,
+        people: Sequence[str],
+        capture: str,
+        timeout: float,
+    ) -> None:
+        require(isinstance(prompt, str) and prompt.strip(), "the prompt is empty")
+        require(not (options and text), "a question takes options or text, not both")
+        require(_are_names(options), "options must be a list of non-empty strings")
+        require(len(set(options)) == len(options), "an option is given twice")
+        require(len(options) <= _MAX_OPTIONS, f"more than {_MAX_OPTIONS} options")
+        require(_are_names(people), "from_ must be a list of names")
+        require("*" not in "".join(people), "from_ takes names, not patterns")
+        require(capture in _LEVELS[1:], "capture must be metadata, redacted or full")
+        require(0 < timeout < 1e9, "timeout must be a positive, finite time")
+        self.capture = capture
+        self._people = tuple(people)
+        self._kind = "input" if options or text else "permission"
+        self._labels = {option: option for option in options}
+        if self._kind == "permission":
+            self._labels = {"allow": "Allow", "deny": "Deny"}
+
+        self.data: Event = {"kind": self._kind, "prompt": prompt}
+        # What a reader gets whose ceiling hides the text (R249, R250).
+        lowered: Event = {"prompt": f"{agent} requests {self._kind}"}
+        if labels := self._labels.items():
+            self.data["options"] = [{"id": id, "label": label} for id, label in labels]
+            lowered["options"] = [{"id": id, "label": id} for id, _ in labels]
+        self.data["respond_via"] = ["control"]
+        self.data["expires_at"] = timestamp(timeout + 1, "seconds")  # not too early
+        self._digest = digest(decode(encode(self.data)))
+        self._lowered_digest = digest(decode(encode({**self.data, **lowered})))
+
+    def check_sender(self, by: str) -> None:
+        if self._people and by not in self._people:
+            detail = f"the question is only for {' or '.join(self._people)}"
+            raise Rejection("unauthorized", detail, "not-asked")
+
+    def answer_in(self, command: Event, by: str) -> Answer | None:
+        """Returns the answer, or None for a denial that was not offered.
+
+        Raises Rejection if the command is not a valid answer to this very text.
+        """
+        data = child(command, "data")
+        answer = child(data, "answer")
+        _check_spelling(command, "data")
+        _check_spelling(data, "answer", "sluicedigests", "sluiceceiling")
+        _check_spelling(answer, "option", "text", "values")
+        if not all(isinstance(answer.get(n, ""), str) for n in ("option", "text")):
+            raise Rejection("invalid", "option and text must be strings")
+        option = string(answer, "option")
+        text = string(answer, "text").strip()
+        has_values = answer.get("values") not in (None, {})
+        # A forged text must not keep a person from refusing (R2541).
+        if option != "deny" or has_values:
+            self._check_digests(data)
+        if has_values:
+            raise Rejection("invalid", "the question is not a form")
+        if len(encode(text)) > _MAX_ANSWER_BYTES:
+            raise Rejection("invalid", "the text is longer than 512 KiB")
+
+        if not option:
+            option, text = self._option_for(text)
+        takes_text = not self._labels
+        if option in self._labels or (takes_text and text and not option):
+            return Answer(option == "allow", option, text, by)
+        if option == "deny":  # in a conflict, readers offer nothing else (R2506)
+            return None
+        wanted = "text" if takes_text else "one of the question's options"
+        raise Rejection("invalid", f"answer with {wanted}")
+
+    def _option_for(self, text: str) -> tuple[str, str]:
+        """Returns the option that a text stands for, and the text that remains."""
+        if text in self._labels:
+            return text, ""
+        for option in self._labels:
+            if option.lower() == text.lower():
+                return option, ""
+        return ("deny" if text and self._kind == "permission" else ""), text
+
+    def _check_digests(self, data: Event) -> None:
+        ceiling = data.get("sluiceceiling", "none")
+        if ceiling not in _LEVELS:
+            raise Rejection("invalid", "data.sluiceceiling is not a capture level")
+        valid = [self._digest]
+        # Whoever could read the text must have seen it, not a blank repeat (R2540).
+        if _LEVELS.index(ceiling) < _LEVELS.index(self.capture):
+            valid.append(self._lowered_digest)
+        digests = data.get("sluicedigests", valid)
+        is_list = isinstance(digests, list) and 0 < len(digests) <= _MAX_DIGESTS
+        if not is_list or any(given not in valid for given in digests):
+            detail = "the answer is for another text than the question's"
+            raise Rejection("invalid", detail, "question-differs")
+
+
+def _check_spelling(members: Event, *known: str) -> None:
+    names = [name.casefold() for name in members]
+    for name in known:
+        if names.count(name) > 1:
+            raise Rejection("invalid", f"{name} is given in two spellings")

@@ -1,0 +1,276 @@
+"""The client for programs without an event loop. Any thread may call it.
+
+    with connect(agent="deployer") as sluice:
+        answer = sluice.session("deploy-1").ask("Deploy to production?")
+
+It runs the client of sluice_client, which describes each call, on a thread of
+its own. Handlers and a token function run on further threads, and may block.
+on_problem must neither block nor call the client.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import contextvars
+import inspect
+import threading
+import weakref
+from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from concurrent.futures import CancelledError, Future
+from contextlib import suppress
+from functools import partial
+from typing import Any, TypeVar, final
+
+import sluice_client as _async
+
+from ._errors import SluiceError, require
+from ._follow import Item
+from ._inbox import BaseCommand
+from ._question import Answer
+
+__all__ = ["Client", "Command", "Session", "connect"]
+
+_T = TypeVar("_T")
+
+
+def connect(
+    url: str | None = None,
+    token: str | Callable[[], str] | None = None,
+    *,
+    agent: str = "client",
+    commands: Mapping[str, Callable[[Command], object]] | None = None,
+    on_problem: Callable[[SluiceError], None] | None = None,
+    max_pending: int = 8 << 20,
+    timeout: float = 30,
+) -> Client:
+    """Returns a client, which opens its connections when it needs them."""
+    handlers = dict(commands or {})
+    for type, handler in handlers.items():
+        # Nobody would await it, and its command would be accepted all the same.
+        is_plain = callable(handler) and not inspect.iscoroutinefunction(handler)
+        require(is_plain, f"the handler of {type} must be a plain function")
+
+    async def handle(command: _async.Command) -> None:
+        ours = Command(command.event, command.by, client._wrap(command.session))
+        await _on_thread(partial(handlers[command.event["type"]], ours))
+
+    inner = _async.connect(
+        url,
+        partial(_on_thread, token) if callable(token) else token,
+        agent=agent,
+        commands=dict.fromkeys(handlers, handle),
+        on_problem=on_problem,
+        max_pending=max_pending,
+        timeout=timeout,
+    )
+    client = Client(inner)
+    return client
+
+
+async def _on_thread(function: Callable[[], _T]) -> _T:
+    """Is like asyncio.to_thread, but cannot keep the process alive."""
+    result: Future[_T] = Future()
+
+    def run() -> None:
+        if result.set_running_or_notify_cancel():
+            try:
+                result.set_result(function())
+            except Exception as error:
+                result.set_exception(error)
+            except BaseException as error:  # SystemExit would end the event loop
+                result.set_exception(RuntimeError(repr(error)))
+
+    context = contextvars.copy_context()
+    threading.Thread(target=context.run, args=[run], daemon=True).start()
+    return await asyncio.wrap_future(result)
+
+
+class _Loop:
+    """An event loop on a thread of its own."""
+
+    def __init__(self) -> None:
+        self.is_stopped = False
+        self._lock = threading.RLock()  # no work arrives after the stop
+        started: Future[asyncio.AbstractEventLoop] = Future()
+        self._stop = asyncio.Event()
+
+        async def serve() -> None:
+            started.set_result(asyncio.get_running_loop())
+            await self._stop.wait()
+
+        self._thread = threading.Thread(
+            target=asyncio.run, args=[serve()], name="sluice_client", daemon=True
+        )
+        self._thread.start()
+        self._loop = started.result()
+
+    def start(self, work: Callable[[], Awaitable[_T]]) -> Future[_T]:
+        async def run() -> _T:
+            return await work()
+
+        with self._lock:
+            require(not self.is_stopped, "the client is closed")
+            return asyncio.run_coroutine_threadsafe(run(), self._loop)
+
+    def call(self, work: Callable[[], Awaitable[_T]]) -> _T:
+        elsewhere = threading.current_thread() is not self._thread
+        require(elsewhere, "on_problem cannot call the client")
+        result = self.start(work)
+        try:
+            return result.result()
+        except CancelledError:
+            raise SluiceError("usage", "the client is closed") from None
+        finally:
+            result.cancel()  # after KeyboardInterrupt, this withdraws a question
+
+    def stop(self) -> None:
+        with self._lock:
+            self.is_stopped = True
+            self._loop.call_soon_threadsafe(self._stop.set)
+        self._thread.join(1)  # a name lookup cannot be interrupted
+
+
+class Session:
+    """Publishes the events of one session. Get it from Client.session."""
+
+    def __init__(self, loop: _Loop, inner: _async.Session) -> None:
+        self._loop = loop
+        self._inner = inner
+
+    @property
+    def name(self) -> str:
+        return self._inner.name
+
+    def emit(
+        self,
+        type: str,
+        data: Mapping[str, Any] | None = None,
+        **attributes: str | int | bool,
+    ) -> str:
+        """Queues an event and returns its id. Blocks while the queue is full."""
+        return self._loop.call(lambda: self._inner.emit(type, data, **attributes))
+
+    def ask(
+        self,
+        prompt: str,
+        *,
+        options: Sequence[str] = (),
+        text: bool = False,
+        from_: Sequence[str] = (),
+        capture: str = "full",
+        timeout: float = 3600,
+    ) -> Answer:
+        """Asks a person. KeyboardInterrupt withdraws the question."""
+        return self._loop.call(
+            lambda: self._inner.ask(
+                prompt,
+                options=options,
+                text=text,
+                from_=from_,
+                capture=capture,
+                timeout=timeout,
+            )
+        )
+
+
+class Command(BaseCommand[Session]):
+    """A command's event, the grant that sent it or "", and its target session."""
+
+
+@final
+class Client:
+    """A link to a relay. Get it from connect, and close it."""
+
+    def __init__(self, inner: _async.Client) -> None:
+        self._inner = inner
+        self._loop = _Loop()
+        self._closing = threading.Lock()  # taken for good by the first close
+        self._sessions: weakref.WeakValueDictionary[_async.Session, Session]
+        self._sessions = weakref.WeakValueDictionary()
+        atexit.register(self._close_hastily)
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, error_type: object, *_: object) -> None:
+        if error_type is None:
+            self.close()
+        else:
+            self._close_hastily()
+
+    def session(self, name: str | None = None, *, shared: bool = False) -> Session:
+        """Returns the open session of this name, or a new one."""
+
+        async def find() -> Session:
+            return self._wrap(self._inner.session(name, shared=shared))
+
+        return self._loop.call(find)
+
+    def send(self, event: Mapping[str, Any] | str) -> None:
+        """Queues a finished event unchanged, as the sink of another emitter."""
+        self._loop.call(lambda: self._inner.send(event))
+
+    def flush(self) -> None:
+        """Returns when the relay has confirmed all earlier events."""
+        self._loop.call(self._inner.flush)
+
+    def command(
+        self,
+        session: str,
+        type: str,
+        data: Mapping[str, Any] | None = None,
+        *,
+        question: Mapping[str, Any] | None = None,
+        id: str | None = None,
+        timeout: float = 10,
+        **attributes: str | int | bool,
+    ) -> dict[str, Any]:
+        """Sends a command, and returns the agent's control.accepted."""
+        send = partial(self._inner.command, session, type, data)
+        return self._loop.call(
+            lambda: send(question=question, id=id, timeout=timeout, **attributes)
+        )
+
+    def follow(
+        self,
+        filter: Mapping[str, Any] | None = None,
+        *,
+        cursor: str = "now",
+        delay: float | None = None,
+    ) -> Generator[Item, None, None]:
+        """Yields events and gaps after a cursor, which may be "now" or "start"."""
+        items = self._inner.follow(filter, cursor=cursor, delay=delay)
+
+        def read() -> Generator[Item, None, None]:
+            try:
+                while item := self._loop.call(lambda: anext(items, None)):
+                    yield item
+            except SluiceError:
+                if not self._loop.is_stopped:
+                    raise
+            finally:
+                # The garbage collector may run this on any thread: do not wait.
+                with suppress(SluiceError):
+                    self._loop.start(items.aclose)
+
+        return read()
+
+    def close(self) -> None:
+        """Withdraws open questions, flushes, and disconnects even if that fails."""
+        self._close(self._inner.close)
+
+    def _close_hastily(self) -> None:
+        self._close(self._inner._close_hastily)
+
+    def _close(self, close: Callable[[], Awaitable[None]]) -> None:
+        if not self._closing.acquire(blocking=False):
+            return
+        atexit.unregister(self._close_hastily)
+        try:
+            self._loop.call(close)
+        finally:
+            self._loop.stop()
+
+    def _wrap(self, inner: _async.Session) -> Session:
+        return self._sessions.setdefault(inner, Session(self._loop, inner))
