@@ -1,0 +1,225 @@
+"""Drives the Python client for the suite. Usage: python driver.py asyncio|blocking
+
+Each line of input is a request, which runs concurrently and gets one line of output.
+"""
+
+import asyncio
+import json
+import os
+import sys
+import threading
+import time
+from collections.abc import AsyncGenerator, Generator, Iterator
+from contextlib import contextmanager
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+import sluice_client
+from sluice_client import Answer, Item, SluiceError, blocking
+
+Request = dict[str, Any]
+
+output = threading.Lock()
+
+
+def write(**members: object) -> None:
+    with output:
+        print(json.dumps(members, separators=(",", ":")), flush=True)
+
+
+def describe(error: BaseException) -> dict[str, Any]:
+    if isinstance(error, SluiceError):
+        return {"kind": error.kind, "reason": error.reason, "message": str(error)}
+    kind = "cancelled" if isinstance(error, asyncio.CancelledError) else "other"
+    return {"kind": kind, "reason": "", "message": repr(error)}
+
+
+@contextmanager
+def replying(request: Request) -> Iterator[None]:
+    """Writes a request's error, with the number of events that it has emitted."""
+    try:
+        yield
+    except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001
+        write(n=request["n"], error={**describe(error), "done": request.get("done", 0)})
+
+
+def options(request: Request, *names: str) -> dict[str, Any]:
+    """Returns those of a request's members that it has, as keyword arguments."""
+    found = {name: request[name] for name in names if request.get(name) is not None}
+    for name in found.keys() & {"timeout", "delay"}:
+        found[name] /= 1000
+    if "from" in found:
+        found["from_"] = found.pop("from")
+    return found | (request.get("attributes") or {})
+
+
+def connect_options(request: Request, handler: object) -> dict[str, Any]:
+    found = options(request, "url", "token", "agent", "max_pending", "timeout")
+    if path := request.get("token_from"):
+        found["token"] = lambda: Path(path).read_text().strip()
+    found["commands"] = dict.fromkeys(request.get("commands") or (), handler)
+    found["on_problem"] = lambda error: write(problem=describe(error))
+    return found
+
+
+def ask_options(request: Request) -> dict[str, Any]:
+    return options(request, "options", "text", "from", "capture", "timeout")
+
+
+def command_options(request: Request) -> dict[str, Any]:
+    return options(request, "session", "type", "data", "question", "id", "timeout")
+
+
+def payloads(request: Request) -> Iterator[Any]:
+    """Yields the data of each event to emit, and counts those that are done."""
+    if "count" not in request:
+        yield request.get("data")
+    for k in range(request.get("count", 0)):
+        request["done"] = k
+        yield {**(request.get("data") or {}), "i": request.get("first", 0) + k}
+
+
+def announce(command: sluice_client.Command | blocking.Command) -> dict[str, Any]:
+    """Reports the start of a handler, and returns the command's data."""
+    name = command.session.name
+    write(handled={"event": command.event, "by": command.by, "session": name})
+    return command.event.get("data") or {}
+
+
+def plain(value: Answer | Item) -> dict[str, Any]:
+    return {name: member for name, member in vars(value).items() if member is not None}
+
+
+class AsyncDriver:
+    client: sluice_client.Client
+
+    def __init__(self) -> None:
+        self.items: AsyncGenerator[Item, None] | None = None
+        self.tasks: dict[int, asyncio.Task[Any] | None] = {}
+        self.loop = asyncio.new_event_loop()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+
+    def start(self, request: Request) -> None:
+        asyncio.run_coroutine_threadsafe(self.serve(request), self.loop)
+
+    async def serve(self, request: Request) -> None:
+        self.tasks[request["n"]] = asyncio.current_task()
+        with replying(request):
+            write(n=request["n"], result=await self.run(request))
+        del self.tasks[request["n"]]
+
+    async def handle(self, command: sluice_client.Command) -> None:
+        data = announce(command)
+        await asyncio.sleep(data.get("sleep", 0) / 1000)
+        if "fail" in data:
+            raise RuntimeError(data["fail"])
+        if "emit" in data:
+            await command.session.emit(data["emit"])
+
+    def session(self, request: Request) -> sluice_client.Session:
+        shared = request.get("shared", False)
+        return self.client.session(request.get("session"), shared=shared)
+
+    async def run(self, request: Request) -> object:
+        match request["op"]:
+            case "connect":
+                given = connect_options(request, self.handle)
+                self.client = sluice_client.connect(**given)
+            case "emit":
+                session, id = self.session(request), None
+                for data in payloads(request):
+                    id = await session.emit(request["type"], data, **options(request))
+                return id
+            case "send":
+                await self.client.send(request["event"])
+            case "flush":
+                await self.client.flush()
+            case "close":
+                await self.client.close()
+            case "ask":
+                ask = self.session(request).ask
+                return plain(await ask(request["prompt"], **ask_options(request)))
+            case "abort":
+                if task := self.tasks.get(request["target"]):
+                    task.cancel()
+            case "command":
+                return await self.client.command(**command_options(request))
+            case "follow":
+                if self.items:
+                    await self.items.aclose()
+                given = options(request, "filter", "cursor", "delay")
+                self.items = self.client.follow(**given)
+            case "next" if self.items:
+                taken = []
+                async for item in self.items:
+                    taken.append(plain(item))
+                    if len(taken) == request.get("count", 1):
+                        break
+                return taken
+            case op:
+                raise ValueError(f"cannot {op}")
+        return None
+
+
+class BlockingDriver:
+    client: blocking.Client
+
+    def __init__(self) -> None:
+        self.items: Generator[Item, None, None] | None = None
+
+    def start(self, request: Request) -> None:
+        threading.Thread(target=self.serve, args=[request], daemon=True).start()
+
+    def serve(self, request: Request) -> None:
+        with replying(request):
+            write(n=request["n"], result=self.run(request))
+
+    def handle(self, command: blocking.Command) -> None:
+        data = announce(command)
+        time.sleep(data.get("sleep", 0) / 1000)
+        if "fail" in data:
+            raise RuntimeError(data["fail"])
+        if "emit" in data:
+            command.session.emit(data["emit"])
+
+    def session(self, request: Request) -> blocking.Session:
+        shared = request.get("shared", False)
+        return self.client.session(request.get("session"), shared=shared)
+
+    def run(self, request: Request) -> object:
+        match request["op"]:
+            case "connect":
+                self.client = blocking.connect(**connect_options(request, self.handle))
+            case "emit":
+                session, id = self.session(request), None
+                for data in payloads(request):
+                    id = session.emit(request["type"], data, **options(request))
+                return id
+            case "send":
+                self.client.send(request["event"])
+            case "flush":
+                self.client.flush()
+            case "close":
+                self.client.close()
+            case "ask":
+                ask = self.session(request).ask
+                return plain(ask(request["prompt"], **ask_options(request)))
+            case "command":
+                return self.client.command(**command_options(request))
+            case "follow":
+                if self.items:
+                    self.items.close()
+                given = options(request, "filter", "cursor", "delay")
+                self.items = self.client.follow(**given)
+            case "next" if self.items:
+                return list(map(plain, islice(self.items, request.get("count", 1))))
+            case op:
+                raise ValueError(f"cannot {op}")
+        return None
+
+
+driver = AsyncDriver() if sys.argv[1] == "asyncio" else BlockingDriver()
+for line in sys.stdin.buffer:
+    driver.start(json.loads(line))
+os._exit(0)  # like a crash: the blocking client would close itself at exit
