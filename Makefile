@@ -282,11 +282,13 @@ check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go
 check-js: ## lint the JavaScript and check its types (needs Node, npm)
 	.ci/check-js
 
+PYTHON_CODE := engine/client/python internal/test/clients/drivers/driver.py docs/examples .ci/packaging/wheel
+
 .PHONY: check-py
-check-py: ## lint the Python examples and check their types (needs Python or micromamba)
-	.ci/python ruff check --no-cache --target-version py310 docs/examples
-	.ci/python ruff format --no-cache --check --target-version py310 docs/examples
-	.ci/python mypy --strict --python-version 3.10 --cache-dir /dev/null docs/examples
+check-py: ## lint the Python client and examples and check their types (needs Python or micromamba)
+	.ci/python ruff check --no-cache --target-version py310 $(PYTHON_CODE)
+	.ci/python ruff format --no-cache --check --target-version py310 $(PYTHON_CODE)
+	.ci/python mypy --strict --python-version 3.10 --cache-dir /dev/null $(PYTHON_CODE)
 
 .PHONY: fmt
 fmt: ## format all Go files
