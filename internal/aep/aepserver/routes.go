@@ -63,6 +63,7 @@ func init() {
 		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},
 		"/devices/test":    {methods: methods{"POST": (*Surface).devices}},
 		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},
+		"/client.mjs":      {cors: true, public: true, methods: methods{"GET": (*Surface).serveClient}},
 		// serveExport takes all methods, and words its refusals as OTLP does.
 		"/v1/logs": {}, "/v1/traces": {}, "/v1/metrics": {},
 	}

@@ -70,7 +70,7 @@ func TestProxySpreadsOnlyAEPOverNodes(t *testing.T) {
 	f, nodes := startNodes(t)
 	for path, want := range map[string]int{
 		"/events": 200, "/connections": 200, "/sessions": 200, "/sessions/events": 400, "/.well-known/aep": 200, "/socket": 426,
-		"/usage": 200, "/openapi.json": 200, "/board/main.mjs": 200, "/v1/traces": 405,
+		"/usage": 200, "/openapi.json": 200, "/client.mjs": 200, "/board/main.mjs": 200, "/v1/traces": 405,
 		"/health": 200, "/xrpc/_health": 200, "/aep": 426,
 	} {
 		if r := request(t, f.front, "GET", path, tokenHeader); r.Status != want {

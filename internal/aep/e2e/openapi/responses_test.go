@@ -195,7 +195,7 @@ func (c checker) status() {
 	for _, path := range []string{"/healthz", "/readyz", "/openapi.json", "/about"} {
 		anyone.want(200, call("GET "+path))
 	}
-	for _, path := range []string{"/", boardFile} {
+	for _, path := range []string{"/", boardFile, "/client.mjs"} {
 		page := call("GET "+path, "Accept: text/html")
 		anyone.want(304, page.with("", "If-None-Match: "+anyone.want(200, page).Header.Get("ETag")))
 	}

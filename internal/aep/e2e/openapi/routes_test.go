@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/engine/client/js"
 	"github.com/sluice-relay/sluice/internal/aep"
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/relay/config"
@@ -45,6 +46,20 @@ func TestR1350AnyPageReadsTheDocument(t *testing.T) {
 		r := f.Do(t, "GET", f.Request("GET", "/openapi.json", "Origin: https://editor.example"))
 		if r.Status != 200 || r.Header.Get("Access-Control-Allow-Origin") != "*" {
 			t.Errorf("%v: %s", env, r.Head)
+		}
+	}
+}
+
+func TestR2770AnyPageImportsTheClient(t *testing.T) {
+	for _, env := range []map[string]string{{"SLUICE_BOARD": "off"}, {"AEP_TOKEN": "secret"}} {
+		f := fixture.Start(t, env)
+		r := f.Do(t, "GET", f.Request("GET", "/client.mjs", "Origin: https://dashboard.example"))
+		if r.Status != 200 || string(r.Body) != js.Module() || r.Header.Get("Access-Control-Allow-Origin") != "*" {
+			t.Errorf("%v: %s", env, r.Head)
+		}
+		etag := r.Header.Get("ETag")
+		for held, status := range map[string]int{etag: 304, "W/" + etag: 304, `"old"`: 200} {
+			fixture.WantStatusText(t, held, f.Do(t, "GET", f.Request("GET", "/client.mjs", "If-None-Match: "+held)), status, "")
 		}
 	}
 }
