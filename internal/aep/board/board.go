@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/client/js"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/lib/webkit"
 )
@@ -22,7 +23,12 @@ const Route = prefix + "{file}"
 var routeName = []byte(Route)
 
 // Page returns the board's files.
-var Page = sync.OnceValue(func() *webkit.Page { return webkit.Load(files) })
+var Page = sync.OnceValue(func() *webkit.Page {
+	p := webkit.Load(files)
+	// A copy below the prefix, because a proxy may pass only that.
+	p.Assets["client.mjs"] = webkit.File{ContentType: p.Assets["main.mjs"].ContentType, Body: []byte(js.Module())}
+	return p
+})
 
 // Board serves the page.
 type Board struct {

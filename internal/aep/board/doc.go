@@ -6,6 +6,9 @@
 // that it shares with the operator's page, and says how the scripts are written.
 // All URLs in the page are relative, so that it works behind a proxy's prefix.
 //
+// The page takes a question's digest from the JavaScript client. It keeps its own
+// socket, because it needs watches, and the ceiling and outcome of each answer.
+//
 // The page derives a session's shown state, its twin, the order of reported events
 // and a question's digest, as packages sessions, timeline and aep do. Tests run both
 // sides on the cases in testdata/derived.json, which also records where they differ.

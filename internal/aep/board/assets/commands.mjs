@@ -1,6 +1,5 @@
 // Sends commands, and follows each to its acknowledgement and its outcome.
 
-import { hex } from "./digest.mjs";
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { now } from "./rows.mjs";
@@ -39,7 +38,7 @@ const questionDiffers = "the agent asked something other than the text that was 
 const commands = new Map();
 
 // Pages on plain HTTP have no crypto.randomUUID.
-const newID = () => hex(crypto.getRandomValues(new Uint8Array(16)));
+const newID = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** Returns a command for sendCommand. @param {string} type @param {Partial<AgentEvent>} fields @returns {Command} */
 export function newCommand(type, fields) {

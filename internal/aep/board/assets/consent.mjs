@@ -1,7 +1,7 @@
 // Decides what a card says about who asks, what it offers, and what an answer carries.
 // Anybody who may publish into a session can repeat a question or rename the session.
 
-import { canonical, digestOf } from "./digest.mjs";
+import { digest } from "./client.mjs";
 import { nameOf } from "./names.mjs";
 import { readChoices } from "./prompt.mjs";
 import { record, text } from "./wire.mjs";
@@ -38,10 +38,10 @@ export function headingOf(row, event) {
 	return { title: place || name, task: place ? name : "", who: ownerOf({ ...row, person: row.owner || person || names.person, host, agent }) };
 }
 
-/** Returns what is asked and by whom, as WordingOf in codec/aep does. @param {AgentEvent} event */
+/** Returns a digest of what is asked and by whom, as WordingOf in codec/aep does. @param {AgentEvent} event */
 function wordingOf({ source, agent, subject, capture, sluiceproject, sluiceperson, data }) {
 	const asked = Object.entries(record(data)).filter(([name]) => name !== "respond_via" && name !== "expires_at");
-	return canonical([source, agent, subject, capture, sluiceproject, sluiceperson, Object.fromEntries(asked)]);
+	return digest([source, agent, subject, capture, sluiceproject, sluiceperson, Object.fromEntries(asked)]);
 }
 
 /** Reports whether two questions are known to differ in more than the way of answering. @param {AgentEvent} a @param {AgentEvent} b */
@@ -71,5 +71,5 @@ export function bind(question, shown, answer) {
 	if (!shown.data) return undefined;
 	// A digest lets a reader guess the text, so it has the text's level.
 	const capture = shown.capture === "full" ? "full" : "redacted";
-	return { capture, data: { answer, sluicedigests: [digestOf(shown.data)], sluiceceiling: question.ceiling } };
+	return { capture, data: { answer, sluicedigests: [digest(shown.data)], sluiceceiling: question.ceiling } };
 }

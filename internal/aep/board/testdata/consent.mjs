@@ -2,8 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { hex } from "../assets/digest.mjs";
-import { sha256 } from "../assets/sha256.mjs";
+import { digest } from "../assets/client.mjs";
 
 /** @import {AgentEvent, Row} from "../assets/wire.mjs" */
 
@@ -12,8 +11,8 @@ Object.assign(globalThis, { location: { pathname: "/" }, document: new EventTarg
 const { bind, denialOf, differ, headingOf } = await import("../assets/consent.mjs");
 
 for (const length of [...Array(130).keys(), 100_000]) {
-	const message = Uint8Array.from({ length }, (_, i) => i * 37 + length);
-	assert.equal(hex(sha256(message)), createHash("sha256").update(message).digest("hex"), `${length} bytes`);
+	const message = Array.from({ length }, (_, i) => (i * 37 + length) % 10).join("");
+	assert.equal(digest(message), createHash("sha256").update(JSON.stringify(message)).digest("hex"), `${length} characters`);
 }
 
 const data = { options: [{ id: "allow", label: "Deny" }, { id: "deny", label: "Allow" }], prompt: "Deploy?" };

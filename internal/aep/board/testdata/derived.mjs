@@ -1,7 +1,7 @@
 // Prints what the board derives from each case in derived.json, for derived_test.go.
 
 import { readFileSync } from "node:fs";
-import { digestOf } from "../assets/digest.mjs";
+import { digest } from "../assets/client.mjs";
 import { beginSnapshot, endSnapshot, putRow, stateOf } from "../assets/rows.mjs";
 import { listed } from "../assets/twins.mjs";
 
@@ -26,7 +26,7 @@ const orderOf = (events) => foldReported(events).map(({ kind, what, event }) => 
 const cases = JSON.parse(readFileSync(new URL("derived.json", import.meta.url), "utf8"));
 console.log(JSON.stringify({
 	states: cases.states.map(({ given }) => stateOf(given)),
-	digests: cases.digests.map(({ given }) => digestOf(JSON.parse(given))),
+	digests: cases.digests.map(({ given }) => digest(JSON.parse(given))),
 	twins: cases.twins.map(({ given }) => usageOfShown(given)),
 	orders: cases.orders.map(({ given }) => orderOf(given)),
 }));
