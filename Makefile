@@ -125,7 +125,7 @@ $(NFPM):
 		github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 
 .PHONY: dist
-dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs GNU tar; zip for Windows)
+dist: $(NFPM) ## build archives, .deb, .rpm, container root and the clients' packages in dist/ (needs GNU tar; zip for Windows)
 	@GO='$(GO)' PGO='$(PGO)' VERSION='$(VERSION)' STAMP='$(STAMP)' PLATFORMS='$(PLATFORMS)' \
 		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' .ci/packaging/dist
 
