@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -54,7 +53,7 @@ func TestExampleAdaptersRetryAndReadersResume(t *testing.T) {
 			if want := slices.Repeat(adapterTypes, 2); !slices.Equal(got, want) {
 				t.Errorf("got %v, want %v", got, want)
 			}
-			r.StartScript("AEP_TOKEN=wrong "+adapter+" s", "refused: 401")
+			r.StartScript("AEP_TOKEN=wrong "+adapter+" s", "401")
 		})
 	}
 }
@@ -62,41 +61,29 @@ func TestExampleAdaptersRetryAndReadersResume(t *testing.T) {
 func TestExampleAgentIsCancelled(t *testing.T) {
 	r := programRunner(t, "AEP_TOKEN=secret")
 	r.Serve("sluice serve")
-	r.StartScript("node agent.mjs s", "ready for commands")
-	r.RunScript("sluice control cancel --session s --run r1 --wait")
-	r.Await("accepted\nrun.cancelled", r.Last)
+	output := r.StartScript("node agent.mjs s && echo exited", "ready for commands")
+	r.RunScript("sluice control cancel --session s --scope session")
+	r.Await("accepted\nthe question was withdrawn\nexited", r.Last, output)
 }
 
-func TestManualClientsAgentsReconnect(t *testing.T) {
-	for language, script := range map[string]string{"JavaScript": "node agent.mjs s", "Python": "python3 agent.py s"} {
-		t.Run(language, func(t *testing.T) {
-			if language == "Python" && exec.Command("python3", "-c", "import websockets").Run() != nil {
-				t.Skip("this test needs Python with websockets: run make test-clients")
-			}
-			r := programRunner(t, "AEP_TOKEN=secret")
-			output := r.StartScript(script, "disconnected")
-			for i, step := range []struct{ command, want string }{
-				{"! node answer.mjs s maybe", "control.rejected invalid"},
-				{"node answer.mjs s allow", "control.accepted"},
-				{"! sluice control cancel --session s --run r1", "rejected"}, // the run has finished
-			} {
-				r.Serve("sluice serve")
-				poll.Until(t, "the agent connects", func() bool { return strings.Count(r.Read(output), "ready for commands") > i })
-				if got := r.RunScript(step.command); !strings.Contains(got, step.want) {
-					t.Errorf("%s: got %q, want %q", step.command, got, step.want)
-				}
-			}
-			r.RunScript(`curl -fsS "$SLUICE_URL/stream?from=all&live=0&access_token=secret" | sed -n 's/^data: //p' >events
-				grep run.finished events; sluice validate events`)
-		})
-	}
+// The relay has no history, so the question is there only if the agent sends it again.
+func TestExampleAgentIsAnsweredAfterARestart(t *testing.T) {
+	r := programRunner(t, "AEP_TOKEN=secret")
+	r.Serve("sluice serve")
+	output := r.StartScript("node agent.mjs s && echo exited", "ready for commands")
+	r.Serve("sluice serve")
+	r.RunScript("! node answer.mjs s maybe")
+	r.Await("answer with one of the question's options", r.Last)
+	r.RunScript("node answer.mjs s allow")
+	r.Await("allowed by (plain)\nexited", output)
+	r.RunScript(`curl -fsS "$SLUICE_URL/stream?from=all&live=0&access_token=secret" | sed -n 's/^data: //p' >events
+		grep attention.answered events; sluice validate events`)
 }
 
-// pageReporter makes the web server log the page's state and number of rows.
+// pageReporter makes the web server log the page's number of rows, and its problem.
 const pageReporter = `<script>
 new MutationObserver(() => {
-	const text = (id) => document.getElementById(id).textContent;
-	fetch("/?" + text("state") + "-" + text("events").split("\n").length + "-rows");
+	fetch("/?" + events.childNodes.length + "-rows," + problem.textContent.split(" ").pop());
 }).observe(document.body, {childList: true, subtree: true});
 </script>`
 
@@ -114,21 +101,20 @@ func TestManualClientsPageResumes(t *testing.T) {
 
 	r.RunScript("python3 adapter.py earlier")
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))
-	r.Await("live-6-rows", log)
+	r.Await("?6-rows", log)
 	r.RunScript("python3 adapter.py live")
-	r.Await("live-12-rows", log)
+	r.Await("?12-rows", log)
 
 	proxy.Drop(true)
-	r.Await("reconnecting-12-rows", log)
 	r.RunScript("python3 adapter.py missed")
 	proxy.Release()
-	r.Await("live-18-rows", log)
+	r.Await("?18-rows", log)
 
 	proxy.Drop(false)
 	r.Serve("sluice serve")
 	r.RunScript("python3 adapter.py restarted")
 	proxy.Release()
-	r.Await("live-24-rows", log)
+	r.Await("?24-rows,restored", log)
 }
 
 // firstPageReporter makes the web server log each connection and the number of rows.

@@ -14,15 +14,17 @@ const (
 		"[[grant]]\nname = 'page'\ntoken = 'old'\nmay = ['observe']\nexpires = 2020-01-01T00:00:00Z\n"
 )
 
-// renewingPage renews its first token at once, and also tries an expired one. It
-// makes the web server log what happens.
+// renewingPage gets another token for its second connection, and also tries an
+// expired one. It makes the web server log what happens.
 const renewingPage = `<script type="module">
-import { follow } from "./renew.mjs";
-const url = "http://127.0.0.1:8787/stream?filter=" + JSON.stringify({type: "session.ended"}), log = [];
-const report = (text) => log.push(text) && fetch("/?" + log.join() + ";");
-const tokens = [{access_token: "first", expires_in: 0}, {access_token: "second", expires_in: 3600}];
-follow({url, getToken: async () => tokens.shift(), onEvent: (e) => report(e.session), onState: report});
-follow({url, getToken: async () => ({access_token: "old", expires_in: 3600}), onState: (s) => fetch("/?" + s)});
+import { connect } from "http://127.0.0.1:8787/client.mjs";
+const tokens = ["first"], log = [];
+connect({token: "old"}).follow().next().catch((error) => fetch("/?" + error.reason));
+const sluice = connect({token: async () => tokens.shift() ?? "second"});
+for await (const {event} of sluice.follow({filter: {type: "session.ended"}, cursor: "start"})) {
+	log.push(event.session);
+	fetch("/?" + log.join() + ";");
+}
 </script>`
 
 func TestManualClientsPageRenewsItsToken(t *testing.T) {
@@ -35,12 +37,12 @@ func TestManualClientsPageRenewsItsToken(t *testing.T) {
 	log := r.Last
 
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))
-	r.Await("?live,live;\n?failed:...expired", log)
 	r.RunScript("python3 adapter.py before")
+	r.Await("?before;\n?token-expired", log)
 	r.Save("next.toml", laterGrants)
-	r.RunScript("mv next.toml access.toml")
+	r.RunScript("mv next.toml access.toml; while curl -fs 'http://127.0.0.1:8787/events?access_token=first'; do sleep 0.1; done")
 	r.RunScript("python3 adapter.py renewed")
-	r.Await("?live,live,before,renewed;", log)
+	r.Await("?before,renewed;", log)
 }
 
 // A reader whose token ends continues with the one now in its file. A reader

@@ -38,7 +38,7 @@ func TestDist(t *testing.T) {
 
 	t.Run("checksums", func(t *testing.T) {
 		contains(t, sh(t, dist, "sha256sum -c --ignore-missing SHA256SUMS"),
-			release+".tar.gz", release+".deb", release+".rpm", release+".rootfs.tar.gz")
+			release+".tar.gz", release+".deb", release+".rpm", release+".rootfs.tar.gz", "sluice-relay-client-1.2.3.tgz")
 	})
 	t.Run("archive", func(t *testing.T) {
 		dir := t.TempDir()

@@ -52,13 +52,13 @@ class Dashboard {
 	async load() {
 		this.frame.remove();
 		document.body.append(this.frame);
-		await expect(`${this.fleet}: state`, () => this.text("state"), "live");
+		await new Promise((resolve) => this.frame.addEventListener("load", resolve, { once: true }));
 	}
 
 	/** @param {string[]} rows All rows, each as "SESSION SEQ". */
 	async shows(...rows) {
 		const want = rows.map((row) => `${row} ${this.type}`);
-		await expect(`${this.fleet}: rows`, () => this.text("events").split("\n"), want);
+		await expect(`${this.fleet}: rows`, () => this.text("events").trim().split("\n").sort(), want);
 	}
 
 	/** @param {string[]} rows All that the fleet's buffers hold, each as "SESSION SEQ". */
