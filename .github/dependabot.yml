@@ -27,3 +27,10 @@ updates:
       interval: weekly
     commit-message:
       prefix: docs/deploy
+
+  - package-ecosystem: npm
+    directories: [/engine/client/js]
+    schedule:
+      interval: weekly
+    commit-message:
+      prefix: engine/client/js
