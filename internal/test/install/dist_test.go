@@ -38,7 +38,8 @@ func TestDist(t *testing.T) {
 
 	t.Run("checksums", func(t *testing.T) {
 		contains(t, sh(t, dist, "sha256sum -c --ignore-missing SHA256SUMS"),
-			release+".tar.gz", release+".deb", release+".rpm", release+".rootfs.tar.gz", "sluice-relay-client-1.2.3.tgz")
+			release+".tar.gz", release+".deb", release+".rpm", release+".rootfs.tar.gz",
+			"sluice-relay-client-1.2.3.tgz", "sluice_client-1.2.3-py3-none-any.whl")
 	})
 	t.Run("archive", func(t *testing.T) {
 		dir := t.TempDir()
