@@ -513,10 +513,16 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 	elif [ $$? -eq 3 ]; then echo "conformance: skipped, for the reason above"; \
 	else exit 1; fi
 
+# "make test" runs the same suite for Go alone. RUN=/node chooses a client.
+.PHONY: test-own-clients
+test-own-clients: bun ## run one suite against the clients for Go, JavaScript and Python (needs npm; Node 22 and Python, or micromamba)
+	PATH='$(abspath $(PEERS))/node_modules/.bin':"$$PATH" SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+		.ci/node .ci/python $(GO) test -count=1 -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/test/clients/...
+
 # The tests install the clients once, at pinned versions, and say why if they are
 # skipped: that is why -v is there.
 .PHONY: test-clients
-test-clients: $(NATS) ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, Firefox, proxies)
+test-clients: test-own-clients $(NATS) ## run our clients, public ones and a browser against the relay (needs Node, npm, Python, Chromium, Firefox, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop ./internal/auth/e2e/interop
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
