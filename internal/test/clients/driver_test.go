@@ -58,21 +58,26 @@ type driver struct {
 	handled  []handling
 }
 
-// driver starts a driver with these variables, in a home that has no logins yet.
+// environment returns these variables, after those that every client needs.
+func (m *team) environment(env ...string) []string {
+	python, err := filepath.Abs("../../../engine/client/python")
+	must(m.t, err)
+	return append([]string{
+		"HOME=" + m.home, "XDG_STATE_HOME=", "PYTHONPATH=" + python, "NO_PROXY=*", "no_proxy=*",
+		"SLUICE_CA_FILE=" + machine.caFile, "NODE_EXTRA_CA_CERTS=" + machine.caFile, "DO_NOT_TRACK=1",
+	}, env...)
+}
+
+// driver starts a driver with these variables.
 func (m *team) driver(env ...string) *driver {
 	t := m.t
 	t.Helper()
-	python, err := filepath.Abs("../../../engine/client/python")
-	must(t, err)
-	base := []string{
-		"HOME=" + m.home, "XDG_STATE_HOME=", "PYTHONPATH=" + python, "NO_PROXY=*", "no_proxy=*",
-		"SLUICE_CA_FILE=" + machine.caFile, "NODE_EXTRA_CA_CERTS=" + machine.caFile, "DO_NOT_TRACK=1",
-	}
-	cmd := process.Command(m.command[0], m.command[1:], append(base, env...)...)
+	cmd := process.Command(m.command[0], m.command[1:], m.environment(env...)...)
 	d := &driver{t: t, replies: map[int]line{}, ended: make(chan struct{})}
 	cmd.Stderr = &d.stderr
-	d.input, err = cmd.StdinPipe()
+	input, err := cmd.StdinPipe()
 	must(t, err)
+	d.input = input
 	output, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())

@@ -86,6 +86,11 @@ func TestTheOrderOfAddressesAndTokens(t *testing.T) {
 		}
 		f("as-login-saves-it", "alice", nil, "SLUICE_CA_FILE=", "AEP_TOKEN=")
 
+		// A login of "sluice up" publishes with the person's token, which begins no owned session.
+		own := team.sign(signed.Claims{Subject: "me"})
+		team.write(loginsFile, `{"version":1,"logins":[{"url":"`+plain+`","up":true,"token":"`+own+`","adapter_token":"`+machine.people["bob"].AdapterToken+`"}]}`)
+		f("login-of-up", "", nil)
+
 		team.saveLogins([2]string{"alice", team.url}, [2]string{"bob", plain})
 		f("login-of-the-address", "bob", nil, "SLUICE_URL="+plain+"/")
 		wrapped := invitation("carol", team.url)
