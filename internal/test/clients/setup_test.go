@@ -108,6 +108,10 @@ func (s *setup) readSettings() error {
 		return err
 	}
 	variables["AEP_TOKEN_FILE"] = "/etc/sluice/tokens"
+	// Given a certificate, init names no domain. If it ever did, no real order may follow.
+	if variables["SLUICE_DOMAIN"] != "" {
+		variables["SLUICE_ACME_DIRECTORY"] = "https://authority.sluice.test"
+	}
 	for name, value := range variables {
 		if strings.HasPrefix(value, "/") {
 			value = s.root + value
