@@ -34,7 +34,7 @@ type Options struct {
 	Commands map[string]func(context.Context, Command) error
 	// OnProblem gets what no call is waiting for: the start of an outage, a refused
 	// event, or a handler's panic. It may be called from several goroutines, and must
-	// not block. The default is slog.Warn.
+	// not block, as Flush and Close do. The default is slog.Warn.
 	OnProblem func(error)
 	// MaxPending bounds the bytes of unconfirmed events. The default is 8 MiB.
 	MaxPending int

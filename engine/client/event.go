@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,7 +139,7 @@ func draft(id, typ string, origin []byte, data any, attributes Attributes) ([]by
 		return nil, err
 	}
 	var extra []byte
-	for name := range maps.Keys(attributes) {
+	for name := range attributes {
 		if slices.Contains(ownMembers, name) {
 			return nil, usage("the client sets %q itself, so it cannot be an attribute", name)
 		}

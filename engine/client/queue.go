@@ -135,14 +135,17 @@ func (c *Client) progressLocked(ctx context.Context, kind string) error {
 			return nil
 		}
 	}
-	const lost = "%d events are not confirmed: "
+	const unconfirmed = "%d events are not confirmed: "
 	if final, ok := c.final.(*Error); ok {
-		return failure(final.Kind, final.Reason, lost+"%s", len(c.events), final.message)
+		if len(c.events) == 0 {
+			return final
+		}
+		return failure(final.Kind, final.Reason, unconfirmed+"%s", len(c.events), final.message)
 	}
 	if ctx.Err() != nil {
-		return failure(KindCancelled, "", lost+"%w", len(c.events), ctx.Err())
+		return failure(KindCancelled, "", unconfirmed+"%w", len(c.events), ctx.Err())
 	}
-	return failure(kind, "", lost+"no progress for %v with the relay at %s: %v",
+	return failure(kind, "", unconfirmed+"no progress for %v with the relay at %s: %v",
 		len(c.events), c.options.Timeout, c.relay.URL, cmp.Or(c.outage, errSilent))
 }
 
