@@ -28,12 +28,12 @@ func main() {
 }
 `
 
-// example starts the block under a heading of the manual's page, with alice's invitation.
-func (m *team) example(heading string) *process.Process {
+// example starts the block under a heading of a page, with alice's invitation.
+func (m *team) example(page, heading string) *process.Process {
 	t := m.t
 	t.Helper()
 	block := func(heading, language string) string {
-		return manual.ExampleUnder(t, "clients.md", heading, language).Text
+		return manual.ExampleUnder(t, page, heading, language).Text
 	}
 	var command []string
 	switch m.client {
@@ -74,18 +74,32 @@ func TestTheManualsExamplesWork(t *testing.T) {
 			t.Skip("the page shows the blocking form")
 		}
 		team.start()
-		asker := team.example("Publish and ask")
+		asker := team.example("clients.md", "Publish and ask")
 		question := team.await("deploy-42", "attention.requested")
 		team.dial(machine.people["carol"].Token, "deploy-42").respond(question, `{"answer":{"option":"allow"}}`)
 		must(t, asker.AwaitExit())
 		awaitOutput(t, asker, "allowed by carol")
 		team.await("deploy-42", "session.ended")
-		awaitOutput(t, team.example("Follow"), "deploy-42 attention.resolved")
+		awaitOutput(t, team.example("clients.md", "Follow"), "deploy-42 attention.resolved")
 
 		if team.client == "node" || team.client == "bun" {
-			agent := team.example("Commands")
+			agent := team.example("clients.md", "Commands")
 			must(t, agent.AwaitExit())
 			awaitOutput(t, agent, "alice wants 3 replicas")
 		}
+	})
+}
+
+func TestTheReadmesExampleWorks(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		if team.client != "node" {
+			t.Skip("the README shows JavaScript")
+		}
+		team.start()
+		program := team.example("../README.md", "Build on it")
+		question := team.await("deploy-42", "attention.requested")
+		team.dial(machine.people["carol"].Token, "deploy-42").respond(question, `{"answer":{"option":"allow"}}`)
+		awaitOutput(t, program, "allowed by carol\nsession.started\nattention.requested")
+		awaitOutput(t, program, "attention.resolved\nsession.ended")
 	})
 }
