@@ -17,6 +17,9 @@ const (
 	retryWait = 500 * time.Millisecond
 	// routeWait is how long an agent has to reconnect and claim its session.
 	routeWait = 3 * time.Second
+	// replyWait is what a retry leaves for the relay's reply. Without that reply, a
+	// certain refusal would become a command that may have been applied.
+	replyWait = time.Second
 )
 
 // Order is a command to send.
@@ -56,7 +59,7 @@ func (c *Client) Command(ctx context.Context, o Order) (Event, error) {
 	late := time.AfterFunc(o.Timeout, func() { cancel(errSilent) })
 	defer late.Stop()
 
-	d := &delivery{Client: c, Order: o, attempts: attempts{relay: c.relay}}
+	d := &delivery{Client: c, Order: o, attempts: attempts{relay: c.relay}, deadline: time.Now().Add(o.Timeout)}
 	var final, outage error
 	for final == nil && limited.Err() == nil {
 		ack, err := d.attempt(limited)
@@ -88,6 +91,7 @@ type delivery struct {
 	Order
 	attempts
 	text       []byte
+	deadline   time.Time
 	firstSent  time.Time
 	copies     int // that may have been applied
 	rejections int
@@ -241,7 +245,9 @@ func (d *delivery) refused(frame value) error {
 		d.copies--
 	}
 	mayReconnect := code == "no-route" && time.Since(d.firstSent) < routeWait
-	if d.copies > 0 || passes(frame) || code == "ambiguous" || mayReconnect {
+	mayPass := passes(frame) || code == "ambiguous" || mayReconnect
+	hasTime := time.Until(d.deadline) > retryWait+replyWait
+	if d.copies > 0 || (mayPass && hasTime) {
 		return nil
 	}
 	return refusal
