@@ -85,7 +85,7 @@ def normal_address(url: str) -> str:
         raise SluiceError("usage", "the address has an invalid host or port") from None
     default_port = {"http": 80, "https": 443}.get(parts.scheme)
     require(default_port, "the address must start with http:// or https://")
-    require(re.fullmatch(r"[\w.:%-]+", host), "the address has no valid host")
+    require(re.fullmatch(r"[a-z0-9_.:%-]+", host), "the address has no valid host")
     extras = "@" in parts.netloc or parts.query or parts.fragment
     require(not extras, "the address must have no user, query or fragment")
     host = f"[{host}]" if ":" in host else host

@@ -54,6 +54,10 @@ class Outbox:
     def __len__(self) -> int:
         return len(self.written) + len(self.unwritten)
 
+    def unconfirmed(self) -> str:
+        events = "1 event is" if len(self) == 1 else f"{len(self)} events are"
+        return f"{events} not confirmed"
+
     async def make_room(self, size: int) -> None:
         """Returns when an event fits. Call add before the next await."""
         limit = min(self._max_bytes, _MAX_EVENT_BYTES)
@@ -67,7 +71,9 @@ class Outbox:
         self.check()
         if not fits:
             cause = self.attempts.unreachable()
-            raise SluiceError("full", f"{len(self)} events fill the queue; {cause}")
+            raise SluiceError(
+                "full", f"the queue is full: {self.unconfirmed()}; {cause}"
+            )
 
     def has_reserve(self) -> bool:
         return self._bytes < self._max_bytes + _RESERVE_BYTES
@@ -155,7 +161,7 @@ class Outbox:
                 raise self.attempts.unreachable()
             self.check()
         except SluiceError as error:
-            message = f"{error}; {len(self)} events are not confirmed"
+            message = f"{error}; {self.unconfirmed()}"
             raise SluiceError(error.kind, message, error.reason) from None
         refusal, others = self._refusal, self._refusals - 1
         self._refusal = None

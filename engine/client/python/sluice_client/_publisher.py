@@ -52,7 +52,7 @@ async def publish(
         outbox.fail(error)
     except asyncio.CancelledError:
         if outbox and not relay.closed:  # the event loop is ending
-            loss = f"the client was not closed; {len(outbox)} events are not confirmed"
+            loss = f"the client was not closed; {outbox.unconfirmed()}"
             relay.report(SluiceError("usage", loss))
         raise
 

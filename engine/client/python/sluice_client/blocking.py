@@ -6,6 +6,9 @@
 It runs the client of sluice_client, which describes each call, on a thread of
 its own. Handlers and a token function run on further threads, and may block.
 on_problem must neither block nor call the client.
+
+Close the client. If the program exits first, it tries for 5 seconds to deliver
+what is left, but by then Python may refuse to open a connection.
 """
 
 from __future__ import annotations
