@@ -13,6 +13,7 @@ from ._events import Event, child, decode, digest, encode, string
 from ._relay import MAX_MESSAGE_BYTES, Attempts, Relay, explain, is_temporary
 
 _RETRY_SECONDS = 0.5
+_VERDICT_SECONDS = 1  # for the relay to refuse a copy
 _NO_ROUTE_SECONDS = 3  # the agent may be reconnecting
 _MAX_COMMAND_BYTES = 1 << 20  # what every relay takes on a socket (R332)
 
@@ -25,6 +26,7 @@ class Delivery:
         self._relay = relay
         self._event = event
         self._timeout = timeout
+        self._deadline = time.monotonic() + timeout
         self._attempts = Attempts(relay)
         self._needs_ceiling = False
         self._copies = 0  # that may have arrived
@@ -135,11 +137,13 @@ class Delivery:
         if code != "unconfirmed":
             self._copies -= 1
         passes = code in ("unconfirmed", "ambiguous") or is_temporary(error)
+        now = time.monotonic()
         if code == "no-route":
-            now = time.monotonic()
             self._no_route_until = min(self._no_route_until, now + _NO_ROUTE_SECONDS)
             passes = self._copies > 0 or now < self._no_route_until
-        if passes:
+        # A copy sent at the last moment would turn a refusal into "may have arrived".
+        has_time = now + _RETRY_SECONDS + _VERDICT_SECONDS < self._deadline
+        if passes and has_time:
             return _RETRY_SECONDS
         if self._copies > 0:
             return math.inf
