@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -34,28 +35,34 @@ func startProxy(r *manual.Runner) (*nodetest.Proxy, string) {
 	return p, strings.Replace(p.URL(), "ws", "http", 1)
 }
 
-func TestExampleAdaptersRetryAndReadersResume(t *testing.T) {
-	for adapter, reader := range map[string]string{"python3 adapter.py": "python3 follow.py", "node adapter.mjs": "node follow.mjs"} {
-		t.Run(adapter, func(t *testing.T) {
-			r := programRunner(t, "AEP_TOKEN=a+b")
-			r.StartScript(adapter+" s", "retrying")
-			r.Serve("sluice serve")
-			proxy, url := startProxy(r)
-			output := r.StartScript("SLUICE_URL="+url+" "+reader+" s", "5 session.ended")
-			proxy.Drop(true)
-			r.RunScript(adapter + " s") // a new epoch, which the reader misses
-			proxy.Release()
-			var got []string
-			poll.Until(t, "the reader catches up", func() bool {
-				got = regexp.MustCompile(`(session|run|tool)\.\w+ed`).FindAllString(r.Read(output), -1)
-				return len(got) >= 2*len(adapterTypes)
-			})
-			if want := slices.Repeat(adapterTypes, 2); !slices.Equal(got, want) {
-				t.Errorf("got %v, want %v", got, want)
-			}
-			r.StartScript("AEP_TOKEN=wrong "+adapter+" s", "401")
-		})
+// publishSession publishes a session of adapterTypes without any client package.
+func publishSession(r *manual.Runner, name string) {
+	const event = `{"aep":"0.1","id":"%s-%d","type":%q,"time":"2026-01-01T10:00:00Z","source":"urn:example:coder","agent":"coder","session":%[1]q,"seq":%[2]d}`
+	var lines strings.Builder
+	for seq, eventType := range adapterTypes {
+		fmt.Fprintf(&lines, event+"\n", name, seq, eventType)
 	}
+	r.RunScript("sluice emit <<EOF\n" + lines.String() + "EOF")
+}
+
+func TestExampleAdapterRetriesAndReaderResumes(t *testing.T) {
+	r := programRunner(t, "AEP_TOKEN=a+b")
+	r.StartScript("node adapter.mjs s", "retrying")
+	r.Serve("sluice serve")
+	proxy, url := startProxy(r)
+	output := r.StartScript("SLUICE_URL="+url+" node follow.mjs s", "5 session.ended")
+	proxy.Drop(true)
+	r.RunScript("node adapter.mjs s") // a new epoch, which the reader misses
+	proxy.Release()
+	var got []string
+	poll.Until(t, "the reader catches up", func() bool {
+		got = regexp.MustCompile(`(session|run|tool)\.\w+ed`).FindAllString(r.Read(output), -1)
+		return len(got) >= 2*len(adapterTypes)
+	})
+	if want := slices.Repeat(adapterTypes, 2); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	r.StartScript("AEP_TOKEN=wrong node adapter.mjs s", "401")
 }
 
 func TestExampleAgentIsCancelled(t *testing.T) {
@@ -99,20 +106,20 @@ func TestManualClientsPageResumes(t *testing.T) {
 	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	log := r.Last
 
-	r.RunScript("python3 adapter.py earlier")
+	publishSession(r, "earlier")
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))
 	r.Await("?6-rows", log)
-	r.RunScript("python3 adapter.py live")
+	publishSession(r, "live")
 	r.Await("?12-rows", log)
 
 	proxy.Drop(true)
-	r.RunScript("python3 adapter.py missed")
+	publishSession(r, "missed")
 	proxy.Release()
 	r.Await("?18-rows", log)
 
 	proxy.Drop(false)
 	r.Serve("sluice serve")
-	r.RunScript("python3 adapter.py restarted")
+	publishSession(r, "restarted")
 	proxy.Release()
 	r.Await("?24-rows,restored", log)
 }
@@ -137,10 +144,10 @@ func TestManualClientsFirstPageResumes(t *testing.T) {
 
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/live.html"))
 	r.Await("?connected", log)
-	r.RunScript("python3 adapter.py live")
+	publishSession(r, "live")
 	r.Await("?6-rows", log)
 	proxy.Drop(true)
-	r.RunScript("python3 adapter.py missed")
+	publishSession(r, "missed")
 	proxy.Release()
 	r.Await("?12-rows", log)
 }

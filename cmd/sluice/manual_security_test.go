@@ -37,11 +37,11 @@ func TestManualClientsPageRenewsItsToken(t *testing.T) {
 	log := r.Last
 
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))
-	r.RunScript("python3 adapter.py before")
+	publishSession(r, "before")
 	r.Await("?before;\n?token-expired", log)
 	r.Save("next.toml", laterGrants)
 	r.RunScript("mv next.toml access.toml; while curl -fs 'http://127.0.0.1:8787/events?access_token=first'; do sleep 0.1; done")
-	r.RunScript("python3 adapter.py renewed")
+	publishSession(r, "renewed")
 	r.Await("?before,renewed;", log)
 }
 
@@ -51,7 +51,8 @@ func TestTailRereadsItsTokenFile(t *testing.T) {
 	r := programRunner(t, "AEP_TOKEN=secret")
 	r.Save("access.toml", firstGrant+laterGrants)
 	r.Serve("sluice serve --access access.toml")
-	r.RunScript("echo first >renewed; echo first >stale; python3 adapter.py before")
+	r.RunScript("echo first >renewed; echo first >stale")
+	publishSession(r, "before")
 	outputs := map[string]string{}
 	for _, flags := range []string{"renewed", "renewed --ws", "stale", "stale --ws"} {
 		outputs[flags] = r.StartScript("sluice tail --since all --token-file "+flags+" || echo exited", "before")
@@ -63,7 +64,7 @@ func TestTailRereadsItsTokenFile(t *testing.T) {
 	for _, output := range outputs {
 		r.Await("token-revoked", output)
 	}
-	r.RunScript("python3 adapter.py afterwards")
+	publishSession(r, "afterwards")
 	for flags, output := range outputs {
 		if strings.HasPrefix(flags, "renewed") {
 			r.Await("afterwards", output)

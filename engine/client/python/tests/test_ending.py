@@ -1,0 +1,116 @@
+"""Tests how programs end. They need a relay with a token: SLUICE_URL and AEP_TOKEN.
+
+The suite in internal/test/clients covers what the three clients have in common.
+"""
+
+import asyncio
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+from collections.abc import Iterator
+
+from sluice_client import Command, SluiceError, blocking, connect
+
+
+def types_of(client: blocking.Client, session: str) -> Iterator[str]:
+    for item in client.follow({"session": session}, cursor="start"):
+        if item.event:
+            yield item.event["type"]
+
+
+def python(program: str) -> subprocess.Popen[str]:
+    command = [sys.executable, "-X", "dev", "-c", program]
+    return subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
+
+
+class Blocking(unittest.TestCase):
+    def setUp(self) -> None:
+        self.client = blocking.connect()
+        self.addCleanup(self.client.close)
+        self.name = self.client.session().name
+
+    def test_an_interrupt_withdraws_the_question(self) -> None:
+        asker = python(f"""
+import signal
+from sluice_client.blocking import connect
+signal.signal(signal.SIGINT, signal.default_int_handler)
+with connect() as client:
+    client.session({self.name!r}).ask("Deploy?")
+""")
+        types = types_of(self.client, self.name)
+        self.assertEqual(next(types), "attention.requested")
+        asker.send_signal(signal.SIGINT)
+        self.assertTrue(asker.communicate()[1].endswith("KeyboardInterrupt\n"))
+        self.assertEqual(next(types), "attention.resolved")
+
+    def test_a_program_that_forgets_to_close_still_publishes(self) -> None:
+        program = python(f"""
+from sluice_client.blocking import connect
+connect().session({self.name!r}).emit("session.started")
+""")
+        self.assertEqual(program.communicate()[1], "")
+        self.assertEqual(next(types_of(self.client, self.name)), "session.started")
+
+    def test_a_handler_that_closes_its_client_is_acknowledged(self) -> None:
+        threads = set(threading.enumerate())
+        agent = blocking.connect(commands={"control.cancel": lambda _: agent.close()})
+        (thread,) = set(threading.enumerate()) - threads
+        agent.session(self.name).emit("session.started")
+        agent.flush()
+        reply = self.client.command(self.name, "control.cancel")
+        self.assertEqual(reply["type"], "control.accepted")
+        thread.join()
+
+    def test_a_denial_is_false(self) -> None:
+        def deny() -> None:
+            item = next(self.client.follow({"session": self.name}, cursor="start"))
+            data = {"answer": {"option": "deny"}}
+            respond = "control.attention.respond"
+            self.client.command(self.name, respond, data, question=item.event)
+
+        person = threading.Thread(target=deny)
+        person.start()
+        self.assertFalse(self.client.session(self.name).ask("Deploy?"))
+        person.join()
+
+
+class Asyncio(unittest.IsolatedAsyncioTestCase):
+    async def test_close_waits_for_the_handler_and_leaves_no_task(self) -> None:
+        started, closing = asyncio.Event(), asyncio.Event()
+
+        async def pause(command: Command) -> None:
+            started.set()
+            await closing.wait()
+            await command.session.emit("progress.status")
+
+        async with connect() as operator:
+            async with connect(commands={"control.pause": pause}) as agent:
+                session = agent.session()
+                await session.emit("session.started")
+                await agent.flush()
+                reply = asyncio.create_task(
+                    operator.command(session.name, "control.pause")
+                )
+                await started.wait()
+                closing.set()  # the handler goes on only once close has begun
+            self.assertEqual((await reply)["type"], "control.accepted")
+        self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
+
+    async def test_a_cancelled_handler_rejects_its_command(self) -> None:
+        def pause(_: Command) -> None:
+            raise asyncio.CancelledError
+
+        async with connect(commands={"control.pause": pause}) as client:
+            session = client.session()
+            await session.emit("session.started")
+            with self.assertRaisesRegex(SluiceError, "handler was cancelled"):
+                await client.command(session.name, "control.pause")
+
+    def test_a_loop_that_ends_without_close_reports_the_loss(self) -> None:
+        program = python("""
+import asyncio, sluice_client
+asyncio.run(sluice_client.connect().session().emit("session.started"))
+""")
+        self.assertIn("1 event is not confirmed", program.communicate()[1])
