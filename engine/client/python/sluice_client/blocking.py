@@ -17,6 +17,7 @@ import asyncio
 import atexit
 import contextvars
 import inspect
+import os
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
@@ -94,6 +95,7 @@ class _Loop:
 
     def __init__(self) -> None:
         self.is_stopped = False
+        self.process = os.getpid()  # a child of fork lacks the thread
         self._lock = threading.RLock()  # no work arrives after the stop
         started: Future[asyncio.AbstractEventLoop] = Future()
         self._stop = asyncio.Event()
@@ -112,6 +114,7 @@ class _Loop:
         async def run() -> _T:
             return await work()
 
+        require(self.process == os.getpid(), "connect again after a fork")
         with self._lock:
             require(not self.is_stopped, "the client is closed")
             return asyncio.run_coroutine_threadsafe(run(), self._loop)
@@ -267,6 +270,8 @@ class Client:
         self._close(self._inner._close_hastily)
 
     def _close(self, close: Callable[[], Awaitable[None]]) -> None:
+        if self._loop.process != os.getpid():
+            return
         if not self._closing.acquire(blocking=False):
             return
         atexit.unregister(self._close_hastily)

@@ -63,6 +63,18 @@ connect().session({self.name!r}).emit("session.started")
         self.assertEqual(reply["type"], "control.accepted")
         thread.join()
 
+    def test_a_forked_child_gets_an_error_and_can_exit(self) -> None:
+        program = python("""
+import os
+from sluice_client.blocking import connect
+client = connect()
+if os.fork() == 0:
+    client.flush()
+else:
+    os.wait()
+""")
+        self.assertTrue(program.communicate()[1].endswith("after a fork\n"))
+
     def test_a_denial_is_false(self) -> None:
         def deny() -> None:
             item = next(self.client.follow({"session": self.name}, cursor="start"))
