@@ -42,6 +42,7 @@ func TestARetriedCommandIsHandledOnce(t *testing.T) {
 		carol.command(command)
 		command.ID, command.Data = "c2", `{"sleep":0,"sleep":1}`
 		wantRejection(t, "a repeated name", carol.command(command), "invalid", "")
+		alice.do("flush", nil) // its reply follows the handler's lines
 		if calls := alice.calls(); len(calls) != 2 {
 			t.Errorf("with the same ID from another source, the handler's calls are %+v", calls)
 		}
@@ -53,12 +54,12 @@ func TestTheOutcomesOfACommand(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		alice, bob := team.join("alice", object{"commands": []string{vendorCommand}}), team.join("bob", nil)
-		unrouted := alice.begin("command", object{"session": "nobody", "type": vendorCommand, "timeout": 2000})
+		unrouted := alice.begin("command", object{"session": "nobody", "type": vendorCommand})
 		alice.emit("s", "session.started")
 		alice.do("flush", nil)
 
 		// The handler takes longer than the time between two copies.
-		ack := decode[event](t, alice.do("command", object{"session": "s", "type": vendorCommand, "id": "c1", "data": object{"sleep": 1200}, "timeout": 4400}))
+		ack := decode[event](t, alice.do("command", object{"session": "s", "type": vendorCommand, "id": "c1", "data": object{"sleep": 2700}}))
 		if ack.Type != "control.accepted" || ack.Cause != "c1" || len(alice.calls()) != 1 {
 			t.Errorf("got %s after %d calls of the handler", ack.text, len(alice.calls()))
 		}

@@ -66,9 +66,12 @@ func TestAReaderResumesBeforeItsFirstEvent(t *testing.T) {
 		bob.do("connect", object{"token": invitation("bob", strings.Replace(proxy.URL(), "ws", "http", 1))})
 		bob.do("follow", object{"delay": 0})
 		reading := bob.begin("next", nil)
-		proxy.Await(t, 1)
-		// An agent's event has no cursor, and shows that the opening has arrived.
-		alice.do("send", object{"event": object{"aep": "0.1", "id": "h", "type": "agent.heartbeat", "time": "t", "source": "urn:a", "agent": "a"}})
+		// An agent's event has no cursor, and shows that the opening has arrived. It is only delivered live.
+		poll.Until(t, "the reader is live", func() bool {
+			alice.do("send", object{"event": object{"aep": "0.1", "id": "h", "type": "agent.heartbeat", "time": "t", "source": "urn:a", "agent": "a"}})
+			_, replied := reading.peek()
+			return replied
+		})
 		if it := reading.items()[0]; it.Event.ID != "h" || it.Cursor == "now" {
 			t.Fatalf("the first item is %+v", it)
 		}
@@ -81,7 +84,6 @@ func TestAReaderResumesBeforeItsFirstEvent(t *testing.T) {
 		}
 
 		reading = bob.begin("next", nil)
-		proxy.Await(t, 2)
 		bob.do("close", nil)
 		if l := reading.reply(); l.Error != nil && l.Error.Kind != "usage" { // close may come first
 			t.Errorf("close ends a reader with %+v", *l.Error)
