@@ -197,7 +197,7 @@ func TestValidAnswers(t *testing.T) {
 	})
 }
 
-// R2753, R2761
+// R2753, R2756, R2761
 func TestOthersNeitherAnswerNorDisturbAQuestion(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
@@ -208,6 +208,8 @@ func TestOthersNeitherAnswerNorDisturbAQuestion(t *testing.T) {
 		intruder := team.connect(machine.people["bob"].AdapterToken)
 		intruder.say(relaytest.Event{ID: question.ID, Type: "attention.requested", Session: "s", Seq: 9, Data: `{"prompt":"Run git log?"}`}.JSON())
 		intruder.until(func(e event) bool { return e.Type == "error" && e.Cause == question.ID })
+
+		team.join("bob", nil).begin("ask", object{"session": "s", "prompt": prompt}).fails("refused/unauthorized")
 
 		bob := team.dial(machine.people["bob"].Token, "s")
 		for _, option := range []string{"allow", "deny"} {

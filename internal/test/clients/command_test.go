@@ -2,9 +2,11 @@ package clients
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -103,6 +105,48 @@ func TestSentEventsStayAsTheyAreAndClaimTheirSession(t *testing.T) {
 		}
 		if e := team.stored("s")[0]; e.ID != "e1" || e.Seq != 41 || e.Agent != "probe" || e.Capture != "" {
 			t.Errorf("the relay has %s", e.text)
+		}
+	})
+}
+
+// The relay closes a socket whose hello has over 64 KiB (R2755).
+func TestTheLatestOfManySessionsAreClaimedAgain(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", object{"commands": []string{"control.pause"}})
+		var name string
+		for i := range 80 {
+			name = fmt.Sprint(strings.Repeat("é", 500), i)
+			alice.emit(name, "session.started")
+		}
+		alice.do("flush", nil)
+		team.stop()
+		team.start()
+		ack := team.dial(machine.people["alice"].Token, name).command(relaytest.Event{Type: "control.pause", Session: name})
+		if ack.Type != "control.accepted" {
+			t.Errorf("the last session's command gets %.200s", ack.text)
+		}
+	})
+}
+
+// R2759, R2760
+func TestABusyHandlerHoldsUpNoQuestion(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", object{"commands": []string{vendorCommand, "control.cancel"}})
+		asking, question := team.ask(alice, "s", nil)
+		stopping, _ := team.ask(alice, "stopped", nil)
+		p := team.dial(machine.people["alice"].Token, "s")
+		p.say(relaytest.Event{Type: vendorCommand, Session: "s", NoSeq: true, Data: `{"sleep":600000}`}.JSON())
+		p.say(relaytest.Event{Type: vendorCommand, Session: "s", NoSeq: true}.JSON())
+		poll.Until(t, "the handler starts", func() bool { return len(alice.calls()) > 0 })
+
+		p.respond(question, `{"answer":{"option":"deny"}}`)
+		asking.wantAnswer(answer{Option: "deny", By: "alice"})
+		team.dial(machine.people["bob"].Token, "stopped").command(relaytest.Event{Type: "control.cancel", Session: "stopped"})
+		stopping.fails("cancelled")
+		if calls := alice.calls(); len(calls) != 1 {
+			t.Errorf("handlers run at the same time: %+v", calls)
 		}
 	})
 }
