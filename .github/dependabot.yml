@@ -34,3 +34,10 @@ updates:
       interval: weekly
     commit-message:
       prefix: engine/client/js
+
+  - package-ecosystem: pip
+    directories: [/engine/client/python]
+    schedule:
+      interval: weekly
+    commit-message:
+      prefix: engine/client/python
