@@ -178,7 +178,9 @@ class Relay:
         try:
             hello: Event = {"type": "hello", "versions": ["0.1"], "role": role}
             hello["identity"] = {"agent": self.agent, "instance": HOST}
-            await socket.send(encode({**hello, "capabilities": capabilities}), True)
+            await socket.send(
+                encode({**hello, "capabilities": capabilities}), text=True
+            )
             reply = decode(await self.within(_OPENING_SECONDS, socket.recv()))
             if reply.get("type") != "hello":
                 raise ConnectionError(f"the relay refuses the hello: {explain(reply)}")
