@@ -37,7 +37,10 @@ export interface Client {
 	command(session: string, type: string, data?: object, options?: CommandOptions): Promise<Event>;
 	/** Yields events and gaps, across disconnects. It reads only as fast as its caller. */
 	follow(options?: FollowOptions): AsyncGenerator<Item, void, void>;
-	/** Withdraws open questions, flushes and disconnects. A handler that is still running gets no acknowledgement. */
+	/**
+	 * Withdraws open questions, flushes and disconnects. A command whose handler is still running is not acknowledged.
+	 * Node cannot abort a WebSocket, so a relay that hangs keeps the process alive: call `process.exit` if this fails.
+	 */
 	close(): Promise<void>;
 }
 

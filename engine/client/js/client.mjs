@@ -398,6 +398,8 @@ class Relay {
 			clearTimeout(watchdog);
 			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
 			socket.close(1000);
+			// A frozen relay never answers that. Only Bun can stop waiting for it.
+			if ("terminate" in socket) later(1000, () => /** @type {any} */ (socket).terminate()).unref();
 		});
 		if (result !== undefined) return result;
 		if (isOpen) throw new Error("the connection has ended");
@@ -1321,7 +1323,7 @@ async function* itemsOf(relay, { filter, cursor = "now", delay }, call) {
 	const retry = new Retry(relay);
 	const seen = new Recent(16_384);
 	const contact = later(relay.timeout, () => call.abort(retry.unreachable()));
-	call.signal.addEventListener("abort", () => clearTimeout(contact));
+	onAbort(call.signal, () => clearTimeout(contact));
 	for (;;) {
 		try {
 			for await (const { event: name, data, id } of blocksOf(relay, `/stream?${query}`, call.signal)) {
