@@ -1259,7 +1259,10 @@ class Order {
 		this.#refusal = new SluiceError("refused", `the relay refuses ${this.event.type}: ${detail}`, code);
 		// An agent that is reconnecting has no claim for a moment.
 		const mayReturn = code === "no-route" && (this.#copies > 0 || performance.now() - this.#startedAt < 3000);
-		if (mayReturn || isTemporary(frame) || code === "unconfirmed" || code === "ambiguous") return true;
+		const mayPass = mayReturn || isTemporary(frame) || code === "unconfirmed" || code === "ambiguous";
+		// A copy whose refusal comes after the timeout would turn "refused" into "unanswered".
+		const hasTime = this.#startedAt + this.timeout - performance.now() > 1500;
+		if (mayPass && hasTime) return true;
 		if (this.#copies === 0) throw this.#refusal;
 		return false;
 	}
