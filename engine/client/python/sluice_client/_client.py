@@ -181,8 +181,10 @@ class Client:
                 for asking in sessions.questions(name):
                     asking.dismiss(SluiceError("cancelled", "the client is closing"))
             await self._inbox.close(patience)
+            # A task that goes on emitting would keep the queue from ever emptying.
+            self._outbox.is_sealed = True
             await self._outbox.flush(patience)
-            while self._outbox:  # other tasks have emitted meanwhile
+            while self._outbox:  # acknowledgements were repeated meanwhile
                 await self._outbox.flush(patience)
         finally:
             self._outbox.fail(SluiceError("usage", "the client is closed"))

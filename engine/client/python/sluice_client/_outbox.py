@@ -38,6 +38,7 @@ class Outbox:
         self.writable = Signal()  # the writer has something to do
         self.waiting = 0  # callers that wait for a confirmation
         self.failure: SluiceError | None = None  # final
+        self.is_sealed = False  # callers may add nothing more
 
         self._relay = relay
         self._max_bytes = max_bytes
@@ -60,6 +61,7 @@ class Outbox:
 
     async def make_room(self, size: int) -> None:
         """Returns when an event fits. Call add before the next await."""
+        require(not self.is_sealed, "the client is closed")
         limit = min(self._max_bytes, _MAX_EVENT_BYTES)
         require(size <= limit, f"the event has {size} bytes, and the limit is {limit}")
         room = max(self._max_bytes - max(size, _MIN_EVENT_BYTES), 0)

@@ -110,6 +110,21 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             self.assertEqual((await reply)["type"], "control.accepted")
         self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
 
+    async def test_close_ends_although_a_task_goes_on_emitting(self) -> None:
+        client = connect()
+        session = client.session()
+
+        async def chatter() -> None:
+            while True:
+                await session.emit("progress.status")
+                await asyncio.sleep(0)
+
+        await session.emit("session.started")
+        task = asyncio.create_task(chatter())
+        await asyncio.wait_for(client.close(), 60)
+        with self.assertRaisesRegex(SluiceError, "the client is closed"):
+            await task
+
     async def test_a_cancelled_handler_rejects_its_command(self) -> None:
         def pause(_: Command) -> None:
             raise asyncio.CancelledError
