@@ -138,6 +138,8 @@ func (q *question) interpret(a Answer) (Answer, error) {
 			a = Answer{Option: q.Options[named]}
 		case q.kind == "permission":
 			a.Option = "deny"
+		case q.Text && strings.EqualFold(a.Text, "deny"):
+			a = Answer{Option: "deny"}
 		case q.Text:
 			return a, nil
 		}

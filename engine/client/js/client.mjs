@@ -951,7 +951,7 @@ class Question {
 		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
 		this.#resolve("answered", link);
 		// In a conflict, readers offer only "deny", even if the question does not (R2506).
-		const isStop = option === "deny" && this.data.options?.every(({ id }) => id !== "deny");
+		const isStop = option === "deny" && !this.data.options?.some(({ id }) => id === "deny");
 		if (isStop) return this.fail(new SluiceError("cancelled", `the question was refused by ${by || "somebody"}`));
 		this.#close();
 		this.#result.resolve({ allowed: option === "allow", option, text, by });
@@ -993,6 +993,11 @@ class Publisher {
 
 	/** @param {Session} session */
 	#use(session) {
+		// Several objects can stand for one name. A late reply of an ended one must not displace
+		// its successor, and an answer must find its question through any of them.
+		const known = this.#sessions.get(session.name);
+		if (known && session.state === "ended") session = known;
+		if (known) session.questions = known.questions;
 		this.#sessions.delete(session.name);
 		this.#sessions.set(session.name, session);
 		for (const { name, questions } of this.#sessions.size > 10_000 ? this.#sessions.values() : []) {

@@ -183,6 +183,8 @@ func TestValidAnswers(t *testing.T) {
 		f(regions, `{"answer":{"text":"EU"}}`, answer{Option: "eu"})
 		f(regions, `{"answer":{"option":"deny"}}`, stopped)
 		f(object{"text": true}, `{"answer":{"text":"allow"}}`, answer{Text: "allow"})
+		f(object{"text": true}, `{"answer":{"text":"Deny"}}`, stopped)
+		f(object{"text": true}, `{"answer":{"option":"deny"}}`, stopped)
 
 		for _, wrong := range []object{
 			{"prompt": ""},
@@ -317,5 +319,28 @@ func TestTheDigestIsThatOfRFC8785(t *testing.T) {
 		if len(got.SluiceDigests) != 1 || got.SluiceDigests[0] != want || got.SluiceCeiling != "full" || sent.Subject != question.ID {
 			t.Errorf("the answer is %s, want the digest %s", sent.text, want)
 		}
+	})
+}
+
+// R2753, R2760
+func TestALateAcknowledgementLeavesTheNextSessionsQuestionOpen(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", object{"commands": []string{vendorCommand}})
+		alice.emit("s", "session.started")
+		alice.do("flush", nil)
+		sender := team.dial(machine.people["alice"].Token, "s")
+		slow := relaytest.Event{ID: "c1", Type: vendorCommand, Session: "s", NoSeq: true, Data: `{"sleep":500}`}
+		sender.say(slow.JSON())
+		for len(alice.calls()) == 0 {
+			alice.do("flush", nil)
+		}
+		alice.emit("s", "session.ended")
+		asking, question := team.ask(alice, "s", nil)
+		sender.command(slow)
+		if ack := sender.respond(question, `{"answer":{"option":"allow"}}`); ack.Type != "control.accepted" {
+			t.Fatalf("the answer gets %s", ack.text)
+		}
+		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "alice"})
 	})
 }

@@ -125,7 +125,7 @@ class Question:
         """Returns the option that a text stands for, and the text that remains."""
         if text in self._labels:
             return text, ""
-        for option in self._labels:
+        for option in self._labels or ["deny"]:
             if option.lower() == text.lower():
                 return option, ""
         return ("deny" if text and self._kind == "permission" else ""), text
