@@ -115,16 +115,22 @@ class Recent {
 	}
 
 	/** @param {Json} event */
-	get({ source, id }) {
-		const key = JSON.stringify([source, id]);
+	get(event) {
+		const key = keyOf(event);
 		return this.#generations[0].get(key) ?? this.#generations[1].get(key);
 	}
 
 	/** @param {Json} event @param {T} value */
-	set({ source, id }, value) {
+	set(event, value) {
 		if (this.#generations[0].size >= this.limit) this.#generations = [new Map(), this.#generations[0]];
-		this.#generations[0].set(JSON.stringify([source, id]), value);
+		this.#generations[0].set(keyOf(event), value);
 	}
+}
+
+/** Returns a short name for an event. A publisher chooses the length of source and id. @param {Json} event */
+function keyOf({ source, id }) {
+	const key = JSON.stringify([source, id]);
+	return key.length > 512 ? hex(sha256(encoder.encode(key))) : key;
 }
 
 // ---- Digests

@@ -7,14 +7,24 @@ import (
 	"testing"
 )
 
-// The black-box suite in internal/test/clients covers the rest of the client.
-func TestParsersWithRandomInput(t *testing.T) {
+// runNode runs a script that prints "passed". The black-box suite in internal/test/clients
+// covers the rest of the client.
+func runNode(t *testing.T, args ...string) {
+	t.Helper()
 	if exec.Command("node", "-e", "process.getBuiltinModule('fs')").Run() != nil {
 		t.Skip("Node 20.16 or later is not installed")
 	}
-	seed := strconv.Itoa(rand.IntN(1<<30) + 1)
-	out, err := exec.CommandContext(t.Context(), "node", "testdata/parsers.mjs", seed).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput()
 	if err != nil || string(out) != "passed\n" {
-		t.Fatalf("seed %s: %v\n%s", seed, err, out)
+		t.Fatalf("node %v: %v\n%s", args, err, out)
 	}
+}
+
+func TestParsersWithRandomInput(t *testing.T) {
+	seed := strconv.Itoa(rand.IntN(1<<30) + 1)
+	runNode(t, "testdata/parsers.mjs", seed)
+}
+
+func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
+	runNode(t, "--expose-gc", "testdata/longids.mjs")
 }
