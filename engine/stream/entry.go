@@ -49,7 +49,9 @@ func (s Sequence) Next() Sequence {
 // Form 0 is the base form, the one that an entry carries from the start.
 type Form uint8
 
-// MaxForms bounds the number of forms that one protocol may use.
+// MaxForms is the number of forms for which an entry with derived frames keeps a
+// slot. A protocol may use higher forms for what few readers ask for. Those are
+// shared too, but take memory only once they are built, and are searched for.
 const MaxForms = 16
 
 // Event is what a protocol appends to a log. The engine sees no more of it.
@@ -113,16 +115,22 @@ type Entry struct {
 
 // derived holds the forms that were built for an entry while it is live.
 type derived struct {
-	mu      sync.Mutex
-	frames  [MaxForms][]byte
-	encoded []encoded
+	mu     sync.Mutex
+	frames [MaxForms][]byte
+	listed []listedFrame
 }
 
-// encoded is the frame of a resolved form in a format of compression.
-type encoded struct {
-	form   Form
-	format uint8
-	frame  []byte
+// listedFrame is a frame without a slot: it is encoded, or of a form from MaxForms on.
+type listedFrame struct {
+	variant
+	frame []byte
+}
+
+// variant names a listed frame.
+type variant struct {
+	form    Form // resolved
+	encoded bool
+	format  uint8 // of compression, if it is encoded
 }
 
 // NewEntry returns an entry for ev whose base frame is frame. The frame is
@@ -193,21 +201,33 @@ func (e *Entry) EncodedBy(by Framer, f Form, format uint8, encode func(frame []b
 	form, base := e.Event.Resolve(f)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, c := range d.encoded {
-		if c.form == form && c.format == format {
-			return c.frame
-		}
+	v := variant{form: form, encoded: true, format: format}
+	if frame, ok := d.findLocked(v); ok {
+		return frame
 	}
 	frame := encode(d.frameLocked(e, by, form, base))
-	d.encoded = append(d.encoded, encoded{form, format, frame})
+	d.listed = append(d.listed, listedFrame{v, frame})
 	return frame
+}
+
+func (d *derived) findLocked(v variant) (frame []byte, ok bool) {
+	for i := range d.listed {
+		if d.listed[i].variant == v {
+			return d.listed[i].frame, true
+		}
+	}
+	return nil, false
 }
 
 func (d *derived) frameLocked(e *Entry, by Framer, form, base Form) []byte {
 	if form == 0 {
 		return e.frame
 	}
-	if fr := d.frames[form]; fr != nil {
+	if form < MaxForms {
+		if fr := d.frames[form]; fr != nil {
+			return fr
+		}
+	} else if fr, ok := d.findLocked(variant{form: form}); ok {
 		return fr
 	}
 	var from []byte
@@ -216,7 +236,11 @@ func (d *derived) frameLocked(e *Entry, by Framer, form, base Form) []byte {
 		from = d.frameLocked(e, nil, base, under)
 	}
 	fr := e.build(nil, by, form, from)
-	d.frames[form] = fr
+	if form < MaxForms {
+		d.frames[form] = fr
+	} else {
+		d.listed = append(d.listed, listedFrame{variant{form: form}, fr})
+	}
 	return fr
 }
 
