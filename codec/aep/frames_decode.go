@@ -66,6 +66,8 @@ type (
 		Capture json.RawMessage `json:"capture"`
 		Cursor  json.RawMessage `json:"cursor"`
 		Since   json.RawMessage `json:"since"`
+
+		ShowFleet json.RawMessage `json:"show_fleet"`
 	}
 	rowFilterWire map[string]json.RawMessage
 )
@@ -204,6 +206,8 @@ type Subscribe struct {
 	// string keeps its JSON text (R835).
 	Cursor, Since string
 	Delay         string // for ParseDelay
+
+	ShowFleet bool // the member is true (R2800)
 }
 
 // DecodeSubscribe reads a subscribe frame, which Scanner.Scan has accepted. The
@@ -221,6 +225,8 @@ func DecodeSubscribe(text []byte) (Subscribe, error) {
 		Cursor:  textOf(wire.Cursor),
 		Since:   textOf(wire.Since),
 		Delay:   textOf(wire.Delay),
+
+		ShowFleet: string(wire.ShowFleet) == "true",
 	}, nil
 }
 
