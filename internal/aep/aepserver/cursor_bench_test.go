@@ -9,8 +9,8 @@ import (
 )
 
 // BenchmarkCursorFanout ingests a burst and delivers it to 1,000 consumers, with
-// and without cursors. The sockets neither copy bytes nor make system calls, so
-// that counting instructions shows the relay's own work.
+// and without cursors and fleets. The sockets neither copy bytes nor make system calls,
+// so that counting instructions shows the relay's own work.
 func BenchmarkCursorFanout(b *testing.B) {
 	socket := relaytest.HandshakeRequest("x", "/socket?access_token=all", relaytest.WSOptions{})
 	hello := clientFrame(relaytest.OpText, helloText)
@@ -20,8 +20,10 @@ func BenchmarkCursorFanout(b *testing.B) {
 	}{
 		{"ws/plain", []string{socket, hello, clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q"}`)}},
 		{"ws/cursor", []string{socket, hello, clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","cursor":"now"}`)}},
+		{"ws/fleet", []string{socket, hello, clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","cursor":"now","show_fleet":true}`)}},
 		{"sse/plain", []string{"GET /stream?access_token=all HTTP/1.1\r\nHost: x\r\n\r\n"}},
 		{"sse/cursor", []string{"GET /stream?access_token=all&cursor=now HTTP/1.1\r\nHost: x\r\n\r\n"}},
+		{"sse/fleet", []string{"GET /stream?access_token=all&cursor=now&show_fleet=1 HTTP/1.1\r\nHost: x\r\n\r\n"}},
 	} {
 		for _, burst := range []int{1, 32} {
 			b.Run(fmt.Sprint(c.name, "/burst=", burst), func(b *testing.B) { benchmarkBursts(b, burst, c.input) })

@@ -95,7 +95,7 @@ func TestR1021R1027OnlyUrgentEventsEndTheWait(t *testing.T) {
 
 func TestR1002QuestionsAndAcknowledgementsRankAboveErrors(t *testing.T) {
 	for typ, want := range map[string]bool{"attention.requested": true, "control.accepted": true, "control.rejected": true, "tool.failed": false} {
-		e := entry.NthFleetKey(0).Entry(parsed(t, relaytest.Event{ID: "e", Type: typ, Severity: "error", Session: "s", Cause: "c"}.JSON()))
+		e := entry.FleetKey{}.Entry(parsed(t, relaytest.Event{ID: "e", Type: typ, Severity: "error", Session: "s", Cause: "c"}.JSON()))
 		if !e.Urgent || e.Awaited != want {
 			t.Errorf("%s: urgent %v, awaited %v", typ, e.Urgent, e.Awaited)
 		}

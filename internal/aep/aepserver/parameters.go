@@ -20,7 +20,7 @@ const watchRoute = "/sessions?watch=1"
 
 // parametersOf has the query parameters that a GET of each route reads, besides access_token.
 var parametersOf = map[string][]string{
-	"/stream":          {"filter", "capture", "cursor", "since", "from", "live", "notices", "delay", "compress"},
+	"/stream":          {"filter", "capture", "cursor", "since", "from", "live", "notices", "delay", "compress", aep.ShowFleet},
 	"/socket":          nil,
 	"/connections":     {"limit", "page"},
 	"/cursor":          {"cursor"},
@@ -31,7 +31,7 @@ var parametersOf = map[string][]string{
 }
 
 // switches are the parameters for which any value but 0 and 1 means the default.
-var switches = []string{"live", "notices", "compress", "watch", "large"}
+var switches = []string{"live", "notices", "compress", "watch", "large", aep.ShowFleet}
 
 // ignoredParameters returns a warning about the parameters of a GET that have no effect, or
 // "" (R2404). They are not refused, because clients may send parameters that the relay does

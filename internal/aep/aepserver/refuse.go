@@ -32,7 +32,7 @@ func Busy(h *http1.Head, reason string) *http1.Response {
 		return new(format.Refusal(503, reason))
 	case isEventSource(h):
 		body := fmt.Appendf(nil, "retry: %d\n", retryMillis())
-		return &http1.Response{Status: 200, Fields: streamFields10, Body: sse.AppendComment(body, reason)}
+		return &http1.Response{Status: 200, Fields: confirmingFleets(streamFields10, h), Body: sse.AppendComment(body, reason)}
 	}
 	return nil
 }

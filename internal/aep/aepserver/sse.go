@@ -59,6 +59,7 @@ type streamRequest struct {
 	delay     aep.Delay // zero unless it is live
 	live      bool
 	notices   bool
+	showFleet bool
 	cursor    bool                 // it reads from start, and has no plan
 	start     history.Cursor       // zero if it is unreadable
 	rows      *aep.RowFilter       // if set, it watches sessions instead of events
@@ -66,6 +67,10 @@ type streamRequest struct {
 	userAgent uint64               // hash of User-Agent
 	ignored   string               // see ignoredParameters
 	missesNew bool                 // it gets fromWarning
+}
+
+func (req *streamRequest) form(wire int) stream.Form {
+	return entry.ShowingFleet(entry.FormOf(req.ceiling, wire), req.showFleet)
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
@@ -109,7 +114,7 @@ func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 	if gzip {
 		open = x.StreamGzip
 	}
-	open(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
+	open(confirmingFleets(fields, x.Head), st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
 	if st.peer == nil { // HEAD, or the connection is ending
 		grant.Disconnect()
 	}
@@ -139,6 +144,10 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 	}
 	if req.filter, req.ceiling, refusal = w.parseView(h); refusal != "" {
 		return req, refusal
+	}
+	req.showFleet = asksForFleets(h)
+	if req.showFleet && req.filter.TestsFleet() {
+		return req, fleetFilterRefusal
 	}
 	req.ignored = ignoredParameters(h)
 	named := req.filter.Sessions() // only the client's own filter asks for a replay
@@ -269,6 +278,9 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		st.s.logDelayWarning(p, st.grant, req.delay)
 		opened = req.delay.AppendTo(slices.Clone(opened))
 	}
+	if req.showFleet {
+		opened = aep.AppendShowsFleet(slices.Clone(opened))
+	}
 	return st.appendWarnings(st.appendNotice(st.block(opening), "open", opened), req)
 }
 
@@ -288,11 +300,12 @@ func (st *eventStream) appendWarnings(dst []byte, req streamRequest) []byte {
 func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	s := st.s
 	st.reader = s.store.NewReader(st.peer, s.worker(st.peer.Worker()).Worker, st.grant, req.filter, req.ceiling, wire, req.start)
+	st.reader.ShowFleet = req.showFleet
 	if !req.live {
 		st.reader.End = s.store.Head()
 	}
 	selects, _ := s.hub.Confine(st.grant, st.fleet, req.filter, fanout.Plan{})
-	sub := &fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
+	sub := &fanout.Sub{Selector: selects, Form: req.form(wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
 	st.peer.Subscribe(sub, fanout.Plan{}, nil)
 }
 
@@ -305,7 +318,7 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 		}
 	}
 	selects, plan := st.s.hub.Confine(st.grant, st.fleet, req.filter, req.plan)
-	p.Subscribe(&fanout.Sub{Selector: selects, Form: entry.FormOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
+	p.Subscribe(&fanout.Sub{Selector: selects, Form: req.form(wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.s.replayersOf(st.fleet).Add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}

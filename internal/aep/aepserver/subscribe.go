@@ -37,7 +37,11 @@ func (k *socket) onSubscribe(msg []byte) {
 	delay := k.s.delayOf(k.grant, req.Delay)
 	k.s.logDelayWarning(k.peer, k.grant, delay)
 	sub.DelayMillis = delayMillis(delay)
-	k.peer.Subscribe(&sub.Sub, plan, entry.TextFrame(delay.AppendTo(aep.AppendSubscribed(nil, req.IDRaw))))
+	reply := delay.AppendTo(aep.AppendSubscribed(nil, req.IDRaw))
+	if req.ShowFleet {
+		reply = aep.AppendShowsFleet(reply)
+	}
+	k.peer.Subscribe(&sub.Sub, plan, entry.TextFrame(reply))
 }
 
 func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {
@@ -124,6 +128,9 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	if err != nil {
 		return refuse(aep.CodeInvalidFilter, err.Error())
 	}
+	if req.ShowFleet && filter.TestsFleet() {
+		return refuse(aep.CodeInvalidFilter, fleetFilterRefusal)
+	}
 	ceiling, err := aep.ParseCeiling(req.Capture)
 	if err != nil {
 		return refuse(aep.CodeInvalidFilter, err.Error())
@@ -153,12 +160,13 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	if refusal := k.refusalToKeep(growth); refusal != nil {
 		return nil, fanout.Plan{}, refusal
 	}
-	sub.Sub = fanout.Sub{
-		ID: ids[:len(id)], Selector: selects, Form: entry.FormOf(ceiling, entry.WireSocket), Track: !withCursor, Data: sub,
-	}
+	form := entry.ShowingFleet(entry.FormOf(ceiling, entry.WireSocket), req.ShowFleet)
+	sub.Sub = fanout.Sub{ID: ids[:len(id)], Selector: selects, Form: form, Track: !withCursor, Data: sub}
 	if withCursor {
 		start := k.s.startOf(req.Cursor, req.Since, k.peer.Now())
-		sub.Cursor = &k.s.store.NewReader(k.peer, k.w.Worker, k.grant, filter, ceiling, entry.WireSocket, start).Cursor
+		reader := k.s.store.NewReader(k.peer, k.w.Worker, k.grant, filter, ceiling, entry.WireSocket, start)
+		reader.ShowFleet = req.ShowFleet
+		sub.Cursor = &reader.Cursor
 	}
 	return sub, plan, nil
 }

@@ -13,6 +13,8 @@
 //
 // Rejected designs:
 //
+//   - Writing the fleet into each event when it is admitted: every reader's bytes and
+//     the history would change.
 //   - One allocation for an event and its entry: ingest gains 2 % at most, which is
 //     within the noise.
 //   - Huge pages for the heap: ingest gains about 8 %, but Go has no supported way to

@@ -29,14 +29,28 @@ func initEntry(e *stream.Entry, ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// FleetKey identifies a fleet in events and in the index.
-type FleetKey uint64
+// FleetKey identifies a fleet in events and in the index. It is one pointer, so an
+// entry knows its fleet's name at no cost in memory, and comparing two keys reads
+// nothing else. The zero value is the default fleet's.
+type FleetKey struct{ fleet *keyedFleet }
 
-const defaultFleetKey FleetKey = 0
+// keyedFleet is immutable.
+type keyedFleet struct {
+	name string
+	mask uint64 // for the keys of the index
+}
 
-// NthFleetKey spreads fleet numbers over all bits. The factor is odd, so keys are
-// distinct.
-func NthFleetKey(n int) FleetKey { return FleetKey(n) * 0x9e3779b97f4a7c15 }
+// NewFleetKey returns the key of a hub's fleet number n. The default fleet has the
+// number 0. Call it once for each fleet.
+func NewFleetKey(n int, name string) FleetKey {
+	if n == 0 {
+		return FleetKey{}
+	}
+	// The factor spreads the numbers over all bits. It is odd, so masks are distinct.
+	return FleetKey{&keyedFleet{name, uint64(n) * 0x9e3779b97f4a7c15}}
+}
+
+func (k FleetKey) isDefault() bool { return k.fleet == nil }
 
 // fleetEvent is an event of a fleet other than the default one, whose events stay
 // unwrapped so that a relay without fleets does no extra work.
@@ -75,7 +89,7 @@ const (
 // Entry returns a new entry for an event of the fleet.
 func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 	e := newEntry(ev)
-	if k != defaultFleetKey {
+	if !k.isDefault() {
 		e.Event = &fleetEvent{(*logged)(ev), k}
 		e.SizeBytes += min(fleetEventBytes, 1<<31-1-e.SizeBytes)
 	}
@@ -105,19 +119,20 @@ func (k FleetKey) StoredEntry(ev *aep.Event, after history.Cursor, waited time.D
 func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	start := len(dst)
 	dst = e.logged.AppendKeys(dst)
-	if e.key == defaultFleetKey {
+	if e.key.isDefault() {
 		return dst
 	}
+	mask := e.key.fleet.mask
 	for _, key := range dst[start:] {
-		dst = append(dst, key^uint64(e.key))
+		dst = append(dst, key^mask)
 	}
-	return append(dst, uint64(e.key))
+	return append(dst, mask)
 }
 
 // Unwrap returns an event of the log and its fleet, or nil for a row.
 func Unwrap(e stream.Event) (*aep.Event, FleetKey) {
 	if l, ok := e.(*logged); ok {
-		return (*aep.Event)(l), defaultFleetKey
+		return (*aep.Event)(l), FleetKey{}
 	}
 	if s, ok := e.(*storedEvent); ok {
 		return (*aep.Event)(s.logged), s.key
@@ -125,7 +140,7 @@ func Unwrap(e stream.Event) (*aep.Event, FleetKey) {
 	if f, ok := e.(*fleetEvent); ok {
 		return (*aep.Event)(f.logged), f.key
 	}
-	return nil, defaultFleetKey
+	return nil, FleetKey{}
 }
 
 func EventOf(e *stream.Entry) *aep.Event {

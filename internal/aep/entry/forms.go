@@ -4,6 +4,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // The wire formats. A form combines one with a capture ceiling. Each ceiling resolves to
@@ -24,6 +25,11 @@ const (
 	FormWithTrailer = stream.Form(len(Ceilings) * Wires)
 	FormTrailer     = stream.Form(stream.MaxForms - 1)
 )
+
+// withFleet is added to the form of a reader who is shown each event's fleet. Such forms
+// have no slots in an entry, so they cost the others nothing. It is a multiple of Wires,
+// so the remainder of any form is its wire format.
+const withFleet = FormWithTrailer + Wires
 
 // The ceiling, or the resolved level, within a form.
 const (
@@ -52,6 +58,15 @@ func FormOf(c aep.Ceiling, wire int) stream.Form {
 	return stream.Form(wire)
 }
 
+// ShowingFleet returns a result of FormOf as it is, or, if show is set, the form whose
+// events also name their fleet (R2800).
+func ShowingFleet(f stream.Form, show bool) stream.Form {
+	if show {
+		return f + withFleet
+	}
+	return f
+}
+
 // logged is an event as the engine sees it.
 type logged aep.Event
 
@@ -60,8 +75,12 @@ func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).Appe
 
 // Resolve implements stream.Event (R242).
 func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
-	if f == FormWithTrailer {
-		return FormTrailer, 0
+	if f >= FormWithTrailer {
+		if f == FormWithTrailer {
+			return FormTrailer, 0
+		}
+		form, base = l.Resolve(f - withFleet)
+		return form + withFleet, base + withFleet
 	}
 	ev := (*aep.Event)(l)
 	wire, ceiling := f%Wires, f/Wires
@@ -77,13 +96,36 @@ func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
 
 // AppendFrame implements stream.Event.
 func (l *logged) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
+	return l.appendFrame(dst, f, base, FleetKey{})
+}
+
+// AppendFrame implements stream.Event.
+func (e *fleetEvent) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
+	return e.appendFrame(dst, f, base, e.key)
+}
+
+func (l *logged) appendFrame(dst []byte, f stream.Form, base []byte, key FleetKey) []byte {
 	ev := (*aep.Event)(l)
-	if f%Wires == WireSocket {
-		to := aep.LevelMetadata
-		if f/Wires == atNone {
-			to = aep.LevelNone
-		}
-		return wsframe.AppendText(dst, ev.AppendDownlevel(nil, to))
+	switch {
+	case f%Wires != WireSocket:
+		return appendSSE(dst, ev, SocketText(base), f%Wires == WireChunked)
+	case f < withFleet:
+		return wsframe.AppendText(dst, textAt(ev, f/Wires))
 	}
-	return appendSSE(dst, ev, SocketText(base), f%Wires == WireChunked)
+	fleet := auth.DefaultFleet
+	if !key.isDefault() {
+		fleet = key.fleet.name
+	}
+	return wsframe.AppendText(dst, aep.AppendWithFleet(nil, textAt(ev, (f-withFleet)/Wires), fleet))
+}
+
+// textAt returns an event's text at a resolved level: shared, immutable.
+func textAt(ev *aep.Event, level stream.Form) []byte {
+	switch level {
+	case atNone:
+		return ev.AppendDownlevel(nil, aep.LevelNone)
+	case atMetadata:
+		return ev.AppendDownlevel(nil, aep.LevelMetadata)
+	}
+	return ev.Text()
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -63,5 +64,14 @@ func TestR197OneTextALevel(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAnEntryIsChargedItsSize(t *testing.T) {
+	if got := unsafe.Sizeof(fleetEvent{}); got > fleetEventBytes {
+		t.Errorf("a fleet's event has %d bytes, want at most %d", got, fleetEventBytes)
+	}
+	if got := unsafe.Sizeof(storedEvent{}); got > storedEventBytes {
+		t.Errorf("a stored event has %d bytes, want at most %d", got, storedEventBytes)
 	}
 }

@@ -35,12 +35,16 @@ func (s *fleetSelector) Match(e stream.Event) bool {
 // Candidates implements fanout.Selector with the keys of fleetEvent.AppendKeys.
 func (s *fleetSelector) Candidates() [][]uint64 {
 	sets := s.filter.Candidates()
-	if sets == nil && s.key != defaultFleetKey {
-		return [][]uint64{{uint64(s.key)}}
+	if s.key.isDefault() {
+		return sets
+	}
+	mask := s.key.fleet.mask
+	if sets == nil {
+		return [][]uint64{{mask}}
 	}
 	for _, set := range sets {
 		for i := range set {
-			set[i] ^= uint64(s.key)
+			set[i] ^= mask
 		}
 	}
 	return sets

@@ -61,7 +61,7 @@ func (h *Hub) Find(name string) *Fleet {
 // addLocked lists the fleet before publishers can find it, so that a reader of
 // all fleets misses none that has events.
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
-	f := &Fleet{Name: name, Key: entry.NthFleetKey(len(h.All())), Buffers: buffers, auth: h.Auth}
+	f := &Fleet{Name: name, Key: entry.NewFleetKey(len(h.All()), name), Buffers: buffers, auth: h.Auth}
 	f.Kept, f.Claimed = Allowance{h.kept.Account(name)}, Allowance{h.claimed.Account(name)}
 	f.Usage = h.Usage.Of(name)
 	f.lines.init()

@@ -173,8 +173,8 @@ type logPage struct {
 	trimmed *bool // see journalPast
 	parses  bool  // an event must be parsed for the filter or the ceiling
 
-	scanner aep.Scanner
-	text    []byte // scratch
+	scanner     aep.Scanner
+	text, named []byte // scratch
 
 	bytes []byte
 	limit int
@@ -222,6 +222,10 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 			p.text = ev.AppendDownlevel(p.text[:0], to)
 			text = p.text
 		}
+	}
+	if p.r.ShowFleet {
+		p.named = aep.AppendWithFleet(p.named[:0], text, rec.Fleet)
+		text = p.named
 	}
 	if p.bytes == nil && !p.parses && p.limit == maxPageBytes {
 		p.bytes = pageBuffers.Get().(*pageBuffer)[:0]

@@ -25,7 +25,10 @@ type Reader struct {
 	filter  *aep.Filter // narrowed to the grant, as is ceiling
 	ceiling aep.Ceiling
 	wire    int
-	End     history.Cursor // of a finite replay; otherwise zero. Set it before subscribing.
+
+	// Set before subscribing, and immutable then.
+	End       history.Cursor // of a finite replay; otherwise zero
+	ShowFleet bool           // as in the subscription's form
 
 	// Owned by the loop.
 	at      history.Cursor // while it reads the past: all up to here is in a step

@@ -21,7 +21,7 @@ var accessMutations = map[string][]mutation{
 		{"fleet of a match", "«key == s.key»", "true"},
 	},
 	"internal/aep/entry/entry.go": {
-		{"fleet of an event", "«k != defaultFleetKey»", "false"},
+		{"fleet of an event", "if «!k.isDefault()»", "false"},
 	},
 	"internal/aep/listing/watchentry.go": {
 		{"view of a watch", "Narrow(«g»,", allFleets},
