@@ -85,7 +85,7 @@ func (r *deviceRun) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	input, name := stoppableStdin(ctx, r.cmd), "stdin"
+	input, name := cmdline.StoppableStdin(ctx, r.cmd), "stdin"
 	if args[0] != "-" {
 		f, err := os.Open(args[0])
 		if err != nil {
@@ -165,7 +165,7 @@ func contentType(name string, in io.Reader) (string, io.Reader, error) {
 			return http.DetectContentType(head[:n]), f, nil
 		}
 	}
-	b := bufio.NewReaderSize(in, stdinBytes)
+	b := bufio.NewReaderSize(in, cmdline.StdinBytes)
 	head, err := b.Peek(sniffBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", nil, err

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
@@ -52,7 +53,7 @@ func (r *deviceRun) putLines(ctx context.Context) error {
 	case file == "":
 		return r.usage("--%s is empty", flagDeviceLines)
 	}
-	name, source := "stdin", stoppableStdin(ctx, r.cmd)
+	name, source := "stdin", cmdline.StoppableStdin(ctx, r.cmd)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {

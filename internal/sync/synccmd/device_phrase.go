@@ -12,6 +12,7 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
@@ -61,7 +62,7 @@ func (r *deviceRun) confirm(ctx context.Context, question string) error {
 		return nil
 	}
 	fmt.Fprint(r.Stderr, question, " [y/N] ")
-	answer, err := bufio.NewReader(io.LimitReader(stoppableStdin(ctx, r.cmd), answerBytes)).ReadString('\n')
+	answer, err := bufio.NewReader(io.LimitReader(cmdline.StoppableStdin(ctx, r.cmd), answerBytes)).ReadString('\n')
 	if f, ok := r.cmd.Root().Reader.(*os.File); err != nil || !ok || !isatty.IsTerminal(f.Fd()) {
 		fmt.Fprintln(r.Stderr) // no line break was echoed
 	}

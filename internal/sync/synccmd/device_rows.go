@@ -122,7 +122,7 @@ func (r *deviceRun) put(ctx context.Context) error {
 	}
 	row := []byte(args[2])
 	if args[2] == "-" {
-		if row, err = readBounded(input.Decode(stoppableStdin(ctx, r.cmd)), maxLineBytes); err != nil {
+		if row, err = readBounded(input.Decode(cmdline.StoppableStdin(ctx, r.cmd)), maxLineBytes); err != nil {
 			return fmt.Errorf("standard input: %w", err)
 		}
 	}

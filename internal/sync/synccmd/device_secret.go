@@ -80,7 +80,7 @@ func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	case file == "" && r.cmd.IsSet(flagDevicePhraseFile):
 		return "", r.usage("--%s is empty", flagDevicePhraseFile)
 	case file != "":
-		return device.ReadCredential(file, stoppableStdin(ctx, r.cmd))
+		return device.ReadCredential(file, cmdline.StoppableStdin(ctx, r.cmd))
 	}
 	switch text, err := cleanPhrase(r.Variable(envDevicePhrase)); {
 	case err != nil:

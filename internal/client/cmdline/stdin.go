@@ -1,4 +1,4 @@
-package synccmd
+package cmdline
 
 import (
 	"context"
@@ -7,12 +7,12 @@ import (
 	"github.com/urfave/cli/v3"
 )
 
-// stdinBytes is how much of standard input is read at once.
-const stdinBytes = 64 << 10
+// StdinBytes is how much of standard input is read at once.
+const StdinBytes = 64 << 10
 
-// stoppableStdin returns standard input as a reader that ctx can interrupt while
+// StoppableStdin returns standard input as a reader that ctx can interrupt while
 // it blocks.
-func stoppableStdin(ctx context.Context, cmd *cli.Command) io.Reader {
+func StoppableStdin(ctx context.Context, cmd *cli.Command) io.Reader {
 	return &stoppable{ctx: ctx, in: cmd.Root().Reader, done: make(chan readResult, 1)}
 }
 
@@ -21,7 +21,7 @@ func stoppableStdin(ctx context.Context, cmd *cli.Command) io.Reader {
 type stoppable struct {
 	ctx  context.Context
 	in   io.Reader
-	buf  [stdinBytes]byte // owned by the pending read
+	buf  [StdinBytes]byte // owned by the pending read
 	done chan readResult  // capacity 1
 }
 
