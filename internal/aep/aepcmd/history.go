@@ -21,6 +21,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/surface/service"
@@ -57,11 +58,20 @@ const historyBackupHelp = `Write a consistent copy of history.db to FILE, also w
    sluice history backup /backups/history-2026-11-30.db
 
 An existing file is never overwritten. The copy is named FILE.*.part until it is
-complete and on disk. For a cluster, use "nats stream backup".`
+complete and on disk. For a cluster, use "nats stream backup".
+
+With - as FILE, the copy goes to standard output, and needs no room on any disk.
+It is incomplete unless the exit code is 0:
+
+   kubectl exec sluice-0 -- /sluice history backup - > history.db`
 
 const historyRestoreHelp = `Replace history.db with a copy of the backup FILE. Stop the relay first.
 
    sluice history restore /backups/history-2026-11-30.db
+   sluice history restore - < history.db.gz
+
+With - as FILE, it reads standard input, gzipped or not. A backup that is not
+whole changes nothing.
 
 Events stored since the backup are lost, and sessions deleted since then return.
 The history gets a new boot ID, and consumers that resume are told of the gap.
@@ -85,7 +95,7 @@ func (a *app) historyCommand() *cli.Command {
 					&cli.StringFlag{Name: "until", Usage: "only events stored before `TIME`", OnlyOnce: true},
 				},
 			},
-			{Name: "backup", Usage: "copy history.db to a file", ArgsUsage: "FILE", Description: historyBackupHelp, Action: a.onBackup(a.backUp)},
+			{Name: "backup", Usage: "copy history.db to a file or standard output", ArgsUsage: "FILE", Description: historyBackupHelp, Action: a.onBackup(a.backUp)},
 			{Name: "restore", Usage: "replace history.db with a backup", ArgsUsage: "FILE", Description: historyRestoreHelp, Action: a.onBackup(a.restore)},
 		},
 		Action: cmdline.RequireSubcommand("export, backup or restore"),
@@ -202,12 +212,12 @@ func (a *app) reportShares(ctx context.Context, log history.Source, sel history.
 }
 
 // onBackup returns the action of a command that takes a backup's FILE.
-func (a *app) onBackup(do func(ctx context.Context, path, backup string) error) cli.ActionFunc {
+func (a *app) onBackup(do func(ctx context.Context, cmd *cli.Command, path, backup string) error) cli.ActionFunc {
 	return func(ctx context.Context, cmd *cli.Command) error {
 		backup := cmd.Args().First()
 		path, _, err := a.findHistory(cmd)
 		switch {
-		case cmd.Args().Len() != 1 || backup == "" || backup == "-":
+		case cmd.Args().Len() != 1 || backup == "":
 			return cmdline.UsageError{Err: fmt.Errorf("name one FILE: see %s --help", cmd.FullName())}
 		case err != nil:
 			return err
@@ -216,13 +226,20 @@ func (a *app) onBackup(do func(ctx context.Context, path, backup string) error) 
 		}
 		ctx, stop := a.UntilSignal(ctx) // so that an unfinished copy is removed
 		defer stop()
-		return do(ctx, path, backup)
+		return do(ctx, cmd, path, backup)
 	}
 }
 
-func (a *app) backUp(ctx context.Context, path, backup string) error {
+func (a *app) backUp(ctx context.Context, cmd *cli.Command, path, backup string) error {
 	if err := checkHistory(path); err != nil {
 		return err
+	}
+	if backup == "-" {
+		f, err := historystore.OpenFile(path)
+		if err != nil {
+			return err
+		}
+		return errors.Join(a.BackUpToStdout(ctx, cmd, f.Stream), f.Close())
 	}
 	if err := historystore.Backup(ctx, path, backup); err != nil {
 		return err
@@ -231,8 +248,14 @@ func (a *app) backUp(ctx context.Context, path, backup string) error {
 	return err
 }
 
-func (a *app) restore(ctx context.Context, path, backup string) error {
-	boot, err := historystore.Restore(ctx, backup, path)
+func (a *app) restore(ctx context.Context, cmd *cli.Command, path, backup string) (err error) {
+	var boot string
+	if backup == "-" {
+		backup = "standard input"
+		boot, err = restoreFromStdin(ctx, cmd, path)
+	} else {
+		boot, err = historystore.Restore(ctx, backup, path)
+	}
 	if errors.Is(err, sqldb.ErrInUse) {
 		return fmt.Errorf("%s is in use: stop the relay first", path)
 	} else if err != nil {
@@ -240,4 +263,15 @@ func (a *app) restore(ctx context.Context, path, backup string) error {
 	}
 	_, err = fmt.Fprintf(a.Stdout, "Restored %s from %s. Its new boot ID is %s.\n", client.Clean(path), client.Clean(backup), boot)
 	return err
+}
+
+func restoreFromStdin(ctx context.Context, cmd *cli.Command, path string) (boot string, err error) {
+	if f, ok := cmd.Root().Reader.(*os.File); ok && cmdline.Terminal(f) != nil {
+		return "", cmdline.UsageError{Err: errors.New("a terminal cannot give a database: redirect standard input, and run a container with -i, but without -t")}
+	}
+	boot, err = historystore.RestoreFrom(input.Decode(cmdline.StoppableStdin(ctx, cmd)), path)
+	if err != nil {
+		return "", fmt.Errorf("restore from standard input: %w", err)
+	}
+	return boot, nil
 }

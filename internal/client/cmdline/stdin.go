@@ -13,7 +13,7 @@ const StdinBytes = 64 << 10
 // StoppableStdin returns standard input as a reader that ctx can interrupt while
 // it blocks.
 func StoppableStdin(ctx context.Context, cmd *cli.Command) io.Reader {
-	return &stoppable{ctx: ctx, in: cmd.Root().Reader, done: make(chan readResult, 1)}
+	return &stoppable{ctx: ctx, in: cmd.Root().Reader, done: make(chan ioResult, 1)}
 }
 
 // stoppable reads until its context ends. It then abandons a pending read and
@@ -22,10 +22,10 @@ type stoppable struct {
 	ctx  context.Context
 	in   io.Reader
 	buf  [StdinBytes]byte // owned by the pending read
-	done chan readResult  // capacity 1
+	done chan ioResult    // capacity 1
 }
 
-type readResult struct {
+type ioResult struct {
 	n   int
 	err error
 }
@@ -38,7 +38,7 @@ func (s *stoppable) Read(p []byte) (int, error) {
 	part := s.buf[:min(len(p), len(s.buf))]
 	go func() {
 		n, err := s.in.Read(part)
-		s.done <- readResult{n, err}
+		s.done <- ioResult{n, err}
 	}()
 	select {
 	case r := <-s.done:

@@ -13,7 +13,7 @@ func TestStoppable(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	in, out := io.Pipe()
 	defer out.Close()
-	s := &stoppable{ctx: ctx, in: in, done: make(chan readResult, 1)}
+	s := &stoppable{ctx: ctx, in: in, done: make(chan ioResult, 1)}
 	go func() { _, _ = io.WriteString(out, "hello") }()
 	b := make([]byte, 5)
 	if _, err := io.ReadFull(s, b); err != nil || string(b) != "hello" {
@@ -32,7 +32,7 @@ func TestStoppable(t *testing.T) {
 		t.Error(n, err)
 	}
 	long := strings.Repeat("x", 3*StdinBytes+1)
-	s = &stoppable{ctx: t.Context(), in: strings.NewReader(long), done: make(chan readResult, 1)}
+	s = &stoppable{ctx: t.Context(), in: strings.NewReader(long), done: make(chan ioResult, 1)}
 	if text, err := io.ReadAll(s); err != nil || string(text) != long {
 		t.Errorf("%d bytes, %v", len(text), err)
 	}

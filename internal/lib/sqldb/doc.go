@@ -1,6 +1,6 @@
 // Package sqldb is the SQLite layer that the stores share. OpenDB opens a file
 // with one writer and a pool of readers. The package also provides migrations,
-// checks for damaged or removed files, checkpoints, a write probe, copies, group
+// checks for damaged or removed files, checkpoints, a write probe, copies and streams, group
 // commit (Writer) and the errors that callers branch on. No other package imports a SQL
 // driver.
 //

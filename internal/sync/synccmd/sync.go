@@ -66,6 +66,9 @@ An existing file is never overwritten. The copy is named FILE.*.part until it is
 complete and on disk; you can delete one that a crash left behind. Pushes during the
 backup make the relay's write-ahead log grow.
 
+With - as FILE, the copy goes to standard output, and needs no room on any disk.
+It is incomplete unless the exit code is 0.
+
 To restore: stop the relay, put the file in place of sync.db, remove sync.db-wal
 and sync.db-shm if they are there, start the relay.`
 
@@ -134,7 +137,7 @@ func syncSubcommand(name, usage, description string, run func(context.Context, *
 }
 
 func (a *app) syncBackupCommand() *cli.Command {
-	c := syncSubcommand("backup", "write a consistent copy to a file", syncBackupHelp, a.runSyncBackup)
+	c := syncSubcommand("backup", "write a consistent copy to a file or standard output", syncBackupHelp, a.runSyncBackup)
 	c.ArgsUsage = "FILE"
 	return c
 }
@@ -240,12 +243,15 @@ func (a *app) runSyncBackup(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.UsageError{Err: fmt.Errorf("say which FILE to write: see %s --help", cmd.FullName())}
 	case cmd.Args().Len() > 1:
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one FILE, got also %q", cmd.FullName(), cmd.Args().Get(1))}
-	case file == "-":
-		return cmdline.UsageError{Err: errors.New("a database cannot be written to standard output: name a FILE")}
+	case file == "-" && cmd.Bool(flagSyncJSON):
+		return cmdline.UsageError{Err: fmt.Errorf("standard output cannot take both the database and --%s", flagSyncJSON)}
 	}
 	db, err := a.openSync(cmd)
 	if err != nil {
 		return err
+	}
+	if file == "-" {
+		return errors.Join(a.BackUpToStdout(ctx, cmd, db.Stream), db.Close())
 	}
 	s, err := db.Backup(ctx, file)
 	if err := errors.Join(err, db.Close()); err != nil {

@@ -152,3 +152,16 @@ func (r *backupRig) runSection(heading string) { r.Run(r.block(heading, "sh")) }
 func (r *backupRig) block(heading, language string) manual.Example {
 	return manual.ExampleUnder(r.T, "other-protocols/sync-backup.md", heading, language)
 }
+
+// Covers R2815 and R2816.
+func TestSyncBackupToStandardOutput(t *testing.T) {
+	_, dir := stored(t)
+	backup := runSync(t, nil, "backup", "--data", dir, "-")
+	wantSync(t, "backup", backup, cmdline.ExitOK, "SQLite format 3", "to standard output")
+	check := func(text string, code int, stderr string) {
+		t.Helper()
+		wantSync(t, "check", sluice.Run(t, strings.NewReader(text), nil, "sync", "check", "--quick-check", "--data", "-"), code, "", stderr)
+	}
+	check(backup.Stdout, cmdline.ExitOK, "all is well")
+	check(backup.Stdout[:len(backup.Stdout)-1], cmdline.ExitFailed, "not whole")
+}

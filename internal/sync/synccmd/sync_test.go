@@ -89,7 +89,7 @@ func TestSyncUsage(t *testing.T) {
 	f("epochs", cmdline.ExitUsage, "0 to 10000", "status", "--epochs", "-1")
 	f("no file", cmdline.ExitUsage, "say which FILE", "backup")
 	f("files", cmdline.ExitUsage, "takes one FILE", "backup", "a", "b")
-	f("stdout", cmdline.ExitUsage, "standard output", "backup", "-")
+	f("stdout", cmdline.ExitUsage, "standard output", "backup", "--json", "-")
 	f("no token", cmdline.ExitUsage, "SYNC_ADMIN_TOKEN is not set: give it to the relay and to this command, or stop the relay", "compact")
 	f("offline and url", cmdline.ExitUsage, "cannot be combined", "compact", "--offline", "--url", "http://x")
 	for _, command := range [][]string{{"status"}, {"check"}, {"backup", filepath.Join(t.TempDir(), "x")}, {"compact", "--offline"}} {

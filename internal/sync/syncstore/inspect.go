@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -163,6 +164,11 @@ func (i *Inspector) check(ctx context.Context, file bool) ([]Broken, error) {
 	if err := i.current(); err != nil {
 		return nil, err
 	}
+	if i.immutable != nil { // it holds no lock
+		if err := sqldb.CheckLength(i.path); err != nil {
+			return nil, err
+		}
+	}
 	broken, err := checkAll(ctx, i.db.SQL())
 	if err != nil || !file {
 		return broken, err
@@ -201,4 +207,10 @@ func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
 	}
 	s, err := copied.Summary(0, 1)
 	return s, errors.Join(err, copied.Close())
+}
+
+// Stream writes a consistent copy to w, and returns its size. It cannot try again, so it
+// fails with ErrChanged if a relay starts and writes meanwhile.
+func (i *Inspector) Stream(w io.Writer) (bytes int64, err error) {
+	return i.db.Stream(w, func() error { return i.verify(nil) })
 }

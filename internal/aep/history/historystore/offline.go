@@ -6,9 +6,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -101,6 +104,11 @@ func Backup(ctx context.Context, path, to string) error {
 	return copyLog(ctx, path, to, filepath.Dir(path))
 }
 
+// Stream writes a consistent copy of the log's file to w, and returns its size (R2815).
+func (f *File) Stream(w io.Writer) (bytes int64, err error) {
+	return f.c.Stream(w, func() error { return nil })
+}
+
 func copyLog(ctx context.Context, path, to, dataDir string) error {
 	f, err := OpenFile(path)
 	if err != nil {
@@ -113,8 +121,8 @@ func copyLog(ctx context.Context, path, to, dataDir string) error {
 // boot id (R852). It returns sqldb.ErrInUse if a process has the log open. After
 // an error, the log is as it was.
 func Restore(ctx context.Context, backup, path string) (boot string, err error) {
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real
+	if err := sqldb.CheckLength(backup); err != nil {
+		return "", fmt.Errorf("read %s: %w", backup, err)
 	}
 	f, err := OpenFile(backup)
 	if err != nil {
@@ -123,14 +131,55 @@ func Restore(ctx context.Context, backup, path string) (boot string, err error) 
 	if err := errors.Join(f.read(checkRows), f.Close()); err != nil {
 		return "", fmt.Errorf("read %s: %w", backup, err)
 	}
+	return restore(path, func(part string) error { return copyLog(ctx, backup, part, filepath.Dir(part)) })
+}
+
+// RestoreFrom is Restore for a backup that r holds (R2816). It needs room only for one
+// copy, beside the log.
+func RestoreFrom(r io.Reader, path string) (boot string, err error) {
+	return restore(path, func(part string) error {
+		if err := sqldb.Receive(r, part); err != nil {
+			return err
+		}
+		return checkReceived(part)
+	})
+}
+
+// checkReceived reads all of a file, because no copy of its rows has shown that it is sound.
+func checkReceived(part string) error {
+	c, err := sqldb.Open(sqldb.Source(part, busyTimeout) + "&immutable=1")
+	if err != nil {
+		return err
+	}
+	f := &File{c}
+	defer f.Close()
+	if err := identify(c); err != nil {
+		return err
+	}
+	var verdict string
+	if err := c.Row("PRAGMA quick_check(1)", nil, &verdict); err != nil {
+		return err
+	}
+	if verdict != "ok" {
+		return fmt.Errorf("%w: the input is damaged: %q", ErrUnreadable, verdict)
+	}
+	return f.read(checkRows)
+}
+
+// restore replaces the log with the file that fetch creates.
+func restore(path string, fetch func(part string) error) (boot string, err error) {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		path = real
+	}
 	if err := errors.Join(unused(path), sqldb.MakeDir(filepath.Dir(path))); err != nil {
 		return "", err
 	}
+	removeParts(path)
 	boot = rand.Text()
 	part := path + "." + boot + ".part"
 	defer os.Remove(part)
 	for _, step := range []func() error{
-		func() error { return copyLog(ctx, backup, part, filepath.Dir(path)) },
+		func() error { return fetch(part) },
 		func() error { return markRestored(part, boot) },
 		func() error { return unused(path) }, // a relay may have started meanwhile
 		func() error { return replace(part, path) },
@@ -140,6 +189,21 @@ func Restore(ctx context.Context, backup, path string) (boot string, err error) 
 		}
 	}
 	return boot, nil
+}
+
+// partSuffix follows the log's name in that of a restore's copy.
+var partSuffix = regexp.MustCompile(`^\.[A-Z2-7]{26}\.part$`)
+
+// removeParts removes what killed restores have left. An image has no command for that.
+func removeParts(path string) {
+	dir := filepath.Dir(path)
+	entries, _ := os.ReadDir(dir) // the restore does not depend on it
+	for _, e := range entries {
+		suffix, ours := strings.CutPrefix(e.Name(), filepath.Base(path))
+		if ours && partSuffix.MatchString(suffix) {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
+		}
+	}
 }
 
 // checkRows refuses a file that would stop a relay.
