@@ -65,7 +65,7 @@ var notDialling = []string{
 	"adapter away", "adapter here", "adapter hook", "adapter status", "adapter stop", "adapter uninstall",
 	"history backup", "history export", "history restore", "logout",
 	"init", "invite", "people", "revoke",
-	"sync backup", "sync check", "sync status", "token key", "token new", "up", "validate", "version",
+	"sync backup", "sync check", "sync status", "token key", "token new", "token print", "up", "validate", "version",
 }
 
 func TestEveryCommandThatDialsHasCAFile(t *testing.T) {

@@ -17,7 +17,7 @@
 //	sluice firehose   read and publish to a repository event stream
 //	sluice sync       look after the database of the encrypted sync relay
 //	sluice device     keep rows and files in sync, encrypted, over sync relays
-//	sluice token      make and explain signed tokens
+//	sluice token      make and explain signed tokens, or print a login's
 //	sluice version    print the version
 //
 // It owns up, serve, doctor, token, version and the help. For serve, that means the

@@ -28,6 +28,8 @@ only the public key:
    sluice serve --access access.toml
    sluice token new --key sluice.key --fleet blue --may observe --for 12h
 
+"sluice token print" gives a program the publishing token of your login.
+
 Exit codes: 0 done, 1 failed, 78 usage.`
 
 const tokenKeyHelp = `Writes a new Ed25519 private key to FILE and its public key to FILE.pub, and
@@ -50,13 +52,14 @@ func (a *app) tokenCommand() *cli.Command {
 		{Name: "key", Usage: "make a signing key", ArgsUsage: "FILE", Description: tokenKeyHelp, Action: a.runTokenKey},
 		{Name: "new", Usage: "sign a token", Description: tokenNewHelp, Flags: tokenNewFlags(), Before: refuseSecondFleet, Action: a.runTokenNew},
 		a.tokenShowCommand(),
+		a.tokenPrintCommand(),
 	}
 	return &cli.Command{
 		Name:        "token",
-		Usage:       "make and explain signed tokens",
+		Usage:       "make and explain signed tokens, or print your login's",
 		Description: signedTokenHelp,
 		Commands:    commands,
-		Action:      cmdline.RequireSubcommand("key, new or show"),
+		Action:      cmdline.RequireSubcommand("key, new, show or print"),
 	}
 }
 

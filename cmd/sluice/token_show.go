@@ -46,6 +46,9 @@ func (a *app) runTokenShow(_ context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
+	if auth.HasInvitation(token) && !signed.Shaped([]byte(token)) {
+		return fmt.Errorf("token show: %w", auth.ErrInvitation)
+	}
 	claims, err := signed.Inspect(token)
 	readable, status := err == nil, "not verified; to verify it, pass --access"
 	if cmd.IsSet("access") {

@@ -98,6 +98,8 @@ func TestUpGoesOnWhereItWas(t *testing.T) {
 	l.expect(cmdtest.Event, "emit", 0, "")
 	l.expect("other", "sessions --token-file - --url "+url, cmdline.ExitFailed, "401")
 	l.expect("", "sessions --url "+url+" --token-file "+l.state("up/adapter.token"), cmdline.ExitFailed, "403")
+	publisher := l.expect("", "token print", 0, l.read(l.state("up/adapter.token"))) // R2818
+	l.expect(publisher, "sessions --token-file - --url "+url, cmdline.ExitFailed, "403")
 	l.expect("", "doctor --quick --admin off", 0, "/v1/status answers 401")
 	l.expect("", "up", cmdline.ExitFailed, `already running; to see its board, run "sluice open --url `+url)
 	l.expect("", "open --qr", cmdline.ExitUsage, `"sluice init"`)

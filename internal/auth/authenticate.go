@@ -86,6 +86,8 @@ func (a *Auth) Ended(g *Grant, now time.Time) error {
 func (a *Auth) lookup(s *tokenSet, token []byte, now time.Time) (*Grant, error) {
 	d := digestOf(token)
 	switch n := s.digests.match(d); {
+	case n == 0 && SentInvitation(token) && !signed.Shaped(token):
+		return nil, ErrInvitation
 	case n == 0 && (len(s.issuers) == 0 || !signed.Shaped(token)):
 		return nil, ErrInvalid
 	case n == 0 && len(token) > signed.MaxTokenBytes:

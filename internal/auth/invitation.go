@@ -24,6 +24,16 @@ var (
 	ErrInvitationDamaged = errors.New("the invitation is incomplete or damaged; copy the whole line")
 )
 
+// ErrInvitation is [ErrInvalid] for an invitation, which only sluice's own commands unpack (R2817).
+var ErrInvitation = fmt.Errorf(`%w: it is an invitation; save it with "sluice login URL", and use the token that "sluice token print" prints`, ErrInvalid)
+
+// InvitationElsewhere is the refusal of an invitation at a route that takes no grant.
+const InvitationElsewhere = "an invitation was sent as the token, but it is only for AEP and holds no token for this route"
+
+// SentInvitation reports whether a client has sent an invitation, or its start, in
+// place of a token. It does not allocate. Ask only after the token is refused.
+func SentInvitation(token []byte) bool { return bytes.Contains(token, []byte(invitationPrefix)) }
+
 // Invitation is what a person needs to use a relay (R1320). It is a secret.
 type Invitation struct {
 	URL          string `json:"url"`           // the relay that the tokens are for

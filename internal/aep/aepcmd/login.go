@@ -45,7 +45,8 @@ to its own address, over TLS or loopback. Logins are kept in
 ~/.local/state/sluice/logins.json, which an agent that runs as you can read.
 
 An invitation also works without a login, at its own address: on the board, in
---token-file, and in AEP_TOKEN or AEP_TOKEN_FILE.
+--token-file, and in AEP_TOKEN or AEP_TOKEN_FILE of a sluice command. Other
+programs need a token, which "sluice token print" prints.
 
 Exit codes: 0 success; 1 the relay cannot be reached or refuses the invitation;
 78 invalid command line or invitation.`

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface"
 )
 
@@ -145,8 +146,11 @@ func (s *Surface) authorized(x *serve.Exchange, token string) bool {
 	if agree && bytes.EqualFold(scheme, []byte("Bearer")) && subtle.ConstantTimeCompare(bytes.TrimSpace(sent), []byte(token)) == 1 {
 		return true
 	}
-	s.refuse(x, refusedToken, 401, "AuthenticationRequired", "the bearer token is missing or wrong",
-		http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
+	why := "the bearer token is missing or wrong"
+	if auth.SentInvitation(sent) {
+		why = auth.InvitationElsewhere
+	}
+	s.refuse(x, refusedToken, 401, "AuthenticationRequired", why, http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
 	return false
 }
 

@@ -22,11 +22,13 @@ func storeCodes(c *Config) []storeCode {
 	return []storeCode{
 		{syncstore.ErrUnknownOwner, syncwire.UnknownOwner, "this relay does not know the owner"},
 		{syncstore.ErrUnauthorized, syncwire.Unauthorized, "the token is not valid for this owner"},
+		{errInvitation, syncwire.Unauthorized, errInvitation.Error()},
 		{syncstore.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
 		{syncstore.ErrOwnerLimit, syncwire.OwnerLimit, fmt.Sprintf("the relay already has %d owners (MAX_OWNERS)", c.MaxOwners)},
 		{errNoRegistration, syncwire.RegistrationRefused, errNoRegistration.Error()},
 		{errTokenMissing, syncwire.RegistrationRefused, errTokenMissing.Error()},
 		{errTokenWrong, syncwire.RegistrationRefused, errTokenWrong.Error()},
+		{errTokenInvitation, syncwire.RegistrationRefused, errTokenInvitation.Error()},
 		{syncstore.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
 		{syncstore.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
 		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, "chunk not found for this owner"},

@@ -9,10 +9,11 @@ import (
 // deleteBlobs implements POST /v1/blobs/delete (S53). Like a stream compaction,
 // it works when the quota is full or writes are disabled.
 func (s *Surface) deleteBlobs(rq *request) {
-	token := syncwire.TokenHash(rq.token)
+	auth := rq.auth
 	s.readSmall(rq.x, syncwire.MaxDeleteBytes, "fixed limit", func(x *serve.Exchange, body []byte) {
 		owner, hashes, err := syncwire.DecodeDeleteBlobs(body)
-		auth, l := syncstore.Auth{Owner: owner, Hash: token}, x.Loop()
+		auth.Owner = owner
+		l := x.Loop()
 		if err != nil {
 			s.refuseBody(x, auth, err)
 			return

@@ -91,10 +91,10 @@ func (b *smallBody) Done() {
 
 // compactStreams implements POST /v1/streams/compact (S40).
 func (s *Surface) compactStreams(rq *request) {
-	hash, most := syncwire.TokenHash(rq.token), s.cfg.MaxStreamsPerCompact
+	auth, most := rq.auth, s.cfg.MaxStreamsPerCompact
 	s.readSmall(rq.x, syncwire.MaxCompactBytes(most), "derived from MAX_STREAMS_PER_COMPACT", func(x *serve.Exchange, body []byte) {
 		r, err := syncwire.DecodeCompact(body, most)
-		auth := syncstore.Auth{Owner: r.OwnerID, Hash: hash}
+		auth.Owner = r.OwnerID
 		if err != nil {
 			s.refuseBody(x, auth, err)
 			return
@@ -113,15 +113,16 @@ func (s *Surface) answerReclaimed(x *serve.Exchange, r syncstore.Reclaimed, err 
 
 // closeOwner implements POST /v1/owner/close (S42, S43).
 func (s *Surface) closeOwner(rq *request) {
-	hash := syncwire.TokenHash(rq.token)
+	auth := rq.auth
 	s.readSmall(rq.x, syncwire.MaxCloseBytes, "fixed limit", func(x *serve.Exchange, body []byte) {
 		owner, err := syncwire.DecodeClose(body)
 		if err != nil {
 			s.refuseFault(x, err)
 			return
 		}
+		auth.Owner = owner
 		l := x.Loop()
-		s.store.CloseOwnerAsync(syncstore.Auth{Owner: owner, Hash: hash}, func(c syncstore.Closed, err error) {
+		s.store.CloseOwnerAsync(auth, func(c syncstore.Closed, err error) {
 			l.PostOrLater(func() { s.answerWrite(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs), err) })
 		})
 	})

@@ -30,8 +30,8 @@ func (s *Surface) pullQuery(rq *request) (q syncstore.Pull, wait time.Duration, 
 		s.refuse(rq.x, syncwire.BadRequest, err.Error())
 		return q, 0, false
 	}
-	auth := syncstore.Auth{Owner: p.OwnerID, Hash: syncwire.TokenHash(rq.token)}
-	return syncstore.Pull{Auth: auth, After: p.After, Limit: p.Limit}, p.Wait, true
+	rq.auth.Owner = p.OwnerID
+	return syncstore.Pull{Auth: rq.auth, After: p.After, Limit: p.Limit}, p.Wait, true
 }
 
 // page is the result of a pull: a response body or an error.

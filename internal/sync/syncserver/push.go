@@ -47,7 +47,8 @@ func (s *Surface) push(rq *request) {
 	}
 	b := &push{oversize: rq.head.ContentLength > s.cfg.MaxPushBytes()}
 	b.begin(s, rq.x)
-	b.auth = syncstore.Auth{Hash: syncwire.TokenHash(rq.token), Registrar: s.registrar(rq)}
+	b.auth = rq.auth
+	b.auth.Registrar = s.registrar(rq)
 	b.records.init(&b.bodyState, b.onWritten)
 	b.decoder = b.w.decoder()
 	b.decoder.Reset(syncwire.Limits{MaxEvents: s.cfg.MaxEventsPerPush, MaxEventBytes: s.cfg.MaxEventBytes}, b)

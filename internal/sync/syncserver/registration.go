@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
@@ -22,9 +23,10 @@ const (
 
 // Reasons to refuse a new owner. Clients see these texts.
 var (
-	errNoRegistration = errors.New("this relay accepts no new owners (SYNC_REGISTRATION)")
-	errTokenMissing   = errors.New("a new owner needs the registration token: add /register/TOKEN to the relay's URL (SYNC_REGISTRATION)")
-	errTokenWrong     = errors.New("the registration token in the relay's URL is wrong or has been replaced (SYNC_REGISTRATION_TOKEN)")
+	errNoRegistration  = errors.New("this relay accepts no new owners (SYNC_REGISTRATION)")
+	errTokenMissing    = errors.New("a new owner needs the registration token: add /register/TOKEN to the relay's URL (SYNC_REGISTRATION)")
+	errTokenInvitation = errors.New(auth.InvitationElsewhere)
+	errTokenWrong      = errors.New("the registration token in the relay's URL is wrong or has been replaced (SYNC_REGISTRATION_TOKEN)")
 )
 
 // validateRegistration returns a *SettingError unless the mode and the token
@@ -78,10 +80,12 @@ func (s *Surface) refuseRegistration(token []byte) error {
 		return nil
 	case token == nil:
 		return errTokenMissing
-	case subtle.ConstantTimeCompare(token, []byte(s.cfg.RegistrationToken)) != 1:
-		return errTokenWrong
+	case subtle.ConstantTimeCompare(token, []byte(s.cfg.RegistrationToken)) == 1:
+		return nil
+	case auth.SentInvitation(token):
+		return errTokenInvitation
 	}
-	return nil
+	return errTokenWrong
 }
 
 // Check implements syncstore.Registrar. It leaves the quota to Register: a

@@ -3,12 +3,14 @@ package syncserver
 import (
 	"bytes"
 	"crypto/subtle"
+	"errors"
 	"maps"
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
@@ -148,11 +150,25 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	rq := &request{x: x, head: h, tail: tail, registration: registration}
 	if !r.open {
 		if rq.token = bearer(h); rq.token == nil {
-			s.refuse(x, syncwire.Unauthorized, "a bearer token is needed")
+			s.refuse(x, syncwire.Unauthorized, unlessInvitation(h, "a bearer token is needed"))
 			return
+		}
+		rq.auth.Hash = syncwire.TokenHash(rq.token)
+		if auth.SentInvitation(rq.token) { // an owner may choose any token, so it can be right
+			rq.auth.Mismatch = errInvitation
 		}
 	}
 	handler(s, rq)
+}
+
+var errInvitation = errors.New(auth.InvitationElsewhere)
+
+// unlessInvitation returns why a request's token is refused (R2817).
+func unlessInvitation(h *http1.Head, why string) string {
+	if value, _ := h.Authorization(); auth.SentInvitation(value) {
+		return auth.InvitationElsewhere
+	}
+	return why
 }
 
 // bearer returns the token of a request (S10), nil if it is missing or malformed.
@@ -176,14 +192,14 @@ func (s *Surface) withOwner(rq *request) bool {
 		s.refuse(rq.x, syncwire.BadRequest, err.Error())
 		return false
 	}
-	rq.auth = syncstore.Auth{Owner: owner, Hash: syncwire.TokenHash(rq.token)}
+	rq.auth.Owner = owner
 	return true
 }
 
 // adminCompact compacts all owners at an operator's request (S47).
 func (s *Surface) adminCompact(rq *request) {
 	if subtle.ConstantTimeCompare(rq.token, []byte(s.cfg.AdminToken)) != 1 {
-		s.refuse(rq.x, syncwire.Unauthorized, "the admin token is wrong")
+		s.refuse(rq.x, syncwire.Unauthorized, unlessInvitation(rq.head, "the admin token is wrong"))
 		return
 	}
 	x, l := rq.x, rq.x.Loop()

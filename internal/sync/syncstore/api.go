@@ -130,6 +130,8 @@ type Notice struct {
 type Auth struct {
 	Owner string
 	Hash  string
+	// Mismatch, unless nil, takes the place of ErrUnauthorized.
+	Mismatch error
 	// Registrar is asked if a push or upload names an unknown owner. Nil allows it.
 	Registrar Registrar
 }

@@ -1,6 +1,7 @@
 package syncstore
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"errors"
 )
@@ -23,9 +24,9 @@ func (a *account) fields() []any {
 
 // check compares the hash in constant time (S12) and then looks at closed, so
 // that a stranger does not learn of a close (S15).
-func (a *account) check(hash string) error {
-	if subtle.ConstantTimeCompare([]byte(a.hash), []byte(hash)) != 1 {
-		return ErrUnauthorized
+func (a *account) check(auth Auth) error {
+	if subtle.ConstantTimeCompare([]byte(a.hash), []byte(auth.Hash)) != 1 {
+		return cmp.Or(auth.Mismatch, ErrUnauthorized)
 	}
 	if a.closed {
 		return ErrOwnerClosed

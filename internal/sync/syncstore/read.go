@@ -52,7 +52,7 @@ func (v view) account(auth Auth) (account, error) {
 	if err != nil {
 		return a, err
 	}
-	return a, a.check(auth.Hash)
+	return a, a.check(auth)
 }
 
 // Authorize checks a request that never registers an owner (S13, S15). Errors:
