@@ -45,6 +45,10 @@ the admin listener, doctor also reports evicted sessions, dropped events and the
 expiry of the relay's own certificates. With that listener, or a token that may
 operate the whole relay, it reports each file or key set that fails to reload.
 
+Through the admin listener, it also warns of what slows the relay now: stalled
+readers, a held fleet, a busy loop, slow commits, a history much shorter than its
+setting, failing checkpoints and memory near the limit. These checks need no token.
+
 Check the local relay, or one behind a proxy:
 
    sluice doctor
@@ -54,6 +58,10 @@ On the packaged relay's machine, as root, take the address, the operator's token
 the admin listener from the service's settings, and check those settings too:
 
    sluice doctor --service
+
+Inside the relay's container:
+
+   kubectl exec -i sluice-0 -- /sluice doctor --quick --token-file - < token.txt
 
 Skip the half-minute wait for a heartbeat:
 
@@ -95,7 +103,7 @@ func (a *app) doctorCommand() *cli.Command {
 			&cli.StringFlag{
 				Name:        flagDoctorAdmin,
 				Usage:       "`URL` or host:port of the relay's admin listener, or off",
-				DefaultText: doctor.DefaultAdmin + " for a local relay, otherwise off",
+				DefaultText: "$SLUICE_ADMIN or " + doctor.DefaultAdmin + " for a local relay, otherwise off",
 			},
 			&cli.StringFlag{Name: flagDoctorBinding, Usage: "`PATH` of the aep-0.1 binding, as in the relay's AEPWS_PATH", Value: doctor.DefaultAEPWSPath},
 			&cmdline.DurationFlag{Name: flagDoctorTimeout, Usage: "maximum `DURATION` of each check", Value: doctor.DefaultTimeout},
@@ -143,7 +151,7 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 			return cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagDoctorAdmin, err)}
 		}
 	case relay.Local():
-		o.Admin = doctor.DefaultAdmin
+		o.Admin = a.localAdmin()
 	}
 	asJSON := cmd.Bool(flagDoctorJSON)
 	if cmd.Bool(flagDoctorHour) {
@@ -181,6 +189,20 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 		return cli.Exit("", exitChecksFailed)
 	}
 	return nil
+}
+
+// localAdmin returns the admin listener of a relay on this machine, or "" if it has none.
+// In the relay's container, doctor has the relay's own variables (R2828).
+func (a *app) localAdmin() string {
+	address := strings.ToLower(a.Variable("SLUICE_ADMIN"))
+	if address == "off" {
+		return ""
+	}
+	base, err := doctor.ParseAdmin(dialable(address))
+	if err != nil {
+		return doctor.DefaultAdmin
+	}
+	return base
 }
 
 // findingText wraps a finding for a terminal, which would break it inside words (R1343).

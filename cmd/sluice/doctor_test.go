@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/process"
 )
 
 func TestDoctor(t *testing.T) {
@@ -39,8 +40,8 @@ func TestDoctor(t *testing.T) {
 	f("well", env, cmdline.ExitOK, "ok    websocket    upgraded", "all is well", "--quick", "--publish", "--admin", "off", p.Addr)
 	f("from the environment", append(env, "SLUICE_URL=http://"+p.Addr), cmdline.ExitOK, "skip  publish", "all is well", "--quick", "--admin", "off")
 	f("JSON", env, cmdline.ExitOK, `"verdict": "ok"`, "all is well", "--quick", "--json", "--admin", "off", p.Addr)
-	f("no token", nil, exitChecksFailed, "-> set AEP_TOKEN or --token-file", "1 of 27 checks failed", "--quick", "--admin", "off", p.Addr)
-	f("not a relay", env, exitChecksFailed, "check the URL", "1 of 27 checks failed", "--admin", "off", nowhere.URL)
+	f("no token", nil, exitChecksFailed, "-> set AEP_TOKEN or --token-file", "1 of 33 checks failed", "--quick", "--admin", "off", p.Addr)
+	f("not a relay", env, exitChecksFailed, "check the URL", "1 of 33 checks failed", "--admin", "off", nowhere.URL)
 	f("twice", env, cmdline.ExitUsage, "", "given twice", "--url", "http://x", p.Addr)
 	f("two URLs", env, cmdline.ExitUsage, "", "takes one URL", p.Addr, p.Addr)
 	f("bad URL", env, cmdline.ExitUsage, "", "not http or https", "ftp://x")
@@ -102,3 +103,18 @@ func TestDoctorUnwritten(t *testing.T) {
 type failingWriter struct{}
 
 func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("no room") }
+
+// Covers R2819 and R2828.
+func TestDoctorInTheRelaysContainer(t *testing.T) {
+	t.Parallel()
+	r, err := process.StartRelay(cmdtest.Binary(t), []string{"serve"}, cmdtest.AsProgram, "SLUICE_SURFACES=aep", "AEP_TOKEN="+cmdtest.Secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Kill)
+	_, port, _ := strings.Cut(r.Admin, ":")
+	l := newLaptop(t)
+	l.variables = []string{"SLUICE_ADMIN=:" + port, "SLUICE_URL=" + r.Addr}
+	l.expect(cmdtest.Secret, "doctor --quick --timeout 1m --token-file -", cmdline.ExitOK, "ok    readers")
+	l.expect("", "doctor --quick --timeout 1m", exitChecksFailed, "ok    readers")
+}

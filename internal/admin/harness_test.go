@@ -71,6 +71,7 @@ func fullSnapshot() *Snapshot {
 			Certificates: []Certificate{{"relay.example", time.Unix(1700000000, 0), time.Unix(1700000128, 0)}}, OpenHandshakes: 129,
 			Handshakes: map[string]int64{"completed": 130, "failed": 131}, ProxyRefusals: map[string]int64{"untrusted": 132},
 		},
+		Recent: Recent{Busy: map[string]float64{"0": 0.25}, Lag: map[string]float64{"aep": 141}, LongestCommit: map[string]float64{"sync": 142}},
 		Unsent: NewHistogram([]float64{10, 20}),
 		Lag:    NewHistogram([]float64{1}),
 		Slowest: []Consumer{

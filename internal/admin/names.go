@@ -48,6 +48,7 @@ func (s *Snapshot) Metrics() report.Metrics {
 	m.Reasons("sluice_timeouts_total", "Connections that timed out: head, body, idle or stalled.", s.Timeouts)
 	addResponses(&m, s.Responses)
 	s.Doors.addTo(&m)
+	s.Recent.addTo(&m)
 	for kind, failing := range s.ReloadFailing {
 		m.Gauge("sluice_reload_failing", "1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0.", failing, "kind", kind)
 	}
@@ -74,6 +75,18 @@ func (s *Snapshot) Metrics() report.Metrics {
 		m.Gauge("sluice_loop_groups", "Groups of connections that get the same bytes.", l.Groups, "loop", id)
 	}
 	return m
+}
+
+func (r *Recent) addTo(m *report.Metrics) {
+	for loop, share := range r.Busy {
+		m.Gauge("sluice_loop_recent_busy_ratio", "Share of the last 5 s in which the loop was busy.", share, "loop", loop)
+	}
+	for surface, events := range r.Lag {
+		m.Gauge("sluice_consumer_recent_lag_events", "Backlog that some consumer has had, at least, in each of the last 5 s.", events, "surface", surface)
+	}
+	for store, seconds := range r.LongestCommit {
+		m.Gauge("sluice_store_recent_commit_seconds", "Longest commit of the last 30 s.", seconds, "store", store)
+	}
 }
 
 func (d *Doors) addTo(m *report.Metrics) {

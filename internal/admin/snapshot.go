@@ -52,6 +52,7 @@ type Snapshot struct {
 	Descriptors Descriptors
 	Doors       Doors
 	Drain       Drain
+	Recent      Recent
 
 	// AcceptOverflows counts packets that a full accept queue dropped (R1920).
 	AcceptOverflows int64
@@ -110,6 +111,19 @@ type Doors struct {
 type Certificate struct {
 	Name                string
 	NotBefore, NotAfter time.Time
+}
+
+// What [Recent] covers. The relay takes a sample each second.
+const (
+	LastingSamples = 5
+	CommitWindow   = 30 * time.Second
+)
+
+// Recent describes the last seconds, so that one scrape tells what is wrong now (R2820).
+type Recent struct {
+	Busy          map[string]float64 // by loop: the mean of LastingSamples
+	Lag           map[string]float64 // by surface: the lowest of LastingSamples, in events
+	LongestCommit map[string]float64 // by store: within CommitWindow, in seconds
 }
 
 // Drain compares the drain window with the open connections (R1921).

@@ -35,10 +35,10 @@ func surfaceMetrics() (m report.Metrics) {
 		aep.Usage{
 			Counts:         listing.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},
 			BufferedEvents: 114, BufferedBytes: 115, BufferLimit: 902,
-			Holds: []hub.Hold{{Fleet: "blue", For: hub.HeldForEvents, Times: 193}},
+			Holds: []hub.Hold{{Fleet: "blue", For: hub.HeldForEvents, Times: 193, Lasting: 194 * time.Second}},
 		})
 	aep.HistoryMetrics(&m,
-		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, Saves: 815, SaveFailures: 816, Overtaken: true, StalledFor: 809 * time.Second},
+		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, Saves: 815, SaveFailures: 816, Overtaken: true, SaveFailing: true, Reach: 817 * time.Second, StalledFor: 809 * time.Second},
 		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)

@@ -108,6 +108,9 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	for _, h := range u.Holds {
 		m.Counter("sluice_fleet_held_total", "Times that a fleet waited, was trimmed or was refused, because it used most of something that fleets share.",
 			h.Times, "fleet", h.Fleet, "for", h.For.String())
+		if h.Lasting > 0 {
+			m.Gauge("sluice_fleet_held_seconds", "How long a fleet has been held without a pause. Absent while it is not held.", h.Lasting, "fleet", h.Fleet, "for", h.For.String())
+		}
 	}
 }
 
@@ -133,7 +136,9 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Counter("sluice_checkpoint_saves_total", "Saves of the checkpoint that this relay completed.", st.Saves)
 	m.Counter("sluice_checkpoint_failures_total", "Saves of the checkpoint that failed. The history is trimmed anyway.", st.SaveFailures)
 
+	m.Gauge("sluice_checkpoint_failing", "1 if the latest attempt to save the checkpoint, or a cluster's totals of usage, failed, otherwise 0.", st.SaveFailing || st.SyncFailing)
 	m.Gauge("sluice_checkpoint_overtaken", "1 while the history has dropped events that no checkpoint covers, so that a restart would lose their questions and usage, otherwise 0.", st.Overtaken)
+	m.Gauge("sluice_history_reach_seconds", "How far back the history is complete for all fleets: sluice_history_limit_seconds, or less if events were dropped for space.", st.Reach)
 	m.Gauge("sluice_history_position", "Number of the last log entry that this relay has applied. Comparable between nodes.", st.Applied)
 	m.Gauge("sluice_history_waiting_bytes", "Bytes of events waiting to be appended.", st.WaitingBytes)
 	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)

@@ -53,6 +53,8 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	switch {
 	case d.Admin == "" && d.AdminGiven:
 		return skip("the admin listener was turned off, by --admin off")
+	case d.Admin == "" && d.Relay.Local():
+		return skip("the admin listener was turned off, by SLUICE_ADMIN")
 	case d.Admin == "":
 		return skip("the relay is not local: pass --admin to check its admin listener")
 	}
@@ -67,11 +69,19 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	}
 	switch {
 	case ready.status == http.StatusServiceUnavailable:
+		// Its metrics may tell the other checks why.
+		_ = d.loadMetrics(ctx, base)
 		return fail("not ready: "+quote(strings.TrimSpace(string(ready.body))), adviceUnready)
 	case ready.status != http.StatusOK:
 		return warn(base+"/readyz: "+ready.summary(), "something else listens there: pass the address in SLUICE_ADMIN as --admin")
 	}
+	return d.loadMetrics(ctx, base)
+}
+
+// loadMetrics reads the metrics for all checks, and judges the relay's capacity.
+func (d *doctor) loadMetrics(ctx context.Context, base string) finding {
 	a, err := d.askAdmin(ctx, base+"/metrics")
+	d.loopSilent = err == nil && strings.HasPrefix(string(a.body), "no snapshot")
 	if err != nil || a.status != http.StatusOK {
 		return warn("ready, but its metrics cannot be read", "see the log of the relay")
 	}
@@ -134,9 +144,9 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 }
 
 // labelledMetrics are the prefixes of the labelled series that checks use.
-var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric}
+var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric, busyMetric, commitMetric, heldMetric, lagMetric}
 
-// readMetrics returns the unlabelled samples, those of certificates and reloads with
+// readMetrics returns the unlabelled samples, those of labelledMetrics with
 // their labels, and the sum of the panic counters.
 func readMetrics(text string) map[string]float64 {
 	m := map[string]float64{}

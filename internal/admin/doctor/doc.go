@@ -1,7 +1,7 @@
 // Package doctor checks a running relay from outside and suggests fixes. It
 // checks reachability, AEP 0.1 support, what each surface exposes without a
-// token, whether streams and WebSockets pass the proxy, spare capacity, and
-// lost events.
+// token, whether streams and WebSockets pass the proxy, spare capacity, lost
+// events, and what slows the relay now.
 //
 // It changes nothing on the relay, except for the test event that
 // [Options.Publish] allows. Checks send the token only to the relay. Findings

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,9 +42,9 @@ const (
 	// milliseconds.
 	slowAnswer = time.Second
 
-	// maxBody bounds what is read of an answer (DOCTOR-2). Metrics are the
-	// longest.
-	maxBody = 1 << 20
+	// maxBody bounds what is read of an answer (DOCTOR-2). The longest are the
+	// metrics of a relay with many fleets.
+	maxBody = 4 << 20
 )
 
 // Finding is what a check found.
@@ -106,7 +107,8 @@ type doctor struct {
 	noObserve    bool // the token may not read events
 	otherSurface bool // another surface answered
 
-	metrics map[string]float64 // of the admin listener, nil if they were not read
+	metrics    map[string]float64 // of the admin listener, nil if they were not read
+	loopSilent bool               // a loop did not answer for the metrics
 
 	date   http.Header // response headers, for the clock check
 	sent   time.Time   // when that request was sent
@@ -173,6 +175,12 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"websocket", d.ifAEP(d.checkSocket)},
 		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},
+		{"readers", d.checkReaders},
+		{"fleets", d.ifAEP(d.ifRecent(d.checkFleets))},
+		{"loops", d.checkLoops},
+		{"commits", d.ifRecent(d.checkCommits)},
+		{"checkpoint", d.ifAEP(d.ifRecent(d.checkCheckpoint))},
+		{"memory", d.ifRecent(d.checkMemory)},
 		{"backlog", d.checkBacklog},
 		{"drain", d.checkDrain},
 		{"certificate", d.checkCertificates},
@@ -190,12 +198,21 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	return d.report, nil
 }
 
+// adminChecks need only the admin listener, and no token. They run even if the relay's own
+// port refuses us: an overloaded relay does that, and its container has no token (R2828).
+var adminChecks = []string{
+	"admin", "readers", "fleets", "loops", "commits", "checkpoint", "memory",
+	"backlog", "drain", "certificate", "history", "evictions", "events",
+}
+
 // run makes one check and reports it.
 func (d *doctor) run(ctx context.Context, name string, check func(context.Context) finding) error {
 	begin := time.Now()
 	f := skip("%s", d.dead)
-	if d.dead == "" {
-		if f = check(ctx); f.verdict == Fail && d.healthy && d.dead == "" && d.stopped(ctx) {
+	throughAdmin := d.Admin != "" && slices.Contains(adminChecks, name)
+	if d.dead == "" || throughAdmin {
+		f = check(ctx)
+		if f.verdict == Fail && d.healthy && d.dead == "" && d.stopped(ctx) {
 			f.advice, d.dead = adviceStopped, "the relay has stopped"
 		}
 	}

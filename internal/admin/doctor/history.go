@@ -13,6 +13,12 @@ const stallSeconds = 6
 
 const adviceHistory = "see the relay's log, and the disk of SLUICE_DATA or the NATS servers of SLUICE_CLUSTER"
 
+// shortReach is how many times shorter than its setting a history may be.
+const shortReach = 4
+
+const adviceReach = "raise SLUICE_HISTORY and the size of its volume, or limit the largest writer, which the log names, " +
+	"with bytes_per_second; if that span is enough, lower SLUICE_HISTORY_AGE"
+
 const adviceBytes = `set bytes_per_second, such as "100KiB", under [fleet_defaults] in SLUICE_ACCESS on every node`
 
 // checkHistory says where the relay keeps events, and whether that works.
@@ -32,11 +38,19 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if size > 0 {
 		seen += ", up to " + units.FormatSize(int64(size))
 	}
-	if age := m["sluice_history_limit_seconds"]; age > 0 {
+	age := m["sluice_history_limit_seconds"]
+	if age > 0 {
 		seen += ", for " + units.FormatDuration(time.Duration(age)*time.Second)
+	}
+	reach, known := m["sluice_history_reach_seconds"]
+	if known && reach < age {
+		seen += ", but it has dropped events for space, and is complete only for the last " + reachText(reach)
 	}
 	if stalled := max(m["sluice_history_stalled_seconds"], m["sluice_cluster_silence_seconds"]); stalled >= stallSeconds {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
+	}
+	if known && reach < age/shortReach { // R2825
+		return warn(seen, adviceReach)
 	}
 	if damaged := m["sluice_history_damaged_batches_total"]; damaged > 0 {
 		return warn(fmt.Sprintf("%s; unreadable batches: %.0f", seen, damaged), adviceHistory)
@@ -48,4 +62,15 @@ func (d *doctor) checkHistory(context.Context) finding {
 		return warn(fmt.Sprintf("%s; fleets that can push the others out of it: %.0f", seen, fleets), adviceBytes)
 	}
 	return ok("%s", seen)
+}
+
+// reachText rounds a number of seconds to a unit that suits it.
+func reachText(reach float64) string {
+	d := max(seconds(reach), time.Second)
+	for _, unit := range []time.Duration{time.Hour, time.Minute} {
+		if d >= 2*unit {
+			return units.FormatDuration(d.Round(unit))
+		}
+	}
+	return units.FormatDuration(d.Round(time.Second))
 }

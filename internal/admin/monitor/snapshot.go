@@ -100,7 +100,7 @@ func (m *Monitor) base() *admin.Snapshot {
 		Descriptors: admin.Descriptors{
 			Open: netloop.OpenDescriptors(), Limit: limits.Descriptors, Reserve: limits.Reserve, Conns: limits.Conns,
 		},
-		AcceptOverflows: m.Server.Overflows().Count, Drain: m.Drain(),
+		AcceptOverflows: m.Server.Overflows().Count, Drain: m.Drain(), Recent: m.recent(),
 		Unsent: admin.NewHistogram(admin.UnsentBounds), Lag: admin.NewHistogram(admin.LagBounds),
 	}
 	s.Surfaces.Refusals(map[string]int64{

@@ -33,16 +33,16 @@ func (j *Journal) keepSyncing() {
 	if _, ok := j.cfg.Log.(BucketLog); !ok {
 		return
 	}
-	for failing := false; ; {
+	for {
 		j.sleep(bucketPoll)
 		err := j.syncBucket(false)
 		if j.ctx.Err() != nil {
 			return
 		}
-		if err != nil && !failing {
+		if err != nil && !j.Stats().SyncFailing {
 			j.cfg.Logger.Warn("cannot save the totals of usage in the bucket; trying again", "error", err)
 		}
-		failing = err != nil
+		j.noteFailing(&j.stats.SyncFailing, err != nil)
 	}
 }
 

@@ -55,7 +55,10 @@ type Stats struct {
 	DroppedEarly int64 // about how many events the log dropped before their age
 	Saves        int64 // complete saves of the checkpoint
 	SaveFailures int64
-	Overtaken    bool // see Checkpoints.Overtaken
+	SaveFailing  bool          // the latest save has failed
+	SyncFailing  bool          // the latest sync with the bucket has failed
+	Reach        time.Duration // the age of the youngest dropped event, at most State.MaxAge
+	Overtaken    bool          // see Checkpoints.Overtaken
 	Restoring    bool
 	CommitTime   time.Duration // total duration of Batches
 	StalledFor   time.Duration // age of the batch in flight
@@ -236,6 +239,7 @@ func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	stats := j.stats
+	stats.Reach = j.ledger.reach()
 	stats.WaitingBytes = j.budget.UsedBytes()
 	if j.flight != nil {
 		stats.StalledFor = time.Since(j.flight.time)

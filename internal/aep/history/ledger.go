@@ -20,6 +20,7 @@ type ledger struct {
 	state    State
 	runs     []run // oldest first
 	warnedAt time.Time
+	lostUpTo time.Time // when the youngest dropped event was stored
 }
 
 // run sums up consecutive batches.
@@ -34,6 +35,20 @@ func (l *ledger) reset(state State, runs []run) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.state, l.runs = state, runs
+	l.lostUpTo = time.Time{}
+}
+
+// reach returns how far back no fleet has lost an event, at most the log's age limit (R2825).
+func (l *ledger) reach() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return min(max(time.Since(l.lostUpTo), 0), l.state.MaxAge)
+}
+
+func (l *ledger) noteLossLocked(stored time.Time) {
+	if stored.After(l.lostUpTo) {
+		l.lostUpTo = stored
+	}
 }
 
 // copyRuns returns the runs for a mark.
@@ -97,12 +112,18 @@ func (l *ledger) trim(first uint64, drops *Drops) (early earlyTrim) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	largest, percent := l.largestLocked()
+	if drops != nil { // unlike the runs, they tell of trims before the start too
+		for _, drop := range drops.Fleets {
+			l.noteLossLocked(time.UnixMilli(drop.Millis))
+		}
+	}
 	var kept []run
 	for _, r := range l.runs {
 		events := r.trim(first, drops)
 		// The margin allows for the clocks of other machines.
 		if age := time.Since(r.latest); events > 0 && age >= 0 && age < l.state.MaxAge-l.state.MaxAge/20 {
 			early.events, early.age = early.events+events, age
+			l.noteLossLocked(r.latest)
 		}
 		switch n := len(kept) - 1; {
 		case r.bytes == 0:

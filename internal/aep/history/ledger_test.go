@@ -46,10 +46,16 @@ func TestEventsDroppedBeforeTheirAgeAreReported(t *testing.T) {
 		write("quiet", "old")
 		time.Sleep(time.Minute)
 		trim(1, 0)
+		if reach := n.Stats().Reach; reach != time.Minute { // R2825
+			t.Errorf("after a trim by age, the reach is %v", reach)
+		}
 		write("quiet", "a")
 		write("noisy", "bcd")
 		trim(2, 2)
 		trim(3, 4)
+		if reach := n.Stats().Reach; reach.Round(time.Second) != 20*time.Second {
+			t.Errorf("after a trim for space, the reach is %v", reach)
+		}
 		if got := lines.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "largest_fleet=noisy its_percent=75") {
 			t.Errorf("logged %q", got)
 		}

@@ -84,7 +84,6 @@ type saver struct {
 	number  uint64 // of the last mark
 	savedAt time.Time
 	retry   bool // a save has failed, or the sink has asked for one
-	failing bool
 	// reread ends the follower's Follow, so that it loads the checkpoint again.
 	reread context.CancelCauseFunc
 }
@@ -203,17 +202,17 @@ func (j *Journal) saveIfDue(now bool) error {
 	s.retry = err != nil
 	switch {
 	case err == nil:
-		s.failing = false
 		j.countSave(&j.stats.Saves)
+		j.noteFailing(&j.stats.SaveFailing, false)
 	case errors.Is(err, ErrBehind), j.ctx.Err() != nil:
 	case errors.Is(err, ErrSuperseded):
 		s.store = nil
 		s.reread(errors.Join(ErrReplaced, err))
 	default:
-		if !s.failing {
+		if !j.Stats().SaveFailing {
 			j.cfg.Logger.Warn("cannot save the checkpoint; trying again", "error", err)
 		}
-		s.failing = true
+		j.noteFailing(&j.stats.SaveFailing, true)
 		j.releaseTrims()
 		j.countSave(&j.stats.SaveFailures)
 	}
@@ -236,6 +235,13 @@ func (j *Journal) countSave(counter *int64) {
 	*counter++
 	j.mu.Unlock()
 	j.saver.ended.send()
+}
+
+// noteFailing sets a field of the journal's stats.
+func (j *Journal) noteFailing(field *bool, failing bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	*field = failing
 }
 
 func (j *Journal) isDueLocked(now bool) bool {

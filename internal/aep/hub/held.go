@@ -26,13 +26,27 @@ var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "histo
 // String returns the label of a metric.
 func (h Held) String() string { return heldNames[h] }
 
-// heldCounts has a fleet's counts, and the Unix milliseconds of the latest of each.
-type heldCounts [heldKinds]struct{ times, millis atomic.Int64 }
+// pauseMillis returns the pause that ends a run of holds. A fleet that sends too much waits
+// again at once, unlike one that sends a burst each second. Refusals and trims are further apart.
+func (h Held) pauseMillis() int64 {
+	if h == HeldForHistory || h == HeldForBodies || h == HeldForFilters {
+		return 10_000
+	}
+	return 500
+}
+
+// heldCounts has a fleet's counts, and the Unix milliseconds of the latest of each, and of
+// the first of that run.
+type heldCounts [heldKinds]struct{ times, millis, runMillis atomic.Int64 }
 
 // NoteHeld counts one wait, trim or refusal of the fleet. Any goroutine.
 func (f *Fleet) NoteHeld(why Held) {
-	f.held[why].times.Add(1)
-	f.held[why].millis.Store(time.Now().UnixMilli())
+	c, now := &f.held[why], time.Now().UnixMilli()
+	if now-c.millis.Load() > why.pauseMillis() {
+		c.runMillis.Store(now)
+	}
+	c.millis.Store(now)
+	c.times.Add(1)
 }
 
 // HeldNoter returns a function that calls NoteHeld for a fleet's name, if it exists.
@@ -50,14 +64,21 @@ type Hold struct {
 	For   Held
 	Times int64
 	Last  time.Time
+	// Lasting is how long it has been held without a pause, 0 if it is not held now.
+	Lasting time.Duration
 }
 
 // Holds lists all that any fleet was ever held for.
 func (h *Hub) Holds() (holds []Hold) {
 	for _, f := range h.All() {
 		for why := range heldKinds {
-			if times := f.held[why].times.Load(); times > 0 {
-				holds = append(holds, Hold{f.Name, why, times, time.UnixMilli(f.held[why].millis.Load())})
+			c := &f.held[why]
+			hold := Hold{Fleet: f.Name, For: why, Times: c.times.Load(), Last: time.UnixMilli(c.millis.Load())}
+			if time.Since(hold.Last).Milliseconds() <= why.pauseMillis() {
+				hold.Lasting = time.Since(time.UnixMilli(c.runMillis.Load()))
+			}
+			if hold.Times > 0 {
+				holds = append(holds, hold)
 			}
 		}
 	}

@@ -1,0 +1,45 @@
+package monitor
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/report"
+)
+
+// recent sums up the latest samples of the last hour.
+func (m *Monitor) recent() admin.Recent {
+	now := time.Now()
+	return recentOf(m.hour.Since(now, now.Add(-admin.CommitWindow).UnixMilli()))
+}
+
+func recentOf(h adminapi.Hour) admin.Recent {
+	r := admin.Recent{Busy: map[string]float64{}, Lag: map[string]float64{}, LongestCommit: map[string]float64{}}
+	if len(h.Times) == 0 {
+		return r
+	}
+	for _, s := range h.Series {
+		// Zeros fill the time before the start, so that nothing has lasted yet.
+		lasting := make([]float64, admin.LastingSamples)
+		copy(lasting, s.Values[max(len(s.Values)-len(lasting), 0):])
+		switch plot, name, _ := strings.Cut(s.ID, "."); plot {
+		case report.PlotBusy.ID:
+			r.Busy[name] = mean(lasting)
+		case report.PlotLag.ID:
+			r.Lag[name] = slices.Min(lasting)
+		case report.PlotCommitTime.ID:
+			r.LongestCommit[name] = slices.Max(s.Values)
+		}
+	}
+	return r
+}
+
+func mean(values []float64) (sum float64) {
+	for _, v := range values {
+		sum += v
+	}
+	return sum / float64(len(values))
+}
