@@ -138,6 +138,7 @@ git log --since '10:00 +0100 2026-01-02'↵+2026-01-02 10:00`)
 func TestCommandKeepsWhereASecretComesFrom(t *testing.T) {
 	checkHidden(t, "", `
 TOKEN=$(gh auth token) DB_PASS="$(cat "$dir/pw")" KEY=$(<key) PW=$(openssl rand -hex 32 | tee pw) ./run
+AEP_TOKEN=$(sluice token print) ./agent; AEP_TOKEN=$(kubectl -n green create token agent --audience sluice) ./agent
 export TOKEN=$(grep '^TOKEN=' .env | cut -d'=' -f2); API_KEY=$(jq -r .key a.json)
 curl -H "Authorization: Bearer $(cat a.token)" -u me:$(pass show web) https://example.com
 t=$(./login); curl -H "Authorization: Bearer $t"; read -rs p; mysql -p"$p"; keytool -storepass "$storepass"

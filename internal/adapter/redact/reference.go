@@ -25,7 +25,8 @@ var (
 	// not take one as an operand.
 	fetches = lazy(`^ *(?:(?:<|cat|head|tail|cut|tr|tee|grep|dd|base64|xxd|md5sum|sha\d+sum|getent|printenv|pwgen|uuidgen|` +
 		`openssl (?:rand|dgst)|gh auth token|gcloud auth print-\S+|gcloud secrets versions access|az account get-access-token|` +
-		`aws \S+ get-\S+|kubectl get|kubectl create token|vault read|vault kv get|op read|pass show|security find-\S+)` +
+		`aws \S+ get-\S+|kubectl (?:-n \S+ )?(?:get|create token)|vault read|vault kv get|op read|pass show|security find-\S+|` +
+		`sluice token print)` +
 		"(?: [^;&`\\n]*)?|<[^;&`\\s]+|" +
 		`echo (?:-n )?"?` + variable + `"?|jq (?:-\w+ )*["']?\.[\w.\[\]]*["']?(?: [\w./~-]+)?|awk '\{ *print \$\d *\}') *$`)
 )
