@@ -33,6 +33,8 @@ const (
 	flagTailSocket   = "ws"
 	flagTailJSON     = "json"
 	flagTailUTC      = "utc"
+
+	flagTailShowFleet = "show-fleet"
 )
 
 const tailHelp = `Prints a relay's events as they arrive, one per line:
@@ -65,6 +67,14 @@ Print what the relay holds as JSON, then exit:
 Resume where the previous run stopped:
 
    sluice tail --state ~/.sluice-tail --json >> events.ndjson
+
+Archive all fleets with a plain token, each event with its fleet's name:
+
+   sluice tail --show-fleet --state ~/.sluice-all --json >> all.ndjson
+
+--show-fleet starts each line with the fleet; in JSON it is "sluicefleet". Use
+it to read several fleets, or equal IDs in two of them count as duplicates. If
+the relay is too old to name fleets, tail prints nothing and fails.
 
 After a disconnect, tail resumes from its cursor and gets every event that the
 relay still holds. Gaps are reported on standard error. It removes duplicates
@@ -136,6 +146,7 @@ func followFlags() []cli.Flag {
 			Name: flagTailCapture, Usage: "maximum `LEVEL` of detail: none, metadata, redacted or full",
 			DefaultText: "as published",
 		},
+		&cli.BoolFlag{Name: flagTailShowFleet, Usage: "name each event's fleet, for a token that reads several"},
 	)
 }
 
@@ -159,7 +170,7 @@ func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) e
 func (a *app) followOptions(cmd *cli.Command, types ...string) (follow.Options, error) {
 	o := follow.Options{
 		Socket: cmd.Bool(flagTailSocket), Once: cmd.Bool(flagTailNoFollow), State: cmd.String(flagTailState),
-		Filter: cmd.String(flagTailFilter), Ceiling: cmd.String(flagTailCapture),
+		Filter: cmd.String(flagTailFilter), Ceiling: cmd.String(flagTailCapture), ShowFleet: cmd.Bool(flagTailShowFleet),
 	}
 	var err error
 	if o.Relay, err = a.Relay(cmd); err != nil {
@@ -228,6 +239,7 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 
 func (a *app) tailSink(cmd *cli.Command) *cmdline.TailOutput[[]byte, follow.Notice] {
 	o := cmdline.NewTailOutput[[]byte, follow.Notice](a.Env, cmd, cmd.Bool(flagTailUTC))
+	o.Look.ShowFleet = cmd.Bool(flagTailShowFleet)
 	o.Format = func(dst, text []byte) []byte { return render.Lines(dst, text, o.Look) }
 	if cmd.Bool(flagTailJSON) {
 		o.UseJSON(func(dst, text []byte) []byte {

@@ -31,6 +31,12 @@ func (f *follower) parse(text []byte) (e event, ok bool) {
 	if !ok {
 		return e, false
 	}
+	if f.o.ShowFleet {
+		// Another fleet's source is another source, for identities and positions alike.
+		// No fleet has a space in its name.
+		fleet, _ := f.scan.StringMember(aep.AttrFleet)
+		source = fleet + " " + source
+	}
 	e.id, f.buf = identify(f.buf, source, id)
 	e.source = sourceKey(source)
 	e.session, _ = f.scan.StringMember("session")

@@ -2,10 +2,17 @@ package follow
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	publisher "github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
@@ -33,5 +40,69 @@ func TestFleetsShareASessionName(t *testing.T) {
 			}
 			wantOnly(t, o, ids...)
 		}
+	}
+}
+
+// Covers R2805.
+func TestEqualEventsOfTwoFleetsAreNoRepeats(t *testing.T) {
+	for _, o := range []Options{
+		{Once: true},
+		{All: true},
+		{All: true, Socket: true},
+		{Once: true, From: []aep.Position{{Session: "s", Seq: -1}}},
+	} {
+		r := testrelay.Start(t, "AEP_TOKEN=plain", testrelay.Access(t, `grant = [
+			{name = "a", token = "a", fleet = "a", may = ["publish"]},
+			{name = "b", token = "b", fleet = "b", may = ["publish"]},
+		]`))
+		t.Cleanup(func() { testrelay.Stop(t, r) })
+		o.Relay, o.State = at(t, r.Addr()), filepath.Join(t.TempDir(), "state")
+		o.Relay.Token, o.ShowFleet = "plain", true
+		publishAs := func(token string, seqs ...uint64) {
+			fleet := *o.Relay
+			fleet.Token = token
+			for _, seq := range seqs {
+				event := relaytest.Event{ID: fmt.Sprint("e", seq), Session: "s", Seq: seq, Extra: `"sluicefleet":"a"`}
+				if _, err := publisher.Run(t.Context(), &fleet, strings.NewReader(fmt.Sprintln(event.JSON())), publisher.Options{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		publishAs("a", 0, 0, 1)
+		publishAs("b", 0)
+		wantOnly(t, o, "e0", "e0", "e1")
+		publishAs("a", 1)
+		publishAs("b", 0, 1, 2)
+		wantOnly(t, o, "e1", "e2")
+	}
+}
+
+// Covers R2806.
+func TestAnOlderNodeIsAnOutageOnceFleetsWereShown(t *testing.T) {
+	addr := startRelay(t)
+	var isOld atomic.Bool
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if isOld.Load() { // it ignores the parameter
+			r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "show_fleet=1", "", 1)
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(front.Close)
+	mustPublish(t, addr, relaytest.Event{ID: "before", Session: "s"}.JSON())
+	c := newCollector()
+	r := startFollow(t, Options{Relay: at(t, front.Listener.Addr().String()), All: true, ShowFleet: true}, c)
+	c.awaitID(t, "before")
+
+	isOld.Store(true)
+	front.CloseClientConnections()
+	c.await(t, "the outage", func() bool {
+		return slices.ContainsFunc(c.all, func(it told) bool { return strings.Contains(it.notice.Text, "too old") })
+	})
+	mustPublish(t, addr, relaytest.Event{ID: "after", Session: "s", Seq: 1}.JSON())
+	isOld.Store(false)
+	c.awaitID(t, "after")
+	if err := r.end(t); err != nil {
+		t.Error(err)
 	}
 }

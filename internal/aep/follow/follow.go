@@ -42,6 +42,7 @@ type follower struct {
 	saidOld   time.Time // of the last Old notice
 
 	up, progress  bool // in this attempt the relay accepted a request; something was new
+	wasUp         bool // in any attempt
 	unflushed     bool
 	dirty         bool // the state file is out of date
 	saidForgotten bool
@@ -66,8 +67,8 @@ func (g markingSink) Flush() error {
 
 // Follow delivers a relay's events to sink until ctx ends or, with Once, the
 // replay ends, and then returns nil. It reconnects indefinitely. The error is
-// the sink's own, ErrOptions, ErrState, ErrTooLong, a *client.Refusal or, with
-// Once, ErrGaveUp.
+// the sink's own, ErrOptions, ErrState, ErrTooLong, ErrOldRelay, a *client.Refusal
+// or, with Once, ErrGaveUp.
 func Follow(ctx context.Context, o Options, sink Sink) error {
 	if err := o.resolve(); err != nil {
 		return err
@@ -129,6 +130,8 @@ func (f *follower) run(ctx context.Context) error {
 			return nil
 		case broken, client.Refused(err), errors.Is(err, ErrTooLong), errors.Is(err, ErrOptions):
 			return err
+		case errors.Is(err, errNoFleets) && !f.wasUp:
+			return ErrOldRelay // later it is an outage, as when an upgrade has not reached every node
 		case errors.Is(err, errTooMany):
 			continue // with fewer positions
 		case errors.Is(err, errRestarted) && !again:

@@ -39,6 +39,9 @@ type Options struct {
 	Ceiling string
 	// Delay is how long routine events may wait (R1020), "" for the relay's default.
 	Delay string
+	// ShowFleet asks the relay to name each event's fleet. The Sink then gets only events
+	// whose aep.AttrFleet the relay has written (R2805).
+	ShowFleet bool
 	// All, From, Cursor and Since say where to start, and exclude each other. With
 	// none, only new events are delivered.
 	//

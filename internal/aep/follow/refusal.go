@@ -16,6 +16,8 @@ import (
 var (
 	// ErrTooLong means that an event is longer than MaxEventBytes.
 	ErrTooLong = errors.New("an event is too large")
+	// ErrOldRelay means that the first relay to answer cannot serve Options.ShowFleet.
+	ErrOldRelay = fmt.Errorf("%w: upgrade it, or read each fleet with its own grant", errNoFleets)
 	// ErrGaveUp means that the replay of Options.Once failed repeatedly.
 	ErrGaveUp = errors.New("the replay did not finish")
 )
@@ -52,6 +54,8 @@ var (
 	// errNoCursor means that discovery and the request reached different relays, as
 	// during an upgrade behind one address.
 	errNoCursor = errors.New("the relay has announced cursors but sends none")
+	// errNoFleets means that the relay has not confirmed Options.ShowFleet.
+	errNoFleets = errors.New("the relay is too old to name each event's fleet")
 	// errShed ends a connection in order to fetch what was shed.
 	errShed = errors.New("events were left out")
 	// errRestarted means that the relay does not know the positions asked for.

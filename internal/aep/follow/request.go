@@ -68,6 +68,9 @@ func (f *follower) query(r *request) url.Values {
 	if f.o.Delay != "" {
 		query.Set("delay", f.o.Delay)
 	}
+	if f.o.ShowFleet {
+		query.Set(aep.ShowFleet, "1")
+	}
 	if !r.live {
 		query.Set("live", "0")
 	}

@@ -32,6 +32,7 @@ type frame struct {
 	Cursor       string          `json:"cursor"`
 	Code         string          `json:"code"`
 	Detail       string          `json:"detail"`
+	ShowFleet    bool            `json:"show_fleet"`
 	Capabilities struct {
 		Experimental struct {
 			Boot   string `json:"boot"`
@@ -55,7 +56,7 @@ func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 			return err
 		}
 	}
-	s := socketReader{conn: c, watch: newWatch(cancel, f.o.Silence), req: r, emit: emit}
+	s := socketReader{conn: c, watch: newWatch(cancel, f.o.Silence), req: r, emit: emit, showFleet: f.o.ShowFleet}
 	defer s.watch.timer.Stop()
 	for {
 		switch err := s.next(ctx); {
@@ -78,6 +79,9 @@ func (f *follower) subscribe(r *request) []byte {
 	}
 	if f.o.Delay != "" {
 		b = append(append(b, `,"delay":`...), encode(f.o.Delay)...)
+	}
+	if f.o.ShowFleet {
+		b = append(b, `,"`+aep.ShowFleet+`":true`...)
 	}
 	switch {
 	case r.cursor != "":
@@ -105,6 +109,7 @@ type socketReader struct {
 	emit  emitter
 	scan  aep.Scanner
 
+	showFleet  bool // see Options
 	subscribed bool
 }
 
@@ -173,6 +178,9 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 			it = item{what: isBoot, text: boot}
 		}
 	case "subscribed":
+		if s.showFleet && !m.ShowFleet {
+			return errNoFleets
+		}
 		s.subscribed = true
 		b.add(item{what: isUp})
 	case "replay-exhausted":

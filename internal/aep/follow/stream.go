@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/internal/client"
 )
@@ -70,6 +71,9 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	}
 	if kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); kind != "text/event-stream" {
 		return &client.Refusal{Status: resp.StatusCode, Text: "the answer is " + client.Clean(kind) + ", not an event stream: is this a relay?"}
+	}
+	if f.o.ShowFleet && resp.Header.Get(aep.ShowFleetHeader) != "1" {
+		return errNoFleets
 	}
 	up := &batch{}
 	up.add(item{what: isUp})

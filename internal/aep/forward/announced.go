@@ -33,7 +33,7 @@ func (a *announced) load() error {
 
 // repeats reports whether e asks an announced question again.
 func (a *announced) repeats(e *render.Event) bool {
-	return e.Type == QuestionType && e.InTerminal() && slices.Contains(a.digests, digest(e.Source, e.Cause))
+	return e.Type == QuestionType && e.InTerminal() && slices.Contains(a.digests, keyOf(e, e.Cause))
 }
 
 // add remembers a question, even if the file cannot be written.
@@ -41,6 +41,6 @@ func (a *announced) add(e *render.Event) error {
 	if e.Type != QuestionType || e.InTerminal() {
 		return nil
 	}
-	a.digests = append(a.digests[max(len(a.digests)+1-maxAnnounced, 0):], digest(e.Source, e.ID))
+	a.digests = append(a.digests[max(len(a.digests)+1-maxAnnounced, 0):], keyOf(e, e.ID))
 	return client.WriteFile(a.path, []byte(strings.Join(a.digests, "\n")+"\n"))
 }

@@ -44,6 +44,9 @@ func (b Board) link(e *render.Event) string {
 		return ""
 	}
 	link := b.address + "#session=" + escapeID(e.Session) + "&question=" + escapeID(e.ID)
+	if e.Fleet != "" {
+		link += "&fleet=" + escapeID(e.Fleet)
+	}
 	if len(link) > maxLinkBytes {
 		return b.address
 	}

@@ -97,14 +97,20 @@ type sender struct {
 func (s *sender) Event(text []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e, _ := render.Parse(text)
+	e, _ := render.ParseWithFleet(text, s.Follow.ShowFleet)
 	if s.OpenFor > 0 && e.Type == QuestionType && e.Session != "" {
 		return s.postponeLocked(&e, text)
 	}
 	return s.sendLocked(&e, text)
 }
 
-func nameOf(e *render.Event) string { return client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID)) }
+func nameOf(e *render.Event) string {
+	name := client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID))
+	if e.Fleet != "" {
+		name += " of fleet " + client.Clean(e.Fleet)
+	}
+	return name
+}
 
 // sendLocked returns nil once the event is delivered, set aside or skipped as a repeat.
 func (s *sender) sendLocked(e *render.Event, text []byte) error {

@@ -35,7 +35,15 @@ func title(e *render.Event) string {
 	if e.Project != "" {
 		text += " in " + shortName(e.Project)
 	}
-	return text
+	return fleetPrefix(e) + text
+}
+
+// fleetPrefix starts a title, so that no text of the publisher can pass for it.
+func fleetPrefix(e *render.Event) string {
+	if e.Fleet == "" {
+		return ""
+	}
+	return shortName(e.Fleet) + ": "
 }
 
 // message returns a notification's lines in at most maxBytes. escape keeps an
@@ -70,6 +78,7 @@ func message(e *render.Event, maxBytes int, escape func(string) string) string {
 	if e.Type == QuestionType {
 		rows = append(rows, render.IDRow(e.ID))
 	}
+	maxBytes -= len(fleetPrefix(e)) // a service's limit includes the title
 	lines, cut := render.FitRows(rows, maxBytes-len(cutNotice), escape)
 	if cut {
 		return cutNotice + strings.Join(lines, "\n")

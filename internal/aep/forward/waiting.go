@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -32,8 +33,10 @@ type waiting struct {
 
 type waitingQuestion struct {
 	Due   time.Time `json:"due"`
-	Key   string    `json:"key"`   // the digest of its source and ID
+	Key   string    `json:"key"`   // from keyOf
 	Event []byte    `json:"event"` // not raw JSON, whose encoding would change its text
+	// Fleet is set if the relay has named it. A later run may have another Options.Follow.ShowFleet.
+	Fleet string `json:"fleet,omitempty"`
 }
 
 // load reads the file, which may be missing.
@@ -49,20 +52,19 @@ func (w *waiting) save() error {
 	return nil
 }
 
-func (w *waiting) indexOf(source, id string) int {
-	key := digest(source, id)
+func (w *waiting) indexOf(key string) int {
 	return slices.IndexFunc(w.questions, func(q waitingQuestion) bool { return q.Key == key })
 }
 
 // add keeps a question once. Its repetition for the terminal does not begin to wait anew.
 func (w *waiting) add(e *render.Event, text []byte, due time.Time) {
-	if w.indexOf(e.Source, e.ID) >= 0 {
+	if w.indexOf(keyOf(e, e.ID)) >= 0 {
 		return
 	}
-	if first := w.indexOf(e.Source, e.Cause); first >= 0 && e.InTerminal() {
+	if first := w.indexOf(keyOf(e, e.Cause)); first >= 0 && e.InTerminal() {
 		due = w.questions[first].Due
 	}
-	w.questions = append(w.questions, waitingQuestion{due, digest(e.Source, e.ID), bytes.Clone(text)})
+	w.questions = append(w.questions, waitingQuestion{due, keyOf(e, e.ID), bytes.Clone(text), e.Fleet})
 	slices.SortStableFunc(w.questions, func(a, b waitingQuestion) int { return a.Due.Compare(b.Due) })
 }
 
@@ -117,8 +119,14 @@ func (s *sender) settleDue() error {
 
 // settleFirstLocked sends the first question, unless the relay says that it is closed.
 func (s *sender) settleFirstLocked() error {
-	text := s.waiting.questions[0].Event
-	e, _ := render.Parse(text)
+	first := s.waiting.questions[0]
+	text := first.Event
+	e, isObject := render.Parse(text)
+	e.Fleet = first.Fleet
+	if isObject && s.Follow.ShowFleet && e.Fleet == "" {
+		// An earlier run did not ask for fleets, and the webhook now trusts the attribute.
+		text = aep.AppendWithFleet(nil, text, "")
+	}
 	closed, err := s.isClosed(&e)
 	if s.ctx.Err() != nil {
 		return s.ctx.Err()
@@ -140,7 +148,7 @@ func (s *sender) settleFirstLocked() error {
 func (s *sender) isClosed(e *render.Event) (bool, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
 	defer cancel()
-	query := sessions.Query{Only: e.Session, Limit: sessions.MaxLimit}
+	query := sessions.Query{Only: e.Session, Fleet: e.Fleet, Limit: sessions.MaxLimit}
 	list, err := sessions.Fetch(ctx, s.Follow.Relay, query)
 	if err == nil && len(list.Sessions) == 0 { // it has left the buffers
 		query.Since = sessions.SinceEver

@@ -146,7 +146,7 @@ func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result
 }
 
 func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (*http.Response, error) {
-	h := http.Header{"User-Agent": {"sluice"}, "Idempotency-Key": {digest(e.Source, e.ID)}}
+	h := http.Header{"User-Agent": {"sluice"}, "Idempotency-Key": {keyOf(e, e.ID)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(formatAt(w.Format, w.url)(h, e, text, w.board.link(e))))
 	if err != nil {
 		return nil, err
@@ -187,6 +187,14 @@ func (w *Webhook) conceal(text string) string {
 		}
 	}
 	return client.Clean(text)
+}
+
+// keyOf identifies the event with that ID from e's source, in e's fleet if that is known.
+func keyOf(e *render.Event, id string) string {
+	if e.Fleet == "" {
+		return digest(e.Source, id)
+	}
+	return digest(e.Source, id, e.Fleet)
 }
 
 // digest returns 32 hexadecimal digits that identify a list of texts.

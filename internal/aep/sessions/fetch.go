@@ -41,6 +41,7 @@ type List struct {
 type Query struct {
 	Only   string // a session's name, or "" for all
 	Filter string // a filter's JSON, instead of Only
+	Fleet  string // a fleet's name, or "" for all that the token reads
 	Since  string // a time or an age (R842); "" for the sessions in memory
 	Limit  int
 }
@@ -53,6 +54,9 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 		query.Set("filter", string(filter))
 	} else if q.Filter != "" {
 		query.Set("filter", q.Filter)
+	}
+	if q.Fleet != "" {
+		query.Set("fleet", q.Fleet)
 	}
 	if q.Since != "" {
 		query.Set("since", q.Since)

@@ -25,12 +25,18 @@ type Event struct {
 	By string
 	// Differs says that an answer was rejected for its digests.
 	Differs bool
+	// Fleet is the fleet that the relay has named, or "". Only ParseWithFleet sets it.
+	Fleet string
 	Origin
 }
 
 // Parse reads any JSON object as an event and reports false for other text. If
 // a member is repeated, the last one wins.
-func Parse(text []byte) (Event, bool) {
+func Parse(text []byte) (Event, bool) { return ParseWithFleet(text, false) }
+
+// ParseWithFleet is Parse, and also reads the event's fleet if the relay has confirmed
+// that it shows fleets. Otherwise the attribute is only the publisher's claim (R2801).
+func ParseWithFleet(text []byte, confirmed bool) (Event, bool) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var m Payload
@@ -53,6 +59,9 @@ func Parse(text []byte) (Event, bool) {
 	}
 	if aep.ClassOf(e.Type) == aep.ClassOrdinary { // any sender can write it into a command
 		e.By = str(aep.AttrBy)
+	}
+	if confirmed {
+		e.Fleet = str(aep.AttrFleet)
 	}
 	e.Differs = str(aep.AttrReason) == aep.ReasonQuestionDiffers
 	e.Epoch, _ = m.Integer("epoch")

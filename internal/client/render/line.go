@@ -18,12 +18,15 @@ type Options struct {
 	Width int
 	// Location is the time zone; nil means UTC.
 	Location *time.Location
+	// ShowFleet starts an event's line with its fleet; see ParseWithFleet.
+	ShowFleet bool
 }
 
 // Minimum column widths. Longer names are shortened only to keep the summary
 // visible, because users copy them into the next command.
 const (
 	timeColumns    = len("15:04:05.000")
+	fleetColumns   = 12
 	sessionColumns = 12
 	agentColumns   = 12
 	typeColumns    = 20
@@ -36,7 +39,7 @@ const (
 // object is shown as it is. It never fails and the line is safe for a terminal
 // (RENDER-1 to RENDER-4). Any goroutine.
 func Line(dst, text []byte, o Options) []byte {
-	e, ok := Parse(text)
+	e, ok := ParseWithFleet(text, o.ShowFleet)
 	if !ok {
 		return Fit(dst, o, nil, Field{Style: Alarm, Text: "not an event:"}, Field{Text: strings.TrimSpace(string(text))})
 	}
@@ -46,7 +49,7 @@ func Line(dst, text []byte, o Options) []byte {
 // Lines is Line with a line end, except that a question which one line cannot
 // show whole follows in lines of its own.
 func Lines(dst, text []byte, o Options) []byte {
-	e, ok := Parse(text)
+	e, ok := ParseWithFleet(text, o.ShowFleet)
 	switch {
 	case !ok:
 		return append(Line(dst, text, o), '\n')
@@ -74,6 +77,7 @@ func (e Event) line(dst []byte, o Options, gist string) []byte {
 		typeStyle = Bold
 	}
 	return Fit(dst, o, []Field{
+		{Bold, e.Fleet, fleetColumns, 0}, // first, so that no text of the publisher can pass for it
 		at,
 		{style, mark, 1, 0},
 		{Cyan, dash(e.Session), sessionColumns, Medium},
