@@ -90,7 +90,7 @@ var homes = func() map[string]home {
 		"github.com/fxamacker/cbor/v2":        {code: []string{"codec/dagcbor"}, tests: []string{"codec/firehose"}},
 		"github.com/urfave/cli/v3":            {code: append([]string{"cmd/sluice", "cmd/sluicebench", "internal/client/cmdline", "internal/test/cmdtest"}, commands...)},
 		"github.com/prometheus/client_golang": {code: []string{"internal/admin"}},
-		"github.com/coder/websocket":          {code: []string{"bench/scenario", "engine/client", "internal/client", "internal/adapter/codexlink", "internal/aep/follow", "internal/aep/signin", "internal/aep/publish", "internal/aepws/aepwsclient", "internal/firehose/firehoseclient", "internal/aep/demo", "internal/admin/doctor", "internal/firehose/upstream"}, tests: []string{"engine/serve", "internal/test/deploy", "internal/test/edge", "internal/aep/e2e/historyfaults", "internal/aep/e2e/board"}},
+		"github.com/coder/websocket":          {code: []string{"bench/scenario", "engine/client", "internal/client", "internal/adapter/codexlink", "internal/aep/follow", "internal/aep/signin", "internal/aep/publish", "internal/aepws/aepwsclient", "internal/firehose/firehoseclient", "internal/aep/demo", "internal/admin/doctor", "internal/firehose/upstream"}, tests: []string{"engine/serve", "internal/test/deploy", "internal/test/edge", "internal/aep/e2e/historyfaults", "internal/aep/e2e/board", "internal/aep/e2e/contract"}},
 		"github.com/fatih/color":              {code: []string{"internal/client", "internal/aep/timeline", "internal/aep/sessions", "internal/admin/doctor", "cmd/sluice"}},
 		"github.com/mattn/go-isatty":          {code: append([]string{"internal/client/cmdline"}, commands...)},
 		"golang.org/x/term":                   {code: []string{"internal/client/cmdline"}},
