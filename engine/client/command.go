@@ -201,10 +201,11 @@ func (d *delivery) compose(ctx context.Context) error {
 
 // ceiling returns an object with the member sluiceceiling, if the relay states one (R2504).
 func (d *delivery) ceiling(ctx context.Context) (object, error) {
-	body, err := d.Client.relay.get(ctx, "/sessions", url.Values{"limit": {"1"}}, "application/json")
+	response, err := d.Client.relay.get(ctx, "/sessions", url.Values{"limit": {"1"}}, "application/json")
 	if err != nil {
 		return nil, err
 	}
+	body := response.Body
 	defer func() { _ = body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(body, maxMessageBytes))
 	list := parseObject(text)

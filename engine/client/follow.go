@@ -31,11 +31,16 @@ type FollowOptions struct {
 	// Delay is how long the relay may hold routine events to send them together.
 	// Zero is the relay's default, and a negative value asks for none.
 	Delay time.Duration
+	// ShowFleet sets [Item.Fleet], and keeps equal IDs in two fleets from counting as
+	// repeats. Use it with a token that reads several fleets. If the relay is too old
+	// for that, the error has [KindRefused] and the reason "unsupported".
+	ShowFleet bool
 }
 
 // Item is an event, or a gap at which events may be missing.
 type Item struct {
 	Event  *Event // nil for a gap
+	Fleet  string // of the event, with [FollowOptions.ShowFleet]; no publisher can forge it
 	Gap    string // the reason, such as "trimmed"
 	Cursor string // resumes right after this item
 }
@@ -51,7 +56,7 @@ func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[Item, er
 	return func(yield func(Item, error) bool) {
 		f := &follower{
 			client: c, attempts: attempts{relay: c.relay}, cursor: cmp.Or(o.Cursor, "now"),
-			seen: memory[struct{}]{limit: maxRememberedEvents}, yield: yield,
+			seen: memory[struct{}]{limit: maxRememberedEvents}, yield: yield, showFleet: o.ShowFleet,
 		}
 		if err := f.run(ctx, o); err != nil {
 			yield(Item{}, err)
@@ -67,7 +72,11 @@ type follower struct {
 	seen   memory[struct{}]
 	yield  func(Item, error) bool
 	start  *time.Timer // gives up unless a stream opens
+
+	showFleet bool
 }
+
+var errNoFleets = errors.New("the relay is too old to name each event's fleet")
 
 // errLeft means that the caller has left the loop.
 var errLeft = errors.New("the loop has ended")
@@ -87,6 +96,9 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 	if o.Delay != 0 {
 		query.Set("delay", strconv.FormatInt(max(o.Delay.Milliseconds(), 0), 10)+"ms")
 	}
+	if o.ShowFleet {
+		query.Set("show_fleet", "1")
+	}
 	ctx, cancel := f.client.untilClose(caller)
 	defer cancel(nil)
 	f.start = time.AfterFunc(f.relay.timeout, func() { cancel(errSilent) })
@@ -103,6 +115,9 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 		}
 		if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusBadRequest {
 			return failure(KindRefused, "invalid-filter", "the relay refuses the filter: %s", refusal.detail)
+		}
+		if errors.Is(err, errNoFleets) && !f.worked { // later, an upgrade may not have reached every node
+			return failure(KindRefused, "unsupported", "%v", err)
 		}
 		if final := f.final(err); final != nil {
 			return final
@@ -128,12 +143,15 @@ func (f *follower) stream(ctx context.Context, query url.Values) error {
 	defer cancel()
 	silence := time.AfterFunc(f.relay.timeout+streamSilence, cancel)
 	defer silence.Stop()
-	body, err := f.relay.get(ctx, "/stream", query, "text/event-stream")
+	response, err := f.relay.get(ctx, "/stream", query, "text/event-stream")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = body.Close() }()
-	return readBlocks(watched{body, silence}, func(b block) error {
+	defer func() { _ = response.Body.Close() }()
+	if f.showFleet && response.Header.Get("Sluice-Show-Fleet") != "1" {
+		return errNoFleets // it would pass on what publishers claim (R2808)
+	}
+	return readBlocks(watched{response.Body, silence}, func(b block) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -155,7 +173,12 @@ func (f *follower) deliver(b block) error {
 		item.Gap = cmp.Or(data.text("reason"), "unknown")
 	case b.name == "":
 		item.Event = new(eventOf(data))
-		if _, repeated := f.seen.remember(item.Event, struct{}{}); repeated {
+		identity := item.Event
+		if f.showFleet {
+			item.Fleet = data.text("sluicefleet")
+			identity = &Event{Source: item.Fleet + " " + item.Event.Source, ID: item.Event.ID} // no fleet has a space
+		}
+		if _, repeated := f.seen.remember(identity, struct{}{}); repeated {
 			return nil
 		}
 	default:

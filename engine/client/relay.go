@@ -162,8 +162,8 @@ func headerWith(token string) http.Header {
 	return h
 }
 
-// get returns the body of a 200 of the given media type. The caller closes it.
-func (r *relay) get(ctx context.Context, path string, query url.Values, mediaType string) (io.ReadCloser, error) {
+// get returns a 200 of the given media type. The caller closes its body.
+func (r *relay) get(ctx context.Context, path string, query url.Values, mediaType string) (*http.Response, error) {
 	token, err := r.token(ctx, false)
 	if err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func (r *relay) get(ctx context.Context, path string, query url.Values, mediaTyp
 	if response.StatusCode != http.StatusOK || !strings.HasPrefix(response.Header.Get("Content-Type"), mediaType) {
 		return nil, statusErrorOf(response)
 	}
-	return response.Body, nil
+	return response, nil
 }
 
 // statusError is an unexpected response.

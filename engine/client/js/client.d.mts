@@ -133,12 +133,19 @@ export interface FollowOptions {
 	cursor?: string;
 	/** How long routine events may wait in the relay to share a write. */
 	delay?: number;
+	/**
+	 * Sets each item's `fleet`, and keeps equal IDs in two fleets from counting as repeats.
+	 * If the relay is too old for that, the error is "refused" with the reason "unsupported".
+	 */
+	showFleet?: boolean;
 	/** Ends the iteration with the signal's reason. */
 	signal?: AbortSignal;
 }
 
 /** An event, or the reason why some may be missing here, such as "trimmed". */
-export type Item = { event: Event; gap?: undefined; cursor: string } | { event?: undefined; gap: string; cursor: string };
+export type Item =
+	| { event: Event; fleet?: string; gap?: undefined; cursor: string }
+	| { event?: undefined; fleet?: undefined; gap: string; cursor: string };
 
 export type ErrorKind =
 	| "usage" // a bad argument, address or invitation, or a call after close

@@ -1291,16 +1291,22 @@ class Order {
 
 // ---- Following (R2763)
 
+/** The relay has not confirmed that it names fleets, so it would pass on what publishers claim (R2808). */
+class NoFleets extends Error {
+	message = "the relay is too old to name each event's fleet";
+}
+
 /**
  * Yields the complete blocks of one stream of server-sent events. It reads only when asked, so TCP holds the relay back.
- * @param {Relay} relay @param {string} path @param {AbortSignal} signal
+ * @param {Relay} relay @param {URLSearchParams} query @param {AbortSignal} signal
  */
-async function* blocksOf(relay, path, signal) {
+async function* blocksOf(relay, query, signal) {
 	const request = new AbortController();
 	const forget = onAbort(signal, () => request.abort(signal.reason));
 	try {
-		const opening = relay.get(path, await relay.token("token", signal), request.signal, "text/event-stream");
-		const { body } = await within(opening, 10_000, signal, "opening the stream");
+		const opening = relay.get(`/stream?${query}`, await relay.token("token", signal), request.signal, "text/event-stream");
+		const { body, headers } = await within(opening, 10_000, signal, "opening the stream");
+		if (query.has("show_fleet") && headers.get("Sluice-Show-Fleet") !== "1") throw new NoFleets();
 		const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader();
 		const decoder = new TextDecoder();
 		/** @type {{event?: string, data?: string, id?: string}} */
@@ -1328,21 +1334,24 @@ async function* blocksOf(relay, path, signal) {
 }
 
 /** @param {Relay} relay @param {api.FollowOptions} options @param {AbortController} call @returns {AsyncGenerator<api.Item, void, void>} */
-async function* itemsOf(relay, { filter, cursor = "now", delay }, call) {
+async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet }, call) {
 	demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
 	demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
 	const query = new URLSearchParams({ cursor });
 	if (filter !== undefined) query.set("filter", stringify(filter));
 	if (delay !== undefined) query.set("delay", `${Math.floor(delay)}ms`);
+	if (showFleet) query.set("show_fleet", "1");
 	const retry = new Retry(relay);
 	const seen = new Recent(16_384);
+	let hasOpened = false;
 	const contact = later(relay.timeout, () => call.abort(retry.unreachable()));
 	onAbort(call.signal, () => clearTimeout(contact));
 	for (;;) {
 		try {
-			for await (const { event: name, data, id } of blocksOf(relay, `/stream?${query}`, call.signal)) {
+			for await (const { event: name, data, id } of blocksOf(relay, query, call.signal)) {
 				if (id) {
 					cursor = id;
+					hasOpened = true;
 					clearTimeout(contact);
 					retry.succeeded();
 					relay.hasAnswered = true;
@@ -1351,12 +1360,16 @@ async function* itemsOf(relay, { filter, cursor = "now", delay }, call) {
 				const event = parse(data);
 				if (!event) throw new SluiceError("refused", "the stream has a message that is not a JSON object");
 				if (name === "gap") yield { gap: event.reason, cursor };
-				if (name !== undefined || seen.get(event)) continue;
-				seen.set(event, true);
-				yield { event: /** @type {api.Event} */ (event), cursor };
+				const fleet = showFleet ? event.sluicefleet : undefined;
+				const identity = { source: [fleet, event.source], id: event.id };
+				if (name !== undefined || seen.get(identity)) continue;
+				seen.set(identity, true);
+				yield { event: /** @type {api.Event} */ (event), ...(showFleet && { fleet }), cursor };
 			}
 			await sleep(retry.nextDelay(), call.signal); // an orderly end, as at a token's expiry, is no outage
 		} catch (error) {
+			// Once a stream has opened, this is an outage: an upgrade may not have reached every node.
+			if (error instanceof NoFleets && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
 			await retry.after(error, call.signal);
 		}
 		query.set("cursor", cursor);

@@ -40,8 +40,8 @@ type line struct {
 
 // item is what follow yields.
 type item struct {
-	Event       event
-	Gap, Cursor string
+	Event              event
+	Fleet, Gap, Cursor string
 }
 
 // driver is a process that runs one client.

@@ -151,14 +151,18 @@ class Client:
         *,
         cursor: str = "now",
         delay: float | None = None,
+        show_fleet: bool = False,
     ) -> AsyncGenerator[Item, None]:
         """Yields events and gaps after a cursor, which may be "now" or "start".
 
         It connects at the first item, and reads only as fast as the caller.
         delay is how many seconds routine events may wait in the relay.
+        show_fleet sets each item's fleet, and keeps equal IDs in two fleets from
+        counting as repeats. If the relay is too old for that, the error is
+        "refused" with the reason "unsupported".
         """
         self._relay.require_open()
-        return Follower(self._relay, filter, cursor, delay).items()
+        return Follower(self._relay, filter, cursor, delay, show_fleet).items()
 
     async def close(self) -> None:
         """Withdraws open questions, flushes, and disconnects even if that fails."""

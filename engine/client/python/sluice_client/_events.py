@@ -109,9 +109,9 @@ def repeats_a_name(text: str | bytes) -> bool:
     return False
 
 
-def identity(event: Event) -> bytes:
+def identity(event: Event, fleet: str = "") -> bytes:
     """Returns a key of fixed size that all copies of an event share."""
-    names = encode([string(event, "source"), string(event, "id")])
+    names = encode([fleet, string(event, "source"), string(event, "id")])
     return hashlib.blake2b(names, digest_size=16).digest()
 
 

@@ -1,6 +1,7 @@
 """Follows events as a server-sent stream, which has a cursor for each (R2763)."""
 
 import math
+import re
 import time
 from collections import OrderedDict
 from collections.abc import AsyncGenerator, Iterator, Mapping
@@ -19,11 +20,15 @@ _SILENCE_SECONDS = 75  # the relay pings every 25 s
 
 @dataclass(frozen=True)
 class Item:
-    """An event, or the reason for a gap. To resume after it, pass its cursor."""
+    """An event, or the reason for a gap. To resume after it, pass its cursor.
+
+    With show_fleet, an event has its fleet, which no publisher can forge.
+    """
 
     event: dict[str, Any] | None
     gap: str | None
     cursor: str
+    fleet: str | None = None
 
 
 class Blocks:
@@ -59,10 +64,12 @@ class Follower:
         filter: Mapping[str, Any] | None,
         cursor: str,
         delay: float | None,
+        show_fleet: bool,
     ) -> None:
         require(isinstance(cursor, str), "the cursor must be a string")
         self._relay = relay
         self._cursor = cursor or "now"
+        self._show_fleet = show_fleet
         self._query: dict[str, str | bytes] = {}
         self._seen: OrderedDict[bytes, None] = OrderedDict()
         if filter is not None:
@@ -71,6 +78,8 @@ class Follower:
         if delay is not None:
             require(0 <= delay < math.inf, "delay must be a time in seconds")
             self._query["delay"] = f"{round(delay * 1000)}ms"
+        if show_fleet:
+            self._query["show_fleet"] = "1"
 
     async def items(self) -> AsyncGenerator[Item, None]:
         relay = self._relay
@@ -86,6 +95,8 @@ class Follower:
                         else give_up_at - time.monotonic()
                     )
                     body = await relay.within(left, self._open(stack, attempts))
+                    if self._show_fleet:
+                        _require_fleets(body, attempts)
                     blocks = Blocks()
                     while data := await relay.within(_SILENCE_SECONDS, body.read()):
                         attempts.succeeded()
@@ -123,10 +134,21 @@ class Follower:
         message = decode(text)
         if name or not message:  # an event may be nested too deeply for Python
             return Item(None, string(message, "reason") or "damaged", self._cursor)
-        key = identity(message)
+        fleet = string(message, "sluicefleet") if self._show_fleet else ""
+        key = identity(message, fleet)
         if key in self._seen:
             return None
         self._seen[key] = None
         if len(self._seen) > _MAX_REMEMBERED:
             self._seen.popitem(last=False)
-        return Item(message, None, self._cursor)
+        return Item(message, None, self._cursor, fleet or None)
+
+
+def _require_fleets(body: Body, attempts: Attempts) -> None:
+    """Rejects a relay that would pass on the fleets that publishers claim (R2808)."""
+    if re.search(rb"(?im)^sluice-show-fleet:[ \t]*1[ \t]*\r$", body.head):
+        return
+    cause = "the relay is too old to name each event's fleet"
+    if attempts.has_worked:  # an upgrade may not have reached every node
+        raise ConnectionError(cause)
+    raise SluiceError("refused", cause, "unsupported")

@@ -44,6 +44,7 @@ class Body:
     """The body of an HTTP response. Only read takes from the connection."""
 
     def __init__(self, reader: asyncio.StreamReader, head: bytes) -> None:
+        self.head = head
         self._reader = reader
         self._chunked = re.search(rb"(?im)^transfer-encoding:\s*chunked", head)
         self._left = 0  # bytes of the current chunk

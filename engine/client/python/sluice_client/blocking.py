@@ -244,9 +244,12 @@ class Client:
         *,
         cursor: str = "now",
         delay: float | None = None,
+        show_fleet: bool = False,
     ) -> Generator[Item, None, None]:
         """Yields events and gaps after a cursor, which may be "now" or "start"."""
-        items = self._inner.follow(filter, cursor=cursor, delay=delay)
+        items = self._inner.follow(
+            filter, cursor=cursor, delay=delay, show_fleet=show_fleet
+        )
 
         def read() -> Generator[Item, None, None]:
             try:

@@ -66,10 +66,10 @@ const operations = {
 	},
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
-	follow({ filter, cursor, delay }) {
+	follow({ filter, cursor, delay, show_fleet: showFleet }) {
 		following.abort();
 		following = new AbortController();
-		items = client.follow({ filter, cursor, delay, signal: following.signal });
+		items = client.follow({ filter, cursor, delay, showFleet, signal: following.signal });
 	},
 	async next({ count = 1 }) {
 		const taken = [];

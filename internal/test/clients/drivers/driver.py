@@ -148,7 +148,7 @@ class AsyncDriver:
             case "follow":
                 if self.items:
                     await self.items.aclose()
-                given = options(request, "filter", "cursor", "delay")
+                given = options(request, "filter", "cursor", "delay", "show_fleet")
                 self.items = self.client.follow(**given)
             case "next" if self.items:
                 taken = []
@@ -210,7 +210,7 @@ class BlockingDriver:
             case "follow":
                 if self.items:
                     self.items.close()
-                given = options(request, "filter", "cursor", "delay")
+                given = options(request, "filter", "cursor", "delay", "show_fleet")
                 self.items = self.client.follow(**given)
             case "next" if self.items:
                 return list(map(plain, islice(self.items, request.get("count", 1))))

@@ -24,6 +24,7 @@ type request struct {
 	Op, URL, Token, Agent   string
 	TokenFrom               string `json:"token_from"`
 	MaxPending              int    `json:"max_pending"`
+	ShowFleet               bool   `json:"show_fleet"`
 	Timeout                 time.Duration
 	Delay                   *time.Duration
 	Commands, Options, From []string
@@ -197,7 +198,7 @@ func (d *driver) command(ctx context.Context, r request) (any, error) {
 
 func (d *driver) follow(r request) {
 	d.leave()
-	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor}
+	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, ShowFleet: r.ShowFleet}
 	if r.Delay != nil {
 		o.Delay = *r.Delay * time.Millisecond
 		if o.Delay == 0 {
@@ -217,7 +218,7 @@ func (d *driver) take(count int) (any, error) {
 		case err != nil, !more:
 			return items, err
 		case item.Event != nil:
-			items = append(items, object{"event": item.Event.Raw, "cursor": item.Cursor})
+			items = append(items, object{"event": item.Event.Raw, "fleet": item.Fleet, "cursor": item.Cursor})
 		default:
 			items = append(items, object{"gap": item.Gap, "cursor": item.Cursor})
 		}
