@@ -141,6 +141,11 @@ test-install: $(NFPM) $(PEBBLE) ## install in every documented way and run a tea
 	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' SLUICE_PEBBLE='$(abspath $(PEBBLE))' \
 		$(GO) test -count=1 -v -timeout 30m -run '$(value RUN)' ./internal/test/install
 
+.PHONY: test-deploy
+test-deploy: sluice $(NATS) ## run docs/edge.md against a Kubernetes API server, and compose.yaml (needs root, ip, jq, micromamba)
+	$(WITH_NATS) SLUICE_BIN='$(CURDIR)/bin/sluice' \
+		.ci/node .ci/kubernetes $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/test/containers
+
 # The programs are discarded, so optimization is off to save time.
 CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64
 UNOPTIMIZED_ALL := -gcflags='all=-N -l -dwarf=false'
@@ -167,8 +172,8 @@ rivals: ## build bin/benchrivals, the servers that the suite compares with
 except = $(if $(filter file,$(origin PKG)),$(filter-out $(addprefix ./,$(1)),$(PACKAGES)),$(PKG))
 PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
 
-# Every test of these skips outside "make test-clients", "test-agents" or "test-install".
-NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board internal/test/install
+# Every test of these skips outside "make test-clients", "test-agents", "test-install" or "test-deploy".
+NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board internal/test/install internal/test/containers
 
 # The benchmark suite is not part of the relay, and is slow to compile.
 BENCH_SUITE := bench/% cmd/sluicebench
@@ -203,7 +208,7 @@ test-tls: $(NATS) ## run the contract tests, the WebSocket cases and the live ch
 
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
 CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
-	$(shell grep -rl --include='*_test.go' '/internal/test/natstest"' ./bench ./cmd ./internal))))
+	$(shell grep -rl --include='*_test.go' --exclude-dir=containers '/internal/test/natstest"' ./bench ./cmd ./internal))))
 
 .PHONY: test-cluster
 test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
@@ -265,6 +270,7 @@ test-slow: ## run what CI has no time for; do this before a release (80 minutes)
 	$(MAKE) test-rivals
 	$(MAKE) bench-quick
 	$(MAKE) test-backup
+	SLUICE_SLOW=1 $(MAKE) test-deploy
 	$(MAKE) dist
 
 .PHONY: test-recipes
