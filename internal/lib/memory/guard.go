@@ -1,0 +1,130 @@
+package memory
+
+import (
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// fillBytesPerMillisecond is about how fast two loops can fill the kernel's buffers
+	// of stalled readers. The guard looks again before they could use up what is left.
+	fillBytesPerMillisecond = 2 * mebibyte
+	minInterval             = 5 * time.Millisecond
+	maxInterval             = 100 * time.Millisecond
+	// idlePause spaces the collections of a shortage in which nothing can be freed.
+	idlePause = time.Second
+)
+
+// Actions is how a Guard's owner responds. The guard calls them one at a time.
+type Actions struct {
+	// Short is told when a shortage begins or ends.
+	Short func(short bool, u Use)
+	// Free gives up what the process can do without, and reports whether it found any.
+	Free func() bool
+	// Tick is called at each look, to enforce budgets that several holders share.
+	Tick func()
+}
+
+// Guard keeps a process within its plan (R2795, R2796).
+type Guard struct {
+	// Immutable after construction.
+	plan    Plan
+	soft    int64 // the highest soft limit; 0 if it is the operator's
+	measure func() Use
+	act     Actions
+	setSoft func(int64) int64
+	collect func()
+
+	// Owned by Run.
+	softNow   int64
+	restUntil time.Time
+
+	// Atomic.
+	short      atomic.Bool
+	collecting atomic.Bool
+	shortages  atomic.Int64
+}
+
+// NewGuard returns a guard that keeps Go's soft limit at or below soft, or leaves it
+// alone if soft is 0.
+func NewGuard(p Plan, soft int64, measure func() Use, act Actions) *Guard {
+	return &Guard{
+		plan: p, soft: soft, softNow: soft, measure: measure, act: act,
+		setSoft: debug.SetMemoryLimit, collect: debug.FreeOSMemory,
+	}
+}
+
+// Short reports whether memory is short now.
+func (g *Guard) Short() bool { return g.short.Load() }
+
+// Shortages returns how often memory has become short.
+func (g *Guard) Shortages() int64 { return g.shortages.Load() }
+
+// Run guards until stop is closed. The plan must have a limit.
+func (g *Guard) Run(stop <-chan struct{}) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case now := <-timer.C:
+			timer.Reset(g.look(now))
+		case <-stop:
+			return
+		}
+	}
+}
+
+// look acts on one measurement, and returns the time until the next.
+func (g *Guard) look(now time.Time) time.Duration {
+	g.act.Tick()
+	settled := !g.collecting.Load() // read first, so that u is no older than the collection
+	u := g.measure()
+	g.adjustSoftLimit(u)
+
+	// Garbage is no shortage, unless there is no time left to collect it.
+	brink := g.plan.Room + (g.plan.Limit-g.plan.Room)/2
+	urgent := u.Total() > brink
+	short := urgent || u.Needed() > g.plan.Room
+	if short != g.short.Swap(short) {
+		if short {
+			g.shortages.Add(1)
+		}
+		g.act.Short(short, u)
+	}
+	// Until a collection has ended, Needed still counts what was freed last time.
+	mayCollect := settled && !now.Before(g.restUntil)
+	if urgent || (short && mayCollect) {
+		freed := g.act.Free()
+		if settled && (freed || mayCollect) {
+			g.startCollection()
+		}
+		if !freed && mayCollect {
+			g.restUntil = now.Add(idlePause)
+		}
+	}
+	left := time.Duration((brink-u.Total())/fillBytesPerMillisecond) * time.Millisecond
+	return min(max(left, minInterval), maxInterval)
+}
+
+// adjustSoftLimit takes from Go's garbage what SQLite and the sockets need.
+func (g *Guard) adjustSoftLimit(u Use) {
+	if g.soft == 0 {
+		return
+	}
+	left := g.plan.Room + g.plan.Limit/16 - u.Outside
+	soft := min(max(left, g.plan.Room/2)/mebibyte*mebibyte, g.soft)
+	if soft != g.softNow {
+		g.softNow = soft
+		g.setSoft(soft)
+	}
+}
+
+// startCollection collects in the background, because sockets go on filling meanwhile.
+func (g *Guard) startCollection() {
+	g.collecting.Store(true)
+	go func() {
+		defer g.collecting.Store(false)
+		g.collect()
+	}()
+}

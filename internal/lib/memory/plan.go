@@ -1,0 +1,52 @@
+package memory
+
+const (
+	mebibyte = 1 << 20
+
+	// besideBuffersBytes is what the rest of a large relay needs: the default buffers of
+	// 1 GiB run well under a soft limit of 1,600 MiB.
+	besideBuffersBytes = 576 * mebibyte
+	// usualBufferBytes is what the buffers take where more would fit.
+	usualBufferBytes = 1024 * mebibyte
+	// minBudgetBytes keeps a relay working under a limit that is too small for it.
+	minBudgetBytes = 8 * mebibyte
+)
+
+// Plan divides a limit. All sizes are in bytes. The zero value has no limit, and lowers
+// nothing.
+type Plan struct {
+	Limit int64
+	// Room is what the process may need before memory is short. The rest of the limit
+	// is for garbage, the program's code, and the time that the guard takes to act.
+	Room int64
+	// Buffers is the most for the replay buffers of all fleets, Window for the live
+	// window, and Budget for each other holder.
+	Buffers, Window, Budget int64
+}
+
+// NewPlan divides limit, which is 0 for none. soft is the operator's GOMEMLIMIT, or 0.
+// A high one says that the process may come closer to the limit.
+func NewPlan(limit, soft int64) Plan {
+	if limit == 0 {
+		return Plan{}
+	}
+	p := Plan{Limit: limit, Room: min(max(soft, limit/4*3), limit/8*7)}
+	p.Buffers = budgetOf(max(p.Room/3, p.Room-besideBuffersBytes))
+	p.Window = budgetOf(p.Room / 6)
+	// The window mostly holds the buffers' events, so three other holders can be full at once.
+	p.Budget = budgetOf((p.Room - min(p.Buffers, usualBufferBytes)) / 4)
+	return p
+}
+
+func budgetOf(bytes int64) int64 { return max(bytes/mebibyte*mebibyte, minBudgetBytes) }
+
+// Limited reports whether there is a limit.
+func (p Plan) Limited() bool { return p.Limit > 0 }
+
+// Fit returns the size for a budget that would be wanted bytes without a limit.
+func (p Plan) Fit(wanted int64) int64 {
+	if !p.Limited() {
+		return wanted
+	}
+	return min(wanted, p.Budget)
+}
