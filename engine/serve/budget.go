@@ -32,6 +32,9 @@ func (w *Worker) Budget() *Budget { return w.cfg.Budget }
 // SocketHandler.Overloaded. It fits a close frame. Any goroutine.
 func (w *Worker) BudgetReason() string {
 	limit := w.cfg.Budget.LimitBytes()
+	if w.cfg.Budget.Overdraft {
+		return fmt.Sprintf("pending input is larger than a fleet's share of %d bytes (from the memory limit)", limit)
+	}
 	if w.cfg.Budget.Divided() {
 		return fmt.Sprintf("pending input is larger than a fleet's share of %d bytes or %d per WebSocket (fixed limit)", limit, limit/socketShare)
 	}
@@ -49,7 +52,7 @@ func (x *Exchange) ChargeTo(holder string) *share.Account {
 // TakeBudget reserves n bytes for buffering a body and reports whether it
 // succeeded (R46). Release them with Worker.GiveBudget.
 func (x *Exchange) TakeBudget(n int64) bool {
-	ok := x.conn != nil && x.account().Take(n)
+	ok := x.conn != nil && x.account().TakeFor(x.reserved, n)
 	if ok {
 		x.reserved += n
 	}
@@ -98,7 +101,7 @@ func (u *unread) resize(c *Conn, n int64) bool {
 	}
 	if n < u.taken {
 		u.account.Give(u.taken - n)
-	} else if !u.account.Take(n - u.taken) {
+	} else if !u.account.TakeFor(u.taken, n-u.taken) {
 		return false
 	}
 	u.taken = n

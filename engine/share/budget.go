@@ -15,10 +15,13 @@ type Budget struct {
 	// OnRefusal, if set, is told of each Admit or Take that a holder's share refuses. It
 	// must not block. Set it before use.
 	OnRefusal func(holder string)
+	// Overdraft lets one item exceed the limit; see [Account.TakeFor]. Set it before use.
+	Overdraft bool
 
 	limit    int64
 	used     atomic.Int64
-	accounts sync.Map // by holder
+	debtor   atomic.Pointer[Account] // the holder that may overdraw, or nil
+	accounts sync.Map                // by holder
 }
 
 // NewBudget returns a budget of limit bytes.
@@ -34,8 +37,10 @@ func (b *Budget) UsedBytes() int64 { return b.used.Load() }
 func (b *Budget) Divided() bool { return b.Undivided == nil || !b.Undivided() }
 
 // Take reserves n bytes for no holder, and reports whether the limit allowed it.
-func (b *Budget) Take(n int64) bool {
-	if b.used.Add(n) <= b.limit {
+func (b *Budget) Take(n int64) bool { return b.take(nil, n) }
+
+func (b *Budget) take(a *Account, n int64) bool {
+	if b.used.Add(n)-b.forgivenBytes(a) <= b.limit {
 		return true
 	}
 	b.used.Add(-n)
@@ -76,7 +81,7 @@ func (a *Account) HasRoom() bool { return a.HasRoomBeside(0) }
 // which has n bytes so far, grow to any size.
 func (a *Account) HasRoomBeside(n int64) bool {
 	b := a.budget
-	free := b.limit - b.used.Load() + n
+	free := b.limit - b.used.Load() + b.forgivenBytes(a) + n
 	return a.held.Load()-n < free || free > 0 && !b.Divided()
 }
 
@@ -92,7 +97,7 @@ func (a *Account) Admit() bool {
 // Take reserves n bytes if the holder has room and they fit the limit, and reports
 // whether it did.
 func (a *Account) Take(n int64) bool {
-	if !a.Admit() || !a.budget.Take(n) {
+	if !a.Admit() || !a.budget.take(a, n) {
 		return false
 	}
 	a.held.Add(n)
