@@ -23,6 +23,9 @@ type Config struct {
 	Loops int
 	// Workers is the number of goroutines for handshakes, 0 for one.
 	Workers int
+	// MaxPendingBytes lowers the bound on the memory of unfinished handshakes, unless
+	// it is 0.
+	MaxPendingBytes int
 	// Crowded reports whether connections are scarce, which shortens the time that
 	// a handshake may wait for its peer. Called on the loops; may be nil.
 	Crowded func() bool
@@ -84,7 +87,7 @@ func New(cfg Config) *Layer {
 			DynamicRecordSizingDisabled: true,
 		},
 		jobs:         loop.NewJobs(max(cfg.Workers, 1), cfg.Loops*stepsAtOnce),
-		pendingBytes: pendingBytes / cfg.Loops,
+		pendingBytes: min(cmp.Or(cfg.MaxPendingBytes, pendingBytes), pendingBytes) / cfg.Loops,
 		keyBytes:     keyBytes,
 		workers:      make([]*worker, cfg.Loops),
 	}

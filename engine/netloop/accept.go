@@ -15,13 +15,15 @@ const (
 )
 
 // refusals are the atomic counters behind Refusals.
-type refusals struct{ overCap, descriptors, failed, acceptErrors atomic.Int64 }
+type refusals struct{ overCap, suspended, descriptors, failed, acceptErrors atomic.Int64 }
 
 // Refusals counts connections that were not served, by reason, since the
 // server was made.
 type Refusals struct {
 	// Cap counts those over the connection cap, answered with 503.
 	Cap int64
+	// Suspended counts those that RefuseNew turned away.
+	Suspended int64
 	// Descriptors counts those refused because the process ran out of descriptors.
 	// They get a 503 through the spare descriptor, or are closed.
 	Descriptors int64
@@ -35,6 +37,7 @@ type Refusals struct {
 func (s *Server) Refused() Refusals {
 	return Refusals{
 		Cap:          s.refused.overCap.Load(),
+		Suspended:    s.refused.suspended.Load(),
 		Descriptors:  s.refused.descriptors.Load(),
 		Failed:       s.refused.failed.Load(),
 		AcceptErrors: s.refused.acceptErrors.Load(),
@@ -98,8 +101,17 @@ func (s *Server) pause(d time.Duration) bool {
 	}
 }
 
+// RefuseNew says whether new connections are refused, as if the cap were reached.
+// Any goroutine.
+func (s *Server) RefuseNew(on bool) { s.refusing.Store(on) }
+
 // admit registers nc, or refuses it when the cap is reached (NETLOOP-1).
 func (s *Server) admit(nc net.Conn, d *door) {
+	if s.refusing.Load() {
+		s.refused.suspended.Add(1)
+		s.lingers.refuse(nc, d)
+		return
+	}
 	for {
 		n := s.conns.Load()
 		if n >= int64(s.limits.Conns) {

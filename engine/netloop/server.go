@@ -57,6 +57,7 @@ type Server struct {
 	acceptors atomic.Int32 // goroutines in acceptFrom
 	backlogs  backlogs
 	refused   refusals
+	refusing  atomic.Bool // see RefuseNew
 }
 
 type phase int

@@ -171,6 +171,7 @@ type Stats struct {
 	Stalled      int64 // took nothing for StallTimeout
 
 	OverLimit      int64 // connections that held too much input
+	Shed           int64 // connections that SurveyAndShed ended
 	PerAddress     int64 // refused by the Gate
 	ProtocolErrors int64 // WebSockets that broke the protocol
 

@@ -102,7 +102,22 @@ func (b *Buffers) trimBytes() (trimmed int) {
 	if b.bytes.Load() <= b.cfg.Bytes {
 		return 0 // another Put did it
 	}
-	target := b.cfg.Bytes - b.slackBytes
+	return b.trimToLocked(b.cfg.Bytes - b.slackBytes)
+}
+
+// TrimTo trims as the byte limit does, until the buffers hold at most that many bytes.
+// It returns how many entries it trimmed. Any goroutine.
+func (b *Buffers) TrimTo(bytes int64) (trimmed int) {
+	const stepBytes = 1 << 20 // between steps, loops can take evict to insert
+	for held := b.bytes.Load(); held > bytes; held -= stepBytes {
+		b.evict.Lock()
+		trimmed += b.trimToLocked(max(held-stepBytes, bytes))
+		b.evict.Unlock()
+	}
+	return trimmed
+}
+
+func (b *Buffers) trimToLocked(target int64) (trimmed int) {
 	for b.bytes.Load() > target {
 		n, found := b.trimOldestLocked(target)
 		if !found {

@@ -1,0 +1,68 @@
+package serve
+
+import (
+	"cmp"
+	"slices"
+)
+
+// ReasonMemory is why SurveyAndShed ends a connection.
+const ReasonMemory = "memory"
+
+// shedBytes is the least backlog for which a connection is shed. Ending one with less
+// would free little more than it costs to reconnect.
+const shedBytes = 16 << 10
+
+type backlogged struct {
+	conn  *Conn
+	bytes int64
+}
+
+// SurveyAndShed finds the connections whose unread output takes memory, in the relay
+// or in the kernel, and resets the half that has most. Its result is their number.
+//
+// Backlogs of the same events are shared, so nothing tells how much ending one of them
+// frees. The caller measures, and repeats if need be. Loop only.
+func (w *Worker) SurveyAndShed() Survey[int] {
+	var list []backlogged
+	visit := func(c *Conn) {
+		if n := c.backlogBytes(); n >= shedBytes {
+			list = append(list, backlogged{c, n})
+		}
+	}
+	return Survey[int]{w, visit, func() (ended int) {
+		slices.SortFunc(list, func(a, b backlogged) int { return cmp.Compare(b.bytes, a.bytes) })
+		for _, b := range list[:(len(list)+1)/2] {
+			if b.conn.phase != phaseGone {
+				b.conn.shed()
+				ended++
+			}
+		}
+		return ended
+	}}
+}
+
+// backlogBytes asks the kernel only if that can hold enough to matter.
+func (c *Conn) backlogBytes() int64 {
+	if c.phase == phaseGone {
+		return 0
+	}
+	owed := c.owed()
+	if owed+int64(c.out.UnconfirmedBytes()) < shedBytes {
+		return owed
+	}
+	unacked := int64(c.tr.UnackedBytes())
+	c.out.Confirm(c.takenBytes() - unacked)
+	return owed + unacked
+}
+
+// shed resets the connection. After an orderly close, the kernel would keep its buffer.
+func (c *Conn) shed() {
+	defer c.contain()
+	c.w.stats.Shed++
+	if c.peer != nil {
+		c.noteEnd(ReasonMemory)
+	} else {
+		c.w.disconnects.Add(ReasonMemory, c.example("the client has not read its output"))
+	}
+	c.abort()
+}
