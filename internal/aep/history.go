@@ -33,7 +33,7 @@ func (r *running) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers(), ReadsHeld: r.ReadsHeld()})
+	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers(), ReadsHeld: r.ReadsHeld(), Memory: r.host.Memory})
 	sink := r.UseJournal(h.journal)
 	if h.store != nil {
 		r.ShareCommits()

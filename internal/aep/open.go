@@ -54,7 +54,7 @@ type running struct {
 // Open implements surface.Module.
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	r := m.attach(h)
-	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy}
+	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy, Trim: r.Hub().TrimBuffers}
 	if m.Push {
 		r.push = push.New(r.Hub(), push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir})
 	}
@@ -85,6 +85,7 @@ func (m *Module) attach(h *surface.Host) *running {
 	cfg := aepserver.Config{
 		Config: hub.Config{
 			Auth: h.Auth, Log: h.Log, Events: h.Events, Buffers: h.Buffers, Started: h.Started,
+			Memory: h.Memory, WantedBufferBytes: h.WantedBufferBytes, OwnBufferBytes: h.OwnBufferBytes,
 			UsageDays: m.UsageDays,
 			Rate:      limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
 		},

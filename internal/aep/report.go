@@ -15,7 +15,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
-	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 )
@@ -177,7 +176,8 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 	}
 
 	r.sampleBuffers(s)
-	s.Holder(report.PlotMemory, "window", "live window", r.host.Events.HeldBytes(), surface.WindowBytes)
+	_, windowLimit := r.host.Events.Capacity()
+	s.Holder(report.PlotMemory, "window", "live window", r.host.Events.HeldBytes(), windowLimit)
 	s.Put(report.PlotMemory, "backlog", "largest backlog", float64(backlog), r.host.Workers[0].Set().Limits().HardBytes)
 	if h := r.history.Load(); h != nil {
 		stats := h.journal.Stats()

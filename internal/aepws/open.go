@@ -34,7 +34,7 @@ func (*Module) File() string { return fileName }
 // unreadable log is always an error, because numbers would repeat.
 func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, err error) {
 	c, r := m.Settings, &running{}
-	parts := aepwsserver.Parts{Log: h.Log, DefaultFleetOnly: m.Token.IsSet()}
+	parts := aepwsserver.Parts{Log: h.Log, Memory: h.Memory, DefaultFleetOnly: m.Token.IsSet()}
 	switch parts.Tokens, parts.Guard, err = m.Access(h); {
 	case err != nil && h.Named:
 		return nil, hooks, err
@@ -44,7 +44,7 @@ func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, 
 	}
 	path := filepath.Join(h.DataDir, fileName)
 	r.log, err = aepwsstore.New(aepwsstore.Config{
-		Path: path, OnStore: h.StoreOpened,
+		Path: path, OnStore: h.StoreOpened, QueueBytes: h.Memory.Fit(aepwsstore.DefaultQueueBytes),
 		MaxEvents: c.RetentionEvents, MaxAge: c.RetentionAge, MaxBytes: c.RetentionBytes,
 		Committed:         func(batch []aepwsstore.Stored) { r.Committed(batch) },
 		Skipped:           func(last int64) { r.Skipped(last) },

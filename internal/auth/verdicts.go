@@ -1,8 +1,11 @@
 package auth
 
 import (
+	"cmp"
 	"maps"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 const (
@@ -25,6 +28,17 @@ type verdict struct {
 type verdictCache struct {
 	recent, older map[digest]*verdict
 	recentBytes   int
+	limitBytes    int // of a generation; 0 for generationBytes
+}
+
+// FitMemory lowers the caches of checked tokens to one budget of the plan.
+func (a *Auth) FitMemory(plan memory.Plan) {
+	const generations = 4 // two of each cache
+	limit := int(plan.Fit(generations*generationBytes) / generations)
+	a.pool.mu.Lock()
+	defer a.pool.mu.Unlock()
+	a.pool.accepted.limitBytes = limit
+	a.pool.refused.limitBytes = limit
 }
 
 func (c *verdictCache) get(d digest) *verdict {
@@ -36,7 +50,7 @@ func (c *verdictCache) get(d digest) *verdict {
 
 func (c *verdictCache) put(d digest, v *verdict) {
 	c.remove(d)
-	if c.recent == nil || c.recentBytes+v.bytes > generationBytes {
+	if c.recent == nil || c.recentBytes+v.bytes > cmp.Or(c.limitBytes, generationBytes) {
 		c.older, c.recent, c.recentBytes = c.recent, map[digest]*verdict{}, 0
 	}
 	c.recent[d] = v

@@ -17,6 +17,8 @@ import (
 
 const envPublishToken = "FIREHOSE_PUBLISH_TOKEN" // the name of the variable, not a token
 
+const envReplayBytes = "FIREHOSE_REPLAY_BYTES"
+
 // Bounds of the firehose settings. A smaller frame could not hold a commit's
 // fields.
 const (
@@ -48,6 +50,19 @@ func (*Module) Name() string { return name }
 // Routes implements surface.Module.
 func (*Module) Routes() []surface.Route { return firehoseserver.Routes() }
 
+// Check implements surface.Checker. It fits the replay into the memory limit (R2792).
+func (m *Module) Check(s *settings.Set, served bool, _ []surface.Route) {
+	if !served || !s.Memory.Limited() {
+		return
+	}
+	most := max(s.Memory.Buffers/2, s.Memory.Budget)
+	s.Lower(envReplayBytes, m.Settings.ReplayBytes, most)
+	// A slow consumer may double it.
+	if m.Settings.ReplayBytes > s.Memory.Room/2 {
+		s.WarnOfMemory(envReplayBytes, most)
+	}
+}
+
 // Declare implements surface.Module.
 func (m *Module) Declare(s *settings.Set) {
 	m.Settings = firehoseserver.DefaultSettings()
@@ -57,7 +72,7 @@ func (m *Module) Declare(s *settings.Set) {
 	}
 	s.Add("FIREHOSE_REPLAY_FRAMES", "65536", settings.Int(&c.ReplayFrames, 1, math.MaxInt32),
 		"firehose: frames kept for replay; up to twice as many while a slow consumer needs them")
-	s.Add("FIREHOSE_REPLAY_BYTES", "128MiB", settings.Bytes(&c.ReplayBytes, 1),
+	s.Add(envReplayBytes, "128MiB", settings.Bytes(&c.ReplayBytes, 1),
 		"firehose: total size of the frames kept for replay; up to twice as much while a slow consumer needs them")
 	s.Add("FIREHOSE_SYNC_INTERVAL_MS", "100ms", interval(&c.SyncInterval),
 		"firehose: interval between syncs of an in-process producer's log; no effect on publishing over HTTP")

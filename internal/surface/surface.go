@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
@@ -150,13 +151,19 @@ type Hooks struct {
 	// Home answers a browser's GET of "/", in place of the page /about. The first
 	// surface that has one wins.
 	Home serve.Handler
+	// Trim is called often under a memory limit, also during Restore. It drops what the
+	// surface keeps beyond Host.Memory, and reports whether there was any. What the operator
+	// has sized is dropped only if memory is short.
+	Trim func(short bool) bool
 	// About is a sentence for the page /about.
 	About string
 }
 
 const (
-	// WindowBytes bounds Host.Events.
+	// WindowBytes bounds Host.Events, and InputBytes the bodies and unfinished messages of
+	// all connections (R46). A memory limit may lower both.
 	WindowBytes = 64 << 20
+	InputBytes  = 512 << 20
 	// StallAfter is the workers' fanout.Limits.StallAfter (R420). It is longer than
 	// a collector's pause or a few TCP retransmissions.
 	StallAfter = 5 * time.Second
@@ -175,6 +182,12 @@ type Host struct {
 	// default fleet's session buffers.
 	Events  *stream.Log
 	Buffers *session.Buffers
+	// WantedBufferBytes is AEP_BUFFER_BYTES before a memory limit lowered it, and
+	// OwnBufferBytes reports whether the operator has set it.
+	WantedBufferBytes int64
+	OwnBufferBytes    bool
+	// Memory says how large a surface's budgets may be.
+	Memory memory.Plan
 
 	Auth *auth.Auth
 	// Guard checks Host and Origin on the routes that need no token.

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 const (
@@ -41,6 +43,8 @@ const (
 // the sessions of the oldest batches, which readers then scan.
 // A deletion is kept until its marker is trimmed, with all that it hides.
 type index struct {
+	plan memory.Plan // immutable after construction
+
 	mu sync.RWMutex
 	// Guarded by mu.
 	segments []segment // oldest first; all but the last are sealed
@@ -86,7 +90,7 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 	if saves {
 		x.unsaved = map[ItemKey]struct{}{}
 	}
-	x.maxPairs = int(max(cmp.Or(state.MaxBytes, 1<<30)/indexShare, minIndexBytes) / 8)
+	x.maxPairs = int(x.plan.Fit(max(cmp.Or(state.MaxBytes, 1<<30)/indexShare, minIndexBytes)) / 8)
 	x.drops, x.logBytes = state.Drops, 0
 	if state.Drops != nil {
 		x.logBytes = max(cmp.Or(state.MaxBytes, 1<<30), minBoundedBytes)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/lib/chanlock"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 // Defaults of Config.
@@ -39,6 +40,7 @@ type Config struct {
 	Readers     int           // how many jobs of Schedule run at once; default 1
 	// ReadsHeld is told when the jobs of a fleet that reads most have waited. It must not block.
 	ReadsHeld func(fleet string)
+	Memory    memory.Plan // lowers the memory of the index
 }
 
 // Stats is a snapshot of a Journal's gauges and counters.
@@ -125,6 +127,7 @@ func New(cfg Config) *Journal {
 		stats:        Stats{Restoring: true},
 		budget:       share.NewBudget(cfg.BudgetBytes),
 	}
+	j.index.plan = cfg.Memory
 	j.shared = time.NewTimer(SharedWait)
 	j.shared.Stop()
 	j.saver.wake = make(signal, 1)

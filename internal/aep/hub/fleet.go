@@ -153,7 +153,9 @@ func (h *Hub) boundsOf(name string) session.Config {
 	limits, cfg := h.Auth.FleetLimits(name), h.Buffers.Config()
 	cfg.EventsPerSession = cmp.Or(limits.BufferEvents, cfg.EventsPerSession)
 	cfg.Sessions = cmp.Or(limits.MaxSessions, cfg.Sessions)
-	cfg.Bytes = cmp.Or(limits.BufferBytes, auth.DefaultBufferBytes(name, cfg.Bytes))
+	// A memory limit does not divide each fleet's part again: they share what fits (R2793).
+	byDefault := min(auth.DefaultBufferBytes(name, cmp.Or(h.WantedBufferBytes, cfg.Bytes)), cfg.Bytes)
+	cfg.Bytes = cmp.Or(limits.BufferBytes, byDefault)
 	return cfg
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 // Config is what the hub, and the packages above it, know of the relay.
@@ -26,7 +27,13 @@ type Config struct {
 	// KeptBytes is the size of the budget for subscriptions, and of that for claims;
 	// 0 for DefaultKeptBytes.
 	KeptBytes int64
-	UsageDays int // for how many days totals are kept
+	// Memory lowers the budgets. Its zero value lowers none.
+	Memory memory.Plan
+	// WantedBufferBytes, unless 0, is the size of Buffers before Memory lowered it.
+	// OwnBufferBytes reports whether the operator has set that size.
+	WantedBufferBytes int64
+	OwnBufferBytes    bool
+	UsageDays         int // for how many days totals are kept
 }
 
 // Hub is the table of fleets. Lookups take no lock. Any goroutine.
@@ -56,6 +63,7 @@ type Hub struct {
 // New returns a hub with the default fleet.
 func New(cfg *Config) *Hub {
 	h := &Hub{Config: cfg, Summaries: summary.NewSet(), Usage: usage.NewBooks(cfg.UsageDays, cfg.Started)}
+	h.Summaries.FitMemory(cfg.Memory)
 	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
 	h.StoredFleet(auth.DefaultFleet).TakePlace()
 	return h

@@ -24,7 +24,7 @@ func (h *Hub) Divide(b *share.Budget, why Held) {
 }
 
 func (h *Hub) newKeptBudget() *share.Budget {
-	b := share.NewBudget(cmp.Or(h.KeptBytes, DefaultKeptBytes))
+	b := share.NewBudget(h.Memory.Fit(cmp.Or(h.KeptBytes, DefaultKeptBytes)))
 	h.Divide(b, HeldForFilters)
 	return b
 }

@@ -125,7 +125,7 @@ func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 			return nil, err
 		}
 	}
-	ln, _ := s.lanes.LoadOrStore(f, &Lane{fleet: name, unsent: serve.NewBudget(maxUnsentBytes)})
+	ln, _ := s.lanes.LoadOrStore(f, &Lane{fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes))})
 	return ln.(*Lane), nil
 }
 
@@ -147,9 +147,9 @@ func (ln *Lane) Count() int64 { return ln.pending.Load() }
 // Hold counts a response as unsent until release is called. The error is a message for
 // the client.
 func (ln *Lane) Hold(bytes int) (release func(), err error) {
-	size := min(int64(bytes), maxUnsentBytes) // one event may be larger
+	size := min(int64(bytes), ln.unsent.LimitBytes()) // one event may be larger
 	if !ln.unsent.Take(size) {
-		return nil, fmt.Errorf("unread responses to session queries exceed %d bytes (fixed limit)", maxUnsentBytes)
+		return nil, fmt.Errorf("unread responses to session queries exceed %d bytes (fixed limit)", ln.unsent.LimitBytes())
 	}
 	return func() { ln.unsent.Give(size) }, nil
 }

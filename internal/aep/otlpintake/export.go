@@ -86,7 +86,7 @@ func (e *Export) Add(p []byte) {
 // Loop only.
 func (e *Export) Start(bytes int64) *Refusal {
 	if !e.hold(bytes) {
-		return exportsFull()
+		return e.intake.exportsFull()
 	}
 	go e.run()
 	return nil
@@ -165,7 +165,7 @@ func (e *Export) decode(slot *share.Turn) *Refusal {
 	}
 	events, spans := batch.Size()
 	if !e.hold(int64(events)*exportEventBytes + int64(spans)*exportSpanBytes) {
-		return exportsFull()
+		return e.intake.exportsFull()
 	}
 	e.batch = batch
 	return nil

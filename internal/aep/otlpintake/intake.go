@@ -52,7 +52,7 @@ type Intake struct {
 // New returns the intake of a node.
 func New(h *hub.Hub, s *store.Store) *Intake {
 	return &Intake{
-		hub: h, store: s, budget: share.NewBudget(exportBudgetBytes), fleets: map[*hub.Fleet]*fleetExports{},
+		hub: h, store: s, budget: share.NewBudget(h.Memory.Fit(exportBudgetBytes)), fleets: map[*hub.Fleet]*fleetExports{},
 		turns: share.NewTurns(exportSlots(), h.HeldNoter(hub.HeldForExports)),
 		large: share.NewTurns(1, h.HeldNoter(hub.HeldForExports)),
 	}
@@ -116,8 +116,8 @@ func (e *Export) release() {
 	e.held = 0
 }
 
-func exportsFull() *Refusal {
-	return Unavailable(fmt.Sprintf("too many exports are waiting: this fleet has used its share of %d bytes (fixed limit)", exportBudgetBytes))
+func (t *Intake) exportsFull() *Refusal {
+	return Unavailable(fmt.Sprintf("too many exports are waiting: this fleet has used its share of %d bytes (fixed limit)", t.budget.LimitBytes()))
 }
 
 // Compute calls work, which must not wait, when the fleet has a slot.

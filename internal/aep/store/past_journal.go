@@ -186,7 +186,8 @@ type logPage struct {
 
 // read fills the page, and ends it with its cursor.
 func (p *logPage) read(ctx context.Context, reader *history.Reader) error {
-	if p.told, p.limit = p.at, maxPageBytes; p.r.s.pageBytes.Load() > pagesBytes {
+	p.told, p.limit = p.at, maxPageBytes
+	if s := p.r.s; s.pageBytes.Load() > s.hub.Memory.Fit(pagesBytes) {
 		p.limit = minPageBytes
 	}
 	defer func() { p.r.s.pageBytes.Add(int64(cap(p.bytes))) }() // until the loop takes it

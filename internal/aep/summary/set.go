@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 const (
@@ -20,6 +21,7 @@ const (
 // the others leave, and is sure of an equal share (R845). Any goroutine.
 type Set struct {
 	urgent chan struct{} // holds one signal: a question has opened or closed
+	plan   memory.Plan   // set before use
 
 	// Atomic.
 	tables                         atomic.Pointer[[]*Table] // append-only
@@ -72,6 +74,7 @@ func (t *Table) Scratch() *Table {
 // Scratch returns an empty set with the same limit.
 func (s *Set) Scratch() *Set {
 	scratch := NewSet()
+	scratch.plan = s.plan
 	scratch.SetHistoryBytes(s.historyBytes.Load())
 	return scratch
 }
@@ -92,9 +95,12 @@ func (s *Set) SetHistoryBytes(n int64) { s.historyBytes.Store(n) }
 // SetIndexBytes gives the memory of the history's index, which counts against the limit.
 func (s *Set) SetIndexBytes(n int64) { s.indexBytes.Store(n) }
 
+// FitMemory keeps the limit within a budget of the plan. Call it before any other method.
+func (s *Set) FitMemory(plan memory.Plan) { s.plan = plan }
+
 // Limit returns the most bytes that all summaries may take.
 func (s *Set) Limit() int64 {
-	return max(s.historyBytes.Load()/summaryShare-s.indexBytes.Load(), minSummaryBytes)
+	return s.plan.Fit(max(s.historyBytes.Load()/summaryShare-s.indexBytes.Load(), minSummaryBytes))
 }
 
 func (s *Set) exceeded() bool { return s.used.Load() > s.Limit() }

@@ -103,7 +103,7 @@ func (t *Table) forgetLocked(name string, written Place, millis int64) {
 
 // evictLocked makes room in memory. Without an archive, the summary is lost.
 func (t *Table) evictLocked(m *summary) {
-	if t.set.keeping() != InArchive || m.unsaved && t.set.spilled.Load() > maxSpilledBytes {
+	if t.set.keeping() != InArchive || m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes) {
 		t.forgetLocked(m.name, m.written, m.millis)
 		return
 	}

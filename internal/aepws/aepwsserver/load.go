@@ -19,4 +19,6 @@ func (s *Surface) TailBytes() (used, limit int64) {
 
 // BusyBytes returns the size of the events that wait for room in the log's
 // queue, and its bound. Any goroutine.
-func (s *Surface) BusyBytes() (used, limit int64) { return s.busy.Load(), maxBusyBytes }
+func (s *Surface) BusyBytes() (used, limit int64) { return s.busy.Load(), s.busyLimit() }
+
+func (s *Surface) busyLimit() int64 { return s.parts.Memory.Fit(maxBusyBytes) }

@@ -107,7 +107,7 @@ func (l *loopState) settle(p *publication) {
 	k := p.k
 	if p.queueFull {
 		p.queueFull = false
-		if l.s.busy.Add(p.bytes) <= maxBusyBytes && !l.s.sealed.Load() {
+		if l.s.busy.Add(p.bytes) <= l.s.busyLimit() && !l.s.sealed.Load() {
 			l.busy = append(l.busy, p)
 			l.retryLater()
 			return

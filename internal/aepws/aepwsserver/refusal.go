@@ -38,7 +38,7 @@ func (s *Surface) storeFaultText(p *publication) string {
 	case s.sealed.Load():
 		return "the relay is shutting down"
 	case p.overflowed:
-		return fmt.Sprintf("more than %d bytes of events are waiting for the log's queue (fixed limit)", maxBusyBytes)
+		return fmt.Sprintf("more than %d bytes of events are waiting for the log's queue (fixed limit)", s.busyLimit())
 	case errors.Is(p.err, aepwsstore.ErrBusy):
 		return fmt.Sprintf("another process has locked the log for more than %v (fixed limit)", aepwsstore.DefaultBusyTimeout)
 	case errors.Is(p.err, aepwsstore.ErrDiskFull):

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 // DefaultName is the relay's name in the source of its own events.
@@ -26,6 +27,7 @@ type Parts struct {
 	Guard  *auth.Guard     // for a relay without a token (B8); nil allows all
 	Tokens *auth.Auth      // the valid tokens (B7); nil asks for none
 	Name   string          // empty is DefaultName
+	Memory memory.Plan     // lowers the budgets
 
 	// DefaultFleetOnly keeps plain tokens from reading other fleets (B65).
 	DefaultFleetOnly bool
@@ -97,7 +99,7 @@ func New(cfg Settings, parts Parts) (*Surface, error) {
 func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 	s.hub = newHub(hubSettings{
 		maxSubscriptions: s.cfg.MaxSubscriptions, sendQueue: s.cfg.SendQueueEvents,
-		tailEntries: tailEntries, tailBytes: tailBytes,
+		tailEntries: tailEntries, tailBytes: s.parts.Memory.Fit(tailBytes),
 		retention: fmt.Sprintf(", which keeps %d events (AEPWS_RETENTION_EVENTS) and %d bytes (AEPWS_RETENTION_BYTES) for %d ms (AEPWS_RETENTION_MS)",
 			s.cfg.RetentionEvents, s.cfg.RetentionBytes, s.cfg.RetentionAge.Milliseconds()),
 	}, s.parts.Events, jobs)

@@ -60,7 +60,7 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 	}
 	Create(o.Path, 0o644) // SQLite's own mode
 	w, err := Open(Source(o.Path, o.Busy, "foreign_keys(ON)", "temp_store(MEMORY)",
-		fmt.Sprintf("cache_size(-%d)", cmp.Or(o.WriterCacheKiB, 16384)),
+		fmt.Sprintf("cache_size(-%d)", cacheKiB(cmp.Or(o.WriterCacheKiB, 16384), writerCacheShare)),
 		"synchronous("+cmp.Or(o.Synchronous, "FULL")+")",
 		fmt.Sprintf("wal_autocheckpoint(%d)", o.AutoCheckpointPages),
 		fmt.Sprintf("journal_size_limit(%d)", WALKeepBytes)))
@@ -86,7 +86,7 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 
 func (d *DB) addReader() error {
 	c, err := Open(Source(d.opt.Path, d.opt.Busy, "query_only(ON)", "temp_store(MEMORY)",
-		fmt.Sprintf("cache_size(-%d)", cmp.Or(d.opt.ReaderCacheKiB, 4096))))
+		fmt.Sprintf("cache_size(-%d)", cacheKiB(cmp.Or(d.opt.ReaderCacheKiB, 4096), readerCacheShare))))
 	if err != nil {
 		return err
 	}

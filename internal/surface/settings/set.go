@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
 
 // VariableError says which variable is wrong and why.
@@ -47,6 +48,10 @@ type Set struct {
 	// FromPreset names the variables that Preset supplied, and ServiceLinks those
 	// that were skipped because they hold the address of a Kubernetes Service.
 	FromPreset, ServiceLinks []string
+	// Memory is the plan for the memory limit, and Lowered describes the settings that
+	// it has lowered. The plan is known once the surfaces declare their settings.
+	Memory  memory.Plan
+	Lowered []string
 	// Warnings are for the log.
 	Warnings []string
 	// Err is a *VariableError for the first invalid variable. It is one line and
