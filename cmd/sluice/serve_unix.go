@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/surface/service"
@@ -54,10 +55,12 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	warnings := append(cmdline.Warnings(cmd), doubts...)
 	starts := !cmd.Bool(flagCheck) && !cmd.Bool(flagPrintConfig)
 	sockets := a.inheritedSockets
+	containerLimit := memory.ContainerLimit()
 	if unit != nil && !starts {
 		sockets = serviceSockets
+		containerLimit = 0 // the service runs in another cgroup
 	}
-	cfg, err := a.configure(cmd, sockets)
+	cfg, err := a.configure(cmd, sockets, containerLimit)
 	if err != nil {
 		cmdline.Warn(cmd, doubts...)
 		if unit != nil {
@@ -98,6 +101,9 @@ func (a *app) describe(cmd *cli.Command, cfg config.Config, unit *service.Settin
 		cmdline.Warn(cmd, cfg.AccessDoubts()...)
 	}
 	text := "The settings and their files are valid.\n"
+	if note := cfg.MemoryNote(); note != "" {
+		text += "Note: " + note + ".\n"
+	}
 	if cmd.Bool(flagPrintConfig) {
 		text = cfg.String()
 	}
@@ -132,7 +138,7 @@ func warn(log *slog.Logger, cfg config.Config) {
 }
 
 // configure reads the configuration; flags override the environment.
-func (a *app) configure(cmd *cli.Command, listeners func() ([]net.Listener, error)) (config.Config, error) {
+func (a *app) configure(cmd *cli.Command, listeners func() ([]net.Listener, error), containerLimit int64) (config.Config, error) {
 	over := map[string]string{}
 	flagOf := map[string]string{}
 	for _, v := range config.Variables() {
@@ -152,12 +158,13 @@ func (a *app) configure(cmd *cli.Command, listeners func() ([]net.Listener, erro
 	if err != nil {
 		return config.Config{}, err
 	}
-	cfg, err := readConfig(func(name string) (string, bool) {
+	lookup := func(name string) (string, bool) {
 		if value, ok := over[name]; ok {
 			return value, true
 		}
 		return a.Lookup(name)
-	}, sockets)
+	}
+	cfg, err := readConfig(config.WithContainerLimit(lookup, containerLimit), sockets)
 	for _, name := range cfg.ServiceLinks {
 		if flagOf[name] != "" { // Kubernetes sets no flags
 			err = &settings.VariableError{Env: name, Err: settings.ErrNotNumber}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
@@ -136,12 +137,17 @@ func (d *upDir) config(noPush bool) (config.Config, error) {
 	if noPush {
 		push = "off"
 	}
-	return config.FromMap(map[string]string{
+	variables := map[string]string{
 		"AEP_HOST": "127.0.0.1", "AEP_PORT": strconv.Itoa(d.state.Port), "SLUICE_ADMIN": "off",
 		"SLUICE_SURFACES": "aep", "SLUICE_ACCESS": filepath.Join(d.path, upAccessFile),
 		"SLUICE_HISTORY": "1GiB", "SLUICE_DATA": filepath.Join(d.path, upDataDir), "SLUICE_LOG_LEVEL": "warn",
 		"SLUICE_PUSH": push,
-	})
+	}
+	lookup := func(name string) (string, bool) {
+		value, ok := variables[name]
+		return value, ok
+	}
+	return config.FromEnv(config.WithContainerLimit(lookup, memory.ContainerLimit()))
 }
 
 func (d *upDir) login() client.Login {

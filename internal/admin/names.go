@@ -40,11 +40,17 @@ func (s *Snapshot) Metrics() report.Metrics {
 	m.Gauge("sluice_held_bytes", "Bytes buffered for incomplete or waiting requests.", s.HeldBytes)
 	m.Gauge("sluice_held_limit_bytes", "Limit of sluice_held_bytes, beyond which posts get 503.", s.HeldLimit)
 
+	m.Gauge("sluice_memory_limit_bytes", "Memory that the relay may use (SLUICE_MEMORY_LIMIT, or the container's limit), or 0 without a limit.", s.Memory.LimitBytes)
+	m.Gauge("sluice_memory_used_bytes", "Memory of the process and its sockets, with garbage and without cached files. Up to 81 % of the limit is normal.", s.Memory.UsedBytes)
+	m.Gauge("sluice_memory_needed_bytes", "sluice_memory_used_bytes without garbage. At 75 % of the limit, memory is short.", s.Memory.NeededBytes)
+	m.Gauge("sluice_memory_short", "1 while the relay refuses new connections and disconnects readers for lack of memory, otherwise 0.", s.Memory.Short)
+	m.Counter("sluice_memory_shortages_total", "Times that memory has become short.", s.Memory.Shortages)
+
 	m.Gauge("sluice_descriptors_open", "File descriptors in use.", s.Descriptors.Open)
 	m.Gauge("sluice_descriptors_limit", "Limit on open file descriptors.", s.Descriptors.Limit)
 	m.Gauge("sluice_descriptors_reserved", "File descriptors reserved for uses other than client connections.", s.Descriptors.Reserve)
 
-	m.Reasons("sluice_disconnects_total", "Connections closed because of their input: held-input or websocket-protocol.", s.Disconnects)
+	m.Reasons("sluice_disconnects_total", "Connections closed because of their input (held-input, websocket-protocol), or because they were behind in a shortage (memory).", s.Disconnects)
 	m.Reasons("sluice_timeouts_total", "Connections that timed out: head, body, idle or stalled.", s.Timeouts)
 	addResponses(&m, s.Responses)
 	s.Doors.addTo(&m)

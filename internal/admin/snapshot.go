@@ -53,6 +53,7 @@ type Snapshot struct {
 	Doors       Doors
 	Drain       Drain
 	Recent      Recent
+	Memory      Memory
 
 	// AcceptOverflows counts packets that a full accept queue dropped (R1920).
 	AcceptOverflows int64
@@ -130,6 +131,15 @@ type Recent struct {
 type Drain struct {
 	Window time.Duration // SLUICE_DRAIN
 	Needed time.Duration
+}
+
+// Memory compares the process with its memory limit (R2798).
+type Memory struct {
+	LimitBytes  int64 // 0 without a limit
+	UsedBytes   int64
+	NeededBytes int64 // UsedBytes without garbage
+	Short       bool
+	Shortages   int64 // counter
 }
 
 // Descriptors counts the process's file descriptors.

@@ -55,6 +55,7 @@ type accessLoader struct {
 
 func newAccessLoader(cfg config.Config, log *slog.Logger, files *watch.Watcher, roots *x509.CertPool) (*accessLoader, error) {
 	l := &accessLoader{cfg: cfg, log: log, roots: roots, auth: auth.New(cfg.Token.Reveal())}
+	l.auth.FitMemory(cfg.Memory)
 	if cfg.Token.IsSet() {
 		l.tokens = []string{cfg.Token.Reveal()}
 	}
@@ -160,8 +161,7 @@ func (l *accessLoader) apply(tokens []string, access *auth.Access) (attrs []any,
 		}
 	}
 	if l.cfg.FleetsTight(access) && (old == nil || !l.cfg.FleetsTight(old)) {
-		l.log.Warn("the replay buffers of all fleets together could fill the memory limit: "+
-			"lower buffer_bytes under [fleet_defaults] or max_fleets in the access file, or raise GOMEMLIMIT",
+		l.log.Warn(config.FleetsTightWarning,
 			"fleets", fleets, "buffer_bytes", bound, "memory_limit_bytes", l.cfg.MemoryLimitBytes)
 	}
 	return attrs, nil

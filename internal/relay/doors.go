@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"path/filepath"
 	"syscall"
@@ -57,7 +58,7 @@ func (r *Relay) makeDoors(loops int, proxies *limit.Proxies) ([]netloop.Door, er
 		return nil, err
 	}
 	cfg := looptls.Config{
-		GetCertificate: d.certs.GetCertificate, Loops: loops, Workers: max(1, cores/2),
+		GetCertificate: d.certs.GetCertificate, Loops: loops, Workers: max(1, cores/2), MaxPendingBytes: int(min(r.cfg.Memory.Budget, math.MaxInt32)),
 		Crowded: r.crowded, Stopping: r.closing.Load, Dropping: r.dropping.Load, Log: r.log,
 	}
 	if d.acme != nil {

@@ -44,7 +44,7 @@ func (r *Relay) Ready() error {
 	switch {
 	case !r.listening.Load():
 		return errStarting
-	case r.budget.UsedBytes() >= heldBytes:
+	case r.budget.Exhausted():
 		return errBudget
 	}
 	watched := time.Since(r.beating()) > readyTurn // until then a loop may just be idle

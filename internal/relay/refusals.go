@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // setCapRefusals sets what clients are told at the connection caps. cfg is the
@@ -18,9 +19,13 @@ func (r *Relay) setCapRefusals(cfg *serve.Config) {
 	}
 	full := fmt.Sprintf("too many connections: the limit is %d (%s)", limits.Conns, setting)
 	noFiles := fmt.Sprintf("too many open files: the limit is %d (ulimit -n)", limits.Descriptors)
+	noMemory := fmt.Sprintf("memory is short: the limit is %d bytes (%s, or the container's)", r.cfg.Memory.Limit, config.EnvMemory)
 	r.server.SetRefusal(func(input []byte, atCap bool) []byte {
 		reason := noFiles
-		if atCap {
+		switch {
+		case atCap && r.memory.guard.Shortages() > 0 && r.server.Conns() < int64(limits.Conns):
+			reason = noMemory // the shortage may have ended while the request was awaited
+		case atCap:
 			reason = full
 		}
 		r.monitor.OverCap.Add("connection limit", serve.Example{At: time.Now(), Detail: reason})

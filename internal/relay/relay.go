@@ -25,13 +25,10 @@ import (
 )
 
 const (
-	// windowEntries and surface.WindowBytes bound the live window. Half of it is how
+	// windowEntries and Config.WindowBytes bound the live window. Half of it is how
 	// far ingest may run ahead of a loop, the rest is for members that catch
 	// up.
 	windowEntries = 1 << 16
-
-	// heldBytes bounds bodies and unfinished messages of all connections (R46).
-	heldBytes = 512 << 20
 
 	// jobWorkers exceeds a store's readers, so that slow reads cannot occupy every
 	// worker. jobWaiting bounds the job queue.
@@ -52,6 +49,7 @@ type Relay struct {
 	surfaces []*opened // those that are served
 	routes   routeTable
 	monitor  *monitor.Monitor
+	memory   *memoryWatch
 	// beating starts the heartbeat on its first call, and returns when that was.
 	beating func() time.Time
 	// noData reports that the data directory was unusable at the start.
@@ -96,7 +94,7 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 // build creates the loops and opens the surfaces.
 func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err error) {
 	r = &Relay{
-		cfg: cfg, log: log, budget: serve.NewBudget(heldBytes), closeRate: closeRate,
+		cfg: cfg, log: log, budget: newInputBudget(cfg.Memory, surface.InputBytes), closeRate: closeRate,
 		served: make(chan struct{}), hurry: make(chan struct{}), failure: make(chan error, 1),
 	}
 	r.files = &watch.Watcher{Log: log, Reloaded: r.noteReload}
@@ -115,10 +113,12 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 		return nil, r.abandon(err)
 	}
 	r.makeRoutes()
+	r.memory = newMemoryWatch(r)
 	r.monitor = monitor.New(monitor.Config{
-		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: heldBytes,
+		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: r.budget.LimitBytes(), MemoryUse: r.memory.status,
 		Responses: r.routes.responses, Sources: sources, Files: r.files, Doors: r.doors.stats, Drain: r.drainStatus,
 	})
+	r.memory.start()
 	return r, nil
 }
 
@@ -137,12 +137,13 @@ func (r *Relay) makeHost(version string) error {
 	if err != nil {
 		return err
 	}
-	events := stream.NewLog(windowEntries, surface.WindowBytes)
+	events := stream.NewLog(windowEntries, c.WindowBytes())
 	r.host = surface.Host{
 		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
-		Events:  events,
-		Buffers: session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
-		Auth:    access.auth, Guard: guard, Roots: roots,
+		Events:            events,
+		Buffers:           session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
+		WantedBufferBytes: c.WantedBufferBytes, OwnBufferBytes: c.OwnBufferBytes, Memory: c.Memory,
+		Auth: access.auth, Guard: guard, Roots: roots,
 		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
 		Stopped: r.served, Fail: r.fail,

@@ -43,7 +43,7 @@ type routeTable struct {
 
 // makeRoutes fills the table. Where two surfaces have the same path, the later wins.
 func (r *Relay) makeRoutes() {
-	t, v := &r.routes, newVerifier(r.host.Auth)
+	t, v := &r.routes, newVerifier(r.host.Auth, r.cfg.Memory)
 	t.exact = map[string]*route{}
 	t.unknown = t.add(ownName, admin.OtherRoute, handlerFunc(t.serveRest))
 	for _, own := range config.OwnRoutes {

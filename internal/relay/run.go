@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -38,7 +39,7 @@ type Control struct {
 // where the relay listens to stdout (R12). It returns nil after a complete
 // shutdown.
 func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Writer, ctl Control) error {
-	tuneCollector(cfg, log)
+	tuneProcess(cfg, log)
 	r, err := build(cfg, log, ctl.Version)
 	if err != nil {
 		return err
@@ -141,14 +142,18 @@ func publicAddrs(addrs []net.Addr) string {
 	return strings.Join(public, ", ")
 }
 
-// tuneCollector applies the profile's GOGC and GOMEMLIMIT to the process. The
+// tuneProcess applies the profile's GOGC and GOMEMLIMIT, and the memory limit. The
 // runtime has already applied values from the environment.
-func tuneCollector(cfg config.Config, log *slog.Logger) {
+func tuneProcess(cfg config.Config, log *slog.Logger) {
 	if cfg.FromPreset(config.EnvGCPercent) {
 		debug.SetGCPercent(cfg.GCPercent)
 	}
-	if cfg.FromPreset(config.EnvMemoryLimit) {
+	if !cfg.OwnSoftLimit && cfg.MemoryLimitBytes != config.NoMemoryLimit {
 		debug.SetMemoryLimit(cfg.MemoryLimitBytes)
+	}
+	if cfg.Memory.Limited() {
+		sqldb.FitCaches(cfg.Memory.Budget)
+		log.Info(cfg.MemoryNote())
 	}
 	if cfg.Profile != "" {
 		log.Info("profile", "name", cfg.Profile, "gives", strings.Join(cfg.Preset, " "))

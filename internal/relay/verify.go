@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/surface"
 )
 
@@ -27,8 +28,8 @@ type verifier struct {
 	firstBodies, laterBodies *serve.Budget
 }
 
-func newVerifier(a *auth.Auth) verifier {
-	return verifier{a, serve.NewBudget(parkedBodyBytes), serve.NewBudget(parkedBodyBytes)}
+func newVerifier(a *auth.Auth, plan memory.Plan) verifier {
+	return verifier{a, newInputBudget(plan, parkedBodyBytes), newInputBudget(plan, parkedBodyBytes)}
 }
 
 // handlerFunc is a function as a serve.Handler.

@@ -80,6 +80,18 @@ func gather[T any](ctx context.Context, loops []*Loop, question inquiry[T]) (lis
 	return list, err
 }
 
+// Shed disconnects the readers that are furthest behind on each loop, and returns how many
+// it knows of when ctx ends. A loop that has begun by then finishes.
+func (m *Monitor) Shed(ctx context.Context) (ended int, err error) {
+	counts, err := gather(ctx, m.loops, func(ctx context.Context, w *serve.Worker, answer func(int)) {
+		w.SurveyAndShed().Run(context.WithoutCancel(ctx), answer)
+	})
+	for _, n := range counts {
+		ended += n
+	}
+	return ended, err
+}
+
 // loopWait is how long a table or a moment waits for a loop that is stuck.
 const loopWait = time.Second
 

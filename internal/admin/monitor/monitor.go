@@ -49,6 +49,7 @@ type Config struct {
 	Files      *watch.Watcher
 	Doors      func() admin.Doors
 	Drain      func() admin.Drain
+	MemoryUse  func() admin.Memory
 }
 
 // Monitor implements the sources of package admin.

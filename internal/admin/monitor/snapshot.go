@@ -8,7 +8,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/surface"
 )
 
 // maxSlowest bounds the slowest consumers reported.
@@ -92,20 +91,21 @@ func passSeconds(d fanout.Durations) admin.Histogram {
 // base returns the part of a snapshot that needs no loop.
 func (m *Monitor) base() *admin.Snapshot {
 	refused, limits := m.Server.Refused(), m.Server.Limits()
+	_, windowLimit := m.Events.Capacity()
 	s := &admin.Snapshot{
 		Grants: m.Auth.Counts(), Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(), Doors: m.Doors(),
 		Timeouts: map[string]int64{}, Disconnects: map[string]int64{},
-		WindowBytes: m.Events.HeldBytes(), WindowLimit: surface.WindowBytes, LogPosition: uint64(m.Events.Next()),
+		WindowBytes: m.Events.HeldBytes(), WindowLimit: windowLimit, LogPosition: uint64(m.Events.Next()),
 		Connections: m.Server.Conns(), HeldBytes: m.Input.UsedBytes(), HeldLimit: m.InputLimit,
 		Descriptors: admin.Descriptors{
 			Open: netloop.OpenDescriptors(), Limit: limits.Descriptors, Reserve: limits.Reserve, Conns: limits.Conns,
 		},
-		AcceptOverflows: m.Server.Overflows().Count, Drain: m.Drain(), Recent: m.recent(),
+		AcceptOverflows: m.Server.Overflows().Count, Drain: m.Drain(), Recent: m.recent(), Memory: m.MemoryUse(),
 		Unsent: admin.NewHistogram(admin.UnsentBounds), Lag: admin.NewHistogram(admin.LagBounds),
 	}
 	s.Surfaces.Refusals(map[string]int64{
 		"cap": refused.Cap, "descriptors": refused.Descriptors, "failed": refused.Failed,
-		"accept_errors": refused.AcceptErrors, "per_address": 0,
+		"accept_errors": refused.AcceptErrors, "per_address": 0, "memory": refused.Suspended,
 	})
 	for _, source := range m.Sources {
 		if source.Metrics != nil {
@@ -121,6 +121,7 @@ func addReport(s *admin.Snapshot, r *loopReport) error {
 	s.Timeouts["body"] += r.Serve.BodyTimeouts
 	s.Timeouts["idle"] += r.Serve.IdleTimeouts
 	s.Timeouts["stalled"] += r.Serve.Stalled
+	s.Disconnects[serve.ReasonMemory] += r.Serve.Shed
 	s.Disconnects["held-input"] += r.Serve.OverLimit
 	s.Disconnects["websocket-protocol"] += r.Serve.ProtocolErrors
 	s.Surfaces.Refusals(map[string]int64{"per_address": r.Serve.PerAddress})

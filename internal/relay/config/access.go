@@ -32,6 +32,9 @@ func (c Config) AccessDoubts() (doubts []string) {
 	}
 	if access, err := auth.ReadAccessFile(c.AccessFile); err == nil {
 		doubts = append(doubts, access.Doubts(c.AccessFile)...)
+		if c.Memory.Limited() && c.FleetsTight(access) {
+			doubts = append(doubts, FleetsTightWarning)
+		}
 	}
 	return doubts
 }
@@ -42,8 +45,16 @@ func (c Config) BufferBound(access *auth.Access) (fleets int, bytes int64) {
 	return access.BufferBound(auth.FleetLimits{BufferEvents: c.BufferEvents, BufferBytes: c.BufferBytes})
 }
 
+// FleetsTightWarning is the warning for [Config.FleetsTight].
+const FleetsTightWarning = "the replay buffers of all fleets together could fill the memory limit: " +
+	"lower buffer_bytes under [fleet_defaults] or max_fleets in the access file, or raise GOMEMLIMIT and the container's limit"
+
 // FleetsTight is [Config.MemoryTight] for all the fleets of an access file.
 func (c Config) FleetsTight(access *auth.Access) bool {
+	if c.Memory.Limited() && !c.OwnBufferBytes {
+		c.BufferBytes = 0 // fleets without a size of their own share what fits (R2793)
+	}
 	_, bytes := c.BufferBound(access)
-	return bytes > 0 && c.exceedsMemory(bytes)
+	cannotFit := c.Memory.Limited() && c.buffersCannotFit(bytes)
+	return bytes > 0 && (cannotFit || c.exceedsMemory(bytes))
 }

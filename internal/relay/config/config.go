@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
@@ -106,6 +107,15 @@ type Config struct {
 	GCPercent        int
 	MemoryLimitBytes int64
 
+	// Memory divides SLUICE_MEMORY_LIMIT, and Lowered describes the settings that this
+	// has lowered; see [Config.MemoryNote].
+	Memory  memory.Plan
+	Lowered []string
+	// OwnSoftLimit and OwnBufferBytes report whether the operator has set GOMEMLIMIT and
+	// AEP_BUFFER_BYTES. WantedBufferBytes is BufferBytes before it was lowered.
+	OwnSoftLimit, OwnBufferBytes bool
+	WantedBufferBytes            int64
+
 	// LogFormat is "text" or "json".
 	LogFormat string
 	// LogLevel is the lowest level that is logged.
@@ -139,6 +149,7 @@ func Read(modules []surface.Module, lookup func(string) (string, bool), sockets 
 	c, s := Config{Modules: modules}, &settings.Set{Lookup: lookup}
 	loadPreset(s)
 	c.declare(s)
+	c.fitMemory(s)
 	c.takeSockets(s, sockets)
 	for _, m := range modules {
 		s.ListInOrder()
@@ -157,6 +168,7 @@ func Read(modules []surface.Module, lookup func(string) (string, bool), sockets 
 	}
 	c.Preset, c.ServiceLinks, c.Warnings = s.FromPreset, s.ServiceLinks, s.Warnings
 	c.AnyToken, c.variables = s.HasToken(), s.Variables()
+	c.Lowered = s.Lowered
 	return c, nil
 }
 

@@ -75,7 +75,7 @@ func TestDefaults(t *testing.T) {
 	want := flat{
 		Config: Config{
 			Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Data: "sluice-data",
-			Port: 8787, BufferEvents: 10_000, BufferBytes: 1 << 30, MaxSessions: 500,
+			Port: 8787, BufferEvents: 10_000, BufferBytes: 1 << 30, WantedBufferBytes: 1 << 30, MaxSessions: 500,
 			Admin: "127.0.0.1:8788", IdleTimeout: 620 * time.Second, LogFormat: "text", LogLevel: slog.LevelInfo,
 			SendBufferBytes: 262_144, Compress: fanout.CompressAuto, GCPercent: 100, MemoryLimitBytes: NoMemoryLimit,
 		},
@@ -143,7 +143,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 	want := flat{
 		Config: Config{
 			Port: 0, Host: "relay.lan", Origins: []string{"https://dash.example", "http://host:8080"},
-			BufferEvents: 1, MaxSessions: 2, BufferBytes: 6,
+			BufferEvents: 1, MaxSessions: 2, BufferBytes: 6, WantedBufferBytes: 6, OwnBufferBytes: true, OwnSoftLimit: true,
 			MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
 			AccessFile:    "/run/access",
 			MaxConnsPerIP: 6, Drain: 12 * time.Second,
@@ -424,6 +424,7 @@ func FuzzFromEnv(f *testing.F) {
 		again, err := FromEnv(env(strings.Split(strings.ReplaceAll(c.String(), "=(unset)\n", "=\n"), "\n")...))
 		// Where a value came from is not printed.
 		again.Named, again.DataSet = c.Named, c.DataSet
+		again.OwnSoftLimit, again.OwnBufferBytes = c.OwnSoftLimit, c.OwnBufferBytes
 		if err == nil {
 			again.Modules[2].(*sync.Module).RegistrationUnset = true
 		}

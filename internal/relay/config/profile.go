@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 
 	"github.com/sluice-relay/sluice/profiles"
@@ -30,13 +29,16 @@ func (c Config) FromPreset(env string) bool { return slices.Contains(c.Preset, e
 
 // MemoryTight reports whether full replay buffers and the live window alone
 // would exceed the memory limit, making the collector run constantly. The relay
-// warns of this at startup.
+// warns of this at startup, unless the settings' warnings already name the buffers.
 func (c Config) MemoryTight() bool {
+	if c.Memory.Limited() && (!c.Serves("aep") || c.buffersCannotFit(c.BufferBytes)) {
+		return false
+	}
 	return c.BufferEvents > 0 && c.exceedsMemory(c.BufferBytes)
 }
 
 func (c Config) exceedsMemory(bufferBytes int64) bool {
-	return c.MemoryLimitBytes != NoMemoryLimit && bufferBytes > c.MemoryLimitBytes-surface.WindowBytes
+	return c.MemoryLimitBytes != NoMemoryLimit && bufferBytes > c.MemoryLimitBytes-c.WindowBytes()
 }
 
 // memoryUnits are the suffixes of GOMEMLIMIT, longest first.

@@ -24,6 +24,9 @@ const (
 	EnvProfile     = "SLUICE_PROFILE"
 	EnvMaxConns    = "SLUICE_MAX_CONNS"
 	EnvProxies     = "SLUICE_TRUSTED_PROXIES"
+	EnvBufferBytes = "AEP_BUFFER_BYTES"
+	EnvMemory      = "SLUICE_MEMORY_LIMIT"
+	envSendBuffer  = "SLUICE_SEND_BUFFER"
 	EnvGCPercent   = "GOGC"
 	EnvMemoryLimit = "GOMEMLIMIT"
 )
@@ -60,7 +63,7 @@ func (c *Config) declare(s *settings.Set) {
 		"maximum events kept for replay per session")
 	s.Add(settings.EnvMaxSessions, "500", settings.Int(&c.MaxSessions, 1, math.MaxInt),
 		"maximum sessions kept for replay")
-	s.Add("AEP_BUFFER_BYTES", "1GiB", settings.Bytes(&c.BufferBytes, 0),
+	s.Add(EnvBufferBytes, "1GiB", settings.Bytes(&c.BufferBytes, 0),
 		"maximum total size of the replay buffers; 0 means no limit")
 	for _, m := range c.Modules {
 		c.Surfaces = append(c.Surfaces, m.Name())
@@ -95,7 +98,7 @@ func (c *Config) declare(s *settings.Set) {
 		"number of event loops; 0 means one per core, less one with a history.db")
 	s.Add("SLUICE_COMPRESS", "auto", settings.Enum(&c.Compress, "auto on off", fanout.CompressAuto, fanout.CompressOn, fanout.CompressOff),
 		"compress events for consumers that accept it: auto (where many get the same events), on or off")
-	s.Add("SLUICE_SEND_BUFFER", "256KiB", settings.Size(&c.SendBufferBytes, minSendBuffer, maxSendBuffer),
+	s.Add(envSendBuffer, "256KiB", settings.Size(&c.SendBufferBytes, minSendBuffer, maxSendBuffer),
 		"size of the kernel's send buffer for each stream, 16KiB to 4MiB")
 	s.Add("SLUICE_LOG_FORMAT", "text", settings.Choice(&c.LogFormat, "text", "json"),
 		"format of the log on stderr: text or json")
@@ -103,14 +106,16 @@ func (c *Config) declare(s *settings.Set) {
 		"lowest level to log: debug, info, warn or error")
 	s.Add("SLUICE_ACCESS_LOG", "off", settings.Enum(&c.AccessLog, "off on", false, true),
 		"log every request: on or off")
+	s.Optional(EnvMemory, "the container's limit", c.bindMemory(),
+		"memory that the relay may use, such as 512MiB, or off; lowers the unset budgets that cannot fit")
 	// The Go runtime would treat an invalid GOGC as 100.
 	s.Add(EnvGCPercent, "100", orOff(&c.GCPercent, GCOff, settings.Int(&c.GCPercent, 1, math.MaxInt32).Parse),
 		"heap growth between garbage collections in percent, or off")
 	s.Add(EnvMemoryLimit, "off", orOff(&c.MemoryLimitBytes, NoMemoryLimit, c.parseMemoryLimit),
-		"soft memory limit of the Go runtime, such as 1600MiB, or off")
+		"soft memory limit of the Go runtime, such as 1600MiB, or off; if unset, at most three quarters of SLUICE_MEMORY_LIMIT")
 }
 
-// off turns the admin listener, GOGC or GOMEMLIMIT off.
+// off turns the admin listener, the memory limit, GOGC or GOMEMLIMIT off.
 const off = "off"
 
 // orOff binds a number that parse reads, or the word off for none.

@@ -1,0 +1,92 @@
+package config
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+func TestR2790TheContainerSuppliesTheLimit(t *testing.T) {
+	f := func(container, want int64, pairs ...string) {
+		t.Helper()
+		c, err := FromEnv(WithContainerLimit(env(pairs...), container))
+		if err != nil || c.Memory.Limit != want {
+			t.Errorf("%d, %q: limit %d, %v", container, pairs, c.Memory.Limit, err)
+		}
+		if want == 0 && (c.String() != mustRead(t).String() || c.MemoryNote() != "") {
+			t.Errorf("%d, %q: settings differ from the defaults", container, pairs)
+		}
+	}
+	f(0, 0)
+	f(1<<30, 1<<30)
+	f(1<<30, 1<<30, "SLUICE_MEMORY_LIMIT=")
+	f(1<<30, 512<<20, "SLUICE_MEMORY_LIMIT=512MiB")
+	f(1<<30, 0, "SLUICE_MEMORY_LIMIT=off")
+	f(4096, minMemoryBytes)
+}
+
+func TestR2791R2792OnlyWhatIsUnsetAndCannotFitIsLowered(t *testing.T) {
+	f := func(want string, pairs ...string) {
+		t.Helper()
+		c := mustRead(t, pairs...)
+		if got := strings.Join(c.Lowered, ", "); got != want || len(c.Warnings) > 0 || c.MemoryTight() {
+			t.Errorf("%q: lowers %q, want %q; warnings %q, tight %v", pairs, got, want, c.Warnings, c.MemoryTight())
+		}
+	}
+	const limit, aep = "SLUICE_MEMORY_LIMIT=", "SLUICE_SURFACES=aep"
+	f("GOMEMLIMIT to 192MiB, AEP_BUFFER_BYTES to 64MiB, SLUICE_SEND_BUFFER to 64KiB, FIREHOSE_REPLAY_BYTES to 32MiB", limit+"256MiB")
+	f("", limit+"256MiB", aep, "GOMEMLIMIT=200MiB", "AEP_BUFFER_BYTES=100MiB", "SLUICE_SEND_BUFFER=1MiB")
+	f("GOMEMLIMIT to 1536MiB, AEP_BUFFER_BYTES to 960MiB", limit+"2GiB", "SLUICE_PROFILE=large-node")
+	f("GOMEMLIMIT to 3GiB", limit+"4GiB")
+	f("", limit+"512MiB", aep, "SLUICE_PROFILE=edge")
+	f("", limit+"4GiB", "SLUICE_PROFILE=edge")
+	f("", limit+"32GiB", "SLUICE_PROFILE=large-node")
+}
+
+func TestR2794ASettingThatCannotFitIsKeptWithAWarning(t *testing.T) {
+	for _, pair := range []string{
+		"GOMEMLIMIT=off", "GOMEMLIMIT=268435456", "AEP_BUFFER_BYTES=0", "AEP_BUFFER_BYTES=209715200",
+		"FIREHOSE_REPLAY_BYTES=134217728", "SLUICE_MAX_CONNS=100000",
+	} {
+		c := mustRead(t, "SLUICE_MEMORY_LIMIT=256MiB", pair)
+		name, value, _ := strings.Cut(pair, "=")
+		warned := len(c.Warnings) == 1 && strings.HasPrefix(c.Warnings[0], name) && strings.Contains(c.Warnings[0], "limit of 256MiB")
+		if !warned || c.Value(name) != value || c.MemoryTight() {
+			t.Errorf("%s: value %s, warnings %q, tight %v", pair, c.Value(name), c.Warnings, c.MemoryTight())
+		}
+	}
+	if c := mustRead(t, "SLUICE_MEMORY_LIMIT=64MiB"); len(c.Warnings) != 1 {
+		t.Errorf("64 MiB: warnings %q", c.Warnings)
+	}
+}
+
+func TestR2797LimitsOnARequestStay(t *testing.T) {
+	plain, fitted := mustRead(t), mustRead(t, "SLUICE_MEMORY_LIMIT=16MiB")
+	for _, v := range Variables() {
+		if strings.Contains(v.Env, "MAX_") && plain.Value(v.Env) != fitted.Value(v.Env) {
+			t.Errorf("%s is %s", v.Env, fitted.Value(v.Env))
+		}
+	}
+}
+
+func TestOperationsPageShowsWhatALimitLowers(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/operations.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := []string{"| Limit |", "| `GOMEMLIMIT` |", "| `AEP_BUFFER_BYTES` |", "| `SLUICE_SEND_BUFFER` |", "| live window |", "| each other budget, at most |"}
+	for limit := int64(256 << 20); limit <= 4<<30; limit *= 2 {
+		c := mustRead(t, "SLUICE_MEMORY_LIMIT="+strconv.FormatInt(limit, 10))
+		for i, n := range []int64{limit, c.MemoryLimitBytes, c.BufferBytes, int64(c.SendBufferBytes), c.WindowBytes(), c.Memory.Budget} {
+			rows[i] += " " + units.FormatSize(n) + " |"
+		}
+	}
+	for _, row := range rows {
+		if !strings.Contains(string(page), row+"\n") {
+			t.Errorf("the page lacks the row %s", row)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package relay
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
+)
+
+// shedWait is how long the guard waits for the loops to disconnect readers. It is short,
+// so that a stuck loop does not keep it from looking at the others.
+const shedWait = 100 * time.Millisecond
+
+// memoryWatch measures the relay's memory, and acts on a shortage. Immutable.
+type memoryWatch struct {
+	r     *Relay
+	meter *memory.Meter
+	guard *memory.Guard // runs only under a limit
+	lines limit.Log
+}
+
+func newMemoryWatch(r *Relay) *memoryWatch {
+	w := &memoryWatch{r: r, meter: memory.NewMeter(r.cfg.Memory, r.server.Conns), lines: limit.Log{Count: 1, Interval: time.Minute}}
+	soft := r.cfg.MemoryLimitBytes
+	if r.cfg.OwnSoftLimit {
+		soft = 0
+	}
+	w.guard = memory.NewGuard(r.cfg.Memory, soft, w.meter.Measure, memory.Actions{
+		Short: w.noteShort,
+		Free:  w.free,
+		Tick:  func() { w.trim(false) },
+	})
+	return w
+}
+
+// start runs the guard until the relay stops. Call it before the surfaces restore
+// their state, which fills the buffers.
+func (w *memoryWatch) start() {
+	if w.r.cfg.Memory.Limited() {
+		raiseMaxProcs() // so that busy loops do not delay it
+		go w.guard.Run(w.r.served)
+	}
+}
+
+// status is for the metrics (R2798).
+func (w *memoryWatch) status() admin.Memory {
+	u := w.meter.Measure()
+	return admin.Memory{
+		LimitBytes: w.r.cfg.Memory.Limit, UsedBytes: u.Total(), NeededBytes: u.Needed(),
+		Short: w.guard.Short(), Shortages: w.guard.Shortages(),
+	}
+}
+
+func (w *memoryWatch) noteShort(short bool, u memory.Use) {
+	w.r.server.RefuseNew(short)
+	if !short {
+		return
+	}
+	if skipped, ok := w.lines.Allow(time.Now()); ok {
+		w.r.log.Warn("memory is short, refusing new connections and disconnecting the readers that are furthest behind; raise the memory limit",
+			"limit_bytes", w.r.cfg.Memory.Limit, "used_bytes", u.Total(), "needed_bytes", u.Needed(),
+			"connections", w.r.server.Conns(), "lines_left_out", skipped)
+	}
+}
+
+// free disconnects readers that are behind. Only if there are none does it trim what
+// the operator has asked the relay to keep (R2796).
+func (w *memoryWatch) free() bool {
+	if w.r.Listening() {
+		ctx, cancel := context.WithTimeout(context.Background(), shedWait)
+		defer cancel()
+		if ended, err := w.r.monitor.Shed(ctx); ended > 0 || err != nil {
+			return true
+		}
+	}
+	return w.trim(true)
+}
+
+func (w *memoryWatch) trim(short bool) (trimmed bool) {
+	for _, s := range w.r.surfaces {
+		if s.Trim != nil && s.Trim(short) {
+			trimmed = true
+		}
+	}
+	return trimmed
+}
+
+// newInputBudget returns a budget for bodies. One that the plan lowers still admits a
+// request of any permitted size (R2797).
+func newInputBudget(plan memory.Plan, wantedBytes int64) *serve.Budget {
+	b := serve.NewBudget(plan.Fit(wantedBytes))
+	b.Overdraft = b.LimitBytes() < wantedBytes
+	return b
+}
