@@ -236,3 +236,17 @@ func TestMemoryVerdicts(t *testing.T) {
 	f("sluice_memory_needed_bytes 720", Warn, "72%")
 	f("sluice_memory_needed_bytes 650\nsluice_memory_short 1", Warn, "refuses new connections")
 }
+
+// Covers R2827 and R2828. No relay fits the lowest limit while it takes events, and a
+// shortage closes its own port to doctor.
+func TestAShortageOfMemoryIsNamed(t *testing.T) {
+	p := startPatient(t, "SLUICE_MEMORY_LIMIT=16MiB")
+	p.flood(testToken, 100, 20_000)
+	p.await("memory", Warn, "of its limit of 16MiB, and refuses new connections", "raise the memory limit")
+}
+
+// Covers R2827.
+func TestEnoughMemoryIsNoProblem(t *testing.T) {
+	p := startPatient(t, "SLUICE_MEMORY_LIMIT=4GiB")
+	p.await("memory", OK, "of its limit of 4GiB")
+}
