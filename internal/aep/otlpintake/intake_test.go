@@ -16,7 +16,7 @@ import (
 // Covers R1230.
 func TestFleetsShareDecodersAndMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in, fleets := New(new(hub.Hub), nil), map[string]*hub.Fleet{"red": {Name: "red"}, "blue": {Name: "blue"}}
+		in, fleets := New(&hub.Hub{Config: new(hub.Config)}, nil), map[string]*hub.Fleet{"red": {Name: "red"}, "blue": {Name: "blue"}}
 		exportOf := func(name string) *Export { return in.NewExport(Origin{Fleet: fleets[name]}) }
 		started, proceed := make(chan string, 100), make(chan struct{})
 		for _, name := range append(slices.Repeat([]string{"red"}, 50), "blue") {
@@ -49,7 +49,7 @@ func TestFleetsShareDecodersAndMemory(t *testing.T) {
 // Covers R2362.
 func TestALargeExportLeavesTheSlotsToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in, red, blue := New(new(hub.Hub), nil), &hub.Fleet{Name: "red"}, &hub.Fleet{Name: "blue"}
+		in, red, blue := New(&hub.Hub{Config: new(hub.Config)}, nil), &hub.Fleet{Name: "red"}, &hub.Fleet{Name: "blue"}
 		proceed := make(chan struct{})
 		defer close(proceed)
 		for range 4 {
