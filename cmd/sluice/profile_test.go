@@ -50,6 +50,7 @@ func TestProfileOfARunningRelay(t *testing.T) {
 		tokens := cmdtest.File(t, "token", cmdtest.Secret)
 		p := cmdtest.ServeAfter(t, "exec 2>'"+path+"';", append([]string{
 			"SLUICE_ADMIN=127.0.0.1:0", "SLUICE_PROFILE=", "GOGC=", "GOMEMLIMIT=", "AEP_TOKEN_FILE=" + tokens,
+			"SLUICE_MEMORY_LIMIT=off", // the test may run in a container
 		}, env...)...)
 		log, err := os.ReadFile(path)
 		if err != nil {
