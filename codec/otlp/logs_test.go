@@ -210,3 +210,17 @@ func TestR1206IDsConfirmNoGuess(t *testing.T) {
 		}
 	}
 }
+
+// The records are those of Codex 0.177.3 on its WebSocket transport.
+func TestR2895WarmUpIsNotCounted(t *testing.T) {
+	completed := func(input, output any) *logspb.LogRecord {
+		return logRecord("codex.sse_event", kv{
+			"conversation.id": "c", "event.kind": "response.completed", "input_token_count": input, "output_token_count": output,
+		})
+	}
+	r := mapBoth(t, logs(kv{"service.name": "codex_exec"}, completed("900", "0"), completed(900, 0), completed("1000", "10")))
+	wantEvents(t, r, typeAndData, "usage {input_tokens:1000,output_tokens:10}")
+	if r.Dropped != 2 || r.Rejected != 0 {
+		t.Errorf("%+v", r)
+	}
+}

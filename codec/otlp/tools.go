@@ -68,6 +68,9 @@ var tools = []*tool{
 			"codex.conversation_starts": {{becomes: sessionStarted}},
 			"codex.sse_event": {
 				{when: when{"error.message": {"*"}}, becomes: requestFailed},
+				// Codex warms up a WebSocket with a request that generates nothing, and
+				// does not count it. Only the lack of output marks its record (R2895).
+				{when: when{"output_token_count": {"0"}}},
 				{
 					when: when{"event.kind": {"response.completed"}}, becomes: aep.TypeUsage,
 					input: []string{"input_token_count"}, output: []string{"output_token_count"},
