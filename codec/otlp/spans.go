@@ -28,6 +28,9 @@ const (
 	keySystem    = "gen_ai.system"
 )
 
+// invokeWorkflow is the operation of a graph or a crew of agents as a whole.
+const invokeWorkflow = "invoke_workflow"
+
 // operations is the table of R1204. The first row that matches applies.
 var operations = [...]struct {
 	key, value string
@@ -35,6 +38,7 @@ var operations = [...]struct {
 	rootOnly   bool
 }{
 	{key: keyOperation, value: "invoke_agent", op: opAgent},
+	{key: keyOperation, value: invokeWorkflow, op: opAgent},
 	{key: keyOperation, value: "execute_tool", op: opTool},
 	{key: keyOperation, value: "chat", op: opModel},
 	{key: keyOperation, value: "text_completion", op: opModel},
@@ -74,7 +78,7 @@ type span struct {
 	origin     *origin
 	agent      string
 	start, end time.Time
-	name       string // of the agent or tool
+	name       string // of the agent, workflow or tool
 	model      string
 	callID     string
 	errorType  string // "" if the span did not fail
@@ -156,6 +160,9 @@ func (s *span) read(record *tracepb.Span) error {
 	switch s.op {
 	case opAgent:
 		s.name = a.name("gen_ai.agent.name", "agent.name")
+		if a.text(keyOperation) == invokeWorkflow { // its agents' spans may have its name too
+			s.name = cmp.Or(a.name("gen_ai.workflow.name"), s.name)
+		}
 		s.model = a.name(modelKeys...)
 	case opTool:
 		s.name = cmp.Or(a.name("gen_ai.tool.name", "tool.name"), "unknown")

@@ -74,6 +74,22 @@ func TestR1204Operations(t *testing.T) {
 	f("", ok, kv{keySystem: "gcp.vertex.agent", keyInput: 3}, "usage {input_tokens:3}")
 }
 
+func TestR2896Workflow(t *testing.T) {
+	show := func(e Event) string { return typeAndData(e) + e.Subject }
+	workflow := spanRecord(1, 0, "invoke_workflow", 0, 9, kv{"gen_ai.workflow.name": "research", keyInput: 10, keyOutput: 1})
+	agent := spanRecord(2, 1, "invoke_agent", 1, 8, kv{"gen_ai.workflow.name": "research", "gen_ai.agent.name": "writer"})
+	r := mapSpans(t, spanRecord(3, 2, "chat", 2, 3, someTokens), agent, workflow)
+	wantEvents(t, r, show,
+		"run.started {}research", "run.started {}writer", "usage {input_tokens:10,output_tokens:1}",
+		"run.finished {duration_ms:7}writer", "run.finished {duration_ms:9}research")
+	if e := r.Events; e[2].Run != e[0].Run || e[1].Run == e[0].Run {
+		t.Errorf("%+v", e)
+	}
+
+	failed := spanRecord(1, 0, "invoke_workflow", 0, 5, kv{"error.type": "GraphRecursionError"})
+	wantEvents(t, mapSpans(t, failed), show, "run.started {}", "run.failed {duration_ms:5,reason:error,error:{type:GraphRecursionError}}")
+}
+
 func TestR1204R1205OpenInference(t *testing.T) {
 	kind := func(id, parent byte, kind string, start, end float64, members kv) *tracepb.Span {
 		members[keyKind] = kind
