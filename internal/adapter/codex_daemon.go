@@ -87,8 +87,8 @@ func (w *worker) daemonHandler() codexlink.Handler {
 		Titled: func(thread, title string) {
 			w.post(func() { w.apply(w.mapper.Titled(thread, title, time.Now())) })
 		},
-		Failed: func(thread string, turn []byte) {
-			w.post(func() { w.apply(w.mapper.DaemonFailed(thread, turn, time.Now())) })
+		Ended: func(thread string, turn []byte) {
+			w.post(func() { w.apply(w.mapper.DaemonEnded(thread, turn, time.Now())) })
 		},
 	}
 }

@@ -29,8 +29,9 @@ type Handler struct {
 	// Settled reports that a thread waits for no approval.
 	Settled func(thread string)
 	Titled  func(thread, title string)
-	// Failed gets the daemon's description of a turn that has failed.
-	Failed func(thread string, turn []byte)
+	// Ended gets the daemon's description of a thread's latest turn, once the thread
+	// has stopped working. It may get the same turn again.
+	Ended func(thread string, turn []byte)
 }
 
 // Link is a connection to a daemon. It does not reconnect.
@@ -226,18 +227,15 @@ func (l *Link) tend(r *rpc) error {
 	return nil
 }
 
-// reportOutcome passes on the failure of a turn, or else the thread's title, which
-// the daemon does not announce when a thread is resumed.
+// reportOutcome passes on how a thread's latest turn has ended, and the thread's
+// title, which the daemon does not announce when a thread is resumed.
 func (l *Link) reportOutcome(r *rpc, id string, s status) {
-	switch s.Type {
-	case "systemError":
-		if last, err := l.awaitTurn(r, id, func(t turn) bool { return t.Status == "failed" }); err == nil {
-			l.handler.Failed(id, last.text)
-		}
-	case "idle":
-		if t, err := l.describe(r, id); err == nil && t.Name != "" {
-			l.handler.Titled(id, t.Name)
-		}
+	if s.Type != "idle" && s.Type != "systemError" {
+		return
+	}
+	l.running.Go(func() { l.reportEnd(r, id) }) // its wait must not delay other threads' requests
+	if t, err := l.describe(r, id); err == nil && t.Name != "" {
+		l.handler.Titled(id, t.Name)
 	}
 }
 

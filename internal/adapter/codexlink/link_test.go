@@ -29,6 +29,8 @@ type daemon struct {
 	got     []string          // calls as "method thread", and replies as they came
 	pending string            // the request that a subscription repeats
 	parents map[string]string // of the loaded threads
+	turns   []object          // the latest turn at each call; the last one stays
+	ended   []string          // what the handler got
 }
 
 func startDaemon(t *testing.T, parents map[string]string) *daemon {
@@ -36,7 +38,7 @@ func startDaemon(t *testing.T, parents map[string]string) *daemon {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &daemon{t: t, socket: filepath.Join(dir, "s"), parents: parents}
+	d := &daemon{t: t, socket: filepath.Join(dir, "s"), parents: parents, turns: []object{{"id": "t", "status": "inProgress"}}}
 	listener, err := net.Listen("unix", d.socket)
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +106,10 @@ func (d *daemon) handle(text []byte) (replies []string) {
 	case "thread/read":
 		result = object{"thread": object{"parentThreadId": d.parents[m.Params.ThreadID], "status": object{"type": "active"}}}
 	case "thread/turns/list":
-		result = object{"data": []object{{"id": "t", "status": "inProgress"}}}
+		result = object{"data": d.turns[:1]}
+		if len(d.turns) > 1 {
+			d.turns = d.turns[1:]
+		}
 	case "thread/resume":
 		replies = append(replies, d.pending)
 	}
@@ -143,7 +148,12 @@ func (d *daemon) link() (*Link, chan asked) {
 	requests := make(chan asked, 8)
 	l := Open(d.socket, Handler{
 		Asked:   func(ctx context.Context, r Request) { requests <- asked{r, ctx} },
-		Settled: func(string) {}, Titled: func(string, string) {}, Failed: func(string, []byte) {},
+		Settled: func(string) {}, Titled: func(string, string) {},
+		Ended: func(thread string, turn []byte) {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.ended = append(d.ended, thread+" "+string(turn))
+		},
 	})
 	d.t.Cleanup(l.Close)
 	poll.Until(d.t, "the link", func() bool { return l.Has("a") })
@@ -196,6 +206,19 @@ func TestInterruptStopsAllDescendants(t *testing.T) {
 	if want := []string{"a", "child", "grandchild"}; err != nil || !slices.Equal(stopped, want) || len(d.received("turn/interrupt")) != len(want) {
 		t.Errorf("stopped %q with %q: %v", stopped, d.received("turn/interrupt"), err)
 	}
+}
+
+// R2897
+func TestIdleReportsATurnOnceItsEndIsStored(t *testing.T) {
+	d := startDaemon(t, map[string]string{"a": ""})
+	d.turns = []object{{"id": "t", "status": "interrupted", "completedAt": nil}, {"id": "t", "status": "completed", "completedAt": 1}}
+	d.link()
+	d.send(`{"method":"thread/status/changed","params":{"threadId":"a","status":{"type":"idle"}}}`)
+	poll.Until(t, "the completed turn", func() bool {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return slices.Equal(d.ended, []string{`a {"completedAt":1,"id":"t","status":"completed"}`})
+	})
 }
 
 func TestLinkEndsWithItsDaemon(t *testing.T) {

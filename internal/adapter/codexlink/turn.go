@@ -11,6 +11,9 @@ import (
 // turn is a thread's latest turn, or zero if it has had none.
 type turn struct {
 	ID, Status string
+	// CompletedAt is 0 until the turn's end is stored. Until then, the turn of a thread
+	// that does not work has the status "interrupted", however it has ended.
+	CompletedAt int64
 
 	text []byte // the daemon's description
 }
@@ -39,6 +42,14 @@ func (l *Link) awaitTurn(r *rpc, thread string, ready func(turn) bool) (turn, er
 		}
 	}
 	return turn{}, errors.New("the thread's latest turn does not fit its status")
+}
+
+// reportEnd passes on the latest turn of a thread that has stopped working.
+func (l *Link) reportEnd(r *rpc, thread string) {
+	last, err := l.awaitTurn(r, thread, func(t turn) bool { return t.CompletedAt != 0 || t.ID == "" || l.isActive(thread) })
+	if err == nil && last.CompletedAt != 0 {
+		l.handler.Ended(thread, last.text)
+	}
 }
 
 func (l *Link) isActive(thread string) bool {

@@ -86,15 +86,43 @@ func (m *Mapper) threadCall(thread string, now time.Time) *call {
 // thread returns the ID of the hook's thread.
 func (c *call) thread() string { return cmp.Or(c.subagent(), c.session.toolID(c.sessionID)) }
 
-// DaemonFailed fails a run, given the daemon's description of its turn.
-func (m *Mapper) DaemonFailed(thread string, text []byte, now time.Time) Result {
+// DaemonEnded ends a run that no hook has ended, given the daemon's description of its
+// turn. A failure has no hook, and any other end's hook may have been lost.
+func (m *Mapper) DaemonEnded(thread string, text []byte, now time.Time) Result {
 	c := m.threadCall(thread, now)
 	var turn payload
 	if c == nil || json.Unmarshal(text, &turn) != nil {
 		return Result{}
 	}
-	failure := turn.child("error")
-	reason, kind := codexFailure(failure["codexErrorInfo"])
+	status := turn.text("status")
+	failure := turnFailure(turn.child("error"))
+	switch id := c.subagent(); {
+	case id != "" && status == "failed": // the parent's run continues
+		c.emit("error.raised", id, object{"code": failure["reason"]})
+		if sub := c.session.findSubagent(id); sub != nil {
+			c.stopSubagent(sub, "run.failed", object{"reason": failure["reason"]})
+		}
+	case id != "" || turn.name("id") != c.session.Run.ID: // the next run may have started
+		return Result{}
+	case status == "failed":
+		c.closeRun("run.failed", failure)
+	case status == "completed":
+		c.closeRun("run.finished", object{"duration_ms": turn.count("durationMs")})
+	case status == "interrupted":
+		c.cancelRun("user")
+	}
+	c.settleSteering()
+	return c.result
+}
+
+// turnFailure returns the data of run.failed for the error of a turn. The daemon
+// writes names in camel case, and a transcript in snake case.
+func turnFailure(failure payload) object {
+	info := failure["codexErrorInfo"]
+	if info == nil {
+		info = failure["codex_error_info"]
+	}
+	reason, kind := codexFailure(info)
 	message := failure.text("message")
 	var body payload // of the model's API, which Codex passes on as it is
 	if json.Unmarshal([]byte(message), &body) == nil {
@@ -104,44 +132,36 @@ func (m *Mapper) DaemonFailed(thread string, text []byte, now time.Time) Result 
 			reason, kind = failureReason(http.StatusBadRequest), failureType(http.StatusBadRequest)
 		}
 	}
-	if id := c.subagent(); id != "" { // the parent's run continues
-		c.emit("error.raised", id, object{"code": reason})
-		if sub := c.session.findSubagent(id); sub != nil {
-			c.stopSubagent(sub, "run.failed", object{"reason": reason})
-		}
-	} else if turn.name("id") == c.session.Run.ID {
-		c.closeRun("run.failed", object{"reason": reason, "error": prune(object{"type": kind, "message": message})})
-	}
-	c.settleSteering()
-	return c.result
+	return object{"reason": reason, "error": prune(object{"type": kind, "message": message})}
 }
 
 // codexReasons gives Codex's errors the words of Claude Code's StopFailure.
 var codexReasons = map[string]string{
-	"unauthorized":        "authentication_failed",
-	"badRequest":          "invalid_request",
-	"rateLimitExceeded":   "rate_limit",
-	"usageLimitExceeded":  "rate_limit",
-	"internalServerError": "server_error",
-	"serverOverloaded":    "server_error",
-	"other":               "unknown",
-	"":                    "unknown",
+	"unauthorized":          "authentication_failed",
+	"bad_request":           "invalid_request",
+	"rate_limit_exceeded":   "rate_limit",
+	"usage_limit_exceeded":  "rate_limit",
+	"internal_server_error": "server_error",
+	"server_overloaded":     "server_error",
+	"other":                 "unknown",
 }
 
 // codexFailure returns the reason and the error's type for a codexErrorInfo, which
 // is a name, or an object whose one member may have a status of HTTP.
 func codexFailure(info json.RawMessage) (reason, kind string) {
 	var name string
-	var detailed map[string]struct{ HTTPStatusCode int }
+	var detailed map[string]payload
 	if json.Unmarshal(info, &name) != nil && json.Unmarshal(info, &detailed) == nil {
 		for key, detail := range detailed {
-			if status := detail.HTTPStatusCode; status > 0 {
+			status := cmp.Or(member[int](detail, "httpStatusCode"), member[int](detail, "http_status_code"))
+			if status > 0 {
 				return failureReason(status), failureType(status)
 			}
 			name = key
 		}
 	}
-	return cmp.Or(codexReasons[name], errorCode(snakeCase(name))), failureType(0)
+	name = snakeCase(name)
+	return cmp.Or(codexReasons[name], errorCode(name)), failureType(0)
 }
 
 // cancelInDaemon stops a session of Codex. No hook can, so nothing that waits gets

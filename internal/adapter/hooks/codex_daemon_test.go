@@ -225,8 +225,8 @@ func TestDaemonReportsFailuresAndTitles(t *testing.T) {
 		`{"responseTooManyFailedAttempts":{"httpStatusCode":503}}`: `{"reason":"server_error","error":{"type":"api_error_503","message":"m"}}`,
 	} {
 		r := newDaemonRig(t)
-		r.expect(r.DaemonFailed("s", []byte(`{"id":"older"}`), r.now), "")
-		failed := r.check(r.DaemonFailed("s", []byte(`{"id":"t","error":{"message":"m","codexErrorInfo":`+info+`}}`), r.now))
+		r.expect(r.DaemonEnded("s", []byte(`{"id":"older","status":"failed"}`), r.now), "")
+		failed := r.check(r.DaemonEnded("s", []byte(`{"id":"t","status":"failed","error":{"message":"m","codexErrorInfo":`+info+`}}`), r.now))
 		wantJSON(t, r.expect(failed, "run.failed").Data, want)
 	}
 	r := newDaemonRig(t)
@@ -234,6 +234,24 @@ func TestDaemonReportsFailuresAndTitles(t *testing.T) {
 	wantJSON(t, published(titled, "redacted"), `{"title":"Checkout"}`)
 	r.expect(r.Titled("s", "Checkout", r.now), "")
 	r.expect(r.Titled("ephemeral", "Checkout", r.now), "")
+}
+
+// R2897
+func TestIdleEndsARunWhoseHookIsLost(t *testing.T) {
+	turn := func(id, status string) []byte {
+		return fmt.Appendf(nil, `{"id":%q,"status":%q,"error":null,"completedAt":1798416956,"durationMs":482}`, id, status)
+	}
+	r := newDaemonRig(t)
+	r.expect(r.DaemonEnded("s", turn("older", "completed"), r.now), "")
+	finished := r.expect(r.check(r.DaemonEnded("s", turn("t", "completed"), r.now)), "run.finished")
+	wantJSON(t, finished.Data, `{"duration_ms":482}`)
+	r.expect(r.DaemonEnded("s", turn("t", "completed"), r.now), "")
+	r.expect(r.hook("Stop"), "")
+
+	r = newDaemonRig(t)
+	r.hook("SubagentStart", `"agent_id":"child"`)
+	r.expect(r.DaemonEnded("child", turn("t", "completed"), r.now), "")
+	r.expect(r.check(r.DaemonEnded("s", turn("t", "interrupted"), r.now)), "run.cancelled")
 }
 
 func TestWithoutShell(t *testing.T) {
