@@ -78,6 +78,11 @@ func (w *worker) watchDaemons() {
 	d.status.Store(&channels)
 }
 
+// endReviews ends the runs of Codex's reviews that are over, in a daemon or not.
+func (w *worker) endReviews(now time.Time) {
+	w.applyAt(w.mapper.EndReviews(codexlink.TurnEnd, now), now)
+}
+
 func (w *worker) daemonHandler() codexlink.Handler {
 	return codexlink.Handler{
 		Asked: w.askForDaemon,

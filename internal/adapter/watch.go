@@ -14,6 +14,7 @@ const watchesPerProcessCheck = 4
 // watch finds out what no hook reports. It runs as a job every watchInterval.
 func (w *worker) watch() {
 	w.watchStatus()
+	w.endReviews(time.Now())
 	w.watchDaemons()
 	w.endWaits()
 	w.apply(w.mapper.FailStalledRuns(time.Now()))

@@ -167,6 +167,7 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 		waits = w.waits(h, w.server.presence())
 	}
 	w.mapper.SetWaits(waits)
+	w.endReviews(received) // or the hook that follows a review would cancel it
 	result, err := w.mapper.HookFrom(origin, payload, received)
 	if err != nil {
 		w.ignoredCount.Add(1)

@@ -1,6 +1,6 @@
 // Package codexlink reads what Codex's hooks do not say: it is a second client of
-// Codex's daemon, and it finds in a transcript who reviews a turn's approvals and
-// whether a command asks for extra permissions.
+// Codex's daemon, and it finds in a transcript who reviews a turn's approvals,
+// whether a command asks for extra permissions, and how a turn has ended.
 //
 // Codex's windows are clients of one daemon, the app server, which speaks JSON-RPC
 // over a WebSocket on a Unix socket. "codex app-server generate-json-schema" prints

@@ -46,6 +46,10 @@ func codexInterrupt(c *call) {
 	case "auto_review":
 		by = "policy"
 	}
+	if c.session.Run.Review != "" && c.subagent() == "" { // the hook names the turn around the review's
+		c.cancelRun(by)
+		return
+	}
 	c.endRun("run.cancelled", object{"by": by})
 }
 

@@ -120,6 +120,7 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 		c.steer(mapping)
 		c.settleQuestion()
 		c.recordOrigin()
+		c.noteReview()
 		c.settleUsage()
 		if c.subagent() == "" {
 			c.nameSession(c.text("session_title"))

@@ -31,7 +31,7 @@ type session struct {
 	Questions []*question `json:"questions,omitempty"`
 	Steering  steering    `json:"steering,omitzero"`
 	Origin    Origin      `json:"origin,omitzero"`   // zero unless the session is open
-	Threads   []string    `json:"threads,omitempty"` // subagents, by the IDs that telemetry gives them
+	Threads   []string    `json:"threads,omitempty"` // subagents and reviews, by the IDs that telemetry gives them
 
 	Subagents []*subagent `json:"subagents,omitempty"`
 	Beside    string      `json:"beside,omitempty"`   // the tool's ID, if the session has another key
@@ -62,6 +62,7 @@ type run struct {
 	Event   string    `json:"event"`            // the ID of run.started
 	Prompt  string    `json:"prompt,omitempty"` // Claude Code's prompt_id
 	Started time.Time `json:"started"`
+	Review  string    `json:"review,omitempty"` // the transcript, if the run is a review of Codex
 }
 
 func (s *session) valid() bool {

@@ -21,7 +21,7 @@ const earlyUsageWait = 10 * time.Minute
 // Usage is what one request to a model has used, by the tool's telemetry.
 type Usage struct {
 	ID      string          `json:"id"`      // the same in a retried export
-	Session string          `json:"session"` // the tool's ID of a session, or of one of its subagents
+	Session string          `json:"session"` // the tool's ID of a session, or of another of its threads
 	Subject string          `json:"subject,omitempty"`
 	Time    time.Time       `json:"time"`
 	Data    json.RawMessage `json:"data"` // an object without content
@@ -75,7 +75,7 @@ func (m *Mapper) UsageCounts() UsageCounts { return m.meter.counts }
 // To restore it, pass it to AddUsage.
 func (m *Mapper) EarlyUsage() []Usage { return m.meter.early }
 
-// sessionOfThread returns the started session with this ID or this subagent, or nil.
+// sessionOfThread returns the started session with this ID or this thread, or nil.
 func (m *Mapper) sessionOfThread(id string, t time.Time) *session {
 	if s := m.sessionAt(id, t); s != nil {
 		return s
@@ -95,20 +95,28 @@ func (c *call) settleUsage() {
 	if s.Started.IsZero() {
 		return
 	}
-	if c.mapper.tool.subagentThreads && subagent != "" && !slices.Contains(s.Threads, subagent) {
-		s.Threads, c.result.Changed = appendBounded(s.Threads, subagent, maxThreads), true
+	if c.mapper.tool.subagentThreads && subagent != "" {
+		c.addThread(subagent)
 	}
 	m.early = slices.DeleteFunc(m.early, func(u Usage) bool {
 		if c.now.Sub(u.Received) > earlyUsageWait {
 			return true
 		}
-		if u.Session != s.toolID(c.sessionID) && u.Session != subagent {
+		if u.Session != s.toolID(c.sessionID) && u.Session != subagent && !slices.Contains(s.Threads, u.Session) {
 			return false
 		}
 		m.counts.Unmatched--
 		c.emitUsage(u)
 		return true
 	})
+}
+
+// addThread makes the usage of a thread count for the session.
+func (c *call) addThread(id string) {
+	if s := c.session; !slices.Contains(s.Threads, id) {
+		s.Threads = appendBounded(s.Threads, id, maxThreads)
+		c.result.Changed = true
+	}
 }
 
 func (c *call) emitUsage(u Usage) {
