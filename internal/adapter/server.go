@@ -41,6 +41,9 @@ type Config struct {
 	Dir    string              // state directory
 	Getenv func(string) string // looks up SecretVariables
 	Log    *slog.Logger
+	// HooksEverywhere, if set, reports whether a tool's hooks are installed for the user,
+	// and not only in projects.
+	HooksEverywhere func(tool string) bool
 	// Detached says that a hook or "install" has started the adapter in the background.
 	// It then picks a free port if Listen is taken, so that command hooks, which look up
 	// the address, keep working.

@@ -55,6 +55,14 @@ func (w *worker) addUsage(usage []hooks.Usage) error {
 	return errors.Join(failed, w.noteUsage())
 }
 
+// addUnnamedUsage logs the usage that counts without a session (R2900).
+func (w *worker) addUnnamedUsage() {
+	if len(w.mapper.EarlyUsage()) > 0 {
+		w.apply(w.mapper.AddUnnamedUsage(time.Now()))
+		_ = w.noteUsage() // its error is logged
+	}
+}
+
 // noteUsage makes the mapper's counts readable for a status, and saves the usage that
 // waits if that has changed. Call it after the mapper's events are in the log.
 func (w *worker) noteUsage() error {

@@ -20,6 +20,7 @@ func (w *worker) watch() {
 	w.apply(w.mapper.FailStalledRuns(time.Now()))
 	if w.watchCount++; w.watchCount%watchesPerProcessCheck == 0 {
 		w.watchProcesses()
+		w.addUnnamedUsage()
 	}
 }
 

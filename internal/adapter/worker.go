@@ -68,6 +68,9 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	if s.cfg.Revision >= daemonRevision {
 		options.InDaemon = w.daemons.has
 	}
+	if s.cfg.HooksEverywhere != nil {
+		options.HooksEverywhere = func() bool { return s.cfg.HooksEverywhere(tool.Name) }
+	}
 	w.mapper = hooks.NewMapper(tool, options)
 	source, host := Source(tool.Name)
 	w.box, err = outbox.Open(outbox.Config{

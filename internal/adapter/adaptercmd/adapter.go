@@ -76,6 +76,7 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 	defer stop()
 	err = adapter.Run(ctx, adapter.Config{
 		Settings: settings, Dir: dir, Getenv: a.Variable, Log: slog.New(slog.NewTextHandler(out, nil)), Detached: detached,
+		HooksEverywhere: a.hasUserHooks,
 	})
 	switch {
 	case !errors.Is(err, adapter.ErrRunning):

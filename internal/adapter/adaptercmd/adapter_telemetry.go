@@ -70,7 +70,7 @@ func (a *app) planTelemetry(cmd *cli.Command, target *install.Target, hooks *ins
 	}
 	done := fmt.Sprintf("Pointed the telemetry in %s at the adapter. To apply that, %s.", m.Path, m.Restart())
 	if cmd.IsSet("project") {
-		done += "\n" + title + " ignores telemetry settings in a project. The adapter drops the usage of sessions that have no hooks."
+		done += "\n" + title + " ignores telemetry settings in a project. With hooks only in projects, the adapter drops the usage of sessions that have none."
 	}
 	change, err := m.Install(dir, hooks, exportTo(s))
 	plan, err := planned(change, err, done)
@@ -143,6 +143,12 @@ func (a *app) telemetryOf(tool string) *install.Telemetry {
 	}
 	m, _ := target.LocateTelemetry(a.Variable)
 	return m
+}
+
+// hasUserHooks reports whether the user's own settings of a tool have the adapter's hooks.
+func (a *app) hasUserHooks(tool string) bool {
+	target, err := install.Locate(tool, "", a.Variable)
+	return err == nil && target.Installed()
 }
 
 // describeUsage says whether a tool's usage arrives, or "" if none is expected.

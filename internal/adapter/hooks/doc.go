@@ -20,8 +20,8 @@
 //   - HOOK-4 A rejected answer leaves its question open.
 //   - HOOK-5 A session has an open question for as long as its dialog is open,
 //     also after the hook has returned and after a restart.
-//   - HOOK-6 Telemetry starts no session or run. Usage that waits for its session is
-//     added once, however often it arrives.
+//   - HOOK-6 Telemetry starts no run, and leaves no session open. Usage that waits for
+//     its session is added once, however often it arrives.
 //   - HOOK-7 An answer with digests is applied only if each is that of the question
 //     as it was published, or as a relay lowers it for the answer's ceiling. The
 //     option that refuses is always applied.

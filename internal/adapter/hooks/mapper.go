@@ -61,6 +61,9 @@ type Options struct {
 	// InDaemon, if set, allows the use of Codex's daemon. It reports whether the one
 	// at a socket is connected, and has a session.
 	InDaemon func(socket, session string) bool
+	// HooksEverywhere, if set, reports whether the hooks are installed for the user,
+	// and not only in projects.
+	HooksEverywhere func() bool
 	// Titles names sessions by what hooks and status files say.
 	Titles bool
 	// Diffs adds an edit's change to its question.

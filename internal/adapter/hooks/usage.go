@@ -15,8 +15,13 @@ const (
 	maxThreads    = 64 // per session
 )
 
-// earlyUsageWait is how long usage waits for the first hook of its session.
-const earlyUsageWait = 10 * time.Minute
+const (
+	// earlyUsageWait is how long usage waits for the first hook of its session.
+	earlyUsageWait = 10 * time.Minute
+	// unnamedUsageWait is how long it waits if it counts anyway. Codex runs a prompt's
+	// hook before it asks the model, so the wait only covers a hook that is in transit.
+	unnamedUsageWait = 5 * time.Second
+)
 
 // Usage is what one request to a model has used, by the tool's telemetry.
 type Usage struct {
@@ -53,7 +58,7 @@ func (m *Mapper) AddUsage(list []Usage, now time.Time) Result {
 	}
 	for _, u := range list {
 		u.Received = cmp.Or(u.Received, now)
-		if seen[u.ID] || now.Sub(u.Received) > earlyUsageWait {
+		if seen[u.ID] || m.isDropped(u, now) {
 			continue
 		}
 		seen[u.ID], m.meter.counts.Last = true, u.Received
@@ -65,6 +70,46 @@ func (m *Mapper) AddUsage(list []Usage, now time.Time) Result {
 			m.meter.early = appendBounded(m.meter.early, u, maxEarlyUsage)
 		}
 	}
+	return c.result
+}
+
+// isDropped reports whether usage has waited in vain for its session.
+func (m *Mapper) isDropped(u Usage, now time.Time) bool {
+	return now.Sub(u.Received) > earlyUsageWait && !m.countsUnnamed()
+}
+
+// countsUnnamed reports whether a thread counts although no hook names it. Codex uses
+// such threads for chores, as for a window's title. With hooks only in some projects,
+// a thread may belong to one that the user does not publish.
+func (m *Mapper) countsUnnamed() bool {
+	return m.tool == codex && m.options.HooksEverywhere != nil && m.options.HooksEverywhere()
+}
+
+// AddUnnamedUsage adds the usage of the threads that no hook has named in time. Their
+// telemetry names neither a parent nor a folder, so they share one session a day.
+func (m *Mapper) AddUnnamedUsage(now time.Time) Result {
+	isDue := func(u Usage) bool { return now.Sub(u.Received) >= unnamedUsageWait }
+	if !slices.ContainsFunc(m.meter.early, isDue) {
+		return Result{}
+	}
+	if !m.countsUnnamed() {
+		m.meter.early = slices.DeleteFunc(m.meter.early, func(u Usage) bool { return now.Sub(u.Received) > earlyUsageWait })
+		return Result{}
+	}
+	c := &call{mapper: m, now: now, sessionID: "unnamed threads " + now.UTC().Format(time.DateOnly)}
+	c.findSession()
+	if c.session.Started.IsZero() {
+		c.session.ID = "other-" + m.options.NewID() // other machines have one for the same day
+		c.startSession(object{"label": "Other requests of " + m.tool.Title})
+	}
+	for _, u := range m.meter.early {
+		if isDue(u) {
+			m.meter.counts.Unmatched--
+			c.emitUsage(u)
+		}
+	}
+	m.meter.early = slices.DeleteFunc(m.meter.early, isDue)
+	c.endSession("normal") // nobody can steer it, and later usage is still added
 	return c.result
 }
 
@@ -99,7 +144,7 @@ func (c *call) settleUsage() {
 		c.addThread(subagent)
 	}
 	m.early = slices.DeleteFunc(m.early, func(u Usage) bool {
-		if c.now.Sub(u.Received) > earlyUsageWait {
+		if c.mapper.isDropped(u, c.now) {
 			return true
 		}
 		if u.Session != s.toolID(c.sessionID) && u.Session != subagent && !slices.Contains(s.Threads, u.Session) {

@@ -64,6 +64,49 @@ func TestUsageOfSubagentsGoesToTheirSession(t *testing.T) {
 	}
 }
 
+// R2900, HOOK-6
+func TestUsageOfUnnamedThreadsSharesASessionADay(t *testing.T) {
+	r := newRig(t, codex)
+	r.options.HooksEverywhere = func() bool { return true }
+	after := func(d time.Duration) Result {
+		r.now = r.now.Add(d)
+		return r.check(r.AddUnnamedUsage(r.now))
+	}
+	r.use("1", "title", r.now)
+	r.use("2", "s", r.now)
+	r.expect(after(unnamedUsageWait-time.Second), "")
+	r.expect(r.fire("SessionStart"), "session.started "+aep.TypeUsage)
+	const whole = "session.started " + aep.TypeUsage + " session.ended"
+	first := r.expect(after(time.Second), whole)
+	r.expect(after(time.Second), "")
+
+	r.use("3", "another title", r.now)
+	if d := r.expect(after(unnamedUsageWait), aep.TypeUsage); d.Session != first.Session || d.Session == "s" || d.Run != "" {
+		t.Errorf("the same day: %+v", d)
+	}
+	r.AddUsage([]Usage{{ID: "4", Session: "saved", Time: r.now, Received: r.now, Data: []byte(usageData)}}, r.now.Add(24*time.Hour))
+	if d := r.expect(after(24*time.Hour), whole); d.Session == first.Session {
+		t.Errorf("after a restart on the next day: %+v", d)
+	}
+	if got := r.UsageCounts(); got.Added != 4 || got.Unmatched != 0 {
+		t.Errorf("%+v", got)
+	}
+}
+
+// R2900
+func TestUsageOfUnnamedThreadsStaysPrivate(t *testing.T) {
+	for tool, everywhere := range map[*Tool]bool{codex: false, claudeCode: true} {
+		r := newRig(t, tool)
+		r.options.HooksEverywhere = func() bool { return everywhere }
+		r.use("1", "another project", r.now)
+		r.expect(r.AddUnnamedUsage(r.now.Add(unnamedUsageWait)), "")
+		r.expect(r.AddUnnamedUsage(r.now.Add(earlyUsageWait+time.Second)), "")
+		if len(r.EarlyUsage()) > 0 {
+			t.Errorf("%s: the usage still waits", tool.Name)
+		}
+	}
+}
+
 func TestWaitingUsageIsBounded(t *testing.T) {
 	r := newRig(t, claudeCode)
 	for i := range maxEarlyUsage + 1 {

@@ -168,20 +168,27 @@ type ledger struct {
 }
 
 // book adds the requests since the last call, which cost that much by the agent's own account.
+// Codex's request for a title has no project.
 func (l *ledger) book(project, agent string, dollars float64) {
 	requests := l.w.Model.Requests()
-	s := l.want[project+" "+agent]
-	s.dollars += dollars
-	for _, r := range slices.DeleteFunc(requests[l.booked:], asksForTitle) {
+	for _, r := range requests[l.booked:] {
+		row := project + " " + agent
+		if asksForTitle(r) {
+			row = " " + agent
+		}
+		s := l.want[row]
 		s.input += r.Usage.Input
 		s.output += r.Usage.Output
 		if dollars == 0 {
 			s.withoutCost += r.Usage.Input + r.Usage.Output
 		}
+		l.want[row] = s
 	}
+	s := l.want[project+" "+agent]
 	if s.input == 0 {
 		l.w.Fatalf("%s has not used the model", agent)
 	}
+	s.dollars += dollars
 	l.want[project+" "+agent] = s
 	l.booked = len(requests)
 }

@@ -3,6 +3,7 @@ package agents
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,14 +21,15 @@ func usageGap(w *agenttest.World, s agenttest.Session) (input, output int, cost 
 	return model.Input - int(used.InputTokens), model.Output - int(used.OutputTokens), used.Cost
 }
 
-// awaitUsageGap waits until the only session lacks just these tokens.
-func awaitUsageGap(w *agenttest.World, s agenttest.Session, input, output int) {
+// awaitUsageGap waits until a session lacks just these tokens, and checks the number
+// of all sessions.
+func awaitUsageGap(w *agenttest.World, s agenttest.Session, input, output, sessions int) {
 	w.Helper()
 	w.Await("the model's totals", func() bool {
 		in, out, _ := usageGap(w, s)
 		return in == input && out == output
 	})
-	if n := len(w.Sessions()); n != 1 {
+	if n := len(w.Sessions()); n != sessions {
 		w.Errorf("%d sessions", n)
 	}
 }
@@ -51,7 +53,7 @@ func TestAdapterAddsUsageOfClaudeCode(t *testing.T) {
 		w.Headless(agenttest.ClaudeCode, "shop", w.Model.Script(subagent)).AwaitExit()
 		s := w.NextSession()
 		s.AwaitEvent("delegation.subagent.stopped")
-		awaitUsageGap(w, s, before.Input, before.Output)
+		awaitUsageGap(w, s, before.Input, before.Output, 1)
 		if _, _, cost := usageGap(w, s); cost <= 0 {
 			w.Errorf("the cost is %v", cost)
 		}
@@ -59,19 +61,25 @@ func TestAdapterAddsUsageOfClaudeCode(t *testing.T) {
 	}, agenttest.ClaudeCode)
 }
 
+// R2900
 func TestAdapterAddsUsageAndFailureOfCodex(t *testing.T) {
 	agenttest.Run(t, func(w *agenttest.World) {
 		original := w.Read(".codex/config.toml")
 		w.Install(agenttest.Codex, "--telemetry")
-		runWithoutAdapter(w, agenttest.Codex) // the hooks are not trusted yet
+		before := runWithoutAdapter(w, agenttest.Codex) // the hooks are not trusted yet
 		win := w.Window(agenttest.Codex, "shop")
 		win.Play()
 		s := w.NextSession()
 		s.AwaitEvent("run.finished")
 		w.Await("the first request, and that for a title, which names no session", func() bool {
-			return strings.Contains(w.Shell("sluice adapter status"), "1 request added, 1 without a session") && len(s.Events(aep.TypeUsage)) == 1
+			return strings.Contains(w.Shell("sluice adapter status"), "2 requests added, 0 without a session") && len(s.Events(aep.TypeUsage)) == 1
 		})
 		input, output, _ := usageGap(w, s)
+		w.Await("the title's usage in an ended session", func() bool {
+			return slices.ContainsFunc(w.Sessions(), func(other agenttest.Summary) bool {
+				return other.State == "ended" && int(other.Usage.InputTokens) == input-before.Input
+			})
+		})
 
 		spawn := scriptmodel.Call{Namespace: "multi_agent_v1", Name: "spawn_agent", Input: map[string]any{"message": w.Model.Script()}}
 		var retried atomic.Bool
@@ -87,7 +95,7 @@ func TestAdapterAddsUsageAndFailureOfCodex(t *testing.T) {
 		if e := s.AwaitEvent("run.failed"); !strings.Contains(e.JSON, "api_error_400") || len(s.Events("run.failed", "run.cancelled")) != 1 {
 			w.Errorf("the first failure is %s", e.JSON)
 		}
-		awaitUsageGap(w, s, input, output)
+		awaitUsageGap(w, s, input, output, 2)
 
 		w.Shell("sluice adapter uninstall codex --yes") // Codex has since written to the file
 		if text := w.Read(".codex/config.toml"); strings.Contains(text, "otel") || !strings.Contains(text, strings.TrimSpace(original[strings.Index(original, "[model_"):])) {
