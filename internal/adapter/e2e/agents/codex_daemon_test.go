@@ -142,6 +142,22 @@ func TestCodexThroughItsDaemon(t *testing.T) {
 	}, agenttest.Codex)
 }
 
+// R2897
+func TestCodexRunEndsWithoutItsStopHook(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		w.Install(agenttest.Codex)
+		// Codex ignores a hook that it does not know.
+		w.Write(".codex/hooks.json", strings.Replace(w.Read(".codex/hooks.json"), `"Stop"`, `"Lost"`, 1))
+		if strings.Contains(w.Read(".codex/hooks.json"), `"Stop"`) {
+			w.Fatal("the hook is still installed")
+		}
+		w.Window(agenttest.Codex, "shop").Play()
+		s := w.NextSession()
+		s.AwaitEvent("run.finished")
+		s.AwaitState("idle")
+	}, agenttest.Codex)
+}
+
 // R2078
 func TestCodexReviewsItself(t *testing.T) {
 	agenttest.Run(t, func(w *agenttest.World) {
