@@ -41,7 +41,8 @@ export function renderList(parent, template, items, keyOf, update) {
 		update(child, item, i);
 		return child;
 	});
-	for (const child of children(parent)) if (!wanted.includes(child)) child.remove();
+	const kept = new Set(wanted);
+	for (const child of children(parent)) if (!kept.has(child)) child.remove();
 	let next = parent.firstElementChild;
 	for (const child of wanted) {
 		if (child === next || child.contains(document.activeElement)) next = child.nextElementSibling;
