@@ -13,7 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
 )
 
-// Covers R2151.
+// Covers R2151 and R2837.
 func TestMarkdownReaderLosesNoText(t *testing.T) {
 	t.Parallel()
 	seed := strconv.Itoa(int(rand.Int32()))

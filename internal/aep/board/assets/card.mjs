@@ -9,6 +9,7 @@ import { element, showDiff, showLabel, showPlan } from "./content.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { readFields, readValues, showFields } from "./form.mjs";
 import { visible } from "./format.mjs";
+import { showLastWords } from "./lastwords.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
 import { announce, paintNow } from "./paint.mjs";
 import { declines, readChoices, readPrompt, widerAllows } from "./prompt.mjs";
@@ -41,6 +42,7 @@ export function showCard(card, question) {
 	const from = built.get(card);
 	const hasNewConflict = !question.closedAt && !from?.conflict && inConflict(question);
 	if (from?.event !== event || hasNewConflict) build(card, question);
+	showLastWords(card, question);
 	card.ariaLabel = visible(`Question from ${title}`);
 	setText(find("h3 a", card), title);
 	setText(find(".who", card), joined(fleetName(row.fleet), who));

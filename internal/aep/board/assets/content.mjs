@@ -1,6 +1,6 @@
 // Shows a question's plan, diff and labels. All of them reach the page as text nodes.
 
-import { readBlocks, readCodeSpans, readSpans } from "./markdown.mjs";
+import { readBlocks, readCodeSpans, readSpans, readTable } from "./markdown.mjs";
 import { spelledOut } from "./reveal.mjs";
 
 /** @import {Block, Span} from "./markdown.mjs" */
@@ -20,9 +20,22 @@ function marked(spans) {
 	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", spelledOut(text)));
 }
 
-/** @param {Block} block */
-function blockElement({ kind, text, depth, mark }) {
-	if (kind === "heading") return element("h4", `level${depth}`, marked(readSpans(text)));
+/** Returns a block as a table, if it is one. @param {Block} block */
+export function tableElement(block) {
+	const table = readTable(block);
+	if (!table) return undefined;
+	const rows = table.rows.map((cells, n) => element("tr", "", cells.map((text, i) => {
+		const cell = element(n === 0 && text ? "th" : "td", "", marked(readSpans(text)));
+		cell.style.textAlign = table.aligns[i] ?? "left";
+		return cell;
+	})));
+	// It may scroll sideways, so the keyboard must reach it.
+	return Object.assign(element("div", "table", [element("table", "", rows)]), { tabIndex: 0 });
+}
+
+/** @param {Block} block @param {string} headingTag */
+function blockElement({ kind, text, depth, mark }, headingTag) {
+	if (kind === "heading") return element(headingTag, `level${depth}`, marked(readSpans(text)));
 	if (kind === "table") return element("pre", "", spelledOut(text));
 	if (kind === "code") return element("pre", "", [element("small", "", spelledOut(mark)), ...spelledOut(text)]);
 	const body = element("p", "", marked(readSpans(text)));
@@ -32,13 +45,13 @@ function blockElement({ kind, text, depth, mark }) {
 }
 
 /** Shows a Markdown text as a document (R2151). @param {HTMLElement} parent @param {string} text */
-export function showPlan(parent, text) {
+export function showPlan(parent, text, headingTag = "h4") {
 	parent.hidden = !text;
 	parent.replaceChildren();
 	for (const block of readBlocks(text)) {
 		const isItem = block.kind === "item";
 		if (isItem && !parent.lastElementChild?.matches("ul")) parent.append(element("ul", ""));
-		(isItem ? parent.lastElementChild : parent)?.append(blockElement(block));
+		(isItem ? parent.lastElementChild : parent)?.append(tableElement(block) ?? blockElement(block, headingTag));
 	}
 }
 

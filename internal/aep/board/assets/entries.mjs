@@ -1,7 +1,8 @@
-// Folds a session's events into the entries of its timeline. A tool call, a
-// subagent or a question is one entry, which its later events complete.
+// Folds a session's events into the entries of its conversation (R2830). A tool call,
+// a subagent or a question is one entry, which its later events complete.
 
 import { actorOf, verified } from "./actor.mjs";
+import { commandOf, exitCodeOf, outcomeOf } from "./calls.mjs";
 import { explainRejection } from "./commands.mjs";
 import { differ } from "./consent.mjs";
 import { describeEnding } from "./ending.mjs";
@@ -9,28 +10,51 @@ import { meaningful } from "./names.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { endingTypes } from "./questions.mjs";
 import { keyOf, record, text } from "./wire.mjs";
-import { capital, causeOf, excerpt, joined, replyOf, span } from "./words.mjs";
+import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./words.mjs";
 
+/** @import {Outcome} from "./calls.mjs" */
 /** @import {Ending} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
 
 /**
  * @typedef {object} Entry
  * @property {AgentEvent} event the first one
- * @property {"run" | "tool" | "subagent" | "asked" | "note"} kind
+ * @property {"user" | "reply" | "run" | "tool" | "subagent" | "asked" | "note"} kind
  * @property {string} what
  * @property {string} detail
  * @property {string} [said] a reply, a prompt or a cause, whole
  * @property {string} [command] a command or a tool's arguments, with their own white space
  * @property {string} [how] its state or result
- * @property {"open" | "good" | "bad"} [tone]
+ * @property {"open" | "held" | "good" | "bad"} [tone]
  * @property {string} [child] a subagent's own session
- * @property {Ending} [ending]
+ * @property {Ending} [ending] a question's
+ * @property {Entry[]} [asked] a call's questions
+ * @property {AgentEvent} [end] a call's or a subagent's
+ * @property {boolean} [isOver] its run has ended
+ * @property {boolean} [isHeld] a pause keeps it from running
+ * @property {Outcome} [outcome]
  */
 
-const names = new Map([["message.user.submitted", "Message from the user"], ["message.agent.replied", "Reply"], ["control.rejected", "Command refused"], ["error.raised", "Error"]]);
-// Bookkeeping that tells a reader nothing.
-const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage\b)/;
+/**
+ * @typedef {object} Folding
+ * @property {Entry[]} entries
+ * @property {Map<string, Entry>} started by the key of entryOf
+ * @property {Map<string | undefined, Entry>} calls by the ID of their request, and of each of their questions
+ * @property {Entry} [reply] the latest
+ * @property {boolean} [isPaused]
+ */
+
+const names = new Map([["control.rejected", "Command refused"], ["error.raised", "Error"]]);
+// Bookkeeping that tells a reader nothing, and notices of what the page shows anyway.
+const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.(usage\b|session\.titled$))/;
+const notices = ["permission_prompt", "idle_prompt"];
+const phases = ["paused", "resumed", "stopped"];
+
+/** @type {Record<Outcome, [string, Entry["tone"]]>} */
+const outcomes = {
+	running: ["running", "open"], waiting: ["waiting for an answer", "held"], paused: ["paused", "held"], done: ["done", "good"],
+	failed: ["failed", "bad"], denied: ["denied", "bad"], unanswered: ["not answered", undefined], none: ["no result", undefined],
+};
 
 const sayPreamble = "Your operator sent this message through Sluice:\n\n";
 
@@ -49,7 +73,7 @@ function ownWords(prompt) {
 function saidIn(event) {
 	const { type, data = {} } = event;
 	if (type === "run.failed") return capital(causeOf(event));
-	if (type === "run.finished" || type === "message.agent.replied") return replyOf(event);
+	if (type === "run.finished" || replyTypes.includes(type)) return replyOf(event);
 	return type === "run.started" || type === "message.user.submitted" ? ownWords(text(data.prompt) || text(data.text)) : "";
 }
 
@@ -63,12 +87,8 @@ function detailOf({ data = {} }) {
 		data.text, data.title, data.label, data.reason, data.rule, data.phase, error.type);
 }
 
-/** @param {AgentEvent} event */
-function argumentsOf({ data = {} }) {
-	const args = data.args ?? data.args_redacted;
-	const named = record(args);
-	return excerpt(args, named.command, named.file_path, named.path, named.pattern, named.url, Object.keys(named).length && JSON.stringify(args));
-}
+/** Returns the phase of a status. A relay keeps its subject at every capture level. @param {AgentEvent} event */
+const phaseOf = ({ type, subject, data }) => (type === "progress.status" ? text(data?.phase) || text(subject) : "");
 
 /** @param {AgentEvent} event */
 function took({ data }) {
@@ -83,7 +103,7 @@ function entryOf(event) {
 	if (type.startsWith("tool.")) {
 		const tool = record(data.tool);
 		const what = text(tool.name) || event.subject || "Tool";
-		return [{ event, kind: "tool", what, detail: "", command: argumentsOf(event) }, keyOf("tool", run, text(tool.call_id) || what)];
+		return [{ event, kind: "tool", what, detail: "", command: commandOf(event) }, keyOf("tool", run, text(tool.call_id) || what)];
 	}
 	if (type.startsWith("delegation.subagent.")) {
 		const child = record(data.child);
@@ -92,27 +112,32 @@ function entryOf(event) {
 		return [{ event, kind: "subagent", what, detail: prose(data.role), child: text(child.session) }, key];
 	}
 	if (type === "attention.requested") {
-		const { ask, command, incomplete } = readPrompt(event);
+		const { ask, command, isPlan, incomplete } = readPrompt(event);
 		const what = incomplete ? "Question (incomplete)" : "Question";
-		return [{ event, kind: "asked", what, detail: prose(ask), command: excerpt(command), ending: {} }, keyOf("question", event.id)];
+		return [{ event, kind: "asked", what, detail: prose(ask), command: isPlan ? "" : command, ending: {} }, keyOf("question", event.id)];
 	}
 	if (type === "attention.answered") return [{ event, kind: "note", what: "Earlier question", detail: "", how: describeEnding(event, { [type]: event }) }, ""];
-	const phase = type === "progress.status" && verified(event) && prose(data.phase);
-	if (phase) return [{ event, kind: "note", what: capital(phase), detail: prose(data.message), how: verified(event) }, ""];
+	const phase = phaseOf(event);
+	if (phases.includes(phase) || (phase && verified(event))) return [{ event, kind: "note", what: capital(prose(phase)), detail: prose(data.message), how: verified(event) }, ""];
 	const said = saidIn(event);
+	if (replyTypes.includes(type)) return [{ event, kind: "reply", what: "Agent", detail: "", said, how: data.incomplete ? "interrupted" : "" }, ""];
+	const isPrompt = type === "message.user.submitted" || (type === "run.started" && said);
+	if (isPrompt) return [{ event, kind: "user", what: "Prompt", detail: "", said, how: actorOf(event) }, ""];
 	const detail = type === "control.rejected" ? prose(capital(explainRejection(event))) : said ? "" : detailOf(event);
 	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
 	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail, said, how: joined(actorOf(event), took(event)), tone: isBad ? "bad" : undefined }, ""];
 }
 
-/** @param {Entry} entry @param {AgentEvent} end */
-function finish(entry, end) {
-	const word = end.type.slice(end.type.lastIndexOf(".") + 1);
-	const isBad = word === "failed" || word === "denied" || end.data?.status === "error";
-	entry.tone = isBad ? "bad" : "good";
-	entry.how = joined(word === "completed" || word === "stopped" ? text(end.data?.status) || "done" : word, actorOf(end), took(end));
-	if (isBad) entry.detail = detailOf(end) || entry.detail;
+/** Puts the outcome of a call or a subagent into words. @param {Entry} entry */
+function conclude(entry) {
+	const { end } = entry;
+	const outcome = outcomeOf(entry);
+	const [words, tone] = outcomes[outcome];
+	const status = outcome === "done" && text(end?.data?.status);
+	const code = exitCodeOf(end);
+	Object.assign(entry, { outcome, tone, how: joined(status || words, code && `exit ${code}`, end && actorOf(end), end && took(end)) });
+	if (end && tone === "bad") entry.detail = detailOf(end) || entry.detail;
 }
 
 /** @param {Entry} asked @param {AgentEvent} end */
@@ -128,36 +153,86 @@ function dispute(entry, earlier) {
 	entry.what = "Question (a second text under its ID)";
 }
 
-/** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
-export function fold(events) {
-	/** @type {Entry[]} */
-	const entries = [];
-	/** @type {Map<string, Entry>} */
-	const started = new Map();
-	for (const event of events) {
-		if (skipped.test(event.type)) continue;
-		const asked = endingTypes.includes(event.type) && started.get(keyOf("question", event.subject));
-		if (asked) {
-			settle(asked, event);
-			continue;
-		}
-		const [entry, key] = entryOf(event);
-		const begins = /\.(requested|started)$/.test(event.type);
-		const first = (!begins && started.get(key)) || entry;
-		if (first === entry) entries.push(entry);
-		if (entry.kind === "asked") dispute(entry, started.get(key));
-		if (key && begins) started.set(key, Object.assign(entry, { tone: "open", how: entry.kind === "asked" ? "waiting" : "running" }));
-		else if (key) finish(first, event);
-		if (!begins) started.delete(key);
-		if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) abandon(started, event);
+/** Adds a question to the call that it is about, or else to the conversation. @param {Folding} folding @param {Entry} entry @param {string} key */
+function addQuestion({ entries, started, calls }, entry, key) {
+	const earlier = started.get(key);
+	if (earlier?.tone === "open" && !differ(earlier.event, entry.event)) return; // repeated, to extend its wait (R2501)
+	dispute(entry, earlier);
+	started.set(key, Object.assign(entry, { tone: "open", how: "waiting" }));
+	const call = calls.get(entry.event.cause);
+	if (call) calls.set(entry.event.id, call);
+	(call?.asked ?? entries).push(entry);
+}
+
+/** Adds the start or the end of a call or a subagent. @param {Folding} folding @param {Entry} entry @param {string} key */
+function addStep({ entries, started, calls, isPaused }, entry, key) {
+	const { event } = entry;
+	if (/\.(requested|started)$/.test(event.type)) {
+		entries.push(entry);
+		started.set(key, entry);
+		if (entry.kind === "tool") calls.set(event.id, Object.assign(entry, { asked: [], isHeld: isPaused }));
+		return;
 	}
-	return entries;
+	const call = entry.kind === "tool" ? calls.get(event.cause) : undefined;
+	const first = (call && !call.end ? call : started.get(key)) ?? entry;
+	if (first === entry) entries.push(entry);
+	if (first === started.get(key)) started.delete(key);
+	first.end = event;
+}
+
+/** Adds what the agent said. Words that came late name the call that they belong in front of (R2831). @param {Folding} folding @param {Entry} entry */
+function addReply(folding, entry) {
+	const { entries, calls } = folding;
+	if (!entry.said) return;
+	const call = calls.get(text(entry.event.data?.before));
+	entries.splice(call ? entries.lastIndexOf(call) : entries.length, 0, entry);
+	folding.reply = entry;
+}
+
+/** Adds any other entry. @param {Folding} folding @param {Entry} entry @param {AgentEvent | undefined} previous */
+function addNote(folding, entry, previous) {
+	const { entries, started, calls, reply } = folding;
+	const { event } = entry;
+	const phase = phaseOf(event);
+	const isRepeat = event.type === "run.finished" && reply?.event.run === event.run && reply?.said?.endsWith(entry.said ?? "");
+	entries.push(isRepeat ? { ...entry, said: "" } : entry);
+	if (phase === "paused") {
+		// A pause takes effect when it holds a call, so the call comes first.
+		const call = calls.get(event.cause) ?? calls.get(previous?.id);
+		if (call) call.isHeld = true;
+		folding.isPaused = true;
+	} else if (phase === "resumed" || event.type === "session.ended") {
+		for (const call of calls.values()) call.isHeld = false;
+		folding.isPaused = false;
+	}
+	if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) abandon(started, event);
 }
 
 /** Ends what the end of a run or session leaves open. Subagents can outlive their run. @param {Map<string, Entry>} started @param {AgentEvent} end */
 function abandon(started, end) {
 	for (const entry of started.values()) {
-		const isOver = end.type === "session.ended" || (entry.event.run === end.run && entry.kind !== "subagent");
-		if (isOver && entry.tone === "open") Object.assign(entry, { tone: undefined, how: "no result" });
+		entry.isOver ||= end.type === "session.ended" || (entry.event.run === end.run && entry.kind !== "subagent");
+		if (entry.isOver && entry.tone === "open") Object.assign(entry, { tone: undefined, how: "no answer" });
 	}
+}
+
+/** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
+export function fold(events) {
+	/** @type {Folding} */
+	const folding = { entries: [], started: new Map(), calls: new Map() };
+	for (const [i, event] of events.entries()) {
+		if (skipped.test(event.type) || notices.includes(phaseOf(event))) continue;
+		const asked = endingTypes.includes(event.type) && folding.started.get(keyOf("question", event.subject));
+		if (asked) {
+			settle(asked, event);
+			continue;
+		}
+		const [entry, key] = entryOf(event);
+		if (entry.kind === "asked") addQuestion(folding, entry, key);
+		else if (entry.kind === "reply") addReply(folding, entry);
+		else if (key) addStep(folding, entry, key);
+		else addNote(folding, entry, events[i - 1]);
+	}
+	for (const entry of folding.entries) if (entry.kind === "tool" || entry.kind === "subagent") conclude(entry);
+	return folding.entries;
 }

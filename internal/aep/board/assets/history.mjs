@@ -80,7 +80,10 @@ function add(h, events) {
 	repaint(liveDelay);
 }
 
-/** Returns the events, oldest first (R162). @param {History} h */
+/** Orders a session's events (R162). @param {AgentEvent} a @param {AgentEvent} b */
+export const byPosition = (a, b) => (a.epoch ?? 0) - (b.epoch ?? 0) || (a.seq ?? 0) - (b.seq ?? 0);
+
+/** Returns the events, oldest first. @param {History} h */
 export function inOrder(h) {
-	return (h.sorted ??= [...h.events.values()].sort((a, b) => (a.epoch ?? 0) - (b.epoch ?? 0) || (a.seq ?? 0) - (b.seq ?? 0)));
+	return (h.sorted ??= [...h.events.values()].sort(byPosition));
 }

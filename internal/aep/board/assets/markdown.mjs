@@ -1,4 +1,4 @@
-// Reads the headings, lists and code of a Markdown text (R2151). It drops only their
+// Reads the headings, lists, tables and code of a Markdown text (R2151). It drops only their
 // marks. Links, images, HTML and comments stay as written, and so do a list's numbers.
 
 /**
@@ -14,6 +14,7 @@
 const fence = /^ *(?:(`{3,})([^`]*)|(~{3,})([^~]*))$/;
 const heading = /^ {0,3}(#{1,6}) +([^ ].*)$/s;
 const item = /^( *)([-*+]|\d{1,9}[.)]) +([^ ].*)$/s;
+const maxColumns = 8; // more have no room on a phone
 const code = /(?<!`)`([^`\n]+)`(?!`)/;
 // Stars within a word or a path, as in 2**8 and src/**/*.go, are text.
 const strong = /(?<![^\s(])\*\*(?=[\p{L}\p{N}`])((?:[^*`\n]|`[^`\n]{1,200}`){1,200})(?<![\s/])\*\*(?![^\s.,:;!?)])/u;
@@ -66,6 +67,26 @@ export function readBlocks(text) {
 		}
 	}
 	return blocks;
+}
+
+/** @param {string} line */
+const cellsOf = (line) => line.trim().replace(/^\||(?<!\\)\|$/g, "").split(/(?<!\\)\|/).map((cell) => cell.trim().replaceAll("\\|", "|"));
+
+/** @param {string} mark a column's part of the rule */
+function alignOf(mark) {
+	if (!mark.endsWith(":")) return "left";
+	return mark.startsWith(":") ? "center" : "right";
+}
+
+/** Reads a block whose second line is a table's rule (R2837). A row keeps the cells that the header lacks. @param {Block} block */
+export function readTable({ kind, text }) {
+	if (kind !== "table" && kind !== "paragraph") return undefined;
+	const [header, rule = "", ...body] = text.split("\n");
+	const marks = cellsOf(rule);
+	if (!rule.includes("|") || !marks.every((mark) => /^:?-+:?$/.test(mark))) return undefined;
+	const rows = [header, ...body].map(cellsOf);
+	const aligns = marks.map(alignOf);
+	return rows.some((row) => row.length > maxColumns) ? undefined : { rows, aligns };
 }
 
 /** Splits a text at what backticks enclose. @param {string} text @returns {Span[]} */

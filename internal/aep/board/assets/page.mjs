@@ -6,6 +6,7 @@ import { showUsage } from "./chart.mjs";
 import { ownAddress } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
 import { showFleet } from "./fleet.mjs";
+import { noteEnd } from "./following.mjs";
 import { clock } from "./format.mjs";
 import { follow, past } from "./history.mjs";
 import { showInbox } from "./inbox.mjs";
@@ -21,7 +22,7 @@ import { listed } from "./twins.mjs";
 import { count, number } from "./words.mjs";
 
 /** @type {Record<string, string[]>} the sections of each view */
-const views = { loading: [], "sign-in": [], empty: ["empty"], fleet: ["inbox", "fleet"], session: ["session", "inbox", "timeline"] };
+const views = { loading: [], "sign-in": [], empty: ["empty"], fleet: ["inbox", "fleet"], session: ["session", "timeline", "inbox", "compose"] };
 const sections = new Set(Object.values(views).flat());
 
 const interceptedText = "A proxy answers in the relay’s place. Your sign-in there has probably expired.";
@@ -58,6 +59,7 @@ export function drawPage() {
 	syncQuestions();
 	const view = currentView();
 	if (relay.live || relay.outdated || view === "sign-in") lostAt = 0;
+	const followEnd = noteEnd();
 	guardingRuns(() => steadily(() => {
 		document.body.dataset.view = view;
 		document.body.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
@@ -74,7 +76,8 @@ export function drawPage() {
 		const hasUsage = showUsage(view === "fleet" || view === "empty");
 		setText(find("#empty-title"), hasUsage ? "No sessions right now" : "No agents yet");
 		showNotify();
-		if (destination !== undefined) scrollTo(0, destination);
+		if (view === "session") followEnd(destination !== undefined);
+		else if (destination !== undefined) scrollTo(0, destination);
 		if (linked && !isLinkShown) find(".linked").scrollIntoView({ block: "nearest" });
 		destination = undefined;
 		isLinkShown ||= linked !== undefined;

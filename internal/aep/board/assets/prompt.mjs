@@ -7,6 +7,7 @@ import { capital } from "./words.mjs";
 /** @typedef {{id: string} & ReturnType<typeof readLabel>} Choice */
 
 const beforeDiff = "\n\n";
+const verdicts = ["allow", "deny", "decline"];
 
 /** Returns the offsets in a member, if they mark a part of so many code points. @param {unknown} member @param {number} length */
 function readRange(member, length) {
@@ -50,18 +51,19 @@ export function readLabel(label) {
 
 /**
  * Reads options or a field's choices. At capture level metadata a label is only
- * a number or the ID (R250), and then the ID says more.
+ * a number or the ID (R250), and then the ID says more. A name keeps its case (R2838).
  * @param {unknown} value @returns {Choice[]}
  */
 export function readChoices(value) {
 	return list(value).map(record).flatMap((choice, i) => {
 		const [id, label] = [text(choice.id), text(choice.label)];
 		const isPlaceholder = !label || label === id || (label === String(i + 1) && /^\p{L}/u.test(id));
-		return id ? [{ id, ...readLabel(isPlaceholder ? capital(id) : label) }] : [];
+		const name = verdicts.includes(id) ? capital(id) : id;
+		return id ? [{ id, ...readLabel(isPlaceholder ? name : label) }] : [];
 	});
 }
 
-/** Reports whether an option is known to let nothing happen. @param {Choice} option */
+/** Reports whether an option is known to let nothing happen. @param {{id: string}} option */
 export const declines = ({ id }) => ["deny", "decline", "reject", "no", "cancel"].includes(id);
 
 /** The options that allow the call and later ones too, and how far each goes (R2153). */

@@ -1,7 +1,7 @@
-// An agent's reply, with its headings, lists and code as text. A long one shows its
-// end, where an agent asks what to do next, and the rest on request.
+// An agent's reply, with its headings, lists, tables and code as text. A card shows
+// a long one's end, where an agent asks what to do next, and the rest on request.
 
-import { element } from "./content.mjs";
+import { element, tableElement } from "./content.mjs";
 import { find } from "./dom.mjs";
 import { visible } from "./format.mjs";
 import { readBlocks, readSpans } from "./markdown.mjs";
@@ -11,6 +11,7 @@ import { readBlocks, readSpans } from "./markdown.mjs";
 const tailLength = 400;
 const tailLines = 7;
 const minPart = 80; // characters
+const maxWholeTable = 1000; // characters; a table that is cut loses its header
 const maxIndent = 8; // spaces
 /** @type {Block} */
 const omission = { kind: "paragraph", text: "…", depth: 0, mark: "" };
@@ -26,8 +27,11 @@ function tailOf(blocks) {
 	let length = tailLength;
 	let lines = tailLines;
 	for (let i = blocks.length - 1; i >= 0; i--) {
-		const { text } = blocks[i];
-		const end = length > 0 && lines > 0 ? text.slice(-length).split("\n").slice(-lines).join("\n") : "";
+		const { kind, text } = blocks[i];
+		const hasRoom = length > 0 && lines > 0;
+		const staysWhole = kind === "table" && text.length <= maxWholeTable;
+		const fitting = staysWhole ? text : text.slice(-length).split("\n").slice(-lines).join("\n");
+		const end = hasRoom ? fitting : "";
 		if (end !== text) {
 			const isWorthShowing = end.length >= minPart || i === blocks.length - 1;
 			const part = isWorthShowing ? { ...blocks[i], text: `…${fromWord(text, end)}` } : omission;
@@ -48,16 +52,27 @@ function blockElement({ kind, text, depth, mark }) {
 	return shown;
 }
 
+/** @param {string} reply */
+const blocksOf = (reply) => readBlocks(reply.trim().replaceAll("\t", "    ").split(/\r?\n/).map(visible).join("\n"));
+
+/** @param {HTMLElement} body @param {Block[]} blocks */
+function showBlocks(body, blocks) {
+	body.replaceChildren();
+	for (const block of blocks) body.append(tableElement(block) ?? blockElement(block));
+}
+
+/** Fills an element of the class "said-text" with a whole reply. @param {HTMLElement} body @param {string} reply */
+export const showText = (body, reply) => showBlocks(body, blocksOf(reply));
+
 /** Fills an element of the class "said". @param {HTMLElement} parent @param {string} reply */
 export function showReply(parent, reply) {
-	const whole = readBlocks(reply.trim().replaceAll("\t", "    ").split(/\r?\n/).map(visible).join("\n"));
+	const whole = blocksOf(reply);
 	const tail = tailOf(whole);
 	const body = find(".said-text", parent);
 	const toggle = find("button", parent);
 	/** @param {boolean} isWhole */
 	const show = (isWhole) => {
-		body.replaceChildren();
-		for (const block of isWhole ? whole : tail) body.append(blockElement(block));
+		showBlocks(body, isWhole ? whole : tail);
 		toggle.textContent = isWhole ? "Show only the end" : "Show the whole text";
 		toggle.onclick = () => show(!isWhole);
 	};

@@ -1,4 +1,4 @@
-// The timeline of a session that comes from OpenTelemetry. Spans arrive when
+// The conversation of a session that comes from OpenTelemetry. Spans arrive when
 // they end, children first, so it goes by the events' times (R1245).
 
 import { fold } from "./entries.mjs";

@@ -1,21 +1,19 @@
-// One session: its facts, its controls and its timeline.
+// One session: its facts, its conversation and its controls.
 
-import { addressOf } from "./address.mjs";
+import { linkTo, showEntries } from "./conversation.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { fold } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
-import { clock, format } from "./format.mjs";
+import { keepingPlace } from "./following.mjs";
 import { inOrder, load } from "./history.mjs";
 import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
-import { showReply } from "./reply.mjs";
 import { foldReported } from "./reported.mjs";
-import { reveal } from "./reveal.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
-import { eventKey, onlyReports, placeKey, text } from "./wire.mjs";
+import { onlyReports, placeKey, text } from "./wire.mjs";
 import { age, excerpt } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
@@ -32,17 +30,29 @@ let entries = [];
 /** @param {History} past */
 export function showSession(past) {
 	const row = listed().get(placeKey(past.place)) ?? rows.get(placeKey(past.place));
-	if (drawn !== inOrder(past)) {
-		drawn = inOrder(past);
-		entries = onlyReports(past.place.session) ? foldReported(drawn) : fold(drawn);
-		renderList(find("#entries"), "entry", entries.toReversed(), ({ event }) => eventKey(event), (item, entry) => showEntry(item, entry, past.place));
-	}
-	setText(find("#session-title"), row ? nameOf(row) : nameFrom(past.place, drawn));
+	keepingPlace(() => {
+		showConversation(past);
+		showHeading(past, row);
+	});
+	showSteering(row, entries);
+}
+
+/** @param {History} past @param {Row | undefined} row */
+function showHeading(past, row) {
+	setText(find("#session-title"), row ? nameOf(row) : nameFrom(past.place, inOrder(past)));
 	setText(find("#session-id"), past.place.session);
 	setText(find("#session-failure"), row && hasFailed(row) ? failureOf(row, excerpt(accountOf(row)?.reply).replace(/\s+/g, " ") || undefined) : "");
 	showState(find("#session-state"), row ? stateOf(row) : "not listed", row && age(row.since));
 	showFacts(past.place, row);
-	showSteering(row, entries);
+}
+
+/** @param {History} past */
+function showConversation(past) {
+	if (drawn !== inOrder(past)) {
+		drawn = inOrder(past);
+		entries = onlyReports(past.place.session) ? foldReported(drawn) : fold(drawn);
+		showEntries(find("#entries"), entries, past.place);
+	}
 	setText(find("#timeline-note"), noteOf(past));
 
 	const earlier = find("#earlier");
@@ -63,9 +73,9 @@ function nameFrom(place, events) {
 
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
 export function fateOf(past, id) {
-	const asked = entries.findLast(({ kind, event }) => kind === "asked" && event.id === id);
+	const asked = entries.flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
 	if (past.loading && !asked) return "";
-	if (asked?.tone === "open") return "The linked question is further down, on the timeline.";
+	if (asked?.tone === "open") return "The linked question is further up, in the conversation.";
 	return `The linked question is no longer open.${asked?.how ? ` ${asked.how}.` : ""}`;
 }
 
@@ -75,12 +85,6 @@ function noteOf({ error, full, incomplete, loading, events }) {
 	if (full) return "For earlier events, run sluice timeline.";
 	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
 	return loading ? "Loading…" : "The relay holds no events of this session.";
-}
-
-/** Sets the session that a link leads to, or makes it plain text. @param {HTMLElement} link @param {Place} place @param {string} [session] */
-function linkTo(link, { fleet }, session) {
-	if (session) link.setAttribute("href", addressOf({ session, fleet }));
-	else link.removeAttribute("href");
 }
 
 /** @param {Place} place @param {Row | undefined} row */
@@ -101,21 +105,4 @@ function showFacts(place, row) {
 		setText(find("a", element), String(value));
 		linkTo(find("a", element), place, links[name]);
 	});
-}
-
-/** @param {HTMLElement} item @param {Entry} entry @param {Place} place */
-function showEntry(item, { event, kind, what, how = "", tone, detail, said = "", command = "", child }, place) {
-	const time = Date.parse(event.time);
-	item.className = `${kind} ${tone ?? ""}`;
-	if (!item.dataset.built) {
-		item.dataset.built = "true";
-		showReply(find(".said", item), said);
-		reveal(find(".command", item), command);
-		setText(find("time", item), Number.isNaN(time) ? "" : clock(time));
-		find("time", item).title = format(time, "time");
-	}
-	setText(find(".what", item), what);
-	linkTo(find(".what", item), place, child === place.session ? undefined : child);
-	setText(find(".how", item), how);
-	setText(find(".detail", item), detail);
 }

@@ -56,8 +56,9 @@ export const isAtRest = () => performance.now() - liftedAt >= pause;
 
 /** Returns what must not jump when cards above it go, in a browser that does not see to that itself. */
 function anchorToKeep() {
+	if (document.body.dataset.view === "session") return undefined; // following.mjs keeps its place
 	if (scrollY === 0 || CSS.supports("overflow-anchor", "auto") || getComputedStyle(find("#inbox")).position === "sticky") return undefined;
-	return [...children(list), find("#usage"), find("#fleet"), find("#timeline")].find(isOnScreen);
+	return [...children(list), find("#usage"), find("#fleet")].find(isOnScreen);
 }
 
 /** Runs a redraw, and unsettles the cards whose buttons it has moved on the screen. @param {() => void} draw */

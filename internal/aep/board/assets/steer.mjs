@@ -27,6 +27,7 @@ export function progressOf(tried) {
 	if (!latest) return "";
 	const { state, outcome, event } = latest;
 	if (outcome?.type.endsWith(".instruction.dropped")) return `The message was dropped: ${text(outcome.data?.reason) || "no reason was given"}.`;
+	if (outcome?.data?.dialog === true) return "Stopped. Its terminal still shows a dialog; a Yes there runs that one call.";
 	if (outcome) return effects.get(event.type) ?? "Delivered.";
 	return problemOf(tried) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
 }

@@ -65,6 +65,9 @@ export function causeOf({ data = {} }) {
 	return text(error.message) || text(data.error) || [...codes].filter(Boolean).join(", ");
 }
 
+/** The types of what an agent says. */
+export const replyTypes = ["x.sluice.message.replied", "message.agent.replied"];
+
 /** Returns what an agent has said in a reply, or at the end of a run. @param {AgentEvent} event */
 export const replyOf = ({ data = {} }) => (text(data.summary) || text(data.text) || text(data.message)).trim();
 

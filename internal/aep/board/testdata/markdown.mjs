@@ -1,9 +1,10 @@
 // Gives the Markdown reader random texts, and prints the first from which it loses more than marks.
 
-import { readBlocks, readSpans } from "../assets/markdown.mjs";
+import { readBlocks, readSpans, readTable } from "../assets/markdown.mjs";
 
 const pieces = [
 	"\n", "\n", "\n", "\n\n", " ", " ", "    ", "\t", "\r", "# ", "###", "- ", "* ", "+ ", "7. ", "12) ", "```", "````", "~~~", "`", "`", "**", " **", "** ", "*", "|", "> ",
+	"\n|-|:-:|\n", "\\|",
 	"a", "word", "é", "😀", "\u202e", "\u200b", "\u2028", "\u00a0", "\\", "_", "[a](b)", "![a](b)", "[a]: b", "<!--", "-->", "<b>", "&amp;", "src/**/*.go",
 ];
 
@@ -32,7 +33,16 @@ function isKept(text) {
 	return rest.length === 0;
 }
 
+/** Reports whether each table has all the text of its rows, less their bars and blanks. @param {string} text */
+function keepsCells(text) {
+	const bare = (/** @type {string[]} */ lines) => lines.join("").replace(/[|\\\s]/g, "");
+	return readBlocks(text).every((block) => {
+		const table = readTable(block);
+		return !table || bare(table.rows.flat()) === bare(block.text.split("\n").toSpliced(1, 1));
+	});
+}
+
 const texts = Array.from({ length: 20_000 }, () => Array.from({ length: random(40) }, () => pieces[random(pieces.length)]).join(""));
 const long = pieces.map((piece) => `${piece.repeat(48_000 / piece.length)}x`);
 const verbatim = ["src/**/*.go and lib/**/*.go", "2**8 or 3**2", "#1 and ~/bin", "a ** b ** c", "one ` tick", "[a](b) <!-- c -->"];
-console.log(JSON.stringify([...texts, ...long].find((text) => !isKept(text)) ?? verbatim.find((text) => shown(text) !== text) ?? ""));
+console.log(JSON.stringify([...texts, ...long].find((text) => !isKept(text) || !keepsCells(text)) ?? verbatim.find((text) => shown(text) !== text) ?? ""));

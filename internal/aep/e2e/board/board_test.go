@@ -110,6 +110,10 @@ func TestBoard(t *testing.T) {
 	run("runsEndInTheInbox", access)
 	run("proxyIsNotTheRelay", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
+	run("sessionIsAConversation", access)                         // R2830, R2831, R2833, R2837
+	run("callsHaveTrueOutcomes", access)                          // R2832, R2839
+	run("conversationIsFollowed", access, "SLUICE_HISTORY=64MiB") // R2834, R2835
+	run("cardShowsLastWords", access)                             // R2836, R2838
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
 	run("usageIsCharted", access)          // R2380, R2381, R2382

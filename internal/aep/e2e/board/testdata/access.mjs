@@ -66,7 +66,7 @@ export async function signingIn() {
 	assert.equal(await button(wall, commandButtons).count(), 0);
 	await checkAccessible(wall);
 	await wall.evaluate(() => (location.hash = "session=s1&fleet=blue"));
-	await wall.getByRole("region", { name: "Timeline" }).waitFor();
+	await wall.getByRole("region", { name: "Conversation" }).waitFor();
 	assert.equal(await button(wall, commandButtons).count(), 0);
 	await press(button(wall, "Sign out"));
 	await wall.getByLabel("Invitation or token").waitFor();

@@ -83,13 +83,13 @@ export async function timelineGoesBack() {
 	use(250);
 	await awaitText(page, "Tool250x");
 
-	const timeline = page.getByRole("region", { name: "Timeline" });
+	const timeline = page.getByRole("region", { name: "Conversation" });
 	const tools = async () => [...(await timeline.innerText()).matchAll(/Tool(\d+)x/g)].map((match) => Number(match[1]));
 	for (let shown; (shown = (await tools()).length) < 251; ) {
 		await press(button(page, "Show earlier"));
 		await until(async () => (await tools()).length > shown);
 	}
-	assert.deepEqual(await tools(), Array.from({ length: 251 }, (_, n) => 250 - n));
+	assert.deepEqual(await tools(), Array.from({ length: 251 }, (_, n) => n));
 	for (const text of ["explorer", "make clean"]) await awaitText(timeline, text);
 }
 

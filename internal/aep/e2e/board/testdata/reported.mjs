@@ -58,9 +58,9 @@ export async function sessionsThatOnlyReport() {
 
 	await page.evaluate(() => (location.hash = "session=alone.otel&fleet=blue"));
 	await until(async () => (await page.locator("#entries li").count()) === 6);
-	const entries = await page.locator("#entries li > div").allInnerTexts();
-	assert.deepEqual(entries.map((text) => text.replace(/\s+/g, " ").trim()), [
-		"Run finished 8 s", "2 model requests m1 · 3K tokens · $3.00", "Read done · 2 s", "Bash done · 4 s", "Model request m1 · 1K tokens · $1.00", "Run started",
+	const entries = await page.locator("#entries > li").allInnerTexts();
+	assert.deepEqual(entries.map((text) => text.replace(/^[\d:]{8}/, "").replace(/\s+/g, " ").trim()), [
+		"Run started", "Model request m1 · 1K tokens · $1.00", "Bash done · 4 s", "Read done · 2 s", "2 model requests m1 · 3K tokens · $3.00", "Run finished 8 s",
 	]);
 	assert.equal(await button(page, "Stop").count(), 0);
 	await checkAccessible(page);

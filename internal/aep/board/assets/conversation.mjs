@@ -1,0 +1,81 @@
+// Draws a session's entries. It touches only those that have changed, and builds
+// an output or a diff only when it is unfolded (R2835).
+
+import { addressOf } from "./address.mjs";
+import { contentsOf } from "./calls.mjs";
+import { element, showDiff, showPlan } from "./content.mjs";
+import { find, renderList, setText } from "./dom.mjs";
+import { clock, format } from "./format.mjs";
+import { showText } from "./reply.mjs";
+import { reveal, spelledOut } from "./reveal.mjs";
+import { eventKey } from "./wire.mjs";
+import { excerpt } from "./words.mjs";
+
+/** @import {Entry} from "./entries.mjs" */
+/** @import {Place} from "./wire.mjs" */
+
+/** @type {WeakMap<HTMLElement, string>} the version that each item shows */
+const drawn = new WeakMap();
+
+/** Sums up what other events can change in an entry. @param {Entry} entry @returns {string} */
+const versionOf = ({ what, how, said, end, asked = [] }) => [what, how, said?.length, end?.id, ...asked.map(versionOf)].join("\n");
+
+/** Sets the session that a link leads to, or makes it plain text. @param {HTMLElement} link @param {Place} place @param {string} [session] */
+export function linkTo(link, { fleet }, session) {
+	if (session) link.setAttribute("href", addressOf({ session, fleet }));
+	else link.removeAttribute("href");
+}
+
+/** @param {HTMLElement} parent @param {Entry[]} entries @param {Place} place @param {Entry} [call] whose questions they are */
+export function showEntries(parent, entries, place, call) {
+	renderList(parent, "entry", entries, ({ event }) => eventKey(event), (item, entry) => {
+		const version = versionOf(entry);
+		if (drawn.get(item) !== version) showEntry(item, entry, place, call);
+		drawn.set(item, version);
+	});
+}
+
+/** @param {HTMLElement} item @param {Entry} entry @param {Place} place @param {Entry} [call] */
+function showEntry(item, entry, place, call) {
+	const { event, kind, what, how = "", tone = "", detail, said = "", child, outcome, asked = [] } = entry;
+	const time = Date.parse(event.time);
+	// A question repeats its call's command only if the two differ.
+	const command = entry.command === call?.command ? "" : entry.command ?? "";
+	item.className = `${kind} ${tone}`;
+	if (outcome) item.dataset.outcome = outcome;
+	setText(find("time", item), Number.isNaN(time) ? "" : clock(time));
+	find("time", item).title = format(time, "time");
+	setText(find(".what", item), what);
+	linkTo(find(".what", item), place, child === place.session ? undefined : child);
+	setText(find(".how", item), how);
+	setText(find(".detail", item), call && /^Permission requested: \S+$/.test(detail) ? "" : detail);
+	reveal(find(".command", item), excerpt(command));
+	showText(find(".said-text", item), said);
+	showEntries(find("ol", item), asked, place, entry);
+	if (excerpt(command) !== command) offer(item, "Whole command", command, "command", reveal);
+	if (call) return;
+	const { diff, plan, output } = contentsOf(entry);
+	offer(item, "Change", diff, "diff", showDiff);
+	offer(item, "Plan", plan, "plan", (body, text) => showPlan(body, text, "h3"));
+	offer(item, "Output", output === detail ? "" : output, "output", (body, text) => body.append(element("span", "", spelledOut(text))));
+}
+
+/**
+ * Lets an item unfold to a text, unless that is empty.
+ * @param {HTMLElement} item @param {string} name @param {string} text @param {string} className
+ * @param {(body: HTMLElement, text: string) => void} show
+ */
+function offer(item, name, text, className, show) {
+	if (!text) return;
+	const offered = item.querySelector(`:scope > [data-fold=${className}]`);
+	const details = /** @type {HTMLDetailsElement} */ (offered ?? item.appendChild(element("details", "", [element("summary", "", [name])])));
+	details.dataset.fold = className;
+	details.ontoggle = () => {
+		details.children[1]?.remove();
+		if (!details.open) return;
+		const body = element(className === "plan" ? "div" : "pre", className);
+		body.translate = className === "plan";
+		show(body, text);
+		details.append(body);
+	};
+}
