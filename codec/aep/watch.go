@@ -117,6 +117,12 @@ func WithAnswersFor(snapshot []byte, patterns []string) []byte {
 	return append(appendStrings(snapshot, patterns), '}')
 }
 
+// WithName adds the name of the reader's grant to a snapshot frame (R2865), and may overwrite it.
+func WithName(snapshot []byte, name string) []byte {
+	snapshot = append(snapshot[:len(snapshot)-1], `,"name":`...)
+	return append(jsontext.AppendQuoted(snapshot, name), '}')
+}
+
 // WithCeiling adds the member ceiling to a snapshot frame or a list of sessions (R2504),
 // and may overwrite object. It changes nothing if that is empty.
 func WithCeiling(object []byte, ceiling Ceiling) []byte {

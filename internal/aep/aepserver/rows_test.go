@@ -310,6 +310,35 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 	})
 }
 
+// Covers R1101.
+func TestFailedSessionKeepsItsRowOvernight(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		wantRows := func(r *rig, want ...string) {
+			t.Helper()
+			var names []string
+			for _, row := range r.surface.watches.RowsOf(r.surface.hub.StoredFleet("blue")) {
+				names = append(names, row.Session)
+			}
+			if !slices.Equal(names, want) {
+				t.Errorf("the rows are %q, want %q", names, want)
+			}
+		}
+		for _, outcome := range []string{"failed", "finished"} {
+			end := typed(0, "run."+outcome, `,"run":"r"`)
+			r.startPost("blue", ofSession(outcome, end), ofSession(outcome, typed(1, "session.ended", "")))
+		}
+		wantRows(r, "failed", "finished")
+		time.Sleep(ruleEndedRowFor)
+		wantRows(r, "failed")
+		time.Sleep(ruleSilentRowFor - ruleEndedRowFor - time.Minute)
+		restarted := newHistoryRig(t, history.Config{Log: log})
+		restarted.settle()
+		wantRows(restarted, "failed")
+		time.Sleep(time.Minute)
+		wantRows(restarted)
+	})
+}
+
 func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r := newRowRig(t)
 	r.write(typed(0, "attention.requested", ""))

@@ -185,6 +185,13 @@ func TestRowsStayCloseToTheLoops(t *testing.T) {
 	})
 }
 
+// Covers R2865.
+func TestSnapshotNamesTheGrant(t *testing.T) {
+	withEitherStore(t, func(t *testing.T, r *rig) {
+		wantInOrder(t, r.watchStream("wall", "").text(), `"type":"snapshot"`, `"name":"wall"`)
+	})
+}
+
 // Covers R2504.
 func TestSnapshotsAndListsStateTheReadersCeiling(t *testing.T) {
 	r := newQueryRig(t)

@@ -5,11 +5,12 @@ package summary
 type lists struct {
 	waiting, ended, quiet        summaryList // quiet has the other states
 	claimedWaiting, claimedQuiet summaryList
+	failed                       summaryList // apart from the other ended ones, because their rows last longer
 }
 
 // all returns the lists, those of waiting sessions first.
-func (l *lists) all() [5]*summaryList {
-	return [...]*summaryList{&l.claimedWaiting, &l.waiting, &l.claimedQuiet, &l.quiet, &l.ended}
+func (l *lists) all() [6]*summaryList {
+	return [...]*summaryList{&l.claimedWaiting, &l.waiting, &l.claimedQuiet, &l.quiet, &l.failed, &l.ended}
 }
 
 // summaryList links summaries in the order in which they were last written, claimed
@@ -64,6 +65,8 @@ func (l *summaryList) remove(m *summary) {
 func (t *Table) listOf(m *summary) *summaryList {
 	claimed := t.isClaimedLocked(m)
 	switch {
+	case m.endedInFailure():
+		return &m.holder.failed
 	case m.hasEnded():
 		return &m.holder.ended
 	case m.waits() && claimed:
@@ -80,8 +83,10 @@ func (t *Table) listOf(m *summary) *summaryList {
 // come after the others, and the claimed ones last (R1641); rank rises in that order.
 func (l *lists) oldest() (_ *summary, rank int) {
 	spare := l.quiet.oldest
-	if e := l.ended.oldest; spare == nil || e != nil && e.pos < spare.pos {
-		spare = e
+	for _, m := range [...]*summary{l.ended.oldest, l.failed.oldest} {
+		if spare == nil || (m != nil && m.pos < spare.pos) {
+			spare = m
+		}
 	}
 	for rank, m := range [...]*summary{spare, l.waiting.oldest, l.claimedQuiet.oldest, l.claimedWaiting.oldest} {
 		if m != nil {

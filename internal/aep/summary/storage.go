@@ -51,7 +51,8 @@ func MayHaveRow(it history.Item, now int64) bool {
 
 func (m *summary) item() history.Item {
 	it := history.Item{Data: m.encode(), Class: ClassQuiet, At: m.written.cursor(), Millis: m.millis}
-	if m.hasEnded() {
+	// A failed session keeps its row for as long as a quiet one, so a start must look as far back.
+	if m.hasEnded() && !m.endedInFailure() {
 		it.Class = ClassEnded
 	} else if m.waits() {
 		it.Class = ClassWaiting

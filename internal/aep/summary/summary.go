@@ -158,6 +158,9 @@ func (m *summary) joinSeen(i int) {
 
 func (m *summary) waits() bool { return len(m.questions()) > 0 }
 
+// endedInFailure reports whether the session has ended, and its last run failed.
+func (m *summary) endedInFailure() bool { return m.hasEnded() && m.facts.lastRun.outcome == failed }
+
 func (m *summary) bytes() int64 {
 	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.sessionState.bytes() +
 		8*cap(m.zones) + cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))

@@ -12,6 +12,7 @@ const (
 	maxEndedRows = 1000
 	silentRowFor = 24 * time.Hour
 	endedRowFor  = time.Hour
+	failedRowFor = silentRowFor // a failure in the night is still there in the morning
 )
 
 // sweep notes the rows that time has changed, and takes away those that are too old
@@ -32,7 +33,8 @@ func (t *Table) sweep(now int64, list bool) (names []string) {
 }
 
 // rowWalk goes through a person's summaries of one class from the newest on, first
-// through the claimed ones (R1641). Those that it has passed are their list's window.
+// through the claimed ones (R1641) or the failed ones. Those that it has passed are
+// their list's window.
 type rowWalk struct {
 	at, then *summary // in this list and in the next; either may be nil
 	skips    int      // how many more that are too old it may pass
@@ -45,7 +47,7 @@ func (l *lists) walk(class uint8, skips int) rowWalk {
 	case ClassQuiet:
 		return rowWalk{l.claimedQuiet.newest, l.quiet.newest, skips}
 	}
-	return rowWalk{l.ended.newest, nil, skips}
+	return rowWalk{l.failed.newest, l.ended.newest, skips}
 }
 
 // sweeper is the state of a sweep. It needs the table's mu.
@@ -147,6 +149,8 @@ func (t *Table) refreshLocked(m *summary, now int64) {
 // isRecent reports whether a summary is young enough for a row.
 func (m *summary) isRecent(now int64) bool {
 	switch {
+	case m.endedInFailure():
+		return now-m.millis < failedRowFor.Milliseconds()
 	case m.hasEnded():
 		return now-m.millis < endedRowFor.Milliseconds()
 	case m.waits():
