@@ -4,7 +4,7 @@
 import { token } from "./token.mjs";
 import { record, text } from "./wire.mjs";
 
-/** @import {AgentEvent, Place, Totals} from "./wire.mjs" */
+/** @import {AgentEvent, Place, Row, Totals} from "./wire.mjs" */
 
 const timeout = 10_000;
 const tokenFaults = ["unauthorized", "token-expired", "token-revoked"]; // R640
@@ -106,6 +106,12 @@ export async function refusal() {
 export async function sessionEvents({ session, fleet }, query) {
 	const path = `sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`;
 	return /** @type {{events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events)));
+}
+
+/** Reads a page of all the sessions that the relay remembers, the latest first (R842). @param {string} page */
+export async function sessionPage(page) {
+	const path = `sessions?${new URLSearchParams({ since: "3650d", limit: "500", ...(page && { page }) })}`;
+	return /** @type {{sessions: (Row & {last_event?: AgentEvent | null})[], next?: string, incomplete?: boolean}} */ (await get(path, ({ sessions }) => Array.isArray(sessions)));
 }
 
 /**

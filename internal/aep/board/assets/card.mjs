@@ -13,9 +13,11 @@ import { showLastWords } from "./lastwords.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
 import { announce, paintNow } from "./paint.mjs";
 import { declines, readChoices, readPrompt, widerAllows } from "./prompt.mjs";
+import { deadlineOf } from "./questions.mjs";
 import { reveal } from "./reveal.mjs";
 import { isForOthers, now, relay } from "./rows.mjs";
 import { steadily, unsettle } from "./steady.mjs";
+import { followAnswer } from "./unconfirmed.mjs";
 import { text } from "./wire.mjs";
 import { age, fleetName, joined, span } from "./words.mjs";
 
@@ -25,7 +27,9 @@ import { age, fleetName, joined, span } from "./words.mjs";
 /** @import {AgentEvent} from "./wire.mjs" */
 
 const maxAttempts = 8;
-const expiryShownWithin = 600_000;
+// A longer prompt is folded in the inbox.
+const maxLines = 25;
+const maxLength = 1500;
 // The adapter begins an incomplete prompt with a warning, for clients that have none of their own.
 const adapterWarning = /^\[WARNING: [a-z ,']{1,60}\] /;
 const planRequest = "Permission requested: ExitPlanMode";
@@ -36,8 +40,8 @@ const built = new WeakMap();
 /** @param {string} selector @param {HTMLElement} card */
 const control = (selector, card) => /** @type {HTMLInputElement} */ (find(selector, card));
 
-/** @param {HTMLElement} card @param {Question} question */
-export function showCard(card, question) {
+/** @param {HTMLElement} card @param {Question} question @param {boolean} mayFold */
+export function showCard(card, question, mayFold) {
 	const { row, event, heading: { title, task, who } } = question;
 	const from = built.get(card);
 	const hasNewConflict = !question.closedAt && !from?.conflict && inConflict(question);
@@ -48,7 +52,13 @@ export function showCard(card, question) {
 	setText(find(".who", card), joined(fleetName(row.fleet), who));
 	setText(find(".task", card), task);
 	const waited = age(event.time);
-	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && "Stale", waited && `${waited} ago`, expiry(event)));
+	const left = question.closedAt ? 0 : deadlineOf(question) - now();
+	const isUrgent = left > 0 && left < Infinity;
+	const when = isUrgent ? `${span(left)} left` : waited && `${waited} ago`;
+	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && (row.heard ? "Stale" : "Offline"), when));
+	card.classList.toggle("urgent", isUrgent);
+	const isFolded = mayFold && !card.dataset.unfolded && (isForOthers(row) || card.classList.contains("long"));
+	card.classList.toggle("folded", isFolded);
 
 	const outcome = outcomeOf(question);
 	const problem = question.closedAt ? "" : problemOf(question.attempts);
@@ -67,13 +77,29 @@ export function showCard(card, question) {
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");
 	if (!question.closedAt) setText(find(".problem", card), problem);
-	for (const part of [".inputs", ".answers", ".second", ".reason input"]) control(part, card).disabled = !relay.live || outcome !== undefined;
+	for (const part of [".inputs", ".answers", ".second", ".reason input"]) control(part, card).disabled = !relay.live || isFolded || outcome !== undefined;
 }
 
-/** @param {AgentEvent} event */
-function expiry({ data }) {
-	const left = Date.parse(text(data?.expires_at)) - now();
-	return left > 0 && left < expiryShownWithin ? `${span(left)} left` : "";
+/**
+ * Prepares a card to be folded (R2868), and says how its wait could be longer (R2869).
+ * @param {HTMLElement} card @param {Question} question @param {boolean} isPlan
+ */
+function showLimits(card, { row, event: { data = {}, time } }, isPlan) {
+	const prompt = text(data.prompt);
+	card.classList.toggle("long", prompt.length > maxLength || prompt.split("\n").length > maxLines);
+	const unfold = find(".unfold", card);
+	setText(unfold, isForOthers(row) ? "Show" : `Show the whole ${isPlan ? "plan" : "question"}`);
+	unfold.onclick = () => {
+		card.dataset.unfolded = "true";
+		card.focus({ preventScroll: true });
+		paintNow();
+		unsettle(card); // a double tap must not answer
+	};
+	const longer = typeof data.away_ms === "number" ? data.away_ms : 0;
+	const wait = Date.parse(text(data.expires_at)) - Date.parse(time);
+	// If the wait is nearly that long, away has been run since the question was asked.
+	find(".away", card).hidden = !(wait < longer / 2) || isForOthers(row);
+	setText(find(".away span", card), span(longer));
 }
 
 /** Shows the parts that depend only on the event, and on whether it is in conflict. @param {HTMLElement} card @param {Question} question */
@@ -86,6 +112,7 @@ function build(card, question) {
 	card.dataset.question = event.id;
 	find("h3 a", card).setAttribute("href", addressOf(question.row, event.id));
 	showPrompt(card, event, prompt);
+	showLimits(card, question, prompt.isPlan);
 	find(".disputed", card).hidden = !conflict;
 
 	const fields = conflict ? [] : readFields(event);
@@ -195,5 +222,6 @@ function sendAnswer(question, shown, answer) {
 	const command = newCommand(respond, { session: question.row.session, subject: shown.id, cause: shown.id, ...bound });
 	question.attempts = [...question.attempts, command].slice(-maxAttempts);
 	sendCommand(command);
+	followAnswer(question.row, command);
 	paintNow();
 }

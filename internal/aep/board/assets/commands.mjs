@@ -10,14 +10,14 @@ import { isCommand, remember, text } from "./wire.mjs";
 /**
  * @typedef {object} Command
  * @property {AgentEvent} event
- * @property {"sending" | "accepted" | "refused" | "unconfirmed"} state
+ * @property {"sending" | "accepted" | "refused" | "unconfirmed" | "lost"} state lost is an unconfirmed one that has proved to have had no effect
  * @property {string} reason why it, or its latest copy, was refused
  * @property {boolean} [differs] the agent has asked something other than its digest says
  * @property {number} copies how many were sent that the relay has not turned back
  * @property {AgentEvent} [outcome] the latest other event that it caused
  */
 
-const acknowledgeWithin = 10_000; // AEP-0004
+export const acknowledgeWithin = 10_000; // AEP-0004
 const retryAfter = 1000;
 const maxCommands = 256;
 // Refusals that pass by themselves. A retry has the same ID, so the agent acts once.
@@ -84,6 +84,7 @@ const explain = (code, detail) => (code === "no-route" || !detail ? explanations
 /** Says why an agent has rejected a command, at any capture level. @param {AgentEvent} event */
 export function explainRejection({ sluicereason, data }) {
 	if (sluicereason === "question-differs") return questionDiffers;
+	if (sluicereason === "question-closed") return "the question had closed before the answer arrived, so it was not applied";
 	if (sluicereason === "not-asked") return text(data?.detail) || notAsked;
 	return explain(text(data?.reason), text(data?.detail));
 }
@@ -118,6 +119,7 @@ export const isInDoubt = ({ state }) => state === "unconfirmed";
 export function problemOf(attempts) {
 	const last = attempts.at(-1);
 	if (!last || last.state === "sending" || last.state === "accepted") return "";
+	if (last.state === "lost") return "Your answer was not applied: the agent was offline. It is back, and still asks.";
 	if (!attempts.some(isInDoubt)) return `Refused: ${last.reason}.`;
 	if (!last.reason) return "The agent has not confirmed this. It may have been applied, or may still be.";
 	return `This may have been applied: an earlier attempt may have reached the agent. A later one was refused: ${last.reason}.`;

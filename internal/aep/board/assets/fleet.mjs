@@ -1,30 +1,28 @@
-// The fleet: totals, the search, and sessions by project. A large fleet shows
+// The fleet: its states, the search, and sessions by project. A large fleet shows
 // the top of each list, so the document stays small however many rows there are.
 
 import { addressOf } from "./address.mjs";
-import { byIndex, children, find, renderList, setText } from "./dom.mjs";
+import { children, find, renderList, setText } from "./dom.mjs";
+import { earlierDays } from "./earlier.mjs";
 import { failureOf } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
-import { isForOthers, stateOf } from "./rows.mjs";
+import { isMine, now, stateOf } from "./rows.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
 import { age, capital, count, fleetName, joined, number, ownerOf } from "./words.mjs";
 
-/** @import {Spending} from "./usage.mjs" */
 /** @import {Row} from "./wire.mjs" */
-/** @typedef {{key: string, project: string, title: string, rows: Row[], spent: Spending}} Group */
+/** @typedef {{key: string, project?: string, title: string, rows: Row[]}} Group Those of a project, or of an earlier day. */
 
 const states = ["waiting", "active", "idle", "paused", "stale", "silent", "ended"];
 const rareStates = ["paused", "stale", "silent"];
-// Active and idle share a rank, or rows would change places with every run.
-const ranks = new Map([["waiting", 0], ["stale", 2], ["silent", 2], ["ended", 3]]);
 const rowBudget = 40; // shared by the groups, until the user asks for more
 const fewestRows = 3;
 const moreRows = 50;
 const moreGroups = 24;
-const costliest = 5;
+const minute = 60_000;
 
 const search = /** @type {HTMLInputElement} */ (find("#search"));
 /** @type {WeakMap<Row, string>} */
@@ -35,8 +33,24 @@ let groupLimit = moreGroups;
 /** @param {string} a @param {string} b */
 const compare = (a, b) => Number(a > b) - Number(a < b);
 
-/** @param {Row} row */
-const rank = (row) => ranks.get(stateOf(row)) ?? 1;
+/**
+ * Returns for how long a session has been quiet; a question comes before all. It counts
+ * whole minutes, or the rows of a busy fleet would change places with every run.
+ * @param {Row} row @param {number} time
+ */
+function quietFor(row, time) {
+	const state = stateOf(row);
+	if (state === "waiting") return -1;
+	return state === "active" ? 0 : Math.max(Math.floor((time - (Date.parse(row.since) || 0)) / minute), 0);
+}
+
+/** Puts the user's own sessions first, and then those with the latest activity (R2867). @param {Row[]} all */
+function ordered(all) {
+	const time = now();
+	return all.map((row) => ({ row, isOwn: Number(isMine(row)), quiet: quietFor(row, time) }))
+		.sort((a, b) => b.isOwn - a.isOwn || a.quiet - b.quiet || compare(a.row.project ?? "", b.row.project ?? "") || compare(a.row.session, b.row.session))
+		.map(({ row }) => row);
+}
 
 /** @param {Row} row */
 function searchText(row) {
@@ -49,18 +63,20 @@ function searchText(row) {
 	return all;
 }
 
-/** Groups rows by project, the costliest first. @param {Row[]} all @returns {Group[]} */
+/** Groups rows by project, with the user's own apart. A group stands where its first row would. @param {Row[]} all @returns {Group[]} */
 function grouped(all) {
-	/** @type {Map<string, Row[]>} */
-	const byProject = new Map();
-	for (const row of all) {
-		const key = keyOf(row.project, row.fleet);
-		if (!byProject.get(key)?.push(row)) byProject.set(key, [row]);
+	/** @type {Map<string, Group>} */
+	const groups = new Map();
+	const hasOwn = all.some(isMine);
+	for (const row of ordered(all)) {
+		const { project = "", fleet } = row;
+		const whose = hasOwn && !isMine(row) ? "others" : "";
+		const key = keyOf(project, fleet, whose);
+		const group = groups.get(key) ?? { key, project, title: joined(project || "No project", fleetName(fleet), whose), rows: [] };
+		group.rows.push(row);
+		groups.set(key, group);
 	}
-	return [...byProject].map(([key, members]) => {
-		const { project = "", fleet } = members[0];
-		return { key, project, title: joined(project || "No project", fleetName(fleet)), rows: members, spent: spending(members) };
-	}).sort((a, b) => b.spent.weight - a.spent.weight || compare(a.key, b.key));
+	return [...groups.values()];
 }
 
 /** @param {Row[]} all @param {string} state */
@@ -69,18 +85,19 @@ const countIn = (all, state) => all.reduce((n, row) => n + Number(stateOf(row) =
 export function showFleet() {
 	const all = [...listed().values()];
 	const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
-	const found = all.filter((row) => (!onlyState || stateOf(row) === onlyState) && terms.every((term) => searchText(row).includes(term)));
-	const projects = grouped(all);
-	const groups = found.length === all.length ? projects : grouped(found);
+	const matches = (/** @type {Row} */ row) => (!onlyState || stateOf(row) === onlyState) && terms.every((term) => searchText(row).includes(term));
+	const found = all.filter(matches);
+	const groups = grouped(found);
 	showStates(all);
-	showSpending(all, projects);
 	const sessions = count(all.length, "session");
 	setText(find("#fleet-count"), found.length < all.length ? `${number(found.length)} of ${sessions}` : sessions);
-	setText(find("#no-match"), found.length ? "" : "No session matches.");
+	setText(find("#no-match"), found.length || !all.length ? "" : "No current session matches.");
 	const share = found.length <= rowBudget ? rowBudget : Math.max(Math.floor(rowBudget / groups.length), fewestRows);
 	renderList(find("#groups"), "group", groups.slice(0, groupLimit), (group) => group.key, (element, group) => showGroup(element, group, share));
 	find("#groups-more").hidden = groups.length <= groupLimit;
 	setText(find("#groups-more"), `Show more projects (${number(Math.max(groups.length - groupLimit, 0))})`);
+	const days = [...earlierDays(matches, terms.length > 0)].map(([title, members]) => ({ key: title, title, rows: ordered(members) }));
+	renderList(find("#days"), "group", days, (day) => day.key, (element, day) => showGroup(element, day, Infinity));
 }
 
 /** @param {Row[]} all */
@@ -97,32 +114,15 @@ function showStates(all) {
 	});
 }
 
-/** @param {Row[]} all @param {Group[]} projects */
-function showSpending(all, projects) {
-	const total = spending(all);
-	const top = projects.slice(0, costliest).filter(({ spent }) => spent.cost);
-	find("#spend").hidden = !total.cost && !total.tokens;
-	setText(find("#cost"), total.cost || "–");
-	setText(find("#tokens"), total.tokens || "–");
-	find("#costs").hidden = top.length < 2;
-	renderList(find("#costs"), "cost", top, byIndex, (item, { title, spent }) => {
-		setText(find("bdi", item), title);
-		setText(find(".amount", item), spent.cost);
-		find("i", item).style.width = `${100 * spent.weight / top[0].spent.weight}%`;
-	});
-}
-
 /** @param {HTMLElement} element @param {Group} group @param {number} share */
 function showGroup(element, group, share) {
 	const limit = share + Number(element.dataset.extra ?? 0);
 	const [waiting, active] = [countIn(group.rows, "waiting"), countIn(group.rows, "active")];
-	element.dataset.project = group.project;
+	const isDay = group.project === undefined;
+	if (!isDay) element.dataset.project = group.project;
 	setText(find("h3", element), group.title);
-	setText(find(".amount", element), group.spent.cost);
 	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting ? `${number(waiting)} waiting` : active && `${number(active)} active`));
-	setText(find(".tokens", element), group.spent.tokens && `${group.spent.tokens} tokens`);
-	group.rows.sort((a, b) => rank(a) - rank(b) || Number(isForOthers(a)) - Number(isForOthers(b)) || compare(a.session, b.session));
-	renderList(find("ul", element), "row", group.rows.slice(0, limit), placeKey, showRow);
+	renderList(find("ul", element), "row", group.rows.slice(0, limit), placeKey, (item, row) => showRow(item, row, isDay));
 	const more = find(".more", element);
 	more.hidden = group.rows.length <= limit;
 	setText(more, `Show more (${number(Math.max(group.rows.length - limit, 0))})`);
@@ -133,8 +133,8 @@ function showGroup(element, group, share) {
 	};
 }
 
-/** @param {HTMLElement} item @param {Row} row */
-function showRow(item, row) {
+/** @param {HTMLElement} item @param {Row} row @param {boolean} namesProject */
+function showRow(item, row, namesProject) {
 	if (!item.dataset.session) {
 		item.dataset.session = row.session;
 		find("a", item).setAttribute("href", addressOf(row));
@@ -144,7 +144,7 @@ function showRow(item, row) {
 	setText(find(".name", item), name);
 	setText(find(".failure", item), failureOf(row));
 	showState(find(".state", item), state, state === "active" ? row.tool : "");
-	setText(find(".who", item), joined(!row.heard && row.state === "waiting" && "not heard from", row.incomplete && "may lack events", row.parent && "subagent", row.label !== name && row.label, ownerOf(row)));
+	setText(find(".who", item), joined(namesProject && joined(row.project, fleetName(row.fleet)), !row.heard && row.state === "waiting" && "offline", row.incomplete && "may lack events", row.parent && "subagent", row.label !== name && row.label, ownerOf(row)));
 	setText(find(".amount", item), spending([row]).cost);
 	setText(find("time", item), age(row.since));
 }

@@ -1,13 +1,13 @@
 // The list of questions: all of them, or those of one session. Those that the token may
 // answer come first, then other people's, then the stale ones. A new one joins the end
-// of its part, and a closed one stays for a while to show its outcome. If answered cards
-// push the next question off the screen, they step behind the open ones (R2155).
+// of its part unless it expires soon, and a closed one stays for a while to show its outcome.
+// If answered cards push the next question off the screen, they step behind the open ones (R2155).
 
 import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow, repaint } from "./paint.mjs";
-import { questions, unlisted } from "./questions.mjs";
+import { deadlineOf, questions, unlisted } from "./questions.mjs";
 import { awaited, awaitedHere, isForOthers, rows } from "./rows.mjs";
 import { isAtRest, isHeld, isInReach, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
@@ -17,6 +17,7 @@ import { count, joined, number } from "./words.mjs";
 /** @import {Place} from "./wire.mjs" */
 
 const pageSize = 50; // open questions
+const fewOthers = 3; // of those that the user cannot answer; more would bury her own runs
 // How long a closed card stays, in milliseconds.
 const othersStay = 4000;
 const ownStays = 8000;
@@ -27,7 +28,7 @@ const warningGlance = 5000;
 const lookAgain = 200;
 
 const list = find("#questions");
-let limit = pageSize;
+let extra = 0; // how many more the user has asked for
 /** @type {WeakSet<Question>} those that have made way for open ones */
 const behindOpen = new WeakSet();
 /** @type {WeakMap<Question, {outcome: string, since: number}>} what each answered card says, and since when */
@@ -105,14 +106,17 @@ export function showInbox(only) {
 	const next = makeWay();
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
-	all.sort((a, b) => rank(a) - rank(b) || Number(hasMadeWay(a)) - Number(hasMadeWay(b)));
+	all.sort((a, b) => rank(a) - rank(b) || Number(hasMadeWay(a)) - Number(hasMadeWay(b)) || deadlineOf(a) - deadlineOf(b) || 0);
 	const linked = all.find(({ event }) => event.id === only?.question);
 	const ordered = linked && !hasMadeWay(linked) ? [linked, ...all.filter((question) => question !== linked)] : all;
-	const later = new Set(ordered.filter((question) => !isDone(question)).slice(limit));
+	const waiting = ordered.filter((question) => !isDone(question));
+	const answerable = waiting.filter((question) => rank(question) === 0).length;
+	const room = only ? pageSize : Math.min(answerable + fewOthers, pageSize);
+	const later = new Set(waiting.slice(room + extra));
 	const end = ordered.findIndex((question) => later.has(question));
 	const shown = ordered.filter((question, i) => end < 0 || i < end || (isDone(question) && question.attempts.length > 0));
 	renderList(list, "question", shown, (question) => question.key, (card, question) => {
-		showCard(card, question);
+		showCard(card, question, !only);
 		card.classList.toggle("linked", question === linked);
 	});
 	if (next && next.getBoundingClientRect().top < find("#top").offsetHeight) next.scrollIntoView();
@@ -134,7 +138,7 @@ export function showInbox(only) {
 
 find("#inbox-more").onclick = () => {
 	const drawn = new Set(children(list));
-	limit += pageSize;
+	extra += pageSize;
 	paintNow();
 	children(list).find((card) => !drawn.has(card))?.focus();
 };

@@ -1,17 +1,20 @@
-// How a session's last run ended. A row names the event that ended it, and this
-// module fetches that event, a few at a time (R2162).
+// How a session's last run ended, or who has paused it. A row has no room for
+// that, so this module fetches the events, a few at a time (R2162).
 
+import { verified } from "./actor.mjs";
 import { sessionEvents } from "./api.mjs";
 import { repaint } from "./paint.mjs";
 import { relay } from "./rows.mjs";
-import { keyOf, remember } from "./wire.mjs";
+import { keyOf, remember, text } from "./wire.mjs";
 import { capital, causeOf, reasonWords, replyOf } from "./words.mjs";
 
 /** @import {AgentEvent, Row} from "./wire.mjs" */
 
 /**
  * @typedef {object} Account What a run's end has to say.
- * @property {string} [reply] the reply, or the cause of the failure
+ * @property {string} [reply] the reply, or the cause of the failure or the stop
+ * @property {string} [by] "by NAME", if a teammate has stopped or paused it
+ * @property {string} [time] of a pause
  * @property {"withheld" | "empty" | "gone" | "unread"} [lack] why there is none
  */
 
@@ -23,7 +26,7 @@ const maxTries = 3;
 const retryAfter = 5000;
 const eventsRead = 8; // a subagent's run may have ended after its parent's
 
-/** @type {Map<string, Lookup>} by runKey */
+/** @type {Map<string, Lookup>} by runKey or pauseKey */
 const lookups = new Map();
 let requests = 0;
 
@@ -42,25 +45,49 @@ export function failureOf(row, cause = reasonWords(row.last_run?.reason)) {
 }
 
 /** Returns the account of a row's last run. Without one, it fetches it and redraws. @param {Row} row */
-export function accountOf(row) {
-	const key = runKey(row);
+export const accountOf = (row) => lookUp(runKey(row), async () => {
+	const type = [`run.${row.last_run?.outcome}`, "message.agent.replied"];
+	const { events } = await sessionEvents(row, { filter: JSON.stringify({ type }), last: String(eventsRead) });
+	return read(row, events);
+});
+
+/** @param {Row} row */
+export const pauseKey = ({ fleet, session }) => `paused${keyOf(fleet, session)}`;
+
+/** Is accountOf for a paused session. @param {Row} row */
+export const pauseOf = (row) => lookUp(pauseKey(row), async () => {
+	const { events: [pause] } = await sessionEvents(row, { filter: JSON.stringify({ type: "progress.status", subject: "paused" }), last: "1" });
+	return pause ? { by: teammateOf(row, pause), time: pause.time } : {};
+});
+
+/** Forgets who has paused a session, or any: a row does not tell one pause from the next. @param {Row} [row] */
+export function forgetPause(row) {
+	if (row) lookups.delete(pauseKey(row));
+	else for (const key of lookups.keys()) if (key.startsWith("paused")) lookups.delete(key);
+}
+
+/** Names who has caused an event, unless that is the session's own person or the user. @param {Row} row @param {AgentEvent} event */
+function teammateOf(row, event) {
+	return [row.owner ?? row.person, relay.name || "(plain)"].includes(text(event.sluiceby)) ? "" : verified(event);
+}
+
+/** @param {string} key @param {() => Promise<Account>} ask */
+function lookUp(key, ask) {
 	const lookup = lookups.get(key) ?? { tries: 0, dueAt: 0 };
 	lookups.delete(key); // so that the least recently used one goes first
 	remember(lookups, key, lookup, maxLookups);
 	const isDue = lookup.tries < maxTries && performance.now() >= lookup.dueAt;
-	if (isDue && requests < maxRequests && relay.live) void fetchAccount(row, lookup);
+	if (isDue && requests < maxRequests && relay.live) void fetchAccount(lookup, ask);
 	return lookup.account;
 }
 
-/** @param {Row} row @param {Lookup} lookup */
-async function fetchAccount(row, lookup) {
+/** @param {Lookup} lookup @param {() => Promise<Account>} ask */
+async function fetchAccount(lookup, ask) {
 	requests++;
 	lookup.tries++;
 	lookup.dueAt = Infinity;
 	try {
-		const type = [`run.${row.last_run?.outcome}`, "message.agent.replied"];
-		const { events } = await sessionEvents(row, { filter: JSON.stringify({ type }), last: String(eventsRead) });
-		lookup.account = read(row, events);
+		lookup.account = await ask();
 	} catch {
 		lookup.account ??= { lack: "unread" };
 		lookup.dueAt = performance.now() + retryAfter * lookup.tries;
@@ -70,9 +97,11 @@ async function fetchAccount(row, lookup) {
 }
 
 /** @param {Row} row @param {AgentEvent[]} events @returns {Account} */
-function read({ last_run: run }, events) {
+function read(row, events) {
+	const run = row.last_run;
 	const end = events.find(({ epoch = 0, seq }) => epoch === (run?.epoch ?? 0) && seq === (run?.seq ?? 0));
 	if (!end) return { lack: "gone" };
+	if (end.type === "run.cancelled") return { by: teammateOf(row, end), reply: text(end.data?.reason) };
 	const said = events.findLast((event) => event.type === "message.agent.replied" && end.run && event.run === end.run);
 	const reply = end.type === "run.failed" ? capital(causeOf(end)) : replyOf(end) || (said && replyOf(said));
 	if (reply) return { reply };

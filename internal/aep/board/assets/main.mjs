@@ -4,6 +4,7 @@ import { takeToken } from "./address.mjs";
 import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
 import { readCredential } from "./credential.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
+import { forgetPause } from "./lastrun.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
 import { renewNotify } from "./notify.mjs";
 import { drawPage, markLost, navigate, outdatedText } from "./page.mjs";
@@ -42,12 +43,14 @@ function received(message) {
 			succeeded();
 			renewNotify();
 			renewTotals();
+			forgetPause();
 			return repaint();
 		case "row": {
 			const row = /** @type {Row & {type: string}} */ (message);
 			const before = rows.get(placeKey(row));
 			const isUrgent = row.open_questions !== before?.open_questions || row.conflicts?.length !== before?.conflicts?.length;
 			if (JSON.stringify(row.usage) !== JSON.stringify(before?.usage)) noteUsage();
+			if (!row.paused && before?.paused) forgetPause(row);
 			putRow(row);
 			return repaint(isUrgent ? questionDelay : rowDelay);
 		}

@@ -5,7 +5,7 @@ import { inConflict } from "./consent.mjs";
 import { chosen, describeEnding } from "./ending.mjs";
 import { takesCommand } from "./prompt.mjs";
 import { endingOf } from "./questions.mjs";
-import { isForOthers, relay } from "./rows.mjs";
+import { codingTools, isForOthers, relay } from "./rows.mjs";
 
 /** @import {Ending, Question} from "./questions.mjs" */
 /** @typedef {{tone: "good" | "warn" | "pending" | "plain", text: string}} Outcome */
@@ -20,6 +20,16 @@ function winner({ attempts }, ending) {
 	// Not every agent names the command as the cause.
 	const namesAnother = answered?.cause && answered.cause !== answered.subject;
 	return namesAnother ? undefined : attempts.find(({ state }) => state === "accepted");
+}
+
+/**
+ * Reports whether an ending that names no answer of this page proves that none was applied.
+ * The adapter records an answer before it applies it, which other agents need not do (R2873).
+ * @param {Ending} ending @param {string} agent
+ */
+export function provesUnapplied(ending, agent) {
+	if (codingTools.has(agent)) return Object.keys(ending).length > 0;
+	return !!ending["attention.timeout"] && !ending["attention.answered"];
 }
 
 /** @param {Question} question @returns {Outcome} */
@@ -37,9 +47,10 @@ function closed(question) {
 	if (mine && !resolved && !ending["attention.timeout"]) return accepted;
 	const mayAnswer = relay.mayControl && !isForOthers(question.row);
 	if (isAnswered && !mine && mayAnswer) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
-	if (question.attempts.some(isInDoubt)) return { tone: "warn", text: `Your answer may have been applied. ${words}` };
+	const isUnapplied = !mine && provesUnapplied(ending, question.event.agent);
+	if (question.attempts.some(isInDoubt) && !isUnapplied) return { tone: "warn", text: `Your answer may have been applied. ${words}` };
 	if (!question.attempts.length) return { tone: "plain", text: words };
-	return { tone: "warn", text: resolved || ending["attention.timeout"] ? `Closed before your answer was used. ${words}` : `${words} The agent has not said how it ended.` };
+	return { tone: "warn", text: resolved || ending["attention.timeout"] ? `Your answer was not applied. ${words}` : `${words} The agent has not said how it ended.` };
 }
 
 /** @type {Outcome} */
@@ -52,12 +63,13 @@ const mayBeUnclaimed = "If it still runs, it may have reconnected without claimi
 function obstacle(question) {
 	const { event, row, stale } = question;
 	if (stale && row.heard) return "The question has expired, and its agent is not connected.";
-	if (stale) return `The agent is no longer heard from, so probably nobody waits for this answer. ${mayBeUnclaimed}`;
+	const machine = row.host || "The agent’s machine";
+	if (stale) return `${machine} is offline. Its agent may still wait for this answer. ${mayBeUnclaimed}`;
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
 	if (!event.data && !inConflict(question)) return "The question cannot be shown here. Answer in the agent’s terminal.";
-	if (!row.connected) return `The agent is not connected, so it cannot take an answer. ${mayBeUnclaimed}`;
+	if (!row.connected) return `${machine} seems to be offline, so its agent cannot take an answer. ${mayBeUnclaimed}`;
 	return row.commands && !row.commands.includes(respond) ? "This agent takes no answers from here." : "";
 }
 

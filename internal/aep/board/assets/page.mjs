@@ -5,6 +5,7 @@ import { isIntercepted } from "./api.mjs";
 import { showUsage } from "./chart.mjs";
 import { ownAddress } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
+import { isEarlierOpen } from "./earlier.mjs";
 import { showFleet } from "./fleet.mjs";
 import { noteEnd } from "./following.mjs";
 import { clock } from "./format.mjs";
@@ -13,12 +14,13 @@ import { showInbox } from "./inbox.mjs";
 import { showNotify } from "./notify.mjs";
 import { paintNow } from "./paint.mjs";
 import { questions, syncQuestions } from "./questions.mjs";
-import { awaitedHere, relay, rows } from "./rows.mjs";
+import { awaitedHere, codingTools, isForOthers, relay, rows } from "./rows.mjs";
 import { guardingRuns } from "./runguard.mjs";
 import { showRuns } from "./runs.mjs";
 import { fateOf, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
 import { listed } from "./twins.mjs";
+import { showUnapplied } from "./unconfirmed.mjs";
 import { count, number } from "./words.mjs";
 
 /** @type {Record<string, string[]>} the sections of each view */
@@ -50,7 +52,7 @@ function currentView() {
 	if (!find("#sign-in").hidden) return "sign-in";
 	if (!relay.loaded) return "loading";
 	if (past) return "session";
-	return rows.size + questions.size > 0 ? "fleet" : "empty";
+	return rows.size + questions.size > 0 || isEarlierOpen ? "fleet" : "empty";
 }
 
 export function drawPage() {
@@ -71,6 +73,7 @@ export function drawPage() {
 		const linked = showInbox(place);
 		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
 		if (view === "fleet") showRuns();
+		showUnapplied();
 		showNoQuestions();
 		if (view === "fleet") showFleet();
 		const hasUsage = showUsage(view === "fleet" || view === "empty");
@@ -93,6 +96,9 @@ function showStatus(view) {
 	document.body.dataset.connection = connection;
 	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt || relay.outdated ? `${words[connection]} · ` : ""}Sluice`;
 	setText(find("#status"), view === "sign-in" ? "" : words[connection]);
+	find("#account").hidden = view === "sign-in" || !relay.loaded || relay.open;
+	setText(find("#account span"), relay.name ? "Signed in as " : "Signed in with a ");
+	setText(find("#account bdi"), relay.name || "plain token");
 	const trouble = lostAt ? `${lostBecause || what} Reconnecting…` : relay.outdated && outdatedText(relay.outdated);
 	setText(find("#lost"), isIntercepted ? interceptedText : trouble);
 	find("#reload").hidden = !isIntercepted;
@@ -101,10 +107,20 @@ function showStatus(view) {
 	find("#to-inbox").classList.toggle("waiting", open > 0);
 }
 
+/** Says which machines went offline while an agent worked or asked there, if any (R2872). */
+function offlineText() {
+	const cutOff = [...rows.values()].filter((row) => !row.heard && !isForOthers(row) && (row.stale_questions || (row.run && codingTools.has(row.agent))));
+	const hosts = [...new Set(cutOff.map(({ host }) => host || "A machine"))];
+	if (hosts.length === 0) return "";
+	return `${hosts.length > 1 ? `${count(hosts.length, "machine")} are` : `${hosts[0]} is`} offline. An agent may be waiting there.`;
+}
+
 /** Writes what stands in place of questions. A run that has ended waits for a person too. */
 function showNoQuestions() {
 	const open = awaitedHere([...rows.values()]);
-	const none = find("#runs").hidden ? "Nobody is waiting for you." : "No open questions.";
+	const offline = offlineText();
+	const none = offline || (find("#runs").hidden ? "Nobody is waiting for you." : "No open questions.");
+	find("#inbox-clear").classList.toggle("offline", offline !== "");
 	const clear = open ? `${count(open, "question")} in the inbox.` : none;
 	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");
 }

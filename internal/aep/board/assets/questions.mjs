@@ -6,8 +6,8 @@ import { noteEffect } from "./commands.mjs";
 import { differ, headingOf } from "./consent.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
-import { ceiling, hasNamesake, isForOthers, rows } from "./rows.mjs";
-import { eventKey, keyOf, placeKey, remember } from "./wire.mjs";
+import { ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
+import { eventKey, keyOf, placeKey, remember, text } from "./wire.mjs";
 import { count } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
@@ -36,6 +36,7 @@ export const endingTypes = ["attention.answered", "attention.resolved", "attenti
 const maxEndings = 2000;
 const maxPromptLength = 65_536;
 const endingWithin = 1500;
+const expiresSoon = 600_000;
 
 /** @type {Map<string, Question>} */
 export const questions = new Map();
@@ -46,6 +47,12 @@ const keys = new WeakMap();
 
 /** @param {Question} question @returns {Ending} */
 export const endingOf = ({ ending, event }) => ending ?? endings.get(keyOf(event.session, event.id)) ?? {};
+
+/** Returns when a question expires if that is soon or past, and otherwise Infinity (R2869). @param {Question} question */
+export function deadlineOf({ event }) {
+	const deadline = Date.parse(text(event.data?.expires_at));
+	return deadline - now() < expiresSoon ? deadline : Infinity;
+}
 
 /** Takes any event, and keeps it if it ends a question. @param {AgentEvent} event */
 export function noteEnding(event) {

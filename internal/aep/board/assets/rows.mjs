@@ -18,8 +18,8 @@ let clockOffset = 0;
 /** @type {string[] | undefined} the owners whom the token answers for, if its fleet has owners */
 let answersFor;
 
-/** What this page knows of its relay. outdated is its reason why the rows may be old; then it is not live. */
-export const relay = { loaded: false, live: false, outdated: "", open: false, mayControl: false, readsAllFleets: false };
+/** What this page knows of its relay. outdated is its reason why the rows may be old; then it is not live. name is the token's. */
+export const relay = { loaded: false, live: false, outdated: "", name: "", open: false, mayControl: false, readsAllFleets: false };
 
 /** Returns the relay's time, because a device's clock may be wrong. */
 export const now = () => Date.now() + clockOffset;
@@ -30,6 +30,7 @@ export function beginSnapshot(snapshot) {
 	arrivingOutdated = snapshot.outdated ?? "";
 	arrivingCeiling = snapshot.ceiling;
 	clockOffset = Date.parse(snapshot.now) - Date.now() || 0;
+	relay.name = snapshot.name ?? "";
 	relay.open = snapshot.open === true;
 	relay.mayControl = snapshot.may?.includes("control") ?? false;
 	answersFor = snapshot.answers_for;
@@ -69,6 +70,9 @@ export function isForOthers(row) {
 	const owner = row?.owner;
 	return relay.mayControl && !!owner && !!answersFor && !answersFor.some((pattern) => covers(pattern, owner));
 }
+
+/** Reports whether a session is that of the person who is signed in. @param {Row} row */
+export const isMine = (row) => relay.name !== "" && (row.owner ?? row.person) === relay.name;
 
 /** Returns how many questions wait for this token's holder. @param {(Row | undefined)[]} sessions */
 export const awaitedHere = (sessions) => sessions.reduce((sum, row) => sum + (isForOthers(row) ? 0 : awaited(row)), 0);

@@ -1,16 +1,17 @@
 // The finished and failed runs below the questions (R2160), each with its reply or
-// its cause, and a box for the next instruction.
+// its cause, and a box for the next instruction. Those that a teammate has stopped
+// or paused are among them (R2870).
 
 import { addressOf } from "./address.mjs";
 import { clear, isCleared } from "./cleared.mjs";
 import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { visible } from "./format.mjs";
-import { accountOf, hasFailed, lastRun, runKey } from "./lastrun.mjs";
+import { accountOf, hasFailed, lastRun, pauseKey, pauseOf, runKey } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
 import { showReply } from "./reply.mjs";
-import { codingTools, isForOthers, relay } from "./rows.mjs";
+import { codingTools, isForOthers, isMine, relay } from "./rows.mjs";
 import { isAiming } from "./runguard.mjs";
 import { progressOf, sayType } from "./steer.mjs";
 import { listed } from "./twins.mjs";
@@ -26,7 +27,7 @@ import { age, capital, fleetName, joined, number, ownerOf, reasonWords } from ".
  * @property {string} key
  * @property {Row} row its session when the run had ended
  * @property {Account} account
- * @property {Command[]} attempts this page's latest instructions
+ * @property {Command[]} attempts this page's latest commands
  * @property {Account} [drawn]
  * @property {Command} [restored] the refused instruction that is back in the box
  */
@@ -50,17 +51,49 @@ function needsPerson(row) {
 /** @param {Row} row */
 const endedAt = (row) => Date.parse(row.last_run?.time ?? "") || 0;
 
-/** Returns the rows whose last runs belong in the inbox: the reader's own first, then the newest. */
+/** Reports whether the user's session is paused or stopped. Only its events say by whom. @param {Row} row */
+function isInterrupted(row) {
+	if (isForOthers(row)) return false;
+	return row.paused || (lastRun(row)?.outcome === "cancelled" && !row.parent && !isCleared(runKey(row)));
+}
+
+/** @param {Row} row */
+const isHeld = (row) => !!row.paused && !isForOthers(row);
+
+/** @param {Row} row */
+const entryKey = (row) => (isHeld(row) ? pauseKey(row) : runKey(row));
+
+/** @param {Row} row */
+const storyOf = (row) => (isHeld(row) ? pauseOf(row) : accountOf(row));
+
+/** @param {Row} row */
+function outcomeOf(row) {
+	if (isHeld(row)) return "Paused";
+	if (hasFailed(row)) return "Failed";
+	return lastRun(row)?.outcome === "cancelled" ? "Stopped" : "Finished";
+}
+
+/** Puts the user's own first. Among those, a day's good news must not bury the night's bad news. @param {Row} row */
+function rank(row) {
+	const whose = isMine(row) ? 0 : 1 + Number(isForOthers(row));
+	const what = isHeld(row) ? 0 : 1 + Number(outcomeOf(row) === "Finished");
+	return 3 * whose + what;
+}
+
+/** Returns the rows that belong in the inbox, in order. */
 function candidates() {
-	return [...listed().values()].filter(needsPerson).sort((a, b) => Number(isForOthers(a)) - Number(isForOthers(b)) || endedAt(b) - endedAt(a));
+	const all = [...listed().values()].filter((row) => needsPerson(row) || isInterrupted(row)).sort((a, b) => rank(a) - rank(b) || endedAt(b) - endedAt(a));
+	const byTeammates = all.filter(isInterrupted).slice(0, maxRuns).filter((row) => storyOf(row)?.by);
+	// A pause that is the user's own leaves the run before it in the inbox.
+	return all.filter((row) => byTeammates.includes(row) || needsPerson(row)).map((row) => (byTeammates.includes(row) ? row : { ...row, paused: false }));
 }
 
 /** A run appears only with its account, so that its card does not grow. One with a draft stays. @param {Row[]} newest */
 function arrange(newest) {
 	const earlier = new Map(shown.map((run) => [run.key, run]));
 	const ready = newest.flatMap((row) => {
-		const account = accountOf(row);
-		return account ? [{ key: runKey(row), row, account }] : [];
+		const account = storyOf(row);
+		return account ? [{ key: entryKey(row), row, account }] : [];
 	});
 	const drafts = children(list).filter((card) => boxOf(card).value);
 	if (isAiming() || drafts.some((card) => card.contains(document.activeElement))) return;
@@ -78,7 +111,7 @@ export function showRuns() {
 	arrange(all.slice(0, maxRuns));
 	renderList(list, "run", shown, (run) => run.key, (card, run) => showRun(card, run, sessions.get(placeKey(run.row))));
 	find("#runs").hidden = shown.length === 0;
-	setText(find("#runs-count"), all.length > maxRuns ? `newest ${maxRuns} of ${number(all.length)}` : "");
+	setText(find("#runs-count"), all.length > maxRuns ? `${maxRuns} of ${number(all.length)}` : "");
 	if (hadFocus && !list.contains(document.activeElement)) find(shown.length ? "#runs-title" : "#inbox-title").focus({ preventScroll: true });
 }
 
@@ -95,12 +128,15 @@ function lackOf({ row, account: { lack } }) {
 function showRun(card, run, current) {
 	const { row, account } = run;
 	const name = nameOf(current ?? row);
-	const outcome = hasFailed(row) ? "Failed" : "Finished";
-	const ago = age(row.last_run?.time ?? "");
+	const outcome = outcomeOf(row);
+	const ago = age(account.time ?? row.last_run?.time ?? "");
 	if (run.drawn !== account) {
 		run.drawn = account;
 		card.dataset.run = row.session;
-		card.classList.toggle("failed", hasFailed(row));
+		card.classList.toggle("failed", outcome === "Failed");
+		card.classList.toggle("interrupted", !!account.by);
+		setText(find(".by", card), account.by ? `${outcome} ${account.by}.` : "");
+		find(".clear", card).hidden = isHeld(row);
 		find("h4 a", card).setAttribute("href", addressOf(row));
 		showReply(find(".said", card), account.reply ?? "");
 		setText(find(".lack", card), lackOf(run));
@@ -113,7 +149,18 @@ function showRun(card, run, current) {
 	setText(find(".how-ended", card), outcome);
 	setText(find("time", card), ago && `${ago} ago`);
 	setText(find(".who", card), joined(row.project, fleetName(row.fleet), ownerOf(row)));
-	showBox(card, run, sayType(current));
+	showBox(card, run, isHeld(row) ? undefined : sayType(current));
+	const resume = /** @type {HTMLButtonElement} */ (find(".resume", card));
+	resume.hidden = !isHeld(row) || !relay.mayControl || !current?.commands?.includes("control.resume");
+	resume.disabled = !relay.live || !current?.paused;
+	resume.onclick = () => command(run, "control.resume");
+}
+
+/** @param {Run} run @param {string} type @param {object} [fields] */
+function command(run, type, fields) {
+	const next = newCommand(type, { session: run.row.session, ...fields });
+	run.attempts = [...run.attempts, next].slice(-maxAttempts);
+	sendCommand(next);
 }
 
 /** @param {HTMLElement} card @param {Run} run @param {string | undefined} say the command's type, if it is allowed */
@@ -131,10 +178,8 @@ function showBox(card, run, say) {
 	form.onsubmit = (event) => {
 		event.preventDefault();
 		if (!say || !box.value.trim()) return;
-		const command = newCommand(say, { session: run.row.session, capture: "redacted", data: { text: box.value } });
-		run.attempts = [...run.attempts, command].slice(-maxAttempts);
+		command(run, say, { capture: "redacted", data: { text: box.value } });
 		box.value = "";
-		sendCommand(command);
 	};
 }
 
@@ -145,8 +190,8 @@ function clearRuns(keys) {
 	paintNow();
 }
 
-// It clears the earlier runs too, but none that is still to appear.
+// It clears the earlier runs too, but none that is still to appear, and no pause.
 find("#runs-clear").onclick = () => {
-	const earlier = candidates().slice(maxRuns).map(runKey);
-	clearRuns([...shown.map((run) => run.key), ...earlier].reverse());
+	const earlier = candidates().slice(maxRuns);
+	clearRuns([...shown.map((run) => run.row), ...earlier].filter((row) => !isHeld(row)).map(runKey).reverse());
 };

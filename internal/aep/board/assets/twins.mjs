@@ -12,10 +12,10 @@ const maxPart = 2 ** 32 - 1;
 /**
  * Returns a row's twin, and which part of it the row is: an ended session goes on as ID.2.
  * This repeats the relay's rule, which is in Go's package pairing (R2650).
- * @param {Row} row @returns {[Row | undefined, number]}
+ * @param {Row} row @param {Map<string, Row>} all @returns {[Row | undefined, number]}
  */
-function twinOf({ session, fleet }) {
-	const find = (/** @type {string} */ id) => rows.get(placeKey({ session: id + reportedSuffix, fleet }));
+function twinOf({ session, fleet }, all) {
+	const find = (/** @type {string} */ id) => all.get(placeKey({ session: id + reportedSuffix, fleet }));
 	const exact = find(session);
 	const [, id, number] = /^(.+)\.([1-9]\d*)$/s.exec(session) ?? [];
 	const part = Number(number);
@@ -34,16 +34,16 @@ function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
 }
 
 /** Returns the rows to show, by placeKey. @returns {Map<string, Row>} */
-export function listed() {
-	if (![...rows.values()].some((row) => onlyReports(row.session))) return rows;
+export function listed(all = rows) {
+	if (![...all.values()].some((row) => onlyReports(row.session))) return all;
 	/** @type {Map<Row, {row: Row, part: number}[]>} */
 	const byTwin = new Map();
-	for (const row of rows.values()) {
-		const [twin, part] = twinOf(row);
+	for (const row of all.values()) {
+		const [twin, part] = twinOf(row, all);
 		if (!twin || onlyReports(row.session) || (twin.owner && twin.owner !== row.owner)) continue;
 		byTwin.set(twin, [...byTwin.get(twin) ?? [], { row, part }]);
 	}
-	const shown = new Map(rows);
+	const shown = new Map(all);
 	for (const [twin, found] of byTwin) {
 		const parts = found.sort((a, b) => b.part - a.part).map(({ row }) => row);
 		shown.delete(placeKey(twin));

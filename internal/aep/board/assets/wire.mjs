@@ -83,7 +83,7 @@
  * @property {{day: string, reason: string}[]} [approximate]
  */
 
-/** @typedef {{type: string, now: string, may?: string[], answers_for?: string[], ceiling?: string, open?: boolean, outdated?: string}} Snapshot */
+/** @typedef {{type: string, now: string, name?: string, may?: string[], answers_for?: string[], ceiling?: string, open?: boolean, outdated?: string}} Snapshot */
 /** @typedef {{type: string, reason: string, detail?: string}} Closing */
 /** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */
 

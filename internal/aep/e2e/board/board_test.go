@@ -106,6 +106,10 @@ func TestBoard(t *testing.T) {
 	run("earlierCopiesMayHaveArrived", access)
 	run("questionForOthersSaysSo", access) // R2545
 	run("sessionsHaveOwners", testrelay.Access(t, team))
+	run("mineComeFirst", testrelay.Access(t, team))                // R2865, R2866, R2867, R2868, R2869
+	run("teammatesInterrupt", testrelay.Access(t, team))           // R2870
+	run("earlierSessionsAreFound", access, "SLUICE_HISTORY=64MiB") // R2871
+	run("aLaptopSleeps", access)                                   // R2872, R2873
 	run("sessionIsSteered", access)
 	run("runsEndInTheInbox", access)
 	run("proxyIsNotTheRelay", access)

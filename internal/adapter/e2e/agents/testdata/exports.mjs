@@ -13,7 +13,7 @@ const row = (agent) => page.locator('[data-project="shop"] [data-session]', { ha
 page.setDefaultTimeout(30_000);
 try {
 	await page.goto(board);
-	await page.locator("#tokens", { hasText: tokens }).waitFor();
+	await page.locator("#usage-month", { hasText: tokens }).waitFor();
 	await row("claude-code").getByText(cost).waitFor();
 	for (const [agent, tool] of Object.entries({ "claude-code": "Bash", codex: "exec_command" })) {
 		await row(agent).getByRole("link").click();

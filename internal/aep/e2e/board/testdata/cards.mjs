@@ -43,6 +43,7 @@ export async function cardsShowWhatIsAsked() {
 	await page.setViewportSize({ width: 390, height: 844 });
 	page.on("dialog", (dialog) => assert.fail(`a script ran: ${dialog.message()}`));
 
+	await press(button(card(page, plan), "Show the whole plan"));
 	const document = card(page, plan).locator(".plan");
 	await awaitText(document, "legacy_orders");
 	assert.deepEqual(await document.getByRole("heading").allInnerTexts(), [`Split billing ${script}`, "Risks"]);

@@ -24,9 +24,9 @@ export async function twoHundredAgents() {
 	const box = await card(page, question).boundingBox();
 	assert(box && box.y + box.height <= 800);
 	assert.equal(await page.locator("[data-question]").count(), 1);
-	await awaitText(page, /\$36\.00/);
-	await awaitText(page.locator("[data-project=search]"), /\$20\.00/);
-	assert.equal(await page.locator("[data-project]").first().getAttribute("data-project"), "search");
+	await awaitText(page.locator("#usage"), /\$36\.00/);
+	await awaitText(page.locator("#chart-legend li", { hasText: "search" }), /\$20\.00/);
+	assert.equal(await page.locator("[data-session]").first().getAttribute("data-session"), "s136");
 	await checkAccessible(page);
 
 	await type(page.getByLabel("Search"), "person199");

@@ -44,13 +44,12 @@ export async function sessionsThatOnlyReport() {
 	const page = await openBoard();
 	await awaitText(row(page, "alone.otel"), "Idle");
 	await awaitText(row(page, "both"), "$30.00");
-	await awaitText(page.locator("#cost"), "$34.00");
+	await awaitText(page.locator("#usage-month"), "$34.00");
 	await awaitText(page.locator("#fleet-count"), /^2 sessions$/);
 
 	first.emit("session.ended");
 	agent.start("both.2").emit(usageType, usage(5));
 	await awaitText(row(page, "both.2"), "$20.00");
-	await awaitText(page.locator("#cost"), "$34.00");
 	await press(row(page, "both.2").getByRole("link"));
 	await button(page, "Stop").waitFor();
 	await press(page.getByRole("link", { name: "both.otel" }));

@@ -98,7 +98,7 @@ export async function runsEndInTheInbox() {
 	// The end of a long paragraph is shown with the short list that follows it.
 	const long = "It went well. ".repeat(40);
 	for (let i = 0; i < 25; i++) agent.start(`s${i}`).emit("run.finished", { summary: `${long}Reply ${i}\n- Yes\n- No` }, { time: new Date(Date.now() + 1000 * (i + 1)) });
-	await awaitText(page, "newest 20 of 26");
+	await awaitText(page, "20 of 26");
 	await awaitText(page, "Reply 5");
 	await awaitEntries(page, 20);
 	const wall = await openBoard("token=secret-wall");

@@ -45,7 +45,9 @@ export async function answersAreBound() {
 	// The inbox binds its answers too, also to a text that no row has room for.
 	await page.evaluate(() => (location.hash = ""));
 	const long = `echo ${"x".repeat(20_000)}`;
-	await press(button(card(page, session.ask(permission(long))), "Deny"));
+	const large = card(page, session.ask(permission(long)));
+	await press(button(large, "Show the whole question"));
+	await press(button(large, "Deny"));
 	const denied = await agent.nextCommand();
 	assert.deepEqual([denied.capture, denied.data.sluicedigests], ["redacted", digests(long)]);
 

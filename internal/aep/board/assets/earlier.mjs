@@ -1,0 +1,98 @@
+// The sessions that no longer have a row, by day (R2871). They are read from the
+// relay's history, a page at a time, until enough of them match the search.
+
+import { sessionPage } from "./api.mjs";
+import { find, setText } from "./dom.mjs";
+import { paintNow, repaint } from "./paint.mjs";
+import { relay, rows } from "./rows.mjs";
+import { listed } from "./twins.mjs";
+import { placeKey } from "./wire.mjs";
+import { number } from "./words.mjs";
+
+/** @import {Row} from "./wire.mjs" */
+
+/**
+ * @typedef {object} Reading
+ * @property {Map<string, Row>} found by placeKey, the latest first
+ * @property {string} [next] names the next page: empty for the first, and missing after the last
+ * @property {number} wanted how many sessions to show
+ * @property {boolean} [isLoading]
+ * @property {boolean} [incomplete]
+ * @property {string} [error]
+ */
+
+const step = 50;
+const maxSessions = 5000;
+const dayFormat = new Intl.DateTimeFormat("en", { weekday: "long", month: "short", day: "numeric", year: "numeric" });
+
+/** Whether the user has asked for the list. A search shows it too. */
+export let isEarlierOpen = false;
+/** @type {Reading | undefined} It is dropped with the list, so that the next one is up to date. */
+let reading;
+
+/** @param {Reading} into */
+async function readOn(into) {
+	into.isLoading = true;
+	try {
+		const { sessions, next, incomplete } = await sessionPage(into.next ?? "");
+		for (const { last_event: last, ...row } of sessions) {
+			if (!rows.has(placeKey(row))) into.found.set(placeKey(row), { ...row, since: row.since ?? last?.time ?? "", questions: undefined });
+		}
+		into.next = next;
+		into.incomplete ||= incomplete;
+	} catch (error) {
+		into.error = error instanceof Error ? error.message : String(error);
+	}
+	into.isLoading = false;
+	repaint();
+}
+
+/** @param {Reading} of @param {number} matches */
+function noteOf({ found, next, wanted, error, incomplete }, matches) {
+	if (error) return `The earlier sessions could not be read: ${error}.`;
+	if (matches > wanted) return "";
+	if (found.size >= maxSessions) return `The board reads only the latest ${number(maxSessions)}. For more, run sluice sessions --since.`;
+	if (next !== undefined) return "Loading…";
+	if (incomplete) return "The relay no longer holds all earlier sessions.";
+	if (matches) return "";
+	return found.size ? "No earlier session matches." : "The relay holds no earlier sessions.";
+}
+
+/** Draws all but the sessions, and returns those under the names of their days. @param {(row: Row) => boolean} matches @param {boolean} isSearching */
+export function earlierDays(matches, isSearching) {
+	const isShown = isEarlierOpen || isSearching;
+	/** @type {Map<string, Row[]>} */
+	const days = new Map();
+	find("#past").hidden = !isShown;
+	find("#past-toggle").hidden = isSearching;
+	setText(find("#past-toggle"), isEarlierOpen ? "Hide earlier sessions" : "Show earlier sessions");
+	reading = isShown ? reading ?? { found: new Map(), next: "", wanted: step } : undefined;
+	if (!reading) return days;
+
+	const found = [...listed(reading.found)].filter(([key, row]) => !rows.has(key) && matches(row)).map(([, row]) => row);
+	const mayRead = relay.live && !reading.isLoading && !reading.error && reading.next !== undefined && reading.found.size < maxSessions;
+	if (mayRead && found.length <= reading.wanted) void readOn(reading);
+	setText(find("#past-note"), noteOf(reading, found.length));
+	find("#past-more").hidden = !reading.error && found.length <= reading.wanted;
+	setText(find("#past-more"), reading.error ? "Try again" : "Show more");
+	for (const row of found.slice(0, reading.wanted)) {
+		const time = Date.parse(row.since);
+		const day = time ? dayFormat.format(time) : "Unknown day";
+		days.set(day, [...days.get(day) ?? [], row]);
+	}
+	return days;
+}
+
+function toggle() {
+	isEarlierOpen = !isEarlierOpen;
+	paintNow();
+	if (isEarlierOpen) find("#past-title").focus();
+}
+find("#past-toggle").onclick = toggle;
+find("#empty-past").onclick = toggle;
+find("#past-more").onclick = () => {
+	if (!reading) return;
+	reading.wanted += step;
+	reading.error = "";
+	repaint();
+};
