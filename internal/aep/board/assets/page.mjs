@@ -64,7 +64,7 @@ export function drawPage() {
 	const followEnd = noteEnd();
 	guardingRuns(() => steadily(() => {
 		document.body.dataset.view = view;
-		document.body.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
+		document.documentElement.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
 		showStatus(view);
 		for (const id of sections) find(`#${id}`).hidden = !views[view].includes(id);
 		find("#open-relay").hidden = !relay.open || view === "sign-in";
