@@ -66,7 +66,10 @@ func readMessages(r request) conversation {
 func writeMessages(r reply) {
 	blocks, stop := []object{{"type": "text", "text": r.Text}}, "end_turn"
 	if len(r.Calls) > 0 {
-		blocks, stop = nil, "tool_use"
+		stop = "tool_use"
+	}
+	if r.isSilent() {
+		blocks = nil
 	}
 	for _, c := range r.Calls {
 		blocks = append(blocks, object{"type": "tool_use", "id": r.id("toolu"), "name": c.Name, "input": c.Input})
@@ -85,7 +88,7 @@ func writeMessages(r reply) {
 	r.event("message_start", object{"message": whole})
 	for i, block := range blocks {
 		delta := object{"type": "text_delta", "text": r.Text}
-		if len(r.Calls) > 0 {
+		if block["type"] == "tool_use" {
 			delta = object{"type": "input_json_delta", "partial_json": encode(block["input"])}
 			block["input"] = object{}
 		} else {
@@ -111,6 +114,10 @@ func readResponses(r request) conversation {
 func writeResponses(r reply) {
 	id := r.id("resp")
 	r.event("response.created", object{"response": object{"id": id}})
+	if !r.isSilent() {
+		content := []object{{"type": "output_text", "text": r.Text}}
+		r.event("response.output_item.done", object{"item": object{"type": "message", "id": r.id("msg"), "role": "assistant", "content": content}})
+	}
 	for _, c := range r.Calls {
 		item := object{"call_id": r.id("call"), "name": c.Name}
 		if freeForm, ok := c.Input.(string); ok {
@@ -122,10 +129,6 @@ func writeResponses(r reply) {
 			item["namespace"] = c.Namespace
 		}
 		r.event("response.output_item.done", object{"item": item})
-	}
-	if len(r.Calls) == 0 {
-		content := []object{{"type": "output_text", "text": r.Text}}
-		r.event("response.output_item.done", object{"item": object{"type": "message", "id": r.id("msg"), "role": "assistant", "content": content}})
 	}
 	u := r.spend(false)
 	usage := object{
@@ -174,8 +177,8 @@ func writeGemini(r reply) {
 	for _, c := range r.Calls {
 		parts = append(parts, object{"functionCall": object{"name": c.Name, "args": c.Input}})
 	}
-	if parts == nil {
-		parts = []object{{"text": r.Text}}
+	if !r.isSilent() {
+		parts = append([]object{{"text": r.Text}}, parts...)
 	}
 	u := r.spend(false)
 	whole := object{

@@ -135,6 +135,9 @@ type reply struct {
 	stream bool
 }
 
+// isSilent reports whether the reply has calls and no text.
+func (r reply) isSilent() bool { return len(r.Calls) > 0 && r.Text == "" }
+
 func (r reply) id(prefix string) string { return fmt.Sprintf("%s_%06d", prefix, r.ids.Add(1)) }
 
 func (r reply) json(status int, body object) {

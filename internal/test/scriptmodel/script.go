@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-// Step is one turn of the model: an error, tool calls or a final answer.
+// Step is one turn of the model: an error, a final answer, or tool calls, which
+// a Text may precede.
 type Step struct {
 	Status int // if not 0, the API fails with this status and the message Text
 	Calls  []Call
@@ -44,6 +45,12 @@ func Ask(command string) Step { return Step{Calls: []Call{{Command: command, Esc
 
 // Use calls a tool by its name.
 func Use(name string, input any) Step { return Step{Calls: []Call{{Name: name, Input: input}}} }
+
+// After returns the step with words before its calls.
+func (s Step) After(words string) Step {
+	s.Text = words
+	return s
+}
 
 // Fail is an API error that no agent retries.
 func Fail() Step { return Step{Status: 400} }
