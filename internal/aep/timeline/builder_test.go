@@ -249,6 +249,19 @@ func TestCallDeniedByUser(t *testing.T) {
 	f("deny", "tool.completed", StatusFinished)
 }
 
+// Covers R2133 and R2850.
+func TestCallDeniedInTheWindowAfterItsWait(t *testing.T) {
+	b := New("s")
+	b.Add([]byte(event("tool.requested", 0, 0, "")))
+	b.Add([]byte(event("attention.requested", 0, 1, `,"cause":"e0-0"`)))
+	b.Add([]byte(event("attention.requested", 0, 2, `,"cause":"e0-1"`)))
+	b.Add([]byte(event("attention.resolved", 0, 3, `,"subject":"e0-2","data":{"resolution":"dismissed"}`)))
+	b.Add([]byte(event("attention.answered", 0, 4, `,"subject":"e0-2","data":{"answer":{"option":"deny"},"via":"oob"}`)))
+	if got := b.Timeline().Children[0].Status; got != StatusDenied {
+		t.Errorf("the call is %q", got)
+	}
+}
+
 // Covers R1744.
 func TestTimelineHidesNobodyWhoActed(t *testing.T) {
 	b := New("s")

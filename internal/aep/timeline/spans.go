@@ -139,6 +139,9 @@ func (w *treeBuilder) question(i *item) {
 		case n == nil:
 			w.attention[i.id] = w.add(w.parent(i), KindAttention, i)
 			w.attention[i.id].call = w.tools[i.cause]
+			if first := w.attention[i.cause]; first != nil && i.cause != "" { // it is asked again
+				w.attention[i.id].call = first.call
+			}
 		case n.begun:
 			w.event(n, i)
 		default:
