@@ -69,6 +69,9 @@ func TestUpAsksOnceAndItsYesLapses(t *testing.T) {
 	if !strings.Contains(l.read(l.home+"/.claude/settings.json"), "asyncRewake") {
 		t.Error("Claude Code lacks the hooks for Say")
 	}
+	if !strings.Contains(l.read(l.home+"/.claude/settings.json"), " --words") {
+		t.Error("Claude Code lacks the hook for its messages")
+	}
 	up = l.attend("", "up")
 	up.await(upReady)
 	up.stop()

@@ -34,6 +34,9 @@ const (
 	// ReasonNotAsked is the AttrReason for an answer whose sender is not one of
 	// the people whom the question is for.
 	ReasonNotAsked = "not-asked"
+	// ReasonQuestionClosed is the AttrReason for an answer to a question that is not
+	// open, as after the agent's machine has slept.
+	ReasonQuestionClosed = "question-closed"
 )
 
 // DigestOf returns the SHA-256 of the RFC 8785 form of a question's data, in

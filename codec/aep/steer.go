@@ -49,3 +49,8 @@ func InstructOutcomes(commandType string) (delivered, dropped string, ok bool) {
 // TypeTitled is the type of an event that names its session, in data.title. The
 // title is content, and the latest counts.
 const TypeTitled = "x.sluice.session.titled"
+
+// TypeReplied is the type of an event with one whole message of an agent, as Markdown
+// in data.text. If the message belongs in front of a tool.requested that came first,
+// data.before has that event's ID.
+const TypeReplied = "x.sluice.message.replied"

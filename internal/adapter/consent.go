@@ -46,5 +46,8 @@ func (s Settings) InEffect() Settings {
 	return s
 }
 
+// SendsContent reports whether the capture level lets prompts and messages leave.
+func (s Settings) SendsContent() bool { return s.Capture == "redacted" || s.Capture == "full" }
+
 // contentByConsent reports whether only a yes lets content go to the relay.
 func (s Settings) contentByConsent() bool { return !s.CaptureGiven && s.Answers().Content == Yes }

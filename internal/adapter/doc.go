@@ -16,7 +16,7 @@
 // cancel, a pause or an instruction waits for its session.
 //
 // Four times a second the worker also looks at what no hook reports: Claude
-// Code's status file, the user's [Presence], and whether the tools still run.
+// Code's status file, the transcripts, the user's [Presence], and whether the tools still run.
 //
 // # Other local users
 //

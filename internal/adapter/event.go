@@ -41,7 +41,7 @@ func (s Settings) EventOf(d hooks.Draft, agent string, r *redact.Redactor, at ti
 		event.Capture = s.AttentionCapture
 	}
 	level, _ := aep.ParseLevel(event.Capture)
-	if d.Type == aep.TypeTitled && level < aep.LevelRedacted {
+	if (d.Type == aep.TypeTitled || d.Type == aep.TypeReplied) && level < aep.LevelRedacted {
 		return event, false // it has nothing but content
 	}
 	content := redact.Event{

@@ -17,7 +17,10 @@ import (
 const (
 	// outageChecks is for how many checks in a row without a connection a hook
 	// may keep a dialog from showing: enough for the relay to restart.
-	outageChecks = 15
+	outageChecks = 120
+	// wordsLag is how long a question is held back for the message before it. Claude
+	// Code starts both hooks at about the same time, and shows its dialog meanwhile.
+	wordsLag = 150 * time.Millisecond
 )
 
 // hold is a hook that waits for an answer.
@@ -31,6 +34,7 @@ type hold struct {
 	question string
 	dialog   hooks.Dialog
 	since    time.Time
+	wait     time.Duration // as published
 }
 
 // ask submits a hook that may be a question, and returns the reply for the tool.
@@ -42,6 +46,9 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 			return nil, nil
 		}
 		origin.Extra = codexExtra(payload)
+	}
+	if w.awaitsWords && !origin.Headless {
+		time.Sleep(wordsLag)
 	}
 	connected, answerable := w.probe(ctx)
 	if !answerable {
@@ -70,7 +77,7 @@ func codexExtra(payload []byte) hooks.Extra {
 func (w *worker) await(ctx context.Context, h *hold) []byte {
 	letGo := func() { w.apply(w.mapper.Timeout(h.question, time.Now())) }
 	unblock := func() {
-		if h.dialog != hooks.DialogDuring {
+		if h.dialog != hooks.DialogDuring && w.server.presence() != Away {
 			letGo()
 		}
 	}
@@ -86,7 +93,7 @@ func (w *worker) await(ctx context.Context, h *hold) []byte {
 			switch {
 			case !w.box.Status().Connected:
 				outage++
-				if outage == outageChecks {
+				if outage >= outageChecks {
 					w.post(unblock)
 				}
 			case outage > 0: // the relay is back, perhaps with other settings
@@ -172,6 +179,7 @@ func (w *worker) command(text []byte, sender string) {
 		return
 	}
 	w.watchStatus() // the question may just have been answered in the tool
+	w.endWaits()    // or have run out while the machine slept
 	now := time.Now()
 	result := w.mapper.Command(text, sender, now)
 	w.noteSteered() // before anybody learns that the command is accepted

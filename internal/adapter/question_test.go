@@ -151,6 +151,23 @@ func TestOutageEndsOnlyTheWaitsThatBlockADialog(t *testing.T) {
 	}
 }
 
+// R1450
+func TestQuestionWaitsForTheRelayWhileTheUserIsAway(t *testing.T) {
+	shorten(t, &outageCheck)
+	r := newRig(t).withRelay(testToken)
+	r.origin.Embedded = true
+	must(t, SavePresence(r.cfg.Dir, Away))
+	restart := r.start().interruptRelay()
+	reply := r.askOffline()
+	restart(testToken)
+	poll.Until(t, "the connection", func() bool { s := r.status().Tools[0]; return s.Connected && s.Pending == 0 })
+	r.send(`{"type":"subscribe","id":"old","filter":{"type":["attention.requested"]},"capture":"full","from":[{"session":"s1","epoch":0,"seq":0}]}`)
+	r.send(answer(r.awaitQuestion("— ls"), "allow"))
+	if got := <-reply; !strings.Contains(got, `"allow"`) {
+		t.Errorf("reply %q", got)
+	}
+}
+
 // R2061
 func TestWaitEndsIfTheRelayReturnsWithoutAToken(t *testing.T) {
 	shorten(t, &outageCheck)

@@ -55,7 +55,7 @@ func (s *server) presence() (p Presence) {
 // waits returns how long to hold a hook of the worker's tool.
 func (w *worker) waits(h *hold, p Presence) hooks.Waits {
 	waits := w.server.cfg.waits(h.mayWait, p)
-	if h.offline { // only a wait beside the dialog delays nobody
+	if h.offline && p != Away { // for a user who is there, only a wait beside the dialog delays nobody
 		waits = hooks.Waits{hooks.DialogDuring: waits[hooks.DialogDuring]}
 	}
 	if limit := hooks.Lookup(w.agent).MaxWait; limit > 0 {

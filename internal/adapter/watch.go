@@ -8,8 +8,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
-// watchesPerProcessCheck makes the check of processes run once a second.
-const watchesPerProcessCheck = 4
+const (
+	// watchesPerProcessCheck makes the check of processes run once a second.
+	watchesPerProcessCheck = 4
+	// sleepGap between two watches means that the machine has slept, and for so long
+	// that the relay may have given up on the connection.
+	sleepGap = 30 * time.Second
+)
 
 // watch finds out what no hook reports. It runs as a job every watchInterval.
 func (w *worker) watch() {
@@ -17,11 +22,25 @@ func (w *worker) watch() {
 	w.endReviews(time.Now())
 	w.watchDaemons()
 	w.endWaits()
+	if w.hasSlept(time.Now()) {
+		w.box.Reconnect("the machine has slept")
+	}
+	if len(w.jobs) == 0 { // otherwise a record could overtake its call's hook
+		w.apply(w.mapper.WatchTranscripts(time.Now()))
+	}
 	w.apply(w.mapper.FailStalledRuns(time.Now()))
 	if w.watchCount++; w.watchCount%watchesPerProcessCheck == 0 {
 		w.watchProcesses()
 		w.addUnnamedUsage()
 	}
+}
+
+// hasSlept reports whether the last call was more than sleepGap ago. It goes by the
+// wall clock, because the monotonic one stops during sleep.
+func (w *worker) hasSlept(now time.Time) bool {
+	last := w.watched
+	w.watched = now.Round(0)
+	return !last.IsZero() && w.watched.Sub(last) > sleepGap
 }
 
 func (w *worker) watchStatus() {
@@ -33,16 +52,19 @@ func (w *worker) watchStatus() {
 }
 
 // endWaits lets go of the hooks whose time is up. That time follows the user's
-// presence, so a hook may outlast the expires_at of its question.
+// presence, so a question may get another expires_at.
 func (w *worker) endWaits() {
 	if len(w.held) == 0 {
 		return
 	}
 	now, presence := time.Now(), w.server.presence()
 	for _, h := range w.held {
-		// The wall clock also counts the time for which the machine sleeps.
-		if now.Round(0).Sub(h.since) >= w.waits(h, presence)[h.dialog] {
+		switch wait := w.waits(h, presence)[h.dialog]; {
+		case now.Round(0).Sub(h.since) >= wait: // the wall clock also runs while the machine sleeps
 			w.apply(w.mapper.Timeout(h.question, now))
+		case wait != h.wait:
+			h.wait = wait
+			w.apply(w.mapper.ChangeWait(h.question, wait))
 		}
 	}
 }

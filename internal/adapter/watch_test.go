@@ -3,15 +3,19 @@
 package adapter
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 func TestWaits(t *testing.T) {
@@ -60,6 +64,59 @@ func TestHereLetsGoAndAwayHolds(t *testing.T) {
 		must(t, SavePresence(r.cfg.Dir, p))
 		if got := r.status().Presence; got != p {
 			t.Errorf("presence %q, want %q", got, p)
+		}
+	}
+}
+
+// R2852
+func TestAwayRepeatsAWaitingQuestionWithItsNewEnd(t *testing.T) {
+	r := newRig(t).withRelay(testToken)
+	r.cfg.QuestionTimeout, r.origin = Duration(5*time.Minute), hooks.Origin{Embedded: true}
+	first, reply := r.start().askAbout(t.Context(), "make")
+	var asked struct {
+		ID   string
+		Data json.RawMessage
+	}
+	must(t, json.Unmarshal([]byte(first), &asked))
+	must(t, SavePresence(r.cfg.Dir, Away))
+	repeat := r.expect("attention.requested", `"id":"`+asked.ID)
+	if aep.WordingOf([]byte(repeat)) != aep.WordingOf([]byte(first)) || strings.Contains(repeat, string(asked.Data)) {
+		t.Errorf("the question %s is repeated as %s", first, repeat)
+	}
+
+	digest, err := aep.DigestOf(asked.Data) // of a card that was drawn before the repeat
+	must(t, err)
+	command := relaytest.Command("control.attention.respond", "s1")
+	command.Subject, command.Capture = asked.ID, "redacted"
+	command.Data = `{"answer":{"option":"allow"},"sluicedigests":["` + digest + `"]}`
+	r.send(command.JSON())
+	r.expect("control.accepted", "")
+	if got := <-reply; !strings.Contains(got, `"allow"`) {
+		t.Errorf("reply %q", got)
+	}
+}
+
+// R2854: without watches, the adapter is as it is after sleep.
+func TestAnswerAfterTheWaitIsRejectedBeforeAnyWatch(t *testing.T) {
+	old := watchInterval
+	watchInterval = time.Hour
+	t.Cleanup(func() { watchInterval = old })
+	r := newRig(t).withRelay(testToken)
+	r.cfg.QuestionTimeout = Duration(time.Nanosecond)
+	question, reply := r.start().ask(t.Context())
+	r.send(answer(question, "allow"))
+	r.expectAskedAgain(question)
+	r.expect("control.rejected", `"sluicereason":"question-closed"`)
+	wantNoDecision(t, reply)
+}
+
+// R2854
+func TestSleepIsAGapBetweenWatches(t *testing.T) {
+	w, now := new(worker), time.Now()
+	for _, gap := range []time.Duration{0, time.Second, time.Hour, time.Second, -time.Hour} {
+		now = now.Add(gap)
+		if got := w.hasSlept(now); got != (gap == time.Hour) {
+			t.Errorf("after %v: slept = %v", gap, got)
 		}
 	}
 }

@@ -35,6 +35,8 @@ type worker struct {
 	done     chan struct{}
 	steering *steering
 
+	awaitsWords bool // see wordsLag
+
 	daemons daemons // names its fields' owners
 
 	// owned by run
@@ -43,6 +45,7 @@ type worker struct {
 	acks       Acks
 	dead       map[hooks.Process]bool // at the last check
 	watchCount int
+	watched    time.Time // by the wall clock
 	usageState usageState
 
 	// atomic
@@ -61,6 +64,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	options := hooks.Options{
 		NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner,
 		Titles: capture >= aep.LevelRedacted, Diffs: min(capture, attention) >= aep.LevelRedacted,
+		Words: capture >= aep.LevelRedacted, Tail: tailFile,
 		Preview: func(data map[string]any) map[string]any {
 			return s.redactor.Data(redact.Event{Type: "attention.requested", Data: data}, attention)
 		},
@@ -71,6 +75,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	if s.cfg.HooksEverywhere != nil {
 		options.HooksEverywhere = func() bool { return s.cfg.HooksEverywhere(tool.Name) }
 	}
+	w.awaitsWords = options.Words && tool.HasWordsHook()
 	w.mapper = hooks.NewMapper(tool, options)
 	source, host := Source(tool.Name)
 	w.box, err = outbox.Open(outbox.Config{
@@ -165,11 +170,12 @@ func (w *worker) submit(origin hooks.Origin, payload []byte, h *hold) error {
 }
 
 func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time, h *hold) {
-	var waits hooks.Waits
+	var waits, away hooks.Waits
 	if h != nil {
-		waits = w.waits(h, w.server.presence())
+		waits, away = w.waits(h, w.server.presence()), w.waits(h, Away)
 	}
 	w.mapper.SetWaits(waits)
+	w.mapper.SetAwayWaits(away)
 	w.endReviews(received) // or the hook that follows a review would cancel it
 	result, err := w.mapper.HookFrom(origin, payload, received)
 	if err != nil {
@@ -181,7 +187,9 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 	case result.Question == "":
 		h.reply <- nil
 	default:
-		h.question, h.dialog, h.since, w.held[result.Question] = result.Question, result.Dialog, received, h
+		h.question, h.dialog = result.Question, result.Dialog
+		h.since, h.wait = received, waits[h.dialog]
+		w.held[h.question] = h
 	}
 	w.applyAt(result, received)
 	if _, linked := w.daemons.links[origin.Daemon]; origin.Daemon != "" && !linked {

@@ -36,6 +36,8 @@ func (a *app) adapterHookCommand() *cli.Command {
 			Name: "may-wait", Usage: "the `TIME` after which the tool gives up on this hook; install sets it", HideDefault: true,
 		}, &cli.BoolFlag{
 			Name: "rewake", Usage: "wait for a text from \"sluice control say\", print it to standard error and exit with 2; install sets it",
+		}, &cli.BoolFlag{
+			Name: "words", Usage: "publish only the whole message that this hook brings a piece of; install sets it",
 		}},
 		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error { return report(err) },
 		Action:       func(ctx context.Context, cmd *cli.Command) error { return report(a.runAdapterHook(ctx, cmd)) },
@@ -58,6 +60,7 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	}
 	origin := adapter.FindOrigin(tool, a.Variable)
 	origin.MayWait, origin.Rewakes = cmd.Duration("may-wait"), cmd.Bool("rewake")
+	origin.Words = cmd.Bool("words")
 	dir, err := a.adapterDir(cmd)
 	if err != nil {
 		return err

@@ -212,6 +212,7 @@ func (a *app) planInstall(ctx context.Context, target *install.Target, dir strin
 	return target.Install(dir, install.Endpoint{
 		Command: []string{program, "adapter", "hook", target.Tool.Name, "--" + flagStateDir, dir},
 		Wait:    adapter.HookTimeout, AllowSay: s.InEffect().AllowSay, Version: target.Version(ctx, a.Variable("PATH")),
+		Words: s.InEffect().SendsContent(),
 	})
 }
 
@@ -264,6 +265,9 @@ func (a *app) saveAdapterSettings(ctx context.Context, dir string, old, s adapte
 	}
 	if old.InEffect().AllowSay != s.InEffect().AllowSay && !a.brief {
 		fmt.Fprintln(a.Stdout, "--allow-say also changes Claude Code's hooks. If you have them in another file, install them again.")
+	}
+	if old.HookKey == s.HookKey && old.InEffect().SendsContent() != s.InEffect().SendsContent() && !a.brief {
+		fmt.Fprintln(a.Stdout, "--capture also changes Claude Code's hooks. If you have them in another file, install them again.")
 	}
 	if err := a.restartAdapter(ctx, dir); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but could not restart it: %w", err)

@@ -43,15 +43,13 @@ func (a *app) askConsent(ctx context.Context, cmd *cli.Command, dir string) erro
 	}
 	was, now := old.InEffect(), s.InEffect()
 	fmt.Fprintf(a.Stdout, "Saved. To change that, run \"sluice adapter install\" with --%s or --%s.\n", flagCapture, flagAllowSay)
-	if was.Capture != now.Capture || was.AllowSay != now.AllowSay {
-		if err := a.restartAdapter(ctx, dir); err != nil {
-			return fmt.Errorf("saved your answers, but could not restart the adapter: %w", err)
-		}
-	}
-	if was.AllowSay == now.AllowSay {
+	if was.Capture == now.Capture && was.AllowSay == now.AllowSay {
 		return nil
 	}
-	return a.addSayHooks(ctx, dir, s)
+	if err := a.restartAdapter(ctx, dir); err != nil {
+		return fmt.Errorf("saved your answers, but could not restart the adapter: %w", err)
+	}
+	return a.addAgreedHooks(ctx, dir, s)
 }
 
 // askAbout returns the answers so far with the new ones. It stops at the end of the
@@ -96,9 +94,9 @@ func (a *app) askAbout(ctx context.Context, cmd *cli.Command, s adapter.Settings
 	return answers
 }
 
-// addSayHooks installs Claude Code's hooks again wherever they are, because Say needs
-// more of them (R2007).
-func (a *app) addSayHooks(ctx context.Context, dir string, s adapter.Settings) error {
+// addAgreedHooks installs Claude Code's hooks again wherever they are, because Say and
+// the agent's messages need more of them (R2007, R2847).
+func (a *app) addAgreedHooks(ctx context.Context, dir string, s adapter.Settings) error {
 	for _, target := range install.Known(dir, a.Variable) {
 		if target.Tool.Name != "claude-code" || !target.Installed() {
 			continue
@@ -111,9 +109,9 @@ func (a *app) addSayHooks(ctx context.Context, dir string, s adapter.Settings) e
 			continue
 		}
 		if err := a.applyChange(change); err != nil {
-			return fmt.Errorf("saved your answers, but not the hooks for Say: %w", err)
+			return fmt.Errorf("saved your answers, but not the hooks that they need: %w", err)
 		}
-		fmt.Fprintf(a.Stdout, "Added the hooks for Say to %s.\n", target.Path)
+		fmt.Fprintf(a.Stdout, "Added the hooks that this needs to %s.\n", target.Path)
 	}
 	return nil
 }

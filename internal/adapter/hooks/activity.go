@@ -18,6 +18,9 @@ type openCall struct {
 	dir        string // where it works, if that is not the session's folder
 	event, run string
 	started    time.Time
+	subagent   string
+	question   *closedQuestion // nil until one about it has closed
+	outcome    *outcome        // nil until its transcript has one
 }
 
 func (c *call) toolName() string { return cmp.Or(c.name("tool_name"), "unknown") }
@@ -45,7 +48,7 @@ func (c *call) emitTool(eventType string, data object) *Draft {
 }
 
 func (c *call) remember(key, topic string, d *Draft) {
-	open := openCall{key: key, topic: topic, tool: d.Subject, dir: c.otherDir(), event: d.ID, run: d.Run, started: c.now}
+	open := openCall{key: key, topic: topic, tool: d.Subject, dir: c.otherDir(), event: d.ID, run: d.Run, started: c.now, subagent: c.subagent()}
 	c.session.calls = appendBounded(c.session.calls, open, maxOpenCalls)
 }
 
@@ -80,6 +83,9 @@ func toolRequested(c *call) {
 // still open, the user has answered it in the tool.
 func (c *call) endTool(eventType string, data object) {
 	open, found := c.session.take(c.name("tool_use_id"))
+	if !found && slices.Contains(c.session.endedCalls, c.name("tool_use_id")) {
+		return
+	}
 	topic := open.topic
 	if !found {
 		topic = c.toolTopic()
@@ -92,6 +98,7 @@ func (c *call) endTool(eventType string, data object) {
 	data["duration_ms"] = c.count("duration_ms")
 	if d := c.emitTool(eventType, data); found {
 		c.link(d, open)
+		open.outcome.mark(d)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
@@ -55,7 +56,16 @@ func (q *question) answerIn(command []byte) (answer, error) {
 	if q.refusal != "" && a.Option == q.refusal && len(a.Values) == 0 {
 		return a, nil
 	}
-	return a, q.digests.CheckAt(sent.Data.Digests, sent.Data.Ceiling)
+	// A repeat differs only in its expires_at, so an answer to any version counts.
+	for _, version := range q.digests {
+		if err = version.CheckAt(sent.Data.Digests, sent.Data.Ceiling); err == nil {
+			return a, nil
+		}
+	}
+	if len(q.digests) == 0 {
+		err = aep.Asked{}.CheckAt(sent.Data.Digests, sent.Data.Ceiling)
+	}
+	return a, err
 }
 
 // refusalIn returns the ID of the option that refuses the question with this data, or "".

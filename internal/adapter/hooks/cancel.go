@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 const (
@@ -40,6 +42,7 @@ func (c *call) cancel() *refusal {
 	reason = strings.Clone(reason[:min(len(reason), maxReasonBytes)])
 	if c.mapper.tool.can.cancel {
 		c.stopSession(c.accept(), reason)
+		c.reportOpenDialog()
 		return nil
 	}
 	if why := c.mapper.whyNoDaemon(c.sessionID, s); why != "" {
@@ -62,6 +65,18 @@ func (c *call) stopSession(command order, reason string) {
 	c.releaseHeld(stopCallReply)
 	c.endPause(command)
 	c.endWork(stopped...)
+}
+
+// reportOpenDialog completes a cancel that a dialog holds up. No hook can close it,
+// so the run ends only when a person does, which may be hours later.
+func (c *call) reportOpenDialog() {
+	s := c.session
+	if s.Steering.Cancel == "" || len(s.Questions) == 0 {
+		return
+	}
+	c.emitPhase(aep.PhaseStopped, s.Steering.cancelOrder())
+	d := &c.result.Events[len(c.result.Events)-1]
+	d.Data["dialog"], d.Metadata = true, []string{"dialog"}
 }
 
 // interruptQuestions refuses the questions whose hooks wait, and returns who

@@ -13,6 +13,7 @@ var claudeCode = &Tool{
 	},
 
 	backgroundSubagents: true,
+	transcript:          claudeTranscript,
 	can:                 abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},
@@ -36,6 +37,7 @@ var claudeCode = &Tool{
 		{Name: "TeammateIdle", mapping: teammateIdle},
 		{Name: "PreCompact", Optional: true},
 		{Name: "PostCompact", mapping: sessionCompacted},
+		{Name: "MessageDisplay", mapping: messageDisplayed, Words: true},
 		wakeHook("SessionStart"),
 		wakeHook(promptHook),
 		wakeHook("Stop"),
@@ -43,7 +45,7 @@ var claudeCode = &Tool{
 		{Name: "Setup", mapping: vendorEvent([]string{"trigger"}), Optional: true},
 		vendorHook("InstructionsLoaded", []string{"memory_type", "load_reason"}, "file_path"),
 		vendorHook("UserPromptExpansion", []string{"expansion_type", "command_source"}, "command_name", "command_args"),
-		vendorHook("MessageDisplay", []string{"message_id", "index", "final"}, "delta"),
+		{Name: "MessageDisplay", mapping: messageDisplayed, Optional: true},
 		vendorHook("PostToolBatch", nil),
 		vendorHook("ConfigChange", []string{"source"}, "file_path"),
 		vendorHook("CwdChanged", nil, "old_cwd", "new_cwd"),

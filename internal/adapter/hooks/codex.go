@@ -19,6 +19,7 @@ var codex = &Tool{
 	turnKey: "turn_id",
 
 	subagentThreads: true,
+	transcript:      codexTranscript,
 	// No hook can stop Codex, and "continue":false even makes it run a denied call.
 	can: abilities{daemon: true, pause: true, queue: true, context: []string{promptHook, preToolUse, "PostToolUse"}},
 	Hooks: []Hook{

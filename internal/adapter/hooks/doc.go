@@ -6,7 +6,7 @@
 // its own and list it in [Tools].
 //
 // A [Mapper] applies the table and tracks sessions, runs, tool calls and
-// questions. It does no I/O, reads no clock and is not safe for concurrent use.
+// questions. It does no I/O itself, reads no clock and is not safe for concurrent use.
 // Its drafts have full content, so the caller must redact them.
 //
 // # Invariants
@@ -28,6 +28,7 @@
 //   - HOOK-8 A hook that names its process changes no session that another
 //     process has open, unless that session's own hooks name none.
 //   - HOOK-9 A subagent that works after the end of its turn has an open run.
+//   - HOOK-10 A message is published once, and its text has no gap.
 //   - STEER-1 After a cancel, no hook with a ticket lets a call run before the
 //     user's next prompt.
 //   - STEER-2 A held call is denied if its hook must return during the pause.
@@ -44,7 +45,9 @@
 // tool's own elicitation dialog is not published. Codex's SessionEnd and
 // Interrupt hooks end the session and cancel the run. A dialog that no hook can
 // answer is a question too, and an OpenCode run fails if an error ends it. The
-// tool's telemetry adds usage, and fails a Codex run whose last request failed.
+// tool's telemetry adds usage, and fails a Codex run whose last request failed. The
+// transcripts of Claude Code and Codex add the outcomes that no hook reports, and
+// Codex's messages.
 //
 // # Sources
 //

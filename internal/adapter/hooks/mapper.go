@@ -66,6 +66,11 @@ type Options struct {
 	HooksEverywhere func() bool
 	// Titles names sessions by what hooks and status files say.
 	Titles bool
+	// Words publishes the main agent's messages.
+	Words bool
+	// Tail, if set, passes read the whole lines of a file from an offset on, until it
+	// returns false. It returns the offset of the first line that was not taken.
+	Tail func(path string, from int64, read func(line []byte) bool) (next int64)
 	// Diffs adds an edit's change to its question.
 	Diffs bool
 	// Preview returns a question's payload as the caller would publish it. Without
@@ -73,6 +78,8 @@ type Options struct {
 	Preview func(data map[string]any) map[string]any
 	// Waits says how long the caller holds the hook of a question.
 	Waits Waits
+	// AwayWaits is what Waits would be if the user said that they are away.
+	AwayWaits Waits
 }
 
 // Mapper maps the hooks of one tool.
@@ -120,7 +127,9 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 	}
 	if mapping := m.tool.mapping(c.hook); mapping != nil {
 		c.findSession()
+		c.readTranscripts()
 		c.steer(mapping)
+		c.followTranscript()
 		c.settleQuestion()
 		c.recordOrigin()
 		c.noteReview()

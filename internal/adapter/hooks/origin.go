@@ -27,6 +27,8 @@ type Origin struct {
 	// Rewakes is set for a hook that waits in the background. A reply to it is
 	// plain text, which starts a turn.
 	Rewakes bool `json:"rewakes,omitzero"`
+	// Words is set for the hook that an installation adds for the agent's messages.
+	Words bool `json:"words,omitzero"`
 	// Ticket is set by a caller that waits for a reply in Result.Steering.
 	Ticket string `json:"-"`
 	// Extra is what Codex's transcript says about the command of a PermissionRequest.
@@ -56,6 +58,7 @@ func (c *call) sessionOrigin() Origin {
 	// These belong to one hook.
 	origin.MayWait = 0
 	origin.Rewakes = false
+	origin.Words = false
 	origin.Ticket = ""
 	origin.Extra = ExtraNone
 	return cmp.Or(origin, c.session.Origin)

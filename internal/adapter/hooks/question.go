@@ -17,7 +17,11 @@ const (
 	maxQuestions = 32
 	// noticeTopic marks a question that any progress of the agent closes.
 	noticeTopic = "notice"
+	// maxVersions bounds the forms of a repeated question that an answer may be for.
+	maxVersions = 8
 )
+
+var errClosed = errors.New("the session has no open question with this ID; it has timed out or has been answered, perhaps in the tool's window")
 
 // question is an open attention.requested.
 type question struct {
@@ -25,17 +29,19 @@ type question struct {
 	Asked   time.Time
 
 	topic         string // matches the hook that shows the question is settled
+	call          string // the ID of the tool.requested that it is about, if any
 	subagent      string
 	kind, subject string
 	dialog        Dialog
 	held          bool   // its hook waits
 	again         bool   // it continues a question whose hook has returned
 	seen          bool   // the tool's status has shown a dialog
+	refused       bool   // by an answer
 	draft         *Draft // while held, for asking again
 	fields        any
-	digests       aep.Asked // see Published
-	people        []string  // the only grants that may answer; empty for all
-	refusal       string    // ID of the option that refuses, if there is one
+	digests       []aep.Asked // see Published
+	people        []string    // the only grants that may answer; empty for all
+	refusal       string      // ID of the option that refuses, if there is one
 	// decide checks an answer. It returns the answer as applied and the hook's
 	// reply. It is nil if only the tool can take the answer.
 	decide func(answer) (applied object, reply []byte, err error)
@@ -93,7 +99,7 @@ func (m *Mapper) Command(text []byte, sender string, now time.Time) Result {
 // until return. Before that, an answer with digests is rejected (HOOK-7).
 func (m *Mapper) Published(id string, event []byte) {
 	if _, q := m.findQuestion(id); q != nil && q.decide != nil {
-		q.digests = aep.AskedIn(event)
+		q.digests = appendBounded(q.digests, aep.AskedIn(event), maxVersions)
 	}
 }
 
@@ -168,6 +174,9 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 		q.held = true
 		data["respond_via"] = []any{"control"}
 		data["expires_at"] = c.now.Add(wait).UTC().Format(time.RFC3339)
+		if away := c.mapper.options.AwayWaits[q.dialog]; away > wait {
+			data["away_ms"] = away.Milliseconds()
+		}
 	} else {
 		data["respond_via"], q.decide = []any{"oob"}, nil
 	}
@@ -177,6 +186,7 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	prompt, _ := data["prompt"].(string)
 	data["prompt"] = cmp.Or(prompt, c.mapper.tool.Name+" requests input")
 	d := c.emit("attention.requested", subject, data)
+	d.Metadata = []string{"away_ms"}
 	if c.subagent() != "" && d.Run == s.Run.ID { // that run's end would close it for readers
 		d.Run = ""
 	}
@@ -206,6 +216,8 @@ func (c *call) rejectAnswer(err error) {
 		c.reject("unauthorized", err.Error()).Reason = aep.ReasonNotAsked
 	case errors.Is(err, aep.ErrQuestionDiffers):
 		c.reject("invalid", err.Error()).Reason = aep.ReasonQuestionDiffers
+	case errors.Is(err, errClosed):
+		c.reject("invalid", err.Error()).Reason = aep.ReasonQuestionClosed
 	default:
 		c.reject("invalid", err.Error())
 	}
@@ -215,7 +227,7 @@ func (c *call) rejectAnswer(err error) {
 func (c *call) respond(text []byte) error {
 	s, q := c.mapper.findQuestion(c.text("subject"))
 	if q == nil || s.ID != c.session.ID {
-		return errors.New("the session has no open question with this ID; it has timed out or has been answered, perhaps in the tool's window")
+		return errClosed
 	}
 	if q.decide == nil {
 		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
@@ -232,6 +244,7 @@ func (c *call) respond(text []byte) error {
 		return err
 	}
 	c.session = s
+	q.refused = applied["option"] == q.refusal
 	command := c.accept()
 	data := object{"answer": applied, "by": cmp.Or(command.by, c.name("agent")), "via": "control"}
 	d := c.emitAbout(q, "attention.answered", command.id, data)
@@ -271,6 +284,7 @@ func (c *call) emitAbout(q *question, eventType, cause string, data object) *Dra
 // release forgets a question and replies to its hook.
 func (c *call) release(q *question, reply []byte) {
 	c.session.Questions = slices.DeleteFunc(c.session.Questions, func(open *question) bool { return open == q })
+	c.session.noteClosed(q)
 	c.result.Changed = true
 	if q.held {
 		c.result.Replies = append(c.result.Replies, Reply{Question: q.ID, Body: reply})

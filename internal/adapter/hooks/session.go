@@ -51,6 +51,10 @@ type session struct {
 	failed   *failedRequest // nil unless the open run has done nothing since
 	givenUp  []string       // the latest runs that FailStalledRuns has ended
 
+	words       words
+	transcripts []*transcript
+	endedCalls  []string // the latest that a transcript has ended, whose hooks may still come
+
 	title  string // as last published
 	daemon daemonState
 
@@ -176,6 +180,7 @@ func (c *call) endSession(reason string) {
 	}
 	c.emit("session.ended", "", data)
 	s.Origin = Origin{}
+	s.words, s.transcripts, s.endedCalls = words{}, nil, nil
 	s.Ended, s.calls, s.Turns, c.result.Changed = true, nil, nil, true
 }
 
@@ -247,6 +252,8 @@ func (c *call) closeRun(eventType string, data object) {
 	if s.Run.ID == "" {
 		return
 	}
+	c.cutMessage()
+	s.words.last = ""
 	if eventType != "run.cancelled" && data["duration_ms"] == nil { // the time of an interrupt is often unknown
 		data["duration_ms"] = c.duration(s.Run.Started)
 	}
@@ -269,6 +276,7 @@ func runStarted(c *call) {
 }
 
 func runFinished(c *call) {
+	c.sayLast(c.text("last_assistant_message"))
 	c.endRun("run.finished", object{
 		"summary":                    cmp.Or(c.text("last_assistant_message"), c.text("prompt_response")),
 		"gen_ai.usage.input_tokens":  c.count("input_tokens"),

@@ -26,6 +26,8 @@ type Tool struct {
 	subagentThreads bool
 	// backgroundSubagents is set if subagents can outlive a turn, as threads also do.
 	backgroundSubagents bool
+	// transcript is set if the tool's messages and transcript are read.
+	transcript *transcriptFormat
 	// can says how commands steer the tool.
 	can abilities
 }
@@ -58,6 +60,9 @@ type Hook struct {
 	// Rewakes makes the row a further hook of its event, with asyncRewake. It is
 	// installed only if the user allows instructions.
 	Rewakes bool
+	// Words marks a hook that brings only the agent's messages. It is installed only
+	// if they are published, and beside any that the user has added for its event.
+	Words bool
 	// Since is the first version of the tool that is known to have the hook, such
 	// as "2.1.358". It is not installed for an older or unknown version.
 	Since string
@@ -94,10 +99,15 @@ func (t *Tool) MayAsk(payload []byte) bool {
 	})
 }
 
-// installs reports whether an installation has the hook. Any other is the user's
+// HasWordsHook reports whether a hook brings the tool's messages.
+func (t *Tool) HasWordsHook() bool {
+	return slices.ContainsFunc(t.Hooks, func(h Hook) bool { return h.Words })
+}
+
+// installs reports whether every installation has the hook. Any other may be the user's
 // own, and says nothing about the installed ones.
 func (t *Tool) installs(hook string) bool {
-	return slices.ContainsFunc(t.Hooks, func(h Hook) bool { return h.Name == hook && !h.Optional })
+	return slices.ContainsFunc(t.Hooks, func(h Hook) bool { return h.Name == hook && !h.Optional && !h.Words })
 }
 
 func (t *Tool) mapping(hook string) func(*call) {

@@ -34,6 +34,22 @@ type Waits [DialogNever + 1]time.Duration
 // SetWaits changes Options.Waits for later questions.
 func (m *Mapper) SetWaits(w Waits) { m.options.Waits = w }
 
+// SetAwayWaits changes Options.AwayWaits for later questions.
+func (m *Mapper) SetAwayWaits(w Waits) { m.options.AwayWaits = w }
+
+// ChangeWait repeats a question whose hook is now held for another time since it was
+// asked. The repeat has the same ID and wording, so readers take it for no new question.
+func (m *Mapper) ChangeWait(id string, wait time.Duration) Result {
+	_, q := m.findQuestion(id)
+	if q == nil || q.draft == nil {
+		return Result{}
+	}
+	d := *q.draft
+	d.Time, d.Data = q.Asked, maps.Clone(d.Data)
+	d.Data["expires_at"] = q.Asked.Add(wait).UTC().Format(time.RFC3339)
+	return Result{Events: []Draft{d}}
+}
+
 // dialog returns when the tool shows the question of this hook.
 func (c *call) dialog() Dialog {
 	switch origin := c.sessionOrigin(); {
@@ -53,8 +69,12 @@ func (c *call) settleQuestion() {
 		if d.Type != "attention.requested" {
 			continue
 		}
-		switch q := c.session.question(d.ID); {
-		case q == nil:
+		q := c.session.question(d.ID)
+		if q == nil {
+			continue
+		}
+		q.call = d.Cause
+		switch {
 		case q.held:
 			q.draft = &d
 		case q.dialog == DialogNever: // the tool decides at once
@@ -79,6 +99,7 @@ func (c *call) askAgain(first *question) {
 		*d = *first.draft
 		d.ID, d.Data = id, maps.Clone(d.Data)
 		delete(d.Data, "expires_at")
+		delete(d.Data, "away_ms")
 	}
 	d.Run, d.Cause, d.Data["respond_via"] = first.Run, first.ID, []any{"oob"}
 	second := *first

@@ -97,3 +97,22 @@ func TestSnapshotOfTheFirstReleaseLoads(t *testing.T) {
 	r.expect(r.check(result), "attention.resolved")
 	wantJSON(t, r.expect(r.fire("Stop"), "run.finished").Run, `"r"`)
 }
+
+// R2851
+func TestQuestionSaysWhatAwayWouldAllow(t *testing.T) {
+	r := newRig(t, claudeCode)
+	r.SetAwayWaits(Waits{DialogAfter: 9 * time.Minute, DialogDuring: time.Minute})
+	wantJSON(t, lastEvent(r.fire("PermissionRequest", lsCall)).Data["away_ms"], `null`)
+	first := lastEvent(r.fire("PermissionRequest", makeCall, byChild))
+	wantJSON(t, published(first, "metadata")["away_ms"], `540000`)
+	wantJSON(t, r.check(r.Timeout(first.ID, r.now)).Events[0].Data["away_ms"], `null`)
+}
+
+// R2853
+func TestCancelAtADialogHasAnOutcomeAtOnce(t *testing.T) {
+	r := newSteeredRig(t, claudeCode)
+	r.check(r.Timeout(r.fire("PermissionRequest", makeCall).Question, r.now))
+	d := r.expect(r.order(cancelCommand), "control.accepted progress.status")
+	wantJSON(t, []any{d.Cause, d.Subject, published(d, "metadata")}, `["control.cancel","stopped",{"phase":"stopped","dialog":true}]`)
+	r.expect(r.expectReplies(r.await("t", "PostToolUse", makeCall), "t", wantStop), "attention.resolved tool.completed run.cancelled")
+}

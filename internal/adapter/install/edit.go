@@ -36,7 +36,8 @@ func (e editor) entriesOf(name string) (list []node) {
 // entriesFor returns our handlers of one row of the tool's table.
 func (e editor) entriesFor(hook hooks.Hook) []node {
 	return slices.DeleteFunc(e.entriesOf(hook.Name), func(n node) bool {
-		return strings.Contains(e.source(n), " "+rewakeFlag) != hook.Rewakes
+		source := e.source(n)
+		return strings.Contains(source, " "+rewakeFlag) != hook.Rewakes || strings.Contains(source, " "+wordsFlag) != hook.Words
 	})
 }
 

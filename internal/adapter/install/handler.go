@@ -16,6 +16,8 @@ const (
 	urlMark = "?via=sluice"
 	// rewakeFlag tells a hook that waits in the background from its event's other one.
 	rewakeFlag = "--rewake"
+	// wordsFlag tells our hook for the agent's messages from one that the user has added.
+	wordsFlag = "--words"
 	// powerShellName is the value of a handler's "shell".
 	powerShellName = "powershell"
 	// hookTimeout bounds what a hung adapter costs. Codex warns about a longer
@@ -30,12 +32,13 @@ type Endpoint struct {
 	Command  []string      // the program, "adapter", "hook", the tool and any flags
 	Wait     time.Duration // the timeout of a question, unless its hook has a longer one
 	AllowSay bool          // a hook may wait in the background for instructions
+	Words    bool          // the agent's messages are published
 	Version  string        // the tool's, or "" if it is unknown
 }
 
 // gets reports whether an installation adds a hook.
 func (e Endpoint) gets(hook hooks.Hook) bool {
-	return !hook.Optional && atLeast(e.Version, hook.Since) && (e.AllowSay || !hook.Rewakes)
+	return !hook.Optional && atLeast(e.Version, hook.Since) && (e.AllowSay || !hook.Rewakes) && (e.Words || !hook.Words)
 }
 
 // handler is one hook entry in a settings file.
@@ -64,6 +67,9 @@ func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 	words := slices.Concat(e.Command, []string{"--may-wait", units.FormatDuration(timeout)})
 	if hook.Rewakes {
 		words = append(words, rewakeFlag)
+	}
+	if hook.Words {
+		words = append(words, wordsFlag)
 	}
 	s := t.shell()
 	h := handler{

@@ -129,3 +129,19 @@ func TestCheckFindsHooksOfAnotherMachine(t *testing.T) {
 	install(filepath.Join(r.project, "my tools", "sluice"), r.state)
 	f("key", "not a program on this machine")
 }
+
+// R2847
+func TestHookForMessagesComesAndGoesBesideTheUsersOwn(t *testing.T) {
+	const own = "s adapter hook claude-code"
+	r := newRig(t, "claude-code")
+	r.write(`{"hooks":{"MessageDisplay":[{"hooks":[{"command":"` + own + `"}]}]}}`)
+	for _, words := range []bool{false, true, true, false} {
+		r.endpoint.Words = words
+		r.install()
+		got := r.installed(r.read())["MessageDisplay"]
+		added := len(got) == 2 && strings.HasSuffix(got[1].Command, " --words")
+		if got[0].Command != own || added != words || len(got) > 2 {
+			t.Errorf("with messages %v: installed %v", words, got)
+		}
+	}
+}

@@ -88,8 +88,11 @@ func mayBeKept(line []byte) bool {
 
 // replaces reports whether k makes an earlier event needless.
 func (k keptEvent) replaces(old keptEvent) bool {
-	if k.Closes == "" || k.Session != old.Session {
+	if k.Session != old.Session {
 		return false
+	}
+	if k.isQuestion() {
+		return k.Opens == old.Opens // a repeat
 	}
 	return k.Closes == scopeSession || k.Closes == old.Opens || k.Closes == old.Within || k.Closes == old.Closes
 }

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,6 +26,16 @@ func (o *Outbox) Probe(session string) {
 			return
 		}
 	}
+}
+
+// Reconnect replaces a connection that is probably dead.
+func (o *Outbox) Reconnect(reason string) {
+	o.cfg.Relay.HTTP.CloseIdleConnections()
+	o.update(func() {
+		if o.reader != nil {
+			o.reader.cancel(errors.New(reason))
+		}
+	})
 }
 
 // probe runs until r.awaited is acknowledged or the attempt ends.

@@ -31,3 +31,19 @@ func TestProbeReplacesASilentConnection(t *testing.T) {
 	r.wantHeld(want)
 	r.wantDropped(0, "of a question")
 }
+
+// R2854
+func TestReconnectReplacesASilentConnection(t *testing.T) {
+	r := newRig(t)
+	r.startRelay()
+	want := r.progress("s", 1)
+	r.awaitSent(1)
+	r.discard.Store(true)
+	want = append(want, r.progress("s", 1)...)
+	poll.Until(t, "a lost write", func() bool { return r.link.Load() != nil })
+	r.discard.Store(false)
+	r.Reconnect("slept")
+	r.awaitSent(2)
+	r.wantHeld(want)
+	r.wantDropped(0, "slept")
+}

@@ -64,7 +64,7 @@ func fitJSON(s string, limit int) (text string, cut bool) {
 	return s[:runeStart(s, tooLong-1)] + truncated, true
 }
 
-// reply redacts an agent's last reply. A long one loses its middle, because it
+// reply redacts an agent's message. A long one loses its middle, because it
 // often closes with a question.
 func (r *Redactor) reply(s string, limit int) string {
 	if len(s) <= limit {

@@ -90,8 +90,9 @@ func (g *gate) member(parent map[string]any, path string, v any) any {
 	needs := g.levelOf(path)
 	text, isText := v.(string)
 	showsText := isText && g.level >= aep.LevelRedacted
+	isReply := (g.Type == "run.finished" && path == "summary") || (g.Type == aep.TypeReplied && path == "text")
 	switch {
-	case showsText && g.Type == "run.finished" && path == "summary":
+	case showsText && isReply:
 		r, limit := g.textRules()
 		return r.reply(text, limit)
 	case showsText && g.Type == aep.TypeTitled && path == "title":

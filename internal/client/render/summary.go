@@ -35,6 +35,8 @@ func (e Event) Summary() string {
 		s.usage()
 	} else if e.Type == aep.TypeTitled {
 		s.text("title")
+	} else if e.Type == aep.TypeReplied {
+		s.text("text")
 	}
 	if len(s.words) == 0 && !e.saysOnlyWho() {
 		s.generic()
