@@ -16,7 +16,7 @@ export function element(tag, className, content = []) {
 }
 
 /** @param {Span[]} spans */
-function marked(spans) {
+export function marked(spans) {
 	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", spelledOut(text)));
 }
 
@@ -24,11 +24,8 @@ function marked(spans) {
 export function tableElement(block) {
 	const table = readTable(block);
 	if (!table) return undefined;
-	const rows = table.rows.map((cells, n) => element("tr", "", cells.map((text, i) => {
-		const cell = element(n === 0 && text ? "th" : "td", "", marked(readSpans(text)));
-		cell.style.textAlign = table.aligns[i] ?? "left";
-		return cell;
-	})));
+	const rows = table.rows.map((cells, n) => element("tr", "", cells.map((text, i) =>
+		element(n === 0 && text ? "th" : "td", table.areRight[i] ? "amount" : "", marked(readSpans(text))))));
 	// It may scroll sideways, so the keyboard must reach it.
 	return Object.assign(element("div", "table", [element("table", "", rows)]), { tabIndex: 0 });
 }

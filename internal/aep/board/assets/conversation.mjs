@@ -14,9 +14,6 @@ import { excerpt } from "./words.mjs";
 /** @import {Entry} from "./entries.mjs" */
 /** @import {Place} from "./wire.mjs" */
 
-/** @type {WeakMap<HTMLElement, string>} the version that each item shows */
-const drawn = new WeakMap();
-
 /** Sums up what other events can change in an entry. @param {Entry} entry @returns {string} */
 const versionOf = ({ what, how, said, end, asked = [] }) => [what, how, said?.length, end?.id, ...asked.map(versionOf)].join("\n");
 
@@ -30,8 +27,9 @@ export function linkTo(link, { fleet }, session) {
 export function showEntries(parent, entries, place, call) {
 	renderList(parent, "entry", entries, ({ event }) => eventKey(event), (item, entry) => {
 		const version = versionOf(entry);
-		if (drawn.get(item) !== version) showEntry(item, entry, place, call);
-		drawn.set(item, version);
+		if (item.dataset.version === version) return;
+		item.dataset.version = version;
+		showEntry(item, entry, place, call);
 	});
 }
 

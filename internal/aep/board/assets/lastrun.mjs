@@ -76,6 +76,11 @@ function lookUp(key, ask) {
 	const lookup = lookups.get(key) ?? { tries: 0, dueAt: 0 };
 	lookups.delete(key); // so that the least recently used one goes first
 	remember(lookups, key, lookup, maxLookups);
+	return advance(lookup, ask);
+}
+
+/** Returns what a lookup has found, and asks if that is due. @param {Lookup} lookup @param {() => Promise<Account>} ask */
+export function advance(lookup, ask) {
 	const isDue = lookup.tries < maxTries && performance.now() >= lookup.dueAt;
 	if (isDue && requests < maxRequests && relay.live) void fetchAccount(lookup, ask);
 	return lookup.account;

@@ -72,12 +72,6 @@ export function readBlocks(text) {
 /** @param {string} line */
 const cellsOf = (line) => line.trim().replace(/^\||(?<!\\)\|$/g, "").split(/(?<!\\)\|/).map((cell) => cell.trim().replaceAll("\\|", "|"));
 
-/** @param {string} mark a column's part of the rule */
-function alignOf(mark) {
-	if (!mark.endsWith(":")) return "left";
-	return mark.startsWith(":") ? "center" : "right";
-}
-
 /** Reads a block whose second line is a table's rule (R2837). A row keeps the cells that the header lacks. @param {Block} block */
 export function readTable({ kind, text }) {
 	if (kind !== "table" && kind !== "paragraph") return undefined;
@@ -85,8 +79,8 @@ export function readTable({ kind, text }) {
 	const marks = cellsOf(rule);
 	if (!rule.includes("|") || !marks.every((mark) => /^:?-+:?$/.test(mark))) return undefined;
 	const rows = [header, ...body].map(cellsOf);
-	const aligns = marks.map(alignOf);
-	return rows.some((row) => row.length > maxColumns) ? undefined : { rows, aligns };
+	const areRight = marks.map((mark) => /^-+:$/.test(mark));
+	return rows.some((row) => row.length > maxColumns) ? undefined : { rows, areRight };
 }
 
 /** Splits a text at what backticks enclose. @param {string} text @returns {Span[]} */

@@ -1,7 +1,7 @@
 // An agent's reply, with its headings, lists, tables and code as text. A card shows
 // a long one's end, where an agent asks what to do next, and the rest on request.
 
-import { element, tableElement } from "./content.mjs";
+import { element, marked, tableElement } from "./content.mjs";
 import { find } from "./dom.mjs";
 import { visible } from "./format.mjs";
 import { readBlocks, readSpans } from "./markdown.mjs";
@@ -46,7 +46,7 @@ function tailOf(blocks) {
 /** @param {Block} block */
 function blockElement({ kind, text, depth, mark }) {
 	if (kind === "code" || kind === "table") return element("span", "said-code", [text]);
-	const spans = readSpans(text).map((span) => element(span.isCode ? "code" : span.isStrong ? "b" : "span", "", [span.text]));
+	const spans = marked(readSpans(text));
 	const shown = element("span", `said-${kind}`, kind === "item" ? [element("span", "", [mark.replace(/[-*]/, "•")]), element("span", "", spans)] : spans);
 	if (kind !== "heading") shown.style.marginLeft = `${Math.min(depth, maxIndent) * 0.45}em`;
 	return shown;

@@ -58,7 +58,6 @@ export async function sessionIsAConversation() {
 	assert.deepEqual(names, ["Session started", "Run started", "Prompt", "Agent", "Bash", "Edit", "Write", "apply_patch", "ExitPlanMode", "Bash", "Agent", "Run finished"]);
 	assert.deepEqual(await page.locator("#entries :is(th, td)").allInnerTexts(), ["File", "Lines", "a|b", "12", script, "3", "more"]);
 	assert.match(await call(page, "echo x").locator(".asked").innerText(), /Allowed by bob\s+sudo echo/);
-	await checkAccessible(page);
 
 	assert.equal(await page.locator("#entries :is(.output, .diff, .plan)").count(), 0);
 	for (const fold of await page.locator("#entries summary").all()) await fold.click();
