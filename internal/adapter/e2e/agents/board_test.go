@@ -35,7 +35,7 @@ Search reads **every page** on each query. An index makes it one lookup.
 	shopReply = "The total now includes tax, and the commit is tagged v1.4.0.\n\nShall I write the release notes too?"
 )
 
-// R1310, R1313, R1314: "sluice up" is the only command of Sluice that the user
+// R1310, R1313, R1314, R2845: "sluice up" is the only command of Sluice that the user
 // runs. The tools work here, and testdata/day.mjs answers them on a phone. With
 // SLUICE_PICTURES, it writes the README's pictures to that directory.
 func TestWorkingDayOnTheBoard(t *testing.T) {
@@ -73,7 +73,8 @@ func TestWorkingDayOnTheBoard(t *testing.T) {
 		shop := w.Window(agenttest.ClaudeCode, "shop")
 		shop.Type("/rename Add tax to the checkout")
 		shop.Play(scriptmodel.Use("Read", map[string]string{"file_path": w.Path("shop/cart.go")}),
-			edit(cartFile, strings.Replace(cartFile, "return sum", "return sum + Tax(sum)", 1)),
+			edit(cartFile, strings.Replace(cartFile, "return sum", "return sum + Tax(sum)", 1)).After("`Total` leaves out the tax.\nThis also changes **open carts**."),
+			explained("git status --short", "List the changes"),
 			explained("git tag -f v1.4.0-rc", "Tag the candidate"), explained("git tag -f v1.4.0", "Tag the release"),
 			scriptmodel.Step{Text: shopReply})
 		blog := w.Window(agenttest.Codex, "blog")
@@ -81,7 +82,9 @@ func TestWorkingDayOnTheBoard(t *testing.T) {
 		blog.Play(
 			scriptmodel.Use("exec_command", map[string]string{
 				"cmd": "git switch -c fix-feed", "sandbox_permissions": "require_escalated", "justification": "Start a branch for the fix",
-			}),
+			}).After("The dates lack a time zone. I will fix that on a branch."),
+			scriptmodel.Shell("cat feed.xml"),
+			scriptmodel.Use("apply_patch", "*** Begin Patch\n*** Add File: feed.xml\n+<updated>12:00Z</updated>\n*** End Patch\n").After("The feed is missing. "+markup),
 			scriptmodel.Use("apply_patch", "*** Begin Patch\n*** Add File: "+w.Path("blog/.git/notes")+"\n+"+markup+"\n*** End Patch\n"),
 			scriptmodel.Step{Status: 400, Text: "Your credit balance is too low."})
 		await("a command and an edit")
@@ -102,7 +105,7 @@ func TestWorkingDayOnTheBoard(t *testing.T) {
 		blog.Play(scriptmodel.Step{Status: 400, Text: markup})
 		await("the whole day")
 
-		for file, want := range map[string]string{"shop/cart.go": "Tax(sum", "blog/.git/HEAD": "fix-feed", "shop/.git/refs/tags/v1.4.0": ""} {
+		for file, want := range map[string]string{"shop/cart.go": "Tax(sum", "blog/.git/HEAD": "fix-feed", "blog/feed.xml": "12:00Z", "shop/.git/refs/tags/v1.4.0": ""} {
 			if !strings.Contains(w.Read(file), want) {
 				w.Errorf("%s lacks the allowed change", file)
 			}

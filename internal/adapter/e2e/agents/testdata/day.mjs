@@ -49,10 +49,11 @@ async function inspect() {
 	await checkAccessible(page);
 }
 
-async function photograph() {
+/** @param {Locator} [top] what to scroll to; the top of the page by default */
+async function photograph(top) {
 	if (!pictures) return;
 	await until(async () => (await page.locator(".question.closed").count()) === 0);
-	await addScreen(page);
+	await addScreen(page, top);
 }
 
 async function commandAndEdit() {
@@ -60,6 +61,8 @@ async function commandAndEdit() {
 	await awaitText(edit, "Add tax to the checkout");
 	await awaitText(command, "Fix the dates in the feed");
 	assert.deepEqual(await edit.locator(".removed, .added").allTextContents(), ["-\treturn sum\n", "+\treturn sum + Tax(sum)\n"]);
+	await awaitText(edit.locator(".last-words"), "This also changes open carts.");
+	await awaitText(command.locator(".last-words"), "I will fix that on a branch.");
 	await awaitTitle(page, 2);
 	await inspect();
 	await photograph();
@@ -76,7 +79,6 @@ async function planAndForm() {
 	await awaitText(plan, "Carry out this plan?");
 	assert.equal(await plan.getByRole("listitem").count(), 4);
 	await inspect();
-	await photograph();
 	await plan.getByText("Give a reason").tap();
 	await plan.getByLabel("Reason").fill("Name the risks");
 	await answer(plan, "Deny");
@@ -102,7 +104,48 @@ async function endedRuns() {
 	await awaitText(endedRun("blog"), "Your credit balance is too low.");
 	assert.equal(await page.getByText("Nobody is waiting").count(), 0);
 	await photograph();
-	if (pictures) await writePictures(pictures);
+}
+
+/** @param {string} command @param {string} outcome */
+const call = (command, outcome) => page.locator(`#entries > li.tool[data-outcome=${outcome}]`, { has: page.locator(".command", { hasText: command }) });
+
+/** Returns the content of a call, such as ".output". @param {Locator} entry @param {string} content */
+async function unfold(entry, content) {
+	await tap(entry.locator("> details > summary"), () => entry.locator(content).isVisible());
+	return entry.locator(content);
+}
+
+/** Expects the messages and calls of the session's page, each with a part of its text. @param {string[]} parts */
+async function expectConversation(parts) {
+	const entries = page.locator("#entries > :is(li.reply, li.tool)");
+	await until(async () => (await entries.count()) >= parts.length);
+	const texts = await entries.allInnerTexts();
+	assert.deepEqual(texts.map((text, i) => (text.includes(parts[i] ?? "\0") ? parts[i] : text)), parts);
+}
+
+const leaveSession = () => page.getByRole("link", { name: "All sessions" }).tap();
+
+/** Reads what both agents have said, run and changed. */
+async function conversations() {
+	await visit("shop");
+	await expectConversation(["cart.go", "leaves out the tax", "cart.go", "git status", "v1.4.0-rc", "v1.4.0", "Shall I write the release notes too?"]);
+	const edit = call("cart.go", "done").last();
+	await awaitText(edit.locator("li.asked"), "Allowed");
+	await awaitText((await unfold(edit, ".diff")).locator(".added"), "return sum + Tax(sum)");
+	await awaitText(await unfold(call("git status", "done"), ".output"), "?? cart.go");
+	await inspect();
+	await photograph(page.locator("#entries > li.reply").first());
+	await leaveSession();
+
+	await visit("blog");
+	await expectConversation(["lack a time zone", "git switch", "cat feed.xml", "The feed is missing", "feed.xml", ".git/notes"]);
+	await expectText(page.locator("#entries > li.reply").last());
+	await awaitText(call("cat feed.xml", "failed"), "exit 1");
+	await awaitText(await unfold(call("cat feed.xml", "failed"), ".output"), "No such file");
+	await awaitText((await unfold(call("feed.xml", "done"), ".diff")).locator(".added"), "<updated>12:00Z</updated>");
+	await call(".git/notes", "denied").waitFor();
+	await inspect();
+	await leaveSession();
 }
 
 /** Returns the first Allow that can be pressed without scrolling. */
@@ -151,7 +194,7 @@ async function sessionPages() {
 	await awaitText(page.locator("#entries"), instruction);
 	assert.doesNotMatch(await page.locator("#entries").innerText(), /Your operator|task-notification/);
 	assert(await button(page, "Stop").isHidden(), "an idle session offers Stop");
-	await page.getByRole("link", { name: "All sessions" }).tap();
+	await leaveSession();
 	await visit("blog");
 	await expectText(page.locator("#session-title"));
 	await expectText(page.locator("#session-failure"));
@@ -165,6 +208,8 @@ try {
 	tell("a command and an edit");
 	await planAndForm();
 	await endedRuns();
+	await conversations();
+	if (pictures) await writePictures(pictures);
 	tell("a plan, a form and two ended runs");
 	await replyAndLikeQuestions();
 	await sessionPages();

@@ -1,17 +1,20 @@
 // Makes the README's pictures: three screenshots side by side, in light and in dark.
 import { newProfile } from "./tab.mjs";
 
-/** @import {Page} from "./tab.mjs" */
+/** @import {Locator, Page} from "./tab.mjs" */
 
+// The bars that stay at the top of a session's page, and a margin, in pixels.
+const barsHeight = 128;
 const schemes = /** @type {const} */ (["dark", "light"]);
 /** @type {Record<"dark" | "light", Buffer[]>} */
 const screens = { dark: [], light: [] };
 
-/** Adds the top of the page to the pictures. @param {Page} page */
-export async function addScreen(page) {
+/** Adds the top of the page, or the screen that starts with an element, to the pictures. @param {Page} page @param {Locator} [top] */
+export async function addScreen(page, top) {
 	const devtools = await page.context().newCDPSession(page);
 	await devtools.send("Emulation.setScrollbarsHidden", { hidden: true });
 	await page.evaluate(() => scrollTo(0, 0));
+	await top?.evaluate((element, barsHeight) => scrollTo(0, element.getBoundingClientRect().top - barsHeight), barsHeight);
 	await page.locator("[aria-disabled=true]").first().waitFor({ state: "detached" });
 	for (const colorScheme of schemes) {
 		await page.emulateMedia({ colorScheme });
