@@ -3,8 +3,6 @@ package push
 import (
 	"slices"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -14,7 +12,8 @@ const (
 	quietTime = 5 * time.Second
 )
 
-// retryPauses follow the attempts that a push service could not take (R2211).
+// retryPauses follow the attempts that a push service could not take. For a question,
+// the last one is repeated (R2211).
 var retryPauses = [...]time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Minute}
 
 // sleep reports whether the service still runs. wake, which may be nil, ends it early.
@@ -57,7 +56,8 @@ func (s *Service) takeDue(d *device) (due []notice, wait time.Duration) {
 	}
 	now := time.Now()
 	first := slices.MinFunc(d.queue, func(a, b notice) int { return a.due.Compare(b.due) })
-	if wait := first.due.Add(burstWait).Sub(now); wait > 0 {
+	wait = max(first.due.Add(burstWait).Sub(now), d.notBefore.Sub(now))
+	if wait > 0 {
 		return nil, wait
 	}
 	var later []notice
@@ -84,54 +84,51 @@ func (s *Service) announce(d *device, due []notice) (pause time.Duration) {
 		}
 	}
 	pause = s.tell(d, questions)
+	if s.isHeldBack(d) { // by the answer to the questions
+		s.enqueue(d, runs)
+		return pause
+	}
 	return max(pause, s.tell(d, runs))
 }
 
-// tell sends one message for those of the notices that are still news to a device.
+func (s *Service) isHeldBack(d *device) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(d.notBefore)
+}
+
+// tell sends one message for those of the notices that are still news to a device. They
+// are all of questions, or all of runs.
 func (s *Service) tell(d *device, notices []notice) (pause time.Duration) {
 	h := s.holderOf(d)
-	if h.grant == nil {
+	if h.grant == nil || len(notices) == 0 {
 		return 0
 	}
-	notices, project := s.stillNews(d, h.grant, h.registration, notices)
-	if len(notices) == 0 {
+	areQuestions := notices[0].typ == questionType
+	fresh, known := s.untold(d, h.standing(notices))
+	var waiting []notice
+	if areQuestions {
+		waiting = d.stillWaiting(h, known)
+	}
+	if len(fresh) == 0 {
 		return 0
 	}
 	if h.unchecked {
-		return s.retry(d, notices)
+		return s.retry(d, fresh)
 	}
-	answer, err := s.send(d, h.registration, messageOf(notices, project, h.grant.Capture))
+	answer, err := s.send(d, h.registration, messageOf(fresh, waiting, h.grant.Capture))
 	if err != nil || answer.isTemporary() {
-		return s.retry(d, notices)
+		return s.retry(d, fresh)
+	}
+	if areQuestions {
+		d.waiting = append(d.waiting, fresh...)
 	}
 	s.mu.Lock()
-	d.told = d.told.with(notices)
+	d.told = d.told.with(keysOf(fresh)...)
 	s.version++
 	s.mu.Unlock()
 	s.save()
 	return quietTime
-}
-
-// stillNews returns the notices that stand, that g may have, and that the device has not
-// had. project is that of the last one's session, if g may know it.
-func (s *Service) stillNews(d *device, g *auth.Grant, r *registration, notices []notice) (kept []notice, project string) {
-	s.mu.Lock()
-	told := d.told
-	s.mu.Unlock()
-	now, taken := time.Now(), map[key]bool{}
-	for _, n := range notices {
-		isRepeat := taken[n.key] || taken[n.first] || told.has(n.key) || told.has(n.first)
-		hasExpired := !n.expires.IsZero() && !now.Before(n.expires)
-		isAllowed := g.Sees(n.fleet.Name) && g.MayAnswer(n.owner) && (g.Filter == nil || g.SameView(n.grant))
-		if isRepeat || hasExpired || !isAllowed || !r.wants(n.typ) {
-			continue
-		}
-		if name, ok := n.topic.StandsIn(n.fleet.Summaries, g.Filter); ok {
-			kept, project = append(kept, n), name
-			taken[n.key] = true
-		}
-	}
-	return kept, project
 }
 
 // retry queues notices again, and returns the pause before the next attempt.
@@ -139,11 +136,13 @@ func (s *Service) retry(d *device, notices []notice) (pause time.Duration) {
 	var again []notice
 	pause = retryPauses[len(retryPauses)-1]
 	for _, n := range notices {
-		if n.tries == len(retryPauses) {
+		if n.isGivenUp() {
 			s.dropped.Add(1)
 			continue
 		}
-		pause = min(pause, retryPauses[n.tries])
+		if n.tries < len(retryPauses) {
+			pause = min(pause, retryPauses[n.tries])
+		}
 		n.tries++
 		again = append(again, n)
 	}
@@ -152,4 +151,11 @@ func (s *Service) retry(d *device, notices []notice) (pause time.Duration) {
 	}
 	s.enqueue(d, again)
 	return pause
+}
+
+func (n notice) isGivenUp() bool {
+	if n.typ == questionType {
+		return time.Since(n.due) > maxQuestionAge
+	}
+	return n.tries == len(retryPauses)
 }

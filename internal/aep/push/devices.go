@@ -23,12 +23,6 @@ const (
 	testInterval, testBurst       = 10 * time.Second, 6
 )
 
-const (
-	// projectContact is the contact of a board without an https origin. Apple's service needs one.
-	projectContact  = "https://github.com/sluice-relay/sluice"
-	maxContactBytes = 256
-)
-
 // Errors that are no fault of the request's body.
 var (
 	ErrForeign = errors.New("this device is registered with the token of another grant")
@@ -52,6 +46,7 @@ type Subscription struct {
 type Registered struct {
 	Until   time.Time `json:"until,omitzero"`
 	Durable *bool     `json:"durable,omitempty"` // nil or false
+	Gone    bool      `json:"gone,omitempty"`    // nothing was registered
 }
 
 // grantName is shared by the tokens of one grant.
@@ -78,6 +73,7 @@ type registration struct {
 
 // parse checks the subscription, and fills in what follows from it.
 func (r *registration) parse(allowed hosts) (err error) {
+	r.Contact = contactOf(r.Contact) // a stored one may be private too
 	r.url, err = allowed.check(r.Endpoint)
 	if err != nil {
 		return err
@@ -98,9 +94,14 @@ type device struct {
 
 	// Guarded by Service.mu.
 	*registration
-	told       told
+	told       memory // the questions and runs that it was told of
+	signed     signedToken
+	notBefore  time.Time // by its push service's Retry-After
 	queue      []notice
 	delivering bool // a goroutine serves the queue
+
+	// Owned by the goroutine that serves the queue.
+	waiting []notice // the questions that it was told of, and that were open at the last look
 }
 
 func newDevice(r *registration, since time.Time) *device {
@@ -121,7 +122,7 @@ func (s *Service) Register(g *auth.Grant, sub Subscription, origin string) (Regi
 	if err != nil {
 		return Registered{}, err
 	}
-	r := &registration{Subscription: sub, Contact: contactOf(origin), Token: token, Grant: nameOf(g), Renewed: time.Now()}
+	r := &registration{Subscription: sub, Contact: origin, Token: token, Grant: nameOf(g), Renewed: time.Now()}
 	if err := r.parse(s.hosts); err != nil {
 		return Registered{}, err
 	}
@@ -138,12 +139,22 @@ func (s *Service) Register(g *auth.Grant, sub Subscription, origin string) (Regi
 	return answer, nil
 }
 
-func contactOf(origin string) string {
-	u, err := url.Parse(origin)
-	if err != nil || len(origin) > maxContactBytes || origin != "https://"+u.Host || u.Host == "" || auth.Loopback([]byte(u.Hostname())) {
-		return projectContact
+// isGone reports whether a subscription's push service has ended it (R2885).
+func (s *Service) isGone(sub Subscription) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.devices[sub.Endpoint] == nil && s.ended.has(sub.fingerprint())
+}
+
+// removeGone removes a device that its push service has ended, even if it was renewed
+// during the request.
+func (s *Service) removeGone(d *device) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.hasLocked(d) {
+		s.ended = s.ended.with(d.fingerprint())
+		s.removeLocked(d)
 	}
-	return origin
 }
 
 func (s *Service) put(r *registration) error {

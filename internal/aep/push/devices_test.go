@@ -86,7 +86,7 @@ func TestR2204SignedTokens(t *testing.T) {
 		w.want(lasting)
 		w.reload(issuer)
 		pass(soon)
-		w.want(lasting, asks)
+		w.want(lasting, "2 questions wait")
 
 		newKey()
 		w.restart()

@@ -6,11 +6,12 @@
 //   - news.go: a goroutine for each fleet with news gives a notice to each device that
 //     may have it.
 //   - deliver.go: a goroutine for each device with notices waits until they are due,
-//     asks the summaries whether they still stand, and sends one message for all.
+//     asks the summaries whether they still stand (standing.go), and sends one message
+//     for all.
 //
 // So a busy fleet or a slow push service holds up only itself. routes.go answers
 // requests, devices.go registers, holder.go checks tokens, file.go stores, message.go
-// words, and send.go and hosts.go guard what is dialled.
+// words, vapid.go signs, and send.go and hosts.go guard what is dialled.
 //
 // A notice counts as told once its push service has answered. A crash in between
 // repeats the message under the same tag, which browsers show once.

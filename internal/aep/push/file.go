@@ -36,6 +36,7 @@ type file struct {
 type storedFile struct {
 	Format  int            `json:"format"`
 	Devices []storedDevice `json:"devices"`
+	Gone    []byte         `json:"gone,omitempty"`
 }
 
 type storedDevice struct {
@@ -61,6 +62,7 @@ func (s *Service) load() {
 		s.hub.Log.Warn("cannot read the devices for notifications; new ones will not outlive a restart", "error", err)
 		return
 	}
+	s.ended = storedMemory(stored.Gone)
 	for _, entry := range stored.Devices[:min(len(stored.Devices), maxDevices)] {
 		r := &entry.registration
 		if err := r.parse(s.hosts); err != nil {
@@ -69,7 +71,7 @@ func (s *Service) load() {
 			continue
 		}
 		d := newDevice(r, entry.Since)
-		d.told = entry.Told[len(entry.Told)%keyBytes:]
+		d.told = storedMemory(entry.Told)
 		s.devices[r.Endpoint] = d
 	}
 }
@@ -103,7 +105,7 @@ func (s *Service) save() bool {
 func (s *Service) snapshot() (storedFile, uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stored := storedFile{Format: fileFormat, Devices: make([]storedDevice, 0, len(s.devices))}
+	stored := storedFile{Format: fileFormat, Devices: make([]storedDevice, 0, len(s.devices)), Gone: s.ended}
 	for _, d := range s.devices {
 		stored.Devices = append(stored.Devices, storedDevice{*d.registration, d.since, d.told})
 	}

@@ -29,9 +29,11 @@ const (
 	httpsPort        = "443"
 )
 
-// browserServices are the push services of Chrome, Safari, Firefox and Edge. One that
-// starts with a dot stands for its subdomains.
-var browserServices = []string{"fcm.googleapis.com", ".push.apple.com", ".push.services.mozilla.com", ".notify.windows.com"}
+// browserServices are the push services of Chrome, of Chromium and Chrome's previews, and
+// of Safari, Firefox and Edge. One that starts with a dot stands for its subdomains.
+var browserServices = []string{
+	"fcm.googleapis.com", "jmt17.google.com", ".push.apple.com", ".push.services.mozilla.com", ".notify.windows.com",
+}
 
 // notPublic has the special ranges that netip counts as global and not private, and the
 // ranges that embed an IPv4 address.

@@ -17,9 +17,11 @@ func TestR2212AllowedEndpoints(t *testing.T) {
 	for endpoint, want := range map[string]bool{
 		"https://fcm.googleapis.com/a": true, "https://web.push.apple.com:443/a": true,
 		"https://updates.push.services.mozilla.com/a": true, "https://X.notify.windows.com/w/?token=a": true,
-		"https://push.test/a": true, "https://other.test:8443/a": true, "https://[::1]:9/a": true,
+		"https://jmt17.google.com/fcm/send/a": true,
+		"https://push.test/a":                 true, "https://other.test:8443/a": true, "https://[::1]:9/a": true,
 
 		"": false, "http://push.test/a": false, "https://push.test:8443/a": false, "https://other.test/a": false,
+		"https://www.google.com/a": false, "https://a.jmt17.google.com/a": false,
 		"https://a.push.test/a": false, "https://u@push.test/a": false, "https://push.test@x.test/a": false,
 		"https://fcm.googleapis.com.x.test/a": false, "https://xpush.apple.com/a": false, "https://fcm.googleapis.com:80/a": false,
 		"https://ä.push.apple.com/a": false, "https://[::1%25.push.apple.com]/a": false, "https:push.test": false,

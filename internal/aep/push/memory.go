@@ -9,11 +9,12 @@ import (
 
 const (
 	keyBytes = 8
-	// maxTold is how many questions and runs a device remembers.
-	maxTold = 1024
+	// maxRemembered is how many keys a memory holds.
+	maxRemembered = 1024
 )
 
-// key names a question or the end of a run. It is stored, and the same on every node.
+// key names a question, the end of a run, or a subscription. It is stored, and the same
+// on every node.
 type key [keyBytes]byte
 
 func keyOf(fleet, session, typ, id string) key {
@@ -21,11 +22,19 @@ func keyOf(fleet, session, typ, id string) key {
 	return key(sum[:keyBytes])
 }
 
-// told is the keys of what a device was last told, oldest first. Immutable.
-type told []byte
+// fingerprint includes auth, so that only the browser can ask whether its subscription is gone.
+func (sub Subscription) fingerprint() key {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", sub.Endpoint, sub.Auth))
+	return key(sum[:keyBytes])
+}
 
-func (t told) has(k key) bool {
-	for held := range slices.Chunk(t, keyBytes) {
+// memory is the latest keys, oldest first. Immutable.
+type memory []byte
+
+func storedMemory(b []byte) memory { return b[len(b)%keyBytes:] }
+
+func (m memory) has(k key) bool {
+	for held := range slices.Chunk(m, keyBytes) {
 		if bytes.Equal(held, k[:]) {
 			return true
 		}
@@ -33,10 +42,10 @@ func (t told) has(k key) bool {
 	return false
 }
 
-func (t told) with(notices []notice) told {
-	next := slices.Clone(t)
-	for _, n := range notices {
-		next = append(next, n.key[:]...)
+func (m memory) with(keys ...key) memory {
+	next := slices.Clone(m)
+	for _, k := range keys {
+		next = append(next, k[:]...)
 	}
-	return next[max(len(next)-maxTold*keyBytes, 0):]
+	return next[max(len(next)-maxRemembered*keyBytes, 0):]
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,17 @@ const (
 
 // maxTTL is how long a push service keeps a message for a device that is offline.
 const maxTTL = 24 * time.Hour
+
+// A push service keeps only the latest message of a topic (RFC 8030, section 5.4). Apple's
+// decodes a topic as base64url, so it would refuse the nine letters of "questions".
+const (
+	questionsTopic = "asks"
+	runsTopic      = "runs"
+)
+
+// questionsTag marks a message of questions that names none. It replaces the last such
+// notification, and the board closes it when no question waits.
+const questionsTag = "questions"
 
 // agentTitles has the names that the board shows.
 var agentTitles = map[string]string{
@@ -42,6 +54,7 @@ type message struct {
 
 	ttl    time.Duration
 	urgent bool
+	topic  string
 }
 
 var testMessage = message{Title: "Notifications work", Body: "This is a test from your relay.", Tag: "test", ttl: time.Minute, urgent: true}
@@ -85,20 +98,39 @@ func shortName(text string) string {
 	return strings.Clone(termsafe.Replace(termsafe.Truncate(text, maxNameBytes, "..."), ' '))
 }
 
-// messageOf words notices that are all of questions, or all of runs. project is that of a
-// single notice's session.
-func messageOf(notices []notice, project string, ceiling aep.Ceiling) message {
-	n := notices[0]
-	m := message{Tag: hex.EncodeToString(n.key[:]), urgent: n.typ == questionType}
-	for _, n := range notices {
-		m.ttl = max(m.ttl, n.ttl())
+// messageOf words fresh notices that are all of questions, or all of runs. The message may
+// replace one that has not arrived, so it also counts the questions that wait (R2883).
+func messageOf(fresh, waiting []notice, ceiling aep.Ceiling) message {
+	all := distinct(slices.Concat(waiting, fresh))
+	m := messageOfOne(fresh[0], ceiling)
+	if len(all) > 1 {
+		m.Body = "Open the board to see them."
+		if len(fresh) == 1 {
+			m.Body = "New: " + m.Title
+		}
+		m.Title = burstTitle(all)
+		m.Count = len(all)
+		m.Fragment = ""
 	}
-	if len(notices) > 1 {
-		m.Count = len(notices)
-		m.Title, m.Body = burstTitle(notices), "Open the board to see them."
+	now := time.Now()
+	m.ttl = time.Second // Edge's service refuses 0
+	for _, n := range slices.Concat(waiting, fresh) {
+		m.ttl = max(m.ttl, n.ttl(now))
+	}
+	if fresh[0].typ != questionType {
+		m.topic = runsTopic
 		return m
 	}
-	m.Fragment = n.fragment
+	m.topic = questionsTopic
+	m.urgent = true
+	if m.Fragment == "" {
+		m.Tag = questionsTag
+	}
+	return m
+}
+
+func messageOfOne(n notice, ceiling aep.Ceiling) message {
+	m := message{Tag: hex.EncodeToString(n.key[:]), Fragment: n.fragment}
 	switch n.typ {
 	case questionType:
 		m.Title, m.Body = n.agent+" asks", "A question waits."
@@ -110,7 +142,7 @@ func messageOf(notices []notice, project string, ceiling aep.Ceiling) message {
 	default:
 		m.Title, m.Body = n.agent+" finished", "The run has finished."
 	}
-	if name := cmp.Or(n.project, shortName(project)); name != "" {
+	if name := cmp.Or(n.project, shortName(n.state.Project)); name != "" {
 		m.Title += " in " + name
 	}
 	return m
@@ -133,11 +165,4 @@ func burstTitle(notices []notice) string {
 	default:
 		return fmt.Sprintf("%d runs ended, and %d of them failed", count, failed)
 	}
-}
-
-func (n *news) ttl() time.Duration {
-	if n.expires.IsZero() {
-		return maxTTL
-	}
-	return min(time.Until(n.expires), maxTTL)
 }

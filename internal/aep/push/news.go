@@ -67,6 +67,7 @@ type notice struct {
 	grant *auth.Grant // whose filter has matched the event
 	due   time.Time
 	tries int
+	state summary.Standing // when it was last looked up
 }
 
 // note implements hub.NewsFunc.

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	asks = "Claude Code asks in shop"
-	soon = 5 * time.Second
-	long = 10 * time.Minute
+	asks  = "Claude Code asks in shop"
+	fails = "Claude Code failed"
+	soon  = 5 * time.Second
+	long  = 10 * time.Minute
 )
 
 // Covers R2206, R2210.
@@ -36,7 +37,7 @@ func TestOnlyOpenQuestionsAreAnnounced(t *testing.T) {
 		m := w.want(d, asks)[0]
 		want := pushtest.Message{
 			Title: asks, Body: "Permission for Bash", Tag: m.Tag, Fragment: "#session=a+b%26c&question=" + open.ID,
-			Plaintext: m.Plaintext, Contact: "https://board.example", Urgency: "high", TTL: 10 * time.Minute,
+			Plaintext: m.Plaintext, Contact: "https://board.example.com", Urgency: "high", Topic: "asks", TTL: 10 * time.Minute,
 		}
 		if m != want || m.Tag == "" || strings.Contains(m.Plaintext, "rm -rf") {
 			t.Errorf("got %+v", m)
@@ -53,8 +54,9 @@ func TestR2210HostileNamesFitAndHideCommands(t *testing.T) {
 		for _, session := range []string{strings.Repeat("s", 1024), strings.Repeat("&", 1024)} {
 			q := question(session)
 			q.Subject, q.Extra = "rm -rf build", fmt.Sprintf(`%q:"\n%s"`, aep.AttrProject, strings.Repeat("<", 500))
-			w.emit(q)
+			q = w.emit(q)
 			pass(long)
+			w.close(q)
 			if m := d.Take(); len(m) != 1 || m[0].Body != "A question waits." || strings.Contains(m[0].Title, "\n") {
 				t.Errorf("got %+v", m)
 			}
@@ -68,7 +70,7 @@ func TestR2206TheGrantDecides(t *testing.T) {
 		blind, narrow, blue := w.device("blind"), w.device("narrow"), w.device("blue")
 		owned := question("anns")
 		owned.Extra += fmt.Sprintf(`,%q:"ann"`, aep.AttrOwner)
-		w.emit(owned)
+		owned = w.emit(owned)
 		pass(29 * time.Second)
 		w.want(ann, asks)
 		w.want(lead)
@@ -81,7 +83,8 @@ func TestR2206TheGrantDecides(t *testing.T) {
 			w.want(d)
 		}
 
-		w.emit(question("mine"))
+		w.close(owned)
+		mine := w.emit(question("mine"))
 		pass(soon)
 		for _, d := range []*pushtest.Device{ann, bob, lead, plain, narrow} {
 			w.want(d, asks)
@@ -91,6 +94,7 @@ func TestR2206TheGrantDecides(t *testing.T) {
 		}
 		w.want(blue)
 
+		w.close(mine)
 		w.emit(question("theirs"))
 		pass(long)
 		w.want(narrow)
@@ -172,13 +176,13 @@ func TestR2208OnceForEach(t *testing.T) {
 
 		forTerminal(w.emit(question("quick"))) // the first one was never announced
 		pass(long)
-		w.want(d, asks)
+		w.want(d, "2 questions wait")
 
 		w.emit(question("before-the-restart"))
 		w.emit(relaytest.Event{Type: "run.finished", Session: "old"})
 		w.restart()
 		pass(long)
-		w.want(d, asks)
+		w.want(d, "3 questions wait")
 	})
 }
 
@@ -195,7 +199,7 @@ func TestR2209ABurstIsOneMessage(t *testing.T) {
 			pass(1500 * time.Millisecond)
 		}
 		pass(long)
-		if m := w.want(d, "7 questions wait", "3 questions wait")[0]; m.Count != 7 || m.Fragment != "" {
+		if m := w.want(d, "7 questions wait", "10 questions wait")[0]; m.Count != 7 || m.Fragment != "" {
 			t.Errorf("got %+v", m)
 		}
 	})
@@ -212,14 +216,14 @@ func TestR2211AnswersOfTheService(t *testing.T) {
 		refusing.AnswerWith(answer(403))
 		down.AnswerWith(answer(503))
 		back.AnswerWith(answer(429))
-		w.emit(question("s"))
+		w.emit(relaytest.Event{Type: "run.failed", Session: "s"})
 		pass(soon)
 		back.AnswerWith(nil)
 		pass(long)
-		w.want(gone, asks)
-		w.want(refusing, asks)
-		w.want(down, asks, asks, asks, asks)
-		w.want(back, asks, asks)
+		w.want(gone, fails)
+		w.want(refusing, fails)
+		w.want(down, fails, fails, fails, fails)
+		w.want(back, fails, fails)
 		if got, want := w.Counters(), (Counters{Devices: 3, Sent: 1, Failed: 6, Gone: 1, Dropped: 1}); got != want || strings.Contains(w.stored(), gone.Key) {
 			t.Errorf("got %+v, want %+v, and the file without the device", got, want)
 		}
@@ -242,9 +246,9 @@ func TestR2214NobodyDelaysTheOthers(t *testing.T) {
 		}
 		w.emit(question("next"))
 		pass(soon)
-		w.want(quick, asks)
+		w.want(quick, "1025 questions wait")
 		w.want(slow, "1024 questions wait")
-		if got := len(w.devices[quick.Endpoint].told); got != maxTold*keyBytes {
+		if got := len(w.devices[quick.Endpoint].told); got != maxRemembered*keyBytes {
 			t.Errorf("the memory has %d bytes", got)
 		}
 	})

@@ -52,15 +52,23 @@ func (s *Service) Serve(x *serve.Exchange, g *auth.Grant, guarded error) {
 	}
 }
 
+// deviceBody is the body of a request.
+type deviceBody struct {
+	Subscription
+	UnlessGone bool `json:"unless_gone"`
+}
+
 // act runs off the loop. It returns the answer's value, or nil for none.
-func (r *request) act(sub Subscription) (any, error) {
+func (r *request) act(sub deviceBody) (any, error) {
 	switch {
 	case r.isTest:
 		return r.s.Test(r.grant, sub.Endpoint)
 	case r.isRemoval:
 		return nil, r.s.Remove(r.grant, sub.Endpoint)
+	case sub.UnlessGone && r.s.isGone(sub.Subscription):
+		return Registered{Gone: true}, nil
 	}
-	return r.s.Register(r.grant, sub, r.origin)
+	return r.s.Register(r.grant, sub.Subscription, r.origin)
 }
 
 // Data implements serve.Body.
@@ -74,7 +82,7 @@ func (r *request) Data(x *serve.Exchange, p []byte) {
 
 // End implements serve.Body. A slow push service must not occupy the pool of jobs.
 func (r *request) End(x *serve.Exchange) {
-	var sub Subscription
+	var sub deviceBody
 	if json.Unmarshal(r.body, &sub) != nil {
 		refuse(x, 400, errBody)
 		return

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/webpush"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -28,11 +29,16 @@ var ErrUnreachable = errors.New("cannot reach the push service")
 type Answer struct {
 	Status int    `json:"status"`
 	Body   string `json:"answer"` // its start
+
+	retryAfter time.Duration
 }
 
 func (a Answer) isGone() bool { return a.Status == http.StatusNotFound || a.Status == http.StatusGone }
 
-func (a Answer) isTemporary() bool { return a.Status == http.StatusTooManyRequests || a.Status >= 500 }
+// isTemporary includes 406, with which Edge's service throttles.
+func (a Answer) isTemporary() bool {
+	return a.Status == http.StatusTooManyRequests || a.Status == http.StatusNotAcceptable || a.Status >= 500
+}
 
 // Test sends a message to a device of g's at once (R2202).
 func (s *Service) Test(g *auth.Grant, endpoint string) (Answer, error) {
@@ -52,20 +58,32 @@ func (s *Service) Test(g *auth.Grant, endpoint string) (Answer, error) {
 // send makes one attempt, counts it, and removes a device that is gone. Neither its error
 // nor the log has more of the endpoint than the host.
 func (s *Service) send(d *device, r *registration, m message) (Answer, error) {
-	answer, err := s.post(r, m)
+	answer, err := s.post(d, r, m)
 	switch {
 	case err != nil:
 		err = fmt.Errorf("%w %s: %w", ErrUnreachable, r.url.Host, err)
 		s.noteFailure(r, "error", err)
 	case answer.isGone():
 		s.gone.Add(1)
-		s.remove(d, r)
+		s.removeGone(d)
 	case answer.Status/100 == 2:
 		s.sent.Add(1)
 	default:
 		s.noteFailure(r, "status", answer.Status)
 	}
+	if answer.isTemporary() {
+		s.holdBack(d, answer.retryAfter)
+	}
 	return answer, err
+}
+
+// holdBack keeps a device's queue from being sent for a time (R2882).
+func (s *Service) holdBack(d *device, wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if end := time.Now().Add(wait); end.After(d.notBefore) {
+		d.notBefore = end
+	}
 }
 
 func (s *Service) noteFailure(r *registration, name string, cause any) {
@@ -78,10 +96,14 @@ func (s *Service) noteFailure(r *registration, name string, cause any) {
 
 // post uses the transport without an http.Client, which would follow redirects and put
 // the endpoint into its errors.
-func (s *Service) post(r *registration, m message) (Answer, error) {
+func (s *Service) post(d *device, r *registration, m message) (Answer, error) {
 	ctx, cancel := context.WithTimeout(s.requests, requestTimeout)
 	defer cancel()
-	request, err := r.request(ctx, m)
+	authorization, err := s.authorization(d, r)
+	if err != nil {
+		return Answer{}, err
+	}
+	request, err := r.request(ctx, m, authorization)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -93,21 +115,20 @@ func (s *Service) post(r *registration, m message) (Answer, error) {
 	}
 	defer func() { _ = response.Body.Close() }()
 	start, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // the status is what counts
-	return Answer{response.StatusCode, strings.ToValidUTF8(string(start), "?")}, nil
+	return Answer{
+		Status:     response.StatusCode,
+		Body:       strings.ToValidUTF8(string(start), "?"),
+		retryAfter: client.RetryAfter(response.Header.Get("Retry-After"), time.Now()),
+	}, nil
 }
 
 // request follows RFC 8030, section 5.
-func (r *registration) request(ctx context.Context, m message) (*http.Request, error) {
+func (r *registration) request(ctx context.Context, m message, authorization string) (*http.Request, error) {
 	plaintext, err := json.Marshal(m)
 	if err != nil {
 		return nil, err
 	}
 	body, err := r.recipient.Encrypt(plaintext)
-	if err != nil {
-		return nil, err
-	}
-	origin := "https://" + strings.TrimSuffix(addressOf(r.url), ":"+httpsPort)
-	authorization, err := r.signer.Authorization(origin, r.Contact, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +140,9 @@ func (r *registration) request(ctx context.Context, m message) (*http.Request, e
 	request.Header.Set("Content-Encoding", webpush.ContentEncoding)
 	request.Header.Set("Content-Type", "application/octet-stream")
 	request.Header.Set("TTL", strconv.Itoa(int(m.ttl/time.Second)))
+	if m.topic != "" {
+		request.Header.Set("Topic", m.topic)
+	}
 	if m.urgent {
 		request.Header.Set("Urgency", "high")
 	}

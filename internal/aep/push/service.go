@@ -47,6 +47,7 @@ type Service struct {
 	// Guarded by mu.
 	devices map[string]*device // by endpoint
 	inboxes map[*hub.Fleet]*inbox
+	ended   memory // the subscriptions that their push services have called gone
 	version uint64 // counts the changes that the file must get
 	stopped bool
 

@@ -121,7 +121,7 @@ func (w *world) device(name string) *pushtest.Device { return w.deviceOf(w.grant
 func (w *world) deviceOf(g *auth.Grant) *pushtest.Device {
 	w.t.Helper()
 	d := w.remote.Subscribe()
-	_, err := w.Register(g, subscription(d), "https://board.example")
+	_, err := w.Register(g, subscription(d), "https://board.example.com")
 	w.check(err)
 	return d
 }
@@ -159,7 +159,7 @@ func question(session string) relaytest.Event {
 }
 
 func (w *world) close(q relaytest.Event) {
-	w.emit(relaytest.Event{Type: "attention.timeout", Session: q.Session, Subject: q.ID})
+	w.emit(relaytest.Event{Type: "attention.timeout", Session: q.Session, Subject: q.ID, Extra: q.Extra})
 }
 
 // pass advances the fake clock.

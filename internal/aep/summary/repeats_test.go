@@ -143,8 +143,8 @@ func TestANewNameIsNotedOnOpenQuestions(t *testing.T) {
 		r.write(eventText(3, "attention.requested", ""))
 		r.restarted().shows(`"renamed":["q"]`, true)
 		r.shows(`"conflicts"`, false)
-		if project, open := topic.StandsIn(r.Table, nil); project != "" || !open {
-			t.Errorf("a notification would name the project %q; open: %t", project, open)
+		if state, open := topic.StandsIn(r.Table, nil); state.Project != "" || !open {
+			t.Errorf("a notification would name the project %q; open: %t", state.Project, open)
 		}
 	}
 }

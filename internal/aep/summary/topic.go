@@ -2,6 +2,7 @@ package summary
 
 import (
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -24,23 +25,43 @@ func TopicOf(ev *aep.Event) Topic {
 	return Topic{session: session, isRun: true, at: PositionOf(ev)}
 }
 
+// Standing is the state of a topic that calls for a person.
+type Standing struct {
+	// Project is the session's, if the filter matches all its events and the question has
+	// not been renamed (R2502).
+	Project string
+	// Expires is zero unless the summary has the question's expires_at.
+	Expires time.Time
+	// IsStale says that nobody seems to wait for the answer (R1642).
+	IsStale bool
+}
+
 // StandsIn reports whether a topic still calls for a person: the question is open, or the
-// run has an entry in the inbox (R2160). project is the session's, if the filter matches
-// all its events and the question has not been renamed (R2502).
-func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (project string, ok bool) {
+// run has an entry in the inbox (R2160).
+func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (state Standing, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[topic.session]
 	if m == nil || !m.stands(topic) {
-		return "", false
-	}
-	if q := m.work.question(topic.question); q != nil && q.has(renamed) {
-		return "", true
+		return Standing{}, false
 	}
 	if filter == nil || filter.MatchCommon(m.name, m.common) {
-		project = m.project
+		state.Project = m.project
 	}
-	return project, true
+	q := m.work.question(topic.question)
+	if q == nil {
+		return state, true
+	}
+	if q.has(renamed) {
+		state.Project = ""
+	}
+	if q.event != nil && expiryOf(q.event) != never {
+		state.Expires = time.UnixMilli(expiryOf(q.event))
+	}
+	now := time.Now().UnixMilli()
+	isGone := !m.heard(now) && m.origin.TakesCommands()
+	state.IsStale = !t.isClaimedLocked(m) && now >= staleFrom(q.event, isGone)
+	return state, true
 }
 
 func (m *summary) stands(topic Topic) bool {

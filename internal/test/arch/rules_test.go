@@ -93,6 +93,7 @@ var homes = func() map[string]home {
 		"github.com/coder/websocket":            {code: []string{"bench/scenario", "engine/client", "internal/client", "internal/adapter/codexlink", "internal/aep/follow", "internal/aep/signin", "internal/aep/publish", "internal/aepws/aepwsclient", "internal/firehose/firehoseclient", "internal/aep/demo", "internal/admin/doctor", "internal/firehose/upstream"}, tests: []string{"engine/serve", "internal/test/deploy", "internal/test/edge", "internal/aep/e2e/historyfaults", "internal/aep/e2e/board", "internal/aep/e2e/contract"}},
 		"github.com/fatih/color":                {code: []string{"internal/client", "internal/aep/timeline", "internal/aep/sessions", "internal/admin/doctor", "cmd/sluice"}},
 		"github.com/mattn/go-isatty":            {code: append([]string{"internal/client/cmdline"}, commands...)},
+		"golang.org/x/net/publicsuffix":         {code: []string{"internal/aep/push"}},
 		"golang.org/x/term":                     {code: []string{"internal/client/cmdline"}},
 		"github.com/schollz/progressbar/v3":     {code: commands},
 		"github.com/pelletier/go-toml/v2":       {code: []string{"internal/auth", "internal/adapter/install"}},

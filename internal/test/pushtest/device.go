@@ -36,8 +36,8 @@ type Message struct {
 	Title, Body, Tag, Fragment string
 	Count                      int
 
-	Plaintext, Contact, Urgency string
-	TTL                         time.Duration
+	Plaintext, Contact, Urgency, Topic string
+	TTL                                time.Duration
 }
 
 // Device is a browser's subscription. Any goroutine.
@@ -109,7 +109,9 @@ func (d *Device) receive(w http.ResponseWriter, r *http.Request, body []byte) {
 	seconds, ttlErr := strconv.ParseUint(r.Header.Get("TTL"), 10, 31)
 	plaintext, bodyErr := d.decrypt(r.Header.Get("Content-Encoding"), body)
 	m := Message{Plaintext: string(plaintext), Contact: contact, Urgency: r.Header.Get("Urgency"), TTL: time.Duration(seconds) * time.Second}
-	if err := errors.Join(authErr, ttlErr, bodyErr, json.Unmarshal(plaintext, &m)); err != nil {
+	m.Topic = r.Header.Get("Topic")
+	_, topicErr := base64URL.DecodeString(m.Topic) // as Apple's service does
+	if err := errors.Join(authErr, ttlErr, topicErr, bodyErr, json.Unmarshal(plaintext, &m)); err != nil {
 		d.tb.Errorf("the push service refuses a message: %v", err)
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return

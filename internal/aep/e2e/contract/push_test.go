@@ -33,7 +33,7 @@ func wantPushed(t *testing.T, d *pushtest.Device, session string) {
 	}
 }
 
-// Covers R2200, R2201, R2202, R2211, R2212, R2217.
+// Covers R2200, R2201, R2202, R2211, R2212, R2217, R2885.
 func TestRoutesOfDevices(t *testing.T) {
 	t.Parallel()
 	service := pushtest.Start(t)
@@ -64,7 +64,11 @@ func TestRoutesOfDevices(t *testing.T) {
 	wantOfDevices(t, f, "POST /devices/test", body, 200, `{"status":410,"answer":"unsubscribed`)
 	wantOfDevices(t, f, "POST /devices/test", body, 400, "does not know")
 
+	unlessGone := strings.Replace(body, "{", `{"unless_gone":true,`, 1)
+	wantOfDevices(t, f, "POST /devices", unlessGone, 200, `{"gone":true}`)
+	wantOfDevices(t, f, "POST /devices/test", body, 400, "does not know")
 	wantOfDevices(t, f, "POST /devices", body, 200, "{}")
+	wantOfDevices(t, f, "POST /devices", unlessGone, 200, "{}")
 	wantOfDevices(t, f, "DELETE /devices", body, 204, "")
 	wantOfDevices(t, f, "DELETE /devices", body, 204, "")
 	wantOfDevices(t, f, "POST /devices/test", body, 400, "does not know")
@@ -88,7 +92,9 @@ func TestDevicesOutliveARestartButNotTheirGrant(t *testing.T) {
 
 	env["AEP_TOKEN"] = f.Token
 	r := fixture.Run(t, fixture.Config(t, env))
-	wantPushed(t, d, "missed")
+	if got := d.Await(); len(got) != 1 || got[0].Count != 2 || !strings.HasPrefix(got[0].Body, "New: ") {
+		t.Fatalf("got %+v, want one new question of two", got)
+	}
 	files.Write("access.toml", "grant = []\n")
 	poll.Until(t, "the device's end", func() bool { return strings.Contains(r.Log.String(), "a device gets no more notifications") })
 	if got := d.Take(); len(got) > 0 {
