@@ -6,6 +6,7 @@ import { readCredential } from "./credential.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
 import { forgetPause } from "./lastrun.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
+import { closeOutdated } from "./notices.mjs";
 import { renewNotify } from "./notify.mjs";
 import { drawPage, markLost, navigate, outdatedText } from "./page.mjs";
 import { onPaint, paintNow, repaint } from "./paint.mjs";
@@ -32,6 +33,7 @@ function opened() {
 
 /** @param {{type: string, id?: string}} message */
 function received(message) {
+	closeOutdated();
 	switch (message.type) {
 		case "hello": // only a grant has rights here (R642), and a grant has one fleet
 			relay.readsAllFleets = !record(record(record(message).capabilities).experimental).may;
@@ -42,6 +44,7 @@ function received(message) {
 			endSnapshot();
 			succeeded();
 			renewNotify();
+			closeOutdated();
 			renewTotals();
 			forgetPause();
 			return repaint();
@@ -118,9 +121,10 @@ function adoptToken() {
 	return "new";
 }
 
-/** Shows the place of a notification that was tapped while this page was open. @param {MessageEvent} message */
-function tapped({ data }) {
-	const { place } = record(data);
+/** Does what the worker asks: renews the device, or shows the place of a notification that was tapped. @param {MessageEvent} message */
+function heardWorker({ data }) {
+	const { place, renew } = record(data);
+	if (renew && relay.live) renewNotify();
 	if (typeof place !== "string") return;
 	location.hash = place;
 	if (token) navigate(); // the address may be the same
@@ -128,7 +132,7 @@ function tapped({ data }) {
 }
 
 onPaint(drawPage);
-if (navigator.serviceWorker) navigator.serviceWorker.onmessage = tapped;
+if (navigator.serviceWorker) navigator.serviceWorker.onmessage = heardWorker;
 onSignIn(start);
 addEventListener("hashchange", () => (adoptToken() === "new" ? location.reload() : navigate()));
 setInterval(() => document.hidden || repaint(), 1000); // ages, and closed cards

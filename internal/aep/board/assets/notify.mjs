@@ -1,7 +1,7 @@
-// The switch "Notify this device", its options and its test.
+// The switch "Notify this device", its options and its test, and the bell that opens them.
 
 import { Declined } from "./api.mjs";
-import { chooseRuns, endDevice, endStrayDevice, probe, renewDevice, savedDevice, startDevice, testDevice } from "./device.mjs";
+import { chooseRuns, endDevice, endStrayDevice, ownDevice, probe, renewDevice, savedDevice, startDevice, testDevice } from "./device.mjs";
 import { find, setText } from "./dom.mjs";
 import { format } from "./format.mjs";
 import { relay } from "./rows.mjs";
@@ -12,18 +12,17 @@ import { token } from "./token.mjs";
 /** @import {Device, Terms} from "./device.mjs" */
 
 const [toggle, failed, finished] = ["on", "failed", "finished"].map((name) => /** @type {HTMLInputElement} */ (find(`#notify-${name}`)));
+const panel = /** @type {HTMLDialogElement} */ (find("#notify-panel"));
+
+// A page may stay connected for days, and only a renewal tells it that its subscription is gone.
+const renewEvery = 15 * 60_000;
 
 /** @type {Terms | undefined} */
 let terms;
 let relayObstacle = "";
+let isFailing = false; // the last renewal has failed
 let isBusy = false; // with what the person has asked for
 let renewal = Promise.resolve();
-
-/** Returns the device, unless it belongs to another tab's token. */
-function ownDevice() {
-	const device = savedDevice();
-	return device?.token === token ? device : undefined;
-}
 
 const chosenRuns = () => ({ failed: failed.checked, finished: finished.checked });
 const unavailable = () => (relay.open ? "Notifications need a relay with a token." : relayObstacle || obstacle());
@@ -45,10 +44,21 @@ function describe(device) {
 	return `${subject} ${end}${terms?.durable === false ? " After a restart of the relay, open this page again." : ""}`;
 }
 
+/** @param {Device | undefined} device @param {string} reason why it cannot be notified */
+function showBell(device, reason) {
+	let state = "off";
+	if (device) state = reason || isFailing ? "failing" : "on";
+	find("#bell").dataset.notify = state;
+	setText(find("#bell span"), `Notifications ${state}`);
+}
+
 export function showNotify() {
 	const device = ownDevice();
 	const reason = unavailable();
-	find("#notify").hidden = !relay.loaded || !find("#sign-in").hidden;
+	const isHidden = !relay.loaded || !find("#sign-in").hidden;
+	find("#notify").hidden = find("#bell").hidden = isHidden;
+	if (isHidden) panel.close();
+	showBell(device, reason);
 	find("#notify-options").hidden = !device || !!reason;
 	find("#copy-sign-in").hidden = !needsInstalling || !isSecureContext || !token;
 	setText(find("#notify-note"), reason || describe(device));
@@ -85,9 +95,12 @@ export function renewNotify() {
 	if (isBusy || relay.open) return;
 	const step = async () => {
 		relayObstacle = await probe().then(() => "", (error) => (error instanceof Declined ? sentence(error.message) : relayObstacle));
-		const device = ownDevice();
-		if (!device || unavailable()) return;
-		terms = await renewDevice(device);
+		if (!ownDevice() || unavailable()) return;
+		terms = await renewDevice().catch((error) => {
+			isFailing = true;
+			throw error;
+		});
+		isFailing = false;
 		if (!isBusy) report("");
 	};
 	renewal = renewal.then(() => attempt("Notifications may not arrive", step)).then(showNotify);
@@ -97,6 +110,7 @@ export function renewNotify() {
 async function turnOn(permission) {
 	if ((await permission) !== "granted") throw new Error("the browser did not get your permission");
 	terms = await startDevice(chosenRuns());
+	isFailing = false;
 	report("Notifications are on.");
 }
 
@@ -120,6 +134,12 @@ async function sendTest() {
 	report(`${sentence(`The push service answered ${status}${answer && `: ${answer}`}`)} ${advice}`, !isAccepted);
 }
 
+setInterval(() => relay.live && ownDevice() && renewNotify(), renewEvery);
+find("#bell").onclick = () => panel.showModal();
+find("#notify-close").onclick = () => panel.close();
+panel.onclick = ({ target }) => {
+	if (target === panel) panel.close(); // the backdrop, which keeps the tap from an answer below it
+};
 find("#notify").addEventListener("click", (event) => {
 	if (!isBusy) return;
 	event.preventDefault();

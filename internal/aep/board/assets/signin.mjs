@@ -44,7 +44,7 @@ input("#token-keep").checked = isInstalled;
 find("#paste-sign-in").onclick = async () => {
 	input("#token").value = await navigator.clipboard.readText().catch(() => "");
 	if (input("#token").value) input("#token").form?.requestSubmit();
-	else askForToken("Nothing was pasted. Open the board in the browser, and choose “Copy sign-in” there.");
+	else askForToken("Nothing was pasted. Open the board in the browser, tap the bell, and choose “Copy sign-in”.");
 };
 
 input("#keep").onchange = () => {

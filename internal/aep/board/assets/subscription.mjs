@@ -72,12 +72,19 @@ export async function isSubscribed(endpoint) {
 	return subscription?.endpoint === endpoint;
 }
 
+/** @param {(notification: Notification) => boolean} isOver */
+export async function closeNotifications(isOver) {
+	const registration = await ownRegistration();
+	const shown = (await registration?.getNotifications()) ?? [];
+	for (const notification of shown.filter(isOver)) notification.close();
+}
+
 /** Removes the subscription, the notifications that are shown, and the worker. */
 export async function unsubscribe() {
 	const registration = await ownRegistration();
 	if (!registration) return;
 	const subscription = await registration.pushManager.getSubscription();
 	await subscription?.unsubscribe();
-	for (const notification of await registration.getNotifications()) notification.close();
+	await closeNotifications(() => true);
 	await registration.unregister();
 }

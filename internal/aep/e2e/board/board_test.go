@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -53,7 +54,11 @@ func TestBoard(t *testing.T) {
 		_, _ = io.WriteString(w, "<!doctype html><title>Another site</title>")
 	}))
 	t.Cleanup(foreign.Close)
-	service, trust := trustedService(t, func(w http.ResponseWriter, _ *http.Request) {
+	service, trust := trustedService(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/gone") {
+			w.WriteHeader(http.StatusGone)
+			return
+		}
 		w.WriteHeader(http.StatusCreated)
 		_, _ = io.WriteString(w, "<b>queued</b>")
 	})
@@ -126,6 +131,7 @@ func TestBoard(t *testing.T) {
 	run("signingIn", access)
 	run("joiningWithAnInvitation", access)
 	run("deviceIsNotified", append(trust, access)...)    // R2230, R2232, R2233, R2234, R2235, R2236
+	run("notificationsLeave", append(trust, access)...)  // R2885, R2886, R2887, R2888
 	run("relayDoesNotNotify", access, "SLUICE_PUSH=off") // R2235
 	run("relayWithoutToken")
 	run("relayIsKilled", access)

@@ -53,6 +53,7 @@ func TestAQuestionFindsItsPerson(t *testing.T) {
 	f.call("WebDriver:NewWindow", object{"type": "tab"}, &tab)
 	f.call("WebDriver:SwitchToWindow", object{"handle": tab.Handle}, nil)
 	f.visit(board + "#token=secret-alice")
+	f.click(`//button[@id="bell" and not(@hidden)]`)
 	f.awaitText("Notify this device")
 	f.click(`//*[@role="switch"]`)
 	f.awaitText("Notifications are on.")

@@ -2,6 +2,7 @@
 // service, so a stand-in subscribes at the test's. Firefox runs the real thing.
 import assert from "node:assert/strict";
 import { createECDH, randomBytes } from "node:crypto";
+import { connect, permission } from "./agent.mjs";
 import { pushService, relay, tell, until } from "./setup.mjs";
 import { awaitConnection, awaitText, button, checkAccessible, newProfile, openTab, press } from "./tab.mjs";
 
@@ -9,6 +10,16 @@ import { awaitConnection, awaitText, button, checkAccessible, newProfile, openTa
 
 /** @param {Page} page */
 const toggle = (page) => page.getByRole("switch", { name: "Notify this device" });
+
+/** @param {Page} page */
+const openPanel = (page) => press(button(page, /^Notifications (on|off|failing)$/));
+
+/** Opens the board, and the switch. @param {string} fragment @param {import("playwright-core").BrowserContext} profile */
+async function openSwitch(fragment, profile) {
+	const page = await openTab(fragment, profile);
+	await openPanel(page);
+	return page;
+}
 
 /** Returns a phone whose owner gives this answer when the browser asks. @param {NotificationPermission} answer */
 async function newPhone(answer = "granted") {
@@ -20,7 +31,8 @@ async function newPhone(answer = "granted") {
 			return endpoint && { endpoint, toJSON: () => ({ keys }), unsubscribe: async () => localStorage.removeItem("endpoint") };
 		};
 		const subscribe = async () => {
-			localStorage.setItem("endpoint", `${pushService}/${crypto.randomUUID()}`);
+			localStorage.setItem("endpoint", `${pushService}/${localStorage.getItem("next") ?? ""}${crypto.randomUUID()}`);
+			localStorage.removeItem("next");
 			return current();
 		};
 		const requestPermission = async () => {
@@ -53,8 +65,8 @@ async function turnOn(page) {
 
 export async function deviceIsNotified() {
 	const phone = await newPhone();
-	const page = await openTab("token=secret-blue", phone);
-	const keep = page.getByRole("checkbox", { name: "Stay signed in" });
+	const page = await openSwitch("token=secret-blue", phone);
+	const keep = page.locator("#keep");
 	await awaitText(page, "It keeps you signed in.");
 	const device = await turnOn(page);
 	assert(await keep.isChecked());
@@ -80,6 +92,7 @@ export async function deviceIsNotified() {
 	});
 	const renewed = await sent(page, "POST", () => page.reload());
 	assert(renewed.endpoint !== device.endpoint && renewed.failed);
+	await openPanel(page);
 	await awaitText(page, /your sign-in expires: Jun 1\d, 2099 .* After a restart of the relay, open this page again/);
 	await page.unrouteAll();
 
@@ -91,22 +104,92 @@ export async function deviceIsNotified() {
 	await awaitText(page, "Saved.");
 
 	// Another token's tab leaves the device alone.
-	const other = await openTab("token=secret-wall", phone);
+	const other = await openSwitch("token=secret-wall", phone);
 	await awaitText(other, "replaces the sign-in");
 	assert(!(await toggle(other).isChecked()));
 	await other.close();
 
 	assert.deepEqual(await sent(page, "DELETE", () => press(toggle(page), "Space")), { endpoint: last.endpoint });
 	await awaitText(page, "Notifications are off.");
-	for (const end of [() => press(keep, "Space"), () => press(button(page, "Sign out"))]) {
+	const stopKeeping = () => press(keep, "Space");
+	for (const end of [stopKeeping, () => press(button(page, "Sign out"))]) {
 		const { endpoint } = await turnOn(page);
+		await press(button(page, "Close"));
 		assert.deepEqual(await sent(page, "DELETE", end), { endpoint });
 		await until(async () => !JSON.stringify(await phone.storageState()).match(/secret-|endpoint/));
-		if (await toggle(page).isVisible()) await awaitText(page, "It keeps you signed in.");
+		if (end !== stopKeeping) continue;
+		await openPanel(page);
+		await awaitText(page, "It keeps you signed in.");
 	}
 	await page.getByLabel("Invitation or token").waitFor();
 	await switchSaysWhyNot();
 	await installedPageSignsIn();
+}
+
+export async function notificationsLeave() {
+	const agent = await connect();
+	const session = agent.start("s");
+	const [answered, moved] = [session.ask(permission("ls")), session.ask(permission("pwd"))];
+	await agent.flush();
+	const phone = await newPhone();
+	await phone.grantPermissions(["notifications"]);
+	const page = await openTab("token=secret-blue", phone);
+	const bell = button(page, "Notifications off");
+	await bell.waitFor();
+	await page.evaluate(() => localStorage.setItem("next", "gone"));
+	const box = await bell.boundingBox();
+	assert(box && box.y + box.height <= 56 && box.x + box.width <= 390, "the bell is not in the top bar");
+	await press(bell);
+	const started = phone.waitForEvent("serviceworker");
+	const dead = await turnOn(page);
+	const worker = await started;
+
+	// The push service ends the subscription, and the browser does not know.
+	const headers = { Authorization: "Bearer secret-blue" };
+	const test = async () => (await fetch(`${relay}/devices/test`, { method: "POST", headers, body: JSON.stringify(dead) })).json();
+	const endpoint = () => page.evaluate(() => localStorage.getItem("endpoint") ?? "");
+	const isRegistered = () => page.evaluate(() => JSON.parse(localStorage.getItem("sluice-board-device:/") ?? "{}").endpoint === localStorage.getItem("endpoint"));
+	assert.equal((await test()).status, 410);
+	await page.reload();
+	await until(async () => (await endpoint()) !== dead.endpoint && isRegistered());
+	assert.match((await test()).error, /does not know/);
+
+	// The browser ends it. The open board subscribes anew, and closes the worker's notice.
+	const shown = async () => String(await worker.evaluate("registration.getNotifications().then((all) => all.map(({ tag }) => tag).sort())"));
+	const dispatch = (/** @type {string} */ event) => worker.evaluate(`new Promise((waitUntil) => dispatchEvent(Object.assign(${event}, { waitUntil })))`);
+	const change = () => dispatch(`new ExtendableEvent("pushsubscriptionchange")`);
+	await page.evaluate(() => {
+		localStorage.removeItem("endpoint");
+		localStorage.setItem("next", "gone");
+	});
+	await sent(page, "POST", change);
+	await until(async () => (await shown()) === "");
+	await openPanel(page);
+	await press(button(page, "Send a test"));
+	await awaitText(page, "The push service answered 201");
+	await page.touchscreen.tap(5, 700);
+	await toggle(page).waitFor({ state: "hidden" });
+	await button(page, "Notifications on").waitFor();
+
+	// Notifications come while the board is closed. A desktop would drop them after some seconds.
+	await page.goto("about:blank");
+	await worker.evaluate(`{
+		const show = registration.showNotification.bind(registration);
+		registration.showNotification = (title, options) => show(title, { ...options, requireInteraction: true });
+	}`);
+	const fragments = { answered: `#session=s&question=${answered}`, moved: `#session=s&question=${moved}`, questions: "", run: "#session=s" };
+	for (const [tag, fragment] of Object.entries(fragments)) {
+		await dispatch(`new PushEvent("push", { data: ${JSON.stringify(JSON.stringify({ title: tag, tag, fragment }))} })`);
+	}
+	await change();
+	await until(async () => (await shown()) === "answered,moved,questions,run,subscription");
+	const again = session.emit("attention.requested", { kind: "permission", respond_via: ["oob"] }, { cause: moved, severity: "notice" });
+	for (const subject of [answered, moved]) session.emit("attention.timeout", undefined, { subject });
+	await agent.flush();
+	await page.goto(`${relay}/`);
+	await until(async () => (await shown()) === "moved,questions,run");
+	session.emit("attention.timeout", undefined, { subject: again });
+	await until(async () => (await shown()) === "run");
 }
 
 /** @param {Page} page @param {string} reason */
@@ -117,15 +200,15 @@ async function awaitUnavailable(page, reason) {
 }
 
 async function switchSaysWhyNot() {
-	const denied = await openTab("token=secret-blue", await newPhone("denied"));
+	const denied = await openSwitch("token=secret-blue", await newPhone("denied"));
 	await press(toggle(denied), "Space");
 	await awaitUnavailable(denied, "Notifications are blocked for this site.");
-	assert(!(await denied.getByRole("checkbox", { name: "Stay signed in" }).isChecked()));
+	assert(!(await denied.locator("#keep").isChecked()));
 	await checkAccessible(denied);
 
 	const plain = await newProfile();
 	await plain.addInitScript(() => Object.defineProperty(window, "isSecureContext", { value: false }));
-	await awaitUnavailable(await openTab("token=secret-blue", plain), "need an https address");
+	await awaitUnavailable(await openSwitch("token=secret-blue", plain), "need an https address");
 }
 
 async function installedPageSignsIn() {
@@ -135,7 +218,7 @@ async function installedPageSignsIn() {
 		Reflect.deleteProperty(window, "PushManager");
 		Object.defineProperties(navigator, { userAgent: { value: "iPhone" }, maxTouchPoints: { value: 5 } });
 	});
-	const tab = await openTab("token=secret-blue", safari);
+	const tab = await openSwitch("token=secret-blue", safari);
 	await awaitUnavailable(tab, "Add to Home Screen");
 	await press(button(tab, "Copy sign-in"));
 	await awaitText(tab, "Copied.");
@@ -157,5 +240,5 @@ async function installedPageSignsIn() {
 }
 
 export async function relayDoesNotNotify() {
-	await awaitUnavailable(await openTab("token=secret-blue", await newPhone()), "SLUICE_PUSH");
+	await awaitUnavailable(await openSwitch("token=secret-blue", await newPhone()), "SLUICE_PUSH");
 }
