@@ -48,7 +48,12 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 		origin.Extra = codexExtra(payload)
 	}
 	if w.awaitsWords && !origin.Headless {
-		time.Sleep(wordsLag)
+		select {
+		case <-time.After(wordsLag):
+		case <-ctx.Done(): // the run may have ended, and the question would start another
+			w.hookCount.Add(1)
+			return nil, nil
+		}
 	}
 	connected, answerable := w.probe(ctx)
 	if !answerable {

@@ -214,3 +214,13 @@ func TestAckCacheForgetsTheOldest(t *testing.T) {
 		}
 	}
 }
+
+// R2846
+func TestQuestionThatEndsWhileItIsHeldBackIsNotSubmitted(t *testing.T) {
+	ctx, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	w := &worker{awaitsWords: true, jobs: make(chan func(), 1)}
+	if reply, err := w.ask(ctx, hooks.Origin{}, nil); reply != nil || err != nil || len(w.jobs) > 0 {
+		t.Errorf("reply %q, error %v, %d jobs", reply, err, len(w.jobs))
+	}
+}
