@@ -16,16 +16,16 @@ export function element(tag, className, content = []) {
 }
 
 /** @param {Span[]} spans */
-export function marked(spans) {
-	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", spelledOut(text)));
+export function marked(spans, show = spelledOut) {
+	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", show(text)));
 }
 
 /** Returns a block as a table, if it is one. @param {Block} block */
-export function tableElement(block) {
+export function tableElement(block, show = spelledOut) {
 	const table = readTable(block);
 	if (!table) return undefined;
 	const rows = table.rows.map((cells, n) => element("tr", "", cells.map((text, i) =>
-		element(n === 0 && text ? "th" : "td", table.areRight[i] ? "amount" : "", marked(readSpans(text))))));
+		element(n === 0 && text ? "th" : "td", table.areRight[i] ? "amount" : "", marked(readSpans(text), show)))));
 	// It may scroll sideways, so the keyboard must reach it.
 	return Object.assign(element("div", "table", [element("table", "", rows)]), { tabIndex: 0 });
 }

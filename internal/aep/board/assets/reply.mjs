@@ -16,6 +16,9 @@ const maxIndent = 8; // spaces
 /** @type {Block} */
 const omission = { kind: "paragraph", text: "…", depth: 0, mark: "" };
 
+/** Unlike a plan, a reply keeps the invisible parts of its emoji. @param {string} text */
+const asIs = (text) => [text];
+
 /** Drops the piece of a word or a character with which a text's end begins. @param {string} text @param {string} end */
 function fromWord(text, end) {
 	const isInWord = /\S/.test(text.charAt(text.length - end.length - 1));
@@ -46,7 +49,7 @@ function tailOf(blocks) {
 /** @param {Block} block */
 function blockElement({ kind, text, depth, mark }) {
 	if (kind === "code" || kind === "table") return element("span", "said-code", [text]);
-	const spans = marked(readSpans(text));
+	const spans = marked(readSpans(text), asIs);
 	const shown = element("span", `said-${kind}`, kind === "item" ? [element("span", "", [mark.replace(/[-*]/, "•")]), element("span", "", spans)] : spans);
 	if (kind !== "heading") shown.style.marginLeft = `${Math.min(depth, maxIndent) * 0.45}em`;
 	return shown;
@@ -58,7 +61,7 @@ const blocksOf = (reply) => readBlocks(reply.trim().replaceAll("\t", "    ").spl
 /** @param {HTMLElement} body @param {Block[]} blocks */
 function showBlocks(body, blocks) {
 	body.replaceChildren();
-	for (const block of blocks) body.append(tableElement(block) ?? blockElement(block));
+	for (const block of blocks) body.append(tableElement(block, asIs) ?? blockElement(block));
 }
 
 /** Fills an element of the class "said-text" with a whole reply. @param {HTMLElement} body @param {string} reply */

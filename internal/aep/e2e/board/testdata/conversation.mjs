@@ -48,7 +48,7 @@ export async function sessionIsAConversation() {
 	request(session, "ExitPlanMode", { plan: "# Steps\n\n| Step | Risk |\n|---|---|\n| Drop `orders` | high |" }).end({});
 	const long = request(session, "Bash", { command: `echo ${"x ".repeat(200)}&& rm tail` });
 	session.resolve({ id: "c1", subject: long.ask(permission("sudo echo")), data: { answer: { option: "allow" } } }, { sluiceby: "bob" });
-	const summary = `Done.\n\n| File | Lines |\n|:--|--:|\n| \`a\\|b\` | 12 |\n| ${script} | 3 | more |`;
+	const summary = `Done.\n\n| File | Lines |\n|:--|--:|\n| \`a\\|b\` | 12 |\n| ${script} | 3 | ⚠️ |`;
 	session.emit(replied, { text: summary });
 	session.emit("run.finished", { summary });
 	await agent.flush();
@@ -56,7 +56,7 @@ export async function sessionIsAConversation() {
 	await awaitText(page, "Run finished");
 	const names = await page.locator("#entries > li > p .what").allInnerTexts();
 	assert.deepEqual(names, ["Session started", "Run started", "Prompt", "Agent", "Bash", "Edit", "Write", "apply_patch", "ExitPlanMode", "Bash", "Agent", "Run finished"]);
-	assert.deepEqual(await page.locator("#entries :is(th, td)").allInnerTexts(), ["File", "Lines", "a|b", "12", script, "3", "more"]);
+	assert.deepEqual(await page.locator("#entries :is(th, td)").allInnerTexts(), ["File", "Lines", "a|b", "12", script, "3", "⚠️"]);
 	assert.match(await call(page, "echo x").locator(".asked").innerText(), /Allowed by bob\s+sudo echo/);
 
 	assert.equal(await page.locator("#entries :is(.output, .diff, .plan)").count(), 0);
