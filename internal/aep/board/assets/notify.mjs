@@ -137,9 +137,9 @@ async function sendTest() {
 setInterval(() => relay.live && ownDevice() && renewNotify(), renewEvery);
 find("#bell").onclick = () => panel.showModal();
 find("#notify-close").onclick = () => panel.close();
-panel.onclick = ({ target }) => {
+panel.addEventListener("click", ({ target }) => {
 	if (target === panel) panel.close(); // the backdrop, which keeps the tap from an answer below it
-};
+});
 find("#notify").addEventListener("click", (event) => {
 	if (!isBusy) return;
 	event.preventDefault();
