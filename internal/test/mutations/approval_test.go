@@ -20,7 +20,7 @@ var approvalTrials = []trial{
 	}},
 	{"internal/adapter/hooks", "^Test(OnlyARefusal|AnswerIsRead|InquiryTakes)", map[string][]mutation{
 		"internal/adapter/hooks/answer.go": {
-			{"ceiling of an answer", "Digests, «sent.Data.Ceiling»)", "nil"},
+			{"ceiling of an answer", "version.CheckAt(sent.Data.Digests, «sent.Data.Ceiling»)", "nil"},
 			{"exact names of an answer", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
 			{"refusal with any digest", `«q.refusal != ""» &&`, "false"},
 			{"only a refusal with any digest", "«a.Option == q.refusal»", "true"},
