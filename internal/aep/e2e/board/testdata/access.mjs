@@ -111,8 +111,9 @@ export async function relayWithoutToken() {
 	await card(page, question).waitFor();
 	await row(page, "s1").waitFor();
 	await awaitText(page, "AEP_TOKEN");
-	await awaitText(page, "Notifications need a relay with a token.");
 	assert.equal(await button(page, commandButtons).count(), 0);
+	await button(page, "Notifications off").click();
+	await awaitText(page, "Notifications need a relay with a token.");
 
 	// Another site cannot show even this board, which needs no token.
 	const site = await page.context().newPage();
