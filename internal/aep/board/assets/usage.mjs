@@ -4,22 +4,20 @@
 import { money, short } from "./words.mjs";
 
 /** @import {Usage} from "./wire.mjs" */
-/** @typedef {{tokens: string, cost: string, weight: number}} Spending Weight is for sorting and bars only. */
+/** @typedef {{tokens: string, cost: string}} Spending */
 
 /** @param {Iterable<{usage?: Usage, incomplete?: boolean}>} rows @returns {Spending} */
 export function spending(rows) {
 	/** @type {Map<string, number>} */
 	const costs = new Map();
 	let tokens = 0;
-	let weight = 0;
 	let bound = "";
 	for (const { usage, incomplete } of rows) {
 		if (incomplete) bound = "at least ";
 		const { input_tokens = 0, output_tokens = 0, cost = 0, currency = "" } = usage ?? {};
 		tokens += input_tokens + output_tokens;
-		weight += cost;
 		if (cost > 0) costs.set(currency, (costs.get(currency) ?? 0) + cost);
 	}
 	const cost = [...costs].sort((a, b) => b[1] - a[1]).map(([currency, amount]) => money(amount, currency)).join(" + ");
-	return { tokens: tokens ? bound + short(tokens) : "", cost: cost && bound + cost, weight };
+	return { tokens: tokens ? bound + short(tokens) : "", cost: cost && bound + cost };
 }
