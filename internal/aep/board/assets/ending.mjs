@@ -2,6 +2,7 @@
 
 import { answerer, verified } from "./actor.mjs";
 import { readFields } from "./form.mjs";
+import { readCodeSpans } from "./markdown.mjs";
 import { readChoices, widerAllows } from "./prompt.mjs";
 import { record, text } from "./wire.mjs";
 import { excerpt } from "./words.mjs";
@@ -15,7 +16,8 @@ const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"], ["decline", "De
 export function chosen(asked, answer) {
 	const id = text(record(answer?.data?.answer).option);
 	const option = readChoices(asked.data?.options).find((one) => one.id === id);
-	return (widerAllows.has(id) ? option?.label : option?.name) ?? id;
+	const name = (widerAllows.has(id) ? option?.label : option?.name) ?? id;
+	return readCodeSpans(name).map((span) => span.text).join("");
 }
 
 /** Lists a form's values under their labels. @param {AgentEvent} asked @param {unknown} values */

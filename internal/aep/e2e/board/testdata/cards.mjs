@@ -70,7 +70,7 @@ export async function cardsShowWhatIsAsked() {
 		await awaitText(card(page, question), outcome);
 	}
 	await press(button(card(page, tag), /^Allow git tag/));
-	await expectAnswer(tag, { option: "allow-session" }, "taken effect: Allow `git tag *` for this session");
+	await expectAnswer(tag, { option: "allow-session" }, "taken effect: Allow git tag * for this session");
 
 	// Safari reports the Enter that ends a word with the key code 229, and goes on to submit the form.
 	const devtools = await page.context().newCDPSession(page);
@@ -91,7 +91,7 @@ export async function cardsShowWhatIsAsked() {
 
 	await press(button(card(page, cutEdit), /accept edits/));
 	await press(button(card(page, cutEdit), "Allow with later edits anyway"));
-	await expectAnswer(cutEdit, { option: "allow-edits" }, "also allows `rm`");
+	await expectAnswer(cutEdit, { option: "allow-edits" }, "also allows rm");
 
 	await page.evaluate(() => (location.hash = "session=s1"));
 	for (const ending of ["Allowed for this session", "Allowed with later edits", "Declined"]) await awaitText(page.locator("#entries"), ending);
