@@ -57,19 +57,20 @@ function closed(question) {
 const accepted = { tone: "pending", text: "Accepted. Waiting for the agent to act…" };
 
 // The relay cannot tell an agent that has gone from one that is back and silent (R2461).
-const mayBeUnclaimed = "If it still runs, it may have reconnected without claiming its session.";
+const mayBeUnclaimed = " If it still runs, it may have reconnected without claiming its session.";
 
 /** Says why this page cannot answer an open question, if so. @param {Question} question */
 function obstacle(question) {
 	const { event, row, stale } = question;
 	if (stale && row.heard) return "The question has expired, and its agent is not connected.";
 	const machine = row.host || "The agent’s machine";
-	if (stale) return `${machine} is offline. Its agent may still wait for this answer. ${mayBeUnclaimed}`;
+	const doubt = codingTools.has(row.agent) ? "" : mayBeUnclaimed;
+	if (stale) return `${machine} is offline. Its agent may still wait for this answer.${doubt}`;
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
 	if (!event.data && !inConflict(question)) return "The question cannot be shown here. Answer in the agent’s terminal.";
-	if (!row.connected) return `${machine} seems to be offline, so its agent cannot take an answer. ${mayBeUnclaimed}`;
+	if (!row.connected) return `${machine} seems to be offline, so its agent cannot take an answer.${doubt}`;
 	return row.commands && !row.commands.includes(respond) ? "This agent takes no answers from here." : "";
 }
 

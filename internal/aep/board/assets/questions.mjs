@@ -128,7 +128,10 @@ function update(question, isListed) {
 	if (isListed || row?.connected) question.stale = row?.stale?.includes(question.event.id);
 	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
 	else if (!question.closedAt) Object.assign(question, { closedAt: performance.now(), ending: hasNamesake(question.row) ? {} : undefined });
-	question.replaced = question.closedAt > 0 && (question.replaced || (question.disputed && row?.questions?.some((event) => event?.id === question.event.id)));
+	const hasSuccessor = question.closedAt > 0 && row?.questions?.some((event) => event?.id === question.event.id);
+	question.replaced = question.closedAt > 0 && (question.replaced || (question.disputed && hasSuccessor));
+	// If only its wait has changed, it must not look closed.
+	if (hasSuccessor && !question.disputed && !question.attempts.length) questions.delete(question.key);
 	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;
 	if (isOverdue && (question.attempts.length || question.ending) && !endingOf(question)["attention.resolved"]) void fetchEnding(question);
 }

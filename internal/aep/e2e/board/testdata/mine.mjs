@@ -52,12 +52,19 @@ export async function mineComeFirst() {
 	assert(await topOf(entry(page, "a-old")) < 1600, "her failed run is not within two screens");
 	assert.equal(await button(page, /Allow/).count(), 0);
 
-	const brief = session.ask({ ...permission("git push"), expires_at: new Date(Date.now() + 240_000), away_ms: 540_000 });
+	const push = { ...permission("git push"), away_ms: 540_000 };
+	const brief = session.ask({ ...push, expires_at: new Date(Date.now() + 240_000) });
 	await awaitText(card(page, brief), /^[23] min left$/);
 	await awaitText(card(page, brief), "sluice adapter away allows 9 min.");
 	assert.deepEqual((await order(page, "question")).slice(0, 2), [brief, long]);
 	assert(await card(page, long).locator(".away").isHidden());
 	await checkAccessible(page);
+
+	// She follows that advice, so the adapter repeats the question with a later end.
+	session.emit("attention.requested", { ...push, expires_at: new Date(Date.now() + 540_000) }, { id: brief, severity: "notice" });
+	await page.getByText(/^[78] min left$/).waitFor();
+	assert.equal(await card(page, brief).count(), 1);
+	assert(await card(page, brief).locator(".away").isHidden());
 
 	await press(button(card(page, long), "Show the whole plan"));
 	await press(button(card(page, long), "Allow"));
@@ -142,6 +149,7 @@ export async function aLaptopSleeps() {
 	await awaitText(card(page, applied), "has not confirmed");
 	asleep.socket.close();
 	await awaitText(card(page, lasting), "laptop is offline. Its agent may still wait");
+	assert.doesNotMatch(await card(page, lasting).innerText(), /claiming/);
 	await awaitText(page.locator("#inbox-clear"), "laptop is offline.");
 
 	const awake = await connect();
