@@ -3,8 +3,8 @@ import { newProfile } from "./tab.mjs";
 
 /** @import {Locator, Page} from "./tab.mjs" */
 
-// The bars that stay at the top of a session's page, and a margin, in pixels.
-const barsHeight = 128;
+// The bars that stay at the top of a session's page, in pixels.
+const barsHeight = 101;
 const schemes = /** @type {const} */ (["dark", "light"]);
 /** @type {Record<"dark" | "light", Buffer[]>} */
 const screens = { dark: [], light: [] };
