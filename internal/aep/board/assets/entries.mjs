@@ -136,7 +136,8 @@ function conclude(entry) {
 	const [words, tone] = outcomes[outcome];
 	const status = outcome === "done" && text(end?.data?.status);
 	const code = exitCodeOf(end);
-	Object.assign(entry, { outcome, tone, how: joined(status || words, code && `exit ${code}`, end && actorOf(end), end && took(end)) });
+	const includesWait = end?.agent === "codex" && entry.asked?.length;
+	Object.assign(entry, { outcome, tone, how: joined(status || words, code && `exit ${code}`, end && actorOf(end), end && !includesWait && took(end)) });
 	if (end && tone === "bad") entry.detail = detailOf(end) || entry.detail;
 }
 

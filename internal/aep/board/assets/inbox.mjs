@@ -84,15 +84,15 @@ function makeWay() {
 	return next.card;
 }
 
-/** Forgets the closed questions that nobody looks at or aims near. */
-function sweep() {
+/** Forgets the closed questions that nobody looks at or aims near. @param {boolean} coversConversation then no pointer holds them */
+function sweep(coversConversation) {
 	const cards = new Map(children(list).map((card) => [card.dataset.key, card]));
 	for (const question of questions.values()) {
 		if (!question.closedAt) continue;
 		const card = cards.get(question.key);
 		const isWatched = question.attempts.length > 0 || (card && isOnScreen(card));
 		if (isWatched && performance.now() - question.closedAt < staysFor(question)) continue;
-		if (card && isHeld(card)) continue;
+		if (card && !coversConversation && isHeld(card)) continue;
 		questions.delete(question.key);
 		if (card?.contains(document.activeElement)) {
 			/** @type {HTMLElement} */ (card.nextElementSibling ?? find("#inbox-title")).focus({ preventScroll: true });
@@ -102,7 +102,7 @@ function sweep() {
 
 /** @param {(Place & {question?: string}) | undefined} only */
 export function showInbox(only) {
-	sweep();
+	sweep(!!only);
 	const next = makeWay();
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);

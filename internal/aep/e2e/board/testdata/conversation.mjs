@@ -18,7 +18,7 @@ function request(session, name, args) {
 	return {
 		id,
 		/** @param {object} data */
-		end: (data, type = "tool.completed") => session.emit(type, { tool, ...data }, { cause: id }),
+		end: (data, type = "tool.completed", members = {}) => session.emit(type, { tool, ...data }, { cause: id, ...members }),
 		/** @param {object} data */
 		ask: (data) => session.emit("attention.requested", data, { cause: id }),
 	};
@@ -86,9 +86,15 @@ export async function callsHaveTrueOutcomes() {
 	const asked = deploy.ask(permission("deploy"));
 	session.emit("attention.requested", { ...permission("deploy"), expires_at: new Date(Date.now() + 9e6) }, { id: asked, cause: deploy.id });
 	await expect("deploy", "waiting for an answer");
+	await card(page, asked).hover();
 	answer(asked, { option: "allow" });
 	await expect("deploy", "running");
-	deploy.end({ status: "error", exit_code: 2 });
+	await until(async () => { // a pointer does not keep the closed card
+		const box = await page.locator("#questions").evaluate((list) => list.getBoundingClientRect().toJSON());
+		await page.mouse.move(box.x + box.width / 2, box.y + box.height / 2, { steps: 2 });
+		return card(page, asked).isHidden();
+	});
+	deploy.end({ status: "error", exit_code: 2, duration_ms: 540_000 }, "tool.completed", { agent: "codex" });
 	await expect("deploy", "failed · exit 2");
 	assert.equal(await call(page, "deploy").locator(".asked").count(), 1);
 
