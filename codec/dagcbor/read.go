@@ -104,10 +104,13 @@ func Entries(value []byte) iter.Seq2[[]byte, []byte] {
 			return
 		}
 		for ; count > 0; count-- {
-			middle := skip(value, at)
+			major, size, start, err := readHead(value, at)
+			if err != nil || major != Text || size > uint64(len(value)-start) {
+				return
+			}
+			middle := start + int(size)
 			end := skip(value, middle)
-			key, ok := TextOf(value[at:middle])
-			if end == middle || !ok || !yield(key, value[middle:end]) {
+			if end == middle || !yield(value[start:middle], value[middle:end]) {
 				return
 			}
 			at = end

@@ -181,16 +181,18 @@ func checkCommon(did, time string) error {
 }
 
 func checkStatus(active bool, status string) error {
-	switch status {
-	case StatusTakendown, StatusSuspended, StatusDeleted, StatusDeactivated:
-		if active {
-			return bad("status", ErrStatusWith)
-		}
+	if active && inactiveStatus(status) {
+		return bad("status", ErrStatusWith)
 	}
 	if !utf8.ValidString(status) {
 		return bad("status", ErrStatus)
 	}
 	return nil
+}
+
+// inactiveStatus reports whether only an inactive account can have the status.
+func inactiveStatus(status string) bool {
+	return status == StatusTakendown || status == StatusSuspended || status == StatusDeleted || status == StatusDeactivated
 }
 
 func appendAbout(dst []byte, did string, seq int64, time string) []byte {

@@ -76,23 +76,27 @@ func (c *Commit) Check() error {
 }
 
 func (op *RepoOp) check() (field string, err error) {
-	switch op.Action {
-	case ActionCreate:
-		if op.Prev != nil {
-			return "prev", ErrCreatePrev
-		}
-	case ActionUpdate, ActionDelete:
-	default:
-		return "action", ErrAction
+	if field, err := checkChange(op.Action, op.CID, op.Prev); err != nil {
+		return field, err
 	}
-	switch {
-	case op.Path == "" || !utf8.ValidString(op.Path):
+	if op.Path == "" || !utf8.ValidString(op.Path) {
 		return "path", ErrPath
-	case op.Action == ActionDelete && op.CID != nil:
+	}
+	return "", nil
+}
+
+// checkChange checks that an operation has the CIDs that fit its action.
+func checkChange(action string, cid, prev dagcbor.CID) (field string, err error) {
+	switch {
+	case action != ActionCreate && action != ActionUpdate && action != ActionDelete:
+		return "action", ErrAction
+	case action == ActionCreate && prev != nil:
+		return "prev", ErrCreatePrev
+	case action == ActionDelete && cid != nil:
 		return "cid", ErrDeleteCID
-	case op.Action != ActionDelete && !validCID(op.CID):
+	case action != ActionDelete && !validCID(cid):
 		return "cid", ErrCID
-	case op.Prev != nil && !validCID(op.Prev):
+	case prev != nil && !validCID(prev):
 		return "prev", ErrCID
 	}
 	return "", nil

@@ -40,41 +40,43 @@ func (f *Frame) DecodeCommit() (Commit, error) {
 		c.Ops = make([]RepoOp, 0, f.OpsCount)
 	}
 	for op := range dagcbor.Elements(f.fields.Find("ops")) {
-		decoded, field := decodeOp(op)
+		raw, field := readOp(op)
 		if field != "" {
 			return Commit{}, bad(fmt.Sprintf("ops[%d].%s", len(c.Ops), field), ErrMissing)
 		}
-		c.Ops = append(c.Ops, decoded)
+		c.Ops = append(c.Ops, RepoOp{CID: raw.cid, Path: string(raw.path), Prev: raw.prev, Action: string(raw.action)})
 	}
 	return c, nil
 }
 
-// decodeOp returns an operation, or the name of a field that it lacks.
-func decodeOp(value []byte) (op RepoOp, missing string) {
-	var hasCID, hasPath, hasAction bool
+// rawOp is a RepoOp that borrows the message.
+type rawOp struct {
+	cid, prev    dagcbor.CID
+	path, action []byte
+}
+
+// readOp returns an operation, or the name of a field that it lacks.
+func readOp(value []byte) (op rawOp, missing string) {
+	hasCID := false
 	for key, v := range dagcbor.Entries(value) {
 		switch string(key) {
 		case "cid":
 			hasCID = true
-			op.CID, _ = dagcbor.Link(v)
+			op.cid, _ = dagcbor.Link(v)
 		case "path":
-			hasPath = true
-			text, _ := dagcbor.TextOf(v)
-			op.Path = string(text)
+			op.path, _ = dagcbor.TextOf(v)
 		case "prev":
-			op.Prev, _ = dagcbor.Link(v)
+			op.prev, _ = dagcbor.Link(v)
 		case "action":
-			hasAction = true
-			text, _ := dagcbor.TextOf(v)
-			op.Action = string(text)
+			op.action, _ = dagcbor.TextOf(v)
 		}
 	}
 	switch {
 	case !hasCID:
 		return op, "cid"
-	case !hasPath:
+	case op.path == nil:
 		return op, "path"
-	case !hasAction:
+	case op.action == nil:
 		return op, "action"
 	}
 	return op, ""
@@ -127,33 +129,4 @@ func (f *Frame) missing(keys ...string) error {
 		}
 	}
 	return nil
-}
-
-// check validates a numbered frame, except for its sequence number (F14).
-func (f *Frame) check() error {
-	switch f.kind {
-	case KindCommit:
-		c, err := f.DecodeCommit()
-		if err != nil {
-			return err
-		}
-		return c.Check()
-	case KindSync:
-		s, err := f.DecodeSync()
-		if err != nil {
-			return err
-		}
-		return s.Check()
-	case KindIdentity:
-		i, err := f.DecodeIdentity()
-		if err != nil {
-			return err
-		}
-		return i.Check()
-	}
-	a, err := f.DecodeAccount()
-	if err != nil {
-		return err
-	}
-	return a.Check()
 }

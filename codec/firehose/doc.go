@@ -6,8 +6,9 @@
 // Commit, Sync, Identity and Account are messages to publish: Check validates
 // one (F14) and Append encodes it. A Scanner reads a message into a Frame,
 // which aliases the message and keeps all fields, including unknown ones.
-// Frame.Append writes it with a new sequence number (F61). Scanner.Verify
-// checks the structure of the embedded CAR (F66).
+// Frame.Append writes it with a new sequence number (F61). Frame.Validate
+// checks its values (F75), and Scanner.Verify the structure of the embedded CAR
+// (F66).
 //
 // A rejected message yields a ScanError, which says whether to disconnect or
 // skip the frame. Frame.Seq of a skipped frame is set if it could be read, so
@@ -20,8 +21,8 @@
 //   - An upstream frame is skipped if it lacks a field that the relay needs:
 //     seq; repo or did; rev of #commit and #sync; active of #account; name of
 //     #info; error of an error frame. The syntax of repo, did and rev is
-//     checked. Other missing fields, times and names are left for the consumer
-//     to judge.
+//     checked. Other missing fields, times and names are left to
+//     Frame.Validate.
 //   - A null optional field counts as absent, and is forwarded. The only
 //     required fields that may be null are since and ops.cid. Unknown fields
 //     may have any value.
@@ -45,5 +46,5 @@
 //   - FIREHOSECODEC-3: a Frame that is appended with a number and scanned again
 //     has the same fields and that number.
 //
-// See rules F8 to F71 of the firehose contract.
+// See rules F8 to F75 of the firehose contract.
 package firehose

@@ -28,6 +28,8 @@ var (
 	ErrDatetime   = errors.New("not a datetime")
 	ErrHandle     = errors.New("not a handle")
 	ErrPath       = errors.New("path is empty or not UTF-8")
+	ErrNSID       = errors.New("collection is not an NSID")
+	ErrRecordKey  = errors.New("record key is missing or invalid")
 	ErrCID        = errors.New("not a CID")
 	ErrAction     = errors.New("action is not create, update or delete")
 	ErrDeleteCID  = errors.New("delete has a CID")
@@ -134,6 +136,8 @@ var reasons = []struct {
 	{ErrDatetime, "datetime"},
 	{ErrHandle, "handle"},
 	{ErrPath, "path"},
+	{ErrNSID, "nsid"},
+	{ErrRecordKey, "record_key"},
 	{ErrCID, "cid"},
 	{ErrAction, "action"},
 	{ErrDeleteCID, "delete_cid"},

@@ -109,8 +109,7 @@ func TestCheck(t *testing.T) {
 	checkFault(t, (&Account{DID: did, Time: ""}).Check(), "time", ErrDatetime)
 }
 
-// TestScanPublished is F50 and F52: what a producer hands in is held to F14,
-// where another host's frame would pass.
+// TestScanPublished is F50 and F52: what a producer hands in is held to F14.
 func TestScanPublished(t *testing.T) {
 	var s Scanner
 	f := func(kind Kind, m map[string]string, field string, want error) {

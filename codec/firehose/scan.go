@@ -40,7 +40,7 @@ func (s *Scanner) ScanPublished(message []byte, f *Frame) error {
 		err = skip(ErrKind)
 	}
 	if err == nil {
-		if fault := f.check(); fault != nil {
+		if severity, fault := f.Validate(); severity >= Invalid {
 			err = skip(fault)
 		}
 	}

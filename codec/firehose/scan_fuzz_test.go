@@ -104,6 +104,7 @@ func FuzzScan(f *testing.F) {
 		if err == nil {
 			_, _ = s.Verify(&frame)
 			if numbered(frame.kind) {
+				checkValidate(t, &frame)
 				checkFrame(t, in, &frame, seq)
 			}
 		} else if word := Reason(err); word == "" || word == "other" {

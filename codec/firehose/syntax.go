@@ -96,6 +96,17 @@ func ValidDatetime(text string) bool {
 	return err == nil
 }
 
+// looseDatetime reports whether consumers accept a time that ValidDatetime
+// refuses, such as one without a zone or without the colon in it.
+func looseDatetime(text string) bool {
+	for _, zone := range [...]string{"", "Z0700", "Z07:00"} {
+		if _, err := time.Parse("2006-01-02T15:04:05"+zone, text); err == nil {
+			return !strings.HasSuffix(text, "-00:00")
+		}
+	}
+	return false
+}
+
 const (
 	maxHandleBytes = 253
 	maxLabelBytes  = 63
@@ -120,4 +131,53 @@ func ValidHandle(text string) bool {
 		labels, last = labels+1, label
 	}
 	return labels >= 2 && letter(last[0])
+}
+
+const (
+	maxNSIDBytes      = 317
+	maxRecordKeyBytes = 512
+)
+
+// checkRecordPath checks that a path is an NSID, a slash and a record key.
+func checkRecordPath(path []byte) error {
+	collection, key, _ := bytes.Cut(path, []byte("/"))
+	switch {
+	case !validNSID(collection):
+		return ErrNSID
+	case !validRecordKey(key):
+		return ErrRecordKey
+	}
+	return nil
+}
+
+// validNSID reports whether text is a reversed domain name of at least two
+// labels, a dot, and a name without hyphens. The first label and the name begin
+// with a letter.
+func validNSID(text []byte) bool {
+	if len(text) == 0 || len(text) > maxNSIDBytes || !letter(text[0]) {
+		return false
+	}
+	labels, start := 0, 0
+	for i, c := range text {
+		switch {
+		case alphanumeric(c):
+		case c == '-' && i > start:
+		case c == '.' && i > start && i-start <= maxLabelBytes && text[i-1] != '-':
+			labels++
+			start = i + 1
+		default:
+			return false
+		}
+	}
+	name := text[start:]
+	return labels >= 2 && len(name) > 0 && len(name) <= maxLabelBytes && letter(name[0]) && bytes.IndexByte(name, '-') < 0
+}
+
+func validRecordKey(text []byte) bool {
+	for _, c := range text {
+		if !alphanumeric(c) && c != '.' && c != '_' && c != ':' && c != '~' && c != '-' {
+			return false
+		}
+	}
+	return len(text) > 0 && len(text) <= maxRecordKeyBytes && string(text) != "." && string(text) != ".."
 }

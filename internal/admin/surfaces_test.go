@@ -61,13 +61,14 @@ func surfaceMetrics() (m report.Metrics) {
 	firehose.Metrics(&m,
 		firehoseserver.Counters{
 			Connected: 401, TooSlow: 402, Future: 403, Outdated: 404, Stalled: 405, Unanswered: 406, Published: 407,
-			Refused: map[string]int64{"cursor": 9, "not-listening": 10}, Consumers: 408,
+			Refused: map[string]int64{"cursor": 9, "not-listening": 10}, Tolerated: map[string]int64{"nsid": 2}, Consumers: 408,
 		},
 		firehose.Held{Frames: 409, Bytes: 410, Unsynced: 411, LastSeq: 412, OutdatedSeq: 413},
 		upstream.Stats{PublishFailures: 416, Writes: 417, WriteFailures: 418, Hosts: []upstream.HostStats{
 			{
 				Hostname: "a.example", Connected: true, LastSeq: 419, Frames: 410, Published: 415,
 				Dropped: map[string]int64{"old_rev": 10}, Mismatches: map[string]int64{"since": 12},
+				Tolerated: map[string]int64{"nsid": 3},
 			},
 			{
 				Hostname: "localhost:2583", LastSeq: -1, Frames: 4,

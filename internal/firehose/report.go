@@ -49,12 +49,17 @@ func (r *running) metrics(m *report.Metrics) {
 
 // Metrics adds the surface's own metrics.
 func Metrics(m *report.Metrics, c firehoseserver.Counters, n Held, up upstream.Stats) {
+	tolerated := func(counts map[string]int64) {
+		m.Reasons("sluice_firehose_tolerated_total", "Invalid frames from producers and upstream hosts that were not refused or dropped for it. The log names the field.", counts)
+	}
+	tolerated(c.Tolerated)
 	var frames, published int64
 	for i, h := range up.Hosts {
 		frames, published = frames+h.Frames, published+h.Published
-		m.Reasons("sluice_firehose_upstream_dropped_total", "Upstream frames dropped, including unreadable and oversized ones. old_rev is normal after a reconnect.", h.Dropped)
+		m.Reasons("sluice_firehose_upstream_dropped_total", "Upstream frames dropped, including unreadable, invalid and oversized ones. old_rev is normal after a reconnect.", h.Dropped)
 		m.Reasons("sluice_firehose_upstream_misfits_total", "Commits forwarded although they are inconsistent with their repository's stored state.", h.Mismatches)
 		m.Reasons("sluice_firehose_upstream_failures_total", "Upstream connections that failed or were lost.", h.Failures)
+		tolerated(h.Tolerated)
 		if i < maxHostSeries {
 			m.Gauge("sluice_firehose_upstream_connected", "1 while the host is connected, otherwise 0. Reported for the first 100 hosts.", h.Connected, "host", h.Hostname)
 			m.Gauge("sluice_firehose_upstream_seq", "The host's last fully processed sequence number, or -1. Reported for the first 100 hosts.", h.LastSeq, "host", h.Hostname)

@@ -100,7 +100,7 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Add("FIREHOSE_CURSOR_PERSIST_MS", "4s", interval(&c.PersistInterval),
 		"firehose: time between saves of upstream cursors and revisions")
 	s.Add("FIREHOSE_VERIFY", "structure", settings.Choice(&c.Verify, firehoseserver.VerifyStructure, firehoseserver.VerifyOff),
-		"firehose: how to check published and upstream commits: structure (their blocks) or off (only the framing)")
+		"firehose: structure checks the blocks of commits and drops upstream frames that consumers would reject; off does neither")
 	s.Optional("FIREHOSE_ADMIN_TOKEN", "none", settings.Token(&m.AdminToken).Checked(bearer),
 		"firehose: bearer token that enables the routes under /admin/firehose")
 	s.Add("FIREHOSE_WAIT_FOR_PRODUCER", "0", settings.Bit(&c.WaitForProducer).Checked(m.checkProducer),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -100,8 +101,23 @@ func (s *Surface) publishMessage(message []byte, position uint64) (seq int64, er
 	}
 	if seq, err = s.parts.Producer.Submit(frame, position); err == nil {
 		s.published.Add(1)
+		s.noteIrregular(frame)
 	}
 	return seq, err
+}
+
+// noteIrregular counts and logs an accepted frame with an invalid path (F75).
+func (s *Surface) noteIrregular(frame *firehose.Frame) {
+	_, fault := frame.Validate()
+	if fault == nil {
+		return
+	}
+	s.mu.Lock()
+	s.tolerated[firehose.Reason(fault)]++
+	s.mu.Unlock()
+	if skipped, ok := s.irregular.Allow(time.Now()); ok {
+		s.parts.Log.Warn("tolerating an invalid published frame", "did", string(frame.DID), "error", fault, "lines_left_out", skipped)
+	}
 }
 
 // needsBlocks reports whether a frame must hold its commit. The deprecated

@@ -2,7 +2,9 @@ package firehoseserver
 
 import (
 	"log/slog"
+	"maps"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,7 +42,11 @@ type Surface struct {
 	frames *limit.Quota  // published frames per client address
 
 	// Rate limits of log lines, each with its own lock.
-	refusals, failures limit.Log
+	refusals, failures, irregular limit.Log
+
+	// Guarded by mu.
+	mu        sync.Mutex
+	tolerated map[string]int64 // by the codec's reason
 
 	// Atomic.
 	consumers  atomic.Int64
@@ -81,6 +87,7 @@ type Counters struct {
 	Stalled    int64            // reached the write timeout
 	Unanswered int64            // did not answer pings (F6)
 	Published  int64            // over HTTP (F52)
+	Tolerated  map[string]int64 // published although invalid, by reason (F75)
 	Refused    map[string]int64 // requests by reason; zero counts are omitted
 }
 
@@ -88,7 +95,7 @@ type Counters struct {
 func NewSurface(cfg Settings, parts Parts) *Surface {
 	errorBody("", "") // or sonic would compile its encoder on a loop, at the first refusal
 	return &Surface{
-		cfg: cfg, parts: parts, run: rand.Uint64(),
+		cfg: cfg, parts: parts, run: rand.Uint64(), tolerated: map[string]int64{},
 		frames: limit.NewQuota(cfg.FramesPerSecond, limit.PerSecond, "frames", "FIREHOSE_FRAMES_PER_SECOND", time.Now()),
 		fields: []http1.Field{{Name: "Server", Value: cfg.ServerField()}},
 	}
@@ -132,6 +139,9 @@ func (s *Surface) Counters() Counters {
 		Stalled: s.stalled.Load(), Unanswered: s.unanswered.Load(),
 		Published: s.published.Load(), Refused: map[string]int64{},
 	}
+	s.mu.Lock()
+	c.Tolerated = maps.Clone(s.tolerated)
+	s.mu.Unlock()
 	for reason := range s.refused {
 		if n := s.refused[reason].Load(); n > 0 {
 			c.Refused[reasonNames[reason]] = n

@@ -1,6 +1,6 @@
 // Package upstream follows other hosts' firehose streams. It connects, checks
 // each frame, and hands the accepted ones to the producer for renumbering. It
-// keeps a cursor per host and the latest state per repository (F53 to F71).
+// keeps a cursor per host and the latest state per repository (F53 to F75).
 //
 // It owns the host rows and a bounded cache of repository rows, and decides
 // when to write them to the Store. It never numbers a frame, talks to a

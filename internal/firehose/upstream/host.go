@@ -23,6 +23,7 @@ type host struct {
 
 	counts    counts
 	skips     limit.Log // lines about skipped frames
+	tolerated limit.Log // lines about invalid frames that are not skipped
 	inactive  limit.Log // lines about inactive accounts
 	connected atomic.Bool
 
@@ -50,10 +51,10 @@ func newHost(m *Manager, row state.Host) *host {
 	h := &host{
 		m: m, name: row.Hostname, kick: make(chan struct{}, 1),
 		row: row, lastSeq: row.LastSeq, accounts: row.AccountCount,
-		skips:    limit.Log{Count: 10, Interval: time.Minute},
-		inactive: limit.Log{Count: 10, Interval: time.Minute},
+		skips:     limit.Log{Count: 10, Interval: time.Minute},
+		tolerated: limit.Log{Count: 10, Interval: time.Minute},
+		inactive:  limit.Log{Count: 10, Interval: time.Minute},
 	}
-	h.counts.dropped, h.counts.mismatches, h.counts.failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
 	return h
 }
 

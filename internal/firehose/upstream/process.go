@@ -44,13 +44,19 @@ func (c *connection) process(ctx context.Context) error {
 	}
 }
 
-// check runs the stateless checks: structure (F66), a rev in the future (F64),
-// and the size after renumbering (F17). An error is the reason to drop the
-// frame.
+// check runs the stateless checks: the size after renumbering (F17), values
+// (F75), structure (F66) and a rev in the future (F64). An error is the reason
+// to drop the frame.
 func (c *connection) check() (verified firehose.State, err error) {
 	f := &c.frame
 	if f.SizeBytes() > c.m.cfg.MaxFrameBytes {
 		return firehose.State{}, c.tooBig(dropTooBig)
+	}
+	switch severity, fault := f.Validate(); {
+	case severity == firehose.Unusable && c.m.cfg.Verify != VerifyOff:
+		return firehose.State{}, refusal(fault)
+	case fault != nil:
+		c.tolerate(fault)
 	}
 	if f.Kind() != firehose.KindCommit && f.Kind() != firehose.KindSync {
 		return firehose.State{}, nil
@@ -66,6 +72,16 @@ func (c *connection) check() (verified firehose.State, err error) {
 		return firehose.State{}, failed(dropFuture, fmt.Errorf("rev is more than %v in the future (fixed limit)", futureRevs))
 	}
 	return verified, nil
+}
+
+// tolerate counts and logs a fault that is no reason to drop the frame (F75).
+func (c *connection) tolerate(fault error) {
+	reason := firehose.Reason(fault)
+	c.h.counts.tolerate(reason)
+	if unlogged, ok := c.h.tolerated.Allow(c.m.cfg.Now()); ok {
+		c.m.cfg.Log.Warn("tolerating an invalid upstream frame", "host", c.h.name, "seq", c.frame.Seq, "did", string(c.frame.DID),
+			"reason", reason, "error", fault, "lines_left_out", unlogged)
+	}
 }
 
 // tryPublish makes one attempt under the DID's lock: it reads the state,

@@ -15,19 +15,24 @@ type counts struct {
 
 	mu sync.Mutex
 	// Guarded by mu.
-	dropped, mismatches, failures map[string]int64
+	dropped, tolerated, mismatches, failures map[string]int64
 }
 
-func (c *counts) drop(reason string) { c.add(c.dropped, reason) }
+func (c *counts) drop(reason string) { c.add(&c.dropped, reason) }
 
-func (c *counts) mismatch(word string) { c.add(c.mismatches, word) }
+func (c *counts) tolerate(reason string) { c.add(&c.tolerated, reason) }
 
-func (c *counts) failure(reason string) { c.add(c.failures, reason) }
+func (c *counts) mismatch(word string) { c.add(&c.mismatches, word) }
 
-func (c *counts) add(words map[string]int64, word string) {
+func (c *counts) failure(reason string) { c.add(&c.failures, reason) }
+
+func (c *counts) add(words *map[string]int64, word string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	words[word]++
+	if *words == nil {
+		*words = map[string]int64{}
+	}
+	(*words)[word]++
 }
 
 // HostStats describes one host. Counts are totals since the start.
@@ -47,6 +52,7 @@ type HostStats struct {
 	Published  int64            // passed on with a new number
 	Infos      int64            // #info frames (F62)
 	Dropped    map[string]int64 // frames, by reason: codec/firehose's and those of F60, F64, F67
+	Tolerated  map[string]int64 // invalid frames that were not dropped for it (F75)
 	Mismatches map[string]int64 // published commits that did not fit the stored state (F64)
 	Failures   map[string]int64 // connections and attempts, by reason
 }
@@ -85,7 +91,10 @@ func (m *Manager) Stats() Stats {
 		to := &s.Hosts[i]
 		to.Frames, to.Published, to.Infos = h.counts.frames.Load(), h.counts.published.Load(), h.counts.infos.Load()
 		h.counts.mu.Lock()
-		to.Dropped, to.Mismatches, to.Failures = maps.Clone(h.counts.dropped), maps.Clone(h.counts.mismatches), maps.Clone(h.counts.failures)
+		to.Dropped = maps.Clone(h.counts.dropped)
+		to.Tolerated = maps.Clone(h.counts.tolerated)
+		to.Mismatches = maps.Clone(h.counts.mismatches)
+		to.Failures = maps.Clone(h.counts.failures)
 		h.counts.mu.Unlock()
 	}
 	slices.SortFunc(s.Hosts, func(x, y HostStats) int { return strings.Compare(x.Hostname, y.Hostname) })

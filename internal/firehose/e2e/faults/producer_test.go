@@ -47,6 +47,20 @@ func (f *follower) want(t *testing.T, messages ...message) {
 	}
 }
 
+// F75: a producer's commit with an invalid path is published, counted and logged.
+func TestPublishToleratesAPath(t *testing.T) {
+	p := start(t, t.TempDir(), countFromOne)
+	pub := newPublisher(p.Addr)
+	defer pub.close()
+	m := newRepo(0).commit(10)
+	m.firehoseBody.(*firehose.Commit).Ops[0].Path = "note/one"
+	pub.call(t, "publish", m.frame(1), 200, `{"seq":1}`)
+	if n := metric(t, p, `sluice_firehose_tolerated_total{reason="nsid"}`); n != 1 {
+		t.Errorf("counted %v frames, want 1", n)
+	}
+	poll.Until(t, "a log line", func() bool { return strings.Contains(p.Tail(), "ops[0].path") })
+}
+
 // F52: a frame whose blocks do not hold its commit gets no number.
 func TestPublishChecksBlocks(t *testing.T) {
 	pub := newPublisher(start(t, t.TempDir(), countFromOne).Addr)
