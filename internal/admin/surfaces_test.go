@@ -68,7 +68,7 @@ func surfaceMetrics() (m report.Metrics) {
 			{
 				Hostname: "a.example", Connected: true, LastSeq: 419, Frames: 410, Published: 415,
 				Dropped: map[string]int64{"old_rev": 10}, Mismatches: map[string]int64{"since": 12},
-				Tolerated: map[string]int64{"nsid": 3},
+				Tolerated: map[string]int64{"nsid": 3}, Gaps: map[string]int64{"no_cursor": 14},
 			},
 			{
 				Hostname: "localhost:2583", LastSeq: -1, Frames: 4,

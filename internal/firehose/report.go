@@ -59,6 +59,7 @@ func Metrics(m *report.Metrics, c firehoseserver.Counters, n Held, up upstream.S
 		m.Reasons("sluice_firehose_upstream_dropped_total", "Upstream frames dropped, including unreadable, invalid and oversized ones. old_rev is normal after a reconnect.", h.Dropped)
 		m.Reasons("sluice_firehose_upstream_misfits_total", "Commits forwarded although they are inconsistent with their repository's stored state.", h.Mismatches)
 		m.Reasons("sluice_firehose_upstream_failures_total", "Upstream connections that failed or were lost.", h.Failures)
+		m.Reasons("sluice_firehose_upstream_gaps_total", "Times that consumers were sent OutdatedCursor because a host's frames may be missing: outdated_cursor, no_cursor or future_cursor.", h.Gaps)
 		tolerated(h.Tolerated)
 		if i < maxHostSeries {
 			m.Gauge("sluice_firehose_upstream_connected", "1 while the host is connected, otherwise 0. Reported for the first 100 hosts.", h.Connected, "host", h.Hostname)
@@ -69,7 +70,7 @@ func Metrics(m *report.Metrics, c firehoseserver.Counters, n Held, up upstream.S
 	m.Counter("sluice_firehose_connected_total", "Consumer connections opened.", c.Connected)
 	m.Counter("sluice_firehose_too_slow_total", "Consumers disconnected with ConsumerTooSlow.", c.TooSlow)
 	m.Counter("sluice_firehose_future_cursor_total", "Consumers disconnected with FutureCursor. Their cursors may come from another relay.", c.Future)
-	m.Counter("sluice_firehose_outdated_cursor_total", "Consumers sent OutdatedCursor. If it rises without a restart, the replay buffer may be too small.", c.Outdated)
+	m.Counter("sluice_firehose_outdated_cursor_total", "Consumers sent OutdatedCursor as they connected. If it rises without a restart, the replay buffer may be too small.", c.Outdated)
 	m.Counter("sluice_firehose_stalled_total", "Consumers disconnected because they read nothing for FIREHOSE_WRITE_TIMEOUT_MS.", c.Stalled)
 	m.Counter("sluice_firehose_unanswered_total", "Consumers disconnected because they did not answer pings.", c.Unanswered)
 	m.Counter("sluice_firehose_published_total", "Frames accepted over HTTP.", c.Published)

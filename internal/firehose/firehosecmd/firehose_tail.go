@@ -50,10 +50,11 @@ frames unchanged and without separators, which is the format that "sluice
 firehose publish" reads.
 
 After a disconnect, tail resumes from the last sequence number received. If
-the relay no longer holds the frames after it (#info OutdatedCursor), tail
-says so on standard error. Only --json prints #info and error frames; --raw
-also omits frames of unknown types. Unreadable messages and frames whose
-sequence number does not increase are skipped, reported and counted.
+the relay no longer holds the frames after it, or may have missed frames of
+a host that it follows (#info OutdatedCursor), tail says so on standard
+error. Only --json prints #info and error frames; --raw also omits frames of
+unknown types. Unreadable messages and frames whose sequence number does not
+increase are skipped, reported and counted.
 
 The cursor file holds one sequence number. It is replaced atomically after
 the output is written, at most once a second and on exit. If it exists, it

@@ -3,6 +3,8 @@ package firehoseserver
 import (
 	"fmt"
 	"slices"
+
+	"github.com/sluice-relay/sluice/codec/firehose"
 )
 
 // Submit takes a frame of any kind from a producer whose log the relay cannot
@@ -48,6 +50,32 @@ func (p *Producer) Forward(body Body) (int64, error) {
 	}
 	return p.publishNowLocked(body)
 }
+
+// Gap tells every consumer that another host's frames may be missing (F72). The
+// notice takes a number and a place in the ring like a frame. A cursor from
+// before it is therefore below L, and gets either the notice or, once that has
+// left the ring or the relay has restarted, the answer of F22.
+func (p *Producer) Gap() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.openLocked(); err != nil {
+		return err
+	}
+	info := firehose.Info{Name: firehose.OutdatedCursor, Message: "frames from an upstream host may be missing"}
+	_, err := p.publishNowLocked(notice(info.Append(nil)))
+	return err
+}
+
+// notice is an encoded #info. It implements Body, and does not show its number.
+type notice []byte
+
+func (notice) Kind() uint8 { return firehose.KindInfo }
+
+func (notice) Check() error { return nil }
+
+func (n notice) SizeBytes() int { return len(n) }
+
+func (n notice) Append(dst []byte, _ int64) ([]byte, error) { return append(dst, n...), nil }
 
 func (p *Producer) publishNowLocked(body Body) (int64, error) {
 	seq, _, err := p.numberLocked(body)

@@ -11,7 +11,8 @@ const (
 	Banned    = "banned"    // never connected (F56)
 )
 
-// NoSeq is the LastSeq of a host that has sent no frame, or that resumes live.
+// NoSeq is the LastSeq of a host without a cursor, which starts live. A LastSeq
+// of 0 is a cursor: the host had no backlog (F73).
 const NoSeq = -1
 
 // Host is the row of a host (F53).

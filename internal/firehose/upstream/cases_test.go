@@ -192,38 +192,6 @@ func TestTwoHosts(t *testing.T) {
 	}
 }
 
-// Hard case 35 (F62): a cursor of the future stops the host until an operator
-// says connect, and then it resumes live.
-func TestFutureCursor(t *testing.T) {
-	o := newOrigin(t, nil)
-	store := newMemory(t)
-	r := newRig(t, store, []string{o.url()}, nil)
-	p := o.next()
-	p.send(identity(t, 7, did('a')))
-	r.at(o.name, 7)
-	r.tick()
-	r.tick()
-	p.send((&firehose.Error{Name: firehose.FutureCursor}).Append(nil))
-	p.dropped("F62")
-	r.until("idle", o.name, func(h HostStats) bool { return h.Status == state.Idle && !h.Connected })
-	if h := r.of(o.name); h.Failures[failFuture] != 1 || r.clock.paused() {
-		t.Errorf("%+v: retried", h)
-	}
-	poll.Until(t, "the stored status", func() bool { return store.host(o.name).Status == state.Idle })
-	if err := r.Host(o.name, "connect"); err != nil {
-		t.Fatal(err)
-	}
-	again := o.next()
-	if again.cursor != "-" {
-		t.Errorf("F62: resumed at %q", again.cursor)
-	}
-	again.send(identity(t, 3, did('a')))
-	r.want("resumed", "identity 7", "identity 3")
-	if got := store.host(o.name); got.Status != state.Active || got.LastSeq != state.NoSeq {
-		t.Errorf("%+v", got)
-	}
-}
-
 // F62: other error frames count as a failed connection.
 func TestErrorFrame(t *testing.T) {
 	o := newOrigin(t, nil)

@@ -67,9 +67,13 @@ type Config struct {
 	// until return. It may block, and an error means that nothing was
 	// published (F28, F46).
 	Publish func(*firehose.Frame) (seq int64, err error)
-	Store   Store
-	Roots   *x509.CertPool // certificate authorities; nil for the system's
-	Log     *slog.Logger   // nothing is logged if nil
+	// Gap tells the consumers that frames may be missing (F72). It blocks and
+	// fails like Publish. If it is nil, gaps are only counted and logged.
+	Gap func() error
+
+	Store Store
+	Roots *x509.CertPool // certificate authorities; nil for the system's
+	Log   *slog.Logger   // nothing is logged if nil
 
 	// Grace is how long after the start no cursor is stored, unless the cache
 	// nears its limit (UPSTREAM-4). It lets consumers reconnect before a stored
@@ -93,6 +97,9 @@ func (c *Config) fill() error {
 	c.DirtyCount = cmp.Or(c.DirtyCount, min(defaultDirtyCount, c.RepoCount))
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Gap == nil {
+		c.Gap = func() error { return nil }
 	}
 	if c.Now == nil {
 		c.Now = time.Now

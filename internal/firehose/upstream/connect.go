@@ -10,6 +10,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 const (
@@ -23,7 +24,8 @@ const (
 // connect runs one connection. It reports whether a frame was processed, and
 // why the connection ended; err is never nil.
 func (h *host) connect(ctx context.Context) (progressed bool, err error) {
-	ws, cursor, err := h.dial(ctx)
+	cursor := h.cursor()
+	ws, err := h.dial(ctx, cursor)
 	if err != nil {
 		return false, err
 	}
@@ -36,13 +38,22 @@ func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 	h.connected.Store(true)
 	defer h.connected.Store(false)
 	h.m.cfg.Log.Info("upstream connected", "host", h.name, "cursor", cursor)
+	if cursor == state.NoSeq && h.followed {
+		if err := h.tellGap(ctx, gapNoCursor); err != nil {
+			return false, err
+		}
+	}
+	h.followed = true
 
 	c := newConnection(h, ws)
 	ctx, cancel := context.WithCancel(ctx)
-	c.pinging.Go(func() { c.keepAlive(ctx) })
+	c.workers.Go(func() { c.keepAlive(ctx) })
+	if cursor == state.NoSeq {
+		c.workers.Go(func() { c.findCursor(ctx) })
+	}
 	defer func() {
 		cancel()
-		c.pinging.Wait()
+		c.workers.Wait()
 	}()
 	err = c.readAll(ctx)
 	return c.progressed, err
@@ -50,13 +61,15 @@ func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 
 // dial opens the WebSocket (F54) and checks that the server is not a relay
 // (F56).
-func (h *host) dial(ctx context.Context) (ws *websocket.Conn, cursor int64, err error) {
-	noSSL, cursor := h.target()
+func (h *host) dial(ctx context.Context, cursor int64) (*websocket.Conn, error) {
+	h.m.mu.Lock()
+	noSSL := h.row.NoSSL
+	h.m.mu.Unlock()
 	url := "wss://" + h.name + path
 	if noSSL {
 		url = "ws://" + h.name + path
 	}
-	if cursor > 0 {
+	if cursor != state.NoSeq {
 		url += "?cursor=" + strconv.FormatInt(cursor, 10)
 	}
 	ws, header, err := client.Dial(ctx, url, &websocket.DialOptions{
@@ -66,15 +79,15 @@ func (h *host) dial(ctx context.Context) (ws *websocket.Conn, cursor int64, err 
 	}, nil)
 	switch _, busy := errors.AsType[*client.Busy](err); {
 	case busy, client.Refused(err):
-		return nil, 0, failed(failRefused, err)
+		return nil, failed(failRefused, err)
 	case err != nil:
-		return nil, 0, failed(failDial, err)
+		return nil, failed(failDial, err)
 	case !h.listed && strings.Contains(strings.Join(header.Values("Server"), ","), relayMark):
 		_ = ws.CloseNow()
-		return nil, 0, failed(failLoop, errors.New("the host is a relay"))
+		return nil, failed(failLoop, errors.New("the host is a relay"))
 	}
 	ws.SetReadLimit(-1) // connection.read bounds the memory and keeps the connection
-	return ws, cursor, nil
+	return ws, nil
 }
 
 // keepAlive closes a silent connection after two unanswered pings. Time spent
@@ -114,7 +127,7 @@ func (c *connection) keepAlive(ctx context.Context) {
 // expires later, so at most three are pending.
 func (c *connection) pinged(ctx context.Context) (bool, error) {
 	answered := make(chan error, 1)
-	c.pinging.Go(func() {
+	c.workers.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, 2*c.m.answer)
 		defer cancel()
 		answered <- c.ws.Ping(ctx)

@@ -42,7 +42,7 @@ type connection struct {
 	busy     atomic.Bool    // the reader is processing a message
 	received atomic.Int64   // messages, and discarded pieces of one
 	silent   atomic.Bool    // closed by keepAlive
-	pinging  sync.WaitGroup // keepAlive and its pings
+	workers  sync.WaitGroup // the goroutines that end with the connection
 }
 
 // newConnection accepts a nil ws, for a connection that handles messages but
@@ -135,6 +135,9 @@ func (c *connection) handle(ctx context.Context) error {
 	switch f.Kind() {
 	case firehose.KindInfo:
 		c.h.counts.infos.Add(1)
+		if string(f.Name) == firehose.OutdatedCursor {
+			return c.h.tellGap(ctx, gapOutdated)
+		}
 		if !c.infoLogged {
 			c.infoLogged = true
 			c.m.cfg.Log.Info("upstream sent an info frame", "host", c.h.name, "name", client.Clean(string(f.Name)), "message", client.Clean(string(f.Message)))
@@ -144,12 +147,19 @@ func (c *connection) handle(ctx context.Context) error {
 		reason := failError
 		if string(f.Name) == firehose.FutureCursor {
 			reason = failFuture
+			c.h.noteRefused()
 		}
 		return failed(reason, fmt.Errorf("host says %.100q: %.100q", f.Name, f.Message))
 	}
 	if f.Seq <= c.last {
 		c.h.counts.drop(dropOldSeq)
 		return nil
+	}
+	if c.h.refused.Load() { // its numbering may have restarted and passed the cursor
+		if err := c.h.tellGap(ctx, gapFuture); err != nil {
+			return err
+		}
+		c.h.refused.Store(false)
 	}
 	return c.process(ctx)
 }

@@ -97,10 +97,10 @@ func (m *Manager) followHost(name string) error {
 	}
 	switch active := row.Status == state.Active; {
 	case active && !h.running && m.phase == phaseRunning:
-		if h.row.Status == state.Idle { // its cursor is in the host's future
-			h.lastSeq, h.moved = row.LastSeq, true
-		}
+		h.allowDiscard()
 		m.runLocked(h)
+	case active && h.running:
+		h.retryNow()
 	case !active && h.running:
 		h.running = false
 		h.runner.cancel()

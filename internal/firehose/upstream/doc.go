@@ -16,8 +16,8 @@
 //   - disconnect and unban make a host offline until connect or the next start,
 //     and keep its cursor. A configured host is connected at every start,
 //     unless the operator banned it.
-//   - A host that answered FutureCursor keeps its cursor until connect, so that
-//     a restart alone cannot skip frames.
+//   - A stored host without a cursor counts as followed before, although the
+//     earlier run may never have reached it. Its first connection tells a gap.
 //   - A refused frame is skipped, whatever is wrong with it. If its number cannot
 //     be read, the cursor passes it with the next frame.
 //   - Relays that share a store each follow all hosts. They read each other's
@@ -38,11 +38,11 @@
 //
 // Thread rule: every method may be called by any goroutine. Each host has one
 // goroutine, which reads, checks and publishes one frame after the other, and
-// one that pings while it is connected; one more writes the state. While
-// publishing blocks, nothing is read. Publish and the Store's methods may
-// block, and are called without the lock that Stats takes. The manager's mu
-// guards hosts and repositories, with a striped lock per repository. Lock order:
-// admin, stripe of a DID, writing, mu.
+// others that ping and look for a cursor while it is connected. One more writes
+// the state. While publishing blocks, nothing is read. Publish, Gap and the
+// Store's methods may block, and are called without the lock that Stats takes.
+// The manager's mu guards hosts and repositories, with a striped lock per
+// repository. Lock order: admin, stripe of a DID, writing, mu.
 //
 // Invariants:
 //
@@ -55,6 +55,8 @@
 //   - UPSTREAM-4: unstored cache entries are never evicted. Their number is
 //     limited, and readers wait at the limit.
 //   - UPSTREAM-5: a failed publish is retried, never skipped.
+//   - UPSTREAM-6: a gap is told before any frame that follows it, and before the
+//     cursor passes it (F72).
 //
 // The contract's rules are cited as F<n>.
 package upstream

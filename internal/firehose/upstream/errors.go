@@ -27,7 +27,7 @@ const (
 	failLost    = "lost"          // it ended, cleanly or not
 	failSilent  = "silent"        // two pings without an answer
 	failError   = "error_frame"   // F62
-	failFuture  = "future_cursor" // F62; the host becomes idle
+	failFuture  = "future_cursor" // F62
 	failLoop    = "loop"          // F56; the host becomes banned
 )
 

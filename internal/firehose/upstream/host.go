@@ -25,7 +25,15 @@ type host struct {
 	skips     limit.Log // lines about skipped frames
 	tolerated limit.Log // lines about invalid frames that are not skipped
 	inactive  limit.Log // lines about inactive accounts
-	connected atomic.Bool
+	gaps      limit.Log // lines about gaps
+
+	// Atomic.
+	connected  atomic.Bool
+	refused    atomic.Bool // it has answered FutureCursor since its last frame
+	mayDiscard atomic.Bool // see allowDiscard
+
+	// Owned by the runner, once there is one.
+	followed bool // it has been connected, perhaps in an earlier run
 
 	// Written under the Manager's writing and mu, read under either.
 	row state.Host // as stored, unless unsaved is set
@@ -53,20 +61,30 @@ func newHost(m *Manager, row state.Host) *host {
 		row: row, lastSeq: row.LastSeq, accounts: row.AccountCount,
 		skips:     limit.Log{Count: 10, Interval: time.Minute},
 		tolerated: limit.Log{Count: 10, Interval: time.Minute},
+		gaps:      limit.Log{Count: 10, Interval: time.Minute},
 		inactive:  limit.Log{Count: 10, Interval: time.Minute},
 	}
+	h.refused.Store(row.Status == state.Idle)
 	return h
 }
 
 // run reconnects until ctx ends or it gives up on the host (F55).
 func (h *host) run(ctx context.Context, l, before *runner) {
 	defer close(l.done)
-	defer l.cancel()
+	defer func() {
+		l.cancel()
+		// The next run may not know of the refusal. A failure here means that the
+		// store cannot record a clean stop either, which outdates every cursor.
+		if h.refused.Load() {
+			_ = h.tellGap(ctx, gapFuture)
+		}
+	}()
 	if before != nil {
 		<-before.done
 	}
 	backoff := client.Backoff{First: firstPause, Longest: longestPause}
 	for failures := 0; ctx.Err() == nil; {
+		mayDiscard := h.mayDiscard.Swap(false)
 		progressed, err := h.connect(ctx)
 		if ctx.Err() != nil {
 			return
@@ -80,7 +98,10 @@ func (h *host) run(ctx context.Context, l, before *runner) {
 		reason := reasonOf(err)
 		h.counts.failure(reason)
 		switch {
-		case reason == failFuture:
+		case reason == failFuture && mayDiscard && !progressed:
+			h.discardCursor()
+			continue
+		case reason == failFuture && failures >= maxFailures && !h.listed:
 			h.giveUp(l, state.Idle, err)
 			return
 		case reason == failLoop:
@@ -132,11 +153,23 @@ func errorText(err error) string {
 	return client.Clean(strings.Replace(err.Error(), "the relay ", "the host ", 1))
 }
 
-// target returns the scheme and cursor for the next connection (F54).
-func (h *host) target() (noSSL bool, cursor int64) {
+// cursor returns the cursor for the next connection, or state.NoSeq (F54).
+func (h *host) cursor() int64 {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
-	return h.row.NoSSL, h.lastSeq
+	return h.lastSeq
+}
+
+// retryNow interrupts the back-off of a running host, at an operator's request.
+func (h *host) retryNow() {
+	if h.connected.Load() {
+		return
+	}
+	h.allowDiscard()
+	select {
+	case h.kick <- struct{}{}:
+	default:
+	}
 }
 
 // storeHost changes and stores a host's row, and registers the host if it is

@@ -141,7 +141,9 @@ func (m *Manager) Start() error {
 	}
 	m.mu.Lock()
 	for _, row := range rows {
-		m.addLocked(newHost(m, row))
+		h := newHost(m, row)
+		h.followed = true
+		m.addLocked(h)
 	}
 	m.mu.Unlock()
 	for _, l := range m.listed {

@@ -25,13 +25,14 @@ func (m *Manager) Host(hostname, action string) error {
 
 // Connect connects a host, creating its row if needed, or interrupts its
 // back-off. hostname has ParseUpstream's syntax; a new scheme applies from the
-// next attempt. A host that is idle after FutureCursor resumes live (F62).
+// next attempt. A host that has answered FutureCursor resumes live, but only if
+// it refuses its cursor once more (F74).
 // Connect waits for the row to be stored, not for the connection. It returns
 // ErrBadHostname, ErrBanned, ErrTooManyHosts, ErrState or a Store error.
 func (m *Manager) Connect(hostname string) error {
 	return m.operate(hostname, true, func(h *host, noSSL bool) error {
 		m.mu.Lock()
-		running, status, resumes := h.running, h.row.Status, h.row.Status == state.Idle
+		running, status := h.running, h.row.Status
 		other := strings.Contains(hostname, "://") && h.row.NoSSL != noSSL
 		m.mu.Unlock()
 		switch {
@@ -43,12 +44,7 @@ func (m *Manager) Connect(hostname string) error {
 					return err
 				}
 			}
-			if !h.connected.Load() {
-				select {
-				case h.kick <- struct{}{}:
-				default:
-				}
-			}
+			h.retryNow()
 			return nil
 		}
 		err := m.storeHost(h, func(row *state.Host) {
@@ -56,18 +52,13 @@ func (m *Manager) Connect(hostname string) error {
 			if row.ID == 0 || strings.Contains(hostname, "://") {
 				row.NoSSL = noSSL
 			}
-			if resumes {
-				row.LastSeq = state.NoSeq
-			}
 		})
 		if err != nil {
 			return err
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if resumes {
-			h.lastSeq, h.moved = state.NoSeq, true
-		}
+		h.allowDiscard()
 		m.runLocked(h)
 		return nil
 	})

@@ -148,6 +148,7 @@ func (s *memory) repo(did string) state.Repo {
 type stream struct {
 	mu      sync.Mutex
 	frames  [][]byte // with the numbers of their hosts
+	gaps    []int    // for each gap, how many frames came before it
 	fail    error
 	tries   int
 	gate    chan struct{} // each publish takes one of it, if not nil
@@ -175,6 +176,15 @@ func (p *stream) publish(f *firehose.Frame) (int64, error) {
 	}
 	p.frames = append(p.frames, frame)
 	return int64(len(p.frames)), nil
+}
+
+func (p *stream) gap() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.fail == nil {
+		p.gaps = append(p.gaps, len(p.frames))
+	}
+	return p.fail
 }
 
 func (p *stream) setFail(err error) {
@@ -235,7 +245,7 @@ func newRig(t testing.TB, store *memory, upstreams []string, change func(*Config
 		clock: &clock{at: time.Date(2026, 7, 9, 10, 0, 0, 0, time.UTC), waits: map[time.Duration][]chan time.Time{}},
 	}
 	cfg := Config{
-		Upstreams: upstreams, Persist: 2 * time.Hour, Publish: r.stream.publish, Store: store,
+		Upstreams: upstreams, Persist: 2 * time.Hour, Publish: r.stream.publish, Gap: r.stream.gap, Store: store,
 		Now: r.clock.now, After: r.clock.after, Pause: r.clock.pause,
 	}
 	if change != nil {
@@ -322,6 +332,7 @@ type origin struct {
 	deaf   bool   // never reads
 	refuse int    // status instead of an upgrade
 
+	deafIfLive bool   // deaf on connections without a cursor
 	location   string // of a redirect
 	retryAfter string
 	tls        bool
@@ -382,7 +393,7 @@ func (o *origin) serve(w http.ResponseWriter, r *http.Request) {
 		p.cursor = r.URL.Query().Get("cursor")
 	}
 	o.peers <- p
-	if o.deaf {
+	if o.deaf || (o.deafIfLive && p.cursor == "-") {
 		<-p.over
 		_ = ws.CloseNow()
 		return

@@ -15,7 +15,7 @@ type counts struct {
 
 	mu sync.Mutex
 	// Guarded by mu.
-	dropped, tolerated, mismatches, failures map[string]int64
+	dropped, tolerated, mismatches, failures, gaps map[string]int64
 }
 
 func (c *counts) drop(reason string) { c.add(&c.dropped, reason) }
@@ -25,6 +25,8 @@ func (c *counts) tolerate(reason string) { c.add(&c.tolerated, reason) }
 func (c *counts) mismatch(word string) { c.add(&c.mismatches, word) }
 
 func (c *counts) failure(reason string) { c.add(&c.failures, reason) }
+
+func (c *counts) gap(reason string) { c.add(&c.gaps, reason) }
 
 func (c *counts) add(words *map[string]int64, word string) {
 	c.mu.Lock()
@@ -55,6 +57,7 @@ type HostStats struct {
 	Tolerated  map[string]int64 // invalid frames that were not dropped for it (F75)
 	Mismatches map[string]int64 // published commits that did not fit the stored state (F64)
 	Failures   map[string]int64 // connections and attempts, by reason
+	Gaps       map[string]int64 // told to the consumers, by reason (F72)
 }
 
 // Stats is a snapshot of a Manager.
@@ -95,6 +98,7 @@ func (m *Manager) Stats() Stats {
 		to.Tolerated = maps.Clone(h.counts.tolerated)
 		to.Mismatches = maps.Clone(h.counts.mismatches)
 		to.Failures = maps.Clone(h.counts.failures)
+		to.Gaps = maps.Clone(h.counts.gaps)
 		h.counts.mu.Unlock()
 	}
 	slices.SortFunc(s.Hosts, func(x, y HostStats) int { return strings.Compare(x.Hostname, y.Hostname) })

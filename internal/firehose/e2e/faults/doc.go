@@ -10,8 +10,8 @@
 //   - FIREHOSEFAULTS-1: no number is assigned twice, and numbers ascend across
 //     restarts, both in publish responses and in delivered frames (F25).
 //   - FIREHOSEFAULTS-2: between restarts a consumer receives consecutive
-//     numbers. If its cursor may have missed frames, it is told so first (F20
-//     to F23, F27).
+//     numbers, except for those of notices (F72). If its cursor may have missed
+//     frames, it is told so first (F20 to F23, F27).
 //   - FIREHOSEFAULTS-3: a relay that follows an upstream neither repeats nor
 //     loses a commit, however often the upstream is killed (F63, F64).
 //   - FIREHOSEFAULTS-4: a commit is never delivered before it is durable in its

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // F67: the last #account of the host that an account has left does not silence it.
@@ -38,4 +39,39 @@ func TestRefusedFramesDoNotStopAHost(t *testing.T) {
 	host.add(first, newRepo(1).commit(firehose.MaxFrameBytes), broken, last)
 	f.want(t, first, last)
 	poll.Until(t, "two log lines", func() bool { return strings.Count(p.Tail(), "upstream frame skipped") == 2 })
+}
+
+// F72: an edge relay passes on its origin's gap to live consumers, to those that
+// resume from before it, and to those that do so after a clean restart.
+func TestGapReachesEveryConsumer(t *testing.T) {
+	originDir, port, dir := t.TempDir(), testrelay.FixedPort(t), t.TempDir()
+	origin := start(t, originDir, "AEP_PORT="+port)
+	edge := start(t, dir, "FIREHOSE_UPSTREAMS=ws://"+origin.Addr)
+	poll.Until(t, "the edge", func() bool { return metric(t, origin, "sluice_firehose_consumers") > 0 })
+	live, first := follow(t, edge.Addr, noCursor), newRepo(0).identity()
+	pub := newPublisher(origin.Addr)
+	defer pub.close()
+	pub.must(t, newLedger(), first)
+	live.want(t, first)
+	cursor := live.last()
+	told := func(who string, f *follower, at int) {
+		t.Helper()
+		poll.Until(t, who, func() bool { return f.count() > at })
+		if got := f.got(); !got[at].isInfo() {
+			t.Errorf("%s: got %v, want OutdatedCursor", who, got)
+		}
+	}
+
+	origin.Kill()
+	start(t, originDir, "AEP_PORT="+port)
+	told("live", live, 1)
+	told("resumed", follow(t, edge.Addr, cursor), 0)
+	poll.Until(t, "the count", func() bool {
+		n, _ := edge.Metric(`sluice_firehose_upstream_gaps_total{reason="outdated_cursor"}`)
+		return n == 1
+	})
+	if err := edge.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	told("resumed after a restart", follow(t, start(t, dir).Addr, cursor), 0)
 }

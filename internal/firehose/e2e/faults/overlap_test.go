@@ -68,8 +68,11 @@ func TestOverlapLosesNoCommitOfTheSlowerRelay(t *testing.T) {
 	fast := start(t, dir, settings...)
 	poll.Until(t, "the first relay", func() bool { return host.connections() == 1 })
 	release := host.hold(t)
-	f := follow(t, start(t, dir, settings...).Addr, noCursor)
+	slower := start(t, dir, settings...)
 	poll.Until(t, "the second relay", func() bool { return host.connections() == 2 })
+	// It has found the host without a cursor, and tells that gap (F72).
+	poll.Until(t, "the notice", func() bool { return metric(t, slower, "sluice_firehose_held_frames") == 1 })
+	f := follow(t, slower.Addr, noCursor)
 
 	r := newRepo(0)
 	first, sync, second, end := r.commit(10), r.sync(), r.commit(10), r.identity()

@@ -73,7 +73,11 @@ func (s *source) serve(w http.ResponseWriter, r *http.Request) {
 	if _, err := nc.Write(wsframe.AppendSwitching(nil, []byte(r.Header.Get("Sec-WebSocket-Key")), "")); err != nil {
 		return
 	}
-	next, gate := s.join(r.URL.Query().Get("cursor"))
+	cursor := r.URL.Query().Get("cursor")
+	if cursor == "0" { // the search for a cursor (F73), which would count as a relay
+		return
+	}
+	next, gate := s.join(cursor)
 	defer s.leave()
 	var reading sync.WaitGroup
 	gone := make(chan struct{})

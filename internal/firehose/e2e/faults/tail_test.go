@@ -122,6 +122,9 @@ func (l *tail) take(i item) error {
 	switch {
 	case i.isInfo():
 		l.told++
+		if l.strict && l.cursor != noCursor {
+			l.cursor++ // it never reconnects, so this is a gap upstream, which takes a number (F72)
+		}
 		return nil
 	case i.seq == 0:
 		return fmt.Errorf("after number %d: %v", l.cursor, i)

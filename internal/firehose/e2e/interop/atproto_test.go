@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // otherKey is the public key of somebody else (the did:key method's own
@@ -237,6 +238,31 @@ func TestAtprotoNotices(t *testing.T) {
 	}
 	same(t, second[0].Name, l.Message, second[0].typed(second[0].seq))
 	a.wantAfter(second, second[1:])
+}
+
+// TestAtprotoGoesOnAfterAGap is F72: the notice of a gap upstream arrives in the
+// middle of a connection, and the client takes the next commit.
+func TestAtprotoGoesOnAfterAGap(t *testing.T) {
+	v, port := readVectors(t), testrelay.FixedPort(t)
+	origin := startIn(t, t.TempDir(), port, 1)
+	link := nodetest.StartProxy(t, origin.addr)
+	edge := testrelay.Start(t, "SLUICE_SURFACES=firehose", "SLUICE_DATA="+t.TempDir(), "FIREHOSE_SEQ_FLOOR=1",
+		"FIREHOSE_UPSTREAMS="+link.URL())
+	t.Cleanup(func() { testrelay.Stop(t, edge) })
+	p := nodetest.StartProxy(t, edge.Addr())
+	a := startAtproto(t, v, p.URL(), noCursor, v.Signer.DIDKey)
+	p.Await(t, 1)
+	link.Await(t, 1)
+	a.want(origin.publishAll([]vector{v.named(t, "identity-with-handle")}))
+
+	testrelay.Stop(t, origin.relay)
+	origin = startIn(t, t.TempDir(), port, 1000) // its state is lost
+	if info := a.take("message").Message; info["name"] != "OutdatedCursor" {
+		t.Fatalf("F72: %v", info)
+	}
+	commit := v.named(t, "commit-first")
+	origin.publishAll([]vector{commit})
+	a.want([]sent{{commit, 3}}) // the notice has taken number 2
 }
 
 // future takes a FutureCursor error.
