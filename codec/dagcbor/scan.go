@@ -178,6 +178,10 @@ func key(b []byte, at int) (start, end int, err error) {
 	if Major(b[at]>>5) != Text {
 		return at, at, fail(at, ErrKeyType)
 	}
+	// Nearly every key is short ASCII, which needs neither of the calls below.
+	if size := int(b[at] & 31); size < oneByte && size < len(b)-at && ascii(b[at+1:at+1+size]) {
+		return at + 1, at + 1 + size, nil
+	}
 	_, arg, next, err := readHead(b, at)
 	if err != nil {
 		return at, at, fail(at, err)
@@ -190,6 +194,14 @@ func key(b []byte, at int) (start, end int, err error) {
 		return at, at, fail(at, ErrUTF8)
 	}
 	return next, end, nil
+}
+
+func ascii(text []byte) bool {
+	var bits byte
+	for _, c := range text {
+		bits |= c
+	}
+	return bits < utf8.RuneSelf
 }
 
 // unique sorts the keys of an unsorted map and checks for duplicates.

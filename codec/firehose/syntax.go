@@ -82,14 +82,9 @@ func ValidDatetime(text string) bool {
 	if len(text) <= len(shape) || len(text) > maxDatetimeBytes || strings.HasPrefix(text, "000") {
 		return false
 	}
-	for i := range len(shape) {
-		if c := text[i]; shape[i] == '0' && (c < '0' || c > '9') || shape[i] != '0' && c != shape[i] {
-			return false
-		}
-	}
-	// time.Parse checks ranges, the zone and the fraction, but would accept a
-	// comma before the fraction.
-	if text[len(shape)] == ',' || strings.HasSuffix(text, "-00:00") {
+	// time.Parse checks the rest, but would accept an hour of one digit and a comma
+	// before the fraction.
+	if text[len("0000-00-00T00")] != ':' || text[len(shape)] == ',' || strings.HasSuffix(text, "-00:00") {
 		return false
 	}
 	_, err := time.Parse(time.RFC3339, text)

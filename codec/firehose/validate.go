@@ -2,6 +2,7 @@ package firehose
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 )
@@ -75,10 +76,8 @@ func (f *Frame) Validate() (Severity, error) {
 }
 
 func (f *Frame) validateCommit(w *finding) {
-	for _, key := range [...]string{"ops", "blobs", "since", "commit", "rebase", "tooBig"} {
-		if f.fields.Find(key) == nil {
-			w.note(Unusable, key, ErrMissing)
-		}
+	if key := f.missingOfCommit(); key != "" {
+		w.note(Unusable, key, ErrMissing)
 	}
 	f.validateBlocks(w, MaxCommitBlockBytes)
 	if f.Since != nil && !ValidTID(f.Since) {
@@ -93,6 +92,23 @@ func (f *Frame) validateCommit(w *finding) {
 		validateOp(w, index, op)
 		index++
 	}
+}
+
+// missingOfCommit returns a required key that a #commit lacks, or "". Keys are
+// unique, so counting them spares a complete frame the search for each.
+func (f *Frame) missingOfCommit() string {
+	keys := [...]string{"ops", "blobs", "since", "commit", "rebase", "tooBig"}
+	found := 0
+	for i := range f.fields.List {
+		switch string(f.fields.List[i].Key) {
+		case "ops", "blobs", "since", "commit", "rebase", "tooBig":
+			found++
+		}
+	}
+	if found == len(keys) {
+		return ""
+	}
+	return keys[slices.IndexFunc(keys[:], func(key string) bool { return f.fields.Find(key) == nil })]
 }
 
 func (f *Frame) validateBlocks(w *finding, limit int) {
