@@ -3,6 +3,7 @@ package contract
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -33,9 +35,13 @@ func TestCompressedSocketsAreShownFleetsOnlyOnRequest(t *testing.T) {
 		}
 	}
 	f.Post(t, event(0))
+	options := &websocket.DialOptions{
+		CompressionMode: websocket.CompressionContextTakeover,
+		HTTPClient:      &http.Client{Transport: &http.Transport{TLSClientConfig: overtls.ClientConfig()}},
+	}
 	readers := map[string]*websocket.Conn{}
 	for fleet, member := range map[string]string{"forged": `"show_fleet":false`, "default": `"show_fleet":true`} {
-		c, _, err := websocket.Dial(ctx, "ws://"+f.Addr+"/socket", &websocket.DialOptions{CompressionMode: websocket.CompressionContextTakeover})
+		c, _, err := websocket.Dial(ctx, overtls.URL(t, f.Addr)+"/socket", options)
 		fixture.NoError(t, err)
 		defer func() { _ = c.CloseNow() }()
 		for _, text := range []string{fixture.HelloBoth, `{"type":"subscribe","cursor":"start",` + member + `}`} {
