@@ -208,8 +208,8 @@ func (c *compactRequest) answer(_ *writer, err error) {
 	}
 }
 
-// compactFirst compacts one owner, then retries the requests that exceeded its
-// quota (S23a). Each owner has at most one.
+// compactFirst compacts one owner, then retries its requests that found no
+// room (S23a). Each owner has at most one.
 type compactFirst struct {
 	compaction
 	then []request

@@ -119,7 +119,7 @@ func TestBadRequestInGroup(t *testing.T) {
 		release := hold(t, s)
 		first := answers(s, pushOf(alice, ev("1", "s"), ev("0", "s")), pushOf(Auth{Owner: alice.Owner, Hash: "x"}, ev("2", "")))
 		bad := script(t, s, c.do)
-		second := answers(s, pushOf(bob, sized("1", "s", 1001)), pushOf(bob, ev("2", "s")), pushOf(alice, ev("3", "t")))
+		second := answers(s, pushOf(bob, sized("1", "large", 1001)), pushOf(bob, ev("2", "s")), pushOf(alice, ev("3", "t")))
 		release()
 		got := append(first(), second()...)
 		want := []error{nil, ErrUnauthorized, ErrQuota, nil, nil}

@@ -12,11 +12,12 @@ type pushRequest struct {
 	done   func(PushResult, error)
 	result PushResult
 	added  int64
-	head   int64 // the highest sequence number assigned
+	freed  Reclaimed // the superseded events that made room for it
+	head   int64     // the highest sequence number assigned
 	compactOnce
 }
 
-// compactable is a request that fails with ErrQuota only after its owner has
+// compactable is a request that fails for lack of room only after its owner has
 // been compacted (S23a).
 type compactable interface {
 	owner() string
@@ -39,10 +40,15 @@ func (p *pushRequest) bytes() int64 { return p.Bytes }
 
 func (p *pushRequest) apply(w *writer) (bool, error) {
 	p.result, p.added = PushResult{}, 0
+	p.freed = Reclaimed{}
 	a, err := w.admit(p.Auth)
 	if err != nil || p.Events == nil {
 		return false, err
 	}
+	// Until the owner is compacted, the first byte over a limit ends the attempt.
+	// After that, few events are left that the push can supersede.
+	_, compacted := w.compactedOwners[p.Owner]
+	lastAttempt := compacted || p.compacted
 	var streams int64
 	seen := make(map[string]struct{})
 	for e, err := range p.Events {
@@ -59,7 +65,7 @@ func (p *pushRequest) apply(w *writer) (bool, error) {
 		}
 		p.result.Accepted++
 		p.added += int64(len(e.Envelope))
-		if err := w.checkQuota(&a, p.added); err != nil {
+		if err := w.checkQuota(&a, p.added); err != nil && !lastAttempt {
 			return false, err
 		}
 		isNew, err := w.newStream(p.Owner, &e, seen)
@@ -73,11 +79,40 @@ func (p *pushRequest) apply(w *writer) (bool, error) {
 	if p.result.Accepted == 0 {
 		return false, nil
 	}
-	w.cur.total += p.added
+	if err := p.makeRoom(w, &a, seen); err != nil {
+		return false, err
+	}
+	net := p.added - p.freed.ReclaimedBytes
+	w.cur.total += net
 	w.pages += 4 + 2*int64(p.result.Accepted) + p.added/4096
 	return false, w.db.Exec(`UPDATE owners SET stored_bytes = stored_bytes + ?,
 		event_count = event_count + ?, stream_count = stream_count + ? WHERE owner_id = ?`,
-		p.added, p.result.Accepted, streams, p.Owner)
+		net, int64(p.result.Accepted)-p.freed.DeletedEvents, streams, p.Owner)
+}
+
+const deleteSuperseded = `DELETE FROM events WHERE seq IN (
+	SELECT seq FROM events INDEXED BY events_stream WHERE owner_id = ? AND stream_id = ?
+	ORDER BY event_id DESC LIMIT -1 OFFSET 1) RETURNING bytes`
+
+// makeRoom compacts the streams of a push that exceeds a limit, and fails if it
+// still does (S23b). A push that adds nothing on balance always passes, so that
+// an owner can get back below a limit that was lowered.
+func (p *pushRequest) makeRoom(w *writer, a *account, streams map[string]struct{}) error {
+	if w.checkQuota(a, p.added) == nil {
+		return nil
+	}
+	for stream := range streams {
+		n, size, err := w.deleteRows(deleteSuperseded, p.Owner, stream)
+		if err != nil {
+			return err
+		}
+		p.freed.DeletedEvents += n
+		p.freed.ReclaimedBytes += size
+	}
+	if p.added <= p.freed.ReclaimedBytes {
+		return nil
+	}
+	return w.checkQuota(a, p.added-p.freed.ReclaimedBytes)
 }
 
 // insert stores an event under the next number unless it is a duplicate (S22).
@@ -123,6 +158,7 @@ func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), l
 
 func (p *pushRequest) committed(w *writer) {
 	w.s.stats.pushed(p.result, p.added)
+	w.s.stats.compacted(p.freed.DeletedEvents, p.freed.ReclaimedBytes)
 	if p.result.Accepted > 0 {
 		delete(w.compactedOwners, p.Owner)
 		w.notify(Notice{Owner: p.Owner, Head: p.head})

@@ -3,6 +3,7 @@ package syncstore
 import (
 	"errors"
 	"math"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -164,6 +165,43 @@ func TestQuotaCompactsFirst(t *testing.T) {
 		wantErr(t, "too large for ever", err, ErrQuota)
 	}
 	check(t, s)
+}
+
+// S23b: at either limit, and above it after it was lowered.
+func TestPushCountsNetOfWhatItSupersedes(t *testing.T) {
+	f := func(full error, limit func(*Config)) {
+		t.Helper()
+		path := filepath.Join(t.TempDir(), "sync.db")
+		s := reopen(t, path)
+		push(t, s, alice, 4, 0, sized("1", "a", 500), sized("2", "b", 500), sized("3", "c", 500), sized("4", "", 100))
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		s = reopen(t, path, limit)
+		refuse := func(events ...Event) {
+			t.Helper()
+			before := status(t, s, alice)
+			_, err := s.Push(pushOf(alice, events...))
+			wantErr(t, events[0].ID, err, full)
+			if got := status(t, s, alice); got != before {
+				t.Fatalf("%+v, was %+v", got, before)
+			}
+		}
+		refuse(sized("5", "a", 501))
+		refuse(sized("5", "", 1))
+		push(t, s, alice, 1, 0, sized("5", "a", 100)) // 1200 bytes remain
+		refuse(sized("6", "b", 100), sized("7", "new", 401))
+		push(t, s, alice, 2, 0, sized("6", "new", 100), sized("7", "b", 100)) // 900
+		refuse(sized("8", "c", 601))
+		push(t, s, alice, 1, 0, sized("8", "c", 600))
+		push(t, s, alice, 1, 0, sized("0", "c", 50)) // it is superseded itself
+		if st := status(t, s, alice); st.UsedBytes != 1000 || st.Events != 5 || st.Streams != 4 {
+			t.Fatalf("%+v", st)
+		}
+		check(t, s)
+	}
+	f(ErrQuota, func(c *Config) { c.OwnerBytes = 1000 })
+	f(ErrRelayFull, func(c *Config) { c.TotalBytes = 1000 })
 }
 
 func sizedAll(events []Event, n int) []Event {

@@ -220,7 +220,8 @@ func (w *writer) Answer(r request, o sqldb.Outcome) {
 		w.background = append(w.background, r)
 		return
 	}
-	if c, ok := r.(compactable); ok && errors.Is(o.Err, ErrQuota) && c.mayCompact() && w.compactThen(c.owner(), r) {
+	noRoom := errors.Is(o.Err, ErrQuota) || errors.Is(o.Err, ErrRelayFull)
+	if c, ok := r.(compactable); ok && noRoom && c.mayCompact() && w.compactThen(c.owner(), r) {
 		return
 	}
 	w.finish(r, o.Err)
