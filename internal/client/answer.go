@@ -109,10 +109,8 @@ func AnswerError(resp *http.Response, body []byte, advice Advice) error {
 	case hint != "":
 	case status < 300:
 		hint = "unexpected answer: is this a relay?"
-	case status < 400:
-		hint = "redirected to " + Clean(resp.Header.Get("Location")) + ", which is not followed"
 	}
-	return &Refusal{Status: status, Name: name, Text: Join(reason, hint)}
+	return &Refusal{Status: status, Name: name, Text: Join(reason, Join(RedirectAdvice(resp), hint))}
 }
 
 // readReason extracts the code and reason from any surface's error body. For

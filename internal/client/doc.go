@@ -2,7 +2,7 @@
 // a relay and publish to it.
 //
 //   - Relay says where a relay is and makes requests. Dial opens a WebSocket,
-//     through a forward proxy with CONNECT.
+//     through a forward proxy with CONNECT. No redirect takes the token elsewhere.
 //   - LoadRoots adds a private certificate authority to the system's.
 //   - AnswerError sorts an unexpected answer into Busy, which is retried, and
 //     Refusal, which is final. Both carry the relay's reason.

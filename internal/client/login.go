@@ -122,8 +122,7 @@ func ChangeLogins(path string, change func(Logins) (Logins, error)) error {
 }
 
 // WithSavedToken returns the same relay with a login's token. It follows no
-// redirect, because package http would pass the token on to another port, scheme
-// or subdomain (R1303).
+// redirect, because the token may go only to the login's address (R1303).
 func (r *Relay) WithSavedToken(token string) *Relay {
 	relay := r.WithToken(token).WithoutRedirects()
 	relay.Saved = true

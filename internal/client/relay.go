@@ -82,7 +82,7 @@ func New(address, token string) (*Relay, error) {
 	u.Path = strings.TrimRight(u.Path, "/")
 	r.Base = u
 	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
-	r.HTTP = &http.Client{Transport: TunnelWebSockets(&http.Transport{
+	r.HTTP = &http.Client{CheckRedirect: checkRedirect, Transport: TunnelWebSockets(&http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		TLSHandshakeTimeout:   10 * time.Second,
 		ResponseHeaderTimeout: 30 * time.Second,
