@@ -145,7 +145,7 @@ func (l *link) askTime(ctx context.Context, r *remote) error {
 // that succeeds and a relay confirms the wall clock. If it fails later, the next
 // sync completes the repair.
 func (d *Device) RepairClock(ctx context.Context, progress func(Progress)) (rows int, err error) {
-	report, err := d.Sync(ctx, SyncOptions{Progress: progress})
+	report, err := d.Sync(ctx, SyncOptions{Progress: progress, rowsOnly: true})
 	if err != nil {
 		return 0, fmt.Errorf("nothing was repaired: %w", err)
 	}
@@ -159,7 +159,7 @@ func (d *Device) RepairClock(ctx context.Context, progress func(Progress)) (rows
 	if rows, err = d.store.RepairClock(d.o.Now(), version, d.reopen); err != nil {
 		return 0, err
 	}
-	if _, err := d.Sync(ctx, SyncOptions{Progress: progress}); err != nil {
+	if _, err := d.Sync(ctx, SyncOptions{Progress: progress, rowsOnly: true}); err != nil {
 		return rows, fmt.Errorf("the repair is stored, and the next sync sends it: %w", err)
 	}
 	return rows, nil

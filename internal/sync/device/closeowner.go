@@ -124,7 +124,7 @@ func (d *Device) prepareClose(ctx context.Context, id *synccrypt.Identity, o Clo
 // pullRows syncs, and ignores relays that have closed the owner. open reports
 // whether there is any other.
 func (d *Device) pullRows(ctx context.Context, progress func(Progress)) (open bool, err error) {
-	report, err := d.Sync(ctx, SyncOptions{Progress: progress})
+	report, err := d.Sync(ctx, SyncOptions{Progress: progress, rowsOnly: true})
 	if err != nil && !errors.Is(err, ErrNoRelays) && len(report.Relays) == 0 {
 		return false, err
 	}

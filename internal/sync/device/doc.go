@@ -17,13 +17,16 @@
 // separate lanes, each with a stored back-off (D34), so a refused push never
 // stops pulls, and one relay's failure never stops another.
 //
+// A push sends deletions first, so that they can make room (D44). It skips events
+// that are refused for their size or for lack of room, and names them (D45).
+//
 // Relays are not trusted. Responses are bounded, envelopes are authenticated
 // before use, and an event counts as delivered only when a pull returns it. A
 // request ends when it makes no progress, and later ones shrink (D42).
 //
 // A blob is a manifest, stored as a row of the table "blob", and sealed chunks
 // named by their hashes (D50, D51). Every device that holds chunks uploads them.
-// A relay without room for chunks still gets the rows.
+// A relay without room for chunks still gets the rows, but Sync fails (D47).
 //
 // A re-key (D39) changes the database's owner in one transaction, and then the
 // file "credential"; directory.settle recovers from a crash in between. Syncs do

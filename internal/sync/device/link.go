@@ -30,6 +30,8 @@ type link struct {
 	guard    loopGuard
 	learned  limits
 
+	unsentFiles error // names the files that the last upload could not send
+
 	horizon      string // event ids below it may be pushed without asking for the time
 	clockWarning string // the last one logged
 }
@@ -73,14 +75,26 @@ func (l *link) tell(phase string, done, total int64) {
 	l.progress(Progress{Relay: l.url, Phase: phase, Done: done, Total: max(done, total)})
 }
 
-// blobs uploads the chunks that the relay lacks. A relay without room for them
-// still gets events. atOnce overrides a pause.
+// blobs uploads the chunks that the relay lacks. A 413 is not its error, so that
+// the steps after it still run: uploads pause, status shows the reason, and Sync
+// fails at its end (D47). atOnce overrides a pause.
 func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	rel, r, err := l.open()
 	if err != nil || rel.Blobs == 0 {
 		return err
 	}
-	return l.d.deliverBlobs(ctx, r, rel, atOnce, l.progress)
+	paused := l.d.remaining(l.d.blobLane(rel.ID).Until) > 0
+	if paused && !atOnce {
+		return nil
+	}
+	l.unsentFiles, err = delivery{l.d, r, rel}.all(ctx, l.progress)
+	if err != nil {
+		return err
+	}
+	if l.unsentFiles != nil && !l.explicit && !paused {
+		l.d.o.Log.Warn("cannot upload", "relay", l.url, "err", l.unsentFiles)
+	}
+	return l.d.pauseBlobs(rel.ID, l.unsentFiles)
 }
 
 // cleanUp runs after a push. It purges the streams of retracted events and

@@ -98,7 +98,7 @@ func TestSmallerBatches(t *testing.T) {
 }
 
 // An event that a relay refuses by itself keeps no other from it, and is told
-// of; many of them end the push.
+// of; after many of them, only smaller ones are tried (D45).
 func TestStuckEvents(t *testing.T) {
 	for _, answer := range []struct {
 		status int

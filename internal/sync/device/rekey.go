@@ -131,7 +131,7 @@ func (d *Device) pushUnderNewOwner(ctx context.Context, progress func(Progress))
 			return err
 		}
 	}
-	return nil // a relay has no room for the blobs, or another process is resealing them
+	return nil // another process is resealing the blobs
 }
 
 // finishAlone finishes the re-key of a device without relays.
@@ -210,6 +210,9 @@ func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *syn
 				return fmt.Errorf("closing the old owner: %w", err)
 			}
 			if err := d.store.SetOldPhrase(relay, owner, state); err != nil {
+				return err
+			}
+			if err := d.pauseBlobs(relay, nil); err != nil { // a refused file may fit now
 				return err
 			}
 		} // we have no credential for any other owner

@@ -194,7 +194,7 @@ func TestRekeyRefuses(t *testing.T) {
 		}
 		return r.Method == http.MethodPut
 	}, nil)
-	syncAll(t, other)
+	syncFails(t, other, m.BlobID)
 	h.set(nil, nil)
 	f(newKey(t), ErrRekeyUnready)
 	syncAll(t, other) // brings it

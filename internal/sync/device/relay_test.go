@@ -257,6 +257,7 @@ func TestNewerSchema(t *testing.T) {
 	join(t, b, s.url)
 	put(t, newer, "x", "of two")
 	put(t, newer, "y", "of two")
+	synced(t, newer)
 	put(t, newer, "y", "")
 	synced(t, newer)
 	if r := synced(t, b); r.Deferred != 3 || r.Refused != 0 {

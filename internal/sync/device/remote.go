@@ -109,10 +109,15 @@ func readBounded(resp *http.Response, limit int) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// refusal reads an error response.
-func (r *remote) refusal(resp *http.Response) *Refusal {
+// refusal reads the error response to a request for path.
+func (r *remote) refusal(resp *http.Response, path string) *Refusal {
 	f := &Refusal{
 		Status: resp.StatusCode, RetryAfter: client.RetryAfter(resp.Header.Get("Retry-After"), r.now()), owner: r.id.OwnerID,
+	}
+	if to, err := resp.Location(); err == nil && resp.StatusCode/100 == 3 {
+		// Without the route and the query, it is an address to add (D48).
+		address := url.URL{Scheme: to.Scheme, Host: to.Host, Path: strings.TrimSuffix(to.Path, path)}
+		f.Target = r.withoutSecrets(address.String())
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	var body struct{ Error, Message string }
@@ -120,13 +125,18 @@ func (r *remote) refusal(resp *http.Response) *Refusal {
 		if len(body.Error) <= 64 && strings.Trim(body.Error, "abcdefghijklmnopqrstuvwxyz_") == "" {
 			f.Code = body.Error
 		}
-		if _, token := splitRegistration(r.relay.Base.String()); token != "" {
-			// A proxy may repeat the path.
-			body.Message = strings.ReplaceAll(body.Message, "/"+token+"/", "/"+syncwire.MaskedToken+"/")
-		}
-		f.Message = printable(withoutToken(body.Message, r.id))
+		f.Message = r.withoutSecrets(body.Message)
 	}
 	return f
+}
+
+// withoutSecrets makes a response's text printable and hides the tokens in it.
+func (r *remote) withoutSecrets(text string) string {
+	if _, token := splitRegistration(r.relay.Base.String()); token != "" {
+		// A proxy may repeat the path.
+		text = strings.ReplaceAll(text, "/"+token, "/"+syncwire.MaskedToken)
+	}
+	return printable(withoutToken(text, r.id))
 }
 
 // printable makes a relay's text safe and short enough for a message.

@@ -54,7 +54,8 @@ func (r *remote) deletesBlobs(ctx context.Context) (bool, error) {
 	return slices.Contains(h.Features, "blob-delete"), err
 }
 
-// deleteBlobs deletes chunks at the relay. An unknown owner has none.
+// deleteBlobs deletes chunks at the relay, in parts if a proxy refuses so many.
+// An unknown owner has none.
 func (r *remote) deleteBlobs(ctx context.Context, hashes []string) error {
 	slices.Sort(hashes) // the order would show which chunks form a file
 	body, err := json.Marshal(map[string]any{"ownerId": r.id.OwnerID, "hashes": hashes})
@@ -64,6 +65,13 @@ func (r *remote) deleteBlobs(ctx context.Context, hashes []string) error {
 	answer, err := r.call(ctx, longTime, http.MethodPost, "/v1/blobs/delete", nil, body, maxAnswerBytes)
 	if f, ok := refused(err, http.StatusNotFound); ok && f.Code == "unknown_owner" {
 		return nil
+	}
+	if f, ok := errors.AsType[*Refusal](err); ok && f.bodyTooLarge() && len(hashes) > 1 {
+		half := len(hashes) / 2
+		if err := r.deleteBlobs(ctx, hashes[:half]); err != nil {
+			return err
+		}
+		return r.deleteBlobs(ctx, hashes[half:])
 	}
 	if err != nil {
 		return fmt.Errorf("deleting unused chunks: %w", err)

@@ -33,6 +33,10 @@ type SyncOptions struct {
 	Progress func(Progress)
 	// Blobs fetches the chunks of all blobs too.
 	Blobs bool
+
+	// rowsOnly ignores files that a relay refuses, for callers that need only the
+	// rows to be in sync.
+	rowsOnly bool
 }
 
 // RelayReport is what a Sync did with one relay. Counts are of events, Rows of
@@ -57,7 +61,8 @@ type Report struct{ Relays []RelayReport }
 // Sync brings every relay and this device up to date, whatever back-off a relay
 // is in (D34). One relay's failure does not stop the others; the error joins
 // theirs. It is ErrNoRelays when there is none, and matches ErrOwnerClosed when
-// one has closed the owner and ErrMissing while events are missing (D41).
+// one has closed the owner and ErrMissing while events are missing (D41). A file
+// that a relay refuses is an error too (D47).
 // Any goroutine and any process may sync at any time.
 func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	relays, err := d.store.Relays()
@@ -87,7 +92,7 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	localErr := errors.Join(dueErr, err, d.resolveDamaged())
 	var errs []error
 	for i, l := range links {
-		r := l.conclude()
+		r := l.conclude(o)
 		if report.Relays[i] = r; r.Err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", r.Relay, r.Err))
 		}
@@ -144,7 +149,7 @@ func (l *link) sync(ctx context.Context) error {
 
 // conclude returns the report. It runs after all relays were synced, because
 // one may have delivered what another damaged.
-func (l *link) conclude() RelayReport {
+func (l *link) conclude(o SyncOptions) RelayReport {
 	r := l.report
 	rel, err := l.d.store.Relay(l.relay)
 	r.Missing = rel.Missing
@@ -154,7 +159,11 @@ func (l *link) conclude() RelayReport {
 		r.Err = local(err)
 	case r.Missing > 0:
 		r.Err = ErrMissing
-	default:
+	}
+	if rel.Blobs > 0 && !o.rowsOnly {
+		r.Err = errors.Join(r.Err, l.unsentFiles)
+	}
+	if r.Err == nil {
 		r.Err = l.synced()
 	}
 	return r
@@ -176,8 +185,8 @@ func (l *link) recordAccount(ctx context.Context) error {
 }
 
 // round uploads, pushes and pulls, trying each even if another fails, and
-// cleans up if all succeed. more reports whether the relay is owed events
-// again, as after a re-seed or during a re-key.
+// cleans up if all succeed. more reports whether the relay is owed events again,
+// or files that it has not refused, as after a re-seed or during a re-key.
 func (l *link) round(ctx context.Context) (more bool, err error) {
 	blobErr := l.blobs(ctx, true)
 	if ctx.Err() != nil {
@@ -198,7 +207,8 @@ func (l *link) round(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	rel, err := l.d.store.Relay(l.relay)
-	return rel.Owed > 0, local(err)
+	files := rel.Blobs > 0 && l.d.blobLane(l.relay).Reason == ""
+	return rel.Owed > 0 || files, local(err)
 }
 
 // pullOnce drains and stores the resulting back-off.

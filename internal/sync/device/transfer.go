@@ -148,7 +148,7 @@ func (r *remote) exchange(ctx context.Context, q request, closeAfter bool) ([]by
 	case http.StatusNoContent:
 		return nil, nil
 	}
-	return nil, r.refusal(resp)
+	return nil, r.refusal(resp, q.path)
 }
 
 // newRequest returns q as a request of the owner whose upload w watches.

@@ -33,45 +33,39 @@ type delivery struct {
 	relay devicestore.Relay
 }
 
-// deliverBlobs uploads the locally stored chunks of the blobs that a relay is
-// owed (D52). It skips chunks that the relay has, so an interrupted upload
-// resumes. progress counts blobs and may be nil.
-//
-// If the relay refuses chunks for their size or its quota, uploads pause,
-// status shows the reason, and the result is nil so that rows still sync.
-// explicit overrides the pause.
-func (d *Device) deliverBlobs(ctx context.Context, r *remote, relay devicestore.Relay, explicit bool, progress func(Progress)) error {
-	if relay.Blobs == 0 || !explicit && d.remaining(d.blobLane(relay.ID).Until) > 0 {
-		return nil
-	}
-	v := delivery{d, r, relay}
-	var refusal error
-	for delivered := int64(0); ; {
-		owed, err := d.store.BlobsOwed(relay.ID, owedBlobs)
+// all uploads the locally stored chunks of the blobs that the relay is owed
+// (D52). It skips chunks that the relay has, so an interrupted upload resumes.
+// progress counts blobs. refusal names the blobs that got a 413, which hold up no
+// others: those may be smaller, or have smaller chunks.
+func (v delivery) all(ctx context.Context, progress func(Progress)) (refusal, err error) {
+	var skipped unsent
+	var delivered, noRoom int64
+	for after := ""; noRoom < maxStuck; {
+		owed, err := v.d.store.BlobsOwed(v.relay.ID, after, owedBlobs)
 		if err != nil {
-			return local(err)
+			return nil, local(err)
 		}
-		before := delivered
-		for _, blob := range owed {
-			err := v.deliver(ctx, blob)
-			if f, full := refused(err, http.StatusRequestEntityTooLarge); full {
-				if refusal = err; f.Code != "blob_too_large" {
-					return d.pauseBlobs(relay.ID, refusal)
+		for i := 0; i < len(owed) && noRoom < maxStuck; i++ {
+			after = owed[i]
+			err := v.deliver(ctx, owed[i])
+			if f, ok := refused(err, http.StatusRequestEntityTooLarge); ok {
+				skipped.add(fmt.Sprintf("file %q", owed[i]), f)
+				if f.noRoom() {
+					noRoom++
 				}
-				continue // another one may have smaller chunks
+				continue
 			}
 			if err != nil {
-				return err
+				return nil, err
 			}
 			delivered++
-			if progress != nil {
-				progress(Progress{Relay: relay.Name(), Phase: "blobs", Done: delivered, Total: max(relay.Blobs, delivered)})
-			}
+			progress(Progress{Relay: v.relay.Name(), Phase: "blobs", Done: delivered, Total: max(v.relay.Blobs, delivered)})
 		}
-		if delivered == before || len(owed) < owedBlobs {
-			return d.pauseBlobs(relay.ID, refusal)
+		if len(owed) < owedBlobs {
+			break
 		}
 	}
+	return skipped.err(v.relay.Blobs-delivered, "files"), nil
 }
 
 // deliver uploads one blob and removes it from the queue.

@@ -121,7 +121,8 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 		data := bytesOf(11, 4*chunk)
 		m := attach(t, a, data)
 		putRow(t, a, "t", "1", `{}`)
-		syncAll(t, a, b)
+		syncFails(t, a, m.BlobID, reason)
+		syncAll(t, b)
 		wantRow(t, b, "t", "1", `{}`)
 		s, err := a.Status()
 		if err != nil {
@@ -132,23 +133,16 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 		}
 		relay := soleRelay(t, a)
 		puts := h.puts.Load()
-		id, err := a.identity()
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := a.remote(relay.URL, id)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := a.deliverBlobs(t.Context(), r, relay, false, nil); err != nil || h.puts.Load() != puts {
+		l := a.newLink(relay, false, nil)
+		if err := l.blobs(t.Context(), false); err != nil || h.puts.Load() != puts {
 			t.Errorf("the pause is not kept: %v", err)
 		}
-		if err := a.deliverBlobs(t.Context(), r, relay, true, nil); err != nil || h.puts.Load() == puts {
+		if err := l.blobs(t.Context(), true); err != nil || h.puts.Load() == puts {
 			t.Errorf("an explicit sync does not try: %v", err)
 		}
 		puts = h.puts.Load()
 		attach(t, a, nil)
-		if err := a.deliverBlobs(t.Context(), r, soleRelay(t, a), false, nil); err != nil || h.puts.Load() == puts {
+		if err := l.blobs(t.Context(), false); err != nil || h.puts.Load() == puts {
 			t.Errorf("an attachment does not end the pause: %v", err)
 		}
 		h.again(false)
@@ -171,7 +165,7 @@ func TestOneBlobTooLarge(t *testing.T) {
 	for range small {
 		attach(t, d, bytesOf(14, 10))
 	}
-	syncAll(t, d)
+	syncFails(t, d, "blob_too_large")
 	if r := soleRelay(t, d); r.Blobs != 1 || h.puts.Load() < small {
 		t.Errorf("%d blobs are owed, %d chunks were sent", r.Blobs, h.puts.Load())
 	}

@@ -107,7 +107,20 @@ func isNetworkError(err error) bool {
 
 // refusalAdvice says what to do about a relay's answer (D34).
 func refusalAdvice(r *device.Refusal) string {
+	switch {
+	case r.Target != "":
+		return `if the relay has moved there, pass that address to "sluice device relay add", and the old one to "relay remove"`
+	case r.ProxyLimit():
+		return "a proxy in front of the relay limits the size of requests: ask its operator to raise that (in nginx, client_max_body_size), " +
+			"or replace the row with a smaller one, or the file with one attached with a smaller --" + flagDeviceChunk
+	}
 	switch r.Code {
+	case "quota_exceeded", "relay_full":
+		return "the relay has no room for it: delete files or rows and sync again, or ask its operator for a higher limit; stored data stays readable"
+	case "event_too_large", "body_too_large":
+		return "make the row smaller or delete it, or ask the relay's operator for a higher limit"
+	case "blob_too_large":
+		return "attach the file again with a smaller --" + flagDeviceChunk + " and delete this one, or ask the relay's operator for a higher limit"
 	case "registration_refused":
 		return `ask the relay's operator for a registration URL, and pass it to "sluice device relay add"; your data stays on this device`
 	case "busy":
@@ -125,7 +138,7 @@ func refusalAdvice(r *device.Refusal) string {
 		return "a re-key on another device, or \"sluice device close\", closed this owner: run \"sluice device rekey --phrase-file FILE\" with the " +
 			"new phrase, or \"sluice device rekey\" to create a new owner"
 	case http.StatusRequestEntityTooLarge:
-		return "the relay has no room for it: delete files, delete rows and purge, or ask its operator for a higher limit; stored data stays readable"
+		return "ask the relay's operator for a higher limit"
 	case http.StatusTooManyRequests:
 		return "the relay's rate limit was reached: the device retries in a few minutes"
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented:

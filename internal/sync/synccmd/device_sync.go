@@ -34,8 +34,11 @@ Events that cannot be decrypted, or belong to another owner, are requested again
 every sync until they arrive intact or you accept their loss: see "sluice device
 damaged --help".
 
-Exit codes: 0 all relays are in sync, 1 one failed or events are missing (the
-message says what to do), 78 the command line is wrong.`
+A row or file that a relay refuses is named, and the others are still sent. If there
+is no room, delete files or rows and sync again: deletions are sent first.
+
+Exit codes: 0 all relays have every row and file, 1 one failed or refused something,
+or events are missing (the message says what to do), 78 the command line is wrong.`
 
 func (a *app) deviceSyncCommand() *cli.Command {
 	return a.deviceSubcommand("sync", "sync with the relays once", "", deviceSyncHelp, (*deviceRun).sync,

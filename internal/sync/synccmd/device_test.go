@@ -361,6 +361,8 @@ func TestDeviceRefused(t *testing.T) {
 	f(403, "owner_limit", "does not accept this owner")
 	f(410, "owner_closed", "rekey --phrase-file FILE")
 	f(413, "quota_exceeded", "no room for it")
+	f(413, "event_too_large", `row t "i" was not sent.*make the row smaller`)
+	f(413, "", "a proxy .*client_max_body_size")
 	f(429, "rate_limited", "rate limit was reached")
 	f(404, "", "is it the address of a sync relay")
 	f(404, "unknown_blob", "a device that has the file")

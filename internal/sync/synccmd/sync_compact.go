@@ -142,6 +142,8 @@ func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err er
 	switch {
 	case err != nil:
 		return r, err
+	case answer.StatusCode != http.StatusOK && client.RedirectAdvice(answer) != "":
+		return r, fmt.Errorf("%s: %s: %s", relay, answer.Status, client.RedirectAdvice(answer))
 	case answer.StatusCode == http.StatusUnauthorized:
 		return r, fmt.Errorf("%s: the relay has another %s", relay, envAdminToken)
 	case answer.StatusCode == http.StatusNotFound:

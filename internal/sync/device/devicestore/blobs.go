@@ -24,10 +24,11 @@ func (t *tx) oweBlob(blob string) error {
 	return nil
 }
 
-// BlobsOwed returns up to limit blobs to upload to the relay. A limit outside
-// 1..MaxListCount means MaxListCount.
-func (s *Store) BlobsOwed(id int64, limit int) ([]string, error) {
-	return s.texts("SELECT blob FROM blobs WHERE relay = ? ORDER BY blob LIMIT ?", id, bounded(limit))
+// BlobsOwed returns up to limit blobs to upload to the relay, in the order of
+// their ids and beginning behind after. A limit outside 1..MaxListCount means
+// MaxListCount.
+func (s *Store) BlobsOwed(id int64, after string, limit int) ([]string, error) {
+	return s.texts("SELECT blob FROM blobs WHERE relay = ? AND blob > ? ORDER BY blob LIMIT ?", id, after, bounded(limit))
 }
 
 // BlobDelivered records that the relay has all of a blob's chunks, or that they

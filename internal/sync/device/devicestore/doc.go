@@ -6,7 +6,7 @@
 // reads a clock only to timestamp refusals.
 //
 // Specification: the device's contract, rules D15, D16, D20 to D26, D30 to D36,
-// D38 to D41 and D53.
+// D38 to D41, D44, D45 and D53.
 //
 // Thread rule: any goroutine that may block may call any method of Store, and
 // several processes may share a database. Writes are serialized on one

@@ -35,7 +35,7 @@ func TestEndDrain(t *testing.T) {
 		if again, withheld := drain(t, s, a); again != 1 || withheld != 0 {
 			t.Fatalf("try %d: %d again, %d withheld", try, again, withheld)
 		}
-		if got := must(s.Owed(a, 0, 1<<20))(t); len(got) != 1 || got[0].ID != x || string(got[0].Envelope) != "sealed "+x+" 1" {
+		if got := must(s.Owed(a, Selection{}, 0, 1<<20))(t); len(got) != 1 || got[0].ID != x || string(got[0].Envelope) != "sealed "+x+" 1" {
 			t.Fatalf("try %d: %+v", try, got)
 		}
 		s = reopen(t, s)
@@ -165,7 +165,7 @@ func TestForget(t *testing.T) {
 	}
 	// x is in the outbox for b's sake; gone is not current, and was written.
 	want := []string{x, gone, goneToo, pulled}
-	got := must(s.Owed(a, 0, 1<<20))(t)
+	got := must(s.Owed(a, Selection{}, 0, 1<<20))(t)
 	for i, p := range got {
 		if len(got) != len(want) || p.ID != want[i] || (p.Envelope != nil) != (i < 3) {
 			t.Fatalf("%+v, want %v", got, want)

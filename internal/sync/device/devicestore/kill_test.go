@@ -177,7 +177,7 @@ func killChild(path string) {
 		}
 		_, err = s.Seal("owner-1", 100, func(r Row) ([]byte, error) { return fmt.Appendf(nil, "%s %s", r.Key.ID, r.Data), nil })
 		check(err)
-		owed, err := s.Owed(a.ID, 10, 1<<20)
+		owed, err := s.Owed(a.ID, Selection{}, 10, 1<<20)
 		check(err)
 		var ids []string
 		for _, p := range owed {

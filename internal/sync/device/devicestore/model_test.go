@@ -129,7 +129,7 @@ func (c *trial) addOrRemove() {
 }
 
 func (c *trial) push(id int64) {
-	list := must(c.store().Owed(id, 1+c.r.IntN(4), 1<<20))(c.t)
+	list := must(c.store().Owed(id, Selection{}, 1+c.r.IntN(4), 1<<20))(c.t)
 	r, ids := c.m.relays[id], []string(nil)
 	for _, p := range list {
 		ids = append(ids, p.ID)
@@ -419,7 +419,7 @@ func (c *trial) compare() {
 			want = append(want, fmt.Sprint(hlc, row.id, row.data))
 		}
 		var got []string
-		for _, p := range must(s.Owed(id, 0, 1<<40))(c.t) {
+		for _, p := range must(s.Owed(id, Selection{}, 0, 1<<40))(c.t) {
 			data := string(p.Data)
 			if p.Envelope != nil {
 				data = strings.TrimPrefix(string(p.Envelope), "sealed "+p.ID+" ")

@@ -179,13 +179,20 @@ const selectPending = `SELECT o.hlc, coalesce(b.tbl, r.tbl), coalesce(b.id, r.id
 			coalesce(b.data, r.data), coalesce(b.schema, r.schema), b.envelope FROM owed o INDEXED BY owed_ack
 			LEFT JOIN outbox b ON o.seed = 0 AND b.hlc = o.hlc
 			LEFT JOIN rows r ON o.seed = 1 AND r.change = o.change
-			WHERE o.relay = ? AND o.ack = 0 ORDER BY o.hlc LIMIT ?`
+			WHERE o.relay = ? AND o.ack = 0 AND o.hlc > ? AND (NOT ? OR coalesce(b.deleted, r.deleted))
+			ORDER BY o.hlc LIMIT ?`
+
+// Selection narrows down the events that Owed returns. The zero value selects all.
+type Selection struct {
+	After     string // only events with a greater id
+	Deletions bool   // only deletions
+}
 
 // Owed returns unacknowledged events for the relay, in id order (D31): at most
 // maxCount events and maxBytes of envelopes, but always the first event. A
 // maxCount outside 1..MaxPageEvents means MaxPageEvents. The sizes of unsealed
 // events are estimated.
-func (s *Store) Owed(id int64, maxCount int, maxBytes int64) (owed []Pending, err error) {
+func (s *Store) Owed(id int64, from Selection, maxCount int, maxBytes int64) (owed []Pending, err error) {
 	if maxCount < 1 || maxCount > MaxPageEvents {
 		maxCount = MaxPageEvents
 	}
@@ -194,7 +201,7 @@ func (s *Store) Owed(id int64, maxCount int, maxBytes int64) (owed []Pending, er
 		if err := haveRelay(c, id); err != nil {
 			return err
 		}
-		return rowsUntil(c, selectPending, []any{id, maxCount}, func(r *sql.Rows) error {
+		return rowsUntil(c, selectPending, []any{id, from.After, from.Deletions, maxCount}, func(r *sql.Rows) error {
 			var p Pending
 			if err := r.Scan(&p.ID, &p.Table, &p.Key.ID, &p.Deleted, &p.Data, &p.Schema, &p.Envelope); err != nil {
 				return err

@@ -48,7 +48,7 @@ func TestSeal(t *testing.T) {
 		t.Fatalf("%d, %v", n, err)
 	}
 	verify(t, s)
-	for i, p := range must(s.Owed(id, 0, 1<<20))(t) {
+	for i, p := range must(s.Owed(id, Selection{}, 0, 1<<20))(t) {
 		want := "sealed " + hlcs[i] + " {}"
 		if i == 4 {
 			want = "late " + hlcs[i]
@@ -148,7 +148,7 @@ func TestAddRelay(t *testing.T) {
 	b := addRelay(t, s, "http://b")
 	verify(t, s)
 	for _, id := range []int64{a, b} {
-		got := must(s.Owed(id, 0, 1<<20))(t)
+		got := must(s.Owed(id, Selection{}, 0, 1<<20))(t)
 		if len(got) != 4 || got[0].ID != x || string(got[0].Data) != "1" || got[0].Envelope != nil ||
 			got[2].ID != gone || !got[2].Deleted || got[3].ID != out || string(got[3].Envelope) != "sealed "+out+" o" {
 			t.Errorf("relay %d: %+v", id, got)
@@ -173,7 +173,7 @@ func TestSeedFollowsItsRow(t *testing.T) {
 	newer := hlcAt(time.Second, 0, "dev-b")
 	pull(t, s, a, upsert(newer, "x", "2"))
 	for id, want := range map[int64]string{a: "", b: newer, c: newer} {
-		got := must(s.Owed(id, 0, 1<<20))(t)
+		got := must(s.Owed(id, Selection{}, 0, 1<<20))(t)
 		if want == "" && len(got) != 0 || want != "" && (len(got) != 1 || got[0].ID != want || string(got[0].Data) != "2") {
 			t.Errorf("relay %d is owed %+v, want %s", id, got, want)
 		}
@@ -215,7 +215,7 @@ func TestRelays(t *testing.T) {
 		verify(t, s)
 		_, err := s.Relay(r.ID)
 		wantErr(t, "relay", err, ErrNoRelay)
-		_, err = s.Owed(r.ID, 1, 1)
+		_, err = s.Owed(r.ID, Selection{}, 1, 1)
 		wantErr(t, "owed", err, ErrNoRelay)
 		_, err = s.ApplyPage(r.ID, Page{Generation: 1, Next: "x"}, noon)
 		wantErr(t, "page", err, ErrNoRelay)
@@ -271,7 +271,7 @@ func TestBlobs(t *testing.T) {
 	f := func(what string, id int64, want ...string) {
 		t.Helper()
 		verify(t, s)
-		if got := must(s.BlobsOwed(id, 0))(t); !slices.Equal(got, want) || relay(t, s, id).Blobs != int64(len(want)) {
+		if got := must(s.BlobsOwed(id, "", 0))(t); !slices.Equal(got, want) || relay(t, s, id).Blobs != int64(len(want)) {
 			t.Errorf("%s: %v, want %v", what, got, want)
 		}
 	}
@@ -283,7 +283,7 @@ func TestBlobs(t *testing.T) {
 		t.Fatal(ok, err)
 	}
 	f("forgotten", a, "one", "two")
-	if got := must(s.BlobsOwed(a, 1))(t); len(got) != 1 {
+	if got := must(s.BlobsOwed(a, "", 1))(t); len(got) != 1 {
 		t.Errorf("limit: %v", got)
 	}
 }

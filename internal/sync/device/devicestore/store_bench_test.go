@@ -88,7 +88,7 @@ func BenchmarkPush(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.StartTimer()
-		owed, err := s.Owed(id, n, 4<<20)
+		owed, err := s.Owed(id, Selection{}, n, 4<<20)
 		if err != nil || len(owed) != n {
 			b.Fatalf("%d, %v", len(owed), err)
 		}

@@ -98,7 +98,7 @@ func relay(t testing.TB, s *Store, id int64) Relay {
 // owedIDs are the ids that a relay has to get, of what they hold with "=".
 func owedIDs(t testing.TB, s *Store, id int64) (list []string) {
 	t.Helper()
-	for _, p := range must(s.Owed(id, 0, 1<<40))(t) {
+	for _, p := range must(s.Owed(id, Selection{}, 0, 1<<40))(t) {
 		list = append(list, p.ID)
 	}
 	return list

@@ -200,6 +200,7 @@ func TestHardCase11NewerSchema(t *testing.T) {
 	b := newBed(t)
 	newer, older := b.device("newer", device.Options{SchemaVersion: 2}), b.device("older", device.Options{})
 	b.write(newer, "a", "b", "c")
+	b.sync(newer)
 	b.later(time.Second)
 	b.remove(newer, "c")
 	b.sync(newer, older)

@@ -85,11 +85,13 @@ func (r *record) holds(d *testdevice.Device) {
 }
 
 // atRelay wants the relay to have every write that Put returned, under its one
-// id, and each content under one id alone (DEVICEFAULTS-8).
+// id, unless it has a later deletion of the row (D44). It wants each content under
+// one id alone (DEVICEFAULTS-8).
 func (r *record) atRelay(events []stored) {
 	r.t.Helper()
 	ids := map[attempt]string{}
 	there := map[string]bool{}
+	lastDeletion := map[devicestore.Key]string{}
 	for _, e := range events {
 		there[e.EventID] = true
 		a := attempt{devicestore.Key{Table: e.Table, ID: e.ID}, string(e.Row)}
@@ -100,6 +102,7 @@ func (r *record) atRelay(events []stored) {
 			r.t.Errorf("DEVICEFAULTS-8: %s is %s of %v, Put returned %s", e.EventID, e.Row, a.Key, testdevice.Text(row))
 		}
 		if e.Deleted {
+			lastDeletion[a.Key] = max(lastDeletion[a.Key], e.EventID)
 			continue // deletions of a row look alike
 		}
 		if was := ids[a]; was != "" {
@@ -108,7 +111,7 @@ func (r *record) atRelay(events []stored) {
 		ids[a] = e.EventID
 	}
 	for hlc, row := range r.put {
-		if !there[hlc] {
+		if !there[hlc] && lastDeletion[row.Key] < hlc {
 			r.t.Errorf("DEVICEFAULTS-7: the relay has not %s", testdevice.Text(row))
 		}
 	}
@@ -170,7 +173,7 @@ func killWorkers(t *testing.T, processes int) {
 	r.holds(fresh)
 	sameHeld(t, d, fresh)
 	t.Logf("%d rows of Put, %d events at the relay, %d whole syncs", len(r.put), len(events), r.syncs)
-	if len(r.put) < enoughRows || len(events) < len(r.put) {
+	if len(r.put) < enoughRows {
 		t.Error("too little happened between the kills to prove anything")
 	}
 }
