@@ -188,6 +188,7 @@ func (r *relay) get(ctx context.Context, path string, query url.Values, mediaTyp
 type statusError struct {
 	status       int
 	code, detail string
+	target       string // of a redirect, without the query
 }
 
 // statusErrorOf reads and closes the body.
@@ -195,6 +196,7 @@ func statusErrorOf(response *http.Response) error {
 	defer func() { _ = response.Body.Close() }()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the status stands without it
 	e := &statusError{status: response.StatusCode}
+	e.target, _, _ = strings.Cut(response.Header.Get("Location"), "?")
 	if v := parseObject(body); v != nil {
 		e.code = v.text("error")
 		e.detail = cmp.Or(v.text("detail"), e.code)
@@ -243,7 +245,7 @@ func (a *attempts) final(err error) error {
 	case s == http.StatusNotFound && a.worked: // a proxy whose relay is away
 		return nil
 	case s < 400:
-		return failure(KindUnreachable, "", "%s redirects, and no redirect is followed: %v", a.relay.URL, e)
+		return failure(KindUnreachable, "", "%s redirects to %.200q, and no redirect is followed: %v", a.relay.URL, e.target, e)
 	}
 	return failure(KindRefused, e.code, "the relay at %s refuses: %v", a.relay.URL, e)
 }

@@ -355,8 +355,9 @@ class Relay {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
 		const response = await fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store" });
 		if (response.status >= 400) throw new HTTPError(response.status, await response.text());
-		if (!response.ok) throw new SluiceError("unreachable", `${this.url} redirects, and no request follows that: use the relay's own address`);
-		return response;
+		if (response.ok) return response;
+		const target = response.headers.get("Location")?.split("?")[0] ?? "an address that the browser hides";
+		throw new SluiceError("unreachable", `${this.url} redirects to ${target}, and no request follows that: use the relay's own address`);
 	}
 
 	/**

@@ -55,13 +55,14 @@ func (r *recorder) seen() (requests int, tokens string) {
 func refuse(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }
 
 // useAll publishes, follows and commands, and checks that each fails with a kind.
-func (d *driver) useAll(kind string) {
+func (d *driver) useAll(kind string) (failures []failure) {
 	d.t.Helper()
 	d.emit("s", "session.started")
 	d.do("follow", nil)
 	for _, c := range []call{d.begin("flush", nil), d.begin("next", nil), d.begin("command", object{"session": "s", "type": "control.pause"})} {
-		c.fails(kind)
+		failures = append(failures, c.fails(kind))
 	}
+	return failures
 }
 
 // Only the adapter's token may publish, and only the person's may read (R2751, R2752).
@@ -158,7 +159,11 @@ func TestNoRequestFollowsARedirect(t *testing.T) {
 		team.saveLogins([2]string{"alice", moved.URL})
 		d := team.driver()
 		d.do("connect", object{"timeout": 600_000})
-		d.useAll("unreachable")
+		for _, f := range d.useAll("unreachable") {
+			if !strings.Contains(f.Message, strings.TrimPrefix(other.URL, "http")) {
+				t.Errorf("%q does not name the target %s", f.Message, other.URL)
+			}
+		}
 		if requests, _ := other.seen(); requests > 0 {
 			t.Errorf("the redirect's target has got %d requests", requests)
 		}

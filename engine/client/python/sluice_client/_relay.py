@@ -25,10 +25,11 @@ _READ_BYTES = 64 << 10
 class StatusError(Exception):
     """The relay, or a proxy, has answered with another status than expected."""
 
-    def __init__(self, status: int, body: bytes) -> None:
+    def __init__(self, status: int, body: bytes, location: str) -> None:
         answer = decode(body)
         detail = string(answer, "detail") or body.decode(errors="replace").strip()
         self.status = status
+        self.target = location.partition("?")[0][:200]  # of a redirect
         self.code = string(answer, "error")
         super().__init__(f"the relay answered {status} {detail[:500]}".strip())
 
@@ -175,7 +176,8 @@ class Relay:
             )
         except InvalidStatus as error:
             body = bytes(error.response.body or b"")
-            raise StatusError(error.response.status_code, body) from None
+            location = "".join(error.response.headers.get_all("Location")[:1])
+            raise StatusError(error.response.status_code, body, location) from None
         try:
             hello: Event = {"type": "hello", "versions": ["0.1"], "role": role}
             hello["identity"] = {"agent": self.agent, "instance": HOST}
@@ -205,7 +207,9 @@ async def _read_head(reader: asyncio.StreamReader) -> Body:
         raise ConnectionError("the answer is not HTTP")
     body = Body(reader, head)
     if status[1] != b"200":
-        raise StatusError(int(status[1]), await body.read_all(_READ_BYTES))
+        found = re.search(rb"(?im)^location: *(\S+)", head)
+        location = found[1].decode(errors="replace") if found else ""
+        raise StatusError(int(status[1]), await body.read_all(_READ_BYTES), location)
     return body
 
 
@@ -258,7 +262,7 @@ class Attempts:
     def _judge(self, error: StatusError) -> None:
         status = error.status
         if 300 <= status < 400:
-            message = f"{self._relay.access.url} answers with a redirect ({status})"
+            message = f"{self._relay.access.url} redirects to {error.target!r} ({status})"
             raise SluiceError("unreachable", f"{message}: use the relay's own address")
         if status == 401 and self._relay.access.renews:
             self._rejections += error.code != "token-expired"
