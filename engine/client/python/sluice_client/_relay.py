@@ -262,7 +262,9 @@ class Attempts:
     def _judge(self, error: StatusError) -> None:
         status = error.status
         if 300 <= status < 400:
-            message = f"{self._relay.access.url} redirects to {error.target!r} ({status})"
+            message = (
+                f"{self._relay.access.url} redirects to {error.target!r} ({status})"
+            )
             raise SluiceError("unreachable", f"{message}: use the relay's own address")
         if status == 401 and self._relay.access.renews:
             self._rejections += error.code != "token-expired"
