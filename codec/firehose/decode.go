@@ -53,6 +53,7 @@ func (f *Frame) DecodeCommit() (Commit, error) {
 type rawOp struct {
 	cid, prev    dagcbor.CID
 	path, action []byte
+	nullPrev     bool
 }
 
 // readOp returns an operation, or the name of a field that it lacks.
@@ -67,6 +68,7 @@ func readOp(value []byte) (op rawOp, missing string) {
 			op.path, _ = dagcbor.TextOf(v)
 		case "prev":
 			op.prev, _ = dagcbor.Link(v)
+			op.nullPrev = dagcbor.IsNull(v)
 		case "action":
 			op.action, _ = dagcbor.TextOf(v)
 		}

@@ -23,9 +23,9 @@
 //     #info; error of an error frame. The syntax of repo, did and rev is
 //     checked. Other missing fields, times and names are left to
 //     Frame.Validate.
-//   - A null optional field counts as absent, and is forwarded. The only
-//     required fields that may be null are since and ops.cid. Unknown fields
-//     may have any value.
+//   - A null optional field counts as absent, and stays until OmitNulls. The
+//     only required fields that may be null are since and ops.cid. Unknown
+//     fields may have any value.
 //   - A producer may set rebase, tooBig and blobs, which are deprecated but
 //     legal.
 //   - A body with more than dagcbor.MaxFields fields is skipped.

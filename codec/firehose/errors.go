@@ -22,6 +22,7 @@ var (
 var (
 	ErrMissing    = errors.New("required field is missing")
 	ErrType       = errors.New("field has the wrong type")
+	ErrNull       = errors.New("optional field is null instead of absent")
 	ErrSeq        = errors.New("number is not within 1 to 2^53-1")
 	ErrDID        = errors.New("not a DID")
 	ErrTID        = errors.New("not a TID")
@@ -130,6 +131,7 @@ var reasons = []struct {
 	{dagcbor.ErrTooManyFields, "too_many_fields"},
 	{ErrMissing, "missing_field"},
 	{ErrType, "field_type"},
+	{ErrNull, "null"},
 	{ErrSeq, "seq"},
 	{ErrDID, "did"},
 	{ErrTID, "tid"},

@@ -13,8 +13,8 @@ type Severity uint8
 // The severities, in ascending order.
 const (
 	Valid Severity = iota
-	// Irregular: a path has an invalid NSID or record key. Even a producer may
-	// publish such a frame.
+	// Irregular: a path has an invalid NSID or record key, or an optional field
+	// is null (see OmitNulls). Even a producer may publish such a frame.
 	Irregular
 	// Invalid: a producer may not publish the frame, but consumers accept it.
 	Invalid
@@ -62,6 +62,9 @@ func (f *Frame) Validate() (Severity, error) {
 		if f.Active && inactiveStatus(string(f.Status)) {
 			w.note(Invalid, "status", ErrStatusWith)
 		}
+	}
+	if key := f.nullField(); key != "" {
+		w.note(Irregular, key, ErrNull)
 	}
 	switch {
 	case f.Time == nil:
@@ -131,6 +134,9 @@ func validateOp(w *finding, index int, value []byte) {
 		w.noteOp(Unusable, index, field, err)
 	case err != nil:
 		w.noteOp(Invalid, index, field, err)
+	}
+	if op.nullPrev {
+		w.noteOp(Irregular, index, "prev", ErrNull)
 	}
 	if len(op.path) == 0 {
 		w.noteOp(Unusable, index, "path", ErrPath)

@@ -106,7 +106,8 @@ func (s *Surface) publishMessage(message []byte, position uint64) (seq int64, er
 	return seq, err
 }
 
-// noteIrregular counts and logs an accepted frame with an invalid path (F75).
+// noteIrregular counts and logs an accepted frame with an invalid path or a
+// null in an optional field (F75).
 func (s *Surface) noteIrregular(frame *firehose.Frame) {
 	_, fault := frame.Validate()
 	if fault == nil {

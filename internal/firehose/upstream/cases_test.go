@@ -317,6 +317,30 @@ func TestInvalidValues(t *testing.T) {
 		"commit 1", "commit 2", "commit 3", "commit 4", "identity 5")
 }
 
+// F75: a null in an optional field is counted and logged, and the frame goes on
+// without that field, which @atproto/sync would reject.
+func TestNullFieldIsLeftOut(t *testing.T) {
+	o, log := newOrigin(t, nil), &relaytest.LogBuffer{}
+	published := make(chan []byte, 1)
+	r := newRig(t, newMemory(t), []string{o.url()}, func(c *Config) {
+		c.Log = slog.New(slog.NewTextHandler(log, nil))
+		c.Publish = func(f *firehose.Frame) (int64, error) {
+			out, err := f.Append(nil, 1)
+			published <- out
+			return 1, err
+		}
+	})
+	plain := string(frame(t, &firehose.Identity{DID: did('a'), Time: "2026-01-01T00:00:00Z"}, 1))
+	o.next().send([]byte(strings.Replace(plain, "\xa3\x63did", "\xa4\x63did", 1) + "\x66handle\xf6"))
+	r.at(o.name, 1)
+	if got := <-published; string(got) != plain {
+		t.Errorf("published %x, want %x", got, plain)
+	}
+	if h := r.of(o.name); h.Tolerated["null"] != 1 || !strings.Contains(log.String(), "handle") {
+		t.Errorf("%+v: %s", h, log.String())
+	}
+}
+
 // F64: what does not fit is passed on and counted.
 func TestMisfits(t *testing.T) {
 	o := newOrigin(t, nil)

@@ -57,6 +57,7 @@ func (c *connection) check() (verified firehose.State, err error) {
 		return firehose.State{}, refusal(fault)
 	case fault != nil:
 		c.tolerate(fault)
+		f.OmitNulls() // whatever the fault, because only the worst is reported
 	}
 	if f.Kind() != firehose.KindCommit && f.Kind() != firehose.KindSync {
 		return firehose.State{}, nil
