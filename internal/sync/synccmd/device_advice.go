@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -44,7 +45,8 @@ func presentDevice(dir string, err error) error {
 
 // explain returns an error's text followed by advice.
 func (r *deviceRun) explain(err error) string {
-	text := strings.ReplaceAll(err.Error(), "\n", "; ") // errors.Join uses newlines
+	// errors.Join uses newlines. Uploads, pushes and pulls often fail alike.
+	text := strings.Join(slices.Compact(strings.Split(err.Error(), "\n")), "; ")
 	if advice := deviceAdvice(err); advice != "" {
 		return text + ": " + advice
 	}

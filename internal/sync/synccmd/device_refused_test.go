@@ -35,6 +35,9 @@ func TestRedirectNamesItsTarget(t *testing.T) {
 	mustDevice(t, dir, "", "put", "notes", "a", "{}")
 	o := deviceIn(t, dir, "", "sync")
 	wantDevice(t, "sync", o, exitFailed, "not finished", "redirected to "+other.URL+`/register/\*\*\*, .*relay add`)
+	if n := strings.Count(o.Stderr, "redirected to"); n != 1 {
+		t.Errorf("the redirect is named %d times: %s", n, o.Stderr)
+	}
 	if strings.Contains(o.Stdout+o.Stderr, token) {
 		t.Errorf("the registration token is shown: %s", o.Stderr)
 	}
