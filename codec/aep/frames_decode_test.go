@@ -101,7 +101,7 @@ func TestDecodeSubscribe(t *testing.T) {
 			text[i] = 'x' // the result owns its bytes
 		}
 		if err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%s:\n got %q, %v\nwant %q", c.text, got, err, c.want)
+			t.Errorf("%s:\n got %+v, %v\nwant %+v", c.text, got, err, c.want)
 		}
 	}
 	if _, err := DecodeSubscribe([]byte(`[]`)); !errors.Is(err, ErrFrame) {
@@ -119,7 +119,7 @@ func TestDecodeDeep(t *testing.T) {
 	}
 	got, err := DecodeSubscribe(text)
 	if err != nil || string(got.Filter) != deep || string(got.IDRaw) != "1" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
