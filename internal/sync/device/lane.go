@@ -34,6 +34,8 @@ func (d *Device) laneAfter(err error, before devicestore.Lane) devicestore.Lane 
 		pause, reason = d.o.TerminalPause, "deferred_full"
 	} else if errors.Is(err, ErrLostAgain) {
 		reason = "lost again"
+	} else if errors.Is(err, errChunkDamaged) {
+		pause, reason = d.o.TerminalPause, "damaged file"
 	}
 	return devicestore.Lane{Until: d.o.Now().Add(pause), Reason: reason, Fails: before.Fails + 1}
 }

@@ -35,8 +35,8 @@ type delivery struct {
 
 // all uploads the locally stored chunks of the blobs that the relay is owed
 // (D52). It skips chunks that the relay has, so an interrupted upload resumes.
-// progress counts blobs. refusal names the blobs that got a 413, which hold up no
-// others: those may be smaller, or have smaller chunks.
+// progress counts blobs. refusal names the blobs that got a 413 or are damaged
+// here. They hold up no others, which may be smaller or have smaller chunks.
 func (v delivery) all(ctx context.Context, progress func(Progress)) (refusal, err error) {
 	var skipped unsent
 	var delivered, noRoom int64
@@ -53,6 +53,10 @@ func (v delivery) all(ctx context.Context, progress func(Progress)) (refusal, er
 				if f.noRoom() {
 					noRoom++
 				}
+				continue
+			}
+			if errors.Is(err, errChunkDamaged) {
+				skipped.add(fmt.Sprintf("file %q", owed[i]), fmt.Errorf("this device's copy is damaged, so attach it again: %w", err))
 				continue
 			}
 			if err != nil {
@@ -148,11 +152,15 @@ func (v delivery) wanted(ctx context.Context, chunks []synccrypt.Chunk) ([]int, 
 	return indexes, err
 }
 
-// put uploads one chunk, unless the local copy is gone or damaged.
+// put uploads one chunk, unless the local copy is gone. A damaged copy is an
+// error, because the relay lacks the chunk and no other device may have it.
 func (v delivery) put(ctx context.Context, m *synccrypt.Manifest, index int, buf *[]byte) error {
 	hash := m.Chunks[index].Hash
 	sealed, err := v.d.chunks().get(*buf, hash)
-	if errors.Is(err, errNoChunk) || errors.Is(err, errChunkDamaged) {
+	if errors.Is(err, errChunkDamaged) {
+		return err
+	}
+	if errors.Is(err, errNoChunk) {
 		v.d.o.Log.Warn("cannot upload a chunk", "blob", m.BlobID, "index", index, "err", err)
 		return nil
 	}
