@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -204,4 +205,28 @@ func TestDeletedBlobIsOwedNoMore(t *testing.T) {
 	if r := soleRelay(t, d); r.Blobs != 0 || h.puts.Load() != 0 {
 		t.Errorf("%d owed, %d chunks sent", r.Blobs, h.puts.Load())
 	}
+}
+
+// Covers D47. A script would otherwise remove the only good copy of the file.
+func TestDamagedChunkDoesNotCountAsSynced(t *testing.T) {
+	h := newHouse(t)
+	d := newTestDevice(t, newKey(t), "", h)
+	m := attach(t, d, bytesOf(15, 10))
+	attach(t, d, bytesOf(16, 10))
+	path := d.chunks().path(m.Chunks[0].Hash)
+	sealed, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, make([]byte, len(sealed)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	syncFails(t, d, m.BlobID, "damaged")
+	if owed := soleRelay(t, d).Blobs; owed != 1 {
+		t.Errorf("%d files are owed, want only the damaged one", owed)
+	}
+	if err := os.WriteFile(path, sealed, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	syncAll(t, d)
 }
