@@ -2,13 +2,11 @@ package main
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 const upReady = "Press Ctrl-C"
@@ -156,11 +155,9 @@ func TestUpLeavesOtherRelaysAlone(t *testing.T) {
 		up.stop()
 	}
 
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	fixture.NoError(t, err)
-	fixture.NoError(t, free.Close())
-	l.saveLogin("http://" + free.Addr().String()) // as through a tunnel
-	l.start(nil, "up --port "+strconv.Itoa(free.Addr().(*net.TCPAddr).Port), "a login to another relay")
+	free := testrelay.FixedPort(t)
+	l.saveLogin("http://127.0.0.1:" + free) // as through a tunnel
+	l.start(nil, "up --port "+free, "a login to another relay")
 }
 
 // R1313

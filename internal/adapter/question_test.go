@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 func TestQuestionIsAnsweredOnce(t *testing.T) {
@@ -94,6 +95,7 @@ func TestEndOfTheSessionDismissesTheQuestion(t *testing.T) {
 }
 
 // interruptRelay stops the relay. The result starts an empty one at its address.
+// The relay needs a fixed port, or another listener may get it meanwhile.
 func (r *rig) interruptRelay() (restart func(token string)) {
 	_, port, err := net.SplitHostPort(r.cfg.URL)
 	must(r, err)
@@ -129,7 +131,7 @@ func (r *rig) awaitQuestion(part string) string {
 // R1450, R2060
 func TestOutageEndsOnlyTheWaitsThatBlockADialog(t *testing.T) {
 	shorten(t, &outageCheck)
-	r := newRig(t).withRelay(testToken)
+	r := newRig(t).withRelay(testToken, "AEP_PORT="+testrelay.FixedPort(t))
 	first, before := r.start().ask(t.Context())
 	r.origin.Embedded = true
 	_, blocking := r.ask(t.Context())
@@ -154,7 +156,7 @@ func TestOutageEndsOnlyTheWaitsThatBlockADialog(t *testing.T) {
 // R1450
 func TestQuestionWaitsForTheRelayWhileTheUserIsAway(t *testing.T) {
 	shorten(t, &outageCheck)
-	r := newRig(t).withRelay(testToken)
+	r := newRig(t).withRelay(testToken, "AEP_PORT="+testrelay.FixedPort(t))
 	r.origin.Embedded = true
 	must(t, SavePresence(r.cfg.Dir, Away))
 	restart := r.start().interruptRelay()
@@ -171,7 +173,7 @@ func TestQuestionWaitsForTheRelayWhileTheUserIsAway(t *testing.T) {
 // R2061
 func TestWaitEndsIfTheRelayReturnsWithoutAToken(t *testing.T) {
 	shorten(t, &outageCheck)
-	r := newRig(t).withRelay(testToken).start()
+	r := newRig(t).withRelay(testToken, "AEP_PORT="+testrelay.FixedPort(t)).start()
 	restart := r.interruptRelay()
 	reply := r.askOffline()
 	if len(reply) > 0 {

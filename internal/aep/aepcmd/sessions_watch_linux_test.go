@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"strings"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -14,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // startWatch runs "sessions --watch" until the test ends, with both outputs going
@@ -48,7 +48,8 @@ func startWatch(t *testing.T, addr string, in, out *os.File, args ...string) (aw
 }
 
 func TestWatchFollowsARelayAcrossARestart(t *testing.T) {
-	p := cmdtest.Serve(t)
+	port := "AEP_PORT=" + testrelay.FixedPort(t)
+	p := cmdtest.Serve(t, port)
 	piped := func(args ...string) func(string) {
 		in, out, err := os.Pipe()
 		if err != nil {
@@ -77,7 +78,7 @@ func TestWatchFollowsARelayAcrossARestart(t *testing.T) {
 	p.Kill()
 	screen(`OUT OF DATE`)
 	lines(`^sluice sessions: connection lost`)
-	cmdtest.Serve(t, "AEP_PORT="+p.Addr[strings.LastIndexByte(p.Addr, ':')+1:])
+	cmdtest.Serve(t, port)
 	screen(`No sessions`)
 	lines(`^sluice sessions: connected$`)
 	lines(` removed asks`)

@@ -64,13 +64,8 @@ func TestEndsAtOnceWithoutRelay(t *testing.T) {
 
 // What was made and not taken is not counted, and is no success.
 func TestNothingGotIn(t *testing.T) {
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = closed.Close()
 	for address, want := range map[string]string{
-		closed.Addr().String():                       "connection refused",
+		relaytest.RefusingAddr(t):                    "connection refused",
 		"unix:" + filepath.Join(t.TempDir(), "none"): "no such file or directory",
 	} {
 		for _, http := range []bool{false, true} {
