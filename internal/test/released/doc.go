@@ -5,5 +5,5 @@
 // never fetches one. Programs are kept in bench/out/released until "make clean".
 //
 // Thread rule: any goroutine that may use its testing.TB. Several test binaries
-// may ask for the same program at once.
+// may ask for the same program at once: one builds it, and the others wait.
 package released

@@ -7,8 +7,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // The commits of released versions.
@@ -17,8 +20,9 @@ const (
 	V110 = "c3186d3d07283d261383a7dcc91c6cfae75c6f0d"
 )
 
-// building keeps parallel tests from building the same program twice.
-var building sync.Mutex
+// buildTimeout bounds the wait for another test's build, which takes minutes with
+// an empty build cache.
+const buildTimeout = 10 * time.Minute
 
 // Program returns the path of the program of a commit, which may be abbreviated.
 // The first call builds it. It skips the test if git or the commit is missing.
@@ -31,12 +35,12 @@ func Program(tb testing.TB, commit string) string {
 	dir := filepath.Join(root(tb), "bench", "out", "released", hash+"-"+runtime.GOOS+"-"+runtime.GOARCH)
 	program := filepath.Join(dir, "sluice")
 
-	building.Lock()
-	defer building.Unlock()
+	must(tb, os.MkdirAll(dir, 0o755))
+	unlock := lock(tb, dir)
+	defer unlock()
 	if _, err := os.Stat(program); err == nil {
 		return program
 	}
-	must(tb, os.MkdirAll(dir, 0o755))
 	// Build beside the result and rename, so that nobody runs half a file.
 	scratch, err := os.MkdirTemp(dir, "build")
 	must(tb, err)
@@ -50,6 +54,19 @@ func Program(tb testing.TB, commit string) string {
 	run(tb, build)
 	must(tb, os.Rename(built, program))
 	return program
+}
+
+// lock waits until no other test, of any package, builds in dir. Without it, all
+// packages that start together in a new checkout would build the same program.
+func lock(tb testing.TB, dir string) (unlock func()) {
+	tb.Helper()
+	var err error
+	poll.Within(buildTimeout, func() bool {
+		unlock, err = platform.LockPath(dir, platform.Exclusive, 0)
+		return !errors.Is(err, platform.ErrLocked)
+	})
+	must(tb, err)
+	return unlock
 }
 
 // Find returns the full hash of a commit. The error says what to do if git or
