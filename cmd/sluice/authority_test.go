@@ -149,6 +149,7 @@ func runUntil(t *testing.T, variables, args []string, done func(output string) b
 
 // R980, R981
 func TestCommandsTrustAPrivateAuthority(t *testing.T) {
+	t.Parallel()
 	plain := cmdtest.Serve(t, "SLUICE_SURFACES=aep")
 	plain.Post(t, cmdtest.Event)
 	for _, line := range dialling {

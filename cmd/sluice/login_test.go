@@ -109,6 +109,7 @@ func TestLoginsAreKeptByAddress(t *testing.T) {
 
 // R1301, R1303
 func TestLoginSavesNothingThatIsWrong(t *testing.T) {
+	t.Parallel()
 	l, good := newLaptop(t), invitingRelay(t)
 	l.expect("", "login "+good.URL, cmdline.ExitUsage, "not an invitation")
 	l.expect(good.Encode()[:50], "login "+good.URL, cmdline.ExitUsage, "damaged")

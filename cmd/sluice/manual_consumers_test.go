@@ -19,8 +19,10 @@ import ("bufio"; "fmt"; "log"; "net/http"; "os"; "strings"; "time")
 // The short consumers print each event once and whole, although their connection
 // breaks within one, and they print the gap that a restart leaves (R834).
 func TestManualConsumersResume(t *testing.T) {
+	t.Parallel()
 	for _, language := range []string{"python", "js", "go"} {
 		t.Run(language, func(t *testing.T) {
+			t.Parallel()
 			source := manual.ExampleUnder(t, "reading.md", "A consumer without a library", language).Text
 			if lines := strings.Count(source, "\n"); lines >= 20 {
 				t.Errorf("the consumer has %d lines", lines)

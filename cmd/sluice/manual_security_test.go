@@ -48,6 +48,7 @@ func TestManualClientsPageRenewsItsToken(t *testing.T) {
 // A reader whose token ends continues with the one now in its file. A reader
 // without a new token exits with the relay's reason.
 func TestTailRereadsItsTokenFile(t *testing.T) {
+	t.Parallel()
 	r := programRunner(t, "AEP_TOKEN=secret")
 	r.Save("access.toml", firstGrant+laterGrants)
 	r.Serve("sluice serve --access access.toml")

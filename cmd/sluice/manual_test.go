@@ -17,6 +17,7 @@ var pageMark = regexp.MustCompile(`<!-- examples: (\w+) ?(.*?) -->`)
 // TestManual runs the examples of each page in order, in an empty directory and
 // against a new relay.
 func TestManual(t *testing.T) {
+	t.Parallel()
 	for _, name := range manualPages(t) {
 		page := manual.Page(t, name)
 		if mark := pageMark.FindStringSubmatch(page); mark != nil && mark[1] == "run" {

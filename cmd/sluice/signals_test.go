@@ -146,6 +146,7 @@ func TestSignalsAreReleased(t *testing.T) {
 // In a process of its own: a token is rotated without a restart. Streams
 // end with their token, others stay, and a file that is wrong changes nothing.
 func TestRotateToken(t *testing.T) {
+	t.Parallel()
 	path := cmdtest.File(t, "token", "old\n")
 	p := cmdtest.Serve(t, "AEP_TOKEN_FILE="+path)
 	status := func(token string) int {

@@ -183,6 +183,7 @@ func TestAlertRulesAreCurrent(t *testing.T) {
 }
 
 func TestAlertsFireOnlyWhenTheyShould(t *testing.T) {
+	t.Parallel()
 	rules, err := filepath.Abs(deployDir + "alerts.yml")
 	if err != nil {
 		t.Fatal(err)

@@ -132,6 +132,7 @@ func TestSymbolBodyIsBounded(t *testing.T) {
 
 // A profile takes longer than a request may take to be read or answered.
 func TestProfileOutlivesTimeouts(t *testing.T) {
+	t.Parallel()
 	limits := defaultTiming
 	limits.read, limits.write = 5*time.Second, 5*time.Second // what a slow machine has to write one
 	f := serveSource(t, &fakeSource{}, limits)

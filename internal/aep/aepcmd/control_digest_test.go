@@ -80,6 +80,7 @@ func (s *steering) behind(status func(*http.Request) int) string {
 
 // Covers R1740 and R1741.
 func TestAnswerCarriesDigests(t *testing.T) {
+	t.Parallel()
 	s := newSteering(t, "SLUICE_HISTORY=64MiB", "SLUICE_DATA="+t.TempDir())
 	const unseen = "--session ab1 --attention q --option allow"
 	s.answers(unseen, "")
@@ -126,6 +127,7 @@ func TestMismatchIsExplainedWithoutData(t *testing.T) {
 
 // Covers R1743.
 func TestControlSaysThatACommandMayHaveBeenApplied(t *testing.T) {
+	t.Parallel()
 	s := newSteering(t)
 	s.run("control pause --session nobody --id c1", cmdline.ExitFailed, "^$", "if you have sent this --id before")
 

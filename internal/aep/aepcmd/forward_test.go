@@ -180,6 +180,7 @@ func TestForwardLinksQuestionsToTheBoard(t *testing.T) {
 
 // Covers R2280, R2281 and R2282.
 func TestForwardSendsOnlyQuestionsThatStayOpen(t *testing.T) {
+	t.Parallel()
 	r, p := newForwardRig(t, nil), cmdtest.Serve(t)
 	var seq uint64
 	post := func(typ, id, subject string, age time.Duration) {

@@ -16,6 +16,7 @@ import (
 
 // Covers R1633.
 func TestSessionsSayThatTheListMayBeOld(t *testing.T) {
+	t.Parallel()
 	const notice = "the list may be old: the relay cannot store events"
 	data := t.TempDir()
 	p := cmdtest.Serve(t, "SLUICE_HISTORY=64MiB", "SLUICE_DATA="+data)

@@ -48,6 +48,7 @@ func startWatch(t *testing.T, addr string, in, out *os.File, args ...string) (aw
 }
 
 func TestWatchFollowsARelayAcrossARestart(t *testing.T) {
+	t.Parallel()
 	port := "AEP_PORT=" + testrelay.FixedPort(t)
 	p := cmdtest.Serve(t, port)
 	piped := func(args ...string) func(string) {

@@ -64,6 +64,7 @@ func TestEndsAtOnceWithoutRelay(t *testing.T) {
 
 // What was made and not taken is not counted, and is no success.
 func TestNothingGotIn(t *testing.T) {
+	t.Parallel()
 	for address, want := range map[string]string{
 		relaytest.RefusingAddr(t):                    "connection refused",
 		"unix:" + filepath.Join(t.TempDir(), "none"): "no such file or directory",

@@ -43,6 +43,7 @@ func TestRefusalIsFinal(t *testing.T) {
 
 // DEMO-3: whatever the relay does, or does not.
 func TestEndsWhateverTheRelayDoes(t *testing.T) {
+	t.Parallel()
 	over, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	accept := func(serve func(context.Context, *websocket.Conn)) http.Handler {

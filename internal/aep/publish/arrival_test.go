@@ -12,6 +12,7 @@ import (
 
 // Covers R1743.
 func TestRefusalAfterACopyThatMayHaveArrived(t *testing.T) {
+	t.Parallel()
 	const silence = `{"type":"pong"}`
 	refusal := func(code string) string { return `{"type":"error","cause":"c","code":"` + code + `"}` }
 	f := func(first, later string, want error) {
@@ -32,6 +33,7 @@ func TestRefusalAfterACopyThatMayHaveArrived(t *testing.T) {
 
 // Covers R1743.
 func TestRejectionOfALaterCopy(t *testing.T) {
+	t.Parallel()
 	f := func(name string, rejections int, want Decision) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

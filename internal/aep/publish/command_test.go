@@ -134,6 +134,7 @@ func TestCommandRespond(t *testing.T) {
 // R399: a command without an answer is sent again, byte for byte the same, and
 // a rejection is told with its reason, safe for a terminal.
 func TestCommandRetries(t *testing.T) {
+	t.Parallel()
 	p := testrelay.SpawnKilled(t, "AEP_TOKEN="+testToken)
 	a := newAgent(t, p)
 	o := order(TypePause)

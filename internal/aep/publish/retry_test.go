@@ -8,6 +8,7 @@ import (
 )
 
 func TestCommandRetriesWhatPasses(t *testing.T) {
+	t.Parallel()
 	const (
 		twice = `"ambiguous","detail":"more than one connection claims this session"`
 		gone  = `"no-route"`

@@ -68,6 +68,7 @@ func (f *followed) told(id string) string {
 // poll, those of another process of the same directory too, and a deferred
 // event when it is due.
 func TestFollow(t *testing.T) {
+	t.Parallel()
 	a, b, clockA, clockB, s := pairOn(t)
 	put(t, a, "before", "1")
 	first, other := follow(t, a, 0), follow(t, b, -1)

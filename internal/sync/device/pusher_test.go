@@ -13,6 +13,7 @@ import (
 // A delivery of chunks that takes long holds up no row, and is not begun a second
 // time beside itself. Covers D52.
 func TestRowsPassChunks(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	key := newKey(t)
 	a, b := newTestDevice(t, key, "a", h), newTestDevice(t, key, "b", h)
@@ -94,6 +95,7 @@ func waited(t *testing.T, p *pusher, urgent bool) (time.Duration, error) {
 // A delivery that the pusher does not wait for any more tells it of its end, so
 // that what comes after it, as the end of a re-key, is done.
 func TestLateDeliveryPokes(t *testing.T) {
+	t.Parallel()
 	d, s, _ := scripted(t, Options{})
 	if _, err := d.Attach(t.Context(), bytes.NewReader(bytesOf(7, chunk)), AttachOptions{}); err != nil {
 		t.Fatal(err)

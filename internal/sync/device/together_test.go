@@ -49,6 +49,7 @@ func TestRekeyedByAnother(t *testing.T) {
 // A Follow brings blobs: those that are attached here there, and those of
 // others here when it is told to.
 func TestFollowBlobs(t *testing.T) {
+	t.Parallel()
 	a, b, _, _, _ := pairOn(t)
 	// The manifest may come before the chunks, and then they are tried again.
 	b.o.TerminalPause = 20 * time.Millisecond

@@ -130,7 +130,12 @@ func (r *Runner) Save(name, text string) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		r.T.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(r.Rewrite(text)), 0o700); err != nil {
+	text = r.Rewrite(text)
+	// A process that a parallel test forks during the write would inherit the open
+	// file, and running the file would then fail with "text file busy".
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := os.WriteFile(file, []byte(text), 0o700); err != nil {
 		r.T.Fatal(err)
 	}
 }

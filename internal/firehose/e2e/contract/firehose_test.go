@@ -107,6 +107,7 @@ func TestFirehoseCleanStop(t *testing.T) {
 // F48: a drain window ends consumers one after the other, and those that are
 // left still get frames.
 func TestFirehoseDrain(t *testing.T) {
+	t.Parallel()
 	f := fixture.Start(t, fixture.FirehoseEnv("SLUICE_DRAIN", "1"))
 	var all []*relaytest.WS
 	for range 6 {
