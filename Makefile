@@ -167,13 +167,25 @@ cross: ## check that sluice compiles and links for macOS, Windows and Linux on A
 rivals: ## build bin/benchrivals, the servers that the suite compares with
 	cd bench/rivals && $(GO) build -o ../../bin/benchrivals .
 
+# The packages whose tests take longest or wait most. "go test" starts packages in
+# the order given, and one of these at the end would leave the cores idle.
+LONGEST := internal/aep/e2e/contract cmd/sluice internal/test/deploy internal/sync/device \
+	internal/admin/doctor internal/aep/aepcmd internal/sync/synccmd internal/aep/aepserver \
+	internal/test/clients internal/admin internal/relay internal/aep/publish internal/aep/demo \
+	internal/aep/follow internal/sync/syncstore internal/aep/history/historystore \
+	internal/firehose/e2e/contract internal/test/edge internal/sync/e2e/model \
+	internal/adapter/e2e/approval internal/adapter/adaptercmd engine/netloop
+longest-first = $(foreach p,$(LONGEST),$(filter ./$(p),$(1))) $(filter-out $(addprefix ./,$(LONGEST)),$(1))
+
 # except lists the packages that match none of the patterns in $(1). If you set
 # PKG, it lists those packages instead.
-except = $(if $(filter file,$(origin PKG)),$(filter-out $(addprefix ./,$(1)),$(PACKAGES)),$(PKG))
+except = $(if $(filter file,$(origin PKG)),$(call longest-first,$(filter-out $(addprefix ./,$(1)),$(PACKAGES))),$(PKG))
 PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
 
-# Every test of these skips outside "make test-clients", "test-agents", "test-install" or "test-deploy".
-NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board internal/test/install internal/test/containers
+# Every test of these skips outside "make test-clients", "test-agents", "test-install",
+# "test-deploy" or "conformance".
+NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board %/e2e/otel %/e2e/conformance \
+	internal/test/install internal/test/containers
 
 # The benchmark suite is not part of the relay, and is slow to compile.
 BENCH_SUITE := bench/% cmd/sluicebench
@@ -181,9 +193,16 @@ BENCH_SUITE := bench/% cmd/sluicebench
 # These kill, flood and stall whole relays. They are slow and seldom fail.
 FAULT_SUITES := %faults internal/test/autobahn
 
+# Go runs one package for each core, and in it one parallel test for each core. But
+# many tests wait for a heartbeat, a retry or a timeout, so a small machine would be
+# idle for half of the run. A larger one keeps Go's defaults.
+CORES = $(shell getconf _NPROCESSORS_ONLN)
+at-least = $(shell [ $(CORES) -ge $(2) ] || echo $(1)=$(2))
+OVERLAP ?= $(call at-least,-p,5) $(call at-least,-parallel,4)
+
 .PHONY: test
 test: ## run the tests, except the slow ones
-	@$(GO) test -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES))
+	@$(GO) test $(OVERLAP) -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES))
 
 .PHONY: test-suites
 test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchmark suites
@@ -245,8 +264,6 @@ race: ## run the tests with the race detector (needs a C compiler)
 NO_RACE := $(NEED_TOOLS) $(BENCH_SUITE)
 # They only compute, on their caller's goroutine.
 NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/test/arch
-# It runs a program that is built without the detector.
-NO_RACE += %/e2e/conformance
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
 # They are slow with the detector, and seldom change.
@@ -258,7 +275,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 
 .PHONY: test-slow
 test-slow: ## run what CI has no time for; do this before a release (80 minutes)
-	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m
+	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) cross
 	$(MAKE) test-portable
