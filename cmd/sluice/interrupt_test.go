@@ -97,6 +97,19 @@ func startReading(t *testing.T, cmd *exec.Cmd) io.Closer {
 	return stdin
 }
 
+// suspend stops a process until resume is called. Then the first thread that runs
+// takes any signal sent meanwhile. A running process may finish its work first,
+// while the one thread that the kernel has chosen for the signal waits for a core.
+func suspend(t *testing.T, cmd *exec.Cmd) (resume func()) {
+	t.Helper()
+	fixture.NoError(t, cmd.Process.Signal(syscall.SIGSTOP))
+	poll.NoError(t, func() error {
+		_, err := syscall.Wait4(cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+		return err // EINTR, if the test itself gets a signal
+	})
+	return func() { fixture.NoError(t, cmd.Process.Signal(syscall.SIGCONT)) }
+}
+
 // R2435: Ctrl-C also ends the program that writes the input.
 func TestSignalWithTheEndOfTheInput(t *testing.T) {
 	url := "http://" + cmdtest.Serve(t).Addr
@@ -105,10 +118,12 @@ func TestSignalWithTheEndOfTheInput(t *testing.T) {
 			temp := t.TempDir()
 			cmd, _ := cmdtest.Command(t, []string{"TMPDIR=" + temp}, strings.Fields(line)...)
 			stdin := startReading(t, cmd)
+			resume := suspend(t, cmd)
 			fixture.NoError(t, cmd.Process.Signal(signal))
 			if strings.HasPrefix(line, "emit") {
 				_ = stdin.Close()
 			}
+			resume()
 			wantEnd(t, cmd, want)
 			if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {
 				t.Errorf("%s leaves %v, %v", line, left, err)
