@@ -57,6 +57,7 @@ EXPOSE 8787 8443
 # SLUICE_SHUTDOWN_DELAY or SLUICE_DRAIN give it more: docker stop -t 75.
 STOPSIGNAL SIGTERM
 # There is no HEALTHCHECK, because the image has no curl or shell. Probe
-# GET /healthz (alive) and GET /readyz (ready) from outside.
+# /livez (alive) and /readyz (ready) on the admin listener, which needs
+# SLUICE_ADMIN=:8788 to be reached from outside. Keep that port private.
 ENTRYPOINT ["/sluice"]
 CMD ["serve"]
