@@ -96,7 +96,7 @@ func TestTheReadmesExampleWorks(t *testing.T) {
 			t.Skip("the README shows JavaScript")
 		}
 		team.start()
-		program := team.example("../README.md", "Build on it")
+		program := team.example("../README.md", "A client in ten lines")
 		question := team.await("deploy-42", "attention.requested")
 		team.dial(machine.people["carol"].Token, "deploy-42").respond(question, `{"answer":{"option":"allow"}}`)
 		awaitOutput(t, program, "allowed by carol\nsession.started\nattention.requested")
