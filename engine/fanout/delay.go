@@ -35,7 +35,8 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 			s.full++
 		}
 		s.hurry(p, rankAwaited, e.Pos())
-	case s.step.flood && s.scheduleFlood(p, e, sub):
+	case s.step.flood && s.floodIsDue(p, e, sub):
+		s.scheduleFlood(p, e)
 	case e.Awaited:
 		s.hurry(p, rankAwaited, e.Pos())
 	case e.Urgent:

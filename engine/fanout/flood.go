@@ -21,19 +21,21 @@ func (s *Set) FloodFrom() (p stream.Pos, ok bool) {
 	return p, p != 0
 }
 
-// scheduleFlood is schedule for an entry of a flood. It reports whether the entry has made
-// p due; if not, it is scheduled like a routine one.
-func (s *Set) scheduleFlood(p *pending, e *stream.Entry, sub *Sub) bool {
-	if !e.Urgent && sub.DelayMillis > 0 && p.size < s.limits.BatchBytes/2 {
-		return false
-	}
+// floodIsDue reports whether an entry of a flood makes p due. If not, the entry is
+// scheduled like a routine one.
+func (s *Set) floodIsDue(p *pending, e *stream.Entry, sub *Sub) bool {
+	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.size < s.limits.BatchBytes/2
+	return !mayWait
+}
+
+// scheduleFlood is schedule for an entry of a flood that makes p due.
+func (s *Set) scheduleFlood(p *pending, e *stream.Entry) {
 	s.hurry(p, rankRoutine, e.Pos())
 	if p.floodAt == 0 {
 		p.floodAt = e.Pos()
 		s.floods.due.push(p, byFlood)
 		s.floods.from.Store(uint64(s.floods.due.head.floodAt))
 	}
-	return true
 }
 
 // endFlood takes a pending that is written or dropped off the list.

@@ -28,7 +28,9 @@ func (q *replyQueue) count() int {
 // acknowledge sends or queues the reply to a subscription change made at h.
 func (m *Member) acknowledge(frame []byte, h stream.Pos) {
 	switch {
-	case len(frame) == 0 || m.cutIfOverLimit():
+	case len(frame) == 0:
+	case m.isOverLimit():
+		m.set.cut(m, CutHard)
 	case m.replies.count() == 0 && (m.replays || m.cursor >= h && m.records() == 0):
 		m.out.sendOrdered(frame)
 	default:
@@ -49,19 +51,15 @@ func (m *Member) await(h stream.Pos, frame []byte) {
 // maxReplies bounds the replies that wait for a batch, which takes milliseconds.
 const maxReplies = 1 << 14
 
-// cutIfOverLimit cuts a member that owes more than HardBytes and reports
-// whether it did. Replies are never dropped, so this is what stops a peer that
+// isOverLimit reports whether the member must be cut for what it owes: more than
+// HardBytes or maxReplies. Replies are never dropped, so the cut stops a peer that
 // sends requests and never reads (R422). With pacing, events may fill the
 // queue, so other frames get SoftBytes on top.
-func (m *Member) cutIfOverLimit() bool {
+func (m *Member) isOverLimit() bool {
 	lim := &m.set.limits
 	q := m.QueuedBytes()
 	over := q > lim.HardBytes && (lim.StallAfter == 0 || q-m.eventBytes() > min(lim.SoftBytes, lim.HardBytes))
-	if m.state == stateEnded || !over && m.replies.count() < maxReplies {
-		return false
-	}
-	m.set.cut(m, CutHard)
-	return true
+	return m.state != stateEnded && (over || m.replies.count() >= maxReplies)
 }
 
 // Reply sends a frame that answers a request just processed: it follows every
@@ -70,7 +68,8 @@ func (m *Member) cutIfOverLimit() bool {
 func (m *Member) Reply(frame []byte) {
 	h := m.set.log.Next()
 	switch {
-	case m.cutIfOverLimit():
+	case m.isOverLimit():
+		m.set.cut(m, CutHard)
 	case m.replies.count() > 0: // replies keep their own order
 		m.await(h, frame)
 	case m.state == stateIdle || m.state == stateEnded:
@@ -124,7 +123,11 @@ func (m *Member) barrier() stream.Pos {
 // Urgent sends a frame at the next frame boundary. frame is shared from now on.
 // It returns false when the peer owes too much, which ends it.
 func (m *Member) Urgent(frame []byte) bool {
-	if m.cutIfOverLimit() || m.out.dead {
+	if m.isOverLimit() {
+		m.set.cut(m, CutHard)
+		return false
+	}
+	if m.out.dead {
 		return false
 	}
 	m.out.SendUrgent(frame)

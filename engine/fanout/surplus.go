@@ -25,7 +25,7 @@ func (s *Set) scheduleSurplus(p *pending, e *stream.Entry, sub *Sub) {
 	p.surplus++
 	s.surplus.records++
 	if s.step.flood { // only the flood waits
-		s.scheduleFlood(p, e, sub)
+		s.scheduleFlood(p, e)
 		return
 	}
 	if !p.large {

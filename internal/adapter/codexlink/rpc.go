@@ -68,14 +68,13 @@ func (r *rpc) read(ctx context.Context, handle func(message)) error {
 			return err
 		}
 		var m message
-		switch {
-		case json.Unmarshal(text, &m) != nil:
-		case m.Method != "":
+		if err := json.Unmarshal(text, &m); err != nil {
+			continue
+		}
+		if m.Method != "" {
 			handle(m)
-		default:
-			if response := r.takeCall(string(m.ID)); response != nil {
-				response <- m
-			}
+		} else if response := r.takeCall(string(m.ID)); response != nil {
+			response <- m
 		}
 	}
 }

@@ -315,13 +315,22 @@ func (b *body) admitAfterSeeking(err error) {
 
 // admit refuses a whole body, or submits its events.
 func (b *body) admit(x *serve.Exchange) {
-	switch err := b.s.cfg.Auth.Ended(b.grant, x.Now()); {
-	case err != nil: // while the body arrived
+	if err := b.s.cfg.Auth.Ended(b.grant, x.Now()); err != nil { // while the body arrived
 		b.s.logPost(x, b.grant, b.sender(), err.Error())
 		refuseToken(x, err, true)
-	case b.s.store.Restoring(): // the owners of sessions are not known
+		return
+	}
+	if b.s.store.Restoring() { // the owners of sessions are not known
 		unavailable(x, store.RestoringReason)
-	case b.verdict(x) || b.denied(x):
+		return
+	}
+	if b.refuseIfInvalid(x) {
+		return
+	}
+	if b.refuseIfNotAdmitted(x) {
+		return
+	}
+	switch {
 	case b.s.store.IsShut():
 		unavailable(x, "shutting down")
 	case len(b.events) == 0:
@@ -335,8 +344,8 @@ func (b *body) admit(x *serve.Exchange) {
 	}
 }
 
-// verdict refuses the request for its first failed check, if any.
-func (b *body) verdict(x *serve.Exchange) (refused bool) {
+// refuseIfInvalid refuses the request for its first failed check, if any.
+func (b *body) refuseIfInvalid(x *serve.Exchange) (refused bool) {
 	var f fault
 	status, answer := 400, []byte(nil)
 	switch most := b.s.cfg.MaxBatchEvents; {
@@ -364,9 +373,9 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 	return true
 }
 
-// denied refuses the request unless all its events are admitted. It runs at the
-// end, because a session may get an owner while the body arrives.
-func (b *body) denied(x *serve.Exchange) bool {
+// refuseIfNotAdmitted refuses the request unless all its events are admitted. It
+// runs at the end, because a session may get an owner while the body arrives.
+func (b *body) refuseIfNotAdmitted(x *serve.Exchange) (refused bool) {
 	d := b.s.hub.Admit(b.grant, b.fleet, x.ClientAddr(), x.Now(), b.events...)
 	if d.Failed == 0 {
 		return false

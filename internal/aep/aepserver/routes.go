@@ -43,7 +43,10 @@ type route struct {
 	methods   methods
 }
 
-type methods map[string]func(*Surface, *serve.Exchange, *auth.Grant)
+type (
+	routeHandler func(*Surface, *serve.Exchange, *auth.Grant)
+	methods      map[string]routeHandler
+)
 
 // routes is set by init, because its handlers refer to it. It lacks /healthz,
 // which the relay also serves without this surface.
@@ -97,7 +100,18 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		s.serveExport(x, grant, err)
 	case isPreflight(h):
 		respond(x, 204, preflightFields, nil)
-	case refuseRepeated(x, "access_token"):
+	default:
+		s.servePrivate(x, handle, grant, err)
+	}
+}
+
+// servePrivate answers a request that needs a grant. handle is nil if no route
+// matches, and err is why the request has no grant.
+func (s *Surface) servePrivate(x *serve.Exchange, handle routeHandler, grant *auth.Grant, err error) {
+	if refuseRepeated(x, "access_token") {
+		return
+	}
+	switch h := x.Head; {
 	case errors.Is(err, auth.ErrBusy):
 		retryLater(x, 503, err.Error())
 	case err != nil:
@@ -105,7 +119,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
 	case s.store.Restoring():
 		retryLater(x, 503, store.RestoringReason)
-	case path == "/socket" && h.IsWebSocketUpgrade():
+	case string(h.Path) == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
 			s.logIgnoredParameters(x, grant)
 			s.upgrade(x, grant)
@@ -141,11 +155,12 @@ func (s *Surface) getConnections(x *serve.Exchange, grant *auth.Grant) {
 }
 
 func (s *Surface) getSessions(x *serve.Exchange, grant *auth.Grant) {
-	switch {
-	case !permitted(x, grant, auth.Observe):
-	case asksToWatch(x.Head):
+	if !permitted(x, grant, auth.Observe) {
+		return
+	}
+	if asksToWatch(x.Head) {
 		s.watchSessions(x, grant)
-	default:
+	} else {
 		s.sessions(x, grant)
 	}
 }

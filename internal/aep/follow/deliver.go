@@ -93,13 +93,10 @@ func (f *follower) takeEvent(r *request, text []byte, cursor string) error {
 		return nil
 	case r.named && !r.covered.names[e.session]:
 		return nil
-	case f.passed(r, &e) || f.memory.has(e.id) || f.skipOld():
 	default:
-		if err := f.sink.Event(text); err != nil {
+		if err := f.deliverIfNew(r, &e, text); err != nil {
 			return err
 		}
-		f.unflushed, f.dirty, f.progress = true, true, true
-		f.memory.add(e.id)
 	}
 	f.moveTo(r, cursor)
 	if e.sequenced && !r.hasCursor() {
@@ -115,6 +112,21 @@ func (f *follower) takeEvent(r *request, text []byte, cursor string) error {
 	if f.o.SaveEach && f.unflushed {
 		return f.saveSoon()
 	}
+	return nil
+}
+
+// deliverIfNew gives an event to the sink unless it is a duplicate or too old. The
+// order of the checks matters, because each also updates the memory of ids or sends
+// a notice.
+func (f *follower) deliverIfNew(r *request, e *event, text []byte) error {
+	if f.passed(r, e) || f.memory.has(e.id) || f.skipOld() {
+		return nil
+	}
+	if err := f.sink.Event(text); err != nil {
+		return err
+	}
+	f.unflushed, f.dirty, f.progress = true, true, true
+	f.memory.add(e.id)
 	return nil
 }
 

@@ -85,7 +85,7 @@ var accessMutations = map[string][]mutation{
 	},
 	"internal/aep/aepserver/routes.go": {
 		{"right to connections", "permitted(x, grant, «auth.Observe») {\n\t\ts.connections", "grant.May"},
-		{"right to sessions", "permitted(x, grant, «auth.Observe»):\n\tcase asksToWatch", "grant.May"},
+		{"right to sessions", "permitted(x, grant, «auth.Observe») {\n\t\treturn\n\t}\n\tif asksToWatch", "grant.May"},
 		{"right to last events", "permitted(x, grant, «auth.Observe») {\n\t\ts.lastEvents", "grant.May"},
 		{"right to stream", "permitted(x, grant, «auth.Observe») &&", "grant.May"},
 	},
