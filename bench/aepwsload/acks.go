@@ -69,7 +69,8 @@ func (p *publisher) receive() (n int, err error) {
 		if seq <= p.last {
 			return n, fmt.Errorf("%w: number %d after %d", errWrong, seq, p.last)
 		}
-		if p.last = seq; p.keepsNumbers {
+		p.last = seq
+		if p.keepsNumbers {
 			p.numbers = append(p.numbers, seq)
 		}
 		p.acked++

@@ -86,7 +86,8 @@ func (r *relay) drive(ctx context.Context, c *load.Client, l load.Load) (run, er
 	var began time.Time
 	l.OnMeasure = func(begin bool) {
 		used, err := load.CPUTime(r.PID())
-		if clock = errors.Join(clock, err); begin {
+		clock = errors.Join(clock, err)
+		if begin {
 			o.cpu, began = -used, time.Now()
 			return
 		}

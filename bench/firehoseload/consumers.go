@@ -158,7 +158,8 @@ func readHead(fd int) ([]byte, error) {
 		if more, err = syscall.Read(fd, head[n:n+more]); err != nil { // already received, so this does not block
 			return head[:n], os.NewSyscallError("read", err)
 		}
-		if n += more; i >= 0 {
+		n += more
+		if i >= 0 {
 			return head[:n], nil
 		}
 	}

@@ -75,7 +75,8 @@ func checker() func(message []byte) error {
 	scanner, n := firehose.Scanner{MaxFrameBytes: firehose.MaxFrameBytes}, 0
 	var frame firehose.Frame
 	return func(message []byte) error {
-		if n++; n%checkEvery != 1 {
+		n++
+		if n%checkEvery != 1 {
 			return nil
 		}
 		if err := scanner.Scan(message[messageHeader:], &frame); err != nil {

@@ -208,7 +208,8 @@ func lastViewers(s load.Script) string {
 		}
 	}
 	n := len(times)
-	if slices.Sort(times); n == 0 {
+	slices.Sort(times)
+	if n == 0 {
 		return "no question arrived"
 	}
 	return fmt.Sprintf("p50 %s, p90 %s, p99 %s, at most %s, of %d questions", millis(times[n/2]), millis(times[n*9/10]), millis(times[n*99/100]), millis(times[n-1]), n)

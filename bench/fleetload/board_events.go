@@ -75,7 +75,8 @@ func (s *story) draw() (text []byte, cue load.Cue, err error) {
 	id := fmt.Appendf(nil, `"bench-%010d-%09d"`, load.Mark(s.next), s.next) // as long as the demo's
 	if string(members["type"]) == `"attention.requested"` {
 		key := fmt.Sprintf("%d%s", cue.Source, members["id"])
-		if s.asked[key] = nil; s.questions > s.next/s.board.QuestionEvery {
+		s.asked[key] = nil
+		if s.questions > s.next/s.board.QuestionEvery {
 			return nil, cue, nil
 		}
 		cue.Lane, s.asked[key], s.questions = laneQuestion, id, s.questions+1

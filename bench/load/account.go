@@ -74,7 +74,8 @@ func (r *run) deliver(cn *consumer, cl *class, key int32, numbers []int64, at in
 		}
 		cn.next++
 		r.arrived(int(i), at)
-		if r.missing[i]--; r.missing[i] == 0 {
+		r.missing[i]--
+		if r.missing[i] == 0 {
 			r.landed(int(i), at)
 		}
 	}
@@ -100,7 +101,8 @@ func (r *run) landed(i int, at int64) {
 // miss accounts for a delivery that will not come.
 func (r *run) miss(i int) {
 	r.flawed[i] = true
-	if r.missing[i]--; r.missing[i] == 0 && i < r.published {
+	r.missing[i]--
+	if r.missing[i] == 0 && i < r.published {
 		r.landed(i, 0)
 	}
 }

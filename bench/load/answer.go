@@ -62,7 +62,8 @@ func chunkedLength(body []byte) (int, error) {
 		if size == 0 {
 			return trailerEnd(body, at), nil
 		}
-		if at += int(size) + 2; at > len(body) {
+		at += int(size) + 2
+		if at > len(body) {
 			return 0, nil
 		}
 		if body[at-2] != '\r' || body[at-1] != '\n' {
@@ -80,7 +81,8 @@ func trailerEnd(body []byte, at int) int {
 			return 0
 		}
 		blank := len(bytes.TrimSpace(body[at:at+end])) == 0
-		if at += end + 1; blank {
+		at += end + 1
+		if blank {
 			return at
 		}
 	}

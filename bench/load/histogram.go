@@ -78,7 +78,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	rank = max(1, min(rank, h.count))
 	var seen int64
 	for b, n := range h.counts {
-		if seen += n; n > 0 && seen >= rank {
+		seen += n
+		if n > 0 && seen >= rank {
 			return time.Duration(min(upperOf(b), h.max))
 		}
 	}

@@ -254,7 +254,8 @@ func (g *ingest) answered(p *poster) error {
 		return fmt.Errorf("an answer before its request: %q", excerpt(p.in))
 	}
 	if status < 200 || status > 299 {
-		if g.out.Failed++; g.failure == "" {
+		g.out.Failed++
+		if g.failure == "" {
 			g.failure = string(excerpt(p.in))
 		}
 	}

@@ -180,7 +180,8 @@ func (s *session) open(buf []byte) (n int) {
 	}
 	for n < len(buf) {
 		got, err := s.conn.Read(buf[n:])
-		if n += got; err != nil {
+		n += got
+		if err != nil {
 			if err != error(syscall.EAGAIN) {
 				s.err = err
 			}

@@ -105,11 +105,13 @@ func (s *scan) feed(m []byte) {
 		var seam [2*markerBytes - 2]byte
 		n := copy(seam[:], s.tail[:s.kept])
 		n += copy(seam[n:], m[:min(len(m), markerBytes-1)])
-		if s.look(seam[:n]); s.event {
+		s.look(seam[:n])
+		if s.event {
 			return
 		}
 	}
-	if s.look(m); s.event {
+	s.look(m)
+	if s.event {
 		return
 	}
 	s.keep(m)

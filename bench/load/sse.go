@@ -111,7 +111,8 @@ func (p *parser) step(b []byte, out *found) ([]byte, error) {
 		if b[0] != want {
 			return nil, errChunkEnd
 		}
-		if p.headLen++; p.headLen == 2 {
+		p.headLen++
+		if p.headLen == 2 {
 			p.stage, p.headLen = atHead, 0
 		}
 		return b[1:], nil

@@ -141,7 +141,8 @@ func (t *trial) ask(ctx context.Context, c *http.Client, method, path string, bo
 	if err != nil {
 		return err
 	}
-	if req.Header.Set("Content-Type", "application/x-protobuf"); t.json {
+	req.Header.Set("Content-Type", "application/x-protobuf")
+	if t.json {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	res, err := c.Do(req)

@@ -165,7 +165,8 @@ func discardResponse(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(io.Discard, response.Body); response.StatusCode != http.StatusOK {
+	_, err = io.Copy(io.Discard, response.Body)
+	if response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%w: GET %s: %s", ErrFailed, url, response.Status)
 	}
 	return errors.Join(err, response.Body.Close())

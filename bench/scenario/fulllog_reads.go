@@ -71,7 +71,8 @@ func sessionsInLog(ctx context.Context, addr string) (names []string, events int
 		if json.Unmarshal(text, &e) != nil || e.Session == "" {
 			return nil, 0, fmt.Errorf("%w: not a stored event: %.200s", ErrFailed, text)
 		}
-		if events++; !known[e.Session] {
+		events++
+		if !known[e.Session] {
 			names, known[e.Session] = append(names, e.Session), true
 		}
 	}
@@ -105,7 +106,8 @@ func replay(ctx context.Context, addr, target string) (events int, err error) {
 		var n int
 		n, err = c.Read(buf[kept:])
 		text := buf[:kept+n]
-		if events += bytes.Count(text, mark); bytes.HasSuffix(text, end) {
+		events += bytes.Count(text, mark)
+		if bytes.HasSuffix(text, end) {
 			return events, nil
 		}
 		kept = copy(buf, text[max(len(text)-len(mark)+1, 0):])

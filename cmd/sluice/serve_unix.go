@@ -221,7 +221,8 @@ func catchSignals(parent context.Context) (ctx context.Context, ctl relay.Contro
 		for ends := 0; ; {
 			select {
 			case <-end:
-				switch ends++; ends {
+				ends++
+				switch ends {
 				case 1:
 					cancel()
 				case 2:

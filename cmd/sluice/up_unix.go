@@ -125,7 +125,8 @@ func (a *app) welcome(ctx context.Context, cmd *cli.Command, steps upSteps, dir 
 	fmt.Fprintf(a.Stdout, "\nThe board is at %s/\n", login.URL)
 	var opened bool
 	if !cmd.Bool(flagUpNoOpen) {
-		if opened, err = steps.openBoard(ctx, a.Env, login); ctx.Err() != nil {
+		opened, err = steps.openBoard(ctx, a.Env, login)
+		if ctx.Err() != nil {
 			return nil
 		} else if err != nil {
 			cmdline.Warn(cmd, err.Error())

@@ -69,7 +69,8 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 	var value []byte // empty unless it is a string
 	var p span
 	if s.text[m.Value.Start] == '"' {
-		if value, p = s.verbatim(m.Value.Start+1, m.Value.End-1); m.Value.Escaped {
+		value, p = s.verbatim(m.Value.Start+1, m.Value.End-1)
+		if m.Value.Escaped {
 			value, p = s.draft.unescape(value)
 		}
 	}
@@ -81,7 +82,8 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 	case coreSeq, coreEpoch:
 		return s.admitPosition(m, c)
 	case coreData:
-		if e.hasData = true; s.text[m.Value.Start] != '{' {
+		e.hasData = true
+		if s.text[m.Value.Start] != '{' {
 			return refuse("R110", "data is not an object")
 		}
 		if at := m.Value.Start + s.draft.shift; at <= math.MaxUint16 {
@@ -171,7 +173,8 @@ func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *E
 	case '"':
 		a.kind = KindString
 		var raw []byte
-		if raw, value = s.verbatim(m.Value.Start+1, m.Value.End-1); m.Value.Escaped {
+		raw, value = s.verbatim(m.Value.Start+1, m.Value.End-1)
+		if m.Value.Escaped {
 			_, value = d.unescape(raw)
 		}
 	case 't', 'f':

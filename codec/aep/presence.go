@@ -95,7 +95,8 @@ func (s *Scanner) withMissing(err *EnvelopeError) *EnvelopeError {
 		if c == coreNone {
 			continue
 		}
-		if d.seen |= 1 << c; c == coreType {
+		d.seen |= 1 << c
+		if c == coreType {
 			typed = s.admitCore(m, c) == nil
 		}
 	}

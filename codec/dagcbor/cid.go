@@ -126,7 +126,8 @@ func cidLen(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if numbers[i] = n; i == 0 && n != 1 {
+		numbers[i] = n
+		if i == 0 && n != 1 {
 			return 0, ErrCIDVersion
 		}
 		at += size

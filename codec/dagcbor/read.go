@@ -132,7 +132,8 @@ func skip(b []byte, at int) int {
 	start := at
 	for open := uint64(1); open > 0; open-- {
 		if at < len(b) && Major(b[at]>>5) == Simple {
-			if at++; b[at-1] == doubleFloat {
+			at++
+			if b[at-1] == doubleFloat {
 				at += 8
 			}
 			continue
@@ -142,7 +143,8 @@ func skip(b []byte, at int) int {
 			return start
 		}
 		left := uint64(len(b) - next)
-		switch at = next; major {
+		at = next
+		switch major {
 		case Bytes, Text:
 			if arg > left {
 				return start

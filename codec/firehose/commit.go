@@ -151,7 +151,8 @@ func (c *Commit) Append(dst []byte, seq int64) ([]byte, error) {
 	for _, cid := range c.Blobs {
 		dst = dagcbor.AppendLink(dst, cid)
 	}
-	if dst = appendKey(dst, "since"); c.Since == "" {
+	dst = appendKey(dst, "since")
+	if c.Since == "" {
 		dst = dagcbor.AppendNull(dst)
 	} else {
 		dst = dagcbor.AppendText(dst, c.Since)
@@ -172,7 +173,8 @@ func (op *RepoOp) append(dst []byte) []byte {
 		fields++
 	}
 	dst = dagcbor.AppendMap(dst, fields)
-	if dst = appendKey(dst, "cid"); op.CID == nil {
+	dst = appendKey(dst, "cid")
+	if op.CID == nil {
 		dst = dagcbor.AppendNull(dst)
 	} else {
 		dst = dagcbor.AppendLink(dst, op.CID)

@@ -20,7 +20,8 @@ func (p *Parser) take(in []byte, next state) []byte {
 	if int64(len(in)) > p.needBytes {
 		in = in[:p.needBytes]
 	}
-	if p.needBytes -= int64(len(in)); p.needBytes == 0 {
+	p.needBytes -= int64(len(in))
+	if p.needBytes == 0 {
 		p.state = next
 	}
 	return in
@@ -137,7 +138,8 @@ func (p *Parser) endSizeLine() *Error {
 // trailerByte reads the trailer section, which is checked and dropped (RFC 9112
 // section 7.1.2 allows that).
 func (p *Parser) trailerByte(c byte) *Error {
-	if p.lineBytes++; p.lineBytes >= TrailerBytes { // an LF has to follow
+	p.lineBytes++
+	if p.lineBytes >= TrailerBytes { // an LF has to follow
 		return ErrTrailerTooLarge
 	}
 	switch {

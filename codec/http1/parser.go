@@ -209,7 +209,8 @@ func (p *Parser) scan(b []byte) (end int, fail *Error) {
 		}
 		lineBytes := p.lineBytes + int32(j)
 		p.lineBytes, p.sawCR = 0, false
-		if at += j + 1; lineBytes == 1 {
+		at += j + 1
+		if lineBytes == 1 {
 			return at, nil
 		}
 	}

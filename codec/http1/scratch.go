@@ -72,7 +72,8 @@ func (s *Scratch) reset(block []byte) {
 	if len(block) <= smallHeadBytes {
 		return
 	}
-	if s.longHeadBytes += len(block); s.longHeadBytes > longHeadBudgetBytes {
+	s.longHeadBytes += len(block)
+	if s.longHeadBytes > longHeadBudgetBytes {
 		s.request = new(fasthttp.RequestHeader)
 		s.longHeadBytes = len(block)
 	}

@@ -75,7 +75,8 @@ func StringEnd(p []byte, i int) int {
 	i++
 	for last := min(i+24, len(p)-8); i <= last; i += 8 {
 		if m := Marks(binary.LittleEndian.Uint64(p[i:])); m != 0 {
-			if i += bits.TrailingZeros64(m) >> 3; p[i] == '"' {
+			i += bits.TrailingZeros64(m) >> 3
+			if p[i] == '"' {
 				return i + 1
 			}
 			break

@@ -166,7 +166,8 @@ func (m *mapper) tellApart(id string, a attributes) string {
 	whole := digest(parts...)
 	if m.ids[whole] == "" {
 		m.ids[whole] = id
-		if m.alike[id]++; m.alike[id] > 1 {
+		m.alike[id]++
+		if m.alike[id] > 1 {
 			m.ids[whole] = digest(id, strconv.Itoa(m.alike[id]))
 		}
 	}

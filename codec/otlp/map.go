@@ -133,7 +133,8 @@ func (m *mapper) count(mapped bool, err error) {
 	m.pause()
 	switch {
 	case err != nil:
-		if m.Rejected++; m.Rejected == 1 {
+		m.Rejected++
+		if m.Rejected == 1 {
 			m.Message = fmt.Sprintf("record %d: %v", m.Mapped+m.Dropped+1, err)
 		}
 	case mapped:

@@ -118,7 +118,8 @@ func (s *shape) prune(dst, message []byte) ([]byte, error) {
 		case valueField:
 			keep, err = isScalar(f.content)
 		case attributeField:
-			if count++; count > maxAttributes {
+			count++
+			if count > maxAttributes {
 				return dst, errAttributes
 			}
 			keep = true
@@ -190,7 +191,8 @@ func eachMessage(message []byte, number protowire.Number, visit func([]byte) err
 	for len(message) > 0 {
 		f, err := cutField(&message)
 		if err == nil && f.number == number {
-			if err = errWire; f.delimited {
+			err = errWire
+			if f.delimited {
 				err = visit(f.content)
 			}
 		}

@@ -40,7 +40,8 @@ func (s *scratch) parse(envelope []byte) (p parts, err error) {
 	c.Reset(s.text[:0], envelope, maxDepth)
 	err = s.parseMembers(&p)
 	if err == nil {
-		if c.Space(); c.At < len(envelope) {
+		c.Space()
+		if c.At < len(envelope) {
 			err = c.Fail("unexpected text after the value")
 		}
 	}
@@ -153,7 +154,8 @@ func (s *scratch) header(to *span) error {
 	if err := c.Quoted(); err != nil {
 		return err
 	}
-	if *to = (span{start, len(c.Out)}); to.end-to.start == 2 {
+	*to = span{start, len(c.Out)}
+	if to.end-to.start == 2 {
 		return c.Fail("an empty string in the header")
 	}
 	return nil

@@ -121,7 +121,8 @@ func compactObject(body []byte) ([]byte, *Error) {
 func streamList(raw []byte, maxStreams int) ([]string, *Error) {
 	count := 0
 	for e := jsontext.ElementsOf(raw); e.Next(); {
-		if count++; count > maxStreams {
+		count++
+		if count > maxStreams {
 			return nil, &Error{Code: TooManyStreams, Index: -1, Reason: fmt.Sprintf(
 				"the request names more than %d streams (MAX_STREAMS_PER_COMPACT)", maxStreams)}
 		}

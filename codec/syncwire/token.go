@@ -20,7 +20,8 @@ func (x *lexer) token(p []byte, i int) (int, mark) {
 		if !isHex(c) {
 			return i, x.fail("invalid escape in a string")
 		}
-		if x.hexLeft--; x.hexLeft == 0 {
+		x.hexLeft--
+		if x.hexLeft == 0 {
 			x.state = inString
 		}
 		return i + 1, markMore

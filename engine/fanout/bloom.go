@@ -38,7 +38,8 @@ func (b *bloom) add(k uint64) bool {
 // drop counts a removed key. Its bit stays set, since other keys may share it.
 // Once half the keys are removed, the next add forces a rebuild.
 func (b *bloom) drop() {
-	if b.removed++; b.removed*2 > b.added {
+	b.removed++
+	if b.removed*2 > b.added {
 		b.added = len(b.bits) * bloomKeys
 	}
 }

@@ -94,7 +94,8 @@ func (x *Index[T]) Remove(it *IndexItem[T]) {
 			continue
 		}
 		delete(x.byKey, k)
-		if x.bloom.drop(); len(x.byKey) == 0 {
+		x.bloom.drop()
+		if len(x.byKey) == 0 {
 			x.byKey, x.bloom = nil, bloom{}
 		}
 	}

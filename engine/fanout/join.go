@@ -16,7 +16,8 @@ func (s *Set) join(m *Member) {
 	m.group, m.place, m.start = g, int32(len(g.members)), s.cursor
 	m.former = nil
 	m.forgetPlace()
-	if g.members = append(g.members, m); !g.hasRoom() {
+	g.members = append(g.members, m)
+	if !g.hasRoom() {
 		s.groups[g.key] = g.next
 	}
 }
@@ -45,7 +46,8 @@ func (s *Set) leave(m *Member) {
 		s.unlink(g)
 		s.linkFirst(g)
 	}
-	if g.leave(m); g.empty() && g.sealed == nil {
+	g.leave(m)
+	if g.empty() && g.sealed == nil {
 		s.dropGroup(g)
 	}
 }

@@ -28,7 +28,8 @@ func (s *Set) matchNew(now, deadline time.Time) {
 	for tried, late := 0, false; p < next && s.full == 0 && !late; p++ {
 		var skipped int64
 		p, skipped = s.skip(p, next)
-		if s.step.bytes += skipped; p == next {
+		s.step.bytes += skipped
+		if p == next {
 			break
 		}
 		e, err := s.log.At(p)
@@ -48,7 +49,8 @@ func (s *Set) matchNew(now, deadline time.Time) {
 			s.addHit(e, h)
 		}
 		s.step.bytes += int64(e.SizeBytes)
-		if tried += 1 + len(s.index.scan) + len(hits); tried >= triesPerCheck {
+		tried += 1 + len(s.index.scan) + len(hits)
+		if tried >= triesPerCheck {
 			tried, late = 0, !s.lp.Now().Before(deadline)
 		}
 	}

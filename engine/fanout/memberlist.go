@@ -71,7 +71,8 @@ func (l *memberList[V]) remove(m *Member) {
 	} else {
 		l.last = it.prev
 	}
-	if *it = (memberItem[V]{}); len(l.spare) < spareItems {
+	*it = memberItem[V]{}
+	if len(l.spare) < spareItems {
 		l.spare = append(l.spare, it)
 	}
 }

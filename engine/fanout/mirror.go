@@ -194,7 +194,8 @@ func (m *Member) dropMirrored() {
 	if len(kept) == m.records() {
 		return
 	}
-	if m.lag.queue.clear(); len(kept) > 0 {
+	m.lag.queue.clear()
+	if len(kept) > 0 {
 		m.lag.queue.push(kept, int64(sizeOf(kept)), nil)
 	}
 }

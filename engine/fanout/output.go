@@ -373,7 +373,8 @@ func (o *Output) Flush() bool {
 			o.stream().add(s.b, s.off, s.off+n)
 		}
 		q.count(s.b, -n)
-		if s.off += n; s.off < s.end {
+		s.off += n
+		if s.off < s.end {
 			o.tr.WantWritable()
 			return false
 		}
@@ -395,7 +396,8 @@ func (o *Output) shift() {
 }
 
 func (o *Output) release(b *Batch) {
-	if b.refs--; b.refs == 0 && b.home != nil {
+	b.refs--
+	if b.refs == 0 && b.home != nil {
 		b.home.recycle(b)
 	}
 }

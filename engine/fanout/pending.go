@@ -125,7 +125,8 @@ func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *pending {
 	p := s.newPending()
 	p.group, p.first, p.firstBytes, p.recs = g, first, firstBytes, p.few[:0]
 	g.open = p
-	if s.unsent.push(p, byAge); s.young == nil {
+	s.unsent.push(p, byAge)
+	if s.young == nil {
 		s.young = p
 	}
 	return p

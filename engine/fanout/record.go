@@ -127,7 +127,8 @@ func (q *runQueue) pop(n int) {
 	q.count -= n
 	if r.recs = r.recs[n:]; len(r.recs) == 0 {
 		q.runs[q.head] = run{}
-		if q.head++; q.head == len(q.runs) {
+		q.head++
+		if q.head == len(q.runs) {
 			q.runs, q.head = nil, 0
 		}
 	}

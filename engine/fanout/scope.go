@@ -28,7 +28,8 @@ func (t *task) reveals(name string) (visible bool, cost int) {
 	}
 	for _, b := range t.sources {
 		found, tried := b.Contains(name, maxPermitTries, t.permit.Match)
-		if cost += tried; found {
+		cost += tried
+		if found {
 			t.markVisible(name)
 			return true, cost
 		}

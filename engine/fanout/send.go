@@ -115,7 +115,8 @@ func (s *Set) finish(p *pending) {
 	s.pass.late = max(s.pass.late, s.log.Age(p.cause)-p.planned)
 	s.pass.eager = s.pass.eager || !g.delays
 	s.retire(p)
-	if b.refs--; b.refs == 0 {
+	b.refs--
+	if b.refs == 0 {
 		s.recycle(b)
 	}
 	g.sealed = nil
@@ -128,7 +129,8 @@ func (s *Set) finish(p *pending) {
 	} else if next := g.open; next != nil && next.rank != rankHeld {
 		s.due[next.rank].push(next, byTurn)
 	}
-	if s.pass.left--; s.pass.left == 0 {
+	s.pass.left--
+	if s.pass.left == 0 {
 		s.endPass()
 	}
 }

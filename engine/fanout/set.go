@@ -269,7 +269,8 @@ func (s *Set) feedContained(m *Member, deadline time.Time) {
 			s.cut(m, CutPanic)
 		}
 	}()
-	if m.feed(deadline); m.loading() {
+	m.feed(deadline)
+	if m.loading() {
 		m.load(deadline)
 	}
 }

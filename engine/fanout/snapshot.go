@@ -100,7 +100,8 @@ func (p *page) build(s *Set, mi *Mirror, c *Coding) {
 			b.appendOwn(bytes, Record{entry: e, size: uint32(len(bytes) - len(b.bytes))})
 		}
 	}
-	if p.batch, p.size = b, len(b.bytes); c.encodes(p.compressed) {
+	p.batch, p.size = b, len(b.bytes)
+	if c.encodes(p.compressed) {
 		p.batch = new(Batch)
 		s.encode(p.batch, b, c, p.compressed)
 	}

@@ -79,7 +79,8 @@ func (m *Member) check() {
 		return
 	}
 	p := s.watched.get(m)
-	if p.idle++; p.taken != m.out.taken || !m.behind() {
+	p.idle++
+	if p.taken != m.out.taken || !m.behind() {
 		p.taken, p.idle = m.out.taken, 0
 	}
 	s.watched.put(m, p)

@@ -178,7 +178,8 @@ func (r *router) routeLocked(p, end stream.Pos) {
 func (r *router) findLocked(ev stream.Event, dst *route) {
 	defer func() { _ = recover() }()
 	var t route
-	if r.keys = r.keys[:0]; len(r.byKey) > 0 {
+	r.keys = r.keys[:0]
+	if len(r.byKey) > 0 {
 		r.keys = ev.AppendKeys(r.keys)
 	}
 	for _, k := range r.keys {
@@ -201,20 +202,25 @@ func (s *Set) announce(it *IndexItem[groupSub], added bool) {
 		return
 	}
 	r.mu.Lock()
-	if r.scanning &^= s.bit; len(s.index.scan) > 0 {
+	r.scanning &^= s.bit
+	if len(s.index.scan) > 0 {
 		r.scanning |= s.bit
 	}
 	for _, k := range it.keys {
 		if len(s.index.byKey[k]) > 0 {
 			r.byKey[k] |= s.bit
-		} else if r.byKey[k] &^= s.bit; r.byKey[k] == 0 {
+			continue
+		}
+		r.byKey[k] &^= s.bit
+		if r.byKey[k] == 0 {
 			delete(r.byKey, k)
 		}
 	}
 	routed := r.next()
 	r.mu.Unlock()
 	if added {
-		if s.routedFrom = routed; s.cursor < routed {
+		s.routedFrom = routed
+		if s.cursor < routed {
 			s.lp.Ring()
 		}
 	}

@@ -82,7 +82,8 @@ func (w *Wheel) Cancel(t *Timer) {
 	case t == w.open:
 		w.open = t.next
 	default:
-		if w.slots[s] = t.next; t.next == nil {
+		w.slots[s] = t.next
+		if t.next == nil {
 			w.used[s/64] &^= 1 << (s % 64)
 		}
 	}
@@ -140,7 +141,8 @@ func (w *Wheel) openSlot(to int64) bool {
 		s := w.at % wheelSlots
 		w.open, w.slots[s] = w.slots[s], nil
 		w.used[s/64] &^= 1 << (s % 64)
-		if w.next = w.findNext(); w.open != nil {
+		w.next = w.findNext()
+		if w.open != nil {
 			return true
 		}
 	}

@@ -104,7 +104,8 @@ func (c *conn) OnWritable() { c.h.OnWritable() }
 
 // OnClose implements loop.Handler.
 func (c *conn) OnClose(err error) {
-	if c.endOpening(); c.h != nil {
+	c.endOpening()
+	if c.h != nil {
 		c.h.OnClose(err)
 	}
 }

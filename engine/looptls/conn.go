@@ -140,7 +140,8 @@ func (c *conn) OnWritable() {
 	if c.flush() != nil || c.unsent != nil {
 		return
 	}
-	if c.settle(); c.wanted && !c.closing {
+	c.settle()
+	if c.wanted && !c.closing {
 		c.wanted = false
 		c.h.OnWritable()
 	}
@@ -224,7 +225,8 @@ type closer struct {
 // and aborts if the peer takes nothing. After a CloseWrite alone, the handler
 // decides how long to wait.
 func (c *conn) checkClose() {
-	if c.OnWritable(); c.unsent != nil {
+	c.OnWritable()
+	if c.unsent != nil {
 		c.settle() // which may drop it
 	}
 	if c.unsent == nil {
@@ -232,7 +234,8 @@ func (c *conn) checkClose() {
 	}
 	k := c.closer
 	c.UnackedBytes()
-	if k.idle++; k.unacked != c.unackedSealed {
+	k.idle++
+	if k.unacked != c.unackedSealed {
 		k.unacked, k.idle = c.unackedSealed, 0
 	}
 	if c.closing && (k.idle >= closeChecks || k.idle >= stoppingChecks && holds(c.w.cfg.Stopping)) {

@@ -82,7 +82,8 @@ func (c *conn) shake(p []byte) {
 		_, _ = c.Socket.Write(plainAnswer) // a new socket has room
 		c.Socket.CloseWrite()
 	}
-	if hs.received += len(p); hs.received > helloBytes+heldBytes {
+	hs.received += len(p)
+	if hs.received > helloBytes+heldBytes {
 		c.failHandshake(errLongHello, nil)
 		return
 	}
@@ -117,7 +118,8 @@ func (c *conn) step() {
 	hs.resume()
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
-	if hs.inJob = false; hs.abandoned {
+	hs.inJob = false
+	if hs.abandoned {
 		hs.stop()
 	}
 }
@@ -143,7 +145,8 @@ func (c *conn) run(yield func(struct{}) bool) {
 func (hs *handshake) await(yield func(struct{}) bool) (err error) {
 	for {
 		hs.pipe.record, hs.in, err = cutRecord(hs.in)
-		switch hs.read += len(hs.pipe.record); {
+		hs.read += len(hs.pipe.record)
+		switch {
 		case hs.read > helloBytes:
 			return errLongHello
 		case err != nil || hs.pipe.record != nil:
@@ -217,7 +220,8 @@ func (c *conn) abandonHandshake() {
 	c.w.remove(c)
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
-	if hs.abandoned = true; !hs.inJob && hs.stop != nil {
+	hs.abandoned = true
+	if !hs.inJob && hs.stop != nil {
 		hs.stop()
 	}
 }

@@ -68,10 +68,14 @@ func (c *conn) open(p []byte) (plain, rest []byte, err error) {
 		if n, err = c.tls.Read(plain[len(plain):cap(plain)]); err == (noInput{}) {
 			err = nil
 		}
-		if plain = plain[:len(plain)+n]; n > 0 {
+		plain = plain[:len(plain)+n]
+		if n > 0 {
 			c.silent = 0
-		} else if c.silent += int32(len(record)); c.silent > silentBytes {
-			err = errSilent
+		} else {
+			c.silent += int32(len(record))
+			if c.silent > silentBytes {
+				err = errSilent
+			}
 		}
 	}
 	w.plain = plain

@@ -25,7 +25,8 @@ func cutRecord(p []byte) (record, rest []byte, err error) {
 	if n > recordBytes {
 		return nil, p, errLongRecord
 	}
-	if n += headerBytes; len(p) < n {
+	n += headerBytes
+	if len(p) < n {
 		return nil, p, nil
 	}
 	return p[:n], p[n:], nil

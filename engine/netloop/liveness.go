@@ -32,10 +32,13 @@ func (s *Server) checkLiveness() {
 			now := r.loop.Turns()
 			if now != turns[i] {
 				turns[i], missed[i] = now, 0
-			} else if missed[i]++; missed[i] >= s.deadChecks {
-				s.fail(fmt.Errorf("%w: loop %d made no progress in %d checks, %v apart",
-					ErrLoopDied, r.loop.ID, missed[i], s.checkEvery))
-				return
+			} else {
+				missed[i]++
+				if missed[i] >= s.deadChecks {
+					s.fail(fmt.Errorf("%w: loop %d made no progress in %d checks, %v apart",
+						ErrLoopDied, r.loop.ID, missed[i], s.checkEvery))
+					return
+				}
 			}
 			r.loop.Ring()
 		}

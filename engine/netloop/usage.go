@@ -32,7 +32,8 @@ func (m *meter) leave() { m.leaveAt(time.Since(meterOrigin)) }
 
 func (m *meter) enterAt(now time.Duration) {
 	m.events.Add(1)
-	if m.depth++; m.depth == 1 && now-m.mark > awakeGap {
+	m.depth++
+	if m.depth == 1 && now-m.mark > awakeGap {
 		m.mark = now
 	}
 }

@@ -255,7 +255,8 @@ func (x *Exchange) data(p []byte) {
 // connection closes after the response.
 func (x *Exchange) deliver(p []byte) {
 	if x.responded || !x.reading {
-		if x.dropped += int64(len(p)); x.dropped > drainBody {
+		x.dropped += int64(len(p))
+		if x.dropped > drainBody {
 			x.keepAlive = false
 			x.settle()
 		}

@@ -21,13 +21,15 @@ type LongPoll interface {
 // its input is answered (R732). A timer checks for that, so that the paths that
 // write, such as a fan-out pass, need not.
 func (c *Conn) OnInputEnd() (keepOpen bool) {
-	if c.endLongPoll(); !c.answering() {
+	c.endLongPoll()
+	if !c.answering() {
 		return false
 	}
 	l, check := c.w.loop, new(loop.Timer)
 	check.Fire = func() {
 		defer c.contain()
-		if c.endLongPoll(); c.answering() {
+		c.endLongPoll()
+		if c.answering() {
 			l.Schedule(check, l.Now().Add(loop.WheelTick))
 		} else {
 			c.close()

@@ -29,7 +29,8 @@ func (w *Worker) EndRevoked() {
 		}
 	}, func() {
 		again := w.revoking.again
-		if w.revoking = (revoking{}); again {
+		w.revoking = revoking{}
+		if again {
 			w.EndRevoked()
 		}
 	})

@@ -74,7 +74,8 @@ func (w *Worker) StopServing() {
 func (w *Worker) TellPeers(count int) {
 	t := &w.telling
 	idle := t.owed == 0
-	if t.owed += max(min(count, w.PeersLeft()), 0); idle {
+	t.owed += max(min(count, w.PeersLeft()), 0)
+	if idle {
 		t.visit, t.done = w.tell, w.tellRest
 		w.tellRest()
 	}

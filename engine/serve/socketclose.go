@@ -56,7 +56,8 @@ func (c *Conn) failSocket(err error) {
 	var e *wsframe.Error
 	if errors.As(err, &e) {
 		code = e.CloseCode()
-		if last = c.notifyFault(e); c.phase == phaseGone {
+		last = c.notifyFault(e)
+		if c.phase == phaseGone {
 			return
 		}
 	}

@@ -48,7 +48,8 @@ func (ws *walks) Drain(time.Time) (more bool) {
 	}
 	for end := ws.loop.Now().Add(walkBudget); len(ws.list) > 0; {
 		ws.turn++
-		if ws.stride(ws.list[ws.turn%len(ws.list)]); !ws.loop.Now().Before(end) {
+		ws.stride(ws.list[ws.turn%len(ws.list)])
+		if !ws.loop.Now().Before(end) {
 			break
 		}
 	}

@@ -148,7 +148,8 @@ func (m *Merge) open(b *Buffers, name string) Step {
 		step.Earliest = first.entry.Sequence
 	}
 	next, lowest, scanned := s.order.arrived(m.from, m.before)
-	if step.Scanned = scanned; next != nil {
+	step.Scanned = scanned
+	if next != nil {
 		last := s.order.lastOwed(m.before).Sequence
 		heap.Push(&m.cursors, &cursor{shard: sh, name: name, next: pointOf(next), lowest: pointOf(lowest), last: last})
 	}
@@ -178,7 +179,8 @@ func (m *Merge) advance() (step Step) {
 		step = Step{Gap: true, Session: c.name, Earliest: c.last.Next()}
 	}
 	next, lowest, scanned := order.arrived(from, m.before)
-	if step.Scanned = scanned; next == nil {
+	step.Scanned = scanned
+	if next == nil {
 		heap.Pop(&m.cursors)
 		return step
 	}

@@ -15,7 +15,8 @@ func (b *Buffers) ExpectSkips(sparse func(session string) bool) {
 // makeSparse corrects a new buffer, whose floor assumes that all before its first
 // entry is lost. past is the session's eviction, if it has returned.
 func (s *buffer) makeSparse(past eviction, returned bool) {
-	if s.sparse, s.whole = true, !returned; returned {
+	s.sparse, s.whole = true, !returned
+	if returned {
 		s.floor = past.highest
 	} else {
 		s.lost = 0

@@ -86,7 +86,8 @@ func (s Settings) validateOwner() error {
 	for rule := range strings.SplitSeq(s.ProjectNames, ",") {
 		name := rule
 		if folder, to, renames := strings.Cut(rule, "="); renames {
-			if name = to; folder == "" || strings.ContainsAny(folder, `/\`) {
+			name = to
+			if folder == "" || strings.ContainsAny(folder, `/\`) {
 				return fmt.Errorf("--project-name: %q must start with a folder's name, without its path", rule)
 			}
 		}

@@ -29,7 +29,8 @@ func (w *worker) watch() {
 		w.apply(w.mapper.WatchTranscripts(time.Now()))
 	}
 	w.apply(w.mapper.FailStalledRuns(time.Now()))
-	if w.watchCount++; w.watchCount%watchesPerProcessCheck == 0 {
+	w.watchCount++
+	if w.watchCount%watchesPerProcessCheck == 0 {
 		w.watchProcesses()
 		w.addUnnamedUsage()
 	}

@@ -58,7 +58,8 @@ func (r *running) metrics(m *report.Metrics) {
 	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Hub().Holds()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
 	h := r.history.Load()
-	if u.IndexBytes = r.SummaryBytes(); h != nil {
+	u.IndexBytes = r.SummaryBytes()
+	if h != nil {
 		u.IndexBytes += h.journal.IndexBytes()
 	}
 	Metrics(m, r.Counters(), u)

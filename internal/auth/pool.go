@@ -204,7 +204,8 @@ func (p *pool) finish(c *tokenCheck, g *Grant, err error) []waiter {
 	delete(p.pending, c.digest)
 	p.waiting -= len(c.waiters)
 	for _, w := range c.waiters {
-		if w.lane.waiting--; w.lane.waiting == 0 {
+		w.lane.waiting--
+		if w.lane.waiting == 0 {
 			delete(p.lanes, w.lane.key)
 		}
 	}

@@ -28,7 +28,8 @@ func (t *tally[K]) add(key K, n int) {
 	if *t == nil {
 		*t = tally[K]{}
 	}
-	if (*t)[key] += n; (*t)[key] <= 0 {
+	(*t)[key] += n
+	if (*t)[key] <= 0 {
 		delete(*t, key)
 	}
 }

@@ -41,7 +41,8 @@ func (r *Relay) serveAbout(x *serve.Exchange) {
 	var names []string
 	var about string
 	for _, s := range r.surfaces {
-		if names = append(names, s.module.Name()); s.About != "" {
+		names = append(names, s.module.Name())
+		if s.About != "" {
 			about += "<br>" + html.EscapeString(s.About)
 		}
 	}

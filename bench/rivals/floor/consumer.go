@@ -76,7 +76,8 @@ func (t *thread) owe(c *consumer, frames []byte) {
 		t.behind++
 	}
 	c.owed = append(c.owed, frames)
-	if c.size += len(frames); c.size > maxBacklogBytes {
+	c.size += len(frames)
+	if c.size > maxBacklogBytes {
 		log.Printf("floor: disconnect a consumer that is %d bytes behind", c.size)
 		t.breakOff(c)
 	}
@@ -129,7 +130,8 @@ func (t *thread) sweep() {
 		last := g[len(g)-1]
 		g[c.at], last.at = last, c.at
 		g[len(g)-1] = nil
-		if t.groups[c.topic] = g[:len(g)-1]; len(g) == 1 {
+		t.groups[c.topic] = g[:len(g)-1]
+		if len(g) == 1 {
 			delete(t.groups, c.topic)
 		}
 		delete(t.byFD, c.fd)

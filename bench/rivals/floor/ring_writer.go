@@ -34,7 +34,8 @@ func (w *ringWriter) all(group []*consumer, frames []byte) {
 			msgFlags: unix.MSG_NOSIGNAL | unix.MSG_DONTWAIT,
 			userData: uint64(count),
 		})
-		if count++; count == ringEntries {
+		count++
+		if count == ringEntries {
 			w.flush(count, frames)
 			count = 0
 		}

@@ -178,7 +178,8 @@ func (t *thread) take() {
 	for size := 0; size < maxJoinedBytes; {
 		select {
 		case e := <-t.inbox:
-			if t.taken = append(t.taken, e); !t.joined {
+			t.taken = append(t.taken, e)
+			if !t.joined {
 				return
 			}
 			size += len(e.frame)

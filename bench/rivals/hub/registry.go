@@ -42,7 +42,8 @@ func (r *registry[C]) leave(e *entry[C]) {
 	last := g[len(g)-1]
 	g[e.at], last.at = last, e.at
 	g[len(g)-1] = nil
-	if r.groups[e.topic] = g[:len(g)-1]; len(g) == 1 {
+	r.groups[e.topic] = g[:len(g)-1]
+	if len(g) == 1 {
 		delete(r.groups, e.topic)
 	}
 }

@@ -38,7 +38,8 @@ func (c *Writer) Canonical(dst, src []byte, depth int) ([]byte, error) {
 	if err := c.Value(); err != nil {
 		return dst, err
 	}
-	if c.Space(); c.At < len(src) {
+	c.Space()
+	if c.At < len(src) {
 		return dst, c.Fail("unexpected text after the value")
 	}
 	return c.Out, nil

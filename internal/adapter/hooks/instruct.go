@@ -112,7 +112,8 @@ func (st *steering) nextMessage() (message string, count int) {
 	var texts []string
 	size := 0
 	for _, in := range st.Instructions {
-		if size += len(in.text); size > aep.MaxInstructionBytes {
+		size += len(in.text)
+		if size > aep.MaxInstructionBytes {
 			break
 		}
 		texts = append(texts, in.text)

@@ -161,7 +161,8 @@ func (m *Telemetry) Install(stateDir string, hooks *Change, e Export) (*Change, 
 func (m *Telemetry) Uninstall(stateDir string, hooks *Change) (*Change, error) {
 	x := m.user.exporter
 	return m.plan(stateDir, hooks, func(c *Change) (err error) {
-		if c.byHand = removeByHand; x.installed(c.after) {
+		c.byHand = removeByHand
+		if x.installed(c.after) {
 			c.after, err = x.remove(c.after, &c.receipt)
 		}
 		return err

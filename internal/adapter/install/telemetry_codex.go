@@ -94,7 +94,8 @@ func codexAdd(text string, r *receipt, e Export) (string, error) {
 	default:
 		r.Seed = eol + eol
 	}
-	if text += r.Seed + table; !codexInstalled(text) {
+	text += r.Seed + table
+	if !codexInstalled(text) {
 		return "", errors.New("cannot add to the setting otel; write it as a table [otel]")
 	}
 	return text, nil

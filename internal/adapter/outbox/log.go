@@ -205,7 +205,8 @@ func (o *Outbox) removeLocked(g *segment, reason error) {
 	if s.active == g {
 		s.active = nil
 	}
-	if s.segments--; s.segments == 0 {
+	s.segments--
+	if s.segments == 0 {
 		delete(o.sessions, s.name)
 	}
 	o.removeFile(g.number)

@@ -98,7 +98,8 @@ func splitName(name string) (words []string) {
 		if start < i {
 			words = append(words, strings.ToLower(name[start:i]))
 		}
-		if start = i; !letter {
+		start = i
+		if !letter {
 			start++
 		}
 	}

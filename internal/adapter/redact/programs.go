@@ -72,7 +72,8 @@ func findArguments(found []match, s string) []match {
 			continue
 		}
 		level := flagSecrecy(w.text)
-		if afterSetter--; afterSetter >= 0 && w.text[0] != '-' && !strings.HasPrefix(w.text, "set-") && !strings.Contains(w.text, "=") {
+		afterSetter--
+		if afterSetter >= 0 && w.text[0] != '-' && !strings.HasPrefix(w.text, "set-") && !strings.Contains(w.text, "=") {
 			level = secrecyOf(w.text)
 		}
 		if i := nextArgument(s, w.end()); level != never && i >= 0 {
@@ -125,7 +126,8 @@ func (p secretFlags) find(s string, w word) (match, bool) {
 		if i == end-start-1 && looksRandom(s[start:end]) { // a key in the place of the user
 			return match{start, end - 1, secret}, true
 		}
-		if start += i + 1; start < end && oneOf(`"'`)(s[start]) {
+		start += i + 1
+		if start < end && oneOf(`"'`)(s[start]) {
 			end = valueEnd(s, start, "")
 		}
 		if host := strings.LastIndexByte(s[start:end], '@'); p.flags == "" && host >= 0 {

@@ -78,7 +78,8 @@ func (c *copier) value(v any, depth int) any {
 	case map[string]any:
 		return c.object(v, depth+1)
 	case json.Number:
-		if c.left -= len(v); c.left < 0 {
+		c.left -= len(v)
+		if c.left < 0 {
 			return truncated
 		}
 		return v

@@ -47,7 +47,8 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 		return fail("GET /healthz says "+quote(string(a.body))+`, not {"ok":true}`,
 			"something else listens there, or a proxy answers by itself: check the URL")
 	}
-	if d.healthy = true; health.Sessions == nil {
+	d.healthy = true
+	if health.Sessions == nil {
 		return ok("the relay is healthy")
 	}
 	return ok("up for %v, %d sessions, %d subscribers, %d WebSockets",

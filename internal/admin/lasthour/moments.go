@@ -26,7 +26,8 @@ func (r *Recorder) Note(now time.Time, kind, text string) {
 	if len(r.moments) == maxMoments {
 		counts, drop := map[string]int{}, 0
 		for i, m := range slices.Backward(r.moments) {
-			if counts[m.Kind]++; counts[m.Kind] >= counts[r.moments[drop].Kind] {
+			counts[m.Kind]++
+			if counts[m.Kind] >= counts[r.moments[drop].Kind] {
 				drop = i
 			}
 		}

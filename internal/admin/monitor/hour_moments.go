@@ -39,7 +39,8 @@ func topUploader(uploads []serve.Upload) string {
 	for _, u := range uploads {
 		total += u.Bytes
 		conns[u.Client]++
-		if bytes[u.Client] += u.Bytes; bytes[u.Client] > bytes[top] {
+		bytes[u.Client] += u.Bytes
+		if bytes[u.Client] > bytes[top] {
 			top = u.Client
 		}
 	}

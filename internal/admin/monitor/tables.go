@@ -24,7 +24,8 @@ func (m *Monitor) Tables() ([]report.Table, error) {
 	}
 	var others []report.Table
 	for _, source := range m.Sources {
-		if others = append(others, source.Tables...); source.Refusals != nil {
+		others = append(others, source.Tables...)
+		if source.Refusals != nil {
 			refused = append(refused, source.Refusals)
 		}
 	}

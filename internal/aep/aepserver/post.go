@@ -123,7 +123,8 @@ func (f *fault) note(line int, detail string) {
 
 // Data implements serve.Body.
 func (b *body) Data(x *serve.Exchange, p []byte) {
-	if b.size += int64(len(p)); b.size > b.s.cfg.MaxBodyBytes {
+	b.size += int64(len(p))
+	if b.size > b.s.cfg.MaxBodyBytes {
 		b.s.tooLarge(x, b.grant, b.sender())
 		return
 	}

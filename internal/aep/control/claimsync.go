@@ -98,7 +98,8 @@ func (r *Router) noteClaim(f *hub.Fleet, session string) {
 func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []sessionKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.askedAt = time.Now(); !l.on.Swap(true) {
+	l.askedAt = time.Now()
+	if !l.on.Swap(true) {
 		l.id = rand.Uint64() | 1
 	}
 	news = claimNews{Log: l.id, Next: l.next}

@@ -19,7 +19,8 @@ type roster struct {
 
 // add appends entries and reports whether they fit.
 func (r *roster) add(size int, entries ...aep.RosterEntry) bool {
-	if r.Bytes += size; r.Bytes > maxRosterBytes {
+	r.Bytes += size
+	if r.Bytes > maxRosterBytes {
 		r.Entries = nil
 		return false
 	}

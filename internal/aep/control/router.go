@@ -194,7 +194,8 @@ func (r *Router) askAll(request *nodeRequest) (answers []nodeAnswer, failed erro
 	raw, failed := r.cluster.AskAll(encodeGob(request))
 	for _, node := range slices.Sorted(maps.Keys(raw)) {
 		a, err := decodeAnswer(node, raw[node])
-		if failed = cmp.Or(err, failed); err == nil { // err is never a nodeGone
+		failed = cmp.Or(err, failed)
+		if err == nil { // err is never a nodeGone
 			answers = append(answers, a)
 		}
 	}

@@ -105,7 +105,8 @@ func (f *follower) moveTo(r *request, cursor string) {
 	if cursor == "" || !r.hasCursor() {
 		return
 	}
-	if r.reached = cursor; !r.muted && cursor != f.cursor {
+	r.reached = cursor
+	if !r.muted && cursor != f.cursor {
 		f.cursor, f.dirty, f.progress = cursor, true, true
 	}
 }
@@ -138,7 +139,8 @@ func (f *follower) checkBoot(r *request, boot string) error {
 	}
 	f.connected() // over a socket the boot ID comes before the request is accepted
 	f.notice(n)
-	if f.restarted = true; !r.hasCursor() && !r.all {
+	f.restarted = true
+	if !r.hasCursor() && !r.all {
 		return errRestarted
 	}
 	return nil

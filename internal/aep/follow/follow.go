@@ -142,7 +142,8 @@ func (f *follower) run(ctx context.Context) error {
 		if errors.Is(err, errShed) && f.progress {
 			continue // at once, before the relay trims its buffers
 		}
-		if tries++; f.progress {
+		tries++
+		if f.progress {
 			tries = 0
 		}
 		if f.o.Once && tries >= maxTries {

@@ -63,7 +63,8 @@ func (ps *positions) advance(k key, at point) (evicted bool) {
 		p = &position{key: k, at: at}
 		ps.of[k] = p
 	}
-	if ps.stamp++; p.at.compare(at) < 0 {
+	ps.stamp++
+	if p.at.compare(at) < 0 {
 		p.at = at
 	}
 	p.stamp, p.unknown = ps.stamp, false
@@ -101,7 +102,8 @@ func (ps *positions) newest(maxCount, maxBytes int) (from []aep.Position, whole 
 	}
 	for _, name := range names {
 		next := aep.Position{Session: name, Epoch: lowest[name].at.epoch, Seq: lowest[name].at.seq}
-		if maxBytes -= len(url.QueryEscape(string(fromJSON([]aep.Position{next})))); maxBytes < 0 || len(from) == maxCount {
+		maxBytes -= len(url.QueryEscape(string(fromJSON([]aep.Position{next}))))
+		if maxBytes < 0 || len(from) == maxCount {
 			return from, false
 		}
 		from = append(from, next)
@@ -111,7 +113,8 @@ func (ps *positions) newest(maxCount, maxBytes int) (from []aep.Position, whole 
 
 // void makes a session's position cover nothing.
 func (ps *positions) void(k key) {
-	if ps.advance(k, point{0, -1}); ps.of[k] != nil {
+	ps.advance(k, point{0, -1})
+	if ps.of[k] != nil {
 		ps.of[k].at = point{0, -1}
 	}
 }

@@ -166,7 +166,8 @@ func place(records []Record, previous, end Cursor) Cursor {
 			previous = end
 			previous.Index, previous.Whole = r.position+1, i == last
 		}
-		if r.After = previous; r.Receipt != nil {
+		r.After = previous
+		if r.Receipt != nil {
 			*r.Receipt = previous
 		}
 	}

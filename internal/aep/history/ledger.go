@@ -90,7 +90,8 @@ func (l *ledger) largestLocked() (fleet string, percent int64) {
 	for i := range l.runs {
 		total += l.runs[i].bytes
 		for name, bytes := range l.runs[i].fleets {
-			if sums[name] += bytes; sums[name] > sums[fleet] {
+			sums[name] += bytes
+			if sums[name] > sums[fleet] {
 				fleet = name
 			}
 		}

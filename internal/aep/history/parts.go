@@ -102,7 +102,8 @@ func joinPieces(records []Record) []Record {
 			}
 			r.Text, r.piece = append(open.Text, r.Text...), r.piece&hasNext
 		}
-		if open = r; r.piece == 0 {
+		open = r
+		if r.piece == 0 {
 			whole = append(whole, r)
 		}
 	}

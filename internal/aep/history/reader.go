@@ -122,7 +122,8 @@ func (r *Reader) begin(ctx context.Context, v Visitor, head Cursor, applied uint
 			return err
 		}
 		if fate != Lost {
-			if r.next = r.at.Batch; r.at.Whole {
+			r.next = r.at.Batch
+			if r.at.Whole {
 				r.next++
 			}
 			r.next = max(r.next, 1) // reading finds out whether more than its own batch is trimmed
@@ -241,7 +242,8 @@ func (r *Reader) found(end Cursor, v Visitor) bool {
 		return false
 	}
 	end.Index, end.Whole = 0, false
-	if r.at = end; r.missed != "" {
+	r.at = end
+	if r.missed != "" {
 		r.gap(v, r.missed, end)
 	}
 	return true
@@ -249,7 +251,8 @@ func (r *Reader) found(end Cursor, v Visitor) bool {
 
 // gap moves the reader, and reports that unless it has just reported a gap.
 func (r *Reader) gap(v Visitor, why Gap, next Cursor) {
-	if r.at, r.missed = next, ""; !r.gapped {
+	r.at, r.missed = next, ""
+	if !r.gapped {
 		v.Gap(why, next)
 	}
 	r.gapped = true

@@ -42,7 +42,8 @@ func (o *opening) hold(ev *aep.Event) {
 		o.sessions = make(map[string]openingSession)
 	}
 	session := o.sessions[ev.Session()]
-	if session.holds++; session.first == nil {
+	session.holds++
+	if session.first == nil {
 		session.first = ev
 	}
 	o.sessions[ev.Session()] = session

@@ -148,7 +148,8 @@ func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 		return
 	}
 	e.text = summary.TextAt(ev, p.Ceiling)
-	if p.size += len(e.text); duplicate {
+	p.size += len(e.text)
+	if duplicate {
 		p.size -= len(p.events[i].text)
 		p.events[i] = e
 	} else {

@@ -134,7 +134,8 @@ func (in *inbox) last() (all []settled, err error) {
 	defer deadline.Stop()
 	for {
 		got, err := in.take()
-		if all = append(all, got...); err != nil {
+		all = append(all, got...)
+		if err != nil {
 			return all, err
 		}
 		select {

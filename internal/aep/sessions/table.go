@@ -142,7 +142,8 @@ func (t *table) layOut() {
 func (t *table) row(style render.Style, r row, origin, gist string) {
 	var cells string
 	for i, cell := range r[:t.columns] {
-		if cell = cmp.Or(cell, "-"); t.widths[i] > 0 {
+		cell = cmp.Or(cell, "-")
+		if t.widths[i] > 0 {
 			cells += cell + strings.Repeat(" ", max(t.widths[i]-render.Columns(cell), 0)+2)
 		}
 	}

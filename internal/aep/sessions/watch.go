@@ -49,7 +49,8 @@ type Frame struct {
 // that is none of the four, such as a heartbeat's.
 func ParseFrame(text []byte) (f Frame, ok bool, err error) {
 	err = json.Unmarshal(text, &f)
-	switch f.Text = text; f.Type {
+	f.Text = text
+	switch f.Type {
 	case Snapshot, Row, SnapshotEnd, RowRemoved:
 		return f, err == nil, err
 	}

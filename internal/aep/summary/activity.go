@@ -163,7 +163,8 @@ func (a *activity) begin() *work {
 }
 
 func (a *activity) end(at stream.Sequence) {
-	if a.endedAt = at; a.latest == at {
+	a.endedAt = at
+	if a.latest == at {
 		a.work = nil
 	} else if a.work != nil {
 		a.work.remove(func(m mark) bool { return !at.Less(m.at) })
@@ -205,7 +206,8 @@ func (w *work) noteRun(ev *aep.Event) {
 // run returns the name of the open run with the latest event, or "".
 func (w *work) run() (name string) {
 	for _, m := range w.runs {
-		if name = m.name; m.key == w.lastRun {
+		name = m.name
+		if m.key == w.lastRun {
 			break
 		}
 	}

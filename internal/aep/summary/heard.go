@@ -79,7 +79,8 @@ func (t *Table) releaseLocked(em *emitter) int64 {
 	if em == nil {
 		return 0
 	}
-	if em.sessions--; em.sessions > 0 {
+	em.sessions--
+	if em.sessions > 0 {
 		return 0
 	}
 	delete(t.emitters, em.source)

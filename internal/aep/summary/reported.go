@@ -60,7 +60,8 @@ func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
 	if len(m.seen) == 0 {
 		m.seen, known = []seenRange{{at, at}}, false // its id may have outlasted a summary
 	}
-	if raise(&m.seen[0].to, at); at.Less(m.seen[0].from) {
+	raise(&m.seen[0].to, at)
+	if at.Less(m.seen[0].from) {
 		m.seen[0].from = at
 	}
 	if !known {

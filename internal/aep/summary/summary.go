@@ -121,9 +121,13 @@ func listedAgent(ev *aep.Event) string {
 func (m *summary) highest() stream.Sequence { return m.seen[len(m.seen)-1].to }
 
 func (m *summary) noteLate(batch uint64) {
-	if n := len(m.late); n > 0 && m.late[n-1].to == m.written.Batch {
+	n := len(m.late)
+	if n > 0 && m.late[n-1].to == m.written.Batch {
 		m.late[n-1].to = batch
-	} else if m.late = append(m.late, batchRange{batch, batch}); n == maxLateRanges {
+		return
+	}
+	m.late = append(m.late, batchRange{batch, batch})
+	if n == maxLateRanges {
 		m.late[1].from = m.late[0].from
 		m.late = slices.Delete(m.late, 0, 1)
 	}

@@ -47,7 +47,8 @@ func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string,
 		if fleet == "" && others == nil {
 			others = p.OtherFleets
 		}
-		if query.Set("page", p.Next); p.Next == "" {
+		query.Set("page", p.Next)
+		if p.Next == "" {
 			break
 		}
 	}

@@ -54,7 +54,8 @@ func (b *Builder) Read(r io.Reader) (found Read, err error) {
 		}
 		switch {
 		case !ok:
-			if found.Bad++; found.FirstBad == 0 {
+			found.Bad++
+			if found.FirstBad == 0 {
 				found.FirstBad = int(rec.Line)
 			}
 		case e.Session != "" && !b.add(e) && len(others) < maxOthers:

@@ -52,7 +52,8 @@ func inferStarts(parent *Node) {
 		if n.begun {
 			continue
 		}
-		if n.StartMissing = false; n.DurationMillis != nil && !n.End.IsZero() {
+		n.StartMissing = false
+		if n.DurationMillis != nil && !n.End.IsZero() {
 			n.Start = n.End.Add(-time.Duration(*n.DurationMillis) * time.Millisecond)
 		}
 	}

@@ -174,7 +174,8 @@ func (w *treeBuilder) begin(n *Node, i *item) {
 	if n.Kind == KindAttention || n.Kind == KindCommand {
 		n.ID = i.id
 	}
-	if n.rows = i.question; !i.brief {
+	n.rows = i.question
+	if !i.brief {
 		for _, row := range i.question {
 			n.Question = append(n.Question, row.Mark+row.Text)
 		}

@@ -46,7 +46,8 @@ func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 	}
 	if d.Dropped > 0 {
 		f.stats.Dropped += d.Dropped
-		if f.drops++; client.ShouldReport(f.drops) {
+		f.drops++
+		if client.ShouldReport(f.drops) {
 			f.sink.Notice(Notice{Kind: Dropped, Count: d.Dropped})
 		}
 	}
@@ -54,7 +55,8 @@ func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 		f.acks = append(f.acks, acknowledgement{EventID: string(e.ID), Cursor: d.Cursor, SubscriptionID: d.SubscriptionID})
 	}
 	if d.Sequence <= f.last {
-		if f.stats.NotRising++; d.Attempt < 2 && client.ShouldReport(f.stats.NotRising) {
+		f.stats.NotRising++
+		if d.Attempt < 2 && client.ShouldReport(f.stats.NotRising) {
 			f.sink.Notice(Notice{Kind: NotRising, Text: client.Clean(fmt.Sprintf("%s, which came after number %d", d.Cursor, f.last))})
 		}
 		return nil
@@ -69,7 +71,8 @@ func (f *follower) deliver(e *Event) error {
 	if err := f.sink.Event(e); err != nil {
 		return client.SinkError{Err: err}
 	}
-	if f.stats.Events++; f.stats.Events == f.o.Count {
+	f.stats.Events++
+	if f.stats.Events == f.o.Count {
 		return client.ErrDone
 	}
 	return nil
@@ -101,7 +104,8 @@ func (f *follower) control(e *aepws.Envelope) error {
 	case aepws.KindEventReplayed:
 		f.sink.Notice(Notice{Kind: Replayed, Count: a.Replayed})
 	case aepws.KindEventRedelivered:
-		if f.stats.Redelivered++; client.ShouldReport(f.stats.Redelivered) {
+		f.stats.Redelivered++
+		if client.ShouldReport(f.stats.Redelivered) {
 			f.sink.Notice(Notice{Kind: Redelivered, Text: client.Clean(fmt.Sprintf("%s, attempt %d", a.Original, a.Attempt))})
 		}
 	case aepws.KindUnknownControl:
@@ -146,7 +150,8 @@ func (f *follower) expired(a *answer) error {
 	if text == "" {
 		text = "it reached its expiry time"
 	}
-	if f.expiries++; f.expiries > maxExpiries {
+	f.expiries++
+	if f.expiries > maxExpiries {
 		return errors.New("the subscription keeps expiring: " + text)
 	}
 	f.sink.Notice(Notice{Kind: Expired, Text: text})
@@ -157,7 +162,8 @@ func (f *follower) expired(a *answer) error {
 }
 
 func (f *follower) malformed(text string) {
-	if f.stats.Malformed++; client.ShouldReport(f.stats.Malformed) {
+	f.stats.Malformed++
+	if client.ShouldReport(f.stats.Malformed) {
 		f.sink.Notice(Notice{Kind: Malformed, Text: text})
 	}
 }

@@ -132,7 +132,8 @@ func (b *batch) cut(first, room int) int {
 		if b.marks[i].mode == aepws.BestEffort {
 			continue
 		}
-		if room--; room < 0 {
+		room--
+		if room < 0 {
 			return i
 		}
 	}

@@ -266,7 +266,8 @@ func (f *feed) serve(k subscriber) {
 		if su.closed || k.peer().Owes() {
 			break
 		}
-		if su.turn++; su.turn >= len(su.list) {
+		su.turn++
+		if su.turn >= len(su.list) {
 			su.turn = 0
 		}
 		more = f.step(s) || more
@@ -296,7 +297,8 @@ const maxScratch = 64 << 10
 
 // sendText sends an event that was built in f.text.
 func (f *feed) sendText(k subscriber, text []byte) {
-	if f.text = text[:0]; cap(text) > maxScratch {
+	f.text = text[:0]
+	if cap(text) > maxScratch {
 		f.text = nil
 	}
 	k.peer().Send(textFrame(text))

@@ -177,7 +177,8 @@ func (g *group) find(f *feed, ord int64) (number int64, ok bool) {
 		return 0, false
 	}
 	for n, m := g.known.number, g.known.ord; m < ord; {
-		if n++; n >= f.edge() {
+		n++
+		if n >= f.edge() {
 			return 0, false
 		}
 		if e := f.h.tail.at(n); e == nil {

@@ -10,7 +10,8 @@ import (
 func (k *socket) Identity() serve.Identity {
 	who := serve.Identity{Surface: "aepws", Name: k.machine.name()}
 	if g := k.grant; g != nil {
-		if who.Fleet, who.Grant = g.Fleet, g.Name; g.AllFleets {
+		who.Fleet, who.Grant = g.Fleet, g.Name
+		if g.AllFleets {
 			who.Fleet = "*"
 		}
 	}

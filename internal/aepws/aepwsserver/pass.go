@@ -82,7 +82,8 @@ func (f *feed) startPass(deadline time.Time) bool {
 		}
 		candidates := f.index.Lookup(e)
 		full = f.match(e, candidates)
-		if tried += 1 + len(candidates); tried >= f.bounds.tries {
+		tried += 1 + len(candidates)
+		if tried >= f.bounds.tries {
 			tried = 0
 			full = full || !f.w.Loop().Now().Before(deadline)
 		}
@@ -134,7 +135,8 @@ func (f *feed) serveGroup(g *group, deadline time.Time) (over bool) {
 	}
 	count := 0
 	for g.served < len(g.members) && len(p.batch.frames) > 0 {
-		if p.writes++; p.writes%f.bounds.writes == 0 && !f.w.Loop().Now().Before(deadline) {
+		p.writes++
+		if p.writes%f.bounds.writes == 0 && !f.w.Loop().Now().Before(deadline) {
 			f.h.counts.delivered.Add(int64(count))
 			return false
 		}
@@ -166,7 +168,8 @@ func (f *feed) buildPass(g *group) {
 	}
 	b.build(g.key.id, 0)
 	b.receivers = g.receivers
-	if f.pass.built, g.served = true, 0; len(b.marks) > 0 {
+	f.pass.built, g.served = true, 0
+	if len(b.marks) > 0 {
 		f.pass.first = b.marks[0].e.number
 	}
 }

@@ -34,7 +34,8 @@ func (s *session) tick(do []action) []action {
 	}
 	if s.now >= s.beatAt {
 		do = append(do, action{kind: actSendPing}, action{kind: actSendHeartbeat})
-		if s.beatAt += s.heartbeat; s.beatAt <= s.now {
+		s.beatAt += s.heartbeat
+		if s.beatAt <= s.now {
 			s.beatAt = s.now + s.heartbeat
 		}
 	}

@@ -248,7 +248,8 @@ func (f *feed) end(s *sub) {
 
 func (f *feed) detach(s *sub) {
 	g := s.group
-	if g.subs--; g.subs == 0 {
+	g.subs--
+	if g.subs == 0 {
 		f.index.Remove(g.item)
 		delete(f.groups, g.key)
 	}
@@ -260,7 +261,8 @@ func (f *feed) detach(s *sub) {
 	last := len(list) - 1
 	list[slices.Index(list, s)] = list[last]
 	list[last] = nil
-	if f.letterSubs[tenant] = list[:last]; last == 0 {
+	f.letterSubs[tenant] = list[:last]
+	if last == 0 {
 		delete(f.letterSubs, tenant)
 	}
 }

@@ -62,7 +62,8 @@ func readPage(c *sqldb.Conn, after int64, maxEvents int, maxBytes int64, dst []S
 		if err != nil {
 			return err
 		}
-		if size += int64(len(s.Text)); size > maxBytes && len(got) > len(dst) {
+		size += int64(len(s.Text))
+		if size > maxBytes && len(got) > len(dst) {
 			return errEnough
 		}
 		got = append(got, s)
@@ -130,7 +131,8 @@ func (l *Log) readDead(query string, limit int) ([]StoredDeadLetter, error) {
 			if err != nil {
 				return err
 			}
-			if size += len(s.Text); size > maxDeadRead && len(got) > 0 {
+			size += len(s.Text)
+			if size > maxDeadRead && len(got) > 0 {
 				return errEnough
 			}
 			got = append(got, s)

@@ -104,7 +104,8 @@ func (w *writer) evict(rows int, budget time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if rows -= n; time.Since(began) >= budget {
+		rows -= n
+		if time.Since(began) >= budget {
 			break
 		}
 	}

@@ -58,7 +58,8 @@ func (i *Issuer) CheckAgainst(earlier []*Issuer) error {
 		if own == nil || theirs == nil {
 			return errors.New("issuer: another [[issuer]] has this name, so both need subjects; to trust several keys of one issuer, put them in one key file")
 		}
-		if count += len(theirs); count > maxSubjects {
+		count += len(theirs)
+		if count > maxSubjects {
 			break
 		}
 		if slices.ContainsFunc(own, theirs.covers) || slices.ContainsFunc(theirs, own.covers) {

@@ -71,7 +71,8 @@ func (e *Env) CAFile(cmd *cli.Command) string {
 func (e *Env) Roots(cmd *cli.Command) (*x509.CertPool, error) {
 	source := EnvCAFile
 	if cmd.IsSet(FlagCAFile) {
-		if source = "--" + FlagCAFile; cmd.String(FlagCAFile) == "" {
+		source = "--" + FlagCAFile
+		if cmd.String(FlagCAFile) == "" {
 			return nil, UsageError{Err: fmt.Errorf("%s %w", source, ErrNoFile)}
 		}
 	}

@@ -89,7 +89,8 @@ func track[T comparable](cmd *cli.Command, flag cli.Flag, validator *func(T) err
 			names, _ := cmd.Metadata[conflicting].([]string)
 			cmd.Metadata[conflicting] = append(names, flag.Names()[0])
 		}
-		if previous = value; validate == nil {
+		previous = value
+		if validate == nil {
 			return nil
 		}
 		return validate(value)

@@ -79,7 +79,8 @@ func lineEnd(text string, columns int) int {
 	end := 0
 	for left := columns; end < len(text); {
 		cluster, _, _, _ := uniseg.FirstGraphemeClusterInString(text[end:min(len(text), end+windowBytes)], -1)
-		if left -= Columns(cluster); left < 0 && end > 0 {
+		left -= Columns(cluster)
+		if left < 0 && end > 0 {
 			if space := strings.LastIndexByte(text[:end+1], ' '); space > end/2 {
 				return space
 			}
@@ -125,7 +126,8 @@ func FitRows(rows []Row, maxBytes int, escape func(string) string) (lines []stri
 	for i := 0; i < len(rows) && grow(i, len(texts[i]), false); i++ {
 	}
 	for i, text := range texts {
-		if cut = cut || kept[i] < len(text); kept[i] >= 0 {
+		cut = cut || kept[i] < len(text)
+		if kept[i] >= 0 {
 			lines = append(lines, termsafe.Truncate(text, kept[i], ellipsis))
 		}
 	}

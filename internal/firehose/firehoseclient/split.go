@@ -143,7 +143,8 @@ func (s *Splitter) fill() {
 	for range 100 { // a reader may return nothing, but not for ever
 		n, err := s.r.Read(s.buf[len(s.buf):cap(s.buf)])
 		s.buf = s.buf[:len(s.buf)+n]
-		if s.end = err; n > 0 || err != nil {
+		s.end = err
+		if n > 0 || err != nil {
 			return
 		}
 	}

@@ -61,7 +61,8 @@ func (f *follower) take(text []byte) error {
 		return f.hand(text)
 	}
 	if frame.Seq <= f.last {
-		if f.stats.NotRising++; client.ShouldReport(f.stats.NotRising) {
+		f.stats.NotRising++
+		if client.ShouldReport(f.stats.NotRising) {
 			f.sink.Notice(Notice{Kind: NotRising, Seq: frame.Seq, Last: f.last})
 		}
 		return nil
@@ -72,7 +73,8 @@ func (f *follower) take(text []byte) error {
 	f.last, f.begun = frame.Seq, true
 	f.cursor, f.hasCursor = frame.Seq, true
 	if frame.Kind() != firehose.KindUnknown {
-		if f.stats.Frames++; f.stats.Frames == f.o.Count {
+		f.stats.Frames++
+		if f.stats.Frames == f.o.Count {
 			return client.ErrDone
 		}
 	}
@@ -122,7 +124,8 @@ func reason(err error) string {
 }
 
 func (f *follower) malformed(text string) {
-	if f.stats.Malformed++; client.ShouldReport(f.stats.Malformed) {
+	f.stats.Malformed++
+	if client.ShouldReport(f.stats.Malformed) {
 		f.sink.Notice(Notice{Kind: Malformed, Text: text})
 	}
 }

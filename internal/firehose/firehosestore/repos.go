@@ -172,7 +172,8 @@ const checkpointRows = 2000
 // boundWALLocked counts the rows of a committed batch and runs a checkpoint when
 // one is due. SQLite's own would let the WAL grow as long as reads keep coming.
 func (s *Store) boundWALLocked(rows int) {
-	if s.walRows += rows; s.walRows < checkpointRows {
+	s.walRows += rows
+	if s.walRows < checkpointRows {
 		return
 	}
 	s.walRows = 0

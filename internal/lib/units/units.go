@@ -49,7 +49,8 @@ func ParseDuration(s string, bare time.Duration) (time.Duration, error) {
 	if err != nil || strings.ContainsAny(s, "+-") {
 		return 0, ErrDuration
 	}
-	if d += time.Duration(days); d < 0 {
+	d += time.Duration(days)
+	if d < 0 {
 		return 0, ErrRange
 	}
 	return d, nil

@@ -104,7 +104,8 @@ func listenAddrs(sockets []net.Listener, host string, port int, public bool) []s
 	case len(sockets) > 0:
 		addrs := make([]string, len(sockets))
 		for i, ln := range sockets {
-			if addrs[i] = ln.Addr().String(); ln.Addr().Network() == "unix" {
+			addrs[i] = ln.Addr().String()
+			if ln.Addr().Network() == "unix" {
 				addrs[i] = unixPrefix + addrs[i]
 			}
 		}

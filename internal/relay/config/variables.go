@@ -122,7 +122,8 @@ const off = "off"
 func orOff[T int | int64](p *T, none T, parse func(string) error) settings.Value {
 	return settings.Value{
 		Parse: func(s string) error {
-			if *p = none; s == off {
+			*p = none
+			if s == off {
 				return nil
 			}
 			return parse(s)

@@ -39,7 +39,8 @@ func (b *batchSize) succeeded(n int) {
 	if b.size == 0 || 2*n < b.size {
 		return
 	}
-	if b.successes++; b.successes == growAfter {
+	b.successes++
+	if b.successes == growAfter {
 		b.size, b.successes = 2*b.size, 0
 	}
 }

@@ -213,7 +213,8 @@ func (d *Device) closeEverywhere(ctx context.Context, id *synccrypt.Identity, ol
 		case state == devicestore.PhraseClosed:
 			err = d.store.SetClosed(relays[i].ID, id.OwnerID, true)
 		}
-		if results[i].State = state; err != nil {
+		results[i].State = state
+		if err != nil {
 			failed[i] = fmt.Errorf("%s: %w", relays[i].Name(), err)
 		}
 		return nil

@@ -125,7 +125,8 @@ func (d *Device) fetchMissing(ctx context.Context, progress func(Progress)) erro
 			err = f.download(ctx, progress)
 		}
 		if err != nil {
-			if missed++; missed <= told {
+			missed++
+			if missed <= told {
 				failed = append(failed, err)
 			}
 		}

@@ -187,7 +187,8 @@ func (f *follower) look(ctx context.Context, urgent bool) error {
 // schedule reads when the next deferred event is due.
 func (f *follower) schedule() error {
 	due, some, err := f.d.store.NextDue()
-	if f.due = due; !some {
+	f.due = due
+	if !some {
 		f.due = time.Time{}
 	}
 	return err

@@ -27,7 +27,8 @@ func (d *Device) laneAfter(err error, before devicestore.Lane) devicestore.Lane 
 			pause = d.o.TerminalPause
 		}
 		pause = max(pause, r.RetryAfter)
-		if reason = strconv.Itoa(r.Status); r.Code != "" {
+		reason = strconv.Itoa(r.Status)
+		if r.Code != "" {
 			reason += " " + r.Code
 		}
 	} else if errors.Is(err, devicestore.ErrDeferredFull) {

@@ -168,11 +168,13 @@ func (s *splitter) value() ([]byte, error) {
 			}
 			continue
 		case '{', '[':
-			if depth++; depth > maxPageDepth {
+			depth++
+			if depth > maxPageDepth {
 				return nil, s.fail("nested too deep")
 			}
 		case '}', ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				s.i++
 				return s.b[start:s.i], nil
 			}

@@ -54,7 +54,8 @@ func (g *loopGuard) count(a devicestore.Applied) error {
 		g.idle = 0
 		return nil
 	}
-	if g.idle++; g.idle < idlePages {
+	g.idle++
+	if g.idle < idlePages {
 		return nil
 	}
 	g.idle = 0

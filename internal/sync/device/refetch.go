@@ -37,7 +37,9 @@ func (l *link) retryDamaged(ctx context.Context, rel devicestore.Relay, r *remot
 			continue
 		}
 		owed, err := pass.try(ctx, retry)
-		if again, tried = again+owed, true; err != nil {
+		again += owed
+		tried = true
+		if err != nil {
 			return again, err
 		}
 	}

@@ -93,7 +93,8 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	var errs []error
 	for i, l := range links {
 		r := l.conclude(o)
-		if report.Relays[i] = r; r.Err != nil {
+		report.Relays[i] = r
+		if r.Err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", r.Relay, r.Err))
 		}
 	}

@@ -63,7 +63,8 @@ func (w *watchdog) responded() {
 func (w *watchdog) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.bytes += len(p); w.bytes >= progressBytes {
+	w.bytes += len(p)
+	if w.bytes >= progressBytes {
 		w.bytes = 0
 		w.timer.Reset(w.timeout)
 	}

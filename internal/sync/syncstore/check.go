@@ -84,7 +84,8 @@ func checkAll(ctx context.Context, db *sql.Conn) ([]Broken, error) {
 		if err != nil {
 			return all, fmt.Errorf("store: checking %s: %w", inv.name, err)
 		}
-		if b.Name = inv.name; len(b.Rows) > 0 {
+		b.Name = inv.name
+		if len(b.Rows) > 0 {
 			all = append(all, b)
 		}
 	}

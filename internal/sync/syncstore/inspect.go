@@ -174,7 +174,8 @@ func (i *Inspector) check(ctx context.Context, file bool) ([]Broken, error) {
 		return broken, err
 	}
 	b, err := checkOne(ctx, i.db.SQL(), fmt.Sprintf("PRAGMA quick_check(%d)", maxBroken))
-	if b.Name = "the file"; err == nil && (len(b.Rows) != 1 || b.Rows[0] != "ok") {
+	b.Name = "the file"
+	if err == nil && (len(b.Rows) != 1 || b.Rows[0] != "ok") {
 		broken = append(broken, b)
 	}
 	return broken, err

@@ -113,7 +113,8 @@ func (a *agent) ask(s *scope, kind, subject string, prompt aep.Prompt, options [
 			q.allow = q.options[0]
 		}
 		open := time.Duration(otherWindow * a.fleet.scale * float64(time.Second))
-		if d["respond_via"] = []string{"oob"}; byCommand {
+		d["respond_via"] = []string{"oob"}
+		if byCommand {
 			open, d["respond_via"] = userWindow, []string{"control", "oob"}
 		}
 		d["expires_at"] = a.fleet.base.Add(a.now + open).UTC().Format(time.RFC3339)
@@ -210,7 +211,8 @@ func (f field) fits(raw json.RawMessage) bool {
 	case float64:
 		kind = "number"
 	case string:
-		if kind = "string"; slices.Contains(idsOf(f.choices), v) {
+		kind = "string"
+		if slices.Contains(idsOf(f.choices), v) {
 			kind = "select"
 		}
 	}

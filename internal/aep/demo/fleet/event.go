@@ -154,7 +154,8 @@ func (a *agent) callID() string {
 // usage adds the tokens of one request to a model, and sometimes their cost.
 func (a *agent) usage(s *scope, p payload) payload {
 	in, out := a.request(s)
-	if p.withTokens(in, out); a.chance(0.5) {
+	p.withTokens(in, out)
+	if a.chance(0.5) {
 		p["cost"] = a.cost(in, out)
 	}
 	return p

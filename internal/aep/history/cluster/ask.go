@@ -96,7 +96,9 @@ func (n *Nodes) AskAll(request []byte) (map[string][]byte, error) {
 			defer mu.Unlock()
 			if _, ok := errors.AsType[goneError](err); ok {
 				gone = err
-			} else if failed = cmp.Or(failed, err); err == nil {
+			} else if err != nil {
+				failed = cmp.Or(failed, err)
+			} else {
 				answers[node.ID] = answer
 			}
 		})

@@ -85,7 +85,8 @@ func (p *page) add(m message) (more bool) {
 		p.next = p.to + 1
 		return false
 	}
-	if p.next = m.number + 1; m.header.Get(headerKind) != kindDurable {
+	p.next = m.number + 1
+	if m.header.Get(headerKind) != kindDurable {
 		return true
 	}
 	// The durable parts are the last of their batch.

@@ -87,7 +87,8 @@ func (s *suite) expect(log history.Log, from uint64, want ...string) history.Sta
 		if len(parts) > 0 {
 			got = append(got, s.words(parts))
 		}
-		if previous = number; number >= state.Last {
+		previous = number
+		if number >= state.Last {
 			return enough
 		}
 		return nil

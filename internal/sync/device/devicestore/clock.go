@@ -68,7 +68,8 @@ func (s *Store) CheckClock(clocks Clocks, restamp bool) (c ClockCheck, err error
 		t.clockDisputed = !confirmed && !slices.ContainsFunc(clocks.Relays, clocks.Wall.Before)
 		c.Horizon = horizon(now)
 		c.Ahead = t.sharedHLC > c.Horizon
-		if t.clockAhead = c.Ahead; c.Ahead || t.lastHLC < c.Horizon {
+		t.clockAhead = c.Ahead
+		if c.Ahead || t.lastHLC < c.Horizon {
 			return nil
 		}
 		if c.Unsent = confirmed || t.lastHLC > before(now.Add(maxDispute).UnixMilli()+1); !c.Unsent || !restamp {

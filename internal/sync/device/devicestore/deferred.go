@@ -111,7 +111,8 @@ func (s *Store) due(after string, now time.Time, schema int) (list []due, err er
 				if err := r.Scan(&d.hlc, &d.kind, &d.plain); err != nil {
 					return err
 				}
-				if size += len(d.plain); size > dueBytes && len(list) > 0 {
+				size += len(d.plain)
+				if size > dueBytes && len(list) > 0 {
 					return errEnough
 				}
 				list = append(list, d)

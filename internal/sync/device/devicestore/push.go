@@ -112,7 +112,8 @@ func (s *Store) unsealed(after string, limit int) (rows []Row, err error) {
 			if err := r.Scan(&row.HLC, &row.Table, &row.ID, &row.Deleted, &row.Data, &row.Schema); err != nil {
 				return err
 			}
-			if size += len(row.Data); size > sealBytes && len(rows) > 0 {
+			size += len(row.Data)
+			if size > sealBytes && len(rows) > 0 {
 				return errEnough
 			}
 			rows = append(rows, row)
@@ -206,7 +207,8 @@ func (s *Store) Owed(id int64, from Selection, maxCount int, maxBytes int64) (ow
 			if err := r.Scan(&p.ID, &p.Table, &p.Key.ID, &p.Deleted, &p.Data, &p.Schema, &p.Envelope); err != nil {
 				return err
 			}
-			if size += p.bytes(); size > maxBytes && len(owed) > 0 {
+			size += p.bytes()
+			if size > maxBytes && len(owed) > 0 {
 				return errEnough
 			}
 			owed = append(owed, p)

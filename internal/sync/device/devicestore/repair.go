@@ -102,7 +102,8 @@ func (t *tx) backdate(list []retraction, now time.Time) (rows int, err error) {
 		n, err := t.trackRestamped(func() (int, error) {
 			return t.rewriteAll(time.UnixMilli(min(r.Since-1, now.UnixMilli())), stale, args...)
 		}, stale, args...)
-		if rows += n; err != nil {
+		rows += n
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -287,7 +287,8 @@ func (s *Store) rows(query string, args ...any) (rows []Row, err error) {
 			if err != nil {
 				return err
 			}
-			if size += len(row.Data); size > MaxListBytes && len(rows) > 0 {
+			size += len(row.Data)
+			if size > MaxListBytes && len(rows) > 0 {
 				return errEnough
 			}
 			rows = append(rows, row)
