@@ -59,7 +59,7 @@ func (p *publisher) send(n int) error {
 // receive reads one acknowledgement and any others already buffered. They must
 // arrive in event order with rising numbers (AEPWSLOAD-2).
 func (p *publisher) receive() (n int, err error) {
-	for n == 0 || p.acked < p.sent && p.in.Buffered() > 0 {
+	for n == 0 || (p.acked < p.sent && p.in.Buffered() > 0) {
 		p.id = append(p.id[:0], "bench-0000000000"...)
 		digits(p.id[len("bench-"):], p.firstOfAll+p.acked)
 		seq, err := p.acknowledged(p.id)

@@ -124,7 +124,7 @@ func (k *conn) frame() (wsframe.Op, error) {
 		clear(head[:8-extended])
 		n = binary.BigEndian.Uint64(head[:])
 	}
-	if n > maxMessage || extended == 0 && n > 127 {
+	if n > maxMessage || (extended == 0 && n > 127) {
 		return 0, fmt.Errorf("%w: a frame of %d bytes", errAnswer, n)
 	}
 	if uint64(cap(k.text)) < n {

@@ -190,7 +190,7 @@ func (b Board) members(a audience) (members []load.Member, witnesses []*witness)
 			m.After = messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
 			m.Ready, m.Lanes, m.Packed = `"`+sessions.SnapshotEnd+`"`, 1<<laneQuestion, true // a row holds its questions whole
 		}
-		if a.rows && (i == 0 || a.teams && i < b.Teams) {
+		if a.rows && (i == 0 || (a.teams && i < b.Teams)) {
 			w := &witness{filter: filter}
 			m.Copy, witnesses = &w.frames, append(witnesses, w)
 		}

@@ -97,7 +97,7 @@ func (c *Client) admit(classes []Class) error {
 	}
 	count := 0
 	for _, cl := range classes {
-		if cl.Count < 0 || cl.Kind != WebSocket && cl.Kind != SSE || len(cl.Request) == 0 {
+		if cl.Count < 0 || (cl.Kind != WebSocket && cl.Kind != SSE) || len(cl.Request) == 0 {
 			return fmt.Errorf("load: class %q: bad count, kind or request", cl.Name)
 		}
 		count += cl.Count
@@ -155,7 +155,7 @@ func (c *Client) turn(ctx context.Context, d time.Duration) error {
 		return err
 	}
 	for i := range events {
-		if i%readsPerPace == readsPerPace-1 || c.run != nil && c.run.room {
+		if i%readsPerPace == readsPerPace-1 || (c.run != nil && c.run.room) {
 			c.pace()
 		}
 		c.ready(events[i].Fd, events[i].Events)

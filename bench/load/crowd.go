@@ -81,7 +81,7 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 	w := &Crowd{outboxes: make([]*outbox, sources), seats: make([]seat, len(members))}
 	classes, slots := make([]Class, len(members)), int32(0)
 	for i, m := range members {
-		if m.From < 0 || int(m.From) >= sources || int(m.To) > sources || m.Lanes != 0 && m.To <= m.From {
+		if m.From < 0 || int(m.From) >= sources || int(m.To) > sources || (m.Lanes != 0 && m.To <= m.From) {
 			return nil, fmt.Errorf("%w: member %d has the sources %d to %d of %d", ErrLoad, i, m.From, m.To, sources)
 		}
 		if m.Group >= Groups {

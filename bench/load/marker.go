@@ -37,7 +37,7 @@ func numberAt(w []byte) (n int64, isMarker bool) {
 	}
 	high, ok := eightDigits(binary.LittleEndian.Uint64(w[12:]))
 	a, b := w[20]-'0', w[21]-'0'
-	if !ok || a > 9 || b > 9 || w[22] != '"' && w[22] != '-' {
+	if !ok || a > 9 || b > 9 || (w[22] != '"' && w[22] != '-') {
 		return noNumber, true
 	}
 	return high*100 + int64(a)*10 + int64(b), true

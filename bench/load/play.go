@@ -152,7 +152,8 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	draining := func() bool {
 		return (t.Deliveries < t.Owed || t.Unanswered > 0) && t.ConnsLost == 0 && now() < end+int64(s.Drain)
 	}
-	for w.next < len(s.Events) || len(w.gathered) > 0 || draining() || s.Linger > 0 && now() < end+int64(s.Linger) {
+	lingering := func() bool { return s.Linger > 0 && now() < end+int64(s.Linger) }
+	for w.next < len(s.Events) || len(w.gathered) > 0 || draining() || lingering() {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("load: %w", err)
 		}

@@ -62,7 +62,7 @@ func (p *parser) webSocket(b []byte, s *shape, out *found) error {
 // wholeFrame returns the bounds of the payload if b begins with a whole
 // unfragmented data frame of less than 64 KiB; else end is 0.
 func wholeFrame(b []byte) (head, end int) {
-	if len(b) == 0 || b[0] != finBit|opText && b[0] != finBit|opBinary {
+	if len(b) == 0 || (b[0] != finBit|opText && b[0] != finBit|opBinary) {
 		return 0, 0
 	}
 	return frameBounds(b)
@@ -114,7 +114,7 @@ func (p *parser) frame(b []byte, out *found) ([]byte, error) {
 		p.scan.feedPacked(piece, out)
 	case p.head[0]&opcodeBits < opClose:
 		p.scan.feed(piece)
-	case n > 0 && (p.left > 0 || p.control != nil && p.control.n > 0):
+	case n > 0 && (p.left > 0 || (p.control != nil && p.control.n > 0)):
 		if p.control == nil {
 			p.control = new(controlFrame)
 		}

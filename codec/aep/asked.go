@@ -68,7 +68,7 @@ func (a Asked) Check(member []byte) error {
 		return fmt.Errorf("%w: data.%s must be an array of 1 to %d digests", ErrQuestionDiffers, MemberDigests, MaxDigests)
 	}
 	for _, d := range digests {
-		if d == "" || d != a.published && d != a.lowered {
+		if d == "" || (d != a.published && d != a.lowered) {
 			return fmt.Errorf("%w: another text was published under its id; answer in the agent's own window", ErrQuestionDiffers)
 		}
 	}

@@ -237,7 +237,8 @@ func validName(name []byte) bool {
 		return false
 	}
 	for _, c := range name {
-		if !(c >= 'a' && c <= 'z' || jsontext.IsDigit(c)) {
+		isLower := c >= 'a' && c <= 'z'
+		if !isLower && !jsontext.IsDigit(c) {
 			return false
 		}
 	}

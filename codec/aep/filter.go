@@ -195,7 +195,7 @@ func hasPrefix(prefixes []string, typ string) bool {
 		return false
 	}
 	i, ok := slices.BinarySearch(prefixes, typ)
-	return ok || i > 0 && strings.HasPrefix(typ, prefixes[i-1])
+	return ok || (i > 0 && strings.HasPrefix(typ, prefixes[i-1]))
 }
 
 // appendCanonical appends the filter with its members sorted by name.

@@ -59,7 +59,7 @@ func comparePredicates(a, b predicate) int {
 // add compiles one member.
 func (f *Filter) add(name string, value []byte) error {
 	p := predicate{attr: attributeOf(name), name: name}
-	if p.attr == attrNone || p.attr == attrExtension && !validName([]byte(name)) {
+	if p.attr == attrNone || (p.attr == attrExtension && !validName([]byte(name))) {
 		return &FilterError{"not a filterable attribute: " + quote([]byte(name))}
 	}
 	var err error
@@ -78,8 +78,8 @@ func (f *Filter) add(name string, value []byte) error {
 		f.sessions = distinct(p.texts)
 	}
 	p.normalize()
-	if p.attr == attrSeverity && p.levels == allSeverities ||
-		p.attr == attrCapture && p.levels == allLevels {
+	if (p.attr == attrSeverity && p.levels == allSeverities) ||
+		(p.attr == attrCapture && p.levels == allLevels) {
 		return nil // holds for every event
 	}
 	f.predicates = append(f.predicates, p)

@@ -71,7 +71,7 @@ func (s *Scanner) heartbeat(capabilities []byte, r *OpenRequest) {
 		return
 	}
 	raw := s.find(capabilities, "heartbeat_interval_ms")
-	if raw == nil || raw[0] != '-' && !jsontext.IsDigit(raw[0]) {
+	if raw == nil || (raw[0] != '-' && !jsontext.IsDigit(raw[0])) {
 		return
 	}
 	// Out of range gives an infinity, which is clamped like any number.

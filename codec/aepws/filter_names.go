@@ -39,7 +39,7 @@ func meantMember(folded string) string {
 	}
 	for _, m := range filterSpellings {
 		for _, s := range m.spellings {
-			if withinEdits(folded, s, 1) || len(s) >= longSpelling && withinEdits(folded, s, 2) {
+			if withinEdits(folded, s, 1) || (len(s) >= longSpelling && withinEdits(folded, s, 2)) {
 				return m.member
 			}
 		}
@@ -81,5 +81,5 @@ func withinEdits(a, b string, n int) bool {
 	}
 	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
 	return withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1) || withinEdits(a[1:], b[1:], n-1) ||
-		swapped && withinEdits(a[2:], b[2:], n-1)
+		(swapped && withinEdits(a[2:], b[2:], n-1))
 }

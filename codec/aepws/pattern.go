@@ -15,7 +15,7 @@ type pattern struct {
 // whole segments (B49).
 func legalPattern(p string) bool {
 	for segment := range strings.SplitSeq(p, ".") {
-		if segment == "" || segment != "*" && strings.Contains(segment, "*") {
+		if segment == "" || (segment != "*" && strings.Contains(segment, "*")) {
 			return false
 		}
 	}
@@ -50,7 +50,7 @@ func matchSegments(p, typ string) bool {
 		var morePattern, moreType bool
 		want, p, morePattern = strings.Cut(p, ".")
 		got, typ, moreType = strings.Cut(typ, ".")
-		if want != "*" && want != got || morePattern != moreType {
+		if (want != "*" && want != got) || morePattern != moreType {
 			return false
 		}
 		if !morePattern {

@@ -62,8 +62,12 @@ func zone(p []byte) (offset time.Duration, ok bool) {
 	if len(p) == 1 {
 		return 0, p[0]|0x20 == 'z'
 	}
-	if len(p) != len("+00:00") || p[0] != '+' && p[0] != '-' || p[3] != ':' ||
-		!jsontext.IsDigit(p[1]) || !jsontext.IsDigit(p[2]) || !jsontext.IsDigit(p[4]) || !jsontext.IsDigit(p[5]) {
+	if len(p) != len("+00:00") {
+		return 0, false
+	}
+	hasSign := p[0] == '+' || p[0] == '-'
+	hasDigits := jsontext.IsDigit(p[1]) && jsontext.IsDigit(p[2]) && jsontext.IsDigit(p[4]) && jsontext.IsDigit(p[5])
+	if !hasSign || p[3] != ':' || !hasDigits {
 		return 0, false
 	}
 	hours, minutes := number(p[1:3]), number(p[4:6])

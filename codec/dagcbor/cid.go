@@ -134,7 +134,9 @@ func cidLen(b []byte) (int, error) {
 	}
 	hash, size := numbers[2], numbers[3]
 	want, known := digestLen[hash]
-	if known && size != want || size > maxDigest || size == 0 && hash != hashIdentity {
+	wrongSize := known && size != want
+	lacksDigest := size == 0 && hash != hashIdentity
+	if wrongSize || lacksDigest || size > maxDigest {
 		return 0, ErrCIDDigest
 	}
 	if size > uint64(len(b)-at) {

@@ -59,7 +59,7 @@ func readArgument(b []byte, at int, info byte) (uint64, int, error) {
 	size := 1 << (info - oneByte)
 	switch {
 	case info == indefinite:
-		if major := Major(b[at] >> 5); major >= Bytes && major <= Map || major == Simple {
+		if major := Major(b[at] >> 5); (major >= Bytes && major <= Map) || major == Simple {
 			return 0, at, ErrIndefinite
 		}
 		return 0, at, ErrReserved

@@ -72,7 +72,7 @@ func Link(value []byte) (CID, bool) {
 // Count returns how many values an array has, or how many keys a map has.
 func Count(value []byte) (int, bool) {
 	major, arg, next, err := readHead(value, 0)
-	if err != nil || major != Array && major != Map || arg > uint64(len(value)-next) {
+	if err != nil || (major != Array && major != Map) || arg > uint64(len(value)-next) {
 		return 0, false
 	}
 	return int(arg), true

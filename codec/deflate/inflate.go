@@ -55,7 +55,7 @@ type source struct {
 }
 
 func (s *source) Read(p []byte) (int, error) {
-	if s.end == "" || s.suspend != nil && !s.suspend(struct{}{}) {
+	if s.end == "" || (s.suspend != nil && !s.suspend(struct{}{})) {
 		return 0, io.ErrUnexpectedEOF
 	}
 	p = p[:min(len(p), stepInBytes)]

@@ -37,7 +37,7 @@ func ValidDID(text []byte) bool {
 	return last != ':' && last != '%'
 }
 
-func alphanumeric(c byte) bool { return letter(c) || c >= '0' && c <= '9' }
+func alphanumeric(c byte) bool { return letter(c) || (c >= '0' && c <= '9') }
 
 func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 

@@ -26,7 +26,7 @@ func (h *Head) readTarget() *Error {
 		}
 	default:
 		scheme, rest, ok := bytes.Cut(t, []byte("://"))
-		if !ok || !equalFold(scheme, "http") && !equalFold(scheme, "https") {
+		if !ok || (!equalFold(scheme, "http") && !equalFold(scheme, "https")) {
 			return ErrTarget
 		}
 		n := authorityEnd(rest)
@@ -80,7 +80,7 @@ func validAuthority(b []byte) bool {
 			}
 		}
 	}
-	return n > 0 && (n == len(b) || b[n] == ':' && validPort(b[n+1:]))
+	return n > 0 && (n == len(b) || (b[n] == ':' && validPort(b[n+1:])))
 }
 
 func validPort(b []byte) bool {

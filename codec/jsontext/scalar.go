@@ -14,7 +14,7 @@ func NumberEnd(b []byte, i int) (end int, ok bool) {
 		i++
 	}
 	whole := i
-	if i = DigitsEnd(b, i); i == whole || b[whole] == '0' && i > whole+1 {
+	if i = DigitsEnd(b, i); i == whole || (b[whole] == '0' && i > whole+1) {
 		return 0, false
 	}
 	if i < len(b) && b[i] == '.' {

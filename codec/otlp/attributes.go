@@ -70,7 +70,7 @@ func (a attributes) session(keys ...string) string {
 func (a attributes) errorType(key, fallback string) string {
 	text := a.text(key)
 	foreign := func(r rune) bool {
-		return r >= utf8.RuneSelf || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.:-", r)
+		return r >= utf8.RuneSelf || (!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.:-", r))
 	}
 	if text == "" || len(text) > maxOwnerBytes || strings.ContainsFunc(text, foreign) {
 		return fallback

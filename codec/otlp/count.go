@@ -16,7 +16,7 @@ func (m *mapper) settle(n *node) {
 	sum := m.belowOf(n.id)
 	delete(m.awaited, n.id)
 	t := m.traceOf(n)
-	sum.requests = sum.requests || t.requests && n.isRoot() // a span in between may end later
+	sum.requests = sum.requests || (t.requests && n.isRoot()) // a span in between may end later
 	if s := n.span; s != nil {
 		o := &outcome{op: s.op}
 		n.outcome = o
@@ -45,7 +45,7 @@ func (m *mapper) deductFromAncestors(n *node) {
 		if !p.settled || !n.outcome.counts {
 			return
 		}
-		if p.op() == opAgent || p.op() == opModel && direct {
+		if p.op() == opAgent || (p.op() == opModel && direct) {
 			n.outcome.deduct(&p.outcome.unmatched)
 		}
 		direct = direct && p.op() != opAgent && p.op() != opTool

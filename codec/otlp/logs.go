@@ -105,7 +105,7 @@ func (w when) matches(a attributes) bool {
 		value := strings.ToLower(a.text(key))
 		if !slices.ContainsFunc(patterns, func(pattern string) bool {
 			prefix, open := strings.CutSuffix(pattern, "*")
-			return value == pattern || open && value != "" && strings.HasPrefix(value, prefix)
+			return value == pattern || (open && value != "" && strings.HasPrefix(value, prefix))
 		}) {
 			return false
 		}

@@ -85,7 +85,7 @@ func (r *recent[K, V]) get(key K) (V, bool) {
 
 func (r *recent[K, V]) put(key K, v V, half int) {
 	_, present := r.young[key]
-	if r.young == nil || !present && len(r.young) >= half {
+	if r.young == nil || (!present && len(r.young) >= half) {
 		r.old, r.young = r.young, map[K]V{}
 	}
 	r.young[key] = v

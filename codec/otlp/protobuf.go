@@ -149,8 +149,13 @@ func (s *shape) prune(dst, message []byte) ([]byte, error) {
 func isScalar(value []byte) (bool, error) {
 	for len(value) > 0 {
 		f, err := cutField(&value)
-		if err != nil || f.number >= 5 && f.number <= 7 || f.number == 1 && !utf8.Valid(f.content) {
+		if err != nil {
 			return false, err
+		}
+		isListOrBytes := f.number >= 5 && f.number <= 7 // array_value, kvlist_value, bytes_value
+		isInvalidText := f.number == 1 && !utf8.Valid(f.content)
+		if isListOrBytes || isInvalidText {
+			return false, nil
 		}
 	}
 	return true, nil

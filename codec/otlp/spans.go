@@ -172,7 +172,7 @@ func (s *span) read(record *tracepb.Span) error {
 		s.model = a.name(modelKeys...)
 	}
 	code := record.Status.GetCode()
-	if code == tracepb.Status_STATUS_CODE_ERROR || code != tracepb.Status_STATUS_CODE_OK && a.text("error.type") != "" {
+	if code == tracepb.Status_STATUS_CODE_ERROR || (code != tracepb.Status_STATUS_CODE_OK && a.text("error.type") != "") {
 		s.errorType = a.errorType("error.type", fallback)
 	}
 	return nil

@@ -76,7 +76,8 @@ func parseText(p []byte) (none netip.AddrPort, n int, err error) {
 func parseEnd(family, host, port string) (end netip.AddrPort, ok bool) {
 	addr, _ := netip.ParseAddr(host) // the zero value is in neither family
 	number, err := strconv.ParseUint(port, 10, 16)
-	inFamily := family == "TCP4" && addr.Is4() || family == "TCP6" && addr.Is6() && addr.Zone() == ""
+	inFamily := (family == "TCP4" && addr.Is4()) ||
+		(family == "TCP6" && addr.Is6() && addr.Zone() == "")
 	return netip.AddrPortFrom(addr, uint16(number)), inFamily && err == nil
 }
 

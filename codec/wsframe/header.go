@@ -86,9 +86,12 @@ func (r *Reader) checkHeader(b []byte, s *Scratch) (ws.Header, *Error) {
 	if err == nil {
 		err = ws.CheckHeader(h, r.state())
 	}
-	// Report a lone continuation as fragmentation, which its sender intended.
-	if r.Whole && (err == nil && h.OpCode.IsData() && !h.Fin || err == ws.ErrProtocolContinuationUnexpected) {
-		return h, ErrFragmented
+	if r.Whole {
+		isFragment := err == nil && h.OpCode.IsData() && !h.Fin
+		// Report a lone continuation as fragmentation, which its sender intended.
+		if isFragment || err == ws.ErrProtocolContinuationUnexpected {
+			return h, ErrFragmented
+		}
 	}
 	if err != nil {
 		return h, headerError(err)

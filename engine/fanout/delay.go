@@ -125,7 +125,7 @@ func (s *Set) hurryOld() {
 
 // blocked reports whether matching has to wait for a batch to be sent.
 func (s *Set) blocked() bool {
-	return s.full > 0 || s.unsent.head != nil && s.older(s.unsent.head, blockShare)
+	return s.full > 0 || (s.unsent.head != nil && s.older(s.unsent.head, blockShare))
 }
 
 // held reports whether all that a live member is owed waits for a timer.

@@ -66,7 +66,7 @@ func (s *Set) countDelays(g *Group, n int) {
 			if millis == d.shortest && len(d.delays) > 0 {
 				d.shortest = slices.Min(slices.Collect(maps.Keys(d.delays)))
 			}
-		case millis < d.shortest || len(d.delays) == 1 && millis != d.shortest:
+		case millis < d.shortest || (len(d.delays) == 1 && millis != d.shortest):
 			d.shortest = millis
 			s.wakeUp()
 		}

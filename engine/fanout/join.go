@@ -27,7 +27,7 @@ func (s *Set) newGroup(m *Member) *Group {
 	g := &Group{key: string(s.key), coding: m.coding(), subs: slices.Clone(m.subs)}
 	for i, sub := range g.subs {
 		g.track = g.track || sub.Track
-		g.trailer = g.trailer || sub.Cursor != nil && sub.Cursor.Trailer != 0
+		g.trailer = g.trailer || (sub.Cursor != nil && sub.Cursor.Trailer != 0)
 		g.delays = g.delays || sub.DelayMillis > 0
 		g.indexed = append(g.indexed, s.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
 		s.announce(g.indexed[i], true)

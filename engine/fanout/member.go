@@ -313,7 +313,11 @@ func (m *Member) proceed() {
 	if m.state == stateLive {
 		m.answer()
 	}
-	if !m.queued && (m.state == stateCatchUp && !m.behind() && !m.parked || m.loading()) {
+	if m.queued {
+		return
+	}
+	canCatchUp := m.state == stateCatchUp && !m.behind() && !m.parked
+	if canCatchUp || m.loading() {
 		m.queued = true
 		m.set.ready.push(m)
 		m.set.lp.Ring()
@@ -351,7 +355,7 @@ func (m *Member) Finish() {
 		return
 	}
 	m.finishAt = m.set.log.Next()
-	if m.state == stateLive || m.state == stateCatchUp && !m.replays && m.tasks == nil {
+	if m.state == stateLive || (m.state == stateCatchUp && !m.replays && m.tasks == nil) {
 		m.proceed()
 		return
 	}

@@ -59,7 +59,7 @@ func (m *Member) StartMirror(mi *Mirror) {
 func (m *Member) StopMirror(ack []byte) {
 	follows := m.mirror >= mirrorFollows
 	m.forgetMirror()
-	if m.state == stateEnded || !follows && ack == nil {
+	if m.state == stateEnded || (!follows && ack == nil) {
 		return
 	}
 	h := m.set.log.Next()
@@ -89,7 +89,7 @@ func (m *Member) renewMirror() {
 
 // loading reports whether the mirror can send a part of its snapshot now.
 func (m *Member) loading() bool {
-	return (m.mirror == mirrorLoads || m.mirror == mirrorBegins && m.replies.count() == 0) &&
+	return (m.mirror == mirrorLoads || (m.mirror == mirrorBegins && m.replies.count() == 0)) &&
 		!m.behind() && !m.out.dead && !m.finishing()
 }
 

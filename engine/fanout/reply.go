@@ -31,7 +31,7 @@ func (m *Member) acknowledge(frame []byte, h stream.Pos) {
 	case len(frame) == 0:
 	case m.isOverLimit():
 		m.set.cut(m, CutHard)
-	case m.replies.count() == 0 && (m.replays || m.cursor >= h && m.records() == 0):
+	case m.replies.count() == 0 && (m.replays || (m.cursor >= h && m.records() == 0)):
 		m.out.sendOrdered(frame)
 	default:
 		m.await(h, frame)

@@ -25,7 +25,7 @@ type Resume struct {
 // holds all that the peer has missed.
 func (m *Member) planResume(t *task, r *Resume) {
 	at, h := t.locate(r.Last), t.sub.from
-	if at == 0 || at >= h || r.Unordered != nil && r.Unordered(at) {
+	if at == 0 || at >= h || (r.Unordered != nil && r.Unordered(at)) {
 		t.merge = session.MergeAll(t.sources, 1, h, r.Sessions)
 		// The peer's position decides more exactly whether this session has a gap.
 		t.merge.Include(r.Last.Session)

@@ -74,7 +74,7 @@ func (r *resume) widen(before stream.Pos) {
 func (t *task) locate(last From) stream.Pos {
 	holders := t.holders(last.Session)
 	e := holders[0].Entry(last.Session, last.After)
-	if e == nil || len(holders) > 1 || t.permit != nil && !t.permit.Match(e.Event) {
+	if e == nil || len(holders) > 1 || (t.permit != nil && !t.permit.Match(e.Event)) {
 		return 0
 	}
 	return e.Pos()

@@ -29,7 +29,7 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 // of each rank. It returns nil if none is due.
 func (s *Set) nextDue(oldest bool) (next *pending) {
 	for r := rankAwaited; r >= s.lowestDue(); r-- {
-		if p := s.due[r].head; p != nil && (next == nil || oldest && p.first < next.first) {
+		if p := s.due[r].head; p != nil && (next == nil || (oldest && p.first < next.first)) {
 			next = p
 		}
 	}

@@ -12,7 +12,8 @@ const skimShare = 8
 func (s *Set) skimPlan() {
 	entries, bytes := s.log.Capacity()
 	passed := s.passed.Load()
-	if s.catching.round != nil || int(s.cursor-s.skimmedAt) < entries/skimShare && passed-s.skimmedBytes < bytes/skimShare {
+	if s.catching.round != nil ||
+		(int(s.cursor-s.skimmedAt) < entries/skimShare && passed-s.skimmedBytes < bytes/skimShare) {
 		return
 	}
 	s.skimmedAt, s.skimmedBytes = s.cursor, passed

@@ -74,7 +74,7 @@ func (m *Member) check() {
 	if m.behind() {
 		m.Writable()
 	}
-	if !m.watched || !m.behind() && !m.paced {
+	if !m.watched || (!m.behind() && !m.paced) {
 		m.unwatch()
 		return
 	}

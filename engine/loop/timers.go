@@ -59,7 +59,7 @@ func (l *Loop) setAlarm() {
 	if !a.at.After(now) {
 		a.at = time.Time{} // it has rung
 	}
-	if due.IsZero() || !a.at.IsZero() && !due.Before(a.at) {
+	if due.IsZero() || (!a.at.IsZero() && !due.Before(a.at)) {
 		return // no ring is needed, or an earlier one is on its way
 	}
 	a.at = due

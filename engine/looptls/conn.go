@@ -238,7 +238,7 @@ func (c *conn) checkClose() {
 	if k.unacked != c.unackedSealed {
 		k.unacked, k.idle = c.unackedSealed, 0
 	}
-	if c.closing && (k.idle >= closeChecks || k.idle >= stoppingChecks && holds(c.w.cfg.Stopping)) {
+	if c.closing && (k.idle >= closeChecks || (k.idle >= stoppingChecks && holds(c.w.cfg.Stopping))) {
 		c.Abort()
 		return
 	}

@@ -55,7 +55,7 @@ func isStreamListener(fd int) bool {
 		return false
 	}
 	listens, err := syscall.GetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_ACCEPTCONN)
-	return err == nil && listens != 0 || err == syscall.ENOPROTOOPT // macOS does not tell
+	return (err == nil && listens != 0) || err == syscall.ENOPROTOOPT // macOS does not tell
 }
 
 // InheritedNames returns the FileDescriptorName of each of the count sockets that

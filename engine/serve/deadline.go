@@ -135,10 +135,14 @@ func (c *Conn) onCloseTimeout() {
 		if c.phase != phaseFlush {
 			return
 		}
-		if taken := c.takenBytes(); c.owes != nil && (taken != c.owes.flushedAt || len(c.owes.loans) > 0 && !c.w.stopping) {
-			c.owes.flushedAt = taken
-			c.setDeadline(dueClose, FlushTimeout)
-			return
+		if c.owes != nil {
+			taken := c.takenBytes()
+			waitsForLoans := len(c.owes.loans) > 0 && !c.w.stopping
+			if taken != c.owes.flushedAt || waitsForLoans {
+				c.owes.flushedAt = taken
+				c.setDeadline(dueClose, FlushTimeout)
+				return
+			}
 		}
 	}
 	if c.phase == phaseLinger {

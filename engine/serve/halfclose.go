@@ -62,5 +62,5 @@ func (c *Conn) answering() bool {
 		return false
 	}
 	h, ok := c.receiver().handler.(PendingHandler)
-	return c.socket.holding || c.socket.hasBacklog() || ok && h.AnswersPending()
+	return c.socket.holding || c.socket.hasBacklog() || (ok && h.AnswersPending())
 }

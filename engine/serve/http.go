@@ -27,7 +27,7 @@ func (c *Conn) feedHTTP(p []byte) {
 // blocked reports whether the next request has to wait.
 func (c *Conn) blocked() bool {
 	if c.x != nil {
-		return c.x.ended || c.x.parked != nil && c.x.parked.ended // the body is complete but not yet answered
+		return c.x.ended || (c.x.parked != nil && c.x.parked.ended) // the body is complete but not yet answered
 	}
 	return c.out.OwedBytes() > owedAnswer
 }

@@ -174,7 +174,7 @@ func (z *inflater) decode(yield func([]byte) bool) {
 	for z.err = d.gzip.Reset(z); z.err == nil; {
 		var n int
 		n, z.err = d.gzip.Read(d.out[:])
-		if z.yield == nil || n > 0 && !yield(d.out[:n]) {
+		if z.yield == nil || (n > 0 && !yield(d.out[:n])) {
 			return
 		}
 	}

@@ -56,7 +56,7 @@ func (x *Exchange) backedUp() bool {
 		return len(p.pieces) > 0 && len(p.pieces[0]) >= pauseBytes
 	}
 	z, _ := x.body.(*inflater)
-	return !x.responded && (x.bodyPaused || z != nil && z.takenBytes-decoderBytes >= pauseBytes)
+	return !x.responded && (x.bodyPaused || (z != nil && z.takenBytes-decoderBytes >= pauseBytes))
 }
 
 // PauseBody stops or resumes reading the request's body. Body.Data may still be

@@ -123,8 +123,10 @@ func (r *ranking) offer(p *Peer, unackedBytes int64) {
 	for at > 0 && CompareBacklog(&next.Consumer, &r.list[at-1].Consumer) < 0 {
 		at--
 	}
-	if at == r.top || next.QueuedBytes == 0 && !p.subscribed() ||
-		slices.ContainsFunc(r.list, func(o rankedPeer) bool { return o.peer == p }) {
+	if at == r.top || (next.QueuedBytes == 0 && !p.subscribed()) {
+		return
+	}
+	if slices.ContainsFunc(r.list, func(o rankedPeer) bool { return o.peer == p }) {
 		return
 	}
 	r.list = slices.Insert(r.list[:min(len(r.list), r.top-1)], at, next)

@@ -135,7 +135,7 @@ func (s *buffer) highest() stream.Sequence {
 // position before. It also returns the position to announce as the earliest
 // (R166, R167).
 func (s *buffer) exhausted(r stream.Sequence, before stream.Pos) (bool, stream.Sequence) {
-	if r.Seq < 0 || !r.Less(s.floor) || s.whole && r.Seq == 0 {
+	if r.Seq < 0 || !r.Less(s.floor) || (s.whole && r.Seq == 0) {
 		return false, stream.Sequence{}
 	}
 	_, first := s.order.owed(place{}, before)

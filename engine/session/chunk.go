@@ -23,7 +23,7 @@ func (c *chunk) live() []slot { return c.slots[c.start:] }
 func (c *chunk) reserve(i int) bool {
 	room := cap(c.slots)
 	switch {
-	case len(c.slots) < room || i == 0 && c.start > 0:
+	case len(c.slots) < room || (i == 0 && c.start > 0):
 		return true
 	case c.start >= room/4:
 		n := copy(c.slots, c.live())

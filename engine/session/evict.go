@@ -35,7 +35,7 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 // evict.
 func (b *Buffers) dropReturnerLocked(list int, written stream.Pos) bool {
 	s := b.returner
-	if s == nil || list == everySession && b.protectsLocked(s) {
+	if s == nil || (list == everySession && b.protectsLocked(s)) {
 		return false
 	}
 	idle, count := false, 0

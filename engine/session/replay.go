@@ -106,7 +106,7 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 	}
 	at, held := s.order.find(r.next)
 	at, e := s.order.owed(at, r.before)
-	if !held || s.holeBefore(r.next) && r.next.pos != r.follows {
+	if !held || (s.holeBefore(r.next) && r.next.pos != r.follows) {
 		gap, resumeAt = true, r.last.Next()
 		if e != nil {
 			resumeAt = e.Sequence

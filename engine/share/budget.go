@@ -82,7 +82,7 @@ func (a *Account) HasRoom() bool { return a.HasRoomBeside(0) }
 func (a *Account) HasRoomBeside(n int64) bool {
 	b := a.budget
 	free := b.limit - b.used.Load() + b.forgivenBytes(a) + n
-	return a.held.Load()-n < free || free > 0 && !b.Divided()
+	return a.held.Load()-n < free || (free > 0 && !b.Divided())
 }
 
 // Admit is HasRoom for a caller that refuses the holder otherwise.

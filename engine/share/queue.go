@@ -55,7 +55,7 @@ func (h dueHeap[T]) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h *dueHeap[T]) Push(x any)   { *h = append(*h, x.(dueItem[T])) }
 
 func (h dueHeap[T]) Less(i, j int) bool {
-	return h[i].due < h[j].due || h[i].due == h[j].due && h[i].serial < h[j].serial
+	return h[i].due < h[j].due || (h[i].due == h[j].due && h[i].serial < h[j].serial)
 }
 
 func (h *dueHeap[T]) Pop() any {

@@ -163,7 +163,7 @@ func (t *Turns) chargeLocked(turn *Turn) {
 }
 
 func (t *Turns) enqueueLocked(h *holder) {
-	canRun := len(h.suspended) > 0 || len(h.waiting) > 0 && h.begun < t.slots
+	canRun := len(h.suspended) > 0 || (len(h.waiting) > 0 && h.begun < t.slots)
 	if canRun && !h.queued {
 		h.queued = true
 		t.queue.Push(&h.flow, 0, h)

@@ -161,7 +161,7 @@ func (s *Socket) LocalAddr() netip.AddrPort { return netip.AddrPort{} }
 
 // note queues the socket if it has an event to deliver.
 func (s *Socket) note() {
-	event := s.broken != nil && !s.told || s.want && s.room != 0
+	event := (s.broken != nil && !s.told) || (s.want && s.room != 0)
 	if event && !s.queued {
 		s.queued = true
 		s.loop.pending = append(s.loop.pending, s)

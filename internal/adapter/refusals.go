@@ -42,7 +42,7 @@ func (f *refusals) watch(next http.Handler, log *slog.Logger) http.Handler {
 		response := &watchedResponse{ResponseWriter: w}
 		next.ServeHTTP(response, r)
 		isExport := strings.HasPrefix(r.URL.Path, "/v1/")
-		if !isHook && !isExport || response.status < http.StatusBadRequest {
+		if (!isHook && !isExport) || response.status < http.StatusBadRequest {
 			return
 		}
 		what := "hook"

@@ -90,7 +90,7 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 	worker, err := s.worker(tool)
 	switch {
 	case err != nil:
-	case origin.Rewakes || worker.steering.mayAffect(payload) && tool.Steers(payload):
+	case origin.Rewakes || (worker.steering.mayAffect(payload) && tool.Steers(payload)):
 		announceWait(w, r)
 		reply, err = worker.steer(r.Context(), origin, payload)
 	case tool.MayAsk(payload):

@@ -46,7 +46,7 @@ func SavePresence(dir string, p Presence) error {
 }
 
 func (s *server) presence() (p Presence) {
-	if readJSON(filepath.Join(s.cfg.Dir, presenceFile), &p) != nil || p != Here && p != Away {
+	if readJSON(filepath.Join(s.cfg.Dir, presenceFile), &p) != nil || (p != Here && p != Away) {
 		return ""
 	}
 	return p

@@ -89,7 +89,7 @@ func (h Histogram) validate() error {
 		return fmt.Errorf("%w: %d bounds, %d counts", ErrBounds, len(h.Bounds), n)
 	}
 	for i, b := range h.Bounds {
-		if math.IsNaN(b) || math.IsInf(b, 0) || i > 0 && b <= h.Bounds[i-1] {
+		if math.IsNaN(b) || math.IsInf(b, 0) || (i > 0 && b <= h.Bounds[i-1]) {
 			return fmt.Errorf("%w: %v", ErrBounds, h.Bounds)
 		}
 	}

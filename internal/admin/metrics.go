@@ -96,7 +96,7 @@ func (e *exporter) serve(w http.ResponseWriter, r *http.Request) {
 func (e *exporter) failed(page string, err error) {
 	e.failures.WithLabelValues(page).Inc()
 	now, last := time.Now().UnixNano(), e.loggedAt.Load()
-	if last != 0 && now-last < int64(logEvery) || !e.loggedAt.CompareAndSwap(last, now) {
+	if (last != 0 && now-last < int64(logEvery)) || !e.loggedAt.CompareAndSwap(last, now) {
 		return
 	}
 	e.s.cfg.Log.Warn("admin page failed", "page", page, "error", err)

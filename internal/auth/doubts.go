@@ -34,7 +34,7 @@ func tokenDoubt(token string) string {
 // returns why that may be a mistake, or "". Only the relay warns of a short token
 // that stands alone.
 func FirstTokenDoubt(tokens []string) string {
-	if len(tokens) == 0 || len(tokens) == 1 && !assignment.MatchString(tokens[0]) {
+	if len(tokens) == 0 || (len(tokens) == 1 && !assignment.MatchString(tokens[0])) {
 		return ""
 	}
 	return tokenDoubt(tokens[0])

@@ -102,14 +102,17 @@ func onlyBase64URL(text string) string {
 }
 
 func isBase64URL(r rune) bool {
-	return r == '-' || r == '_' || '0' <= r && r <= '9' || 'A' <= r && r <= 'Z' || 'a' <= r && r <= 'z'
+	isDigit := '0' <= r && r <= '9'
+	isLetter := ('A' <= r && r <= 'Z') || ('a' <= r && r <= 'z')
+	return isDigit || isLetter || r == '-' || r == '_'
 }
 
 // CheckRelayURL returns an error unless address can stand in an invitation.
 func CheckRelayURL(address string) error {
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil ||
-		strings.ContainsAny(address, "?# ") || strings.ContainsFunc(address, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	isWeb := err == nil && (u.Scheme == "https" || u.Scheme == "http")
+	unprintable := strings.ContainsFunc(address, func(r rune) bool { return !unicode.IsPrint(r) })
+	if !isWeb || u.Hostname() == "" || u.User != nil || strings.ContainsAny(address, "?# ") || unprintable {
 		return errors.New("must be an address such as https://relay.example.com")
 	}
 	return nil

@@ -136,7 +136,7 @@ func defaultPort(scheme []byte) string {
 func validScheme(scheme []byte) bool {
 	for i, c := range scheme {
 		letter := c|0x20 >= 'a' && c|0x20 <= 'z'
-		other := c >= '0' && c <= '9' || c == '+' || c == '-' || c == '.'
+		other := (c >= '0' && c <= '9') || c == '+' || c == '-' || c == '.'
 		if !letter && (i == 0 || !other) {
 			return false
 		}
@@ -161,7 +161,7 @@ func validHost(host []byte) bool {
 		return err == nil && addr.Is6() && addr.Zone() == ""
 	}
 	for _, c := range host {
-		alnum := c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
+		alnum := (c|0x20 >= 'a' && c|0x20 <= 'z') || (c >= '0' && c <= '9')
 		if !alnum && c != '-' && c != '.' && c != '_' {
 			return false
 		}

@@ -82,7 +82,7 @@ func checkAnswersFor(patterns []string) error {
 		return fmt.Errorf("more than %d entries (fixed limit)", maxAnswersFor)
 	}
 	for n, entry := range patterns {
-		if len(entry) > maxNameBytes || entry != "*" && !signed.IsPattern(entry) {
+		if len(entry) > maxNameBytes || (entry != "*" && !signed.IsPattern(entry)) {
 			return fmt.Errorf(`entry %d must be a name, a prefix that ends in ":*" or "/*", or "*" for all`, n+1)
 		}
 	}

@@ -115,7 +115,7 @@ func plain(u *url.URL) string {
 func (r *Relay) Local() bool {
 	host := r.Base.Hostname()
 	ip := net.ParseIP(host)
-	return r.socket != "" || host == "localhost" || ip != nil && ip.IsLoopback()
+	return r.socket != "" || host == "localhost" || (ip != nil && ip.IsLoopback())
 }
 
 // String returns the relay's address for display.

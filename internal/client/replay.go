@@ -75,5 +75,6 @@ func (r *Replay) Complete(eof bool) bool {
 	for _, blankLine := range []string{"\n\n", "\r\r", "\n\r\n"} {
 		betweenEvents = betweenEvents || bytes.HasSuffix(r.tail, []byte(blankLine))
 	}
-	return r.marked || eof && betweenEvents && !r.needsMark && !turnedAway
+	endedCleanly := eof && betweenEvents && !turnedAway
+	return r.marked || (endedCleanly && !r.needsMark)
 }

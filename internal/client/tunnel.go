@@ -32,7 +32,7 @@ func (t tunnel) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, http.ErrSkipAltProtocol
 	}
 	proxy, err := t.base.Proxy(req)
-	if err != nil || proxy == nil || proxy.Scheme != "http" && proxy.Scheme != "https" {
+	if err != nil || proxy == nil || (proxy.Scheme != "http" && proxy.Scheme != "https") {
 		return nil, http.ErrSkipAltProtocol
 	}
 	once := t.base.Clone()

@@ -24,7 +24,7 @@ func readClient(conn net.Conn, text func([]byte) bool) error {
 			return err
 		}
 		if head.Length > maxClientBytes ||
-			head.OpCode.IsControl() && head.Length > ws.MaxControlFramePayloadSize {
+			(head.OpCode.IsControl() && head.Length > ws.MaxControlFramePayloadSize) {
 			return errClientFrame
 		}
 		payload := make([]byte, head.Length)

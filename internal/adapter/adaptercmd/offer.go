@@ -67,7 +67,7 @@ func (o *offer) run(ctx context.Context, cmd *cli.Command) error {
 			}
 			fmt.Fprintf(o.Stdout, "%s publishes here.\n", title)
 			o.printWarnings(target.Check(dir, s.HookKey))
-		case cmd.Bool("yes") || !asked && cmdline.CanAsk(cmd) && o.ask(ctx, cmd, target):
+		case cmd.Bool("yes") || (!asked && cmdline.CanAsk(cmd) && o.ask(ctx, cmd, target)):
 			if err := o.install(ctx, target, o.flagsForNew(target)...); err != nil {
 				failures = append(failures, fmt.Errorf("the adapter is not installed for %s: %w", title, err))
 				continue

@@ -186,7 +186,7 @@ func (l *Link) receive(r *rpc, m message) {
 func (l *Link) setStatus(id string, s status, announced bool) {
 	l.mu.Lock()
 	known := l.threads[id] != nil
-	if known && !announced || !known && len(l.threads) >= maxThreads {
+	if (known && !announced) || (!known && len(l.threads) >= maxThreads) {
 		l.mu.Unlock()
 		return
 	}

@@ -141,7 +141,7 @@ func snakeCase(name string) string {
 	var b strings.Builder
 	var previous rune
 	for _, r := range name {
-		if r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) {
+		if r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r)) {
 			r = '_'
 		}
 		if unicode.IsUpper(r) && unicode.IsLower(previous) {

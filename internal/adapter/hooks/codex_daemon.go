@@ -71,7 +71,7 @@ func (m *Mapper) Channels() (list []Channel) {
 func (m *Mapper) threadCall(thread string, now time.Time) *call {
 	for key, s := range m.sessions {
 		id := s.toolID(key)
-		if !s.isOpen() || s.Origin.Daemon == "" || id != thread && !slices.Contains(s.Threads, thread) {
+		if !s.isOpen() || s.Origin.Daemon == "" || (id != thread && !slices.Contains(s.Threads, thread)) {
 			continue
 		}
 		c := &call{payload: payload{}, mapper: m, sessionID: key, session: s, now: now}

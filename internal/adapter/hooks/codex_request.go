@@ -142,7 +142,7 @@ func (m *Mapper) daemonRequest(method string, text []byte, now time.Time) (Resul
 		return Result{}, errors.New("the daemon's request is not a JSON object")
 	}
 	c := m.threadCall(request.text("threadId"), now)
-	if c == nil || method != commandApproval && method != patchApproval {
+	if c == nil || (method != commandApproval && method != patchApproval) {
 		return Result{}, nil
 	}
 	s, item := c.session, request.name("itemId")
@@ -165,7 +165,7 @@ func (m *Mapper) daemonRequest(method string, text []byte, now time.Time) (Resul
 	// The call may have a question from a hook, or from before a restart.
 	var earlier []*question
 	for _, q := range s.Questions {
-		if !q.held && (q.topic == c.requestTopic || q.topic == started.topic && started.topic != "") {
+		if !q.held && (q.topic == c.requestTopic || (q.topic == started.topic && started.topic != "")) {
 			earlier = append(earlier, q)
 		}
 	}

@@ -34,7 +34,7 @@ func unquoteWord(s string) (word string, ok bool) {
 			quote = c
 		case quote == 0 && strings.IndexByte(" \t\n", c) >= 0:
 			return "", false
-		case c == '\\' && i+1 < len(s) && (quote == 0 || quote == '"' && strings.IndexByte("\"\\$`", s[i+1]) >= 0):
+		case c == '\\' && i+1 < len(s) && (quote == 0 || (quote == '"' && strings.IndexByte("\"\\$`", s[i+1]) >= 0)):
 			i++
 			b.WriteByte(s[i])
 		default:

@@ -204,7 +204,10 @@ func (f field) checkChoices(list []any) error {
 
 func (f field) checkChoice(value any) error {
 	s, isText := value.(string)
-	if _, offered := f.label(s); isText && offered || f.Other && strings.TrimSpace(s) != "" {
+	_, offered := f.label(s)
+	isChoice := isText && offered
+	isOther := f.Other && strings.TrimSpace(s) != ""
+	if isChoice || isOther {
 		return nil
 	}
 	return errors.New("must be the ID of a choice, as a string")

@@ -116,7 +116,7 @@ func (o *outliner) text(role, s string) string {
 		return s
 	case o.writes && short && slices.Contains(placeWords, role):
 		return s
-	case !o.writes && (slices.Contains(codeWords, role) || short && !content):
+	case !o.writes && (slices.Contains(codeWords, role) || (short && !content)):
 		return s
 	default:
 		o.incomplete = o.incomplete || !o.writes || !content

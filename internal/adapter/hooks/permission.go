@@ -57,7 +57,7 @@ func (a answer) permission() (allowed bool, guidance string, err error) {
 			option, text = word, ""
 		}
 	}
-	if option != "allow" && option != "deny" || len(a.Values) > 0 {
+	if (option != "allow" && option != "deny") || len(a.Values) > 0 {
 		return false, "", errors.New(`answer with the option "allow" or "deny", or with text`)
 	}
 	return option == "allow", text, nil

@@ -177,7 +177,7 @@ func withoutInlinePatch(command string) (outlined, patch string) {
 	}
 	delimiter := strings.Trim(m[1], `'"`)
 	end := strings.Index("\n"+rest+"\n", "\n"+delimiter+"\n")
-	if end < 0 || !isPatch(rest[:end]) || delimiter == m[1] && strings.ContainsAny(rest[:end], "$`\\") {
+	if end < 0 || !isPatch(rest[:end]) || (delimiter == m[1] && strings.ContainsAny(rest[:end], "$`\\")) {
 		return command, ""
 	}
 	outline, _ := outlinePatch(rest[:end])

@@ -68,7 +68,7 @@ type refusal struct{ reason, detail string }
 
 // steeringCommands returns the commands that the tool obeys besides answers.
 func (t *Tool) steeringCommands(o Options) (types []string) {
-	if t.can.cancel || t.can.daemon && o.InDaemon != nil {
+	if t.can.cancel || (t.can.daemon && o.InDaemon != nil) {
 		types = append(types, cancelCommand)
 	}
 	if t.can.pause {
@@ -209,7 +209,7 @@ func (c *call) steer(mapping func(*call)) {
 		return
 	}
 	stops := c.mustStop()
-	if !stops || c.hook != preToolUse && c.hook != promptHook { // those would never take place
+	if !stops || (c.hook != preToolUse && c.hook != promptHook) { // those would never take place
 		mapping(c)
 	}
 	if c.hook == promptHook {
@@ -237,7 +237,7 @@ func (c *call) settleSteering() {
 		st.Interrupted = false
 		return
 	}
-	if (st.Cancel != "" || st.Pause != "" && !st.Paused) && len(c.session.openSubagents()) == 0 {
+	if (st.Cancel != "" || (st.Pause != "" && !st.Paused)) && len(c.session.openSubagents()) == 0 {
 		if st.Cancel != "" { // the agent stopped by itself, or only subagents worked
 			c.emitPhase(aep.PhaseStopped, st.cancelOrder())
 			st.forgetCancel()

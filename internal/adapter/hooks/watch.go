@@ -44,7 +44,7 @@ func (m *Mapper) WatchStatus(read func(path string) []byte, now time.Time) Resul
 	for c.sessionID, c.session = range m.sessions {
 		s := c.session
 		idle := s.Run.ID == "" && len(s.Questions) == 0 && len(s.Subagents) == 0
-		if s.Origin.StatusFile == "" || idle && !m.options.Titles {
+		if s.Origin.StatusFile == "" || (idle && !m.options.Titles) {
 			continue
 		}
 		var status windowStatus

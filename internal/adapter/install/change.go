@@ -127,7 +127,7 @@ func (t *Target) receiptPath(stateDir string, f file) string {
 
 // hasEntries reports whether a file has our hooks or our telemetry settings.
 func (t *Target) hasEntries(text string) bool {
-	return t.hasHooks(text) || t.exporter != nil && t.exporter.installed(text)
+	return t.hasHooks(text) || (t.exporter != nil && t.exporter.installed(text))
 }
 
 func (t *Target) hasHooks(text string) bool {

@@ -174,8 +174,13 @@ func format(value any) string {
 // lineBreak returns the newline and indentation that precede a child of n, or
 // "" if n is written on one line. An empty n follows the style of its parent.
 func (d *document) lineBreak(n node) string {
-	if !strings.Contains(d.source(n), "\n") && (!bare(d.source(n)) || n.parent != nil && d.lineBreak(*n.parent) == "") {
-		return ""
+	if source := d.source(n); !strings.Contains(source, "\n") {
+		if !bare(source) {
+			return ""
+		}
+		if n.parent != nil && d.lineBreak(*n.parent) == "" {
+			return ""
+		}
 	}
 	return newline(d.text) + d.indent(n) + d.indentStep()
 }

@@ -83,7 +83,7 @@ func (t *Target) intended(stateDir string, f file) []string {
 	}
 	receipts, _ := filepath.Glob(filepath.Join(stateDir, receiptDir, t.Tool.Name+"-*.json"))
 	mayBeTelemetry := !t.project && t.exporter != nil && t.exporter.userFile == t.Tool.Layout.UserFile && len(receipts) > 1
-	if !exists(t.receiptPath(stateDir, f)) || mayBeTelemetry && !t.hasHooks(f.text) {
+	if !exists(t.receiptPath(stateDir, f)) || (mayBeTelemetry && !t.hasHooks(f.text)) {
 		return nil
 	}
 	return strings.Fields(releasedHooks[t.Tool.Name])
@@ -107,7 +107,7 @@ func Known(stateDir string, getenv func(string) string) (targets []*Target) {
 	entries, _ := os.ReadDir(filepath.Join(stateDir, intentDir)) // missing before the first installation
 	for _, entry := range entries {
 		i, ok := readIntent(filepath.Join(stateDir, intentDir, entry.Name()))
-		if !ok || i.Project != "" && !exists(i.Project) {
+		if !ok || (i.Project != "" && !exists(i.Project)) {
 			continue
 		}
 		if t, err := Locate(i.Tool, i.Project, getenv); err == nil {

@@ -136,7 +136,10 @@ func (m *Telemetry) Conflict() string {
 // Check returns why installed telemetry does not reach the adapter, or "".
 func (m *Telemetry) Check(e Export) string {
 	f, err := readFile(m.Path)
-	if err != nil || !m.user.exporter.installed(f.text) || strings.Contains(f.text, e.url()) && strings.Contains(f.text, e.Key) {
+	if err != nil || !m.user.exporter.installed(f.text) {
+		return ""
+	}
+	if strings.Contains(f.text, e.url()) && strings.Contains(f.text, e.Key) {
 		return ""
 	}
 	return fmt.Sprintf(`the telemetry in %s has another adapter's address or key: run "sluice adapter install %s"`, m.Path, m.user.Tool.Name)

@@ -182,7 +182,10 @@ func (o *Outbox) sweep(now time.Time) {
 		s := g.session
 		// Round selects the wall clock, which also runs while a laptop sleeps.
 		idle := now.Round(0).Sub(s.written)
-		if pending[s] == 0 && !unsaved[s] && (!s.open || idle > maxIdle) || idle > maxUnsentDays*24*time.Hour {
+		delivered := pending[s] == 0 && !unsaved[s]
+		over := !s.open || idle > maxIdle
+		expired := idle > maxUnsentDays*24*time.Hour
+		if (delivered && over) || expired {
 			o.removeLocked(g, fmt.Errorf("not delivered within %d days (fixed limit)", maxUnsentDays))
 		}
 	}

@@ -15,7 +15,7 @@ func findAssignments(found []match, s string) []match {
 		i = a.value - 1
 		level := a.secrecy(s)
 		// Inside a hidden value, only a quote can start one that ends later.
-		if level == never || a.value < hidden && quotedEnd(s, a.value) <= hidden {
+		if level == never || (a.value < hidden && quotedEnd(s, a.value) <= hidden) {
 			continue
 		}
 		m, ok := a.find(s, level)
@@ -185,10 +185,10 @@ func quotedEnd(s string, i int) int {
 	if strings.HasPrefix(s[i:], `\"`) || strings.HasPrefix(s[i:], `$'`) {
 		open++
 	}
-	if open == len(s) || s[open] != '"' && s[open] != '\'' {
+	if open == len(s) || (s[open] != '"' && s[open] != '\'') {
 		return i
 	}
-	for j := open + 1; j < len(s) && (s[j] != '\n' || i > 0 && s[i-1] == '='); j++ {
+	for j := open + 1; j < len(s) && (s[j] != '\n' || (i > 0 && s[i-1] == '=')); j++ {
 		if s[j] == s[open] {
 			return j + 1
 		}

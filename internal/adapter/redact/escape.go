@@ -102,7 +102,7 @@ func sequenceAt(s string, i int) (size int, shown string) {
 func controlAt(s string, i int) (size int, shown string) {
 	end := span(s, i, func(c byte) bool { return '0' <= c && c <= '?' })
 	end = span(s, end, oneOf(" !$"))
-	if end == len(s) || !isLetter(s[end]) && !oneOf("@~")(s[end]) {
+	if end == len(s) || (!isLetter(s[end]) && !oneOf("@~")(s[end])) {
 		return 0, ""
 	}
 	switch {

@@ -80,7 +80,7 @@ func hasBody(block string) bool {
 }
 
 func isMixed(s string) bool {
-	return strings.ContainsFunc(s[3:], func(r rune) bool { return '0' <= r && r <= '9' || 'A' <= r && r <= 'Z' })
+	return strings.ContainsFunc(s[3:], func(r rune) bool { return ('0' <= r && r <= '9') || ('A' <= r && r <= 'Z') })
 }
 
 // looksRandom tells generated text from names by how often digits, small
@@ -92,15 +92,16 @@ func looksRandom(s string) bool {
 			run = 0
 			continue
 		}
-		if run > 0 && (isDigit(s[i]) != isDigit(s[i-1]) || isUpper(s[i]) && !isUpper(s[i-1])) {
+		if run > 0 && (isDigit(s[i]) != isDigit(s[i-1]) || (isUpper(s[i]) && !isUpper(s[i-1]))) {
 			changes++
 		}
 		run++
 		longest, digits = max(longest, run), digits || isDigit(s[i])
 	}
-	return len(s) >= 10 && longest >= 6 && (changes >= 6 || digits && (changes >= 3 || longest >= 16))
+	mixesInDigits := digits && (changes >= 3 || longest >= 16)
+	return len(s) >= 10 && longest >= 6 && (changes >= 6 || mixesInDigits)
 }
 
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
 func isUpper(c byte) bool  { return 'A' <= c && c <= 'Z' }
-func isLetter(c byte) bool { return isUpper(c) || 'a' <= c && c <= 'z' }
+func isLetter(c byte) bool { return isUpper(c) || ('a' <= c && c <= 'z') }

@@ -73,7 +73,7 @@ func secrecyOf(name string) secrecy {
 func isCredential(key string) bool {
 	words := splitName(key[max(0, len(key)-maxNameBytes):])
 	return secrecyOf(key) == always ||
-		len(words) > 0 && slices.Contains([]string{"secrets", "passwords", "authorization", "cookie"}, words[len(words)-1])
+		(len(words) > 0 && slices.Contains([]string{"secrets", "passwords", "authorization", "cookie"}, words[len(words)-1]))
 }
 
 // flagSecrecy is secrecyOf for a flag whose value is the next word.

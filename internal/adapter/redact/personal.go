@@ -74,10 +74,13 @@ func isDialled(number string) bool {
 // a version, a sum or a size.
 func isOperand(s string, m match) bool {
 	before := s[max(0, m.start-32):m.start]
-	return m.start > 0 && oneOf("/_")(s[m.start-1]) ||
-		m.end < len(s) && (isLetter(s[m.end]) || oneOf("/_")(s[m.end])) ||
-		m.end+1 < len(s) && s[m.end] == '.' && isLetter(s[m.end+1]) ||
-		s[m.start] == '+' && takesSign().MatchString(before) && !endsEscape().MatchString(before)
+	joinedBefore := m.start > 0 && oneOf("/_")(s[m.start-1])
+	joinedAfter := m.end < len(s) && (isLetter(s[m.end]) || oneOf("/_")(s[m.end]))
+	hasExtension := m.end+1 < len(s) && s[m.end] == '.' && isLetter(s[m.end+1])
+	if joinedBefore || joinedAfter || hasExtension {
+		return true
+	}
+	return s[m.start] == '+' && takesSign().MatchString(before) && !endsEscape().MatchString(before)
 }
 
 var (
@@ -143,6 +146,7 @@ func isPlace(s string, w word, m match, at int) bool {
 		authority, _, _ := strings.Cut(s[m.end:max(m.end, min(w.end(), m.end+maxPrefixBytes))], "/")
 		return !strings.ContainsAny(rest, "/?#") && !strings.Contains(authority, "@")
 	}
-	return strings.HasSuffix(before, "/") || strings.HasPrefix(after, "/") || notDomain().MatchString(s[at+1:m.end]) ||
-		len(after) > 1 && after[0] == ':' && !isSpace(after[1])
+	inPath := strings.HasSuffix(before, "/") || strings.HasPrefix(after, "/")
+	isRemote := len(after) > 1 && after[0] == ':' && !isSpace(after[1])
+	return inPath || notDomain().MatchString(s[at+1:m.end]) || isRemote
 }

@@ -134,7 +134,7 @@ func (p secretFlags) find(s string, w word) (match, bool) {
 			end = start + host
 		}
 	}
-	if end-start > lookaheadBytes/2 || p.after == "" && quotedEnd(s, start) > end {
+	if end-start > lookaheadBytes/2 || (p.after == "" && quotedEnd(s, start) > end) {
 		end = max(end, valueEnd(s, start, ""))
 	}
 	return match{start, end, secret}, isLiteral(s[start:end]) && !portMapping().MatchString(unquote(s[start:end]))
@@ -155,7 +155,9 @@ func (p secretFlags) valueStart(s string, w word) int {
 		case !ok:
 		case strings.HasPrefix(rest, "=") && !short:
 			return i + 1
-		case short && (rest != "" && !plainFlag().MatchString(w.text) || rest == "" && quotedEnd(s, i) > i && !endsJSONString(s, i)):
+		case short && rest != "" && !plainFlag().MatchString(w.text): // the value is attached
+			return i
+		case short && rest == "" && quotedEnd(s, i) > i && !endsJSONString(s, i): // it is attached, in quotes
 			return i
 		case rest == "" && !p.attached:
 			return nextArgument(s, i)

@@ -77,4 +77,4 @@ func oneOf(set string) func(byte) bool {
 	return func(c byte) bool { return strings.IndexByte(set, c) >= 0 }
 }
 
-func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
+func isSpace(c byte) bool { return c == ' ' || ('\t' <= c && c <= '\r') }

@@ -313,7 +313,7 @@ func quote(text string) string {
 // reason strips the request from a net/http error and simplifies timeouts.
 func reason(err error) error {
 	var timeout interface{ Timeout() bool }
-	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout() {
+	if errors.Is(err, context.DeadlineExceeded) || (errors.As(err, &timeout) && timeout.Timeout()) {
 		return errTimeout
 	}
 	if refusal, is := errors.AsType[*client.Refusal](err); is {

@@ -20,7 +20,7 @@ func (d *doctor) ifObserver(check func(context.Context) finding) func(context.Co
 // token or grant, and "" otherwise.
 func (a *answer) tokenRefusal() string {
 	var body struct{ Error, Detail string }
-	if json.Unmarshal(a.body, &body) != nil || body.Error != "unauthorized" && !strings.HasPrefix(body.Error, "token-") {
+	if json.Unmarshal(a.body, &body) != nil || (body.Error != "unauthorized" && !strings.HasPrefix(body.Error, "token-")) {
 		return ""
 	}
 	return quote(body.Detail)

@@ -85,7 +85,7 @@ func cancelOf(cmd *cli.Command, o *publish.Order) error {
 func sayOf(cmd *cli.Command, o *publish.Order) error {
 	text := cmp.Or(cmd.String(orderText), cmd.Args().First())
 	switch {
-	case cmd.Args().Len() > 1 || cmd.Args().Present() && cmd.IsSet(orderText):
+	case cmd.Args().Len() > 1 || (cmd.Args().Present() && cmd.IsSet(orderText)):
 		return errors.New("give one text, in quotes")
 	case strings.TrimSpace(text) == "":
 		return errors.New("the text is missing")

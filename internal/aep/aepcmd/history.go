@@ -122,7 +122,11 @@ func (a *app) findHistory(cmd *cli.Command) (path string, stream cluster.Config,
 		}
 	}
 	path = cmp.Or(path, variable(settings.EnvData), settings.DefaultData)
-	if info, err := os.Stat(path); err == nil && info.IsDir() || err != nil && filepath.Ext(path) != ".db" {
+	isDir := filepath.Ext(path) != ".db" // a guess, for a path that does not exist
+	if info, err := os.Stat(path); err == nil {
+		isDir = info.IsDir()
+	}
+	if isDir {
 		path = filepath.Join(path, historystore.FileName)
 	}
 	return path, stream, nil

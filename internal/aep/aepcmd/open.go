@@ -119,7 +119,7 @@ func (a *app) throughProxy(cmd *cli.Command, relay *client.Relay) (*client.Relay
 	logins, _ := a.Logins()                           // they have just been read
 	address, _ := client.LoginAddress(relay.String()) // "" is no login's
 	for _, login := range logins {
-		if login.PhoneURL == "" || address != login.URL && (address != login.PhoneURL || relay.Saved) {
+		if login.PhoneURL == "" || (address != login.URL && (address != login.PhoneURL || relay.Saved)) {
 			continue
 		}
 		proxy, err := a.RelayAt(cmd, login.PhoneURL, "")

@@ -150,7 +150,7 @@ func (s *sessionScreen) paint(ctx context.Context) {
 		s.mu.Unlock()
 		// A line is erased before it is written: afterwards, a full one would lose its end.
 		picture := eraseLine + strings.Join(lines, "\n"+eraseLine) + "\n" + eraseBelow
-		if lines == nil || picture == shown && size == [2]int{look.Width, height} {
+		if lines == nil || (picture == shown && size == [2]int{look.Width, height}) {
 			continue
 		}
 		start := cursorHome

@@ -26,7 +26,7 @@ func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 		// Whether it waits must not tell a grant about events outside its filter.
 		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.hub.FleetsOf(g), held))
 	}
-	return plan.Resume != nil && unknown(plan.Resume.Last) || slices.ContainsFunc(plan.From, unknown)
+	return (plan.Resume != nil && unknown(plan.Resume.Last)) || slices.ContainsFunc(plan.From, unknown)
 }
 
 // parkedStream is a GET /stream that waits for the store's CatchUp.

@@ -63,7 +63,7 @@ func (k *socket) claim(session, holder string) {
 		return
 	}
 	bytes := c.bytes + claimSize(session)
-	for len(c.sessions) >= maxClaims || len(c.sessions) > 0 && bytes > c.bytes && !k.fleet.Claimed.Admits(bytes) {
+	for len(c.sessions) >= maxClaims || (len(c.sessions) > 0 && bytes > c.bytes && !k.fleet.Claimed.Admits(bytes)) {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
 		bytes -= claimSize(last)

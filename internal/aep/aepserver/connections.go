@@ -34,7 +34,7 @@ func (s *Surface) connections(x *serve.Exchange, grant *auth.Grant) {
 	switch {
 	case countErr != nil || count < 0 || count > maxQueryCount:
 		respond(x, 400, textCORSFields, fmt.Appendf(nil, "limit must be a whole number from 0 to %d (fixed limit)\n", maxQueryCount))
-	case tokenErr != nil || token != "" && count == 0:
+	case tokenErr != nil || (token != "" && count == 0):
 		respond(x, 400, textCORSFields, []byte("page must be the value of next in the previous response, and needs a limit\n"))
 	case limit != "" && count == 0:
 		respond(x, 200, queryFields, s.NoConnections(grant))

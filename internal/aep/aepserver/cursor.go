@@ -39,7 +39,7 @@ func parseSince(text string, now time.Time) (t time.Time, ok bool) {
 
 // getFate implements GET /cursor (R839).
 func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
-	if !s.guarded(x) || !g.Can(auth.Observe) && !permitted(x, g, auth.Publish) {
+	if !s.guarded(x) || (!g.Can(auth.Observe) && !permitted(x, g, auth.Publish)) {
 		return
 	}
 	text, _ := http1.QueryValue(x.Head.RawQuery, "cursor")

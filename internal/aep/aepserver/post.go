@@ -222,7 +222,7 @@ func (b *body) scanLine(x *serve.Exchange, line []byte) bool {
 func (b *body) scan(x *serve.Exchange, text []byte) bool {
 	line := b.lines
 	b.lines++
-	if b.notJSON.set || b.ndjson && b.lines > b.s.cfg.MaxBatchEvents {
+	if b.notJSON.set || (b.ndjson && b.lines > b.s.cfg.MaxBatchEvents) {
 		if !utf8.Valid(text) {
 			b.notUTF8.note(line, "body is not UTF-8")
 		}

@@ -41,7 +41,8 @@ func Busy(h *http1.Head, reason string) *http1.Response {
 // client with live=0 would mistake an empty stream for an empty replay.
 func isEventSource(h *http1.Head) bool {
 	live, _ := http1.QueryValue(h.RawQuery, "live")
-	endless := string(h.Path) == "/stream" && live != "0" || string(h.Path) == "/sessions" && asksToWatch(h)
+	endless := (string(h.Path) == "/stream" && live != "0") ||
+		(string(h.Path) == "/sessions" && asksToWatch(h))
 	return string(h.Method) == "GET" && endless && h.Lists("Accept", "text/event-stream") && h.Lists("Cache-Control", "no-cache")
 }
 

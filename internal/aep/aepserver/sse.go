@@ -80,7 +80,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
 	}
-	if s.store.Durable() && !req.live || s.mayBeAhead(grant, req.plan) {
+	if (s.store.Durable() && !req.live) || s.mayBeAhead(grant, req.plan) {
 		s.parkStream(x, grant, req)
 		return
 	}
@@ -164,7 +164,8 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 		req.delay = s.delayOf(grant, get("delay"))
 	}
 	cursor, since, lastID := get("cursor"), get("since"), string(h.Header("Last-Event-ID"))
-	if req.cursor = cursor+since != "" || get("from") == "" && history.ParseCursor(lastID).Kind != 0; req.cursor {
+	req.cursor = cursor+since != "" || (get("from") == "" && history.ParseCursor(lastID).Kind != 0)
+	if req.cursor {
 		if get("from") != "" {
 			return req, "from cannot be combined with cursor or since"
 		}

@@ -204,7 +204,7 @@ func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (other
 	for _, a := range answers {
 		n := m.nodes[a.node]
 		if a.News.Full {
-			others = others || len(a.Connected) > 0 || n != nil && len(n.claims) > 0
+			others = others || len(a.Connected) > 0 || (n != nil && len(n.claims) > 0)
 			n = &mirroredNode{log: a.News.Log, claims: RemoteClaims{}}
 			n.claims.add(&a)
 			m.nodes[a.node] = n

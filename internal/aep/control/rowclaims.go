@@ -64,7 +64,7 @@ func (a *nodeAnswer) listClaims(fleets []*hub.Fleet, onlyKnown bool) {
 		})
 		for _, name := range names {
 			c := localClaim(f, name)
-			if !c.Connected || onlyKnown && !f.Knows(name) {
+			if !c.Connected || (onlyKnown && !f.Knows(name)) {
 				continue
 			}
 			if _, ok := index[c.Commands]; !ok {

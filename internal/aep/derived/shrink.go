@@ -59,7 +59,7 @@ func (d *State) shrinkArchive(archive history.Archive, now time.Time, mayBegin b
 	if erased || err != nil {
 		u.measureAt = now.Add(upkeepInterval)
 	}
-	if err != nil || s != nil && len(s.fleets) == 0 {
+	if err != nil || (s != nil && len(s.fleets) == 0) {
 		u.shrinking = nil
 	}
 	return erased, err

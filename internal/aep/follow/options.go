@@ -101,7 +101,7 @@ func (o *Options) resolve() error {
 			return fmt.Errorf("%w: position %q:%d:%d", ErrOptions, p.Session, p.Epoch, p.Seq)
 		}
 	}
-	o.All = o.All || o.Since != "" || o.Cursor == cursorStart || o.Once && len(o.From) == 0
+	o.All = o.All || o.Since != "" || o.Cursor == cursorStart || (o.Once && len(o.From) == 0)
 	o.MaxEventBytes = cmp.Or(o.MaxEventBytes, defaultMaxEventBytes)
 	o.Remember = max(cmp.Or(o.Remember, defaultRemember), 64)
 	o.Silence = cmp.Or(o.Silence, defaultSilence)

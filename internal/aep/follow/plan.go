@@ -125,6 +125,6 @@ func (f *follower) fallBack(ctx context.Context) error {
 	}
 	var whole bool
 	r.from, whole = f.positions.newest(f.fromLimit, room)
-	r.incomplete = !whole || f.byPosition || f.cursor+f.o.Cursor != "" && f.o.Cursor != cursorNow
+	r.incomplete = !whole || f.byPosition || (f.cursor+f.o.Cursor != "" && f.o.Cursor != cursorNow)
 	return f.read(ctx, r)
 }

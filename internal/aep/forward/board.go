@@ -26,7 +26,7 @@ type Board struct{ address string }
 // The error does not quote the address.
 func ParseBoard(address string) (b Board, dropped bool, err error) {
 	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return b, false, errors.New("is not an http:// or https:// URL")
 	}
 	// Without the last slash, the page's relative URLs would miss a proxy's prefix.

@@ -46,7 +46,7 @@ func formatJSON(h http.Header, e *render.Event, text []byte, link string) []byte
 	h.Set("Content-Type", "application/json")
 	e, hadDiff := withoutDiff(e)
 	var members map[string]json.RawMessage
-	if link == "" && !hadDiff || json.Unmarshal(text, &members) != nil {
+	if (link == "" && !hadDiff) || json.Unmarshal(text, &members) != nil {
 		return text
 	}
 	if hadDiff {

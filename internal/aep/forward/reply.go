@@ -63,9 +63,10 @@ func readObject(object map[string]any) reply {
 	text := func(o map[string]any, name string) string { s, _ := o[name].(string); return s }
 	nested, _ := object["error"].(map[string]any)
 	problem := cmp.Or(text(object, "error"), text(nested, "message"))
+	claimsSuccess := object["ok"] == true || object["success"] == true
 	r := reply{
 		reason: client.Join(problem, cmp.Or(text(object, "message"), text(object, "description"), text(object, "detail"))),
-		failed: refuses(object) || problem != "" && object["ok"] != true && object["success"] != true,
+		failed: refuses(object) || (problem != "" && !claimsSuccess),
 	}
 	if code, ok := object["code"].(float64); ok && r.reason != "" {
 		r.reason += "; code " + strconv.FormatFloat(code, 'f', -1, 64)

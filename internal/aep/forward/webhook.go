@@ -39,7 +39,7 @@ type Webhook struct {
 // authorities to trust, nil for the system's.
 func NewWebhook(address, token, format string, roots *x509.CertPool) (*Webhook, error) {
 	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, errors.New("the webhook's URL is not a valid http:// or https:// URL")
 	}
 	format = cmp.Or(format, hostFormats[strings.ToLower(u.Hostname())], "json")

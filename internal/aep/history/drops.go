@@ -90,7 +90,7 @@ func (d *Drops) deletions(first uint64) uint64 {
 
 // covers reports whether retention explains that a batch is missing.
 func (d *Drops) covers(first, batch uint64) bool {
-	return batch < first || d != nil && batch <= d.Latest
+	return batch < first || (d != nil && batch <= d.Latest)
 }
 
 // after returns the fleets' drops that earlier does not have yet.

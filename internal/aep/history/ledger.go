@@ -81,7 +81,9 @@ func (l *ledger) add(end Cursor, records []Record) {
 }
 
 func (l *ledger) isFullLocked(bytes int64, lasts time.Duration) bool {
-	return bytes >= cmp.Or(l.state.MaxBytes, 1<<30)/ledgerShare || l.state.MaxAge > 0 && lasts >= l.state.MaxAge/ledgerShare
+	largeEnough := bytes >= cmp.Or(l.state.MaxBytes, 1<<30)/ledgerShare
+	longEnough := l.state.MaxAge > 0 && lasts >= l.state.MaxAge/ledgerShare
+	return largeEnough || longEnough
 }
 
 // largestLocked returns the fleet that wrote the most, and its share in percent.

@@ -215,7 +215,7 @@ func (r *Reader) visit(b Batch, v Visitor) (more bool, err error) {
 	r.next = b.Number
 	for i := range records {
 		rec := &records[i]
-		if rec.Kind == KindTransient || r.at.Batch == b.Number && !r.at.Before(rec.After) {
+		if rec.Kind == KindTransient || (r.at.Batch == b.Number && !r.at.Before(rec.After)) {
 			continue
 		}
 		r.at, r.gapped = rec.After, false
@@ -286,7 +286,7 @@ func (j *Journal) Fate(ctx context.Context, c Cursor) (Fate, error) {
 const damaged Fate = "damaged"
 
 func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64) (Fate, error) {
-	if c.Kind != AtRecord && c.Kind != AtStart || c.Batch > applied {
+	if (c.Kind != AtRecord && c.Kind != AtStart) || c.Batch > applied {
 		return Lost, nil
 	}
 	from := max(c.Batch, 1)

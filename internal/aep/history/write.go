@@ -136,7 +136,7 @@ func (w *writer) takeFlight() (f *flight, closed bool) {
 	if len(w.queue) == 0 {
 		return nil, w.closing
 	}
-	if w.stats.Restoring || !w.due && !w.closing {
+	if w.stats.Restoring || (!w.due && !w.closing) {
 		return nil, false
 	}
 	n := w.flightLengthLocked()
@@ -254,7 +254,7 @@ func (j *Journal) awaitApplied(f *flight, last uint64, resets int64) (applied bo
 	sameLog := resets != f.before.Resets || last > f.before.Applied
 	j.await(j.ctx, j.wakeWriter, func() bool {
 		reset := j.stats.Resets != resets
-		applied = f.seen() || !reset && sameLog && j.stats.Applied >= last
+		applied = f.seen() || (!reset && sameLog && j.stats.Applied >= last)
 		return !j.stats.Restoring && (applied || reset)
 	})
 	return applied

@@ -58,7 +58,7 @@ func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 // within a grant's filter. The caller holds the claim's lock.
 func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
 	own := k.Grant.Filter
-	return own != nil && own.Canonical() == filter.Canonical() || filter.MatchClaim(session, k.Hello.Agent)
+	return (own != nil && own.Canonical() == filter.Canonical()) || filter.MatchClaim(session, k.Hello.Agent)
 }
 
 // MayClaim reports whether an agent may claim a session by listing it in its hello
@@ -99,7 +99,7 @@ func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool 
 		return true
 	}
 	first := f.FirstEvent(session)
-	return k.ReachableBy(filter, session, first) && (!filter.TestsKind() || first != nil && filter.Match(first))
+	return k.ReachableBy(filter, session, first) && (!filter.TestsKind() || (first != nil && filter.Match(first)))
 }
 
 // EachClaim calls visit for every claim that g may see, until it returns false.

@@ -24,7 +24,7 @@ func (o Overview) Counts() Counts { return o.count(o.hub.All()) }
 // narrowed by a filter, so a filtered grant gets only the uptime and false, as
 // does one that may neither observe nor operate. Any goroutine.
 func (o Overview) CountsFor(g *auth.Grant) (Counts, bool) {
-	if g.Filter != nil || !g.Can(auth.Observe) && !g.Can(auth.Operate) {
+	if g.Filter != nil || (!g.Can(auth.Observe) && !g.Can(auth.Operate)) {
 		return o.count(nil), false
 	}
 	return o.count(o.hub.FleetsOf(g)), true

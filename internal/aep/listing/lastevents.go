@@ -136,7 +136,7 @@ type pagedEvent struct {
 // add takes an event that matches the filter. Of duplicates, the first stored stays.
 func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	e := pagedEvent{eventKey: keyOf(ev), at: summary.PlaceOf(after)}
-	if p.upTo.Before(after) || !p.Resume.IsFirst() && e.compare(p.Resume.below) >= 0 {
+	if p.upTo.Before(after) || (!p.Resume.IsFirst() && e.compare(p.Resume.below) >= 0) {
 		return
 	}
 	if p.more && e.compare(p.rest) <= 0 {
@@ -155,7 +155,7 @@ func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	} else {
 		p.events = slices.Insert(p.events, i, e)
 	}
-	for n := len(p.events); n > p.Count || n > 1 && p.size > maxQueryBytes; n-- {
+	for n := len(p.events); n > p.Count || (n > 1 && p.size > maxQueryBytes); n-- {
 		out := p.events[n-1]
 		p.events, p.size = slices.Delete(p.events, n-1, n), p.size-len(out.text)
 		p.more, p.rest, p.restBatch = true, out.eventKey, max(p.restBatch, out.at.Batch)

@@ -107,7 +107,9 @@ type page struct {
 // add reports whether item fits. The first one always does.
 func (p *page) add(item []byte) bool {
 	p.size += len(item)
-	if p.more = len(p.items) == p.limit || len(p.items) > 0 && p.size > maxQueryBytes; !p.more {
+	tooLarge := len(p.items) > 0 && p.size > maxQueryBytes
+	p.more = len(p.items) == p.limit || tooLarge
+	if !p.more {
 		p.items = append(p.items, item)
 	}
 	return !p.more

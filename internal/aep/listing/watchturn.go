@@ -124,7 +124,7 @@ func (t *Watches) sendRows(table *rowTable) {
 	list := table.update(nil, t, urgent, true)
 	ofQuestions := len(list)
 	list = table.update(list, t, cut(&table.routine, rowsPerTurn-len(urgent)), !table.ticking)
-	if len(list) == 0 || !table.filled && !t.coversAll { // nobody follows the fleet yet
+	if len(list) == 0 || (!table.filled && !t.coversAll) { // nobody follows the fleet yet
 		return
 	}
 	if table.ticking && len(list) > ofQuestions {

@@ -219,7 +219,10 @@ func (e *Export) number(slot *share.Turn, mapped []otlp.Event) ([]*aep.Event, *R
 		m := &mapped[i]
 		name := m.Session + aep.ReportedSuffix
 		key, record := recordID{name, m.ID}, recordID{name, cmp.Or(m.Cause, m.ID)} // a span's start is the cause of its end
-		if numbered[key] || e.Fleet.HoldsReported(name, m.Source, m.ID) || m.Inherits && e.Fleet.HeldElsewhere(name, m.ID) {
+		if numbered[key] || e.Fleet.HoldsReported(name, m.Source, m.ID) {
+			continue
+		}
+		if m.Inherits && e.Fleet.HeldElsewhere(name, m.ID) {
 			continue
 		}
 		if _, ok := highest[name]; !ok {

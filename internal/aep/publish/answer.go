@@ -52,7 +52,8 @@ func judge(res *http.Response, body []byte, n int, advice client.Advice) (answer
 	case status == http.StatusMultiStatus:
 		return judgeReport(body, n)
 	case status == http.StatusBadRequest && (b.Error == "invalid-event" || b.Error == "invalid-json"),
-		status == http.StatusForbidden && (b.Error == "control-requires-duplex" || b.Error == "unauthorized" && b.Line != nil):
+		status == http.StatusForbidden && b.Error == "control-requires-duplex",
+		status == http.StatusForbidden && b.Error == "unauthorized" && b.Line != nil:
 		a := answer{verdict: unclear, reason: refusalText(b)}
 		if n == 1 {
 			a.verdict = refused

@@ -27,7 +27,7 @@ func (t *commandConn) awaitOtherCopies(refusal error) {
 func (t *commandConn) doubts(m *message) bool {
 	t.rejections++
 	why := rejectionOf(m)
-	if t.rejections >= t.routed || why.differs || why.Reason != "invalid" && why.Reason != "" {
+	if t.rejections >= t.routed || why.differs || (why.Reason != "invalid" && why.Reason != "") {
 		return false
 	}
 	t.awaitOtherCopies(fmt.Errorf("the agent says %s", client.Join("rejected", why.String())))

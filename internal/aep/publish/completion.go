@@ -32,7 +32,7 @@ func (o *Order) isEnd(m *message, acknowledged bool) bool {
 		if o.Type == TypeCancel && o.Run != "" && m.Type == "progress.status" {
 			return m.Subject == aep.PhaseStopped
 		}
-		return types == nil && !strings.HasPrefix(m.Type, "control.") || slices.Contains(types, m.Type)
+		return (types == nil && !strings.HasPrefix(m.Type, "control.")) || slices.Contains(types, m.Type)
 	}
 	if !acknowledged || !slices.Contains(types, m.Type) {
 		return false

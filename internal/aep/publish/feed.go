@@ -159,7 +159,7 @@ func (f *feed) addLocked(rec input.Record) bool {
 func (f *feed) crowdedLocked(n int, long bool) bool {
 	b := f.open
 	return len(b.lines)+len(b.refused) >= f.limits.lines ||
-		!long && len(b.lines) > 0 && len(b.body)+n+1 > f.limits.bytes
+		(!long && len(b.lines) > 0 && len(b.body)+n+1 > f.limits.bytes)
 }
 
 // end ends the input here: what was read is still handed out. Any goroutine.

@@ -97,7 +97,7 @@ func (h hosts) check(endpoint string) (*url.URL, error) {
 	address := addressOf(u)
 	name, isHTTPS := strings.CutSuffix(address, ":"+httpsPort)
 	isBrowsers := isHTTPS && slices.ContainsFunc(browserServices, func(known string) bool {
-		return name == known || known[0] == '.' && strings.HasSuffix(name, known)
+		return name == known || (known[0] == '.' && strings.HasSuffix(name, known))
 	})
 	if !isBrowsers && !slices.Contains(h, address) {
 		return nil, fmt.Errorf("this relay does not send to the push service %s; its operator can add it to %s", settings.Quote(name), EnvHosts)

@@ -144,7 +144,7 @@ func (s *Service) offer(d *device, f *hub.Fleet, events []storedEvent, made []*n
 	now := time.Now()
 	for i, e := range events {
 		isEarlier := e.at.Add(clockSlack).Before(d.since)
-		if isEarlier || !h.wants(e.Type()) || g.Filter != nil && !g.Filter.Match(e.Event) {
+		if isEarlier || !h.wants(e.Type()) || (g.Filter != nil && !g.Filter.Match(e.Event)) {
 			continue
 		}
 		if made[i] == nil {

@@ -17,7 +17,7 @@ type AnswersFor []string
 func (a AnswersFor) Covers(s Session) bool {
 	return a == nil || s.Owner == "" || slices.ContainsFunc(a, func(pattern string) bool {
 		prefix, open := strings.CutSuffix(pattern, "*")
-		return pattern == s.Owner || open && strings.HasPrefix(s.Owner, prefix)
+		return pattern == s.Owner || (open && strings.HasPrefix(s.Owner, prefix))
 	})
 }
 

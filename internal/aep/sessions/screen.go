@@ -92,7 +92,8 @@ func layOut(rows []*Session, width int, now time.Time) (widths [len(columns)]int
 		if i == sessionColumn {
 			longestName = longest
 		}
-		if w := max(min(longest, c.maxColumns), len(c.title)); i < fixedColumns || longest > 0 && w+2 <= spare {
+		w := max(min(longest, c.maxColumns), len(c.title))
+		if i < fixedColumns || (longest > 0 && w+2 <= spare) {
 			widths[i], spare = w, spare-w-2
 		} else if longest > 0 {
 			return widths

@@ -41,7 +41,8 @@ func (b Browser) Open(ctx context.Context, address, token string) error {
 		return ErrNoBrowser
 	}
 	cmd.Env = slices.DeleteFunc(append([]string{}, b.Environ...), func(pair string) bool {
-		return strings.HasPrefix(pair, "AEP") || strings.HasPrefix(pair, "SLUICE_") || token != "" && strings.HasSuffix(pair, "="+token)
+		hasToken := token != "" && strings.HasSuffix(pair, "="+token)
+		return strings.HasPrefix(pair, "AEP") || strings.HasPrefix(pair, "SLUICE_") || hasToken
 	})
 	cmd.SysProcAttr = platform.Detached()
 	if err := cmd.Start(); err != nil {

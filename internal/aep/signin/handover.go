@@ -74,7 +74,7 @@ func (h *handover) admits(remote string) bool {
 	}
 	peer, _ := netip.ParseAddrPort(remote) // an invalid one owns no socket
 	owner, err := platform.SocketOwner(peer, h.self)
-	return errors.Is(err, errors.ErrUnsupported) || err == nil && owner == h.user
+	return errors.Is(err, errors.ErrUnsupported) || (err == nil && owner == h.user)
 }
 
 // close lets a redirect finish, but does not wait for a browser's spare connections.

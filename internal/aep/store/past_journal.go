@@ -47,7 +47,7 @@ func (journalStore) CursorOf(e *stream.Entry) history.Cursor { return entry.Plac
 // locate searches the live window, whose entries are in the order of their places.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 	w, log := js.s.window.Load(), js.s.hub.Events
-	if at.Kind != history.AtRecord && at.Kind != history.AtStart || at.Before(w.floor) {
+	if (at.Kind != history.AtRecord && at.Kind != history.AtStart) || at.Before(w.floor) {
 		return 0
 	}
 	checked = checked || at == js.Head()
@@ -60,10 +60,12 @@ func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 			return true
 		}
 		after := js.CursorOf(e)
-		checked = checked || at.Kind == after.Kind && at.Batch == after.Batch && at.Check == after.Check && at.Check != 0
+		sameBatch := at.Kind == after.Kind && at.Batch == after.Batch
+		sameCheck := at.Check == after.Check && at.Check != 0
+		checked = checked || (sameBatch && sameCheck)
 		return at.Before(after)
 	})
-	if overtaken || !checked || i == 0 && lowest > w.from {
+	if overtaken || !checked || (i == 0 && lowest > w.from) {
 		return 0
 	}
 	return lowest + stream.Pos(i)

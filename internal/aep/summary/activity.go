@@ -176,7 +176,7 @@ func (c mark) closes(m mark) bool { return (c.key == m.key || c.key == m.run) &&
 // isClosed reports whether a run or question was closed before it came. If its
 // closing may be forgotten, a known position shows that it is a resend.
 func (w *work) isClosed(m mark, seen bool) bool {
-	return seen && !w.settled.Less(m.at) || slices.ContainsFunc(w.closings, func(c mark) bool { return c.closes(m) })
+	return (seen && !w.settled.Less(m.at)) || slices.ContainsFunc(w.closings, func(c mark) bool { return c.closes(m) })
 }
 
 func (w *work) close(c mark) {

@@ -24,7 +24,7 @@ func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
 	for name, m := range t.byName {
 		switch {
 		case m.millis >= before+keptFor.Milliseconds():
-		case !m.hasEnded() && (m.heard(now) && m.emitter.millis > m.millis || t.isClaimedLocked(m)):
+		case !m.hasEnded() && ((m.heard(now) && m.emitter.millis > m.millis) || t.isClaimedLocked(m)):
 			m.keptMillis, kept = now, true
 			t.changedLocked(m)
 		case m.millis < before && !t.isAttendedLocked(m, now):
@@ -55,7 +55,10 @@ func (t *Table) Expire(name string, before, now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, spilled := t.byName[name], t.unsaved[name]
-	if m != nil && (m.millis >= before || t.isAttendedLocked(m, now)) || spilled != nil && spilled.Millis >= before {
+	if m != nil && (m.millis >= before || t.isAttendedLocked(m, now)) {
+		return
+	}
+	if spilled != nil && spilled.Millis >= before {
 		return
 	}
 	t.eraseLocked(name)
@@ -83,5 +86,5 @@ func (t *Table) Spares(name string) bool {
 func (t *Table) sparesLocked(name string) bool {
 	_, changed := t.unsaved[name]
 	m := t.byName[name]
-	return changed || m != nil && !m.hasEnded() && t.isClaimedLocked(m)
+	return changed || (m != nil && !m.hasEnded() && t.isClaimedLocked(m))
 }

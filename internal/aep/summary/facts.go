@@ -67,7 +67,7 @@ func (f *facts) learnHost(ev *aep.Event, latest bool) {
 
 // setFact reports whether it has taken the text.
 func setFact(fact *string, text string, replace bool) bool {
-	if text == "" || *fact != "" && !replace {
+	if text == "" || (*fact != "" && !replace) {
 		return false
 	}
 	*fact = keptText(text)

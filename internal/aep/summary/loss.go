@@ -108,7 +108,7 @@ func isBeginning(ev *aep.Event) bool {
 	if at == (stream.Sequence{}) {
 		return true
 	}
-	if ev.Type() != "session.started" || at.Seq > 1 && !OriginOf(ev.Session()).reports {
+	if ev.Type() != "session.started" || (at.Seq > 1 && !OriginOf(ev.Session()).reports) {
 		return false
 	}
 	trigger := ev.DataString("trigger")
@@ -121,7 +121,7 @@ func (m *summary) clearIncomplete(ev *aep.Event, latest bool) {
 	if PositionOf(ev) == m.seen[0].from {
 		m.began = isBeginning(ev)
 	}
-	if !m.suspect || m.origin.reports || !m.began || !latest && !m.hasEnded() {
+	if !m.suspect || m.origin.reports || !m.began || (!latest && !m.hasEnded()) {
 		return
 	}
 	from, to := m.seen[0].from, m.highest()

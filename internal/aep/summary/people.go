@@ -145,7 +145,7 @@ type Holdings map[string]Holding
 // PersonIn returns the name under which a stored summary counts among a fleet's people.
 func (hs Holdings) PersonIn(it history.Item) string {
 	s, err := decode(it.Name, it.Data)
-	if _, known := hs[s.person]; err != nil || !known && len(hs) >= MaxPeople {
+	if _, known := hs[s.person]; err != nil || (!known && len(hs) >= MaxPeople) {
 		return ""
 	}
 	return s.person

@@ -104,7 +104,7 @@ func (t *Table) forgetLocked(name string, written Place, millis int64) {
 
 // evictLocked makes room in memory. Without an archive, the summary is lost.
 func (t *Table) evictLocked(m *summary) {
-	if t.set.keeping() != InArchive || m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes) {
+	if t.set.keeping() != InArchive || (m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes)) {
 		t.forgetLocked(m.name, m.written, m.millis)
 		return
 	}
@@ -188,7 +188,7 @@ func (t *Table) Salvage(items []history.Item, first uint64) {
 	var list []stored
 	for _, it := range items {
 		if s, err := decode(it.Name, it.Data); err == nil {
-			s.suspect = s.suspect || s.origin.CountsByID() && s.First < first
+			s.suspect = s.suspect || (s.origin.CountsByID() && s.First < first)
 			list = append(list, s)
 		}
 	}

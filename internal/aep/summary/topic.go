@@ -67,7 +67,7 @@ func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (state Standing, ok bo
 func (m *summary) stands(topic Topic) bool {
 	if topic.isRun {
 		run := m.content().lastRun
-		isListed := run.outcome == failed || run.outcome == finished && !m.origin.reports
+		isListed := run.outcome == failed || (run.outcome == finished && !m.origin.reports)
 		return isListed && run.at == topic.at && m.parent == ""
 	}
 	return m.work.question(topic.question) != nil

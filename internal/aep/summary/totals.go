@@ -62,7 +62,7 @@ func (t *Table) MayLackPair(ev *aep.Event) bool {
 		return false
 	}
 	m := t.byName[ev.Session()]
-	return m == nil || !m.hasPair && usageOf(ev) != aep.Usage{}
+	return m == nil || (!m.hasPair && usageOf(ev) != aep.Usage{})
 }
 
 // eachPart visits ID, ID.2 and so on, until too many in a row do not exist.

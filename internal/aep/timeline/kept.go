@@ -25,7 +25,7 @@ func (k *kept) add(i *item) {
 
 // dropEarliest removes and returns the earliest item. There must be one.
 func (k *kept) dropEarliest() *item {
-	if len(k.placed) == 0 || len(k.floating) > 0 && !k.floating[0].time.After(k.placed[0].time) {
+	if len(k.placed) == 0 || (len(k.floating) > 0 && !k.floating[0].time.After(k.placed[0].time)) {
 		return heap.Pop(&k.floating).(*item)
 	}
 	return heap.Pop(&k.placed).(*item)

@@ -37,7 +37,7 @@ func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string,
 			return true, err
 		case p.Cursor == "" && fleet == "" && !query.Has("page"):
 			return false, nil
-		case p.Cursor == "" || p.Next != "" && (p.Next == query.Get("page") || len(p.Events) == 0):
+		case p.Cursor == "" || (p.Next != "" && (p.Next == query.Get("page") || len(p.Events) == 0)):
 			return true, ErrCut
 		}
 		for _, text := range p.Events {

@@ -14,7 +14,7 @@ func (w *treeBuilder) run(i *item) {
 	n := w.runs[i.run]
 	if i.typ == "run.started" {
 		switch {
-		case n == nil || n.begun && n.ended:
+		case n == nil || (n.begun && n.ended):
 			n = w.add(w.root, KindRun, i)
 			n.Name = i.run
 			w.runs[i.run] = n
@@ -53,7 +53,7 @@ func (w *treeBuilder) step(i *item) {
 	n := w.steps[i.run][i.step]
 	if i.typ == "run.step.started" {
 		switch {
-		case n == nil || n.begun && n.ended:
+		case n == nil || (n.begun && n.ended):
 			n = w.add(w.parent(&item{run: i.run, time: i.time, epoch: i.epoch}), KindStep, i)
 			n.Name = i.step
 			w.keepStep(i, n)
@@ -76,7 +76,7 @@ func (w *treeBuilder) tool(i *item) {
 	if i.typ == "tool.requested" {
 		n := w.calls[[2]string{i.run, i.key}]
 		switch {
-		case i.key == "" || n == nil || n.begun && n.ended:
+		case i.key == "" || n == nil || (n.begun && n.ended):
 			n = w.add(w.parent(i), KindTool, i)
 		case n.begun:
 			w.event(n, i)

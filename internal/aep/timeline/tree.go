@@ -209,7 +209,10 @@ func (n *Node) measure() {
 
 // rate keeps the highest severity of a span's own events.
 func (n *Node) rate(i *item) {
-	if old, ok := aep.ParseSeverity(n.Severity); !ok && i.severity != aep.SeverityInfo || ok && i.severity > old {
+	old, rated := aep.ParseSeverity(n.Severity)
+	isFirst := !rated && i.severity != aep.SeverityInfo
+	isHigher := rated && i.severity > old
+	if isFirst || isHigher {
 		n.Severity = i.severity.String()
 	}
 }

@@ -124,7 +124,7 @@ func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.
 		fmt.Fprintf(a.Stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			cmd.FullName(), stats.Gaps, stats.Dropped, stats.Malformed)
 	}
-	if err == nil || platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile) {
+	if err == nil || (platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile)) {
 		return nil
 	}
 	return cmdline.WithTokenHint(cmd, cmdline.CommandName(cmd), err)
@@ -168,7 +168,7 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 			return usage("--%s: %w, got %q", flagAEPWSCursor, err, o.Cursor)
 		}
 	}
-	if o.Count = cmd.Int64(flagAEPWSCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagAEPWSCount) {
+	if o.Count = cmd.Int64(flagAEPWSCount); o.Count < 0 || (o.Count == 0 && cmd.IsSet(flagAEPWSCount)) {
 		return usage("--%s must be at least 1", flagAEPWSCount)
 	}
 	return o, nil

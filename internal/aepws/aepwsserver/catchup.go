@@ -202,7 +202,9 @@ func (f *feed) takePage(s *sub, page []*entry) {
 	f.own.reset()
 	defer f.own.reset()
 	for !s.ended && !s.peer.Owes() && at(s.next) != nil {
-		if s.replay != nil && s.next > s.replay.until || s.replay == nil && s.next >= f.edge() {
+		endsReplay := s.replay != nil && s.next > s.replay.until
+		caughtUp := s.replay == nil && s.next >= f.edge()
+		if endsReplay || caughtUp {
 			return
 		}
 		if !f.sendNext(s, at) {

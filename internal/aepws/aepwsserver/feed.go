@@ -190,7 +190,7 @@ func (f *feed) enqueue(k subscriber) {
 // drained is called when a socket's output is empty.
 func (f *feed) drained(k subscriber) {
 	for _, s := range k.subs().list {
-		if !s.live || s.acks != nil && s.acks.late {
+		if !s.live || (s.acks != nil && s.acks.late) {
 			f.enqueue(k)
 			return
 		}

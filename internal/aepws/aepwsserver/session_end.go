@@ -115,5 +115,5 @@ func mayBeSent(code uint16) bool {
 	case 1005, 1006, 1015:
 		return false
 	}
-	return code >= 1000 && code < 1015 || code >= 3000 && code < 5000
+	return (code >= 1000 && code < 1015) || (code >= 3000 && code < 5000)
 }

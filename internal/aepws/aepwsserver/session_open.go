@@ -39,7 +39,7 @@ func (s *session) open(in *input, do []action) []action {
 	case in.wrongVersion:
 		do = s.leave(stateError, recordUnsupportedVersion, do)
 		return fault(do, aepws.UnsupportedVersion, "only version 0.1 is supported", closeProtocol)
-	case s.settings.tokenRequired && (in.proof == proofWrong || in.proof == proofNone && !s.authorized):
+	case s.settings.tokenRequired && (in.proof == proofWrong || (in.proof == proofNone && !s.authorized)):
 		return s.unauthorized(in.message, do)
 	case s.registering:
 		return append(do, action{kind: actSendRejected, denial: denyNotReady})

@@ -72,7 +72,7 @@ func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
 		if theirs, ok := spec.Claims[name]; ok {
 			name = theirs
 		}
-		if raw, pathErr := m.find(name); pathErr != nil || raw != nil && decodeClaim(raw, into) != nil {
+		if raw, pathErr := m.find(name); pathErr != nil || (raw != nil && decodeClaim(raw, into) != nil) {
 			err = fmt.Errorf("the token's claim %q is empty or has the wrong type", name)
 		}
 	}

@@ -34,7 +34,8 @@ func parseDiscovery(text []byte, issuer string) (string, error) {
 		return "", fmt.Errorf("the document is for the issuer %.200q; the access file must have exactly that name", document.Issuer)
 	}
 	keys, err := url.Parse(document.Keys)
-	if err != nil || checkAddress(keys) != nil || keys.Scheme != "https" && !strings.HasPrefix(strings.ToLower(issuer), "http:") {
+	needsTLS := !strings.HasPrefix(strings.ToLower(issuer), "http:")
+	if err != nil || checkAddress(keys) != nil || (needsTLS && keys.Scheme != "https") {
 		return "", errors.New("the jwks_uri must start with https://")
 	}
 	return document.Keys, nil

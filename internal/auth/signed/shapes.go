@@ -95,7 +95,7 @@ func (ids fleetIDs) fleet(table map[string]string) (fleet string, err error) {
 				return "", errFleetUnknown
 			}
 		}
-		if name == "" || fleet != "" && name != fleet {
+		if name == "" || (fleet != "" && name != fleet) {
 			return "", errFleetCount
 		}
 		fleet = name

@@ -92,7 +92,7 @@ func newRemoteSource(o origin) (*source, error) {
 func checkAddress(u *url.URL) error {
 	addr, _ := netip.ParseAddr(u.Hostname())
 	local := addr.IsLoopback() || u.Hostname() == "localhost"
-	if u.Scheme == "https" && u.Host != "" || u.Scheme == "http" && local {
+	if (u.Scheme == "https" && u.Host != "") || (u.Scheme == "http" && local) {
 		return nil
 	}
 	return errors.New("the address must start with https://, or with http:// on loopback")

@@ -41,7 +41,7 @@ func (s subjects) covers(sub string) bool { return Covers(s, sub) }
 func Covers(patterns []string, sub string) bool {
 	return slices.ContainsFunc(patterns, func(entry string) bool {
 		prefix, open := strings.CutSuffix(entry, "*")
-		return entry == sub || open && strings.HasPrefix(sub, prefix)
+		return entry == sub || (open && strings.HasPrefix(sub, prefix))
 	})
 }
 

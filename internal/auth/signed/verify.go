@@ -129,7 +129,7 @@ func (s *source) verify(jws *jose.JSONWebSignature, issued, now time.Time) (stri
 		if k.id != "" && header.KeyID != "" && k.id != header.KeyID {
 			continue
 		}
-		known = known || k.id != "" && k.id == header.KeyID
+		known = known || (k.id != "" && k.id == header.KeyID)
 		if k.signed(jws) {
 			return k.thumbprint, nil
 		}
@@ -142,7 +142,7 @@ func (s *source) verify(jws *jose.JSONWebSignature, issued, now time.Time) (stri
 		return s.verify(jws, issued, now)
 	}
 	// A token that is newer than the keys may have been signed with a newer key.
-	if fetched != nil || !known && (state.err != nil || issued.After(state.at)) {
+	if fetched != nil || (!known && (state.err != nil || issued.After(state.at))) {
 		return "", &KeysError{fetched, state.err}
 	}
 	return "", errSignature

@@ -64,7 +64,7 @@ func (e *Env) Decide(ctx context.Context, cmd *cli.Command, question string, sug
 	}()
 	select {
 	case answered = <-done:
-		return line == "y" || line == "yes" || line == "" && answered && suggested, answered
+		return line == "y" || line == "yes" || (line == "" && answered && suggested), answered
 	case <-ctx.Done():
 		return false, false
 	}

@@ -112,7 +112,7 @@ func (in *entry) readAnswer(ctx context.Context, keys <-chan []byte) error {
 	in.answered = false
 	for {
 		var quiet <-chan time.Time
-		if in.interrupted || !in.pasting && (in.answered || in.closed) {
+		if in.interrupted || (!in.pasting && (in.answered || in.closed)) {
 			quiet = time.After(pasteQuiet)
 		}
 		select {
@@ -155,5 +155,5 @@ func (in *entry) press(key byte) {
 	}
 	in.last = append(in.last, key)
 	in.last = in.last[max(len(in.last)-len(pasteEnd), 0):]
-	in.pasting = string(in.last) == pasteStart || in.pasting && string(in.last) != pasteEnd
+	in.pasting = string(in.last) == pasteStart || (in.pasting && string(in.last) != pasteEnd)
 }

@@ -62,7 +62,7 @@ func nearest(typed string, names []string) string {
 	best, least := "", maxTypo
 	for _, name := range names {
 		d := editDistance(typed, name)
-		near := d <= max(len(typed), len(name))/3 || len(typed) > 2 && strings.Contains(name, typed)
+		near := d <= max(len(typed), len(name))/3 || (len(typed) > 2 && strings.Contains(name, typed))
 		if near && d < least {
 			best, least = name, d
 		}

@@ -95,5 +95,5 @@ func (n *nesting) continues(line Record, sofar []byte, column int) bool {
 		return false
 	}
 	// A whole object on its own line is NDJSON, unless the layout says otherwise.
-	return !json.Valid(text) || indented && (inArray || bytes.IndexByte(sofar, '\n') >= 0)
+	return !json.Valid(text) || (indented && (inArray || bytes.IndexByte(sofar, '\n') >= 0))
 }

@@ -129,11 +129,11 @@ func (r Record) tooLong() Record {
 }
 
 func hasStrayComma(text []byte) bool {
-	if len(text) == 0 || text[0] != ',' && text[len(text)-1] != ',' {
+	if len(text) == 0 || (text[0] != ',' && text[len(text)-1] != ',') {
 		return false
 	}
 	text = bytes.Trim(text, ", \t")
-	return len(text) == 0 || text[0] == '{' && json.Valid(text)
+	return len(text) == 0 || (text[0] == '{' && json.Valid(text))
 }
 
 // withText returns rec with the text raw, which may have several lines.

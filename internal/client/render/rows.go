@@ -111,7 +111,7 @@ func FitRows(rows []Row, maxBytes int, escape func(string) string) (lines []stri
 			cost += len(ellipsis)
 		}
 		short := max(cost-maxBytes, 0)
-		if size-short > kept[i] && (short == 0 || !orNothing && size-short > 0) {
+		if size-short > kept[i] && (short == 0 || (!orNothing && size-short > 0)) {
 			kept[i], maxBytes = size-short, maxBytes-cost+short
 		}
 		return short == 0

@@ -101,7 +101,7 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehosec
 		fmt.Fprintf(a.Stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)
 	}
-	if err == nil || platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile) {
+	if err == nil || (platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile)) {
 		return nil
 	}
 	return fmt.Errorf("firehose tail: %w", err)
@@ -133,7 +133,7 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 			o.Exclude = append(o.Exclude, kind)
 		}
 	}
-	if o.Count = cmd.Int64(flagFirehoseCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagFirehoseCount) {
+	if o.Count = cmd.Int64(flagFirehoseCount); o.Count < 0 || (o.Count == 0 && cmd.IsSet(flagFirehoseCount)) {
 		return usage("--%s must be at least 1", flagFirehoseCount)
 	}
 	if cmd.Bool(flagFirehoseJSON) && cmd.Bool(flagFirehoseRaw) {

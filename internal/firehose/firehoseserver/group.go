@@ -159,7 +159,10 @@ func (g *group) fallBehind(c *consumer, pos stream.Pos) {
 // accepts reports whether a consumer at pos may join. An empty group moves to
 // pos.
 func (g *group) accepts(pos stream.Pos) bool {
-	return pos == g.pos || g.passing && pos == g.next || !g.passing && len(g.members) == 0
+	if g.passing {
+		return pos == g.pos || pos == g.next
+	}
+	return pos == g.pos || len(g.members) == 0
 }
 
 // join adds a consumer whose position the group accepts.

@@ -99,14 +99,16 @@ func OpenNumbers(marks Marks, cfg NumbersConfig) (*Numbers, error) {
 	if cfg.Block < 1 || cfg.Block > 1<<40 {
 		return nil, fmt.Errorf("firehose: reserve of %d is not in 1 to 2^40", cfg.Block)
 	}
-	if cfg.Mode > FloorNumber || cfg.Mode == FloorNumber && (cfg.Floor < 1 || cfg.Floor > state.MaxNumber) {
+	if cfg.Mode > FloorNumber || (cfg.Mode == FloorNumber && (cfg.Floor < 1 || cfg.Floor > state.MaxNumber)) {
 		return nil, fmt.Errorf("firehose: floor %d of mode %d is out of range", cfg.Floor, cfg.Mode)
 	}
 	s, err := marks.Load()
 	if err != nil {
 		return nil, fmt.Errorf("firehose: load numbers: %w", err)
 	}
-	if s.Reserved < 0 || s.Reserved > state.MaxNumber || s.Clean && (s.Last < 0 || s.Last > state.MaxNumber) {
+	badReserved := s.Reserved < 0 || s.Reserved > state.MaxNumber
+	badLast := s.Clean && (s.Last < 0 || s.Last > state.MaxNumber)
+	if badReserved || badLast {
 		return nil, fmt.Errorf("%w: reserved %d, last %d", ErrState, s.Reserved, s.Last)
 	}
 	n := &Numbers{marks: marks, cfg: cfg, started: cfg.Now(), recorded: s.Reserved}

@@ -78,7 +78,7 @@ func (p *Producer) syncFor(e *submission) error {
 // syncNeededLocked reports whether e needs a sync, either for itself (F44) or
 // for frames ahead of it.
 func (p *Producer) syncNeededLocked(e *submission) bool {
-	return p.cfg.SyncLog != nil && (e.needsSync || len(p.queue) > 0 && p.queue[0] != e)
+	return p.cfg.SyncLog != nil && (e.needsSync || (len(p.queue) > 0 && p.queue[0] != e))
 }
 
 // syncedLocked records a sync that covers the submissions up to number covers.
@@ -103,7 +103,7 @@ func (p *Producer) releaseLocked() error {
 	}()
 	for len(p.queue) > 0 {
 		e := p.queue[0]
-		if !e.waits && e.position > p.synced || e.waits && !e.ready {
+		if (!e.waits && e.position > p.synced) || (e.waits && !e.ready) {
 			return nil
 		}
 		seq, bad, err := p.numberLocked(e.body)

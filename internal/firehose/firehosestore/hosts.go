@@ -24,7 +24,7 @@ func checkHost(h *state.Host) error {
 		return fmt.Errorf("%w: %d accounts of %d of %s", ErrInvalid, h.AccountCount, h.AccountLimit, h.Hostname)
 	}
 	for i := range len(h.Hostname) {
-		if b := h.Hostname[i]; b >= 'A' && b <= 'Z' || b <= ' ' || b == '/' || b > '~' {
+		if b := h.Hostname[i]; (b >= 'A' && b <= 'Z') || b <= ' ' || b == '/' || b > '~' {
 			return fmt.Errorf("%w: host name %q", ErrInvalid, h.Hostname)
 		}
 	}

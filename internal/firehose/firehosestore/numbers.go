@@ -56,7 +56,7 @@ func (s *Store) Foreign() (int64, error) {
 // mark and the reserved number are free only while that mark stands.
 func (s *Store) foreign(st state.Numbers) int64 {
 	known := s.known.Load()
-	if st.Reserved > known.Reserved || known.Clean && (!st.Clean || st.Last != known.Last) {
+	if st.Reserved > known.Reserved || (known.Clean && (!st.Clean || st.Last != known.Last)) {
 		return max(st.Reserved, st.Last)
 	}
 	return 0
@@ -136,7 +136,7 @@ func readState(c *sqldb.Conn) (st state.Numbers, err error) {
 				return err
 			}
 			n, err := strconv.ParseInt(text.String, 10, 64)
-			if err != nil || key != keyCleanAt && (n < 0 || n > state.MaxNumber) {
+			if err != nil || (key != keyCleanAt && (n < 0 || n > state.MaxNumber)) {
 				return fmt.Errorf("%w: firehose_meta: %s is %q", ErrUnreadable, key, text.String)
 			}
 			found[key] = n

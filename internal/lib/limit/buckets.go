@@ -105,7 +105,7 @@ func (t *Buckets[K]) evictLocked(at time.Duration) {
 	for range 2 {
 		oldest := t.buckets[0].prev
 		full := len(t.index) >= cmp.Or(t.most, MaxBuckets)
-		if oldest == 0 || !full && t.buckets[oldest].full > at {
+		if oldest == 0 || (!full && t.buckets[oldest].full > at) {
 			return
 		}
 		t.unlinkLocked(oldest)

@@ -212,14 +212,14 @@ func parseHop(entry []byte) (netip.Addr, bool) {
 	} else if bytes.Count(text, []byte(":")) == 1 {
 		text, port, withPort = bytes.Cut(text, []byte(":"))
 	}
-	if withPort && !validPort(port) || len(text) == 0 {
+	if (withPort && !validPort(port)) || len(text) == 0 {
 		return netip.Addr{}, false
 	}
 	// A string conversion would allocate, because the text escapes into the error.
 	// This is safe: the error is dropped, and an address without a zone does not
 	// refer to the text.
 	addr, err := netip.ParseAddr(unsafe.String(&text[0], len(text)))
-	if err != nil || bracketed && !addr.Is6() {
+	if err != nil || (bracketed && !addr.Is6()) {
 		return netip.Addr{}, false
 	}
 	return addr.Unmap(), true

@@ -23,5 +23,5 @@ func ProcessEnded(pid int, start string) bool {
 		return false
 	}
 	p, err := InspectProcess(pid)
-	return errors.Is(err, ErrNoProcess) || err == nil && p.Start != start
+	return errors.Is(err, ErrNoProcess) || (err == nil && p.Start != start)
 }

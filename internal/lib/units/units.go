@@ -62,7 +62,7 @@ func ParseDuration(s string, bare time.Duration) (time.Duration, error) {
 func ParseSize(s string) (int64, error) {
 	number, suffix := cutNumber(s)
 	unit, known := sizes[strings.ToLower(strings.TrimPrefix(suffix, " "))]
-	if !known || suffix == " " || unit == 1 && strings.Contains(number, ".") {
+	if !known || suffix == " " || (unit == 1 && strings.Contains(number, ".")) {
 		return 0, ErrSize
 	}
 	return scale(number, unit, ErrSize)

@@ -129,7 +129,7 @@ func (w *Watcher) reload(cause Cause) (loaded bool) {
 		a := e.read()
 		settled := a.sum == e.polled
 		e.polled = a.sum
-		if cause == Signal || settled && (a.sum != e.loaded || e.failure.Load() != nil) {
+		if cause == Signal || (settled && (a.sum != e.loaded || e.failure.Load() != nil)) {
 			due = append(due, a)
 			loaded = a.load(cause) || loaded
 		}

@@ -60,7 +60,7 @@ func (h History) text() string {
 
 // sets reports whether the operator has asked for a value of the variable.
 func (h History) sets(name string) bool {
-	return name == envHistory && h.Size != "" || name == envHistoryAge && h.Age != ""
+	return (name == envHistory && h.Size != "") || (name == envHistoryAge && h.Age != "")
 }
 
 // sameLimit reports whether two valid values spell the same limit of the history.

@@ -22,9 +22,9 @@ type Rise struct {
 func (r *Rise) Observe(now time.Time, v, step int64) (from int64, rose bool) {
 	r.Base = min(r.Base, v)
 	from = r.Base
-	urgent := v >= 2*r.reported || v >= r.reported+step && v-r.previous <= step/8
+	urgent := v >= 2*r.reported || (v >= r.reported+step && v-r.previous <= step/8)
 	r.previous = v
-	if v-from < max(step, from/4) || now.Sub(r.reportedAt) < quietTime && !urgent {
+	if v-from < max(step, from/4) || (now.Sub(r.reportedAt) < quietTime && !urgent) {
 		return from, false
 	}
 	r.Base, r.reported, r.reportedAt = v, v, now

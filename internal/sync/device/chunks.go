@@ -46,7 +46,9 @@ func (c chunkStore) path(hash string) string { return filepath.Join(string(c), h
 // validHash reports whether name can be a chunk's. It prevents path traversal.
 func validHash(hash string) bool {
 	return len(hash) == hashLetters && !strings.ContainsFunc(hash, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_')
+		isLetter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		isDigit := r >= '0' && r <= '9'
+		return !isLetter && !isDigit && r != '-' && r != '_'
 	})
 }
 

@@ -133,7 +133,7 @@ func (l *link) release(ctx context.Context, r *remote, batch []devicestore.Pendi
 func (l *link) askTime(ctx context.Context, r *remote) error {
 	h, err := r.health(ctx)
 	refusal, _ := errors.AsType[*Refusal](err)
-	if err != nil && (!answered(err) || refusal != nil && !terminal(refusal.Status)) {
+	if err != nil && (!answered(err) || (refusal != nil && !terminal(refusal.Status))) {
 		return err
 	}
 	return l.checkClock(ctx, h.ServerTime)

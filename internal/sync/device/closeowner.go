@@ -234,7 +234,7 @@ func (d *Device) closeAt(ctx context.Context, url string, id *synccrypt.Identity
 	// The owner is unknown, or belongs to someone else. Without a code, the answer
 	// may be a proxy's.
 	f, ok := errors.AsType[*Refusal](err)
-	if ok && (f.Code == "unknown_owner" || f.Code != "" && f.Status == http.StatusUnauthorized) {
+	if ok && (f.Code == "unknown_owner" || (f.Code != "" && f.Status == http.StatusUnauthorized)) {
 		return devicestore.PhraseUnknown, nil
 	}
 	return devicestore.PhraseWorks, err

@@ -66,7 +66,7 @@ func Create(dir, credential, name string, o Options) (*Device, error) {
 // returns fs.ErrExist for anything else. wrote is false if the credential
 // already existed.
 func (p directory) claimEmpty(credential string) (wrote bool, err error) {
-	if p.has(nextFile) || p.has(oldFile) || sqldb.Size(p.path(databaseFile)) > 0 && !p.has(credentialFile) {
+	if p.has(nextFile) || p.has(oldFile) || (sqldb.Size(p.path(databaseFile)) > 0 && !p.has(credentialFile)) {
 		return false, fmt.Errorf("there is a device in %q already: %w", string(p), fs.ErrExist)
 	}
 	if !p.has(credentialFile) {

@@ -92,7 +92,7 @@ func (d *Device) open(id *synccrypt.Identity, envelope []byte, now time.Time) op
 		return o
 	}
 	clock, err := synccrypt.ParseHLC(h.EventID)
-	if err != nil || p.HLC != h.EventID && (!unknown || p.HLC != "") {
+	if err != nil || (p.HLC != h.EventID && (!unknown || p.HLC != "")) {
 		o.reason = reasonBadPayload
 		return o
 	}

@@ -23,7 +23,7 @@ type errorLog struct {
 // another process.
 func (c *errorLog) say(log *slog.Logger, now time.Time, err error) {
 	text := err.Error()
-	if errors.Is(err, devicestore.ErrOwnerChanged) || text == c.said && now.Before(c.again) {
+	if errors.Is(err, devicestore.ErrOwnerChanged) || (text == c.said && now.Before(c.again)) {
 		return
 	}
 	c.said, c.again = text, now.Add(sayAgain)

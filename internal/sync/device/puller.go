@@ -48,7 +48,7 @@ func (p *puller) run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			failure.say(p.f.d.o.Log, time.Now(), err)
 		}
-		if d != 0 && !rest(ctx, p.pull, d) || ctx.Err() != nil {
+		if (d != 0 && !rest(ctx, p.pull, d)) || ctx.Err() != nil {
 			return
 		}
 	}
@@ -59,7 +59,7 @@ func (p *puller) run(ctx context.Context) {
 func (p *puller) once(ctx context.Context) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	rel, err := d.store.Relay(l.relay)
-	if errors.Is(err, devicestore.ErrNoRelay) || err == nil && rel.Closed {
+	if errors.Is(err, devicestore.ErrNoRelay) || (err == nil && rel.Closed) {
 		return untilPoked, nil
 	}
 	if err != nil {
@@ -84,7 +84,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return d.o.Pace, err
 	}
-	if retryIn == 0 || rel.Unseen > 0 && now.Sub(p.endedAt) > endEvery {
+	if retryIn == 0 || (rel.Unseen > 0 && now.Sub(p.endedAt) > endEvery) {
 		p.plain = true
 	}
 	if rel.Missing > 0 && retryIn > 0 {

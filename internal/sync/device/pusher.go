@@ -41,7 +41,7 @@ func (p *pusher) run(ctx context.Context) {
 func (p *pusher) once(ctx context.Context, urgent bool) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	rel, err := d.store.Relay(l.relay)
-	if errors.Is(err, devicestore.ErrNoRelay) || err == nil && rel.Closed {
+	if errors.Is(err, devicestore.ErrNoRelay) || (err == nil && rel.Closed) {
 		return untilPoked, nil
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func (p *pusher) deliver(ctx context.Context, urgent bool) error {
 	default:
 	}
 	rel, err := d.store.Relay(p.link.relay)
-	if err != nil || rel.Blobs == 0 || p.delivering != nil || !urgent && d.remaining(p.blobs) > 0 {
+	if err != nil || rel.Blobs == 0 || p.delivering != nil || (!urgent && d.remaining(p.blobs) > 0) {
 		return local(err)
 	}
 	ended, late, carrier := make(chan error, 1), make(chan struct{}), d.newLink(rel, false, nil)

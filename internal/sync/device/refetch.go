@@ -33,7 +33,7 @@ func (l *link) retryDamaged(ctx context.Context, rel devicestore.Relay, r *remot
 	}
 	pass, tried := refetch{link: l, rel: rel, remote: r}, false
 	for _, retry := range retries {
-		if pass.idle >= idlePages || !all && l.d.remaining(retry.At) > 0 {
+		if pass.idle >= idlePages || (!all && l.d.remaining(retry.At) > 0) {
 			continue
 		}
 		owed, err := pass.try(ctx, retry)
@@ -147,5 +147,5 @@ func (f *refetch) page(ctx context.Context, g *loopGuard, after string, limit in
 func reached(cursor, end string) bool {
 	a, errA := strconv.ParseUint(cursor, 10, 64)
 	b, errB := strconv.ParseUint(end, 10, 64)
-	return cursor == end || errors.Join(errA, errB) == nil && a > b
+	return cursor == end || (errors.Join(errA, errB) == nil && a > b)
 }

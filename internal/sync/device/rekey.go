@@ -70,7 +70,7 @@ func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) e
 	if o.CloseFirst {
 		_, closeErr = d.closeEverywhere(ctx, id, true)
 	}
-	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil || closeErr != nil && d.directory().has(oldFile) {
+	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil || (closeErr != nil && d.directory().has(oldFile)) {
 		err = errors.Join(closeErr, err)
 		return fmt.Errorf("%w: %w", ErrRekeyPending, err)
 	}
@@ -264,7 +264,7 @@ func (d *Device) forgetOld(old *synccrypt.Identity, force bool) error {
 		d.o.Log.Warn("an old owner stays open", "relays", strings.Join(waiting, " "))
 	}
 	held, err := d.oldBlobs(old)
-	if err != nil || len(held) > 0 && !force {
+	if err != nil || (len(held) > 0 && !force) {
 		return err
 	}
 	return p.remove(oldFile)

@@ -51,7 +51,7 @@ func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error
 // partial chunks are swept. It returns at once if another process is resealing.
 func (d *Device) resealBlobs(ctx context.Context, old *synccrypt.Identity) error {
 	done, err := lockPath(d.directory().path(oldFile), platform.Exclusive, 0)
-	if errors.Is(err, ErrBusy) || ignoreAbsent(err) == nil && err != nil {
+	if errors.Is(err, ErrBusy) || (ignoreAbsent(err) == nil && err != nil) {
 		return nil
 	}
 	if err != nil {

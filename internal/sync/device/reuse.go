@@ -12,8 +12,9 @@ import (
 // findCopy returns an attachment that can stand in for want, or nil (D55).
 func (d *Device) findCopy(ctx context.Context, want *synccrypt.Manifest, o AttachOptions) (found *synccrypt.Manifest, err error) {
 	err = d.eachManifest(func(_ devicestore.Row, m *synccrypt.Manifest) error {
-		if m.SHA256 != want.SHA256 || m.OwnerID != want.OwnerID ||
-			o.SameType && m.MimeType != want.MimeType || o.ChunkBytes != 0 && m.ChunkSize != o.ChunkBytes {
+		wrongType := o.SameType && m.MimeType != want.MimeType
+		wrongChunks := o.ChunkBytes != 0 && m.ChunkSize != o.ChunkBytes
+		if m.SHA256 != want.SHA256 || m.OwnerID != want.OwnerID || wrongType || wrongChunks {
 			return nil
 		}
 		f, err := d.fetcherOf(m)

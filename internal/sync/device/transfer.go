@@ -102,10 +102,13 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	if err == nil {
 		r.uplink.record(len(q.body), time.Since(began))
 	}
-	if err == nil || ctx.Err() != nil || !connected.Load() || answered(err) && !timedOut(err, time.Since(began)) {
+	if err == nil || ctx.Err() != nil || !connected.Load() {
 		return body, err
 	}
-	return body, &interruptedError{err, reused.Load() || !cautious && q.isChunk()}
+	if answered(err) && !timedOut(err, time.Since(began)) {
+		return body, err
+	}
+	return body, &interruptedError{err, reused.Load() || (!cautious && q.isChunk())}
 }
 
 // isChunk reports whether the request uploads or downloads a chunk.

@@ -56,7 +56,7 @@ func (r *deviceRun) list(context.Context) error {
 		from.Table = table
 	}
 	switch {
-	case limit < 0 || limit == 0 && r.cmd.IsSet(flagDeviceLimit):
+	case limit < 0 || (limit == 0 && r.cmd.IsSet(flagDeviceLimit)):
 		return r.usage("--%s must be at least 1", flagDeviceLimit)
 	case r.cmd.IsSet(flagDeviceAfter) && table == "":
 		return r.usage("--%s takes a row ID, so name the table too", flagDeviceAfter)
@@ -95,7 +95,7 @@ func (r *deviceRun) listDeleted(d *device.Device, table string, limit int) error
 		}
 		after = rows[len(rows)-1].Change
 		rows = slices.DeleteFunc(rows, func(row devicestore.Row) bool {
-			return !row.Deleted || table != "" && row.Table != table
+			return !row.Deleted || (table != "" && row.Table != table)
 		})
 		if err := p.print(rows); err != nil {
 			return err

@@ -86,7 +86,8 @@ func matches(values [][]byte, hash string) bool {
 			var tag []byte
 			tag, v, _ = bytes.Cut(v, []byte(","))
 			tag = bytes.TrimPrefix(bytes.TrimSpace(tag), []byte("W/"))
-			if string(tag) == "*" || len(tag) == len(hash)+2 && tag[0] == '"' && string(tag[1:len(tag)-1]) == hash && tag[len(tag)-1] == '"' {
+			isQuoted := len(tag) == len(hash)+2 && tag[0] == '"' && tag[len(tag)-1] == '"'
+			if string(tag) == "*" || (isQuoted && string(tag[1:len(tag)-1]) == hash) {
 				return true
 			}
 		}

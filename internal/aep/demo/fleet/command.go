@@ -177,7 +177,7 @@ func (a *agent) steered(s *scope, phase, cause string) []byte {
 
 func (a *agent) respond(c *command, s *scope) (reason, detail string, follow []task) {
 	q := a.question
-	if q == nil || q.answered || q.scope != s || c.Subject != q.id && c.Cause != q.id {
+	if q == nil || q.answered || q.scope != s || (c.Subject != q.id && c.Cause != q.id) {
 		return "invalid", "there is no such open request", nil
 	}
 	if err := q.digests.CheckAt(c.Data.Digests, c.Data.Ceiling); err != nil && !q.isDeniedBy(c.Data.Answer) {

@@ -73,7 +73,7 @@ func openPiece(m message) (piece, error) {
 	if p.Version != linkVersion {
 		return piece{}, damaged("message %d has the unknown version %d", m.number, p.Version)
 	}
-	if max(p.Previous, p.Number) >= m.number || p.Head > p.Previous || p.Head == 0 && p.Previous != 0 {
+	if max(p.Previous, p.Number) >= m.number || p.Head > p.Previous || (p.Head == 0 && p.Previous != 0) {
 		return piece{}, damaged("message %d is out of place", m.number)
 	}
 	if p.Head == 0 {

@@ -32,7 +32,9 @@ func (l *Log) keepBeating(ctx context.Context) {
 			pause /= 8 // a failover leaves little time before the node is unready
 		}
 		// A server that has lost its peers still answers pings (R863).
-		if code := errorCode(err); err == nil || code != 0 && code != codeNoLeader || !l.nc.IsConnected() {
+		code := errorCode(err)
+		streamAnswered := err == nil || (code != 0 && code != codeNoLeader)
+		if streamAnswered || !l.nc.IsConnected() {
 			answered = time.Now()
 		} else if time.Since(answered) > silentBeats*l.cfg.Heartbeat {
 			l.cfg.Logger.Warn("the stream does not answer through this NATS server; trying the next", "server", l.nc.ConnectedAddr())

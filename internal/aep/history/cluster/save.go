@@ -54,7 +54,7 @@ func (l *Log) save(ctx context.Context, p history.Part) (err error) {
 	if d == nil {
 		return errNoChain
 	}
-	d.deleted = d.deleted || p.Deleted != 0 && !p.Whole
+	d.deleted = d.deleted || (p.Deleted != 0 && !p.Whole)
 	if d.blocks, err = appendBlock(d.blocks, p.Items); err != nil {
 		return err
 	}

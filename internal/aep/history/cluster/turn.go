@@ -316,7 +316,7 @@ func (t *turns) observe(m message, kind string, transientAge time.Duration) {
 
 // adoptLocked takes the end of a save.
 func (t *turns) adoptLocked(k link) {
-	if k.Head < t.latest.Head || k.Head == t.latest.Head && k.Number < t.latest.Number {
+	if k.Head < t.latest.Head || (k.Head == t.latest.Head && k.Number < t.latest.Number) {
 		return
 	}
 	h, ok := t.headLocked(k.Head)

@@ -82,7 +82,9 @@ func (e *eraser) run(ctx context.Context) error {
 func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
 	l := e.log
 	mark, err := l.Get(history.ItemKey{Kind: history.ItemMark})
-	if err != nil && strings.Contains(err.Error(), "no such table") || err == nil && mark.At.Batch >= e.last {
+	hasNoCheckpoint := err != nil && strings.Contains(err.Error(), "no such table")
+	isPastDeletion := err == nil && mark.At.Batch >= e.last
+	if hasNoCheckpoint || isPastDeletion {
 		return true, nil
 	}
 	if e.waitsSince.IsZero() {
@@ -131,7 +133,8 @@ func (e *eraser) plan(c *sqldb.Conn, t *totals) error {
 // erases reports whether a marker follows the event.
 func (e *eraser) erases(r history.Record, at place) bool {
 	marker := e.markers[session{r.Fleet, r.Session}]
-	return r.Kind != history.KindDelete && (at.number < marker.number || at.number == marker.number && at.markers <= marker.markers)
+	precedes := at.number < marker.number || (at.number == marker.number && at.markers <= marker.markers)
+	return r.Kind != history.KindDelete && precedes
 }
 
 // rewriteSlice searches the next rows without the write lock, and rewrites those
@@ -150,7 +153,7 @@ func (e *eraser) rewriteSlice(ctx context.Context) error {
 	for _, b := range batches {
 		if parts, freed, err := filter(b, e.erases); err != nil {
 			return err
-		} else if freed > 0 || len(parts) == 1 && parts[0] == nil {
+		} else if freed > 0 || (len(parts) == 1 && parts[0] == nil) {
 			numbers = append(numbers, b.number)
 		}
 	}

@@ -74,7 +74,7 @@ func (l *Log) expired(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, error) 
 	}
 	return selectRows(c, selectOldRows+"ORDER BY number", nil, func(r oldRow) (bool, error) {
 		storedAt, err := c.StoredBy(selectDate, int64(r.number), r.storedAt, l.cfg.Now()) // R854
-		due := budget > 0 && (l.tooLarge(left) && r.number < end || l.tooOld(storedAt))
+		due := budget > 0 && ((l.tooLarge(left) && r.number < end) || l.tooOld(storedAt))
 		left -= r.size.bytes
 		budget -= max(r.size.bytes, minRowBytes)
 		return due, err

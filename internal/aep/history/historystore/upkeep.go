@@ -65,7 +65,7 @@ func (l *Log) retain(ctx context.Context) error {
 		var due bool
 		err := l.read(func(c *sqldb.Conn, t *totals) error {
 			rows, _, err := l.nextToGo(c, t, 1)
-			due = len(rows) > 0 || t.stale && l.tooLarge(t.bytes) && !t.goesInOrder()
+			due = len(rows) > 0 || (t.stale && l.tooLarge(t.bytes) && !t.goesInOrder())
 			return err
 		})
 		if err != nil || !due {

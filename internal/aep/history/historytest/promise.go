@@ -68,8 +68,8 @@ func (c *Checker) Event(text string) error {
 func (c *Checker) Gap() error {
 	l := *c.Ledger
 	c.gapped = true
-	concerns := func(a Ack) bool { return a.Fate == RestoredAway || a.Fate == Trimmed && c.reads(a) }
-	if c.Next > 0 && l[c.Next-1].Fate == RestoredAway || slices.ContainsFunc(l[c.Next:], concerns) {
+	concerns := func(a Ack) bool { return a.Fate == RestoredAway || (a.Fate == Trimmed && c.reads(a)) }
+	if (c.Next > 0 && l[c.Next-1].Fate == RestoredAway) || slices.ContainsFunc(l[c.Next:], concerns) {
 		return nil
 	}
 	return fmt.Errorf("at event %d: a gap, but its fleets have lost nothing after it", c.Next)

@@ -191,7 +191,9 @@ func (s *suite) readAll(log history.Log, from, to uint64, maxBytes int) (batches
 	for more := true; more; more = from <= to {
 		slice, err := log.Read(s.ctx, from, to, maxBytes)
 		s.must(err)
-		if slice.First > 1 || from <= to && slice.Next <= from || maxBytes == 1 && len(slice.Batches) > 1 {
+		stuck := from <= to && slice.Next <= from
+		tooMany := maxBytes == 1 && len(slice.Batches) > 1
+		if slice.First > 1 || stuck || tooMany {
 			s.Fatalf("Read(%d, %d, %d) gave %d batches, First %d and Next %d", from, to, maxBytes, len(slice.Batches), slice.First, slice.Next)
 		}
 		for _, b := range slice.Batches {

@@ -20,7 +20,8 @@ func (in *pageTx) detectClone(e *Event) error {
 	}
 	ours := h.Device == in.device
 	lost, err := in.displacedBy(e, ours)
-	if cloned := lost != nil || ours && e.ID > in.lastHLC; err != nil || !cloned {
+	cloned := lost != nil || (ours && e.ID > in.lastHLC)
+	if err != nil || !cloned {
 		return err
 	}
 	if !in.renewed { // only under an unused id is the next tick certain to be free
@@ -56,7 +57,7 @@ const selectDisplaced = `SELECT r.tbl, r.id, r.deleted, r.data, r.schema FROM ow
 // event's id, or nil if there is none or the event is that row.
 func (in *pageTx) displacedBy(e *Event, ours bool) (*Event, error) {
 	owed, found := in.owed[e.ID]
-	if !found || owed.seed && !ours || e.Defer == Unknown {
+	if !found || (owed.seed && !ours) || e.Defer == Unknown {
 		return nil, nil
 	}
 	var r Event

@@ -106,7 +106,7 @@ func (t *tx) replaces(id, old string) (bool, error) {
 		return true, nil
 	}
 	since, err := t.doubtedSince(max(id, old))
-	if err != nil || since == 0 && id > old {
+	if err != nil || (since == 0 && id > old) {
 		return err == nil, err
 	}
 	if r, err := t.retractionOf(old); err != nil || r != nil {

@@ -93,7 +93,7 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 		if err != nil {
 			return err
 		}
-		if !p.Again && l.cursor != p.After || l.generation != p.Generation {
+		if (!p.Again && l.cursor != p.After) || l.generation != p.Generation {
 			return errStale
 		}
 		in := pageTx{tx: t, opt: &s.opt, relay: l, now: now, sum: &a, again: p.Again}

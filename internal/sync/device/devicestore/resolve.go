@@ -35,9 +35,9 @@ func (c claim) metBy(row Row) bool {
 	if c.gone {
 		// A clock repair replaces an event from the future with a lower id.
 		future := c.event > horizon(fromMillis(c.firstAt))
-		return row.HLC >= c.event || future && row.Change > c.change
+		return row.HLC >= c.event || (future && row.Change > c.change)
 	}
-	return row.HLC == c.event || c.seen && row.HLC > c.event
+	return row.HLC == c.event || (c.seen && row.HLC > c.event)
 }
 
 // ResolveDamaged clears missing events that are no longer needed: the device

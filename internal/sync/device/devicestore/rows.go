@@ -60,7 +60,7 @@ func checkEdits(edits []Edit) error {
 		if err := edits[i].check(); err != nil {
 			return err
 		}
-		if n := len(edits[i].Data); n > MaxDataBytes || edits[i].Data != nil && n == 0 {
+		if n := len(edits[i].Data); n > MaxDataBytes || (edits[i].Data != nil && n == 0) {
 			return fmt.Errorf("%w: row of %d bytes, at most %d", ErrInvalid, n, MaxDataBytes)
 		}
 		total += len(edits[i].Data)
