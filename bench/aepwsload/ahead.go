@@ -16,7 +16,9 @@ func Ahead(ctx context.Context, program Program, events int, out io.Writer) erro
 		if err != nil {
 			return err
 		}
-		reader, sent, began := *p, make(chan error, 1), time.Now()
+		reader := *p
+		sent := make(chan error, 1)
+		began := time.Now()
 		go func() { sent <- p.sendAndHalfClose(events) }()
 		for reader.sent = events; reader.acked < events && err == nil; {
 			_, err = reader.receive()

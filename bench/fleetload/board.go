@@ -88,7 +88,9 @@ func (b Board) Run(ctx context.Context, o Options, out io.Writer) error {
 		costs = append(costs, c)
 	}
 	const ratios = "all rows against all events"
-	ingest, rows, events := costs[0], costs[1], costs[2]
+	ingest := costs[0]
+	rows := costs[1]
+	events := costs[2]
 	sheet.Add(ratios, "CPU", "%.3fx", rows.cores/events.cores)
 	sheet.Add(ratios, "CPU beyond ingest", "%.3fx", (rows.cores-ingest.cores)/(events.cores-ingest.cores))
 	sheet.Add(ratios, "bytes", "%.3fx", rows.bytesPerSecond/events.bytesPerSecond)
@@ -182,13 +184,16 @@ func (b Board) members(a audience) (members []load.Member, witnesses []*witness)
 	for i := range a.viewers {
 		m, filter := load.Member{To: int32(b.agents()), Lanes: 1<<load.Lanes - 1}, sessions.Filter{}
 		if team := i % b.Teams; a.teams {
-			m.From, m.To, filter["project"] = int32(team*b.TeamSize), int32((team+1)*b.TeamSize), []string{name('t', team)}
+			m.From = int32(team * b.TeamSize)
+			m.To = int32((team + 1) * b.TeamSize)
+			filter["project"] = []string{name('t', team)}
 		}
 		sluice{}.greet(&m, role{part: followsEverything}, boardToken)
 		if a.rows {
 			text, _ := json.Marshal(filter)
 			m.After = messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
-			m.Ready, m.Lanes, m.Packed = `"`+sessions.SnapshotEnd+`"`, 1<<laneQuestion, true // a row holds its questions whole
+			m.Ready = `"` + sessions.SnapshotEnd + `"`
+			m.Lanes, m.Packed = 1<<laneQuestion, true // a row holds its questions whole
 		}
 		if a.rows && (i == 0 || (a.teams && i < b.Teams)) {
 			w := &witness{filter: filter}

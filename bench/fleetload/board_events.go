@@ -52,7 +52,9 @@ func (s *story) script(length time.Duration) (load.Script, error) {
 			return load.Script{}, fmt.Errorf("an event of the demo: %w", err)
 		}
 		if text != nil {
-			texts, cues, s.next = append(texts, text), append(cues, cue), s.next+1
+			texts = append(texts, text)
+			cues = append(cues, cue)
+			s.next++
 		}
 	}
 	return load.Script{
@@ -79,7 +81,9 @@ func (s *story) draw() (text []byte, cue load.Cue, err error) {
 		if s.questions > s.next/s.board.QuestionEvery {
 			return nil, cue, nil
 		}
-		cue.Lane, s.asked[key], s.questions = laneQuestion, id, s.questions+1
+		cue.Lane = laneQuestion
+		s.asked[key] = id
+		s.questions++
 	} else if question, ok := s.asked[fmt.Sprintf("%d%s", cue.Source, members["subject"])]; ok && question == nil {
 		return nil, cue, nil
 	} else if ok {

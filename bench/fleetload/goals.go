@@ -72,7 +72,9 @@ func (g goal) compare(r *Results) (own, rival, ratios spread) {
 			}
 		}
 		if v := g.of(c); v > 0 && best > 0 {
-			own, rival, ratios = append(own, v), append(rival, best), append(ratios, v/best)
+			own = append(own, v)
+			rival = append(rival, best)
+			ratios = append(ratios, v/best)
 		}
 	}
 	return own, rival, ratios

@@ -86,7 +86,10 @@ func (m Serial) Run(ctx context.Context, o Options, out io.Writer) error {
 // everything have no key, and at this rate a short stall would disconnect them.
 func (m Serial) shape() Shape {
 	s := shapeOf(m.Consumers)
-	s.OfSession, s.OfTeam, s.OfQuestions, s.OfEverything = s.Agents, 4*s.Teams, 2, 0
+	s.OfSession = s.Agents
+	s.OfTeam = 4 * s.Teams
+	s.OfQuestions = 2
+	s.OfEverything = 0
 	return s
 }
 

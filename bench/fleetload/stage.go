@@ -191,7 +191,9 @@ func (s *stage) close() {
 		s.process.Stop()
 	}
 	_ = os.RemoveAll(s.dir)
-	s.clients, s.process, s.dir = nil, scenario.Server{}, ""
+	s.clients = nil
+	s.process = scenario.Server{}
+	s.dir = ""
 }
 
 // step measures one rate, on a new server if the last step left a backlog

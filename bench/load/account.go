@@ -42,7 +42,9 @@ func (c *Client) takeHello(cn *consumer, key int32, at int64) {
 // take accounts for bytes received at the given time. It reports whether the
 // connection is still open.
 func (c *Client) take(cn *consumer, key int32, b []byte, at int64) bool {
-	r, cl, f := c.run, &c.classes[cn.class], &c.found
+	r := c.run
+	cl := &c.classes[cn.class]
+	f := &c.found
 	f.reset()
 	err := cn.parser.parse(cl.Kind, b, &cl.shape, f)
 	if r.measuring {

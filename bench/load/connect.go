@@ -61,7 +61,9 @@ func (c *Client) Reconnect(ctx context.Context, over time.Duration) (ConnectStat
 	if err := c.admit(nil); err != nil {
 		return ConnectStats{}, err
 	}
-	c.dialled, c.opened, c.dialEvery = 0, 0, int64(over)/int64(max(len(c.consumers), 1))
+	c.dialled = 0
+	c.opened = 0
+	c.dialEvery = int64(over) / int64(max(len(c.consumers), 1))
 	defer func() { c.dialEvery = 0 }()
 	return c.connectAll(ctx, over)
 }

@@ -143,7 +143,9 @@ func (w *Crowd) ready(key int32, events uint32) {
 
 // take accounts for the bytes of one read.
 func (w *Crowd) take(cn *consumer, key int32, b []byte) {
-	f, s, t := &w.client.found, &w.seats[key], w.tally
+	f := &w.client.found
+	s := &w.seats[key]
+	t := w.tally
 	if s.copy != nil {
 		s.copy.Write(b)
 	}
@@ -188,7 +190,9 @@ func (w *Crowd) receive(s *seat, f *found, at int64) {
 // start. Each source's numbers must rise, so a consumer that has as many
 // deliveries as it is owed has each event once and in order.
 func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
-	t, events, first := w.tally, w.script.Events, w.script.First
+	t := w.tally
+	events := w.script.Events
+	first := w.script.First
 	last := w.last[s.last : s.last+s.count]
 	for _, mark := range marks {
 		n := unmark(mark)

@@ -98,7 +98,10 @@ func (h *Histogram) UnmarshalBinary(b []byte) error {
 		return err
 	}
 	rest := words[copy(h.counts[:], words):]
-	h.count, h.sum, h.min, h.max = rest[0], rest[1], rest[2], rest[3]
+	h.count = rest[0]
+	h.sum = rest[1]
+	h.min = rest[2]
+	h.max = rest[3]
 	return nil
 }
 

@@ -220,7 +220,9 @@ func (g *ingest) send(p *poster) error {
 			return nil
 		}
 		p.out, p.sent = g.load.Body(p.out[:0], g.next), 0
-		p.busy, p.measured, p.begun = true, g.measuring, now()
+		p.busy = true
+		p.measured = g.measuring
+		p.begun = now()
 		g.next++
 		g.underway++
 		if g.measuring {

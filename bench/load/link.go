@@ -124,7 +124,9 @@ func (l *link) establish(buf []byte) (bool, error) {
 		}
 	}
 	// Session tickets may be left in buf.
-	s.in, s.resume, s.stop = append([]byte(nil), s.in...), nil, nil
+	s.in = append([]byte(nil), s.in...)
+	s.resume = nil
+	s.stop = nil
 	return true, nil
 }
 

@@ -91,7 +91,9 @@ type found struct {
 // reset empties f and keeps its memory.
 func (f *found) reset() {
 	f.numbers, f.replies = f.numbers[:0], f.replies[:0]
-	f.other, f.corrupt, f.unread = 0, 0, 0
+	f.other = 0
+	f.corrupt = 0
+	f.unread = 0
 }
 
 // message counts the end of one message or SSE event.

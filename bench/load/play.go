@@ -145,7 +145,9 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	defer unlock()
 	t := NewTally()
 	t.Owed = owed
-	w.script, w.tally, w.next = &s, t, 0
+	w.script = &s
+	w.tally = t
+	w.next = 0
 	w.base, w.interval = now()+int64(time.Until(s.Start)), 1e9/s.Rate
 	w.takeHellos()
 	end := w.base + int64(float64(len(s.Events))*w.interval)

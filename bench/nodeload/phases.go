@@ -73,7 +73,11 @@ func measure(ctx context.Context, consumers int) (result, error) {
 	}
 	t := &trial{node: n, audience: audience{node: n, consumers: make([]consumer, consumers)}, result: result{consumers: consumers}}
 	for _, p := range phases {
-		t.spent, t.subscribed, t.events, t.pings, t.closes = cost{}, 0, 0, 0, 0
+		t.spent = cost{}
+		t.subscribed = 0
+		t.events = 0
+		t.pings = 0
+		t.closes = 0
 		err := p.run(t)
 		if err := cmp.Or(ctx.Err(), err, expect("panics", int(t.loop.Panics()), 0)); err != nil {
 			return result{}, fmt.Errorf("%d consumers, %s: %w", consumers, p.name, err)

@@ -93,9 +93,13 @@ func template(every int) field {
 // exportOf returns the nth export of a template. It has ids of its own, and one of 100
 // sessions.
 func exportOf(template field, json bool, n int64) []byte {
-	body, mark, trace := template.binary, traceMark, fmt.Sprintf("%016d", n)
+	body := template.binary
+	mark := traceMark
+	trace := fmt.Sprintf("%016d", n)
 	if json {
-		body, mark, trace = template.json, hex.EncodeToString([]byte(mark)), hex.EncodeToString([]byte(trace))
+		body = template.json
+		mark = hex.EncodeToString([]byte(mark))
+		trace = hex.EncodeToString([]byte(trace))
 	}
 	return bytes.ReplaceAll([]byte(strings.ReplaceAll(body, mark, trace)), []byte(sessionMark), fmt.Appendf(nil, "%016d", n%100))
 }

@@ -59,7 +59,9 @@ func (c AdminCost) Run(ctx context.Context, o Options, out, progress io.Writer) 
 		if err != nil {
 			return err
 		}
-		off, unwatched, watched = append(off, without[0]), append(unwatched, with[0]), append(watched, with[1])
+		off = append(off, without[0])
+		unwatched = append(unwatched, with[0])
+		watched = append(watched, with[1])
 		added, busy = append(added, with[1]-without[0]), append(busy, with[2]-without[0])
 		sheet.Logf("round %d: off %.3f %%, unwatched %.3f %%, watched %.3f %%", round+1, without[0], with[0], with[1])
 	}

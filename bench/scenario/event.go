@@ -74,7 +74,11 @@ func digits(p []byte, v int) {
 // mask leaves the payload unchanged and costs the server as much as any other
 // (RFC 6455, section 5.3).
 func appendHeader(dst []byte, n int) []byte {
-	const final, text, masked = 0x80, 0x1, 0x80
+	const (
+		final  = 0x80
+		text   = 0x1
+		masked = 0x80
+	)
 	dst = append(dst, final|text)
 	switch {
 	case n < 126:

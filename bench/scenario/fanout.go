@@ -98,8 +98,12 @@ func (r *runner) fanOut(ctx context.Context, l Load) error {
 // fill copies the client's outcome into the result.
 func fill(res *report.Result, out load.Outcome) {
 	res.Events, res.Deliveries = out.Events, out.Deliveries
-	res.Lost, res.Repeated, res.Disordered = out.Lost, out.Repeated, out.Disordered
-	res.Foreign, res.Corrupt, res.ConnsLost = out.Foreign, out.Corrupt, out.ConnsLost
+	res.Lost = out.Lost
+	res.Repeated = out.Repeated
+	res.Disordered = out.Disordered
+	res.Foreign = out.Foreign
+	res.Corrupt = out.Corrupt
+	res.ConnsLost = out.ConnsLost
 	res.Wall, res.ClientCPU = out.Wall, out.ClientCPU
 	res.Latency, res.LastLatency = quantiles(out.Latency), quantiles(out.LastLatency)
 }

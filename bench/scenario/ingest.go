@@ -36,7 +36,9 @@ func (r *runner) ingest(ctx context.Context, l Load) error {
 	}
 	res := r.result(l)
 	m.fill(&res)
-	res.Events, res.Wall, res.ClientCPU = int64(l.Events), out.Wall, out.ClientCPU
+	res.Events = int64(l.Events)
+	res.Wall = out.Wall
+	res.ClientCPU = out.ClientCPU
 	res.Latency, res.FailedCalls = quantiles(out.Latency), out.Failed
 	r.results = append(r.results, res)
 	return nil

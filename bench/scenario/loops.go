@@ -60,7 +60,10 @@ func (c LoopCost) Run(ctx context.Context, o Options, out, progress io.Writer) e
 }
 
 func (c LoopCost) withLoops(s Scenario, loops int) Scenario {
-	s.Name, s.Group, s.Rounds, s.Targets = fmt.Sprint(loops, " loops"), "loops", c.Rounds, []string{sluice}
+	s.Name = fmt.Sprint(loops, " loops")
+	s.Group = "loops"
+	s.Rounds = c.Rounds
+	s.Targets = []string{sluice}
 	s.Env = []string{fmt.Sprint("SLUICE_LOOPS=", loops)}
 	return s
 }
@@ -78,7 +81,9 @@ func addLoopRatios(sheet *harness.Sheet, loads []Load, loops int, results []repo
 	for _, l := range loads {
 		var few, many, ratios []float64
 		for v := micros[l.Name]; len(v) >= 2; v = v[2:] {
-			few, many, ratios = append(few, v[0]), append(many, v[1]), append(ratios, v[1]/v[0])
+			few = append(few, v[0])
+			many = append(many, v[1])
+			ratios = append(ratios, v[1]/v[0])
 		}
 		if l.Name != "" {
 			sheet.Add(l.Name, fmt.Sprintf("CPU per event, %d loops / 2", loops), "%.1f / %.1f us, ratio %s",

@@ -110,7 +110,9 @@ func (c PeerComparison) Run(ctx context.Context, o Options, out io.Writer) error
 		began := time.Now()
 		r := c.runner(o, s)
 		err := r.judge(r.run(ctx))
-		at.Done, at.Took, at.Text = true, time.Since(began), r.summary(err)
+		at.Done = true
+		at.Took = time.Since(began)
+		at.Text = r.summary(err)
 		o.tell(at)
 		if ctx.Err() != nil {
 			return ctx.Err()

@@ -55,7 +55,9 @@ func run(ctx context.Context, o Options, suite []Scenario) ([]report.Result, err
 		if err != nil && s.target == report.TargetSluice {
 			failed = errors.Join(failed, fmt.Errorf("%w: %s: %w", ErrFailed, s.s.Name, err))
 		}
-		at.Done, at.Took, at.Text = true, time.Since(began), r.summary(err)
+		at.Done = true
+		at.Took = time.Since(began)
+		at.Text = r.summary(err)
 		o.tell(at)
 	}
 	return results, failed
@@ -223,7 +225,9 @@ func (r *runner) finish(err error) []report.Result {
 			continue
 		}
 		res := r.result(l)
-		res.IdleBytesPerConn, res.Skipped, res.Note = nil, true, note
+		res.IdleBytesPerConn = nil
+		res.Skipped = true
+		res.Note = note
 		r.results = append(r.results, res)
 	}
 	return r.results

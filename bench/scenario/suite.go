@@ -78,7 +78,10 @@ func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 		one.Targets, one.Once = one.Targets[:1], nil
 		sat.Targets, sat.Once = sat.Targets[:1], nil
 	case n == 10_000: // the summary uses it
-		one.Rounds, sat.Rounds, sat.Once, sat.Alternate = 7, 7, nil, joined
+		one.Rounds = 7
+		sat.Rounds = 7
+		sat.Once = nil
+		sat.Alternate = joined
 	case n == 19_000:
 		one.Targets, one.Once = one.Targets[:3], nil
 		sat.Targets, sat.Once = sat.Targets[:2], nil

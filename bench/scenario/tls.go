@@ -39,7 +39,9 @@ func (c TLSCost) WithRounds(n int) TLSCost {
 }
 
 const (
-	tlsIdle, tlsSingle, tlsBatches = "idle", "single", "batches"
+	tlsIdle    = "idle"
+	tlsSingle  = "single"
+	tlsBatches = "batches"
 
 	// roundsPerStart is how many rounds the same processes serve.
 	roundsPerStart = 5

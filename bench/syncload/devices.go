@@ -210,7 +210,9 @@ func (s *suite) devices(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			seal, open, openAll = append(seal, sealed), append(open, opened), append(openAll, all)
+			seal = append(seal, sealed)
+			open = append(open, opened)
+			openAll = append(openAll, all)
 			pulled, err := s.timed(&bare, func() (int, error) { return o.bare(ctx, r.Addr) })
 			if err != nil {
 				return err

@@ -67,7 +67,9 @@ func (a *app) runTokenShow(_ context.Context, cmd *cli.Command) error {
 		} else if g.Claims() == nil {
 			return fmt.Errorf("token show: not a signed token; the access file lists it as grant %q", g.Name)
 		} else {
-			claims, readable, status = *g.Claims(), true, "valid"
+			claims = *g.Claims()
+			readable = true
+			status = "valid"
 		}
 	}
 	if readable {

@@ -126,7 +126,10 @@ func (a *app) applyFleetFlags(cmd *cli.Command, o *fleetload.Options) error {
 	if err != nil {
 		return err
 	}
-	o.Relay, o.Env, o.Client, o.Progress = cmd.String(flagRelay), cmd.StringSlice(flagEnv), []string{self, fleetClient}, a.stderr
+	o.Relay = cmd.String(flagRelay)
+	o.Env = cmd.StringSlice(flagEnv)
+	o.Client = []string{self, fleetClient}
+	o.Progress = a.stderr
 	return os.MkdirAll(cmd.String(flagOut), 0o755)
 }
 

@@ -78,7 +78,9 @@ func (a *app) historyCommand() *cli.Command {
 	return a.suite("history", "measure the cost of history and of a cluster", historyHelp,
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			cost := sheetOptions(cmd, scenario.StandardHistoryCost, scenario.QuickHistoryCost)
-			cost.NATS, cost.OnlyLog, cost.Log.Dir = cmd.String(flagNATS), cmd.Bool("only-log"), cmd.String("data")
+			cost.NATS = cmd.String(flagNATS)
+			cost.OnlyLog = cmd.Bool("only-log")
+			cost.Log.Dir = cmd.String("data")
 			size, err := logSize(cmd, "size", cost.Log.Bytes)
 			if err != nil {
 				return err

@@ -149,7 +149,9 @@ func (r fieldRange) element() fieldRange { return r.step("[]", "") }
 
 func (r fieldRange) step(separator, name string) fieldRange {
 	paths := r.table.paths
-	from, lo, hi := r.length, r.lo, r.hi
+	from := r.length
+	lo := r.lo
+	hi := r.hi
 	for lo < hi {
 		middle := int(uint(lo+hi) >> 1)
 		if lessPair(paths[middle][from:], separator, name) {

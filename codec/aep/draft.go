@@ -72,7 +72,10 @@ func (s *Scanner) begin() {
 		severity: SeverityInfo,
 		capture:  LevelMetadata,
 	}
-	d.index, d.attrs, d.tail, d.seen = nil, d.attrs[:0], d.tail[:0], 0
+	d.index = nil
+	d.attrs = d.attrs[:0]
+	d.tail = d.tail[:0]
+	d.seen = 0
 	d.shift = uint32(head - s.start) // may wrap; adding it wraps back
 }
 

@@ -82,7 +82,9 @@ func (s *Scanner) compact() {
 	}
 	out = append(out, '}')
 	s.draft.compacted = out
-	s.text, s.start, s.end = out, 0, len(out)
+	s.text = out
+	s.start = 0
+	s.end = len(out)
 }
 
 // appendCompact appends the valid JSON text p without the white space between

@@ -61,7 +61,9 @@ func ReadPrompt(data map[string]any) Prompt {
 
 	p.Before = text
 	if 0 <= start && start < end {
-		p.Before, p.Command, p.After = text[:start], text[start:end], text[end:]
+		p.Before = text[:start]
+		p.Command = text[start:end]
+		p.After = text[end:]
 		p.Format, _ = place["format"].(string)
 	}
 	return p

@@ -64,7 +64,9 @@ func (s *Scanner) Scan(text []byte) error {
 		i = s.scanText()
 	}
 	if i < 0 {
-		s.members, s.object, s.text = s.members[:0], false, nil
+		s.members = s.members[:0]
+		s.object = false
+		s.text = nil
 		s.json.Reset(nil, maxDepth, tooDeep)
 		return &SyntaxError{Offset: s.json.Offset, Reason: cmp.Or(jsontext.EncodingFault(text), s.json.Reason)}
 	}
@@ -72,7 +74,10 @@ func (s *Scanner) Scan(text []byte) error {
 }
 
 func (s *Scanner) reset() {
-	s.text, s.start, s.end, s.object = nil, 0, 0, false
+	s.text = nil
+	s.start = 0
+	s.end = 0
+	s.object = false
 	if cap(s.members) > keepMembers {
 		s.members = nil
 	}

@@ -111,7 +111,9 @@ func (s *Scanner) ReadAck(e *Envelope, r *AckRequest) *Fault {
 		case "cursor":
 			text, _ := s.content(m.Value)
 			id, sequence, err := ParseCursor(text)
-			r.HasCursor, r.CursorID, r.CursorSequence = err == nil, id, sequence
+			r.HasCursor = err == nil
+			r.CursorID = id
+			r.CursorSequence = sequence
 		}
 	}
 	if len(r.EventID) == 0 {

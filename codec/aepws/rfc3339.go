@@ -23,7 +23,9 @@ func parseTime(p []byte) (t time.Time, ok bool) {
 	}
 	year := number(p[0:2])*100 + number(p[2:4])
 	month, day := time.Month(number(p[5:7])), number(p[8:10])
-	hour, minute, second := number(p[11:13]), number(p[14:16]), number(p[17:19])
+	hour := number(p[11:13])
+	minute := number(p[14:16])
+	second := number(p[17:19])
 	if month < 1 || month > 12 || day < 1 || day > daysIn(month, year) ||
 		hour > 23 || minute > 59 || second > 60 {
 		return t, false

@@ -53,7 +53,9 @@ func (s *Scanner) Scan(text []byte, e *Envelope) error {
 	if start < 0 {
 		return &MessageFault{Offset: s.json.Offset, Reason: s.json.Reason}
 	}
-	e.text, e.start, e.lastEnd = text, start, s.lastEnd
+	e.text = text
+	e.start = start
+	e.lastEnd = s.lastEnd
 	s.envelope(e)
 	return nil
 }
@@ -61,7 +63,9 @@ func (s *Scanner) Scan(text []byte, e *Envelope) error {
 func (s *Scanner) reset(text []byte) {
 	s.json.Reset(text, MaxDepth, TooDeep)
 	s.text, s.fields = text, [fieldCount]span{}
-	s.beforeDelivery, s.afterDelivery, s.lastEnd = 0, 0, 0
+	s.beforeDelivery = 0
+	s.afterDelivery = 0
+	s.lastEnd = 0
 	s.twice = s.twice[:0]
 	s.names.Shrink()
 	if cap(s.decoded) > keepBytes {

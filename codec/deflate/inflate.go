@@ -74,7 +74,11 @@ func (z *Inflater) Start(msg wsframe.Message, limit int64) {
 	}
 	z.source = source{payload: msg.Payload, end: messageEnd}
 	z.buffered.Reset(&z.source)
-	z.op, z.limit, z.out, z.restart, z.copiedBytes = msg.Op, limit, z.out[:0], false, 0
+	z.op = msg.Op
+	z.limit = limit
+	z.out = z.out[:0]
+	z.restart = false
+	z.copiedBytes = 0
 	z.err = z.decoder.(flate.Resetter).Reset(z.buffered, nil)
 	switch {
 	case len(msg.Payload) == 0:
@@ -157,7 +161,10 @@ func (z *Inflater) Stop() {
 	if z.stop != nil {
 		z.stop()
 	}
-	z.source, z.keptBytes, z.resume, z.stop = source{}, 0, nil, nil
+	z.source = source{}
+	z.keptBytes = 0
+	z.resume = nil
+	z.stop = nil
 	if cap(z.out) > keepBytes {
 		z.out = nil
 	}

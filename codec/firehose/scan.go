@@ -24,9 +24,13 @@ type Scanner struct {
 func (s *Scanner) Scan(message []byte, f *Frame) error {
 	err := s.scan(message, f, true)
 	if err != nil {
-		name, kind, seq := f.Type, f.kind, f.Seq
+		name := f.Type
+		kind := f.kind
+		seq := f.Seq
 		f.reset()
-		f.Type, f.kind, f.Seq = name, kind, seq
+		f.Type = name
+		f.kind = kind
+		f.Seq = seq
 	}
 	return err
 }

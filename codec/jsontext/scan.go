@@ -39,7 +39,9 @@ type Span struct {
 // Reset borrows text until the next Reset. Nesting deeper than maxDepth, which
 // is 1 to MaxDepth, fails with the reason tooDeep.
 func (s *Scanner) Reset(text []byte, maxDepth int, tooDeep string) {
-	s.text, s.maxDepth, s.tooDeep = text, maxDepth, tooDeep
+	s.text = text
+	s.maxDepth = maxDepth
+	s.tooDeep = tooDeep
 }
 
 // Fail records an error and returns -1.

@@ -186,11 +186,15 @@ func (m *mapper) mapSpans() {
 		n := m.nodes[s.id]
 		o := n.outcome
 		e := s.origin.event(s.agent, o.session)
-		e.Run, e.Subject, e.Inherits = o.run, s.name, n.named == ""
+		e.Run = o.run
+		e.Subject = s.name
+		e.Inherits = n.named == ""
 		// The second event of a span has the first as its cause.
 		add := func(eventType string, at time.Time, data []byte) {
 			e.Cause, e.ID = e.ID, digest(eventType, string(s.id.trace[:]), string(s.id.span[:]))
-			e.Type, e.Time, e.Data = eventType, at, data
+			e.Type = eventType
+			e.Time = at
+			e.Data = data
 			m.add(e)
 		}
 		duration := s.end.Sub(s.start).Round(time.Millisecond).Milliseconds()

@@ -166,7 +166,9 @@ func (m *mapper) joinRun(n newcomer) {
 func (o *outcome) hasEvents() bool { return o.op != opModel || o.counts }
 
 func (m *mapper) joinSession(n newcomer) {
-	o, t, s := n.outcome, m.traceOf(n.node), n.span
+	o := n.outcome
+	t := m.traceOf(n.node)
+	s := n.span
 	o.session = cmp.Or(n.named, n.session, t.session, s.origin.session)
 	if o.session != "" {
 		return

@@ -189,7 +189,9 @@ func (d *Decoder) dispatch() error {
 	}
 	item := Item{Kind: KindEvent, Type: d.typ, ID: d.lastID, IDSet: d.idSet}
 	data := d.data
-	d.typ, d.data, d.idSet = d.typ[:0], d.data[:0], false
+	d.typ = d.typ[:0]
+	d.data = d.data[:0]
+	d.idSet = false
 	if len(data) == 0 {
 		return nil
 	}

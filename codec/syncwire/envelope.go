@@ -95,7 +95,9 @@ func (c *checker) reset() {
 // check validates e.Stored (S18) and sets e's ids. It does not compare owners.
 // It returns the reason for rejection, or "".
 func (c *checker) check(e *Envelope) (reason string) {
-	e.EventID, e.StreamID, c.owner = nil, nil, nil
+	e.EventID = nil
+	e.StreamID = nil
+	c.owner = nil
 	c.others.Clear()
 	c.decoded = c.decoded[:0]
 	seen := uint(0)
@@ -163,7 +165,8 @@ func isOne(raw []byte) bool {
 		return raw[0] == '1'
 	}
 	// The one digit that is not zero must be a 1; weight is its power of ten.
-	weight, whole, found := 0, true, false
+	weight := 0
+	whole, found := true, false
 	for i, ch := range raw {
 		switch {
 		case ch|0x20 == 'e' && found:

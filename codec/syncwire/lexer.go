@@ -138,7 +138,9 @@ func (x *lexer) nameEncoding(c byte) {
 
 // capture starts capturing at offset from in the current piece.
 func (x *lexer) capture(from, limit int) {
-	x.capturing, x.from, x.limit = true, from, limit
+	x.capturing = true
+	x.from = from
+	x.limit = limit
 	x.kept = x.kept[:0]
 }
 
@@ -193,7 +195,9 @@ func (x *lexer) punctuation(c byte) mark {
 		return x.begin(c)
 	case wantName, wantFirstName:
 		if c == '"' {
-			x.state, x.isName, x.level = inString, true, x.depth
+			x.state = inString
+			x.isName = true
+			x.level = x.depth
 			return x.report(markName)
 		}
 		if c == '}' && x.state == wantFirstName {

@@ -290,7 +290,9 @@ func (d *PushDecoder) endOwner(raw []byte) error {
 	if !isVisible(id, maxOwnerChars) {
 		return d.badOwner()
 	}
-	d.member, d.hasOwner, d.owner = memberOther, true, string(id)
+	d.member = memberOther
+	d.hasOwner = true
+	d.owner = string(id)
 	if err := d.sink.Owner(d.owner); err != nil {
 		return err
 	}

@@ -68,8 +68,12 @@ func (r *Reader) openFrame(b []byte, s *Scratch) *Error {
 	if broken != nil {
 		return broken
 	}
-	r.open, r.fin, r.frame = true, h.Fin, Op(h.OpCode)
-	r.mask, r.maskPos, r.left = h.Mask, 0, h.Length
+	r.open = true
+	r.fin = h.Fin
+	r.frame = Op(h.OpCode)
+	r.mask = h.Mask
+	r.maskPos = 0
+	r.left = h.Length
 	if h.OpCode.IsData() && h.OpCode != ws.OpContinuation {
 		r.message, r.rsv1 = r.frame, b[0]&rsv1Bit != 0
 	}

@@ -142,7 +142,8 @@ func (s *Set) encode(b, plain *Batch, c *Coding, compress bool) {
 		start = end
 	}
 	b.buf = b.bytes
-	b.recs, plain.recs, b.trailers = plain.recs, b.recs, plain.trailers
+	b.recs, plain.recs = plain.recs, b.recs
+	b.trailers = plain.trailers
 }
 
 // windowBytes is the size of one step of catch-up.

@@ -86,7 +86,9 @@ func (m *Member) cursorSub() *Sub {
 // may overtake it.
 func (m *Member) notePlace(e *stream.Entry, owed bool) {
 	if s := m.cursorSub(); s != nil && e != nil && e.Pos() >= s.from {
-		s.Cursor.entry, s.Cursor.known, s.Cursor.owed = e, true, owed
+		s.Cursor.entry = e
+		s.Cursor.known = true
+		s.Cursor.owed = owed
 	}
 }
 
@@ -122,7 +124,9 @@ func (m *Member) Wake() { m.proceed() }
 // openArchive takes a subscription off the log. Its archive begins once the member
 // has been served up to begins.
 func (m *Member) openArchive(s *Sub, begins stream.Pos) {
-	s.from, s.Cursor.entry, s.Cursor.known = never, nil, false
+	s.from = never
+	s.Cursor.entry = nil
+	s.Cursor.known = false
 	m.addTask(&task{sub: s, begins: begins})
 }
 
@@ -167,7 +171,9 @@ func (m *Member) enterLog(s *Sub, p stream.Pos) {
 			other.from = max(other.from, m.cursor)
 		}
 	}
-	s.from, s.Cursor.known, s.Cursor.owed = p, true, false
+	s.from = p
+	s.Cursor.known = true
+	s.Cursor.owed = false
 	m.since = max(m.since, m.cursor, p)
 	if len(m.subs) == 1 || p < m.cursor {
 		m.cursor = p

@@ -79,7 +79,9 @@ func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
 	case !due.After(s.step.began):
 		s.hurry(p, p.group.leastRank(), pos)
 	case p.delay == 0 || due.Before(p.due):
-		p.due, p.cause, p.planned = due, pos, due.Sub(s.step.since)
+		p.due = due
+		p.cause = pos
+		p.planned = due.Sub(s.step.since)
 		s.lp.Schedule(&p.timer, due)
 	}
 	p.delay, p.arrival = millis, arrival

@@ -197,7 +197,9 @@ func (g *Group) compact() {
 		last := len(g.members) - 1
 		if m := g.members[last]; m != nil {
 			i += slices.Index(g.members[i:], nil)
-			g.members[i], g.members[last], m.place = m, nil, int32(i)
+			g.members[i] = m
+			g.members[last] = nil
+			m.place = int32(i)
 		}
 		g.members = g.members[:last]
 	}

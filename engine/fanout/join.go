@@ -13,7 +13,9 @@ func (s *Set) join(m *Member) {
 	for i, sub := range m.subs { // share equal selectors
 		sub.Selector = g.subs[i].Selector
 	}
-	m.group, m.place, m.start = g, int32(len(g.members)), s.cursor
+	m.group = g
+	m.place = int32(len(g.members))
+	m.start = s.cursor
 	m.former = nil
 	m.forgetPlace()
 	g.members = append(g.members, m)

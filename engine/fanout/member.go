@@ -240,7 +240,10 @@ func (s *Set) NewMember(out *Output, owner Owner, finite bool) *Member {
 // InitMember is NewMember for a zero Member that is embedded in another value.
 func (s *Set) InitMember(m *Member, out *Output, owner Owner, finite bool) {
 	s.members++
-	m.set, m.out, m.owner, m.finite = s, out, owner, finite
+	m.set = s
+	m.out = out
+	m.owner = owner
+	m.finite = finite
 }
 
 // QueuedBytes returns Q: the bytes accepted for the connection and not handed
@@ -340,7 +343,11 @@ func (m *Member) Close() {
 		m.lag.queue.clear()
 	}
 	m.StopLive()
-	m.replies, m.lag, m.former, m.base, m.filling = nil, nil, nil, nil, nil
+	m.replies = nil
+	m.lag = nil
+	m.former = nil
+	m.base = nil
+	m.filling = nil
 }
 
 // StopLive ends replay and live delivery: what is queued stays owed, nothing is

@@ -123,7 +123,10 @@ func (l *pendingList) remove(p *pending, by int) {
 // open begins the next batch of g with the entry at first.
 func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *pending {
 	p := s.newPending()
-	p.group, p.first, p.firstBytes, p.recs = g, first, firstBytes, p.few[:0]
+	p.group = g
+	p.first = first
+	p.firstBytes = firstBytes
+	p.recs = p.few[:0]
 	g.open = p
 	s.unsent.push(p, byAge)
 	if s.young == nil {
@@ -162,7 +165,9 @@ func (s *Set) closeOpen(p *pending) {
 		s.full--
 	}
 	s.lp.Cancel(&p.timer)
-	p.group.open, p.recs, p.full = nil, nil, false
+	p.group.open = nil
+	p.recs = nil
+	p.full = false
 }
 
 // retire removes a pending that is no longer open from all lists, and recycles it.

@@ -226,7 +226,9 @@ func (m *Member) appendEntry(b *Batch, e *stream.Entry, s *Sub, live bool) {
 
 // appendOwn takes the batch's bytes with one more frame, which r describes.
 func (b *Batch) appendOwn(bytes []byte, r Record) {
-	b.bytes, b.ends, b.recs = bytes, append(b.ends, uint32(len(bytes))), append(b.recs, r)
+	b.bytes = bytes
+	b.ends = append(b.ends, uint32(len(bytes)))
+	b.recs = append(b.recs, r)
 }
 
 // ownRecord returns the record of a frame of size bytes for this member alone,

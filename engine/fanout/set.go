@@ -311,7 +311,8 @@ func (q *memberQueue) push(m *Member) { q.in = append(q.in, m) }
 // pop takes the first member of a queue that is not empty.
 func (q *memberQueue) pop() (m *Member) {
 	if q.at == len(q.out) {
-		q.in, q.out, q.at = q.out[:0], q.in, 0
+		q.in, q.out = q.out[:0], q.in
+		q.at = 0
 	}
 	m, q.out[q.at] = q.out[q.at], nil
 	q.at++

@@ -55,7 +55,9 @@ func (l *Loop) fireTimers(start time.Time) (more bool) {
 
 // setAlarm makes the clock ring when the wheel next needs to advance.
 func (l *Loop) setAlarm() {
-	a, now, due := &l.alarm, l.Now(), l.wheel.Next()
+	a := &l.alarm
+	now := l.Now()
+	due := l.wheel.Next()
 	if !a.at.After(now) {
 		a.at = time.Time{} // it has rung
 	}

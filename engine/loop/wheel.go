@@ -90,7 +90,9 @@ func (w *Wheel) Cancel(t *Timer) {
 	if t.next != nil {
 		t.next.prev = t.prev
 	}
-	t.prev, t.next, t.when = nil, nil, 0
+	t.prev = nil
+	t.next = nil
+	t.when = 0
 	w.count--
 }
 

@@ -183,7 +183,9 @@ func (c *conn) Close() {
 
 // Abort implements loop.Transport.
 func (c *conn) Abort() {
-	c.notified, c.closing, c.unsent = true, true, nil
+	c.notified = true
+	c.closing = true
+	c.unsent = nil
 	c.Socket.Abort()
 }
 
@@ -192,7 +194,9 @@ func (c *conn) fail(alert []byte) {
 	if !c.notified && len(alert) > 0 {
 		_ = c.send(alert)
 	}
-	c.notified, c.closing, c.unsent = true, true, nil
+	c.notified = true
+	c.closing = true
+	c.unsent = nil
 	c.Socket.Close()
 }
 
@@ -256,6 +260,9 @@ func (c *conn) OnClose(err error) {
 	if c.closer != nil {
 		c.w.loop.Cancel(&c.closer.timer)
 	}
-	c.notified, c.closing, c.unsent, c.partial = true, true, nil, nil
+	c.notified = true
+	c.closing = true
+	c.unsent = nil
+	c.partial = nil
 	c.h.OnClose(err)
 }

@@ -164,7 +164,10 @@ func (c *conn) stepped() {
 		return
 	}
 	out, rest := hs.pipe.out, slices.Concat(hs.in, hs.held)
-	hs.pipe.out, hs.pipe.record, hs.in, hs.held = nil, nil, nil, nil
+	hs.pipe.out = nil
+	hs.pipe.record = nil
+	hs.in = nil
+	hs.held = nil
 	if hs.err != nil {
 		c.failHandshake(hs.err, out)
 		return
@@ -187,7 +190,9 @@ func (c *conn) establish() {
 	hs := c.hs
 	c.count(&c.w.completed, nil)
 	c.w.remove(c)
-	c.hs, c.tls, c.wire.pipe = nil, hs.tls, &c.w.pipe
+	c.hs = nil
+	c.tls = hs.tls
+	c.wire.pipe = &c.w.pipe
 	if slices.Contains(c.w.cfg.ExtraProtos, hs.proto) {
 		c.Close()
 	}

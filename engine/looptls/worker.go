@@ -175,9 +175,13 @@ func (w *worker) dequeue() (c *conn) {
 	}
 	q := *queue
 	if last := len(q) - 1; newest {
-		c, q[last], *queue = q[last], nil, q[:last]
+		c = q[last]
+		q[last] = nil
+		*queue = q[:last]
 	} else {
-		c, q[0], *queue = q[0], nil, q[1:]
+		c = q[0]
+		q[0] = nil
+		*queue = q[1:]
 	}
 	if len(*queue) == 0 {
 		*queue = nil
@@ -187,7 +191,9 @@ func (w *worker) dequeue() (c *conn) {
 
 func (w *worker) start(c *conn) {
 	hs := c.hs
-	hs.started, hs.in, hs.held = true, hs.held, nil
+	hs.started = true
+	hs.in = hs.held
+	hs.held = nil
 	w.setState(c, running)
 	err := w.jobs.Submit(w.loop, func() func() {
 		c.step()

@@ -23,7 +23,9 @@ func (c *conn) arm() {
 func (c *conn) open(g gnet.Conn) gnet.Action {
 	c.r.meter.enter()
 	defer c.r.meter.leave()
-	c.g, c.fd, c.opened = g, g.Fd(), true
+	c.g = g
+	c.fd = g.Fd()
+	c.opened = true
 	forgetAddrs(g)
 	c.r.current = c
 	if !c.callAccept() {
@@ -80,7 +82,9 @@ func (c *conn) detach() bool {
 		return false
 	}
 	c.r.srv.watch.remove(c)
-	c.fd, c.g, c.input = fd, nil, inputEnded
+	c.fd = fd
+	c.g = nil
+	c.input = inputEnded
 	if c.r.detached == nil {
 		c.r.detached = map[*conn]struct{}{}
 	}

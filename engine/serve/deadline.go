@@ -200,7 +200,9 @@ func (c *Conn) watchStall() {
 		return
 	}
 	p := c.watchProgress()
-	p.at, p.taken, p.unacked = c.w.loop.Now(), c.takenBytes(), c.tr.UnackedBytes()
+	p.at = c.w.loop.Now()
+	p.taken = c.takenBytes()
+	p.unacked = c.tr.UnackedBytes()
 	c.setDeadline(dueStall, c.retryInterval())
 }
 

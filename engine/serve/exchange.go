@@ -204,7 +204,9 @@ func (x *Exchange) respond(r *http1.Response, headOnly bool) {
 	keep := x.keepAlive && r.KeepAlive && !c.w.stopping && x.canDrain()
 	x.keepAlive = keep
 	res := *r
-	res.KeepAlive, res.HTTP10, res.NoBody = keep, x.http10, headOnly
+	res.KeepAlive = keep
+	res.HTTP10 = x.http10
+	res.NoBody = headOnly
 	if res.Status == 426 {
 		res.Fields = x.upgradeFields(res.Fields)
 	}

@@ -122,7 +122,10 @@ func (c *Conn) refuse(status int, reason string) {
 	answered, isHead := false, false
 	refusal, route := c.w.cfg.refusalOf(nil), c.w.cfg.routeOf(nil)
 	if x := c.x; x != nil {
-		answered, isHead, refusal, route = x.responded, x.isHead, x.refusal, x.route
+		answered = x.responded
+		isHead = x.isHead
+		refusal = x.refusal
+		route = x.route
 		c.x = nil
 		x.lost()
 		c.w.freeExchange(x)

@@ -165,7 +165,9 @@ func (p *Peer) inFleet(fleet string) bool { return fleet == "" || p.identity().F
 // list describes the peer and gives it an ID if it has none. It tracks progress
 // from call to call, because checkStall looks only every RetryInterval.
 func (p *Peer) list(s fanout.State) Listed {
-	c, all, now := p.c, &p.c.w.listed, p.Now()
+	c := p.c
+	all := &p.c.w.listed
+	now := p.Now()
 	out := Listed{Consumer: c.consumer(s), Identity: p.identity(), Client: c.clientAddr()}
 	received := c.takenBytes() - out.UnackedBytes
 	l := all.peers[p]

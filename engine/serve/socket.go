@@ -252,7 +252,9 @@ func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 	for len(p) > 0 && c.phase == phaseSocket && !s.holding && !s.inflating() {
 		if s.reader == nil {
 			s.reader = c.w.readers.get()
-			s.reader.Limit, s.reader.Whole, s.reader.Deflate = s.limit, s.whole, s.deflate
+			s.reader.Limit = s.limit
+			s.reader.Whole = s.whole
+			s.reader.Deflate = s.deflate
 		}
 		n, msg, err := s.reader.Feed(p, frames)
 		p = p[n:]

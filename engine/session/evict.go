@@ -184,7 +184,8 @@ func (b *Buffers) oldestShard(list int) (oldest *shard, bound stream.Pos) {
 		switch {
 		case !ok:
 		case written < least:
-			oldest, least, bound = sh, written, least
+			bound = least
+			oldest, least = sh, written
 		default:
 			bound = min(bound, written)
 		}

@@ -84,7 +84,9 @@ func MergeAll(sources []*Buffers, from, before stream.Pos, sessions []string) *M
 
 // begin prepares to open the sessions of the first source.
 func (m *Merge) begin(sources []*Buffers) {
-	m.sources, m.names, m.shard = sources, m.sessions, 0
+	m.sources = sources
+	m.names = m.sessions
+	m.shard = 0
 	if len(m.sessions) > 0 {
 		m.shard = Shards
 	}

@@ -61,7 +61,8 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 		if e.Sequence == after.Next() {
 			r.follows = e.Pos()
 		} else if !exhausted && b.rewinds.Load() && s.skipsAfterUnknown(after, e.Sequence) {
-			exhausted, earliest, r.follows = true, e.Sequence, e.Pos() // Next does not report it again
+			exhausted, earliest = true, e.Sequence
+			r.follows = e.Pos() // so that Next does not report the gap again
 		}
 	}
 	return r, exhausted, earliest

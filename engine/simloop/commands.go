@@ -120,7 +120,9 @@ func (d *Driver) append(a *args) error {
 		return err
 	}
 	n := clamp(a.value("n", 1), 1, maxCount)
-	id, key, size := a.text("id", ""), a.text("key", ""), min(a.value("size", 0), 1<<20)
+	id := a.text("id", "")
+	key := a.text("key", "")
+	size := min(a.value("size", 0), 1<<20)
 	severity := slices.Index(severityNames, a.text("sev", "notice"))
 	attrs := a.values
 	a.values = nil
@@ -148,7 +150,9 @@ func (d *Driver) socket(a *args) error {
 	if err != nil {
 		return err
 	}
-	loop, room, finite := a.value("loop", 0), a.room(a.text("accept", "all")), a.flag("finite")
+	loop := a.value("loop", 0)
+	room := a.room(a.text("accept", "all"))
+	finite := a.flag("finite")
 	e := d.Engine()
 	switch {
 	case a.err != nil:
@@ -181,7 +185,9 @@ func (d *Driver) subscribe(a *args) error {
 		return err
 	}
 	id, form := a.text("id", "a"), a.value("form", 0)
-	track, ack, delay := !a.flag("notrack"), !a.flag("noack"), min(a.value("delay", 0), math.MaxUint16)
+	track := !a.flag("notrack")
+	ack := !a.flag("noack")
+	delay := min(a.value("delay", 0), math.MaxUint16)
 	switch {
 	case a.err != nil:
 		return a.err

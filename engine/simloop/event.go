@@ -50,7 +50,9 @@ func (ev *Event) Entry() *stream.Entry {
 	}
 	frame := ev.appendPadded(make([]byte, 0, max(ev.Bytes, 1)), 0)
 	e := stream.NewEntry(ev, frame[:len(frame):len(frame)])
-	e.Session, e.Sequence, e.Sequenced = ev.Session, ev.Seq, true
+	e.Session = ev.Session
+	e.Sequence = ev.Seq
+	e.Sequenced = true
 	e.Droppable, e.Urgent = ev.Severity < Notice, ev.Severity == Error
 	e.Awaited = e.Urgent && slices.Contains(ev.Attrs, "awaited=yes")
 	return e

@@ -91,7 +91,9 @@ func NewRing(b Bounds) *Ring {
 func (r *Ring) Start(last, resume int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.last, r.outdated, r.resume = last, last, resume
+	r.last = last
+	r.outdated = last
+	r.resume = resume
 }
 
 // Skip marks the numbers up to last as used without frames. A cursor on any of

@@ -41,7 +41,9 @@ func Start(ctx context.Context, dir string, cmd *exec.Cmd) (Instance, error) {
 		return Instance{}, err
 	}
 	defer func() { _ = log.Close() }()
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log.file, platform.Detached()
+	cmd.Dir = dir
+	cmd.Stderr = log.file
+	cmd.SysProcAttr = platform.Detached()
 	if err := cmd.Start(); err != nil {
 		return Instance{}, err
 	}

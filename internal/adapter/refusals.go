@@ -66,7 +66,9 @@ func (f *refusals) add(tool string, status int, reason string) int64 {
 		i, f.list = len(f.list), append(f.list, Refusal{Tool: tool, Status: status})
 	}
 	r := &f.list[i]
-	r.Count, r.Reason, r.Last = r.Count+1, reason, time.Now()
+	r.Count++
+	r.Reason = reason
+	r.Last = time.Now()
 	return r.Count
 }
 

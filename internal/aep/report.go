@@ -156,7 +156,9 @@ func ClusterMetrics(m *report.Metrics, nodes, unlimitedFleets int, silence time.
 // load ranks laggards by bytes, because those decide who is disconnected.
 func load(w *serve.Worker) report.Load {
 	l, stats := report.LoadOf(w.Laggards()), w.Set().Stats()
-	l.Deliveries, l.Shed, l.Rank = stats.Deliveries, stats.Shed, l.Worst.QueuedBytes
+	l.Deliveries = stats.Deliveries
+	l.Shed = stats.Shed
+	l.Rank = l.Worst.QueuedBytes
 	return l
 }
 

@@ -142,7 +142,9 @@ type section struct {
 
 // sections splits a valid access file. The first section has no header.
 func sections(text []byte) (all []section) {
-	start, owner, grants := 0, -1, 0
+	start := 0
+	owner := -1
+	grants := 0
 	var p unstable.Parser
 	for p.Reset(text); p.NextExpression(); {
 		e := p.Expression()

@@ -50,7 +50,9 @@ func parseTOML(text []byte) table {
 // keyLines returns the first line of each table and key of a valid document.
 func keyLines(text []byte) map[string]int {
 	lines, elements := map[string]int{}, map[string]int{}
-	header, line, offset := "", 1, uint32(0)
+	header := ""
+	line := 1
+	offset := uint32(0)
 	var p unstable.Parser
 	for p.Reset(text); p.NextExpression(); {
 		e, path := p.Expression(), ""

@@ -51,7 +51,9 @@ func (c *verdictCache) get(d digest) *verdict {
 func (c *verdictCache) put(d digest, v *verdict) {
 	c.remove(d)
 	if c.recent == nil || c.recentBytes+v.bytes > cmp.Or(c.limitBytes, generationBytes) {
-		c.older, c.recent, c.recentBytes = c.recent, map[digest]*verdict{}, 0
+		c.older = c.recent
+		c.recent = map[digest]*verdict{}
+		c.recentBytes = 0
 	}
 	c.recent[d] = v
 	c.recentBytes += v.bytes

@@ -62,8 +62,12 @@ func (b *Inbox[B]) End(err error) {
 // Take exchanges the batch for an empty one and reports whether it is the last.
 func (b *Inbox[B]) Take(empty B) (batch B, ended bool, err error) {
 	b.mu.Lock()
-	batch, ended, err = b.batch, b.ended, b.err
-	b.batch, b.count, b.bytes = empty, 0, 0
+	batch = b.batch
+	ended = b.ended
+	err = b.err
+	b.batch = empty
+	b.count = 0
+	b.bytes = 0
 	b.mu.Unlock()
 	signal(b.room)
 	if ended {

@@ -165,7 +165,9 @@ func (r *Relay) authorize(h http.Header) {
 // WithToken returns the same relay with another token. It shares r's connections.
 func (r *Relay) WithToken(token string) *Relay {
 	relay := *r
-	relay.Token, relay.tokenFile, relay.publisher = token, nil, nil
+	relay.Token = token
+	relay.tokenFile = nil
+	relay.publisher = nil
 	return &relay
 }
 

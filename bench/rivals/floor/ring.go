@@ -119,7 +119,9 @@ func (r *ring) mapAll(p *setupParams) error {
 		return err
 	}
 	r.sqTail, r.sqMask = word(sq, p.sq.tail), *word(sq, p.sq.mask)
-	r.cqHead, r.cqTail, r.cqMask = word(cq, p.cq.head), word(cq, p.cq.tail), *word(cq, p.cq.mask)
+	r.cqHead = word(cq, p.cq.head)
+	r.cqTail = word(cq, p.cq.tail)
+	r.cqMask = *word(cq, p.cq.mask)
 	r.submissions = unsafe.Slice((*submission)(unsafe.Pointer(&entries[0])), p.sqEntries)
 	r.completions = unsafe.Slice((*completion)(unsafe.Pointer(&cq[p.cq.cqes])), p.cqEntries)
 	// Map queue slot i to submission i.

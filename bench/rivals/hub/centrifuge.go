@@ -61,7 +61,9 @@ func NewCentrifuge(c CentrifugeConfig) (*Centrifuge, error) {
 	}
 	reply := centrifuge.ConnectReply{MaxMessagesInFrame: 1}
 	if c.Joined {
-		reply.MaxMessagesInFrame, reply.WriteDelay, reply.WriteWithTimer = -1, joinedDelay, true
+		reply.MaxMessagesInFrame = -1
+		reply.WriteDelay = joinedDelay
+		reply.WriteWithTimer = true
 	}
 	reply.Credentials = &centrifuge.Credentials{UserID: ""}
 	node.OnConnecting(func(context.Context, centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {

@@ -104,7 +104,9 @@ func (g *Ingest) release(s *scratch) {
 	clear(s.envelopes)
 	clear(s.batch)
 	s.body.Reset()
-	s.lines, s.envelopes, s.batch = s.lines[:0], s.envelopes[:0], s.batch[:0]
+	s.lines = s.lines[:0]
+	s.envelopes = s.envelopes[:0]
+	s.batch = s.batch[:0]
 	g.scratch.Put(s)
 }
 

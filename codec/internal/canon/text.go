@@ -113,8 +113,10 @@ func appendUnit(dst []byte, r rune) []byte {
 var shortEscape = [' ']byte{'\b': 'b', '\t': 't', '\n': 'n', '\f': 'f', '\r': 'r'}
 
 const (
-	highStart, lowStart, lowEnd = 0xD800, 0xDC00, 0xE000
-	beyondBasic                 = 0x10000
+	highStart   = 0xD800
+	lowStart    = 0xDC00
+	lowEnd      = 0xE000
+	beyondBasic = 0x10000
 )
 
 func isSurrogate(r rune) bool { return r >= highStart && r < lowEnd }

@@ -47,7 +47,11 @@ func (c *Writer) Canonical(dst, src []byte, depth int) ([]byte, error) {
 
 // Reset starts reading src, which may nest depth levels, and appending to dst.
 func (c *Writer) Reset(dst, src []byte, depth int) {
-	c.Src, c.At, c.Out, c.depth, c.members = src, 0, dst, depth, c.members[:0]
+	c.Src = src
+	c.At = 0
+	c.Out = dst
+	c.depth = depth
+	c.members = c.members[:0]
 }
 
 // Shrink drops the buffers that hold more than keepBytes.

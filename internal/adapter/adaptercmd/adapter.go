@@ -185,7 +185,12 @@ func (a *app) overrideRelay(cmd *cli.Command, s *adapter.Settings) error {
 		return err
 	}
 	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
-		s.URL, s.Token, s.TokenFile, s.CAFile, s.FromLogin = relay.String(), "", "", "", false // they were saved for another relay
+		s.URL = relay.String()
+		// The rest was saved for another relay.
+		s.Token = ""
+		s.TokenFile = ""
+		s.CAFile = ""
+		s.FromLogin = false
 		s.Consent = adapter.Consent{}
 	}
 	if login.URL != "" && (installs || s.Token == "") {

@@ -55,8 +55,12 @@ func (c *call) cancel() *refusal {
 // stopSession stops what waits for a reply now, and the rest at its next hook.
 func (c *call) stopSession(command order, reason string) {
 	s, st := c.session, &c.session.Steering
-	st.Cancel, st.CancelBy, st.reason = command.id, command.by, reason
-	st.Stopped, st.Subagents, c.result.Changed = true, s.openSubagents(), true
+	st.Cancel = command.id
+	st.CancelBy = command.by
+	st.reason = reason
+	st.Stopped = true
+	st.Subagents = s.openSubagents()
+	c.result.Changed = true
 	c.dropInstructions("cancelled", st.queueing)
 	stopped := c.interruptQuestions()
 	for _, h := range st.held {

@@ -49,7 +49,9 @@ func questionField(id string, q payload) field {
 		f.Choices = append(f.Choices, newChoice(strconv.Itoa(i+1), option.text("label"), option.text("description")))
 	}
 	if f.Choices != nil {
-		f.Type, f.Other, f.Multi = "select", true, member[bool](q, "multiSelect")
+		f.Type = "select"
+		f.Other = true
+		f.Multi = member[bool](q, "multiSelect")
 	}
 	return f
 }
@@ -57,7 +59,9 @@ func questionField(id string, q payload) field {
 // elicitation publishes an MCP server's request for input. A browser login, or
 // a schema that no form can express, is left to the tool's own dialog.
 func elicitation(c *call) {
-	server, prompt, topic := c.name("mcp_server_name"), c.text("message"), c.elicitationTopic()
+	server := c.name("mcp_server_name")
+	prompt := c.text("message")
+	topic := c.elicitationTopic()
 	schema := c.child("requested_schema")
 	if len(schema) == 0 {
 		schema = c.child("requestedSchema") // MCP's own spelling
@@ -126,7 +130,9 @@ func schemaForm(schema payload) (fields form, supported bool) {
 		if !ok {
 			return nil, false
 		}
-		f.ID, f.Label, f.Required = key, cmp.Or(f.Label, key), slices.Contains(required, key)
+		f.ID = key
+		f.Label = cmp.Or(f.Label, key)
+		f.Required = slices.Contains(required, key)
 		fields = append(fields, f)
 	}
 	return fields, len(schema) > 0
@@ -141,7 +147,9 @@ func schemaField(p payload) (f field, supported bool) {
 	case p["enum"] != nil || p["oneOf"] != nil || p["anyOf"] != nil: // not strings
 		return f, false
 	case f.Type == "array":
-		f.Type, f.Multi, f.Choices = "select", true, schemaChoices(p.child("items"))
+		f.Type = "select"
+		f.Multi = true
+		f.Choices = schemaChoices(p.child("items"))
 		f.minLength, f.maxLength = limit("minItems"), limit("maxItems")
 		return f, f.Choices != nil
 	case f.Type == "number" || f.Type == "integer":

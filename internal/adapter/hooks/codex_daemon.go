@@ -168,7 +168,9 @@ func codexFailure(info json.RawMessage) (reason, kind string) {
 // more than a denial.
 func (c *call) cancelInDaemon(command order, reason string) {
 	s, st := c.session, &c.session.Steering
-	st.Cancel, st.CancelBy, st.reason = command.id, command.by, reason
+	st.Cancel = command.id
+	st.CancelBy = command.by
+	st.reason = reason
 	c.dropInstructions("cancelled", st.queueing)
 	c.dismissAll()
 	c.releaseHeld(encode(object{"hookSpecificOutput": callDenial(cancelNotice)}))

@@ -219,7 +219,9 @@ func grantsMore(request payload) bool {
 func (c *call) endingCall(item string) string {
 	script := ""
 	for _, k := range c.mapper.patches {
-		id, tool, text := k.payload.name("tool_use_id"), k.payload.name("tool_name"), k.payload.child("tool_input").text("command")
+		id := k.payload.name("tool_use_id")
+		tool := k.payload.name("tool_name")
+		text := k.payload.child("tool_input").text("command")
 		switch {
 		case k.thread != c.thread():
 		case id == item && tool == "Bash":

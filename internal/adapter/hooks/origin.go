@@ -75,7 +75,9 @@ func (c *call) recordOrigin() {
 		anonymous = c.origin.Process.PID == 0
 	}
 	if s.Origin != origin || s.Anonymous != anonymous {
-		s.Origin, s.Anonymous, c.result.Changed = origin, anonymous, true
+		s.Origin = origin
+		s.Anonymous = anonymous
+		c.result.Changed = true
 	}
 	if st := &s.Steering; st.wakes != origin.Process && st.wakes.PID != 0 && origin.Process.PID != 0 {
 		c.releaseWaker() // it would wake another process

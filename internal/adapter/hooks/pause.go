@@ -31,7 +31,9 @@ func (c *call) pause() *refusal {
 	}
 	paused := st.Paused
 	command := c.accept()
-	st.Pause, st.PauseBy, st.Paused = command.id, command.by, false
+	st.Pause = command.id
+	st.PauseBy = command.by
+	st.Paused = false
 	if paused { // each command has an outcome
 		c.showPause()
 	}
@@ -61,7 +63,9 @@ func (c *call) endPause(cause order) {
 	if st.Paused {
 		c.emitPhase(aep.PhaseResumed, cause)
 	}
-	st.Pause, st.PauseBy, st.Paused = "", "", false
+	st.Pause = ""
+	st.PauseBy = ""
+	st.Paused = false
 	c.releaseHeld(nil)
 }
 

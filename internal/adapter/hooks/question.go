@@ -195,8 +195,14 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 			d.Cause = open.event
 		}
 	}
-	q.ID, q.Run, q.Asked, q.subagent, q.fields = d.ID, d.Run, c.now, c.subagent(), data["fields"]
-	s.Questions, s.asked, c.result.Changed = append(s.Questions, q), true, true
+	q.ID = d.ID
+	q.Run = d.Run
+	q.Asked = c.now
+	q.subagent = c.subagent()
+	q.fields = data["fields"]
+	s.Questions = append(s.Questions, q)
+	s.asked = true
+	c.result.Changed = true
 	if q.held {
 		c.result.Question, c.result.Dialog = q.ID, q.dialog
 	}

@@ -180,8 +180,13 @@ func (c *call) endSession(reason string) {
 	}
 	c.emit("session.ended", "", data)
 	s.Origin = Origin{}
-	s.words, s.transcripts, s.endedCalls = words{}, nil, nil
-	s.Ended, s.calls, s.Turns, c.result.Changed = true, nil, nil, true
+	s.words = words{}
+	s.transcripts = nil
+	s.endedCalls = nil
+	s.Ended = true
+	s.calls = nil
+	s.Turns = nil
+	c.result.Changed = true
 }
 
 func sessionCompacted(c *call) {
@@ -266,7 +271,9 @@ func (c *call) closeRun(eventType string, data object) {
 		c.runCancelled(d)
 	}
 	s.pastRuns = appendBounded(s.pastRuns, s.Run, maxTurns)
-	s.Run, s.failed, c.result.Changed = run{}, nil, true
+	s.Run = run{}
+	s.failed = nil
+	c.result.Changed = true
 }
 
 func runStarted(c *call) {

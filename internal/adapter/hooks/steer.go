@@ -54,7 +54,11 @@ func (st *steering) pauseOrder() order { return order{st.Pause, st.PauseBy} }
 
 func (st *steering) cancelOrder() order { return order{st.Cancel, st.CancelBy} }
 
-func (st *steering) forgetCancel() { st.Cancel, st.CancelBy, st.reason = "", "", "" }
+func (st *steering) forgetCancel() {
+	st.Cancel = ""
+	st.CancelBy = ""
+	st.reason = ""
+}
 
 // Steering is what steering asks of the caller of a Mapper.
 type Steering struct {

@@ -57,7 +57,9 @@ func (m *Mapper) WatchTranscripts(now time.Time) Result {
 // readTranscripts maps the session's records up to the time of the call. Later ones
 // must follow the hooks that came before them.
 func (c *call) readTranscripts() {
-	s, format, tail := c.session, c.mapper.tool.transcript, c.mapper.options.Tail
+	s := c.session
+	format := c.mapper.tool.transcript
+	tail := c.mapper.options.Tail
 	if tail == nil || len(s.transcripts) == 0 || !s.isOpen() {
 		return
 	}

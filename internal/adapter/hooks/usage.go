@@ -136,7 +136,9 @@ func (m *Mapper) sessionOfThread(id string, t time.Time) *session {
 // settleUsage follows a hook. It notes the hook's subagent, and adds the usage that
 // has waited for either.
 func (c *call) settleUsage() {
-	s, m, subagent := c.session, &c.mapper.meter, c.subagent()
+	s := c.session
+	m := &c.mapper.meter
+	subagent := c.subagent()
 	if s.Started.IsZero() {
 		return
 	}
@@ -168,7 +170,10 @@ func (c *call) emitUsage(u Usage) {
 	var data object
 	_ = json.Unmarshal(u.Data, &data) // anything else is an event without data
 	d := c.emit(aep.TypeUsage, u.Subject, data)
-	d.ID, d.Time, d.Run, d.Metadata = u.ID, u.Time, c.session.runAt(u.Time).ID, paths(data, "")
+	d.ID = u.ID
+	d.Time = u.Time
+	d.Run = c.session.runAt(u.Time).ID
+	d.Metadata = paths(data, "")
 	c.mapper.meter.counts.Added++
 }
 

@@ -101,10 +101,16 @@ func (c *call) askAgain(first *question) {
 		delete(d.Data, "expires_at")
 		delete(d.Data, "away_ms")
 	}
-	d.Run, d.Cause, d.Data["respond_via"] = first.Run, first.ID, []any{"oob"}
+	d.Run = first.Run
+	d.Cause = first.ID
+	d.Data["respond_via"] = []any{"oob"}
 	second := *first
-	second.ID, second.Asked, second.again = d.ID, c.now, true
-	second.held, second.decide, second.draft = false, nil, nil
+	second.ID = d.ID
+	second.Asked = c.now
+	second.again = true
+	second.held = false
+	second.decide = nil
+	second.draft = nil
 	c.session.Questions = append(c.session.Questions, &second)
 }
 

@@ -58,7 +58,9 @@ func messageDisplayed(c *call) {
 	if !c.origin.Words {
 		messageDisplayEvent(c)
 	}
-	w, id, index := &c.session.words, c.name("message_id"), member[uint64](c.payload, "index")
+	w := &c.session.words
+	id := c.name("message_id")
+	index := member[uint64](c.payload, "index")
 	if !c.hasWords() || index >= maxPieces || slices.Contains(w.done, id) {
 		return
 	}

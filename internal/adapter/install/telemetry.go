@@ -179,7 +179,9 @@ func (m *Telemetry) plan(stateDir string, hooks *Change, edit func(*Change) erro
 	}
 	c := m.user.newChange(stateDir, f)
 	if f.path == hooks.before.path {
-		c.before.text, c.after, c.receipt = hooks.after, hooks.after, hooks.receipt
+		c.before.text = hooks.after
+		c.after = hooks.after
+		c.receipt = hooks.receipt
 	} else if c.receipt.Created > 0 && filepath.Dir(f.path) == filepath.Dir(hooks.before.path) {
 		c.receipt.Created = max(c.receipt.Created, hooks.receipt.Created) // the last file takes the directory along
 	}

@@ -105,7 +105,9 @@ func keptIn(lines []byte, segment, offset int64, written time.Time) (found []kep
 	for line := range bytes.Lines(lines) {
 		offset += int64(len(line))
 		if k, ok := keptOf(line); ok {
-			k.Segment, k.End, k.Written = segment, offset, written.Unix()
+			k.Segment = segment
+			k.End = offset
+			k.Written = written.Unix()
 			found = append(found, k)
 		}
 	}

@@ -169,8 +169,12 @@ func (r *reader) start(boot string, cursors bool) error {
 	if r.resent == 0 {
 		o.state.OwesEndings = false
 	}
-	r.started, o.state.Boot, o.unsaved = true, boot, true
-	o.reader, o.status.Connected, o.status.Error = r, true, ""
+	r.started = true
+	o.state.Boot = boot
+	o.unsaved = true
+	o.reader = r
+	o.status.Connected = true
+	o.status.Error = ""
 	o.changed.Broadcast()
 	return nil
 }

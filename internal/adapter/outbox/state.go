@@ -93,7 +93,9 @@ func (o *Outbox) saveState() error {
 		return nil
 	}
 	ends := map[int64]int64{}
-	o.unsaved, o.state.Acked, o.state.Ends = false, map[int64]int64{}, ends
+	o.unsaved = false
+	o.state.Acked = map[int64]int64{}
+	o.state.Ends = ends
 	for _, g := range o.segments {
 		o.state.Acked[g.number], ends[g.number] = g.acked.bytes, g.end.bytes
 	}

@@ -86,7 +86,8 @@ func isMixed(s string) bool {
 // looksRandom tells generated text from names by how often digits, small
 // letters and capitals alternate.
 func looksRandom(s string) bool {
-	changes, run, longest, digits := 0, 0, 0, false
+	var changes, run, longest int
+	digits := false
 	for i := range len(s) {
 		if !isLetter(s[i]) && !isDigit(s[i]) {
 			run = 0

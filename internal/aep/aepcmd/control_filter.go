@@ -139,10 +139,14 @@ func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay
 	report := orderReport{Session: s.Name, ID: r.ID, Result: r.Decision.String(), Reason: r.Reason, End: r.EndType}
 	switch {
 	case errors.Is(err, publish.ErrUnclaimed):
-		report.Result, report.Reason, report.code = "skipped", "its agent is not connected", exitRejected
+		report.Result = "skipped"
+		report.Reason = "its agent is not connected"
+		report.code = exitRejected
 		report.unclaimed = true
 	case err != nil && r.Decision == publish.Unanswered:
-		report.Result, report.Reason, report.code = "failed", err.Error(), cmdline.ExitFailed
+		report.Result = "failed"
+		report.Reason = err.Error()
+		report.code = cmdline.ExitFailed
 	case r.Decision == publish.Rejected && o.Run != "" && s.Run == "": // no subagent has outlived that run
 		return idle
 	case r.Decision == publish.Rejected && strings.HasPrefix(r.Reason, aep.CodeUnsupported):

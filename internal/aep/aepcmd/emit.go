@@ -121,7 +121,9 @@ func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 	ctx, stop, release := cmdline.CatchEmitSignals(ctx)
 	defer release()
 	e.options.Stop, e.options.Warning = stop, e.warning
-	e.options.Refused, e.options.Notice, e.options.Progress = e.refused, e.notice, e.progress
+	e.options.Refused = e.refused
+	e.options.Notice = e.notice
+	e.options.Progress = e.progress
 
 	begun := time.Now()
 	names := cmd.Args().Slice()

@@ -39,9 +39,13 @@ func (w *worker) announce(h serve.StreamHandler, refuses bool) {
 	var sendAway func()
 	switch h := h.(type) {
 	case *socket:
-		v, hasCursor, sendAway = w.watchers[h.peer], h.reader() != nil, h.sendAway
+		v = w.watchers[h.peer]
+		hasCursor = h.reader() != nil
+		sendAway = h.sendAway
 	case *eventStream:
-		v, hasCursor, sendAway = w.watchers[h.peer], h.reader != nil, func() { h.endWith(reasonUnready) }
+		v = w.watchers[h.peer]
+		hasCursor = h.reader != nil
+		sendAway = func() { h.endWith(reasonUnready) }
 	}
 	switch {
 	case refuses && (v.Watching() || hasCursor):

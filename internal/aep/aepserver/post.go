@@ -340,7 +340,9 @@ func (b *body) admit(x *serve.Exchange) {
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
 		b.fleet.StampAll(&b.w.scanner, b.grant, b.events)
-		b.lent, b.taken, b.line = b.taken, 0, nil
+		b.lent = b.taken
+		b.taken = 0
+		b.line = nil
 		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Sender: b.grant, Receipt: &b.receipt})
 	}
 }
@@ -429,5 +431,7 @@ func refuseUnstored(x *serve.Exchange, err error) {
 // Done implements serve.Body.
 func (b *body) Done() {
 	b.account.Give(b.taken)
-	b.taken, b.line, b.events = 0, nil, nil
+	b.taken = 0
+	b.line = nil
+	b.events = nil
 }

@@ -163,7 +163,9 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 	if req.live {
 		req.delay = s.delayOf(grant, get("delay"))
 	}
-	cursor, since, lastID := get("cursor"), get("since"), string(h.Header("Last-Event-ID"))
+	cursor := get("cursor")
+	since := get("since")
+	lastID := string(h.Header("Last-Event-ID"))
 	req.cursor = cursor+since != "" || (get("from") == "" && history.ParseCursor(lastID).Kind != 0)
 	if req.cursor {
 		if get("from") != "" {

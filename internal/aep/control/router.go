@@ -252,7 +252,9 @@ func (r *Router) sendAnnouncements() {
 	for {
 		r.mu.Lock()
 		batch := r.unannounced
-		r.unannounced, r.queuedBytes, r.announcing = nil, 0, batch != nil
+		r.unannounced = nil
+		r.queuedBytes = 0
+		r.announcing = batch != nil
 		r.mu.Unlock()
 		if batch == nil {
 			return

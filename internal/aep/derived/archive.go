@@ -43,7 +43,9 @@ func (d *State) Recall(f *hub.Fleet, session string) {
 	if err == nil {
 		return
 	}
-	it.Name, it.At, it.Millis = session, d.place, time.Now().UnixMilli()
+	it.Name = session
+	it.At = d.place
+	it.Millis = time.Now().UnixMilli()
 	f.Summaries.Forget(it)
 	if skipped, ok := d.lines.Allow(time.Now()); ok {
 		d.hub.Log.Warn("cannot read a session's summary from the checkpoint; it is incomplete from now on", "error", err,

@@ -38,7 +38,9 @@ func (d *State) latestArchived(archive history.Archive) (all []history.Item, _ e
 func (d *State) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
 	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
 	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())
-	counts, sizes, now := summary.Holdings{}, summary.Holdings{}, time.Now().UnixMilli()
+	counts := summary.Holdings{}
+	sizes := summary.Holdings{}
+	now := time.Now().UnixMilli()
 	counted := 0 // of taken; a small archive needs no counts
 	var bytes, mostRows, mostBytes int64
 	for before := afterAll; ; {

@@ -107,7 +107,9 @@ func (f *follower) moveTo(r *request, cursor string) {
 	}
 	r.reached = cursor
 	if !r.muted && cursor != f.cursor {
-		f.cursor, f.dirty, f.progress = cursor, true, true
+		f.cursor = cursor
+		f.dirty = true
+		f.progress = true
 	}
 }
 
@@ -122,7 +124,9 @@ func (f *follower) connected() {
 // is for the relay to say.
 func (f *follower) checkBoot(r *request, boot string) error {
 	known, fromFile := f.boot, f.bootFromFile
-	f.boot, f.bootFromFile, f.newBoot = boot, false, nil
+	f.boot = boot
+	f.bootFromFile = false
+	f.newBoot = nil
 	f.dirty = f.dirty || boot != known
 	if known == "" || boot == known {
 		return nil

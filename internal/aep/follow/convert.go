@@ -22,7 +22,9 @@ func (f *follower) convert(ctx context.Context) error {
 	r.covered = f.cover()
 	err = f.read(ctx, r)
 	if err == nil {
-		f.positions, f.byPosition, f.dirty = positions{}, false, true
+		f.positions = positions{}
+		f.byPosition = false
+		f.dirty = true
 	}
 	return err
 }

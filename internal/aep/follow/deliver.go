@@ -125,7 +125,9 @@ func (f *follower) deliverIfNew(r *request, e *event, text []byte) error {
 	if err := f.sink.Event(text); err != nil {
 		return err
 	}
-	f.unflushed, f.dirty, f.progress = true, true, true
+	f.unflushed = true
+	f.dirty = true
+	f.progress = true
 	f.memory.add(e.id)
 	return nil
 }

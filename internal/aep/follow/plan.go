@@ -96,7 +96,10 @@ func (f *follower) startAtPositions(ctx context.Context) error {
 	}
 	err := f.replayPositions(ctx)
 	if err == nil {
-		f.cursor, f.positions, f.byPosition, f.dirty = f.start.reached, positions{}, false, true
+		f.cursor = f.start.reached
+		f.positions = positions{}
+		f.byPosition = false
+		f.dirty = true
 	}
 	return err
 }

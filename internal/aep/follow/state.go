@@ -118,7 +118,10 @@ func (f *follower) load(s *state) {
 	for ids := s.Recent; len(ids) > 0; ids = ids[identityBytes:] {
 		f.memory.add(identity(ids[:identityBytes]))
 	}
-	f.cursor, f.byPosition, f.boot, f.bootFromFile = s.Cursor, !s.Alive.IsZero(), s.Boot, true
+	f.cursor = s.Cursor
+	f.byPosition = !s.Alive.IsZero()
+	f.boot = s.Boot
+	f.bootFromFile = true
 	f.dated = s.Dated || f.byPosition
 	if f.byPosition {
 		f.alive = s.Alive
@@ -142,7 +145,9 @@ func (f *follower) save() error {
 	}
 	s := state{Format: stateFormat, Boot: f.boot, Cursor: f.cursor, Recent: f.memory.appendRecent(nil)}
 	if !f.o.NotBefore.IsZero() {
-		s.NotBefore, s.Filter, s.Dated = f.notBefore, f.o.Filter, f.dated
+		s.NotBefore = f.notBefore
+		s.Filter = f.o.Filter
+		s.Dated = f.dated
 	}
 	if f.byPosition {
 		s.Alive = f.alive

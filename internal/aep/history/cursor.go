@@ -119,7 +119,9 @@ func ParseCursor(text string) Cursor {
 	if len(b) != 8 || c.Kind < AtRecord || c.Kind > InMemory || numbers[1] > math.MaxUint32 {
 		return Cursor{}
 	}
-	c.Batch, c.Index, c.Time = numbers[0], uint32(numbers[1]), int64(numbers[2])
+	c.Batch = numbers[0]
+	c.Index = uint32(numbers[1])
+	c.Time = int64(numbers[2])
 	c.Check, c.Log = binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])
 	return c
 }

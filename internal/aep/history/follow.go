@@ -52,7 +52,9 @@ func (f *follower) run() {
 			return
 		case f.hasState && (errors.Is(err, ErrLost) || errors.Is(err, ErrReplaced)):
 			f.cfg.Logger.Warn("ending all streams to read the history back", "reason", err)
-			f.next, f.hasState, f.live = 0, false, false
+			f.next = 0
+			f.hasState = false
+			f.live = false
 			f.update(func() {
 				f.stats.Applied, f.stats.Restoring = 0, true
 				f.stats.Resets++
@@ -80,7 +82,9 @@ func (f *follower) follow() error {
 			reread(nil)
 			return err
 		}
-		f.hasState, f.restoreTo, f.following = true, state.Last, following
+		f.hasState = true
+		f.restoreTo = state.Last
+		f.following = following
 		if f.next > 0 {
 			f.advance(f.next-1, nil)
 		}
@@ -230,7 +234,9 @@ func (f *follower) advance(number uint64, own *batch) {
 		defer f.restored.send()
 	}
 	f.update(func() {
-		f.stats.Applied, f.stats.Restoring, f.head = number, !f.live, f.placed // only this goroutine changes placed
+		f.stats.Applied = number
+		f.stats.Restoring = !f.live
+		f.head = f.placed // only this goroutine changes placed
 		if own != nil {
 			own.seen = true
 		}

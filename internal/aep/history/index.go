@@ -84,9 +84,13 @@ type sessionKey struct{ fleet, name string }
 func (x *index) reset(state State, saves bool, archive Archive) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.segments, x.spans, x.deleted = nil, nil, map[sessionKey]Cursor{}
+	x.segments = nil
+	x.spans = nil
+	x.deleted = map[sessionKey]Cursor{}
 	x.floor, x.first = state.First, state.First
-	x.unsaved, x.archive, x.recent = nil, archive, new(atomic.Pointer[segment])
+	x.unsaved = nil
+	x.archive = archive
+	x.recent = new(atomic.Pointer[segment])
 	if saves {
 		x.unsaved = map[ItemKey]struct{}{}
 	}
@@ -355,7 +359,11 @@ func (x *index) hides(r *Record) bool {
 
 // bytes estimates the memory in use.
 func (x *index) bytes() int64 {
-	const segmentSize, spanSize, deletionSize = 88, 32, 160
+	const (
+		segmentSize  = 88
+		spanSize     = 32
+		deletionSize = 160
+	)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return int64(8*x.pairsLocked() + segmentSize*len(x.segments) + spanSize*len(x.spans) + deletionSize*len(x.deleted))

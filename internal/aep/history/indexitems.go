@@ -36,7 +36,9 @@ func (x *index) changedLocked(key ItemKey) {
 func (x *index) cut(m *mark, whole bool) []ItemKey {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	m.floor, m.segments, m.spans = x.floor, slices.Clone(x.segments), slices.Clone(x.spans)
+	m.floor = x.floor
+	m.segments = slices.Clone(x.segments)
+	m.spans = slices.Clone(x.spans)
 	if whole {
 		for _, s := range x.segments {
 			x.changedLocked(segmentKey(s.base))
@@ -103,7 +105,9 @@ func (x *index) discard() {
 func (x *index) resume(m *mark, items []Item) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.floor, x.segments, x.spans = m.floor, m.segments, m.spans
+	x.floor = m.floor
+	x.segments = m.segments
+	x.spans = m.spans
 	for i := range x.segments {
 		x.segments[i].sealed, x.segments[i].paged = i < len(x.segments)-1, true
 	}

@@ -177,7 +177,10 @@ func (j *Journal) abandon() {
 	for _, w := range j.waiters() {
 		j.release(w)
 	}
-	j.flight, j.queue, j.barriers, j.asked = nil, nil, nil, nil
+	j.flight = nil
+	j.queue = nil
+	j.barriers = nil
+	j.asked = nil
 	if j.expiry != nil {
 		j.expiry.Stop()
 	}

@@ -30,14 +30,18 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	if s.reread != nil {
 		s.reread(nil)
 	}
-	s.store, s.reread, f.unusable = nil, reread, nil
+	s.store = nil
+	s.reread = reread
+	f.unusable = nil
 	store, canStore := f.cfg.Log.(Checkpoints)
 	sink, canDerive := f.sink.(Deriver)
 	start := Start{Log: state, Bucket: f.bucket()}
 	if !canStore || !canDerive {
 		return f.beginWithOldest(start)
 	}
-	s.sink, s.savedAt, s.retry = sink, time.Now(), false
+	s.sink = sink
+	s.savedAt = time.Now()
+	s.retry = false
 	start.Saves = true
 	start.Archive, _ = store.(Archive)
 	var err error

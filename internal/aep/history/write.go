@@ -38,7 +38,9 @@ func (f *flight) split(byFleet bool) [][]Record {
 	if len(f.waiters) == 1 {
 		return [][]Record{f.waiters[0].records}
 	}
-	places, counts, total := map[string]int{}, []int(nil), 0
+	places := map[string]int{}
+	var counts []int
+	total := 0
 	keyOf := func(w *waiter) string {
 		if byFleet {
 			return w.fleet()

@@ -108,7 +108,10 @@ func (t *ReportedIDs) Delete(session string) { t.Add(session, "") }
 func (t *ReportedIDs) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.clocks, t.runs, t.unsaved, t.clock = nil, nil, nil, 0
+	t.clocks = nil
+	t.runs = nil
+	t.unsaved = nil
+	t.clock = 0
 }
 
 // Clock returns the number of additions. A checkpoint's mark keeps it for Load.

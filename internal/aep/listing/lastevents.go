@@ -43,7 +43,9 @@ func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
 			return nil, err
 		case len(p.events) == 0:
 		case len(found.events) == 0:
-			found, members, next.fleet = p, fleetText(f), f.Name
+			found = p
+			members = fleetText(f)
+			next.fleet = f.Name
 			if !p.more && table.BeganBefore(name, q.Filter, p.events[len(p.events)-1].Sequence) {
 				members += `,"incomplete":true`
 			}
@@ -56,7 +58,9 @@ func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
 	}
 	at := summary.BeforeAll
 	if n := len(found.events); n > 0 {
-		at, next.below, next.at.Batch = found.events[0].Sequence, found.events[n-1].eventKey, found.restBatch
+		at = found.events[0].Sequence
+		next.below = found.events[n-1].eventKey
+		next.at.Batch = found.restBatch
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s%s}`,
 		s.store.Boot(), found.join(), summary.PositionText(name, at), found.more, members, next.members(found.more)), nil
@@ -158,7 +162,9 @@ func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	for n := len(p.events); n > p.Count || (n > 1 && p.size > maxQueryBytes); n-- {
 		out := p.events[n-1]
 		p.events, p.size = slices.Delete(p.events, n-1, n), p.size-len(out.text)
-		p.more, p.rest, p.restBatch = true, out.eventKey, max(p.restBatch, out.at.Batch)
+		p.more = true
+		p.rest = out.eventKey
+		p.restBatch = max(p.restBatch, out.at.Batch)
 	}
 }
 

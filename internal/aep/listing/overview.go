@@ -68,7 +68,9 @@ func (o Overview) TopSource(from stream.Pos) Source {
 	log := o.hub.Events
 	from = max(from, log.Oldest())
 	count := log.Next() - from
-	bytes, total, top := map[key]float64{}, 0.0, key{}
+	bytes := map[key]float64{}
+	total := 0.0
+	top := key{}
 	for i := range min(count, sourceSamples) {
 		// A large prime stride does not fall in step with sessions that take turns.
 		e, err := log.At(from + i*2654435761%count)

@@ -178,7 +178,9 @@ func (t *Watches) endWatches() bool {
 
 func (t *Watches) dropTables() {
 	t.tables, t.queue = map[*hub.Fleet]*rowTable{}, share.Queue[*rowTable]{}
-	t.ahead, t.latest, t.coversAll = nil, nil, false
+	t.ahead = nil
+	t.latest = nil
+	t.coversAll = false
 }
 
 // followFleets gives the fleets that are watched a table, and takes away the others'.

@@ -113,7 +113,9 @@ func (t *rowTable) takeRoutine() {
 	if t.tickDue {
 		t.sweepTime = time.Since(began)
 	}
-	t.routine, t.ticking, t.tickDue = names, t.tickDue, false
+	t.routine = names
+	t.ticking = t.tickDue
+	t.tickDue = false
 	t.covered, t.asked = t.asked, nil
 }
 

@@ -226,7 +226,9 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	messages, broken, read := make(chan *message), make(chan error, 1), make(chan struct{})
+	messages := make(chan *message)
+	broken := make(chan error, 1)
+	read := make(chan struct{})
 	go func() {
 		defer close(read)
 		for {

@@ -125,7 +125,9 @@ func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stat
 	l := limits{lines: o.BatchLines, bytes: o.BatchBytes, lineBytes: o.LineBytes, linger: o.Linger}
 	if o.Socket != nil {
 		// A ping costs little, so nothing is gained by waiting.
-		l.linger, l.lines, l.bytes = 0, min(l.lines, socketBatchLines), min(l.bytes, socketBatchBytes)
+		l.linger = 0
+		l.lines = min(l.lines, socketBatchLines)
+		l.bytes = min(l.bytes, socketBatchBytes)
 	}
 	f := newFeed(l)
 	f.checkTimes = o.Warning != nil

@@ -104,10 +104,14 @@ func (s Session) AsAsked(id string) Session {
 		}
 		// A relay that states no ceiling notes no new names either.
 		if s.isRenamed(q) || s.Ceiling == "" {
-			s.Origin, s.Title, s.Label = render.Origin{}, "", ""
+			s.Origin = render.Origin{}
+			s.Title = ""
+			s.Label = ""
 		}
 		q.Fill(render.Origin{Project: s.Project, Person: s.Person})
-		s.Origin, s.Agent, s.LastEvent = q.Origin, q.Agent, text
+		s.Origin = q.Origin
+		s.Agent = q.Agent
+		s.LastEvent = text
 		break
 	}
 	return s

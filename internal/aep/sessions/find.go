@@ -34,8 +34,12 @@ const openCodeStart = "ses_"
 // start of an ID, up to any suffix. It is compiled on first use, because every hook starts
 // this program.
 var generatedID = sync.OnceValue(func() *regexp.Regexp {
-	const uuid, ulid, hex = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`, `[0-7][0-9a-hjkmnp-tv-z]{25}`, `[0-9a-f]{32,}`
-	const openCode = openCodeStart + `[0-9a-f]{12}[0-9a-z]{14}` // a time, and a random part
+	const (
+		uuid     = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`
+		ulid     = `[0-7][0-9a-hjkmnp-tv-z]{25}`
+		hex      = `[0-9a-f]{32,}`
+		openCode = openCodeStart + `[0-9a-f]{12}[0-9a-z]{14}` // a time, and a random part
+	)
 	return regexp.MustCompile(`(?i)^(` + uuid + `|` + ulid + `|` + hex + `|` + openCode + `)(?:$|[^0-9a-z])`)
 })
 

@@ -60,7 +60,9 @@ func (v *View) Apply(f Frame, at time.Time) (changes []Change, err error) {
 
 func (v *View) endSnapshot() (changes []Change) {
 	before := v.rows
-	v.rows, v.arriving, v.outage = v.arriving, nil, OutdatedText(v.outdated)
+	v.rows = v.arriving
+	v.arriving = nil
+	v.outage = OutdatedText(v.outdated)
 	for _, s := range v.Rows() {
 		k := key{s.Fleet, s.Name}
 		changes = append(changes, Change{before[k], s})

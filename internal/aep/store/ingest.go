@@ -43,7 +43,9 @@ func (s *Store) reserve(size int64) bool {
 	if fits(stream.Pos(s.slowestAt.Load()), s.slowestPassed.Load()) {
 		return true
 	}
-	room, slowestAt, slowestPassed := true, next, total
+	room := true
+	slowestAt := next
+	slowestPassed := total
 	for _, w := range s.workers {
 		at, passed, ok := w.Set().Reached()
 		if !ok {

@@ -114,13 +114,17 @@ func (p *journalPast) next(r *Reader) (step fanout.Step, resting bool) {
 	case page == nil:
 		return fanout.Step{Wait: true}, false
 	case len(page.ends) > 0:
-		step.Frame, page.sent, page.ends = page.bytes[page.sent:page.ends[0]], page.ends[0], page.ends[1:]
+		step.Frame = page.bytes[page.sent:page.ends[0]]
+		page.sent = page.ends[0]
+		page.ends = page.ends[1:]
 		return step, false
 	default:
 		if cap(page.bytes) == len(pageBuffer{}) {
 			pageBuffers.Put((*pageBuffer)(page.bytes[:cap(page.bytes)]))
 		}
-		r.at, r.checked, page.bytes = page.at, true, nil
+		r.at = page.at
+		r.checked = true
+		page.bytes = nil
 		return step, true
 	}
 }

@@ -96,7 +96,9 @@ func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
 	step.Cost = 1 + found.Scanned/scansPerEntry
 	switch {
 	case !ok:
-		p.merge, p.quiet, r.at = nil, false, p.m.cursorAt(p.before-1)
+		p.merge = nil
+		p.quiet = false
+		r.at = p.m.cursorAt(p.before - 1)
 		p.frame = entry.AppendCursor(nil, r.wire, r.at)
 	case found.Gap:
 		// A deleted session is no gap. One that was forgotten meanwhile is.
@@ -106,7 +108,9 @@ func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
 			p.checkUnlisted(r)
 		}
 	case found.Entry != nil:
-		step.Entry, p.quiet, r.at = found.Entry, false, p.m.CursorOf(found.Entry)
+		step.Entry = found.Entry
+		p.quiet = false
+		r.at = p.m.CursorOf(found.Entry)
 	}
 	return step, false
 }

@@ -79,7 +79,9 @@ func (t *Table) Add(w Write) (added Added) {
 
 // apply reports whether the table has grown.
 func (t *Table) apply(w Write, added *Added) (grown bool) {
-	ev, at, millis := w.Event, w.Stored, w.Millis
+	ev := w.Event
+	at := w.Stored
+	millis := w.Millis
 	durable := at != Place{}
 	if !durable {
 		at.Batch = uint64(w.Pos)
@@ -221,7 +223,10 @@ func (t *Table) Clear() {
 	t.sought = nil
 	clear(t.byPerson)
 	t.people = nil
-	t.bytes, t.forgottenBatch, t.forgottenMillis, t.changes = 0, 0, 0, changes{all: true}
+	t.bytes = 0
+	t.forgottenBatch = 0
+	t.forgottenMillis = 0
+	t.changes = changes{all: true}
 }
 
 // ExtentOf also reports whether the session has a summary.

@@ -170,7 +170,9 @@ func (w *treeBuilder) unseen(parent *Node, kind Kind, name string, i *item) *Nod
 // begin sets the start of a span, which may already have ended.
 func (w *treeBuilder) begin(n *Node, i *item) {
 	n.begun, n.StartMissing = true, false
-	n.Start, n.Detail, n.Epoch = i.time, i.words, i.epoch
+	n.Start = i.time
+	n.Detail = i.words
+	n.Epoch = i.epoch
 	if n.Kind == KindAttention || n.Kind == KindCommand {
 		n.ID = i.id
 	}
@@ -191,7 +193,10 @@ func (w *treeBuilder) begin(n *Node, i *item) {
 
 // end sets the end of a span.
 func (w *treeBuilder) end(n *Node, i *item, status Status) {
-	n.ended, n.Status, n.End, n.Outcome = true, status, i.time, i.words
+	n.ended = true
+	n.Status = status
+	n.End = i.time
+	n.Outcome = i.words
 	n.By = i.by
 	if i.duration >= 0 {
 		n.DurationMillis = new(i.duration)

@@ -86,7 +86,11 @@ func (f *follower) runConnection(ctx context.Context) error {
 	if f.link.Connected() {
 		f.sink.Notice(Notice{Kind: Connected, Text: from})
 	}
-	f.s, f.last, f.expiries, f.cut, f.acks = s, numberOf(f.cursor), 0, "", nil
+	f.s = s
+	f.last = numberOf(f.cursor)
+	f.expiries = 0
+	f.cut = ""
+	f.acks = nil
 	err = f.subscribe()
 	if err == nil {
 		err = f.listen(ctx)

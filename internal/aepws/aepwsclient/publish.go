@@ -200,7 +200,9 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 	if p.link.Connected() {
 		p.o.Notice(Notice{Kind: Connected})
 	}
-	p.s, p.heard, p.unsure = s, time.Now(), 0
+	p.s = s
+	p.heard = time.Now()
+	p.unsure = 0
 	p.recent, p.order = map[string]int64{}, nil
 	p.requeue()
 	done, err = p.drive(ctx)

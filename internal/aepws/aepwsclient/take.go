@@ -62,7 +62,9 @@ func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 		return nil
 	}
 	// Advance first: the sink has the event even if delivering it ends the run.
-	f.last, f.cursor, f.expiries = d.Sequence, d.Cursor, 0
+	f.last = d.Sequence
+	f.cursor = d.Cursor
+	f.expiries = 0
 	f.link.Reset()
 	return f.deliver(&Event{Text: text, Envelope: e, Delivery: d})
 }

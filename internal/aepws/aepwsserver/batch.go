@@ -59,7 +59,9 @@ func (b *batch) reset() {
 
 func (b *encoding) reset() {
 	clear(b.frames)
-	b.frames, b.joined, b.used = b.frames[:0], nil, 0
+	b.frames = b.frames[:0]
+	b.joined = nil
+	b.used = 0
 	if b.lent || len(b.chunks) > batchBytes/chunkBytes {
 		clear(b.chunks)
 		b.chunks, b.lent = b.chunks[:0], false

@@ -101,7 +101,11 @@ func (f *feed) collect(s *sub, end, over int64, at func(number int64) *entry) {
 		return
 	}
 	r.reset()
-	r.g, r.from, r.end, r.ord, r.reliable = g, s.next, end, 0, 0
+	r.g = g
+	r.from = s.next
+	r.end = end
+	r.ord = 0
+	r.reliable = 0
 	if over > 0 || s.dropped > 0 {
 		r.end = 0 // prevent reuse
 	}
@@ -160,10 +164,14 @@ func (f *feed) sendNext(s *sub, at func(number int64) *entry) (more bool) {
 		p.to = cursorOf(s.lastID, s.lastNumber)
 		f.h.counts.replayed.Add(int64(sent))
 	}
-	next, ord, reliable := r.next, r.ord, r.reliable
+	next := r.next
+	ord := r.ord
+	reliable := r.reliable
 	if s.exact = sent < len(b.marks); s.exact {
 		m := &b.marks[sent]
-		next, ord, reliable = m.e.number, m.ord, m.reliable
+		next = m.e.number
+		ord = m.ord
+		reliable = m.reliable
 		s.paused = !s.peer.Owes()
 	}
 	s.next = next
@@ -230,5 +238,7 @@ func (f *feed) jump(s *sub) {
 		}
 	}
 	f.drop(s, max(g.matched-s.base-kept, 0))
-	s.base, s.next, s.exact = g.matched-kept, from, false
+	s.base = g.matched - kept
+	s.next = from
+	s.exact = false
 }

@@ -97,7 +97,9 @@ func (s *sub) sentByGroup() {
 
 // lag adds a subscription to f.behind.
 func (f *feed) lag(s *sub) {
-	s.live, s.stalled, s.at = false, false, len(f.behind)
+	s.live = false
+	s.stalled = false
+	s.at = len(f.behind)
 	f.noteProgress(s)
 	f.behind = append(f.behind, s)
 	s.k.subs().behind++

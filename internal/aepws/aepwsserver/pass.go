@@ -59,7 +59,9 @@ func (f *feed) runPasses(deadline time.Time) (more bool) {
 		}
 		clear(f.pass.groups)
 		f.next, f.pass.to = f.pass.to, 0
-		f.pass.groups, f.pass.gi, f.pass.writes = f.pass.groups[:0], 0, 0
+		f.pass.groups = f.pass.groups[:0]
+		f.pass.gi = 0
+		f.pass.writes = 0
 		if !f.w.Loop().Now().Before(deadline) {
 			return f.next < f.h.tail.next()
 		}
@@ -150,7 +152,9 @@ func (f *feed) serveGroup(g *group, deadline time.Time) (over bool) {
 	p.batch.reset()
 	p.built = false
 	clear(g.events)
-	g.events, g.bytes, g.served = g.events[:0], 0, 0
+	g.events = g.events[:0]
+	g.bytes = 0
+	g.served = 0
 	return true
 }
 

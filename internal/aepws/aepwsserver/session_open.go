@@ -95,7 +95,9 @@ func (s *session) registered(in *input, do []action) []action {
 	case s.id == "":
 		return s.failed("", do) // the relay should have generated an id
 	}
-	s.state, s.registering, s.named = stateReady, false, true
+	s.state = stateReady
+	s.registering = false
+	s.named = true
 	do = append(do,
 		action{kind: actSendReady},
 		action{kind: actRecord, what: recordOpened})

@@ -147,7 +147,9 @@ func (f *feed) create(k subscriber, r *request, st *start) {
 	}
 	s.base, s.reliable = s.group.countTo(f, next)
 	s.replay = &replay{cursor: r.cursor, until: next - 1}
-	s.next, s.lastID, s.lastNumber = st.from, r.id, r.number
+	s.next = st.from
+	s.lastID = r.id
+	s.lastNumber = r.number
 	if st.replay.Gap {
 		s.lastID, s.lastNumber = "", 0
 	}

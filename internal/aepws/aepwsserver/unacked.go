@@ -34,7 +34,9 @@ func (t *unackedTable) full() bool { return t.used >= t.plan.unacked }
 // trim frees the memory of an idle session if everything is acknowledged.
 func (t *unackedTable) trim() {
 	if t.used == 0 {
-		t.slots, t.free, t.table = nil, 0, nil
+		t.slots = nil
+		t.free = 0
+		t.table = nil
 	}
 }
 

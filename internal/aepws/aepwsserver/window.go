@@ -153,7 +153,10 @@ func (w *window) end() {
 		w.unacked.put(slot)
 		slot = next
 	}
-	w.head, w.tail, w.count, w.ended = 0, 0, 0, true
+	w.head = 0
+	w.tail = 0
+	w.count = 0
+	w.ended = true
 	w.starts = [maxAttempts]uint16{}
 }
 
@@ -215,7 +218,9 @@ func (w *window) advanceRun(slot uint16) {
 // attempt returns how often an event was sent, by finding the run that contains
 // it.
 func (w *window) attempt(slot uint16) int {
-	number, from, n := w.unacked.at(slot).number, int64(0), 0
+	number := w.unacked.at(slot).number
+	from := int64(0)
+	n := 0
 	for i, start := range w.starts[:w.unacked.plan.attempts] {
 		if start == 0 {
 			continue

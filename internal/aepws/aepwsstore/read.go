@@ -102,7 +102,9 @@ func scan(r *sql.Rows) (s Stored, err error) {
 	}
 	copy(s.Digest[:], digest)
 	s.Fleet, s.Tenant = splitTenantColumn(string(tenant))
-	s.Source, s.ID, s.Type = string(source), string(id), string(kind)
+	s.Source = string(source)
+	s.ID = string(id)
+	s.Type = string(kind)
 	return s, nil
 }
 

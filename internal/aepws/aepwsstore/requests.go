@@ -49,7 +49,9 @@ func (a *appendRequest) apply(w *writer) error {
 	if w.cur.last >= MaxSeq {
 		return fmt.Errorf("event log: no number is left after %d", w.cur.last)
 	}
-	e, seq, charge := &a.event, w.cur.last+1, a.event.charge()
+	e := &a.event
+	seq := w.cur.last + 1
+	charge := a.event.charge()
 	var expires any
 	if !e.ExpiresAt.IsZero() {
 		ms := e.ExpiresAt.UnixMilli()

@@ -141,7 +141,10 @@ func (w *writer) evictBatch(rows int) (int, error) {
 		}
 	}
 	if gone == n { // ignore the sums: another process may have deleted rows
-		w.cur.events, w.cur.bytes, w.cur.oldest, w.cur.oldestAt = 0, 0, 0, 0
+		w.cur.events = 0
+		w.cur.bytes = 0
+		w.cur.oldest = 0
+		w.cur.oldestAt = 0
 	}
 	w.pages += int64(2*gone) + size/4096
 	return max(gone, 1), w.db.Writer.Exec(deleteUpTo, w.cur.evicted)

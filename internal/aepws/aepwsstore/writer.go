@@ -65,7 +65,9 @@ func (w *writer) open() error {
 	if err != nil {
 		return fmt.Errorf("event log: opening %s: %w", w.l.cfg.Path, schema.Explain(err))
 	}
-	w.db, w.saved, w.cur = d, n, n
+	w.db = d
+	w.saved = n
+	w.cur = n
 	w.l.state.Store(n.state())
 	w.l.stats.publish(&n)
 	w.l.opened.Store(d)
@@ -138,7 +140,10 @@ func (w *writer) Begin() error {
 		w.Rollback()
 		return err
 	}
-	w.cur, w.pages, w.fresh, w.duplicates = w.saved, 0, w.fresh[:0], 0
+	w.cur = w.saved
+	w.pages = 0
+	w.fresh = w.fresh[:0]
+	w.duplicates = 0
 	w.now = w.l.cfg.Now().UnixMilli()
 	return nil
 }

@@ -90,7 +90,9 @@ func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
 	read("events_per_second", &c.EventsPerSecond)
 	read("delay", (*anyText)(&c.Delay))
 	read("min_delay", (*anyText)(&c.MinDelay))
-	c.IssuedAt, c.NotBefore, c.Expires = issued.Time(), notBefore.Time(), expires.Time()
+	c.IssuedAt = issued.Time()
+	c.NotBefore = notBefore.Time()
+	c.Expires = expires.Time()
 	if spec.Subjects != nil { // R900
 		c.Fleet, c.May = spec.Fleet, slices.Clone(spec.May)
 		return c, err

@@ -124,7 +124,9 @@ func (s Issuers) Verify(text string, now time.Time) (*Token, error) {
 
 // verify returns the thumbprint of the key that made a signature.
 func (s *source) verify(jws *jose.JSONWebSignature, issued, now time.Time) (string, error) {
-	header, state, known := jws.Signatures[0].Header, s.state.Load(), false
+	header := jws.Signatures[0].Header
+	state := s.state.Load()
+	known := false
 	for _, k := range state.keys {
 		if k.id != "" && header.KeyID != "" && k.id != header.KeyID {
 			continue

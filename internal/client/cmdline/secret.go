@@ -25,7 +25,10 @@ const (
 	markPastes, unmarkPastes = "\x1b[?2004h", "\x1b[?2004l"
 	pasteStart, pasteEnd     = "\x1b[200~", "\x1b[201~"
 
-	ctrlC, ctrlD, ctrlU, del = 0x03, 0x04, 0x15, 0x7f
+	ctrlC = 0x03
+	ctrlD = 0x04
+	ctrlU = 0x15
+	del   = 0x7f
 )
 
 // AskSecret is [Env.AskPaste] with one question.

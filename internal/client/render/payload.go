@@ -98,7 +98,11 @@ func (p Payload) Names(name, key string, limit int) []string {
 // FormatMillis writes a duration of milliseconds for people, in two units at
 // most: 310ms, 1.24s, 1m9s, 2h3m, 3d4h. A negative one is 0ms.
 func FormatMillis(ms int64) string {
-	const minute, hour, day = 60_000, 3_600_000, 86_400_000
+	const (
+		minute = 60_000
+		hour   = 3_600_000
+		day    = 86_400_000
+	)
 	two := func(big, small int64, units string) string {
 		text := strconv.FormatInt(big, 10) + units[:1]
 		if small == 0 {

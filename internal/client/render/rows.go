@@ -50,7 +50,8 @@ func IDRow(id string) Row {
 func AppendRows(dst []byte, o Options, lead string, rows []Row) []byte {
 	indent := strings.Repeat(" ", Columns(lead))
 	for _, r := range rows {
-		for text, mark, more := Escape(r.Text), r.Mark, true; more; lead = indent {
+		text, mark := Escape(r.Text), r.Mark
+		for more := true; more; lead = indent {
 			n := len(text)
 			if o.Width > 0 && !r.Unbroken {
 				n = lineEnd(text, o.Width-len(indent)-len(mark))
@@ -96,7 +97,9 @@ func lineEnd(text string, columns int) int {
 // then the start of each label, then the rest from the top. A line that is cut
 // ends in an ellipsis. escape is applied to each text, and may lengthen it.
 func FitRows(rows []Row, maxBytes int, escape func(string) string) (lines []string, cut bool) {
-	texts, needs, kept := make([]string, len(rows)), make([]int, len(rows)), make([]int, len(rows))
+	texts := make([]string, len(rows))
+	needs := make([]int, len(rows))
+	kept := make([]int, len(rows))
 	for i, r := range rows {
 		texts[i], kept[i] = r.Mark+escape(Escape(r.Text)), -1
 		if r.NeededBytes > 0 {

@@ -87,7 +87,9 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 
 // runConnection delivers the frames of one connection.
 func (f *follower) runConnection(parent context.Context) error {
-	f.begun, f.cut, f.last = false, "", 0
+	f.begun = false
+	f.cut = ""
+	f.last = 0
 	conn, err := f.dial(parent)
 	if err != nil {
 		return err

@@ -114,7 +114,9 @@ func (g *group) begin() bool {
 		}
 		return false
 	}
-	g.next, g.served, g.passing = next, 0, true
+	g.next = next
+	g.served = 0
+	g.passing = true
 	return true
 }
 

@@ -59,7 +59,10 @@ func (b *publishBody) Data(x *serve.Exchange, p []byte) {
 // End implements serve.Body. Publishing may wait for a reservation, so it runs
 // in a job. The frame counts against the budget even if the client disconnects.
 func (b *publishBody) End(x *serve.Exchange) {
-	s, w, message, taken := b.s, b.w, b.frame, b.taken
+	s := b.s
+	w := b.w
+	message := b.frame
+	taken := b.taken
 	b.taken = 0
 	err := x.Go(func() func(*serve.Exchange) {
 		defer w.GiveBudget(taken)

@@ -147,7 +147,9 @@ func (p *Producer) popLocked(seq int64, err error) {
 	if !e.waits {
 		p.heldBytes -= int64(e.body.SizeBytes())
 	}
-	e.over, e.seq, e.err = true, seq, err
+	e.over = true
+	e.seq = seq
+	e.err = err
 }
 
 // failReadyLocked fails each ready submission that has a waiting caller.

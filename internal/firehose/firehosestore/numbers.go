@@ -152,7 +152,9 @@ func readState(c *sqldb.Conn) (st state.Numbers, err error) {
 	switch len(found) {
 	case 1:
 	case 4:
-		st.Clean, st.Last, st.Outdated = true, found[keyCleanLast], found[keyCleanOutdated]
+		st.Clean = true
+		st.Last = found[keyCleanLast]
+		st.Outdated = found[keyCleanOutdated]
 		st.At = time.UnixMilli(found[keyCleanAt])
 	default:
 		return state.Numbers{}, fmt.Errorf("%w: firehose_meta: incomplete record of a clean stop", ErrUnreadable)

@@ -135,7 +135,9 @@ func (h *host) giveUp(l *runner, status string, why error) {
 		return
 	}
 	h.running = false
-	h.row.Status, h.row.AutoBan, h.unsaved = status, status == state.Banned, true
+	h.row.Status = status
+	h.row.AutoBan = status == state.Banned
+	h.unsaved = true
 	m.mu.Unlock()
 	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", status, "error", errorText(why))
 	m.noteWrite(m.saveHostsWriting())

@@ -186,7 +186,11 @@ func (m *Manager) list(l listedHost) error {
 	if was.Status == state.Banned || was.Status == state.Idle {
 		m.cfg.Log.Warn("connecting to upstream despite its status, because FIREHOSE_UPSTREAMS lists it", "host", l.name, "status", was.Status)
 	}
-	return m.storeHost(h, func(row *state.Host) { row.Status, row.AutoBan, row.NoSSL = state.Active, false, l.noSSL })
+	return m.storeHost(h, func(row *state.Host) {
+		row.Status = state.Active
+		row.AutoBan = false
+		row.NoSSL = l.noSSL
+	})
 }
 
 func (m *Manager) addLocked(h *host) {

@@ -106,7 +106,9 @@ func (m *Manager) operate(hostname string, create bool, do func(h *host, noSSL b
 	m.admin.Lock()
 	defer m.admin.Unlock()
 	m.mu.Lock()
-	h, phase, count := m.hosts[name], m.phase, len(m.hosts)
+	h := m.hosts[name]
+	phase := m.phase
+	count := len(m.hosts)
 	m.mu.Unlock()
 	switch {
 	case phase != phaseRunning:

@@ -154,7 +154,9 @@ func (m *Manager) repo(did []byte) (state.Repo, bool, error) {
 func (m *Manager) advance(h *host, seq int64, repo *state.Repo) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h.lastSeq, h.moved, h.failuresInRow = seq, true, 0
+	h.lastSeq = seq
+	h.moved = true
+	h.failuresInRow = 0
 	if repo == nil {
 		return
 	}

@@ -92,7 +92,9 @@ func (m *Manager) Stats() Stats {
 	m.mu.Unlock()
 	for i, h := range hosts {
 		to := &s.Hosts[i]
-		to.Frames, to.Published, to.Infos = h.counts.frames.Load(), h.counts.published.Load(), h.counts.infos.Load()
+		to.Frames = h.counts.frames.Load()
+		to.Published = h.counts.published.Load()
+		to.Infos = h.counts.infos.Load()
 		h.counts.mu.Lock()
 		to.Dropped = maps.Clone(h.counts.dropped)
 		to.Tolerated = maps.Clone(h.counts.tolerated)

@@ -32,7 +32,11 @@ func InspectProcess(pid int) (Process, error) {
 		return Process{}, err
 	}
 	// The fields follow the name, which may contain anything: see proc_pid_stat(5).
-	const state, parent, startTime = 0, 1, 19
+	const (
+		state     = 0
+		parent    = 1
+		startTime = 19
+	)
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 	if len(fields) <= startTime {
 		return Process{}, fmt.Errorf("the status of process %d is incomplete", pid)

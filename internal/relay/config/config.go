@@ -166,7 +166,9 @@ func Read(modules []surface.Module, lookup func(string) (string, bool), sockets 
 	if s.Err != nil {
 		return Config{}, s.Err
 	}
-	c.Preset, c.ServiceLinks, c.Warnings = s.FromPreset, s.ServiceLinks, s.Warnings
+	c.Preset = s.FromPreset
+	c.ServiceLinks = s.ServiceLinks
+	c.Warnings = s.Warnings
 	c.AnyToken, c.variables = s.HasToken(), s.Variables()
 	c.Lowered = s.Lowered
 	return c, nil

@@ -133,9 +133,13 @@ func (m Machine) reach(name string) (target string, doubts []string, _ error) {
 
 // checkPermission fails if the relay cannot enter a directory or read a file.
 func (m Machine) checkPermission(relay account, name string, info fs.FileInfo) (doubt string, _ error) {
-	permission, verb, letter := mayRead, "read", "r"
+	permission := mayRead
+	verb := "read"
+	letter := "r"
 	if info.IsDir() {
-		permission, verb, letter = maySearch, "enter", "x"
+		permission = maySearch
+		verb = "enter"
+		letter = "x"
 	}
 	if !relay.may(info, permission) {
 		// With an ACL, the group's bits are the most that any of its entries gives.

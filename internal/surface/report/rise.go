@@ -27,6 +27,8 @@ func (r *Rise) Observe(now time.Time, v, step int64) (from int64, rose bool) {
 	if v-from < max(step, from/4) || (now.Sub(r.reportedAt) < quietTime && !urgent) {
 		return from, false
 	}
-	r.Base, r.reported, r.reportedAt = v, v, now
+	r.Base = v
+	r.reported = v
+	r.reportedAt = now
 	return from, true
 }

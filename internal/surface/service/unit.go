@@ -123,7 +123,9 @@ func splitWords(text string) (words []string) {
 			if begun {
 				words = append(words, string(word))
 			}
-			word, begun, text = word[:0], false, rest
+			word = word[:0]
+			begun = false
+			text = rest
 			continue
 		case c == '\\':
 			var ok bool

@@ -78,7 +78,10 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 		if err = l.settleIf(ctx, err); err != nil {
 			return p.after(err)
 		}
-		p.waits, p.noWait, p.plain, p.checkAt = s.waits, false, true, now.Add(checkEvery)
+		p.waits = s.waits
+		p.noWait = false
+		p.plain = true
+		p.checkAt = now.Add(checkEvery)
 	}
 	retryIn, err := l.untilRetry(rel)
 	if err != nil {

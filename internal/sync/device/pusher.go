@@ -83,7 +83,9 @@ func (p *pusher) deliver(ctx context.Context, urgent bool) error {
 	if err != nil || rel.Blobs == 0 || p.delivering != nil || (!urgent && d.remaining(p.blobs) > 0) {
 		return local(err)
 	}
-	ended, late, carrier := make(chan error, 1), make(chan struct{}), d.newLink(rel, false, nil)
+	ended := make(chan error, 1)
+	late := make(chan struct{})
+	carrier := d.newLink(rel, false, nil)
 	p.delivering = ended
 	p.f.group.Go(func() {
 		ended <- carrier.blobs(ctx, urgent)

@@ -115,7 +115,9 @@ func (d *Device) resealBlob(ctx context.Context, old *synccrypt.Identity, key de
 		return nil //nolint:nilerr // it was replaced meanwhile
 	}
 	m := was
-	m.OwnerID, m.Chunks, m.ByteSize = id.OwnerID, nil, 0
+	m.OwnerID = id.OwnerID
+	m.Chunks = nil
+	m.ByteSize = 0
 	whole := sha256.New()
 	var held, plain, sealed []byte
 	for i, chunk := range was.Chunks {

@@ -55,7 +55,9 @@ func newWatchdog(timeout time.Duration, cancel context.CancelCauseFunc) *watchdo
 func (w *watchdog) responded() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.timeout, w.cause, w.bytes = progressTime, errStalled, 0
+	w.timeout = progressTime
+	w.cause = errStalled
+	w.bytes = 0
 	w.timer.Reset(w.timeout)
 }
 

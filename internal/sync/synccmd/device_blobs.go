@@ -121,7 +121,9 @@ func (r *deviceRun) attach(ctx context.Context) error {
 func (r *deviceRun) storeFile(ctx context.Context, d *device.Device, input io.Reader, o device.AttachOptions) (synccrypt.Manifest, error) {
 	bar := r.startBar("attach")
 	defer bar.end()
-	o.Reuse, o.SameType, o.Progress = r.cmd.Bool(flagDeviceReuse), r.cmd.IsSet(flagDeviceMIME), bar.progress
+	o.Reuse = r.cmd.Bool(flagDeviceReuse)
+	o.SameType = r.cmd.IsSet(flagDeviceMIME)
+	o.Progress = bar.progress
 	if o.Reuse && r.cmd.Bool(flagDeviceSync) {
 		_, _ = d.Sync(ctx, device.SyncOptions{}) // the sync after attaching reports failures
 	}

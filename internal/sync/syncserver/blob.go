@@ -36,7 +36,9 @@ func (s *Surface) getBlob(rq *request) {
 	if !s.withHash(rq) {
 		return
 	}
-	auth, hash, isHead := rq.auth, rq.tail, string(rq.head.Method) == "HEAD"
+	auth := rq.auth
+	hash := rq.tail
+	isHead := string(rq.head.Method) == "HEAD"
 	if isHead || matches(rq.head.Values("If-None-Match"), hash) {
 		s.job(rq.x, func() func(*serve.Exchange) {
 			n, err := s.store.BlobSize(auth, hash)
@@ -213,7 +215,11 @@ func (b *upload) verify() {
 		return
 	}
 	b.storing = true
-	s, auth, hash, body, l := b.s, b.auth, b.hash, b.body, b.w.Loop()
+	s := b.s
+	auth := b.auth
+	hash := b.hash
+	body := b.body
+	l := b.w.Loop()
 	s.job(b.x, func() func(*serve.Exchange) {
 		if syncwire.HashString(sha256.Sum256(body)) != hash {
 			return func(x *serve.Exchange) {

@@ -29,7 +29,9 @@ type bodyState struct {
 
 // begin must be called before the body is read.
 func (in *bodyState) begin(s *Surface, x *serve.Exchange) {
-	in.s, in.w, in.x = s, s.worker(x), x
+	in.s = s
+	in.w = s.worker(x)
+	in.x = x
 	x.BodyRate(readTimeout, readWindow)
 	x.Keep() // jobs and the store refer to it
 }

@@ -35,7 +35,9 @@ type recordBuffer struct {
 }
 
 func (rb *recordBuffer) init(in *bodyState, onWritten func(error)) {
-	rb.in, rb.onWritten, rb.file.dir = in, onWritten, in.s.parts.SpoolDir
+	rb.in = in
+	rb.onWritten = onWritten
+	rb.file.dir = in.s.parts.SpoolDir
 }
 
 // add appends a copy of the envelope.
@@ -113,7 +115,9 @@ func (rb *recordBuffer) drop() {
 	if len(rb.waiting) > 0 {
 		rb.in.x.PauseBody(false)
 	}
-	rb.memory, rb.tail, rb.waiting = nil, nil, nil
+	rb.memory = nil
+	rb.tail = nil
+	rb.waiting = nil
 	rb.in.give(rb.in.taken)
 	if !rb.writing {
 		rb.free()
@@ -123,7 +127,9 @@ func (rb *recordBuffer) drop() {
 // free closes the file and releases its quota. Freeing 256 MiB may block, so
 // each large push does it in a goroutine.
 func (rb *recordBuffer) free() {
-	n, file, spool := rb.spooled, rb.file, rb.in.s.spool
+	n := rb.spooled
+	file := rb.file
+	spool := rb.in.s.spool
 	rb.spooled, rb.file.file = 0, nil
 	if file.file == nil {
 		spool.Give(n)
@@ -141,7 +147,10 @@ const readBytes = 256 << 10
 // events returns a repeatable iterator over the records. The store's writer
 // runs it after the last spool write.
 func (rb *recordBuffer) events() iter.Seq2[syncstore.Event, error] {
-	memory, tail, file, inFile := rb.memory, rb.tail, rb.file, rb.inFile
+	memory := rb.memory
+	tail := rb.tail
+	file := rb.file
+	inFile := rb.inFile
 	return func(yield func(syncstore.Event, error) bool) {
 		if !yieldRecords(memory, yield) {
 			return

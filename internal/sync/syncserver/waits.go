@@ -37,7 +37,9 @@ func (ws *waits) init(limit int64) { ws.limit, ws.owners = limit, map[string]*wa
 func (ws *waits) enter(wt *waiter) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	wt.woken, wt.asleep, wt.entered = false, false, true
+	wt.woken = false
+	wt.asleep = false
+	wt.entered = true
 	wt.prev, wt.next = nil, ws.owners[wt.auth.Owner]
 	if wt.next != nil {
 		wt.next.prev = wt
@@ -136,7 +138,10 @@ func (ws *waits) wake(owner string, tell []*worker) []*worker {
 	delete(ws.owners, owner)
 	for wt := first; wt != nil; {
 		next := wt.next
-		wt.prev, wt.next, wt.entered, wt.woken = nil, nil, false, true
+		wt.prev = nil
+		wt.next = nil
+		wt.entered = false
+		wt.woken = true
 		if wt.asleep {
 			wt.asleep = false
 			k := &wt.w.wakes

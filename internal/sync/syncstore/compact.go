@@ -72,7 +72,9 @@ func (c *compaction) compactBatch(w *writer, credits map[string]*credit) (more b
 				return false, err
 			}
 		}
-		c.ahead.owner, c.ahead.stream, c.ahead.event = r.owner, r.stream, r.event
+		c.ahead.owner = r.owner
+		c.ahead.stream = r.stream
+		c.ahead.event = r.event
 	}
 	// The last row read is compared with the next batch, if there is one.
 	return len(rows) == compactBatchRows, nil

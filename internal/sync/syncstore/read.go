@@ -156,7 +156,9 @@ func (s *Store) Status(auth Auth) (Status, error) {
 			return err
 		}
 		st.UsedBytes, st.CreatedAt = a.stored, a.created
-		st.Events, st.Streams, st.Blobs = a.eventCount, a.streamCount, a.blobCount
+		st.Events = a.eventCount
+		st.Streams = a.streamCount
+		st.Blobs = a.blobCount
 		return v.Row(selectHead, []any{auth.Owner}, &st.HeadSeq)
 	})
 	if err != nil {

@@ -96,7 +96,9 @@ func (i *Inspector) summarize(s *Summary, owners, epochs int) error {
 		}
 	}
 	s.CompactedAt = isoTime(time.UnixMilli(compacted))
-	s.FileBytes, s.WALBytes, s.FreeBytes = sqldb.Size(i.path), sqldb.Size(i.path+"-wal"), free*pages
+	s.FileBytes = sqldb.Size(i.path)
+	s.WALBytes = sqldb.Size(i.path + "-wal")
+	s.FreeBytes = free * pages
 	s.Epochs = make([]Epoch, 0, min(epochs, 16))
 	err = i.db.Rows("SELECT start, last, opened_at FROM seq_epochs ORDER BY start DESC LIMIT ?", []any{epochs}, func(r *sql.Rows) error {
 		var e Epoch

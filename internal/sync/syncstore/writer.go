@@ -153,7 +153,9 @@ func (w *writer) Begin() error {
 			w.Rollback()
 		}
 	}
-	w.cur, w.pages, w.stamp = w.saved, 0, isoTime(w.now())
+	w.cur = w.saved
+	w.pages = 0
+	w.stamp = isoTime(w.now())
 	return err
 }
 

@@ -183,7 +183,9 @@ func (a *agent) scopeOf(name string) *scope {
 
 // finish makes the agent end everything that is open, after its urgent events.
 func (a *agent) finish(now time.Duration) {
-	a.plan, a.finishing, a.held = nil, true, false
+	a.plan = nil
+	a.finishing = true
+	a.held = false
 	if len(a.urgent) == 0 {
 		a.farewell()
 	}

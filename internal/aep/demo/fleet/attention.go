@@ -119,7 +119,9 @@ func (a *agent) ask(s *scope, kind, subject string, prompt aep.Prompt, options [
 		}
 		d["expires_at"] = a.fleet.base.Add(a.now + open).UTC().Format(time.RFC3339)
 		b := a.emit(s, "attention.requested", more{subject: subject, severity: "notice", trace: true, cause: s.runID, data: d})
-		q.id, q.digests, a.question = s.last, aep.AskedIn(b), q
+		q.id = s.last
+		q.digests = aep.AskedIn(b)
+		a.question = q
 		a.insert(a.ending(q, a.now+open)...)
 		return b
 	})

@@ -94,7 +94,9 @@ func (a *agent) take(c *command, malformed error) bool {
 	// A command is evaluated after the events of earlier commands. If it is
 	// accepted, its effects precede later commands.
 	a.urgent = append(a.urgent, a.actingFor(c, task{do: func() []byte {
-		reason, detail, follow := "invalid", "a member is repeated or has the wrong type", []task(nil)
+		reason := "invalid"
+		detail := "a member is repeated or has the wrong type"
+		var follow []task
 		if malformed == nil {
 			reason, detail, follow = a.obey(c, s)
 		}
@@ -211,7 +213,9 @@ func (a *agent) cancel(c *command, s *scope) (reason, detail string, follow []ta
 	case c.Run != "" && c.Run != s.run:
 		return "invalid", "that run is not open", nil
 	}
-	a.plan, a.held, a.resume = nil, false, false
+	a.plan = nil
+	a.held = false
+	a.resume = false
 	then := func(do func() []byte) { follow = append(follow, task{do: do}) }
 	if a.question != nil {
 		then(a.drop)

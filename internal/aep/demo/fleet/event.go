@@ -61,7 +61,11 @@ func (a *agent) emit(s *scope, typ string, m more) []byte {
 	seq, epoch := s.seq, s.epoch
 	s.seq++
 	e := a.envelope(typ, m)
-	e.Session, e.Run, e.Step, e.Seq, e.Epoch = s.name, s.run, s.step, &seq, &epoch
+	e.Session = s.name
+	e.Run = s.run
+	e.Step = s.step
+	e.Seq = &seq
+	e.Epoch = &epoch
 	if m.trace && s.trace != "" {
 		e.Traceparent = fmt.Sprintf("00-%s-%016x-01", s.trace, uint64(a.ids))
 	}

@@ -77,7 +77,9 @@ func (a *agent) todo(i int) payload {
 func (a *agent) startRun(s *scope, trigger, prompt, cause string) []byte {
 	s.runs++
 	s.run, s.runBegan = fmt.Sprint("r", s.runs), a.now
-	s.trace, s.input, s.output = a.digest(), 0, 0
+	s.trace = a.digest()
+	s.input = 0
+	s.output = 0
 	b := a.emit(s, "run.started", more{cause: cause, trace: true, data: a.text(data("trigger", trigger), "prompt", prompt)})
 	s.runID = s.last
 	return b
@@ -149,7 +151,9 @@ func (a *agent) planRestart(s *scope) {
 		return a.presence("online")
 	})
 	a.add(0.5, func() []byte {
-		s.epoch, s.seq, s.step = s.epoch+1, 0, ""
+		s.epoch++
+		s.seq = 0
+		s.step = ""
 		return a.failRun(s, "agent_restarted", fault{"process_ended", "the agent exited unexpectedly"})
 	})
 	a.resume = true

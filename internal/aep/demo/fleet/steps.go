@@ -60,7 +60,9 @@ func (a *agent) planTool(s *scope) {
 
 // call returns the events of one call.
 func (a *agent) call(s *scope, t tool) []task {
-	id, cause, began := a.callID(), "", a.now
+	id := a.callID()
+	cause := ""
+	began := a.now
 	tasks := []task{{wait: 0.8, do: func() []byte {
 		began = a.now
 		d := data("tool", payload{"name": t.name, "call_id": id}).with("args_digest", a.digest())

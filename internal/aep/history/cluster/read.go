@@ -64,7 +64,9 @@ func (l *Log) fillPage(ctx context.Context, p *page) error {
 			return history.ErrReplaced
 		case info.State.FirstSeq > p.next:
 			first := info.State.FirstSeq
-			p.First, p.next, p.parts = max(p.First, first), first, nil
+			p.First = max(p.First, first)
+			p.next = first
+			p.parts = nil
 			messages = slices.DeleteFunc(messages, func(m message) bool { return m.number < first })
 		case len(messages) == 0:
 			p.next = p.to + 1
@@ -97,16 +99,22 @@ func (p *page) add(m message) (more bool) {
 		p.next = p.Next
 		return false
 	case !p.rewound && head >= p.First:
-		p.next, p.parts, p.rewound = head, nil, true
+		p.next = head
+		p.parts = nil
+		p.rewound = true
 		return false
 	default: // its head is trimmed
-		p.First, p.next, p.parts = end+1, end+1, nil
+		p.First = end + 1
+		p.next = end + 1
+		p.parts = nil
 		return false
 	}
 	p.parts, p.room = append(p.parts, m.data), p.room-len(m.data)
 	if m.number < end {
 		return true
 	}
-	p.Batches, p.Next, p.parts = append(p.Batches, history.Batch{Number: end, Parts: p.parts}), end+1, nil
+	p.Batches = append(p.Batches, history.Batch{Number: end, Parts: p.parts})
+	p.Next = end + 1
+	p.parts = nil
 	return p.room > 0
 }

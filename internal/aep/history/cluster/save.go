@@ -107,7 +107,9 @@ func (l *Log) store(ctx context.Context, d *draft, number uint64) error {
 		if ack.Sequence <= max(k.Previous, number) {
 			return history.ErrReplaced
 		}
-		k.Head, k.Previous, k.PreviousSum = cmp.Or(k.Head, ack.Sequence), ack.Sequence, sum
+		k.Head = cmp.Or(k.Head, ack.Sequence)
+		k.Previous = ack.Sequence
+		k.PreviousSum = sum
 		if k.Last {
 			l.turns.finish(d.epoch, c)
 			return nil

@@ -277,7 +277,9 @@ func (t *turns) caughtUp(info *jetstream.StreamInfo) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.identity = new(identify(info))
-	t.first, t.maxBytes, t.maxAge = info.State.FirstSeq, info.Config.MaxBytes, info.Config.MaxAge
+	t.first = info.State.FirstSeq
+	t.maxBytes = info.Config.MaxBytes
+	t.maxAge = info.Config.MaxAge
 }
 
 // observe takes each message in the stream's order.
@@ -378,7 +380,9 @@ func (t *turns) finish(epoch uint64, c chain) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch == t.epoch {
-		t.own, t.saving, t.backOff = c, false, 0
+		t.own = c
+		t.saving = false
+		t.backOff = 0
 		t.adoptLocked(c.next)
 	}
 }

@@ -120,7 +120,9 @@ func (l *Log) openFile() (err error) {
 func (l *Log) State(context.Context) (history.State, error) {
 	s := history.State{Boot: l.boot, MaxBytes: l.cfg.MaxBytes, MaxAge: l.cfg.MaxAge}
 	err := l.read(func(_ *sqldb.Conn, t *totals) error {
-		s.First, s.Last, s.Drops = t.trimmed+1, t.last, t.drops()
+		s.First = t.trimmed + 1
+		s.Last = t.last
+		s.Drops = t.drops()
 		return nil
 	})
 	return s, err

@@ -63,7 +63,9 @@ func identify(c *sqldb.Conn) error {
 // State implements history.Source.
 func (f *File) State(context.Context) (s history.State, err error) {
 	err = f.read(func(c *sqldb.Conn, t *totals) error {
-		s.First, s.Last, s.Drops = t.trimmed+1, t.last, t.drops()
+		s.First = t.trimmed + 1
+		s.Last = t.last
+		s.Drops = t.drops()
 		return c.Row("SELECT boot FROM totals", nil, &s.Boot)
 	})
 	return s, err

@@ -215,7 +215,9 @@ func readRows(c *sqldb.Conn, t *totals, from, last uint64, maxPacked int) (batch
 		return nil, next, nil
 	}
 	const query = "SELECT number, bytes, parts FROM batches WHERE number BETWEEN ? AND ? ORDER BY number"
-	total, packed, holesEnd := 0, 0, t.latestDrop()+1
+	total := 0
+	packed := 0
+	holesEnd := t.latestDrop() + 1
 	err = c.Rows(query, []any{next, last}, func(rows *sql.Rows) error {
 		var number uint64
 		var size int

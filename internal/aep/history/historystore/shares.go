@@ -93,7 +93,9 @@ func (t *totals) decodeShares(column []byte) error {
 	}
 	t.stale = t.stale || t.extent != known
 	if t.last > known.last {
-		t.mixed, t.spared, t.stale = t.last, t.last, false
+		t.mixed = t.last
+		t.spared = t.last
+		t.stale = false
 		for i := range t.holders {
 			t.holders[i].size = size{}
 		}

@@ -96,7 +96,12 @@ func (m *Memory) Damage(number uint64) {
 
 // Replace starts an empty log with a new boot id.
 func (m *Memory) Replace() {
-	m.change(func() { m.boot, m.batches, m.ids, m.trimmed = rand.Text(), nil, map[string]uint64{}, 0 })
+	m.change(func() {
+		m.boot = rand.Text()
+		m.batches = nil
+		m.ids = map[string]uint64{}
+		m.trimmed = 0
+	})
 }
 
 // Batches returns what the log holds.

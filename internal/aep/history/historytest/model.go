@@ -90,7 +90,9 @@ func (n *node) Apply(_ context.Context, records []history.Record) {
 			n.buffers.Delete(r.Session)
 		case history.KindEvent:
 			e, id := stream.NewEntry(nil, r.Text), sha256.Sum256(r.Text)
-			e.Session, e.Seq, e.Sequenced = r.Session, seqOf(r), true
+			e.Session = r.Session
+			e.Seq = seqOf(r)
+			e.Sequenced = true
 			n.buffers.Put(e, session.Key(id[:]))
 		}
 	}

@@ -37,7 +37,7 @@ func (s *Store) BeginDrain(id int64) (mark int64, err error) {
 // relay's generation has changed.
 func (s *Store) EndDrain(id, generation, mark int64) (again, withheld int, err error) {
 	for {
-		n, a, w := 0, 0, 0
+		var n, a, w int
 		err := s.write(func(t *tx) error {
 			l, err := t.relayByID(id)
 			if err != nil || l.generation != generation || l.unseen == 0 {

@@ -40,7 +40,10 @@ func (t *tx) forget(l *relayState) error {
 		return err
 	}
 	l.generation++
-	l.cursor, l.acked, l.owed, l.unseen = "", false, left, 0
+	l.cursor = ""
+	l.acked = false
+	l.owed = left
+	l.unseen = 0
 	if err := t.seedRelay(l); err != nil {
 		return err
 	}
@@ -67,7 +70,10 @@ func (s *Store) Rekey(from, to string) error {
 				return err
 			}
 		}
-		t.outbox, t.unsealed, t.seen, t.due = 0, 0, 0, 0
+		t.outbox = 0
+		t.unsealed = 0
+		t.seen = 0
+		t.due = 0
 		t.owner = to
 		if err := errors.Join(t.acceptDamaged(), t.dropDeferred(earlyManifest)); err != nil {
 			return err
