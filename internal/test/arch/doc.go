@@ -16,10 +16,13 @@
 //     rules; -update rewrites its table.
 //   - doc.go: every package has one, with a package comment. Its invariants are
 //     named PACKAGE-n, so that they cannot be mistaken for rules.
+//   - Plain Go: outside tests and internal/test, no side effect stands before the
+//     condition of an if or a switch, && inside || has parentheses, and no
+//     statement makes three assignments. plain_test.go has examples.
 //
 // The graph is read from the source with go/parser, all build tags and test
 // files included, so that an import for another operating system counts too.
-// The checker is itself tested with graphs that are wrong on purpose.
+// The checkers are themselves tested with graphs and code that are wrong on purpose.
 //
 // Thread rule: tests only; no state.
 package arch
