@@ -25,26 +25,40 @@ const (
 )
 
 // schedule decides when p is sent, now that it has a record of e for sub.
+//
+// A write costs far more than its bytes, so a batch waits for more records as long as its
+// subscribers allow. The first case that matches decides. A batch only ever rises in rank:
+// a question that joins routine events takes them along, which keeps their order.
 func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 	switch {
 	case p.size >= s.limits.BatchBytes && s.mayExceed(sub):
+		// The batch is full, but the publishers can wait in place of the matching. So a
+		// question further on in the log need not wait for this write.
 		s.scheduleSurplus(p, e, sub)
 	case p.size >= s.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= s.mirrorBatchBytes()):
+		// A full batch stops the matching for every group of the loop, so it is written
+		// first.
 		if !p.full {
 			p.full = true
 			s.full++
 		}
 		s.hurry(p, rankAwaited, e.Pos())
 	case s.step.flood && s.floodIsDue(p, e, sub):
+		// A flood's entries rank as routine, even its questions. Otherwise one fleet could
+		// fill the urgent queues ahead of all others.
 		s.scheduleFlood(p, e)
 	case e.Awaited:
 		s.hurry(p, rankAwaited, e.Pos())
 	case e.Urgent:
 		s.hurry(p, rankUrgent, e.Pos())
 	case p.rank != rankHeld:
+		// The batch is due already, and a routine entry goes along.
 	case sub.DelayMillis == 0:
 		s.hurry(p, rankRoutine, e.Pos())
-	case p.delay == 0 || sub.DelayMillis < p.delay || s.step.arrival.Before(p.arrival): // a commit is ordered by fleet
+	case p.delay == 0 || sub.DelayMillis < p.delay || s.step.arrival.Before(p.arrival):
+		// The first record sets the timer. A later one can be due earlier if its subscription
+		// has a shorter delay, or if it arrived earlier: a commit is ordered by fleet, not by
+		// time.
 		s.hold(p, e, sub.DelayMillis)
 	}
 }

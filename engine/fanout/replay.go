@@ -119,10 +119,17 @@ func (m *Member) feed(deadline time.Time) {
 // live entries from before a reply, the reply, the replay that it announces,
 // later live entries. During a replay, pending replies are sent between
 // windows, and a subscription whose end they acknowledge ends immediately.
+//
+// A member that catches up reads the log by itself, with its own cursor. It can join a
+// group only when that cursor equals the set's, because from then on it gets what the set
+// matches. Joining behind the set would skip entries, and joining ahead of it would repeat
+// them.
 func (m *Member) feedStep() (more bool) {
 	m.removeEnded(m.cursor)
 	switch edge := m.set.cursor; {
 	case m.replies.count() > 0 && (m.replays || m.replies.list[0].barrier <= m.cursor):
+		// A reply's barrier is where the log ended when its request came. The member has been
+		// served up to there, or it replays, and a pong must not wait for a long replay.
 		barrier := m.replies.list[0].barrier
 		m.out.sendOrdered(m.popReply())
 		m.removeEnded(max(barrier, m.cursor))
@@ -133,6 +140,7 @@ func (m *Member) feedStep() (more bool) {
 		}
 		m.replayStep()
 	case m.replies.count() > 0:
+		// Read up to the reply and no further, so that later entries follow it.
 		m.readLog(m.replies.list[0].barrier)
 	case m.finite && m.tasks == nil && m.cursorSub() != nil && m.cursor < m.cursorSub().until:
 		m.readLog(m.cursorSub().until)
@@ -151,9 +159,11 @@ func (m *Member) feedStep() (more bool) {
 	case m.cursor < max(edge, m.since):
 		m.readLog(max(edge, m.since))
 	case m.cursor > edge:
+		// The member has read entries that the set has yet to match. Wait for the set.
 		m.park()
 		return false
 	case m.mirror == mirrorLapsed:
+		// A mirror that has fallen behind gets a new snapshot in place of what it has missed.
 		m.renewMirror()
 	default:
 		m.state, m.paced = stateLive, false

@@ -237,7 +237,14 @@ func (c *Conn) checkStall() {
 	}
 }
 
-// checkBodyRate refuses a body that arrives too slowly.
+// checkBodyRate runs at the end of each window of a body, and refuses a body that arrives
+// too slowly. A client that sends a byte now and then would otherwise hold its connection,
+// and its share of the memory budget, for as long as it likes. One deadline for the whole
+// body would not do: it would also end a large upload on a slow link.
+//
+// Too few bytes are excused in two cases. While reading is paused, the relay itself holds
+// the sender back (R731). In a shutdown the windows are much shorter, so any progress is
+// enough.
 func (c *Conn) checkBodyRate() {
 	if c.x == nil || !c.inBody() || c.phase != phaseHTTP {
 		return

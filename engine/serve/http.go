@@ -99,17 +99,26 @@ func (c *Conn) watchInput() {
 	}
 }
 
-// begin starts an exchange.
+// begin starts an exchange for a request whose head is complete, and hands it to the
+// handler.
+//
+// The connection itself may have to refuse the request later, for example because its body
+// is too slow. Such a refusal must have the form that the path's surface uses, or a web
+// page or an exporter could not read it. So that form is looked up here, before any handler
+// runs.
 func (c *Conn) begin(h *http1.Head) {
 	c.w.stats.Requests++
 	c.clearDeadline(dueIdle)
 	c.clearDeadline(dueHead)
-	c.clearDeadline(dueClose) // see admit
+	// A connection that was accepted over its address's cap has a short time to send a head
+	// (see admit). It has done so, and recount now decides.
+	c.clearDeadline(dueClose)
 	c.mark(&c.requested)
 	x := c.w.exchanges.get()
 	x.conn, x.Head = c, h
 	x.http10 = h.Minor == 0
 	x.isHead, x.proxied = string(h.Method) == "HEAD", h.Proxied()
+	// In a shutdown the response tells the client not to use this connection again.
 	x.keepAlive = h.KeepAlive && !c.w.stopping
 	x.expects = h.ExpectContinue
 	x.length = h.ContentLength
@@ -120,6 +129,8 @@ func (c *Conn) begin(h *http1.Head) {
 		c.setDeadline(dueBody, BodyWindow)
 	}
 	defer c.contain()
+	// Behind a proxy, only the request names the client, and one connection can carry the
+	// requests of many. So the cap for each address is checked for every request.
 	if !c.recount(h) {
 		x.refuseBusy(429, c.w.gateReason())
 		return

@@ -42,6 +42,9 @@ func (c *Conn) notifyFault(err *wsframe.Error) (last []byte) {
 // failSocket closes a connection that violated the protocol. Others are
 // unaffected (R333).
 func (c *Conn) failSocket(err error) {
+	// The handler may owe a pong for events that came before the fault. Closing first would
+	// leave them stored but unacknowledged, and the client would send them again. So the
+	// fault waits its turn, like a message.
 	if c.postponeBehindAnswers(wsframe.Message{}) {
 		c.socket.input.fault = err
 		return
@@ -56,6 +59,8 @@ func (c *Conn) failSocket(err error) {
 	var e *wsframe.Error
 	if errors.As(err, &e) {
 		code = e.CloseCode()
+		// The handler may add a last frame that explains the fault. If it panics, the
+		// connection is gone when it returns.
 		last = c.notifyFault(e)
 		if c.phase == phaseGone {
 			return
