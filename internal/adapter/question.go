@@ -37,17 +37,27 @@ type hold struct {
 	wait     time.Duration // as published
 }
 
-// ask submits a hook that may be a question, and returns the reply for the tool.
-// ctx ends when the tool hangs up.
+// ask submits a hook that may be a question, and returns the reply for the tool. A nil
+// reply leaves the decision to the tool. ctx ends when the tool hangs up.
+//
+// It runs on the hook's own goroutine, and does its waiting there. The worker maps the
+// hooks of all the tool's sessions one after the other, so a wait on its goroutine would
+// hold up all of them.
 func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) ([]byte, error) {
 	if w.agent == "codex" {
 		if codexlink.ReviewsItself(payload) {
+			// Codex's automatic reviewer decides this one. Holding the hook would make it wait
+			// for a person whom Codex never meant to ask.
 			w.hookCount.Add(1)
 			return nil, nil
 		}
+		// The hook does not say whether a yes also grants extra permissions, and a person
+		// must not grant those unseen. Only the transcript can tell.
 		origin.Extra = codexExtra(payload)
 	}
 	if w.awaitsWords && !origin.Headless {
+		// The message that explains the question comes in a hook of its own, at about the
+		// same time. Let it go first, so that readers see the two in order.
 		select {
 		case <-time.After(wordsLag):
 		case <-ctx.Done(): // the run may have ended, and the question would start another
@@ -57,8 +67,11 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 	}
 	connected, answerable := w.probe(ctx)
 	if !answerable {
+		// The question is still published, so that readers see the session wait. But holding
+		// the hook would only delay the tool.
 		return nil, w.submit(origin, payload, nil)
 	}
+	// The reply has a buffer, so the worker never waits for a hook that has hung up.
 	h := &hold{reply: make(chan []byte, 1), mayWait: origin.MayWait, offline: !connected}
 	if err := w.submit(origin, payload, h); err != nil {
 		return nil, err
@@ -176,6 +189,10 @@ func (w *worker) onQuestionRefused(id string) {
 
 // command acts on a command once, and answers its retries with the same
 // acknowledgement (AEP-0004 section 3), whoever sends them.
+//
+// A sender that gets no acknowledgement sends its command again. Judged anew, a second copy
+// of an answer would be rejected because the first has closed the question, and the person
+// would be told that an applied answer had failed.
 func (w *worker) command(text []byte, sender string) {
 	if ack, retried := w.acks.Find(text); retried {
 		if err := w.box.Repeat(ack.Session, ack.Text); err != nil {
@@ -183,12 +200,19 @@ func (w *worker) command(text []byte, sender string) {
 		}
 		return
 	}
-	w.watchStatus() // the question may just have been answered in the tool
-	w.endWaits()    // or have run out while the machine slept
+	// Catch up first, or an answer could be accepted that has no effect. The question may
+	// just have been answered in the tool, or have run out while the machine slept.
+	w.watchStatus()
+	w.endWaits()
 	now := time.Now()
 	result := w.mapper.Command(text, sender, now)
-	w.noteSteered() // before anybody learns that the command is accepted
+	// Hooks of a session without a waiting command get their reply at once. They must know
+	// of this command before anybody learns that it is accepted, or one more tool call could
+	// pass a cancel.
+	w.noteSteered()
 	if len(result.Events) > 0 {
+		// The first event accepts or rejects the command. It is published apart from the
+		// others, because its text is kept for retries.
 		verdict := result.Events[0]
 		if detail, ok := verdict.Data["detail"].(string); ok { // not published at level metadata
 			w.log.Info("command rejected", "session", verdict.Session, "detail", w.server.redactor.Text(detail))

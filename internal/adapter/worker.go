@@ -53,6 +53,11 @@ type worker struct {
 	usage                                           atomic.Pointer[hooks.UsageCounts] // see noteUsage
 }
 
+// startWorker opens a tool's outbox and starts the goroutine that maps its hooks.
+//
+// The mapper knows no settings, so the options below tell it what the capture levels allow.
+// A person can approve only what the published question shows, so the mapper must know what
+// that will be.
 func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w = &worker{
 		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.cfg.Dir, tool.Name+".sessions.json"),
@@ -65,10 +70,13 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 		NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner,
 		Titles: capture >= aep.LevelRedacted, Diffs: min(capture, attention) >= aep.LevelRedacted,
 		Words: capture >= aep.LevelRedacted, Tail: tailFile,
+		// An offer to allow more than one call is made only if its rule survives redaction.
 		Preview: func(data map[string]any) map[string]any {
 			return s.redactor.Data(redact.Event{Type: "attention.requested", Data: data}, attention)
 		},
 	}
+	// Settings that an older install has saved keep to hooks, so that an upgrade alone does
+	// not change how Codex is asked.
 	if s.cfg.Revision >= daemonRevision {
 		options.InDaemon = w.daemons.has
 	}
@@ -81,6 +89,8 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w.box, err = outbox.Open(outbox.Config{
 		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source, Instance: host,
 		Accepts: tool.Accepts(options), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
+		// The user's yes to sending content was for one relay. It must not follow the log to
+		// another.
 		BindContent: s.cfg.contentByConsent(),
 	})
 	if err != nil {
@@ -169,7 +179,14 @@ func (w *worker) submit(origin hooks.Origin, payload []byte, h *hold) error {
 	return errQueueFull
 }
 
+// mapHook maps one hook and publishes its events. It runs on the worker's goroutine.
+//
+// h is nil unless the hook waits for a reply. Such a hook must either get one here or be
+// entered in w.held, also if its payload is invalid. Otherwise the tool would hang until
+// the hook's timeout.
 func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time, h *hold) {
+	// A question states when it expires, so the mapper must know how long this hook can be
+	// held: now, and if the user says that they are away. Without a hold, both are zero.
 	var waits, away hooks.Waits
 	if h != nil {
 		waits, away = w.waits(h, w.server.presence()), w.waits(h, Away)
@@ -185,17 +202,22 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 	switch {
 	case h == nil:
 	case result.Question == "":
+		// It was no question, or none that a command can answer.
 		h.reply <- nil
 	default:
 		h.question, h.dialog = result.Question, result.Dialog
 		h.since, h.wait = received, waits[h.dialog]
 		w.held[h.question] = h
 	}
+	// This comes after the entry in w.held, where it looks up the hooks that it releases.
 	w.applyAt(result, received)
 	if _, linked := w.daemons.links[origin.Daemon]; origin.Daemon != "" && !linked {
 		w.watchDaemons() // a question may follow at once
 	}
-	_ = w.noteUsage() // its error is logged
+	// The hook may have published usage that was waiting for its session. That leaves the
+	// file of waiting usage only now that it is in the log, so a kill loses none. An error
+	// is logged.
+	_ = w.noteUsage()
 	w.server.recycle(payload)
 }
 
@@ -230,7 +252,11 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 	}
 	text, _ := w.box.Append(event) // the outbox logs and counts its errors
 	if d.Type == "attention.requested" {
+		// An answer carries the digest of the text that its sender saw. That is the text
+		// after redaction, so only now can the mapper learn what to compare it with (HOOK-7).
 		w.mapper.Published(d.ID, text)
+		// A person waits for this event. If the connection has died in silence, as in a
+		// change of network, find out now and not with the next heartbeat.
 		w.box.Probe(d.Session)
 	}
 	return text

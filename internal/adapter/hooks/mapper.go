@@ -127,14 +127,21 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 	}
 	if mapping := m.tool.mapping(c.hook); mapping != nil {
 		c.findSession()
+		// What the tool wrote to its transcript happened before this hook, so it is mapped
+		// first.
 		c.readTranscripts()
+		// This runs the mapping, unless a cancel stops the call or the prompt that the hook
+		// announces. The steps after it depend on the session that it may have opened.
 		c.steer(mapping)
 		c.followTranscript()
 		c.settleQuestion()
 		c.recordOrigin()
 		c.noteReview()
+		// Usage comes by OpenTelemetry, and can arrive before its session's first hook.
 		c.settleUsage()
 		if c.subagent() == "" {
+			// A subagent's hooks have the session's id, but their agent_type is the
+			// subagent's.
 			c.nameSession(c.text("session_title"))
 			c.session.noteWork(now)
 			c.session.agentType = c.name("agent_type")

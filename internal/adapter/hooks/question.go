@@ -158,6 +158,11 @@ func (s *session) question(id string) *question {
 }
 
 // ask publishes a question, and holds the hook if a command can answer it.
+//
+// The event tells readers how the question can be answered. With "control" they offer
+// buttons, so it says that only while something waits to carry the answer to the tool.
+// Otherwise it says "oob" (out of band): readers show that the session waits, and send the
+// person to the tool's window.
 func (c *call) ask(q *question, subject string, data object) *Draft {
 	if c.showOnly {
 		q.decide, data["options"] = nil, nil
@@ -165,10 +170,13 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	c.ensureSession()
 	s := c.session
 	if len(s.Questions) >= maxQuestions {
+		// The oldest is closed with an event. If it were only forgotten, readers would show
+		// it as open.
 		c.resolve(s.Questions[0], "dismissed", s.Questions[0].ID, nil)
 	}
 	q.dialog, q.subject = c.dialog(), subject
 	q.kind, _ = data["kind"].(string)
+	// The option that refuses is applied whatever its sender saw; see answerIn.
 	q.refusal = cmp.Or(q.refusal, refusalIn(data))
 	if wait := c.mapper.options.Waits[q.dialog]; wait > 0 && q.decide != nil {
 		q.held = true
@@ -190,6 +198,8 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	if c.subagent() != "" && d.Run == s.Run.ID { // that run's end would close it for readers
 		d.Run = ""
 	}
+	// The cause ties the question to the tool call that it is about, so that readers can
+	// show the two together.
 	for _, open := range s.calls {
 		if open.topic == q.topic {
 			d.Cause = open.event
@@ -230,8 +240,14 @@ func (c *call) rejectAnswer(err error) {
 }
 
 // respond applies an answer. If it fails, nothing has changed (HOOK-4).
+//
+// So every check comes before c.accept: that the question is open in this session, that a
+// hook or a daemon still waits for it, that the sender is one of the people asked, that the
+// answer is for the text that was published, and that it fits the question.
 func (c *call) respond(text []byte) error {
 	s, q := c.mapper.findQuestion(c.text("subject"))
+	// The relay has checked the sender's rights for the command's session only. An answer
+	// must not reach another session's question by naming its id.
 	if q == nil || s.ID != c.session.ID {
 		return errClosed
 	}
