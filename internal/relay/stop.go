@@ -50,7 +50,12 @@ func (r *Relay) Shutdown(ctx context.Context) error {
 // goroutine.
 func (r *Relay) Hurry() { r.hurryOnce.Do(func() { close(r.hurry) }) }
 
+// shutdown is the work of Shutdown. Its order keeps one promise: the events of a request
+// that gets its 202 go to the readers. So requests stop being acknowledged before the first
+// stream ends. The other way round, a publisher would get a 202 for events that no reader
+// gets from this relay.
 func (r *Relay) shutdown(ctx context.Context) error {
+	// Readiness fails from here on, but the relay serves until load balancers have noticed.
 	r.draining.Store(true)
 	r.delay(ctx)
 	r.closing.Store(true)
@@ -59,14 +64,19 @@ func (r *Relay) shutdown(ctx context.Context) error {
 		r.awaitFirstRequests(ctx)
 	}
 	r.post((*serve.Worker).StopServing)
+	// Long polls are answered first, or finishRequests would wait for them in vain.
 	err := r.stopSurfaces(surface.StopWaiting)
 	began := time.Now()
 	r.finishRequests(ctx)
 	err = errors.Join(err, r.stopSurfaces(surface.SealRequests))
+	// The wait for requests counts against drainTime. The drain window does not: the
+	// operator has asked for it in addition (R464).
 	left := drainTime - time.Since(began)
 	r.drain(ctx)
 	err = errors.Join(err, r.stopSurfaces(surface.Seal))
 	r.post((*serve.Worker).Shutdown)
+	// A consumer that has stopped reading would hold its connection beyond the deadline, and
+	// turn an orderly stop into ErrNotDrained. Surfaces may drop those just before.
 	defer time.AfterFunc(left-dropAhead, func() {
 		r.dropping.Store(true)
 		_ = r.stopSurfaces(surface.Drop) // nobody waits for it

@@ -166,6 +166,10 @@ func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.
 func hasNoCompletion(typ string) bool { return typ == publish.TypePause || typ == publish.TypeResume }
 
 // runControl sends a command and reports its outcome.
+//
+// The user may leave out the run to cancel or the question to answer. Those come from the
+// session list before anything is sent. Otherwise a command to one session is sent first,
+// and the list is read only if nobody claims the name; see sendByName.
 func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) error {
 	if err := cmdline.NoArguments(cmd); err != nil && typ != publish.TypeSay {
 		return err
@@ -218,10 +222,14 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
+		// The command may have reached the agent. Under the same id the agent repeats its
+		// decision, while under a new one it would act again.
 		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
 	case errors.Is(err, sessions.ErrConflict):
 		return cli.Exit(questionConflicts, exitRejected)
 	case errors.Is(err, publish.ErrNoRoute) && cmd.IsSet(orderID):
+		// The agent may have applied an earlier copy and then left, so the lack of a route
+		// does not show that nothing has happened.
 		return fmt.Errorf("control: %w; if you have sent this --%s before, that copy may have been applied", err, orderID)
 	case errors.Is(err, publish.ErrNoRoute):
 		return fmt.Errorf(`control: %w; to check the session's name, run "sluice sessions"`, err)

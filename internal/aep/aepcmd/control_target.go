@@ -113,6 +113,9 @@ func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order
 
 // withOpenQuestion shows the one open question of a session, and addresses the answer
 // to it. It asks for the answer, or whether to send the one that the flags give.
+//
+// It returns what it has shown, and the answer is bound to that. Reading the question again
+// at the time of sending could approve a text that the user has never seen.
 func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.Order) (_ publish.Order, shown sessions.Reading, err error) {
 	s, err := a.findTarget(ctx, cmd, o.Session)
 	switch {
@@ -121,6 +124,7 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	case err != nil:
 		return o, shown, err
 	}
+	// The relay would refuse the answer. Say so before the user reads and types.
 	if !a.answersFor(ctx, cmd, s).Covers(s) {
 		return o, shown, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+
 			"(answers_for in its grant); you can still cancel or pause it", s.Name, s.Owner)
@@ -131,6 +135,8 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	}
 	o = addressed(o, s)
 	o.Subject = question.ID
+	// This only tries the binding. A question with two texts can only be denied, so any
+	// other answer is refused here, before the user is asked to confirm it.
 	_, _, refusal := shown.Bind(o.Data)
 	switch {
 	case errors.Is(refusal, sessions.ErrConflict):

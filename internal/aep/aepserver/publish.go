@@ -25,6 +25,10 @@ const (
 
 // onEvent handles the event that the worker has just scanned from msg: a command
 // is routed, any other event is published.
+//
+// Apart from a rate, whatever can make the message wait comes before its admission. A
+// message that has waited is handled again from the start, and would otherwise count
+// against the rates twice.
 func (k *socket) onEvent(msg []byte) {
 	sc := &k.w.scanner
 	ev, err := sc.Event()
@@ -41,6 +45,8 @@ func (k *socket) onEvent(msg []byte) {
 		k.refuse(&aep.ErrorFrame{Code: control.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down"})
 		return
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
+		// A command must not overtake the socket's earlier events, which its answer would
+		// acknowledge (R803). And one socket must not fill the journal's budget alone.
 		k.hurryCommit()
 		k.wait(forStored, msg)
 		return
@@ -49,6 +55,9 @@ func (k *socket) onEvent(msg []byte) {
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
 	}
+	// Admission needs the session's owner. If the summary is only in the archive, the
+	// session would pass for a new one, which anybody may take. A loop must not read the
+	// disk, so the message waits.
 	if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {
 		k.wait(forAnswer, msg)
 		k.s.store.SeekOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterSeeking(err) }) })
@@ -122,11 +131,15 @@ func codeOf(d hub.Denial) string {
 // throttle holds an event and further input until every rate admits the
 // event (R649, R2400). Held input uses memory that all fleets share, so where reads
 // cannot pause, a sender more than one largest message ahead is disconnected.
+//
+// Refusing the event would lose it: many publishers never read error frames, and the next
+// pong would acknowledge it. Waiting lets TCP slow the sender down instead.
 func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	k.wait(forRate, nil)
 	if k.w.throttled == nil {
 		k.w.throttled = map[*socket]throttled{}
 	}
+	// If the socket closes before the timer fires, the event's loss is logged from here.
 	k.w.throttled[k] = throttled{ev, d}
 	k.after(min(d.RetryAfter, throttleCheck), func() {
 		if !k.storesEvents() {
@@ -144,6 +157,8 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 				uncharged = k.peer.ClientAddr()
 			}
 			again := k.admit(ev, uncharged)
+			// If a rate still refuses the event, this calls throttle again, and the input
+			// stays held.
 			k.publish(ev, again)
 			if !again.IsRate() {
 				k.wake(forRate)

@@ -82,7 +82,10 @@ func Routes() []surface.Route {
 	return list
 }
 
-// Serve implements serve.Handler, with the order of decisions of R30.
+// Serve implements serve.Handler. The order of its decisions is part of the contract (R30).
+// Probes and public files need no token. Neither does a preflight, because a browser sends
+// it without one. The token is checked before the route, so a client without one gets 401
+// for any other path, and does not learn which exist.
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
@@ -97,6 +100,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	case r.public && handle != nil:
 		handle(s, x, grant)
 	case isExport(h):
+		// An exporter needs its refusals in OTLP's own format, so this gets err too.
 		s.serveExport(x, grant, err)
 	case isPreflight(h):
 		respond(x, 204, preflightFields, nil)
@@ -113,11 +117,14 @@ func (s *Surface) servePrivate(x *serve.Exchange, handle routeHandler, grant *au
 	}
 	switch h := x.Head; {
 	case errors.Is(err, auth.ErrBusy):
+		// The token could not be checked now. A 401 would make the client give it up.
 		retryLater(x, 503, err.Error())
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
 	case s.store.Restoring():
+		// Memory has only a part of the history, so lists and replays would be wrong, and the
+		// owners of sessions are not known.
 		retryLater(x, 503, store.RestoringReason)
 	case string(h.Path) == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {

@@ -122,7 +122,11 @@ func (k *socket) LimitSetting() string {
 	return "AEP_MAX_BODY"
 }
 
-// OnText implements serve.SocketHandler: the table of R306.
+// OnText implements serve.SocketHandler. The first case that matches decides (R306).
+//
+// The protocol has no acknowledgement for an event. A client takes the answer to any later
+// frame as one, because frames are handled in order. So no answer may overtake an event
+// that is not stored yet, or follow one that was ignored (R803).
 func (k *socket) OnText(msg []byte) {
 	if !k.storesEvents() {
 		k.wait(forClose, nil) // a Pong behind this message would acknowledge it
@@ -147,8 +151,11 @@ func (k *socket) OnText(msg []byte) {
 		k.onHello(msg)
 	case isEventType(typ):
 		k.onEvent(msg)
-	case k.ending: // only events still count
+	case k.ending:
+		// In a shutdown only events still count. A client cannot know of it in time, and many
+		// never resend.
 	case string(typ) == "ping":
+		// Its pong waits for the earlier events too, but later ones may go on meanwhile.
 		k.onPing(msg)
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
 		k.hurryCommit()

@@ -252,11 +252,18 @@ type eventStream struct {
 	ending  bool // the timer is now the shutdown deadline
 }
 
-// begin registers the stream and returns its first block (R274).
+// begin registers the stream and returns its first block, which says that the stream is
+// open and how long to wait before a reconnect (R274).
+//
+// A stream is one of three kinds: a watch of rows, a reader with a cursor, or a reader that
+// resumes by its sessions' positions. An EventSource shows no comments to its page, so a
+// reader that asks for notices gets the opening as a named event too.
 func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	st.peer = p
 	if st.live {
 		st.fleet.Streams.Add(1)
+		// Publishers' events may wait for a shared commit only while no reader's delay is too
+		// short for that wait (R1912).
 		st.s.store.NoteLowLatency(p, store.IsLowLatency(req.delay.InForce))
 		p.SetTimer(pingInterval)
 	}
@@ -269,13 +276,20 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	}
 	opening := sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())
 	if req.cursor {
+		// Both SSE formats have a variant with cursors, in the same order.
 		st.subscribeAtCursor(req, wire+entry.WireCursorChunked-entry.WireChunked)
-		if req.start.Kind != 0 { // otherwise the gap's id must come first
+		// The first block gets the start as its id, in front of its closing blank line.
+		// Without one, an EventSource that asked for "now" and is dropped before its first
+		// event would ask for "now" again, and miss what came in between. A start that cannot
+		// be read gets no id: its stream begins with a gap, whose id must be the first
+		// (R834).
+		if req.start.Kind != 0 {
 			opening = append(req.start.Append(append(opening[:len(opening)-1], "id: "...)), "\n\n"...)
 		}
 	} else {
 		st.subscribe(req, wire)
 	}
+	// All streams share these bytes, so each addition works on a copy.
 	opened := st.s.boot.Load().opened
 	if req.delay != (aep.Delay{}) {
 		st.s.logDelayWarning(p, st.grant, req.delay)

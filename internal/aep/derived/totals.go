@@ -119,7 +119,13 @@ func (d *State) recount() error {
 
 // RecallWithTwin is Recall for an event. The session brings its twin, so that what both
 // report counts once.
+//
+// The two halves of a pair leave memory separately. Suppose that job.otel has reported
+// 1,000 tokens and is now only in the archive, and the adapter's job then reports the same
+// 1,000. Without the twin to compare with, the totals would say 2,000.
 func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
+	// Most sessions have no twin. Without this check, each of their events with usage would
+	// cost a query of the archive.
 	if !f.Summaries.MayLackPair(ev) {
 		return
 	}

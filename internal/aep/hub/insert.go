@@ -38,10 +38,12 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 // removes the entry from its buffer finds it here too.
 func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamp history.Stamp) summary.Added {
 	w := summary.Write{
-		Event:   ev,
-		Stored:  summary.PlaceOf(entry.PlaceAfter(e)),
-		Pos:     h.Events.Next(),
-		Millis:  millis,
+		Event:  ev,
+		Stored: summary.PlaceOf(entry.PlaceAfter(e)),
+		Pos:    h.Events.Next(),
+		Millis: millis,
+		// The relay numbers OpenTelemetry's events itself, so a resent one has a new
+		// position. Only its id shows that it has counted already.
 		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
 		Stamp:   stamp,
 	}
@@ -55,6 +57,8 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 	}
 	switch ev.Type() {
 	case "attention.requested", "run.finished", "run.failed":
+		// These may wake a person's phone. A resend must not do so again, and neither must a
+		// second event under the id of an open question.
 		if tell := h.OnNews.Load(); tell != nil && added.IsNew && !added.WasOpen {
 			(*tell)(f, ev, millis)
 		}

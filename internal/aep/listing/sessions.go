@@ -69,7 +69,9 @@ func (s *Queries) newLister(ln *Lane, q Query) *lister {
 	return r
 }
 
-// describe completes a listing.
+// describe completes a listing. That reads the session's whole buffer, so the result is
+// kept for the lane's next list. The key is the buffer's Info, which changes with each
+// write.
 func (r *lister) describe(l listed) listed {
 	r.turn.Yield()
 	if cached, ok := r.known[l.Info]; ok {
@@ -78,6 +80,8 @@ func (r *lister) describe(l listed) listed {
 	}
 	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.Filter)
 	if len(r.entries) > 0 {
+		// Only the entries that the reader may see count as writes. Otherwise the order of
+		// the list would reveal events that its grant hides.
 		e := slices.MaxFunc(r.entries, func(a, b *stream.Entry) int { return cmp.Compare(a.Pos(), b.Pos()) })
 		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.CursorOf(e)
 	}
@@ -87,6 +91,8 @@ func (r *lister) describe(l listed) listed {
 	}
 	var lasting bool
 	l.members, lasting = l.fleet.Summaries.Describe(l.Name, r.events, r.Filter, r.Ceiling)
+	// Keep it only if nothing but a write to its buffer can change it. A session that only
+	// reports turns idle by time alone.
 	if l.Events > 0 && lasting {
 		r.read[l.Info] = l
 	}

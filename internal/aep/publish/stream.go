@@ -100,10 +100,16 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 
 // connection sends over one connection until it ends. done reports whether
 // every line was accepted or refused.
+//
+// Only a pong confirms lines. So a new connection first sends again what the last one left
+// unconfirmed, and the relay may get those events twice.
 func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	agent := s.o.Socket
 	accepts := append([]string{}, agent.Accepts...)
 	h := newHello("emitter", agent.Agent, agent.Instance, accepts)
+	// A claim ends with its connection. An agent that waits for an answer publishes nothing,
+	// so unless the hello or a resent event claims its sessions again, the answer has no
+	// route.
 	sessions := s.claims.latest(agent.HelloClaims)
 	if agent.Claims != nil {
 		sessions = agent.Claims()
@@ -125,6 +131,9 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	// These come before anything is sent. A token that may not publish would have each event
+	// refused for good, and the caller may have to go back to events that the relay has
+	// lost.
 	err = s.checkRights(conn.hello)
 	if err == nil && agent.OnHello != nil {
 		err = agent.OnHello(conn.hello.Boot, conn.hello.Cursor)
@@ -151,6 +160,8 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 		conn.abandon()
 		<-read
 	}()
+	// The relay's rate is not known yet. A whole batch might take longer than the wait for
+	// its pong, and start again with each reconnect. So begin with one line; see pace.
 	s.flightLines = 1
 	s.requeue()
 	return s.drive(ctx, conn, in)

@@ -47,6 +47,10 @@ type Query struct {
 }
 
 // Fetch returns up to q.Limit sessions, from as many pages as that takes.
+//
+// The result has the sessions of all pages, and the last page's other members. Outdated is
+// the exception: if the relay was cut off from its log during any page, the whole list may
+// be old.
 func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error) {
 	query := url.Values{}
 	if q.Only != "" {
@@ -73,9 +77,13 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 		}
 		for i := range page.Sessions {
 			page.Sessions[i].complete()
+			// An answer states the ceiling under which its question was read, and the code
+			// that answers has only the session at hand.
 			page.Sessions[i].Ceiling = page.Ceiling
 		}
 		page.Outdated = cmp.Or(page.Outdated, list.Outdated)
+		// An empty page also ends the list, so a relay that always names a next page cannot
+		// keep this loop going.
 		last := page.Next == "" || len(page.Sessions) == 0
 		page.Sessions = append(list.Sessions, page.Sessions...)
 		if list = page; last || len(list.Sessions) >= q.Limit {

@@ -163,7 +163,13 @@ func (t *table) row(style render.Style, r row, origin, gist string) {
 	t.line(t.o.Width, render.Plain, "  "+gist)
 }
 
+// questions appends a session's open questions. A person decides from these lines what to
+// approve, so the table says whatever speaks against answering: that nobody may wait any
+// more, that the session has had other names since it asked, or that the question has a
+// second text.
 func (t *table) questions(s Session) {
+	// The list has only some of many open questions, and null for one that is too large. The
+	// rest are counted, so that none goes unmentioned.
 	hidden := s.OpenQuestions
 	for _, text := range s.Questions {
 		if _, ok := render.Parse(text); ok {
@@ -180,6 +186,8 @@ func (t *table) questions(s Session) {
 		if s.isStale(q) {
 			t.line(t.o.Width, render.Dim, "  stale, probably nobody waits for it:")
 		}
+		// Any publisher of the session can change the names in its row. The question must not
+		// pass for one of another project, so it shows where it was asked (R2502).
 		if origin := q.Phrase(); s.isRenamed(q) && origin != "" && q.Origin != s.Origin {
 			rows = append(rows, render.Needed(render.Yellow, "asked "+origin))
 		}

@@ -39,12 +39,17 @@ func (js journalStore) CatchUp(done func(error)) {
 
 // Submit does not wait for the append. It fails at once if the journal is full
 // (R807).
+//
+// A request can time out and be told so. A socket's event cannot: later events of the
+// socket would still be stored, and leave a hole in their session. So it is enqueued
+// without a deadline.
 func (js journalStore) Submit(sub Submission) Progress {
 	p := sub.Worker.newPending(js, &sub)
 	waits := sub.MayWait && !js.s.IsShut()
 	var err error
 	switch {
 	case waits:
+		// Each commit costs a sync of the disk, so routine events share one (R1910).
 		err = js.j.EnqueueShared(p.records, p.done)
 	case sub.Pipelined:
 		err = js.j.Enqueue(p.records, p.done)
@@ -54,12 +59,15 @@ func (js journalStore) Submit(sub Submission) Progress {
 		err = js.j.Submit(p.records, p.done)
 	}
 	if err != nil {
+		// The gate has counted these events. Unless it learns that they will never reach the
+		// log, it keeps that much of the fleet's room closed for good.
 		js.s.settle(sub.gate, sub.cost)
 		p.err = err
 		p.report()
 		return Finished
 	}
 	if sub.Pipelined && !waits {
+		// Enqueue starts no commit. Hurry does, once the loop has read what else is at hand.
 		js.Hurry(sub.Worker)
 	}
 	return Queued

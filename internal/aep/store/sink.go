@@ -125,8 +125,14 @@ func (k *sink) endPeers(which PeerChoice) {
 	}
 }
 
-// Apply implements history.Sink.
+// Apply implements history.Sink. With a history, an event reaches memory here, whether this
+// node has just committed it, another node has, or a start reads it back. One path for all
+// three is what makes every node derive the same state from the same log.
+//
+// The records are stored already, and their publishers may have been told so. So Apply
+// cannot refuse one: it waits for room, or notes a loss.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
+	// After a commit of this node, Committed rings the loops once for all its fleets.
 	if !records[0].InCommit {
 		defer k.s.Ring()
 	}
@@ -139,8 +145,13 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		k.derived.BeforeRecord(r)
 		if f == nil || f.Name != r.Fleet {
 			f = k.derived.Fleet(r.Fleet)
+			// A checkpoint names every fleet that the relay has ever had. If each of those
+			// took one of the max_fleets places, new fleets would be refused for good. So it
+			// takes a record, or a client, to give a fleet its place.
 			f.TakePlace()
-			if r.Parsed == nil && !k.s.restoring.Load() { // another node's
+			if r.Parsed == nil && !k.s.restoring.Load() {
+				// The record is another node's. It has passed none of our gates, but takes our
+				// loops' time, so the gates must know that this fleet publishes too.
 				k.s.gates.notePublisher(f)
 			}
 		}
@@ -152,16 +163,23 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		ev, err := entry.ParseRecord(&k.scanner, r)
 		if err != nil {
 			k.logSkipped(r, err)
+			// Passing over it in silence would leave a hole that no reader knows of.
 			k.Skipped(r.After)
 			continue
 		}
+		// Two nodes that take the same OpenTelemetry record at once each give it a seq. The
+		// history has both copies, and only the first may count (R1229).
 		if f.NumberedTwice(ev) {
 			continue
 		}
 		if r.Kind == history.KindEvent {
+			// If the session's summary has left memory, the event would begin a second one,
+			// and usage that the twin has reported would count again.
 			k.derived.RecallWithTwin(f, ev)
 		}
 		e := f.Key.StoredEntry(ev, r.After, r.Waited)
+		// The stamp is the record's, not that of today's settings. Otherwise a restart with
+		// owners turned on would believe an owner's name that a publisher wrote itself.
 		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamp) {
 			if !k.awaitRoom(ctx) {
 				return

@@ -86,8 +86,15 @@ func runName(ev *aep.Event) string {
 }
 
 // add takes an event. seen says that an earlier one had the same position.
+//
+// Events can arrive late and more than once, so add compares positions and does not trust
+// the order of arrival. For example, the answer at seq 8 may come before its question at
+// seq 7. The answer is then kept among the closings, where the question finds it and stays
+// closed. Likewise a resent question does not open again.
 func (a *activity) add(ev *aep.Event, seen bool) {
 	m, typ := mark{at: a.occurrenceOf(ev)}, ev.Type()
+	// An open question keeps its first text. Otherwise any publisher could replace it under
+	// the same id, and have a person approve something that the agent did not ask.
 	isRepeat := typ == "attention.requested" && a.work.takeRepeat(ev)
 	// A command may be acknowledged after the end, and usage or a title reported.
 	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage || typ == aep.TypeTitled {
@@ -116,6 +123,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 			a.begin().startTool(ev, m)
 		}
 	case "tool.completed", "tool.failed", "tool.denied":
+		// Calls are matched by their tool's name, so a resent end could close a second call.
 		if !seen {
 			a.work.endTool(ev, m)
 		}
@@ -124,6 +132,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 		a.begin().close(m)
 		raise(&a.work.runEnded, m.at)
 		if typ == "run.cancelled" {
+			// A cancel also ends a pause, whether or not a "resumed" follows.
 			raise(&a.work.unpaused, m.at)
 		}
 	case "progress.status":
@@ -136,6 +145,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	case "attention.requested":
 		m.key = questionKey(ev.ID())
 		if run, ok := runKey(ev); ok {
+			// The end of that run closes the question too, since nobody waits for it then.
 			m.run = run
 		}
 		if w := a.begin(); !isRepeat && !w.isClosed(m, seen) {

@@ -77,23 +77,36 @@ func (t *Table) Add(w Write) (added Added) {
 	return added
 }
 
-// apply reports whether the table has grown.
+// apply folds an event into its session's summary, and reports whether the table has grown.
+//
+// An event can come a second time in two ways, and each has its own guard. A start reads
+// the same record again: that is told by its place in the history, and changes nothing. Or
+// a publisher resends the event, which is then stored at a new place: that is told by its
+// position or id, and adds nothing to the count of events or to the usage (SUMMARY-2).
 func (t *Table) apply(w Write, added *Added) (grown bool) {
 	ev := w.Event
 	at := w.Stored
 	millis := w.Millis
 	durable := at != Place{}
 	if !durable {
+		// Without a history, the position in the live log orders the writes.
 		at.Batch = uint64(w.Pos)
 	}
+	// This parses the event's data, so it comes before the lock that all loops share.
 	used := usageOf(ev)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, state := t.byName[ev.Session()], ""
-	if m != nil && durable && at.Compare(m.written) <= 0 { // it was saved with this event (SUMMARY-1)
+	// A save takes time, so a summary can be newer than the checkpoint's mark. If the mark
+	// is at batch 100 and the summary was saved at 103, a start reads 101 to 103 again, and
+	// their usage would count twice (SUMMARY-1).
+	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
 	stamped := w.Stamp != history.Unstamped
+	// Two people can begin the same session at once, on two loops or nodes, and both be
+	// admitted. The first event in the log decides. The other person's must not put a
+	// question or a state into the owner's row (R1712).
 	if stamped && t.isStrayLocked(ev, w.Stamp) {
 		return false
 	}
@@ -116,9 +129,14 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 		m.noteZone(at.Batch)
 		t.changedLocked(m)
 	}
+	// Whether events were lost before this one, and whether it repeats a question, are
+	// judged by the summary as it is before m.add.
 	m.suspect = t.suspectsLocked(m, ev, millis)
 	m.noteEarlierQuestion(ev, added)
 	if !m.origin.reports && !m.endedAt.Less(PositionOf(ev)) {
+		// The event is not after its session's end, so it changes no state. That is right for
+		// a late event. But a job that runs again without a new epoch looks the same, and its
+		// questions would never be listed. The hub looks closer, and warns.
 		added.Ended, added.EndedMillis = true, m.since
 	}
 	asked, events := len(m.questions()), m.events
@@ -130,12 +148,16 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	growth := t.hearSessionLocked(m, ev, latest, millis)
 	added.IsNew = m.events > events
 	if events == 0 {
+		// The twin may have reported usage before the adapter's first event. Those totals now
+		// move to the adapter's names (R2302).
 		if moves, twin := adopt(t.byName, m); twin != nil {
 			added.Usage = &usage.Change{Moves: moves}
 			t.changedLocked(twin)
 		}
 	}
-	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{} // see MayLackPair
+	// With an archive, the caller has recalled the pair before a first event, and before one
+	// with usage. Noting that spares later events a query; see MayLackPair.
+	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{}
 	if added.IsNew {
 		grown := m.count(ev, used)
 		if used != (aep.Usage{}) {
