@@ -61,7 +61,8 @@ func isCommand(typ string) bool {
 	return ok && member != ""
 }
 
-// validType implements the grammar of R103 on a decoded type.
+// validType reports whether a decoded type is a known category followed by a name, such as
+// run.started, or a vendor's type, such as x.acme.build.done (R103).
 func validType(typ []byte) bool {
 	first, rest := cutSegment(typ)
 	if string(first) == "x" {

@@ -245,8 +245,8 @@ func validName(name []byte) bool {
 	return true
 }
 
-// validTraceparent implements R110: groups of 2, 32, 16 and 2 lower-case
-// hexadecimal digits.
+// validTraceparent reports whether its argument has groups of 2, 32, 16 and 2
+// lower-case hexadecimal digits (R110).
 func validTraceparent(p []byte) bool {
 	if len(p) != 55 {
 		return false

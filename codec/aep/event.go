@@ -65,7 +65,7 @@ func (e *Event) coreString(c core) string {
 // ID returns the attribute `id`, never empty.
 func (e *Event) ID() string { return e.coreString(coreID) }
 
-// Type returns the attribute `type`, which fits the grammar of R103.
+// Type returns the attribute `type`, which the scanner has found valid (R103).
 func (e *Event) Type() string { return e.coreString(coreType) }
 
 // Source returns the attribute `source`, never empty.
@@ -100,7 +100,8 @@ func (e *Event) Severity() Severity { return e.severity }
 // Capture returns the event's own level, LevelMetadata when it is absent.
 func (e *Event) Capture() Level { return e.capture }
 
-// Class returns the class of R141 to R144.
+// Class returns how the relay treats the event: whether it is buffered, fanned out or
+// routed.
 func (e *Event) Class() Class { return e.class }
 
 // HasData reports whether `data` is present.

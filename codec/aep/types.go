@@ -90,7 +90,7 @@ func (s Severity) String() string {
 // out, routed, and whether it makes a claim (contract, section 6).
 type Class uint8
 
-// The classes of R141 to R144.
+// The classes.
 const (
 	// ClassOrdinary is buffered, fanned out live, and makes a claim when it
 	// came by WebSocket (R144).

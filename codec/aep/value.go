@@ -8,7 +8,7 @@ import (
 // Kind is the JSON kind of an attribute value that a filter may see.
 type Kind uint8
 
-// The scalar kinds of R213.
+// The kinds of scalar that a filter can compare (R213).
 const (
 	KindString Kind = iota
 	KindInteger

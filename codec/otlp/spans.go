@@ -31,7 +31,8 @@ const (
 // invokeWorkflow is the operation of a graph or a crew of agents as a whole.
 const invokeWorkflow = "invoke_workflow"
 
-// operations is the table of R1204. The first row that matches applies.
+// operations tells from a span's attributes what kind of work it reports (R1204). The first
+// row that matches applies.
 var operations = [...]struct {
 	key, value string
 	op         operation

@@ -132,7 +132,7 @@ func (m *mapper) nameRuns(newcomers []newcomer) {
 		n.outcome.run = hex.EncodeToString(n.id.span[:])
 		t := m.traceOf(n.node)
 		outermost := n.nearest == nil && !n.inTool
-		hides := t.used && n.outcome.counts // R1106 would count the larger of the two
+		hides := t.used && n.outcome.counts // a run counts only the larger of its total and its parts (R1106)
 		earliest := takers[t] == nil || n.span.start.Before(takers[t].span.start)
 		if outermost && !hides && earliest && (t.ended == 0 || t.awaited) {
 			takers[t] = n.node

@@ -129,7 +129,9 @@ func (s *Session) newQuestion(asked Question) (q *question, err error) {
 	}
 	data := q.data(q.Prompt, labels)
 	q.digest = digest(data)
-	q.lowered = digest(q.data(s.client.options.Agent+" requests "+q.kind, q.Options)) // R249, R250
+	// A reader whose ceiling hides content gets this prompt from the relay in place of ours,
+	// so its answer has this digest (R249, R250).
+	q.lowered = digest(q.data(s.client.options.Agent+" requests "+q.kind, q.Options))
 	q.text, err = draft(q.id, "attention.requested", s.origin, data, Attributes{"severity": "notice", "capture": q.Capture})
 	return q, err
 }

@@ -41,7 +41,7 @@ const (
 	// (R424).
 	StallTimeout = 90 * time.Second
 	// stoppingHead is how long, during shutdown, a partial head may take and a
-	// body may go without progress. It is below the 5 s of R464.
+	// body may go without progress. It is below the 5 s that a shutdown may take (R464).
 	stoppingHead = 2 * time.Second
 	// stoppingClose limits a closing handshake during shutdown to less than the
 	// whole shutdown (R464).

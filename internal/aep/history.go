@@ -82,7 +82,7 @@ func (r *running) historyReady() error {
 	case r.cfg.Cluster.Enabled() && h.journal.Stats().StalledFor >= history.DefaultWait:
 		return errStalled // R862; a single relay has no other node to send its clients to
 	case h.cluster != nil:
-		return h.cluster.Ready() // R814
+		return h.cluster.Ready() // a node that cannot read its own heartbeats is cut off from the stream (R814)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	keptFile = "kept.json"
-	// The limits of R1652.
+	// These bound the open questions and endings that the file keeps (R1652).
 	maxKeptCount = 2000
 	maxKeptBytes = 4 << 20
 	maxKeptAge   = 7 * 24 * time.Hour

@@ -173,7 +173,9 @@ func (o *Outbox) sweep(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	pending := map[*session]int64{}
-	unsaved := map[*session]bool{} // OUTBOX-4
+	// A segment may have the only copy of a usage event's id. Without it, a retried request
+	// would count again (OUTBOX-4).
+	unsaved := map[*session]bool{}
 	for _, g := range o.segments {
 		pending[g.session] += g.pending()
 		unsaved[g.session] = unsaved[g.session] || g.hasUnsavedUsage()

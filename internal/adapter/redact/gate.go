@@ -137,7 +137,7 @@ func (g *gate) levelOf(path string) aep.Level {
 	case slices.Contains(g.Metadata, path):
 		return aep.LevelMetadata
 	}
-	return aep.LevelFull // REDACT-1
+	return aep.LevelFull // a field that nobody has listed may hold anything (REDACT-1)
 }
 
 // structure copies a member of level metadata. Members inside it have levels

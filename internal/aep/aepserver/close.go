@@ -17,12 +17,14 @@ const (
 	reasonReset = "history-reset"
 )
 
-// AppendGap implements fanout.Owner (R322).
+// AppendGap implements fanout.Owner. It tells the client that older events of a session are
+// gone, and where its replay begins (R322).
 func (k *socket) AppendGap(dst []byte, sub *fanout.Sub, session string, at stream.Sequence) []byte {
 	return wsframe.AppendText(dst, aep.AppendReplayExhausted(nil, idRawOf(sub), session, at.Epoch, at.Seq))
 }
 
-// AppendShed implements fanout.Owner (R424a).
+// AppendShed implements fanout.Owner. It tells a slow client how many events it has lost
+// (R424a).
 func (k *socket) AppendShed(dst []byte, n int64) []byte {
 	return wsframe.AppendText(dst, aep.AppendShed(nil, n))
 }
@@ -30,7 +32,8 @@ func (k *socket) AppendShed(dst []byte, n int64) []byte {
 // Replayed implements fanout.Owner. No socket is finite.
 func (k *socket) Replayed() {}
 
-// Cut implements fanout.Owner (R428).
+// Cut implements fanout.Owner. A client that has fallen too far behind gets 1013, "try
+// again later", so that it reconnects and resumes (R428).
 func (k *socket) Cut(c fanout.Cut) {
 	if c == fanout.CutPanic {
 		k.disconnect(cutPanic, 1011, cutPanic, serve.BackpressureTimeout)
@@ -39,12 +42,14 @@ func (k *socket) Cut(c fanout.Cut) {
 	k.disconnect(reasonOf(c), 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
 }
 
-// Overloaded implements serve.SocketHandler (R46).
+// Overloaded implements serve.SocketHandler. The memory that all connections share has no
+// room for the socket's input (R46).
 func (k *socket) Overloaded() {
 	k.disconnect(cutOverload, 1013, aep.ReasonBackpressure, serve.CloseTimeout)
 }
 
-// Stalled implements serve.StreamHandler (R424).
+// Stalled implements serve.StreamHandler. The client has taken no byte for so long that it
+// is probably gone (R424).
 func (k *socket) Stalled() {
 	k.disconnect(cutStalled, 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
 }
@@ -108,7 +113,9 @@ func (k *socket) OnTimer() {
 	}
 }
 
-// OnShutdown implements serve.StreamHandler (R462).
+// OnShutdown implements serve.StreamHandler. The socket first gets what is in the log,
+// because those events were acknowledged. The timer keeps a slow reader from holding up the
+// shutdown (R462).
 func (k *socket) OnShutdown() {
 	if k.Greeting.Load() == nil {
 		k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)

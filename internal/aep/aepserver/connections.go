@@ -11,7 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// healthz implements R50. grant is nil without a valid token.
+// healthz implements GET /healthz. It always answers 200, because probes have no token. The
+// counts are only for a grant that may see them (R50). grant is nil without a valid token.
 func (s *Surface) healthz(x *serve.Exchange, grant *auth.Grant) {
 	body := []byte(`{"ok":true`)
 	if grant != nil {
@@ -22,7 +23,8 @@ func (s *Surface) healthz(x *serve.Exchange, grant *auth.Grant) {
 	respond(x, 200, jsonFields, append(body, '}'))
 }
 
-// connections implements R52.
+// connections implements GET /connections, whole or in pages (R52). With limit=0 it lists
+// none, so it need not wait for the fleet's other queries.
 func (s *Surface) connections(x *serve.Exchange, grant *auth.Grant) {
 	if refuseRepeated(x, "limit", "page") {
 		return

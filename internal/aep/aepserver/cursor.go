@@ -37,7 +37,9 @@ func parseSince(text string, now time.Time) (t time.Time, ok bool) {
 	return units.ParseTime(strings.Replace(text, " ", "+", 1), now, units.Ages{})
 }
 
-// getFate implements GET /cursor (R839).
+// getFate implements GET /cursor, which says whether the history still has the place that a
+// cursor names. A publisher asks so that it can resend what was lost, so the right to
+// publish is enough (R839).
 func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) || (!g.Can(auth.Observe) && !permitted(x, g, auth.Publish)) {
 		return

@@ -55,7 +55,9 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 	return q, true
 }
 
-// sessions implements GET /sessions (R57, R842).
+// sessions implements GET /sessions. Without since, it lists the sessions that have a
+// buffer or an open question (R57). With since, it lists summaries, which outlive the
+// buffers (R842).
 func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	q, ok := s.parseQuery(x, g, "limit", defaultSessions)
 	if !ok {

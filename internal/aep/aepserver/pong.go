@@ -98,7 +98,7 @@ func (k *socket) sendPong(t []byte) {
 	}
 	var scratch [192]byte
 	pong := aep.AppendPong(scratch[:0], t)
-	if k.Greeting.Load().Cursor { // R838
+	if k.Greeting.Load().Cursor { // with it, a publisher can ask later whether its events were lost (R838)
 		pong = append(pong[:len(pong)-1], `,"cursor":"`...)
 		pong = k.s.store.Head().Append(pong)
 		pong = append(pong, `"}`...)

@@ -17,8 +17,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// post runs the checks of POST /events that need only the head (R70 checks 2 to
-// 4).
+// post runs the checks of POST /events that need only the head, so that a refused body is
+// never stored in memory (R70, checks 2 to 4).
 func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	if !grant.Can(auth.Publish) {
 		s.hub.CountRefusal()
@@ -217,8 +217,9 @@ func (b *body) scanLine(x *serve.Exchange, line []byte) bool {
 	return b.scan(x, line)
 }
 
-// scan runs checks 5 to 9 on one event. After a failure it runs only the
-// checks that take precedence under R70.
+// scan checks that one event is valid. A request with several faults is refused for the one
+// that comes first in the contract's order of checks, on whichever line it is. So after a
+// failure, scan runs only the checks that take precedence over it (R70, checks 5 to 9).
 func (b *body) scan(x *serve.Exchange, text []byte) bool {
 	line := b.lines
 	b.lines++

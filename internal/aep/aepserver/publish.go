@@ -34,7 +34,7 @@ func (k *socket) onEvent(msg []byte) {
 	ev, err := sc.Event()
 	if err != nil {
 		f := &aep.ErrorFrame{Code: aep.CodeInvalidEvent, Detail: err.Error()}
-		f.Cause, f.HasCause = sc.StringMember("id") // R340
+		f.Cause, f.HasCause = sc.StringMember("id") // so that the client can tell which event it was (R340)
 		k.s.hub.CountRefusal()
 		k.refuseEvent(senderOf(sc), f)
 		return

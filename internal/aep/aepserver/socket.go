@@ -18,19 +18,21 @@ import (
 )
 
 const (
-	helloTimeout = 10 * time.Second // R308
-	silence      = 90 * time.Second // R331
+	helloTimeout = 10 * time.Second // for a new socket to send its hello (R308)
+	silence      = 90 * time.Second // without a message or a pong: three pings are unanswered (R331)
 	// socketDrainTimeout is how long a socket may take to read what is queued when
 	// the relay shuts down (R462).
 	socketDrainTimeout = 2 * time.Second
 
-	helloLimitBytes = 64 << 10 // R332
+	// The largest message is small before the hello. After it, it is that of a request's
+	// body, but at least leastLimitBytes (R332).
+	helloLimitBytes = 64 << 10
 	leastLimitBytes = 1 << 20
 
-	maxSubscriptions  = 256      // R320
+	maxSubscriptions  = 256      // of a connection (R320)
 	maxFilterBytes    = 64 << 10 // of one filter
 	maxAllFilterBytes = 1 << 20  // of a connection
-	maxClaims         = 10_000   // R146
+	maxClaims         = 10_000   // of a connection; beyond it, the longest unused one is lost (R146)
 )
 
 // subscription extends a fanout.Sub with the socket's own data.
@@ -85,7 +87,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 	k.peer.SetTimer(helloTimeout)
 }
 
-// OnBinary implements serve.SocketHandler (R306).
+// OnBinary implements serve.SocketHandler. The protocol has only text messages (R306).
 func (k *socket) OnBinary([]byte) {
 	k.fail(cutBinary, &aep.ErrorFrame{Code: aep.CodeBinaryUnsupported, Detail: "messages are text"}, 1003, "")
 }

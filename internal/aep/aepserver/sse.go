@@ -25,12 +25,15 @@ import (
 )
 
 const (
-	pingInterval = 25 * time.Second // R274, R330
+	// pingInterval keeps proxies from closing an idle connection, and lets a client notice a
+	// dead one (R274, R330).
+	pingInterval = 25 * time.Second
 	// streamDrainTimeout is how long a stream may take to read what is queued when
 	// the relay shuts down; it leaves room for the end within R464's 5 s.
 	streamDrainTimeout = 3 * time.Second
 
-	retryMinMillis = 1000 // R274
+	// An EventSource waits a random time between these before it reconnects (R274).
+	retryMinMillis = 1000
 	retryMaxMillis = 5000
 
 	// fromWarning says what AEP's way to resume leaves out (R2402).
@@ -136,7 +139,8 @@ func negotiateStream(x *serve.Exchange) (fields []http1.Field, gzip bool) {
 	return gzipFields, true
 }
 
-// parseStream reads the parameters in the order of R270.
+// parseStream reads the parameters of GET /stream. If several are wrong, the first check
+// that fails gives the refusal, and clients can rely on that order (R270).
 func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req streamRequest, refusal string) {
 	get := func(name string) string {
 		v, _ := http1.QueryValue(h.RawQuery, name)
@@ -364,7 +368,9 @@ func (st *eventStream) block(text []byte) []byte {
 
 func (st *eventStream) comment(text string) []byte { return st.block(sse.AppendComment(nil, text)) }
 
-// AppendGap implements fanout.Owner (R274).
+// AppendGap implements fanout.Owner. It says that older events of a session are gone: in a
+// comment and, since an EventSource shows none, in a notice if the client has asked for
+// those (R274).
 func (st *eventStream) AppendGap(dst []byte, _ *fanout.Sub, name string, at stream.Sequence) []byte {
 	dst = append(dst, st.comment("replay-exhausted "+name+" "+
 		strconv.FormatInt(at.Epoch, 10)+":"+strconv.FormatInt(at.Seq, 10))...)
@@ -439,7 +445,8 @@ func (st *eventStream) OnDrained() {
 	st.peer.EndStream()
 }
 
-// OnClose implements serve.StreamHandler (R281).
+// OnClose implements serve.StreamHandler. It frees the stream's memory and takes it out of
+// the counts at once (R281).
 func (st *eventStream) OnClose() {
 	st.reader.Close()
 	st.s.worker(st.peer.Worker()).closeWatcher(st.peer)

@@ -103,7 +103,9 @@ func idRawOf(sub *fanout.Sub) []byte {
 	return nil
 }
 
-// parseSubscribe checks a subscribe frame in the order of R321.
+// parseSubscribe checks a subscribe frame. If several members are wrong, the first check
+// that fails gives the refusal. A refusal leaves a subscription with the same id as it was
+// (R321).
 func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan, *aep.ErrorFrame) {
 	refuse := func(code, detail string) (*subscription, fanout.Plan, *aep.ErrorFrame) {
 		return nil, fanout.Plan{}, &aep.ErrorFrame{Code: code, Detail: detail}

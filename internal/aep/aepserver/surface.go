@@ -30,7 +30,7 @@ type Config struct {
 	// Devices serves the routes of notifications. guarded is the Guard's refusal, or nil.
 	Devices func(x *serve.Exchange, g *auth.Grant, guarded error)
 
-	BufferEvents   int   // advertised (R55)
+	BufferEvents   int   // as discovery states it (R55)
 	MaxBodyBytes   int64 // of one POST /events
 	MaxBatchEvents int
 	Exports        otlpintake.Limits

@@ -9,7 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-const maxRosterBytes = 1 << 20 // R381
+// maxRosterBytes bounds a roster, which is one frame. A larger one is refused, never cut
+// (R381).
+const maxRosterBytes = 1 << 20
 
 // roster is a list of claims. It has no entries once Bytes exceeds maxRosterBytes.
 type roster struct {

@@ -73,7 +73,9 @@ type logged aep.Event
 // AppendKeys implements stream.Event.
 func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).AppendKeys(dst) }
 
-// Resolve implements stream.Event (R242).
+// Resolve implements stream.Event. Many ceilings give the same bytes, because the relay
+// cannot redact: it sends an event as it came, or lowers it to metadata or none (R242).
+// Resolve maps them to one form, which is then encoded once.
 func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
 	if f >= FormWithTrailer {
 		if f == FormWithTrailer {

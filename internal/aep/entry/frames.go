@@ -58,7 +58,8 @@ func AppendCursor(dst []byte, wire int, at history.Cursor) []byte {
 	return append(dst, block...)
 }
 
-// AppendGap appends the notice of R832.
+// AppendGap appends the notice that tells a reader with a cursor why events may be missing,
+// and where delivery goes on (R832).
 func AppendGap(dst []byte, wire int, why history.Gap, next history.Cursor) []byte {
 	notice := append(next.Append([]byte(`{"type":"gap","reason":"`+why+`","cursor":"`)), `"}`...)
 	if wire == WireSocket {

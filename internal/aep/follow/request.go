@@ -21,7 +21,7 @@ const (
 // request describes the live subscription or one finite replay.
 type request struct {
 	// Immutable after construction. At most one of the next four is set.
-	cursor, since string         // R831
+	cursor, since string         // what follows a place or a time in the history (R831)
 	all           bool           // everything in the buffers (R171)
 	from          []aep.Position // what follows these in the buffers (R165)
 

@@ -70,7 +70,7 @@ type Notice struct {
 	Count      int64  // of a Shed
 }
 
-// gapTexts explains the reasons of R832.
+// gapTexts words the reasons that the relay gives for a gap (R832).
 var gapTexts = map[string]string{
 	"trimmed":    "events may be missing here, because the relay no longer holds them",
 	"damaged":    "events may be missing here, because the relay's history is damaged",

@@ -93,7 +93,8 @@ type sender struct {
 	waiting    waiting
 }
 
-// Event implements follow.Sink (FORWARD-1).
+// Event implements follow.Sink. The follower moves past the event once this returns nil. By
+// then the webhook must have it, or a file that outlasts a restart (FORWARD-1).
 func (s *sender) Event(text []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -25,7 +25,8 @@ func (f Format) Response(status int, body []byte) http1.Response {
 	return http1.Response{Status: status, Fields: []http1.Field{{Name: "Content-Type", Value: f.Encoding.ContentType()}}, Body: body}
 }
 
-// Refusal implements serve.Refusal (R1222).
+// Refusal implements serve.Refusal. It gives the connection's own refusals the body that
+// exporters expect (R1222).
 func (f Format) Refusal(status int, reason string) http1.Response {
 	if status == 408 { // which exporters do not retry
 		status = 503

@@ -176,7 +176,9 @@ func newsOf(f *hub.Fleet, ev *aep.Event) *news {
 	if n.typ != questionType {
 		return n
 	}
-	if cause := attribute(ev, "cause"); cause != "" && !ev.AnswersByControl() { // R1421
+	// When its wait ends, an adapter asks again for the tool's own dialog, with the first
+	// question as the cause (R1421). To a person, both are one question.
+	if cause := attribute(ev, "cause"); cause != "" && !ev.AnswersByControl() {
 		n.first = keyOf(f.Name, ev.Session(), questionType, cause)
 	}
 	n.expires, _ = time.Parse(time.RFC3339, ev.DataString("expires_at"))

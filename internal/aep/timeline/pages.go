@@ -18,7 +18,7 @@ const pageEvents = "10000"
 type page struct {
 	Events       []json.RawMessage
 	Cursor, Next string
-	Incomplete   bool     // R1241
+	Incomplete   bool     // the session had earlier events, which the relay has lost (R1241)
 	OtherFleets  []string `json:"other_fleets"`
 }
 

@@ -25,7 +25,9 @@ const (
 	maxCommitTries = 20
 )
 
-// Write implements history.Bucket (R2622).
+// Write implements history.Bucket. It changes nothing if another node has changed the item
+// since this one read or wrote it, so no node overwrites totals that it has not seen
+// (R2622).
 func (b *bucket) Write(ctx context.Context, it history.Item) error {
 	ctx, cancel := context.WithTimeout(ctx, longestWrite)
 	defer cancel()

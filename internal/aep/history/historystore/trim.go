@@ -73,7 +73,9 @@ func (l *Log) expired(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, error) 
 		end = 0
 	}
 	return selectRows(c, selectOldRows+"ORDER BY number", nil, func(r oldRow) (bool, error) {
-		storedAt, err := c.StoredBy(selectDate, int64(r.number), r.storedAt, l.cfg.Now()) // R854
+		// A batch that a wrong clock has dated in the future would stop retention until then.
+		// It takes the age of a later batch (R854).
+		storedAt, err := c.StoredBy(selectDate, int64(r.number), r.storedAt, l.cfg.Now())
 		due := budget > 0 && ((l.tooLarge(left) && r.number < end) || l.tooOld(storedAt))
 		left -= r.size.bytes
 		budget -= max(r.size.bytes, minRowBytes)
@@ -195,7 +197,9 @@ func (l *Log) drop(c *sqldb.Conn, t *totals, rows []oldRow, forShare bool) error
 		return err
 	}
 	t.holed = true
-	return schema.MigrateInside(c) // R1816
+	// This is the first hole in the middle of the log. Version 1.0.0 would take it for
+	// damage, so the same transaction raises the file's format version (R1816).
+	return schema.MigrateInside(c)
 }
 
 // noteDrop records who loses a row. It unpacks a row of 1.0.0 to find that out.
