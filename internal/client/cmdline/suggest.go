@@ -10,8 +10,22 @@ import (
 // maxTypo is the length of the longest text that is compared with names.
 const maxTypo = 64
 
-// SuggestCommand returns ` (did you mean "name"?)` for the subcommand of cmd
-// that is nearest to typed, or "" if none is near. It never repeats typed.
+// synonyms has the words that people guess, each with the command that they mean.
+// Spelling cannot find these. They are not aliases, so each command keeps one name.
+var synonyms = map[string]string{
+	"publish":   "emit",
+	"send":      "emit",
+	"emit":      "publish",
+	"subscribe": "tail",
+	"follow":    "tail",
+	"answer":    "respond",
+	"stop":      "cancel",
+}
+
+// SuggestCommand returns ` (did you mean "name"?)` for the subcommands of cmd that
+// typed may stand for, or "" if there is none. It prefers a synonym, and a command of
+// that name one level down, to a similar spelling. It never repeats typed, unless that
+// is a command's name.
 func SuggestCommand(cmd *cli.Command, typed string) string {
 	var names, deeper []string
 	for _, c := range cmd.VisibleCommands() {
@@ -20,7 +34,11 @@ func SuggestCommand(cmd *cli.Command, typed string) string {
 			deeper = append(deeper, c.Name+" "+typed)
 		}
 	}
-	name := strings.Join(deeper, `" or "`)
+	var meant []string
+	if synonym := synonyms[strings.ToLower(typed)]; slices.Contains(names, synonym) {
+		meant = append(meant, synonym)
+	}
+	name := strings.Join(append(meant, deeper...), `" or "`)
 	if name == "" {
 		name = nearest(typed, names)
 	}
