@@ -52,12 +52,16 @@ const (
 const controlHelp = `Sends a command to the agent of a session, waits for its acknowledgement and
 prints the decision: accepted or rejected.
 
-   AEP_TOKEN=secret sluice control cancel --session s1 --run r1 --wait
-   AEP_TOKEN=secret sluice control cancel --filter '{"sluiceproject":"shop"}'
-   AEP_TOKEN=secret sluice control say --session shop "Run the tests first."
-   AEP_TOKEN=secret sluice control respond --session shop
-   AEP_TOKEN=secret sluice control respond --session s1 --attention ID --option allow
-   AEP_TOKEN=secret sluice control respond --session s1 --attention ID --values '{"1":"2"}'
+   sluice control cancel --session s1 --run r1 --wait
+   sluice control cancel --filter '{"sluiceproject":"shop"}'
+   sluice control say --session shop "Run the tests first."
+   sluice control respond --session shop
+   sluice control respond --session s1 --attention ID --option allow
+   sluice control respond --session s1 --attention ID --values '{"1":"2"}'
+
+These use the login that "sluice up" or "sluice login" has saved. Without one,
+pass --url, and a token with the rights "control" and "observe" in --token-file
+or AEP_TOKEN.
 
 --session takes a session's ID or its project. A prefix is enough only for a
 generated ID, such as a UUID, a ULID or OpenCode's. Without --session, each command

@@ -45,13 +45,13 @@ Watch only this fleet (demo prints its tag when it starts):
 
    sluice tail --filter '{"demofleet":"7f3a"}'
 
-If the relay and the fleet have a token, the agents obey commands. A few
-questions at a time then wait three minutes for your answer. Answer them on
-the board, or as the status line shows:
+If the relay and the fleet have a token, as they do with "sluice up", the agents
+obey commands. A few questions at a time then wait three minutes for your answer.
+Answer them on the board, or as the status line shows:
 
-   AEP_TOKEN=secret sluice serve
-   AEP_TOKEN=secret sluice demo
-   AEP_TOKEN=secret sluice control pause --session coder-1.7f3a.1
+   sluice up
+   sluice demo
+   sluice control pause --session coder-1.7f3a.1
 
 Run a larger, reproducible fleet for 30 seconds:
 

@@ -13,7 +13,7 @@ import (
 //
 //	run              it must exit with 0 (sh, js as an ES module, or python)
 //	background TEXT  it runs until the page ends; the next block waits for TEXT, if given
-//	serve            it starts a relay, which replaces the page's relay
+//	serve TEXT       it starts a relay, which replaces the page's relay; TEXT is needed if that is not "sluice serve"
 //	file NAME        it is saved as NAME for later blocks
 //	output           the last block, or one in the background, prints each line; ... matches any text
 //	test NAME        the Go test NAME runs or generates it

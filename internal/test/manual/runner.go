@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -113,7 +114,7 @@ func (r *Runner) RunAll(examples []Example) {
 		case "background":
 			r.Start(e)
 		case "serve":
-			r.Serve(e.Text)
+			r.serveUntil(e.Text, cmp.Or(e.Argument, listening))
 		case "file":
 			r.Save(e.Argument, e.Text)
 		case "copy":
@@ -166,9 +167,17 @@ func (r *Runner) Start(e Example) (kill func()) {
 
 // Serve kills the current relay and starts the one of a shell script.
 func (r *Runner) Serve(script string) {
+	r.serveUntil(script, listening)
+}
+
+// listening is what "sluice serve" logs once it accepts connections.
+const listening = "aep-relay listening on"
+
+// serveUntil is Serve for a relay that prints ready once it has started.
+func (r *Runner) serveUntil(script, ready string) {
 	r.StopRelay()
 	script = strings.ReplaceAll(script, "make run", "sluice serve")
-	r.StopRelay = r.Start(Example{Language: "sh", Text: script, Argument: "aep-relay listening on"})
+	r.StopRelay = r.Start(Example{Language: "sh", Text: script, Argument: ready})
 }
 
 // launch starts an example, or skips the test if a tool is missing.
