@@ -80,7 +80,8 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-// lastEvents implements GET /sessions/events (R59, R840).
+// lastEvents implements GET /sessions/events, which returns the latest events of one
+// session, and earlier ones in further pages (R59, R840).
 func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 	q, ok := s.parseQuery(x, g, "last", defaultLast)
 	if !ok {

@@ -377,7 +377,8 @@ func (st *eventStream) AppendGap(dst []byte, _ *fanout.Sub, name string, at stre
 	return st.appendNotice(dst, "replay-exhausted", aep.AppendReplayExhausted(nil, nil, name, at.Epoch, at.Seq))
 }
 
-// AppendShed implements fanout.Owner (R424a).
+// AppendShed implements fanout.Owner. It tells a slow client how many events it has lost
+// (R424a).
 func (st *eventStream) AppendShed(dst []byte, n int64) []byte {
 	dst = append(dst, st.comment("shed "+strconv.FormatInt(n, 10))...)
 	return st.appendNotice(dst, "shed", aep.AppendShed(nil, n))

@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// getUsage implements GET /usage (R2310).
+// getUsage implements GET /usage, the totals of tokens and cost (R2310). A report may be
+// large, so it is made in the fleet's lane and not on the loop.
 func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) {
 		return

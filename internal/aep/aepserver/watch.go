@@ -22,7 +22,8 @@ func asksToWatch(h *http1.Head) bool {
 	return watch == "1"
 }
 
-// watchSessions implements GET /sessions?watch=1 (R1120).
+// watchSessions implements GET /sessions?watch=1: a stream with a snapshot of the sessions'
+// rows, and then their changes (R1120).
 func (s *Surface) watchSessions(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) || refuseRepeated(x, "filter", "capture") {
 		return
