@@ -11,10 +11,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
 )
 
-// story plays one demo for each team, in turns. Unlike events, it keeps each
+// demoPlayer plays one demo for each team, in turns. Unlike events, it keeps each
 // agent's events in their order, since that decides how often a row changes and
 // how long a question stays in it. It belongs to one goroutine.
-type story struct {
+type demoPlayer struct {
 	board Board
 	teams []*fleet.Fleet
 	asked map[string]json.RawMessage // a question's new id, by its agent and old id; nil if it is left out
@@ -26,7 +26,7 @@ type story struct {
 type scripts struct{ warmUp, measured load.Script }
 
 func (b Board) scripts() (all scripts, err error) {
-	s := &story{board: b, asked: map[string]json.RawMessage{}}
+	s := &demoPlayer{board: b, asked: map[string]json.RawMessage{}}
 	for team := range b.Teams {
 		demo, err := fleet.New(fleet.Config{
 			Seed: uint64(team + 1), Agents: b.TeamSize, Rate: b.Rate / float64(b.Teams), Start: time.Now(),
@@ -43,7 +43,7 @@ func (b Board) scripts() (all scripts, err error) {
 }
 
 // script returns the next events.
-func (s *story) script(length time.Duration) (load.Script, error) {
+func (s *demoPlayer) script(length time.Duration) (load.Script, error) {
 	first, count := s.next, int(s.board.Rate*length.Seconds())
 	texts, cues := make([][]byte, 0, count), make([]load.Cue, 0, count)
 	for len(texts) < count {
@@ -66,7 +66,7 @@ func (s *story) script(length time.Duration) (load.Script, error) {
 // draw returns the next event, with a marker in its id and its team as its project.
 // The text is nil for an event that belongs to no session, or to a question beyond
 // Board.QuestionEvery.
-func (s *story) draw() (text []byte, cue load.Cue, err error) {
+func (s *demoPlayer) draw() (text []byte, cue load.Cue, err error) {
 	team := s.next % len(s.teams)
 	event, _ := s.teams[team].Next()
 	var members map[string]json.RawMessage

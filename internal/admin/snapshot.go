@@ -116,14 +116,14 @@ type Certificate struct {
 
 // What [Recent] covers. The relay takes a sample each second.
 const (
-	LastingSamples = 5
-	CommitWindow   = 30 * time.Second
+	RecentSamples = 5
+	CommitWindow  = 30 * time.Second
 )
 
 // Recent describes the last seconds, so that one scrape tells what is wrong now (R2820).
 type Recent struct {
-	Busy          map[string]float64 // by loop: the mean of LastingSamples
-	Lag           map[string]float64 // by surface: the lowest of LastingSamples, in events
+	Busy          map[string]float64 // by loop: the mean of RecentSamples
+	Lag           map[string]float64 // by surface: the lowest of RecentSamples, in events
 	LongestCommit map[string]float64 // by store: within CommitWindow, in seconds
 }
 

@@ -108,8 +108,8 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	for _, h := range u.Holds {
 		m.Counter("sluice_fleet_held_total", "Times that a fleet waited, was trimmed or was refused, because it used most of something that fleets share.",
 			h.Times, "fleet", h.Fleet, "for", h.For.String())
-		if h.Lasting > 0 {
-			m.Gauge("sluice_fleet_held_seconds", "How long a fleet has been held without a pause. Absent while it is not held.", h.Lasting, "fleet", h.Fleet, "for", h.For.String())
+		if h.Duration > 0 {
+			m.Gauge("sluice_fleet_held_seconds", "How long a fleet has been held without a pause. Absent while it is not held.", h.Duration, "fleet", h.Fleet, "for", h.For.String())
 		}
 	}
 }

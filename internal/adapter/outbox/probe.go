@@ -22,7 +22,7 @@ func (o *Outbox) Probe(session string) {
 			if r.awaited.segment == nil {
 				go r.probe(r.settled, probeTimeout)
 			}
-			r.awaited = mark{segment: g, end: g.end}
+			r.awaited = ackPoint{segment: g, end: g.end}
 			return
 		}
 	}
@@ -49,7 +49,7 @@ func (r *reader) probe(settled int64, timeout time.Duration) {
 		r.o.update(func() {
 			silent, settled = r.settled == settled, r.settled
 			if acked = r.awaited.segment.acked.bytes >= r.awaited.end.bytes; acked {
-				r.awaited = mark{}
+				r.awaited = ackPoint{}
 			}
 		})
 		if silent && !acked {

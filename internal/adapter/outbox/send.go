@@ -124,16 +124,16 @@ type reader struct {
 	lines  int64
 
 	// Guarded by o.mu.
-	started bool   // the relay's hello has arrived
-	marks   []mark // bounded by the batches that package publish holds
-	settled int64
-	awaited mark     // see Probe
-	resend  [][]byte // kept events that Read has yet to take
-	resent  int64    // how many of the first lines are kept events
+	started   bool       // the relay's hello has arrived
+	ackPoints []ackPoint // bounded by the batches that package publish holds
+	settled   int64
+	awaited   ackPoint // see Probe
+	resend    [][]byte // kept events that Read has yet to take
+	resent    int64    // how many of the first lines are kept events
 }
 
-// mark says how much of a segment is acknowledged once a line is settled.
-type mark struct {
+// ackPoint says how much of a segment is acknowledged once a line is settled.
+type ackPoint struct {
 	line    int64
 	segment *segment
 	end     position
@@ -270,7 +270,7 @@ func (r *reader) fill(g *segment, from, to position) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	var marks []mark
+	var ackPoints []ackPoint
 	damaged := to.events - from.events
 	for line := range bytes.Lines(wholeLines(text)) {
 		from = from.after(line)
@@ -278,14 +278,14 @@ func (r *reader) fill(g *segment, from, to position) error {
 			r.buffer.Write(line)
 			r.lines++
 			damaged--
-			marks = append(marks, mark{r.lines, g, from})
+			ackPoints = append(ackPoints, ackPoint{r.lines, g, from})
 		}
 	}
 	r.o.update(func() {
-		r.marks = append(r.marks, marks...)
+		r.ackPoints = append(r.ackPoints, ackPoints...)
 		if damaged > 0 {
 			r.o.dropLocked(g.session.name, damaged, errDamaged)
-			r.marks = append(r.marks, mark{r.lines, g, to})
+			r.ackPoints = append(r.ackPoints, ackPoint{r.lines, g, to})
 			r.settleLocked(r.settled)
 		}
 	})
@@ -298,8 +298,8 @@ func (r *reader) settleLocked(line int64) {
 	if r.ctx.Err() == nil && line >= r.resent {
 		r.o.state.OwesEndings = false
 	}
-	for r.ctx.Err() == nil && len(r.marks) > 0 && r.marks[0].line <= line {
-		r.marks[0].segment.acked = r.marks[0].end
-		r.marks = r.marks[1:]
+	for r.ctx.Err() == nil && len(r.ackPoints) > 0 && r.ackPoints[0].line <= line {
+		r.ackPoints[0].segment.acked = r.ackPoints[0].end
+		r.ackPoints = r.ackPoints[1:]
 	}
 }

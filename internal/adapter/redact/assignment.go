@@ -6,7 +6,7 @@ import "strings"
 // ":", in a shell, a header, a URL, a connection string, JSON, YAML or code.
 func findAssignments(found []match, s string) []match {
 	hidden := 0  // where the last value ends
-	changed := 0 // how far new values have been sought
+	changed := 0 // how far new values have been searched for
 	for i := 0; i < len(s); i++ {
 		if s[i] != '=' && s[i] != ':' {
 			continue

@@ -14,7 +14,7 @@ const (
 	diffWarning       = "[WARNING: part of the change is not shown] "
 
 	maxDescriptionBytes = 1 << 10
-	// maxEchoes bounds the secrets of a command that are sought in its description.
+	// maxEchoes bounds the secrets of a command that are searched for in its description.
 	maxEchoes = 32
 )
 

@@ -66,7 +66,7 @@ func (d *doctor) checkReaders(ctx context.Context) finding {
 		return warn(named(seen), adviceReaders)
 	case lagging:
 		return warn(fmt.Sprintf("for the last %d s, a reader of %s was at least %.0f events behind",
-			admin.LastingSamples, surfaces[0].labels["surface"], surfaces[0].value), adviceReaders)
+			admin.RecentSamples, surfaces[0].labels["surface"], surfaces[0].value), adviceReaders)
 	case !listed:
 		return skip("the admin listener's /consumers cannot be read")
 	}

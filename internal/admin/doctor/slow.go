@@ -126,7 +126,7 @@ func (d *doctor) checkLoops(ctx context.Context) finding {
 
 func (d *doctor) checkBusiestLoop(context.Context) finding {
 	busiest := d.seriesOf(busyMetric)[0]
-	seen := fmt.Sprintf("loop %s, the busiest, worked %.0f%% of the last %d s", busiest.labels["loop"], 100*busiest.value, admin.LastingSamples)
+	seen := fmt.Sprintf("loop %s, the busiest, worked %.0f%% of the last %d s", busiest.labels["loop"], 100*busiest.value, admin.RecentSamples)
 	if busiest.value >= nearLimit {
 		return warn(seen, adviceLoops)
 	}

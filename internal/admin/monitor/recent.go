@@ -23,13 +23,13 @@ func recentOf(h adminapi.Hour) admin.Recent {
 	}
 	for _, s := range h.Series {
 		// Zeros fill the time before the start, so that nothing has lasted yet.
-		lasting := make([]float64, admin.LastingSamples)
-		copy(lasting, s.Values[max(len(s.Values)-len(lasting), 0):])
+		recent := make([]float64, admin.RecentSamples)
+		copy(recent, s.Values[max(len(s.Values)-len(recent), 0):])
 		switch plot, name, _ := strings.Cut(s.ID, "."); plot {
 		case report.PlotBusy.ID:
-			r.Busy[name] = mean(lasting)
+			r.Busy[name] = mean(recent)
 		case report.PlotLag.ID:
-			r.Lag[name] = slices.Min(lasting)
+			r.Lag[name] = slices.Min(recent)
 		case report.PlotCommitTime.ID:
 			r.LongestCommit[name] = slices.Max(s.Values)
 		}

@@ -99,7 +99,7 @@ func claimSize(session string) int64 { return claimBytes + int64(aep.TextBytes(s
 func (k *socket) claimListed(h *aep.Hello) (refused int) {
 	for _, session := range h.Sessions {
 		if k.fleet.MayClaim(k.grant, h.Agent, session) {
-			k.claim(session, k.fleet.TenureOf(session).Holder)
+			k.claim(session, k.fleet.OwnershipOf(session).Holder)
 		} else {
 			refused++
 		}

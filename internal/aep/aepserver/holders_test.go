@@ -28,13 +28,13 @@ func (r *rig) deleteFromBlue() {
 		r.t.Fatal(err)
 	}
 	r.settle()
-	if r.tenure("s").Exists {
+	if r.ownership("s").Exists {
 		r.t.Fatal("the session is not deleted")
 	}
 }
 
-func (r *rig) tenure(session string) summary.Tenure {
-	return r.surface.hub.StoredFleet("blue").Summaries.Tenure(session)
+func (r *rig) ownership(session string) summary.Ownership {
+	return r.surface.hub.StoredFleet("blue").Summaries.Ownership(session)
 }
 
 func (r *rig) wantWaiting(want bool) {
@@ -157,7 +157,7 @@ func TestHolderAndExemptionOutlastMemoryAndARestart(t *testing.T) {
 		r.crowd(200)
 		r.restart(t)
 		r.loadPeople(true)
-		if r.tenure("held").Exists {
+		if r.ownership("held").Exists {
 			t.Fatal("the summary is still in memory")
 		}
 		r.startPost("bob", startOf("a", "held")).wantSoon(" 403 ", isExclusive)
@@ -270,7 +270,7 @@ func TestAdaptersClaimStandsInAfterARestore(t *testing.T) {
 		log.SetBack(1)
 		restored := newHistoryRig(t, history.Config{Log: log})
 		restored.loadPeople(true)
-		if !restored.tenure("earlier").Exists || restored.tenure("s").Exists {
+		if !restored.ownership("earlier").Exists || restored.ownership("s").Exists {
 			t.Fatal("want only the earlier session")
 		}
 		agent := restored.socketWith("t-ann-agent", helloClaiming("a", "s"))

@@ -40,7 +40,7 @@ func (r *rig) loadPeople(owners bool) {
 
 func (r *rig) wantOwner(session, want string) {
 	r.t.Helper()
-	if got := r.surface.hub.StoredFleet("blue").Summaries.Tenure(session); got.Owner != want || !got.Exists {
+	if got := r.surface.hub.StoredFleet("blue").Summaries.Ownership(session); got.Owner != want || !got.Exists {
 		r.t.Errorf("the owner of %s is %q, want %q; it has a summary: %t", session, got.Owner, want, got.Exists)
 	}
 }
@@ -115,7 +115,7 @@ func TestAnOwnerOutlastsMemoryAndARestart(t *testing.T) {
 		r.crowd(200)
 		r.restart(t)
 		r.loadPeople(true)
-		if r.surface.hub.StoredFleet("blue").Summaries.Tenure("s").Exists {
+		if r.surface.hub.StoredFleet("blue").Summaries.Ownership("s").Exists {
 			t.Fatal("the summary is still in memory")
 		}
 		r.startPost("bob-agent", startOf("a", "new"), startOf("a", "s.2")).wantSoon(" 403 ", `"line":1`, "belongs to")

@@ -302,10 +302,10 @@ func (b *body) End(x *serve.Exchange) {
 		return
 	}
 	x.Keep()
-	b.s.store.SeekOwners(b.fleet, names, func(err error) { b.w.OnLoop(func() { b.admitAfterSeeking(err) }) })
+	b.s.store.LoadOwners(b.fleet, names, func(err error) { b.w.OnLoop(func() { b.admitAfterLoading(err) }) })
 }
 
-func (b *body) admitAfterSeeking(err error) {
+func (b *body) admitAfterLoading(err error) {
 	switch {
 	case !b.x.Alive():
 	case err != nil:

@@ -60,7 +60,7 @@ func (k *socket) onEvent(msg []byte) {
 	// disk, so the message waits.
 	if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {
 		k.wait(forAnswer, msg)
-		k.s.store.SeekOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterSeeking(err) }) })
+		k.s.store.LoadOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterLoading(err) }) })
 		return
 	}
 	d := k.admit(ev, k.peer.ClientAddr())
@@ -84,8 +84,8 @@ func (k *socket) admit(ev *aep.Event, client netip.Addr) hub.Denial {
 	return d
 }
 
-// wakeAfterSeeking has the message handled again. After a failure, that asks anew.
-func (k *socket) wakeAfterSeeking(err error) {
+// wakeAfterLoading has the message handled again. After a failure, that asks anew.
+func (k *socket) wakeAfterLoading(err error) {
 	if err != nil {
 		k.after(throttleCheck, func() { k.wake(forAnswer) })
 	} else {

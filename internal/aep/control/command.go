@@ -72,15 +72,15 @@ func (c Claimants) Claimant() *hub.Claimant { return c.local }
 func (r *Router) FindClaimants(g *auth.Grant, c Command) (found Claimants) {
 	for _, f := range r.hub.FleetsOf(g) {
 		first := f.FirstEvent(c.Session)
-		tenure := f.TenureOf(c.Session)
-		f.EachClaimUnder(tenure, c.Session, func(k *hub.Claimant) bool {
+		ownership := f.OwnershipOf(c.Session)
+		f.EachClaimUnder(ownership, c.Session, func(k *hub.Claimant) bool {
 			if k.ReachableBy(g.Filter, c.Session, first) {
 				h := k.Hello
 				found = Claimants{
-					Count: found.Count + 1, Fleet: f.Name, local: k, Unowned: tenure.Owner == "",
+					Count: found.Count + 1, Fleet: f.Name, local: k, Unowned: ownership.Owner == "",
 					Unsupported: h.AcceptsDeclared && !slices.Contains(h.Accepts, c.Type),
 				}
-				if owner := f.OwnerBehind(k, tenure); c.needsOwner() && !g.MayAnswer(owner) {
+				if owner := f.OwnerBehind(k, ownership); c.needsOwner() && !g.MayAnswer(owner) {
 					found.Forbidden = owner
 				}
 			}

@@ -53,11 +53,11 @@ func (d *State) Recall(f *hub.Fleet, session string) {
 	}
 }
 
-// SeekOwner reads a session's owner from the archive. It takes a summary that cannot be read
+// LoadOwner reads a session's owner from the archive. It takes a summary that cannot be read
 // for none, as Recall will. It blocks, and must not overlap the applying of a record.
-func (d *State) SeekOwner(f *hub.Fleet, session string) {
+func (d *State) LoadOwner(f *hub.Fleet, session string) {
 	it, _ := d.stored(f, session)
-	f.Summaries.NoteSought(session, it)
+	f.Summaries.NoteLoadedOwner(session, it)
 }
 
 // TableOf returns a table with a session's summary, if there is one: the fleet's, or a

@@ -35,12 +35,12 @@ func TestTimePassesWhileTheSinkWaitsForTheFile(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		r.crowd(200)
 		r.file.getTime.Store(int64(time.Millisecond))
-		before := r.file.sought.Load()
+		before := r.file.lookups.Load()
 		r.submit(
 			history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "crowd199"},
 			history.Record{Fleet: "blue", Session: "new", Text: []byte(ofSession("new", typed(0, "session.started", "")))},
 		)
-		if r.file.sought.Load() == before {
+		if r.file.lookups.Load() == before {
 			t.Error("the sink did not read the file")
 		}
 	})

@@ -144,7 +144,7 @@
 // # Thread rule
 //
 // The journal calls a State through the store's sink, one call at a time. Only Upkeep and
-// SyncBucket may overlap those, and never Open. The store calls Recall and SeekOwner under the
+// SyncBucket may overlap those, and never Open. The store calls Recall and LoadOwner under the
 // lock with which it applies records. Any goroutine may call TableOf, ReadArchive and
 // ExpireTotals. They may read the archive or take long, so no loop calls them.
 //

@@ -29,10 +29,10 @@ import (
 )
 
 // countingFile is a history.db that counts the summaries that are saved, and the items that
-// are sought.
+// are looked up.
 type countingFile struct {
 	*historystore.Log
-	saved, sought atomic.Int64
+	saved, lookups atomic.Int64
 	// extraBytes is added to the size of the summaries until one is erased.
 	extraBytes atomic.Int64
 	// cutsSaves makes it fail after the first part of each save.
@@ -58,7 +58,7 @@ func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 }
 
 func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
-	l.sought.Add(1)
+	l.lookups.Add(1)
 	time.Sleep(time.Duration(l.getTime.Load()))
 	return l.Log.Get(key)
 }

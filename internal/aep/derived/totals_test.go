@@ -151,14 +151,14 @@ func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 	})
 }
 
-func TestOnlyASessionsFirstEventSeeksItsTwin(t *testing.T) {
+func TestOnlyASessionsFirstEventLooksUpItsTwin(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		r.crowd(200)
 		r.store(typed(0, "session.started", ""))
-		before := r.file.sought.Load()
+		before := r.file.lookups.Load()
 		r.store(usageEvent(1, 10, "1"), usageEvent(2, 10, "1"))
-		if more := r.file.sought.Load() - before; before == 0 || more > 0 {
-			t.Errorf("%d items were sought at first, and %d for usage", before, more)
+		if more := r.file.lookups.Load() - before; before == 0 || more > 0 {
+			t.Errorf("%d items were looked up at first, and %d for usage", before, more)
 		}
 	})
 }

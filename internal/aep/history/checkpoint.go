@@ -69,8 +69,9 @@ type Part struct {
 	Number, AsOf uint64
 	// Deleted is the last batch with a deletion marker since the previous save, or 0.
 	Deleted uint64
-	// Lineage is that of the checkpoint that the relay has loaded or begun.
-	Lineage uint64
+	// CheckpointID names the checkpoint that the relay has loaded or begun. An Archive refuses
+	// the part if another relay has begun a new one since.
+	CheckpointID uint64
 }
 
 // Turn says what a relay should save.
@@ -105,8 +106,8 @@ type Checkpoints interface {
 // no batch above the mark, but asks for a save first.
 type Archive interface {
 	Checkpoints
-	// Clear removes all items but those of usage, and begins a lineage.
-	Clear(ctx context.Context, lineage uint64) error
+	// Clear removes all items but those of usage, and begins a checkpoint with a new ID.
+	Clear(ctx context.Context, checkpointID uint64) error
 	// SaveFailed lets retention and erasure go on without a save, until one is complete.
 	SaveFailed()
 	// Get returns an item, whose Data is nil if there is none.

@@ -21,9 +21,9 @@ var markKey = ItemKey{Kind: ItemMark}
 // mark says for which place in the log a checkpoint is valid, and holds the state that is
 // too small for items of its own. Other items may be newer than it, never older.
 type mark struct {
-	lineage uint64
-	number  uint64 // the last batch that it covers
-	placed  Cursor // after the last stored record up to there
+	checkpointID uint64
+	number       uint64 // the last batch that it covers
+	placed       Cursor // after the last stored record up to there
 
 	floor    uint64
 	segments []segment // without pairs
@@ -34,7 +34,7 @@ type mark struct {
 }
 
 func (m *mark) describe(c *fields.Codec) {
-	c.Hash(&m.lineage)
+	c.Hash(&m.checkpointID)
 	fields.Number(c, &m.number)
 	describeCursor(c, &m.placed)
 	fields.Number(c, &m.floor)

@@ -60,7 +60,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 		return nil
 	}
 
-	s.lineage, s.number = rand.Uint64(), 0
+	s.checkpointID, s.number = rand.Uint64(), 0
 	s.retry, f.unusable = true, err
 	// An archive that is only out of reach stays as it is. It may be the only copy, and the
 	// next start may reach it.
@@ -73,7 +73,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 
 // clear makes room for a new checkpoint, and reports whether it could.
 func (f *follower) clear(archive Archive) bool {
-	err := archive.Clear(f.ctx, f.saver.lineage)
+	err := archive.Clear(f.ctx, f.saver.checkpointID)
 	if err != nil {
 		f.cfg.Logger.Warn("cannot begin a checkpoint, so the next start reads the whole history too", "error", err)
 	}
@@ -138,7 +138,7 @@ func (f *follower) resume(start Start, sink Deriver) (*Salvage, error) {
 	if salvage, err := sink.Open(f.ctx, start); err != nil {
 		return salvage, err
 	}
-	f.saver.lineage, f.saver.number = m.lineage, m.number
+	f.saver.checkpointID, f.saver.number = m.checkpointID, m.number
 	f.next = m.number + 1
 	return nil, nil
 }
@@ -191,7 +191,7 @@ func (f *follower) report(number uint64, parts [][]byte) {
 	}
 }
 
-// saveFirst gives a new lineage its mark before the relay serves, so that a second relay
+// saveFirst gives a new checkpoint its mark before the relay serves, so that a second relay
 // on the same file does not begin another.
 func (f *follower) saveFirst() error {
 	f.saver.mu.Lock()

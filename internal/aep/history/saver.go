@@ -78,12 +78,12 @@ type saver struct {
 
 	mu chanlock.Mutex // held during a save or a load; taken before the journal's sinkMu
 	// Guarded by mu.
-	store   Checkpoints // nil if there are none
-	sink    Deriver
-	lineage uint64
-	number  uint64 // of the last mark
-	savedAt time.Time
-	retry   bool // a save has failed, or the sink has asked for one
+	store        Checkpoints // nil if there are none
+	sink         Deriver
+	checkpointID uint64
+	number       uint64 // of the last mark
+	savedAt      time.Time
+	retry        bool // a save has failed, or the sink has asked for one
 	// reread ends the follower's Follow, so that it loads the checkpoint again.
 	reread context.CancelCauseFunc
 }
@@ -273,7 +273,7 @@ func (j *Journal) discardLocked() {
 // journal goes on. Each is encoded when its turn comes, and the mark comes last.
 func (j *Journal) saveLocked(whole bool) error {
 	s := &j.saver
-	m := mark{lineage: s.lineage, number: j.Stats().Applied}
+	m := mark{checkpointID: s.checkpointID, number: j.Stats().Applied}
 	j.sinkMu.Lock()
 	m.placed = j.placed
 	m.number = max(m.number, m.placed.Batch)
@@ -292,7 +292,7 @@ func (j *Journal) saveLocked(whole bool) error {
 	keys = slices.Concat(keys, sinkKeys)
 	markItem := Item{ItemKey: markKey, At: Cursor{Batch: m.number}, Data: fields.Write(CheckpointVersion, m.describe)}
 
-	for p := (Part{First: true, Whole: whole, Number: m.number, Deleted: deleted, Lineage: s.lineage}); !p.Last; p.First = false {
+	for p := (Part{First: true, Whole: whole, Number: m.number, Deleted: deleted, CheckpointID: s.checkpointID}); !p.Last; p.First = false {
 		keys = j.fillPart(&p, keys)
 		items := p.Items
 		p.Last = len(keys) == 0

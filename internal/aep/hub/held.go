@@ -64,8 +64,8 @@ type Hold struct {
 	For   Held
 	Times int64
 	Last  time.Time
-	// Lasting is how long it has been held without a pause, 0 if it is not held now.
-	Lasting time.Duration
+	// Duration is how long it has been held without a pause, 0 if it is not held now.
+	Duration time.Duration
 }
 
 // Holds lists all that any fleet was ever held for.
@@ -75,7 +75,7 @@ func (h *Hub) Holds() (holds []Hold) {
 			c := &f.held[why]
 			hold := Hold{Fleet: f.Name, For: why, Times: c.times.Load(), Last: time.UnixMilli(c.millis.Load())}
 			if time.Since(hold.Last).Milliseconds() <= why.pauseMillis() {
-				hold.Lasting = time.Since(time.UnixMilli(c.runMillis.Load()))
+				hold.Duration = time.Since(time.UnixMilli(c.runMillis.Load()))
 			}
 			if hold.Times > 0 {
 				holds = append(holds, hold)

@@ -8,7 +8,7 @@ import (
 )
 
 // holderRefusal returns why the exclusive use of a session keeps g from publishing ev, or "" (R2521).
-func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Tenure) string {
+func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	switch {
 	case !g.ActsAsHolder(t.Holder):
 		return "the session is exclusive: only the grant or subject that began it may publish into it"
@@ -21,13 +21,13 @@ func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Tenure) string {
 // insistsOnHolding reports whether ev may join a session that exists only if g holds it.
 // Otherwise, whoever takes the name first after a restart would share the session unnoticed.
 // A session from before the setting, or from a relay of 1.1.0, could not have a holder.
-func insistsOnHolding(g *auth.Grant, ev *aep.Event, t summary.Tenure) bool {
+func insistsOnHolding(g *auth.Grant, ev *aep.Event, t summary.Ownership) bool {
 	return t.Stamp == history.StampedHolder && !g.AllFleets && ev.IsExclusive()
 }
 
 // holderFor returns the holder whom an ordinary event of g names. If somebody else has begun
 // the session since admission, that is not the session's, which makes the event a stray (R2522).
-func holderFor(g *auth.Grant, ev *aep.Event, t summary.Tenure) string {
+func holderFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	switch {
 	case t.Holder != "" && g.ActsAsHolder(t.Holder):
 		return t.Holder
@@ -49,6 +49,6 @@ func (f *Fleet) connectedHolder(session string) (holder string) {
 
 // hasLostHold reports whether k has held a session that somebody else has since begun anew,
 // as on another node. What people see there is not k's alone, so k must get no answer (R2523).
-func (f *Fleet) hasLostHold(k *Claimant, session string, t summary.Tenure) bool {
+func (f *Fleet) hasLostHold(k *Claimant, session string, t summary.Ownership) bool {
 	return t.Exists && t.Holder != k.Grant.Holder() && f.Holds.Has(session, k)
 }

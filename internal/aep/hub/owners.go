@@ -21,33 +21,33 @@ func (f *Fleet) CurrentStamp() history.Stamp {
 }
 
 // OwnerOf returns the owner of a session, or "".
-func (f *Fleet) OwnerOf(session string) string { return f.TenureOf(session).Owner }
+func (f *Fleet) OwnerOf(session string) string { return f.OwnershipOf(session).Owner }
 
-// TenureOf returns whose a session is, or the zero value in a fleet without owners.
-func (f *Fleet) TenureOf(session string) summary.Tenure {
+// OwnershipOf returns whose a session is, or the zero value in a fleet without owners.
+func (f *Fleet) OwnershipOf(session string) summary.Ownership {
 	if !f.HasOwners() {
-		return summary.Tenure{}
+		return summary.Ownership{}
 	}
-	t := summary.TenureAmong(session, f.lookupTenure)
+	t := summary.OwnershipAmong(session, f.lookupOwnership)
 	if !t.Exists {
 		t.Holder = f.connectedHolder(session)
 	}
 	return t
 }
 
-// lookupTenure also knows the sessions whose first event waits for the history.
-func (f *Fleet) lookupTenure(name string) summary.Tenure {
-	if t := f.Summaries.Tenure(name); t.Exists {
+// lookupOwnership also knows the sessions whose first event waits for the history.
+func (f *Fleet) lookupOwnership(name string) summary.Ownership {
+	if t := f.Summaries.Ownership(name); t.Exists {
 		return t
 	}
 	if first := f.opening.first(name); first != nil {
-		return summary.Tenure{Exists: true, Stamp: history.StampedHolder, Owner: first.Owner(), Holder: first.Holder()}
+		return summary.Ownership{Exists: true, Stamp: history.StampedHolder, Owner: first.Owner(), Holder: first.Holder()}
 	}
-	return f.Summaries.Tenure(name) // it may just have been stored
+	return f.Summaries.Ownership(name) // it may just have been stored
 }
 
 // actsFor reports whether g may publish into and claim a session (R1713, R2521).
-func actsFor(g *auth.Grant, t summary.Tenure) bool {
+func actsFor(g *auth.Grant, t summary.Ownership) bool {
 	return g.ActsAs(t.Owner) && g.ActsAsHolder(t.Holder)
 }
 
@@ -56,7 +56,7 @@ func (f *Fleet) ownerRefusal(g *auth.Grant, ev *aep.Event) string {
 	if ev.Class() != aep.ClassOrdinary {
 		return ""
 	}
-	t := f.TenureOf(ev.Session())
+	t := f.OwnershipOf(ev.Session())
 	if !g.ActsAs(t.Owner) {
 		return fmt.Sprintf("the session belongs to %q, and only its owner may publish into it", t.Owner)
 	}
@@ -84,7 +84,7 @@ func (f *Fleet) StampAll(sc *aep.Scanner, g *auth.Grant, events []*aep.Event) {
 		case aep.ClassForeign:
 			owner = f.OwnerOf(ev.Session())
 		case aep.ClassOrdinary:
-			t := f.TenureOf(ev.Session())
+			t := f.OwnershipOf(ev.Session())
 			owner, holder = ownerFor(g, t), holderFor(g, ev, t)
 			if first, ok := begun[ev.Session()]; ok && !t.Exists {
 				holder = first
@@ -97,7 +97,7 @@ func (f *Fleet) StampAll(sc *aep.Scanner, g *auth.Grant, events []*aep.Event) {
 }
 
 // ownerFor returns the owner whom an ordinary event of g names.
-func ownerFor(g *auth.Grant, t summary.Tenure) string {
+func ownerFor(g *auth.Grant, t summary.Ownership) string {
 	decided := t.Exists || t.Owner != ""
 	// A session that somebody else has taken since admission must not lend its owner's name.
 	if !decided || !g.ActsAs(t.Owner) {
@@ -109,17 +109,17 @@ func ownerFor(g *auth.Grant, t summary.Tenure) string {
 // EachClaimOn calls visit for the claims on a session that count, until it returns false.
 // visit must not use the claims.
 func (f *Fleet) EachClaimOn(session string, visit func(*Claimant) bool) {
-	f.EachClaimUnder(f.TenureOf(session), session, visit)
+	f.EachClaimUnder(f.OwnershipOf(session), session, visit)
 }
 
-// EachClaimUnder is EachClaimOn for a caller that has the session's tenure, and relies on it.
-func (f *Fleet) EachClaimUnder(t summary.Tenure, session string, visit func(*Claimant) bool) {
+// EachClaimUnder is EachClaimOn for a caller that has the session's ownership, and relies on it.
+func (f *Fleet) EachClaimUnder(t summary.Ownership, session string, visit func(*Claimant) bool) {
 	f.Claims.EachOf(session, func(k *Claimant) bool { return !f.claimCounts(k, session, t) || visit(k) })
 }
 
 // claimCounts reports whether k's claim gets commands and is listed (R1713, R2521, R2523).
 // The caller holds the claim's lock.
-func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Tenure) bool {
+func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Ownership) bool {
 	return actsFor(k.Grant, t) && !f.hasLostHold(k, session, t)
 }
 
@@ -127,7 +127,7 @@ func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Tenure) bool 
 // A session may have lost its owner to a deletion, a restore or a restart, while that
 // person's agent still waits. So an adapter's claim stands in for the owner (R2525). The
 // caller holds the claim's lock.
-func (f *Fleet) OwnerBehind(k *Claimant, t summary.Tenure) string {
+func (f *Fleet) OwnerBehind(k *Claimant, t summary.Ownership) string {
 	precedesSetting := t.Exists && t.Stamp == history.Unstamped
 	if t.Owner != "" || precedesSetting || !f.HasOwners() {
 		return t.Owner

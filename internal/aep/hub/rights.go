@@ -68,7 +68,7 @@ func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	switch {
 	case !g.Can(auth.Publish):
 		return false
-	case !actsFor(g, f.TenureOf(session)):
+	case !actsFor(g, f.OwnershipOf(session)):
 		return false
 	case filter == nil:
 		return true
@@ -92,7 +92,7 @@ func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Ev
 // visibleTo reports whether lists show k's claim under a grant's filter, which
 // may be nil (R648). The caller holds the claim's lock.
 func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool {
-	if !f.claimCounts(k, session, f.TenureOf(session)) {
+	if !f.claimCounts(k, session, f.OwnershipOf(session)) {
 		return false
 	}
 	if filter == nil {

@@ -89,11 +89,11 @@ func (r *lister) describe(l listed) listed {
 	for _, e := range r.entries {
 		r.events = append(r.events, entry.EventOf(e))
 	}
-	var lasting bool
-	l.members, lasting = l.fleet.Summaries.Describe(l.Name, r.events, r.Filter, r.Ceiling)
+	var cacheable bool
+	l.members, cacheable = l.fleet.Summaries.Describe(l.Name, r.events, r.Filter, r.Ceiling)
 	// Keep it only if nothing but a write to its buffer can change it. A session that only
 	// reports turns idle by time alone.
-	if l.Events > 0 && lasting {
+	if l.Events > 0 && cacheable {
 		r.read[l.Info] = l
 	}
 	return l

@@ -128,7 +128,7 @@ func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	if e.intake.store.Restoring() {
 		return nil, Unavailable(store.RestoringReason)
 	}
-	if err := e.seekOwners(); err != nil {
+	if err := e.loadOwners(); err != nil {
 		return nil, Unavailable(err.Error())
 	}
 	e.intake.Compute(e.Fleet, func(slot *share.Turn) {
@@ -140,8 +140,8 @@ func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	return events, r
 }
 
-// seekOwners has the owners of the export's sessions read from the archive. It blocks.
-func (e *Export) seekOwners() error {
+// loadOwners has the owners of the export's sessions read from the archive. It blocks.
+func (e *Export) loadOwners() error {
 	var names []string
 	if e.Fleet.HasOwners() {
 		for _, session := range e.turn.keys {
@@ -151,9 +151,9 @@ func (e *Export) seekOwners() error {
 	if len(names) == 0 {
 		return nil
 	}
-	sought := make(chan error, 1)
-	e.intake.store.SeekOwners(e.Fleet, names, func(err error) { sought <- err })
-	return <-sought
+	loaded := make(chan error, 1)
+	e.intake.store.LoadOwners(e.Fleet, names, func(err error) { loaded <- err })
+	return <-loaded
 }
 
 // decode reads the body and drops it.

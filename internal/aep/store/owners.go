@@ -27,9 +27,9 @@ func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	return slices.Compact(names)
 }
 
-// SeekOwners reads the owners of some sessions from the archive, in the fleet's turn. It
+// LoadOwners reads the owners of some sessions from the archive, in the fleet's turn. It
 // calls done on any goroutine, but not before it returns, and does not block.
-func (s *Store) SeekOwners(f *hub.Fleet, names []string, done func(error)) {
+func (s *Store) LoadOwners(f *hub.Fleet, names []string, done func(error)) {
 	var step func()
 	next := func() {
 		if err := s.inBackground(f.Name, step); err != nil {
@@ -40,7 +40,7 @@ func (s *Store) SeekOwners(f *hub.Fleet, names []string, done func(error)) {
 		some := names[:min(len(names), ownersPerTurn)]
 		names = names[len(some):]
 		for _, name := range some {
-			s.seekOwner(f, name)
+			s.loadOwner(f, name)
 		}
 		if len(names) > 0 {
 			next()
@@ -51,8 +51,8 @@ func (s *Store) SeekOwners(f *hub.Fleet, names []string, done func(error)) {
 	next()
 }
 
-func (s *Store) seekOwner(f *hub.Fleet, name string) {
+func (s *Store) loadOwner(f *hub.Fleet, name string) {
 	s.applied.mu.Lock()
 	defer s.applied.mu.Unlock()
-	s.derived.SeekOwner(f, name)
+	s.derived.LoadOwner(f, name)
 }

@@ -35,20 +35,20 @@ type activity struct {
 
 // work holds runs, questions and tool calls. Each list is in the order of positions.
 type work struct {
-	questions []mark // the open ones
-	runs      []mark // the open ones
-	closings  []mark // the latest answers and ends of runs
-	tools     []mark // the calls that have not ended
-	lastRun   uint64 // of the latest event, while several runs are open
+	questions []boundary // the open ones
+	runs      []boundary // the open ones
+	closings  []boundary // the latest answers and ends of runs
+	tools     []boundary // the calls that have not ended
+	lastRun   uint64     // of the latest event, while several runs are open
 	runEnded  stream.Sequence
 	paused    stream.Sequence // of the last pause
 	unpaused  stream.Sequence // of the last event that ends a pause
 	settled   stream.Sequence // of the last closing that did not fit
-	textBytes int             // of the marks
+	textBytes int             // of the boundaries
 }
 
-// mark is an event that opens or closes a run, a question or a tool call.
-type mark struct {
+// boundary is an event that opens or closes a run, a question or a tool call.
+type boundary struct {
 	at       stream.Sequence
 	key, run uint64     // hashes of its question or run, and of the run that it belongs to
 	name     string     // of an open run, or of a tool without its event; for a question, see note
@@ -92,7 +92,7 @@ func runName(ev *aep.Event) string {
 // seq 7. The answer is then kept among the closings, where the question finds it and stays
 // closed. Likewise a resent question does not open again.
 func (a *activity) add(ev *aep.Event, seen bool) {
-	m, typ := mark{at: a.occurrenceOf(ev)}, ev.Type()
+	m, typ := boundary{at: a.occurrenceOf(ev)}, ev.Type()
 	// An open question keeps its first text. Otherwise any publisher could replace it under
 	// the same id, and have a person approve something that the agent did not ask.
 	isRepeat := typ == "attention.requested" && a.work.takeRepeat(ev)
@@ -112,7 +112,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 		m.key, _ = runKey(ev)
 		if w := a.begin(); !w.isClosed(m, seen) {
 			m.name = runName(ev)
-			w.runs, _ = putMark(w.runs, m, maxOpenRuns)
+			w.runs, _ = putBoundary(w.runs, m, maxOpenRuns)
 			if isLatest {
 				w.lastRun = m.key
 			}
@@ -177,27 +177,29 @@ func (a *activity) end(at stream.Sequence) {
 	if a.latest == at {
 		a.work = nil
 	} else if a.work != nil {
-		a.work.remove(func(m mark) bool { return !at.Less(m.at) })
+		a.work.remove(func(m boundary) bool { return !at.Less(m.at) })
 	}
 }
 
-func (c mark) closes(m mark) bool { return (c.key == m.key || c.key == m.run) && !c.at.Less(m.at) }
+func (c boundary) closes(m boundary) bool {
+	return (c.key == m.key || c.key == m.run) && !c.at.Less(m.at)
+}
 
 // isClosed reports whether a run or question was closed before it came. If its
 // closing may be forgotten, a known position shows that it is a resend.
-func (w *work) isClosed(m mark, seen bool) bool {
-	return (seen && !w.settled.Less(m.at)) || slices.ContainsFunc(w.closings, func(c mark) bool { return c.closes(m) })
+func (w *work) isClosed(m boundary, seen bool) bool {
+	return (seen && !w.settled.Less(m.at)) || slices.ContainsFunc(w.closings, func(c boundary) bool { return c.closes(m) })
 }
 
-func (w *work) close(c mark) {
+func (w *work) close(c boundary) {
 	w.remove(c.closes)
 	var dropped stream.Sequence
-	if w.closings, dropped = putMark(w.closings, c, maxClosings); w.settled.Less(dropped) {
+	if w.closings, dropped = putBoundary(w.closings, c, maxClosings); w.settled.Less(dropped) {
 		w.settled = dropped
 	}
 }
 
-func (w *work) remove(closed func(mark) bool) {
+func (w *work) remove(closed func(boundary) bool) {
 	w.runs, w.questions = slices.DeleteFunc(w.runs, closed), slices.DeleteFunc(w.questions, closed)
 	w.tools = slices.DeleteFunc(w.tools, closed)
 	w.measure()
@@ -208,7 +210,7 @@ func (w *work) noteRun(ev *aep.Event) {
 	if w == nil || len(w.runs) < 2 {
 		return
 	}
-	if key, _ := runKey(ev); slices.ContainsFunc(w.runs, func(m mark) bool { return m.key == key }) {
+	if key, _ := runKey(ev); slices.ContainsFunc(w.runs, func(m boundary) bool { return m.key == key }) {
 		w.lastRun = key
 	}
 }
@@ -226,24 +228,24 @@ func (w *work) run() (name string) {
 
 func (w *work) measure() {
 	w.textBytes = 0
-	for _, list := range [...][]mark{w.questions, w.runs, w.tools} {
+	for _, list := range [...][]boundary{w.questions, w.runs, w.tools} {
 		for i := range list {
 			w.textBytes += list[i].textBytes()
 		}
 	}
 }
 
-func (m *mark) textBytes() int {
+func (m *boundary) textBytes() int {
 	if m.event != nil {
 		return m.event.SizeBytes() + len(m.name)
 	}
 	return len(m.name)
 }
 
-// putMark inserts m. Of two marks with one key, the later stays. If the list is
-// full, it drops the earliest mark and returns its position.
-func putMark(list []mark, m mark, limit int) (_ []mark, dropped stream.Sequence) {
-	if i := slices.IndexFunc(list, func(o mark) bool { return o.key == m.key }); i >= 0 {
+// putBoundary inserts m. Of two boundaries with one key, the later stays. If the list is
+// full, it drops the earliest boundary and returns its position.
+func putBoundary(list []boundary, m boundary, limit int) (_ []boundary, dropped stream.Sequence) {
+	if i := slices.IndexFunc(list, func(o boundary) bool { return o.key == m.key }); i >= 0 {
 		if !list[i].at.Less(m.at) {
 			return list, BeforeAll
 		}
@@ -273,7 +275,7 @@ func keptQuestion(ev *aep.Event) *aep.Event {
 	return ev
 }
 
-func (a *activity) questions() []mark {
+func (a *activity) questions() []boundary {
 	if a.work == nil {
 		return nil
 	}
@@ -289,7 +291,7 @@ func (a *activity) noteEarlierQuestion(ev *aep.Event, added *Added) {
 	key := questionKey(ev.ID())
 	open := a.work.question(key)
 	added.WasOpen = open != nil
-	added.Repeats = added.WasOpen || slices.ContainsFunc(a.work.closings, func(m mark) bool { return m.key == key })
+	added.Repeats = added.WasOpen || slices.ContainsFunc(a.work.closings, func(m boundary) bool { return m.key == key })
 	if added.WasOpen && open.hasData() {
 		added.Open = open.event
 	}
@@ -315,5 +317,5 @@ func (a *activity) bytes() int {
 	if w == nil {
 		return 0
 	}
-	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(mark{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings)+cap(w.tools))
+	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(boundary{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings)+cap(w.tools))
 }

@@ -103,14 +103,14 @@ func digestOf(events []*aep.Event, owner string) Digest {
 // Describe returns the JSON members of a session in the plain list, or nil if it is not
 // listed. held are its buffered events that match the filter, in order. The state and
 // the questions are the summary's if the reader may have it, because the buffer may
-// have lost what decides them (R844). lasting says that only an event can change them.
-func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, lasting bool) {
+// have lost what decides them (R844). cacheable says that only an event can change them.
+func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, cacheable bool) {
 	d, stored := t.Digest(name, filter)
 	switch {
 	case len(held) > 0:
 		last := held[len(held)-1]
 		if !stored {
-			d = digestOf(held, t.Tenure(name).Owner)
+			d = digestOf(held, t.Ownership(name).Owner)
 		} else if d.open == 0 && d.events < len(held) {
 			whole := d
 			d = digestOf(held, whole.owner)

@@ -110,8 +110,8 @@ func (x *Extent) describe(c *fields.Codec) {
 }
 
 func describeWork(c *fields.Codec, w *work) {
-	for _, list := range []*[]mark{&w.questions, &w.runs, &w.closings, &w.tools} {
-		fields.List(c, list, describeMark)
+	for _, list := range []*[]boundary{&w.questions, &w.runs, &w.closings, &w.tools} {
+		fields.List(c, list, describeBoundary)
 	}
 	c.Hash(&w.lastRun)
 	for _, at := range []*stream.Sequence{&w.runEnded, &w.paused, &w.unpaused, &w.settled} {
@@ -119,7 +119,7 @@ func describeWork(c *fields.Codec, w *work) {
 	}
 }
 
-func describeMark(c *fields.Codec, m *mark) {
+func describeBoundary(c *fields.Codec, m *boundary) {
 	describePosition(c, &m.at)
 	c.Hash(&m.key)
 	c.Hash(&m.run)

@@ -13,7 +13,7 @@ import (
 // nothing in an event proves who sent it. So the text that came first stays, whatever
 // the positions say, and the row tells readers what has happened since.
 
-// note is something that has happened to an open question. Its mark keeps its notes
+// note is something that has happened to an open question. Its boundary keeps its notes
 // at the start of name, before the wording of a text that is too large to keep. Version
 // 1.1.0 stores that field and does not use it, but takes a new one for damage (R2503).
 type note string
@@ -23,21 +23,21 @@ const (
 	renamed  note = "~" // its session has changed a name (R2502)
 )
 
-func (m *mark) has(n note) bool { return strings.Contains(m.name, string(n)) }
+func (m *boundary) has(n note) bool { return strings.Contains(m.name, string(n)) }
 
-// note changes the mark's size, so its work must be measured again.
-func (m *mark) note(n note) {
+// note changes the boundary's size, so its work must be measured again.
+func (m *boundary) note(n note) {
 	if !m.has(n) {
 		m.name = string(n) + m.name
 	}
 }
 
 // question returns the open question with a key, or nil. w may be nil.
-func (w *work) question(key uint64) *mark {
+func (w *work) question(key uint64) *boundary {
 	if w == nil {
 		return nil
 	}
-	i := slices.IndexFunc(w.questions, func(m mark) bool { return m.key == key })
+	i := slices.IndexFunc(w.questions, func(m boundary) bool { return m.key == key })
 	if i < 0 {
 		return nil
 	}
@@ -45,17 +45,17 @@ func (w *work) question(key uint64) *mark {
 }
 
 // ask opens a question. m has its position, key and run.
-func (w *work) ask(ev *aep.Event, m mark) {
+func (w *work) ask(ev *aep.Event, m boundary) {
 	m.event = keptQuestion(ev)
 	if m.event != ev {
 		m.name = aep.WordingOf(ev.Text())
 	}
-	w.questions, _ = putMark(w.questions, m, maxOpenQuestions)
+	w.questions, _ = putBoundary(w.questions, m, maxOpenQuestions)
 	w.measure()
 }
 
 // takeRepeat reports whether a question's id is open already, and if so takes the
-// event. The mark keeps its position and its run, so what the asker sends to close the
+// event. The boundary keeps its position and its run, so what the asker sends to close the
 // question still closes it. w may be nil.
 func (w *work) takeRepeat(ev *aep.Event) bool {
 	first := w.question(questionKey(ev.ID()))
@@ -74,7 +74,7 @@ func (w *work) takeRepeat(ev *aep.Event) bool {
 }
 
 // asksAs reports whether ev has the wording of an open question.
-func (m *mark) asksAs(ev *aep.Event) bool {
+func (m *boundary) asksAs(ev *aep.Event) bool {
 	if wording := strings.TrimLeft(m.name, string(conflict+renamed)); wording != "" {
 		return wording == aep.WordingOf(ev.Text())
 	}
@@ -90,14 +90,14 @@ func (m *mark) asksAs(ev *aep.Event) bool {
 // yieldsTo reports whether an event with the question's wording gives it a later way of
 // answering (R2501). The owner is no part of a wording, because the relay may write another
 // one into a resend, but readers show it.
-func (m *mark) yieldsTo(ev *aep.Event) bool {
+func (m *boundary) yieldsTo(ev *aep.Event) bool {
 	if !m.hasData() || isLarge(ev) || m.event.Owner() != ev.Owner() {
 		return false
 	}
 	return PositionOf(m.event).Less(PositionOf(ev)) && !m.event.SameData(ev)
 }
 
-func (m *mark) hasData() bool { return m.event != nil && m.event.HasData() }
+func (m *boundary) hasData() bool { return m.event != nil && m.event.HasData() }
 
 func isLarge(question *aep.Event) bool { return len(question.Text()) > maxQuestionBytes }
 
@@ -125,7 +125,7 @@ func (st *sessionState) learnNames(ev *aep.Event, latest bool) {
 // listedSet has a bit for each of a row's listed questions.
 type listedSet uint16
 
-func noted(listed []mark, n note) (set listedSet) {
+func noted(listed []boundary, n note) (set listedSet) {
 	for i := range listed {
 		if listed[i].has(n) {
 			set |= 1 << i

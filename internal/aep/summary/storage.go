@@ -89,7 +89,7 @@ func (t *Table) eraseLocked(name string) {
 	if m := t.byName[name]; m != nil {
 		t.removeLocked(m)
 	}
-	delete(t.sought, name)
+	delete(t.loadedOwners, name)
 	if t.set.keeping() != 0 {
 		t.setUnsavedLocked(name, &history.Item{})
 	}

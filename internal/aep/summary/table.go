@@ -37,8 +37,8 @@ type Table struct {
 	// item of one that has left it.
 	unsaved  map[string]*history.Item
 	archived bool // some summaries may be only in the archive
-	// sought has the tenures that were read from the archive, until their summaries change.
-	sought map[string]Tenure
+	// loadedOwners has the ownerships that were read from the archive, until their summaries change.
+	loadedOwners map[string]Ownership
 }
 
 // Write is an event on its way into the log.
@@ -142,7 +142,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	asked, events := len(m.questions()), m.events
 	latest := m.add(ev, at, w.KnownID)
 	if added.Began {
-		m.noteTenure(ev, w.Stamp)
+		m.noteOwnership(ev, w.Stamp)
 	}
 	m.clearIncomplete(ev, latest)
 	growth := t.hearSessionLocked(m, ev, latest, millis)
@@ -213,7 +213,7 @@ func (t *Table) shrink(share int64) {
 func (t *Table) removeLocked(m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
-	delete(t.sought, m.name)
+	delete(t.loadedOwners, m.name)
 	freed := int64(m.size) + t.releaseLocked(m.emitter) + t.unassignLocked(m)
 	t.bytes -= freed
 	t.set.used.Add(-freed)
@@ -242,7 +242,7 @@ func (t *Table) Clear() {
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
 	clear(t.emitters)
-	t.sought = nil
+	t.loadedOwners = nil
 	clear(t.byPerson)
 	t.people = nil
 	t.bytes = 0

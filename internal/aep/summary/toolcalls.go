@@ -14,7 +14,7 @@ const (
 )
 
 // startTool takes the latest event, a tool.requested (R1104).
-func (w *work) startTool(ev *aep.Event, m mark) {
+func (w *work) startTool(ev *aep.Event, m boundary) {
 	if ev.SizeBytes() <= maxKeptCallBytes {
 		m.event = ev
 	} else {
@@ -31,7 +31,7 @@ func (w *work) startTool(ev *aep.Event, m mark) {
 
 // endTool ends the earliest call of an event's tool. A row shows only the name, so
 // call ids make no difference. w may be nil.
-func (w *work) endTool(ev *aep.Event, end mark) {
+func (w *work) endTool(ev *aep.Event, end boundary) {
 	if w == nil || len(w.tools) == 0 || !w.tools[0].at.Less(end.at) {
 		return
 	}
@@ -40,7 +40,7 @@ func (w *work) endTool(ev *aep.Event, end mark) {
 		return
 	}
 	name := toolOf(ev)
-	if i := slices.IndexFunc(w.tools, func(m mark) bool { return m.at.Less(end.at) && m.tool() == name }); i >= 0 {
+	if i := slices.IndexFunc(w.tools, func(m boundary) bool { return m.at.Less(end.at) && m.tool() == name }); i >= 0 {
 		w.dropTool(i)
 	}
 }
@@ -51,7 +51,7 @@ func (w *work) dropTool(i int) {
 }
 
 // tool returns the name of an open call's tool.
-func (m *mark) tool() string {
+func (m *boundary) tool() string {
 	if m.event != nil {
 		return toolOf(m.event)
 	}

@@ -120,7 +120,7 @@ var accessMutations = map[string][]mutation{
 		{"issuer of a holder", "«token.Issuer», cmp.Or", `""`},
 	},
 	"internal/aep/summary/owner.go": {
-		{"owner of a resumed session", "«Lineage(session)»\n\tfor _, name := range lineage", "[3]string{}"},
+		{"owner of a resumed session", "«OwnerSources(session)»\n\tfor _, name := range sources", "[3]string{}"},
 	},
 	"internal/aep/summary/facts.go": {
 		{"person of an owned session", `«f.owner == ""»`, "true"},
@@ -146,8 +146,8 @@ var accessMutations = map[string][]mutation{
 		{"owner of a buffered session", "«!filter.MatchOwner(first)»", "false"},
 		{"owner of a claimed session", "«!k.claimWithin(filter, session)»", "false"},
 		{"right to claim", "«!g.Can(auth.Publish)»:\n\t\treturn false", "false"},
-		{"owner of a session in hello", "«!actsFor(g, f.TenureOf(session))»:", "false"},
-		{"owner of listed claims", "«!f.claimCounts(k, session, f.TenureOf(session))»", "false"},
+		{"owner of a session in hello", "«!actsFor(g, f.OwnershipOf(session))»:", "false"},
+		{"owner of listed claims", "«!f.claimCounts(k, session, f.OwnershipOf(session))»", "false"},
 		{"filter of a new claim", "«f.FirstEvent(session) == nil»", "false"},
 		{"owner of a listed session", "«!f.isForeign(filter, session)»", "true"},
 		{"reach of an unused session", "«filter == nil» || k.claimWithin", "true"},
@@ -198,12 +198,12 @@ var scriptedMutations = map[string][]mutation{
 		{"request to hold an older session", "«t.Stamp == history.StampedHolder»", "true"},
 	},
 	"internal/aep/summary/owner.go": {
-		{"event of another holder", "«tenure.Holder != ev.Holder()»", "false"},
+		{"event of another holder", "«ownership.Holder != ev.Holder()»", "false"},
 		{"event from a node without holders", ":= «stamp == history.StampedHolder»", "true"},
 		{"holder from a node without holders", "if «stamp == history.StampedHolder»", "true"},
 	},
 	"internal/aep/aepserver/claimant.go": {
-		{"hold of a listed session", "«k.fleet.TenureOf(session).Holder»", `""`},
+		{"hold of a listed session", "«k.fleet.OwnershipOf(session).Holder»", `""`},
 		{"end of a hold", "if «k.claimed.hasHeld»", "false"},
 		{"claims after a refresh", "c.Grant = «k.grant»", "c.Grant"},
 	},

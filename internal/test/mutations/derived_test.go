@@ -5,8 +5,8 @@ var derivedTrials = []trial{
 	{"internal/aep/summary", "Twin|Pair", map[string][]mutation{
 		"internal/aep/summary/totals.go": {
 			{"number that the other half lacks", "«other[i] > 0»", "true"},
-			{"part beyond those that are sought", "«!reports» && !slices.Contains", "false"},
-			{"part among those that are sought", "«!slices.Contains(p.parts, m)»", "true"},
+			{"part beyond those that are looked up", "«!reports» && !slices.Contains", "false"},
+			{"part among those that are looked up", "«!slices.Contains(p.parts, m)»", "true"},
 			{"bound of a twin's totals", "«len(l.unpaired) < maxUnpaired»", "true"},
 			{"adoption by a later part", "«len(p.parts) != 1»", "len(p.parts) == 0"},
 		},

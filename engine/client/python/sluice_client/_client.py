@@ -19,7 +19,7 @@ from ._publisher import publish
 from ._relay import Relay
 from ._session import Session, Sessions, check_type
 
-_HASTY_CLOSE_SECONDS = 5
+_QUICK_CLOSE_SECONDS = 5
 
 
 def connect(
@@ -78,7 +78,7 @@ class Client:
         if error_type is None:
             await self.close()
         else:
-            await self._close_hastily()
+            await self._close_quickly()
 
     def session(self, name: str | None = None, *, shared: bool = False) -> Session:
         """Returns the open session of this name, or a new one.
@@ -168,10 +168,10 @@ class Client:
         """Withdraws open questions, flushes, and disconnects even if that fails."""
         await self._close(self._relay.timeout)
 
-    async def _close_hastily(self) -> None:
+    async def _close_quickly(self) -> None:
         """Closes without delaying or hiding an exception that is under way."""
         try:
-            await self._close(min(self._relay.timeout, _HASTY_CLOSE_SECONDS))
+            await self._close(min(self._relay.timeout, _QUICK_CLOSE_SECONDS))
         except SluiceError as error:
             self._relay.report(error)
 

@@ -194,7 +194,7 @@ class Client:
         self._closing = threading.Lock()  # taken for good by the first close
         self._sessions: weakref.WeakValueDictionary[_async.Session, Session]
         self._sessions = weakref.WeakValueDictionary()
-        atexit.register(self._close_hastily)
+        atexit.register(self._close_quickly)
 
     def __enter__(self) -> Client:
         return self
@@ -203,7 +203,7 @@ class Client:
         if error_type is None:
             self.close()
         else:
-            self._close_hastily()
+            self._close_quickly()
 
     def session(self, name: str | None = None, *, shared: bool = False) -> Session:
         """Returns the open session of this name, or a new one."""
@@ -269,15 +269,15 @@ class Client:
         """Withdraws open questions, flushes, and disconnects even if that fails."""
         self._close(self._inner.close)
 
-    def _close_hastily(self) -> None:
-        self._close(self._inner._close_hastily)
+    def _close_quickly(self) -> None:
+        self._close(self._inner._close_quickly)
 
     def _close(self, close: Callable[[], Awaitable[None]]) -> None:
         if self._loop.process != os.getpid():
             return
         if not self._closing.acquire(blocking=False):
             return
-        atexit.unregister(self._close_hastily)
+        atexit.unregister(self._close_quickly)
         try:
             self._loop.call(close)
         finally:

@@ -281,7 +281,7 @@ func TestFloodOfCommandsIsBounded(t *testing.T) {
 	}
 }
 
-// Whatever comes when, the story of each session holds together (model).
+// Whatever comes when, the events of each session stay consistent (model).
 func TestAnyCommandsAnyTime(t *testing.T) {
 	for seed := range slow.Size[uint64](4, 12) {
 		rng := rand.New(rand.NewPCG(seed, 1))

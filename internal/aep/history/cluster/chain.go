@@ -55,7 +55,7 @@ func (k link) seal(piece []byte) (data []byte, sum uint32) {
 // piece is an intact message of a chain. Its Head is never 0.
 type piece struct {
 	link
-	mark
+	messageID
 	sum  uint32
 	data []byte
 }
@@ -65,7 +65,7 @@ func openPiece(m message) (piece, error) {
 	if m.header.Get(headerKind) != kindCheckpoint || len(m.data) < linkBytes {
 		return piece{}, damaged("message %d is not part of it", m.number)
 	}
-	p := piece{mark: m.mark, sum: binary.BigEndian.Uint32(m.data), data: m.data[linkBytes:]}
+	p := piece{messageID: m.messageID, sum: binary.BigEndian.Uint32(m.data), data: m.data[linkBytes:]}
 	if p.sum != crc32.Checksum(m.data[sumBytes:], castagnoli) {
 		return piece{}, damaged("message %d has a wrong checksum", m.number)
 	}

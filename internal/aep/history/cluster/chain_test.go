@@ -32,7 +32,7 @@ func FuzzChain(f *testing.F) {
 	f.Add(sealed)
 	f.Add([]byte("\x04\x01f\x01a\x01\x01x"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		m := message{mark: mark{number: 9}, header: nats.Header{headerKind: {kindCheckpoint}}, data: data}
+		m := message{messageID: messageID{number: 9}, header: nats.Header{headerKind: {kindCheckpoint}}, data: data}
 		if p, err := openPiece(m); err == nil && (p.Previous >= 9 || !bytes.HasSuffix(data, p.data)) {
 			t.Fatalf("opened %+v", p)
 		}

@@ -169,7 +169,7 @@ func TestNodeThatKnowsLessSavesLast(t *testing.T) {
 			l.nodes.heard(offlineNodes(id).beat(0, other), time.Now())
 		}
 		l.turns.restart(from)
-		l.turns.observe(message{mark: mark{7, time.Now()}}, kindDurable, time.Minute)
+		l.turns.observe(message{messageID: messageID{7, time.Now()}}, kindDurable, time.Minute)
 		l.turns.caughtUp(&jetstream.StreamInfo{})
 		if got := l.Turn(); got != want {
 			t.Errorf("from %d beside %+v, the turn is %d, want %d", from, other, got, want)
@@ -191,7 +191,7 @@ func TestStoppingNodeRenewsAnOverdueChain(t *testing.T) {
 		l := &Log{cfg: Config{}.withDefaults(), nodes: offlineNodes("b")}
 		l.nodes.heard(offlineNodes("a").beat(0, offer{Saves: true}), time.Now())
 		l.turns.restart(from)
-		l.turns.observe(message{mark: mark{9, time.Now()}}, kindDurable, time.Minute)
+		l.turns.observe(message{messageID: messageID{9, time.Now()}}, kindDurable, time.Minute)
 		l.turns.caughtUp(&jetstream.StreamInfo{State: jetstream.StreamState{FirstSeq: 5}})
 		if head != 0 {
 			l.turns.latest = link{Head: head, Writer: writerID("a")}

@@ -58,7 +58,7 @@ func (f *follower) differs(ctx context.Context, last uint64) (bool, error) {
 			return err == nil, err
 		}
 	}
-	for _, known := range []mark{f.last, f.durable} {
+	for _, known := range []messageID{f.last, f.durable} {
 		if known.number == 0 {
 			return false, nil
 		}

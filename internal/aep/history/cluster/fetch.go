@@ -138,5 +138,5 @@ func (g getter) askLeader(ctx context.Context, number uint64) (message, error) {
 	}
 	m := answer.Message
 	header, _ := nats.DecodeHeadersMsg(m.Hdrs) // a message without headers only advances the number
-	return message{mark{m.Seq, m.Time}, header, m.Data, m.Subject}, nil
+	return message{messageID{m.Seq, m.Time}, header, m.Data, m.Subject}, nil
 }

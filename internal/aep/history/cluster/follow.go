@@ -22,11 +22,11 @@ type follower struct {
 	fail    context.CancelCauseFunc // ends Follow; all other errors are retried
 
 	identity      *identity
-	next          uint64 // the number to accept; 0 for the oldest
-	last, durable mark   // the last message accepted, and the last without a lifetime
-	reconnects    uint64 // the connection's count at the last comparison
-	restored      bool   // a comparison found a difference
-	heardEarlier  bool   // the heartbeats before the first number
+	next          uint64    // the number to accept; 0 for the oldest
+	last, durable messageID // the last message accepted, and the last without a lifetime
+	reconnects    uint64    // the connection's count at the last comparison
+	restored      bool      // a comparison found a difference
+	heardEarlier  bool      // the heartbeats before the first number
 	batch         batch
 }
 
@@ -167,9 +167,9 @@ func (f *follower) accept(ctx context.Context, m message) {
 		f.nodes.heard(m.data, m.stored)
 	}
 	f.turns.observe(m, kind, f.cfg.TransientAge)
-	f.next, f.last = m.number+1, m.mark
+	f.next, f.last = m.number+1, m.messageID
 	if kind == kindDurable || kind == kindAnchor {
-		f.durable = m.mark
+		f.durable = m.messageID
 	}
 	if m.number == f.batch.end {
 		f.flush(ctx)

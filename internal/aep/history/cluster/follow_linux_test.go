@@ -163,28 +163,28 @@ func TestComparisonOfAStreamThatIsLongEnough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, gone := mark{kept.number, kept.stored.Add(-time.Second)}, mark{number: r.add("~gone")}
+	other, gone := messageID{kept.number, kept.stored.Add(-time.Second)}, messageID{number: r.add("~gone")}
 	r.awaitExpiry(gone.number)
 	next := gone.number + 1
-	f := func(name string, last, durable mark, want bool) {
+	f := func(name string, last, durable messageID, want bool) {
 		t.Helper()
 		got, err := (&follower{Log: r.Log, next: next, last: last, durable: durable}).differs(t.Context(), r.state().Last)
 		if got != want || err != nil {
 			t.Errorf("%s: differs returned %t and %v, want %t", name, got, err, want)
 		}
 	}
-	f("same message", kept.mark, kept.mark, false)
+	f("same message", kept.messageID, kept.messageID, false)
 	f("another message", other, other, true)
-	f("expired after the same message", gone, kept.mark, false)
+	f("expired after the same message", gone, kept.messageID, false)
 	f("expired after another message", gone, other, true)
 	f("hole in place of a durable message", gone, gone, true)
 
 	r.add("unread")
-	gone = mark{r.add("~later"), kept.stored}
+	gone = messageID{r.add("~later"), kept.stored}
 	r.awaitExpiry(gone.number)
 	next = gone.number + 1
-	f("new message before the expired one", gone, kept.mark, true)
-	f("new message among skipped numbers", kept.mark, kept.mark, true)
+	f("new message before the expired one", gone, kept.messageID, true)
+	f("new message among skipped numbers", kept.messageID, kept.messageID, true)
 }
 
 // Covers R816.

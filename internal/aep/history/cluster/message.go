@@ -43,16 +43,16 @@ func newProbe(subject string) *nats.Msg {
 	return &nats.Msg{Subject: subject, Header: nats.Header{jetstream.MsgRollup: {"invalid"}}}
 }
 
-// mark identifies a stored message. After a restore, another message may have
+// messageID identifies a stored message. After a restore, another message may have
 // its number, but not its time.
-type mark struct {
+type messageID struct {
 	number uint64
 	stored time.Time
 }
 
 // message is a stored message, however it was read.
 type message struct {
-	mark
+	messageID
 	header  nats.Header
 	data    []byte
 	subject string
@@ -65,7 +65,7 @@ func received(m *nats.Msg) message {
 	if err != nil {
 		return message{}
 	}
-	return message{mark{headerNumber(m.Header, jetstream.SequenceHeader), stored}, m.Header, m.Data, m.Header.Get(jetstream.SubjectHeader)}
+	return message{messageID{headerNumber(m.Header, jetstream.SequenceHeader), stored}, m.Header, m.Data, m.Header.Get(jetstream.SubjectHeader)}
 }
 
 func headerNumber(h nats.Header, name string) uint64 {

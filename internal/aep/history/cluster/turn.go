@@ -74,11 +74,11 @@ type view struct {
 }
 
 // tally counts stored bytes.
-type tally struct{ lasting, expiring int64 }
+type tally struct{ durable, expiring int64 }
 
 // head is the first message of a chain.
 type head struct {
-	mark
+	messageID
 	before tally
 }
 
@@ -249,7 +249,7 @@ func (t *turns) renewalAgeLocked(leaving bool) time.Duration {
 // Without a chain, that is all that this node has read.
 func (t *turns) sinceHeadLocked() int64 {
 	before := t.latestHead.before
-	return t.total.lasting - before.lasting + min(t.total.expiring-before.expiring, t.recent[0]+t.recent[1])
+	return t.total.durable - before.durable + min(t.total.expiring-before.expiring, t.recent[0]+t.recent[1])
 }
 
 // load notes the head of the chain that Load has found, or 0.
@@ -296,14 +296,14 @@ func (t *turns) observe(m message, kind string, transientAge time.Duration) {
 		t.period, t.recent = t.now, [2]int64{0, t.recent[0]}
 	}
 	if p.Head == m.number {
-		t.heads = append(t.heads[max(0, len(t.heads)+1-maxHeads):], head{m.mark, t.total})
+		t.heads = append(t.heads[max(0, len(t.heads)+1-maxHeads):], head{m.messageID, t.total})
 	}
 	size := int64(len(m.data)) + storedOverhead
 	if expires(kind) {
 		t.total.expiring += size
 		t.recent[0] += size
 	} else {
-		t.total.lasting += size
+		t.total.durable += size
 	}
 	switch {
 	case kind == kindDurable:
@@ -323,7 +323,7 @@ func (t *turns) adoptLocked(k link) {
 	}
 	h, ok := t.headLocked(k.Head)
 	if !ok {
-		h = head{mark{k.Head, t.now.Add(-k.Age)}, tally{t.total.lasting - k.SinceBytes, t.total.expiring}}
+		h = head{messageID{k.Head, t.now.Add(-k.Age)}, tally{t.total.durable - k.SinceBytes, t.total.expiring}}
 	}
 	t.latest, t.latestHead = k, h
 	t.underWay, t.dueSince = time.Time{}, time.Time{}
@@ -341,7 +341,7 @@ func (t *turns) bytesSince(number uint64) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if h, ok := t.headLocked(number); ok {
-		return t.total.lasting - h.before.lasting
+		return t.total.durable - h.before.durable
 	}
 	return 0
 }

@@ -39,7 +39,7 @@ func (s *scene) follow(from uint64) {
 }
 
 func (s *scene) read(number uint64, kind string, data []byte) {
-	m := message{mark: mark{number, s.now}, header: s.newMessage(kind, nil).Header, data: data}
+	m := message{messageID: messageID{number, s.now}, header: s.newMessage(kind, nil).Header, data: data}
 	s.turns.observe(m, kind, time.Minute)
 }
 

@@ -32,8 +32,8 @@ CREATE INDEX IF NOT EXISTS checkpoint_summaries ON checkpoint (fleet, class, bat
 
 // Keys of the meta table.
 const (
-	lineageKey = "checkpoint_lineage"
-	asOfKey    = "checkpoint_as_of" // the latest batch that an item may reflect
+	checkpointIDKey = "checkpoint_lineage"
+	asOfKey         = "checkpoint_as_of" // the latest batch that an item may reflect
 )
 
 const (
@@ -54,8 +54,8 @@ func (l *Log) Load(context.Context) ([]history.Item, error) {
 	if isMissingTable(err) {
 		return nil, history.ErrNoCheckpoint
 	}
-	lasting, lastingErr := l.usageItems("") // last, so that they are no older
-	return append(items, lasting...), errors.Join(err, lastingErr)
+	usageItems, usageErr := l.usageItems("") // last, so that they are no older
+	return append(items, usageItems...), errors.Join(err, usageErr)
 }
 
 // Get implements history.Archive.
@@ -171,7 +171,7 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 
 // claimTurn refuses a part that could replace an item with an older value.
 func claimTurn(c *sqldb.Conn, p history.Part) error {
-	lineage, _, err := schema.Number(c, lineageKey)
+	checkpointID, _, err := schema.Number(c, checkpointIDKey)
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func claimTurn(c *sqldb.Conn, p history.Part) error {
 	switch {
 	case err != nil:
 		return err
-	case uint64(lineage) != p.Lineage:
+	case uint64(checkpointID) != p.CheckpointID:
 		return history.ErrSuperseded
 	case uint64(asOf) > p.AsOf:
 		return history.ErrBehind
@@ -207,15 +207,15 @@ func putItem(c *sqldb.Conn, it history.Item) error {
 }
 
 // Clear implements history.Archive. The mark goes first, so that nobody loads the rest.
-func (l *Log) Clear(ctx context.Context, lineage uint64) error {
+func (l *Log) Clear(ctx context.Context, checkpointID uint64) error {
 	err := l.writeUnsynced(ctx, 4*sqldb.PageBytes, func(c *sqldb.Conn, _ *totals) error {
 		return errors.Join(c.Script(createCheckpoint), c.Exec("DELETE FROM checkpoint WHERE kind = ?", history.ItemMark),
-			schema.SetNumber(c, lineageKey, int64(lineage)), schema.SetNumber(c, asOfKey, 0))
+			schema.SetNumber(c, checkpointIDKey, int64(checkpointID)), schema.SetNumber(c, asOfKey, 0))
 	})
 	l.readMark()
 	for removed := int64(1); err == nil && removed > 0; {
 		err = l.writeUnsynced(ctx, 0, func(c *sqldb.Conn, t *totals) (err error) {
-			if err := claimTurn(c, history.Part{Lineage: lineage}); err != nil {
+			if err := claimTurn(c, history.Part{CheckpointID: checkpointID}); err != nil {
 				return err
 			}
 			removed, err = c.Change(clearItems, history.ItemUsage, itemsPerClearing)

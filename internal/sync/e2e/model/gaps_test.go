@@ -147,7 +147,7 @@ func TestAutoAloneHeals(t *testing.T) {
 	}
 }
 
-// TestStranded is the story of S33: a peer with a cursor of before the wipe is
+// TestStranded is the case of S33: a peer with a cursor of before the wipe is
 // told, in whatever order the devices come, and both directions heal.
 func TestStranded(t *testing.T) {
 	for _, first := range []int{0, 1} {
