@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
@@ -16,11 +15,8 @@ import (
 // joinFromAddress is joinAs for a client whose address allows burst events, and
 // one more each second.
 func (r *rig) joinFromAddress(name string, burst int) *wire {
-	r.surface.cfg.Rate = limit.NewRate(1, burst, r.clock.Now())
-	w := &wire{r: r}
-	w.Socket = r.loop.NewSocket(simloop.Unlimited, w)
-	w.Handler = r.worker.Accept(addressed{w.Socket})
-	r.wires = append(r.wires, w)
+	r.Config.Rate = limit.NewRate(1, burst, r.clock.Now())
+	w := r.dialFromAddress()
 	w.send(relaytest.HandshakeRequest("x", "/socket?access_token=t-"+name, relaytest.WSOptions{}))
 	w.text()
 	w.answers(helloText)
@@ -111,7 +107,7 @@ func TestASocketKeepsItsOrderWhileTheLogIsFull(t *testing.T) {
 	r := newRightsRig(t)
 	agent := r.joinAs("blue", startOf("ann", "a"))
 	reader, w := r.joinAs("wall", `{"type":"subscribe"}`), r.joinAs("blue")
-	window, _ := r.surface.cfg.Events.Capacity()
+	window, _ := r.Config.Events.Capacity()
 	var texts []string
 	var read strings.Builder
 	for seq := range int(window) + 100 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -18,7 +19,7 @@ func (w *wire) wantBusy(what string) {
 	if !strings.HasPrefix(got, "HTTP/1.1 503 ") || !strings.Contains(got, "\r\nRetry-After: 1\r\n") {
 		w.r.t.Errorf("%s: %.300q, want 503 with Retry-After: 1", what, got)
 	}
-	if n := w.r.surface.cfg.Buffers.Events(); n != 0 {
+	if n := w.r.Config.Buffers.Events(); n != 0 {
 		w.r.t.Errorf("R71: %s: %d events were ingested", what, n)
 	}
 }
@@ -122,7 +123,7 @@ func TestR46Message(t *testing.T) {
 			if n := r.budget.UsedBytes(); n > 4<<10 {
 				t.Errorf("%d bytes are still held", n)
 			}
-			r.pass(2*seconds + tick)
+			r.pass(2*time.Second + tick)
 			if !w.Gone() {
 				t.Error("a peer that does not answer the Close stays")
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -25,7 +26,7 @@ func TestR420BurstIsNotShed(t *testing.T) {
 	r.burst(11, "info")
 	w.say(`{"type":"ping"}`)
 	for range 8 {
-		r.pass(4 * seconds)
+		r.pass(4 * time.Second)
 		w.Room(1)
 	}
 	w.Room(64 << 20)
@@ -45,7 +46,7 @@ func TestR422StallAfterBurst(t *testing.T) {
 		r.burst(10, severity)
 		r.post(notice(10, 0))
 		r.counts("right after the burst", 0, 1)
-		r.pass(7 * seconds)
+		r.pass(7 * time.Second)
 		w.Room(64 << 20)
 		r.run()
 		w.wantOutline(severity, want)
@@ -89,7 +90,7 @@ func TestR420FloodFasterThanStall(t *testing.T) {
 	for range 12 {
 		r.publish(strings.Repeat("z0 ", 500))
 	}
-	r.pass(7 * seconds)
+	r.pass(7 * time.Second)
 	w.Room(64 << 20)
 	r.run()
 	r.publish("a0")

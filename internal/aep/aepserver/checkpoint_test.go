@@ -24,14 +24,14 @@ type countingFile struct {
 
 // fileFaults can fail a save, and hold back the follower.
 type fileFaults interface {
-	beforeSave(history.Part) error
-	beforeBatch(ctx context.Context, number uint64) error
-	isKilled() bool
+	BeforeSave(history.Part) error
+	BeforeBatch(ctx context.Context, number uint64) error
+	IsKilled() bool
 }
 
 // SaveFailed is lost on a relay that is killed, which must not begin to trim.
 func (l *countingFile) SaveFailed() {
-	if l.faults == nil || !l.faults.isKilled() {
+	if l.faults == nil || !l.faults.IsKilled() {
 		l.Log.SaveFailed()
 	}
 }
@@ -41,13 +41,13 @@ func (l *countingFile) FollowPast(ctx context.Context, from uint64, f func(uint6
 		return l.Log.FollowPast(ctx, from, f, hole)
 	}
 	return l.Log.FollowPast(ctx, from, func(number uint64, parts [][]byte) error {
-		if err := l.faults.beforeBatch(ctx, number); err != nil {
+		if err := l.faults.BeforeBatch(ctx, number); err != nil {
 			return err
 		}
 		if err := f(number, parts); err != nil {
 			return err
 		}
-		return l.faults.beforeBatch(ctx, number+1) // before the next read of the file
+		return l.faults.BeforeBatch(ctx, number+1) // before the next read of the file
 	}, hole)
 }
 
@@ -66,7 +66,7 @@ func (l *countingFile) Follow(ctx context.Context, from uint64, f func(uint64, [
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 	if l.faults != nil {
-		if err := l.faults.beforeSave(p); err != nil {
+		if err := l.faults.BeforeSave(p); err != nil {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func TestForgottenSessionsMakeNoGapInOthers(t *testing.T) {
 		if strings.Contains(got, "replay-exhausted") {
 			t.Errorf("a gap in %s", got)
 		}
-		if r.surface.hub.StoredFleet("blue").Buffers.Forgotten() == 0 {
+		if r.Hub.StoredFleet("blue").Buffers.Forgotten() == 0 {
 			t.Error("the buffers do not know that sessions are forgotten")
 		}
 	})
@@ -216,7 +216,7 @@ func TestSummariesWithoutRoomStayInTheFile(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *fileRig) {
 		r.store(typed(0, "session.started", ""), typed(1, "progress.status", ""))
 		crowd := r.crowd(200)
-		if r.surface.hub.StoredFleet("blue").Summaries.HighestSeq("s") != 0 {
+		if r.Hub.StoredFleet("blue").Summaries.HighestSeq("s") != 0 {
 			t.Fatal("the summary is still in memory")
 		}
 		r.wantListed(append(crowd, "s:2")...)
@@ -236,7 +236,7 @@ func TestSummariesExpireUnlessTheirAgentIsThere(t *testing.T) {
 		time.Sleep(9 * time.Minute)
 		r.wantListed("s:1", "claimed:1")
 		time.Sleep(2 * time.Minute)
-		if _, kept := r.surface.hub.StoredFleet("blue").Summaries.ExtentOf("s"); kept {
+		if _, kept := r.Hub.StoredFleet("blue").Summaries.ExtentOf("s"); kept {
 			t.Error("the summary outlives the history's age")
 		}
 

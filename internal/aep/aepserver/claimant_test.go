@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -81,7 +82,7 @@ func TestR392SilentClaimantIsSuspended(t *testing.T) {
 			r := newControlRig(t)
 			old, reconnected := r.agent(), r.agent()
 			old.wantFrames("after the second claim", "ping")
-			r.pass(5*seconds - tick)
+			r.pass(5*time.Second - tick)
 			r.wantRefused("ambiguous")
 			reconnected.pong()
 			r.pass(2 * tick)
@@ -106,10 +107,10 @@ func TestR392LiveClaimantsStayAmbiguous(t *testing.T) {
 	r := newControlRig(t)
 	first, second := r.agent(), r.agent()
 	first.pong()
-	r.pass(10 * seconds)
+	r.pass(10 * time.Second)
 	r.wantRefused("ambiguous")
 	first.pong()
-	r.pass(5*seconds + tick)
+	r.pass(5*time.Second + tick)
 	r.wantRouted(first)
 	second.wantFrames("the silent one", "ping")
 }
@@ -122,6 +123,6 @@ func TestR392OnePingForManySessions(t *testing.T) {
 	reconnected := r.socketWith("t", hello)
 	old.wantFrames("after three second claims", "ping")
 	old.Reset() // while the ping is unanswered
-	r.pass(6 * seconds)
+	r.pass(6 * time.Second)
 	r.wantRouted(reconnected)
 }

@@ -11,14 +11,14 @@ import (
 // Covers R1105, R1108.
 func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 	withCluster(t, func(c *simCluster) {
-		s, f := c.a.surface, c.a.surface.hub.StoredFleet("blue")
+		f := c.a.Hub.StoredFleet("blue")
 		want := func(after time.Duration, changed bool, parts ...string) {
 			c.t.Helper()
 			c.pass(after)
 			if names, all := f.Summaries.TakeChanges(true); changed != (all || slices.Contains(names, "s")) {
 				c.t.Errorf("changed: %q (all: %t)", names, all)
 			}
-			wantParts(c.t, frameOf(s, f, "s", aep.NoCeiling), parts...)
+			wantParts(c.t, c.a.frameOf(f, "s", aep.NoCeiling), parts...)
 		}
 		connect := func(n *simNode, accepts string) *wire { return n.socketWith("t-blue", helloAccepting("s", accepts)) }
 		const pause, cancel, gone = `"commands":["control.pause"],"connected":true`, `"commands":["control.cancel"],"connected":true`, `!"connected"`
@@ -32,8 +32,8 @@ func TestRowsShowTheClaimsOfOtherNodes(t *testing.T) {
 		list := c.a.dial()
 		list.send("GET /sessions?access_token=t-blue HTTP/1.1\r\nHost: x\r\n\r\n")
 		wantParts(c.t, list.wantSoon(), `"connected":true`, `"commands":["control.pause"]`)
-		s.watches.NoteChanges(true)
-		defer s.watches.NoteChanges(false)
+		c.a.Watches.NoteChanges(true)
+		defer c.a.Watches.NoteChanges(false)
 		want(0, true, pause)
 		want(2*time.Second, false, pause)
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -25,10 +26,10 @@ func TestR424StalledSocket(t *testing.T) {
 			w.Room(500) // one event and a part of the next
 			r.post(notice(0, 100), notice(1, 100), notice(2, 100), notice(3, 100))
 			for range 8 {
-				r.pass(10 * seconds)
+				r.pass(10 * time.Second)
 				w.say(`{"type":"unknown"}`)
 			}
-			r.pass(10*seconds - tick)
+			r.pass(10*time.Second - tick)
 			r.counts("before 90 s", 1, 1)
 			r.pass(2 * tick)
 			r.counts("after 90 s", 0, 0)
@@ -44,7 +45,7 @@ func TestR424StalledSocket(t *testing.T) {
 				}
 				return
 			}
-			r.pass(5 * seconds)
+			r.pass(5 * time.Second)
 			if !w.Aborted {
 				t.Error("not reset after 5 s")
 			}
@@ -89,7 +90,7 @@ func TestR424StalledStream(t *testing.T) {
 	dead, replay, slow, slowReplay := open(""), open("live=0&from=all"), open(""), open("live=0&from=all")
 	r.post(notice(1, 100))
 	for range 10 {
-		r.pass(80 * seconds)
+		r.pass(80 * time.Second)
 		slow.Room(1)
 		slowReplay.Room(1)
 		r.run()
@@ -133,7 +134,7 @@ func TestR462SocketFarewells(t *testing.T) {
 	if !polite.Closed {
 		t.Error("the handshake is complete, the connection is not closed")
 	}
-	r.pass(2*seconds - tick)
+	r.pass(2*time.Second - tick)
 	slow.Room(1 << 20)
 	r.run()
 	got := slow.frames()
@@ -157,7 +158,7 @@ func TestR462SocketFarewells(t *testing.T) {
 	if strings.Contains(strings.Join(got, ""), `"seq":3}`) {
 		t.Errorf("R462: after 2 s the rest is still sent: %q", got)
 	}
-	r.pass(2 * seconds)
+	r.pass(2 * time.Second)
 	if !dead.Gone() || !slow.Gone() || r.worker.Conns() != 0 {
 		t.Errorf("R464: %d connections are left", r.worker.Conns())
 	}
@@ -183,7 +184,7 @@ func TestR461StreamFarewells(t *testing.T) {
 	if got := old.blocks(false); len(got) != 2 || got[1] != ": shutting-down\n\n" || !old.Finished {
 		t.Errorf("stream in HTTP/1.0: %q, FIN %v", got, old.Finished)
 	}
-	r.pass(seconds)
+	r.pass(time.Second)
 	replay.Room(1 << 20)
 	r.run()
 	if got := replay.text(); !strings.HasSuffix(got, ": shutting-down\n\n\r\n0\r\n\r\n") || strings.Contains(got, "replay-complete") {
@@ -192,7 +193,7 @@ func TestR461StreamFarewells(t *testing.T) {
 	if dead.Gone() {
 		t.Error("a stream has no time to read what is queued")
 	}
-	r.pass(4*seconds - tick)
+	r.pass(4*time.Second - tick)
 	if !dead.Aborted || r.worker.Conns() != 0 {
 		t.Errorf("R464: %d connections are left after 5 s", r.worker.Conns())
 	}

@@ -14,7 +14,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 )
 
-const ruleMaxAsking, ruleMaxForwardDelay = 1024, 20 * time.Second // R403, R404
+const (
+	ruleMaxAsking       = 1024             // R403
+	ruleMaxForwardDelay = 20 * time.Second // R404
+	ruleProbeTimeout    = 5 * time.Second  // R392
+)
 
 // simNode is a rig that implements Cluster by calling the other rigs.
 type simNode struct {
@@ -185,16 +189,16 @@ func TestRefusalsAcrossNodes(t *testing.T) {
 		c.wantAnswer("red", pauseText, "no-route")
 		c.wantAnswer("bob", pauseText, "no-route")
 		c.wantAnswer("blue", pauseText+strings.Repeat(" ", 4096), "limit-exceeded", "4096 bytes (max_payload")
-		blue := c.a.surface.hub.Find("blue")
+		blue := c.a.Hub.Find("blue")
 		for _, text := range []string{pauseText, `{"type":"roster"}`} {
 			for reason, fault := range map[string]*atomic.Bool{"node c did not answer": &c.c.mute, "no contact": &c.a.cutOff} {
 				fault.Store(true)
 				c.wantAnswer("blue", text, "unavailable", reason)
 				fault.Store(false)
 			}
-			c.a.surface.router.CountAsking(blue, ruleMaxAsking)
+			c.a.Router.CountAsking(blue, ruleMaxAsking)
 			c.wantAnswer("blue", text, "limit-exceeded", "waiting for other nodes")
-			c.a.surface.router.CountAsking(blue, -ruleMaxAsking)
+			c.a.Router.CountAsking(blue, -ruleMaxAsking)
 		}
 		reader.wantFrames("audit copies")
 		c.send("ann", pauseText).wantFrames("within the filter")
@@ -227,7 +231,7 @@ func TestOldClaimOnAnotherNodeIsProbed(t *testing.T) {
 		c.wantAnswer("plain", pauseText, "ambiguous")
 		reconnected.wantFrames("after the refusal", "ping")
 		reconnected.pong()
-		c.pass(probeTimeout)
+		c.pass(ruleProbeTimeout)
 		c.send("blue", pauseText)
 		reconnected.wantFrames("commands", pauseText)
 		old.wantFrames("while it is silent")
@@ -269,8 +273,8 @@ func TestCommandWithHistoryOnOneNode(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
 		reader, agent := r.joinAs("wall", `{"type":"subscribe"}`), r.joinAs("blue", startOf("ann", "s"))
 		reader.wantSoon("session.started")
-		r.joinAs("blue", pauseText)
-		agent.wantSoon(pauseText)
+		r.joinAs("blue", pauseOf("ann", "s"))
+		agent.wantSoon(pauseOf("ann", "s"))
 		wantInOrder(t, reader.answers(), "control.pause")
 	})
 }
@@ -283,8 +287,8 @@ func TestCommandPassesEventsThatCannotBeStored(t *testing.T) {
 		defer log.Hold()()
 		r.joinAs("blue", startOf("bob", "stuck"))
 		synctest.Wait()
-		r.joinAs("blue", pauseText)
-		agent.wantSoon(pauseText)
+		r.joinAs("blue", pauseOf("ann", "s"))
+		agent.wantSoon(pauseOf("ann", "s"))
 		wantInOrder(t, reader.answers(), "control.pause")
 	})
 }

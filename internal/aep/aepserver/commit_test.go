@@ -21,7 +21,7 @@ const pingText = `{"type":"ping"}`
 func withSharedCommits(t *testing.T, test func(*testing.T, *rig)) {
 	t.Helper()
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
-		r.surface.cfg.Delay = 250 * time.Millisecond
+		r.Config.Delay = 250 * time.Millisecond
 		r.surface.ShareCommits()
 		test(t, r)
 	})
@@ -136,7 +136,7 @@ func TestARefusalDoesNotOvertakeAPong(t *testing.T) {
 // Covers R1910.
 func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
-		r.surface.cfg.Delay = 2*history.SharedWait - time.Millisecond
+		r.Config.Delay = 2*history.SharedWait - time.Millisecond
 		r.surface.ShareCommits()
 		if r.waits(routine(1)) {
 			t.Error("the event waits")
@@ -159,7 +159,7 @@ func TestWhatEndsTheWaitForACommit(t *testing.T) {
 		"a command":                func(_ *rig, w *wire) { w.say(pauseOf("ann", "nobody")) },
 		"a close":                  func(_ *rig, w *wire) { w.send(closeFrame) },
 		"a request":                func(r *rig, _ *wire) { r.answerToPost("red", routine(1)) },
-		"a replay":                 func(r *rig, _ *wire) { r.surface.store.CatchUp(func(error) {}) },
+		"a replay":                 func(r *rig, _ *wire) { r.Store.CatchUp(func(error) {}) },
 		"a shutdown":               func(r *rig, _ *wire) { r.surface.SealRequests() },
 		"a low-latency reader":     func(r *rig, _ *wire) { r.joinAs("wall", `{"type":"subscribe","delay":"0"}`) },
 		"an error":                 other(strings.Replace(routine(2), `{`, `{"severity":"error",`, 1)),

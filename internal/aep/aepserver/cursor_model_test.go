@@ -111,7 +111,7 @@ func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) 
 			ledger.Lose(0, ends[number], historytest.Trimmed)
 		case step < 29:
 			session := string("ab"[rnd.IntN(2)])
-			queryRig{rig: r}.ask("DELETE /sessions?fleet=blue&session="+session, "Authorization: Bearer t-plain").wantSoon(" 200 ")
+			r.ask("DELETE /sessions?fleet=blue&session="+session, "Authorization: Bearer t-plain").wantSoon(" 200 ")
 			ledger.Delete("", session)
 		default:
 			r = r.restart(t, log)

@@ -19,7 +19,7 @@ import (
 // item is a block or frame that a reader with a cursor gets.
 type item struct {
 	Type, ID, Reason, Cursor string
-	text                     string
+	text                     string // the whole item
 }
 
 func (it item) isEvent() bool { return strings.Contains(it.Type, ".") && it.ID != "" }
@@ -116,7 +116,7 @@ func (r *rig) store(grant, names string) string {
 
 // turnWindow pushes everything out of the live window with events of another fleet.
 func (r *rig) turnWindow() {
-	entries, _ := r.surface.cfg.Events.Capacity()
+	entries, _ := r.Config.Events.Capacity()
 	r.store("red", strings.Repeat("z0 ", entries+1))
 }
 
@@ -197,7 +197,7 @@ func TestCursorIsNeverRefused(t *testing.T) {
 func TestSinceGoesByTheTimeOfStoring(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		r.store("blue", "a0")
-		r.surface.store.Tick()
+		r.Store.Tick()
 		time.Sleep(time.Hour)
 		between := time.Now().UTC().Format(time.RFC3339)
 		east := time.Now().In(time.FixedZone("", 2*60*60)).Format(time.RFC3339)
@@ -226,7 +226,7 @@ func TestCursorReadersGetTheLogAsItWasLive(t *testing.T) {
 		}
 		r.cursorStream("plain", "cursor="+last).want("from the window", "")
 		r.cursorStream("plain", "cursor=start").want("from the log", "a0 b0 a0")
-		queryRig{rig: r}.ask("DELETE /sessions?session=a", "Authorization: Bearer t-plain").wantSoon(" 200 ")
+		r.ask("DELETE /sessions?session=a", "Authorization: Bearer t-plain").wantSoon(" 200 ")
 		r.store("plain", "a1")
 		r.cursorStream("plain", "cursor=start").want("after a deletion", "b0 a1")
 	})
@@ -240,7 +240,7 @@ func TestHeartbeatsMoveANarrowReader(t *testing.T) {
 			r.cursorSocket("blue", `"cursor":"now","filter":{"session":"x"}`),
 		}
 		last := r.store("blue", "a0")
-		r.pass(pingInterval)
+		r.pass(pingEvery)
 		for _, c := range readers {
 			if c.want("nothing matches", ""); c.cursor != last {
 				t.Errorf("socket %t is at %s, want %s", c.isSocket, c.cursor, last)
@@ -345,7 +345,7 @@ func TestCursorReadersShareTheirBytes(t *testing.T) {
 		r.worker.Shutdown()
 		r.settle()
 		for _, w := range streams {
-			wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+event+"\nid: "+r.surface.store.Head().String())
+			wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+event+"\nid: "+r.Store.Head().String())
 		}
 	})
 }
@@ -368,10 +368,10 @@ func TestGapsOfAHistory(t *testing.T) {
 		r.cursorStream("blue", "cursor="+at[2]+`&filter={"session":"b"}`).want("by the index", "[damaged] b0")
 		r.cursorSocket("blue", `"cursor":"`+at[5]+`"`).want("restored away", "[restored] b0")
 		for i, want := range []string{"expired", "expired", "held", "lost", "held", "lost"} {
-			queryRig{rig: r}.ask("GET /cursor?cursor="+at[i], "Authorization: Bearer t-writer").wantSoon(" 200 ", `{"state":"`+want+`"}`)
+			r.ask("GET /cursor?cursor="+at[i], "Authorization: Bearer t-writer").wantSoon(" 200 ", `{"state":"`+want+`"}`)
 		}
-		queryRig{rig: r}.ask("GET /cursor?cursor=now", "Authorization: Bearer t-writer").wantSoon(" 400 ")
-		queryRig{rig: r}.ask("GET /cursor?cursor=" + at[0]).wantSoon(" 401 ")
+		r.ask("GET /cursor?cursor=now", "Authorization: Bearer t-writer").wantSoon(" 400 ")
+		r.ask("GET /cursor?cursor=" + at[0]).wantSoon(" 401 ")
 
 		reader := r.cursorStream("blue", "cursor=now").want("now", "")
 		id, parts := history.Loss()
@@ -389,17 +389,17 @@ func TestGapsWithoutAHistory(t *testing.T) {
 	withHistory(t, func(t *testing.T, other *rig, _ *historytest.Memory) {
 		r := newRightsRig(t)
 		first := r.store("plain", "a0")
-		queryRig{rig: r}.ask("GET /cursor?cursor="+first, "Authorization: Bearer t-writer").wantSoon(`"held"`)
+		r.ask("GET /cursor?cursor="+first, "Authorization: Bearer t-writer").wantSoon(`"held"`)
 		r.store("plain", "b0 c0 d0 e0 f0 g0 h0 i0 j0 k0 l0") // evicts a and b
 		r.cursorStream("plain", "cursor="+first).want("from the window", "b0 c0 d0 e0 f0 g0 h0 i0 j0 k0 l0")
 		r.turnWindow()
 		r.cursorStream("plain", "cursor="+first).want("from the buffers", "[trimmed] c0 d0 e0 f0 g0 h0 i0 j0 k0 l0 z0")
-		queryRig{rig: r}.ask("GET /cursor?cursor="+first, "Authorization: Bearer t-writer").wantSoon(`"expired"`)
+		r.ask("GET /cursor?cursor="+first, "Authorization: Bearer t-writer").wantSoon(`"expired"`)
 
 		foreign := other.store("blue", "x0")
 		r.store("blue", "y0")
 		r.cursorStream("blue", "cursor="+foreign).want("of another log", "[restored] y0")
-		queryRig{rig: r}.ask("GET /cursor?cursor="+foreign, "Authorization: Bearer t-writer").wantSoon(`"lost"`)
+		r.ask("GET /cursor?cursor="+foreign, "Authorization: Bearer t-writer").wantSoon(`"lost"`)
 	})
 }
 

@@ -125,7 +125,7 @@ func TestR1021UrgencyCrossesNodes(t *testing.T) {
 func TestR1027ReplaysNeverWait(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		r.postNow(routine(0), routine(1))
-		r.surface.cfg.MinDelay = aep.MaxDelay
+		r.Config.MinDelay = aep.MaxDelay
 		readers := delayedReaders{
 			r.socketWith("t-wall", helloText, `{"type":"subscribe","from":"all"}`),
 			r.socketWith("t-wall", helloText, `{"type":"subscribe","cursor":"start"}`),
@@ -227,20 +227,20 @@ func TestR1022R1023R1024DelayInForce(t *testing.T) {
 		{asked: `null`},
 		{asked: `"250ms"`, want: "250ms"},
 		{asked: `"1500ms"`, want: "1.5s"},
-		{relay: seconds, asked: `""`, want: "1s"},
-		{relay: seconds, asked: `0`},
-		{relay: seconds, grant: "2s", asked: `null`, want: "2s"},
-		{relay: seconds, grant: "0", asked: `null`},
+		{relay: time.Second, asked: `""`, want: "1s"},
+		{relay: time.Second, asked: `0`},
+		{relay: time.Second, grant: "2s", asked: `null`, want: "2s"},
+		{relay: time.Second, grant: "0", asked: `null`},
 		{grant: "2s", asked: `"1s"`, want: "1s"},
-		{relayMin: seconds, grant: "0", grantMin: "5ms", asked: `"0"`, want: "1s"},
-		{relayMin: seconds, grantMin: "2s", asked: `null`, want: "2s"},
-		{relayMin: seconds, asked: `"3s"`, want: "3s"},
+		{relayMin: time.Second, grant: "0", grantMin: "5ms", asked: `"0"`, want: "1s"},
+		{relayMin: time.Second, grantMin: "2s", asked: `null`, want: "2s"},
+		{relayMin: time.Second, asked: `"3s"`, want: "3s"},
 		{asked: `"1m"`, want: "10s", warning: tooLong},
 		{asked: `250`, warning: unreadable},
-		{relay: seconds, asked: `"soon"`, want: "1s", warning: unreadable},
+		{relay: time.Second, asked: `"soon"`, want: "1s", warning: unreadable},
 	} {
 		r, log := newRig(t, 1<<20), new(bytes.Buffer)
-		r.surface.cfg.Delay, r.surface.cfg.MinDelay, r.surface.cfg.Log = c.relay, c.relayMin, slog.New(slog.NewTextHandler(log, nil))
+		r.Config.Delay, r.Config.MinDelay, r.Config.Log = c.relay, c.relayMin, slog.New(slog.NewTextHandler(log, nil))
 		r.loadGrants(auth.GrantSpec{Name: "g", Delay: c.grant, MinDelay: c.grantMin})
 		members, comments := "", ""
 		for _, told := range [][2]string{{"delay", c.want}, {"warning", c.warning}} {
@@ -277,7 +277,7 @@ func (r *rig) loadGrants(specs ...auth.GrantSpec) {
 			r.t.Fatal(err)
 		}
 	}
-	if _, err := r.surface.cfg.Auth.Load(nil, &access); err != nil {
+	if _, err := r.Config.Auth.Load(nil, &access); err != nil {
 		r.t.Fatal(err)
 	}
 	r.worker.EndRevoked()

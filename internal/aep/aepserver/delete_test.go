@@ -25,7 +25,7 @@ func (r queryRig) delete(query string, headers ...string) *wire {
 func TestDeletedSessionIsInNoReplay(t *testing.T) {
 	r := newQueryRig(t)
 	var log bytes.Buffer
-	r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
 	r.publish("a0 b0 a1 b1")
 	r.get("/sessions", `"session":"b"`)
 
@@ -66,7 +66,7 @@ func TestDeletionStaysWithinTheGrant(t *testing.T) {
 		}
 	}
 	r.publish("a0 b0")
-	if _, err := r.surface.cfg.Auth.Load([]string{"t-plain"}, &access); err != nil {
+	if _, err := r.Config.Auth.Load([]string{"t-plain"}, &access); err != nil {
 		t.Fatal(err)
 	}
 	wantInOrder(t, r.answerToPost("user", startOf("ann", "b"), startOf("ann", "c")), " 202 ")
@@ -89,7 +89,7 @@ func TestDeletionGoesThroughTheHistory(t *testing.T) {
 		r.startPost("plain", startOf("ann", "kept"), startOf("ann", "secret")).wantSoon(" 202 ")
 		running := newHistoryRig(t, history.Config{Log: log})
 		ask := func() *wire {
-			return queryRig{rig: r}.ask("DELETE /sessions?session=secret", "Authorization: Bearer t-plain")
+			return r.ask("DELETE /sessions?session=secret", "Authorization: Bearer t-plain")
 		}
 		release, w := log.Hold(), ask()
 		w.wantSilence()

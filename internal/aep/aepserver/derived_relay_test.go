@@ -68,7 +68,7 @@ func (r *modelRelay) killAfter(parts int) {
 	r.killed = true
 }
 
-func (r *modelRelay) isKilled() bool {
+func (r *modelRelay) IsKilled() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.killed
@@ -80,7 +80,7 @@ func (r *modelRelay) savesFail() bool {
 	return r.partsOfSave != allParts
 }
 
-func (r *modelRelay) beforeSave(p history.Part) error {
+func (r *modelRelay) BeforeSave(p history.Part) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p.First {
@@ -113,7 +113,7 @@ func (r *modelRelay) lags() bool {
 	return batch != allBatches
 }
 
-func (r *modelRelay) beforeBatch(ctx context.Context, number uint64) error {
+func (r *modelRelay) BeforeBatch(ctx context.Context, number uint64) error {
 	for {
 		batch, moved := r.limit()
 		if number <= batch {
@@ -130,7 +130,7 @@ func (r *modelRelay) beforeBatch(ctx context.Context, number uint64) error {
 // spreadNextSave puts about a part's worth of keys after each of some sessions, so that
 // the next save stores those in different parts.
 func (r *modelRelay) spreadNextSave(fleet string, sessions []string) {
-	table := r.surface.hub.StoredFleet(fleet).Summaries
+	table := r.Hub.StoredFleet(fleet).Summaries
 	for _, session := range sessions {
 		for i := range 96 {
 			table.Delete(fmt.Sprint(session, "-none", i), summary.Place{})
@@ -141,7 +141,7 @@ func (r *modelRelay) spreadNextSave(fleet string, sessions []string) {
 // evictSummaries presses on the memory for summaries until some of a fleet's have left it. The
 // ballast bypasses the log, because storing 8 MiB would take most of the test's time.
 func (r *fileRig) evictSummaries(fleet string, sessions []string, count int) {
-	set, table := r.surface.hub.Summaries, r.surface.hub.StoredFleet(fleet).Summaries
+	set, table := r.Hub.Summaries, r.Hub.StoredFleet(fleet).Summaries
 	held := func() (n int) {
 		for _, session := range sessions {
 			if _, ok := table.ExtentOf(session); ok {
@@ -199,7 +199,7 @@ func (r *fileRig) query(fleet, target string, answer any) {
 	r.t.Helper()
 	hops := make(chan func(), 1)
 	r.loop.BindHop(func(f func()) { hops <- f })
-	w := queryRig{rig: r.rig}.ask("GET "+target, "Authorization: Bearer t-"+fleet)
+	w := r.ask("GET "+target, "Authorization: Bearer t-"+fleet)
 	defer w.Reset()
 	(<-hops)()
 	r.run()

@@ -10,11 +10,11 @@ import (
 // Covers R58, R847.
 func TestListedFacts(t *testing.T) {
 	r, seq := newQueryRig(t), 0
-	fleet := r.surface.hub.StoredFleet(auth.DefaultFleet)
+	fleet := r.Hub.StoredFleet(auth.DefaultFleet)
 	f := func(typ, members, state, facts string) {
 		t.Helper()
 		text := strings.Replace(typed(seq, typ, members), `"x"`, `"aep://laptop/agent/a"`, 1)
-		r.surface.store.Ingest(fleet, fleet.Key.Entry(parsed(t, text)))
+		r.Store.Ingest(fleet, fleet.Key.Entry(parsed(t, text)))
 		seq++
 		r.get("/sessions", `"state":"`+state+`"`, `],"project":"shop","host":"laptop","person":"ann",`+facts+`"connected"`)
 	}

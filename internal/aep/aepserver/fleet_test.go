@@ -18,7 +18,7 @@ func limitFleets(r *rig, limits map[string]auth.FleetLimits) {
 			r.t.Fatal(err)
 		}
 	}
-	loadObservers(r.t, r.surface.cfg.Auth, access)
+	loadObservers(r.t, r.Config.Auth, access)
 }
 
 // Covers R856.
@@ -53,12 +53,12 @@ func TestReachOfFleetsIsLogged(t *testing.T) {
 	r, lines := newRightsRig(t), new(strings.Builder)
 	small := auth.FleetLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}
 	limitFleets(r, map[string]auth.FleetLimits{"blue": small, "red": small})
-	r.surface.cfg.Log = slog.New(slog.NewTextHandler(lines, nil))
-	r.surface.hub.LogReach(2 << 20)
+	r.Config.Log = slog.New(slog.NewTextHandler(lines, nil))
+	r.Hub.LogReach(2 << 20)
 	wantInOrder(t, lines.String(), "WARN", "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "INFO", "fleets=default")
 
 	lines.Reset()
-	r.surface.hub.LogReach(small.BufferBytes)
+	r.Hub.LogReach(small.BufferBytes)
 	if strings.Contains(lines.String(), "WARN") {
 		t.Errorf("a warning for buffers as large as the history:\n%s", lines)
 	}

@@ -48,7 +48,7 @@ func wantWhole(t *testing.T, frames []string, session string, n int) {
 func (r *rig) wantHeldForEvents(want ...string) {
 	r.t.Helper()
 	var got []string
-	for _, h := range r.surface.Hub().Holds() {
+	for _, h := range r.Hub.Holds() {
 		if h.For == hub.HeldForEvents {
 			got = append(got, h.Fleet)
 		}
@@ -123,9 +123,9 @@ func TestEventsCountUntilTheLoopHasMatchedThem(t *testing.T) {
 	for _, text := range burst("flood", 300) {
 		input += clientFrame(relaytest.OpText, text)
 	}
-	before := r.surface.cfg.Events.Next()
+	before := r.Config.Events.Next()
 	flood.OnData([]byte(input))
-	if admitted := r.surface.cfg.Events.Next() - before; admitted != ruleGateEvents {
+	if admitted := r.Config.Events.Next() - before; admitted != ruleGateEvents {
 		t.Errorf("%d events were admitted before the loop's next turn", admitted)
 	}
 	r.run()

@@ -91,7 +91,7 @@ func TestGzipTrailerCoversWhatWasSent(t *testing.T) {
 	for seq := 0; seq < 6; seq += 2 {
 		r.answerToPost("blue", notice(seq, 500), notice(seq+1, 500))
 	}
-	r.pass(pingInterval + time.Second)
+	r.pass(pingEvery + time.Second)
 	for i, w := range streams {
 		w.Room(i % 3 * 150)
 	}

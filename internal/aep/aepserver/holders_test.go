@@ -23,7 +23,7 @@ var exclusiveQuestion = typed(0, "attention.requested", exclusive)
 // deleteFromBlue deletes the session s on this node, and through the log on the others.
 func (r *rig) deleteFromBlue() {
 	r.t.Helper()
-	err := r.surface.store.Delete(r.surface.hub.StoredFleet("blue"), "s", func(string, error) {})
+	err := r.Store.Delete(r.Hub.StoredFleet("blue"), "s", func(string, error) {})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -34,12 +34,12 @@ func (r *rig) deleteFromBlue() {
 }
 
 func (r *rig) ownership(session string) summary.Ownership {
-	return r.surface.hub.StoredFleet("blue").Summaries.Ownership(session)
+	return r.Hub.StoredFleet("blue").Summaries.Ownership(session)
 }
 
 func (r *rig) wantWaiting(want bool) {
 	r.t.Helper()
-	if row, _ := r.surface.hub.StoredFleet("blue").Summaries.Row("s"); row.Waits() != want {
+	if row, _ := r.Hub.StoredFleet("blue").Summaries.Row("s"); row.Waits() != want {
 		r.t.Errorf("the session has an open question: %t, want %t", row.Waits(), want)
 	}
 }

@@ -15,12 +15,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// The store's limits.
-const (
-	storeMaxPageBytes, storeMinPageBytes, storePagesBytes = 1 << 20, 16 << 10, 64 << 20
-	storeIndexSampling                                    = 256
-	storeRoomRetry                                        = 50 * time.Millisecond
-)
+// The store's limits for pages of the history.
+const storeMaxPageBytes, storeMinPageBytes, storePagesBytes = 1 << 20, 16 << 10, 64 << 20
+
+// storeIndexSampling is the number of batches after which the index is measured again.
+const storeIndexSampling = 256
+
+// storeRoomRetry is how often the store looks for room in a full window.
+const storeRoomRetry = 50 * time.Millisecond
 
 // withHistory runs a test on a node with an empty log, in simulated time.
 func withHistory(t *testing.T, test func(*testing.T, *rig, *historytest.Memory)) {
@@ -35,7 +37,7 @@ func withHistory(t *testing.T, test func(*testing.T, *rig, *historytest.Memory))
 func newHistoryRig(t *testing.T, cfg history.Config) *rig {
 	t.Helper()
 	r := newRightsRig(t)
-	cfg.Logger = r.surface.cfg.Log
+	cfg.Logger = r.Config.Log
 	j := history.New(cfg)
 	r.journal = j
 	if err := j.Start(t.Context(), r.surface.UseJournal(j)); err != nil {
@@ -246,8 +248,8 @@ func TestAReplacedHistoryEndsConsumers(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
 		w, st, boot := r.joinAs("blue", notice(1, 0)), r.startStream("blue", "", ""), r.surface.Boot()
 		log.Replace()
-		w.wantSoon(`"closing"`, reasonReset)
-		st.wantSoon(": " + reasonReset)
+		w.wantSoon(`"closing"`, "history-reset")
+		st.wantSoon(": history-reset")
 		if sessions, _, _ := r.surface.Buffered(); sessions != 0 || r.surface.Boot() == boot {
 			t.Errorf("%d sessions and boot %q, which was %q", sessions, r.surface.Boot(), boot)
 		}
@@ -259,7 +261,7 @@ func TestAReplacedHistoryEndsConsumers(t *testing.T) {
 func TestTheHistoryWaitsForLoops(t *testing.T) {
 	withHistory(t, func(_ *testing.T, r *rig, _ *historytest.Memory) {
 		reader := r.joinAs("wall", `{"type":"subscribe"}`)
-		window, _ := r.surface.cfg.Events.Capacity()
+		window, _ := r.Config.Events.Capacity()
 		var events []string
 		for seq := range int(window) + 100 {
 			events = append(events, notice(seq, 0))
@@ -277,8 +279,8 @@ func TestASessionHasAnOwnerWhileItsFirstEventWaits(t *testing.T) {
 		r.startPost("bob", startOf("bob", "s")).wantSoon("HTTP/1.1 403")
 		release()
 		first.wantSoon("HTTP/1.1 202")
-		r.surface.hub.Find("blue").Buffers.Delete("s") // which leaves only an event that is held
-		if r.surface.hub.Find("blue").FirstEvent("s") != nil {
+		r.Hub.Find("blue").Buffers.Delete("s") // which leaves only an event that is held
+		if r.Hub.Find("blue").FirstEvent("s") != nil {
 			t.Error("the stored event is still held")
 		}
 	})

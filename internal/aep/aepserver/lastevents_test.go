@@ -60,7 +60,7 @@ func (r pagingRig) store(events ...string) {
 // evict pushes all other sessions out of the buffers.
 func (r pagingRig) evict() {
 	for i := range 20 {
-		r.store(startOf("b", fmt.Sprint("other", i, "-", r.surface.cfg.Events.Next())))
+		r.store(startOf("b", fmt.Sprint("other", i, "-", r.Config.Events.Next())))
 	}
 }
 
@@ -82,7 +82,7 @@ func (r pagingRig) page(target string) (p answerPage) {
 	r.t.Helper()
 	hops := make(chan func(), 1)
 	r.loop.BindHop(func(f func()) { hops <- f })
-	w := queryRig{rig: r.rig}.ask("GET "+target, "Authorization: Bearer t-blue")
+	w := r.ask("GET "+target, "Authorization: Bearer t-blue")
 	(<-hops)()
 	r.run()
 	if err := json.Unmarshal([]byte(w.wantResponse(" 200 ")), &p); err != nil || p.More != (p.Next != "") {
@@ -135,9 +135,9 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 
 // crowdOutSummary fills the memory for summaries until that of session s is dropped.
 func (r pagingRig) crowdOutSummary() {
-	table, at := r.surface.hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.surface.store.Head())
+	table, at := r.Hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.Store.Head())
 	question := typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
-	r.surface.hub.Summaries.SetHistoryBytes(0)
+	r.Hub.Summaries.SetHistoryBytes(0)
 	for i := 0; table.HighestSeq("s") > 0; i++ {
 		name := fmt.Sprint("crowd", i)
 		table.Add(summary.Write{Event: parsed(r.t, ofSession(name, question)), Stored: at})
@@ -171,7 +171,7 @@ func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
 		for seq := range storeIndexSampling {
 			r.store(typed(seq, "progress.status", ""))
 		}
-		budget, index := r.surface.hub.Summaries, r.journal.IndexBytes()
+		budget, index := r.Hub.Summaries, r.journal.IndexBytes()
 		if got, want := budget.Limit()+index, int64(1<<30)/16; index == 0 || got != want {
 			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
 		}
@@ -227,7 +227,7 @@ func TestPagesWithoutHistory(t *testing.T) {
 		r.get(target+"&page="+p.Next, want, `"more":false`, p.Cursor)
 		r.get(target+"&page=x", " 400 ", "page must be")
 	}
-	r.surface.store.Tick()
+	r.Store.Tick()
 	r.post(startOf("a", "new"))
 	r.get("/sessions?since=2999-01-01T00:00:00Z&limit=1", `"session":"new"`, `"more":false`)
 	r.get("/sessions?since=1999-01-01T00:00:00+00:00", `"session":"old"`) // R1554

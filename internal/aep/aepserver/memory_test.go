@@ -27,7 +27,7 @@ func newFleetsRig(t *testing.T, budget int64, fleets ...string) *rig {
 			t.Fatal(err)
 		}
 	}
-	if _, err := r.surface.cfg.Auth.Load(nil, &access); err != nil {
+	if _, err := r.Config.Auth.Load(nil, &access); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -36,7 +36,7 @@ func newFleetsRig(t *testing.T, budget int64, fleets ...string) *rig {
 // wantHeld wants one fleet, and no other, to have been held.
 func (r *rig) wantHeld(fleet string, why hub.Held) {
 	r.t.Helper()
-	if holds := r.surface.hub.Holds(); len(holds) != 1 || holds[0].Fleet != fleet || holds[0].For != why {
+	if holds := r.Hub.Holds(); len(holds) != 1 || holds[0].Fleet != fleet || holds[0].For != why {
 		r.t.Errorf("held: %+v, want %s for %s", holds, fleet, why)
 	}
 }
@@ -145,7 +145,7 @@ const keptReason = "this fleet's filters and subscriptions have used its share"
 
 // fillKept leaves the fleet only that many bytes of its share, until the test ends.
 func (r *rig) fillKept(a hub.Allowance, left int64) {
-	filler := r.surface.cfg.KeptBytes/2 - left
+	filler := r.Config.KeptBytes/2 - left
 	a.Charge(filler)
 	r.t.Cleanup(func() { a.Give(filler) })
 }
@@ -154,7 +154,7 @@ func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
 			r := newFleetsRig(t, 64<<20, "red", "blue")
-			r.fillKept(r.surface.hub.StoredFleet("red").Kept, 1<<20)
+			r.fillKept(r.Hub.StoredFleet("red").Kept, 1<<20)
 			for mark := 0; !strings.Contains(open(r, "red", mark), keptReason); mark++ {
 				if mark == 20 {
 					t.Fatal("none is refused")
@@ -172,7 +172,7 @@ func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
 func TestR1834RefusalsSayToRetry(t *testing.T) {
 	r := newFleetsRig(t, 64<<20, "red", "blue")
 	w := r.joinAs("red", subscribeText(1, `{"session":"s"}`))
-	r.fillKept(r.surface.hub.Find("red").Kept, 0)
+	r.fillKept(r.Hub.Find("red").Kept, 0)
 	wantInOrder(t, largeConsumers["stream"](r, "red", 0), "HTTP/1.1 503 ", "Retry-After: 1", keptReason)
 	wantInOrder(t, w.answers(subscribeText(1, wideFilter(3000, 0))), `"id":1`, `"unavailable"`, keptReason)
 	long := `{"type":"subscribe","id":2,"from":[{"session":"` + strings.Repeat("s", 100_000) + `","seq":5}]}`
@@ -193,7 +193,7 @@ func TestR1834ASmallFilterMayReplaceALargeOne(t *testing.T) {
 			}
 			r := newFleetsRig(t, 64<<20, "red", "blue")
 			w := r.joinAs("red", text(3000))
-			r.fillKept(r.surface.hub.Find("red").Kept, 0)
+			r.fillKept(r.Hub.Find("red").Kept, 0)
 			wantInOrder(t, w.answers(text(2000)), keptReason)
 			if got := w.answers(text(1)); strings.Contains(got, keptReason) {
 				t.Errorf("got %.300q", got)
@@ -213,7 +213,7 @@ func heapBytes() int64 {
 // wantNearHeap wants the charge for what open leaves in the fleet red to be what the heap grows by.
 func (r *rig) wantNearHeap(open func()) {
 	r.t.Helper()
-	f := r.surface.hub.StoredFleet("red")
+	f := r.Hub.StoredFleet("red")
 	before := heapBytes()
 	open()
 	grown, charged := heapBytes()-before, f.Kept.HeldBytes()+f.Claimed.HeldBytes()
@@ -264,7 +264,7 @@ func TestR1833EqualFiltersExistAndCountOnce(t *testing.T) {
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
 			r := newFleetsRig(t, 64<<20, "red")
-			kept := r.surface.hub.StoredFleet("red").Kept
+			kept := r.Hub.StoredFleet("red").Kept
 			open(r, "red", 0)
 			open(r, "red", 1)
 			first, before := kept.HeldBytes(), heapBytes()
@@ -282,7 +282,7 @@ func TestR1833EqualFiltersExistAndCountOnce(t *testing.T) {
 func TestR1833OrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
 	r := newFleetsRig(t, 64<<20, "red")
 	w := r.joinAs("red", subscribeText(1, wideFilter(20, 1)), subscribeText(2, wideFilter(20, 2)), `{"type":"watch","id":3}`, notice(1, 100))
-	f := r.surface.hub.Find("red")
+	f := r.Hub.Find("red")
 	if n := f.Kept.HeldBytes() + f.Claimed.HeldBytes(); n != 0 {
 		t.Errorf("an ordinary socket counts %d bytes", n)
 	}
@@ -298,7 +298,7 @@ func TestR1833OrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
 
 func TestR1835ClaimsStopGrowingAtTheShare(t *testing.T) {
 	r := newFleetsRig(t, 64<<20, "red", "blue")
-	f := r.surface.hub.StoredFleet("red")
+	f := r.Hub.StoredFleet("red")
 	r.fillKept(f.Claimed, 0)
 	w := r.joinAs("red")
 	for i := range 100 {
@@ -313,7 +313,7 @@ func TestR1835ClaimsStopGrowingAtTheShare(t *testing.T) {
 
 func TestR1836UnreadRepliesCount(t *testing.T) {
 	r := newFleetsRig(t, 64<<20, "red", "blue")
-	kept := r.surface.hub.StoredFleet("red").Kept
+	kept := r.Hub.StoredFleet("red").Kept
 	r.fillKept(kept, 1<<20)
 	before := kept.HeldBytes()
 	ping := `{"type":"ping","t":"` + strings.Repeat("t", 600_000) + `"}`

@@ -58,8 +58,8 @@ func (r *rig) wantTokens(fleet, session string, want int64) {
 			InputTokens int64 `json:"input_tokens"`
 		}
 	}
-	if f := r.surface.hub.Find(fleet); f != nil {
-		_ = json.Unmarshal([]byte(frameOf(r.surface, f, session+aep.ReportedSuffix, aep.NoCeiling)), &row)
+	if f := r.Hub.Find(fleet); f != nil {
+		_ = json.Unmarshal([]byte(r.frameOf(f, session+aep.ReportedSuffix, aep.NoCeiling)), &row)
 	}
 	got := row.Usage.InputTokens
 	if got != want {
@@ -91,7 +91,7 @@ func TestAnExportKeepsToItsGrant(t *testing.T) {
 		if err := access.Add("t-one", spec); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.surface.cfg.Auth.Load(nil, &access); err != nil {
+		if _, err := r.Config.Auth.Load(nil, &access); err != nil {
 			t.Fatal(err)
 		}
 		wantInOrder(t, r.startExport("one", append(chats("b", 1, 1), chats("a", 2, 3)...)...).text(), // ids that red has
@@ -182,7 +182,7 @@ func TestARetryWaitsForItsFirstAttempt(t *testing.T) {
 		if c := r.surface.Counters(); c.Exported != (otlpintake.Counts{Mapped: 4, Duplicate: 4}) || c.IDConflicts != 0 {
 			t.Errorf("counters: %+v", c)
 		}
-		if n, turns := r.surface.exports.Held(); n != 0 || turns != 0 {
+		if n, turns := r.Exports.Held(); n != 0 || turns != 0 {
 			t.Errorf("%d bytes and %d turns are still held", n, turns)
 		}
 	})
@@ -196,7 +196,7 @@ func TestOnlyAFailureThatCanPassIsRetried(t *testing.T) {
 			r.startExport("blue", chats("a", 1, 2)...).wantSoon(want)
 			r.export("blue", chats("a", 1, 2)...) // the failed attempt holds no id
 			r.wantTokens("blue", "a", 2)
-			r.surface.cfg.Exports.Records = 1
+			r.Config.Exports.Records = 1
 			r.startExport("blue", chats("a", 3, 4)...).wantSoon(" 413 ", "AEP_MAX_BATCH")
 			r.surface.SealRequests()
 			r.startExport("blue", chats("b", 3, 3)...).wantSoon(" 503 ", "Retry-After")
@@ -227,16 +227,16 @@ func TestIDsOutlastTheBufferAndARestart(t *testing.T) {
 		r.wantTokens("blue", "a", 1100)
 
 		r = r.restart(t, log) // its clock is behind the session
-		highest, reader := r.surface.hub.Find("blue").HighestSeq("a.otel"), r.joinAs("wall", `{"type":"subscribe"}`)
+		highest, reader := r.Hub.Find("blue").HighestSeq("a.otel"), r.joinAs("wall", `{"type":"subscribe"}`)
 		r.export("blue", chats("a", 1, 1101)...)
 		r.wantTokens("blue", "a", 1101)
 		if got := reader.seqs(); !slices.Equal(got, []int64{highest + 1}) {
 			t.Errorf("after %d: %d", highest, got)
 		}
 
-		f := r.surface.hub.Find("blue")
+		f := r.Hub.Find("blue")
 		r.export("blue", chats("b", 1, 2)...)
-		r.surface.hub.DropSession(f, "b.otel", summary.Place{})
+		r.Hub.DropSession(f, "b.otel", summary.Place{})
 		r.export("blue", chats("b", 1, 1)...)
 		r.wantTokens("blue", "b", 1)
 	})
@@ -291,7 +291,7 @@ func TestExportsNeverHoldALoop(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		proceed := make(chan struct{})
 		for range 4 { // every decoder is busy, for as long as the test likes
-			go r.surface.exports.Compute(r.surface.hub.StoredFleet("red"), func(*share.Turn) { <-proceed })
+			go r.Exports.Compute(r.Hub.StoredFleet("red"), func(*share.Turn) { <-proceed })
 		}
 		synctest.Wait()
 		spans := chats("a", 1, 500)
@@ -308,10 +308,10 @@ func TestExportsNeverHoldALoop(t *testing.T) {
 // Covers R2362.
 func TestALargeExportCountsAsInputUntilItIsStored(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		input, release := r.surface.workers[0].Budget(), log.Hold()
+		input, release := r.worker.Budget(), log.Hold()
 		w := r.startExport("blue", relaytest.ChatSpan("a", 1)+strings.Repeat(" ", 10<<20))
 		w.wantSilence()
-		if held, _ := r.surface.exports.Held(); held>>20 != 8 || input.UsedBytes()>>20 != 2 {
+		if held, _ := r.Exports.Held(); held>>20 != 8 || input.UsedBytes()>>20 != 2 {
 			t.Errorf("%d bytes count as an export, and %d as input", held, input.UsedBytes())
 		}
 		w.Reset()

@@ -29,7 +29,7 @@ func TestAFleetRemembersItsTraces(t *testing.T) {
 		}
 		r.wantTokens("blue", traceName, 1)
 		r.wantTokens("blue", "talk", 0)
-		row := frameOf(r.surface, r.surface.hub.Find("blue"), traceName+aep.ReportedSuffix, aep.NoCeiling)
+		row := r.frameOf(r.Hub.Find("blue"), traceName+aep.ReportedSuffix, aep.NoCeiling)
 		wantInOrder(t, row, `"state":"ended"`)
 		if c := r.surface.Counters().Exported; c != (otlpintake.Counts{Mapped: 2, Duplicate: 2}) {
 			t.Errorf("counters: %+v", c)
@@ -43,8 +43,8 @@ func TestAFleetRemembersItsTraces(t *testing.T) {
 func TestADeletedSessionOfATraceGetsNoEnd(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		r.export("blue", unnamedChild)
-		f, name := r.surface.hub.Find("blue"), traceName+aep.ReportedSuffix
-		r.surface.hub.DropSession(f, name, summary.Place{})
+		f, name := r.Hub.Find("blue"), traceName+aep.ReportedSuffix
+		r.Hub.DropSession(f, name, summary.Place{})
 		r.export("blue", namingAgent)
 		if seq := f.HighestSeq(name); seq != 0 {
 			t.Errorf("the session is back, at seq %d", seq)
@@ -68,7 +68,7 @@ func TestAnExportThatIsNotStoredIsNotRemembered(t *testing.T) {
 		r.startExport("red", namingAgent).wantSoon(" 503 ")
 		r.export("red", namingAgent)
 		r.wantTokens("red", "talk", 0)
-		wantInOrder(t, frameOf(r.surface, r.surface.hub.Find("red"), traceName+aep.ReportedSuffix, aep.NoCeiling), `"state":"ended"`)
+		wantInOrder(t, r.frameOf(r.Hub.Find("red"), traceName+aep.ReportedSuffix, aep.NoCeiling), `"state":"ended"`)
 	})
 }
 

@@ -31,7 +31,7 @@ func (r *rig) loadPeople(owners bool) {
 	text += fmt.Sprintf(grant, "lead", "lead") + "answers_for = ['ann']\n"
 	access, err := auth.ParseAccess("access.toml", []byte(text))
 	if err == nil {
-		_, err = r.surface.cfg.Auth.Load([]string{"t-plain"}, access)
+		_, err = r.Config.Auth.Load([]string{"t-plain"}, access)
 	}
 	if err != nil {
 		r.t.Fatal(err)
@@ -40,7 +40,7 @@ func (r *rig) loadPeople(owners bool) {
 
 func (r *rig) wantOwner(session, want string) {
 	r.t.Helper()
-	if got := r.surface.hub.StoredFleet("blue").Summaries.Ownership(session); got.Owner != want || !got.Exists {
+	if got := r.Hub.StoredFleet("blue").Summaries.Ownership(session); got.Owner != want || !got.Exists {
 		r.t.Errorf("the owner of %s is %q, want %q; it has a summary: %t", session, got.Owner, want, got.Exists)
 	}
 }
@@ -81,7 +81,7 @@ func TestTheLogDecidesBetweenTwoFirstEvents(t *testing.T) {
 			r.submit(history.Record{Stamp: history.StampedHolder, Fleet: "blue", Session: "s", Text: []byte(text)})
 		}
 		r.wantOwner("s", "ann")
-		if row, _ := r.surface.hub.StoredFleet("blue").Summaries.Row("s"); !row.Waits() {
+		if row, _ := r.Hub.StoredFleet("blue").Summaries.Row("s"); !row.Waits() {
 			t.Error("somebody else has ended the session")
 		}
 	})
@@ -99,7 +99,7 @@ func TestANodeReadsEventsUnderTheSettingOfTheirAdmission(t *testing.T) {
 		for _, node := range []*rig{r, other} {
 			node.wantOwner("s", "ann")
 			node.wantOwner("forged", "")
-			if row, _ := node.surface.hub.StoredFleet("blue").Summaries.Row("s"); row.Waits() {
+			if row, _ := node.Hub.StoredFleet("blue").Summaries.Row("s"); row.Waits() {
 				t.Error("an event without the owner's name was left out")
 			}
 		}
@@ -115,7 +115,7 @@ func TestAnOwnerOutlastsMemoryAndARestart(t *testing.T) {
 		r.crowd(200)
 		r.restart(t)
 		r.loadPeople(true)
-		if r.surface.hub.StoredFleet("blue").Summaries.Ownership("s").Exists {
+		if r.Hub.StoredFleet("blue").Summaries.Ownership("s").Exists {
 			t.Fatal("the summary is still in memory")
 		}
 		r.startPost("bob-agent", startOf("a", "new"), startOf("a", "s.2")).wantSoon(" 403 ", `"line":1`, "belongs to")
@@ -158,7 +158,7 @@ func TestAnEarlierClaimNoLongerProtectsTheSession(t *testing.T) {
 	r.loadPeople(true)
 	r.socketWith("t-bob-agent", helloClaiming("x", "s"))
 	wantInOrder(t, r.answerToPost("ann-agent", startOf("a", "s")), " 202 ")
-	if names := r.surface.hub.Find("blue").Summaries.ClaimedNames(); len(names) > 0 {
+	if names := r.Hub.Find("blue").Summaries.ClaimedNames(); len(names) > 0 {
 		t.Errorf("%q count as claimed", names)
 	}
 }
@@ -172,7 +172,7 @@ func TestAWatchLearnsOfTheSetting(t *testing.T) {
 			t.Errorf("without owners: %s", got)
 		}
 		r.loadPeople(true)
-		r.pass(watchPingInterval)
+		r.pass(watchPingEvery)
 		r.settle()
 		wantInOrder(t, watch.answers(), `"answers_for":["lead","ann"]`)
 	})
@@ -182,12 +182,12 @@ func TestAWatchLearnsOfTheSetting(t *testing.T) {
 func TestASecondTextIsCountedAndLogged(t *testing.T) {
 	r := newRig(t, 1<<20)
 	var log bytes.Buffer
-	r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
 	f := func(seq int, source, prompt string, want int64) {
 		t.Helper()
 		text := typed(seq, "attention.requested", fmt.Sprintf(`,"data":{"prompt":%q}`, prompt))
 		r.post(strings.NewReplacer(fmt.Sprintf(`"e%d"`, seq), `"q"`, `"source":"x"`, `"source":"`+source+`"`).Replace(text))
-		if got := r.surface.hub.Counters().SecondTexts; got != want {
+		if got := r.Hub.Counters().SecondTexts; got != want {
 			t.Errorf("after %q from %s: %d second texts, want %d", prompt, source, got, want)
 		}
 	}

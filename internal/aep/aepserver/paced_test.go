@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // A reader that is served from the log gets its whole backlog before an orderly
@@ -53,7 +54,7 @@ func TestR424aNoticePrecedesLaterEvents(t *testing.T) {
 		w.Stall()
 		r.burst(events, "info")
 		r.post(notice(10, 0))
-		r.pass(7 * seconds)
+		r.pass(7 * time.Second)
 		r.publish("a0")
 		r.post(notice(11, 0))
 		w.Room(64 << 20)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/surface"
 
@@ -42,7 +43,7 @@ func (r *rig) owe(bytes, seq int) int {
 		r.t.Fatalf("an event of %d bytes cannot be made", bytes)
 	}
 	r.post(notice(seq, pad))
-	r.pass(surface.StallAfter + 2*seconds)
+	r.pass(surface.StallAfter + 2*time.Second)
 	return seq + 1
 }
 
@@ -143,7 +144,7 @@ func TestR422Hard(t *testing.T) {
 		if len(seqs) != 0 || !slices.Equal(rest, want) {
 			t.Errorf("above HARD: %d events, then %q, want %q", len(seqs), rest, want)
 		}
-		r.pass(5*seconds + tick)
+		r.pass(5*time.Second + tick)
 	}
 }
 
@@ -159,7 +160,7 @@ func TestR427Hard(t *testing.T) {
 			t.Fatal("a stream may owe any amount")
 		}
 		r.post(notice(seq, 1<<20))
-		r.pass(seconds)
+		r.pass(time.Second)
 	}
 	r.counts("cut", 0, 0)
 	if got := w.text(); len(got) != 1000 || strings.Contains(got, "shutting-down") || strings.Contains(got, "\r\n0\r\n\r\n") {

@@ -12,7 +12,7 @@ import (
 
 func TestNoisySourceDoesNotHideOtherRefusals(t *testing.T) {
 	var log strings.Builder
-	s := newRig(t, 1<<20).surface
+	s := &Surface{refusalLines: newRefusalLimits()}
 	s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 	refuse := func(source string, second int64) {
 		s.logRefusal(&auth.Grant{AllFleets: true}, sender{source: source}, "http", netip.Addr{}, time.Unix(second, 0), "invalid")

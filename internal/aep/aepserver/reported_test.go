@@ -26,7 +26,7 @@ func reportedTokens(id string, seq, tokens int) string {
 // wantReported checks both the row of session s.otel and the list.
 func (r rowRig) wantReported(parts ...string) {
 	r.t.Helper()
-	wantParts(r.t, frameOf(r.surface, r.f, "s.otel", aep.NoCeiling), parts...)
+	wantParts(r.t, r.frameOf(r.f, "s.otel", aep.NoCeiling), parts...)
 	wantParts(r.t, r.get("/sessions?filter="+url.QueryEscape(`{"session":"s.otel"}`)), parts...)
 }
 
@@ -79,7 +79,7 @@ func TestReportedStateGoesByTime(t *testing.T) {
 func TestReportedSessionLapses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRowRig(t)
-		r.surface.watches.NoteChanges(true)
+		r.Watches.NoteChanges(true)
 		r.write(reported("a", 100, "tool.requested", 0, `,"data":{"tool":{"name":"Bash"}}`), typed(0, "run.started", ""))
 		time.Sleep(ruleReportsFor - time.Second)
 		r.write(typed(1, "progress.status", "")) // of the same source

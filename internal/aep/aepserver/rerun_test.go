@@ -40,7 +40,7 @@ func TestARerunWithoutANewEpochIsCountedAndLogged(t *testing.T) {
 			log := r.recordWarnings()
 			r.post(c.before...)
 			if c.evicted {
-				r.surface.hub.All()[0].Buffers.Delete("job")
+				r.Hub.All()[0].Buffers.Delete("job")
 			}
 			r.post(c.after...)
 			if got := r.surface.Counters().Reruns; got != c.want {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -27,7 +28,7 @@ func (r *rig) publish(names string) {
 // turnLog pushes everything out of the log with copies of one event, z0.
 func (r *rig) turnLog() {
 	r.t.Helper()
-	entries, _ := r.surface.cfg.Events.Capacity()
+	entries, _ := r.Config.Events.Capacity()
 	r.publish(strings.Repeat("z0 ", entries+1))
 }
 
@@ -40,14 +41,14 @@ func (r *rig) reconnect(query, id string) *wire {
 }
 
 // outline summarises the new blocks of an unchunked stream: events as publish
-// names them, other blocks in brackets. It leaves out fromWarning.
+// names them, other blocks in brackets. It leaves out the warning about from (R2402).
 func (w *wire) outline() string {
 	var all []string
 	for _, block := range w.blocks(false) {
 		block = strings.TrimSpace(block)
 		if _, id, ok := strings.Cut(block, "\nid: "); ok {
 			all = append(all, strings.Replace(id, ":0:", "", 1))
-		} else if block != ": warning "+fromWarning {
+		} else if !strings.HasPrefix(block, ": warning from replays only") {
 			all = append(all, "["+strings.TrimPrefix(block, ": ")+"]")
 		}
 	}
@@ -136,7 +137,7 @@ func TestR274Notices(t *testing.T) {
 	w.Stall()
 	r.post(notice(0, softBytes))
 	r.publish("a0")
-	r.pass(7 * seconds)
+	r.pass(7 * time.Second)
 	r.publish("a1")
 	w.Room(64 << 20)
 	r.run()

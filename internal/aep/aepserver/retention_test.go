@@ -13,7 +13,7 @@ import (
 // recordWarnings collects the surface's warnings from now on.
 func (r *rig) recordWarnings() *strings.Builder {
 	var log strings.Builder
-	r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	return &log
 }
 
@@ -25,7 +25,7 @@ func TestR164OneSessionTooMany(t *testing.T) {
 			r.publish(fmt.Sprintf("%c%d", session, seq))
 		}
 	}
-	if n := r.surface.hub.All()[0].Buffers.Events(); n < 9*19 {
+	if n := r.Hub.All()[0].Buffers.Events(); n < 9*19 {
 		t.Errorf("%d of 220 events are held", n)
 	}
 	if n := strings.Count(log.String(), "raise AEP_MAX_SESSIONS"); n != 2 || !strings.Contains(log.String(), "limit=10") {
@@ -61,8 +61,8 @@ func TestR161ReusedID(t *testing.T) {
 func TestR175TrimmingIsReported(t *testing.T) {
 	r := newRig(t, 64<<20)
 	log := r.recordWarnings()
-	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Bytes: 65536}, r.surface.cfg.Events)
-	r.surface.hub.All()[0].Buffers = buffers
+	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Bytes: 65536}, r.Config.Events)
+	r.Hub.All()[0].Buffers = buffers
 	for seq := range 100 {
 		r.post(notice(seq, 2000))
 	}

@@ -12,7 +12,7 @@ import (
 // setTokens replaces the relay's tokens, as a reload does.
 func (r *rig) setTokens(tokens ...string) {
 	r.t.Helper()
-	if err := r.surface.cfg.Auth.Set(tokens); err != nil {
+	if err := r.Config.Auth.Set(tokens); err != nil {
 		r.t.Fatal(err)
 	}
 	r.worker.EndRevoked()

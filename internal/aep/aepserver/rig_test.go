@@ -30,6 +30,9 @@ const (
 	// tick ago has passed, one that is a tick ahead has not.
 	tick = 100 * time.Millisecond
 
+	// pingEvery is the time between two heartbeats of a stream or a socket (R274, R330).
+	pingEvery = 25 * time.Second
+
 	helloText  = `{"type":"hello","versions":["0.1"],"role":"both"}`
 	subscribed = `{"type":"subscribed","id":"q"}`
 )
@@ -37,6 +40,8 @@ const (
 // rig is a surface on one simulated loop, with a clock and sockets that the
 // test drives.
 type rig struct {
+	Parts
+
 	t       testing.TB
 	clock   *simloop.Clock
 	loop    *simloop.Loop
@@ -61,6 +66,7 @@ func newRig(t testing.TB, budget int64) *rig {
 		Exports: otlpintake.Limits{Bytes: otlpintake.MaxBodyBytes, Records: 10_000},
 		Boot:    "boot",
 	})
+	r.Parts = r.surface.Parts()
 	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget, Compress: fanout.CompressOn}, r.loop.Loop, set)
 	r.surface.Attach([]*serve.Worker{r.worker})
@@ -83,7 +89,7 @@ func (r *rig) finish() {
 	if n := r.budget.UsedBytes(); n != 0 {
 		r.t.Errorf("R46: %d bytes were not given back", n)
 	}
-	for _, f := range r.surface.hub.All() {
+	for _, f := range r.Hub.All() {
 		if n := f.Kept.HeldBytes() + f.Claimed.HeldBytes(); n != 0 {
 			r.t.Errorf("FANOUT-8: %s has not given back %d bytes", f.Name, n)
 		}
@@ -145,6 +151,15 @@ func (r *rig) dial() *wire {
 	w.Handler = r.worker.Accept(w.Socket)
 	r.wires = append(r.wires, w)
 	r.run()
+	return w
+}
+
+// dialFromAddress is dial for a client with an address, which rate limits need.
+func (r *rig) dialFromAddress() *wire {
+	w := &wire{r: r}
+	w.Socket = r.loop.NewSocket(simloop.Unlimited, w)
+	w.Handler = r.worker.Accept(addressed{w.Socket})
+	r.wires = append(r.wires, w)
 	return w
 }
 

@@ -35,7 +35,7 @@ func newRightsRig(t *testing.T) *rig {
 			t.Fatal(err)
 		}
 	}
-	if _, err := r.surface.cfg.Auth.Load([]string{"t-plain"}, &access); err != nil {
+	if _, err := r.Config.Auth.Load([]string{"t-plain"}, &access); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -181,9 +181,9 @@ func TestListsAndCountsStayWithinTheGrant(t *testing.T) {
 		wantInOrder(t, r.answerToGet(name, "/healthz"), `{"ok":true}`)
 	}
 	for name, want := range map[string]int{"plain": 3, "wall": 2, "ann": 1, "red": 1, "pauser": 0} {
-		g, _ := r.surface.cfg.Auth.Authenticate(nil, "t-"+name, r.clock.Now())
-		ln, _ := r.surface.queries.LaneOf(g)
-		list := string(r.surface.queries.Connections(ln, g, listing.ConnectionPage{}))
+		g, _ := r.Config.Auth.Authenticate(nil, "t-"+name, r.clock.Now())
+		ln, _ := r.Queries.LaneOf(g)
+		list := string(r.Queries.Connections(ln, g, listing.ConnectionPage{}))
 		w := r.joinAs(name)
 		for _, got := range []string{list, w.answers(`{"type":"roster"}`)} {
 			if strings.Count(got, `"of-`) != want || strings.Count(list, `"fleet"`) != want {
@@ -211,7 +211,7 @@ func TestGrantLimitsSocketsAndEvents(t *testing.T) {
 	wantInOrder(t, got, ev)
 	wantInOrder(t, got, "pong")
 
-	r.surface.cfg.MaxBodyBytes = leastLimitBytes
+	r.Config.MaxBodyBytes = leastLimitBytes
 	w.say(ev, notice(1, leastLimitBytes))
 	r.pass(3 * tick)
 	wantInOrder(t, w.answers(), "events_per_second", "close 1013")
@@ -244,7 +244,7 @@ func TestExpiryEndsWhatIsNotRefreshed(t *testing.T) {
 func TestTrailNamesTheGrant(t *testing.T) {
 	r := newRightsRig(t)
 	var log bytes.Buffer
-	r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
 	r.answerToPost("wall", startOf("ann", "a"))
 	ann, red := r.joinAs("ann", startOf("ann", "a")), r.joinAs("red")
 	for range 50 {
@@ -277,7 +277,7 @@ func TestSourceCannotNameAnotherAgent(t *testing.T) {
 func TestEventsLostWhileThrottledAreLogged(t *testing.T) {
 	r := newRightsRig(t)
 	var log bytes.Buffer
-	r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
 	ev := startOf("ann", "a")
 	r.joinAs("slow", ev, ev, ev).Reset()
 	r.pass(throttleCheck + 2*tick)
@@ -288,8 +288,8 @@ func TestEventsLostWhileThrottledAreLogged(t *testing.T) {
 func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 	r := newRightsRig(t)
 	log := r.recordWarnings()
-	for i := range r.surface.cfg.Auth.MaxFleets() {
-		r.surface.hub.StoredFleet(fmt.Sprint("f", i)).TakePlace()
+	for i := range r.Config.Auth.MaxFleets() {
+		r.Hub.StoredFleet(fmt.Sprint("f", i)).TakePlace()
 	}
 	wantInOrder(t, r.answerToPost("red", startOf("ann", "a")), " 503 ")
 	wantInOrder(t, log.String(), "events refused", "max_fleets")

@@ -11,7 +11,7 @@ import (
 // Covers R1641.
 func TestSummariesLearnTheClaimsOfAllNodes(t *testing.T) {
 	withCluster(t, func(c *simCluster) {
-		s, f := c.a.surface, c.a.surface.hub.StoredFleet("blue")
+		f := c.a.Hub.StoredFleet("blue")
 		want := func(names ...string) {
 			c.t.Helper()
 			c.pass(2 * time.Second)
@@ -26,15 +26,15 @@ func TestSummariesLearnTheClaimsOfAllNodes(t *testing.T) {
 		connect(c.b, "unwritten")
 		want("here")
 
-		s.watches.NoteChanges(true)
+		c.a.Watches.NoteChanges(true)
 		later := connect(c.c, "later")
 		want("here", "later", "s")
 		c.a.startPost("blue", ofSession("unwritten", typed(1, "session.started", "")))
-		frameOf(s, f, "unwritten", aep.NoCeiling)
+		c.a.frameOf(f, "unwritten", aep.NoCeiling)
 		later.Reset()
 		want("here", "s", "unwritten")
 
-		s.watches.NoteChanges(false)
+		c.a.Watches.NoteChanges(false)
 		want("here")
 	})
 }

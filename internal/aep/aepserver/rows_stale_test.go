@@ -23,7 +23,7 @@ func TestQuestionsOfADeadAskerAreStale(t *testing.T) {
 			r.write(typed(i, "attention.requested", `,"data":`+data))
 		}
 		r.write(typed(5, "attention.requested", ""))
-		r.surface.watches.NoteChanges(true)
+		r.Watches.NoteChanges(true)
 		after := func(d time.Duration, parts ...string) {
 			t.Helper()
 			time.Sleep(d)
@@ -36,7 +36,7 @@ func TestQuestionsOfADeadAskerAreStale(t *testing.T) {
 		r.wantChanges(true)
 		after(30*time.Second, all)
 		wantParts(t, r.get("/sessions?since=1d"), all)
-		wantParts(t, r.get("/sessions?capture=none")+frameOf(r.surface, r.f, "s", aep.CeilingAt(aep.LevelNone)), `!"stale`)
+		wantParts(t, r.get("/sessions?capture=none")+r.frameOf(r.f, "s", aep.CeilingAt(aep.LevelNone)), `!"stale`)
 
 		agent := r.upgrade()
 		agent.say(helloAccepting("s", ""))
@@ -69,7 +69,7 @@ func TestWaitingRowLeavesAndReturnsWithItsAgent(t *testing.T) {
 		after := func(d time.Duration, rows int) {
 			t.Helper()
 			time.Sleep(d)
-			if got := len(r.surface.watches.RowsOf(r.f)); got != rows {
+			if got := len(r.Watches.RowsOf(r.f)); got != rows {
 				t.Errorf("%d rows, want %d", got, rows)
 			}
 			wantParts(t, r.get("/sessions"), `"state":"waiting"`, `"open_questions":1`)
@@ -95,7 +95,7 @@ func TestWaitingRowStaysWhileAQuestionIsNotStale(t *testing.T) {
 		after := func(d time.Duration, rows int) {
 			t.Helper()
 			time.Sleep(d)
-			if got := len(r.surface.watches.RowsOf(r.f)); got != rows {
+			if got := len(r.Watches.RowsOf(r.f)); got != rows {
 				t.Errorf("%d rows, want %d", got, rows)
 			}
 		}

@@ -24,8 +24,9 @@ const (
 	ruleMaxFactBytes, ruleMaxKeptCallBytes, ruleMaxCountedRuns = 1024, 2 << 10, 16
 	ruleEndedRowFor, ruleSilentRowFor, ruleMaxEndedRows        = time.Hour, 24 * time.Hour, 1000
 	ruleMaxSeenRanges, ruleReportsFor, ruleMinSummaryBytes     = 32, 10 * time.Minute, 8 << 20
-	ruleMaxListedQuestions, ruleMaxListedEventBytes            = 10, 16 << 10
 )
+
+const ruleMaxListedQuestions = 10 // R60
 
 // rowRig writes to the default fleet and reads its rows.
 type rowRig struct {
@@ -36,22 +37,22 @@ type rowRig struct {
 func newRowRig(t *testing.T) rowRig {
 	t.Helper()
 	r := newQueryRig(t)
-	return rowRig{r, r.surface.hub.StoredFleet(auth.DefaultFleet)}
+	return rowRig{r, r.Hub.StoredFleet(auth.DefaultFleet)}
 }
 
 func (r rowRig) write(events ...string) {
 	for _, text := range events {
-		r.surface.store.Ingest(r.f, r.f.Key.Entry(parsed(r.t, text)))
+		r.Store.Ingest(r.f, r.f.Key.Entry(parsed(r.t, text)))
 	}
 }
 
 // frameOf returns a session's row as text, or "" if it has none.
-func frameOf(s *Surface, f *hub.Fleet, session string, ceiling aep.Ceiling) string {
-	r, ok := s.watches.RowOf(f, session)
+func (r *rig) frameOf(f *hub.Fleet, session string, ceiling aep.Ceiling) string {
+	row, ok := r.Watches.RowOf(f, session)
 	if !ok {
 		return ""
 	}
-	return string(r.AppendFrame(nil, ceiling))
+	return string(row.AppendFrame(nil, ceiling))
 }
 
 // wantParts checks that text has each part, except those that begin with "!".
@@ -67,7 +68,7 @@ func wantParts(t testing.TB, text string, parts ...string) {
 // want checks the row of session s, and that the list says the same.
 func (r rowRig) want(parts ...string) {
 	r.t.Helper()
-	frame := frameOf(r.surface, r.f, "s", aep.NoCeiling)
+	frame := r.frameOf(r.f, "s", aep.NoCeiling)
 	if !json.Valid([]byte(frame)) {
 		r.t.Errorf("not JSON: %s", frame)
 	}
@@ -206,12 +207,12 @@ func TestRowsSurviveARestart(t *testing.T) {
 		}
 		r.startPost("blue", events...)
 		r.startPost("blue", events...)
-		before := frameOf(r.surface, r.surface.hub.StoredFleet("blue"), "s", aep.NoCeiling)
+		before := r.frameOf(r.Hub.StoredFleet("blue"), "s", aep.NoCeiling)
 		wantParts(t, before, `"heard":true`, `"label":"L"`, `"usage":{"input_tokens":8,"output_tokens":1,"cost":2,`)
 		time.Sleep(time.Hour)
 		next := newHistoryRig(t, history.Config{Log: log})
 		next.settle()
-		wantParts(t, frameOf(next.surface, next.surface.hub.StoredFleet("blue"), "s", aep.NoCeiling),
+		wantParts(t, next.frameOf(next.Hub.StoredFleet("blue"), "s", aep.NoCeiling),
 			strings.Replace(before, `"heard":true`, `"heard":false`, 1))
 	})
 }
@@ -230,7 +231,7 @@ func TestRowHidesWhatTheCeilingHides(t *testing.T) {
 					parts[i] = "!" + parts[i]
 				}
 			}
-			wantParts(t, frameOf(r.surface, r.f, "s", aep.CeilingAt(level)), parts...)
+			wantParts(t, r.frameOf(r.f, "s", aep.CeilingAt(level)), parts...)
 			wantParts(t, r.get("/sessions?capture="+level.String()), parts...)
 			wantParts(t, r.get("/sessions?since=1d&capture="+level.String()), parts...)
 		}
@@ -251,7 +252,7 @@ func TestHeardFollowsEventsHeartbeatsAndClaims(t *testing.T) {
 			r.want(fmt.Sprintf(`"heard":%t`, heard))
 		}
 		r.write(typed(0, "session.started", ""))
-		r.surface.watches.NoteChanges(true)
+		r.Watches.NoteChanges(true)
 		after(89*time.Second, true)
 		r.write(heartbeat("stranger"))
 		after(time.Second, false, "s")
@@ -284,7 +285,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		wantRows := func(want ...string) {
 			t.Helper()
 			var names []string
-			for _, row := range r.surface.watches.RowsOf(r.f) {
+			for _, row := range r.Watches.RowsOf(r.f) {
 				names = append(names, row.Session)
 			}
 			if !slices.Equal(names, want) {
@@ -294,7 +295,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		r.write(sentBy("a", "waits", "attention.requested"), sentBy("a", "open", "session.started"), sentBy("a", "over", "session.ended"))
 		time.Sleep(ruleEndedRowFor - time.Second)
 		wantRows("waits", "open", "over")
-		r.surface.watches.NoteChanges(true)
+		r.Watches.NoteChanges(true)
 		time.Sleep(time.Second)
 		r.wantChanges(true, "over")
 		wantRows("waits", "open")
@@ -304,7 +305,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		for i := range ruleMaxEndedRows + 1 {
 			r.write(sentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.surface.watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" { // after "waits"
+		if rows := r.Watches.RowsOf(r.f); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" { // after "waits"
 			t.Errorf("%d rows", len(rows))
 		}
 	})
@@ -316,7 +317,7 @@ func TestFailedSessionKeepsItsRowOvernight(t *testing.T) {
 		wantRows := func(r *rig, want ...string) {
 			t.Helper()
 			var names []string
-			for _, row := range r.surface.watches.RowsOf(r.surface.hub.StoredFleet("blue")) {
+			for _, row := range r.Watches.RowsOf(r.Hub.StoredFleet("blue")) {
 				names = append(names, row.Session)
 			}
 			if !slices.Equal(names, want) {
@@ -343,16 +344,16 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r := newRowRig(t)
 	r.write(typed(0, "attention.requested", ""))
 	r.wantChanges(true)
-	r.surface.watches.NoteChanges(true)
+	r.Watches.NoteChanges(true)
 	r.write(sentBy("a", "routine", "session.started"))
-	if r.wantChanges(false); len(r.surface.hub.Summaries.UrgentChanges()) != 0 {
+	if r.wantChanges(false); len(r.Hub.Summaries.UrgentChanges()) != 0 {
 		t.Error("a routine event is urgent")
 	}
 	r.write(typed(1, "attention.resolved", `,"subject":"e0"`))
-	if r.wantChanges(false, "s"); len(r.surface.hub.Summaries.UrgentChanges()) != 1 {
+	if r.wantChanges(false, "s"); len(r.Hub.Summaries.UrgentChanges()) != 1 {
 		t.Error("the end of a question is not urgent")
 	}
-	r.surface.hub.DropSession(r.f, "s", summary.Place{})
+	r.Hub.DropSession(r.f, "s", summary.Place{})
 	r.wantChanges(true, "routine", "s")
 }
 

@@ -12,8 +12,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-var queryTargets = []string{"/sessions?", "/sessions/events?session=s"}
-
 // queryRig passes the results of queries through a channel, because only the
 // test's goroutine may touch a simulated loop.
 type queryRig struct {
@@ -28,10 +26,15 @@ func newQueryRig(t *testing.T) queryRig {
 	return r
 }
 
-const ruleMaxQueries, ruleMaxUnsentBytes = 256, 64 << 20 // R60
+const ruleMaxQueries = 256 // R60
+
+const (
+	ruleMaxUnsentBytes      = 64 << 20 // R60
+	ruleMaxListedEventBytes = 16 << 10 // R60
+)
 
 // ask sends a request without waiting for the response.
-func (r queryRig) ask(request string, headers ...string) *wire {
+func (r *rig) ask(request string, headers ...string) *wire {
 	w := r.dial()
 	w.send(request + " HTTP/1.1\r\nHost: localhost\r\n" + strings.Join(append(headers, "\r\n"), "\r\n"))
 	return w
@@ -39,14 +42,14 @@ func (r queryRig) ask(request string, headers ...string) *wire {
 
 // lane returns that of the readers of all fleets.
 func (r queryRig) lane() *listing.Lane {
-	ln, _ := r.surface.queries.LaneOf(&auth.Grant{AllFleets: true})
+	ln, _ := r.Queries.LaneOf(&auth.Grant{AllFleets: true})
 	return ln
 }
 
 // holdTurn keeps queries from reading until release is called.
 func (r queryRig) holdTurn() (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
-	go r.surface.queries.InTurn(r.lane(), func() {
+	go r.Queries.InTurn(r.lane(), func() {
 		close(held)
 		<-released
 	})
@@ -179,7 +182,7 @@ func TestSessionQueriesAreBounded(t *testing.T) {
 func TestSessionQueriesApplyFilterAndCeiling(t *testing.T) {
 	r := newQueryRig(t)
 	r.post(typed(0, "attention.requested", `,"capture":"full","data":{"kind":"input","prompt":"PRIVATE"}`))
-	for _, target := range queryTargets {
+	for _, target := range []string{"/sessions?", "/sessions/events?session=s"} {
 		for _, view := range []string{"capture=none", "capture=metadata", "capture=redacted", "filter=" + url.QueryEscape(`{"agent":"b"}`)} {
 			r.get(target, "PRIVATE")
 			if body := r.get(target+"&"+view, " 200 "); strings.Contains(body, "PRIVATE") {
@@ -191,15 +194,15 @@ func TestSessionQueriesApplyFilterAndCeiling(t *testing.T) {
 
 // Covers R61.
 func TestSessionQueriesAreRefused(t *testing.T) {
-	for _, target := range queryTargets {
+	for _, target := range []string{"/sessions?", "/sessions/events?session=s"} {
 		r := newQueryRig(t)
 		for _, bad := range []string{"limit=0&last=0", "limit=x&last=10001", "filter=x", "capture=x", "capture=full&capture=none"} {
 			r.get(target+"&"+bad, " 400 ")
 		}
 		r.get("/sessions/events", " 400 ", "session is missing")
-		r.surface.cfg.Guard, _ = auth.NewGuard(nil, false, true)
+		r.Config.Guard, _ = auth.NewGuard(nil, false, true)
 		r.ask("GET "+target, "Origin: https://other.example").wantResponse(" 403 ")
-		r.surface.cfg.Auth = auth.New("token")
+		r.Config.Auth = auth.New("token")
 		r.ask("OPTIONS " + target).wantResponse(" 204 ")
 		r.get(target, " 401 ")
 		r.get(target+"&access_token=token", " 200 ")
@@ -211,7 +214,7 @@ func TestWaitingSessionQueriesAreRefusedAtShutdown(t *testing.T) {
 	r := newQueryRig(t)
 	release := r.holdTurn()
 	w := r.ask("GET /sessions")
-	r.surface.store.Shut()
+	r.Store.Shut()
 	release()
 	r.awaitQueries()
 	w.wantResponse(" 503 ", "shutting down")
@@ -226,7 +229,7 @@ func TestSessionQueriesOfOneFleetLeaveRoomForAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.surface.cfg.Auth.Load(nil, &access)
+	r.Config.Auth.Load(nil, &access)
 	const request = "GET /sessions?access_token=%s-token-of-the-test"
 	for range ruleMaxQueries {
 		r.ask(fmt.Sprintf(request, "blue"))

@@ -3,6 +3,7 @@ package aepserver
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -19,7 +20,7 @@ func noticeFrames(count, size int) string {
 
 func (r *rig) wantStored(count int64) {
 	r.t.Helper()
-	if got := r.surface.store.Traffic().EventsIn; got != count {
+	if got := r.Store.Traffic().EventsIn; got != count {
 		r.t.Errorf("%d events are stored, want %d", got, count)
 	}
 }
@@ -68,7 +69,7 @@ func TestAShutdownTakesEventsForTwoSeconds(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
 		w := r.joinAs("blue")
 		r.worker.Shutdown()
-		r.pass(2*seconds - tick)
+		r.pass(2*time.Second - tick)
 		w.say(notice(1, 0))
 		r.pass(2 * tick)
 		if !w.Aborted {

@@ -23,12 +23,9 @@ func TestSocketRefusalsAreExplainedAndLogged(t *testing.T) {
 		t.Helper()
 		r := newRig(t, 1<<20)
 		var log bytes.Buffer
-		r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-		r.surface.cfg.Rate = limit.NewRate(1, 1, r.clock.Now())
-		w := &wire{r: r}
-		w.Socket = r.loop.NewSocket(simloop.Unlimited, w)
-		w.Handler = r.worker.Accept(addressed{w.Socket})
-		r.wires = append(r.wires, w)
+		r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
+		r.Config.Rate = limit.NewRate(1, 1, r.clock.Now())
+		w := r.dialFromAddress()
 		w.send(relaytest.HandshakeRequest("x", "/socket", relaytest.WSOptions{}))
 		w.text()
 		w.say(helloText)

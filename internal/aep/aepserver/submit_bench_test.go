@@ -23,7 +23,7 @@ func BenchmarkIngest(b *testing.B) {
 				reads = append(reads, encode(events))
 			}
 			r := newRig(b, 64<<20)
-			r.surface.store.Tick() // as a running relay does
+			r.Store.Tick() // as a running relay does
 			w, sent := open(r), 0
 			var in []byte
 			b.ReportAllocs()

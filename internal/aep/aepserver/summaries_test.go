@@ -13,10 +13,9 @@ import (
 // Covers R845.
 func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	r := newQueryRig(t)
-	s := r.surface
-	loud, calm := s.hub.StoredFleet(auth.DefaultFleet), s.hub.StoredFleet("calm")
+	loud, calm := r.Hub.StoredFleet(auth.DefaultFleet), r.Hub.StoredFleet("calm")
 	write := func(f *hub.Fleet, name, typ string) {
-		s.store.Ingest(f, f.Key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
+		r.Store.Ingest(f, f.Key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
 	kept := func(f *hub.Fleet, name string) bool {
 		_, ok := f.Summaries.ExtentOf(name + strings.Repeat("n", 1000))
@@ -35,11 +34,11 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	for i := range 2000 {
 		write(loud, fmt.Sprint("q", i), "attention.requested")
 	}
-	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || s.SummaryBytes() > ruleMinSummaryBytes {
-		t.Errorf("the wrong summaries are kept, in %d bytes", s.SummaryBytes())
+	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || r.surface.SummaryBytes() > ruleMinSummaryBytes {
+		t.Errorf("the wrong summaries are kept, in %d bytes", r.surface.SummaryBytes())
 	}
-	if s.hub.DropSessions(); s.SummaryBytes() != 0 {
-		t.Errorf("%d bytes are left", s.SummaryBytes())
+	if r.Hub.DropSessions(); r.surface.SummaryBytes() != 0 {
+		t.Errorf("%d bytes are left", r.surface.SummaryBytes())
 	}
 }
 
@@ -72,8 +71,8 @@ func TestOpenQuestionsOutliveTheirBuffers(t *testing.T) {
 }
 
 func BenchmarkSummarize(b *testing.B) {
-	s := newRig(b, 1<<20).surface
-	f := s.hub.StoredFleet(auth.DefaultFleet)
+	r := newRig(b, 1<<20)
+	f := r.Hub.StoredFleet(auth.DefaultFleet)
 	ev := parsed(b, typed(0, "progress.status", ""))
 	w := summary.Write{Event: ev, Pos: 1, Millis: 1}
 	b.ReportAllocs()

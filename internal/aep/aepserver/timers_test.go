@@ -10,10 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-const (
-	needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello"}`
-	seconds   = time.Second
-)
+const needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello"}`
 
 // TestR330Pings: a frame with the time and a protocol ping each 25 s after
 // hello, never earlier. A peer whose stack answers the latter and which says
@@ -21,13 +18,13 @@ const (
 func TestR330Pings(t *testing.T) {
 	r := newRig(t, 1<<20)
 	w := r.upgrade()
-	r.pass(9 * seconds)
+	r.pass(9 * time.Second)
 	w.say(helloText)
 	if got := w.frames(); len(got) != 1 || !strings.HasPrefix(got[0], `{"type":"hello"`) {
 		t.Fatalf("R307: first frames %q, want the hello", got)
 	}
 	for i := range 40 {
-		r.pass(25*seconds - tick)
+		r.pass(25*time.Second - tick)
 		w.wantFrames(fmt.Sprintf("before ping %d", i))
 		r.pass(tick)
 		got := w.frames()
@@ -60,7 +57,7 @@ func TestR274StreamPings(t *testing.T) {
 			t.Fatalf("live event: %q", got)
 		}
 		for i := range 3 { // a stall of 90 s would end the replay
-			r.pass(25*seconds - tick)
+			r.pass(25*time.Second - tick)
 			if got := live.blocks(chunked); len(got) != 0 {
 				t.Errorf("%s, before ping %d: %q", version, i, got)
 			}
@@ -98,10 +95,10 @@ func TestR308HelloDeadline(t *testing.T) {
 			r := newRig(t, 1<<20)
 			w := r.upgrade()
 			for i := range 9 {
-				r.pass(seconds)
+				r.pass(time.Second)
 				w.send(c.chatter(i))
 			}
-			r.pass(seconds - tick)
+			r.pass(time.Second - tick)
 			before := w.frames()
 			if len(before) != c.answers || slices.ContainsFunc(before, func(f string) bool { return !strings.HasPrefix(f, c.answer) }) {
 				t.Errorf("R307: before the deadline: %q, want %d of %q", before, c.answers, c.answer)
@@ -110,7 +107,7 @@ func TestR308HelloDeadline(t *testing.T) {
 			r.pass(2 * tick)
 			w.wantFrames("at the deadline", needHello, "close 1002 hello required")
 			r.counts("at the deadline", 0, 0)
-			r.pass(2*seconds - 2*tick)
+			r.pass(2*time.Second - 2*tick)
 			if w.Gone() {
 				t.Error("the peer has no time to answer the Close")
 			}
@@ -129,10 +126,10 @@ func TestR308HelloInTime(t *testing.T) {
 	w := r.upgrade()
 	hello := clientFrame(relaytest.OpText, helloText)
 	w.send(hello[:20])
-	r.pass(10*seconds - tick)
+	r.pass(10*time.Second - tick)
 	w.send(hello[20:])
 	w.frames()
-	r.pass(25*seconds - tick)
+	r.pass(25*time.Second - tick)
 	w.wantFrames("after hello")
 	r.counts("after hello", 1, 0)
 }
@@ -149,7 +146,7 @@ func TestR331Silence(t *testing.T) {
 		"bad JSON":      clientFrame(relaytest.OpText, `{`),
 		"half a frame":  clientFrame(relaytest.OpText, `{"type":"pong","t":1}`)[:5],
 	} {
-		for _, at := range []time.Duration{1 * seconds, 30 * seconds, 89 * seconds} {
+		for _, at := range []time.Duration{1 * time.Second, 30 * time.Second, 89 * time.Second} {
 			t.Run(fmt.Sprint(name, " ", at), func(t *testing.T) {
 				r := newRig(t, 1<<20)
 				w := r.socket()
@@ -158,7 +155,7 @@ func TestR331Silence(t *testing.T) {
 					r.pass(at)
 					w.send(heard)
 				}
-				r.pass(90*seconds - 2*tick)
+				r.pass(90*time.Second - 2*tick)
 				for _, f := range w.frames() {
 					if strings.HasPrefix(f, "close") || strings.Contains(f, `"closing"`) {
 						t.Fatalf("closed too early: %s", f)
@@ -173,7 +170,7 @@ func TestR331Silence(t *testing.T) {
 					t.Errorf("R430: frames %q, want closing with positions and Close 1001", got)
 				}
 				r.counts("closed", 0, 0)
-				r.pass(2*seconds + 2*tick)
+				r.pass(2*time.Second + 2*tick)
 				if !w.Aborted {
 					t.Error("not dropped")
 				}

@@ -41,10 +41,11 @@ func ingestInto(t testing.TB, s *Surface, name string, e relaytest.Event) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f, err := s.hub.Fleet(name); err != nil || !s.store.Ingest(f, f.Key.Entry(ev)) {
+	parts := s.Parts()
+	if f, err := parts.Hub.Fleet(name); err != nil || !parts.Store.Ingest(f, f.Key.Entry(ev)) {
 		t.Fatalf("fleet %s did not take the event: %v", name, err)
 	}
-	s.store.Ring()
+	parts.Store.Ring()
 }
 
 // viewRig has the fleets default, blue and green, and an observer named after
@@ -57,7 +58,7 @@ func newViewRig(t *testing.T, specs ...auth.GrantSpec) viewRig {
 		specs = append(specs, auth.GrantSpec{Name: name, Fleet: name})
 	}
 	limits := map[string]auth.FleetLimits{"blue": {BufferEvents: 3, MaxSessions: 3}}
-	loadObservers(t, r.surface.cfg.Auth, &auth.Access{MaxFleets: 3, Fleets: limits}, specs...)
+	loadObservers(t, r.Config.Auth, &auth.Access{MaxFleets: 3, Fleets: limits}, specs...)
 	return r
 }
 
@@ -98,7 +99,7 @@ func TestR620ClosingListsOwnPositions(t *testing.T) {
 	w := r.socketWith("blue", helloText, `{"type":"subscribe","id":"q"}`)
 	r.feed("blue", "a1")
 	r.feed("green", "a7 b7")
-	loadObservers(t, r.surface.cfg.Auth, &auth.Access{})
+	loadObservers(t, r.Config.Auth, &auth.Access{})
 	r.worker.EndRevoked()
 	r.run()
 	_, closing, _ := strings.Cut(strings.Join(w.frames(), "\n"), `"closing"`)
@@ -191,7 +192,7 @@ func TestR624ResumingAllFleets(t *testing.T) {
 	const both = "[replay-exhausted a 0:1] a1 a2 a3 a8 a9"
 	r.watch("all", fromQuery("a", 9), "").wantOutline("name in two fleets", both)
 	r.watch("all", "", "a:0:9").wantOutline("id in two fleets", both+" g0 b0 g1")
-	entries, _ := r.surface.cfg.Events.Capacity()
+	entries, _ := r.Config.Events.Capacity()
 	r.feed("default", strings.Repeat("z0 ", entries+1))
 	r.watch("all", "", "g:0:0").wantOutline("id that left the log", "b0 g1 z0")
 }
@@ -237,13 +238,13 @@ func TestEqualViewsShareAGroup(t *testing.T) {
 
 // Covers R607.
 func TestNamedFleetKeepsItsPlace(t *testing.T) {
-	s := newRightsRig(t).surface
-	loadObservers(t, s.cfg.Auth, &auth.Access{MaxFleets: 3, Fleets: map[string]auth.FleetLimits{"named": {}}})
+	r := newRightsRig(t)
+	loadObservers(t, r.Config.Auth, &auth.Access{MaxFleets: 3, Fleets: map[string]auth.FleetLimits{"named": {}}})
 	for _, c := range []struct {
 		fleet string
 		fits  bool
 	}{{"first", true}, {"second", false}, {"named", true}} {
-		if _, err := s.hub.Fleet(c.fleet); (err == nil) != c.fits {
+		if _, err := r.Hub.Fleet(c.fleet); (err == nil) != c.fits {
 			t.Errorf("fleet %q: error %v, want it to fit: %v", c.fleet, err, c.fits)
 		}
 	}

@@ -14,15 +14,15 @@ func TestLargeEventWakesTheLoopsThatItWaitsFor(t *testing.T) {
 	if r.loop.Busy() {
 		t.Fatal("an event without a match woke the loop")
 	}
-	_, window := r.surface.cfg.Events.Capacity()
-	f := r.surface.hub.Find(auth.DefaultFleet)
+	_, window := r.Config.Events.Capacity()
+	f := r.Hub.Find(auth.DefaultFleet)
 	large := f.Key.Entry(parsed(t, typed(0, "progress.status", "")))
 	large.SizeBytes = int32(window)
-	if r.surface.store.Ingest(f, large) {
+	if r.Store.Ingest(f, large) {
 		t.Fatal("an event may overtake the loop")
 	}
 	r.run()
-	if !r.surface.store.Ingest(f, large) {
+	if !r.Store.Ingest(f, large) {
 		t.Error("the loop did not make room")
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
+// watchPingEvery is the time between two heartbeats of a watch (R1129).
+const watchPingEvery = 14 * time.Second
+
 const watchFrame = `{"type":"watch","id":"w"}`
 
 func (r *rig) watchSocket(name string) *cursorClient {
@@ -58,7 +61,7 @@ func TestRowsAreInvisibleToReadersOfEvents(t *testing.T) {
 		r.settle()
 		readers := []*cursorClient{r.cursorStream("blue", "cursor="+first), r.cursorSocket("blue", `"cursor":"`+first+`"`)}
 		r.store("blue", "b0 c0")
-		r.pass(pingInterval)
+		r.pass(pingEvery)
 		if got := viewer.countTypes()["row"]; got != 3 {
 			t.Fatalf("the viewer has %d rows, want 3", got)
 		}
@@ -141,8 +144,8 @@ func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
 		if c := r.surface.Counters(); c.Watches != 2 || c.Snapshots != 2 {
 			t.Errorf("%d watches and %d snapshots, want 2 of each", c.Watches, c.Snapshots)
 		}
-		r.pass(2 * watchPingInterval)
-		if _, err := r.surface.cfg.Auth.Load([]string{"t-plain"}, new(auth.Access)); err != nil {
+		r.pass(2 * watchPingEvery)
+		if _, err := r.Config.Auth.Load([]string{"t-plain"}, new(auth.Access)); err != nil {
 			t.Fatal(err)
 		}
 		r.worker.EndRevoked()
@@ -154,7 +157,7 @@ func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
 		wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(stream.Received()))), `data: {"type":"snapshot"`, `"session":"a"`,
 			`data: {"type":"snapshot.end"}`, `"session":"b"`, `data: {"type":"ping"`, `data: {"type":"ping"`, ": token-revoked")
 		socket.Reset()
-		if r.settle(); r.surface.Counters().Watches != 0 || r.surface.hub.Summaries.IsWatched() {
+		if r.settle(); r.surface.Counters().Watches != 0 || r.Hub.Summaries.IsWatched() {
 			t.Error("ingest still notes changes")
 		}
 	})
@@ -164,14 +167,14 @@ func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
 func TestRowsStayCloseToTheLoops(t *testing.T) {
 	withHistory(t, func(t *testing.T, _ *rig, _ *historytest.Memory) {
 		r := newRightsRig(t)
-		r.surface.hub.StoredFleet("red")
-		blue, viewer := r.surface.hub.StoredFleet("blue"), r.watchSocket("blue")
+		r.Hub.StoredFleet("red")
+		blue, viewer := r.Hub.StoredFleet("blue"), r.watchSocket("blue")
 		for i := range 500 {
-			r.surface.store.Ingest(blue, blue.Key.Entry(parsed(t, startOf("a", fmt.Sprint(i)))))
+			r.Store.Ingest(blue, blue.Key.Entry(parsed(t, startOf("a", fmt.Sprint(i)))))
 		}
-		before := r.surface.hub.Events.Next()
+		before := r.Hub.Events.Next()
 		time.Sleep(2 * time.Second) // a tick passes, and no loop runs
-		if n := r.surface.hub.Events.Next() - before; n == 0 || n > 128 {
+		if n := r.Hub.Events.Next() - before; n == 0 || n > 128 {
 			t.Errorf("%d rows wait for the loop", n)
 		}
 		rows := 0
