@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 const cancelText = `{"aep":"0.1","id":"c1","type":"control.cancel","time":"2026-07-03T10:00:00Z",` +
@@ -18,52 +18,50 @@ func claimingHello(role, sessions string) string {
 }
 
 // newControlRig returns a rig that routes commands.
-func newControlRig(t *testing.T) *rig {
-	r := newRig(t, 1<<20)
-	r.setTokens("t")
+func newControlRig(t *testing.T) *aeptest.Rig {
+	r := aeptest.NewRig(t, 1<<20)
+	r.SetTokens("t")
 	return r
 }
 
-// agent opens a socket that claims session s by an event.
-func (r *rig) agent() *wire {
-	w := r.socketWith("t", claimingHello("emitter", "[]"), notice(0, 0))
-	w.frames()
+// joinClaimant opens a socket that claims session s by an event.
+func joinClaimant(r *aeptest.Rig) *aeptest.Wire {
+	w := r.SocketWith("t", claimingHello("emitter", "[]"), aeptest.Notice(0, 0))
+	w.Frames()
 	return w
 }
 
 // wantRefused sends a command to session s, which must be refused with code.
-func (r *rig) wantRefused(code string) {
-	r.t.Helper()
-	got := r.socketWith("t", helloText, cancelText).frames()
+func wantRefused(r *aeptest.Rig, code string) {
+	r.T.Helper()
+	got := r.SocketWith("t", aeptest.HelloText, cancelText).Frames()
 	if len(got) != 2 || !strings.Contains(got[1], `"code":"`+code+`"`) {
-		r.t.Errorf("command answered %q, want %s", got[1:], code)
+		r.T.Errorf("command answered %q, want %s", got[1:], code)
 	}
 }
 
 // wantRouted sends a command to session s, which must reach target.
-func (r *rig) wantRouted(target *wire) {
-	r.t.Helper()
-	answers := r.socketWith("t", helloText, cancelText).frames()[1:]
-	if got := target.frames(); len(answers) > 0 || !slices.Contains(got, cancelText) {
-		r.t.Errorf("command answered %q, the target got %q", answers, got)
+func wantRouted(r *aeptest.Rig, target *aeptest.Wire) {
+	r.T.Helper()
+	answers := r.SocketWith("t", aeptest.HelloText, cancelText).Frames()[1:]
+	if got := target.Frames(); len(answers) > 0 || !slices.Contains(got, cancelText) {
+		r.T.Errorf("command answered %q, the target got %q", answers, got)
 	}
 }
-
-func (w *wire) pong() { w.send(clientFrame(relaytest.OpPong, "")) }
 
 func TestR145ClaimInHello(t *testing.T) {
 	f := func(role, sessions string, claims int64) {
 		t.Helper()
 		r := newControlRig(t)
-		w := r.socketWith("t", claimingHello(role, sessions))
-		if got := r.surface.Counters().Claims; got != claims {
+		w := r.SocketWith("t", claimingHello(role, sessions))
+		if got := r.Surface.Counters().Claims; got != claims {
 			t.Errorf("%s with %s: %d claims, want %d", role, sessions, got, claims)
 		}
 		if claims > 0 {
-			r.wantRouted(w)
+			wantRouted(r, w)
 			w.Reset()
 		}
-		r.wantRefused("no-route")
+		wantRefused(r, "no-route")
 	}
 	f("emitter", `["s"]`, 1)
 	f("both", `["\u0073","other","s"]`, 2)
@@ -73,30 +71,30 @@ func TestR145ClaimInHello(t *testing.T) {
 }
 
 func TestR392SilentClaimantIsSuspended(t *testing.T) {
-	for name, speak := range map[string]func(*wire){
-		"pong":    (*wire).pong,
-		"message": func(w *wire) { w.say(`{"type":"pong"}`) },
-		"event":   func(w *wire) { w.say(notice(1, 0)) },
+	for name, speak := range map[string]func(*aeptest.Wire){
+		"pong":    (*aeptest.Wire).Pong,
+		"message": func(w *aeptest.Wire) { w.Say(`{"type":"pong"}`) },
+		"event":   func(w *aeptest.Wire) { w.Say(aeptest.Notice(1, 0)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newControlRig(t)
-			old, reconnected := r.agent(), r.agent()
-			old.wantFrames("after the second claim", "ping")
-			r.pass(5*time.Second - tick)
-			r.wantRefused("ambiguous")
-			reconnected.pong()
-			r.pass(2 * tick)
-			r.wantRouted(reconnected)
-			old.wantFrames("while it is silent")
-			roster := r.socketWith("t", helloText, `{"type":"roster","id":"r"}`).frames()[1]
+			old, reconnected := joinClaimant(r), joinClaimant(r)
+			old.WantFrames("after the second claim", "ping")
+			r.Pass(5*time.Second - aeptest.Tick)
+			wantRefused(r, "ambiguous")
+			reconnected.Pong()
+			r.Pass(2 * aeptest.Tick)
+			wantRouted(r, reconnected)
+			old.WantFrames("while it is silent")
+			roster := r.SocketWith("t", aeptest.HelloText, `{"type":"roster","id":"r"}`).Frames()[1]
 			if strings.Count(roster, `"session":"s"`) != 1 {
 				t.Errorf("roster %s, want one claim", roster)
 			}
 
 			speak(old)
-			r.wantRefused("ambiguous")
+			wantRefused(r, "ambiguous")
 			reconnected.Reset()
-			r.wantRouted(old)
+			wantRouted(r, old)
 		})
 	}
 }
@@ -105,24 +103,24 @@ func TestR392SilentClaimantIsSuspended(t *testing.T) {
 // one falls silent later, the next refused command finds that out.
 func TestR392LiveClaimantsStayAmbiguous(t *testing.T) {
 	r := newControlRig(t)
-	first, second := r.agent(), r.agent()
-	first.pong()
-	r.pass(10 * time.Second)
-	r.wantRefused("ambiguous")
-	first.pong()
-	r.pass(5*time.Second + tick)
-	r.wantRouted(first)
-	second.wantFrames("the silent one", "ping")
+	first, second := joinClaimant(r), joinClaimant(r)
+	first.Pong()
+	r.Pass(10 * time.Second)
+	wantRefused(r, "ambiguous")
+	first.Pong()
+	r.Pass(5*time.Second + aeptest.Tick)
+	wantRouted(r, first)
+	second.WantFrames("the silent one", "ping")
 }
 
 func TestR392OnePingForManySessions(t *testing.T) {
 	r := newControlRig(t)
 	hello := claimingHello("emitter", `["a","b","s"]`)
-	old := r.socketWith("t", hello)
-	old.frames()
-	reconnected := r.socketWith("t", hello)
-	old.wantFrames("after three second claims", "ping")
+	old := r.SocketWith("t", hello)
+	old.Frames()
+	reconnected := r.SocketWith("t", hello)
+	old.WantFrames("after three second claims", "ping")
 	old.Reset() // while the ping is unanswered
-	r.pass(6 * time.Second)
-	r.wantRouted(reconnected)
+	r.Pass(6 * time.Second)
+	wantRouted(r, reconnected)
 }

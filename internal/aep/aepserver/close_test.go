@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -20,32 +22,32 @@ func TestR424StalledSocket(t *testing.T) {
 		answer bool // the Close
 	}{"never reads": {}, "reads": {reads: true}, "reads and answers": {true, true}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 1<<20)
-			w := r.socket()
+			r := aeptest.NewRig(t, 1<<20)
+			w := r.Socket()
 			w.Stall()
 			w.Room(500) // one event and a part of the next
-			r.post(notice(0, 100), notice(1, 100), notice(2, 100), notice(3, 100))
+			r.Post(aeptest.Notice(0, 100), aeptest.Notice(1, 100), aeptest.Notice(2, 100), aeptest.Notice(3, 100))
 			for range 8 {
-				r.pass(10 * time.Second)
-				w.say(`{"type":"unknown"}`)
+				r.Pass(10 * time.Second)
+				w.Say(`{"type":"unknown"}`)
 			}
-			r.pass(10*time.Second - tick)
-			r.counts("before 90 s", 1, 1)
-			r.pass(2 * tick)
-			r.counts("after 90 s", 0, 0)
+			r.Pass(10*time.Second - aeptest.Tick)
+			r.WantCounts("before 90 s", 1, 1)
+			r.Pass(2 * aeptest.Tick)
+			r.WantCounts("after 90 s", 0, 0)
 			if c.reads {
 				w.Room(1 << 20)
-				r.run()
-				wantFarewell(t, w.frames(), `"backpressure"`, "close 1013 backpressure")
+				r.Run()
+				wantFarewell(t, w.Frames(), `"backpressure"`, "close 1013 backpressure")
 			}
 			if c.answer {
-				w.send(clientFrame(relaytest.OpClose, "\x03\xf5"))
+				w.Send(aeptest.ClientFrame(relaytest.OpClose, "\x03\xf5"))
 				if !w.Closed || w.Aborted {
 					t.Error("the closing handshake is complete, the connection is not closed")
 				}
 				return
 			}
-			r.pass(5 * time.Second)
+			r.Pass(5 * time.Second)
 			if !w.Aborted {
 				t.Error("not reset after 5 s")
 			}
@@ -79,37 +81,37 @@ func wantFarewell(t *testing.T, frames []string, reason, last string) {
 // TestR424StalledStream: a stream whose kernel takes no byte for 90 s is reset
 // and forgotten (R427); one that ever takes a byte is kept, live or replaying.
 func TestR424StalledStream(t *testing.T) {
-	r := newRig(t, 1<<20)
-	r.post(notice(0, 100))
-	open := func(query string) *wire {
-		w := r.dial()
+	r := aeptest.NewRig(t, 1<<20)
+	r.Post(aeptest.Notice(0, 100))
+	open := func(query string) *aeptest.Wire {
+		w := r.Dial()
 		w.Stall()
-		w.send("GET /stream?" + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
+		w.Send("GET /stream?" + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
 		return w
 	}
 	dead, replay, slow, slowReplay := open(""), open("live=0&from=all"), open(""), open("live=0&from=all")
-	r.post(notice(1, 100))
+	r.Post(aeptest.Notice(1, 100))
 	for range 10 {
-		r.pass(80 * time.Second)
+		r.Pass(80 * time.Second)
 		slow.Room(1)
 		slowReplay.Room(1)
-		r.run()
+		r.Run()
 	}
 	if !dead.Aborted || !replay.Aborted || slow.Gone() || slowReplay.Gone() {
 		t.Errorf("reset %v and %v, gone %v and %v; want the first two reset", dead.Aborted, replay.Aborted, slow.Gone(), slowReplay.Gone())
 	}
-	r.counts("one live stream is left", 0, 1)
-	if cuts := r.surface.Counters().Cuts; cuts[cutStalled] != 2 {
+	r.WantCounts("one live stream is left", 0, 1)
+	if cuts := r.Surface.Counters().Cuts; cuts[aepserver.CutStalled] != 2 {
 		t.Errorf("cuts %v", cuts)
 	}
-	for _, w := range []*wire{slow, slowReplay} {
+	for _, w := range []*aeptest.Wire{slow, slowReplay} {
 		w.Room(1 << 20)
-		r.run()
+		r.Run()
 	}
-	if got := slow.text(); !strings.Contains(got, `"seq":1`) || !strings.Contains(got, ": ping") {
+	if got := slow.Text(); !strings.Contains(got, `"seq":1`) || !strings.Contains(got, ": ping") {
 		t.Errorf("slow stream got %q", got)
 	}
-	if got := slowReplay.text(); !strings.Contains(got, `"seq":0`) || !strings.HasSuffix(got, ": replay-complete\n\n\r\n0\r\n\r\n") {
+	if got := slowReplay.Text(); !strings.Contains(got, `"seq":0`) || !strings.HasSuffix(got, ": replay-complete\n\n\r\n0\r\n\r\n") {
 		t.Errorf("slow replay got %q", got)
 	}
 }
@@ -117,33 +119,33 @@ func TestR424StalledStream(t *testing.T) {
 // TestR462SocketFarewells: what is queued for at most 2 s, then closing and
 // Close 1001; whoever does not finish the handshake in 2 s more is cut (W38).
 func TestR462SocketFarewells(t *testing.T) {
-	r := newRig(t, 1<<20)
-	idle, polite, slow, dead, late := r.socket(), r.socket(), r.socket(), r.socket(), r.upgrade()
-	for _, w := range []*wire{slow, dead} {
+	r := aeptest.NewRig(t, 1<<20)
+	idle, polite, slow, dead, late := r.Socket(), r.Socket(), r.Socket(), r.Socket(), r.Upgrade()
+	for _, w := range []*aeptest.Wire{slow, dead} {
 		w.Stall()
 		w.Room(500)
 	}
-	r.post(notice(0, 100), notice(1, 100), notice(2, 100), notice(3, 100))
-	r.worker.Shutdown()
-	r.run()
-	for _, w := range []*wire{idle, polite} {
-		wantFarewell(t, w.frames(), `"shutting-down"`, "close 1001 shutting down")
+	r.Post(aeptest.Notice(0, 100), aeptest.Notice(1, 100), aeptest.Notice(2, 100), aeptest.Notice(3, 100))
+	r.Worker.Shutdown()
+	r.Run()
+	for _, w := range []*aeptest.Wire{idle, polite} {
+		wantFarewell(t, w.Frames(), `"shutting-down"`, "close 1001 shutting down")
 	}
-	late.wantFrames("before hello", "close 1001 shutting down")
-	polite.send(clientFrame(relaytest.OpClose, "\x03\xe9"))
+	late.WantFrames("before hello", "close 1001 shutting down")
+	polite.Send(aeptest.ClientFrame(relaytest.OpClose, "\x03\xe9"))
 	if !polite.Closed {
 		t.Error("the handshake is complete, the connection is not closed")
 	}
-	r.pass(2*time.Second - tick)
+	r.Pass(2*time.Second - aeptest.Tick)
 	slow.Room(1 << 20)
-	r.run()
-	got := slow.frames()
+	r.Run()
+	got := slow.Frames()
 	wantFarewell(t, got, `"shutting-down"`, "close 1001 shutting down")
 	if !strings.Contains(strings.Join(got, ""), `"seq":3}`) {
 		t.Errorf("what was queued did not all come: %q", got)
 	}
-	r.pass(2 * tick)
-	for name, w := range map[string]*wire{"idle": idle, "late": late} {
+	r.Pass(2 * aeptest.Tick)
+	for name, w := range map[string]*aeptest.Wire{"idle": idle, "late": late} {
 		if !w.Aborted {
 			t.Errorf("R462: %s ignores the Close and is not cut after 2 s", name)
 		}
@@ -152,49 +154,49 @@ func TestR462SocketFarewells(t *testing.T) {
 		t.Error("a socket that reads nothing is cut before its Close had 2 s")
 	}
 	dead.Room(1 << 20)
-	r.run()
-	got = dead.frames()
+	r.Run()
+	got = dead.Frames()
 	wantFarewell(t, got, `"shutting-down"`, "close 1001 shutting down")
 	if strings.Contains(strings.Join(got, ""), `"seq":3}`) {
 		t.Errorf("R462: after 2 s the rest is still sent: %q", got)
 	}
-	r.pass(2 * time.Second)
-	if !dead.Gone() || !slow.Gone() || r.worker.Conns() != 0 {
-		t.Errorf("R464: %d connections are left", r.worker.Conns())
+	r.Pass(2 * time.Second)
+	if !dead.Gone() || !slow.Gone() || r.Worker.Conns() != 0 {
+		t.Errorf("R464: %d connections are left", r.Worker.Conns())
 	}
 }
 
 // TestR461StreamFarewells: what is queued, the comment, the end; a stream that
 // reads nothing is reset in time for R464, a replay ends as a live one.
 func TestR461StreamFarewells(t *testing.T) {
-	r := newRig(t, 1<<20)
-	r.post(notice(0, 100))
-	live, old, dead := r.stream("", "HTTP/1.1"), r.stream("", "HTTP/1.0"), r.stream("", "HTTP/1.1")
-	replay := r.dial()
-	for _, w := range []*wire{dead, replay} {
+	r := aeptest.NewRig(t, 1<<20)
+	r.Post(aeptest.Notice(0, 100))
+	live, old, dead := r.Stream("", "HTTP/1.1"), r.Stream("", "HTTP/1.0"), r.Stream("", "HTTP/1.1")
+	replay := r.Dial()
+	for _, w := range []*aeptest.Wire{dead, replay} {
 		w.Stall()
 	}
-	replay.send("GET /stream?live=0&from=all HTTP/1.1\r\nHost: x\r\n\r\n")
-	r.post(notice(1, 100))
-	r.worker.Shutdown()
-	r.run()
-	if got := live.blocks(true); len(got) != 3 || got[1] != ": shutting-down\n\n" || got[2] != "end" || !live.Finished {
+	replay.Send("GET /stream?live=0&from=all HTTP/1.1\r\nHost: x\r\n\r\n")
+	r.Post(aeptest.Notice(1, 100))
+	r.Worker.Shutdown()
+	r.Run()
+	if got := live.Blocks(true); len(got) != 3 || got[1] != ": shutting-down\n\n" || got[2] != "end" || !live.Finished {
 		t.Errorf("live stream: %q, FIN %v", got, live.Finished)
 	}
-	if got := old.blocks(false); len(got) != 2 || got[1] != ": shutting-down\n\n" || !old.Finished {
+	if got := old.Blocks(false); len(got) != 2 || got[1] != ": shutting-down\n\n" || !old.Finished {
 		t.Errorf("stream in HTTP/1.0: %q, FIN %v", got, old.Finished)
 	}
-	r.pass(time.Second)
+	r.Pass(time.Second)
 	replay.Room(1 << 20)
-	r.run()
-	if got := replay.text(); !strings.HasSuffix(got, ": shutting-down\n\n\r\n0\r\n\r\n") || strings.Contains(got, "replay-complete") {
+	r.Run()
+	if got := replay.Text(); !strings.HasSuffix(got, ": shutting-down\n\n\r\n0\r\n\r\n") || strings.Contains(got, "replay-complete") {
 		t.Errorf("unfinished replay: %q", got)
 	}
 	if dead.Gone() {
 		t.Error("a stream has no time to read what is queued")
 	}
-	r.pass(4*time.Second - tick)
-	if !dead.Aborted || r.worker.Conns() != 0 {
-		t.Errorf("R464: %d connections are left after 5 s", r.worker.Conns())
+	r.Pass(4*time.Second - aeptest.Tick)
+	if !dead.Aborted || r.Worker.Conns() != 0 {
+		t.Errorf("R464: %d connections are left after 5 s", r.Worker.Conns())
 	}
 }

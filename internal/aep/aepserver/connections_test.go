@@ -1,32 +1,34 @@
-package aepserver
+package aepserver_test
 
 import (
 	"encoding/json"
 	"fmt"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R1855, R1857.
 func TestConnectionsCountAsUnreadResponses(t *testing.T) {
-	r := newQueryRig(t)
-	r.socket()
-	release, err := r.lane().Hold(2 * ruleMaxUnsentBytes)
+	r := aeptest.NewQueryRig(t)
+	r.Socket()
+	release, err := r.Lane().Hold(2 * ruleMaxUnsentBytes)
 	if err != nil {
 		t.Fatalf("a large answer is refused although nothing is unread: %v", err)
 	}
-	r.get("/connections", " 503 ", "unread responses")
-	endTurn := r.holdTurn()
-	r.ask("GET /connections?limit=0").wantResponse(`"connections":1,`, `"control":`, `"connections":[],"sse_subscribers":0}`)
+	r.Get("/connections", " 503 ", "unread responses")
+	endTurn := r.HoldTurn()
+	r.Ask("GET /connections?limit=0").WantResponse(`"connections":1,`, `"control":`, `"connections":[],"sse_subscribers":0}`)
 	endTurn()
 	release()
-	r.get("/connections", `"connections":[{"role":`, `}],"sse_subscribers":0}`)
+	r.Get("/connections", `"connections":[{"role":`, `}],"sse_subscribers":0}`)
 }
 
 // Covers R1856.
 func TestConnectionsComeInPages(t *testing.T) {
 	const count = 20
-	r, seen := newQueryRig(t), map[string]int{}
-	join := func(name string) { r.upgrade().say(helloClaiming("a", name)) }
+	r, seen := aeptest.NewQueryRig(t), map[string]int{}
+	join := func(name string) { r.Upgrade().Say(aeptest.HelloClaiming("a", name)) }
 	for i := range count {
 		join(fmt.Sprint(i))
 	}
@@ -36,7 +38,7 @@ func TestConnectionsComeInPages(t *testing.T) {
 			More        bool
 			Next        string
 		}
-		if err := json.Unmarshal([]byte(r.get("/connections?limit=3&page="+next)), &p); err != nil || len(p.Connections) > 3 {
+		if err := json.Unmarshal([]byte(r.Get("/connections?limit=3&page="+next)), &p); err != nil || len(p.Connections) > 3 {
 			t.Fatalf("%+v, %v", p, err)
 		}
 		for _, c := range p.Connections {
@@ -51,6 +53,6 @@ func TestConnectionsComeInPages(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"limit=-1", "limit=10001", "limit=x", "limit=1&page=x", "page=1", "limit=1&limit=2"} {
-		r.get("/connections?"+query, " 400 ")
+		r.Get("/connections?"+query, " 400 ")
 	}
 }

@@ -1,10 +1,11 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -13,14 +14,14 @@ import (
 // so that counting instructions shows the relay's own work.
 func BenchmarkCursorFanout(b *testing.B) {
 	socket := relaytest.HandshakeRequest("x", "/socket?access_token=all", relaytest.WSOptions{})
-	hello := clientFrame(relaytest.OpText, helloText)
+	hello := aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText)
 	for _, c := range []struct {
 		name  string
 		input []string
 	}{
-		{"ws/plain", []string{socket, hello, clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q"}`)}},
-		{"ws/cursor", []string{socket, hello, clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","cursor":"now"}`)}},
-		{"ws/fleet", []string{socket, hello, clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","cursor":"now","show_fleet":true}`)}},
+		{"ws/plain", []string{socket, hello, aeptest.ClientFrame(relaytest.OpText, `{"type":"subscribe","id":"q"}`)}},
+		{"ws/cursor", []string{socket, hello, aeptest.ClientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","cursor":"now"}`)}},
+		{"ws/fleet", []string{socket, hello, aeptest.ClientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","cursor":"now","show_fleet":true}`)}},
 		{"sse/plain", []string{"GET /stream?access_token=all HTTP/1.1\r\nHost: x\r\n\r\n"}},
 		{"sse/cursor", []string{"GET /stream?access_token=all&cursor=now HTTP/1.1\r\nHost: x\r\n\r\n"}},
 		{"sse/fleet", []string{"GET /stream?access_token=all&cursor=now&show_fleet=1 HTTP/1.1\r\nHost: x\r\n\r\n"}},
@@ -41,7 +42,7 @@ func benchmarkBursts(b *testing.B, burst int, input []string) {
 	for b.Loop() {
 		for range burst {
 			a.seq++
-			ingestInto(b, a.surface, auth.DefaultFleet, relaytest.Event{Session: "s", Seq: a.seq})
+			aeptest.IngestInto(b, a.surface, auth.DefaultFleet, relaytest.Event{Session: "s", Seq: a.seq})
 		}
 		for a.loop.Turn(0) {
 		}

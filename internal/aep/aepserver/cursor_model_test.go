@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -7,27 +7,28 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
-// checkedReader is a cursorClient that holds what it gets against a ledger.
+// checkedReader is a CursorClient that holds what it gets against a ledger.
 type checkedReader struct {
-	*cursorClient
+	*aeptest.CursorClient
 	now, atCursor historytest.Checker
 }
 
 func (c *checkedReader) check(t *testing.T) {
 	t.Helper()
-	for _, it := range c.items() {
+	for _, it := range c.Items() {
 		var err error
-		if it.isEvent() {
-			err = c.now.Event(it.text)
+		if it.IsEvent() {
+			err = c.now.Event(it.Text)
 		} else if it.Type == "gap" {
 			err = c.now.Gap()
 		}
 		if err != nil {
-			t.Fatalf("socket %t, session %q: %v", c.isSocket, c.now.Session, err)
+			t.Fatalf("socket %t, session %q: %v", c.IsSocket, c.now.Session, err)
 		}
 		if it.Cursor != "" {
 			c.atCursor = c.now
@@ -35,20 +36,20 @@ func (c *checkedReader) check(t *testing.T) {
 	}
 }
 
-func (c *checkedReader) resume(r *rig) {
-	filter, cursor := "{}", c.cursor
+func (c *checkedReader) resume(r *aeptest.Rig) {
+	filter, cursor := "{}", c.Cursor
 	if c.now.Session != "" {
 		filter = `{"session":"` + c.now.Session + `"}`
 	}
-	if c.now = c.atCursor; c.wire != nil {
+	if c.now = c.atCursor; c.Wire != nil {
 		c.Reset()
 	}
-	if c.isSocket {
-		c.cursorClient = r.cursorSocket("blue", `"cursor":"`+cursor+`","filter":`+filter)
+	if c.IsSocket {
+		c.CursorClient = r.CursorSocket("blue", `"cursor":"`+cursor+`","filter":`+filter)
 	} else {
-		c.cursorClient = r.cursorStream("blue", "cursor="+cursor+"&filter="+filter)
+		c.CursorClient = r.CursorStream("blue", "cursor="+cursor+"&filter="+filter)
 	}
-	c.cursor = cursor
+	c.Cursor = cursor
 }
 
 // Covers R830, R833 and R835: readers stall, drop and move between nodes, while
@@ -60,18 +61,18 @@ func TestCursorReadersMatchTheLedger(t *testing.T) {
 	for range slow.Size(3, 100) {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+			aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 				checkLedger(t, r, log, rand.New(rand.NewPCG(seed, 0)))
 			})
 		})
 	}
 }
 
-func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) {
+func checkLedger(t *testing.T, r *aeptest.Rig, log *historytest.Memory, rnd *rand.Rand) {
 	var ledger historytest.Ledger
 	var readers []*checkedReader
 	for i := range 8 {
-		c := &checkedReader{cursorClient: &cursorClient{isSocket: i%2 == 0, cursor: "now"}}
+		c := &checkedReader{CursorClient: &aeptest.CursorClient{IsSocket: i%2 == 0, Cursor: "now"}}
 		c.now = historytest.Checker{Ledger: &ledger, Session: []string{"", "", "a", "c"}[i/2]}
 		c.atCursor = c.now
 		c.resume(r)
@@ -86,7 +87,7 @@ func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) 
 			text := relaytest.Padded(session, uint64(len(ledger)), "debug", size).JSON()
 			events, ledger = append(events, text), append(ledger, historytest.Ack{Session: session, Text: text})
 		}
-		r.startPost("blue", events...).wantSoon(" 202 ")
+		r.StartPost("blue", events...).WantSoon(" 202 ")
 	}
 	for range 60 {
 		c := readers[rnd.IntN(len(readers))]
@@ -98,7 +99,7 @@ func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) 
 		case step < 10:
 			publish(5, 900<<10)
 		case step < 12:
-			r.turnWindow()
+			r.TurnWindow()
 		case step < 16:
 			c.Stall()
 		case step < 20:
@@ -111,10 +112,10 @@ func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) 
 			ledger.Lose(0, ends[number], historytest.Trimmed)
 		case step < 29:
 			session := string("ab"[rnd.IntN(2)])
-			r.ask("DELETE /sessions?fleet=blue&session="+session, "Authorization: Bearer t-plain").wantSoon(" 200 ")
+			r.Ask("DELETE /sessions?fleet=blue&session="+session, "Authorization: Bearer t-plain").WantSoon(" 200 ")
 			ledger.Delete("", session)
 		default:
-			r = r.restart(t, log)
+			r = r.Restart(t, log)
 			for _, c := range readers {
 				c.resume(r)
 			}
@@ -122,25 +123,25 @@ func checkLedger(t *testing.T, r *rig, log *historytest.Memory, rnd *rand.Rand) 
 		if state, _ := log.State(t.Context()); len(ledger) == ends[state.Last-1] && ends[state.Last] == 0 {
 			ledger = append(ledger, historytest.Ack{Deleted: true}) // a batch that no reader selects
 		}
-		r.settle()
+		r.Settle()
 		for _, c := range readers {
 			c.check(t)
 		}
 	}
 	for _, c := range readers {
 		c.Room(simloop.Unlimited)
-		for size := -1; size < len(c.Received()); r.settle() {
+		for size := -1; size < len(c.Received()); r.Settle() {
 			size = len(c.Received())
 		}
 		if c.check(t); c.Gone() { // it has not answered pings
 			c.resume(r)
-			for size := -1; size < len(c.Received()); r.settle() {
+			for size := -1; size < len(c.Received()); r.Settle() {
 				size = len(c.Received())
 			}
 			c.check(t)
 		}
 		if err := c.now.End(); err != nil {
-			t.Errorf("socket %t, session %q: %v", c.isSocket, c.now.Session, err)
+			t.Errorf("socket %t, session %q: %v", c.IsSocket, c.now.Session, err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"bytes"
@@ -10,51 +10,23 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
-
-func (r queryRig) delete(query string, headers ...string) *wire {
-	w := r.ask("DELETE /sessions?"+query, headers...)
-	if len(w.Received()) == 0 { // not refused
-		(<-r.hops)()
-		r.run()
-	}
-	return w
-}
-
-// Covers R808, R820, R822.
-func TestDeletedSessionIsInNoReplay(t *testing.T) {
-	r := newQueryRig(t)
-	var log bytes.Buffer
-	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
-	r.publish("a0 b0 a1 b1")
-	r.get("/sessions", `"session":"b"`)
-
-	r.delete("session=b").wantResponse(" 200 ", `{"fleet":"default","found":true,"other_fleets":[],"history":"none"}`)
-	wantInOrder(t, log.String(), "session deleted", "grant=", "fleet=default session=b client=")
-	if list := r.get("/sessions"); strings.Contains(list, `"session":"b"`) {
-		t.Errorf("still listed: %s", list)
-	}
-	r.get("/sessions/events?session=b", `"events":[]`)
-	r.delete("session=b").wantResponse(" 200 ", `"found":false`)
-	r.publish("b2")
-	r.reconnect("", "a:0:0").wantOutline("from the live window", "a1 b2")
-	r.reconnect("", "b:0:1").wantOutline("from the buffers", "a0 a1 b2")
-}
 
 // Covers R820, R821.
 func TestDeletionIsRefusedOnAnOpenRelay(t *testing.T) {
-	r := newQueryRig(t)
-	r.publish("a0")
-	r.delete("session=a", "Origin: http://localhost").wantResponse(" 403 ", "web pages")
+	r := aeptest.NewQueryRig(t)
+	r.Publish("a0")
+	r.Delete("session=a", "Origin: http://localhost").WantResponse(" 403 ", "web pages")
 	for _, query := range []string{"", "session=a&session=b", "session=a&fleet=x", "session=" + strings.Repeat("a", 1025)} {
-		r.delete(query).wantResponse(" 400 ")
+		r.Delete(query).WantResponse(" 400 ")
 	}
-	r.get("/sessions", `"session":"a"`)
+	r.Get("/sessions", `"session":"a"`)
 }
 
 // Covers R821.
 func TestDeletionStaysWithinTheGrant(t *testing.T) {
-	r := newQueryRig(t)
+	r := aeptest.NewQueryRig(t)
 	var access auth.Access
 	for _, spec := range []auth.GrantSpec{
 		{Name: "blue", Fleet: "blue", May: []string{"operate"}},
@@ -65,40 +37,60 @@ func TestDeletionStaysWithinTheGrant(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.publish("a0 b0")
+	r.Publish("a0 b0")
 	if _, err := r.Config.Auth.Load([]string{"t-plain"}, &access); err != nil {
 		t.Fatal(err)
 	}
-	wantInOrder(t, r.answerToPost("user", startOf("ann", "b"), startOf("ann", "c")), " 202 ")
+	aeptest.WantInOrder(t, r.AnswerToPost("user", aeptest.StartOf("ann", "b"), aeptest.StartOf("ann", "c")), " 202 ")
 
 	const as = "Authorization: Bearer t-"
-	r.delete("session=b").wantResponse(" 401 ")
-	r.delete("session=b&access_token=t-blue", as+"wrong").wantResponse(" 403 ", "Authorization header")
-	r.delete("session=b", as+"user").wantResponse(" 403 ", "to operate")
-	r.delete("session=b", as+"ann").wantResponse(" 403 ", "whole session")
-	r.delete("session=b&fleet=default", as+"blue").wantResponse(" 403 ", "fleet blue")
-	r.delete("session=b", as+"blue").wantResponse(`"fleet":"blue","found":true,"other_fleets":[]`)
-	r.delete("session=c", as+"plain").wantResponse(`"found":false,"other_fleets":["blue"]`)
-	r.delete("session=c&fleet=blue", as+"plain").wantResponse(`"found":true`)
-	r.reconnect("access_token=t-plain", "a:0:0").wantOutline("the other fleet's session", "b0")
+	r.Delete("session=b").WantResponse(" 401 ")
+	r.Delete("session=b&access_token=t-blue", as+"wrong").WantResponse(" 403 ", "Authorization header")
+	r.Delete("session=b", as+"user").WantResponse(" 403 ", "to operate")
+	r.Delete("session=b", as+"ann").WantResponse(" 403 ", "whole session")
+	r.Delete("session=b&fleet=default", as+"blue").WantResponse(" 403 ", "fleet blue")
+	r.Delete("session=b", as+"blue").WantResponse(`"fleet":"blue","found":true,"other_fleets":[]`)
+	r.Delete("session=c", as+"plain").WantResponse(`"found":false,"other_fleets":["blue"]`)
+	r.Delete("session=c&fleet=blue", as+"plain").WantResponse(`"found":true`)
+	r.Reconnect("access_token=t-plain", "a:0:0").WantOutline("the other fleet's session", "b0")
+}
+
+// Covers R808, R820, R822.
+func TestDeletedSessionIsInNoReplay(t *testing.T) {
+	r := aeptest.NewQueryRig(t)
+	var log bytes.Buffer
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.Publish("a0 b0 a1 b1")
+	r.Get("/sessions", `"session":"b"`)
+
+	r.Delete("session=b").WantResponse(" 200 ", `{"fleet":"default","found":true,"other_fleets":[],"history":"none"}`)
+	aeptest.WantInOrder(t, log.String(), "session deleted", "grant=", "fleet=default session=b client=")
+	if list := r.Get("/sessions"); strings.Contains(list, `"session":"b"`) {
+		t.Errorf("still listed: %s", list)
+	}
+	r.Get("/sessions/events?session=b", `"events":[]`)
+	r.Delete("session=b").WantResponse(" 200 ", `"found":false`)
+	r.Publish("b2")
+	r.Reconnect("", "a:0:0").WantOutline("from the live window", "a1 b2")
+	r.Reconnect("", "b:0:1").WantOutline("from the buffers", "a0 a1 b2")
 }
 
 // Covers R808, R820.
 func TestDeletionGoesThroughTheHistory(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		r.startPost("plain", startOf("ann", "kept"), startOf("ann", "secret")).wantSoon(" 202 ")
-		running := newHistoryRig(t, history.Config{Log: log})
-		ask := func() *wire {
-			return r.ask("DELETE /sessions?session=secret", "Authorization: Bearer t-plain")
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		r.StartPost("plain", aeptest.StartOf("ann", "kept"), aeptest.StartOf("ann", "secret")).WantSoon(" 202 ")
+		running := aeptest.NewHistoryRig(t, history.Config{Log: log})
+		ask := func() *aeptest.Wire {
+			return r.Ask("DELETE /sessions?session=secret", "Authorization: Bearer t-plain")
 		}
 		release, w := log.Hold(), ask()
-		w.wantSilence()
+		w.WantSilence()
 		time.Sleep(history.DefaultWait)
-		w.wantSoon(" 503 ", "Retry-After")
+		w.WantSoon(" 503 ", "Retry-After")
 		release()
-		ask().wantSoon(" 200 ", `"history":"file"`)
-		for _, node := range []*rig{r, running, newHistoryRig(t, history.Config{Log: log})} {
-			if got := node.startStream("plain", "from=all&live=0", "").wantSoon("kept"); strings.Contains(got, "secret") {
+		ask().WantSoon(" 200 ", `"history":"file"`)
+		for _, node := range []*aeptest.Rig{r, running, aeptest.NewHistoryRig(t, history.Config{Log: log})} {
+			if got := node.StartStream("plain", "from=all&live=0", "").WantSoon("kept"); strings.Contains(got, "secret") {
 				t.Errorf("replayed: %s", got)
 			}
 		}

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -9,8 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
-
-// This file makes the events of the model in derived_model_test.go.
 
 const (
 	// These keep a session within the limits of a summary, which has 16 runs (R1106) and

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"cmp"

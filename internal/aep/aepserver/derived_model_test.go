@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"flag"
@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
@@ -177,7 +178,7 @@ func (m *stateModel) settle() {
 	time.Sleep(modelPoll + time.Second)
 	synctest.Wait()
 	for _, r := range m.relays {
-		r.run()
+		r.Run()
 	}
 	m.noteDrops()
 }
@@ -191,14 +192,14 @@ func (m *stateModel) writer() *modelRelay {
 func (m *stateModel) submit(r *modelRelay, records ...history.Record) (stored time.Time) {
 	time.Sleep(time.Millisecond)
 	stored = time.Now()
-	r.submit(records...)
+	r.Submit(records...)
 	synctest.Wait()
 	m.noteDrops()
 	return stored
 }
 
 func (m *stateModel) logState() history.State {
-	state, err := m.relays[0].file.State(m.t.Context())
+	state, err := m.relays[0].File.State(m.t.Context())
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -244,7 +245,7 @@ func (m *stateModel) publish() {
 	}
 	r := m.writer()
 	stored := m.submit(r, records...)
-	batch := r.journal.Stats().Applied
+	batch := r.Journal.Stats().Applied
 	m.note("%s/%s sends from %d on to %s, batch %d: %s", j.fleet, session, from, r.name, batch, told)
 	if len(j.log) == 0 {
 		j.firstBatch = batch
@@ -264,7 +265,7 @@ func (m *stateModel) delete() {
 	r, session := m.writer(), pickFrom(m.random, sessions)
 	stored := m.submit(r, history.Record{Kind: history.KindDelete, Fleet: j.fleet, Session: session})
 	j.log = append(j.log, logRecord{session: session, stored: stored})
-	m.note("delete %s/%s on %s, batch %d", j.fleet, session, r.name, r.journal.Stats().Applied)
+	m.note("delete %s/%s on %s, batch %d", j.fleet, session, r.name, r.Journal.Stats().Applied)
 	if m.random.IntN(2) == 0 {
 		m.note("it begins anew")
 		delete(j.agents, session)
@@ -288,7 +289,7 @@ func (m *stateModel) evict(r *modelRelay) {
 	sessions := m.sessionsOf(fleet)
 	count := 1 + m.random.IntN(len(sessions)+1)
 	m.note("evict %d of %s on %s", count, fleet, r.name)
-	r.evictSummaries(fleet, sessions, count)
+	evictSummaries(&r.FileRig, fleet, sessions, count)
 }
 
 // claim brings a summary back into memory, and keeps it there longer than others.
@@ -300,8 +301,8 @@ func (m *stateModel) claim(r *modelRelay) {
 	j := m.anyJob()
 	session := j.name + pickFrom(m.random, jobSuffixes)
 	m.note("claim %s/%s on %s", j.fleet, session, r.name)
-	r.claims = append(r.claims, r.socketWith("t-"+j.fleet, helloClaiming(adapterName, session)))
-	r.settleNow()
+	r.claims = append(r.claims, r.SocketWith("t-"+j.fleet, aeptest.HelloClaiming(adapterName, session)))
+	r.SettleNow()
 }
 
 // cutSave makes the next save end between some summaries of a job.
@@ -350,7 +351,7 @@ func (m *stateModel) lag(r *modelRelay) {
 	if i := slices.IndexFunc(m.relays, (*modelRelay).lags); i >= 0 {
 		r = m.relays[i]
 	}
-	batch := r.journal.Stats().Applied + m.random.Uint64N(4)
+	batch := r.Journal.Stats().Applied + m.random.Uint64N(4)
 	if r.lags() && m.random.IntN(2) == 0 {
 		m.note("%s catches up", r.name)
 		batch = allBatches
@@ -425,10 +426,10 @@ func (m *stateModel) lastSafeBatch() uint64 {
 	safe := uint64(allBatches)
 	for _, r := range m.relays {
 		if r.lags() {
-			safe = min(safe, r.journal.Stats().Applied)
+			safe = min(safe, r.Journal.Stats().Applied)
 		}
 		if r.savesFail() {
-			mark, err := r.file.Log.Get(history.ItemKey{Kind: history.ItemMark})
+			mark, err := r.File.Log.Get(history.ItemKey{Kind: history.ItemMark})
 			if err != nil {
 				m.t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"context"
@@ -15,10 +15,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
-
-// This file has a relay of the model in derived_model_test.go: its faults, and what it answers.
 
 const (
 	allParts   = math.MaxInt
@@ -27,9 +26,9 @@ const (
 
 // modelRelay is one run of a relay on the model's file.
 type modelRelay struct {
-	fileRig
+	aeptest.FileRig
 	name   string
-	claims []*wire
+	claims []*aeptest.Wire
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -42,14 +41,14 @@ type modelRelay struct {
 
 func startModelRelay(t *testing.T, name string, cfg historystore.Config) *modelRelay {
 	r := &modelRelay{name: name, partsOfSave: allParts, readsTo: allBatches, moved: make(chan struct{})}
-	r.fileRig = fileRig{cfg: cfg, faults: r}
-	r.start(t)
+	r.FileRig = aeptest.FileRig{FileConfig: cfg, Faults: r}
+	r.Start(t)
 	return r
 }
 
 func (r *modelRelay) stop() {
-	if err := errors.Join(r.journal.Close(r.t.Context()), r.file.Close()); err != nil {
-		r.t.Fatal(err)
+	if err := errors.Join(r.Journal.Close(r.T.Context()), r.File.Close()); err != nil {
+		r.T.Fatal(err)
 	}
 }
 
@@ -140,7 +139,7 @@ func (r *modelRelay) spreadNextSave(fleet string, sessions []string) {
 
 // evictSummaries presses on the memory for summaries until some of a fleet's have left it. The
 // ballast bypasses the log, because storing 8 MiB would take most of the test's time.
-func (r *fileRig) evictSummaries(fleet string, sessions []string, count int) {
+func evictSummaries(r *aeptest.FileRig, fleet string, sessions []string, count int) {
 	set, table := r.Hub.Summaries, r.Hub.StoredFleet(fleet).Summaries
 	held := func() (n int) {
 		for _, session := range sessions {
@@ -194,17 +193,17 @@ var ballast = sync.OnceValues(func() (large, small []*aep.Event) {
 	return large, small
 })
 
-// query decodes the answer to a fleet's query.
-func (r *fileRig) query(fleet, target string, answer any) {
-	r.t.Helper()
+// decodeQuery decodes the answer to a fleet's query.
+func decodeQuery(r *aeptest.FileRig, fleet, target string, answer any) {
+	r.T.Helper()
 	hops := make(chan func(), 1)
-	r.loop.BindHop(func(f func()) { hops <- f })
-	w := r.ask("GET "+target, "Authorization: Bearer t-"+fleet)
+	r.Loop.BindHop(func(f func()) { hops <- f })
+	w := r.Ask("GET "+target, "Authorization: Bearer t-"+fleet)
 	defer w.Reset()
 	(<-hops)()
-	r.run()
-	if err := json.Unmarshal([]byte(w.wantResponse(" 200 ")), answer); err != nil {
-		r.t.Fatalf("%s: %v", target, err)
+	r.Run()
+	if err := json.Unmarshal([]byte(w.WantResponse(" 200 ")), answer); err != nil {
+		r.T.Fatalf("%s: %v", target, err)
 	}
 }
 
@@ -230,11 +229,11 @@ func (r *modelRelay) rows(fleet string) map[string]listedRow {
 			}
 		}
 	}
-	r.query(fleet, "/sessions?since=1999-01-01T00:00:00Z&limit=1000", &page)
+	decodeQuery(&r.FileRig, fleet, "/sessions?since=1999-01-01T00:00:00Z&limit=1000", &page)
 	rows := map[string]listedRow{}
 	for _, s := range page.Sessions {
 		if _, twice := rows[s.Session]; twice || page.More {
-			r.t.Fatalf("%s lists %s twice, or has another page", r.name, s.Session)
+			r.T.Fatalf("%s lists %s twice, or has another page", r.name, s.Session)
 		}
 		if isTwin(s.Session) {
 			s.State = ""
@@ -257,7 +256,7 @@ func (r *modelRelay) totals(fleet string, zone *time.Location) (map[string]jobTo
 			Cost                struct{ USD int }
 		}
 	}
-	r.query(fleet, "/usage?since=1999-01-01&until=2999-01-01&by=day,project,agent&tz="+zone.String(), &answer)
+	decodeQuery(&r.FileRig, fleet, "/usage?since=1999-01-01&until=2999-01-01&by=day,project,agent&tz="+zone.String(), &answer)
 	all := map[string]jobTotals{}
 	for _, row := range answer.Rows {
 		if all[row.Project] == nil {

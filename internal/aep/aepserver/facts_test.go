@@ -1,22 +1,23 @@
-package aepserver
+package aepserver_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R58, R847.
 func TestListedFacts(t *testing.T) {
-	r, seq := newQueryRig(t), 0
+	r, seq := aeptest.NewQueryRig(t), 0
 	fleet := r.Hub.StoredFleet(auth.DefaultFleet)
 	f := func(typ, members, state, facts string) {
 		t.Helper()
-		text := strings.Replace(typed(seq, typ, members), `"x"`, `"aep://laptop/agent/a"`, 1)
-		r.Store.Ingest(fleet, fleet.Key.Entry(parsed(t, text)))
+		text := strings.Replace(aeptest.Typed(seq, typ, members), `"x"`, `"aep://laptop/agent/a"`, 1)
+		r.Store.Ingest(fleet, fleet.Key.Entry(aeptest.Parsed(t, text)))
 		seq++
-		r.get("/sessions", `"state":"`+state+`"`, `],"project":"shop","host":"laptop","person":"ann",`+facts+`"connected"`)
+		r.Get("/sessions", `"state":"`+state+`"`, `],"project":"shop","host":"laptop","person":"ann",`+facts+`"connected"`)
 	}
 	const run, paused = `"run":"r",`, `"paused":true,`
 	f("run.started", `,"run":"r","sluiceproject":"shop","sluiceperson":"ann"`, "active", run)

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"log/slog"
@@ -7,55 +7,56 @@ import (
 	"testing/synctest"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // limitFleets gives the tokens blue and red a fleet each.
-func limitFleets(r *rig, limits map[string]auth.FleetLimits) {
+func limitFleets(r *aeptest.Rig, limits map[string]auth.FleetLimits) {
 	access := &auth.Access{Fleets: limits}
 	for _, name := range []string{"blue", "red"} {
 		if err := access.Add("t-"+name, auth.GrantSpec{Name: name, Fleet: name, May: []string{"publish", "observe", "control"}}); err != nil {
-			r.t.Fatal(err)
+			r.T.Fatal(err)
 		}
 	}
-	loadObservers(r.t, r.Config.Auth, access)
+	aeptest.LoadObservers(r.T, r.Config.Auth, access)
 }
 
 // Covers R856.
 func TestFleetIsLimitedInBytes(t *testing.T) { synctest.Test(t, testFleetIsLimitedInBytes) }
 
 func testFleetIsLimitedInBytes(t *testing.T) {
-	r := newRightsRig(t)
+	r := aeptest.NewRightsRig(t)
 	limitFleets(r, map[string]auth.FleetLimits{"blue": {BytesPerSecond: 300}})
-	agent, large := r.joinAs("blue", startOf("ann", "a")), relaytest.Padded("large", 0, "notice", 1500).JSON()
+	agent, large := r.JoinAs("blue", aeptest.StartOf("ann", "a")), relaytest.Padded("large", 0, "notice", 1500).JSON()
 	post := func(token, want string) {
 		t.Helper()
-		wantInOrder(t, r.startPost(token, large).text(), want)
+		aeptest.WantInOrder(t, r.StartPost(token, large).Text(), want)
 	}
 	post("red", " 202 ")
 	post("red", " 202 ")
 	post("blue", " 202 ") // five seconds' worth
 	post("blue", "bytes_per_second")
-	w := r.joinAs("blue", pauseOf("ann", "a"))
-	agent.wantFrames("a command", pauseOf("ann", "a"))
-	w.say(large, `{"type":"ping","t":1}`)
-	w.wantSilence()
+	w := r.JoinAs("blue", aeptest.PauseOf("ann", "a"))
+	agent.WantFrames("a command", aeptest.PauseOf("ann", "a"))
+	w.Say(large, `{"type":"ping","t":1}`)
+	w.WantSilence()
 	for range 3 {
-		r.settle()
+		r.Settle()
 	}
-	w.wantFrames("after the wait", `{"type":"pong","t":1}`)
+	w.WantFrames("after the wait", `{"type":"pong","t":1}`)
 	limitFleets(r, nil)
 	post("blue", " 202 ")
 }
 
 // Covers R858.
 func TestReachOfFleetsIsLogged(t *testing.T) {
-	r, lines := newRightsRig(t), new(strings.Builder)
+	r, lines := aeptest.NewRightsRig(t), new(strings.Builder)
 	small := auth.FleetLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}
 	limitFleets(r, map[string]auth.FleetLimits{"blue": small, "red": small})
 	r.Config.Log = slog.New(slog.NewTextHandler(lines, nil))
 	r.Hub.LogReach(2 << 20)
-	wantInOrder(t, lines.String(), "WARN", "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "INFO", "fleets=default")
+	aeptest.WantInOrder(t, lines.String(), "WARN", "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "INFO", "fleets=default")
 
 	lines.Reset()
 	r.Hub.LogReach(small.BufferBytes)

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -18,17 +19,17 @@ const ruleAloneEvents, ruleTurnEvents = 2048, 32 // R2710
 // burst returns n events of a session.
 func burst(session string, n int) (events []string) {
 	for seq := range n {
-		events = append(events, ofSession(session, typed(seq, "progress.status", "")))
+		events = append(events, aeptest.OfSession(session, aeptest.Typed(seq, "progress.status", "")))
 	}
 	return events
 }
 
 // withTwoPublishers runs a test after red and blue have each published. It gets a reader of all fleets.
-func withTwoPublishers(t *testing.T, test func(*testing.T, *rig, *historytest.Memory, *wire)) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		r.startPost("red", startOf("a", "earlier")).wantSoon(" 202 ")
-		r.startPost("blue", startOf("a", "earlier")).wantSoon(" 202 ")
-		test(t, r, log, r.joinAs("plain", `{"type":"subscribe"}`))
+func withTwoPublishers(t *testing.T, test func(*testing.T, *aeptest.Rig, *historytest.Memory, *aeptest.Wire)) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		r.StartPost("red", aeptest.StartOf("a", "earlier")).WantSoon(" 202 ")
+		r.StartPost("blue", aeptest.StartOf("a", "earlier")).WantSoon(" 202 ")
+		test(t, r, log, r.JoinAs("plain", `{"type":"subscribe"}`))
 	})
 }
 
@@ -45,8 +46,8 @@ func wantWhole(t *testing.T, frames []string, session string, n int) {
 	}
 }
 
-func (r *rig) wantHeldForEvents(want ...string) {
-	r.t.Helper()
+func wantHeldForEvents(r *aeptest.Rig, want ...string) {
+	r.T.Helper()
 	var got []string
 	for _, h := range r.Hub.Holds() {
 		if h.For == hub.HeldForEvents {
@@ -54,41 +55,41 @@ func (r *rig) wantHeldForEvents(want ...string) {
 		}
 	}
 	if !slices.Equal(got, want) {
-		r.t.Errorf("the fleets %q were held, want %q", got, want)
+		r.T.Errorf("the fleets %q were held, want %q", got, want)
 	}
 }
 
 // Covers R1800, R1801.
 func TestAFloodKeepsFewEventsAheadOfAnotherFleet(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
-		flood, release := r.joinAs("blue"), log.Hold()
-		flood.say(append(burst("flood", 300), `{"type":"ping"}`)...)
-		question := r.startPost("red", startOf("a", "other"))
-		flood.wantSilence()
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		flood, release := r.JoinAs("blue"), log.Hold()
+		flood.Say(append(burst("flood", 300), `{"type":"ping"}`)...)
+		question := r.StartPost("red", aeptest.StartOf("a", "other"))
+		flood.WantSilence()
 		release()
-		question.wantSoon(" 202 ")
-		wantInOrder(t, flood.answers(), "pong")
-		frames := reader.frames()
+		question.WantSoon(" 202 ")
+		aeptest.WantInOrder(t, flood.Answers(), "pong")
+		frames := reader.Frames()
 		wantWhole(t, frames, "flood", 300)
 		if ahead := placeOf(frames, "other"); ahead != ruleGateEvents {
 			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
-		r.wantHeldForEvents("blue")
+		wantHeldForEvents(r, "blue")
 	})
 }
 
 // Covers R1801.
 func TestAFleetHasOneLargeRequestAtATime(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
 		release := log.Hold()
-		posts := []*wire{
-			r.startPost("blue", burst("a", 200)...), r.startPost("blue", burst("b", 200)...),
-			r.startPost("blue", burst("c", 200)...), r.startPost("red", startOf("a", "other")),
+		posts := []*aeptest.Wire{
+			r.StartPost("blue", burst("a", 200)...), r.StartPost("blue", burst("b", 200)...),
+			r.StartPost("blue", burst("c", 200)...), r.StartPost("red", aeptest.StartOf("a", "other")),
 		}
 		posts[1].Reset() // its events are stored all the same (R79)
 		release()
-		posts[2].wantSoon(" 202 ")
-		frames := reader.frames()
+		posts[2].WantSoon(" 202 ")
+		frames := reader.Frames()
 		got := []int{placeOf(frames, "a"), placeOf(frames, "other"), placeOf(frames, "b"), placeOf(frames, "c")}
 		if !slices.Equal(got, []int{0, 200, 201, 401}) {
 			t.Errorf("the requests begin at %v", got)
@@ -98,17 +99,17 @@ func TestAFleetHasOneLargeRequestAtATime(t *testing.T) {
 
 // Covers R1804.
 func TestAFloodGetsTwiceTheRoom(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
-		flood := r.joinAs("blue")
-		flood.say(burst("before", 300)...)
-		r.settle()
-		reader.frames()
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		flood := r.JoinAs("blue")
+		flood.Say(burst("before", 300)...)
+		r.Settle()
+		reader.Frames()
 		release := log.Hold()
-		flood.say(burst("flood", 300)...)
-		question := r.startPost("red", startOf("a", "other"))
+		flood.Say(burst("flood", 300)...)
+		question := r.StartPost("red", aeptest.StartOf("a", "other"))
 		release()
-		question.wantSoon(" 202 ")
-		if ahead := placeOf(reader.frames(), "other"); ahead != 2*ruleGateEvents {
+		question.WantSoon(" 202 ")
+		if ahead := placeOf(reader.Frames(), "other"); ahead != 2*ruleGateEvents {
 			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
 	})
@@ -116,49 +117,49 @@ func TestAFloodGetsTwiceTheRoom(t *testing.T) {
 
 // Covers R1801.
 func TestEventsCountUntilTheLoopHasMatchedThem(t *testing.T) {
-	r := newRightsRig(t)
-	wantInOrder(t, r.answerToPost("red", startOf("a", "earlier")), " 202 ")
-	reader, flood := r.joinAs("plain", `{"type":"subscribe"}`), r.joinAs("blue")
+	r := aeptest.NewRightsRig(t)
+	aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.StartOf("a", "earlier")), " 202 ")
+	reader, flood := r.JoinAs("plain", `{"type":"subscribe"}`), r.JoinAs("blue")
 	var input string
 	for _, text := range burst("flood", 300) {
-		input += clientFrame(relaytest.OpText, text)
+		input += aeptest.ClientFrame(relaytest.OpText, text)
 	}
 	before := r.Config.Events.Next()
 	flood.OnData([]byte(input))
 	if admitted := r.Config.Events.Next() - before; admitted != ruleGateEvents {
 		t.Errorf("%d events were admitted before the loop's next turn", admitted)
 	}
-	r.run()
-	wantWhole(t, reader.frames(), "flood", 300)
+	r.Run()
+	wantWhole(t, reader.Frames(), "flood", 300)
 }
 
 // Covers R1801.
 func TestAFleetThatPublishesAloneGetsMoreRoom(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
 		for range ruleOthersSeconds {
-			r.surface.Tick()
+			r.Surface.Tick()
 		}
 		release := log.Hold()
-		r.joinAs("red").say(burst("flood", 300)...)
+		r.JoinAs("red").Say(burst("flood", 300)...)
 		release()
-		r.settle()
-		wantWhole(t, reader.frames(), "flood", 300)
-		r.wantHeldForEvents()
+		r.Settle()
+		wantWhole(t, reader.Frames(), "flood", 300)
+		wantHeldForEvents(r)
 	})
 }
 
 // withBusySockets has sockets of one fleet send more than its gate admits, while the log takes
 // nothing. It calls meanwhile, and returns what a reader gets in the end.
-func withBusySockets(t *testing.T, r *rig, log *historytest.Memory, meanwhile func()) []string {
+func withBusySockets(t *testing.T, r *aeptest.Rig, log *historytest.Memory, meanwhile func()) []string {
 	const sockets, events = 8, 400
-	reader, release := r.joinAs("plain", `{"type":"subscribe"}`), log.Hold()
+	reader, release := r.JoinAs("plain", `{"type":"subscribe"}`), log.Hold()
 	for i := range sockets {
-		r.joinAs("blue").say(burst(fmt.Sprint("busy", i), events)...)
+		r.JoinAs("blue").Say(burst(fmt.Sprint("busy", i), events)...)
 	}
 	meanwhile()
 	release()
-	r.settle()
-	frames := reader.frames()
+	r.Settle()
+	frames := reader.Frames()
 	for i := range sockets {
 		wantWhole(t, frames, fmt.Sprint("busy", i), events)
 	}
@@ -167,23 +168,23 @@ func withBusySockets(t *testing.T, r *rig, log *historytest.Memory, meanwhile fu
 
 // Covers R1802, R2710.
 func TestAQuestionPassesTheBacklogOfAFleetThatPublishesAlone(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		frames := withBusySockets(t, r, log, func() {
 			for i := range 2 * ruleSpareEvents { // these are quiet too, and use up their places
-				r.joinAs("blue").say(burst(fmt.Sprint("quiet", i), 1)...)
+				r.JoinAs("blue").Say(burst(fmt.Sprint("quiet", i), 1)...)
 			}
-			r.joinAs("blue").say(ofSession("asks", typed(0, "attention.requested", "")))
+			r.JoinAs("blue").Say(aeptest.OfSession("asks", aeptest.Typed(0, "attention.requested", "")))
 		})
 		if ahead := placeOf(frames, "asks"); ahead != ruleAloneEvents+ruleSpareEvents {
 			t.Errorf("%d events were ahead of the question", ahead)
 		}
-		r.wantHeldForEvents("blue")
+		wantHeldForEvents(r, "blue")
 	})
 }
 
 // Covers R2710.
 func TestAHeldSocketSendsSeveralEventsInItsTurn(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		frames := withBusySockets(t, r, log, func() {})
 		firstHeld := slices.Index(frames, burst("busy7", 5)[4]) // four have passed as those of a quiet socket
 		turn := frames[firstHeld:][:ruleTurnEvents]
@@ -195,35 +196,35 @@ func TestAHeldSocketSendsSeveralEventsInItsTurn(t *testing.T) {
 
 // Covers R2710.
 func TestLargeRequestsOfAFleetThatPublishesAloneOverlap(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		release := log.Hold()
-		var posts []*wire
+		var posts []*aeptest.Wire
 		for range 4 {
-			posts = append(posts, r.startPost("blue", burst("a", 1000)...))
+			posts = append(posts, r.StartPost("blue", burst("a", 1000)...))
 		}
-		r.wantHeldForEvents()
-		posts = append(posts, r.startPost("blue", burst("a", 1000)...))
-		r.wantHeldForEvents("blue")
+		wantHeldForEvents(r)
+		posts = append(posts, r.StartPost("blue", burst("a", 1000)...))
+		wantHeldForEvents(r, "blue")
 		release()
 		for _, post := range posts {
-			post.wantSoon(" 202 ")
+			post.WantSoon(" 202 ")
 		}
 	})
 }
 
 // Covers R1802.
 func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, reader *wire) {
-		agent, release := r.socketWith("t-blue", helloClaiming("a", "s")), log.Hold()
-		agent.say(burst("flood0", 300)...)
-		r.joinAs("blue").say(burst("flood1", 300)...)
-		r.joinAs("blue").say(pauseOf("a", "s"))
-		r.settle()
-		wantInOrder(t, agent.answers(), "control.pause")
-		r.joinAs("blue").say(startOf("a", "colleague"))
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		agent, release := r.SocketWith("t-blue", aeptest.HelloClaiming("a", "s")), log.Hold()
+		agent.Say(burst("flood0", 300)...)
+		r.JoinAs("blue").Say(burst("flood1", 300)...)
+		r.JoinAs("blue").Say(aeptest.PauseOf("a", "s"))
+		r.Settle()
+		aeptest.WantInOrder(t, agent.Answers(), "control.pause")
+		r.JoinAs("blue").Say(aeptest.StartOf("a", "colleague"))
 		release()
-		r.settle()
-		frames := reader.frames()
+		r.Settle()
+		frames := reader.Frames()
 		wantWhole(t, frames, "flood0", 300)
 		wantWhole(t, frames, "flood1", 300)
 		if ahead := placeOf(frames, "colleague"); ahead > ruleGateEvents+ruleSpareEvents {
@@ -234,17 +235,17 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 
 // Covers R1803.
 func TestOnlyTheJournalRefusesAHeldRequest(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *rig, log *historytest.Memory, _ *wire) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, _ *aeptest.Wire) {
 		defer log.Hold()()
-		r.joinAs("blue").say(burst("flood", 300)...)
-		held := r.startPost("blue", burst("a", 10)...)
+		r.JoinAs("blue").Say(burst("flood", 300)...)
+		held := r.StartPost("blue", burst("a", 10)...)
 		for range 10 {
-			r.surface.Tick()
-			held.wantSilence()
+			r.Surface.Tick()
+			held.WantSilence()
 		}
 		for range 2 {
-			r.settle()
+			r.Settle()
 		}
-		held.wantSoon(" 503 ", "did not answer in time")
+		held.WantSoon(" 503 ", "did not answer in time")
 	})
 }

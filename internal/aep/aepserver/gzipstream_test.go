@@ -1,26 +1,24 @@
-package aepserver
+package aepserver_test
 
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R720.
 func TestStreamIsGzippedOnlyOnRequest(t *testing.T) {
-	r := newRig(t, 64<<20)
+	r := aeptest.NewRig(t, 64<<20)
 	f := func(request string, gzipped, varies bool) {
 		t.Helper()
-		w := r.dial()
-		w.send(request + "\r\nHost: x\r\n\r\n")
-		got := w.text()
+		w := r.Dial()
+		w.Send(request + "\r\nHost: x\r\n\r\n")
+		got := w.Text()
 		if strings.Contains(got, "Content-Encoding: gzip") != gzipped || strings.Contains(got, "Vary: Accept-Encoding") != varies {
 			t.Errorf("%q answered %q", request, got)
 		}
@@ -39,39 +37,21 @@ func gzipStreamRequest(query string) string {
 	return "GET /stream?compress=1&" + query + " HTTP/1.1\r\nHost: x\r\n\r\n"
 }
 
-// gunzipResponse inflates the next response, which must have a valid trailer.
-func gunzipResponse(t *testing.T, in *bufio.Reader) string {
-	t.Helper()
-	resp, err := http.ReadResponse(in, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	z, err := gzip.NewReader(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := io.ReadAll(z)
-	if err != nil {
-		t.Fatalf("%v after %.300q", err, text)
-	}
-	return string(text)
-}
-
 // Covers R721: each replay on a connection is a gzip stream of its own, wherever
 // the socket's buffer fills up.
 func TestGzippedReplaysShareAConnection(t *testing.T) {
-	r := newRig(t, 64<<20)
-	events := []string{notice(5, 2000), notice(6, 2000)}
-	r.post(events...)
+	r := aeptest.NewRig(t, 64<<20)
+	events := []string{aeptest.Notice(5, 2000), aeptest.Notice(6, 2000)}
+	r.Post(events...)
 	for room := 0; room < 2000; room += 37 {
-		w := r.dial()
+		w := r.Dial()
 		w.Room(room)
-		w.send(strings.Repeat(gzipStreamRequest(`live=0&notices=1&from=[{"session":"gone","seq":1},{"session":"s"}]`), 2))
+		w.Send(strings.Repeat(gzipStreamRequest(`live=0&notices=1&from=[{"session":"gone","seq":1},{"session":"s"}]`), 2))
 		w.Room(simloop.Unlimited)
-		r.run()
+		r.Run()
 		in := bufio.NewReader(bytes.NewReader(w.Received()))
 		for range 2 {
-			wantInOrder(t, gunzipResponse(t, in), "event: open", "event: replay-exhausted", events[0], events[1], ": replay-complete")
+			aeptest.WantInOrder(t, aeptest.GunzipResponse(t, in), "event: open", "event: replay-exhausted", events[0], events[1], ": replay-complete")
 		}
 		if n := len(w.Received()); n > 4000 {
 			t.Fatalf("the replays take %d bytes, want them compressed", n)
@@ -81,28 +61,28 @@ func TestGzippedReplaysShareAConnection(t *testing.T) {
 
 // Covers R721: a ping overtakes queued events, and expiry drops them.
 func TestGzipTrailerCoversWhatWasSent(t *testing.T) {
-	r := newRightsRig(t)
-	streams := make([]*wire, 60)
+	r := aeptest.NewRightsRig(t)
+	streams := make([]*aeptest.Wire, 60)
 	for i := range streams {
-		streams[i] = r.dial()
-		streams[i].send(gzipStreamRequest("access_token=t-brief"))
+		streams[i] = r.Dial()
+		streams[i].Send(gzipStreamRequest("access_token=t-brief"))
 		streams[i].Room(i * 17)
 	}
 	for seq := 0; seq < 6; seq += 2 {
-		r.answerToPost("blue", notice(seq, 500), notice(seq+1, 500))
+		r.AnswerToPost("blue", aeptest.Notice(seq, 500), aeptest.Notice(seq+1, 500))
 	}
-	r.pass(pingEvery + time.Second)
+	r.Pass(aeptest.PingEvery + time.Second)
 	for i, w := range streams {
 		w.Room(i % 3 * 150)
 	}
-	r.run()
-	r.worker.EndRevoked()
+	r.Run()
+	r.Worker.EndRevoked()
 	var text string
 	for _, w := range streams {
 		w.Room(simloop.Unlimited)
-		r.run()
-		text = gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received())))
-		wantInOrder(t, text, ": open", "\n\n: token-expired\n\n")
+		r.Run()
+		text = aeptest.GunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received())))
+		aeptest.WantInOrder(t, text, ": open", "\n\n: token-expired\n\n")
 	}
-	wantInOrder(t, text, `"seq":1`, ": ping")
+	aeptest.WantInOrder(t, text, `"seq":1`, ": ping")
 }

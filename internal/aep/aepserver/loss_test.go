@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -9,48 +9,49 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // postBatch publishes words such as "a3", for seq 3 of session a.
-func (r *rig) postBatch(words string) {
+func postBatch(r *aeptest.Rig, words string) {
 	var events []string
 	for word := range strings.FieldsSeq(words) {
 		events = append(events, relaytest.Event{Session: word[:1], Seq: uint64(word[1] - '0')}.JSON())
 	}
-	r.startPost("blue", events...).wantSoon("HTTP/1.1 202")
+	r.StartPost("blue", events...).WantSoon("HTTP/1.1 202")
 }
 
 var eventOrGap = regexp.MustCompile(`id: (\w):0:(\d)|: replay-exhausted (\w) 0:(\d)`)
 
 // wantResumes resumes with each key, "from a3" or "after a3" (Last-Event-ID). In
 // the wanted words, "!a5" is a marker whose earliest position is a5.
-func (r *rig) wantResumes(cases map[string]string) {
-	r.t.Helper()
+func wantResumes(r *aeptest.Rig, cases map[string]string) {
+	r.T.Helper()
 	for resume, want := range cases {
 		kind, at, _ := strings.Cut(resume, " ")
 		query, header := "", fmt.Sprintf("Last-Event-ID: %c:0:%c\r\n", at[0], at[1])
 		if kind == "from" {
 			query, header = "from="+url.QueryEscape(fmt.Sprintf(`[{"session":"%c","seq":%c}]`, at[0], at[1])), ""
 		}
-		text := r.startStream("wall", query, header).text()
+		text := r.StartStream("wall", query, header).Text()
 		var got []string
 		for _, m := range eventOrGap.FindAllStringSubmatch(text, -1) {
 			got = append(got, strings.Repeat("!", len(m[3]))+strings.Join(m[1:], ""))
 		}
 		if got := strings.Join(got, " "); got != want {
-			r.t.Errorf("%s: got %q, want %q", resume, got, want)
+			r.T.Errorf("%s: got %q, want %q", resume, got, want)
 		}
 	}
 }
 
 // Covers R817.
 func TestResumeReportsWhatRetentionRemoved(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		r.postBatch("a0 b0 b1 g0")
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		postBatch(r, "a0 b0 b1 g0")
 		log.Trim()
-		r.postBatch("a1 b2 c0")
-		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+		postBatch(r, "a1 b2 c0")
+		wantResumes(aeptest.NewHistoryRig(t, history.Config{Log: log}), map[string]string{
 			"from b0":  "!b2 b2",
 			"from b1":  "b2",
 			"from g0":  "!g1",
@@ -62,12 +63,12 @@ func TestResumeReportsWhatRetentionRemoved(t *testing.T) {
 
 // Covers R810 and R817.
 func TestResumeReportsADamagedBatch(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		r.postBatch("a0 b0 a1")
-		r.postBatch("a2 a3 c0")
-		r.postBatch("b1 a4 c1 a6")
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		postBatch(r, "a0 b0 a1")
+		postBatch(r, "a2 a3 c0")
+		postBatch(r, "b1 a4 c1 a6")
 		log.Batches()[1][0].Data = nil
-		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+		wantResumes(aeptest.NewHistoryRig(t, history.Config{Log: log}), map[string]string{
 			"from a0":  "a1 !a4 a4 a6",
 			"from a2":  "!a4 a4 a6",
 			"from a3":  "a4 a6",
@@ -81,11 +82,11 @@ func TestResumeReportsADamagedBatch(t *testing.T) {
 
 // Covers R817.
 func TestResentEventHidesNoGap(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		r.postBatch("a0 a1 a2 a3 b0 b1 b2 b3 c0 c1 c2 d0 d1")
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		postBatch(r, "a0 a1 a2 a3 b0 b1 b2 b3 c0 c1 c2 d0 d1")
 		log.Trim()
-		r.postBatch("a1 a2 a4 b4 b0 b2 c0 c3 d0 d2 d1")
-		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+		postBatch(r, "a1 a2 a4 b4 b0 b2 c0 c3 d0 d2 d1")
+		wantResumes(aeptest.NewHistoryRig(t, history.Config{Log: log}), map[string]string{
 			"from a1":  "a2 !a4 a4",
 			"from a3":  "a4",
 			"from b0":  "!b2 b2 !b4 b4",
@@ -98,9 +99,9 @@ func TestResentEventHidesNoGap(t *testing.T) {
 
 // Covers R855.
 func TestPositionThatTheLogNeverHeldGetsAMarker(t *testing.T) {
-	withHistory(t, func(_ *testing.T, r *rig, _ *historytest.Memory) {
-		r.postBatch("a0 a1 a6 a7")
-		r.wantResumes(map[string]string{
+	aeptest.WithHistory(t, func(_ *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		postBatch(r, "a0 a1 a6 a7")
+		wantResumes(r, map[string]string{
 			"from a1": "a6 a7",
 			"from a3": "!a6 a6 a7",
 			"from a5": "a6 a7",

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -9,56 +9,28 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// newFleetsRig returns a rig with a token t-NAME for each fleet, and one that only operates.
-func newFleetsRig(t *testing.T, budget int64, fleets ...string) *rig {
-	t.Helper()
-	r := newRig(t, budget)
-	specs := []auth.GrantSpec{{Name: "operator", May: []string{"operate"}}}
-	for _, name := range fleets {
-		specs = append(specs, auth.GrantSpec{Name: name, Fleet: name, May: []string{"observe", "publish", "control"}})
-	}
-	var access auth.Access
-	for _, spec := range specs {
-		if err := access.Add("t-"+spec.Name, spec); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := r.Config.Auth.Load(nil, &access); err != nil {
-		t.Fatal(err)
-	}
-	return r
-}
-
-// wantHeld wants one fleet, and no other, to have been held.
-func (r *rig) wantHeld(fleet string, why hub.Held) {
-	r.t.Helper()
-	if holds := r.Hub.Holds(); len(holds) != 1 || holds[0].Fleet != fleet || holds[0].For != why {
-		r.t.Errorf("held: %+v, want %s for %s", holds, fleet, why)
-	}
-}
-
 // stalledInputs each leave some kilobytes of the fleet red unfinished.
-var stalledInputs = map[string]func(*rig){
-	"body": func(r *rig) {
-		r.dial().send(postHead("Authorization: Bearer t-red\r\nContent-Length: 90000") + strings.Repeat(" ", 50_000))
+var stalledInputs = map[string]func(*aeptest.Rig){
+	"body": func(r *aeptest.Rig) {
+		r.Dial().Send(aeptest.PostHead("Authorization: Bearer t-red\r\nContent-Length: 90000") + strings.Repeat(" ", 50_000))
 	},
-	"export": func(r *rig) {
-		r.dial().send("POST /v1/logs HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t-red\r\nContent-Type: application/json\r\n" +
+	"export": func(r *aeptest.Rig) {
+		r.Dial().Send("POST /v1/logs HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t-red\r\nContent-Type: application/json\r\n" +
 			"Content-Length: 90000\r\n\r\n" + strings.Repeat(" ", 50_000))
 	},
-	"message": func(r *rig) {
-		r.joinAs("red").send(clientFrame(relaytest.OpText, strings.Repeat(" ", 90_000))[:50_000])
+	"message": func(r *aeptest.Rig) {
+		r.JoinAs("red").Send(aeptest.ClientFrame(relaytest.OpText, strings.Repeat(" ", 90_000))[:50_000])
 	},
-	"input behind a stream": func(r *rig) {
-		r.answerToPost("red", notice(0, 1000))
-		w := r.dial()
+	"input behind a stream": func(r *aeptest.Rig) {
+		r.AnswerToPost("red", aeptest.Notice(0, 1000))
+		w := r.Dial()
 		w.Stall()
-		w.send("GET /stream?live=0&from=all&access_token=t-red HTTP/1.1\r\nHost: x\r\n\r\n")
-		w.send(postHead("Content-Length: 90000") + strings.Repeat(" ", 50_000))
+		w.Send("GET /stream?live=0&from=all&access_token=t-red HTTP/1.1\r\nHost: x\r\n\r\n")
+		w.Send(aeptest.PostHead("Content-Length: 90000") + strings.Repeat(" ", 50_000))
 	},
 }
 
@@ -66,18 +38,18 @@ func TestR1831UnfinishedInputLeavesRoomForOtherFleets(t *testing.T) {
 	const budget = 1_000_000
 	for name, stall := range stalledInputs {
 		t.Run(name, func(t *testing.T) {
-			r := newFleetsRig(t, budget, "red", "blue")
+			r := aeptest.NewFleetsRig(t, budget, "red", "blue")
 			for range 25 {
 				stall(r)
 			}
-			if held := r.budget.Account("red").HeldBytes(); held < budget/2 || held > budget*6/10 || held != r.budget.UsedBytes() {
-				t.Errorf("red holds %d of the %d bytes in use, want all, and half of the budget", held, r.budget.UsedBytes())
+			if held := r.Budget.Account("red").HeldBytes(); held < budget/2 || held > budget*6/10 || held != r.Budget.UsedBytes() {
+				t.Errorf("red holds %d of the %d bytes in use, want all, and half of the budget", held, r.Budget.UsedBytes())
 			}
-			wantInOrder(t, r.answerToPost("blue", notice(1, 100_000)), "HTTP/1.1 202 ")
-			wantInOrder(t, r.answerToPost("red", notice(1, 100)), "HTTP/1.1 503 ", "Retry-After: 1", "a fleet's share of 1000000 bytes")
-			r.wantHeld("red", hub.HeldForBodies)
-			r.finish()
-			if held := r.budget.Account("red").HeldBytes(); held != 0 {
+			aeptest.WantInOrder(t, r.AnswerToPost("blue", aeptest.Notice(1, 100_000)), "HTTP/1.1 202 ")
+			aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.Notice(1, 100)), "HTTP/1.1 503 ", "Retry-After: 1", "a fleet's share of 1000000 bytes")
+			r.WantHeld("red", hub.HeldForBodies)
+			r.Finish()
+			if held := r.Budget.Account("red").HeldBytes(); held != 0 {
 				t.Errorf("red still holds %d bytes", held)
 			}
 		})
@@ -85,12 +57,12 @@ func TestR1831UnfinishedInputLeavesRoomForOtherFleets(t *testing.T) {
 }
 
 func TestR1831TheOnlyFleetHasTheWholeBudget(t *testing.T) {
-	r := newFleetsRig(t, 1_000_000, "red")
+	r := aeptest.NewFleetsRig(t, 1_000_000, "red")
 	for range 19 {
 		stalledInputs["body"](r)
 	}
-	wantInOrder(t, r.answerToPost("red", notice(1, 100)), "HTTP/1.1 202 ")
-	if held := r.budget.UsedBytes(); held != 19*50_000 {
+	aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.Notice(1, 100)), "HTTP/1.1 202 ")
+	if held := r.Budget.UsedBytes(); held != 19*50_000 {
 		t.Errorf("%d bytes are held, want all 19 bodies", held)
 	}
 }
@@ -108,53 +80,53 @@ func subscribeText(id int, filter string) string {
 	return fmt.Sprintf(`{"type":"subscribe","id":%d,"filter":%s}`, id, filter)
 }
 
-func (r *rig) streamAs(name, path, query string) *wire {
-	w := r.dial()
-	w.send("GET " + path + "?access_token=t-" + name + "&" + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
+func streamAs(r *aeptest.Rig, name, path, query string) *aeptest.Wire {
+	w := r.Dial()
+	w.Send("GET " + path + "?access_token=t-" + name + "&" + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
 	return w
 }
 
 // largeConsumers each open a connection that keeps much memory, and return what it got.
 // Those with the same mark are equal.
-var largeConsumers = map[string]func(r *rig, fleet string, mark int) string{
-	"socket": func(r *rig, fleet string, mark int) string {
-		return r.joinAs(fleet).answers(subscribeText(1, wideFilter(3000, mark)))
+var largeConsumers = map[string]func(r *aeptest.Rig, fleet string, mark int) string{
+	"socket": func(r *aeptest.Rig, fleet string, mark int) string {
+		return r.JoinAs(fleet).Answers(subscribeText(1, wideFilter(3000, mark)))
 	},
-	"socket with many subscriptions": func(r *rig, fleet string, mark int) (got string) {
-		w := r.joinAs(fleet)
+	"socket with many subscriptions": func(r *aeptest.Rig, fleet string, mark int) (got string) {
+		w := r.JoinAs(fleet)
 		for id := range 100 {
-			got += w.answers(subscribeText(id, wideFilter(30, mark*100+id)))
+			got += w.Answers(subscribeText(id, wideFilter(30, mark*100+id)))
 		}
 		return got
 	},
-	"watching socket": func(r *rig, fleet string, mark int) string {
-		return r.joinAs(fleet).answers(`{"type":"watch","filter":` + wideFilter(3000, mark) + `}`)
+	"watching socket": func(r *aeptest.Rig, fleet string, mark int) string {
+		return r.JoinAs(fleet).Answers(`{"type":"watch","filter":` + wideFilter(3000, mark) + `}`)
 	},
-	"stream": func(r *rig, fleet string, mark int) string {
-		return r.streamAs(fleet, "/stream", "filter="+url.QueryEscape(wideFilter(3000, mark))).text()
+	"stream": func(r *aeptest.Rig, fleet string, mark int) string {
+		return streamAs(r, fleet, "/stream", "filter="+url.QueryEscape(wideFilter(3000, mark))).Text()
 	},
-	"stream with a cursor": func(r *rig, fleet string, mark int) string {
-		return r.streamAs(fleet, "/stream", "cursor=now&filter="+url.QueryEscape(wideFilter(3000, mark))).text()
+	"stream with a cursor": func(r *aeptest.Rig, fleet string, mark int) string {
+		return streamAs(r, fleet, "/stream", "cursor=now&filter="+url.QueryEscape(wideFilter(3000, mark))).Text()
 	},
-	"watching stream": func(r *rig, fleet string, mark int) string {
-		return r.streamAs(fleet, "/sessions", "watch=1&filter="+url.QueryEscape(wideFilter(3000, mark))).text()
+	"watching stream": func(r *aeptest.Rig, fleet string, mark int) string {
+		return streamAs(r, fleet, "/sessions", "watch=1&filter="+url.QueryEscape(wideFilter(3000, mark))).Text()
 	},
 }
 
 const keptReason = "this fleet's filters and subscriptions have used its share"
 
 // fillKept leaves the fleet only that many bytes of its share, until the test ends.
-func (r *rig) fillKept(a hub.Allowance, left int64) {
+func fillKept(r *aeptest.Rig, a hub.Allowance, left int64) {
 	filler := r.Config.KeptBytes/2 - left
 	a.Charge(filler)
-	r.t.Cleanup(func() { a.Give(filler) })
+	r.T.Cleanup(func() { a.Give(filler) })
 }
 
 func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
-			r := newFleetsRig(t, 64<<20, "red", "blue")
-			r.fillKept(r.Hub.StoredFleet("red").Kept, 1<<20)
+			r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
+			fillKept(r, r.Hub.StoredFleet("red").Kept, 1<<20)
 			for mark := 0; !strings.Contains(open(r, "red", mark), keptReason); mark++ {
 				if mark == 20 {
 					t.Fatal("none is refused")
@@ -163,26 +135,26 @@ func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
 			if got := open(r, "blue", 0); strings.Contains(got, keptReason) {
 				t.Errorf("blue got %.300q", got)
 			}
-			wantInOrder(t, r.joinAs("red").answers(subscribeText(1, wideFilter(20, 0))), `"subscribed"`)
-			r.wantHeld("red", hub.HeldForFilters)
+			aeptest.WantInOrder(t, r.JoinAs("red").Answers(subscribeText(1, wideFilter(20, 0))), `"subscribed"`)
+			r.WantHeld("red", hub.HeldForFilters)
 		})
 	}
 }
 
 func TestR1834RefusalsSayToRetry(t *testing.T) {
-	r := newFleetsRig(t, 64<<20, "red", "blue")
-	w := r.joinAs("red", subscribeText(1, `{"session":"s"}`))
-	r.fillKept(r.Hub.Find("red").Kept, 0)
-	wantInOrder(t, largeConsumers["stream"](r, "red", 0), "HTTP/1.1 503 ", "Retry-After: 1", keptReason)
-	wantInOrder(t, w.answers(subscribeText(1, wideFilter(3000, 0))), `"id":1`, `"unavailable"`, keptReason)
+	r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
+	w := r.JoinAs("red", subscribeText(1, `{"session":"s"}`))
+	fillKept(r, r.Hub.Find("red").Kept, 0)
+	aeptest.WantInOrder(t, largeConsumers["stream"](r, "red", 0), "HTTP/1.1 503 ", "Retry-After: 1", keptReason)
+	aeptest.WantInOrder(t, w.Answers(subscribeText(1, wideFilter(3000, 0))), `"id":1`, `"unavailable"`, keptReason)
 	long := `{"type":"subscribe","id":2,"from":[{"session":"` + strings.Repeat("s", 100_000) + `","seq":5}]}`
-	wantInOrder(t, w.answers(long), `"id":2`, keptReason)
-	event := notice(1, 100)
-	r.answerToPost("red", event)
-	w.wantFrames("the earlier subscription", event)
+	aeptest.WantInOrder(t, w.Answers(long), `"id":2`, keptReason)
+	event := aeptest.Notice(1, 100)
+	r.AnswerToPost("red", event)
+	w.WantFrames("the earlier subscription", event)
 
-	hello := r.socketWith("t-red", helloClaiming(strings.Repeat("a", 30_000), "s"))
-	wantInOrder(t, strings.Join(hello.frames(), "\n"), keptReason, "close 1013")
+	hello := r.SocketWith("t-red", aeptest.HelloClaiming(strings.Repeat("a", 30_000), "s"))
+	aeptest.WantInOrder(t, strings.Join(hello.Frames(), "\n"), keptReason, "close 1013")
 }
 
 func TestR1834ASmallFilterMayReplaceALargeOne(t *testing.T) {
@@ -191,11 +163,11 @@ func TestR1834ASmallFilterMayReplaceALargeOne(t *testing.T) {
 			text := func(values int) string {
 				return fmt.Sprintf(`{"type":%q,"id":1,"filter":%s}`, kind, wideFilter(values, 0))
 			}
-			r := newFleetsRig(t, 64<<20, "red", "blue")
-			w := r.joinAs("red", text(3000))
-			r.fillKept(r.Hub.Find("red").Kept, 0)
-			wantInOrder(t, w.answers(text(2000)), keptReason)
-			if got := w.answers(text(1)); strings.Contains(got, keptReason) {
+			r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
+			w := r.JoinAs("red", text(3000))
+			fillKept(r, r.Hub.Find("red").Kept, 0)
+			aeptest.WantInOrder(t, w.Answers(text(2000)), keptReason)
+			if got := w.Answers(text(1)); strings.Contains(got, keptReason) {
 				t.Errorf("got %.300q", got)
 			}
 		})
@@ -211,15 +183,15 @@ func heapBytes() int64 {
 }
 
 // wantNearHeap wants the charge for what open leaves in the fleet red to be what the heap grows by.
-func (r *rig) wantNearHeap(open func()) {
-	r.t.Helper()
+func wantNearHeap(r *aeptest.Rig, open func()) {
+	r.T.Helper()
 	f := r.Hub.StoredFleet("red")
 	before := heapBytes()
 	open()
 	grown, charged := heapBytes()-before, f.Kept.HeldBytes()+f.Claimed.HeldBytes()
-	r.t.Logf("the heap has grown by %d bytes; %d are charged", grown, charged)
+	r.T.Logf("the heap has grown by %d bytes; %d are charged", grown, charged)
 	if charged < grown*3/4 || charged > 2*grown {
-		r.t.Error("the charge is far from the heap")
+		r.T.Error("the charge is far from the heap")
 	}
 }
 
@@ -246,14 +218,14 @@ func TestR1833ChargesFollowTheHeap(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newFleetsRig(t, 64<<20, "red")
-			r.wantNearHeap(func() {
+			r := aeptest.NewFleetsRig(t, 64<<20, "red")
+			wantNearHeap(r, func() {
 				for mark := range sockets {
-					texts := []string{helloText, text(mark)}
+					texts := []string{aeptest.HelloText, text(mark)}
 					if name == "claims" {
 						texts = texts[1:]
 					}
-					r.socketWith("t-red", texts...).frames()
+					r.SocketWith("t-red", texts...).Frames()
 				}
 			})
 		})
@@ -263,7 +235,7 @@ func TestR1833ChargesFollowTheHeap(t *testing.T) {
 func TestR1833EqualFiltersExistAndCountOnce(t *testing.T) {
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
-			r := newFleetsRig(t, 64<<20, "red")
+			r := aeptest.NewFleetsRig(t, 64<<20, "red")
 			kept := r.Hub.StoredFleet("red").Kept
 			open(r, "red", 0)
 			open(r, "red", 1)
@@ -280,16 +252,16 @@ func TestR1833EqualFiltersExistAndCountOnce(t *testing.T) {
 }
 
 func TestR1833OrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
-	r := newFleetsRig(t, 64<<20, "red")
-	w := r.joinAs("red", subscribeText(1, wideFilter(20, 1)), subscribeText(2, wideFilter(20, 2)), `{"type":"watch","id":3}`, notice(1, 100))
+	r := aeptest.NewFleetsRig(t, 64<<20, "red")
+	w := r.JoinAs("red", subscribeText(1, wideFilter(20, 1)), subscribeText(2, wideFilter(20, 2)), `{"type":"watch","id":3}`, aeptest.Notice(1, 100))
 	f := r.Hub.Find("red")
 	if n := f.Kept.HeldBytes() + f.Claimed.HeldBytes(); n != 0 {
 		t.Errorf("an ordinary socket counts %d bytes", n)
 	}
 	for _, typ := range []string{"subscribe", "watch"} {
-		w.say(`{"type":"` + typ + `","id":4,"filter":` + wideFilter(3000, 0) + `}`)
+		w.Say(`{"type":"` + typ + `","id":4,"filter":` + wideFilter(3000, 0) + `}`)
 		during := f.Kept.HeldBytes()
-		w.say(`{"type":"unsubscribe","id":4}`)
+		w.Say(`{"type":"unsubscribe","id":4}`)
 		if after := f.Kept.HeldBytes(); during == 0 || after != 0 {
 			t.Errorf("%s: %d bytes, and %d after its end", typ, during, after)
 		}
@@ -297,52 +269,52 @@ func TestR1833OrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
 }
 
 func TestR1835ClaimsStopGrowingAtTheShare(t *testing.T) {
-	r := newFleetsRig(t, 64<<20, "red", "blue")
+	r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
 	f := r.Hub.StoredFleet("red")
-	r.fillKept(f.Claimed, 0)
-	w := r.joinAs("red")
+	fillKept(r, f.Claimed, 0)
+	w := r.JoinAs("red")
 	for i := range 100 {
-		w.say(startOf("a", fmt.Sprint("s", i)))
+		w.Say(aeptest.StartOf("a", fmt.Sprint("s", i)))
 	}
 	_, latest := f.Claims.Target("s99")
 	if n := f.Claims.Len(); n != 64 || latest != 1 {
 		t.Errorf("%d claims, %d of the latest session; want 64 and 1", n, latest)
 	}
-	r.wantHeld("red", hub.HeldForFilters)
+	r.WantHeld("red", hub.HeldForFilters)
 }
 
 func TestR1836UnreadRepliesCount(t *testing.T) {
-	r := newFleetsRig(t, 64<<20, "red", "blue")
+	r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
 	kept := r.Hub.StoredFleet("red").Kept
-	r.fillKept(kept, 1<<20)
+	fillKept(r, kept, 1<<20)
 	before := kept.HeldBytes()
 	ping := `{"type":"ping","t":"` + strings.Repeat("t", 600_000) + `"}`
-	first, second := r.joinAs("red"), r.joinAs("red")
-	for _, w := range []*wire{first, second} {
+	first, second := r.JoinAs("red"), r.JoinAs("red")
+	for _, w := range []*aeptest.Wire{first, second} {
 		w.Stall()
-		w.say(ping)
+		w.Say(ping)
 	}
-	r.counts("the second is cut", 1, 0)
-	r.wantHeld("red", hub.HeldForFilters)
+	r.WantCounts("the second is cut", 1, 0)
+	r.WantHeld("red", hub.HeldForFilters)
 	first.Room(1 << 20)
-	r.run()
+	r.Run()
 	if n := kept.HeldBytes() - before; n != 0 {
 		t.Errorf("%d bytes count after the reply was read", n)
 	}
 }
 
 func TestR1832EventsCountUntilTheyAreStored(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-		socket, release := r.joinAs("blue"), log.Hold()
-		socket.say(notice(1, 100_000))
-		post := r.startPost("blue", notice(2, 100_000))
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		socket, release := r.JoinAs("blue"), log.Hold()
+		socket.Say(aeptest.Notice(1, 100_000))
+		post := r.StartPost("blue", aeptest.Notice(2, 100_000))
 		socket.Reset()
 		post.Reset()
-		r.settle()
-		if n := r.budget.Account("blue").HeldBytes(); n < 200_000 {
+		r.Settle()
+		if n := r.Budget.Account("blue").HeldBytes(); n < 200_000 {
 			t.Errorf("the events of clients that have left count %d bytes", n)
 		}
 		release()
-		r.settle() // finish wants everything given back
+		r.Settle() // finish wants everything given back
 	})
 }

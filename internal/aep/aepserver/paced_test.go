@@ -1,10 +1,12 @@
-package aepserver
+package aepserver_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // A reader that is served from the log gets its whole backlog before an orderly
@@ -12,36 +14,36 @@ import (
 func TestR422EndOfPacedReader(t *testing.T) {
 	const all = "s0 s1 s2 s3 s4 s5 s6 s7 s8 s9"
 	for name, c := range map[string]struct {
-		end          func(r *rig, socket *wire)
+		end          func(r *aeptest.Rig, socket *aeptest.Wire)
 		events       int
 		last, stream string
 	}{
 		"unsubscribe": {
-			func(r *rig, socket *wire) { socket.say(`{"type":"unsubscribe","id":"q"}`) },
+			func(r *aeptest.Rig, socket *aeptest.Wire) { socket.Say(`{"type":"unsubscribe","id":"q"}`) },
 			10, `"unsubscribed"`, all,
 		},
-		"shutdown":   {func(r *rig, _ *wire) { r.worker.Shutdown(); r.pass(tick) }, 10, "close 1001", all + " [shutting-down]"},
-		"revocation": {func(r *rig, _ *wire) { r.setTokens("new") }, 0, "close 1008", "[token-revoked]"},
+		"shutdown":   {func(r *aeptest.Rig, _ *aeptest.Wire) { r.Worker.Shutdown(); r.Pass(aeptest.Tick) }, 10, "close 1001", all + " [shutting-down]"},
+		"revocation": {func(r *aeptest.Rig, _ *aeptest.Wire) { r.SetTokens("new") }, 0, "close 1008", "[token-revoked]"},
 	} {
-		r := newRig(t, 64<<20)
-		r.setTokens("old")
-		socket := r.socketWith("old", helloText, `{"type":"subscribe","id":"q"}`)
-		stream, emitter := r.reconnect("access_token=old", ""), r.socketWith("old", helloText)
-		socket.frames()
+		r := aeptest.NewRig(t, 64<<20)
+		r.SetTokens("old")
+		socket := r.SocketWith("old", aeptest.HelloText, `{"type":"subscribe","id":"q"}`)
+		stream, emitter := r.Reconnect("access_token=old", ""), r.SocketWith("old", aeptest.HelloText)
+		socket.Frames()
 		socket.Stall()
 		stream.Stall()
 		for seq := range 10 {
-			emitter.say(notice(seq, 1<<20))
+			emitter.Say(aeptest.Notice(seq, 1<<20))
 		}
 		c.end(r, socket)
 		socket.Room(64 << 20)
 		stream.Room(64 << 20)
-		r.run()
-		seqs, rest := kept(t, socket.frames())
+		r.Run()
+		seqs, rest := kept(t, socket.Frames())
 		if len(seqs) != c.events || !slices.IsSorted(seqs) || len(rest) == 0 || !strings.Contains(rest[len(rest)-1], c.last) {
 			t.Errorf("%s: socket got events %v, then %q", name, seqs, rest)
 		}
-		stream.wantOutline(name, c.stream)
+		stream.WantOutline(name, c.stream)
 	}
 }
 
@@ -49,17 +51,17 @@ func TestR422EndOfPacedReader(t *testing.T) {
 // have been told by then.
 func TestR424aNoticePrecedesLaterEvents(t *testing.T) {
 	for _, events := range []int{2, 10} { // live, and served from the log
-		r := newRig(t, 64<<20)
-		w := r.reconnect("notices=1", "")
+		r := aeptest.NewRig(t, 64<<20)
+		w := r.Reconnect("notices=1", "")
 		w.Stall()
-		r.burst(events, "info")
-		r.post(notice(10, 0))
-		r.pass(7 * time.Second)
-		r.publish("a0")
-		r.post(notice(11, 0))
+		postBurst(r, events, "info")
+		r.Post(aeptest.Notice(10, 0))
+		r.Pass(7 * time.Second)
+		r.Publish("a0")
+		r.Post(aeptest.Notice(11, 0))
 		w.Room(64 << 20)
-		r.run()
-		if got := w.outline(); strings.Count(got, "event: shed") != 1 || !strings.Contains(got[strings.Index(got, "[shed"):], " s10 ") {
+		r.Run()
+		if got := w.Outline(); strings.Count(got, "event: shed") != 1 || !strings.Contains(got[strings.Index(got, "[shed"):], " s10 ") {
 			t.Errorf("%d events: %q", events, got)
 		}
 	}

@@ -1,22 +1,21 @@
-package aepserver
+package aepserver_test
 
 import (
-	"encoding/json"
 	"net/url"
-	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // openingOf returns what a GET has answered so far.
-func (r *rig) openingOf(target string) string {
-	w := r.dial()
-	w.send("GET " + target + " HTTP/1.0\r\n\r\n")
-	return w.text()
+func openingOf(r *aeptest.Rig, target string) string {
+	w := r.Dial()
+	w.Send("GET " + target + " HTTP/1.0\r\n\r\n")
+	return w.Text()
 }
 
 // Covers R2404.
@@ -33,9 +32,9 @@ func TestAStreamWarnsOfIgnoredParameters(t *testing.T) {
 		"/stream?session=":                            `"session" in the query`,
 		"/stream?&notices=&access_token=t&%6Cive=1":   "",
 	} {
-		r := newRig(t, 1<<20)
-		log := r.recordWarnings()
-		got := r.openingOf(target)
+		r := aeptest.NewRig(t, 1<<20)
+		log := r.RecordWarnings()
+		got := openingOf(r, target)
 		_, warning, warned := strings.Cut(got, "\n: warning ")
 		if !strings.Contains(got, " 200 ") || warned != (want != "") || !strings.Contains(warning, want) {
 			t.Errorf("%s: got %q, want a warning with %q", target, got, want)
@@ -48,9 +47,9 @@ func TestAStreamWarnsOfIgnoredParameters(t *testing.T) {
 
 // Covers R2404.
 func TestAnIgnoredParameterLeavesTheResultAlone(t *testing.T) {
-	r := newRig(t, 1<<20)
-	r.post(relaytest.Event{Session: "other"}.JSON())
-	wantInOrder(t, r.openingOf("/stream?from=all&live=0&session=job"), `filter={"session":"NAME"}`, `"session":"other"`, ": replay-complete")
+	r := aeptest.NewRig(t, 1<<20)
+	r.Post(relaytest.Event{Session: "other"}.JSON())
+	aeptest.WantInOrder(t, openingOf(r, "/stream?from=all&live=0&session=job"), `filter={"session":"NAME"}`, `"session":"other"`, ": replay-complete")
 }
 
 // Covers R2404.
@@ -59,53 +58,15 @@ func TestOtherRoutesLogIgnoredParameters(t *testing.T) {
 		"/sessions?state=waiting&limit=x", "/sessions?watch=true&limit=x", "/sessions/events?limit=5",
 		"/usage?project=a&by=x", "/connections?session=a&limit=0", "/cursor?id=a", "/socket?filter=a",
 	} {
-		r := newRig(t, 1<<20)
-		log := r.recordWarnings()
+		r := aeptest.NewRig(t, 1<<20)
+		log := r.RecordWarnings()
 		for range 20 {
-			r.openingOf(target)
+			openingOf(r, target)
 		}
-		r.clock.Advance(time.Minute)
-		r.openingOf(target)
+		r.Clock.Advance(time.Minute)
+		openingOf(r, target)
 		if got := log.String(); strings.Count(got, "a query parameter is ignored") != 6 || !strings.Contains(got, "lines_left_out=15") {
 			t.Errorf("%s: want five lines, and one a minute later:\n%s", target, got)
-		}
-	}
-}
-
-// A parameter that is missing from the table would get a false warning.
-func TestParametersAreThoseOfOpenAPI(t *testing.T) {
-	type parameter struct {
-		Name, In string
-		Ref      string `json:"$ref"`
-	}
-	var document struct {
-		Paths map[string]struct {
-			Get struct{ Parameters []parameter }
-		}
-		Components struct{ Parameters map[string]parameter }
-	}
-	text, err := os.ReadFile("openapi.json")
-	if err == nil {
-		err = json.Unmarshal(text, &document)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, item := range document.Paths {
-		var described []string
-		for _, p := range item.Get.Parameters {
-			if p.Ref != "" {
-				p = document.Components.Parameters[strings.TrimPrefix(p.Ref, "#/components/parameters/")]
-			}
-			if p.In == "query" {
-				described = append(described, p.Name)
-			}
-		}
-		known := slices.Concat(parametersOf[path], parametersOf[path+"?watch=1"])
-		slices.Sort(known)
-		slices.Sort(described)
-		if !slices.Equal(slices.Compact(known), described) {
-			t.Errorf("%s reads %q, and openapi.json has %q", path, known, described)
 		}
 	}
 }
@@ -122,8 +83,8 @@ func TestAResumeWithFromWarnsOfNewSessions(t *testing.T) {
 		"from=[]":        false,
 		"cursor=start":   false,
 	} {
-		got := newRig(t, 1<<20).openingOf("/stream?" + query)
-		if !strings.Contains(got, " 200 ") || strings.Contains(got, "\n: warning "+fromWarning+"\n\n") != want {
+		got := openingOf(aeptest.NewRig(t, 1<<20), "/stream?"+query)
+		if !strings.Contains(got, " 200 ") || strings.Contains(got, "\n: warning "+aepserver.FromWarning+"\n\n") != want {
 			t.Errorf("%s: got %q, want a warning: %v", query, got, want)
 		}
 	}

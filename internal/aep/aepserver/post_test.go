@@ -1,14 +1,16 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R73.
 func TestPrettyPrintedNDJSONIsExplained(t *testing.T) {
-	r := newRig(t, 1<<20)
+	r := aeptest.NewRig(t, 1<<20)
 	for _, c := range []struct {
 		mediaType, body string
 		hint            bool
@@ -21,10 +23,10 @@ func TestPrettyPrintedNDJSONIsExplained(t *testing.T) {
 		{"json", "{", false},
 		{"json", "", false},
 	} {
-		w := r.dial()
-		w.send(fmt.Sprintf("POST /events HTTP/1.1\r\nHost: localhost\r\nAEP-Version: 0.1\r\n"+
+		w := r.Dial()
+		w.Send(fmt.Sprintf("POST /events HTTP/1.1\r\nHost: localhost\r\nAEP-Version: 0.1\r\n"+
 			"Content-Type: application/%s\r\nContent-Length: %d\r\n\r\n%s", c.mediaType, len(c.body), c.body))
-		if got := w.wantResponse(" 400 ", "invalid-json"); strings.Contains(got, "on one line") != c.hint {
+		if got := w.WantResponse(" 400 ", "invalid-json"); strings.Contains(got, "on one line") != c.hint {
 			t.Errorf("%s %q: %s", c.mediaType, c.body, got)
 		}
 	}

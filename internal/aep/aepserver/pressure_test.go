@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/surface"
-
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -22,28 +22,28 @@ const (
 // owe publishes notice events until a socket that takes nothing owes exactly
 // bytes more, waits until it counts as stalled, and returns
 // the next sequence number.
-func (r *rig) owe(bytes, seq int) int {
-	r.t.Helper()
+func owe(r *aeptest.Rig, bytes, seq int) int {
+	r.T.Helper()
 	frame := func(seq, pad int) int {
-		n := len(notice(seq, pad))
+		n := len(aeptest.Notice(seq, pad))
 		return n + wsframe.HeaderLen(n)
 	}
 	const piece = 100_000
 	for ; bytes > 3*piece; seq++ {
 		bytes -= frame(seq, piece)
-		r.post(notice(seq, piece))
+		r.Post(aeptest.Notice(seq, piece))
 	}
 	if last := bytes - frame(seq, piece); last > 70_000 { // its header is as long
 		bytes -= frame(seq, piece)
-		r.post(notice(seq, piece))
+		r.Post(aeptest.Notice(seq, piece))
 		seq++
 	}
 	pad := piece + bytes - frame(seq, piece)
 	if frame(seq, pad) != bytes {
-		r.t.Fatalf("an event of %d bytes cannot be made", bytes)
+		r.T.Fatalf("an event of %d bytes cannot be made", bytes)
 	}
-	r.post(notice(seq, pad))
-	r.pass(surface.StallAfter + 2*time.Second)
+	r.Post(aeptest.Notice(seq, pad))
+	r.Pass(surface.StallAfter + 2*time.Second)
 	return seq + 1
 }
 
@@ -67,14 +67,14 @@ func kept(t *testing.T, frames []string) (seqs []int, rest []string) {
 // are dropped, all others kept; when the consumer is up to date it is told how
 // many were dropped (R424a), and nothing is dropped any more.
 func TestR420Severities(t *testing.T) {
-	r := newRig(t, 64<<20)
-	w := r.socket()
+	r := aeptest.NewRig(t, 64<<20)
+	w := r.Socket()
 	w.Stall()
-	first := r.owe(softBytes+1, 0)
+	first := owe(r, softBytes+1, 0)
 	severities := []string{"debug", "info", "", "notice", "warning", "error", "critical", "debug"}
 	publish := func(seq int) (want []int) {
 		for i, severity := range severities {
-			r.post(relaytest.Event{Session: "s", Seq: uint64(seq + i), Severity: severity}.JSON())
+			r.Post(relaytest.Event{Session: "s", Seq: uint64(seq + i), Severity: severity}.JSON())
 			if severity != "debug" && severity != "info" && severity != "" {
 				want = append(want, seq+i)
 			}
@@ -83,8 +83,8 @@ func TestR420Severities(t *testing.T) {
 	}
 	want := publish(first)
 	w.Room(64 << 20)
-	r.run()
-	seqs, rest := kept(t, w.frames())
+	r.Run()
+	seqs, rest := kept(t, w.Frames())
 	if got := seqs[first:]; !slices.Equal(got, want) {
 		t.Errorf("over SOFT: kept %v, want %v", got, want)
 	}
@@ -92,7 +92,7 @@ func TestR420Severities(t *testing.T) {
 		t.Errorf("R424a: told %q", rest)
 	}
 	publish(first + len(severities))
-	if seqs, rest := kept(t, w.frames()); len(seqs) != len(severities) || len(rest) != 0 {
+	if seqs, rest := kept(t, w.Frames()); len(seqs) != len(severities) || len(rest) != 0 {
 		t.Errorf("up to date again: kept %v, told %q", seqs, rest)
 	}
 }
@@ -101,14 +101,14 @@ func TestR420Severities(t *testing.T) {
 // info event is kept, a byte above it is not.
 func TestR420Soft(t *testing.T) {
 	for over, dropped := range []bool{false, true} {
-		r := newRig(t, 64<<20)
-		w := r.socket()
+		r := aeptest.NewRig(t, 64<<20)
+		w := r.Socket()
 		w.Stall()
-		seq := r.owe(softBytes+over, 0)
-		r.post(relaytest.Event{Session: "s", Seq: uint64(seq), Severity: "info"}.JSON())
+		seq := owe(r, softBytes+over, 0)
+		r.Post(relaytest.Event{Session: "s", Seq: uint64(seq), Severity: "info"}.JSON())
 		w.Room(64 << 20)
-		r.run()
-		seqs, rest := kept(t, w.frames())
+		r.Run()
+		seqs, rest := kept(t, w.Frames())
 		if isDropped := !slices.Contains(seqs, seq); isDropped != dropped || dropped != (len(rest) == 1) {
 			t.Errorf("Q of SOFT and %d: dropped %v, told %q", over, isDropped, rest)
 		}
@@ -119,20 +119,20 @@ func TestR420Soft(t *testing.T) {
 // it is the end, for a socket with its positions, for a stream at once.
 func TestR422Hard(t *testing.T) {
 	for over, ends := range []bool{false, true} {
-		r := newRig(t, 64<<20)
-		w := r.socket()
+		r := aeptest.NewRig(t, 64<<20)
+		w := r.Socket()
 		w.Stall()
-		seq := r.owe(hardBytes+over, 0)
-		r.counts("before", 1, 1)
-		r.post(notice(seq, 3<<20))
+		seq := owe(r, hardBytes+over, 0)
+		r.WantCounts("before", 1, 1)
+		r.Post(aeptest.Notice(seq, 3<<20))
 		if ends {
-			r.counts("above HARD", 0, 0)
+			r.WantCounts("above HARD", 0, 0)
 		} else {
-			r.counts("at HARD", 1, 1)
+			r.WantCounts("at HARD", 1, 1)
 		}
 		w.Room(64 << 20)
-		r.run()
-		seqs, rest := kept(t, w.frames())
+		r.Run()
+		seqs, rest := kept(t, w.Frames())
 		if !ends {
 			if len(seqs) != seq+1 || len(rest) != 0 {
 				t.Errorf("at HARD: %d events, then %q", len(seqs), rest)
@@ -144,29 +144,29 @@ func TestR422Hard(t *testing.T) {
 		if len(seqs) != 0 || !slices.Equal(rest, want) {
 			t.Errorf("above HARD: %d events, then %q, want %q", len(seqs), rest, want)
 		}
-		r.pass(5*time.Second + tick)
+		r.Pass(5*time.Second + aeptest.Tick)
 	}
 }
 
 // TestR427Hard: the same for a stream: it is reset and forgotten, and nothing
 // more is said.
 func TestR427Hard(t *testing.T) {
-	r := newRig(t, 64<<20)
-	w := r.stream("", "HTTP/1.1")
+	r := aeptest.NewRig(t, 64<<20)
+	w := r.Stream("", "HTTP/1.1")
 	w.Stall()
 	w.Room(1000)
 	for seq := 0; !w.Aborted; seq++ {
 		if seq > 10 {
 			t.Fatal("a stream may owe any amount")
 		}
-		r.post(notice(seq, 1<<20))
-		r.pass(time.Second)
+		r.Post(aeptest.Notice(seq, 1<<20))
+		r.Pass(time.Second)
 	}
-	r.counts("cut", 0, 0)
-	if got := w.text(); len(got) != 1000 || strings.Contains(got, "shutting-down") || strings.Contains(got, "\r\n0\r\n\r\n") {
+	r.WantCounts("cut", 0, 0)
+	if got := w.Text(); len(got) != 1000 || strings.Contains(got, "shutting-down") || strings.Contains(got, "\r\n0\r\n\r\n") {
 		t.Errorf("a cut stream got %d bytes that end in %q, want 1,000 of its first event", len(got), fmt.Sprintf("%.50s", got[max(0, len(got)-50):]))
 	}
-	if n := r.worker.Conns(); n != 0 {
+	if n := r.Worker.Conns(); n != 0 {
 		t.Errorf("%d connections are left", n)
 	}
 }

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -36,14 +37,14 @@ func TestARerunWithoutANewEpochIsCountedAndLogged(t *testing.T) {
 		"late events":             {before: first[2:], after: first[:2]},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 64<<20)
-			log := r.recordWarnings()
-			r.post(c.before...)
+			r := aeptest.NewRig(t, 64<<20)
+			log := r.RecordWarnings()
+			r.Post(c.before...)
 			if c.evicted {
 				r.Hub.All()[0].Buffers.Delete("job")
 			}
-			r.post(c.after...)
-			if got := r.surface.Counters().Reruns; got != c.want {
+			r.Post(c.after...)
+			if got := r.Surface.Counters().Reruns; got != c.want {
 				t.Errorf("%d events are counted, want %d", got, c.want)
 			}
 			if got := strings.Count(log.String(), "raise epoch"); got != int(min(c.want, 1)) {

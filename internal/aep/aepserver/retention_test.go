@@ -1,28 +1,21 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// recordWarnings collects the surface's warnings from now on.
-func (r *rig) recordWarnings() *strings.Builder {
-	var log strings.Builder
-	r.Config.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	return &log
-}
-
 func TestR164OneSessionTooMany(t *testing.T) {
-	r := newRig(t, 64<<20)
-	log := r.recordWarnings()
+	r := aeptest.NewRig(t, 64<<20)
+	log := r.RecordWarnings()
 	for seq := range 20 {
 		for _, session := range "abcdefghijk" {
-			r.publish(fmt.Sprintf("%c%d", session, seq))
+			r.Publish(fmt.Sprintf("%c%d", session, seq))
 		}
 	}
 	if n := r.Hub.All()[0].Buffers.Events(); n < 9*19 {
@@ -31,19 +24,19 @@ func TestR164OneSessionTooMany(t *testing.T) {
 	if n := strings.Count(log.String(), "raise AEP_MAX_SESSIONS"); n != 2 || !strings.Contains(log.String(), "limit=10") {
 		t.Errorf("want one warning for evictions and one for returns:\n%s", log)
 	}
-	if c := r.surface.Counters(); c.SessionsReturned < 19 || c.SessionsEvicted != c.SessionsReturned+1 {
+	if c := r.Surface.Counters(); c.SessionsReturned < 19 || c.SessionsEvicted != c.SessionsReturned+1 {
 		t.Errorf("%d sessions evicted, %d returned", c.SessionsEvicted, c.SessionsReturned)
 	}
 }
 
 func TestR161ReusedID(t *testing.T) {
-	r := newRig(t, 64<<20)
-	log := r.recordWarnings()
+	r := aeptest.NewRig(t, 64<<20)
+	log := r.RecordWarnings()
 	f := func(e relaytest.Event, conflicts int64, lines int) {
 		t.Helper()
 		e.ID = "same"
-		r.post(e.JSON())
-		if n := r.surface.Counters().IDConflicts; n != conflicts {
+		r.Post(e.JSON())
+		if n := r.Surface.Counters().IDConflicts; n != conflicts {
 			t.Errorf("%+v: %d conflicts, want %d", e, n, conflicts)
 		}
 		if strings.Count(log.String(), "id=same") != lines {
@@ -59,17 +52,17 @@ func TestR161ReusedID(t *testing.T) {
 }
 
 func TestR175TrimmingIsReported(t *testing.T) {
-	r := newRig(t, 64<<20)
-	log := r.recordWarnings()
+	r := aeptest.NewRig(t, 64<<20)
+	log := r.RecordWarnings()
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Bytes: 65536}, r.Config.Events)
 	r.Hub.All()[0].Buffers = buffers
 	for seq := range 100 {
-		r.post(notice(seq, 2000))
+		r.Post(aeptest.Notice(seq, 2000))
 	}
 	if strings.Count(log.String(), "raise AEP_BUFFER_BYTES") != 1 || !strings.Contains(log.String(), "limit=65536") {
 		t.Errorf("want one warning:\n%s", log)
 	}
-	if n := r.surface.Counters().EventsTrimmed; n+buffers.Events() != 100 {
+	if n := r.Surface.Counters().EventsTrimmed; n+buffers.Events() != 100 {
 		t.Errorf("of 100 events, %d are trimmed and %d held", n, buffers.Events())
 	}
 }

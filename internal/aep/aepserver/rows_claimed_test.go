@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"slices"
@@ -6,35 +6,38 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R1641.
 func TestSummariesLearnTheClaimsOfAllNodes(t *testing.T) {
-	withCluster(t, func(c *simCluster) {
-		f := c.a.Hub.StoredFleet("blue")
+	aeptest.WithCluster(t, func(c *aeptest.Cluster) {
+		f := c.A.Hub.StoredFleet("blue")
 		want := func(names ...string) {
-			c.t.Helper()
-			c.pass(2 * time.Second)
+			c.T.Helper()
+			c.Pass(2 * time.Second)
 			if got := slices.Sorted(slices.Values(f.Summaries.ClaimedNames())); !slices.Equal(got, names) {
-				c.t.Errorf("claimed are %q, want %q", got, names)
+				c.T.Errorf("claimed are %q, want %q", got, names)
 			}
 		}
-		connect := func(n *simNode, session string) *wire { return n.socketWith("t-blue", helloAccepting(session, "")) }
-		c.a.startPost("blue", typed(0, "session.started", ""))
-		connect(c.a, "here")
-		connect(c.b, "s")
-		connect(c.b, "unwritten")
+		connect := func(n *aeptest.Node, session string) *aeptest.Wire {
+			return n.SocketWith("t-blue", aeptest.HelloAccepting(session, ""))
+		}
+		c.A.StartPost("blue", aeptest.Typed(0, "session.started", ""))
+		connect(c.A, "here")
+		connect(c.B, "s")
+		connect(c.B, "unwritten")
 		want("here")
 
-		c.a.Watches.NoteChanges(true)
-		later := connect(c.c, "later")
+		c.A.Watches.NoteChanges(true)
+		later := connect(c.C, "later")
 		want("here", "later", "s")
-		c.a.startPost("blue", ofSession("unwritten", typed(1, "session.started", "")))
-		c.a.frameOf(f, "unwritten", aep.NoCeiling)
+		c.A.StartPost("blue", aeptest.OfSession("unwritten", aeptest.Typed(1, "session.started", "")))
+		c.A.RowText(f, "unwritten", aep.NoCeiling)
 		later.Reset()
 		want("here", "s", "unwritten")
 
-		c.a.Watches.NoteChanges(false)
+		c.A.Watches.NoteChanges(false)
 		want("here")
 	})
 }

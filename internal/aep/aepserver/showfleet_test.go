@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"bufio"
@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -29,29 +31,29 @@ var twinPattern = regexp.MustCompile(`\{"aep":"0.1","id":"twin".*\}`)
 
 // twinReader is a stream or a socket of the plain token.
 type twinReader struct {
-	*wire
+	*aeptest.Wire
 	name      string
 	isSocket  bool
 	capture   string
 	showFleet bool
 }
 
-// twinReaders opens each kind of reader, with and without fleets. start is a parameter's
+// openTwinReaders opens each kind of reader, with and without fleets. start is a parameter's
 // name and value.
-func (r *rig) twinReaders(start, value string) (all []twinReader) {
+func openTwinReaders(r *aeptest.Rig, start, value string) (all []twinReader) {
 	for _, capture := range []string{"none", "metadata", "redacted", "full"} {
 		for show := range 2 {
 			query := fmt.Sprintf("%s=%s&capture=%s&show_fleet=%d", start, value, capture, show)
 			for _, version := range []string{"HTTP/1.0", "HTTP/1.1"} {
-				w := r.dial()
-				w.send("GET /stream?access_token=t-plain&" + query + " " + version + "\r\nHost: x\r\n\r\n")
+				w := r.Dial()
+				w.Send("GET /stream?access_token=t-plain&" + query + " " + version + "\r\nHost: x\r\n\r\n")
 				all = append(all, twinReader{w, query + " " + version, false, capture, show == 1})
 			}
 			frame := fmt.Sprintf(`{"type":"subscribe",%q:%q,"capture":%q,"show_fleet":%t}`, start, value, capture, show == 1)
-			all = append(all, twinReader{r.socketWith("t-plain", helloText, frame), frame, true, capture, show == 1})
+			all = append(all, twinReader{r.SocketWith("t-plain", aeptest.HelloText, frame), frame, true, capture, show == 1})
 		}
 	}
-	r.settle()
+	r.Settle()
 	return all
 }
 
@@ -75,7 +77,7 @@ func (c twinReader) wantTwins(t *testing.T, fleets ...string) {
 	}
 	received := string(c.Received())
 	if c.isSocket {
-		received = strings.Join(c.frames(), "\n")
+		received = strings.Join(c.Frames(), "\n")
 	}
 	got := twinPattern.FindAllString(received, -1)
 	slices.Sort(got)
@@ -86,18 +88,18 @@ func (c twinReader) wantTwins(t *testing.T, fleets ...string) {
 
 // Covers R2800, R2801 and R2802.
 func TestEveryKindOfReaderCanBeShownFleets(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		readers := slices.Concat(r.twinReaders("delay", "0"), r.twinReaders("cursor", "now"))
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		readers := slices.Concat(openTwinReaders(r, "delay", "0"), openTwinReaders(r, "cursor", "now"))
 		for _, grant := range []string{"blue", "plain", "red"} {
-			r.startPost(grant, twinEvent).wantSoon(" 202 ")
+			r.StartPost(grant, twinEvent).WantSoon(" 202 ")
 		}
-		readers = slices.Concat(readers, r.twinReaders("from", "all"), r.twinReaders("cursor", "start"))
+		readers = slices.Concat(readers, openTwinReaders(r, "from", "all"), openTwinReaders(r, "cursor", "start"))
 		for _, c := range readers {
 			c.wantTwins(t, "blue", "default", "red")
 			c.Reset()
 		}
-		r.turnWindow()
-		for _, c := range slices.Concat(r.twinReaders("from", "all"), r.twinReaders("cursor", "start")) {
+		r.TurnWindow()
+		for _, c := range slices.Concat(openTwinReaders(r, "from", "all"), openTwinReaders(r, "cursor", "start")) {
 			c.wantTwins(t, "blue", "default", "red")
 		}
 	})
@@ -105,20 +107,20 @@ func TestEveryKindOfReaderCanBeShownFleets(t *testing.T) {
 
 // Covers R2800.
 func TestLiveOnlyEventsNameTheirFleet(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		all, own := r.cursorStream("plain", "cursor=now&show_fleet=1"), r.cursorStream("wall", "cursor=now&show_fleet=1")
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		all, own := r.CursorStream("plain", "cursor=now&show_fleet=1"), r.CursorStream("wall", "cursor=now&show_fleet=1")
 		heartbeat := relaytest.AgentEvent().JSON()
-		r.startPost("red", heartbeat)
-		r.startPost("blue", heartbeat)
-		agent := r.joinAs("blue")
-		agent.say(relaytest.Event{Session: "s"}.JSON())
-		r.settle()
+		r.StartPost("red", heartbeat)
+		r.StartPost("blue", heartbeat)
+		agent := r.JoinAs("blue")
+		agent.Say(relaytest.Event{Session: "s"}.JSON())
+		r.Settle()
 		command := relaytest.Command("control.pause", "s").JSON()
-		r.joinAs("plain").say(command)
-		r.settle()
-		wantInOrder(t, all.text(), inFleet(heartbeat, "red"), inFleet(heartbeat, "blue"), inFleet(command, "blue"))
-		wantInOrder(t, own.text(), inFleet(heartbeat, "blue"), inFleet(command, "blue"))
-		wantInOrder(t, strings.Join(agent.frames(), "\n"), command)
+		r.JoinAs("plain").Say(command)
+		r.Settle()
+		aeptest.WantInOrder(t, all.Text(), inFleet(heartbeat, "red"), inFleet(heartbeat, "blue"), inFleet(command, "blue"))
+		aeptest.WantInOrder(t, own.Text(), inFleet(heartbeat, "blue"), inFleet(command, "blue"))
+		aeptest.WantInOrder(t, strings.Join(agent.Frames(), "\n"), command)
 		if got := string(own.Received()); strings.Contains(got, `"red"`) {
 			t.Errorf("a grant of blue got %s", got)
 		}
@@ -127,61 +129,61 @@ func TestLiveOnlyEventsNameTheirFleet(t *testing.T) {
 
 // Covers R2802.
 func TestReadersWhoAreShownFleetsShareTheirBytes(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		var streams []*wire
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		var streams []*aeptest.Wire
 		for i := range 6 {
-			w := r.dial()
-			w.send(gzipStreamRequest(fmt.Sprint("access_token=t-plain&cursor=now&show_fleet=", i%2)))
+			w := r.Dial()
+			w.Send(gzipStreamRequest(fmt.Sprint("access_token=t-plain&cursor=now&show_fleet=", i%2)))
 			streams = append(streams, w)
 		}
-		r.settle()
-		before := r.worker.Set().Stats().Compressed
-		event := notice(0, 2000)
-		r.startPost("blue", event)
-		if groups, compressed := r.worker.Set().Groups(), r.worker.Set().Stats().Compressed-before; groups != 2 || compressed != 2 {
+		r.Settle()
+		before := r.Worker.Set().Stats().Compressed
+		event := aeptest.Notice(0, 2000)
+		r.StartPost("blue", event)
+		if groups, compressed := r.Worker.Set().Groups(), r.Worker.Set().Stats().Compressed-before; groups != 2 || compressed != 2 {
 			t.Errorf("%d groups and %d compressions, want two of each", groups, compressed)
 		}
-		r.worker.Shutdown()
-		r.settle()
+		r.Worker.Shutdown()
+		r.Settle()
 		for i, w := range streams {
 			want := []string{event, inFleet(event, "blue")}[i%2]
-			wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+want+"\nid: ")
+			aeptest.WantInOrder(t, aeptest.GunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+want+"\nid: ")
 		}
 	})
 }
 
 // Covers R2803.
 func TestShowingFleetsIsConfirmedOnlyOnRequest(t *testing.T) {
-	r := newRightsRig(t)
+	r := aeptest.NewRightsRig(t)
 	const header = "\r\nSluice-Show-Fleet: 1\r\nAccess-Control-Expose-Headers: Sluice-Show-Fleet\r\n"
-	wantInOrder(t, r.openingOf("/stream?access_token=t-plain&notices=1&show_fleet=1"), header, `"type":"open"`, `"show_fleet":true}`)
+	aeptest.WantInOrder(t, openingOf(r, "/stream?access_token=t-plain&notices=1&show_fleet=1"), header, `"type":"open"`, `"show_fleet":true}`)
 	for _, target := range []string{"/stream?notices=1", "/stream?notices=1&show_fleet=true", "/sessions?watch=1&show_fleet=1"} {
-		got := r.openingOf(target + "&access_token=t-plain")
+		got := openingOf(r, target+"&access_token=t-plain")
 		if !strings.Contains(got, " 200 ") || strings.Contains(got, "Show-Fleet") || strings.Contains(got, `"show_fleet":`) {
 			t.Errorf("%s: got %q", target, got)
 		}
 	}
 
-	w := r.joinAs("plain")
-	w.say(`{"type":"subscribe","id":1,"show_fleet":true}`, `{"type":"subscribe","id":2,"show_fleet":"true"}`)
-	w.wantFrames("the replies", `{"type":"subscribed","id":1,"show_fleet":true}`, `{"type":"subscribed","id":2}`)
+	w := r.JoinAs("plain")
+	w.Say(`{"type":"subscribe","id":1,"show_fleet":true}`, `{"type":"subscribe","id":2,"show_fleet":"true"}`)
+	w.WantFrames("the replies", `{"type":"subscribed","id":1,"show_fleet":true}`, `{"type":"subscribed","id":2}`)
 
 	// A browser's request that must wait is not taken for one to an older relay.
-	r.joinAs("slow")
-	busy := r.dial()
-	busy.send("GET /stream?access_token=t-slow&show_fleet=1 HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\nCache-Control: no-cache\r\n\r\n")
-	wantInOrder(t, busy.text(), " 200 ", header, "retry: ", "max_connections")
+	r.JoinAs("slow")
+	busy := r.Dial()
+	busy.Send("GET /stream?access_token=t-slow&show_fleet=1 HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\nCache-Control: no-cache\r\n\r\n")
+	aeptest.WantInOrder(t, busy.Text(), " 200 ", header, "retry: ", "max_connections")
 }
 
 // Covers R2804.
 func TestAReaderWhoIsShownFleetsCannotFilterByThem(t *testing.T) {
-	r := newRightsRig(t)
+	r := aeptest.NewRightsRig(t)
 	const filter = `{"sluicefleet":"blue"}`
 	target := "/stream?access_token=t-plain&filter=" + url.QueryEscape(filter)
-	wantInOrder(t, r.openingOf(target+"&show_fleet=1"), " 400 ", fleetFilterRefusal)
-	wantInOrder(t, r.openingOf(target), " 200 ")
+	aeptest.WantInOrder(t, openingOf(r, target+"&show_fleet=1"), " 400 ", aepserver.FleetFilterRefusal)
+	aeptest.WantInOrder(t, openingOf(r, target), " 200 ")
 
-	w := r.joinAs("plain")
-	w.say(`{"type":"subscribe","show_fleet":true,"filter":`+filter+`}`, `{"type":"subscribe","filter":`+filter+`}`)
-	wantInOrder(t, strings.Join(w.frames(), "\n"), `"invalid-filter"`, fleetFilterRefusal, `"subscribed"`)
+	w := r.JoinAs("plain")
+	w.Say(`{"type":"subscribe","show_fleet":true,"filter":`+filter+`}`, `{"type":"subscribe","filter":`+filter+`}`)
+	aeptest.WantInOrder(t, strings.Join(w.Frames(), "\n"), `"invalid-filter"`, aepserver.FleetFilterRefusal, `"subscribed"`)
 }

@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -13,15 +14,15 @@ import (
 func noticeFrames(count, size int) string {
 	var frames strings.Builder
 	for seq := range count {
-		frames.WriteString(clientFrame(relaytest.OpText, notice(seq+1, size)))
+		frames.WriteString(aeptest.ClientFrame(relaytest.OpText, aeptest.Notice(seq+1, size)))
 	}
 	return frames.String()
 }
 
-func (r *rig) wantStored(count int64) {
-	r.t.Helper()
+func wantStored(r *aeptest.Rig, count int64) {
+	r.T.Helper()
 	if got := r.Store.Traffic().EventsIn; got != count {
-		r.t.Errorf("%d events are stored, want %d", got, count)
+		r.T.Errorf("%d events are stored, want %d", got, count)
 	}
 }
 
@@ -37,25 +38,25 @@ func TestEventsInFlightAtAShutdownAreStored(t *testing.T) {
 		"over the grant's rate":     {"slow", 3, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
-				w := r.joinAs(c.grant)
+			aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+				w := r.JoinAs(c.grant)
 				release := log.Hold()
-				r.surface.Seal()
-				r.worker.Shutdown()
-				r.run()
-				wantInOrder(t, w.answers(), `"shutting-down"`, "close 1001 shutting down")
+				r.Surface.Seal()
+				r.Worker.Shutdown()
+				r.Run()
+				aeptest.WantInOrder(t, w.Answers(), `"shutting-down"`, "close 1001 shutting down")
 
-				w.send(clientFrame(relaytest.OpPing, "") + clientFrame(relaytest.OpText, `{"type":"subscribe"}`))
-				w.say(pauseOf("ann", "s"), "not JSON")
-				w.send(noticeFrames(c.count, c.size) + clientFrame(relaytest.OpClose, "\x03\xe9"))
+				w.Send(aeptest.ClientFrame(relaytest.OpPing, "") + aeptest.ClientFrame(relaytest.OpText, `{"type":"subscribe"}`))
+				w.Say(aeptest.PauseOf("ann", "s"), "not JSON")
+				w.Send(noticeFrames(c.count, c.size) + aeptest.ClientFrame(relaytest.OpClose, "\x03\xe9"))
 				if !w.Handler.(interface{ OnInputEnd() bool }).OnInputEnd() {
 					t.Error("a half-close drops the events that wait")
 				}
 				release()
-				r.settle()
-				r.alternate(func() { r.pass(tick / 4) })
-				r.wantStored(int64(c.count))
-				w.wantFrames("after the Close frame")
+				r.Settle()
+				r.Alternate(func() { r.Pass(aeptest.Tick / 4) })
+				wantStored(r, int64(c.count))
+				w.WantFrames("after the Close frame")
 				if !w.Closed {
 					t.Error("the handshake is not complete")
 				}
@@ -66,48 +67,48 @@ func TestEventsInFlightAtAShutdownAreStored(t *testing.T) {
 
 // Covers R2401.
 func TestAShutdownTakesEventsForTwoSeconds(t *testing.T) {
-	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
-		w := r.joinAs("blue")
-		r.worker.Shutdown()
-		r.pass(2*time.Second - tick)
-		w.say(notice(1, 0))
-		r.pass(2 * tick)
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		w := r.JoinAs("blue")
+		r.Worker.Shutdown()
+		r.Pass(2*time.Second - aeptest.Tick)
+		w.Say(aeptest.Notice(1, 0))
+		r.Pass(2 * aeptest.Tick)
 		if !w.Aborted {
 			t.Error("events keep the socket open")
 		}
-		r.settle()
-		r.wantStored(1)
+		r.Settle()
+		wantStored(r, 1)
 	})
 }
 
 // Covers R2401.
 func TestASocketThatStillReadsAtAShutdown(t *testing.T) {
-	finish := func(r *rig, w *wire) string {
+	finish := func(r *aeptest.Rig, w *aeptest.Wire) string {
 		w.Room(1 << 20)
-		r.run()
-		return w.answers()
+		r.Run()
+		return w.Answers()
 	}
-	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
-		w := r.joinAs("blue", `{"type":"subscribe"}`)
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		w := r.JoinAs("blue", `{"type":"subscribe"}`)
 		w.Stall()
-		r.startPost("blue", notice(1, 0))
-		r.worker.Shutdown()
-		w.say(notice(2, 0), pauseOf("ann", "s"))
-		w.send(clientFrame(relaytest.OpPing, ""))
-		r.settle()
-		r.wantStored(2)
+		r.StartPost("blue", aeptest.Notice(1, 0))
+		r.Worker.Shutdown()
+		w.Say(aeptest.Notice(2, 0), aeptest.PauseOf("ann", "s"))
+		w.Send(aeptest.ClientFrame(relaytest.OpPing, ""))
+		r.Settle()
+		wantStored(r, 2)
 		got := finish(r, w)
-		wantInOrder(t, got, `"unavailable"`, "close 1001")
-		wantInOrder(t, got, "pong", "close 1001")
+		aeptest.WantInOrder(t, got, `"unavailable"`, "close 1001")
+		aeptest.WantInOrder(t, got, "pong", "close 1001")
 	})
 
-	r := newRightsRig(t)
-	w := r.joinAs("blue", `{"type":"subscribe"}`)
+	r := aeptest.NewRightsRig(t)
+	w := r.JoinAs("blue", `{"type":"subscribe"}`)
 	w.Stall()
-	r.answerToPost("blue", notice(1, 0))
-	r.worker.Shutdown()
-	w.say(notice(2, 0))
-	w.send(clientFrame(relaytest.OpPing, ""))
+	r.AnswerToPost("blue", aeptest.Notice(1, 0))
+	r.Worker.Shutdown()
+	w.Say(aeptest.Notice(2, 0))
+	w.Send(aeptest.ClientFrame(relaytest.OpPing, ""))
 	if got := finish(r, w); strings.Contains(got, "pong") || !strings.Contains(got, "close 1001") {
 		t.Errorf("without a history: got %q, want close 1001 and no pong", got)
 	}

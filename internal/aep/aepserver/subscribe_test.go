@@ -1,19 +1,21 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 func TestR325RefusalsNameTheLimit(t *testing.T) {
 	f := func(subscriptions int, members, want string) {
 		t.Helper()
-		w := newRig(t, 64<<20).socket()
+		w := aeptest.NewRig(t, 64<<20).Socket()
 		for i := range subscriptions {
-			w.say(fmt.Sprintf(`{"type":"subscribe","id":"%d",%s}`, i, members))
+			w.Say(fmt.Sprintf(`{"type":"subscribe","id":"%d",%s}`, i, members))
 		}
-		if got := w.frames(); !strings.Contains(got[len(got)-1], want) {
+		if got := w.Frames(); !strings.Contains(got[len(got)-1], want) {
 			t.Errorf("got %s, want %q", got[len(got)-1], want)
 		}
 	}

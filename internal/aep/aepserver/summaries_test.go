@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -8,14 +8,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R845.
 func TestOpenQuestionsAreForgottenLast(t *testing.T) {
-	r := newQueryRig(t)
+	r := aeptest.NewQueryRig(t)
 	loud, calm := r.Hub.StoredFleet(auth.DefaultFleet), r.Hub.StoredFleet("calm")
 	write := func(f *hub.Fleet, name, typ string) {
-		r.Store.Ingest(f, f.Key.Entry(parsed(t, sentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
+		r.Store.Ingest(f, f.Key.Entry(aeptest.Parsed(t, aeptest.SentBy(strings.Repeat("a", 1000), name+strings.Repeat("n", 1000), typ))))
 	}
 	kept := func(f *hub.Fleet, name string) bool {
 		_, ok := f.Summaries.ExtentOf(name + strings.Repeat("n", 1000))
@@ -30,50 +31,50 @@ func TestOpenQuestionsAreForgottenLast(t *testing.T) {
 	if kept(loud, "quiet") || !kept(loud, "waits") || !kept(loud, "3999") {
 		t.Error("the oldest summary without a question must go first")
 	}
-	r.get("/sessions?since=1d&limit=1", `"incomplete":true`)
+	r.Get("/sessions?since=1d&limit=1", `"incomplete":true`)
 	for i := range 2000 {
 		write(loud, fmt.Sprint("q", i), "attention.requested")
 	}
-	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || r.surface.SummaryBytes() > ruleMinSummaryBytes {
-		t.Errorf("the wrong summaries are kept, in %d bytes", r.surface.SummaryBytes())
+	if kept(loud, "3999") || kept(loud, "waits") || !kept(loud, "q1999") || !kept(calm, "quiet") || r.Surface.SummaryBytes() > ruleMinSummaryBytes {
+		t.Errorf("the wrong summaries are kept, in %d bytes", r.Surface.SummaryBytes())
 	}
-	if r.Hub.DropSessions(); r.surface.SummaryBytes() != 0 {
-		t.Errorf("%d bytes are left", r.surface.SummaryBytes())
+	if r.Hub.DropSessions(); r.Surface.SummaryBytes() != 0 {
+		t.Errorf("%d bytes are left", r.Surface.SummaryBytes())
 	}
 }
 
 // Covers R844, R846.
 func TestOpenQuestionsOutliveTheirBuffers(t *testing.T) {
-	r := newQueryRig(t)
-	question := typed(0, "attention.requested", `,"team":"x","run":"r"`)
-	r.post(question, typed(1, "progress.status", `,"team":"x"`))
+	r := aeptest.NewQueryRig(t)
+	question := aeptest.Typed(0, "attention.requested", `,"team":"x","run":"r"`)
+	r.Post(question, aeptest.Typed(1, "progress.status", `,"team":"x"`))
 	evict := func(prefix string) {
 		for i := range 20 {
-			r.post(startOf("b", fmt.Sprint(prefix, i)))
+			r.Post(aeptest.StartOf("b", fmt.Sprint(prefix, i)))
 		}
 	}
 	evict("a")
 	want := `"state":"waiting","events":0,"position":{"session":"s","epoch":0,"seq":1},"last_event":` + question + `,"open_questions":1`
 	for _, filter := range []string{`{}`, `{"team":"x"}`, `{"agent":"a","severity":"info","epoch":0,"session":"s"}`} {
-		r.get("/sessions?filter="+filter, want)
+		r.Get("/sessions?filter="+filter, want)
 	}
 	for _, filter := range []string{`{"team":"y"}`, `{"run":"r"}`, `{"type":"attention.*"}`, `{"session":"t"}`, `{"severity":"warning"}`} {
-		r.get("/sessions?filter="+filter, `"sessions":[]`)
-		r.get("/sessions?since=1d&filter="+filter, `"sessions":[]`)
+		r.Get("/sessions?filter="+filter, `"sessions":[]`)
+		r.Get("/sessions?since=1d&filter="+filter, `"sessions":[]`)
 	}
-	r.post(typed(2, "progress.status", ""))
-	r.get("/sessions", `"state":"waiting","events":1`, question)
-	r.get(`/sessions?since=1d&filter={"type":"progress.status"}`, `"state":"active","events":1`)
-	r.post(typed(3, "attention.answered", `,"subject":"e0"`))
+	r.Post(aeptest.Typed(2, "progress.status", ""))
+	r.Get("/sessions", `"state":"waiting","events":1`, question)
+	r.Get(`/sessions?since=1d&filter={"type":"progress.status"}`, `"state":"active","events":1`)
+	r.Post(aeptest.Typed(3, "attention.answered", `,"subject":"e0"`))
 	evict("b")
-	r.post(question)
-	r.get("/sessions?limit=1", `"session":"s","agent":"a","state":"active"`)
+	r.Post(question)
+	r.Get("/sessions?limit=1", `"session":"s","agent":"a","state":"active"`)
 }
 
 func BenchmarkSummarize(b *testing.B) {
-	r := newRig(b, 1<<20)
+	r := aeptest.NewRig(b, 1<<20)
 	f := r.Hub.StoredFleet(auth.DefaultFleet)
-	ev := parsed(b, typed(0, "progress.status", ""))
+	ev := aeptest.Parsed(b, aeptest.Typed(0, "progress.status", ""))
 	w := summary.Write{Event: ev, Pos: 1, Millis: 1}
 	b.ReportAllocs()
 	for b.Loop() {

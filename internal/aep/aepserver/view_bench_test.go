@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"fmt"
@@ -12,9 +12,11 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -22,7 +24,7 @@ const benchConsumers, benchGrants = 10_000, 100
 
 // audience is a surface with consumers on simulated sockets.
 type audience struct {
-	surface *Surface
+	surface *aepserver.Surface
 	loop    *simloop.Loop
 	worker  *serve.Worker
 	seq     uint64
@@ -31,9 +33,9 @@ type audience struct {
 func newAudience(b *testing.B, specs ...auth.GrantSpec) *audience {
 	a := &audience{loop: simloop.NewLoop(0, simloop.NewClock())}
 	events, tokens := stream.NewLog(1<<12, 64<<20), auth.New()
-	loadObservers(b, tokens, &auth.Access{}, specs...)
+	aeptest.LoadObservers(b, tokens, &auth.Access{}, specs...)
 	buffers := session.New(session.Config{EventsPerSession: 10, Sessions: benchGrants}, events)
-	a.surface = New(Config{Config: hub.Config{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers}})
+	a.surface = aepserver.New(aepserver.Config{Config: hub.Config{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers}})
 	set := fanout.NewSet(a.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	a.worker = serve.NewWorker(serve.Config{Handler: a.surface, Budget: serve.NewBudget(64 << 20)}, a.loop.Loop, set)
 	a.surface.Attach([]*serve.Worker{a.worker})
@@ -42,13 +44,13 @@ func newAudience(b *testing.B, specs ...auth.GrantSpec) *audience {
 
 func (a *audience) join(token, filter string) {
 	a.connect(relaytest.HandshakeRequest("x", "/socket?access_token="+token, relaytest.WSOptions{}),
-		clientFrame(relaytest.OpText, helloText),
-		clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","filter":`+filter+`}`))
+		aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText),
+		aeptest.ClientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","filter":`+filter+`}`))
 }
 
 // connect adds a consumer that sends input.
 func (a *audience) connect(input ...string) {
-	w := &wire{}
+	w := &aeptest.Wire{}
 	w.Socket = a.loop.NewSocket(simloop.Unlimited, w)
 	w.Forget = true
 	w.Handler = a.worker.Accept(w.Socket)
@@ -64,7 +66,7 @@ func (a *audience) round(b *testing.B, specs []auth.GrantSpec) float64 {
 	a.seq++
 	before, start := a.worker.Set().Stats().Deliveries, time.Now()
 	for _, spec := range specs {
-		ingestInto(b, a.surface, spec.Fleet, relaytest.Event{Agent: spec.Name, Session: spec.Name, Seq: a.seq})
+		aeptest.IngestInto(b, a.surface, spec.Fleet, relaytest.Event{Agent: spec.Name, Session: spec.Name, Seq: a.seq})
 	}
 	for a.loop.Turn(0) {
 	}

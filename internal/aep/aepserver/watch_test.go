@@ -1,4 +1,4 @@
-package aepserver
+package aepserver_test
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -20,34 +21,34 @@ const watchPingEvery = 14 * time.Second
 
 const watchFrame = `{"type":"watch","id":"w"}`
 
-func (r *rig) watchSocket(name string) *cursorClient {
-	c := &cursorClient{wire: r.joinAs(name), isSocket: true}
-	c.say(watchFrame)
-	r.settle()
+func watchSocket(r *aeptest.Rig, name string) *aeptest.CursorClient {
+	c := &aeptest.CursorClient{Wire: r.JoinAs(name), IsSocket: true}
+	c.Say(watchFrame)
+	r.Settle()
 	return c
 }
 
-func (r *rig) watchStream(name, query string) *wire {
-	w := r.dial()
-	w.send("GET /sessions?watch=1&access_token=t-" + name + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
-	r.settle()
+func watchStream(r *aeptest.Rig, name, query string) *aeptest.Wire {
+	w := r.Dial()
+	w.Send("GET /sessions?watch=1&access_token=t-" + name + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
+	r.Settle()
 	return w
 }
 
 // changeRows gives each of n sessions a new run, and lets a tick pass.
-func (r *rig) changeRows(n int, seq uint64) {
+func changeRows(r *aeptest.Rig, n int, seq uint64) {
 	var events []string
 	for i := range n {
 		events = append(events, relaytest.Event{Session: fmt.Sprint("w", i), Seq: seq, Type: "run.started", Run: fmt.Sprintf("%0200d", seq)}.JSON())
 	}
-	r.startPost("blue", events...).wantSoon(" 202 ")
+	r.StartPost("blue", events...).WantSoon(" 202 ")
 }
 
 // countTypes reads c's new frames.
-func (c *cursorClient) countTypes() map[string]int {
-	c.r.settle()
+func countTypes(c *aeptest.CursorClient) map[string]int {
+	c.Rig.Settle()
 	counts := map[string]int{}
-	for _, it := range c.items() {
+	for _, it := range c.Items() {
 		counts[it.Type]++
 	}
 	return counts
@@ -55,30 +56,30 @@ func (c *cursorClient) countTypes() map[string]int {
 
 // Covers R1121. The window ends with rows whenever a reader takes its place.
 func TestRowsAreInvisibleToReadersOfEvents(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		viewer, plain := r.watchSocket("blue"), r.cursorSocket("blue", `"filter":{}`)
-		first := r.store("blue", "a0")
-		r.settle()
-		readers := []*cursorClient{r.cursorStream("blue", "cursor="+first), r.cursorSocket("blue", `"cursor":"`+first+`"`)}
-		r.store("blue", "b0 c0")
-		r.pass(pingEvery)
-		if got := viewer.countTypes()["row"]; got != 3 {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		viewer, plain := watchSocket(r, "blue"), r.CursorSocket("blue", `"filter":{}`)
+		first := r.PublishAs("blue", "a0")
+		r.Settle()
+		readers := []*aeptest.CursorClient{r.CursorStream("blue", "cursor="+first), r.CursorSocket("blue", `"cursor":"`+first+`"`)}
+		r.PublishAs("blue", "b0 c0")
+		r.Pass(aeptest.PingEvery)
+		if got := countTypes(viewer)["row"]; got != 3 {
 			t.Fatalf("the viewer has %d rows, want 3", got)
 		}
 		for _, c := range readers {
-			c.want("live", "b0 c0")
+			c.Want("live", "b0 c0")
 		}
-		r.store("blue", "d0")
+		r.PublishAs("blue", "d0")
 		for _, c := range readers {
-			r.cursorStream("blue", "cursor="+c.cursor).want("resumed after a heartbeat", "d0")
+			r.CursorStream("blue", "cursor="+c.Cursor).Want("resumed after a heartbeat", "d0")
 		}
-		r.cursorStream("blue", "cursor="+first).want("resumed before the rows", "b0 c0 d0")
+		r.CursorStream("blue", "cursor="+first).Want("resumed before the rows", "b0 c0 d0")
 		for _, c := range append(readers, plain) {
 			if bytes.Contains(c.Received(), []byte(`"row`)) {
 				t.Errorf("a reader of events got %q", c.Received())
 			}
 		}
-		if n := r.surface.Counters().PagesRead; n != 0 {
+		if n := r.Surface.Counters().PagesRead; n != 0 {
 			t.Errorf("%d pages of the history were read, although the window has all events", n)
 		}
 	})
@@ -86,30 +87,30 @@ func TestRowsAreInvisibleToReadersOfEvents(t *testing.T) {
 
 // Covers R1126 and R1127.
 func TestStalledViewerGetsANewSnapshotAndAllItsEvents(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		var viewers []*cursorClient
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		var viewers []*aeptest.CursorClient
 		for _, members := range []string{``, `,"cursor":"now"`} {
-			c := r.watchSocket("blue")
-			c.say(`{"type":"subscribe","id":"q","filter":{"session":"a"}` + members + `}`)
-			c.countTypes()
+			c := watchSocket(r, "blue")
+			c.Say(`{"type":"subscribe","id":"q","filter":{"session":"a"}` + members + `}`)
+			countTypes(c)
 			c.Stall()
 			viewers = append(viewers, c)
 		}
 		const sessions = 600
 		for seq := range uint64(7) {
-			r.changeRows(sessions, seq)
-			r.store("blue", fmt.Sprint("a", seq))
+			changeRows(r, sessions, seq)
+			r.PublishAs("blue", fmt.Sprint("a", seq))
 		}
 		for _, c := range viewers {
 			c.Room(simloop.Unlimited)
-			got := c.countTypes()
+			got := countTypes(c)
 			if got["snapshot"] != 1 || got["snapshot.end"] != 1 || got["row"] > 2*sessions+2 || got["progress.status"] != 7 || got["shed"] > 0 {
 				t.Errorf("the viewer got %v", got)
 			}
 		}
-		r.changeRows(1, 7)
+		changeRows(r, 1, 7)
 		for _, c := range viewers {
-			if got := c.countTypes(); got["row"] != 1 {
+			if got := countTypes(c); got["row"] != 1 {
 				t.Errorf("after the snapshot, the viewer got %v", got)
 			}
 		}
@@ -118,18 +119,18 @@ func TestStalledViewerGetsANewSnapshotAndAllItsEvents(t *testing.T) {
 
 // Covers R1127 and R833.
 func TestOvertakenCursorReaderFallsBackBesideAWatch(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		r.store("blue", "a0")
-		c := r.watchSocket("blue")
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.PublishAs("blue", "a0")
+		c := watchSocket(r, "blue")
 		c.Stall()
-		c.say(`{"type":"subscribe","id":"q","cursor":"start"}`)
-		r.store("blue", "a1")
-		r.turnWindow()
-		r.store("blue", "b0")
+		c.Say(`{"type":"subscribe","id":"q","cursor":"start"}`)
+		r.PublishAs("blue", "a1")
+		r.TurnWindow()
+		r.PublishAs("blue", "b0")
 		c.Room(simloop.Unlimited)
-		c.want("after the stall", "a0 a1 b0")
-		r.store("blue", "c0")
-		if got := c.countTypes(); got["row"] != 1 {
+		c.Want("after the stall", "a0 a1 b0")
+		r.PublishAs("blue", "c0")
+		if got := countTypes(c); got["row"] != 1 {
 			t.Errorf("after the stall, the viewer got %v", got)
 		}
 	})
@@ -137,27 +138,27 @@ func TestOvertakenCursorReaderFallsBackBesideAWatch(t *testing.T) {
 
 // Covers R1120, R1125 and R1129.
 func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		r.store("blue", "a0")
-		socket, stream := r.watchSocket("blue"), r.watchStream("blue", "&compress=1")
-		r.store("blue", "b0")
-		if c := r.surface.Counters(); c.Watches != 2 || c.Snapshots != 2 {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.PublishAs("blue", "a0")
+		socket, stream := watchSocket(r, "blue"), watchStream(r, "blue", "&compress=1")
+		r.PublishAs("blue", "b0")
+		if c := r.Surface.Counters(); c.Watches != 2 || c.Snapshots != 2 {
 			t.Errorf("%d watches and %d snapshots, want 2 of each", c.Watches, c.Snapshots)
 		}
-		r.pass(2 * watchPingEvery)
+		r.Pass(2 * watchPingEvery)
 		if _, err := r.Config.Auth.Load([]string{"t-plain"}, new(auth.Access)); err != nil {
 			t.Fatal(err)
 		}
-		r.worker.EndRevoked()
-		r.run()
-		frames := socket.frames()
+		r.Worker.EndRevoked()
+		r.Run()
+		frames := socket.Frames()
 		if text := strings.Join(frames, "\n"); strings.Count(text, `{"type":"ping"`) != 2 || !slices.Contains(frames, "close 1008 token-revoked") {
 			t.Errorf("the socket got %s", text)
 		}
-		wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(stream.Received()))), `data: {"type":"snapshot"`, `"session":"a"`,
+		aeptest.WantInOrder(t, aeptest.GunzipResponse(t, bufio.NewReader(bytes.NewReader(stream.Received()))), `data: {"type":"snapshot"`, `"session":"a"`,
 			`data: {"type":"snapshot.end"}`, `"session":"b"`, `data: {"type":"ping"`, `data: {"type":"ping"`, ": token-revoked")
 		socket.Reset()
-		if r.settle(); r.surface.Counters().Watches != 0 || r.Hub.Summaries.IsWatched() {
+		if r.Settle(); r.Surface.Counters().Watches != 0 || r.Hub.Summaries.IsWatched() {
 			t.Error("ingest still notes changes")
 		}
 	})
@@ -165,12 +166,12 @@ func TestWatchesAreCountedPingedAndRevoked(t *testing.T) {
 
 // Covers R1848.
 func TestRowsStayCloseToTheLoops(t *testing.T) {
-	withHistory(t, func(t *testing.T, _ *rig, _ *historytest.Memory) {
-		r := newRightsRig(t)
+	aeptest.WithHistory(t, func(t *testing.T, _ *aeptest.Rig, _ *historytest.Memory) {
+		r := aeptest.NewRightsRig(t)
 		r.Hub.StoredFleet("red")
-		blue, viewer := r.Hub.StoredFleet("blue"), r.watchSocket("blue")
+		blue, viewer := r.Hub.StoredFleet("blue"), watchSocket(r, "blue")
 		for i := range 500 {
-			r.Store.Ingest(blue, blue.Key.Entry(parsed(t, startOf("a", fmt.Sprint(i)))))
+			r.Store.Ingest(blue, blue.Key.Entry(aeptest.Parsed(t, aeptest.StartOf("a", fmt.Sprint(i)))))
 		}
 		before := r.Hub.Events.Next()
 		time.Sleep(2 * time.Second) // a tick passes, and no loop runs
@@ -179,7 +180,7 @@ func TestRowsStayCloseToTheLoops(t *testing.T) {
 		}
 		rows := 0
 		for range 10 {
-			rows += viewer.countTypes()["row"]
+			rows += countTypes(viewer)["row"]
 			time.Sleep(time.Second)
 		}
 		if rows != 500 {
@@ -190,20 +191,20 @@ func TestRowsStayCloseToTheLoops(t *testing.T) {
 
 // Covers R2865.
 func TestSnapshotNamesTheGrant(t *testing.T) {
-	withEitherStore(t, func(t *testing.T, r *rig) {
-		wantInOrder(t, r.watchStream("wall", "").text(), `"type":"snapshot"`, `"name":"wall"`)
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		aeptest.WantInOrder(t, watchStream(r, "wall", "").Text(), `"type":"snapshot"`, `"name":"wall"`)
 	})
 }
 
 // Covers R2504.
 func TestSnapshotsAndListsStateTheReadersCeiling(t *testing.T) {
-	r := newQueryRig(t)
+	r := aeptest.NewQueryRig(t)
 	for query, level := range map[string]string{
 		"": "full", "&capture=none": "none", "&capture=metadata": "metadata", "&capture=redacted": "redacted", "&capture=full": "full",
 	} {
-		r.get("/sessions?limit=1"+query, `"ceiling":"`+level+`"`)
-		withEitherStore(t, func(t *testing.T, r *rig) {
-			wantInOrder(t, r.watchStream("blue", query).text(), `"type":"snapshot"`, `"ceiling":"`+level+`"`)
+		r.Get("/sessions?limit=1"+query, `"ceiling":"`+level+`"`)
+		aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+			aeptest.WantInOrder(t, watchStream(r, "blue", query).Text(), `"type":"snapshot"`, `"ceiling":"`+level+`"`)
 		})
 	}
 }
