@@ -14,7 +14,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -283,11 +282,14 @@ func TestR1025NoConnectionEvadesANewMinimum(t *testing.T) {
 	aeptest.WantInOrder(t, r.JoinAs("short").Answers(`{"type":"subscribe"}`), `"delay":"3s"`)
 }
 
-func TestR1002QuestionsAndAcknowledgementsRankAboveErrors(t *testing.T) {
-	for typ, want := range map[string]bool{"attention.requested": true, "control.accepted": true, "control.rejected": true, "tool.failed": false} {
-		e := entry.FleetKey{}.Entry(aeptest.Parsed(t, relaytest.Event{ID: "e", Type: typ, Severity: "error", Session: "s", Cause: "c"}.JSON()))
-		if !e.Urgent || e.Awaited != want {
-			t.Errorf("%s: urgent %v, awaited %v", typ, e.Urgent, e.Awaited)
-		}
-	}
+// Covers R1027, R1913.
+func TestTheWaitForACommitCountsTowardsTheDelay(t *testing.T) {
+	aeptest.WithSharedCommits(t, func(t *testing.T, r *aeptest.Rig) {
+		reader, w := r.JoinAs("wall", `{"type":"subscribe","delay":"100ms"}`), r.JoinAs("blue")
+		w.Say(aeptest.Routine(1))
+		r.Elapse(50 * time.Millisecond)
+		delayedReaders{reader}.want("after half of the delay", "")
+		r.Elapse(50 * time.Millisecond)
+		delayedReaders{reader}.want("after the delay", "e1")
+	})
 }

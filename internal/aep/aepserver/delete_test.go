@@ -1,14 +1,9 @@
 package aepserver_test
 
 import (
-	"bytes"
-	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/sluice-relay/sluice/internal/aep/history"
-	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
@@ -53,46 +48,4 @@ func TestDeletionStaysWithinTheGrant(t *testing.T) {
 	r.Delete("session=c", as+"plain").WantResponse(`"found":false,"other_fleets":["blue"]`)
 	r.Delete("session=c&fleet=blue", as+"plain").WantResponse(`"found":true`)
 	r.Reconnect("access_token=t-plain", "a:0:0").WantOutline("the other fleet's session", "b0")
-}
-
-// Covers R808, R820, R822.
-func TestDeletedSessionIsInNoReplay(t *testing.T) {
-	r := aeptest.NewQueryRig(t)
-	var log bytes.Buffer
-	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
-	r.Publish("a0 b0 a1 b1")
-	r.Get("/sessions", `"session":"b"`)
-
-	r.Delete("session=b").WantResponse(" 200 ", `{"fleet":"default","found":true,"other_fleets":[],"history":"none"}`)
-	aeptest.WantInOrder(t, log.String(), "session deleted", "grant=", "fleet=default session=b client=")
-	if list := r.Get("/sessions"); strings.Contains(list, `"session":"b"`) {
-		t.Errorf("still listed: %s", list)
-	}
-	r.Get("/sessions/events?session=b", `"events":[]`)
-	r.Delete("session=b").WantResponse(" 200 ", `"found":false`)
-	r.Publish("b2")
-	r.Reconnect("", "a:0:0").WantOutline("from the live window", "a1 b2")
-	r.Reconnect("", "b:0:1").WantOutline("from the buffers", "a0 a1 b2")
-}
-
-// Covers R808, R820.
-func TestDeletionGoesThroughTheHistory(t *testing.T) {
-	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
-		r.StartPost("plain", aeptest.StartOf("ann", "kept"), aeptest.StartOf("ann", "secret")).WantSoon(" 202 ")
-		running := aeptest.NewHistoryRig(t, history.Config{Log: log})
-		ask := func() *aeptest.Wire {
-			return r.Ask("DELETE /sessions?session=secret", "Authorization: Bearer t-plain")
-		}
-		release, w := log.Hold(), ask()
-		w.WantSilence()
-		time.Sleep(history.DefaultWait)
-		w.WantSoon(" 503 ", "Retry-After")
-		release()
-		ask().WantSoon(" 200 ", `"history":"file"`)
-		for _, node := range []*aeptest.Rig{r, running, aeptest.NewHistoryRig(t, history.Config{Log: log})} {
-			if got := node.StartStream("plain", "from=all&live=0", "").WantSoon("kept"); strings.Contains(got, "secret") {
-				t.Errorf("replayed: %s", got)
-			}
-		}
-	})
 }

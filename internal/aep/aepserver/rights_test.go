@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
-	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -28,64 +27,6 @@ func TestRefusalsNameTheReason(t *testing.T) {
 	aeptest.WantInOrder(t, r.JoinAs("writer").Answers(`{"type":"roster"}`, `{"type":"subscribe"}`), "to observe", "to observe")
 	aeptest.WantInOrder(t, r.SocketWith("t-wall").Answers(aeptest.HelloText, aeptest.StartOf("ann", "a"), aeptest.PauseOf("ann", "a"), `{"type":"ping"}`),
 		`"may":["observe"]`, "right to publish", "right to control", "pong")
-}
-
-// Covers R643, R644.
-func TestPublishingStaysWithinTheFilter(t *testing.T) {
-	r := aeptest.NewRightsRig(t)
-	aeptest.WantInOrder(t, r.AnswerToPost("bob", aeptest.StartOf("bob", "b")), " 202 ")
-	wall, ann := r.JoinAs("wall", `{"type":"subscribe"}`), r.JoinAs("ann")
-	for _, ev := range []string{aeptest.StartOf("bob", "new"), aeptest.SentBy("ann", "b", "control.accepted")} {
-		aeptest.WantInOrder(t, r.AnswerToPost("ann", aeptest.StartOf("ann", "a"), ev), " 403 ", `"unauthorized","line":1`)
-		aeptest.WantInOrder(t, ann.Answers(ev, `{"type":"ping"}`), `"unauthorized","cause"`, "pong")
-	}
-	aeptest.WantInOrder(t, r.AnswerToPost("bob", aeptest.StartOf("ann", "new")), " 403 ")
-	aeptest.WantInOrder(t, r.AnswerToPost("ann", aeptest.PauseOf("ann", "a")), " 403 ", "control-requires-duplex")
-	wall.WantFrames("refused events")
-	aeptest.WantInOrder(t, wall.Answers(`{"type":"roster"}`), `"entries":[]`)
-	aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.StartOf("ann", "b")), " 202 ")
-}
-
-// Covers R645.
-func TestHelloClaimsStayWithinTheGrant(t *testing.T) {
-	r := aeptest.NewRightsRig(t)
-	r.AnswerToPost("bob", aeptest.StartOf("bob", "b"))
-	for name, session := range map[string]string{"wall": "new", "ann": "b", "bob": "new"} {
-		aeptest.WantInOrder(t, r.SocketWith("t-"+name).Answers(aeptest.HelloClaiming("ann", session)), "hello", "may not claim 1")
-	}
-	ann := r.SocketWith("t-ann", aeptest.HelloClaiming("ann", "early"))
-	ann.Frames()
-	r.JoinAs("ann", aeptest.PauseOf("me", "early"))
-	ann.WantFrames("claim without events", aeptest.PauseOf("me", "early"))
-	aeptest.WantInOrder(t, r.AnswerToPost("bob", aeptest.StartOf("bob", "early")), " 403 ")
-
-	owner := r.JoinAs("blue", aeptest.StartOf("bob", "early"))
-	r.JoinAs("blue", aeptest.PauseOf("me", "early"))
-	owner.WantFrames("the owner, despite an earlier claim", aeptest.PauseOf("me", "early"))
-}
-
-// Covers R646, R647.
-func TestCommandsAreJudgedByTheirTarget(t *testing.T) {
-	r := aeptest.NewRightsRig(t)
-	bob := r.JoinAs("bob", aeptest.StartOf("bob", "b"))
-	wall, command := r.JoinAs("wall", `{"type":"subscribe"}`), aeptest.PauseOf("ann", "b")
-	for _, name := range []string{"ann", "red"} {
-		w := r.JoinAs(name)
-		aeptest.WantInOrder(t, w.Answers(command, aeptest.PauseOf("ann", "unknown")), "no connection claims", "no connection claims")
-	}
-	aeptest.WantInOrder(t, r.JoinAs("pauser").Answers(aeptest.SentBy("bob", "b", "control.resume")), `"unauthorized"`)
-	for _, name := range []string{"bob", "pauser", "plain"} {
-		r.JoinAs(name, command)
-		bob.WantFrames("command of "+name, command)
-		wall.WantFrames("audit copy of "+name, command)
-	}
-	red := r.JoinAs("red", aeptest.StartOf("bob", "b"))
-	r.JoinAs("blue", command)
-	bob.WantFrames("same name in another fleet", command)
-	red.WantFrames("the other fleet")
-	aeptest.WantInOrder(t, r.JoinAs("plain").Answers(command), `"ambiguous"`)
-	bob.Reset()
-	aeptest.WantInOrder(t, r.JoinAs("plain").Answers(command), `"ambiguous"`, "fleet")
 }
 
 // Covers R649.
@@ -152,20 +93,6 @@ func TestTrailNamesTheGrant(t *testing.T) {
 	}
 }
 
-const annOnline = `{"aep":"0.1","id":"up","type":"agent.online","time":"2026-01-01T00:00:00Z","source":"aep://ann","agent":"ann"}`
-
-// Covers R643.
-func TestSourceCannotNameAnotherAgent(t *testing.T) {
-	r := aeptest.NewRightsRig(t)
-	for _, ev := range []string{aeptest.StartOf("ann", "a"), annOnline, aeptest.SentBy("ann", "a", "control.accepted")} {
-		forged := strings.Replace(ev, "aep://ann", "aep://host/agent/bob", 1)
-		aeptest.WantInOrder(t, r.AnswerToPost("ann", forged), " 403 ", "source")
-		aeptest.WantInOrder(t, r.JoinAs("ann").Answers(forged), `"unauthorized"`, "source")
-		aeptest.WantInOrder(t, r.AnswerToPost("ann", strings.Replace(forged, "bob", "ann", 1)), " 202 ")
-		aeptest.WantInOrder(t, r.AnswerToPost("plain", forged), " 202 ")
-	}
-}
-
 // Covers R652.
 func TestEventsLostWhileThrottledAreLogged(t *testing.T) {
 	r := aeptest.NewRightsRig(t)
@@ -188,35 +115,43 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 	aeptest.WantInOrder(t, log.String(), "events refused", "max_fleets")
 }
 
-// Covers R648.
-func TestListsAndCountsStayWithinTheGrant(t *testing.T) {
-	r := aeptest.NewRightsRig(t)
-	for _, name := range []string{"ann", "bob", "red"} {
-		r.JoinAs(name, aeptest.StartOf(name, "of-"+name))
-	}
-	aeptest.WantInOrder(t, r.AnswerToGet("wall", "/healthz"), `"sessions":2,"subscribers":0,"connections":2`)
-	for _, name := range []string{"unknown", "writer", "ann"} {
-		aeptest.WantInOrder(t, r.AnswerToGet(name, "/healthz"), `{"ok":true}`)
-	}
-	for name, want := range map[string]int{"plain": 3, "wall": 2, "ann": 1, "red": 1, "pauser": 0} {
-		g, _ := r.Config.Auth.Authenticate(nil, "t-"+name, r.Clock.Now())
-		ln, _ := r.Queries.LaneOf(g)
-		list := string(r.Queries.Connections(ln, g, listing.ConnectionPage{}))
-		w := r.JoinAs(name)
-		for _, got := range []string{list, w.Answers(`{"type":"roster"}`)} {
-			if strings.Count(got, `"of-`) != want || strings.Count(list, `"fleet"`) != want {
-				t.Errorf("%s sees %s; want %d entries", name, got, want)
-			}
-		}
-		w.Reset()
-		r.Run()
+func TestR620ClosingListsOwnPositions(t *testing.T) {
+	r := aeptest.NewViewRig(t)
+	w := r.SocketWith("blue", aeptest.HelloText, `{"type":"subscribe","id":"q"}`)
+	r.Feed("blue", "a1")
+	r.Feed("green", "a7 b7")
+	aeptest.LoadObservers(t, r.Config.Auth, &auth.Access{})
+	r.Worker.EndRevoked()
+	r.Run()
+	_, closing, _ := strings.Cut(strings.Join(w.Frames(), "\n"), `"closing"`)
+	if !strings.Contains(closing, `"seq":1`) || strings.Contains(closing, `"seq":7`) {
+		t.Errorf("closing frame: %s", closing)
 	}
 }
 
-// Covers R52. An adapter reads this to learn whether its questions can be
-// answered, and its own token need not have the right to control.
-func TestConnectionsSayThatTheRelayRoutesCommands(t *testing.T) {
-	adapter := &auth.Grant{Fleet: "blue", May: auth.Observe | auth.Publish}
-	body := aeptest.NewRightsRig(t).Surface.NoConnections(adapter)
-	aeptest.WantInOrder(t, string(body), `"control":true`)
+func TestR625ReadingNeedsRightAndConnection(t *testing.T) {
+	r := aeptest.NewViewRig(t, auth.GrantSpec{Name: "one", MaxConnections: 1}, auth.GrantSpec{Name: "blind", May: []string{"publish"}})
+	f := func(method, query, status string) *aeptest.Wire {
+		t.Helper()
+		w := r.Dial()
+		w.Send(method + " /stream?access_token=" + query + " HTTP/1.1\r\nHost: x\r\n\r\n")
+		if got := w.Text(); !strings.HasPrefix(got, "HTTP/1.1 "+status) {
+			t.Errorf("%s %s: %q, want %s", method, query, got, status)
+		}
+		return w
+	}
+	f("GET", "blind", "403")
+	f("HEAD", "one", "200")
+	f("GET", "one&live=0", "200")
+	f("GET", "one&from=x", "400")
+	open := f("GET", "one", "200")
+	f("GET", "one", "429")
+	open.Reset()
+	f("GET", "one", "200")
+
+	w := r.SocketWith("blind", aeptest.HelloText, `{"type":"subscribe","id":"q"}`)
+	r.Feed("default", "a0")
+	if got := w.Frames(); len(got) != 2 || !strings.Contains(got[1], `"unauthorized"`) {
+		t.Errorf("subscribe without the right: %q", got)
+	}
 }

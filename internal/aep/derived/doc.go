@@ -164,6 +164,6 @@
 //     neither beside this version nor after it.
 //
 // The contracts are docs/protocols/checkpoints.md and usage.md. The model in
-// aepserver/derived_model_test.go compares relays on one file with a plain fold of the log,
+// model_test.go compares relays on one file with a plain fold of the log,
 // after each step of a random mix of events, cut saves, kills and trims.
 package derived

@@ -180,7 +180,7 @@ var accessMutations = map[string][]mutation{
 	},
 }
 
-// scriptedTests are the tests of package aepserver that notice scriptedMutations.
+// scriptedTests are the tests of package hub that notice scriptedMutations.
 const scriptedTests = "^Test(Holder|AdaptersClaim)"
 
 // scriptedMutations remove the checks that need what the model lacks: a deletion, a change

@@ -34,7 +34,7 @@ var derivedTrials = []trial{
 }
 
 // modelMutations each break one promise of derived state. They show that the steps of the model
-// in package aepserver still reach what it is meant to check.
+// in package derived still reach what it is meant to check.
 var modelMutations = map[string][]mutation{
 	"internal/aep/history/saver.go": {
 		{"totals with each part of a save", "; «showsAtOnce» || len(keys) == 0", "showsAtOnce && false"},

@@ -5,7 +5,7 @@
 // Add a new condition to the table of its subject:
 //
 //   - access_test.go: fleets, grants and owners. The model of internal/aep/e2e/access must
-//     notice, or a test of package aepserver if only a deletion, a reload or a second node
+//     notice, or a test of package hub if only a deletion, a reload or a second node
 //     reaches the check.
 //   - approval_test.go: what binds an answer to its question, in rows, readers and askers.
 //   - derived_test.go: what keeps the state that is derived from the log exact.

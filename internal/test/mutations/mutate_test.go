@@ -114,12 +114,12 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 		checkMutations(t, accessMutations, "internal/aep/e2e/access", violation+": ", "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=100", "-access.timeout=3s")
 	})
 	t.Run("scripts", func(t *testing.T) {
-		checkMutations(t, scriptedMutations, "internal/aep/aepserver", "--- FAIL: ", "-test.run="+scriptedTests)
+		checkMutations(t, scriptedMutations, "internal/aep/hub", "--- FAIL: ", "-test.run="+scriptedTests)
 	})
 	t.Run("approval", func(t *testing.T) { checkTrials(t, approvalTrials) })
 	t.Run("derived", func(t *testing.T) { checkTrials(t, derivedTrials) })
 	t.Run("fold", func(t *testing.T) {
-		checkMutations(t, modelMutations, "internal/aep/aepserver", "--- FAIL: ", "-test.run=^TestDerivedState", "-derived.runs=12")
+		checkMutations(t, modelMutations, "internal/aep/derived", "--- FAIL: ", "-test.run=^TestDerivedState", "-derived.runs=12")
 	})
 }
 

@@ -1,0 +1,18 @@
+package entry_test
+
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+func TestR1002QuestionsAndAcknowledgementsRankAboveErrors(t *testing.T) {
+	for typ, want := range map[string]bool{"attention.requested": true, "control.accepted": true, "control.rejected": true, "tool.failed": false} {
+		e := entry.FleetKey{}.Entry(aeptest.Parsed(t, relaytest.Event{ID: "e", Type: typ, Severity: "error", Session: "s", Cause: "c"}.JSON()))
+		if !e.Urgent || e.Awaited != want {
+			t.Errorf("%s: urgent %v, awaited %v", typ, e.Urgent, e.Awaited)
+		}
+	}
+}

@@ -1,0 +1,251 @@
+package store_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+const ruleGateEvents, ruleSpareEvents, ruleOthersSeconds = 64, 16, 60 // R1801, R1802
+
+const ruleAloneEvents, ruleTurnEvents = 2048, 32 // R2710
+
+// burst returns n events of a session.
+func burst(session string, n int) (events []string) {
+	for seq := range n {
+		events = append(events, aeptest.OfSession(session, aeptest.Typed(seq, "progress.status", "")))
+	}
+	return events
+}
+
+// withTwoPublishers runs a test after red and blue have each published. It gets a reader of all fleets.
+func withTwoPublishers(t *testing.T, test func(*testing.T, *aeptest.Rig, *historytest.Memory, *aeptest.Wire)) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		r.StartPost("red", aeptest.StartOf("a", "earlier")).WantSoon(" 202 ")
+		r.StartPost("blue", aeptest.StartOf("a", "earlier")).WantSoon(" 202 ")
+		test(t, r, log, r.JoinAs("plain", `{"type":"subscribe"}`))
+	})
+}
+
+// placeOf returns how many of the frames come before the first of a session.
+func placeOf(frames []string, session string) int {
+	return slices.IndexFunc(frames, func(f string) bool { return strings.Contains(f, fmt.Sprintf(`"session":%q`, session)) })
+}
+
+func wantWhole(t *testing.T, frames []string, session string, n int) {
+	t.Helper()
+	own := slices.DeleteFunc(slices.Clone(frames), func(f string) bool { return placeOf([]string{f}, session) < 0 })
+	if !slices.Equal(own, burst(session, n)) {
+		t.Errorf("%s has %d of %d events, or they are out of order", session, len(own), n)
+	}
+}
+
+func wantHeldForEvents(r *aeptest.Rig, want ...string) {
+	r.T.Helper()
+	var got []string
+	for _, h := range r.Hub.Holds() {
+		if h.For == hub.HeldForEvents {
+			got = append(got, h.Fleet)
+		}
+	}
+	if !slices.Equal(got, want) {
+		r.T.Errorf("the fleets %q were held, want %q", got, want)
+	}
+}
+
+// Covers R1800, R1801.
+func TestAFloodKeepsFewEventsAheadOfAnotherFleet(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		flood, release := r.JoinAs("blue"), log.Hold()
+		flood.Say(append(burst("flood", 300), `{"type":"ping"}`)...)
+		question := r.StartPost("red", aeptest.StartOf("a", "other"))
+		flood.WantSilence()
+		release()
+		question.WantSoon(" 202 ")
+		aeptest.WantInOrder(t, flood.Answers(), "pong")
+		frames := reader.Frames()
+		wantWhole(t, frames, "flood", 300)
+		if ahead := placeOf(frames, "other"); ahead != ruleGateEvents {
+			t.Errorf("%d events were ahead of the other fleet's", ahead)
+		}
+		wantHeldForEvents(r, "blue")
+	})
+}
+
+// Covers R1801.
+func TestAFleetHasOneLargeRequestAtATime(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		release := log.Hold()
+		posts := []*aeptest.Wire{
+			r.StartPost("blue", burst("a", 200)...), r.StartPost("blue", burst("b", 200)...),
+			r.StartPost("blue", burst("c", 200)...), r.StartPost("red", aeptest.StartOf("a", "other")),
+		}
+		posts[1].Reset() // its events are stored all the same (R79)
+		release()
+		posts[2].WantSoon(" 202 ")
+		frames := reader.Frames()
+		got := []int{placeOf(frames, "a"), placeOf(frames, "other"), placeOf(frames, "b"), placeOf(frames, "c")}
+		if !slices.Equal(got, []int{0, 200, 201, 401}) {
+			t.Errorf("the requests begin at %v", got)
+		}
+	})
+}
+
+// Covers R1804.
+func TestAFloodGetsTwiceTheRoom(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		flood := r.JoinAs("blue")
+		flood.Say(burst("before", 300)...)
+		r.Settle()
+		reader.Frames()
+		release := log.Hold()
+		flood.Say(burst("flood", 300)...)
+		question := r.StartPost("red", aeptest.StartOf("a", "other"))
+		release()
+		question.WantSoon(" 202 ")
+		if ahead := placeOf(reader.Frames(), "other"); ahead != 2*ruleGateEvents {
+			t.Errorf("%d events were ahead of the other fleet's", ahead)
+		}
+	})
+}
+
+// Covers R1801.
+func TestEventsCountUntilTheLoopHasMatchedThem(t *testing.T) {
+	r := aeptest.NewRightsRig(t)
+	aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.StartOf("a", "earlier")), " 202 ")
+	reader, flood := r.JoinAs("plain", `{"type":"subscribe"}`), r.JoinAs("blue")
+	var input string
+	for _, text := range burst("flood", 300) {
+		input += aeptest.ClientFrame(relaytest.OpText, text)
+	}
+	before := r.Config.Events.Next()
+	flood.OnData([]byte(input))
+	if admitted := r.Config.Events.Next() - before; admitted != ruleGateEvents {
+		t.Errorf("%d events were admitted before the loop's next turn", admitted)
+	}
+	r.Run()
+	wantWhole(t, reader.Frames(), "flood", 300)
+}
+
+// Covers R1801.
+func TestAFleetThatPublishesAloneGetsMoreRoom(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		for range ruleOthersSeconds {
+			r.Surface.Tick()
+		}
+		release := log.Hold()
+		r.JoinAs("red").Say(burst("flood", 300)...)
+		release()
+		r.Settle()
+		wantWhole(t, reader.Frames(), "flood", 300)
+		wantHeldForEvents(r)
+	})
+}
+
+// withBusySockets has sockets of one fleet send more than its gate admits, while the log takes
+// nothing. It calls meanwhile, and returns what a reader gets in the end.
+func withBusySockets(t *testing.T, r *aeptest.Rig, log *historytest.Memory, meanwhile func()) []string {
+	const sockets, events = 8, 400
+	reader, release := r.JoinAs("plain", `{"type":"subscribe"}`), log.Hold()
+	for i := range sockets {
+		r.JoinAs("blue").Say(burst(fmt.Sprint("busy", i), events)...)
+	}
+	meanwhile()
+	release()
+	r.Settle()
+	frames := reader.Frames()
+	for i := range sockets {
+		wantWhole(t, frames, fmt.Sprint("busy", i), events)
+	}
+	return frames
+}
+
+// Covers R1802, R2710.
+func TestAQuestionPassesTheBacklogOfAFleetThatPublishesAlone(t *testing.T) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		frames := withBusySockets(t, r, log, func() {
+			for i := range 2 * ruleSpareEvents { // these are quiet too, and use up their places
+				r.JoinAs("blue").Say(burst(fmt.Sprint("quiet", i), 1)...)
+			}
+			r.JoinAs("blue").Say(aeptest.OfSession("asks", aeptest.Typed(0, "attention.requested", "")))
+		})
+		if ahead := placeOf(frames, "asks"); ahead != ruleAloneEvents+ruleSpareEvents {
+			t.Errorf("%d events were ahead of the question", ahead)
+		}
+		wantHeldForEvents(r, "blue")
+	})
+}
+
+// Covers R2710.
+func TestAHeldSocketSendsSeveralEventsInItsTurn(t *testing.T) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		frames := withBusySockets(t, r, log, func() {})
+		firstHeld := slices.Index(frames, burst("busy7", 5)[4]) // four have passed as those of a quiet socket
+		turn := frames[firstHeld:][:ruleTurnEvents]
+		if others := slices.IndexFunc(turn, func(f string) bool { return !strings.Contains(f, "busy7") }); others >= 0 {
+			t.Errorf("the socket's turn ended after %d events", others)
+		}
+	})
+}
+
+// Covers R2710.
+func TestLargeRequestsOfAFleetThatPublishesAloneOverlap(t *testing.T) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		release := log.Hold()
+		var posts []*aeptest.Wire
+		for range 4 {
+			posts = append(posts, r.StartPost("blue", burst("a", 1000)...))
+		}
+		wantHeldForEvents(r)
+		posts = append(posts, r.StartPost("blue", burst("a", 1000)...))
+		wantHeldForEvents(r, "blue")
+		release()
+		for _, post := range posts {
+			post.WantSoon(" 202 ")
+		}
+	})
+}
+
+// Covers R1802.
+func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		agent, release := r.SocketWith("t-blue", aeptest.HelloClaiming("a", "s")), log.Hold()
+		agent.Say(burst("flood0", 300)...)
+		r.JoinAs("blue").Say(burst("flood1", 300)...)
+		r.JoinAs("blue").Say(aeptest.PauseOf("a", "s"))
+		r.Settle()
+		aeptest.WantInOrder(t, agent.Answers(), "control.pause")
+		r.JoinAs("blue").Say(aeptest.StartOf("a", "colleague"))
+		release()
+		r.Settle()
+		frames := reader.Frames()
+		wantWhole(t, frames, "flood0", 300)
+		wantWhole(t, frames, "flood1", 300)
+		if ahead := placeOf(frames, "colleague"); ahead > ruleGateEvents+ruleSpareEvents {
+			t.Errorf("%d events were ahead of the colleague's", ahead)
+		}
+	})
+}
+
+// Covers R1803.
+func TestOnlyTheJournalRefusesAHeldRequest(t *testing.T) {
+	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, _ *aeptest.Wire) {
+		defer log.Hold()()
+		r.JoinAs("blue").Say(burst("flood", 300)...)
+		held := r.StartPost("blue", burst("a", 10)...)
+		for range 10 {
+			r.Surface.Tick()
+			held.WantSilence()
+		}
+		for range 2 {
+			r.Settle()
+		}
+		held.WantSoon(" 503 ", "did not answer in time")
+	})
+}
