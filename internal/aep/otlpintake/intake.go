@@ -2,9 +2,7 @@ package otlpintake
 
 import (
 	"fmt"
-	"maps"
 	"runtime"
-	"slices"
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/otlp"
@@ -130,16 +128,4 @@ func (e *Export) decoders() *share.Turns {
 		return e.intake.large
 	}
 	return e.intake.turns
-}
-
-// Held returns the memory of the exports that are not stored yet, and the number of their
-// sessions.
-func (t *Intake) Held() (bytes int64, sessions int) {
-	t.mu.Lock()
-	bytes, fleets := t.budget.UsedBytes(), slices.Collect(maps.Values(t.fleets))
-	t.mu.Unlock()
-	for _, own := range fleets {
-		sessions += own.sessions.len()
-	}
-	return bytes, sessions
 }

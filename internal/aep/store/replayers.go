@@ -11,11 +11,11 @@ import (
 // maxReplayers bounds Replayers. Beyond it an arbitrary reader is forgotten.
 const maxReplayers = 1 << 14
 
-// ReplayMemory is how long a replay is remembered after the first resume that it
+// replayMemory is how long a replay is remembered after the first resume that it
 // affected. That resume may drop again, or be of another client that looks the
 // same. It is finite so that a client whose connections never last for a whole
 // replay makes progress in the end.
-const ReplayMemory = 5 * time.Minute
+const replayMemory = 5 * time.Minute
 
 // Replayers remembers the readers whose live stream began with a replay of
 // several sessions, one after the other. An id from such a replay looks like any
@@ -67,7 +67,7 @@ func (r *Replayers) Covers(who Replayer, p stream.Pos, now time.Time) bool {
 	case p == 0 || p >= past.before:
 		return false
 	case past.expires.IsZero():
-		r.replays[who] = pastReplay{past.before, now.Add(ReplayMemory)}
+		r.replays[who] = pastReplay{past.before, now.Add(replayMemory)}
 	case !now.Before(past.expires):
 		delete(r.replays, who)
 		return false

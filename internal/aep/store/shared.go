@@ -9,9 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// BusyStreak is how many events in a row must each follow the acknowledgement of the one
+// busyStreak is how many events in a row must each follow the acknowledgement of the one
 // before for their socket to count as busy. Fewer are common: a tool ends, and the next one starts.
-const BusyStreak = 3
+const busyStreak = 3
 
 // followsWithin is how soon after an acknowledgement an event counts as waiting for it.
 const followsWithin = 2 * history.SharedWait
@@ -41,10 +41,10 @@ func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event) bool {
 	case w.millis()-p.acknowledgedAt >= uint32(followsWithin.Milliseconds()):
 		p.streak = 0
 	case p.acknowledged:
-		p.streak = min(p.streak+1, BusyStreak)
+		p.streak = min(p.streak+1, busyStreak)
 	}
 	p.acknowledged = false
-	return p.streak < BusyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.lowLatencyReaders.Load() == 0
+	return p.streak < busyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.lowLatencyReaders.Load() == 0
 }
 
 // NoteAcknowledged records that a socket has got an answer which acknowledges its events. One
