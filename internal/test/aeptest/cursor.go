@@ -27,7 +27,8 @@ func (r *Rig) CursorStream(name, query string, headers ...string) *CursorClient 
 	w.Send("GET /stream?access_token=t-" + name + "&" + query + " HTTP/1.0\r\nHost: x\r\n" + strings.Join(append(headers, ""), "\r\n") + "\r\n")
 	r.Settle()
 	head, _, _ := strings.Cut(string(w.Received()), "\r\n\r\n")
-	if w.read = len(head) + 4; !strings.Contains(head, " 200 ") {
+	w.read = len(head) + len("\r\n\r\n")
+	if !strings.Contains(head, " 200 ") {
 		r.T.Fatalf("%s answered %q", query, w.Received())
 	}
 	return &CursorClient{Wire: w}
@@ -46,7 +47,8 @@ func (c *CursorClient) Items() (all []Item) {
 	add := func(text, id string) {
 		it := Item{Text: text, Cursor: id}
 		_ = json.Unmarshal([]byte(text), &it) // a ping has no members
-		if all = append(all, it); it.Cursor != "" {
+		all = append(all, it)
+		if it.Cursor != "" {
 			c.Cursor = it.Cursor
 		}
 	}

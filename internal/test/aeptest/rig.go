@@ -33,7 +33,7 @@ const (
 // Rig is a surface on one simulated loop, with a clock and sockets that the
 // test drives.
 type Rig struct {
-	aepserver.Parts
+	aepserver.Parts // of Surface
 
 	T       testing.TB
 	Clock   *simloop.Clock
