@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R1601.
@@ -24,7 +25,7 @@ func TestASaveWritesOnlyWhatHasChanged(t *testing.T) {
 		}
 		wantSavedAfter(9*time.Minute, 0)
 		wantSavedAfter(2*time.Minute, 200)
-		r.store(ofSession("other7", typed(1, "progress.status", "")))
+		r.store(aeptest.OfSession("other7", aeptest.Typed(1, "progress.status", "")))
 		wantSavedAfter(30*time.Minute, 1)
 	})
 }
@@ -38,7 +39,7 @@ func TestTimePassesWhileTheSinkWaitsForTheFile(t *testing.T) {
 		before := r.file.lookups.Load()
 		r.submit(
 			history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "crowd199"},
-			history.Record{Fleet: "blue", Session: "new", Text: []byte(ofSession("new", typed(0, "session.started", "")))},
+			history.Record{Fleet: "blue", Session: "new", Text: []byte(aeptest.OfSession("new", aeptest.Typed(0, "session.started", "")))},
 		)
 		if r.file.lookups.Load() == before {
 			t.Error("the sink did not read the file")

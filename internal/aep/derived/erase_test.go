@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R1608, R1610.
@@ -28,7 +29,7 @@ func TestASecondRelaySparesTheSummariesOfClaimedSessions(t *testing.T) {
 // Covers R1611.
 func TestStoredSummariesAreBounded(t *testing.T) {
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
-		r.store(typed(0, "attention.requested", ""))
+		r.store(aeptest.Typed(0, "attention.requested", ""))
 		r.store(startOf("claimed"))
 		r.store(startOf("old"))
 		r.store(startOf("new"))

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // This is the table in the comment of Lose. Of the summaries, "earlier" precedes the loss,
@@ -23,14 +24,14 @@ func TestWhatEachCauseOfALossReaches(t *testing.T) {
 			if _, err := state.Open(t.Context(), history.Start{Log: r.journal.State()}); err != nil {
 				t.Fatal(err)
 			}
-			r.store(ofSession("earlier", typed(0, "attention.requested", "")))
+			r.store(aeptest.OfSession("earlier", aeptest.Typed(0, "attention.requested", "")))
 			blue := r.hub.StoredFleet("blue")
 			since := r.hub.Usage.CompleteSince(blue.Usage)
 			time.Sleep(time.Minute)
 
 			through := history.Cursor{Batch: 1, Index: 9, Time: time.Now().UnixMilli()} // between the two
 			state.Lose(derived.Loss{Cause: cause, Fleet: fleet, Through: through})
-			r.store(ofSession("later", typed(7, "attention.requested", "")))
+			r.store(aeptest.OfSession("later", aeptest.Typed(7, "attention.requested", "")))
 
 			var reached []string
 			if r.hub.Usage.CompleteSince(blue.Usage).After(since) {

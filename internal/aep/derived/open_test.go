@@ -8,12 +8,13 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // Covers R1605.
 func TestADamagedSummaryCostsNoOther(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *rig) {
-		r.store(typed(0, "attention.requested", ""))
+		r.store(aeptest.Typed(0, "attention.requested", ""))
 		crowd := r.crowd(40)
 		r.store(startOf("damaged"))
 		r.restart(t)
@@ -37,7 +38,7 @@ func TestAStartLoadsEachPersonsRows(t *testing.T) {
 		r.store(questionsOf("alice", 1, 1)...)
 		var ended []string
 		for i := range 1500 {
-			ended = append(ended, ofSession(fmt.Sprint("end", i), typed(0, "session.ended", fmt.Sprintf(`,"sluiceperson":"p%d"`, min(i/300, 1)))))
+			ended = append(ended, aeptest.OfSession(fmt.Sprint("end", i), aeptest.Typed(0, "session.ended", fmt.Sprintf(`,"sluiceperson":"p%d"`, min(i/300, 1)))))
 		}
 		for some := range slices.Chunk(append(ended, questionsOf("bob", 10_500, 1)...), 500) {
 			r.store(some...)

@@ -26,6 +26,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // countingFile is a history.db that counts the summaries that are saved, and the items that
@@ -159,7 +160,7 @@ func (r *rig) store(events ...string) {
 func (r *rig) crowd(n int) (listed []string) {
 	for i := range n {
 		name := fmt.Sprint("crowd", i)
-		r.store(ofSession(name, questionOf(name, 60<<10)))
+		r.store(aeptest.OfSession(name, questionOf(name, 60<<10)))
 		listed = slices.Insert(listed, 0, name+":1")
 	}
 	return listed
@@ -226,32 +227,24 @@ func (r *rig) wantTokens(want int) {
 	}
 }
 
-// typed returns an event of the session s.
-func typed(seq int, typ, members string) string {
-	return fmt.Sprintf(`{"aep":"0.1","id":"e%d","type":%q,"time":"t","source":"x","agent":"a","session":"s","seq":%[1]d%[3]s}`,
-		seq, typ, members)
+func startOf(session string) string {
+	return aeptest.OfSession(session, aeptest.Typed(1, "session.started", ""))
 }
-
-func ofSession(name, text string) string {
-	return strings.Replace(text, `"session":"s"`, fmt.Sprintf(`"session":%q`, name), 1)
-}
-
-func startOf(session string) string { return ofSession(session, typed(1, "session.started", "")) }
 
 func usageEvent(seq, tokens int, cost string) string {
-	return typed(seq, aep.TypeUsage, fmt.Sprintf(`,"data":{"gen_ai.usage.input_tokens":%d,"gen_ai.usage.output_tokens":1,`+
+	return aeptest.Typed(seq, aep.TypeUsage, fmt.Sprintf(`,"data":{"gen_ai.usage.input_tokens":%d,"gen_ai.usage.output_tokens":1,`+
 		`"cost":{"total":%s,"currency":"USD"}}`, tokens, cost))
 }
 
 func questionOf(person string, promptBytes int) string {
-	return typed(0, "attention.requested", fmt.Sprintf(`,"sluiceperson":%q,"data":{"prompt":%q}`, person, strings.Repeat("x", promptBytes)))
+	return aeptest.Typed(0, "attention.requested", fmt.Sprintf(`,"sluiceperson":%q,"data":{"prompt":%q}`, person, strings.Repeat("x", promptBytes)))
 }
 
 // questionsOf returns a question in each of the sessions PERSON0 and so on.
 func questionsOf(person string, n, promptBytes int) (events []string) {
 	text := questionOf(person, promptBytes)
 	for i := range n {
-		events = append(events, ofSession(fmt.Sprint(person, i), text))
+		events = append(events, aeptest.OfSession(fmt.Sprint(person, i), text))
 	}
 	return events
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
+	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
 // The summaries of the first part are then newer than the mark. Covers R2304, USAGE-1 and DERIVED-1.
@@ -16,7 +17,7 @@ func TestTotalsSurviveAnUnfinishedSave(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		r.file.cutsSaves.Store(true)
 		for i := range 300 {
-			r.store(ofSession(fmt.Sprint("s", i), usageEvent(0, 10, "1")))
+			r.store(aeptest.OfSession(fmt.Sprint("s", i), usageEvent(0, 10, "1")))
 		}
 		r.restart(t)
 		r.wantTokens(3000)
@@ -31,7 +32,7 @@ func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 		if _, held := r.hub.StoredFleet("blue").Summaries.ExtentOf("s"); held {
 			t.Fatal("the summary is still in memory")
 		}
-		r.store(ofSession("s.otel", usageEvent(1, 10, "1")))
+		r.store(aeptest.OfSession("s.otel", usageEvent(1, 10, "1")))
 		r.wantTokens(10)
 	})
 }
@@ -40,10 +41,10 @@ func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		for _, session := range []string{"s", "s.2", "s.3"} {
-			r.store(ofSession(session, usageEvent(0, 10, "1")))
+			r.store(aeptest.OfSession(session, usageEvent(0, 10, "1")))
 		}
 		r.crowd(200)
-		r.store(ofSession("s.otel", usageEvent(1, 30, "3")))
+		r.store(aeptest.OfSession("s.otel", usageEvent(1, 30, "3")))
 		r.wantTokens(30)
 	})
 }
@@ -51,9 +52,9 @@ func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 // A claimed session stays in memory longer than its twin. Covers R2302.
 func TestATwinCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
-		r.store(typed(0, "session.started", ""))
+		r.store(aeptest.Typed(0, "session.started", ""))
 		r.claim("s")
-		r.store(ofSession("s.otel", usageEvent(0, 10, "1")))
+		r.store(aeptest.OfSession("s.otel", usageEvent(0, 10, "1")))
 		r.crowd(200)
 		r.store(usageEvent(1, 10, "1"))
 		r.wantTokens(10)
@@ -82,13 +83,13 @@ func TestTotalsHaveWhatAnotherRelayHasErased(t *testing.T) {
 			behind := rig{cfg: r.cfg}
 			behind.start(t)
 			for _, session := range sessions {
-				r.store(ofSession(session, usageEvent(0, 10, "1")))
+				r.store(aeptest.OfSession(session, usageEvent(0, 10, "1")))
 			}
 			r.submit(history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "erased"})
 			time.Sleep(15 * time.Second)
 			behind.wantTokens(10 * len(sessions))
 
-			behind.store(ofSession("later", usageEvent(0, 1, "1")))
+			behind.store(aeptest.OfSession("later", usageEvent(0, 1, "1")))
 			behind.restart(t)
 			behind.wantTokens(10*len(sessions) + 1)
 		})
@@ -131,7 +132,7 @@ func TestReceiptsHaveWhatAnotherRelayHasErased(t *testing.T) {
 func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		first := usage.DayOf(time.Now().UnixMilli())
-		r.store(ofSession("s.otel", usageEvent(0, 10, "1")))
+		r.store(aeptest.OfSession("s.otel", usageEvent(0, 10, "1")))
 		r.stop(t)
 		time.Sleep(24 * time.Hour)
 		r.start(t)
@@ -140,7 +141,7 @@ func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 		behind.start(t)
 		fleet := behind.hub.StoredFleet("blue")
 		fleet.Summaries.NoteArchived()
-		r.store(typed(0, "session.started", `,"sluiceproject":"shop"`))
+		r.store(aeptest.Typed(0, "session.started", `,"sluiceproject":"shop"`))
 		r.restart(t)
 		time.Sleep(15 * time.Second)
 		var projects []string
@@ -154,7 +155,7 @@ func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 func TestOnlyASessionsFirstEventLooksUpItsTwin(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		r.crowd(200)
-		r.store(typed(0, "session.started", ""))
+		r.store(aeptest.Typed(0, "session.started", ""))
 		before := r.file.lookups.Load()
 		r.store(usageEvent(1, 10, "1"), usageEvent(2, 10, "1"))
 		if more := r.file.lookups.Load() - before; before == 0 || more > 0 {
