@@ -21,6 +21,7 @@ func postBurst(r *aeptest.Rig, n int, severity string) {
 // A reader that takes any bytes at all gets a whole burst, and neither the
 // relay's pings nor answers to its own count against it.
 func TestR420BurstIsNotShed(t *testing.T) {
+	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Socket()
 	w.Stall()
@@ -40,6 +41,7 @@ func TestR420BurstIsNotShed(t *testing.T) {
 
 // A burst may pass HARD before the relay knows that the reader has stalled.
 func TestR422StallAfterBurst(t *testing.T) {
+	t.Parallel()
 	for severity, want := range map[string]string{"info": "s0 s10 [shed 9]", "notice": ""} {
 		r := aeptest.NewRig(t, 64<<20)
 		w := r.Reconnect("", "")
@@ -58,6 +60,7 @@ func TestR422StallAfterBurst(t *testing.T) {
 }
 
 func TestR423OvertakenReaderIsTold(t *testing.T) {
+	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	socket, stream := r.Socket(), r.Reconnect("", "")
 	socket.Stall()
@@ -84,6 +87,7 @@ func TestR423OvertakenReaderIsTold(t *testing.T) {
 // A stalled reader of debug and info events keeps its connection, however fast
 // the log turns over.
 func TestR420FloodFasterThanStall(t *testing.T) {
+	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Reconnect("", "")
 	w.Stall()

@@ -12,6 +12,7 @@ import (
 // A reader that is served from the log gets its whole backlog before an orderly
 // end, and none of it once its token is revoked.
 func TestR422EndOfPacedReader(t *testing.T) {
+	t.Parallel()
 	const all = "s0 s1 s2 s3 s4 s5 s6 s7 s8 s9"
 	for name, c := range map[string]struct {
 		end          func(r *aeptest.Rig, socket *aeptest.Wire)

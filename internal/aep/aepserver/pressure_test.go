@@ -52,7 +52,7 @@ func owe(r *aeptest.Rig, bytes, seq int) int {
 func kept(t *testing.T, frames []string) (seqs []int, rest []string) {
 	t.Helper()
 	for _, f := range frames {
-		e, err := relaytest.ParseEnvelope(f)
+		e, err := relaytest.ParseEnvelope(aeptest.WithoutPadding(f))
 		switch {
 		case err == nil && e.Session != "":
 			seqs = append(seqs, int(e.SeqNumber()))
@@ -118,6 +118,7 @@ func TestR420Soft(t *testing.T) {
 // TestR422Hard: at HARD one more event is taken, whatever its size; a byte above
 // it is the end, for a socket with its positions, for a stream at once.
 func TestR422Hard(t *testing.T) {
+	t.Parallel()
 	for over, ends := range []bool{false, true} {
 		r := aeptest.NewRig(t, 64<<20)
 		w := r.Socket()

@@ -65,6 +65,7 @@ func TestAHeldEventWaitsForAJournalThatHasFilledUp(t *testing.T) {
 
 // Covers R398, R425.
 func TestASocketKeepsItsOrderWhileTheLogIsFull(t *testing.T) {
+	t.Parallel()
 	r := aeptest.NewRightsRig(t)
 	agent := r.JoinAs("blue", aeptest.StartOf("ann", "a"))
 	reader, w := r.JoinAs("wall", `{"type":"subscribe"}`), r.JoinAs("blue")

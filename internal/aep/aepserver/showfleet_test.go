@@ -88,6 +88,7 @@ func (c twinReader) wantTwins(t *testing.T, fleets ...string) {
 
 // Covers R2800, R2801 and R2802.
 func TestEveryKindOfReaderCanBeShownFleets(t *testing.T) {
+	t.Parallel()
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		readers := slices.Concat(openTwinReaders(r, "delay", "0"), openTwinReaders(r, "cursor", "now"))
 		for _, grant := range []string{"blue", "plain", "red"} {

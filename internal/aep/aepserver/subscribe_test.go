@@ -9,6 +9,7 @@ import (
 )
 
 func TestR325RefusalsNameTheLimit(t *testing.T) {
+	t.Parallel()
 	f := func(subscriptions int, members, want string) {
 		t.Helper()
 		w := aeptest.NewRig(t, 64<<20).Socket()

@@ -11,6 +11,7 @@ import (
 
 // Covers R1602, R1603.
 func TestSummariesWithoutRoomStayInTheFile(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.Typed(0, "session.started", ""), aeptest.Typed(1, "progress.status", ""))
 		crowd := r.Crowd(200)

@@ -12,6 +12,7 @@ import (
 
 // Covers R1601.
 func TestASaveWritesOnlyWhatHasChanged(t *testing.T) {
+	t.Parallel()
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
 		wantSavedAfter := func(d time.Duration, want int64) {
 			t.Helper()
@@ -33,12 +34,12 @@ func TestASaveWritesOnlyWhatHasChanged(t *testing.T) {
 // A deletion wakes the saver, which wants the lock that the sink holds while it waits for
 // the file. If the saver's wait stopped the simulated clock, this test would hang.
 func TestTimePassesWhileTheSinkWaitsForTheFile(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
-		r.crowd(200)
+	withLittleMemory(t, func(t *testing.T, r *rig) {
+		last := r.overflow()
 		r.file.getTime.Store(int64(time.Millisecond))
 		before := r.file.lookups.Load()
 		r.submit(
-			history.Record{Kind: history.KindDelete, Fleet: "blue", Session: "crowd199"},
+			history.Record{Kind: history.KindDelete, Fleet: "blue", Session: last},
 			history.Record{Fleet: "blue", Session: "new", Text: []byte(aeptest.OfSession("new", aeptest.Typed(0, "session.started", "")))},
 		)
 		if r.file.lookups.Load() == before {

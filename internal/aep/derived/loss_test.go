@@ -16,6 +16,7 @@ import (
 // This is the table in the comment of Lose. Of the summaries, "earlier" precedes the loss,
 // and "later" follows it and begins in mid-session. Covers DERIVED-3.
 func TestWhatEachCauseOfALossReaches(t *testing.T) {
+	t.Parallel()
 	f := func(cause derived.Cause, fleet, want string) {
 		t.Helper()
 		withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {

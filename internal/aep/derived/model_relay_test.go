@@ -175,7 +175,7 @@ var ballast = sync.OnceValues(func() (large, small []*aep.Event) {
 	question := func(session string, size int) *aep.Event {
 		e := relaytest.Event{Type: "attention.requested", Session: session}
 		e.Extra = fmt.Sprintf(`"sluiceperson":%q`, session)
-		e.Data = fmt.Sprintf(`{"prompt":%q}`, strings.Repeat("x", size))
+		e.Data = `{"prompt":"` + strings.Repeat("x", size) + `"}`
 		var scanner aep.Scanner
 		if err := scanner.Scan([]byte(e.JSON())); err != nil {
 			panic(err)

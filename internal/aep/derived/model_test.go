@@ -55,6 +55,7 @@ var modelZones = []*time.Location{time.UTC, time.FixedZone("America/Los_Angeles"
 // Covers R1600, R1602, R1603, R1607, R1608, R1815, R2300, R2301, R2302, R2304, R2306, R2314,
 // R2316, R2600 and USAGE-1.
 func TestDerivedStateEqualsAFoldOfTheLog(t *testing.T) {
+	t.Parallel()
 	runs := *modelRuns
 	if runs == 0 {
 		runs = slow.Size[uint64](3, 120)

@@ -13,6 +13,7 @@ import (
 
 // Covers R1605.
 func TestADamagedSummaryCostsNoOther(t *testing.T) {
+	t.Parallel()
 	withFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *rig) {
 		r.store(aeptest.Typed(0, "attention.requested", ""))
 		crowd := r.crowd(40)
@@ -34,6 +35,7 @@ func TestADamagedSummaryCostsNoOther(t *testing.T) {
 
 // Covers R1863.
 func TestAStartLoadsEachPersonsRows(t *testing.T) {
+	t.Parallel()
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
 		r.store(questionsOf("alice", 1, 1)...)
 		var ended []string

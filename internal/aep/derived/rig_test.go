@@ -26,7 +26,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // countingFile is a history.db that counts the summaries that are saved, and the items that
@@ -75,6 +77,7 @@ func (l *countingFile) SummaryBytes() (map[string]int64, error) {
 type rig struct {
 	t       *testing.T
 	cfg     historystore.Config
+	plan    memory.Plan
 	file    *countingFile
 	hub     *hub.Hub
 	node    *store.Store
@@ -82,10 +85,21 @@ type rig struct {
 }
 
 func withFile(t *testing.T, cfg historystore.Config, test func(*testing.T, *rig)) {
+	withFileAndPlan(t, cfg, memory.Plan{}, test)
+}
+
+// withLittleMemory is withFile for the tests that call overflow. The quick run has an eighth
+// of the usual memory for summaries, so that few events fill it.
+func withLittleMemory(t *testing.T, test func(*testing.T, *rig)) {
+	plan := slow.Size(memory.Plan{Limit: 64 << 20, Budget: 1 << 20}, memory.Plan{})
+	withFileAndPlan(t, historystore.Config{MaxBytes: 64 << 20}, plan, test)
+}
+
+func withFileAndPlan(t *testing.T, cfg historystore.Config, plan memory.Plan, test func(*testing.T, *rig)) {
 	cfg.Path, cfg.NoSync = filepath.Join(t.TempDir(), historystore.FileName), true
 	cfg.PollInterval, cfg.UpkeepInterval = 10*time.Second, 10*time.Second
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{cfg: cfg}
+		r := &rig{cfg: cfg, plan: plan}
 		r.start(t)
 		test(t, r)
 	})
@@ -108,6 +122,7 @@ func (r *rig) start(t *testing.T) {
 	r.t = t
 	r.file = &countingFile{Log: log}
 	r.hub = newHub()
+	r.hub.Summaries.FitMemory(r.plan)
 	r.node = store.New(r.hub, "boot", store.Hooks{OnBoot: func(string) {}}) // it has no peers to end
 	r.node.Attach(nil)
 	j := history.New(history.Config{Log: r.file})
@@ -146,24 +161,35 @@ func (r *rig) store(events ...string) {
 	r.t.Helper()
 	var records []history.Record
 	for _, text := range events {
-		var ev struct{ Session string }
-		if err := json.Unmarshal([]byte(text), &ev); err != nil {
-			r.t.Fatal(err)
-		}
-		records = append(records, history.Record{Fleet: "blue", Session: ev.Session, Text: []byte(text)})
+		records = append(records, history.Record{Fleet: "blue", Session: aeptest.Parsed(r.t, text).Session(), Text: []byte(text)})
 	}
 	r.submit(records...)
 }
+
+// crowdBytes is the size of a large question.
+const crowdBytes = 60 << 10
 
 // crowd stores n sessions with large questions, and returns them as they are listed. Each has
 // its own person, so that they push out anybody's summaries.
 func (r *rig) crowd(n int) (listed []string) {
 	for i := range n {
 		name := fmt.Sprint("crowd", i)
-		r.store(aeptest.OfSession(name, questionOf(name, 60<<10)))
+		r.store(aeptest.OfSession(name, questionOf(name, crowdBytes)))
 		listed = slices.Insert(listed, 0, name+":1")
 	}
 	return listed
+}
+
+// overflow crowds the memory for summaries with half as much again as it holds. It returns
+// the name of the last session.
+func (r *rig) overflow() (last string) {
+	r.t.Helper()
+	n := int(r.hub.Summaries.Limit() * 3 / 2 / crowdBytes)
+	r.crowd(n)
+	if _, held := r.hub.StoredFleet("blue").Summaries.ExtentOf("crowd0"); held {
+		r.t.Fatal("no summary has left memory")
+	}
+	return fmt.Sprint("crowd", n-1)
 }
 
 // claim does what an agent's socket does when it claims a session.
@@ -237,7 +263,7 @@ func usageEvent(seq, tokens int, cost string) string {
 }
 
 func questionOf(person string, promptBytes int) string {
-	return aeptest.Typed(0, "attention.requested", fmt.Sprintf(`,"sluiceperson":%q,"data":{"prompt":%q}`, person, strings.Repeat("x", promptBytes)))
+	return aeptest.Typed(0, "attention.requested", fmt.Sprintf(`,"sluiceperson":%q,"data":{"prompt":"%s"}`, person, strings.Repeat("x", promptBytes)))
 }
 
 // questionsOf returns a question in each of the sessions PERSON0 and so on.

@@ -26,9 +26,9 @@ func TestTotalsSurviveAnUnfinishedSave(t *testing.T) {
 
 // Covers R2302.
 func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+	withLittleMemory(t, func(t *testing.T, r *rig) {
 		r.store(usageEvent(0, 10, "1"))
-		r.crowd(200)
+		r.overflow()
 		if _, held := r.hub.StoredFleet("blue").Summaries.ExtentOf("s"); held {
 			t.Fatal("the summary is still in memory")
 		}
@@ -39,11 +39,11 @@ func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 
 // Covers R2302.
 func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+	withLittleMemory(t, func(t *testing.T, r *rig) {
 		for _, session := range []string{"s", "s.2", "s.3"} {
 			r.store(aeptest.OfSession(session, usageEvent(0, 10, "1")))
 		}
-		r.crowd(200)
+		r.overflow()
 		r.store(aeptest.OfSession("s.otel", usageEvent(1, 30, "3")))
 		r.wantTokens(30)
 	})
@@ -51,11 +51,11 @@ func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 
 // A claimed session stays in memory longer than its twin. Covers R2302.
 func TestATwinCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+	withLittleMemory(t, func(t *testing.T, r *rig) {
 		r.store(aeptest.Typed(0, "session.started", ""))
 		r.claim("s")
 		r.store(aeptest.OfSession("s.otel", usageEvent(0, 10, "1")))
-		r.crowd(200)
+		r.overflow()
 		r.store(usageEvent(1, 10, "1"))
 		r.wantTokens(10)
 	})
@@ -63,10 +63,10 @@ func TestATwinCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
 
 // Covers R1608 and R2300.
 func TestTotalsHaveWhatAnotherRelayHasSavedAhead(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
-		behind := rig{cfg: r.cfg}
+	withLittleMemory(t, func(t *testing.T, r *rig) {
+		behind := rig{cfg: r.cfg, plan: r.plan}
 		behind.start(t)
-		r.crowd(200)
+		r.overflow()
 		time.Sleep(15 * time.Second)
 		r.store(usageEvent(0, 10, "1"))
 		r.restart(t)
@@ -77,6 +77,7 @@ func TestTotalsHaveWhatAnotherRelayHasSavedAhead(t *testing.T) {
 
 // Covers R1608 and R2300.
 func TestTotalsHaveWhatAnotherRelayHasErased(t *testing.T) {
+	t.Parallel()
 	f := func(sessions ...string) {
 		t.Helper()
 		withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
@@ -153,8 +154,8 @@ func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 }
 
 func TestOnlyASessionsFirstEventLooksUpItsTwin(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
-		r.crowd(200)
+	withLittleMemory(t, func(t *testing.T, r *rig) {
+		r.overflow()
 		r.store(aeptest.Typed(0, "session.started", ""))
 		before := r.file.lookups.Load()
 		r.store(usageEvent(1, 10, "1"), usageEvent(2, 10, "1"))

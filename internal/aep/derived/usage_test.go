@@ -58,6 +58,7 @@ func TestATwinsTotalsMoveOnceAfterAnotherRelayHasErasedItsOtherHalf(t *testing.T
 
 // The adapter returns after an outage, and sends what its twin has reported. Covers R2302.
 func TestATwinCountsOnceAfterAClaimHasRecalledItsOtherHalf(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.Typed(0, "session.started", ""))
 		r.Append(aeptest.OfSession("s.otel", aeptest.UsageEvent(0, aep.TypeUsage, "", 10, "1")))
@@ -84,6 +85,7 @@ func TestARetriedSpanCountsOnceAfterARestart(t *testing.T) {
 
 // The second relay looks at the file every 10 s, and is overtaken each time. Covers R2605.
 func TestARelayThatIsOvertakenLoadsWhatAnotherHasSaved(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 1 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		behind := aeptest.FileRig{FileConfig: r.FileConfig}
 		behind.Start(t)

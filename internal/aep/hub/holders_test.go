@@ -149,6 +149,7 @@ func TestHolderIsDecidedByTheLog(t *testing.T) {
 
 // Covers R2524, R2525.
 func TestHolderAndExemptionOutlastMemoryAndARestart(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.LoadPeople(false)
 		r.StartPost("ann-agent", aeptest.StartOf("a", "s")).WantSoon(" 202 ")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -15,7 +16,7 @@ import (
 func wideFilter(n, mark int) string {
 	agents := make([]string, n)
 	for i := range agents {
-		agents[i] = fmt.Sprintf(`"%d-%d"`, i, mark)
+		agents[i] = `"` + strconv.Itoa(i) + "-" + strconv.Itoa(mark) + `"`
 	}
 	return `{"agent":[` + strings.Join(agents, ",") + `]}`
 }
@@ -67,6 +68,7 @@ func fillKept(r *aeptest.Rig, a hub.Allowance, left int64) {
 }
 
 func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
+	t.Parallel()
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
 			r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")

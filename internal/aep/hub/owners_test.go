@@ -79,6 +79,7 @@ func TestANodeReadsEventsUnderTheSettingOfTheirAdmission(t *testing.T) {
 
 // Covers R1711, R1716.
 func TestAnOwnerOutlastsMemoryAndARestart(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.LoadPeople(true)
 		r.StartPost("ann-agent", aeptest.StartOf("a", "s"), aeptest.StartOf("a", "t")).WantSoon(" 202 ")

@@ -87,6 +87,7 @@ func TestR623EvictionDuringReplayIsReported(t *testing.T) {
 }
 
 func TestR624ResumingAllFleets(t *testing.T) {
+	t.Parallel()
 	r := aeptest.NewViewRig(t)
 	r.Feed("blue", "a0 a1 a2 a3")
 	r.Feed("green", "a8 a9 g0")

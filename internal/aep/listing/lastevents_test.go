@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // allEvents returns the seq of the events of all pages.
@@ -29,7 +30,8 @@ func allEvents(r aeptest.PagingRig, last int) (all []int) {
 
 // Covers R840, R841.
 func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
-	for seed := range uint64(30) {
+	t.Parallel()
+	for seed := range slow.Size[uint64](10, 30) {
 		aeptest.WithPaging(t, func(t *testing.T, r aeptest.PagingRig) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			var want []int

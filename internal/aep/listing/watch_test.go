@@ -87,6 +87,7 @@ func TestRowsAreInvisibleToReadersOfEvents(t *testing.T) {
 
 // Covers R1126 and R1127.
 func TestStalledViewerGetsANewSnapshotAndAllItsEvents(t *testing.T) {
+	t.Parallel()
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		var viewers []*aeptest.CursorClient
 		for _, members := range []string{``, `,"cursor":"now"`} {
@@ -119,6 +120,7 @@ func TestStalledViewerGetsANewSnapshotAndAllItsEvents(t *testing.T) {
 
 // Covers R1127 and R833.
 func TestOvertakenCursorReaderFallsBackBesideAWatch(t *testing.T) {
+	t.Parallel()
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		r.PublishAs("blue", "a0")
 		c := watchSocket(r, "blue")

@@ -55,12 +55,14 @@ func (c *checkedReader) resume(r *aeptest.Rig) {
 // Covers R830, R833 and R835: readers stall, drop and move between nodes, while
 // the log is trimmed, sessions are deleted and the live window turns over.
 func TestCursorReadersMatchTheLedger(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("moves many megabytes")
 	}
 	for range slow.Size(3, 100) {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
 			aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 				checkLedger(t, r, log, rand.New(rand.NewPCG(seed, 0)))
 			})

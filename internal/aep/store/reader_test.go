@@ -17,6 +17,7 @@ const storeMaxPageBytes, storeMinPageBytes, storePagesBytes = 1 << 20, 16 << 10,
 
 // Covers R830, R831, R834, R835, R836 and R838.
 func TestCursorNamesAPlaceForAllSessions(t *testing.T) {
+	t.Parallel()
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		live := r.CursorStream("blue", "cursor=now").Want("an empty log", "")
 		opening := live.Cursor
@@ -77,6 +78,7 @@ func TestCursorReadersGetTheLogAsItWasLive(t *testing.T) {
 
 // Covers R830 and R833.
 func TestOvertakenCursorReaderFallsBack(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("moves many megabytes")
 	}
@@ -103,6 +105,7 @@ func TestOvertakenCursorReaderFallsBack(t *testing.T) {
 
 // Covers R833.
 func TestStalledReadersShareABoundOnPages(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("moves many megabytes")
 	}

@@ -24,6 +24,7 @@ func wantBuffered(r *aeptest.FileRig, want ...string) {
 
 // Covers R1604, R1609.
 func TestAStartReadsOnlyWhatTheBuffersHold(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
 		const batches, perBatch = 300, 50
 		r.Append(aeptest.StartOf("b", "early"))
@@ -46,6 +47,7 @@ func TestAStartReadsOnlyWhatTheBuffersHold(t *testing.T) {
 
 // Covers R1609.
 func TestResendsDoNotShortenARefill(t *testing.T) {
+	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
 		for _, from := range []int{0, 400, 0, 400, 0} {
 			var events []string

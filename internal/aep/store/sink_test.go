@@ -84,6 +84,7 @@ func TestAReplacedHistoryEndsConsumers(t *testing.T) {
 
 // Covers R801.
 func TestTheHistoryWaitsForLoops(t *testing.T) {
+	t.Parallel()
 	aeptest.WithHistory(t, func(_ *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
 		reader := r.JoinAs("wall", `{"type":"subscribe"}`)
 		window, _ := r.Config.Events.Capacity()

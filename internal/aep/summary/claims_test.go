@@ -39,6 +39,7 @@ func TestClaimedSummariesGoLast(t *testing.T) {
 
 // Covers R1641.
 func TestClaimedSessionKeepsOrRegainsItsRow(t *testing.T) {
+	t.Parallel()
 	for _, typ := range []string{"session.started", "attention.requested"} {
 		r := newTableRig(t)
 		r.set.SetHistoryBytes(1 << 30)

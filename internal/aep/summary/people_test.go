@@ -50,6 +50,7 @@ func (r tableRig) wantRows(want map[string]int) {
 
 // Covers R1860.
 func TestPeopleShareTheRows(t *testing.T) {
+	t.Parallel()
 	for typ, room := range map[string]int{"attention.requested": maxRows, "session.started": maxRows, "session.ended": maxEndedRows} {
 		r := newTableRig(t)
 		r.set.SetHistoryBytes(1 << 30)
@@ -81,6 +82,7 @@ func TestReleasedOldSessionHidesNoRow(t *testing.T) {
 
 // Covers R1861.
 func TestPersonWithMostLosesSummaries(t *testing.T) {
+	t.Parallel()
 	r := newTableRig(t)
 	r.writeMany("alice", "session.ended", 500, 0)
 	for i := range 20_000 {
@@ -94,6 +96,7 @@ func TestPersonWithMostLosesSummaries(t *testing.T) {
 
 // Covers R1861.
 func TestAmongModestPeopleAQuestionGoesLast(t *testing.T) {
+	t.Parallel()
 	r := newTableRig(t)
 	r.writeMany("alice", "attention.requested", 10, 0)
 	for i := range 2 * MaxPeople {

@@ -12,6 +12,7 @@ import (
 
 // Covers R845.
 func TestOpenQuestionsAreForgottenLast(t *testing.T) {
+	t.Parallel()
 	r := aeptest.NewQueryRig(t)
 	loud, calm := r.Hub.StoredFleet(auth.DefaultFleet), r.Hub.StoredFleet("calm")
 	write := func(f *hub.Fleet, name, typ string) {

@@ -132,6 +132,7 @@ func TestAMoveKeepsTheHours(t *testing.T) {
 
 // Covers R2303 and USAGE-2.
 func TestALargeTeamHasExactRows(t *testing.T) {
+	t.Parallel()
 	s, saved := NewBooks(9, noon), shelf{}
 	namesOf := func(i int) Names {
 		return Names{fmt.Sprint("project-", i/5), fmt.Sprint("person-", i/50), "coder", fmt.Sprint("model-", i%5), "USD"}

@@ -139,6 +139,7 @@ func (n *node) wantAll(since Stamp) {
 // One node never stops but lags, and the others restart on a trimmed log, some with what a
 // node of 1.1.0 has saved. Covers R2318 and USAGE-3.
 func TestEveryNodeGetsWhatOneHasCounted(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random, r := rand.New(rand.NewPCG(seed, 0)), newClusterRig(t)

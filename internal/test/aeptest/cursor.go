@@ -46,7 +46,7 @@ func (r *Rig) CursorSocket(name, members string) *CursorClient {
 func (c *CursorClient) Items() (all []Item) {
 	add := func(text, id string) {
 		it := Item{Text: text, Cursor: id}
-		_ = json.Unmarshal([]byte(text), &it) // a ping has no members
+		_ = json.Unmarshal([]byte(WithoutPadding(text)), &it) // a ping has no members
 		all = append(all, it)
 		if it.Cursor != "" {
 			c.Cursor = it.Cursor

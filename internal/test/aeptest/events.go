@@ -18,6 +18,18 @@ func Notice(seq, size int) string {
 	return relaytest.Padded("s", uint64(seq), "notice", size).JSON()
 }
 
+// WithoutPadding returns a text without the padding of relaytest.Padded. Decoding megabytes
+// of it would take most of a test's time. Damaged padding stays, for the decoder to find.
+func WithoutPadding(text string) string {
+	const opening = `"pad":"`
+	before, rest, _ := strings.Cut(text, opening)
+	padding, after, found := strings.Cut(rest, `"`)
+	if !found || strings.Count(padding, "x") != len(padding) {
+		return text
+	}
+	return before + opening + `"` + after
+}
+
 // Routine returns the event of session s with the id e<seq>.
 func Routine(seq uint64) string {
 	return relaytest.Event{ID: fmt.Sprint("e", seq), Session: "s", Seq: seq}.JSON()

@@ -60,11 +60,15 @@ func (r *Rig) StartPost(name string, events ...string) *Wire {
 // PublishAs is Publish under a grant, also with a history. It returns the cursor of the 202.
 func (r *Rig) PublishAs(grant, names string) string {
 	r.T.Helper()
+	texts := map[string]string{} // TurnWindow repeats one name thousands of times
 	var events []string
 	for name := range strings.FieldsSeq(names) {
-		e := relaytest.Event{ID: name, Session: name[:1], Capture: "full", Data: `{"text":"secret"}`}
-		_, _ = fmt.Sscan(name[1:], &e.Seq)
-		events = append(events, e.JSON())
+		if texts[name] == "" {
+			e := relaytest.Event{ID: name, Session: name[:1], Capture: "full", Data: `{"text":"secret"}`}
+			_, _ = fmt.Sscan(name[1:], &e.Seq)
+			texts[name] = e.JSON()
+		}
+		events = append(events, texts[name])
 	}
 	w := r.StartPost(grant, events...)
 	defer w.Reset()
