@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -39,10 +40,25 @@ const team = `grant = [
 [fleet.blue]
 owners = true`
 
+// browserCount is how many scenarios run at once.
+const browserCount = 2
+
+// openBrowsers returns the DevTools addresses of browsers that no scenario uses.
+// Scenarios cannot share a browser at the same time, because Playwright takes
+// control of every tab in it, also of those that another script has opened.
+func openBrowsers(t *testing.T) chan string {
+	idle := make(chan string, browserCount)
+	for range browserCount {
+		idle <- nodetest.OpenBrowser(t)
+	}
+	return idle
+}
+
 // Covers R1140, R1539, R1543, R1633, R1643, R1750, R1751, R1752, R1753, R1754 and R1755.
 // Covers R2160, R2161, R2162, R2163, R2164, R2165, R2166, R2167, R2168, R2169 and R2170.
 func TestBoard(t *testing.T) {
-	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
+	browsers := openBrowsers(t)
+	modules := nodetest.BrowserDriver.Modules(t)
 	files, err := filepath.Glob("testdata/*.mjs")
 	if err != nil {
 		t.Fatal(err)
@@ -66,8 +82,13 @@ func TestBoard(t *testing.T) {
 	// A script tells the test what to do with the relay, a line at a time.
 	run := func(scenario string, settings ...string) {
 		t.Run(scenario, func(t *testing.T) {
+			t.Parallel()
+			devtools := <-browsers
+			t.Cleanup(func() { browsers <- devtools }) // runs after the script is killed
+
 			data := t.TempDir()
-			settings = append(settings, "SLUICE_SURFACES=aep", "SLUICE_DATA="+data, "AEP_PORT="+testrelay.FixedPort(t))
+			own := []string{"SLUICE_SURFACES=aep", "SLUICE_DATA=" + data, "AEP_PORT=" + testrelay.FixedPort(t)}
+			settings = slices.Concat(settings, own)
 			relay := testrelay.SpawnKilled(t, settings...)
 			script := nodetest.Run(t, modules, map[string]string{
 				"scenario": scenario, "devtools": devtools, "relay": "http://" + relay.Addr, "foreign": foreign.URL, "pushService": service,

@@ -1,10 +1,10 @@
 // Package board uses the board in Chromium, as a person does, against a real
 // relay and scripted agents. It has tests only; "make test-clients" runs them.
 //
-// The tests share one browser. Each scenario has its own relay, and is a function
-// in testdata that finds what it uses by role and accessible name. Every scenario
-// also fails on a script error, a policy violation, a request to another origin,
-// or a second WebSocket in a tab.
+// Scenarios run in parallel, and take turns with a few browsers. Each has its own
+// relay, and is a function in testdata that finds what it uses by role and
+// accessible name. Every scenario also fails on a script error, a policy violation,
+// a request to another origin, or a second WebSocket in a tab.
 //
 // One test uses Firefox, whose push service can be replaced, in a network namespace.
 //
