@@ -263,7 +263,7 @@ race: ## run the tests with the race detector (needs a C compiler)
 # "make race-short" covers every package but these. "make race" covers all.
 NO_RACE := $(NEED_TOOLS) $(BENCH_SUITE)
 # They only compute, on their caller's goroutine.
-NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/test/arch
+NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/aep/usage/breakdown internal/test/arch
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
 # They are slow with the detector, and seldom change.
