@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // megabyte pushes 1 MB of new events.
@@ -36,7 +37,7 @@ func TestLogIsBoundedUnderPulls(t *testing.T) {
 		})
 	}
 	var most int64
-	for i := range 120 {
+	for i := range slow.Size(80, 120) { // either is more than WALKeepBytes
 		megabyte(t, s, fmt.Sprint(i))
 		most = max(most, s.Stats().WALBytes)
 	}
