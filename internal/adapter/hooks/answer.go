@@ -56,14 +56,15 @@ func (q *question) answerIn(command []byte) (answer, error) {
 	if q.refusal != "" && a.Option == q.refusal && len(a.Values) == 0 {
 		return a, nil
 	}
+	versions := q.digests
+	if len(versions) == 0 {
+		versions = []aep.Asked{{}} // not published yet, so no digest can match
+	}
 	// A repeat differs only in its expires_at, so an answer to any version counts.
-	for _, version := range q.digests {
+	for _, version := range versions {
 		if err = version.CheckAt(sent.Data.Digests, sent.Data.Ceiling); err == nil {
 			return a, nil
 		}
-	}
-	if len(q.digests) == 0 {
-		err = aep.Asked{}.CheckAt(sent.Data.Digests, sent.Data.Ceiling)
 	}
 	return a, err
 }
