@@ -92,6 +92,11 @@ func readClaudeRecord(c *call, record payload) {
 	if record.text("toolDenialKind") == "" {
 		return
 	}
+	if record.text("toolCallEnded") == "end_unknown" {
+		// A second process that continues the session writes this for each call without a
+		// result. The first process may still be waiting for an answer to that call (R2850).
+		return
+	}
 	decision := record.child("permissionDecision")
 	for _, block := range member[[]payload](record.child("message"), "content") {
 		switch id := block.name("tool_use_id"); {

@@ -160,3 +160,12 @@ func FuzzTranscript(f *testing.F) {
 		}
 	})
 }
+
+// R2850
+func TestAnotherProcessDoesNotEndAWaitingCall(t *testing.T) {
+	r := newTranscriptRig(t, claudeCode)
+	id := r.fire("PermissionRequest", makeCall).Question
+	r.write(0, `"message":{"content":[{"type":"tool_result","tool_use_id":"c1"}]},"toolDenialKind":"interrupted","toolCallEnded":"end_unknown"`)
+	r.expect(r.watchAfter(time.Second), "")
+	r.expect(r.answer(id, `{"option":"allow"}`), wasAnswered)
+}
