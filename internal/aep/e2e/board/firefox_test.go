@@ -151,6 +151,7 @@ func (f *firefox) tapNotification(want string) string {
 		return f.runInBrowser(fmt.Sprintf(`
 			let text = "";
 			for (const {document} of Services.wm.getEnumerator("alert:alert")) {
+				if (document.readyState !== "complete") continue; // it shows its text before it listens for clicks
 				text = ["alertTitleLabel", "alertTextLabel"].map((id) => document.getElementById(id)).map((e) => e?.textContent || e?.value).join("\n");
 				if (!text.includes(%q)) continue;
 				document.getElementById("alertBox").click();
