@@ -30,6 +30,9 @@ type Frame struct {
 	Name    []byte // name of #info, error of an error frame
 	Message []byte // #info, error frame
 
+	// Irregularity is the fault that ScanPublished has tolerated, if any: see Irregular.
+	Irregularity error
+
 	kind   Kind
 	body   []byte
 	fields dagcbor.Fields // canonical, if the kind has a number

@@ -46,6 +46,8 @@ func (s *Scanner) ScanPublished(message []byte, f *Frame) error {
 	if err == nil {
 		if severity, fault := f.Validate(); severity >= Invalid {
 			err = skip(fault)
+		} else {
+			f.Irregularity = fault
 		}
 	}
 	if err != nil {

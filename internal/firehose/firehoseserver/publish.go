@@ -112,7 +112,7 @@ func (s *Surface) publishMessage(message []byte, position uint64) (seq int64, er
 // noteIrregular counts and logs an accepted frame with an invalid path or a
 // null in an optional field (F75).
 func (s *Surface) noteIrregular(frame *firehose.Frame) {
-	_, fault := frame.Validate()
+	fault := frame.Irregularity
 	if fault == nil {
 		return
 	}
