@@ -33,10 +33,7 @@ func keepsToken(from, to *url.URL) bool {
 
 // endpoint returns an address's scheme and port.
 func endpoint(u *url.URL) string {
-	if u.Scheme == "https" {
-		return "https:" + cmp.Or(u.Port(), "443")
-	}
-	return u.Scheme + ":" + cmp.Or(u.Port(), "80")
+	return u.Scheme + ":" + cmp.Or(u.Port(), DefaultPort(u.Scheme))
 }
 
 // RedirectAdvice says where a response redirects to, or where a redirect has led

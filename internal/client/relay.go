@@ -179,3 +179,11 @@ func (r *Relay) WithoutRedirects() *Relay {
 	relay.HTTP = &h
 	return &relay
 }
+
+// DefaultPort returns the port of an http or https address that names none.
+func DefaultPort(scheme string) string {
+	if scheme == "https" {
+		return "443"
+	}
+	return "80"
+}

@@ -32,7 +32,7 @@ func (d *doctor) checkAddress(ctx context.Context) finding {
 	}
 	host, port := d.Relay.Base.Hostname(), d.Relay.Base.Port()
 	if port == "" {
-		port = map[string]string{"http": "80", "https": "443"}[d.Relay.Base.Scheme]
+		port = client.DefaultPort(d.Relay.Base.Scheme)
 	}
 	names, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {

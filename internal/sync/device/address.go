@@ -37,7 +37,7 @@ func RelayURL(address string) (string, error) {
 		port = strconv.FormatUint(n, 10)
 	}
 	switch {
-	case port != "" && port != map[string]string{"http": "80", "https": "443"}[u.Scheme]:
+	case port != "" && port != client.DefaultPort(u.Scheme):
 		u.Host = net.JoinHostPort(host, port)
 	case strings.Contains(host, ":"):
 		u.Host = "[" + host + "]"
