@@ -73,7 +73,8 @@ func TestASocketKeepsItsOrderWhileTheLogIsFull(t *testing.T) {
 	var texts []string
 	var read strings.Builder
 	for seq := range int(window) + 100 {
-		if texts = append(texts, aeptest.Notice(seq, 0)); seq == int(window)/2 {
+		texts = append(texts, aeptest.Notice(seq, 0))
+		if seq == int(window)/2 {
 			texts[seq] = aeptest.PauseOf("ann", "a") // the first that does not fit
 		}
 		read.WriteString(aeptest.ClientFrame(relaytest.OpText, texts[seq]))

@@ -41,7 +41,8 @@ func (c *checkedReader) resume(r *aeptest.Rig) {
 	if c.now.Session != "" {
 		filter = `{"session":"` + c.now.Session + `"}`
 	}
-	if c.now = c.atCursor; c.Wire != nil {
+	c.now = c.atCursor
+	if c.Wire != nil {
 		c.Reset()
 	}
 	if c.IsSocket {
