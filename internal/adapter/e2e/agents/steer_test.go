@@ -78,6 +78,8 @@ func checkEscapeAndIdle(w *agenttest.World, win *agenttest.Window, s agenttest.S
 	step, letGo = held(scriptmodel.Step{Text: "Done"})
 	prompt := win.Play(scriptmodel.Shell("ls -d ."), step)
 	w.Await("the last turn", func() bool { return w.Model.Turns(prompt) == 2 })
+	// The agent goes on without waiting for the call's event to reach the relay.
+	w.Await("the call's event", func() bool { return len(s.Events("tool.completed")) >= 2 })
 	if len(s.Events("tool.completed")) != 2 || !w.Model.Saw("Mind the docs") {
 		w.Error("after Esc, the held call ran, the next did not, or the text is lost")
 	}
