@@ -262,6 +262,24 @@ func TestCallDeniedInTheWindowAfterItsWait(t *testing.T) {
 	}
 }
 
+// Covers R2849.
+func TestCompletedCallThatFailed(t *testing.T) {
+	f := func(data string, want Status) {
+		t.Helper()
+		b := New("s")
+		b.Add([]byte(event("tool.requested", 0, 0, "")))
+		b.Add([]byte(event("tool.completed", 0, 1, `,"cause":"e0-0","data":`+data)))
+		if got := b.Timeline().Children[0].Status; got != want {
+			t.Errorf("%s: the call is %q, want %q", data, got, want)
+		}
+	}
+	f(`{"status":"error","exit_code":1}`, StatusFailed)
+	f(`{"status":"error"}`, StatusFailed)
+	f(`{"exit_code":2}`, StatusFailed)
+	f(`{"status":"success","exit_code":0}`, StatusFinished)
+	f(`{}`, StatusFinished)
+}
+
 // Covers R1744.
 func TestTimelineHidesNobodyWhoActed(t *testing.T) {
 	b := New("s")

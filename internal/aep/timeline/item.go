@@ -26,6 +26,7 @@ type item struct {
 	name     string // of the tool, question or delegation
 	key      string // call id of a tool, session of a child, option of an answer
 	duration int64  // milliseconds; -1 if not reported
+	failed   bool   // a tool's payload reports an error, whatever the event's type
 	words    string // the rest of the payload
 	by       string // see render.Event.By
 	usage    *Usage // or nil
@@ -62,6 +63,8 @@ func newItem(e render.Event) item {
 			i.name = i.subject
 		}
 		i.key = keep(e.Data.Text("tool", "call_id"))
+		exitCode, _ := e.Data.Integer("exit_code")
+		i.failed = e.Data.Text("status") == "error" || exitCode != 0
 		for _, told := range []string{"tool", "args_digest", "result_digest"} {
 			delete(e.Data, told) // digests are of no use to a reader
 		}

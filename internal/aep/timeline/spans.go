@@ -95,6 +95,10 @@ func (w *treeBuilder) tool(i *item) {
 	status := map[string]Status{
 		"tool.completed": StatusFinished, "tool.failed": StatusFailed, "tool.denied": StatusDenied,
 	}[i.typ]
+	if status == StatusFinished && i.failed {
+		// A command that ran and exited with an error has completed, as Codex reports it.
+		status = StatusFailed
+	}
 	n := w.request(i)
 	if n == nil {
 		n = w.unseen(w.parent(i), KindTool, i.name, i)
