@@ -91,7 +91,7 @@ func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
 	if err == nil {
 		err = checkAction()
 	}
-	interrupted := signals.stop()
+	interrupted := signals.finish()
 	if interrupted && errors.Is(err, context.Canceled) {
 		err = errInterrupted
 	}

@@ -141,6 +141,18 @@ func (in *interruption) forceEnd() {
 	os.Exit(code)
 }
 
+// finish is stop for a command that has returned. The Ctrl-C that ended its input
+// may still be on its way through the kernel, so finish waits for it.
+func (in *interruption) finish() (interrupted bool) {
+	in.mu.Lock()
+	mayMissSignal := in.env.Exits && !in.stopped && in.caught == nil
+	in.mu.Unlock()
+	if mayMissSignal {
+		platform.AwaitSignals()
+	}
+	return in.stop()
+}
+
 // stop gives the signals back, and reports whether one has arrived.
 func (in *interruption) stop() (interrupted bool) {
 	in.mu.Lock()
