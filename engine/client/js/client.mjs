@@ -417,6 +417,7 @@ class Relay {
 
 	/** @param {string} token */
 	#dial(token) {
+		demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, or Bun");
 		const url = `${this.url.replace("http", "ws")}/socket`;
 		if (token === "") return new WebSocket(url);
 		if (!runtime) return new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`); // a browser cannot set a header

@@ -28,3 +28,7 @@ func TestParsersWithRandomInput(t *testing.T) {
 func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
 	runNode(t, "--expose-gc", "testdata/longids.mjs")
 }
+
+func TestARuntimeWithoutWebSocketIsNamed(t *testing.T) {
+	runNode(t, "testdata/nosocket.mjs")
+}
