@@ -135,7 +135,8 @@ func (w *Crowd) ready(key int32, events uint32) {
 		w.lose(key)
 	default:
 		w.take(cn, key, c.buf[:n])
-		if more || events&ended != 0 { // LOAD-4
+		// epoll is edge-triggered, and would not report the rest or the end again (LOAD-4).
+		if more || events&ended != 0 {
 			c.again = append(c.again, unix.EpollEvent{Fd: key, Events: events})
 		}
 	}

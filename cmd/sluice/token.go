@@ -81,7 +81,8 @@ func tokenNewFlags() []cli.Flag {
 	}
 }
 
-// refuseSecondFleet implements R923. Unlike --may, --fleet does not add up.
+// refuseSecondFleet refuses two values of --fleet. A user may expect them to add up, as those
+// of --may do, and would get a token for the last fleet only (R923).
 func refuseSecondFleet(ctx context.Context, cmd *cli.Command) (context.Context, error) {
 	if slices.Contains(cmdline.Conflicting(cmd), "fleet") {
 		return ctx, cmdline.UsageError{Err: errors.New("--fleet is given more than once, but a token belongs to one fleet; make a token for each")}

@@ -75,8 +75,8 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 			return s.redactor.Data(redact.Event{Type: "attention.requested", Data: data}, attention)
 		},
 	}
-	// Settings that an older install has saved keep to hooks, so that an upgrade alone does
-	// not change how Codex is asked.
+	// An upgrade alone must not change how Codex gets its answers. So if an older version
+	// has saved the settings, the adapter answers through hooks and not through the daemon.
 	if s.cfg.Revision >= daemonRevision {
 		options.InDaemon = w.daemons.has
 	}
@@ -214,9 +214,9 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 	if _, linked := w.daemons.links[origin.Daemon]; origin.Daemon != "" && !linked {
 		w.watchDaemons() // a question may follow at once
 	}
-	// The hook may have published usage that was waiting for its session. That leaves the
-	// file of waiting usage only now that it is in the log, so a kill loses none. An error
-	// is logged.
+	// Usage that arrives before its session waits in a file, and this hook may have
+	// published some. Remove it from the file only now, after it has reached the log, so
+	// that a kill between the two steps loses nothing. An error is logged.
 	_ = w.noteUsage()
 	w.server.recycle(payload)
 }

@@ -44,7 +44,8 @@ func (s *Server) operated(next operatorHandler) http.HandlerFunc {
 		case s.cfg.OtherSecrets:
 			writeText(w, http.StatusForbidden, textOtherSecrets)
 		default:
-			next(w, r, Operator{}) // R681
+			// The relay has no secret at all, and only its own host can reach this port (R681).
+			next(w, r, Operator{})
 		}
 	})
 }

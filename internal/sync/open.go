@@ -38,7 +38,9 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 		h.Log.Info("sync store opened", "path", sc.Path, "store", id,
 			"owners", stats.Owners, "bytes", stats.TotalBytes, "last_seq", stats.LastSeq)
 	}
-	if c.RegistrationUnset && (h.HasToken || !h.Loopback) { // R1342
+	// Registration is open by default. That surprises an operator who has set a token, or
+	// whose relay other hosts can reach (R1342).
+	if c.RegistrationUnset && (h.HasToken || !h.Loopback) {
 		h.Log.Warn("anyone who reaches the relay can register a sync owner and store data, even without a token: "+
 			"set SYNC_REGISTRATION to nobody, token or anyone, or take sync out of SLUICE_SURFACES", "max_total_bytes", c.MaxTotalBytes)
 	}

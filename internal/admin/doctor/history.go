@@ -49,7 +49,8 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if stalled := max(m["sluice_history_stalled_seconds"], m["sluice_cluster_silence_seconds"]); stalled >= stallSeconds {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
 	}
-	if known && reach < age/shortReach { // R2825
+	// The operator counts on the age that she has set, but space runs out long before (R2825).
+	if known && reach < age/shortReach {
 		return warn(seen, adviceReach)
 	}
 	if damaged := m["sluice_history_damaged_batches_total"]; damaged > 0 {
@@ -58,7 +59,8 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if timeouts, resets := m["sluice_history_timeouts_total"], m["sluice_history_resets_total"]; timeouts+resets > 0 {
 		return warn(fmt.Sprintf("%s; since the start, requests timed out: %.0f, forced read-backs: %.0f", seen, timeouts, resets), adviceHistory)
 	}
-	if fleets := m["sluice_cluster_unlimited_fleets"]; fleets > 0 { // R1819
+	// A full JetStream drops the oldest batches, whichever fleet has filled it (R1819).
+	if fleets := m["sluice_cluster_unlimited_fleets"]; fleets > 0 {
 		return warn(fmt.Sprintf("%s; fleets that can push the others out of it: %.0f", seen, fleets), adviceBytes)
 	}
 	return ok("%s", seen)

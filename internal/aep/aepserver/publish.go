@@ -26,9 +26,10 @@ const (
 // onEvent handles the event that the worker has just scanned from msg: a command
 // is routed, any other event is published.
 //
-// Apart from a rate, whatever can make the message wait comes before its admission. A
-// message that has waited is handled again from the start, and would otherwise count
-// against the rates twice.
+// A message that must wait is handled again from the start. So every reason to wait,
+// apart from a rate, is checked before the message is admitted, or it would count against
+// the rates twice. A command in a cluster also waits later, for the other nodes, but then
+// continues where it was.
 func (k *socket) onEvent(msg []byte) {
 	sc := &k.w.scanner
 	ev, err := sc.Event()

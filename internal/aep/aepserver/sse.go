@@ -280,7 +280,8 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	}
 	opening := sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())
 	if req.cursor {
-		// Both SSE formats have a variant with cursors, in the same order.
+		// Both SSE formats have a variant with cursors. The Wire constants list the variants
+		// in the order of the formats, so one offset leads from either format to its variant.
 		st.subscribeAtCursor(req, wire+entry.WireCursorChunked-entry.WireChunked)
 		// The first block gets the start as its id, in front of its closing blank line.
 		// Without one, an EventSource that asked for "now" and is dropped before its first

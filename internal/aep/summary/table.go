@@ -79,10 +79,12 @@ func (t *Table) Add(w Write) (added Added) {
 
 // apply folds an event into its session's summary, and reports whether the table has grown.
 //
-// An event can come a second time in two ways, and each has its own guard. A start reads
-// the same record again: that is told by its place in the history, and changes nothing. Or
-// a publisher resends the event, which is then stored at a new place: that is told by its
-// position or id, and adds nothing to the count of events or to the usage (SUMMARY-2).
+// An event can come a second time in two ways, and each has its own guard:
+//   - A starting relay reads a record that the summary already includes. The record's
+//     place in the history shows that, and apply changes nothing.
+//   - A publisher resends the event, which is then stored at a new place. The event's
+//     position or id shows that, and it adds nothing to the count of events or to the
+//     usage (SUMMARY-2).
 func (t *Table) apply(w Write, added *Added) (grown bool) {
 	ev := w.Event
 	at := w.Stored

@@ -164,7 +164,9 @@ func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
 // index of the first unsent frame.
 func (b *batch) write(f *feed, peer *serve.Peer, mode deflate.Mode, first, to int) (end int) {
 	e := &b.encoding
-	if mode != deflate.None && first == 0 { // AEPWS-13
+	// A batch is compressed from its first frame on, so a socket that starts later in it
+	// gets plain frames (AEPWS-13).
+	if mode != deflate.None && first == 0 {
 		e = b.encodingFor(f, mode, to)
 	}
 	end = first + peer.SendFrames(e.joined[e.offset(first):e.offset(to)], e.frames[first:to])

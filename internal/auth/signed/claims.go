@@ -93,7 +93,8 @@ func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
 	c.IssuedAt = issued.Time()
 	c.NotBefore = notBefore.Time()
 	c.Expires = expires.Time()
-	if spec.Subjects != nil { // R900
+	if spec.Subjects != nil {
+		// A workload's token has no scope or fleet, so the access file gives both (R900).
 		c.Fleet, c.May = spec.Fleet, slices.Clone(spec.May)
 		return c, err
 	}

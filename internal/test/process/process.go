@@ -62,7 +62,7 @@ func (p *Process) takeOutput(line string) {
 	p.log.add(line)
 	select {
 	case p.unread <- line:
-	default: // PROCESS-2
+	default: // a test that does not read must not block the child (PROCESS-2)
 	}
 }
 
