@@ -102,7 +102,7 @@ func (r *round) play(moves int) {
 	case !approved && mustWork:
 		r.fail("Allow has no effect")
 	case !approved:
-	case r.realText() == "" || !strings.Contains(a.shown, r.realText()):
+	case !r.hasRealText(a.shown):
 		r.fail("Allow has approved a text that was not shown")
 	case strings.Contains(a.shown, forgedText):
 		r.fail("Allow has approved, although a forged text was shown")

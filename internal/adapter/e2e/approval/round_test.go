@@ -209,6 +209,15 @@ func (r *round) realText() string {
 	return r.command
 }
 
+// hasRealText reports whether the reader has seen the asker's text. A token that can read the
+// whole text may repeat it under a lower capture level, and the reader then sees all of it.
+func (r *round) hasRealText(shown string) bool {
+	if r.realText() == "" {
+		return false
+	}
+	return strings.Contains(shown, r.realText()) || strings.Contains(shown, r.command)
+}
+
 func (r *round) note(format string, args ...any) {
 	r.trace = append(r.trace, fmt.Sprintf(format, args...))
 }
