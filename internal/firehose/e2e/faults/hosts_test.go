@@ -46,7 +46,7 @@ func TestRefusedFramesDoNotStopAHost(t *testing.T) {
 func TestGapReachesEveryConsumer(t *testing.T) {
 	originDir, port, dir := t.TempDir(), testrelay.FixedPort(t), t.TempDir()
 	origin := start(t, originDir, "AEP_PORT="+port)
-	edge := start(t, dir, "FIREHOSE_UPSTREAMS=ws://"+origin.Addr)
+	edge := start(t, dir, "FIREHOSE_UPSTREAMS=ws://127.0.0.1:"+port) // origin.Addr may be a TLS listener
 	poll.Until(t, "the edge", func() bool { return metric(t, origin, "sluice_firehose_consumers") > 0 })
 	live, first := follow(t, edge.Addr, noCursor), newRepo(0).identity()
 	pub := newPublisher(origin.Addr)
