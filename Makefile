@@ -274,7 +274,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 	@$(WITH_NATS) CGO_ENABLED=1 $(GO) test $(RACE) -short -timeout $(TIMEOUT) $(call except,$(NO_RACE))
 
 .PHONY: test-slow
-test-slow: ## run what CI has no time for; do this before a release (80 minutes)
+test-slow: ## run what CI has no time for; do this before a release (over 90 minutes on two cores)
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) cross
