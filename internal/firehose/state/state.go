@@ -5,8 +5,8 @@ import "time"
 // Statuses of a host (F53).
 const (
 	Active    = "active"    // connected, or to be connected
-	Idle      = "idle"      // stopped until an operator decides (F62)
-	Offline   = "offline"   // no more attempts until a restart or an operator's connect (F55)
+	Idle      = "idle"      // given up by a release up to 1.2.0, until an operator's connect (F62)
+	Offline   = "offline"   // disconnected or unbanned, until a restart or an operator's connect (F70)
 	Throttled = "throttled" // over its account limit
 	Banned    = "banned"    // never connected (F56)
 )

@@ -36,15 +36,26 @@ const (
 	VerifyStructure = "structure"
 )
 
+// Reconnecting to a host (F55, F78).
+const (
+	firstPause   = time.Second
+	longestPause = time.Minute
+	// After manyFailures in a row, each further one adds pauseStep for a host
+	// that is not listed, up to rarePause.
+	manyFailures = 15
+	pauseStep    = 4 * time.Second
+	rarePause    = 10 * time.Minute
+	// A connection that lasts this long has worked, even without a frame. It is
+	// below the usual idle timeouts of proxies.
+	stableTime = 10 * time.Second
+)
+
 const (
 	defaultPersist    = 4 * time.Second // F63
 	defaultRepoCount  = 100_000         // about 40 MB
 	defaultDirtyCount = 65_536
 
 	maxHostCount   = 1_000
-	maxFailures    = 15          // F55
-	firstPause     = time.Second // F55
-	longestPause   = time.Minute // F55
 	firstRetry     = 100 * time.Millisecond
 	longestRetry   = 5 * time.Second
 	dialTimeout    = 30 * time.Second

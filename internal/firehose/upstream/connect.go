@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -21,14 +22,23 @@ const (
 	relayMark = "atproto-relay"
 )
 
-// connect runs one connection. It reports whether a frame was processed, and
-// why the connection ended; err is never nil.
-func (h *host) connect(ctx context.Context) (progressed bool, err error) {
+// outcome is what a connection has achieved.
+type outcome struct {
+	progressed bool          // a frame was processed
+	lasted     time.Duration // from the handshake, without a final silence
+}
+
+// worked reports whether the connection ends a series of failures (F78).
+func (o outcome) worked() bool { return o.progressed || o.lasted >= stableTime }
+
+// connect runs one connection. The error says why it ended, and is never nil.
+func (h *host) connect(ctx context.Context) (outcome, error) {
 	cursor := h.cursor()
 	ws, err := h.dial(ctx, cursor)
 	if err != nil {
-		return false, err
+		return outcome{}, err
 	}
+	opened := h.m.cfg.Now()
 	// Passing ctx to each read would cost a registration per read.
 	stop := context.AfterFunc(ctx, func() { _ = ws.CloseNow() })
 	defer func() {
@@ -40,7 +50,7 @@ func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 	h.m.cfg.Log.Info("upstream connected", "host", h.name, "cursor", cursor)
 	if cursor == state.NoSeq && h.followed {
 		if err := h.tellGap(ctx, gapNoCursor); err != nil {
-			return false, err
+			return outcome{}, err
 		}
 	}
 	h.followed = true
@@ -56,7 +66,11 @@ func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 		c.workers.Wait()
 	}()
 	err = c.readAll(ctx)
-	return c.progressed, err
+	lasted := h.m.cfg.Now().Sub(opened)
+	if c.silent.Load() {
+		lasted -= h.m.ping + maxUnanswered*h.m.answer
+	}
+	return outcome{progressed: c.progressed, lasted: lasted}, err
 }
 
 // dial opens the WebSocket (F54) and checks that the server is not a relay

@@ -1,6 +1,6 @@
 // Package upstream follows other hosts' firehose streams. It connects, checks
 // each frame, and hands the accepted ones to the producer for renumbering. It
-// keeps a cursor per host and the latest state per repository (F53 to F75).
+// keeps a cursor per host and the latest state per repository (F53 to F78).
 //
 // It owns the host rows and a bounded cache of repository rows, and decides
 // when to write them to the Store. It never numbers a frame, talks to a
@@ -9,7 +9,7 @@
 //
 // Decisions where the contract is silent:
 //
-//   - A connection makes progress (F55) when a published or dropped frame moves
+//   - A connection makes progress (F78) when a published or dropped frame moves
 //     its host's last_seq.
 //   - If a new connection brings lower numbers, last_seq follows them, because
 //     the host has restarted its sequence.

@@ -156,34 +156,26 @@ func (p *peer) isGone() bool {
 // refusing returns a host that has sent frame 7 and then answered FutureCursor.
 func refusing(t *testing.T, listed bool) (*rig, *origin) {
 	t.Helper()
-	o := newOrigin(t, nil)
-	var upstreams []string
-	if listed {
-		upstreams = []string{o.url()}
-	}
-	r := newRig(t, newMemory(t), upstreams, nil)
-	if !listed {
-		if err := r.Connect(o.url()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	r, o := following(t, listed)
 	o.next().send(identity(t, 7, did('a')), futureCursor)
 	poll.Until(t, "a pause", r.clock.paused)
 	return r, o
 }
 
-// Hard case 35 (F62, F72): a listed host is retried with its cursor for as long as
-// it takes. Its numbering may have changed meanwhile, so that is a gap.
+// Hard case 35 (F62, F72): a host is retried with its cursor for as long as it
+// takes. Its numbering may have changed meanwhile, so that is a gap.
 func TestFutureCursorIsRetried(t *testing.T) {
-	r, o := refusing(t, true)
-	for n := 1; n <= maxFailures; n++ {
-		r.clock.endPause(t, n)
-		o.nextAt("7").send(futureCursor)
+	for _, listed := range []bool{true, false} {
+		r, o := refusing(t, listed)
+		for n := 1; n <= manyFailures; n++ {
+			r.clock.endPause(t, n)
+			o.nextAt("7").send(futureCursor)
+		}
+		r.clock.endPause(t, manyFailures+1)
+		o.nextAt("7").send(identity(t, 8, did('a')), identity(t, 9, did('a')))
+		r.want("F62", "identity 7", "identity 8", "identity 9")
+		r.wantGaps(o.name, gapFuture, 1)
 	}
-	r.clock.endPause(t, maxFailures+1)
-	o.nextAt("7").send(identity(t, 8, did('a')), identity(t, 9, did('a')))
-	r.want("F62", "identity 7", "identity 8", "identity 9")
-	r.wantGaps(o.name, gapFuture, 1)
 }
 
 // F72: the next run does not know of the FutureCursor, so a stop tells the gap.
@@ -195,22 +187,19 @@ func TestFutureCursorAtAStop(t *testing.T) {
 	r.wantGaps(o.name, gapFuture, 1)
 }
 
-// F62, F74: a host that is not listed becomes idle in the end, and connect keeps a
-// cursor that is valid again.
+// F62, F74: connect keeps the cursor of an idle host if it is valid again.
 func TestConnectKeepsAValidCursor(t *testing.T) {
-	r, o := refusing(t, false)
-	for n := 1; n < maxFailures; n++ {
-		r.clock.endPause(t, n)
-		o.nextAt("7").send(futureCursor)
-	}
-	poll.Until(t, "the stored status", func() bool { return r.store.host(o.name).Status == state.Idle })
+	o := newOrigin(t, nil)
+	store := newMemory(t)
+	store.hosts[1] = state.Host{ID: 1, Hostname: o.name, NoSSL: true, Status: state.Idle, LastSeq: 7}
+	r := newRig(t, store, nil, nil)
 	if err := r.Connect(o.name); err != nil {
 		t.Fatal(err)
 	}
 	o.nextAt("7").send(identity(t, 8, did('a')), futureCursor)
 	r.clock.endPause(t, 1)
 	o.nextAt("8")
-	r.want("F74", "identity 7", "identity 8")
+	r.want("F74", "identity 8")
 }
 
 // F74: connect discards a cursor that the host refuses once more.

@@ -45,7 +45,7 @@ type host struct {
 	lastSeq       int64   // current value; row has the stored one
 	accounts      int64   // current value; row has the stored one
 	moved         bool    // lastSeq or accounts changed since the last snapshot
-	failuresInRow int     // failures since the last progress
+	failuresInRow int     // since the last connection that worked
 	lastError     string  // of the last failure
 }
 
@@ -68,7 +68,7 @@ func newHost(m *Manager, row state.Host) *host {
 	return h
 }
 
-// run reconnects until ctx ends or it gives up on the host (F55).
+// run reconnects until ctx ends or the host turns out to be a relay (F55, F56).
 func (h *host) run(ctx context.Context, l, before *runner) {
 	defer close(l.done)
 	defer func() {
@@ -82,35 +82,32 @@ func (h *host) run(ctx context.Context, l, before *runner) {
 	if before != nil {
 		<-before.done
 	}
-	backoff := client.Backoff{First: firstPause, Longest: longestPause}
+	backoff := client.Backoff{First: firstPause}
 	for failures := 0; ctx.Err() == nil; {
 		mayDiscard := h.mayDiscard.Swap(false)
-		progressed, err := h.connect(ctx)
+		result, err := h.connect(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if progressed {
+		failures++
+		if result.worked() {
 			failures = 0
 			backoff.Reset()
 		}
-		failures++
 		h.noteFailure(failures, err)
 		reason := reasonOf(err)
 		h.counts.failure(reason)
 		switch {
-		case reason == failFuture && mayDiscard && !progressed:
+		case reason == failFuture && mayDiscard && !result.progressed:
 			h.discardCursor()
 			continue
-		case reason == failFuture && failures >= maxFailures && !h.listed:
-			h.giveUp(l, state.Idle, err)
-			return
 		case reason == failLoop:
-			h.giveUp(l, state.Banned, err)
+			h.banAsRelay(l, err)
 			return
-		case failures >= maxFailures && !h.listed:
-			h.giveUp(l, state.Offline, err)
-			return
+		case failures == manyFailures:
+			h.m.cfg.Log.Warn("upstream keeps failing, still trying", "host", h.name, "error", errorText(err))
 		}
+		backoff.Longest = h.pauseLimit(failures)
 		pause := backoff.Next(client.AskedWait(err))
 		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", errorText(err), "failures", failures, "retry_in", pause)
 		select {
@@ -123,9 +120,18 @@ func (h *host) run(ctx context.Context, l, before *runner) {
 	}
 }
 
-// giveUp stops the calling runner and sets a status, which is stored now or at
-// a later tick.
-func (h *host) giveUp(l *runner, status string, why error) {
+// pauseLimit returns the longest pause after so many failures in a row. An added
+// host may be gone for good, so it is tried less often as its outage goes on (F55).
+func (h *host) pauseLimit(failures int) time.Duration {
+	if h.listed || failures <= manyFailures {
+		return longestPause
+	}
+	return min(longestPause+time.Duration(failures-manyFailures)*pauseStep, rarePause)
+}
+
+// banAsRelay stops the calling runner and bans the host. The ban is stored now or
+// at a later tick.
+func (h *host) banAsRelay(l *runner, why error) {
 	m := h.m
 	m.writing.Lock()
 	defer m.writing.Unlock()
@@ -135,11 +141,11 @@ func (h *host) giveUp(l *runner, status string, why error) {
 		return
 	}
 	h.running = false
-	h.row.Status = status
-	h.row.AutoBan = status == state.Banned
+	h.row.Status = state.Banned
+	h.row.AutoBan = true
 	h.unsaved = true
 	m.mu.Unlock()
-	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", status, "error", errorText(why))
+	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", state.Banned, "error", errorText(why))
 	m.noteWrite(m.saveHostsWriting())
 }
 
@@ -202,8 +208,8 @@ func (m *Manager) storeHostWriting(h *host, change func(*state.Host)) error {
 	return nil
 }
 
-// saveHostsWriting stores the rows that giveUp could not store, and those that
-// the start has changed. It goes on after an error and returns the last one.
+// saveHostsWriting stores the rows that banAsRelay could not store, and those
+// that the start has changed. It goes on after an error and returns the last one.
 func (m *Manager) saveHostsWriting() error {
 	m.mu.Lock()
 	var unsaved []*host

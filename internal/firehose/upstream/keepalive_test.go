@@ -29,6 +29,19 @@ func TestSilentConnection(t *testing.T) {
 	}
 }
 
+// F78: the time that it takes to notice a silence does not show that a connection worked.
+func TestAConnectionThatWasAlwaysSilentIsAFailure(t *testing.T) {
+	o := newOrigin(t, func(o *origin) { o.deaf = true })
+	r := newRig(t, newMemory(t), []string{o.url()}, nil)
+	defer o.next().close()
+	r.pinged()
+	r.clock.add(r.ping + maxUnanswered*r.answer)
+	for range maxUnanswered {
+		r.clock.end(t, answerWait)
+	}
+	r.until("a failure", o.name, func(h HostStats) bool { return h.FailuresInRow == 1 })
+}
+
 // stuckConn is a connection whose writes, once stuck is set, last until Close.
 type stuckConn struct {
 	net.Conn

@@ -155,7 +155,7 @@ func (m *Manager) Start() error {
 	defer m.mu.Unlock()
 	m.phase, m.graceEnd = phaseRunning, m.cfg.Now().Add(m.cfg.Grace)
 	for _, h := range m.hosts {
-		if h.row.Status == state.Offline { // F55: until a restart
+		if h.row.Status == state.Offline { // F70: until a restart
 			h.row.Status, h.unsaved = state.Active, true
 		}
 		if h.row.Status == state.Active {

@@ -13,36 +13,92 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-// F55: pauses double from 1 s to 60 s, and 15 failures without progress end
-// the attempts for a host that the operator does not list.
-func TestPauses(t *testing.T) {
-	f := func(listed bool) {
-		o := newOrigin(t, func(o *origin) { o.refuse = http.StatusBadGateway })
-		store := newMemory(t)
-		var listedHosts []string
-		if listed {
-			listedHosts = []string{o.url()}
+// F55: pauses double from 1 s to 60 s. Those of an added host then grow to 10
+// minutes, and either kind of host is followed again when it returns.
+func TestAHostIsFollowedAfterALongOutage(t *testing.T) {
+	f := func(listed bool, step time.Duration) {
+		const attempts = 160
+		r, o := following(t, listed)
+		for n := 1; n <= attempts; n++ {
+			o.next().close()
+			if n <= 15 {
+				r.clock.endPause(t, n)
+				continue
+			}
+			most := min(time.Minute+time.Duration(n-15)*step, 10*time.Minute)
+			close(r.clock.nextPause(t, most/2, most))
 		}
-		r := newRig(t, store, listedHosts, nil)
-		attempts := 30
-		if !listed {
-			attempts = 15
-			if err := r.Connect(o.url()); err != nil {
+		if h := r.of(o.name); h.Status != state.Active || h.FailuresInRow != attempts {
+			t.Errorf("%+v", h)
+		}
+		p := o.next()
+		p.send(identity(t, 1, did('a')))
+		r.want("F55", "identity 1")
+		p.close()
+		r.clock.endPause(t, 1)
+	}
+	f(false, 4*time.Second)
+	f(true, 0)
+}
+
+// following returns a relay that follows a listed or an added host.
+func following(t *testing.T, listed bool) (*rig, *origin) {
+	t.Helper()
+	o := newOrigin(t, nil)
+	if listed {
+		return newRig(t, newMemory(t), []string{o.url()}, nil), o
+	}
+	r := newRig(t, newMemory(t), nil, nil)
+	if err := r.Connect(o.url()); err != nil {
+		t.Fatal(err)
+	}
+	return r, o
+}
+
+// Covers F55, F70.
+func TestTheOperatorEndsTheAttempts(t *testing.T) {
+	f := func(actions ...string) {
+		r, o := following(t, false)
+		for n := 1; n <= manyFailures; n++ {
+			o.next().close()
+			r.clock.endPause(t, n)
+		}
+		o.next().close()
+		poll.Until(t, "a pause", r.clock.paused)
+		for _, action := range actions {
+			if err := r.Host(o.name, action); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for n := 1; n < attempts; n++ {
-			r.clock.endPause(t, n)
-		}
-		r.until("failures", o.name, func(h HostStats) bool { return h.Failures[failRefused] == int64(attempts) })
-		if !listed {
-			r.until("offline", o.name, func(h HostStats) bool { return h.Status == state.Offline })
-		} else if h := r.of(o.name); h.Status != state.Active || h.FailuresInRow != attempts || !strings.Contains(h.LastError, "the host ") {
-			t.Errorf("%+v", h)
+		<-r.hosts[o.name].runner.done
+		r.tick()
+		if h := r.of(o.name); h.Status != state.Offline || len(o.peers) > 0 {
+			t.Errorf("after %v: %+v", actions, h)
 		}
 	}
-	f(false)
-	f(true)
+	f("disconnect")
+	f("ban", "unban")
+}
+
+// F78: a proxy closes the idle connections of a host that has nothing to send.
+func TestAQuietConnectionIsNoFailure(t *testing.T) {
+	r, o := following(t, false)
+	f := func(lasts time.Duration, wantFailures int) {
+		t.Helper()
+		p := o.next()
+		r.until("a connection", o.name, func(h HostStats) bool { return h.Connected })
+		r.clock.add(lasts)
+		p.close()
+		r.until("its end", o.name, func(HostStats) bool { return r.clock.paused() })
+		if got := r.of(o.name).FailuresInRow; got != wantFailures {
+			t.Errorf("after %v: %d failures, want %d", lasts, got, wantFailures)
+		}
+		r.clock.endPause(t, max(wantFailures, 1))
+	}
+	f(0, 1)
+	f(9*time.Second, 2)
+	f(10*time.Second, 0)
+	f(time.Hour, 0)
 }
 
 // F70: a host that was connected with the wrong scheme is connected with the
@@ -74,6 +130,9 @@ func TestRetryAfter(t *testing.T) {
 	r := newRig(t, newMemory(t), []string{o.url()}, nil)
 	close(r.clock.nextPause(t, 7*time.Second, 8*time.Second))
 	r.until("the second attempt", o.name, func(h HostStats) bool { return h.Failures[failRefused] == 2 })
+	if text := r.of(o.name).LastError; !strings.Contains(text, "the host ") {
+		t.Errorf("the last error is %q", text)
+	}
 }
 
 // F55: progress, or the operator's word, begins the count again.
@@ -286,7 +345,7 @@ func TestOneLifeAfterTheOther(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h.giveUp(first, state.Banned, errDisk)
+	h.banAsRelay(first, errDisk)
 	if got := r.of(o.name); got.Status != state.Active {
 		t.Errorf("%+v", got)
 	}
@@ -302,7 +361,7 @@ func TestOneLifeAfterTheOther(t *testing.T) {
 	if err := r.Host(o.name, "disconnect"); err != nil {
 		t.Fatal(err)
 	}
-	h.giveUp(h.runner, state.Banned, errDisk)
+	h.banAsRelay(h.runner, errDisk)
 	if got := r.of(o.name); got.Status != state.Offline || len(o.peers) > 0 {
 		t.Errorf("%+v", got)
 	}

@@ -47,7 +47,7 @@ type HostStats struct {
 	LastSeq       int64 // the host's last processed number, or -1
 	StoredSeq     int64 // the stored cursor (F63)
 	AccountCount  int64
-	FailuresInRow int    // since the last progress (F55)
+	FailuresInRow int    // since the last connection that worked (F78)
 	LastError     string // of the last failure, even if the host has recovered
 
 	Frames     int64            // messages received, including refused ones
