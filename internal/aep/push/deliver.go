@@ -116,7 +116,11 @@ func (s *Service) tell(d *device, notices []notice) (pause time.Duration) {
 	if h.unchecked {
 		return s.retry(d, fresh)
 	}
-	answer, err := s.send(d, h.registration, messageOf(fresh, waiting, h.grant.Capture))
+	m := messageOf(fresh, waiting, h.grant.Capture)
+	if !s.allowTopic(d) {
+		m.topic = ""
+	}
+	answer, err := s.send(d, h.registration, m)
 	if err != nil || answer.isTemporary() {
 		return s.retry(d, fresh)
 	}

@@ -94,11 +94,12 @@ type device struct {
 
 	// Guarded by Service.mu.
 	*registration
-	told       memory // the questions and runs that it was told of
-	signed     signedToken
-	notBefore  time.Time // by its push service's Retry-After
-	queue      []notice
-	delivering bool // a goroutine serves the queue
+	told           memory // the questions and runs that it was told of
+	signed         signedToken
+	notBefore      time.Time // by its push service's Retry-After
+	topicsRefilled time.Time // when its allowance of topics is whole again
+	queue          []notice
+	delivering     bool // a goroutine serves the queue
 
 	// Owned by the goroutine that serves the queue.
 	waiting []notice // the questions that it was told of, and that were open at the last look
@@ -173,10 +174,12 @@ func (s *Service) put(r *registration) error {
 	if err := s.makeRoomLocked(r.Grant, d); err != nil {
 		return err
 	}
+	added := newDevice(r, r.Renewed)
 	if d != nil {
+		added.topicsRefilled = d.topicsRefilled
 		s.removeLocked(d)
 	}
-	s.devices[r.Endpoint] = newDevice(r, r.Renewed)
+	s.devices[r.Endpoint] = added
 	s.version++
 	s.listenLocked()
 	return nil

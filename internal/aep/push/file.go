@@ -41,8 +41,9 @@ type storedFile struct {
 
 type storedDevice struct {
 	registration
-	Since time.Time `json:"since"`
-	Told  []byte    `json:"told,omitempty"`
+	Since          time.Time `json:"since"`
+	Told           []byte    `json:"told,omitempty"`
+	TopicsRefilled time.Time `json:"topics_refilled,omitzero"`
 }
 
 func (f *file) path() string { return filepath.Join(f.dir, FileName) }
@@ -72,6 +73,7 @@ func (s *Service) load() {
 		}
 		d := newDevice(r, entry.Since)
 		d.told = storedMemory(entry.Told)
+		d.topicsRefilled = entry.TopicsRefilled
 		s.devices[r.Endpoint] = d
 	}
 }
@@ -107,7 +109,7 @@ func (s *Service) snapshot() (storedFile, uint64) {
 	defer s.mu.Unlock()
 	stored := storedFile{Format: fileFormat, Devices: make([]storedDevice, 0, len(s.devices)), Gone: s.ended}
 	for _, d := range s.devices {
-		stored.Devices = append(stored.Devices, storedDevice{*d.registration, d.since, d.told})
+		stored.Devices = append(stored.Devices, storedDevice{*d.registration, d.since, d.told, d.topicsRefilled})
 	}
 	return stored, s.version
 }
