@@ -79,6 +79,8 @@ machine:
 
 A running relay ends her connections within a second. Her events stay. The name
 must match exactly; a warning lists other spellings of it that still have access.
+If one differs only in its Unicode form, as an accent can, revoke removes the
+exact name, but fails and shows how to write the other.
 
 Exit codes: 0 done, 1 failed or no such person, 78 usage.`
 
@@ -289,6 +291,9 @@ func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
 	}
 	if _, err := fmt.Fprintln(a.Stdout, invitation.Encode()); err != nil {
 		_, _, undoing := m.Revoke(person.Name, person.Fleet) // nobody has the tokens
+		if errors.Is(undoing, team.ErrOtherForm) {
+			return err
+		}
 		return errors.Join(err, undoing)
 	}
 	cmdline.Warn(cmd, warnings...)
@@ -319,6 +324,7 @@ func (a *app) runRevoke(cmd *cli.Command, m team.Machine) error {
 	}
 	fleets, warnings, err := m.Revoke(name, cmd.String("fleet"))
 	if err != nil {
+		cmdline.Warn(cmd, warnings...)
 		return err
 	}
 	slices.Sort(fleets)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -59,6 +60,38 @@ func lookAlikes(grants []*auth.Grant, name string) string {
 		}
 	}
 	return list(found)
+}
+
+// otherForms returns the names that equal name only under NFC, and have access to a
+// fleet, or to any if fleet is "". They cannot be told apart on a screen, and a keyboard
+// types only one of them, so each is listed as a shell word (R3051). It returns "" if
+// there are none.
+func otherForms(grants []*auth.Grant, name, fleet string) string {
+	composed := norm.NFC.String(name)
+	found := map[string]bool{}
+	for _, g := range grants {
+		expired := !g.Expires.IsZero() && !g.Expires.After(time.Now())
+		if expired || (fleet != "" && g.Fleet != fleet) {
+			continue
+		}
+		if other := personOf(g); other != name && norm.NFC.String(other) == composed {
+			found[shellWord(other)] = true
+		}
+	}
+	return list(found)
+}
+
+// shellWord returns ASCII text that a POSIX shell expands to name, in any locale.
+func shellWord(name string) string {
+	var format []byte
+	for _, b := range []byte(name) {
+		if b < utf8.RuneSelf && unicode.In(rune(b), unicode.Letter, unicode.Digit) {
+			format = append(format, b)
+		} else {
+			format = fmt.Appendf(format, `\%03o`, b)
+		}
+	}
+	return fmt.Sprintf(`"$(printf '%s')"`, format)
 }
 
 // spell quotes a name, and adds its code points where they cannot be seen.

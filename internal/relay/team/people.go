@@ -12,6 +12,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
+// ErrOtherForm means that a name which is equal under NFC keeps its access.
+var ErrOtherForm = errors.New("the same name in another Unicode form still has access")
+
 // NewPerson returns the grant of a person who is to be invited. The error is a
 // [*auth.FieldError].
 func NewPerson(name, fleet string, may []string, answersFor ...string) (*auth.Grant, error) {
@@ -75,6 +78,9 @@ func likelyTypos(grants []*auth.Grant, person *auth.Grant) (warnings []string) {
 	if others := lookAlikes(grants, person.Name); others != "" {
 		warnings = append(warnings, fmt.Sprintf("%s looks like %s, but is another name; revoking one leaves the other", spell(person.Name), others))
 	}
+	if others := otherForms(grants, person.Name, ""); others != "" {
+		warnings = append(warnings, fmt.Sprintf("%v; %s", ErrOtherForm, howToRevoke(others)))
+	}
 	fleets := map[string]bool{}
 	for _, g := range grants {
 		fleets[g.Fleet] = true
@@ -90,15 +96,18 @@ func likelyTypos(grants []*auth.Grant, person *auth.Grant) (warnings []string) {
 }
 
 // Revoke removes the grants of a person and of her adapter from a fleet, or from
-// all if fleet is "" (R1325). It returns the fleets that she has left.
+// all if fleet is "" (R1325). It returns the fleets that she has left. After
+// [ErrOtherForm], the exact name has no access either (R3051).
 func (m Machine) Revoke(name, fleet string) (fleets, warnings []string, err error) {
 	hers := grantsOf(name, fleet)
+	var remaining string
 	err = m.edit(func(a auth.AccessText, _ map[string]string) (auth.AccessText, error) {
 		for _, g := range a.Grants() {
 			if hers(g) && !slices.Contains(fleets, g.Fleet) {
 				fleets = append(fleets, g.Fleet)
 			}
 		}
+		remaining = otherForms(a.Grants(), name, fleet)
 		if fleets == nil {
 			return a, notFound(a.Grants(), name, fleet)
 		}
@@ -107,7 +116,16 @@ func (m Machine) Revoke(name, fleet string) (fleets, warnings []string, err erro
 		}
 		return a.Without(hers)
 	})
+	if err == nil && remaining != "" {
+		err = fmt.Errorf("removed %s from %s, but %w; %s", spell(name), strings.Join(fleets, ", "), ErrOtherForm, howToRevoke(remaining))
+	}
 	return fleets, warnings, err
+}
+
+// howToRevoke words advice for the result of otherForms. It names no whole command,
+// which would lack the operator's flags.
+func howToRevoke(words string) string {
+	return "to revoke that one, write the name in the command as " + words
 }
 
 func grantsOf(name, fleet string) func(*auth.Grant) bool {
@@ -123,6 +141,9 @@ func notFound(grants []*auth.Grant, name, fleet string) error {
 		missing += fmt.Sprintf(" to the fleet %q", fleet)
 	}
 	if others := lookAlikes(grants, name); others != "" {
+		if words := otherForms(grants, name, fleet); words != "" {
+			return fmt.Errorf("%s, unlike %s: %w; %s", missing, others, ErrOtherForm, howToRevoke(words))
+		}
 		return fmt.Errorf("%s, but a look-alike name has access: %s", missing, others)
 	}
 	people := map[string]bool{}

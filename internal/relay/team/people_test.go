@@ -1,7 +1,9 @@
 package team
 
 import (
+	"errors"
 	"fmt"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -36,6 +38,66 @@ func TestR1523LookAlikes(t *testing.T) {
 	f("STRASSE", "stra\u00dfe", true)
 	f("dana\ufe0f", "dana", true)
 	f("jos\u00e9", "jose", false)
+}
+
+// Covers R3051.
+func TestRevokeFailsWhileAnEqualNameHasAccess(t *testing.T) {
+	f := func(first, second string) {
+		t.Helper()
+		m := initialized(t)
+		_, err := invite(m, first, "blue")
+		fixture.NoError(t, err)
+		person, err := NewPerson(second, "blue", []string{"observe"})
+		fixture.NoError(t, err)
+		_, warnings, err := m.Invite(person, "")
+		if err != nil || !strings.Contains(fmt.Sprint(warnings), shellWord(first)) {
+			t.Errorf("inviting %+q: %q, %v", second, warnings, err)
+		}
+		for range 2 { // repeating the command must not remove the other name
+			_, _, err = m.Revoke(second, "")
+			if !errors.Is(err, ErrOtherForm) || !strings.HasSuffix(err.Error(), shellWord(first)) {
+				t.Errorf("revoking %+q: %v", second, err)
+			}
+			if people, _, _ := m.People(""); len(people) != 1 || people[0].Name != first {
+				t.Errorf("revoking %+q leaves %+v", second, people)
+			}
+		}
+		_, _, err = m.Revoke(first, "")
+		fixture.NoError(t, err)
+	}
+	f("jose\u0301", "jos\u00e9")
+	f("jos\u00e9", "jose\u0301")
+	f("\u1100\u1175\u11b7", "\uae40")
+}
+
+// R3051: only access that the command was meant to end makes it fail.
+func TestWhichGrantsOfAnEqualNameCount(t *testing.T) {
+	f := func(grant, fleet string, want error) {
+		t.Helper()
+		text := fmt.Sprintf("[[grant]]\n%s\nmay = [\"publish\"]\ntoken_sha256 = \"%064d\"\n", strings.ReplaceAll(grant, "; ", "\n"), 1)
+		m := initialized(t, accessFile, text)
+		_, err := invite(m, "jos\u00e9", "blue")
+		fixture.NoError(t, err)
+		if _, _, err := m.Revoke("jos\u00e9", fleet); !errors.Is(err, want) {
+			t.Errorf("%s, with --fleet %q: got %v, want %v", grant, fleet, err, want)
+		}
+	}
+	f(`name = "jose\u0301"; fleet = "red"`, "", ErrOtherForm)
+	f(`name = "jose\u0301"; fleet = "red"`, "blue", nil)
+	f(`name = "jose\u0301/adapter"; fleet = "blue"`, "blue", ErrOtherForm)
+	f(`name = "jose\u0301"; expires = 2020-01-02T03:04:05Z`, "", nil)
+}
+
+func TestAShellExpandsTheWordToTheName(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip(err)
+	}
+	for _, name := range []string{"jose\u03017", "-\u00e9 '\"$HOME` %s \\n!*"} {
+		got, err := exec.Command("sh", "-c", "printf %s "+shellWord(name)).Output()
+		if err != nil || string(got) != name {
+			t.Errorf("%+q: got %+q, %v", name, got, err)
+		}
+	}
 }
 
 func TestR1523NewFleet(t *testing.T) {
