@@ -1,10 +1,9 @@
 package memory
 
 import (
-	"errors"
-	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,32 +13,59 @@ import (
 const (
 	cgroupMount    = "/sys/fs/cgroup"
 	cgroupListPath = "/proc/self/cgroup"
+
+	// unlimited is more than any machine has. Version 1 writes "no limit" as a number above it.
+	unlimited = 1 << 62
 )
 
 // ContainerLimit returns the lowest memory limit of the process's cgroup and its
-// ancestors, in version 1 or 2. It returns 0 if there is none, or none can be read.
+// ancestors, in version 1 or 2. That includes memory.high, above which the kernel
+// throttles the process. It returns 0 if there is none, or none can be read.
 func ContainerLimit() int64 {
-	limit, err := memlimit.FromCgroup()
-	if err == nil {
-		return int64(min(limit, math.MaxInt64))
+	limit := limitBelow(cgroupMount, readText(cgroupListPath))
+	// The library also finds groups that are mounted elsewhere. It does not read
+	// memory.high, and gives up if no mount has the process's path.
+	if hard, err := memlimit.FromCgroup(); err == nil && hard < unlimited {
+		return lowest(limit, int64(hard))
 	}
-	if errors.Is(err, memlimit.ErrNoLimit) {
+	return limit
+}
+
+// limitBelow returns the lowest limit of the groups that list names below mount, or 0.
+func limitBelow(mount, list string) int64 {
+	read := func(dir, file, prefix string) int64 {
+		return numberIn(readText(filepath.Join(dir, file)), prefix)
+	}
+	// In version 1, a group's statistics include its ancestors' limit.
+	dir := findGroup(filepath.Join(mount, "memory"), list, "memory")
+	limit := lowest(read(dir, "memory.limit_in_bytes", ""), read(dir, "memory.stat", "hierarchical_memory_limit "))
+
+	for dir := findGroup(mount, list, ""); strings.HasPrefix(dir, mount); dir = filepath.Dir(dir) {
+		limit = lowest(limit, read(dir, "memory.max", ""), read(dir, "memory.high", ""))
+	}
+	return limit
+}
+
+// lowest returns the lowest of the limits that are set, or 0.
+func lowest(limits ...int64) int64 {
+	limits = slices.DeleteFunc(limits, func(n int64) bool { return n == 0 || n >= unlimited })
+	if len(limits) == 0 {
 		return 0
 	}
-	// The library gives up if it cannot match the mounts with the process's group, as
-	// in a sandbox that only presents the files.
-	return numberIn(readText(filepath.Join(ownGroup(), "memory.max")), "")
+	return slices.Min(limits)
 }
 
 // ownGroup returns the directory of the process's cgroup in version 2.
-func ownGroup() string { return findGroup(cgroupMount, readText(cgroupListPath)) }
+func ownGroup() string { return findGroup(cgroupMount, readText(cgroupListPath), "") }
 
-// findGroup looks below mount for the group that list names. A container without a
-// cgroup namespace sees the host's path in list, and its own group at mount.
-func findGroup(mount, list string) string {
+// findGroup looks below mount for the group that list names for a controller, which is ""
+// in version 2. A container without a cgroup namespace sees the host's path in list, and
+// its own group at mount.
+func findGroup(mount, list, controller string) string {
 	for line := range strings.Lines(list) {
-		path, isUnified := strings.CutPrefix(strings.TrimSpace(line), "0::/")
-		if !isUnified || !filepath.IsLocal(path) {
+		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
+		controllers, path, _ := strings.Cut(rest, ":/")
+		if !slices.Contains(strings.Split(controllers, ","), controller) || !filepath.IsLocal(path) {
 			continue
 		}
 		dir := filepath.Join(mount, path)

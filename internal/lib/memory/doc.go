@@ -15,5 +15,5 @@
 // Thread rule: a Plan is a value. Any goroutine may use a Meter, or read a Guard.
 //
 // Specification: docs/protocols/memory.md, and the kernel's
-// Documentation/admin-guide/cgroup-v2.rst for memory.max and memory.stat.
+// Documentation/admin-guide/cgroup-v2.rst for memory.max, memory.high and memory.stat.
 package memory

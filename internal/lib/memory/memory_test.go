@@ -25,7 +25,7 @@ func TestR2790FindsTheGroupWithAndWithoutANamespace(t *testing.T) {
 		"0::/..\n":         mount,
 		"":                 mount,
 	} {
-		if got := findGroup(mount, list); got != want {
+		if got := findGroup(mount, list, ""); got != want {
 			t.Errorf("%q: %s, want %s", list, got, want)
 		}
 	}

@@ -1,0 +1,50 @@
+package memory
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// Covers R2790.
+func TestTheLowestLimitOfTheGroupsCounts(t *testing.T) {
+	type files = map[string]string
+	f := func(list string, want int64, contents files) {
+		t.Helper()
+		tree := fstest.MapFS{}
+		for path, text := range contents {
+			tree[path] = &fstest.MapFile{Data: []byte(text + "\n")}
+		}
+		mount := t.TempDir()
+		if err := os.CopyFS(mount, tree); err != nil {
+			t.Fatal(err)
+		}
+		if got := limitBelow(mount, list); got != want {
+			t.Errorf("%q with %q: %d, want %d", list, contents, got, want)
+		}
+	}
+	const v2 = "0::/slice/unit\n"
+	f(v2, 0, files{"slice/unit/memory.high": "max", "slice/unit/memory.max": "max", "slice/other/memory.high": "100"})
+	f(v2, 100, files{"slice/unit/memory.high": "100", "slice/unit/memory.max": "max"})
+	f(v2, 100, files{"slice/unit/memory.high": "200", "slice/unit/memory.max": "100"})
+	f(v2, 100, files{"slice/memory.high": "100", "slice/unit/memory.max": "200"})
+	f(v2, 100, files{"memory.high": "100"})
+
+	const v1, none = "5:cpu:/other\n4:blkio,memory:/docker/abc\n0::/\n", "9223372036854771712"
+	f(v1, 0, files{"memory/memory.limit_in_bytes": none, "memory/other/memory.limit_in_bytes": "100"})
+	f(v1, 100, files{"memory/memory.limit_in_bytes": none, "memory/docker/abc/memory.limit_in_bytes": "100"})
+	f(v1, 100, files{"memory/memory.limit_in_bytes": "100"})
+	f(v1, 100, files{"memory/memory.limit_in_bytes": none, "memory/memory.stat": "rss 7\nhierarchical_memory_limit 100"})
+}
+
+func FuzzFindGroup(f *testing.F) {
+	mount := f.TempDir()
+	f.Add("0::/..\n", "")
+	f.Add("4:cpu,memory:/a/../..\n", "memory")
+	f.Fuzz(func(t *testing.T, list, controller string) {
+		if dir := findGroup(mount, list, controller); !strings.HasPrefix(dir, mount) {
+			t.Errorf("%q leads out of the mount, to %s", list, dir)
+		}
+	})
+}
