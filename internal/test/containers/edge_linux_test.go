@@ -30,6 +30,10 @@ shift 2
 exec ` + execDir + `/$namespace.$pod "$@"
 `
 
+// showProbe prints a pod's readiness probe. The single pod must stay in the Service while
+// /readyz fails, and a cluster's node must leave it.
+const showProbe = "kubectl -n sluice get pod sluice-0 -o jsonpath='{.spec.containers[0].readinessProbe}'"
+
 // reader follows the page.
 type reader struct {
 	*manual.Runner
@@ -55,6 +59,7 @@ func TestEdgePage(t *testing.T) {
 	r.section("Grant each fleet access")
 	r.section("Publish and follow")
 	r.checkGrants()
+	r.wantOutput(showProbe, `"tcpSocket":{"port":"http"}`)
 
 	r.section("Size it")
 	r.wantOutput("kubectl -n sluice exec sluice-0 -- /sluice serve --print-config", "SLUICE_HISTORY_AGE=720h")
@@ -78,6 +83,7 @@ func TestEdgePage(t *testing.T) {
 	r.Await("gap: restored", r.Background...)
 
 	r.section("Run several nodes")
+	r.wantOutput(showProbe, `"httpGet":{"path":"/readyz","port":"admin"`)
 	r.checkNodesShareEvents()
 	if slow.On() {
 		r.checkRollingUpdate()

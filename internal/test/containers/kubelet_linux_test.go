@@ -180,6 +180,10 @@ func (r *runningPod) passes(p *probe) bool {
 	if p == nil {
 		return true
 	}
+	if p.TCPSocket != nil {
+		conn, err := relaytest.Dial(fmt.Sprint(r.address, ":", r.pod.port(p.TCPSocket.Port)))
+		return err == nil && conn.Close() == nil
+	}
 	response, err := relaytest.Get(fmt.Sprint(r.address, ":", r.pod.port(p.HTTPGet.Port)), p.HTTPGet.Path, poll.Patience)
 	return err == nil && response.Status == http.StatusOK
 }

@@ -43,7 +43,8 @@ type podContainer struct {
 }
 
 type probe struct {
-	HTTPGet struct{ Path, Port string }
+	HTTPGet   struct{ Path, Port string }
+	TCPSocket *struct{ Port string }
 }
 
 type podVolume struct {

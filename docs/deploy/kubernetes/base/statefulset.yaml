@@ -58,8 +58,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # The main port opens once the history is loaded. /readyz would also fail while the disk is
+          # full, and take the only pod out of the Service although it serves readers and commands.
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            tcpSocket: {port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 5

@@ -28,3 +28,7 @@ spec:
             - {name: SLUICE_DRAIN, value: 10s}
           envFrom:
             - secretRef: {name: sluice-nats}
+          # A node that cannot store events leaves its clients to the others.
+          readinessProbe:
+            tcpSocket: null
+            httpGet: {path: /readyz, port: admin}
