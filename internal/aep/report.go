@@ -71,6 +71,7 @@ func (r *running) metrics(m *report.Metrics) {
 	}
 	if nodes := r.nodes(); nodes != nil {
 		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
+		BucketMetrics(m, h.journal.Stats())
 	}
 }
 
@@ -151,6 +152,12 @@ func ClusterMetrics(m *report.Metrics, nodes, unlimitedFleets int, silence time.
 	m.Gauge("sluice_cluster_nodes", "Nodes that this node sees alive, including itself. The admin listener lists them at /nodes.", nodes)
 	m.Gauge("sluice_cluster_silence_seconds", "Time since this node's heartbeat last came back from NATS. At 6 s it refuses commands, at 12 s it is unready.", silence)
 	m.Gauge("sluice_cluster_unlimited_fleets", "Fleets without bytes_per_second, which can push the others out of the stream. 0 if there is only one fleet.", unlimitedFleets)
+}
+
+// BucketMetrics adds the state of a cluster's bucket (R3041).
+func BucketMetrics(m *report.Metrics, st history.Stats) {
+	m.Gauge("sluice_cluster_bucket_missing", "1 while this node has no key-value bucket for the totals of usage, otherwise 0.", !st.HasBucket)
+	m.Gauge("sluice_cluster_bucket_full", "1 if NATS had no room for this node's latest save of the totals of usage, otherwise 0.", st.BucketFull)
 }
 
 // load ranks laggards by bytes, because those decide who is disconnected.

@@ -107,7 +107,7 @@
 //
 // The bucket may be seconds behind a saved summary. So the checkpoint still has each day's
 // outline, which keeps DERIVED-2, and is all that a node of version 1.1.0 reads. Without a
-// bucket, the checkpoint has the days' pages too.
+// bucket, or with a full one, the checkpoint has the days' pages too.
 //
 // # Saving ahead of trimming
 //

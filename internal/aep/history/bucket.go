@@ -1,6 +1,12 @@
 package history
 
-import "context"
+import (
+	"context"
+	"errors"
+)
+
+// ErrBucketFull means that a Write has failed for lack of room.
+var ErrBucketFull = errors.New("the bucket is full")
 
 // Bucket keeps items where the log's retention does not touch them. Several nodes share it.
 // One goroutine at a time.

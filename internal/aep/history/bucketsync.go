@@ -43,6 +43,7 @@ func (j *Journal) keepSyncing() {
 			j.cfg.Logger.Warn("cannot save the totals of usage in the bucket; trying again", "error", err)
 		}
 		j.noteFailing(&j.stats.SyncFailing, err != nil)
+		j.noteFailing(&j.stats.BucketFull, errors.Is(err, ErrBucketFull))
 	}
 }
 

@@ -57,8 +57,10 @@ type Stats struct {
 	DroppedEarly int64 // about how many events the log dropped before their age
 	Saves        int64 // complete saves of the checkpoint
 	SaveFailures int64
-	SaveFailing  bool          // the latest save has failed
-	SyncFailing  bool          // the latest sync with the bucket has failed
+	SaveFailing  bool // the latest save has failed
+	SyncFailing  bool // the latest sync with the bucket has failed
+	BucketFull   bool // it has failed for lack of room
+	HasBucket    bool
 	Reach        time.Duration // the age of the youngest dropped event, at most State.MaxAge
 	Overtaken    bool          // see Checkpoints.Overtaken
 	Restoring    bool
@@ -245,6 +247,7 @@ func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	stats := j.stats
+	stats.HasBucket = j.bucket() != nil
 	stats.Reach = j.ledger.reach()
 	stats.WaitingBytes = j.budget.UsedBytes()
 	if j.flight != nil {

@@ -31,8 +31,9 @@ type Books struct {
 	due     bool   // the checkpoint has items that must go
 
 	// Guarded by mu. See bucket.go.
-	hasBucket bool
-	sharing   sharing
+	hasBucket  bool
+	keepsPages bool // the checkpoint has the pages and receipts, because the bucket may lack room for them
+	sharing    sharing
 }
 
 // NewBooks returns books that keep a number of days, and are complete from now on.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -67,7 +68,13 @@ type sharing struct {
 	postponed map[history.ItemKey]pulledItem
 	othersAct bool // another node has written since the Pull before the last
 	knowsMore bool // this node has something that the others lack, not only later events
+	// unfinished counts the Pulls in a row that brought items, but not the extent with which a Push ends.
+	unfinished int
 }
+
+// maxUnfinished is the count at which a node stops relying on another that writes. That
+// one's writes probably fail in part, as in a full bucket.
+const maxUnfinished = 2
 
 // UseBucket says whether a bucket keeps the pages and receipts. If not, the checkpoint does.
 func (s *Books) UseBucket(has bool) {
@@ -85,6 +92,32 @@ func (s *Books) UseBucket(has bool) {
 	})
 }
 
+// keepPages says whether the checkpoint keeps the pages and receipts although there is a
+// bucket. Otherwise a full bucket would be worse than none (R3041).
+func (s *Books) keepPages(keep bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if keep == s.keepsPages {
+		return
+	}
+	s.keepsPages = keep
+	s.eachBookLocked(func(_ string, b *Book) {
+		for date := range b.days {
+			b.unsaved[date] = struct{}{}
+		}
+	})
+}
+
+// hasSavedPagesLocked reports whether the checkpoint has any day's pages.
+func (s *Books) hasSavedPagesLocked() (has bool) {
+	s.eachBookLocked(func(_ string, b *Book) {
+		for _, stored := range b.stored {
+			has = has || len(stored.pages) > 0
+		}
+	})
+	return has
+}
+
 // Pulled is the result of a Bucket's Read.
 type Pulled struct {
 	Items []history.Item
@@ -96,6 +129,7 @@ type Pulled struct {
 func (s *Books) LoadBucket(p Pulled, boot string, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.keepsPages = s.keepsPages || s.hasSavedPagesLocked() // until a Push has succeeded
 	for _, it := range s.beginPullLocked(p) {
 		key, lacksEvents := s.pullLocked(it, math.MaxUint64)
 		if lacksEvents {
@@ -149,6 +183,10 @@ func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
 	}
 	s.sharing.postponed = map[history.ItemKey]pulledItem{}
 	s.sharing.othersAct = len(p.Items) > 0
+	s.sharing.unfinished++
+	if len(p.Items) == 0 || slices.ContainsFunc(p.Items, func(it history.Item) bool { return it.ItemKey == sharedExtentKey }) {
+		s.sharing.unfinished = 0
+	}
 	return items
 }
 
@@ -273,8 +311,18 @@ func (s *Books) compareExtentsLocked(boot string) {
 // item that cannot be written does not hold up the others, except that a fleet's receipts
 // wait for its days.
 func (s *Books) Push(read Progress, urgent bool, write func(history.Item) error) error {
+	err := s.push(read, urgent, write)
+	isFull := errors.Is(err, history.ErrBucketFull)
+	if err == nil || isFull { // another error says nothing about the room
+		s.keepPages(isFull)
+	}
+	return err
+}
+
+func (s *Books) push(read Progress, urgent bool, write func(history.Item) error) error {
 	s.mu.Lock()
-	if s.sharing.othersAct && !s.sharing.knowsMore && !urgent {
+	othersSucceed := s.sharing.othersAct && s.sharing.unfinished < maxUnfinished && !s.keepsPages
+	if othersSucceed && !s.sharing.knowsMore && !urgent {
 		s.mu.Unlock()
 		return nil
 	}

@@ -323,3 +323,51 @@ func TestAResendCountsOnceIfItsDayCouldNotBeWritten(t *testing.T) {
 		t.Errorf("a node that starts has %+v, want %+v", got, event.Spent.Amounts)
 	}
 }
+
+// Covers R3041.
+func TestTheCheckpointHasThePagesWhileTheBucketIsFull(t *testing.T) {
+	r := newClusterRig(t)
+	n := r.start(9, 0, shelf{})
+	r.publish(4)
+	n.readTo(r.last())
+	outlines := len(n.Items(true))
+
+	err := n.Push(Progress{Boot: r.boot, Batch: n.read}, true, func(history.Item) error { return history.ErrBucketFull })
+	checkpoint := shelf{}
+	for _, it := range n.Items(true) {
+		checkpoint[it.ItemKey] = it.Data
+	}
+	if err == nil || len(checkpoint) <= outlines {
+		t.Fatalf("after the error %v, the checkpoint has %d items, want more than %d", err, len(checkpoint), outlines)
+	}
+
+	n = r.start(9, r.last(), checkpoint)
+	if got := len(n.Items(true)); got != len(checkpoint) {
+		t.Errorf("before its first sync, a node saves %d of %d items", got, len(checkpoint))
+	}
+	n.sync()
+	if got := len(n.Items(true)); got != outlines {
+		t.Errorf("once the bucket has room, the checkpoint has %d items, want %d", got, outlines)
+	}
+}
+
+// Covers R3041. Only a node that writes learns that the bucket is full.
+func TestANodeWritesIfAnotherKeepsFailing(t *testing.T) {
+	r := newClusterRig(t)
+	failing, other := r.start(9, 0, shelf{}), r.start(9, 0, shelf{})
+	r.publish(4)
+	r.settle()
+	for round := 1; round <= maxUnfinished; round++ {
+		r.publish(4)
+		failing.readTo(r.last())
+		extent := r.bucket[sharedExtentKey]
+		failing.sync()
+		r.bucket[sharedExtentKey] = extent // as if its Push had not got that far
+		failing.seen[sharedExtentKey] = extent
+		r.publish(1)
+		other.readTo(r.last())
+		if written := other.sync(); (written > 0) != (round == maxUnfinished) {
+			t.Errorf("round %d: the other node has written %d items", round, written)
+		}
+	}
+}

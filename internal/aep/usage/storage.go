@@ -293,7 +293,7 @@ func (s *Books) Items(whole bool) (items []history.Item) {
 			}
 		}
 		for date := range b.unsaved {
-			changed := b.changesLocked(fleet, date, !s.hasBucket)
+			changed := b.changesLocked(fleet, date, !s.hasBucket || s.keepsPages)
 			if len(changed) == 0 {
 				delete(b.unsaved, date)
 			}
@@ -349,7 +349,7 @@ func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal
 func (s *Books) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hasBucket {
+	if s.hasBucket && !s.keepsPages {
 		return nil
 	}
 	s.eachBookLocked(func(fleet string, b *Book) {

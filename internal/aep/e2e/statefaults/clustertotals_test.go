@@ -220,6 +220,9 @@ func TestTotalsStayInTheCheckpointWithoutPermissionInCluster(t *testing.T) {
 	if want := "lacks permission to publish to $KV.sluice_usage.>"; !strings.Contains(n.log.String(), want) {
 		t.Errorf("the log lacks %q", want)
 	}
+	if n.metric("sluice_cluster_bucket_missing") != 1 { // R3041
+		t.Error("the metrics do not show that the bucket is missing")
+	}
 	s.spend(n, job)
 	s.turnOver()
 	n = s.restart(n)
@@ -232,6 +235,33 @@ func TestTotalsStayInTheCheckpointWithoutPermissionInCluster(t *testing.T) {
 	s.stopAll()
 	s.settings = append(s.settings, "SLUICE_CLUSTER_USER=operator")
 	s.expectTokens(s.start(current))
+	s.pause()
+	s.expectTokens(s.start(current))
+}
+
+// Covers R3041.
+func TestTotalsStayInTheCheckpointWhileTheBucketIsFullInCluster(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "")
+	resize := func(maxBytes int64) {
+		config := s.stream(bucketStream).CachedInfo().Config
+		config.MaxBytes = maxBytes
+		_, err := s.js.UpdateStream(t.Context(), config)
+		must(t, err)
+	}
+	n, job := s.start(current), &spender{session: "job"}
+	resize(1)
+	s.spend(n, job)
+	poll.Until(t, "a full bucket", func() bool { return n.metric("sluice_cluster_bucket_full") == 1 })
+	for range 2 { // the second time, the node may save before it has tried the bucket
+		s.turnOver()
+		n = s.restart(n)
+	}
+	s.resend(n, job)
+	s.spend(n, job)
+	s.expectTokens(n)
+
+	resize(1 << 20)
 	s.pause()
 	s.expectTokens(s.start(current))
 }

@@ -18,6 +18,13 @@ import (
 // bucketRetryBeats is the number of heartbeats between two attempts to get a bucket.
 const bucketRetryBeats = 5
 
+// The sizes of a bucket in an account that requires one. NATS reserves the whole size, so
+// the largest is no more than the totals may take in memory (R2315).
+const (
+	maxBucketBytes = 256 << 20
+	minBucketBytes = 8 << 20
+)
+
 // errNoBucket means that a repeat will not help until an operator has changed something.
 var errNoBucket = errors.New("the bucket cannot be used")
 
@@ -152,9 +159,7 @@ func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	stream, err := b.log.js.CreateStream(ctx, jetstream.StreamConfig{
+	stream, err := b.createStream(ctx, jetstream.StreamConfig{
 		Name:              b.stream(),
 		Description:       "Totals of usage of a Sluice cluster",
 		Subjects:          []string{b.subject(">")},
@@ -181,8 +186,31 @@ func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.log.cfg.Logger.Info("created the key-value bucket for the totals of usage", "bucket", b.name, "replicas", log.Config.Replicas)
+	b.log.cfg.Logger.Info("created the key-value bucket for the totals of usage", "bucket", b.name, "replicas", log.Config.Replicas,
+		"max_bytes", stream.CachedInfo().Config.MaxBytes)
 	return stream, nil
+}
+
+// createStream gives the stream a size only if the account requires one (R3040). It finds
+// a size that fits by halving, because reading the account's limits needs another permission.
+func (b *bucket) createStream(ctx context.Context, config jetstream.StreamConfig) (jetstream.Stream, error) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+		stream, err := b.log.js.CreateStream(attempt, config)
+		cancel()
+		code := errorCode(err)
+		// In a cluster of servers, a lack of storage shows as a lack of suitable peers.
+		noPeerHasRoom := code == codeNoPeers && strings.Contains(err.Error(), "insufficient storage")
+		isTooLarge := code == codeNoStorage || code == codeSizeTooLarge || noPeerHasRoom
+		switch {
+		case code == codeSizeRequired && config.MaxBytes == 0:
+			config.MaxBytes = maxBucketBytes
+		case isTooLarge && config.MaxBytes > minBucketBytes:
+			config.MaxBytes /= 2
+		default:
+			return stream, err
+		}
+	}
 }
 
 // checkFeatures refuses a stream that would lose items, or keep erased ones.

@@ -31,10 +31,23 @@ const (
 func (b *bucket) Write(ctx context.Context, it history.Item) error {
 	ctx, cancel := context.WithTimeout(ctx, longestWrite)
 	defer cancel()
-	if err := b.write(ctx, it); err != nil {
+	err := b.write(ctx, it)
+	if lacksRoom(err) {
+		err = fmt.Errorf("%w: %w", history.ErrBucketFull, err)
+	}
+	if err != nil {
 		return fmt.Errorf("write to the key-value bucket %q: %w", b.name, err)
 	}
 	return nil
+}
+
+// lacksRoom reports whether NATS has refused a message at a limit of its stream, account or server.
+func lacksRoom(err error) bool {
+	code := errorCode(err)
+	if code == codeStoreFailed { // only the text tells a limit from a broken disk
+		return strings.Contains(err.Error(), "maximum bytes") || strings.Contains(err.Error(), "maximum messages")
+	}
+	return code == codeAccountFull || code == codeServerFull
 }
 
 func (b *bucket) write(ctx context.Context, it history.Item) error {

@@ -47,10 +47,16 @@ func markUnavailable(err error) error {
 
 // Error codes of JetStream.
 const (
+	codeAccountFull     = 10002
 	codeNoPeers         = 10005
 	codeNoLeader        = 10008
+	codeServerFull      = 10023
+	codeNoStorage       = 10047 // for a new stream of that size
 	codeMessageTooLong  = 10054
+	codeStoreFailed     = 10077
 	codeSealed          = 10109
+	codeSizeRequired    = 10113
+	codeSizeTooLarge    = 10122 // for the account's limit on each stream
 	codeSubjectBusy     = 10164 // another message for the subject is being replicated
 	codeNoLifetimes     = 10166
 	codeNoBatches       = 10174
