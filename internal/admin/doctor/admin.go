@@ -93,6 +93,8 @@ func (d *doctor) loadMetrics(ctx context.Context, base string) finding {
 	return judgeMetrics(m)
 }
 
+const adviceDescriptors = "raise LimitNOFILE of the unit, or --ulimit nofile of the container (docs/reference/operations.md, The kernel)"
+
 // judgeMetrics checks whether the relay has spare capacity.
 func judgeMetrics(m map[string]float64) finding {
 	fds, limit := m["sluice_descriptors_open"], m["sluice_descriptors_limit"]
@@ -101,16 +103,15 @@ func judgeMetrics(m map[string]float64) finding {
 	}
 	conns, most := m["sluice_connections"], m["sluice_connections_limit"]
 	seen := fmt.Sprintf("ready, %.0f of %.0f descriptors, %.0f of %.0f connections", fds, limit, conns, most)
-	const raise = "raise LimitNOFILE of the unit, or --ulimit nofile of the container (docs/reference/operations.md, The kernel)"
 	switch {
 	case limit > 0 && fds > nearLimit*limit:
-		return warn(seen, "descriptors are running out: "+raise)
+		return warn(seen, "descriptors are running out: "+adviceDescriptors)
 	case most > 0 && conns > nearLimit*most:
-		return warn(seen, "connections near their limit: raise SLUICE_MAX_CONNS or the descriptors: "+raise)
+		return warn(seen, "connections near their limit: raise SLUICE_MAX_CONNS or the descriptors: "+adviceDescriptors)
 	case m["sluice_loop_panics"] > 0:
 		return warn(fmt.Sprintf("%s; %.0f panics were contained", seen, m["sluice_loop_panics"]), "that is a bug: please report it, with the log")
 	case limit > 0 && limit < fewDescriptors:
-		return warn(seen, "the limit allows few consumers: "+raise)
+		return warn(seen, "the limit allows few consumers: "+adviceDescriptors)
 	}
 	return ok("%s", seen)
 }

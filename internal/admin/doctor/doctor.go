@@ -325,15 +325,37 @@ func reason(err error) error {
 // errTimeout replaces every kind of timeout error.
 var errTimeout = errors.New("no answer in time")
 
-// adviceStatus returns the advice for an HTTP status.
-func adviceStatus(status int) string {
+// isRelayBusy reports whether a is a 503 from the relay itself (R3042). The relay lets web
+// pages read its Retry-After, which a proxy's error page does not.
+func (a *answer) isRelayBusy() bool {
+	exposed := strings.Join(a.header.Values("Access-Control-Expose-Headers"), ",")
+	return a.status == http.StatusServiceUnavailable && a.header.Get("Retry-After") != "" && strings.Contains(exposed, "Retry-After")
+}
+
+// adviceBusy returns the advice for the reason in the relay's own 503.
+func adviceBusy(reason string) string {
 	switch {
+	case strings.Contains(reason, "memory is short"):
+		return adviceMemory
+	case strings.Contains(reason, "too many connections"):
+		return "raise SLUICE_MAX_CONNS, or close unused connections"
+	case strings.Contains(reason, "too many open files"):
+		return adviceDescriptors
+	}
+	return adviceUnready
+}
+
+// adviceStatus returns the advice for a response with an unexpected status.
+func adviceStatus(a *answer) string {
+	switch status := a.status; {
+	case a.isRelayBusy():
+		return adviceBusy(string(a.body))
 	case status >= 300 && status < 400:
 		return "give the address that it redirects to"
 	case status == http.StatusForbidden:
 		return "a relay without a token answers loopback names only: set AEP_TOKEN at the relay, or AEP_ORIGINS"
 	case status == http.StatusBadGateway, status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
-		return "the reverse proxy does not reach the relay, or the relay is full: is it running and ready (/readyz), and does the proxy's upstream name its address?"
+		return "the reverse proxy does not reach the relay: is it running and ready (/readyz), and does the proxy's upstream name its address?"
 	case status == http.StatusNotFound:
 		return "something else listens there, or a proxy has the relay below another path: check the URL"
 	case status == http.StatusTooManyRequests:

@@ -31,3 +31,16 @@ func TestHistoryVerdicts(t *testing.T) {
 	f(durable+"sluice_cluster_silence_seconds 8", Fail, "for 8 s")
 	f(durable+"sluice_history_timeouts_total 2", Warn, "timed out: 2")
 }
+
+// Covers R3041.
+func TestAMissingOrFullBucketIsNamed(t *testing.T) {
+	for metrics, seen := range map[string]string{
+		"sluice_checkpoint_failing 0\nsluice_cluster_bucket_missing 1": "no bucket",
+		"sluice_checkpoint_failing 1\nsluice_cluster_bucket_full 1":    "is full",
+	} {
+		d := &doctor{metrics: readMetrics(metrics)}
+		if got := d.checkCheckpoint(t.Context()); got.verdict != Warn || !strings.Contains(got.seen, seen) {
+			t.Errorf("%q: %+v, want a warning with %q", metrics, got, seen)
+		}
+	}
+}

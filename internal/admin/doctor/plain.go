@@ -40,10 +40,10 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 	}
 	switch err := json.Unmarshal(a.body, &health); {
 	case a.status != http.StatusOK:
-		d.dead = "the server does not answer like a relay"
-		return fail("GET /healthz: "+a.summary(), adviceStatus(a.status))
+		d.dead = whyDead(a)
+		return fail("GET /healthz: "+a.summary(), adviceStatus(a))
 	case err != nil || !health.OK:
-		d.dead = "the server does not answer like a relay"
+		d.dead = whyDead(a)
 		return fail("GET /healthz says "+quote(string(a.body))+`, not {"ok":true}`,
 			"something else listens there, or a proxy answers by itself: check the URL")
 	}
@@ -53,6 +53,14 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 	}
 	return ok("up for %v, %d sessions, %d subscribers, %d WebSockets",
 		time.Duration(health.Uptime)*time.Second, *health.Sessions, health.Subscribers, health.Connections)
+}
+
+// whyDead says why the checks that follow an unexpected response are skipped.
+func whyDead(a *answer) string {
+	if a.isRelayBusy() {
+		return "the relay refuses requests for now"
+	}
+	return "the server does not answer like a relay"
 }
 
 const adviceStopped = "the relay stopped or restarted during the checks: see its log, and run doctor again once it is up"
@@ -66,6 +74,9 @@ func (d *doctor) stopped(ctx context.Context) bool {
 	a, err := d.ask(ctx, http.MethodGet, "/healthz", d.Relay.Token, nil)
 	if err != nil {
 		return !errors.Is(err, errTimeout)
+	}
+	if a.isRelayBusy() {
+		return strings.Contains(string(a.body), "shutting down")
 	}
 	return a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable
 }
@@ -94,8 +105,8 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 	}
 	d.open = without.status == http.StatusOK
 	if without.status != http.StatusOK && without.status != http.StatusUnauthorized {
-		d.dead = "the server does not answer like a relay"
-		return fail("GET "+path+" without a token: "+without.summary(), adviceStatus(without.status))
+		d.dead = whyDead(without)
+		return fail("GET "+path+" without a token: "+without.summary(), adviceStatus(without))
 	}
 	if d.Relay.Token == "" {
 		switch {
@@ -117,7 +128,7 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 		return fail(client.Join("the relay refuses the token", with.tokenRefusal()), "use the current token; SIGHUP makes the relay reload AEP_TOKEN_FILE. "+
 			"A reverse proxy must pass Authorization on")
 	case with.status != http.StatusOK:
-		return fail("GET "+path+" with the token: "+with.summary(), adviceStatus(with.status))
+		return fail("GET "+path+" with the token: "+with.summary(), adviceStatus(with))
 	case d.open:
 		return warn("a token was given, but none is required: anyone who reaches the relay can read and publish",
 			"set AEP_TOKEN or AEP_TOKEN_FILE at the relay; if it is set, a reverse proxy adds it for everyone")
@@ -126,6 +137,8 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 	switch {
 	case err != nil:
 		return fail("GET "+path+" with a wrong token: "+err.Error(), "see the logs of the relay and the reverse proxy")
+	case wrong.isRelayBusy():
+		return fail("GET "+path+" with a wrong token: "+wrong.summary(), adviceStatus(wrong))
 	case wrong.status != http.StatusUnauthorized:
 		return fail("a wrong token is answered "+wrong.summary(), "a reverse proxy replaces the token or caches responses: turn that off")
 	}
@@ -156,7 +169,7 @@ func (d *doctor) checkDiscovery(ctx context.Context) finding {
 	}
 	switch err := json.Unmarshal(a.body, &document); {
 	case a.status != http.StatusOK:
-		return fail("GET /.well-known/aep: "+a.summary(), adviceStatus(a.status))
+		return fail("GET /.well-known/aep: "+a.summary(), adviceStatus(a))
 	case err != nil:
 		return fail("GET /.well-known/aep is not a discovery document: "+quote(string(a.body)), "something else answers there: check the URL")
 	case !slices.Contains(document.AEP, "0.1"):
@@ -234,7 +247,7 @@ func (d *doctor) checkOrigin(ctx context.Context) finding {
 	case d.open && a.status == http.StatusForbidden:
 		return ok("web pages of other origins are refused")
 	case a.status != http.StatusOK:
-		return fail("GET /connections: "+a.summary(), adviceStatus(a.status))
+		return fail("GET /connections: "+a.summary(), adviceStatus(a))
 	case a.header.Get("Access-Control-Allow-Origin") != "*":
 		return warn("GET /connections lacks Access-Control-Allow-Origin: *",
 			"web pages of other origins cannot subscribe: let the reverse proxy pass the headers Access-Control-* on")

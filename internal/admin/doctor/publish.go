@@ -35,7 +35,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	}
 	defer s.stop()
 	if s.status != http.StatusOK {
-		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
+		return fail("GET /stream: "+s.summary(), adviceStatus(&s.answer))
 	}
 	w, err := d.openSocket(ctx)
 	if err == nil {
@@ -63,7 +63,7 @@ func (d *doctor) postEvent(ctx context.Context, event []byte) finding {
 	case a.tokenRefusal() != "":
 		return fail("POST /events: "+a.tokenRefusal(), "use a token that may publish any event, or leave out --publish")
 	case a.status != http.StatusAccepted:
-		return fail("POST /events: "+a.summary(), advicePost(a.status))
+		return fail("POST /events: "+a.summary(), advicePost(a))
 	}
 	return ok("the event was accepted; its delivery was not checked")
 }
@@ -130,8 +130,8 @@ func testEvent(id, session string, now time.Time) []byte {
 	return event
 }
 
-func advicePost(status int) string {
-	switch status {
+func advicePost(a *answer) string {
+	switch a.status {
 	case http.StatusRequestEntityTooLarge:
 		return "the reverse proxy refuses even small bodies: with nginx, set client_max_body_size 0; the relay has its own limit"
 	case http.StatusUpgradeRequired:
@@ -139,5 +139,5 @@ func advicePost(status int) string {
 	case http.StatusMethodNotAllowed:
 		return "the reverse proxy blocks POST"
 	}
-	return adviceStatus(status)
+	return adviceStatus(a)
 }

@@ -151,6 +151,11 @@ func (d *doctor) checkCommits(context.Context) finding {
 	return warn(seen, "events wait that long: stop other programs that use the disk of SLUICE_DATA or lock its files, or move it to a faster disk")
 }
 
+const (
+	adviceFullBucket = `raise the bucket's max_bytes, or the storage of its NATS account or server; the log says which, after "cannot save"`
+	adviceNoBucket   = `the log says why, after "no key-value bucket"; give the NATS account room for a second stream, or give the user its permissions and restart the node`
+)
+
 // checkCheckpoint warns while the relay cannot save what it derives from events (R2826).
 func (d *doctor) checkCheckpoint(context.Context) finding {
 	failing, durable := d.metrics["sluice_checkpoint_failing"]
@@ -162,17 +167,22 @@ func (d *doctor) checkCheckpoint(context.Context) finding {
 		return skip("the relay has no history")
 	case failing == 1 && overtaken:
 		return warn("saves fail, and "+loss, "keep the relay running: "+findCause)
+	case d.metrics["sluice_cluster_bucket_full"] == 1:
+		return warn("the bucket in NATS is full, so new totals of usage last only as long as the checkpoint", adviceFullBucket)
 	case failing == 1:
 		return warn("saves fail", findCause)
 	case overtaken:
 		return warn("the history has dropped events that no save covers, so "+loss, "keep the relay running until it has saved; if this lasts, raise SLUICE_HISTORY")
+	case d.metrics["sluice_cluster_bucket_missing"] == 1:
+		return warn("the node has no bucket in NATS, so the totals of usage last only as long as the checkpoint", adviceNoBucket)
 	}
 	return ok("no save is failing")
 }
 
+const adviceMemory = "raise the memory limit, or lower AEP_BUFFER_BYTES or SLUICE_MAX_CONNS; the operator's page shows what holds the memory"
+
 // checkMemory compares the memory that the relay cannot free with its limit (R2827).
 func (d *doctor) checkMemory(context.Context) finding {
-	const advice = "raise the memory limit, or lower AEP_BUFFER_BYTES or SLUICE_MAX_CONNS; the operator's page shows what holds the memory"
 	needed, limit := d.metrics["sluice_memory_needed_bytes"], d.metrics["sluice_memory_limit_bytes"]
 	if limit == 0 {
 		return ok("the relay knows of no limit")
@@ -180,9 +190,9 @@ func (d *doctor) checkMemory(context.Context) finding {
 	seen := fmt.Sprintf("the relay needs %s, %.0f%% of its limit of %s", units.RoundSize(int64(needed)), 100*needed/limit, units.FormatSize(int64(limit)))
 	switch {
 	case d.metrics["sluice_memory_short"] == 1:
-		return warn(seen+", and refuses new connections", advice)
+		return warn(seen+", and refuses new connections", adviceMemory)
 	case needed >= nearMemoryLimit*limit:
-		return warn(seen, advice)
+		return warn(seen, adviceMemory)
 	}
 	return ok("%s", seen)
 }

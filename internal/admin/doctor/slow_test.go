@@ -243,6 +243,7 @@ func TestAShortageOfMemoryIsNamed(t *testing.T) {
 	p := startPatient(t, "SLUICE_MEMORY_LIMIT=16MiB")
 	p.flood(testToken, 100, 20_000)
 	p.await("memory", Warn, "of its limit of 16MiB, and refuses new connections", "raise the memory limit")
+	p.await("health", Fail, "memory is short", "raise the memory limit") // R3042
 }
 
 // Covers R2827.

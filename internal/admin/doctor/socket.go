@@ -193,11 +193,11 @@ func adviceUpgrade(a *answer) string {
 	case a.status == http.StatusUpgradeRequired:
 		return "a proxy drops the Upgrade header; " + passOn
 	case a.status == http.StatusForbidden, a.status == http.StatusTooManyRequests:
-		return adviceStatus(a.status)
+		return adviceStatus(a)
 	case a.status == http.StatusBadGateway, a.status == http.StatusServiceUnavailable, a.status == http.StatusGatewayTimeout:
-		return adviceStatus(a.status)
+		return adviceStatus(a)
 	case strings.EqualFold(a.header.Get("Upgrade"), "websocket"), a.status < 500:
 		return passOn
 	}
-	return adviceStatus(a.status)
+	return adviceStatus(a)
 }

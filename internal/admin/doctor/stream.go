@@ -220,7 +220,7 @@ func judgeHead(s *stream) finding {
 	cache := s.header.Get("Cache-Control")
 	switch encoding := s.header.Get("Content-Encoding"); {
 	case s.status != http.StatusOK:
-		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
+		return fail("GET /stream: "+s.summary(), adviceStatus(&s.answer))
 	case contentType != "text/event-stream":
 		return fail("GET /stream has the Content-Type "+quote(s.header.Get("Content-Type"))+", not text/event-stream",
 			"browsers refuse it: let the reverse proxy pass the header on, or check the URL")
@@ -248,7 +248,7 @@ func (d *doctor) checkCompression(ctx context.Context) finding {
 	defer s.stop()
 	switch encoding := s.header.Get("Content-Encoding"); {
 	case s.status != http.StatusOK:
-		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
+		return fail("GET /stream: "+s.summary(), adviceStatus(&s.answer))
 	case encoding != "" && encoding != "identity":
 		return fail("the stream is compressed with "+quote(encoding), adviceCompression)
 	}
