@@ -110,6 +110,51 @@ groups:
           summary: "Pending input is above 80% of its limit. Posts will get 503."
           description: "sluice_held_bytes: Bytes buffered for incomplete or waiting requests. sluice_held_limit_bytes: Limit of sluice_held_bytes, beyond which posts get 503."
 
+      - alert: SluiceMemoryNearLimit
+        expr: 'sluice_memory_needed_bytes / (sluice_memory_limit_bytes > 0) > 0.7'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay needs over 70% of its memory limit, and will soon refuse connections. Raise the limit."
+          description: "sluice_memory_needed_bytes: sluice_memory_used_bytes less what Go has not yet freed. At 75 % of the limit, memory is short. sluice_memory_limit_bytes: Memory that the relay may use (SLUICE_MEMORY_LIMIT, or the container's limit), or 0 without a limit."
+
+      - alert: SluiceMemoryWasShort
+        expr: 'increase(sluice_memory_shortages_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay ran short of memory. Raise the limit, or find the slow readers at /consumers on the admin listener."
+          description: "sluice_memory_shortages_total: Times that memory has become short."
+
+      - alert: SluiceMemoryShort
+        expr: 'sluice_memory_short == 1'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The relay refuses all new connections for lack of memory. Raise the limit."
+          description: "sluice_memory_short: 1 while the relay refuses new connections and disconnects readers for lack of memory, otherwise 0."
+
+      - alert: SluiceFleetHeld
+        expr: 'sluice_fleet_held_seconds{for!="history"} > 3'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The fleet {{ $labels.fleet }} keeps being held for {{ $labels.for }}. sluice doctor says what to do."
+          description: "sluice_fleet_held_seconds: How long a fleet has been held without a pause. Absent while it is not held."
+
+      - alert: SluiceFleetRefused
+        expr: 'rate(sluice_fleet_held_total{for=~"bodies|filters"}[5m]) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The fleet {{ $labels.fleet }} keeps being refused, because its {{ $labels.for }} fill its share of memory."
+          description: "sluice_fleet_held_total: Times that a fleet waited, was trimmed or was refused, because it used most of something that fleets share."
+
       - alert: SluiceServerErrors
         expr: 'sum without (status) (rate(sluice_http_responses_total{status=~"5..",surface!="admin",route!="/readyz"}[5m])) > 0.05'
         for: 10m
@@ -280,6 +325,24 @@ groups:
         annotations:
           summary: "The node has lost contact with NATS."
           description: "sluice_cluster_silence_seconds: Time since this node's heartbeat last came back from NATS. At 6 s it refuses commands, at 12 s it is unready."
+
+      - alert: SluiceBucketMissing
+        expr: 'sluice_cluster_bucket_missing == 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The node has no bucket in NATS for the totals of usage. The log says why."
+          description: "sluice_cluster_bucket_missing: 1 while this node has no key-value bucket for the totals of usage, otherwise 0."
+
+      - alert: SluiceBucketFull
+        expr: 'sluice_cluster_bucket_full == 1'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The bucket for the totals of usage is full. Give it more room in NATS."
+          description: "sluice_cluster_bucket_full: 1 if NATS had no room for this node's latest save of the totals of usage, otherwise 0."
 
       - alert: SluiceAEPWSStoreFailing
         expr: 'increase(sluice_aepws_failed_total[10m]) > 0'

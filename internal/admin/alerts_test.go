@@ -69,6 +69,27 @@ var alerts = []alert{
 	},
 	nearLimit("InputNearLimit", "sluice_held_bytes", "sluice_held_limit_bytes", "Pending input is above 80% of its limit. Posts will get 503."),
 	{
+		"MemoryNearLimit", warning, "10m", `sluice_memory_needed_bytes / (sluice_memory_limit_bytes > 0) > 0.7`,
+		"The relay needs over 70% of its memory limit, and will soon refuse connections. Raise the limit.",
+		`sluice_memory_needed_bytes`, "69+0x20", "71+0x20",
+	},
+	rising("MemoryWasShort", warning, "sluice_memory_shortages_total", "The relay ran short of memory. Raise the limit, or find the slow readers at /consumers on the admin listener."),
+	{
+		"MemoryShort", critical, "2m", `sluice_memory_short == 1`, "The relay refuses all new connections for lack of memory. Raise the limit.",
+		`sluice_memory_short`, "0+0x19 1", "1+0x20",
+	},
+	{
+		// A full history is normal, and so is a wait during a burst.
+		"FleetHeld", warning, "5m", `sluice_fleet_held_seconds{for!="history"} > 3`,
+		"The fleet {{ $labels.fleet }} keeps being held for {{ $labels.for }}. sluice doctor says what to do.",
+		`sluice_fleet_held_seconds{fleet="blue",for="events"}`, "1+0x19 30", "0+60x20",
+	},
+	{
+		"FleetRefused", warning, "10m", `rate(sluice_fleet_held_total{for=~"bodies|filters"}[5m]) > 0`,
+		"The fleet {{ $labels.fleet }} keeps being refused, because its {{ $labels.for }} fill its share of memory.",
+		`sluice_fleet_held_total{fleet="blue",for="filters"}`, "0+0x17 9+0x2", "0+1x20",
+	},
+	{
 		"ServerErrors", warning, "10m", `sum without (status) (rate(sluice_http_responses_total{status=~"5..",surface!="admin",route!="/readyz"}[5m])) > 0.05`,
 		"Requests to {{ $labels.route }} ({{ $labels.surface }}) keep failing with 5xx.",
 		`sluice_http_responses_total{status="503",surface="aep",route="/events"}`, "0+1x20", "0+6x20",
@@ -139,6 +160,14 @@ var alerts = []alert{
 		"NodeIsolated", critical, "1m", `sluice_cluster_silence_seconds > 12`, "The node has lost contact with NATS.",
 		`sluice_cluster_silence_seconds`, "2+0x20", "0+60x20",
 	},
+	{
+		"BucketMissing", warning, "5m", `sluice_cluster_bucket_missing == 1`, "The node has no bucket in NATS for the totals of usage. The log says why.",
+		`sluice_cluster_bucket_missing`, "0+0x19 1", "1+0x20",
+	},
+	{
+		"BucketFull", warning, "2m", `sluice_cluster_bucket_full == 1`, "The bucket for the totals of usage is full. Give it more room in NATS.",
+		`sluice_cluster_bucket_full`, "0+0x19 1", "1+0x20",
+	},
 	rising("AEPWSStoreFailing", critical, "sluice_aepws_failed_total", "The aepws store is failing. Check the disk."),
 	rising("DeadLetters", warning, "sluice_aepws_dead_letters_total", "Subscribers of aepws do not acknowledge events."),
 	rising("SyncStoreFailing", critical, `sluice_sync_refused_total{reason="internal"}`, "The sync store is failing. Check the disk."),
@@ -157,6 +186,10 @@ var divisors = []object{
 	{"series": "sluice_descriptors_limit", "values": "100+0x20"},
 	{"series": "sluice_drain_seconds", "values": "10+0x20"},
 	{"series": "sluice_held_limit_bytes", "values": "100+0x20"},
+	{"series": "sluice_memory_limit_bytes", "values": "100+0x20"},
+	{"series": `sluice_memory_limit_bytes{instance="unlimited"}`, "values": "0+0x20"},
+	{"series": `sluice_memory_needed_bytes{instance="unlimited"}`, "values": "100+0x20"},
+	{"series": `sluice_fleet_held_seconds{fleet="blue",for="history"}`, "values": "0+60x20"},
 	{"series": "sluice_store_commits_total", "values": "0+10x20"},
 	{"series": "sluice_loop_delivery_seconds_count", "values": "0+10x20"},
 }

@@ -50,6 +50,7 @@ var dashboardRows = []struct {
 			{"replay buffers", "sluice_buffered_bytes / sluice_buffered_limit_bytes"},
 			{"live window", "sluice_window_bytes / sluice_window_limit_bytes"},
 			{"pending input", "sluice_held_bytes / sluice_held_limit_bytes"},
+			{"memory", "sluice_memory_needed_bytes / (sluice_memory_limit_bytes > 0)"},
 			{"connections", "sluice_connections / sluice_connections_limit"},
 			{"open files", "sluice_descriptors_open / sluice_descriptors_limit"},
 		}},
@@ -57,6 +58,13 @@ var dashboardRows = []struct {
 		{"CPU cores", "short", []curve{{"", "process_cpu_seconds_total"}}},
 		{"Commits", "cps", []curve{{"", "sluice_store_commits_total"}}},
 		{"Mean commit time", "s", []curve{{"{{store}}", "rate(sluice_store_commit_seconds_total[$__rate_interval]) / rate(sluice_store_commits_total[$__rate_interval])"}}},
+		{"Memory and its limit", "bytes", []curve{
+			{"used", "sluice_memory_used_bytes"},
+			{"needed", "sluice_memory_needed_bytes"},
+			{"limit", "sluice_memory_limit_bytes > 0"},
+		}},
+		{"Memory shortages", "short", []curve{{"short now", "sluice_memory_short"}, {"begun", "increase(sluice_memory_shortages_total[$__rate_interval])"}}},
+		{"Held fleets", "s", []curve{{"", "sluice_fleet_held_seconds"}}},
 	}},
 	{"Grants", true, []plot{
 		{"Events by grant", "cps", []curve{{"", "sluice_grant_published_events_total"}}},
@@ -69,6 +77,7 @@ var dashboardRows = []struct {
 		{"Checkpoint saves", "cps", []curve{{"complete", "sluice_checkpoint_saves_total"}, {"failed", "sluice_checkpoint_failures_total"}}},
 		{"Checkpoint overtaken", "bool_yes_no", []curve{{"", "sluice_checkpoint_overtaken"}}},
 		{"Nodes seen", "short", []curve{{"", "sluice_cluster_nodes"}}},
+		{"Bucket for the totals", "bool_yes_no", []curve{{"missing", "sluice_cluster_bucket_missing"}, {"full", "sluice_cluster_bucket_full"}}},
 	}},
 	{"aepws", true, []plot{
 		{"Events", "cps", []curve{{"stored", "sluice_aepws_events_total"}, {"sent", "sluice_aepws_deliveries_total"}}},
