@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -58,12 +59,15 @@ const historyBackupHelp = `Write a consistent copy of history.db to FILE, also w
    sluice history backup /backups/history-2026-11-30.db
 
 An existing file is never overwritten. The copy is named FILE.*.part until it is
-complete and on disk. For a cluster, use "nats stream backup".
+complete and on disk. For a cluster, use "nats stream backup --check".
 
 With - as FILE, the copy goes to standard output, and needs no room on any disk.
 It is incomplete unless the exit code is 0:
 
-   kubectl exec sluice-0 -- /sluice history backup - > history.db`
+   kubectl exec sluice-0 -- /sluice history backup - > new.db && mv new.db history.db
+
+If the history is damaged, the command fails and writes nothing. "sluice history
+export" then saves the events that are still readable.`
 
 const historyRestoreHelp = `Replace history.db with a copy of the backup FILE. Stop the relay first.
 
@@ -140,7 +144,7 @@ func checkHistory(path string) error {
 	return nil
 }
 
-func (a *app) openHistory(ctx context.Context, cmd *cli.Command) (history.Source, error) {
+func (a *app) openHistory(ctx context.Context, cmd *cli.Command, damage *damageReport) (history.Source, error) {
 	path, stream, err := a.findHistory(cmd)
 	if err == nil && path == "" {
 		return cluster.OpenSource(ctx, stream)
@@ -148,7 +152,7 @@ func (a *app) openHistory(ctx context.Context, cmd *cli.Command) (history.Source
 	if err = cmp.Or(err, checkHistory(path)); err != nil {
 		return nil, err
 	}
-	return historystore.OpenFile(path)
+	return openPastDamage(ctx, path, damage)
 }
 
 func selectionOf(cmd *cli.Command) (sel history.Selection, err error) {
@@ -177,7 +181,8 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	log, err := a.openHistory(ctx, cmd)
+	damage := &damageReport{out: a.Stderr}
+	log, err := a.openHistory(ctx, cmd, damage)
 	if err != nil {
 		return err
 	}
@@ -188,15 +193,20 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 	out := bufio.NewWriterSize(a.JSONOut(), 64<<10)
 	var incomplete error
 	err = history.Export(ctx, log, sel, func(r *history.Record) error {
+		damage.exported(r.After.Time)
 		_, err := out.Write(append(cmdline.AppendJSON(out.AvailableBuffer(), r.Text), '\n'))
 		return err
 	}, func(why history.Gap, batch uint64) {
 		fmt.Fprintf(a.Stderr, "sluice history export: events may be missing at batch %d (%s)\n", batch, why)
-		if why != history.Restored { // which is all that the log has had since
+		switch why {
+		case history.Restored: // which is all that the log has had since
+		case history.Damaged:
+			damage.lostBatch()
+		default:
 			incomplete = errors.New("the export is incomplete")
 		}
 	})
-	return cmp.Or(err, out.Flush(), incomplete)
+	return cmp.Or(err, out.Flush(), damage.finish(), incomplete)
 }
 
 // reportShares names the selected fleets whose events begin later than the log's (R1817).
@@ -239,14 +249,11 @@ func (a *app) backUp(ctx context.Context, cmd *cli.Command, path, backup string)
 		return err
 	}
 	if backup == "-" {
-		f, err := historystore.OpenFile(path)
-		if err != nil {
-			return err
-		}
-		return errors.Join(a.BackUpToStdout(ctx, cmd, f.Stream), f.Close())
+		stream := func(w io.Writer) (int64, error) { return historystore.Stream(ctx, path, w) }
+		return adviseOnDamage(a.BackUpToStdout(ctx, cmd, stream))
 	}
 	if err := historystore.Backup(ctx, path, backup); err != nil {
-		return err
+		return adviseOnDamage(err)
 	}
 	_, err := fmt.Fprintf(a.Stdout, "Copied %s to %s (%s).\n", client.Clean(path), client.Clean(backup), units.RoundSize(sqldb.Size(backup)))
 	return err

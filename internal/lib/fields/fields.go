@@ -26,16 +26,21 @@ func Write(version byte, describe func(*Codec)) []byte {
 // Read overwrites the fields that describe passes on. After an error their values mean
 // nothing. It retains no part of record.
 func Read(record []byte, version byte, describe func(*Codec)) error {
-	end := len(record) - crc32.Size
-	if end < 1 || record[0] != version || crc32.ChecksumIEEE(record[:end]) != binary.BigEndian.Uint32(record[end:]) {
+	if !Intact(record) || record[0] != version {
 		return ErrInvalid
 	}
-	c := Codec{b: record[1:end], reading: true}
+	c := Codec{b: record[1 : len(record)-crc32.Size], reading: true}
 	describe(&c)
 	if c.invalid || len(c.b) > 0 {
 		return ErrInvalid
 	}
 	return nil
+}
+
+// Intact reports whether a record of any version matches its checksum.
+func Intact(record []byte) bool {
+	end := len(record) - crc32.Size
+	return end >= 1 && crc32.ChecksumIEEE(record[:end]) == binary.BigEndian.Uint32(record[end:])
 }
 
 // Reading reports whether the fields are overwritten.

@@ -21,7 +21,7 @@ func (c *Conn) CopyTo(ctx context.Context, path, dataDir string, verify func() e
 	if err != nil {
 		return fmt.Errorf("store: backup: %w", err)
 	}
-	if err := absent(path); err != nil {
+	if err := Absent(path); err != nil {
 		return err
 	}
 	f, err := createPart(path, dataDir)
@@ -75,8 +75,8 @@ func within(dir, parent string) bool {
 	}
 }
 
-// absent returns an error if path exists.
-func absent(path string) error {
+// Absent returns an error if path exists, so that CopyTo would refuse it.
+func Absent(path string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil {
 			err = fs.ErrExist
@@ -96,7 +96,7 @@ func place(part, path string) error {
 	if errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := absent(path); err != nil {
+	if err := Absent(path); err != nil {
 		return err
 	}
 	return platform.Rename(part, path)

@@ -1,9 +1,32 @@
 package sqldb
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"strings"
 )
+
+// ErrDamaged means that a check has found damage in a database.
+var ErrDamaged = errors.New("the database is damaged")
+
+// Damaged reports whether err means that a check, or SQLite itself, has found damage.
+func Damaged(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, ErrNotWhole) || Corrupt(err) || NotDatabase(err)
+}
+
+// CheckIntegrity checks the structure of the whole file, and that each index matches its
+// table. SQLite has no checksums, so a store must check its values itself.
+func (c *Conn) CheckIntegrity(ctx context.Context) error {
+	var found string
+	if err := c.conn.QueryRowContext(ctx, "PRAGMA integrity_check(1)").Scan(&found); err != nil {
+		return Classify(err)
+	}
+	if found != "ok" {
+		return fmt.Errorf("%w: %q", ErrDamaged, strings.TrimPrefix(found, "*** in database main ***\n"))
+	}
+	return nil
+}
 
 // Identify is like Version, but refuses a file with another program's tables.
 // It ignores Litestream's, which may be added to a file that is still empty.

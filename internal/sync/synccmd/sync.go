@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
@@ -69,6 +70,8 @@ backup make the relay's write-ahead log grow.
 With - as FILE, the copy goes to standard output, and needs no room on any disk.
 It is incomplete unless the exit code is 0.
 
+If the database is damaged, the command fails and writes nothing.
+
 To restore: stop the relay, put the file in place of sync.db, remove sync.db-wal
 and sync.db-shm if they are there, start the relay.`
 
@@ -79,8 +82,9 @@ rows that break it, and the exit code is 1.
    sluice sync check
    sluice sync check --quick-check
 
-It reads all events and is safe while the relay runs. With --quick-check, SQLite also
-checks the file's structure, which reads the whole file again, including the chunks.`
+It reads all events and is safe while the relay runs. With --quick-check, it also
+looks for damage in the file's structure, the events and the chunks, which reads the
+whole file again.`
 
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
@@ -93,7 +97,7 @@ func (a *app) syncCommand() *cli.Command {
 				&cli.IntFlag{Name: flagSyncOwners, Usage: "list the `N` owners with the most bytes"},
 				&cli.IntFlag{Name: flagSyncEpochs, Usage: "list the newest `N` epochs", Value: 5}),
 			syncSubcommand("check", "test the database's invariants", syncCheckHelp, a.runSyncCheck,
-				&cli.BoolFlag{Name: flagSyncQuickCheck, Usage: "also run SQLite's check of the file structure"}),
+				&cli.BoolFlag{Name: flagSyncQuickCheck, Usage: "also check the whole file for damage"}),
 			a.syncCompactCommand(),
 			a.syncBackupCommand(),
 		},
@@ -246,12 +250,21 @@ func (a *app) runSyncBackup(ctx context.Context, cmd *cli.Command) error {
 	case file == "-" && cmd.Bool(flagSyncJSON):
 		return cmdline.UsageError{Err: fmt.Errorf("standard output cannot take both the database and --%s", flagSyncJSON)}
 	}
+	err := a.backUpSync(ctx, cmd, file)
+	if sqldb.Damaged(err) {
+		return fmt.Errorf("%w. Keep your older backups. To save what is readable and list what is lost, see docs/reference/damage.md", err)
+	}
+	return err
+}
+
+func (a *app) backUpSync(ctx context.Context, cmd *cli.Command, file string) error {
 	db, err := a.openSync(cmd)
 	if err != nil {
 		return err
 	}
 	if file == "-" {
-		return errors.Join(a.BackUpToStdout(ctx, cmd, db.Stream), db.Close())
+		stream := func(w io.Writer) (int64, error) { return db.Stream(ctx, w) }
+		return errors.Join(a.BackUpToStdout(ctx, cmd, stream), db.Close())
 	}
 	s, err := db.Backup(ctx, file)
 	if err := errors.Join(err, db.Close()); err != nil {

@@ -64,7 +64,7 @@ func stored(t *testing.T) (s *syncstore.Store, dir string) {
 func envelopes(size int) iter.Seq2[syncstore.Event, error] {
 	return func(yield func(syncstore.Event, error) bool) {
 		for i, stream := range []string{"s", "s", ""} {
-			if !yield(syncstore.Event{ID: fmt.Sprint(i), Stream: stream, Envelope: make([]byte, size)}, nil) {
+			if !yield(syncstore.Event{ID: fmt.Sprint(i), Stream: stream, Envelope: []byte(strings.Repeat(" ", size))}, nil) {
 				return
 			}
 		}

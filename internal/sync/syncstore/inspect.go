@@ -150,7 +150,7 @@ func (i *Inspector) verify(err error) error {
 
 // Check tests the invariants in doc.go (S49), in bounded memory. Each query has
 // its own snapshot, so pushes continue and checkpoints wait for at most one
-// query. If file is set, it also runs PRAGMA quick_check, which reads the whole
+// query. If file is set, it also runs checkFile, which reads the whole
 // file again. It returns ErrOlderSchema unless the schema is current.
 func (i *Inspector) Check(ctx context.Context, file bool) (broken []Broken, err error) {
 	err = i.retryIfChanged(func() error {
@@ -173,12 +173,21 @@ func (i *Inspector) check(ctx context.Context, file bool) ([]Broken, error) {
 	if err != nil || !file {
 		return broken, err
 	}
-	b, err := checkOne(ctx, i.db.SQL(), fmt.Sprintf("PRAGMA quick_check(%d)", maxBroken))
-	b.Name = "the file"
-	if err == nil && (len(b.Rows) != 1 || b.Rows[0] != "ok") {
-		broken = append(broken, b)
+	damage, err := checkFile(ctx, i.db)
+	return append(broken, damage...), err
+}
+
+// refuseDamage fails if a copy would not pass Check (R3010).
+func (i *Inspector) refuseDamage(ctx context.Context) error {
+	broken, err := i.Check(ctx, true)
+	if errors.Is(err, ErrOlderSchema) {
+		return i.verify(i.db.CheckIntegrity(ctx))
 	}
-	return broken, err
+	if len(broken) == 0 || errors.Is(err, ErrChanged) {
+		return err
+	}
+	last := broken[len(broken)-1] // damage to the file comes last, and explains the others
+	return fmt.Errorf("%w: %s: %s", sqldb.ErrDamaged, last.Name, last.Rows[0])
 }
 
 // current returns ErrOlderSchema unless the schema is current.
@@ -192,6 +201,12 @@ func (i *Inspector) current() error {
 // Backup writes a copy like Store.Backup and returns its summary. It accepts
 // older schemas, so that a backup can precede a migration.
 func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
+	if err := sqldb.Absent(path); err != nil { // the check may take long
+		return Summary{}, err
+	}
+	if err := i.refuseDamage(ctx); err != nil {
+		return Summary{}, err
+	}
 	err := i.retryIfChanged(func() error {
 		err := i.db.CopyTo(ctx, path, filepath.Dir(i.path), func() error { return i.verify(nil) })
 		if err != nil {
@@ -212,6 +227,9 @@ func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
 
 // Stream writes a consistent copy to w, and returns its size. It cannot try again, so it
 // fails with ErrChanged if a relay starts and writes meanwhile.
-func (i *Inspector) Stream(w io.Writer) (bytes int64, err error) {
+func (i *Inspector) Stream(ctx context.Context, w io.Writer) (bytes int64, err error) {
+	if err := i.refuseDamage(ctx); err != nil {
+		return 0, err
+	}
 	return i.db.Stream(w, func() error { return i.verify(nil) })
 }

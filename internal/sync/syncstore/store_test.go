@@ -1,6 +1,7 @@
 package syncstore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -58,7 +59,7 @@ var (
 func ev(id, stream string) Event { return sized(id, stream, 100) }
 
 func sized(id, stream string, n int) Event {
-	b := make([]byte, n)
+	b := bytes.Repeat([]byte{' '}, n)
 	copy(b, id+"|"+stream)
 	return Event{ID: id, Stream: stream, Envelope: b}
 }

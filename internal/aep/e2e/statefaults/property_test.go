@@ -92,7 +92,10 @@ func (r *run) disturb(losses bool) {
 	case choice < 5:
 		r.deleteOne()
 	case isFile && (choice == 5 || choice < 8 && r.backup == nil):
-		r.backup = r.backUp()
+		// A changed summary that no relay has read yet would fail the backup (R3010).
+		if r.count("SELECT count(*) FROM checkpoint WHERE size <> length(data)") == 0 {
+			r.backup = r.backUp()
+		}
 	case isFile && choice < 8 && losses:
 		r.stopAll()
 		r.restore(r.backup)

@@ -21,10 +21,16 @@ import (
 
 // File reads a log's file, whether or not a relay is using it. It implements
 // history.Source. One goroutine at a time.
-type File struct{ c *sqldb.Conn }
+type File struct {
+	c *sqldb.Conn
+	// guessed stands in for totals that cannot be read. Only OpenDamaged sets it.
+	guessed *totals
+}
 
 // OpenFile opens an existing log for reading.
-func OpenFile(path string) (*File, error) {
+func OpenFile(path string) (*File, error) { return openFile(path, identify) }
+
+func openFile(path string, accept func(*sqldb.Conn) error, pragmas ...string) (*File, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() {
@@ -39,9 +45,9 @@ func OpenFile(path string) (*File, error) {
 	var err error
 	for _, mode := range modes {
 		var c *sqldb.Conn
-		if c, err = sqldb.Open(sqldb.Source(path, busyTimeout) + "&mode=" + mode); err == nil {
-			if err = identify(c); err == nil {
-				return &File{c}, nil
+		if c, err = sqldb.Open(sqldb.Source(path, busyTimeout, pragmas...) + "&mode=" + mode); err == nil {
+			if err = accept(c); err == nil {
+				return &File{c: c}, nil
 			}
 			_ = c.Close() // nothing was written
 		}
@@ -66,6 +72,9 @@ func (f *File) State(context.Context) (s history.State, err error) {
 		s.First = t.trimmed + 1
 		s.Last = t.last
 		s.Drops = t.drops()
+		if f.guessed != nil {
+			return nil
+		}
 		return c.Row("SELECT boot FROM totals", nil, &s.Boot)
 	})
 	return s, err
@@ -82,6 +91,9 @@ func (f *File) read(do func(*sqldb.Conn, *totals) error) error {
 		return err
 	}
 	defer f.c.Rollback()
+	if f.guessed != nil {
+		return do(f.c, f.guessed)
+	}
 	has, err := hasShares(f.c)
 	if err != nil {
 		return err
@@ -101,13 +113,29 @@ func (f *File) read(do func(*sqldb.Conn, *totals) error) error {
 // Close implements history.Source.
 func (f *File) Close() error { return f.c.Close() }
 
-// Backup writes a consistent copy of the log at path to a new file (R851).
+// Backup writes a consistent copy of the log at path to a new file (R851), unless
+// the log is damaged.
 func Backup(ctx context.Context, path, to string) error {
+	if err := sqldb.Absent(to); err != nil { // the check may take long
+		return err
+	}
+	if err := check(ctx, path); err != nil {
+		return err
+	}
 	return copyLog(ctx, path, to, filepath.Dir(path))
 }
 
-// Stream writes a consistent copy of the log's file to w, and returns its size (R2815).
-func (f *File) Stream(w io.Writer) (bytes int64, err error) {
+// Stream writes a consistent copy of the log at path to w, and returns its size (R2815).
+// It writes nothing if the log is damaged.
+func Stream(ctx context.Context, path string, w io.Writer) (bytes int64, err error) {
+	if err := check(ctx, path); err != nil {
+		return 0, err
+	}
+	f, err := OpenFile(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
 	return f.c.Stream(w, func() error { return nil })
 }
 
@@ -153,7 +181,7 @@ func checkReceived(part string) error {
 	if err != nil {
 		return err
 	}
-	f := &File{c}
+	f := &File{c: c}
 	defer f.Close()
 	if err := identify(c); err != nil {
 		return err

@@ -16,7 +16,8 @@ import (
 // ErrUnreadable means that the file is damaged or belongs to another program.
 var ErrUnreadable = errors.New("the history cannot be read")
 
-const damageAdvice = "restore it from a backup, or move it away with its -wal and -shm files to start an empty history"
+const damageAdvice = "restore it from a backup, or move it away with its -wal and -shm files to start an empty history; " +
+	`before either, "sluice history export" saves the readable events`
 
 // In batches, the columns that retention reads precede the one that spills to
 // overflow pages. bytes is the unpacked size, stored_at is in Unix milliseconds.
@@ -223,7 +224,7 @@ func readRows(c *sqldb.Conn, t *totals, from, last uint64, maxPacked int) (batch
 		var size int
 		var row []byte
 		if err := rows.Scan(&number, &size, &row); err != nil {
-			return err
+			return history.ErrDamaged // a column has the wrong type
 		}
 		if number < next || number > max(next, holesEnd) {
 			return history.ErrDamaged
@@ -247,6 +248,9 @@ func readRows(c *sqldb.Conn, t *totals, from, last uint64, maxPacked int) (batch
 	case err == nil && last < holesEnd:
 		return batches, last + 1, nil
 	case err == nil, errors.Is(err, history.ErrDamaged), sqldb.Corrupt(err):
+		if len(batches) > 0 { // the next call begins at the damage, and reports it
+			return batches, next, nil
+		}
 		return nil, 0, fmt.Errorf("%w in row %d of %s: %s", history.ErrDamaged, next, FileName, damageAdvice)
 	}
 	return nil, 0, err
