@@ -12,18 +12,24 @@ import (
 const maxRespelledBytes = 64 << 10
 
 // shownAttributes are those that a reader shows with a question, or makes its
-// lowered prompt of (R249).
-var shownAttributes = [...]string{"source", "agent", "subject", "capture", AttrProject, AttrPerson}
+// lowered prompt of (R249), apart from the source.
+var shownAttributes = [...]string{"agent", "subject", "capture", AttrProject, AttrPerson}
 
 // WordingOf returns a fingerprint of what an attention.requested asks, and of who asks
-// it, in hexadecimal. Two events under one id are the same question if they have the
-// same wording (R2500). It leaves out the event's position and time, and the way of
-// answering: data.respond_via and data.expires_at. Summaries store the result.
+// it, in hexadecimal. It leaves out the event's position and time, and the way of
+// answering: data.respond_via and data.expires_at. Summaries store the result. To
+// compare it with a later event under the same id, use [WordingOfRepeat].
 //
 // The event is a valid JSON object, and is borrowed until return. Any goroutine.
-func WordingOf(event []byte) string {
+func WordingOf(event []byte) string { return WordingOfRepeat(event, event) }
+
+// WordingOfRepeat is WordingOf for an event as if it had the source of first, because
+// an agent that restarts may ask again from a new source (R3060). The two are the same
+// question if the result is the wording of first. Only the source of first is read.
+func WordingOfRepeat(event, first []byte) string {
 	event = trimSpace(event)
-	parts := []byte{'['}
+	parts := append([]byte("[["), memberOf(trimSpace(first), "source")...)
+	parts = append(parts, "],"...)
 	for _, name := range shownAttributes {
 		parts = append(append(append(parts, '['), memberOf(event, name)...), "],"...)
 	}

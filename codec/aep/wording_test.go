@@ -9,12 +9,12 @@ import (
 const wordedQuestion = `{"id":"q","seq":1,"time":"t","source":"x","agent":"a","subject":"Bash","capture":"full",` +
 	`"sluiceproject":"shop","sluiceperson":"ann","data":{"respond_via":["control"],"prompt":"Deploy?"}}`
 
-// Covers R2500 and R2501.
+// Covers R2500, R2501 and R3060.
 func TestWordingIsWhatIsAskedAndByWhom(t *testing.T) {
 	f := func(old, changed string, same bool) {
 		t.Helper()
 		other := strings.Replace(wordedQuestion, old, changed, 1)
-		if got := WordingOf([]byte(other)) == WordingOf([]byte(wordedQuestion)); got != same {
+		if got := WordingOfRepeat([]byte(other), []byte(wordedQuestion)) == WordingOf([]byte(wordedQuestion)); got != same {
 			t.Errorf("the same wording: %t, for %s", got, other)
 		}
 	}
@@ -22,7 +22,8 @@ func TestWordingIsWhatIsAskedAndByWhom(t *testing.T) {
 	f(`"respond_via":["control"],`, ``, true)
 	f(`["control"]`, `["oob"], "expires_at": "soon"`, true)
 	f(`Deploy?`, `Deploy\u003f`, true)
-	for _, value := range []string{"x", "a", "Bash", "full", "shop", "ann", "Deploy?"} {
+	f(`"source":"x"`, `"source":"y"`, true)
+	for _, value := range []string{"a", "Bash", "full", "shop", "ann", "Deploy?"} {
 		f(`"`+value+`"`, `"other"`, false)
 	}
 	f(`"prompt"`, `"prompt":"List?","prompt"`, false)

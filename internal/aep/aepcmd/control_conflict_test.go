@@ -45,6 +45,19 @@ func TestAForgedEndingHidesNoConflict(t *testing.T) {
 	}
 }
 
+// Covers R3060.
+func TestARestartedAgentCanBeAllowed(t *testing.T) {
+	for _, last := range []string{"attention.resolved", "progress.status"} {
+		s := newSteering(t)
+		s.publish(questionLine("q", 2000, "redacted", "make"))
+		s.seq = 2000
+		s.emit("ab1", last, `"subject":"q"`)
+		s.publish(strings.Replace(questionLine("q", 1, "redacted", "make"), `/agent/a"`, `/agent/a/2","epoch":2`, 1))
+		s.answers("--session ab1 --option allow --yes", "redacted", "make")
+		s.answers("--session ab1 --option allow --attention q", "redacted", "make")
+	}
+}
+
 // Covers R2501.
 func TestAnAnswerIsForTheLatestWayOfAnswering(t *testing.T) {
 	s := newSteering(t)

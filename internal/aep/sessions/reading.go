@@ -28,7 +28,8 @@ type Reading struct {
 	// Conflict says that the relay or the reader has found a second text.
 	Conflict bool
 
-	wording string // of the first text
+	first   []byte // the first text
+	wording string // of that text
 }
 
 // AddListed adds what a session's row says.
@@ -48,9 +49,10 @@ func (q *Reading) add(text []byte) {
 		return
 	}
 	if q.wording != "" {
-		q.Conflict = q.Conflict || q.wording != aep.WordingOf(text)
+		q.Conflict = q.Conflict || q.wording != aep.WordingOfRepeat(text, q.first)
 		return
 	}
+	q.first = slices.Clone(text)
 	q.wording = aep.WordingOf(text)
 	q.Digest, _ = aep.DigestOf(members["data"]) // it was just decoded
 	var capture string

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -76,7 +77,8 @@ func (w *work) takeRepeat(ev *aep.Event) bool {
 // asksAs reports whether ev has the wording of an open question.
 func (m *boundary) asksAs(ev *aep.Event) bool {
 	if wording := strings.TrimLeft(m.name, string(conflict+renamed)); wording != "" {
-		return wording == aep.WordingOf(ev.Text())
+		first := cmp.Or(m.event, ev) // nil if even its attributes were too large to keep
+		return wording == aep.WordingOfRepeat(ev.Text(), first.Text())
 	}
 	if !m.hasData() && isLarge(ev) { // a summary of 1.1.0 has no wording to compare with
 		return m.at == PositionOf(ev)
@@ -84,7 +86,8 @@ func (m *boundary) asksAs(ev *aep.Event) bool {
 	if m.event == nil {
 		return false
 	}
-	return bytes.Equal(m.event.Text(), ev.Text()) || aep.WordingOf(m.event.Text()) == aep.WordingOf(ev.Text())
+	first := m.event.Text()
+	return bytes.Equal(first, ev.Text()) || aep.WordingOf(first) == aep.WordingOfRepeat(ev.Text(), first)
 }
 
 // yieldsTo reports whether an event with the question's wording gives it a later way of

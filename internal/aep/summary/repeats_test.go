@@ -48,13 +48,13 @@ func TestTheFirstTextStays(t *testing.T) {
 		"a higher position":  {"Deploy?", "List?", `"seq":5`, `"seq":900`},
 		"a lower position":   {"Deploy?", "List?", `"seq":5`, `"seq":4`},
 		"before the end":     {"Deploy?", "List?", `"epoch":1`, `"epoch":0`},
-		"another source":     {`"source":"x"`, `"source":"y"`},
+		"after a restart":    {"Deploy?", "List?", `"source":"x"`, `"source":"y"`, `"epoch":1`, `"epoch":2`},
 		"another project":    {"shop", "staging"},
 		"another level":      {"redacted", "metadata"},
 		"no data":            {`,"data":{"prompt":"Deploy?","respond_via":["control"]}`, ""},
 		"too large to keep":  {"Deploy?", strings.Repeat("x", maxQuestionBytes)},
 		"another way, text":  {"Deploy?", "List?", "control", "oob", `"seq":5`, `"seq":6`},
-		"another way, asker": {`"source":"x"`, `"source":"y"`, "control", "oob", `"seq":5`, `"seq":6`},
+		"another way, asker": {`"agent":"`, `"agent":"other-`, "control", "oob", `"seq":5`, `"seq":6`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTableRig(t)
@@ -104,6 +104,20 @@ func TestALargeQuestionIsComparedWithoutItsText(t *testing.T) {
 	old.shows(disputed, false)
 	old.write(strings.Replace(first, `"seq":1`, `"seq":2`, 1))
 	old.shows(disputed, true)
+}
+
+// Covers R3060.
+func TestAnotherSourceIsNoConflict(t *testing.T) {
+	restart := strings.NewReplacer(`"source":"x"`, `"source":"y"`, `"epoch":1`, `"epoch":2`, "2030-", "2031-")
+	for _, prompt := range []string{"Deploy?", strings.Repeat("x", maxQuestionBytes)} {
+		first := questionText(1, `,"epoch":1,"data":{"expires_at":"2030-01-01T00:00:00Z","prompt":"`+prompt+`"}`)
+		r := newTableRig(t)
+		r.write(first)
+		r = r.restarted()
+		r.write(restart.Replace(first))
+		r.shows(disputed, false)
+		r.shows(`"questions":[`+restart.Replace(first), len(first) <= maxQuestionBytes)
+	}
 }
 
 // Covers R2501.

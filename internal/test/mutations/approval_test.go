@@ -50,7 +50,7 @@ var approvalTrials = []trial{
 		},
 		"internal/aep/summary/repeats.go": {
 			{"mark of a conflict", "«!first.asksAs(ev)»", "false"},
-			{"wording of a large question", "«wording == aep.WordingOf(ev.Text())»", "true"},
+			{"wording of a large question", "«wording == aep.WordingOfRepeat(ev.Text(), first.Text())»", "true"},
 			{"position of another way", "«PositionOf(m.event).Less(PositionOf(ev))»", "true"},
 			{"mark of a new name", "«st.names() == before»", "st.names() == before || true"},
 		},
@@ -71,7 +71,7 @@ var approvalTrials = []trial{
 		},
 		"internal/aep/sessions/reading.go": {
 			{"conflict that a row reports", "«slices.Contains(s.Conflicts, q.ID)»", "false"},
-			{"conflict that control finds", "«q.wording != aep.WordingOf(text)»", "false"},
+			{"conflict that control finds", "«q.wording != aep.WordingOfRepeat(text, q.first)»", "false"},
 		},
 		"internal/aep/sessions/table.go": {
 			{"warning of a conflict", "«s.inConflict(q)»", "false"},

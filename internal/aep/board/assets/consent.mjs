@@ -38,13 +38,13 @@ export function headingOf(row, event) {
 	return { title: place || name, task: place ? name : "", who: ownerOf({ ...row, person: row.owner || person || names.person, host, agent }) };
 }
 
-/** Returns a digest of what is asked and by whom, as WordingOf in codec/aep does. @param {AgentEvent} event */
-function wordingOf({ source, agent, subject, capture, sluiceproject, sluiceperson, data }) {
+/** Returns a digest of what is asked and by whom. A restart may change the source, so that is left out (R3060). @param {AgentEvent} event */
+function wordingOf({ agent, subject, capture, sluiceproject, sluiceperson, data }) {
 	const asked = Object.entries(record(data)).filter(([name]) => name !== "respond_via" && name !== "expires_at");
-	return digest([source, agent, subject, capture, sluiceproject, sluiceperson, Object.fromEntries(asked)]);
+	return digest([agent, subject, capture, sluiceproject, sluiceperson, Object.fromEntries(asked)]);
 }
 
-/** Reports whether two questions are known to differ in more than the way of answering. @param {AgentEvent} a @param {AgentEvent} b */
+/** Reports whether two questions are known to differ in more than the source and the way of answering. @param {AgentEvent} a @param {AgentEvent} b */
 export const differ = (a, b) => !!a.data && !!b.data && wordingOf(a) !== wordingOf(b);
 
 /** Reports whether the relay, this page or the agent has found a second text (R2506, R2507). @param {Question} question */

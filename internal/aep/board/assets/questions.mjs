@@ -45,8 +45,11 @@ const endings = new Map();
 /** @type {WeakMap<AgentEvent, string>} */
 const keys = new WeakMap();
 
-/** @param {Question} question @returns {Ending} */
-export const endingOf = ({ ending, event }) => ending ?? endings.get(keyOf(event.session, event.id)) ?? {};
+/** Leaves out earlier epochs, in which a restarted agent may have used the same ID (R3060). @param {Question} question @returns {Ending} */
+export function endingOf({ ending, event }) {
+	const found = ending ?? endings.get(keyOf(event.session, event.id)) ?? {};
+	return Object.fromEntries(Object.entries(found).filter(([, end]) => (end?.epoch ?? 0) >= (event.epoch ?? 0)));
+}
 
 /** Returns when a question expires if that is soon or past, and otherwise Infinity (R2869). @param {Question} question */
 export function deadlineOf({ event }) {

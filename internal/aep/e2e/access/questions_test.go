@@ -42,7 +42,7 @@ func openQuestions(events []*event) (open questions) {
 
 // wording has the parts of a wording that vary in the model. All questions have the
 // same data, so no repeat takes the first one's place (R2501).
-func (e *event) wording() [4]string { return [...]string{e.Source, e.Agent, e.Capture, e.person} }
+func (e *event) wording() [3]string { return [...]string{e.Agent, e.Capture, e.person} }
 
 // shownTo describes the questions as g gets them in a row or a list.
 func (open questions) shownTo(g *grant, v view) string {

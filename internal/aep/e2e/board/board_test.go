@@ -128,6 +128,7 @@ func TestBoard(t *testing.T) {
 	run("answersInARowNeedNoScrolling", access) // R2155, R2156
 	run("answersAreBound", access)              // R2505, R2507
 	run("aConflictCanOnlyBeDenied", access)     // R2500, R2502, R2506
+	run("aRestartedAgentIsAllowed", access)     // R3060
 	run("whoActedIsShown", access)
 	run("earlierCopiesMayHaveArrived", access)
 	run("questionForOthersSaysSo", access) // R2545

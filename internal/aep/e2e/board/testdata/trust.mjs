@@ -81,6 +81,32 @@ export async function aConflictCanOnlyBeDenied() {
 	}
 }
 
+export async function aRestartedAgentIsAllowed() {
+	const agent = await connect();
+	/** @param {number} epoch */
+	const ask = (epoch) => {
+		const session = agent.start("s1", { epoch, source: `aep://laptop/agent/coder/${epoch}` });
+		session.emit("attention.requested", permission("make deploy"), { id: "2" });
+		return session;
+	};
+	const first = ask(1);
+	const page = await openBoard("token=secret-blue&session=s1");
+	await card(page, "2").hover(); // keeps the closed card
+	first.resolve({ id: "theirs", subject: "2", data: { answer: { option: "deny" } } });
+	await awaitText(card(page, "2"), "Somebody else was first");
+
+	ask(2); // this process crashes
+	const third = ask(3);
+	await agent.flush();
+	await press(button(card(page, "2"), "Allow"));
+	const allowed = await agent.nextCommand();
+	assert.deepEqual(allowed.data.sluicedigests, digests("make deploy"));
+	third.accept(allowed);
+	third.emit("attention.resolved", { resolution: "answered" }, { subject: "2" });
+	await awaitText(page, "Your answer has taken effect");
+	assert.doesNotMatch(await page.locator("#entries").innerText(), /second text/);
+}
+
 export async function whoActedIsShown() {
 	const agent = await connect();
 	const session = agent.start("s1");
