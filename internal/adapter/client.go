@@ -80,14 +80,17 @@ func Stop(ctx context.Context, dir string) error {
 }
 
 // PeekCaller reports whether another program has run the hook of a tool (R2020).
+// VS Code counts only if hasOwnHooks says that it reports the chats in a folder itself (R3065).
 // The reader that it returns yields the whole payload.
-func PeekCaller(tool string, payload io.Reader, getenv func(string) string) (whole io.Reader, foreign bool, err error) {
+func PeekCaller(tool string, payload io.Reader, getenv func(string) string, hasOwnHooks func(dir string) bool) (whole io.Reader, foreign bool, err error) {
 	if tool != sharedHooksTool {
 		return payload, false, nil
 	}
 	var head bytes.Buffer
 	_, err = head.ReadFrom(io.LimitReader(payload, maxPayloadBytes))
-	return io.MultiReader(&head, payload), hooks.ForeignCaller(head.Bytes(), getenv), err
+	dir, byVSCode := hooks.CalledByVSCode(head.Bytes())
+	foreign = hooks.ForeignCaller(head.Bytes(), getenv) || (byVSCode && hasOwnHooks(dir))
+	return io.MultiReader(&head, payload), foreign, err
 }
 
 // Hook is HookFrom for a hook of unknown origin.

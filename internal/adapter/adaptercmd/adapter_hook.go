@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/adapter/install"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
@@ -49,7 +50,10 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	if hooks.Lookup(tool) == nil {
 		return fmt.Errorf("unknown tool %q: see sluice adapter install --help", tool)
 	}
-	payload, foreign, err := adapter.PeekCaller(tool, io.NopCloser(cmd.Root().Reader), a.Variable)
+	payload, foreign, err := adapter.PeekCaller(tool, io.NopCloser(cmd.Root().Reader), a.Variable, func(project string) bool {
+		dir, err := a.adapterDir(cmd)
+		return err == nil && install.InForce("vscode", project, dir, a.Variable)
+	})
 	defer func() {
 		if err != nil || foreign {
 			_, _ = io.Copy(io.Discard, payload) // or the tool's write would fail

@@ -85,6 +85,27 @@ func TestHooksThatOtherProgramsRunAreIgnored(t *testing.T) {
 	s.wantOutput("sluice adapter status", "hooks: 2 received")
 }
 
+// R3065
+func TestVSCodeReportsThroughOneSetOfHooks(t *testing.T) {
+	s := installTool(t, "claude-code", "")
+	project := t.TempDir()
+	chat := func(session, dir string) {
+		s.notify("SessionStart", hookFields{"session_id": session, "cwd": dir, "timestamp": "2026-01-01T00:00:00Z"})
+	}
+	const install = "AEP_TOKEN=adapter-token sluice adapter install vscode --yes"
+	chat("without-own-hooks", project)
+	s.RunScript(install + " --project " + project)
+	chat("duplicate-in-project", project)
+	chat("in-another-project", t.TempDir())
+	s.RunScript(install)
+	chat("duplicate-anywhere", t.TempDir())
+	s.begin("Claude Code itself")
+	events := s.published("run.started")
+	if strings.Contains(events, "duplicate") || !strings.Contains(events, "without-own-hooks") || !strings.Contains(events, "in-another-project") {
+		t.Errorf("the relay has %s", events)
+	}
+}
+
 // R2040
 func TestInstallAndStatusWarnOfAProxy(t *testing.T) {
 	env := []string{"HOME=" + t.TempDir(), "SLUICE_URL=" + relaytest.RefusingAddr(t), "HTTP_PROXY=" + relaytest.RefusingAddr(t)}

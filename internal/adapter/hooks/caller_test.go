@@ -28,13 +28,33 @@ func TestOnlyCursorAndCopilotAreForeignCallers(t *testing.T) {
 	f(``, inCopilot, false)
 }
 
+// R3065.
+func TestVSCodeIsToldFromClaudeCode(t *testing.T) {
+	for payload, want := range map[string]bool{
+		`{"timestamp":"t","transcript_path":"/u/workspaceStorage/1/transcripts/s.jsonl"}`: true,
+		`{"timestamp":"t","transcript_path":"/u/.claude/projects/-u-shop/s.jsonl"}`:       false,
+		`{"timestamp":"t","transcript_path":"C:\\u\\.claude\\projects\\shop\\s.jsonl"}`:   false,
+
+		`{"timestamp":"t","cwd":{}}`:       true,
+		`{"tool_input":{"timestamp":"t"}}`: false,
+	} {
+		if _, got := CalledByVSCode([]byte(payload)); got != want {
+			t.Errorf("%s: got %t, want %t", payload, got, want)
+		}
+	}
+}
+
 func FuzzForeignCaller(f *testing.F) {
 	f.Add(`{"a":[{"timestamp":"\\"}],"cursor_version":1}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		got := ForeignCaller([]byte(text), inCopilot)
+		_, byVSCode := CalledByVSCode([]byte(text))
 		var p payload
 		if json.Unmarshal([]byte(text), &p) != nil || strings.Contains(text, `\u`) {
 			return
+		}
+		if byVSCode && p["timestamp"] == nil {
+			t.Error("VS Code has called without a timestamp")
 		}
 		if want := p["cursor_version"] != nil || p["timestamp"] != nil; got != want {
 			t.Errorf("got %t, want %t", got, want)

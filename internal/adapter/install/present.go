@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"os/exec"
 	"path/filepath"
 )
@@ -24,6 +25,18 @@ func Present(getenv func(string) string) (targets []*Target) {
 func (t *Target) Installed() bool {
 	f, err := readFile(t.Path)
 	return err == nil && t.hasHooks(f.text)
+}
+
+// InForce reports whether the user or a project has all hooks of a tool, as commands
+// that reach the adapter in stateDir. The project "" is the current directory.
+func InForce(tool, project, stateDir string, getenv func(string) string) bool {
+	for _, place := range []string{"", cmp.Or(project, ".")} {
+		t, err := Locate(tool, place, getenv)
+		if err == nil && t.Installed() && len(t.Check(stateDir, "")) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // findProgram returns a program in a list of directories, or "".
