@@ -21,6 +21,7 @@ type openCall struct {
 	subagent   string
 	question   *closedQuestion // nil until one about it has closed
 	outcome    *outcome        // nil until its transcript has one
+	form       []byte          // its arguments, until a dialog of Gemini CLI shows them
 }
 
 func (c *call) toolName() string { return cmp.Or(c.name("tool_name"), "unknown") }

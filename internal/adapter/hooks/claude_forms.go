@@ -41,17 +41,21 @@ func askUserQuestion(c *call) {
 }
 
 func questionField(id string, q payload) field {
-	f := field{ID: id, Type: "string", Label: q.text("question"), Required: true}
+	f := field{ID: id, Type: "string", Label: described(q.text("question"), q.text("placeholder")), Required: true}
 	if header := q.text("header"); header != "" {
 		f.Label = header + ": " + f.Label
 	}
 	for i, option := range member[[]payload](q, "options") {
 		f.Choices = append(f.Choices, newChoice(strconv.Itoa(i+1), option.text("label"), option.text("description")))
+		f.Choices[i].preview = option.text("preview")
+	}
+	if q.text("type") == "yesno" { // Gemini CLI's
+		f.Type, f.Choices = "boolean", nil
 	}
 	if f.Choices != nil {
 		f.Type = "select"
 		f.Other = true
-		f.Multi = member[bool](q, "multiSelect")
+		f.Multi = member[bool](q, "multiSelect") || member[bool](q, "multiple") // the latter is OpenCode's
 	}
 	return f
 }
@@ -131,11 +135,27 @@ func schemaForm(schema payload) (fields form, supported bool) {
 			return nil, false
 		}
 		f.ID = key
-		f.Label = cmp.Or(f.Label, key)
+		f.Label = described(cmp.Or(f.Label, key), f.suggestion(member[any](properties.child(key), "default")))
 		f.Required = slices.Contains(required, key)
 		fields = append(fields, f)
 	}
 	return fields, len(schema) > 0
+}
+
+// suggestion names the value that the tool's dialog starts with, or returns "". It leaves
+// out free text, which may be a credential that no pattern finds.
+func (f field) suggestion(value any) string {
+	if value == nil || f.Type == "string" || f.check(value) != nil {
+		return ""
+	}
+	text := f.describe(value)
+	switch v := value.(type) {
+	case bool:
+		text = map[bool]string{true: "Yes", false: "No"}[v]
+	case float64:
+		text = strconv.FormatFloat(v, 'f', -1, 64)
+	}
+	return "Suggested: " + cmp.Or(text, "none")
 }
 
 func schemaField(p payload) (f field, supported bool) {

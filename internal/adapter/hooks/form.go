@@ -35,7 +35,8 @@ type choice struct {
 	ID    string `json:"id"`
 	Label string `json:"label"`
 
-	name string // the label without its description, if it has one
+	name    string // the label without its description, if it has one
+	preview string // code or a mock-up that the tool shows with it
 }
 
 // declineOption refuses a whole form.
@@ -61,6 +62,9 @@ func (c *call) askForm(topic, subject, prompt string, f form, reply func(values 
 	if who := c.subagentInWords(); who != "" {
 		data["prompt"] = "From " + who + ": " + prompt
 	}
+	if previews := f.previews(c.mapper.options.Diffs); previews != nil {
+		data["previews"] = previews
+	}
 	_, taken := f[0].label(declineOption.ID)
 	declinable := len(f) > 1 || !taken // or the option names the only field's choice
 	if declinable {
@@ -81,6 +85,24 @@ func (c *call) askForm(topic, subject, prompt string, f form, reply func(values 
 		return object{"values": values}, reply(values), nil
 	}
 	return c.ask(&question{topic: topic, decide: decide}, subject, data)
+}
+
+// previews lists the choices that have a preview, for redaction to put into their labels.
+// A preview can hold code, so its text leaves only where a diff would (R3061).
+func (f form) previews(withText bool) (list []object) {
+	for i, field := range f {
+		for j, c := range field.Choices {
+			if strings.TrimSpace(c.preview) == "" {
+				continue
+			}
+			preview := object{"field": i, "choice": j}
+			if withText {
+				preview["text"] = c.preview
+			}
+			list = append(list, preview)
+		}
+	}
+	return list
 }
 
 // values returns an answer's values, or nil. A form with one field also takes

@@ -19,7 +19,7 @@ var geminiCLI = &Tool{
 		{Name: "SessionEnd", mapping: sessionEnded},
 		{Name: "BeforeAgent", mapping: runStarted},
 		{Name: "AfterAgent", mapping: runFinished},
-		{Name: "BeforeTool", mapping: toolRequested},
+		{Name: "BeforeTool", mapping: geminiToolRequested},
 		{Name: "AfterTool", mapping: geminiToolEnded},
 		{Name: "PreCompress", mapping: geminiCompress},
 		{Name: "Notification", mapping: geminiNotification},
@@ -28,6 +28,31 @@ var geminiCLI = &Tool{
 		{Name: "AfterModel", mapping: geminiModelEvent, Optional: true},
 		{Name: "BeforeToolSelection", mapping: geminiModelEvent, Optional: true},
 	},
+}
+
+const (
+	geminiAskUser = "ask_user"
+	// maxFormBytes bounds the arguments that a call keeps for its dialog.
+	maxFormBytes = 64 << 10
+)
+
+// geminiToolRequested keeps the questions of ask_user, which the hook of its dialog lacks.
+func geminiToolRequested(c *call) {
+	toolRequested(c)
+	if input := c.payload["tool_input"]; c.toolName() == geminiAskUser && len(input) <= maxFormBytes {
+		c.session.calls[len(c.session.calls)-1].form = input
+	}
+}
+
+// takeForm returns the arguments of the run's oldest ask_user that has had no dialog, or nil.
+func (s *session) takeForm() []byte {
+	for i, open := range s.calls {
+		if open.form != nil && open.run == s.Run.ID {
+			s.calls[i].form = nil
+			return open.form
+		}
+	}
+	return nil
 }
 
 // geminiCompress skips the automatic hooks of a run. One fires before every request
@@ -56,9 +81,9 @@ func geminiDialog(c *call) {
 	details := c.child("details")
 	name, input := cmp.Or(details.text("type"), details.text("tool_name")), object{}
 	switch name {
-	case "ask_user":
-		c.ensureRun()
-		c.ask(&question{}, name, object{"kind": "input"})
+	case geminiAskUser:
+		c.payload = payload{"tool_name": encode(name), "tool_input": c.session.takeForm()}
+		askUserQuestion(c)
 		return
 	case "exec":
 		name, input["command"] = "run_shell_command", details.text("command")
@@ -69,6 +94,9 @@ func geminiDialog(c *call) {
 		name = "mcp__" + details.text("serverName") + "__" + details.text("toolName")
 	case "info":
 		input["url"] = strings.Join(member[[]string](details, "urls"), " ")
+		if prompt := details.text("prompt"); prompt != input["url"] {
+			input["description"] = prompt
+		}
 	}
 	c.payload = payload{"tool_name": encode(name), "tool_input": encode(prune(input))}
 	permissionRequested(c)

@@ -71,7 +71,7 @@ type Options struct {
 	// Tail, if set, passes read the whole lines of a file from an offset on, until it
 	// returns false. It returns the offset of the first line that was not taken.
 	Tail func(path string, from int64, read func(line []byte) bool) (next int64)
-	// Diffs adds an edit's change to its question.
+	// Diffs adds an edit's change to its question, and a choice's preview to its form.
 	Diffs bool
 	// Preview returns a question's payload as the caller would publish it. Without
 	// it, no question offers to allow more than one call.

@@ -54,7 +54,11 @@ func (c *call) permissionPrompt() aep.Prompt {
 	if dir := c.dirOfCall(key, input); dir != "" {
 		p.After = " in " + dir
 	}
-	if description := input.text("description"); key != "" && description != "" {
+	description := input.text("description")
+	if key == "url" { // the dialog of a fetch shows what the model wants from the page
+		description = cmp.Or(description, input.text("prompt"))
+	}
+	if key != "" && description != "" {
 		p.After += " (" + description + ")"
 	}
 	return p

@@ -13,7 +13,9 @@ type Event struct {
 	Type, Agent, Subject string
 
 	// Data holds any values that have a JSON form. Digests and redacted copies
-	// are derived from a tool call's "args" or "result".
+	// are derived from a tool call's "args" or "result". A form's "previews" are
+	// moved into its choices. Each has the indexes "field" and "choice", and a
+	// "text" unless it is withheld.
 	Data map[string]any
 
 	// Metadata and Redacted give that level to members outside the schema, by
@@ -44,6 +46,9 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 	}
 	if e.Type == "attention.requested" && (e.Data["kind"] == "permission" || e.Data["command"] != nil) {
 		g.permission(out)
+	}
+	if e.Type == "attention.requested" && e.Data["previews"] != nil {
+		g.previews(out)
 	}
 	return out
 }

@@ -20,6 +20,8 @@ const (
 	incompletePlan = "INCOMPLETE: part of the plan is missing; read it in the agent's window"
 	incompleteEdit = "INCOMPLETE: the edit may change more than is shown; check it in the agent's window"
 	diffWithheld   = `the change is not shown; to see future ones, run "sluice adapter install TOOL --capture redacted"`
+
+	previewWithheld = "    (its preview is not shown at this capture level)"
 )
 
 // InTerminal reports whether only the agent's own window takes the answer to a
@@ -42,7 +44,7 @@ func (e Event) Question() (rows []Row, brief bool) {
 	for _, f := range fields {
 		rows = append(rows, labelled("field "+f.Text("id")+" ("+traits(f)+")", f))
 		for _, choice := range objects(f.List("choices")) {
-			rows = append(rows, labelled("  "+choice.Text("id"), choice))
+			rows = append(rows, choiceRows(choice)...)
 		}
 	}
 	// Below a form, a bare [decline] would read as its only answer.
@@ -125,6 +127,22 @@ func namedByID(option Payload) bool {
 // labelled returns the row of an option, field or choice. name has its ID.
 func labelled(name string, p Payload) Row {
 	return Row{Text: colon(name, p.Text("label")), NeededBytes: len(name)}
+}
+
+// choiceRows returns a choice, and below it the lines of its preview (R3063).
+func choiceRows(choice Payload) []Row {
+	c, name := aep.ReadChoice(choice), "  "+choice.Text("id")
+	rows := []Row{labelled(name, choice)}
+	if c.PreviewWithheld {
+		rows = append(rows, Row{Style: Yellow, Text: previewWithheld})
+	}
+	if c.Preview != "" {
+		rows[0].Text = colon(name, c.Label)
+		for _, line := range documentLines(c.Preview) {
+			rows = append(rows, Row{Mark: diffMark, Text: line})
+		}
+	}
+	return rows
 }
 
 func traits(field Payload) string {

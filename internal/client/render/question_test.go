@@ -151,6 +151,17 @@ field 1 (select): How
   a: A — Drops the table
 option decline: Decline
 `)
+	// R3063
+	f(aep.Prompt{Before: "Which?"}, `"fields":[{"id":"1","type":"select","label":"How","choices":[`+
+		`{"id":"a","label":"A\n\nif\n  \u202e","preview":{"start":3,"end":9}},{"id":"b","label":"B","preview":{"withheld":true}}]}]`, 0,
+		"permission: Which? fields=1 id=q", `
+permission: Which?
+field 1 (select): How
+  a: A
+: if
+:   \u202e
+  b: B
+`+previewWithheld+"\n")
 }
 
 func TestTitleIsItsOwnSummary(t *testing.T) {

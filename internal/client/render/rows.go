@@ -13,7 +13,7 @@ import (
 const (
 	commandMark = "| " // a line of the command
 	wrappedMark = "+ " // the same line of the command goes on
-	diffMark    = ": " // a line of a diff
+	diffMark    = ": " // a line of a diff or a preview
 	foldedMark  = "~ " // the same line of the diff goes on; a plus would read as an added line
 	proseMark   = "> " // a line of a plan, or any other text goes on
 )

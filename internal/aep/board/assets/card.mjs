@@ -18,7 +18,7 @@ import { reveal } from "./reveal.mjs";
 import { isForOthers, now, relay } from "./rows.mjs";
 import { steadily, unsettle } from "./steady.mjs";
 import { followAnswer } from "./unconfirmed.mjs";
-import { text } from "./wire.mjs";
+import { list, record, text } from "./wire.mjs";
 import { age, fleetName, joined, span } from "./words.mjs";
 
 /** @import {Answer} from "./consent.mjs" */
@@ -77,7 +77,10 @@ export function showCard(card, question, mayFold) {
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");
 	if (!question.closedAt) setText(find(".problem", card), problem);
-	for (const part of [".inputs", ".answers", ".second", ".reason input"]) control(part, card).disabled = !relay.live || isFolded || outcome !== undefined;
+	const isLocked = !relay.live || isFolded || outcome !== undefined;
+	for (const part of [".answers", ".second", ".reason input"]) control(part, card).disabled = isLocked;
+	// Not their whole group, because a preview in it can still be read and scrolled.
+	for (const input of card.querySelectorAll(".fields input, .inputs .reply")) input.toggleAttribute("disabled", isLocked || input.hasAttribute("hidden"));
 }
 
 /**
@@ -126,7 +129,7 @@ function build(card, question) {
 	const consent = (label, answer) => (prompt.incomplete ? askAgain(card, label, () => submit(answer)) : submit(answer));
 	showFields(find(".fields", card), fields);
 	if (fields.length === 1 && prompt.ask && `: ${fields[0].label}`.endsWith(`: ${prompt.ask}`)) find(".ask", card).hidden = true; // the field says it
-	reply.hidden = reply.disabled = fields.length + options.length > 0;
+	reply.hidden = fields.length + options.length > 0;
 	find(".inputs", card).hidden = isChoice;
 	find(".send", card).hidden = control(".send", card).disabled = isChoice;
 	find(".reason", card).hidden = !refusal;
@@ -158,15 +161,24 @@ function showPrompt(card, event, prompt) {
 	showPlan(find(".plan", card), prompt.isPlan ? prompt.command : "");
 	showDiff(find(".diff", card), prompt.diff);
 	find(".diff", card).translate = false;
-	// The name becomes part of a command that somebody may copy.
-	const tool = /^[a-z][a-z-]{0,31}$/.test(text(event.agent)) ? event.agent : "TOOL";
-	const remedy = element("code", "", [`sluice adapter install ${tool} `, element("span", "", ["--capture redacted"])]);
-	find(".withheld", card).replaceChildren(element("strong", "", ["The change is not shown."]), " To see changes here, run this on the agent’s machine: ", remedy);
-	find(".withheld", card).hidden = !prompt.isWithheld;
+	showWithheld(find(".withheld", card), event, prompt.isWithheld);
 	reveal(find(".says span", card), prompt.says);
 	find(".says", card).hidden = !prompt.says;
 	find(".incomplete", card).replaceChildren(element("strong", "", ["Incomplete."]), ` ${whatIsMissing(prompt)} Check it in the agent’s window.`);
 	find(".incomplete", card).hidden = !prompt.incomplete;
+}
+
+/** Says how to get the diff or the previews that the adapter has kept back. @param {HTMLElement} note @param {AgentEvent} event @param {boolean} lacksDiff */
+function showWithheld(note, event, lacksDiff) {
+	// If only this reader's ceiling hides a preview, installing again would not help.
+	const choices = list(event.data?.fields).flatMap((field) => list(record(field).choices));
+	const lacksPreview = choices.some((choice) => record(record(choice).preview).withheld === true);
+	const [lack, things] = lacksDiff ? ["The change is not shown.", "changes"] : ["The previews are not shown.", "previews"];
+	// The name becomes part of a command that somebody may copy.
+	const tool = /^[a-z][a-z-]{0,31}$/.test(text(event.agent)) ? event.agent : "TOOL";
+	const remedy = element("code", "", [`sluice adapter install ${tool} `, element("span", "", ["--capture redacted"])]);
+	note.replaceChildren(element("strong", "", [lack]), ` To see ${things} here, run this on the agent’s machine: `, remedy);
+	note.hidden = !lacksDiff && !lacksPreview;
 }
 
 /** Returns the warning for an incomplete prompt (R2154). @param {ReturnType<typeof readPrompt>} prompt */

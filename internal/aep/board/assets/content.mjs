@@ -66,8 +66,14 @@ export function showDiff(parent, text) {
 	}
 }
 
-/** Shows a label, with its description below it (R2150). @param {HTMLElement} parent @param {{name: string, description: string}} label */
-export function showLabel(parent, { name, description }) {
+/**
+ * Shows a label, with its description (R2150) and its preview (R3063) below it.
+ * @param {HTMLElement} parent @param {{name: string, description: string, preview?: string, isWithheld?: boolean}} label
+ */
+export function showLabel(parent, { name, description, preview, isWithheld }) {
 	parent.replaceChildren(element("span", "name", marked(readCodeSpans(name))));
 	if (description) parent.append(" ", element("span", "description", marked(readCodeSpans(description))));
+	if (isWithheld) parent.append(" ", element("em", "description", ["Its preview is not shown."]));
+	// It may scroll, so the keyboard must reach it.
+	if (preview) parent.append(" ", Object.assign(element("pre", "description preview", spelledOut(preview)), { tabIndex: 0, translate: false }));
 }

@@ -4,9 +4,10 @@ import { list, record, text } from "./wire.mjs";
 import { capital } from "./words.mjs";
 
 /** @import {AgentEvent} from "./wire.mjs" */
-/** @typedef {{id: string} & ReturnType<typeof readLabel>} Choice */
+/** @typedef {{id: string, preview: string, isWithheld: boolean} & ReturnType<typeof readLabel>} Choice */
 
 const beforeDiff = "\n\n";
+const beforePreview = "\n\n";
 const verdicts = ["allow", "deny", "decline"];
 
 /** Returns the offsets in a member, if they mark a part of so many code points. @param {unknown} member @param {number} length */
@@ -49,6 +50,17 @@ export function readLabel(label) {
 	return { label, name, description };
 }
 
+/** Splits a choice's label before its preview, as ReadChoice in codec/aep does. @param {Record<string, unknown>} choice */
+function readPreview(choice) {
+	const points = [...text(choice.label)];
+	const range = readRange(choice.preview, points.length);
+	const before = points.slice(0, range?.start).join("");
+	if (range?.end !== points.length || !before.endsWith(beforePreview)) {
+		return { label: text(choice.label), preview: "", isWithheld: record(choice.preview) === choice.preview };
+	}
+	return { label: before.slice(0, -beforePreview.length), preview: points.slice(range.start).join(""), isWithheld: false };
+}
+
 /**
  * Reads options or a field's choices. At capture level metadata a label is only
  * a number or the ID (R250), and then the ID says more. A name keeps its case (R2838).
@@ -56,10 +68,11 @@ export function readLabel(label) {
  */
 export function readChoices(value) {
 	return list(value).map(record).flatMap((choice, i) => {
-		const [id, label] = [text(choice.id), text(choice.label)];
+		const id = text(choice.id);
+		const { label, preview, isWithheld } = readPreview(choice);
 		const isPlaceholder = !label || label === id || (label === String(i + 1) && /^\p{L}/u.test(id));
 		const name = verdicts.includes(id) ? capital(id) : id;
-		return id ? [{ id, ...readLabel(isPlaceholder ? name : label) }] : [];
+		return id ? [{ id, preview, isWithheld, ...readLabel(isPlaceholder ? name : label) }] : [];
 	});
 }
 

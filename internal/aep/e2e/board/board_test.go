@@ -125,6 +125,7 @@ func TestBoard(t *testing.T) {
 	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
 	run("cardsShowWhatIsAsked", access)         // R2150, R2151, R2152, R2153, R2154, R2157
+	run("choicesShowTheirPreviews", access)     // R3063
 	run("answersInARowNeedNoScrolling", access) // R2155, R2156
 	run("answersAreBound", access)              // R2505, R2507
 	run("aConflictCanOnlyBeDenied", access)     // R2500, R2502, R2506

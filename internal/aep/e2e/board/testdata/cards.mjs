@@ -151,3 +151,35 @@ export async function answersInARowNeedNoScrolling() {
 		await page.close();
 	}
 }
+
+export async function choicesShowTheirPreviews() {
+	const agent = await connect();
+	const session = agent.start("s1", { agent: "claude-code" });
+	const mockUp = `┌──────┬──────┐\n│ menu │ page │\n└──────┴──────┘\n\n😀 — ${script}`;
+	const label = `Sidebar\n\n${mockUp}\u202e`;
+	const sidebar = { id: "a", label, preview: { start: 9, end: [...label].length } };
+	/** @param {object} choice */
+	const ask = (choice, via = "control") => session.ask({
+		kind: "form", prompt: "Which layout?", respond_via: [via],
+		fields: [{ id: "layout", type: "select", label: "Which layout?", other: true, choices: [choice, { id: "b", label: "Tabs — On top" }] }],
+	});
+	const shown = ask(sidebar);
+	const inTerminal = ask(sidebar, "oob");
+	const withheld = ask({ id: "a", label: "Sidebar", preview: { withheld: true } });
+	const lowered = ask({ ...sidebar, label: "a" });
+	const page = await openBoard();
+	await page.setViewportSize({ width: 390, height: 844 });
+	for (const id of [shown, inTerminal]) {
+		const preview = card(page, id).locator(".preview:visible");
+		assert.equal(await preview.textContent(), `${mockUp}\\u202e`);
+		assert(await preview.evaluate((element) => element.getBoundingClientRect().right <= innerWidth), "the preview is wider than the screen");
+	}
+	assert(await card(page, inTerminal).getByRole("radio").first().isDisabled());
+	await awaitText(card(page, withheld), /The previews are not shown.*--capture redacted/);
+	await awaitText(card(page, lowered), "Its preview is not shown.");
+	assert(await card(page, lowered).locator(".withheld").isHidden());
+	await checkAccessible(page);
+	await card(page, shown).getByRole("radio").first().check();
+	await press(button(card(page, shown), "Send"));
+	assert.deepEqual((await agent.nextCommand()).data.answer, { values: { layout: "a" } });
+}
