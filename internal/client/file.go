@@ -107,9 +107,15 @@ func replace(path string, text []byte) error {
 		_ = os.Remove(f.Name())
 		return err
 	}
-	// Syncing the directory makes the rename survive a power failure. Some file
-	// systems cannot do that; the file is written all the same.
-	_ = platform.Sync(dir)
+	return SyncDir(dir)
+}
+
+// SyncDir makes a directory's new names survive a power failure. Some file systems
+// cannot do that, so it reports only a failure of the disk.
+func SyncDir(dir string) error {
+	if err := platform.Sync(dir); errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
 	return nil
 }
 

@@ -29,6 +29,7 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	server := syncserver.New(c, syncserver.Parts{Log: h.Log, Version: h.Version, SpoolDir: h.DataDir})
 	sc := c.StoreConfig()
 	sc.Path, sc.Notify = filepath.Join(h.DataDir, m.File()), server.Notify
+	sc.Logger = h.Log
 	store, err := syncstore.OpenLazily(sc, h.StoreOpened)
 	if err != nil {
 		return nil, surface.Hooks{}, err

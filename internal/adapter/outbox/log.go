@@ -56,6 +56,7 @@ type segment struct {
 	acked, read, end position
 	// The offsets that follow the last usage event, and what state.json covers.
 	usageEnd, saved int64
+	synced          int64 // bytes known to be on the disk
 }
 
 func (g *segment) pending() int64 { return g.end.events - g.acked.events }

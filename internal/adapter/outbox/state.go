@@ -84,7 +84,7 @@ func (o *Outbox) maintain(ctx context.Context) {
 }
 
 // save writes the files that are out of date.
-func (o *Outbox) save() error { return errors.Join(o.saveKept(), o.saveState()) }
+func (o *Outbox) save() error { return errors.Join(o.syncSegments(), o.saveKept(), o.saveState()) }
 
 func (o *Outbox) saveState() error {
 	o.mu.Lock()

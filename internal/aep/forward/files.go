@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
@@ -61,12 +62,20 @@ func appendUndelivered(path string, text []byte) error {
 	if err != nil {
 		return err
 	}
+	info, err := f.Stat()
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
 	_, err = f.Write(append(line.Bytes(), '\n'))
-	return errors.Join(err, f.Sync(), f.Close())
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		// The line may be missing on the disk, and would spoil the next one there.
+		return errors.Join(err, os.Truncate(path, info.Size()))
+	}
+	return client.SyncDir(filepath.Dir(path))
 }
 
 // endsMidLine reports whether a file's last line is incomplete, as it is after
-// a write to a full disk.
+// a crash.
 func endsMidLine(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

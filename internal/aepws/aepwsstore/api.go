@@ -3,6 +3,7 @@ package aepwsstore
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -137,6 +138,8 @@ const (
 type Config struct {
 	// Path is the database file, created with its directory on the first write.
 	Path string
+	// Logger, if set, is told of writes that the disk has failed.
+	Logger *slog.Logger
 	// The oldest events are evicted when MaxEvents, MaxAge or MaxBytes is exceeded
 	// (B62). Age counts from StoredAt, so an event stored while the clock was
 	// ahead delays the expiry of later ones. MaxBytes alone never evicts the

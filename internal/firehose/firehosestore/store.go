@@ -3,6 +3,7 @@ package firehosestore
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -43,6 +44,8 @@ const DefaultBusyTimeout = 5 * time.Second
 type Config struct {
 	// Path is the database file, created with its directory on the first write.
 	Path string
+	// Logger, if set, is told of writes that the disk has failed.
+	Logger *slog.Logger
 	// OnStore, if set, is called once, when the database is opened: by Open if it
 	// exists, or before the first write. It must not call the store.
 	OnStore func()
@@ -129,7 +132,7 @@ func (s *Store) openLocked() (*sqldb.DB, error) {
 	if d := s.opened.Load(); d != nil {
 		return d, nil
 	}
-	o := sqldb.Options{Path: s.cfg.Path, Busy: s.cfg.BusyTimeout, MakeDir: true, ErrClosed: ErrStopped}
+	o := sqldb.Options{Path: s.cfg.Path, Busy: s.cfg.BusyTimeout, MakeDir: true, ErrClosed: ErrStopped, Logger: s.cfg.Logger}
 	d, err := sqldb.OpenDB(o, func(d *sqldb.DB) error {
 		if err := prepare(d.Writer); err != nil {
 			return err

@@ -27,6 +27,8 @@ type Conn struct {
 	db    *sql.DB
 	conn  *sql.Conn
 	stmts map[string]*sql.Stmt
+	// afterBegin, if set, runs once Begin has the write lock. Its error ends the transaction.
+	afterBegin func() error
 }
 
 // Source returns a data source name for path, escaping special characters. The

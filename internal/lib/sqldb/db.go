@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -17,6 +20,7 @@ type Options struct {
 	MakeDir   bool          // create the directory if it is missing
 	Turnstile bool          // take turns with other processes' writers
 	ErrClosed error         // returned by reads after Close; required
+	Logger    *slog.Logger  // told of writes that the disk has failed
 
 	Readers             int    // read connections, default 1
 	ReaderCacheKiB      int    // default 4096
@@ -41,6 +45,7 @@ type DB struct {
 	// Owned by the writer.
 	Writer    *Conn
 	Turnstile Turnstile
+	disk      diskWatch
 	pauseAt   int64 // WAL pages at which BoundWAL pauses readers
 	// While the volume is nearly full, roomyPages is the limit to return to.
 	roomyPages, room int64
@@ -50,6 +55,7 @@ type DB struct {
 // and bring the tables up to date. It may use only Writer and Turnstile.
 func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 	o.AutoCheckpointPages = cmp.Or(o.AutoCheckpointPages, AutoCheckpointPages)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.FreeBytes == nil {
 		o.FreeBytes = platform.FreeBytes
 	}
@@ -71,12 +77,24 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 	if o.Turnstile {
 		d.Turnstile = OpenTurnstile(o.Path)
 	}
-	err = prepare(d)
+	w.afterBegin = d.repairLocked
+	if Size(o.Path+"-wal") > 0 {
+		err = d.repairInherited()
+	}
+	if err == nil {
+		err = prepare(d)
+	}
 	for err == nil && len(d.readers) < cap(d.idle) {
 		err = d.addReader()
 	}
 	if err == nil {
 		d.Guard, err = NewFileGuard(o.Path)
+	}
+	if err == nil {
+		err = d.disk.open(o.Path)
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+			err = nil // SQLite only reads such a file
+		}
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
@@ -99,11 +117,14 @@ func (d *DB) addReader() error {
 func (d *DB) Close() error {
 	close(d.closed)
 	var errs []error
+	if d.Repair() != nil && d.disk.db != nil {
+		errs = append(errs, d.keepWAL())
+	}
 	for range d.readers {
 		errs = append(errs, (<-d.idle).Close())
 	}
 	// The writer closes last, because it cleans up the WAL.
-	return errors.Join(append(errs, d.Writer.Close(), d.Turnstile.Close())...)
+	return errors.Join(append(errs, d.Writer.Close(), d.disk.close(), d.Turnstile.Close())...)
 }
 
 // Read waits for a read connection and runs f on it. Each statement sees its
@@ -166,9 +187,15 @@ func (d *DB) Probe(s Schema, bytes int64, busy time.Duration) error {
 		err = c.setBusyTimeout(busy)
 	}
 	if err == nil {
+		err = d.Repair()
+	}
+	if err == nil {
 		err = c.Exec("INSERT OR REPLACE INTO "+s.Meta+" (key, value) VALUES ('probe', randomblob(?))", bytes)
 	}
 	if err = errors.Join(err, c.setBusyTimeout(d.opt.Busy)); err == nil {
+		err = d.Repair() // the insert may have run a checkpoint
+	}
+	if err == nil {
 		err = c.Exec("DELETE FROM " + s.Meta + " WHERE key = 'probe'")
 	}
 	if errors.Is(err, ErrDiskFull) {

@@ -24,4 +24,6 @@
 //     request does not fail the others of its group.
 //   - SQLDB-5: transactions of DB.Begin leave part of the volume to the WAL, so
 //     that a store that has filled its volume can still delete.
+//   - SQLDB-6: on Linux, after the disk has failed a write, a DB neither begins a
+//     transaction nor discards its WAL until all commits are on the disk (repair.go).
 package sqldb

@@ -17,6 +17,12 @@ func (c *Conn) Begin() error {
 		c.Rollback()
 		err = c.Exec("BEGIN IMMEDIATE")
 	}
+	if err != nil || c.afterBegin == nil {
+		return err
+	}
+	if err = c.afterBegin(); err != nil {
+		c.Rollback()
+	}
 	return err
 }
 

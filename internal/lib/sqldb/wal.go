@@ -80,6 +80,9 @@ const truncateWait = 50 * time.Millisecond
 // TruncateWAL copies the WAL into the database and empties it, so that neither
 // holds old versions of pages. It returns ErrBusy while another process needs them.
 func (d *DB) TruncateWAL() error {
+	if err := d.Repair(); err != nil {
+		return err
+	}
 	resume := d.pauseReads()
 	defer resume()
 	if err := d.Writer.setBusyTimeout(truncateWait); err != nil {

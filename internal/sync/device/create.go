@@ -140,7 +140,7 @@ func (d *Device) warnCopied() {
 }
 
 func storeOptions(o Options) devicestore.Options {
-	return devicestore.Options{SeenMax: o.SeenMax, DeferredMax: o.DeferredMax}
+	return devicestore.Options{SeenMax: o.SeenMax, DeferredMax: o.DeferredMax, Logger: o.Log}
 }
 
 // Close closes the connections and the database. No other call may be running.

@@ -3,6 +3,7 @@ package syncstore
 import (
 	"errors"
 	"iter"
+	"log/slog"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -62,6 +63,8 @@ const Unlimited = -1
 type Config struct {
 	// Path is the database file. For Open, its directory must exist.
 	Path string
+	// Logger, if set, is told of writes that the disk has failed.
+	Logger *slog.Logger
 	// OwnerBytes bounds the stored bytes of one owner.
 	OwnerBytes int64
 	// TotalBytes bounds the sum over all owners. It may be Unlimited.

@@ -1,6 +1,7 @@
 package historystore
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -26,5 +27,28 @@ func BenchmarkAppend(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// BenchmarkSave measures one part of a checkpoint, and the append that waits for it.
+func BenchmarkSave(b *testing.B) {
+	l, err := Open(Config{Path: filepath.Join(b.TempDir(), FileName), MaxBytes: 1 << 30})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer l.Close()
+	if err := l.Clear(b.Context(), 1); err != nil {
+		b.Fatal(err)
+	}
+	part := history.Part{CheckpointID: 1}
+	for i := range 96 {
+		key := history.ItemKey{Kind: history.ItemSummary, Name: strconv.Itoa(i)}
+		part.Items = append(part.Items, history.Item{ItemKey: key, Data: make([]byte, 1<<10)})
+	}
+	record := event("s", 48<<10)
+	for b.Loop() {
+		if err := errors.Join(l.Save(b.Context(), part), add(l, record)); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

@@ -130,7 +130,7 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 	for _, it := range p.Items {
 		size += len(it.Data) + 2*(len(it.Fleet)+len(it.Name)) + itemOverhead
 	}
-	err := l.writeUnsynced(ctx, size, func(c *sqldb.Conn, t *totals) error {
+	err := l.writeSized(ctx, size, func(c *sqldb.Conn, t *totals) error {
 		if err := claimTurn(c, p); err != nil {
 			return err
 		}
@@ -208,13 +208,13 @@ func putItem(c *sqldb.Conn, it history.Item) error {
 
 // Clear implements history.Archive. The mark goes first, so that nobody loads the rest.
 func (l *Log) Clear(ctx context.Context, checkpointID uint64) error {
-	err := l.writeUnsynced(ctx, 4*sqldb.PageBytes, func(c *sqldb.Conn, _ *totals) error {
+	err := l.writeSized(ctx, 4*sqldb.PageBytes, func(c *sqldb.Conn, _ *totals) error {
 		return errors.Join(c.Script(createCheckpoint), c.Exec("DELETE FROM checkpoint WHERE kind = ?", history.ItemMark),
 			schema.SetNumber(c, checkpointIDKey, int64(checkpointID)), schema.SetNumber(c, asOfKey, 0))
 	})
 	l.readMark()
 	for removed := int64(1); err == nil && removed > 0; {
-		err = l.writeUnsynced(ctx, 0, func(c *sqldb.Conn, t *totals) (err error) {
+		err = l.write(ctx, func(c *sqldb.Conn, t *totals) (err error) {
 			if err := claimTurn(c, history.Part{CheckpointID: checkpointID}); err != nil {
 				return err
 			}
@@ -230,24 +230,4 @@ func (l *Log) Clear(ctx context.Context, checkpointID uint64) error {
 		return nil
 	}
 	return err
-}
-
-// writeUnsynced is write without the wait for the disk, which appends would share. A power
-// cut takes only the end of the WAL, and so never keeps a trim without the save before it.
-func (l *Log) writeUnsynced(ctx context.Context, size int, f func(*sqldb.Conn, *totals) error) error {
-	return l.asWriter(ctx, func() error {
-		if l.cfg.NoSync {
-			return l.writeLocked(size, nil, f)
-		}
-		c := l.db.Writer
-		if err := c.Script("PRAGMA synchronous = NORMAL"); err != nil {
-			return err
-		}
-		err := l.writeLocked(size, nil, f)
-		if restoring := c.Script("PRAGMA synchronous = FULL"); restoring != nil {
-			l.closed = true // no append may be acknowledged without a sync
-			return errors.Join(restoring, l.db.Close())
-		}
-		return err
-	})
 }

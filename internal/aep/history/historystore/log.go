@@ -104,7 +104,7 @@ func (l *Log) openFile() (err error) {
 	sqldb.Create(path, 0o600) // SQLite would make the file readable by everyone
 	o := sqldb.Options{
 		Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, FreeBytes: l.cfg.FreeBytes,
-		Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, WriterCacheKiB: writerCacheKiB,
+		Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, WriterCacheKiB: writerCacheKiB, Logger: l.cfg.Logger,
 	}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"
@@ -185,7 +185,13 @@ func (l *Log) asWriter(ctx context.Context, f func() error) error {
 
 // write runs f in a transaction, and saves its changes to the totals.
 func (l *Log) write(ctx context.Context, f func(*sqldb.Conn, *totals) error) error {
-	return l.asWriter(ctx, func() error { return l.writeLocked(0, nil, f) })
+	return l.writeSized(ctx, 0, f)
+}
+
+// writeSized is write for a transaction that adds about size bytes. It is synced like an
+// append, because a frame that the WAL loses takes all later commits with it.
+func (l *Log) writeSized(ctx context.Context, size int, f func(*sqldb.Conn, *totals) error) error {
+	return l.asWriter(ctx, func() error { return l.writeLocked(size, nil, f) })
 }
 
 func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {

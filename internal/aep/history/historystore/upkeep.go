@@ -43,6 +43,10 @@ func (l *Log) wakeUpkeep() {
 
 // checkFile retries a log that has failed, and keeps the WAL short.
 func (l *Log) checkFile() error {
+	if err := l.db.Repair(); err != nil && !errors.Is(err, sqldb.ErrBusy) {
+		l.failure.Store(&err)
+		return nil // Repair has logged it
+	}
 	if l.Failure() != nil {
 		err := l.db.Turnstile.Pass(func() error { return l.db.Probe(schema, l.probeBytes+sqldb.ProbeBytes, busyTimeout) })
 		l.failure.Store(&err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -83,6 +84,8 @@ const (
 
 // Options are a store's settings. A zero field takes its default.
 type Options struct {
+	// Logger, if set, is told of writes that the disk has failed.
+	Logger *slog.Logger
 	// SeenMax is how many ids the seen set keeps, default 50,000 (D33).
 	SeenMax int
 	// DeferredMax and DeferredMaxBytes bound what is deferred, defaults 100,000 and
@@ -184,7 +187,7 @@ func Open(path string, o Options) (*Store, error) {
 func open(path string, o Options, prepare func(*sqldb.Conn) error) (*Store, error) {
 	o.ensureDefaults()
 	db, err := sqldb.OpenDB(sqldb.Options{
-		Path: path, Busy: o.Busy, ErrClosed: ErrClosed, ReaderCacheKiB: 8192, AutoCheckpointPages: 2000,
+		Path: path, Busy: o.Busy, ErrClosed: ErrClosed, ReaderCacheKiB: 8192, AutoCheckpointPages: 2000, Logger: o.Logger,
 	}, func(d *sqldb.DB) error { return prepare(d.Writer) })
 	if err != nil {
 		return nil, fmt.Errorf("device store: opening %s: %w", path, schema.Explain(err))

@@ -1,0 +1,131 @@
+package sqldb
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"modernc.org/sqlite"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+)
+
+// Closing any descriptor of a file releases the process's ordinary locks on it. Linux's open
+// file description locks stay, so a diskWatch may open the database too.
+func init() {
+	_, _ = sqlite.OFDLocking(true) // without them, nothing is watched
+}
+
+// diskWatch notices writes that the disk has refused (SQLDB-6). SQLite assumes that a sync
+// covers all earlier writes, which is false after a failure (see platform.Rewrite):
+//
+//   - The WAL's checksums form a chain, so a frame that is only in the cache takes all later
+//     commits with it at a power cut. A start adopts such frames from a failed commit.
+//   - A checkpoint that succeeds after a failed one lets the WAL restart, although pages
+//     are missing from the database on the disk.
+//
+// SQLite's errors cannot serve: it hides those of automatic checkpoints, and another process
+// may have met the failure. Linux reports it to each descriptor, so the watch has its own.
+type diskWatch struct {
+	db, wal  *os.File // nil until open
+	suspect  bool     // the disk may lack what the cache shows
+	loggedAt time.Time
+}
+
+// open must follow a read, which keeps other processes from removing the WAL.
+func (w *diskWatch) open(path string) error {
+	if w.db != nil || !sqlite.OFDLockingEnabled() {
+		return nil
+	}
+	wal, err := os.OpenFile(path+"-wal", os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	db, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return errors.Join(err, wal.Close())
+	}
+	w.db, w.wal = db, wal
+	return nil
+}
+
+func (w *diskWatch) close() error {
+	if w.db == nil {
+		return nil
+	}
+	return errors.Join(w.db.Close(), w.wal.Close())
+}
+
+// Repair writes again what the disk has refused, if anything. Each transaction of the
+// writer begins with that, so a store calls it only to notice a failure while it is idle.
+func (d *DB) Repair() error {
+	if !d.needsRepair() {
+		return nil
+	}
+	defer d.Writer.Rollback()
+	return d.Writer.Begin()
+}
+
+// repairInherited treats the WAL of another process as suspect, because that process may have
+// been the only one to hear of a failure. Opening does not depend on the repair, which the
+// first transaction repeats if need be.
+func (d *DB) repairInherited() error {
+	d.disk.suspect = true
+	if err := d.Writer.setBusyTimeout(0); err != nil {
+		return err
+	}
+	_ = d.Repair()
+	return d.Writer.setBusyTimeout(d.opt.Busy)
+}
+
+// needsRepair costs two system calls.
+func (d *DB) needsRepair() bool {
+	if w := &d.disk; w.db != nil {
+		if err := cmp.Or(platform.WriteFailure(w.db), platform.WriteFailure(w.wal)); err != nil {
+			d.noteDiskFailure(err)
+		}
+	}
+	return d.disk.suspect
+}
+
+func (d *DB) noteDiskFailure(err error) {
+	if time.Since(d.disk.loggedAt) >= time.Minute {
+		d.disk.loggedAt = time.Now()
+		d.opt.Logger.Error("the disk has failed a write; writing the data again before storing more", "path", d.opt.Path, "error", err)
+	}
+	d.disk.suspect = true
+}
+
+// repairLocked runs with SQLite's write lock, before the transaction's first write. Until that
+// write the WAL cannot restart, so it still has all that the database may lack.
+func (d *DB) repairLocked() error {
+	if !d.needsRepair() {
+		return nil
+	}
+	err := d.disk.open(d.opt.Path)
+	if err == nil && d.disk.db != nil {
+		err = d.rewrite()
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		err = fmt.Errorf("%w: %w", ErrDiskFull, err)
+	}
+	if err != nil {
+		d.noteDiskFailure(err)
+		return fmt.Errorf("repeating failed writes: %w", err)
+	}
+	d.disk.suspect = false
+	return nil
+}
+
+// keepWAL keeps the writer from removing or emptying the WAL when it closes, so that the next
+// start can repair the database.
+func (d *DB) keepWAL() error {
+	err := d.Writer.conn.Raw(func(driver any) error {
+		_, err := driver.(sqlite.FileControl).FileControlPersistWAL("main", 1)
+		return err
+	})
+	return errors.Join(err, d.Writer.Script("PRAGMA journal_size_limit = -1"))
+}
