@@ -1,8 +1,12 @@
 package otlp
 
-import "sync"
+import (
+	"sync"
+	"unsafe"
+)
 
-// What a Memory is sure to hold (R2333). It holds up to twice as much.
+// What a Memory is sure to hold (R2333). It holds up to twice as much, and
+// less after TrimTo.
 const (
 	rememberedSpans  = maxRecords // of interest
 	rememberedOthers = 1 << 13    // each: other spans, spans that are awaited, and traces
@@ -72,26 +76,44 @@ func (b *Batch) Remember() {
 	}
 }
 
-// recent is a map that forgets its older half when the younger is full.
-type recent[K comparable, V any] struct{ young, old map[K]V }
-
-func (r *recent[K, V]) get(key K) (V, bool) {
-	v, ok := r.young[key]
-	if !ok {
-		v, ok = r.old[key]
-	}
-	return v, ok
+// Bytes estimates the size of what is remembered.
+func (m *Memory) Bytes() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.bytesLocked()
 }
 
-func (r *recent[K, V]) put(key K, v V, half int) {
-	_, present := r.young[key]
-	if r.young == nil || (!present && len(r.young) >= half) {
-		r.old, r.young = r.young, map[K]V{}
-	}
-	r.young[key] = v
+func (m *Memory) bytesLocked() int64 {
+	return m.mapped.bytes() + m.others.bytes() + m.awaited.bytes() + m.traces.bytes()
 }
 
-func (r *recent[K, V]) delete(key K) {
-	delete(r.young, key)
-	delete(r.old, key)
+// TrimTo forgets the oldest spans and traces until at most that many bytes are left.
+func (m *Memory) TrimTo(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for m.bytesLocked() > max(bytes, 0) {
+		part := float64(max(bytes, 0)) / float64(m.bytesLocked())
+		m.mapped.keepLatest(part)
+		m.others.keepLatest(part)
+		m.awaited.keepLatest(part)
+		m.traces.keepLatest(part)
+	}
+}
+
+func (p place) referredBytes() int {
+	n := len(p.named)
+	if o := p.outcome; o != nil {
+		n += int(unsafe.Sizeof(*o)) + len(o.session) + len(o.run)
+	}
+	return n
+}
+
+func (below) referredBytes() int { return 0 }
+
+func (t trace) referredBytes() int {
+	n := len(t.session) + len(t.stray.agent)
+	if o := t.stray.origin; o != nil {
+		n += int(unsafe.Sizeof(*o)) + len(o.service) + len(o.project) + len(o.host) + len(o.person)
+	}
+	return n
 }

@@ -268,8 +268,8 @@ func TestR2333MemoryIsBounded(t *testing.T) {
 		}
 	}
 	m := &r.memory
-	f("spans of interest", len(m.mapped.young), len(m.mapped.old), rememberedSpans)
-	f("other spans", len(m.others.young), len(m.others.old), rememberedOthers)
-	f("parents", len(m.awaited.young), len(m.awaited.old), rememberedOthers)
-	f("traces", len(m.traces.young), len(m.traces.old), rememberedOthers)
+	f("spans of interest", len(m.mapped.young.values), len(m.mapped.old.values), rememberedSpans)
+	f("other spans", len(m.others.young.values), len(m.others.old.values), rememberedOthers)
+	f("parents", len(m.awaited.young.values), len(m.awaited.old.values), rememberedOthers)
+	f("traces", len(m.traces.young.values), len(m.traces.old.values), rememberedOthers)
 }
