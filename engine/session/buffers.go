@@ -71,11 +71,13 @@ type Buffers struct {
 	evict sync.Mutex
 
 	// Guarded by evict.
-	young     int                       // names in the young generation of the history
-	pressure  int                       // see thrashing
-	returner  *buffer                   // the last session that returned, while it is held
-	sparse    func(session string) bool // see ExpectSkips; may be nil
-	protected func(session string) bool // see Protect; may be nil
+	young       int                       // names in the young generation of the history
+	old         int                       // names that the old one began with
+	longestName int                       // of any session so far, in bytes
+	pressure    int                       // see thrashing
+	returner    *buffer                   // the last session that returned, while it is held
+	sparse      func(session string) bool // see ExpectSkips; may be nil
+	protected   func(session string) bool // see Protect; may be nil
 
 	shards  [Shards]shard
 	holders [Shards]holders // apart from the shards, which every insert writes to
@@ -196,6 +198,7 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 		return o
 	}
 	name := strings.Clone(e.Session) // do not retain the event's bytes
+	b.longestName = max(b.longestName, len(name))
 	s := newBuffer(name, e.Sequence)
 	s.prior, s.hasPrior = b.dropped.lookup(name) // the eviction may displace this record
 	past, returned := sh.evicted.lookup(name)

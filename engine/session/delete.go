@@ -36,5 +36,6 @@ func (b *Buffers) Clear() {
 	b.dropped.clear()
 	b.lastLoss.Store(0)
 	b.lastHole.Store(0)
-	b.young, b.pressure = 0, 0
+	b.young, b.old = 0, 0
+	b.pressure = 0
 }

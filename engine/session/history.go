@@ -55,10 +55,14 @@ func (b *Buffers) forgetLocked(sh *shard, name string) {
 // ageHistoryLocked drops the old generation once the young one is full. The
 // caller holds evict.
 func (b *Buffers) ageHistoryLocked() {
-	if b.young/historyFactor < b.cfg.Sessions {
-		return
+	if b.young/historyFactor >= b.cfg.Sessions {
+		b.dropOldGenerationLocked()
 	}
-	b.young = 0
+}
+
+// dropOldGenerationLocked needs evict.
+func (b *Buffers) dropOldGenerationLocked() {
+	b.old, b.young = b.young, 0
 	for i := range b.shards {
 		sh := &b.shards[i]
 		aged := history{old: sh.evicted.young, forgotten: sh.evicted.forgotten}

@@ -49,6 +49,22 @@ func (r *record) forget(name string) {
 	}
 }
 
+func (r *record) len() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.order.Len()
+}
+
+// keepLatest forgets all but count names.
+func (r *record) keepLatest(count int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.order.Len() > count {
+		r.removeLocked(r.order.Front())
+	}
+	r.byName = compacted(r.byName)
+}
+
 func (r *record) clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

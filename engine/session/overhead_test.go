@@ -1,0 +1,29 @@
+package session
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// R3020
+func TestTrimmingOverheadKeepsTheLatestAndTheProtectedSessions(t *testing.T) {
+	b, _ := newBuffers(Config{Sessions: 500, EventsPerSession: 10})
+	b.Protect(func(name string) bool { return name == "0" })
+	for i := range 1500 {
+		b.Put(newEntry(strconv.Itoa(i), stream.Sequence{Seq: 5}, 10), keyOf(1))
+	}
+	evicted := b.TrimOverheadTo(64 << 10)
+	if b.OverheadBytes() > 64<<10 || evicted+b.Sessions() != 500 || !slices.Contains(names(b), "1499") {
+		t.Errorf("%d bytes are left after %d evictions, with %v", b.OverheadBytes(), evicted, names(b))
+	}
+	if b.Forgotten() == 0 {
+		t.Error("readers would not learn of the forgotten sessions")
+	}
+	b.TrimOverheadTo(0)
+	if got := names(b); !slices.Equal(got, []string{"0"}) {
+		t.Errorf("%v are left", got)
+	}
+}
