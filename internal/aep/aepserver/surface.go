@@ -115,6 +115,11 @@ func New(cfg Config) *Surface {
 	s.queries = listing.NewQueries(s.hub, s.store, s.router)
 	s.watches = listing.NewWatches(s.hub, s.store, s.router, tick)
 	s.exports = otlpintake.New(s.hub, s.store)
+	s.hub.AddTable(&hub.Table{
+		Name: "replays", Effect: "a reader that resumes can get events again",
+		Bytes:  func(f *hub.Fleet) int64 { return s.replayersOf(f).Bytes() },
+		TrimTo: func(f *hub.Fleet, bytes int64) { s.replayersOf(f).TrimTo(bytes) },
+	})
 	return s
 }
 

@@ -17,7 +17,7 @@ type Check uint8
 const (
 	CheckRights Check = iota + 1
 	CheckAddressRate
-	CheckGrantRate // or its fleet's
+	CheckGrantRate // or its fleet's, or the fleet is held back
 )
 
 // Denial is why events are not admitted. The zero value admits them.
@@ -41,6 +41,9 @@ func (h *Hub) Admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, e
 		}
 	}
 	if d := h.ChargeAddress(client, len(events), now); d.Failed != 0 {
+		return d
+	}
+	if d := f.checkState(events); d.Failed != 0 {
 		return d
 	}
 	if wait, ok := g.AllowEvents(len(events), now); !ok {

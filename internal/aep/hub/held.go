@@ -18,10 +18,12 @@ const (
 	HeldForHistory             // room in the log
 	HeldForBodies              // the memory of unfinished input
 	HeldForFilters             // the memory of filters and subscriptions
+	HeldForTables              // the memory of what the relay remembers, and may forget
+	HeldForState               // the memory of what it must not forget
 	heldKinds
 )
 
-var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "history", "bodies", "filters"}
+var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "history", "bodies", "filters", "tables", "state"}
 
 // String returns the label of a metric.
 func (h Held) String() string { return heldNames[h] }
@@ -29,7 +31,8 @@ func (h Held) String() string { return heldNames[h] }
 // pauseMillis returns the pause that ends a run of holds. A fleet that sends too much waits
 // again at once, unlike one that sends a burst each second. Refusals and trims are further apart.
 func (h Held) pauseMillis() int64 {
-	if h == HeldForHistory || h == HeldForBodies || h == HeldForFilters {
+	switch h {
+	case HeldForHistory, HeldForBodies, HeldForFilters, HeldForTables, HeldForState:
 		return 10_000
 	}
 	return 500

@@ -52,6 +52,13 @@ type Hub struct {
 
 	rerunSessions limit.Buckets[uint64] // spaces the warnings about one session
 
+	tables []*Table // immutable once the relay serves
+
+	// Owned by the caller of FitMemory.
+	fitted                  time.Time // when the tables were last measured
+	stateBytes              int64     // see holdLargest
+	fullLines, summaryLines limit.Log
+
 	// Atomic.
 	OnNews            atomic.Pointer[NewsFunc] // nil while nobody listens
 	refused, overRate atomic.Int64
@@ -65,6 +72,9 @@ func New(cfg *Config) *Hub {
 	h := &Hub{Config: cfg, Summaries: summary.NewSet(), Usage: usage.NewBooks(cfg.UsageDays, cfg.Started)}
 	h.Summaries.FitMemory(cfg.Memory)
 	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
+	h.fullLines = limit.Log{Count: 1, Interval: time.Minute}
+	h.summaryLines = limit.Log{Count: 1, Interval: time.Minute}
+	h.addOwnTables()
 	h.StoredFleet(auth.DefaultFleet).TakePlace()
 	return h
 }

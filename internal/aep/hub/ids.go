@@ -20,6 +20,8 @@ const (
 	// They are dropped, and saved, in runs of runIDs.
 	runIDs  = 1 << 12
 	maxRuns = 2*minReportedIDs/runIDs + 1
+	// keyBytes is a key in its run and in the map.
+	keyBytes = 48
 )
 
 // ReportedIDs remembers the latest events of a fleet's sessions that come from
@@ -33,6 +35,8 @@ type ReportedIDs struct {
 	clocks map[uint64]uint64
 	clock  uint64              // the number of additions
 	runs   map[uint64][]uint64 // their keys; the run of one is clock / runIDs
+	// trimmed is the clock up to which trimTo has forgotten. It may lie within a run.
+	trimmed uint64
 	// unsaved has the runs that have changed since they were saved; nil without checkpoints.
 	unsaved map[uint64]struct{}
 }
@@ -80,6 +84,50 @@ func (t *ReportedIDs) dropLocked(run uint64) {
 	t.changedLocked(run)
 }
 
+func (t *ReportedIDs) bytes() (n int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, keys := range t.runs {
+		n += int64(len(keys)) * keyBytes
+	}
+	return n
+}
+
+// trimTo forgets all but the latest ids. The clock goes on as on the other nodes.
+func (t *ReportedIDs) trimTo(bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	upTo := t.clock - min(uint64(bytes/keyBytes), t.clock)
+	if upTo <= t.trimmed || t.runs == nil {
+		return
+	}
+	for run, keys := range t.runs {
+		if run < upTo/runIDs {
+			delete(t.runs, run)
+			t.changedLocked(run)
+		} else if run == upTo/runIDs {
+			excess := int(upTo%runIDs) - t.trimmedOfLocked(run)
+			t.runs[run] = slices.Clone(keys[min(excess, len(keys)):])
+		}
+	}
+	t.trimmed = upTo
+	kept := map[uint64]uint64{} // deleting would free nothing
+	for key, clock := range t.clocks {
+		if clock > upTo {
+			kept[key] = clock
+		}
+	}
+	t.clocks = kept
+}
+
+// trimmedOfLocked returns how many keys a run lacks at its beginning.
+func (t *ReportedIDs) trimmedOfLocked(run uint64) int {
+	if run != t.trimmed/runIDs || t.runs[run] == nil {
+		return 0
+	}
+	return int(t.trimmed % runIDs)
+}
+
 func (t *ReportedIDs) changedLocked(run uint64) {
 	if t.unsaved != nil {
 		t.unsaved[run] = struct{}{}
@@ -112,6 +160,7 @@ func (t *ReportedIDs) clear() {
 	t.runs = nil
 	t.unsaved = nil
 	t.clock = 0
+	t.trimmed = 0
 }
 
 // Clock returns the number of additions. A checkpoint's mark keeps it for Load.
@@ -139,6 +188,8 @@ func (t *ReportedIDs) Item(run uint64) (it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if keys := t.runs[run]; keys != nil {
+		// A key's place gives its clock, so zeros stand in for the trimmed ones.
+		keys = append(make([]uint64, t.trimmedOfLocked(run)), keys...)
 		it.At.Index = uint32(len(keys))
 		it.Data = fields.Write(history.CheckpointVersion, func(c *fields.Codec) { fields.List(c, &keys, (*fields.Codec).Hash) })
 	}
@@ -149,7 +200,7 @@ func (t *ReportedIDs) Item(run uint64) (it history.Item) {
 func (t *ReportedIDs) Saved(run uint64, it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.runs[run]) == int(it.At.Index) {
+	if t.trimmedOfLocked(run)+len(t.runs[run]) == int(it.At.Index) {
 		delete(t.unsaved, run)
 	}
 }

@@ -59,6 +59,9 @@ func (f *Fleet) EndOpening(names []string) {
 		} else {
 			delete(o.sessions, name)
 		}
+		if len(o.sessions) == 0 {
+			o.sessions = nil // or each fleet keeps the room of its largest request
+		}
 		o.mu.Unlock()
 	}
 }

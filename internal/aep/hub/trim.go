@@ -5,10 +5,24 @@ import (
 	"time"
 )
 
-// TrimBuffers keeps the replay buffers of the fleets together within the memory plan, and
+// fitInterval spaces the measurements of all fleets' tables.
+const fitInterval = 50 * time.Millisecond
+
+// FitMemory keeps what the fleets hold together within the memory plan, which must have a
+// limit. It reports whether it has freed anything. One goroutine at a time, off the loops.
+func (h *Hub) FitMemory(short bool) (freed bool) {
+	if short || time.Since(h.fitted) >= fitInterval {
+		freed = h.trimTables(short)
+		h.holdLargest(h.trimSummaries())
+		h.fitted = time.Now()
+	}
+	return h.trimBuffers(short) || freed
+}
+
+// trimBuffers keeps the replay buffers of the fleets together within the memory plan, and
 // reports whether it trimmed any. The fleets that hold most are cut to one size (R2793).
-// Fleets whose size the operator has set are left out, unless memory is short. Any goroutine.
-func (h *Hub) TrimBuffers(short bool) (trimmed bool) {
+// Fleets whose size the operator has set are left out, unless memory is short.
+func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 	var fleets []*Fleet
 	var sizes []int64
 	for _, f := range h.All() {
@@ -17,7 +31,7 @@ func (h *Hub) TrimBuffers(short bool) (trimmed bool) {
 			sizes = append(sizes, f.Buffers.Bytes())
 		}
 	}
-	level, over := equalShare(sizes, h.Memory.Buffers)
+	level, over := equalShare(sizes, h.Memory.BuffersBeside(h.stateBytes))
 	if !over {
 		return false
 	}
@@ -41,9 +55,12 @@ func (h *Hub) hasOwnSize(f *Fleet) bool {
 }
 
 // equalShare returns the level to which the largest sizes must fall so that all fit into
-// room. over is false if they fit as they are. It sorts sizes.
+// room. over is false if they fit as they are.
 func equalShare(sizes []int64, room int64) (level int64, over bool) {
-	slices.Sort(sizes)
+	if sumOf(sizes) <= room {
+		return 0, false
+	}
+	sizes = slices.Sorted(slices.Values(sizes))
 	for i, size := range sizes {
 		level = room / int64(len(sizes)-i)
 		if size > level {
@@ -52,4 +69,11 @@ func equalShare(sizes []int64, room int64) (level int64, over bool) {
 		room -= size
 	}
 	return 0, false
+}
+
+func sumOf(sizes []int64) (sum int64) {
+	for _, size := range sizes {
+		sum += size
+	}
+	return sum
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
@@ -47,7 +46,9 @@ type Queries struct {
 
 // NewQueries returns the queries of a node.
 func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
-	return &Queries{hub: h, store: s, router: r, turns: share.NewTurns(1, h.HeldNoter(hub.HeldForQueries))}
+	q := &Queries{hub: h, store: s, router: r, turns: share.NewTurns(1, h.HeldNoter(hub.HeldForQueries))}
+	h.AddTable(&hub.Table{Name: "lists", Effect: "the next list of sessions takes longer", Bytes: q.cachedBytes, TrimTo: q.dropCache})
+	return q
 }
 
 // Lane holds the queries of one fleet, so that no fleet uses up another's limits.
@@ -55,15 +56,13 @@ type Lane struct {
 	fleet   string // "" for readers of all fleets
 	pending atomic.Int64
 	unsent  *serve.Budget
+	cache   atomic.Pointer[listCache] // of the latest list, or nil
 
 	reading chanlock.Mutex // held by a query that reads the history; taken before mu
 
 	mu chanlock.Mutex // held while a query reads memory, never on a loop
-	// Guarded by mu: the summaries of the latest list, and its filter and ceiling.
-	// An Info holds a log position, so it is unique across fleets.
-	summaries map[session.Info]listed
-	view      string
-	turn      *share.Turn // of the query that holds mu
+	// Guarded by mu.
+	turn *share.Turn // of the query that holds mu
 }
 
 // Query holds the parameters that both routes take.

@@ -53,19 +53,21 @@ func (s *Queries) claimsFor(ln *Lane, g *auth.Grant) control.RemoteClaims {
 // have changed since the lane's previous list. It needs the lane's mu.
 type lister struct {
 	Query
-	s           *Queries
-	turn        *share.Turn
-	known, read map[session.Info]listed
-	entries     []*stream.Entry // scratch, as is events
-	events      []*aep.Event
+	s       *Queries
+	turn    *share.Turn
+	known   map[session.Info]listed
+	read    *listCache
+	entries []*stream.Entry // scratch, as is events
+	events  []*aep.Event
 }
 
 func (s *Queries) newLister(ln *Lane, q Query) *lister {
-	r := &lister{Query: q, s: s, turn: ln.turn, known: ln.summaries, read: make(map[session.Info]listed, len(ln.summaries))}
-	if view := q.Ceiling.String() + " " + q.Filter.Canonical(); view != ln.view {
-		r.known, ln.view = nil, view
+	r := &lister{Query: q, s: s, turn: ln.turn}
+	r.read = &listCache{view: q.Ceiling.String() + " " + q.Filter.Canonical(), sessions: map[session.Info]listed{}}
+	r.read.bytes.Store(int64(len(r.read.view)))
+	if last := ln.cache.Swap(r.read); last != nil && last.view == r.read.view {
+		r.known = last.sessions
 	}
-	ln.summaries = r.read
 	return r
 }
 
@@ -75,7 +77,7 @@ func (s *Queries) newLister(ln *Lane, q Query) *lister {
 func (r *lister) describe(l listed) listed {
 	r.turn.Yield()
 	if cached, ok := r.known[l.Info]; ok {
-		r.read[l.Info] = cached
+		r.read.put(cached)
 		return cached
 	}
 	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.Filter)
@@ -94,7 +96,7 @@ func (r *lister) describe(l listed) listed {
 	// Keep it only if nothing but a write to its buffer can change it. A session that only
 	// reports turns idle by time alone.
 	if l.Events > 0 && cacheable {
-		r.read[l.Info] = l
+		r.read.put(l)
 	}
 	return l
 }

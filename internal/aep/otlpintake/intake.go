@@ -49,11 +49,21 @@ type Intake struct {
 
 // New returns the intake of a node.
 func New(h *hub.Hub, s *store.Store) *Intake {
-	return &Intake{
+	t := &Intake{
 		hub: h, store: s, budget: share.NewBudget(h.Memory.Fit(exportBudgetBytes)), fleets: map[*hub.Fleet]*fleetExports{},
 		turns: share.NewTurns(exportSlots(), h.HeldNoter(hub.HeldForExports)),
 		large: share.NewTurns(1, h.HeldNoter(hub.HeldForExports)),
 	}
+	h.AddTable(&hub.Table{
+		Name: "spans", Effect: "the usage of a trace that is still running can count twice",
+		Bytes:  func(f *hub.Fleet) int64 { return t.of(f).memory.Bytes() },
+		TrimTo: func(f *hub.Fleet, bytes int64) { t.of(f).memory.TrimTo(bytes) },
+	})
+	h.AddTable(&hub.Table{
+		Name: "exporters", Effect: "grants whose exports are useless are not listed",
+		Bytes: t.uses.bytes, TrimTo: t.uses.trimTo,
+	})
+	return t
 }
 
 // exportSlots leaves half of the processors to the loops. More than four decoders

@@ -55,6 +55,9 @@ func (q *queues) end(own *turn) {
 			delete(q.latest, key)
 		}
 	}
+	if len(q.latest) == 0 {
+		q.latest = nil // or each fleet keeps the room of its largest export
+	}
 	close(own.ended)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -16,6 +17,8 @@ import (
 const (
 	// maxKnownGrants bounds a fleet's grants, since signed tokens can have any name.
 	maxKnownGrants = 1024
+	// useBytes estimates a use with its texts.
+	useBytes = 1 << 10
 	// unusedLogInterval is the time between two log lines about one grant.
 	unusedLogInterval = time.Hour
 )
@@ -102,6 +105,25 @@ func (s *uses) ofLocked(g *auth.Grant) *use {
 	u := &use{Unused: Unused{Fleet: g.Fleet, Grant: g.Name}}
 	grants[g.Name] = u
 	return u
+}
+
+func (s *uses) bytes(f *hub.Fleet) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.fleets[f.Name])) * useBytes
+}
+
+// trimTo forgets the grants that have been silent longest.
+func (s *uses) trimTo(f *hub.Fleet, bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	latest := slices.SortedFunc(maps.Values(s.fleets[f.Name]), func(a, b *use) int { return b.Last.Compare(a.Last) })
+	if count := int(bytes / useBytes); count < len(latest) {
+		s.fleets[f.Name] = map[string]*use{}
+		for _, u := range latest[:count] {
+			s.fleets[f.Name][u.Grant] = u
+		}
+	}
 }
 
 func describe(signal otlp.Signal, result otlp.Result) string {

@@ -202,14 +202,11 @@ func (s *Service) enqueue(d *device, notices []notice) {
 		return
 	}
 	d.queue = append(d.queue, notices...)
-	if excess := len(d.queue) - maxQueued; excess > 0 {
-		d.queue = slices.Clone(trim(d.queue, excess))
-		s.dropped.Add(int64(excess))
-	}
+	s.trimQueueLocked(d, maxQueued)
 	d.signal()
 	if !d.delivering {
 		d.delivering = true
-		s.goLocked(func() { s.deliver(d) })
+		s.startDeliveryLocked(d, notices[0].fleet)
 	}
 }
 

@@ -47,8 +47,9 @@ type Service struct {
 	// Guarded by mu.
 	devices map[string]*device // by endpoint
 	inboxes map[*hub.Fleet]*inbox
-	ended   memory // the subscriptions that their push services have called gone
-	version uint64 // counts the changes that the file must get
+	served  map[*hub.Fleet][]*device // those that have a queue
+	ended   memory                   // the subscriptions that their push services have called gone
+	version uint64                   // counts the changes that the file must get
 	stopped bool
 
 	// Atomic.
@@ -59,10 +60,11 @@ type Service struct {
 func New(h *hub.Hub, cfg Config) *Service {
 	s := &Service{
 		hub: h, hosts: cfg.Hosts, transport: hosts(cfg.Hosts).transport(cfg.Roots), stopping: make(chan struct{}),
-		devices: map[string]*device{}, inboxes: map[*hub.Fleet]*inbox{},
+		devices: map[string]*device{}, inboxes: map[*hub.Fleet]*inbox{}, served: map[*hub.Fleet][]*device{},
 	}
 	s.requests, s.cancel = context.WithCancel(context.Background())
 	s.file.dir = cfg.DataDir
+	h.AddTable(&hub.Table{Name: "notifications", Effect: "a device is told only of the latest news", Bytes: s.queuedBytes, TrimTo: s.trimQueues})
 	s.load()
 	return s
 }

@@ -1,7 +1,10 @@
 package store
 
 import (
+	"cmp"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,6 +13,9 @@ import (
 
 // maxReplayers bounds Replayers. Beyond it an arbitrary reader is forgotten.
 const maxReplayers = 1 << 14
+
+// replayerBytes is a reader in a map that is half empty.
+const replayerBytes = 144
 
 // replayMemory is how long a replay is remembered after the first resume that it
 // affected. That resume may drop again, or be of another client that looks the
@@ -42,6 +48,9 @@ type Replayer struct {
 	UserAgent, Filter uint64 // hashes of User-Agent and the canonical filter
 }
 
+// anyReader stands for the readers that TrimTo has forgotten.
+var anyReader Replayer
+
 // Add notes that a reader's replay has only the entries before a position.
 func (r *Replayers) Add(who Replayer, before stream.Pos) {
 	r.mu.Lock()
@@ -63,6 +72,10 @@ func (r *Replayers) Add(who Replayer, before stream.Pos) {
 func (r *Replayers) Covers(who Replayer, p stream.Pos, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.coversLocked(who, p, now) || r.coversLocked(anyReader, p, now)
+}
+
+func (r *Replayers) coversLocked(who Replayer, p stream.Pos, now time.Time) bool {
 	switch past := r.replays[who]; {
 	case p == 0 || p >= past.before:
 		return false
@@ -73,4 +86,28 @@ func (r *Replayers) Covers(who Replayer, p stream.Pos, now time.Time) bool {
 		return false
 	}
 	return true
+}
+
+// Bytes estimates the memory of the readers.
+func (r *Replayers) Bytes() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return int64(len(r.replays)) * replayerBytes
+}
+
+// TrimTo forgets the readers with the oldest replays until about that many bytes are left.
+// Any reader may then be one of them, so none misses an event.
+func (r *Replayers) TrimTo(bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := r.replays
+	latest := slices.SortedFunc(maps.Keys(all), func(a, b Replayer) int { return cmp.Compare(all[b].before, all[a].before) })
+	r.replays = map[Replayer]pastReplay{}
+	for i, who := range latest {
+		if int64(i+1)*replayerBytes >= bytes {
+			r.replays[anyReader] = pastReplay{before: max(all[who].before, all[anyReader].before)}
+			return
+		}
+		r.replays[who] = all[who]
+	}
 }

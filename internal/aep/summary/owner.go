@@ -2,6 +2,7 @@ package summary
 
 import (
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -82,7 +83,10 @@ func (t *Table) ownershipLocked(name string) Ownership {
 	if m := t.byName[name]; m != nil {
 		return m.ownership()
 	}
-	return t.loadedOwners[name]
+	if o := t.loadedOwners[name]; o != nil {
+		return o.Ownership
+	}
+	return Ownership{}
 }
 
 // OwnersToLoad appends the names that must be looked up in the archive before a session's owner is known.
@@ -93,7 +97,10 @@ func (t *Table) OwnersToLoad(names []string, session string) []string {
 		return names
 	}
 	for _, name := range OwnerSources(session) {
-		_, loaded := t.loadedOwners[name]
+		o, loaded := t.loadedOwners[name]
+		if loaded {
+			o.wanted = time.Now()
+		}
 		if name != "" && !loaded && t.byName[name] == nil {
 			names = append(names, name)
 		}
@@ -112,9 +119,44 @@ func (t *Table) NoteLoadedOwner(name string, it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.loadedOwners == nil || len(t.loadedOwners) >= maxLoadedOwners {
-		t.loadedOwners = map[string]Ownership{}
+		t.loadedOwners, t.loadedBytes = map[string]*loadedOwner{}, 0
 	}
-	t.loadedOwners[strings.Clone(name)] = found
+	t.putLoadedLocked(strings.Clone(name), &loadedOwner{found, time.Now()})
+}
+
+// loadedOwner is what the archive has said of a session.
+type loadedOwner struct {
+	Ownership
+	wanted time.Time // when an admission last relied on it
+}
+
+func (t *Table) putLoadedLocked(name string, o *loadedOwner) {
+	const entryBytes = 128
+	t.loadedOwners[name] = o
+	t.loadedBytes += int64(entryBytes + len(name) + len(o.Owner) + len(o.Holder))
+}
+
+// LoadedOwnerBytes estimates the memory of what NoteLoadedOwner has remembered.
+func (t *Table) LoadedOwnerBytes() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.loadedBytes
+}
+
+// UnloadOwners has owners looked up in the archive again. It keeps those on which an admission
+// may still rely, since their sessions would pass for new ones. That a session does not exist
+// is safe to forget, once its request has had time to go on.
+func (t *Table) UnloadOwners(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := t.loadedOwners
+	t.loadedOwners, t.loadedBytes = map[string]*loadedOwner{}, 0
+	for name, o := range all {
+		age := now.Sub(o.wanted)
+		if age < time.Second || (o.Exists && age < time.Minute) {
+			t.putLoadedLocked(name, o)
+		}
+	}
 }
 
 // isStrayLocked reports whether an event was admitted for somebody other than the owner or

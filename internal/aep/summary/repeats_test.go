@@ -166,7 +166,7 @@ func TestANewNameIsNotedOnOpenQuestions(t *testing.T) {
 // Covers R2502. A reader without the summary gets a fold of the buffer.
 func TestAnEventCannotRenameAnOwner(t *testing.T) {
 	r := newTableRig(t)
-	r.loadedOwners = map[string]Ownership{"s": {Exists: true, Owner: "ann"}}
+	r.loadedOwners = map[string]*loadedOwner{"s": {Ownership: Ownership{Exists: true, Owner: "ann"}}}
 	held := []*aep.Event{
 		scanned(t, questionText(1, deploy)),
 		scanned(t, eventText(2, "progress.status", `,"sluiceperson":"bob"`)),

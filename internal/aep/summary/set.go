@@ -13,8 +13,8 @@ const (
 	// For the demo's sessions they take about 1.7 % and 4.4 %.
 	summaryShare    = 16
 	minSummaryBytes = 8 << 20
-	// minFleetSummaryBytes is the least that a fleet's share can be.
-	minFleetSummaryBytes = 256 << 10
+	// MinShareBytes is the least that a fleet's share can be; but see [Table.TrimTo].
+	MinShareBytes = 256 << 10
 )
 
 // Set is all fleets' tables and the memory that they share. A fleet may use what
@@ -108,7 +108,7 @@ func (s *Set) exceeded() bool { return s.used.Load() > s.Limit() }
 // makeRoom shrinks the tables that are over their share, first the one that has grown.
 func (s *Set) makeRoom(grown *Table) {
 	all := s.all()
-	share := max(s.Limit()/int64(len(all)), minFleetSummaryBytes)
+	share := max(s.Limit()/int64(len(all)), MinShareBytes)
 	grown.shrink(share)
 	for i := 0; i < len(all) && s.exceeded(); i++ {
 		all[i].shrink(share)

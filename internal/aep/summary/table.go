@@ -38,7 +38,8 @@ type Table struct {
 	unsaved  map[string]*history.Item
 	archived bool // some summaries may be only in the archive
 	// loadedOwners has the ownerships that were read from the archive, until their summaries change.
-	loadedOwners map[string]Ownership
+	loadedOwners map[string]*loadedOwner
+	loadedBytes  int64 // of all that was put into that map
 }
 
 // Write is an event on its way into the log.
@@ -244,7 +245,7 @@ func (t *Table) Clear() {
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
 	clear(t.emitters)
-	t.loadedOwners = nil
+	t.loadedOwners, t.loadedBytes = nil, 0
 	clear(t.byPerson)
 	t.people = nil
 	t.bytes = 0

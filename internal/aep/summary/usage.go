@@ -198,3 +198,6 @@ func (u *spent) appendMember(b []byte) []byte {
 	b[start] = '{' // in place of the first comma
 	return append(b, '}')
 }
+
+// HasUsage reports whether an event may add to the totals of usage.
+func HasUsage(ev *aep.Event) bool { return usageOf(ev) != aep.Usage{} }

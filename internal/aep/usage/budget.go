@@ -26,6 +26,7 @@ const noDay = Day(math.MaxInt32)
 type size struct {
 	extraCells int
 	bytes      int64
+	heapBytes  int64 // see [day.heapBytes]
 
 	// The oldest days of their kind, or noDay.
 	withHours      Day
@@ -85,6 +86,7 @@ func (b *Book) measure() size {
 	for date, d := range b.days {
 		bytes := d.bytes()
 		s.bytes += bytes
+		s.heapBytes += d.heapBytes()
 		s.extraCells += d.extraCells
 		if d.detail == byHour {
 			s.withHours = min(s.withHours, date)

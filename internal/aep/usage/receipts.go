@@ -20,6 +20,8 @@ const (
 type receipts struct {
 	pages map[int]*receiptPage
 	since int64 // in Unix milliseconds; earlier receipts have expired
+	// measured is the result of bytes, or 0 if a page may have changed since.
+	measured int64
 }
 
 type receiptPage struct {
@@ -32,6 +34,7 @@ type receiptPage struct {
 }
 
 func (rs *receipts) page(number int) *receiptPage {
+	rs.measured = 0
 	if rs.pages == nil {
 		rs.pages = map[int]*receiptPage{}
 	}
@@ -79,6 +82,7 @@ func (p *receiptPage) put(r *receipt) {
 // expire removes the receipts from before a time, and reports whether a stored one has gone.
 func (rs *receipts) expire(millis int64) (due bool) {
 	rs.since = millis
+	rs.measured = 0
 	for _, p := range rs.pages {
 		for session, r := range p.bySession {
 			if r.written.Millis < millis {

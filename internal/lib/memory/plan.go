@@ -50,3 +50,14 @@ func (p Plan) Fit(wanted int64) int64 {
 	}
 	return min(wanted, p.Budget)
 }
+
+// State returns the most for what must not be forgotten: half of a budget, and all that
+// the buffers can give up.
+func (p Plan) State() int64 { return p.Budget/2 + p.Buffers - p.leastBuffers() }
+
+// BuffersBeside returns what is left for the replay buffers beside so many bytes of state.
+func (p Plan) BuffersBeside(state int64) int64 {
+	return min(max(p.State()-state, 0)+p.leastBuffers(), p.Buffers)
+}
+
+func (p Plan) leastBuffers() int64 { return p.Buffers / 8 }

@@ -1,11 +1,8 @@
 package memorylimit
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -78,14 +75,8 @@ func TestR2799AFlood(t *testing.T) {
 func TestR2793R2799AFloodOfManyFleets(t *testing.T) {
 	slow.Only(t)
 	const fleets = 40
-	tokenOf := func(n int) string { return fmt.Sprint(token, n%fleets) }
-	var grants strings.Builder
-	for n := range fleets {
-		fmt.Fprintf(&grants, "[[grant]]\nname = \"g%d\"\nfleet = \"f%[1]d\"\nmay = [\"publish\"]\ntoken_sha256 = \"%x\"\n", n, sha256.Sum256([]byte(tokenOf(n))))
-	}
-	path := filepath.Join(t.TempDir(), "access.toml")
-	fixture.NoError(t, os.WriteFile(path, []byte(grants.String()), 0o600))
-	r := start(t, "SLUICE_ACCESS="+path)
+	tokenOf := func(n int) string { return tokenOfFleet(n % fleets) }
+	r := startWithFleets(t, fleets)
 
 	r.publish(1, 12<<20, 125, func(int) string { return tokenOf(0) })
 	if got := r.metric("sluice_buffered_bytes"); got < 12<<20 {

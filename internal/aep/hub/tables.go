@@ -1,0 +1,100 @@
+package hub
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+)
+
+// Table is something that the relay remembers for each fleet, and may forget. Whatever
+// outlasts a request and has a bound only for one fleet must be a Table, or count in
+// holdLargest. Otherwise enough fleets keep memory short while the relay is idle.
+type Table struct {
+	// Name and Effect tell the operator what was forgotten, and what may follow from that.
+	Name, Effect string
+	// Bytes estimates a fleet's part. It is called often, so it must be cheap.
+	Bytes func(f *Fleet) int64
+	// TrimTo forgets until at most that many bytes are left, as far as it can.
+	TrimTo func(f *Fleet, bytes int64)
+
+	lines limit.Log
+}
+
+// AddTable has FitMemory bound a table. Call it before serving.
+func (h *Hub) AddTable(t *Table) {
+	t.lines = limit.Log{Count: 1, Interval: time.Minute}
+	h.tables = append(h.tables, t)
+}
+
+func (h *Hub) addOwnTables() {
+	h.AddTable(&Table{
+		Name: "ids", Effect: "a late retry of an OpenTelemetry export counts again",
+		Bytes:  func(f *Fleet) int64 { return f.IDs.bytes() },
+		TrimTo: func(f *Fleet, bytes int64) { f.IDs.trimTo(bytes) },
+	})
+	h.AddTable(&Table{
+		Name: "sessions", Effect: "fewer sessions can be replayed, as with a lower max_sessions",
+		Bytes: func(f *Fleet) int64 {
+			if f.Name == auth.DefaultFleet { // there is only one, and AEP_MAX_SESSIONS is meant for it
+				return 0
+			}
+			return f.Buffers.OverheadBytes()
+		},
+		TrimTo: func(f *Fleet, bytes int64) { h.retention.evicted.Add(int64(f.Buffers.TrimOverheadTo(bytes))) },
+	})
+	h.AddTable(&Table{
+		Name: "lookups", Effect: "owners are read from the history again",
+		Bytes:  func(f *Fleet) int64 { return f.Summaries.LoadedOwnerBytes() },
+		TrimTo: func(f *Fleet, _ int64) { f.Summaries.UnloadOwners(time.Now()) },
+	})
+}
+
+// trimTables keeps all tables of all fleets within one budget, and reports whether it has
+// freed anything. The fleets that have most are cut to one size (R3020).
+func (h *Hub) trimTables(short bool) (freed bool) {
+	room := h.Memory.Budget
+	if short {
+		room /= 4
+	}
+	fleets := h.All()
+	sizes := make([]int64, len(fleets))
+	for i, f := range fleets {
+		for _, t := range h.tables {
+			sizes[i] += t.Bytes(f)
+		}
+	}
+	level, over := equalShare(sizes, room)
+	for i, f := range fleets {
+		// A trim copies what it keeps, so it frees enough to be rare.
+		if over && sizes[i] > level && h.trimTablesOf(f, level/4*3) {
+			f.NoteHeld(HeldForTables)
+			freed = true
+		}
+	}
+	return freed
+}
+
+// trimTablesOf cuts a fleet's largest tables to one size, so that all fit into room.
+func (h *Hub) trimTablesOf(f *Fleet, room int64) (freed bool) {
+	sizes := make([]int64, len(h.tables))
+	for i, t := range h.tables {
+		sizes[i] = t.Bytes(f)
+	}
+	level, over := equalShare(sizes, room)
+	for i, t := range h.tables {
+		if !over || sizes[i] <= level {
+			continue
+		}
+		t.TrimTo(f, level)
+		if t.Bytes(f) >= sizes[i] {
+			continue
+		}
+		freed = true
+		if skipped, ok := t.lines.Allow(time.Now()); ok {
+			h.Log.Warn("the fleets' tables have used their part of the memory limit, forgetting entries of the largest; raise that limit to keep more",
+				"table", t.Name, "effect", t.Effect, "fleet", f.Name, "kept_bytes", level, "lines_left_out", skipped)
+		}
+	}
+	return freed
+}

@@ -1,0 +1,40 @@
+package listing
+
+import (
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+// listCache has what one list has read of the sessions, for its lane's next list.
+type listCache struct {
+	view string // the list's ceiling and filter; immutable
+	// Guarded by the lane's mu. An Info holds a log position, so it is unique across fleets.
+	sessions map[session.Info]listed
+
+	bytes atomic.Int64
+}
+
+func (c *listCache) put(l listed) {
+	const slotBytes = 2 * int(unsafe.Sizeof(l.Info)+unsafe.Sizeof(l)) // a map may be half empty
+	c.sessions[l.Info] = l
+	c.bytes.Add(int64(slotBytes + len(l.Name) + cap(l.members)))
+}
+
+func (s *Queries) cachedBytes(f *hub.Fleet) int64 {
+	if ln, ok := s.lanes.Load(f); ok {
+		if c := ln.(*Lane).cache.Load(); c != nil {
+			return c.bytes.Load()
+		}
+	}
+	return 0
+}
+
+// dropCache drops all of it, because a list may be using it.
+func (s *Queries) dropCache(f *hub.Fleet, _ int64) {
+	if ln, ok := s.lanes.Load(f); ok {
+		ln.(*Lane).cache.Store(nil)
+	}
+}

@@ -1,0 +1,37 @@
+package summary
+
+import "slices"
+
+// Bytes estimates the memory of the table's summaries.
+func (t *Table) Bytes() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.bytes
+}
+
+// TrimTo drops the least recently written summaries from memory until at most that many bytes
+// are left. It loses no owner, open question or claimed session, so more may be left (R3021).
+func (t *Table) TrimTo(bytes int64) (dropped int, leftBytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var spare []*summary
+	for _, m := range t.byName {
+		if t.canSpareLocked(m) {
+			spare = append(spare, m)
+		}
+	}
+	slices.SortFunc(spare, func(a, b *summary) int { return a.written.Compare(b.written) })
+	for ; dropped < len(spare) && t.bytes > bytes; dropped++ {
+		t.evictLocked(spare[dropped])
+	}
+	return dropped, t.bytes
+}
+
+func (t *Table) canSpareLocked(m *summary) bool {
+	if _, claimed := t.claims[m.name]; claimed || len(m.questions()) > 0 {
+		return false
+	}
+	own := m.ownership()
+	isArchived := t.set.keeping() == InArchive && !m.unsaved
+	return isArchived || (own.Owner == "" && own.Holder == "")
+}
