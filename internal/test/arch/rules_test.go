@@ -31,6 +31,7 @@ var testTools = []string{"internal/test/poll", "internal/test/slow", "internal/t
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
 // but the standard library besides.
 var onlyOurs = map[string][]string{
+	"engine/postings":         {},
 	"engine/stream":           {},
 	"engine/session":          {"engine/stream"},
 	"internal/test/poll":      {},
