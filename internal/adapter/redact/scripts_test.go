@@ -85,7 +85,7 @@ func doubtfulChanges(t *testing.T, commands []string) (doubtful []string) {
 // R2062, R2063
 func TestOwnScriptsKeepWhatMustBeJudged(t *testing.T) {
 	root, all := filepath.Dir(manual.Path(t, "")), func([]byte) bool { return true }
-	scripts := readFiles(root, "Makefile .github/workflows/*.yml docs/deploy/Dockerfile", all)
+	scripts := readFiles(root, "Makefile bench/bench.mk .github/workflows/*.yml docs/deploy/Dockerfile", all)
 	for _, page := range readFiles(root, "*.md docs/*.md docs/*/*.md", all) {
 		for _, example := range manual.Examples(page) {
 			if example.Language == "sh" {

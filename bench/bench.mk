@@ -1,0 +1,170 @@
+# The benchmarks' targets. The Makefile includes this file, so run them from there.
+
+# "make bench CONSUMERS=100000" sizes the fleet. With ONLY, it runs scenarios of
+# "make bench-suite" instead: "make bench ONLY=fanout-ws-10k-* ROUNDS=5".
+CONSUMERS ?=
+ONLY   ?=
+ROUNDS ?= 0
+BENCH_OUT ?= bench/out
+REVISION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+
+.PHONY: bench
+bench: $(if $(ONLY),bench-suite,bench-fleet) ## compare the relay with NATS, Centrifugo and Bun (16 minutes)
+
+FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
+
+.PHONY: bench-fleet
+bench-fleet: build peers
+	$(FLEET)
+
+.PHONY: bench-streams
+bench-streams: build peers ## measure only the streams of "make bench" (7 minutes)
+	$(FLEET) --only streams
+
+.PHONY: bench-fleet-all
+bench-fleet-all: build peers ## "make bench", and the forms in memory, Bun with compression and a flood
+	$(FLEET) --only '*'
+
+# These need no flags of their own.
+SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
+
+# One at a time, since each needs the whole machine. A failure stops no other.
+.PHONY: bench-all
+bench-all: ## run every benchmark but bench-guest (more than an hour)
+	$(MAKE) -j1 -k bench-fleet-all bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
+
+.PHONY: bench-suite
+bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals (13 minutes)
+	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(REVISION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
+
+.PHONY: $(SMALL_BENCHES)
+$(SMALL_BENCHES): bench-%: build
+	bin/sluicebench $* --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+
+bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
+bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
+bench-board: ## measure viewers of the session list (2 minutes)
+bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
+
+.PHONY: bench-history
+bench-history: build $(NATS)
+	bin/sluicebench history --nats '$(NATS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+	$(MAKE) bench-restart
+
+# The base is version 1.0.0, where internal/test/released keeps it. Neither relay has
+# profile-guided optimization. RESTART_FLAGS='--size 64MiB --large-size 640MiB' is quicker.
+RESTART_BASE ?= bench/out/released/922439a348828f6214ba34997b828f9922d2e58f-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
+RESTART_FLAGS ?=
+
+.PHONY: bench-restart
+bench-restart: ## measure starting on histories of 1 and 10 GiB, the last part of bench-history
+	test -x '$(RESTART_BASE)' || $(GO) test -count=1 -v -run TestProgramBuilds ./internal/test/released
+	$(GO) build -pgo=off -o bin/sluice-plain ./cmd/sluice
+	$(GO) build -o bin/sluicebench ./cmd/sluicebench
+	bin/sluicebench restart --relay bin/sluice-plain --base '$(RESTART_BASE)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(RESTART_FLAGS)
+
+.PHONY: bench-ahead
+bench-ahead: build
+	bin/sluicebench ahead
+
+.PHONY: bench-grants
+bench-grants:
+	$(MAKE) microbench PKG=./internal/aep/aepserver BENCH=GrantFanout
+
+CENTRIFUGO_VERSION := v6.9.1
+BUN_VERSION        := 1.5.0
+PEERS ?= bin/peers
+
+.PHONY: peers
+peers: bun ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
+	$(MAKE) '$(NATS)' && cp -f '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
+	$(GO) version -m '$(PEERS)/centrifugo' 2>/dev/null | grep -q 'centrifugo/v6[[:space:]]$(CENTRIFUGO_VERSION)[[:space:]]' || \
+		GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
+
+.PHONY: bun
+bun:
+	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
+	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
+
+.PHONY: bench-peers
+bench-peers: build peers ## send one stream through the relay, NATS, Centrifugo and Bun (4 minutes)
+	bin/sluicebench peers --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+
+.PHONY: bench-tls
+bench-tls: build bun ## compare TLS in the relay with nginx in front and with Bun (4 minutes)
+	bin/sluicebench tls --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+
+.PHONY: bench-sync
+bench-sync: build ## measure the encrypted sync relay and its device (7 minutes)
+	bin/sluicebench sync --out '$(BENCH_OUT)'
+
+.PHONY: bench-firehose
+bench-firehose: build ## measure the repository event stream (5 minutes)
+	bin/sluicebench firehose --out '$(BENCH_OUT)'
+
+.PHONY: bench-aepws
+bench-aepws: build ## measure the aep-0.1 binding (8 minutes)
+	bin/sluicebench aepws --out '$(BENCH_OUT)'
+
+.PHONY: bench-node
+bench-node: build ## simulate a node with up to a million consumers (2 minutes, 3 GB)
+	bin/sluicebench node --out '$(BENCH_OUT)'
+
+# GUEST_FLAGS='--tls 0 --plain 100000,1000000' chooses the sizes; see "sluicebench guest --help".
+GUEST_FLAGS ?=
+
+.PHONY: bench-guest
+bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (about 40 minutes, 10 GB; needs QEMU)
+	bin/sluicebench guest --out '$(BENCH_OUT)' $(GUEST_FLAGS)
+
+.PHONY: bench-quick
+bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
+	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
+	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
+	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench neighbours --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench otlp --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench aepws --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench tls --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+
+.PHONY: test-rivals
+test-rivals: ## vet and test the rivals
+	cd bench/rivals && $(GO) vet ./... && $(GO) test -timeout $(TIMEOUT) ./...
+
+.PHONY: microbench
+microbench: ## run the functions' own benchmarks matching BENCH
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -benchtime $(BENCHTIME) -timeout $(TIMEOUT) $(PKG)
+
+# A module of its own, to keep their dependencies out of the relay's go.mod.
+.PHONY: rivals
+rivals: ## build bin/benchrivals, the servers that the suite compares with
+	cd bench/rivals && $(GO) build -o ../../bin/benchrivals .
+
+# Both revisions are measured by the same command on the same machine.
+.PHONY: benchcmp
+benchcmp: ## compare benchmarks with those of revision BASE (needs git)
+	@test -n "$(BASE)" || { echo "usage: make benchcmp BASE=<revision> [PKG=./engine/fanout] [BENCH=.] [COUNT=10]"; exit 2; }
+	@mkdir -p bench/out
+	@tree=$$(mktemp -d) && trap 'git worktree remove --force "$$tree" >/dev/null 2>&1; rm -rf "$$tree"' EXIT && \
+	git worktree add --force --detach "$$tree" "$(BASE)" >/dev/null && \
+	echo "== $(BASE)" && \
+	(cd "$$tree" && $(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m $(PKG)) >bench/out/old.txt && \
+	echo "== work tree" && \
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m $(PKG) >bench/out/new.txt && \
+	$(GO) tool benchstat bench/out/old.txt bench/out/new.txt
+
+# A profile records the program's path, so the relay runs from a neutral directory.
+.PHONY: profile
+profile: build ## record CPU, heap, lock and wait profiles and refresh the PGO input
+	@mkdir -p /tmp/sluice-profile && cp bin/sluice /tmp/sluice-profile/
+	rm -f profiles/out/*.pprof
+	bin/sluicebench profile --relay /tmp/sluice-profile/sluice --out profiles/out $(ONLY:%=--only '%')
+	@rm -r /tmp/sluice-profile
+	$(GO) tool pprof -proto -output cmd/sluice/default.pgo profiles/out/*.cpu.pprof
+	$(GO) tool pprof -top -nodecount 25 bin/sluice cmd/sluice/default.pgo
