@@ -21,8 +21,8 @@ type BeatingLog interface {
 
 // bucket returns nil unless the log has one now.
 func (j *Journal) bucket() Bucket {
-	if log, ok := j.cfg.Log.(BucketLog); ok {
-		return log.Bucket()
+	if j.log.buckets != nil {
+		return j.log.buckets.Bucket()
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func (j *Journal) bucket() Bucket {
 // keepSyncing is the goroutine that syncs with the bucket. It is not the saver's, so that a
 // bucket which does not answer holds up no checkpoint.
 func (j *Journal) keepSyncing() {
-	if _, ok := j.cfg.Log.(BucketLog); !ok {
+	if j.log.buckets == nil {
 		return
 	}
 	for {
@@ -49,11 +49,10 @@ func (j *Journal) keepSyncing() {
 
 // syncBucket counts a failure as that of a save.
 func (j *Journal) syncBucket(urgent bool) error {
-	sink, ok := j.sink.(Deriver)
-	if !ok || j.ctx.Err() != nil {
+	if j.deriver == nil || j.ctx.Err() != nil {
 		return nil
 	}
-	err := sink.SyncBucket(j.ctx, j.bucket(), urgent)
+	err := j.deriver.SyncBucket(j.ctx, j.bucket(), urgent)
 	if err == nil || errors.Is(err, ErrBehind) { // then other nodes are saving
 		return nil
 	}
@@ -79,12 +78,11 @@ func (j *Journal) syncLast() {
 // readFarewell ends the log's own messages, and reports whether the follower has read the last.
 // Only the writer calls it, once the journal is closing.
 func (j *Journal) readFarewell() bool {
-	log, ok := j.cfg.Log.(BeatingLog)
-	if !ok {
+	if j.log.beating == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(j.ctx, farewellWait)
 	defer cancel()
-	last, err := log.StopBeating(ctx)
+	last, err := j.log.beating.StopBeating(ctx)
 	return err == nil && j.await(ctx, j.wakeWriter, func() bool { return j.stats.Applied >= last })
 }

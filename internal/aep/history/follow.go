@@ -90,8 +90,8 @@ func (f *follower) follow() error {
 		}
 	}
 	var err error
-	if log, ok := f.cfg.Log.(FleetLog); ok {
-		err = log.FollowPast(f.following, f.next, f.deliver, f.passHole)
+	if f.log.fleets != nil {
+		err = f.log.fleets.FollowPast(f.following, f.next, f.deliver, f.passHole)
 	} else {
 		err = f.cfg.Log.Follow(f.following, f.next, f.deliver)
 	}
@@ -164,11 +164,10 @@ func (f *follower) passHole(h Hole) error {
 // isSavedAhead reports whether another relay has saved what it derived from a hole. If this
 // one went on without that, its next save would replace it with less (R2605).
 func (f *follower) isSavedAhead(h Hole) bool {
-	archive, ok := f.cfg.Log.(Archive)
-	if !ok || !f.saves {
+	if f.log.archive == nil || !f.saves {
 		return false
 	}
-	mark, err := archive.Get(markKey)
+	mark, err := f.log.archive.Get(markKey)
 	return err == nil && mark.At.Batch >= h.From
 }
 

@@ -73,6 +73,7 @@ type Stats struct {
 // Callbacks run on the journal's goroutines and must not block.
 type Journal struct {
 	cfg      Config
+	log      logAbilities
 	budget   *share.Budget // of the records that wait, by fleet
 	made     time.Time
 	writer   uint64
@@ -87,6 +88,10 @@ type Journal struct {
 	sink   Sink
 	limits State  // guarded by sinkMu: as of the latest read-back
 	placed Cursor // guarded by sinkMu: after the last stored record that sink was given
+
+	// The sink again, or nil if it lacks that ability. Start sets them.
+	deriver    Deriver
+	commitSink CommitSink
 
 	index  index
 	ledger ledger
@@ -120,6 +125,7 @@ func New(cfg Config) *Journal {
 	cfg.Readers = cmp.Or(cfg.Readers, 1)
 	j := &Journal{
 		cfg:          cfg,
+		log:          abilitiesOf(cfg.Log),
 		made:         time.Now(),
 		writer:       rand.Uint64(),
 		restored:     make(signal, 1),
@@ -144,6 +150,8 @@ func New(cfg Config) *Journal {
 func (j *Journal) Start(ctx context.Context, sink Sink) error {
 	j.mu.Lock()
 	j.sink, j.started = sink, true
+	j.deriver, _ = sink.(Deriver)
+	j.commitSink, _ = sink.(CommitSink)
 	j.mu.Unlock()
 	go j.run()
 	select {

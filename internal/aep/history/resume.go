@@ -33,21 +33,19 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s.store = nil
 	s.reread = reread
 	f.unusable = nil
-	store, canStore := f.cfg.Log.(Checkpoints)
-	sink, canDerive := f.sink.(Deriver)
+	store := f.log.checkpoints
 	start := Start{Log: state, Bucket: f.bucket()}
-	if !canStore || !canDerive {
+	if store == nil || f.deriver == nil {
 		return f.beginWithOldest(start)
 	}
-	s.sink = sink
 	s.savedAt = time.Now()
 	s.retry = false
 	start.Saves = true
-	start.Archive, _ = store.(Archive)
+	start.Archive = f.log.archive
 	var err error
 	start.Items, err = store.Load(f.ctx)
 	if err == nil {
-		start.Salvage, err = f.resume(start, sink)
+		start.Salvage, err = f.resume(start)
 	}
 	unusable := errors.Is(err, ErrNoCheckpoint) || errors.Is(err, ErrDamaged) || errors.Is(err, errNotContinued)
 	if err != nil && !unusable && (f.loadFailures < maxLoadFailures || f.ctx.Err() != nil) {
@@ -83,13 +81,12 @@ func (f *follower) clear(archive Archive) bool {
 // beginWithOldest starts a read-back of the whole log.
 func (f *follower) beginWithOldest(start Start) error {
 	f.reset(start)
-	sink, canDerive := f.sink.(Deriver)
-	if !canDerive {
+	if f.deriver == nil {
 		return nil
 	}
 	f.sinkMu.Lock()
 	defer f.sinkMu.Unlock()
-	_, err := sink.Open(f.ctx, start)
+	_, err := f.deriver.Open(f.ctx, start)
 	return err
 }
 
@@ -115,7 +112,7 @@ func (f *follower) reset(start Start) {
 
 // resume loads the checkpoint into the index and the sink. With an error, it may return
 // what the sink has salvaged.
-func (f *follower) resume(start Start, sink Deriver) (*Salvage, error) {
+func (f *follower) resume(start Start) (*Salvage, error) {
 	m, err := readMark(start)
 	if err != nil {
 		return nil, err
@@ -135,7 +132,7 @@ func (f *follower) resume(start Start, sink Deriver) (*Salvage, error) {
 		return nil, err
 	}
 	start.Mark = &StartMark{Placed: m.placed, State: m.sink}
-	if salvage, err := sink.Open(f.ctx, start); err != nil {
+	if salvage, err := f.deriver.Open(f.ctx, start); err != nil {
 		return salvage, err
 	}
 	f.saver.checkpointID, f.saver.number = m.checkpointID, m.number
@@ -195,8 +192,7 @@ func (f *follower) report(number uint64, parts [][]byte) {
 // on the same file does not begin another.
 func (f *follower) saveFirst() error {
 	f.saver.mu.Lock()
-	_, archives := f.saver.store.(Archive)
-	due := archives && f.saver.retry
+	due := f.log.archive != nil && f.saver.store != nil && f.saver.retry
 	f.saver.mu.Unlock()
 	if !due {
 		return nil

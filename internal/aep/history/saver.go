@@ -79,7 +79,6 @@ type saver struct {
 	mu chanlock.Mutex // held during a save or a load; taken before the journal's sinkMu
 	// Guarded by mu.
 	store        Checkpoints // nil if there are none
-	sink         Deriver
 	checkpointID uint64
 	number       uint64 // of the last mark
 	savedAt      time.Time
@@ -112,8 +111,8 @@ func dueBytes(state State) int64 {
 
 // keepSaving is the goroutine that writes checkpoints.
 func (j *Journal) keepSaving() {
-	store, ok := j.cfg.Log.(Checkpoints)
-	if !ok {
+	store := j.log.checkpoints
+	if store == nil {
 		return
 	}
 	tick := time.NewTicker(savePoll)
@@ -154,8 +153,8 @@ func (j *Journal) awaitSave() {
 // saveLast saves at a stop. The store may then ask for a mark that covers that save's own
 // messages, which this relay must first have read.
 func (j *Journal) saveLast() {
-	store, ok := j.cfg.Log.(Checkpoints)
-	if !ok {
+	store := j.log.checkpoints
+	if store == nil {
 		return
 	}
 	err := j.saveIfDue(true)
@@ -170,7 +169,7 @@ func (j *Journal) saveIfDue(now bool) error {
 	s := &j.saver
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, archives := s.store.(Archive)
+	archives := j.log.archive != nil
 	restoring := j.Stats().Restoring
 	if s.store == nil {
 		if !restoring {
@@ -181,7 +180,7 @@ func (j *Journal) saveIfDue(now bool) error {
 	if restoring && !archives {
 		return nil
 	}
-	if !restoring && s.sink.Upkeep() {
+	if !restoring && j.deriver.Upkeep() {
 		s.retry = true
 	}
 	turn := s.store.Turn()
@@ -224,8 +223,8 @@ func (j *Journal) saveIfDue(now bool) error {
 
 // releaseTrims keeps ingest and erasure from waiting for a save that fails (R2603).
 func (j *Journal) releaseTrims() {
-	if archive, ok := j.cfg.Log.(Archive); ok {
-		archive.SaveFailed()
+	if j.log.archive != nil {
+		j.log.archive.SaveFailed()
 	}
 }
 
@@ -266,7 +265,7 @@ func (j *Journal) discardLocked() {
 	j.saver.bytes.Store(0)
 	j.saver.deleted.Store(0)
 	j.index.discard()
-	j.saver.sink.Discard()
+	j.deriver.Discard()
 }
 
 // saveLocked cuts the state between two batches, and then saves the items while the
@@ -279,7 +278,7 @@ func (j *Journal) saveLocked(whole bool) error {
 	m.number = max(m.number, m.placed.Batch)
 	m.runs = j.ledger.copyRuns()
 	keys := j.index.cut(&m, whole)
-	state, sinkKeys := s.sink.Cut(whole)
+	state, sinkKeys := j.deriver.Cut(whole)
 	s.bytes.Store(0)
 	deleted := s.deleted.Swap(0)
 	stopped := j.ctx.Err() // the sink may have stopped halfway through a batch
@@ -323,15 +322,15 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 		if keys[0].Kind.ofIndex() {
 			it = j.index.item(keys[0])
 		} else {
-			it = j.saver.sink.Item(keys[0])
+			it = j.deriver.Item(keys[0])
 		}
 		p.Items = append(p.Items, it)
 		bytes += len(it.Data)
 	}
 	// A start may find any part of an archive without the next one, so each needs totals
 	// that are as new as its summaries (HISTORY-4).
-	if _, showsAtOnce := j.saver.store.(Archive); showsAtOnce || len(keys) == 0 {
-		p.Items = append(p.Items, j.saver.sink.UsageItems(p.Whole)...)
+	if j.log.archive != nil || len(keys) == 0 {
+		p.Items = append(p.Items, j.deriver.UsageItems(p.Whole)...)
 	}
 	return keys
 }
@@ -343,7 +342,7 @@ func (j *Journal) noteSaved(items []Item) {
 		if it.Kind.ofIndex() {
 			j.index.saved(it)
 		} else {
-			j.saver.sink.Saved(it)
+			j.deriver.Saved(it)
 		}
 	}
 }

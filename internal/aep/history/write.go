@@ -71,7 +71,7 @@ func (f *flight) split(byFleet bool) [][]Record {
 // applyOwn is apply for records that were submitted here.
 func (j *Journal) applyOwn(number uint64, parts [][]byte, records []Record) {
 	now := time.Since(j.made)
-	_, local := j.cfg.Log.(FleetLog) // a cluster's answer may come long after the batch
+	local := j.log.isLocal() // a cluster's answer may come long after the batch
 	for i := range records {
 		records[i].Waited = now - records[i].arrived
 		records[i].InCommit = local
@@ -84,7 +84,6 @@ func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind
 // writer is the goroutine that appends.
 type writer struct {
 	*Journal
-	fleetLog   FleetLog // or nil
 	packer     packer
 	serial     uint64
 	fleetBytes map[string]int // scratch
@@ -95,7 +94,6 @@ type writer struct {
 func (j *Journal) write() {
 	defer j.stop(ErrClosed)
 	w := writer{Journal: j, fleetBytes: map[string]int{}}
-	w.fleetLog, _ = j.cfg.Log.(FleetLog)
 	for {
 		f := w.nextFlight()
 		if f == nil {
@@ -155,11 +153,11 @@ func (w *writer) flightLengthLocked() int {
 	for n, next := range w.queue {
 		total += next.bytes
 		fits := total <= maxBatchBytes
-		if w.fleetLog != nil && !w.queue[0].deletes() {
+		if w.log.fleets != nil && !w.queue[0].deletes() {
 			w.fleetBytes[next.fleet()] += next.bytes
 			fits = total <= maxCommitBytes && w.fleetBytes[next.fleet()] <= maxBatchBytes
 		}
-		mixes := w.fleetLog != nil && next.deletes() != w.queue[0].deletes() // see NewBatch
+		mixes := w.log.fleets != nil && next.deletes() != w.queue[0].deletes() // see NewBatch
 		if n > 0 && (!fits || mixes) {
 			return n
 		}
@@ -169,7 +167,7 @@ func (w *writer) flightLengthLocked() int {
 
 // store packs and commits a flight.
 func (w *writer) store(f *flight) error {
-	lists := f.split(w.fleetLog != nil)
+	lists := f.split(w.log.fleets != nil)
 	stored, packed := make([]*batch, 0, len(lists)), make([]NewBatch, 0, len(lists))
 	var unstored [][]Record
 	state := w.State()
@@ -199,8 +197,8 @@ func (w *writer) store(f *flight) error {
 }
 
 func (w *writer) append(batches []NewBatch) (last uint64, err error) {
-	if w.fleetLog != nil {
-		return w.fleetLog.AppendEach(w.ctx, batches)
+	if w.log.fleets != nil {
+		return w.log.fleets.AppendEach(w.ctx, batches)
 	}
 	return w.cfg.Log.Append(w.ctx, batches[0].ID, batches[0].Parts)
 }
@@ -281,7 +279,7 @@ func (j *Journal) finish(f *flight, err error) {
 	clear(f.waiters) // the queue still holds this array
 	j.mu.Unlock()
 	calls.run(err)
-	if sink, ok := j.sink.(CommitSink); ok {
-		sink.Committed()
+	if j.commitSink != nil {
+		j.commitSink.Committed()
 	}
 }
