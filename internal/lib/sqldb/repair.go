@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -39,6 +40,10 @@ type diskWatch struct {
 func (w *diskWatch) open(path string) error {
 	if w.db != nil || !sqlite.OFDLockingEnabled() {
 		return nil
+	}
+	path, err := filepath.EvalSymlinks(path) // a WAL beside a link is not the one that SQLite uses
+	if err != nil {
+		return err
 	}
 	wal, err := os.OpenFile(path+"-wal", os.O_RDWR, 0)
 	if err != nil {

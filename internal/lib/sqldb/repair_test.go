@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -170,6 +171,26 @@ func TestOpeningADatabaseInUseKeepsItsRowsAndLogsNothing(t *testing.T) {
 	if r.log.Len() != 0 {
 		t.Error(&r.log)
 	}
+}
+
+// Covers R3002. SQLite keeps the WAL beside the link's target.
+func TestAnOldWALBesideALinkIsNotRepeated(t *testing.T) {
+	r, dir, linkDir := &diskRig{t: t}, t.TempDir(), t.TempDir()
+	path, link := filepath.Join(dir, "test.db"), filepath.Join(linkDir, "test.db")
+	if err := os.Symlink(path, link); err != nil {
+		t.Skip(err)
+	}
+	r.db = r.open(dir)
+	defer r.db.Close()
+	r.must(r.insert())
+	r.must(r.insert())
+	old, err := os.ReadFile(path + "-wal")
+	r.must(err)
+	r.must(os.WriteFile(link+"-wal", old, 0o600))
+	r.must(r.db.TruncateWAL())
+	r.must(r.insert())
+	r.db.checkpoint()
+	r.verify(linkDir)
 }
 
 func FuzzLatestFrames(f *testing.F) {
