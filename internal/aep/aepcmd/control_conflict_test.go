@@ -58,6 +58,18 @@ func TestARestartedAgentCanBeAllowed(t *testing.T) {
 	}
 }
 
+// Covers R1741 and R2501. A row has no room for these texts.
+func TestAnAnswerToALargeQuestionIsForTheRestartedAgent(t *testing.T) {
+	for _, size := range []int{20 << 10, 70 << 10} {
+		s := newSteering(t)
+		prompt := strings.Repeat("x", size)
+		line := questionLine("q", 2000, "redacted", prompt)
+		s.publish(strings.Replace(line, `"kind"`, `"expires_at":"2999-01-01T00:00:00Z","kind"`, 1))
+		s.publish(strings.Replace(line, `/agent/a"`, `/agent/a/2","epoch":2`, 1))
+		s.answers("--session ab1 --option allow --attention q", "redacted", prompt)
+	}
+}
+
 // Covers R2501.
 func TestAnAnswerIsForTheLatestWayOfAnswering(t *testing.T) {
 	s := newSteering(t)

@@ -19,7 +19,8 @@ const lookupInterval = 500 * time.Millisecond
 // answer of it. One goroutine uses it.
 type Reading struct {
 	ID string
-	// Digest is that of the first text that was added, or "".
+	// Digest is that of the first text that was added, or "". Unless a row has that text,
+	// a later repeat takes its place, as it does in a row (R2501).
 	Digest string
 	// Full says that this text is at capture level full.
 	Full bool
@@ -28,8 +29,10 @@ type Reading struct {
 	// Conflict says that the relay or the reader has found a second text.
 	Conflict bool
 
-	first   []byte // the first text
-	wording string // of that text
+	first      []byte // the first text
+	wording    string // of that text
+	listed     bool   // a row has the text
+	epoch, seq int64  // of the text with the Digest
 }
 
 // AddListed adds what a session's row says.
@@ -39,6 +42,7 @@ func (q *Reading) AddListed(s Session) {
 	for _, text := range s.Questions {
 		q.add(text)
 	}
+	q.listed = q.Digest != ""
 }
 
 // add adds an event if it is a question that has the ID and data.
@@ -50,10 +54,15 @@ func (q *Reading) add(text []byte) {
 	}
 	if q.wording != "" {
 		q.Conflict = q.Conflict || q.wording != aep.WordingOfRepeat(text, q.first)
-		return
+		isLater := cmp.Or(cmp.Compare(e.Epoch, q.epoch), cmp.Compare(e.Seq, q.seq)) > 0
+		if q.Conflict || q.listed || !isLater {
+			return
+		}
+	} else {
+		q.first = slices.Clone(text)
+		q.wording = aep.WordingOf(text)
 	}
-	q.first = slices.Clone(text)
-	q.wording = aep.WordingOf(text)
+	q.epoch, q.seq = e.Epoch, e.Seq
 	q.Digest, _ = aep.DigestOf(members["data"]) // it was just decoded
 	var capture string
 	_ = json.Unmarshal(members["capture"], &capture) // absent means metadata

@@ -70,13 +70,16 @@ func (w *work) takeRepeat(ev *aep.Event) bool {
 	case first.yieldsTo(ev):
 		first.event = ev
 		w.measure()
+	case first.isLargeRestart(ev):
+		first.replaceLarge(ev)
+		w.measure()
 	}
 	return true
 }
 
 // asksAs reports whether ev has the wording of an open question.
 func (m *boundary) asksAs(ev *aep.Event) bool {
-	if wording := strings.TrimLeft(m.name, string(conflict+renamed)); wording != "" {
+	if wording := m.wording(); wording != "" {
 		first := cmp.Or(m.event, ev) // nil if even its attributes were too large to keep
 		return wording == aep.WordingOfRepeat(ev.Text(), first.Text())
 	}
@@ -97,8 +100,30 @@ func (m *boundary) yieldsTo(ev *aep.Event) bool {
 	if !m.hasData() || isLarge(ev) || m.event.Owner() != ev.Owner() {
 		return false
 	}
-	return PositionOf(m.event).Less(PositionOf(ev)) && !m.event.SameData(ev)
+	return m.isAskedBefore(ev) && !m.event.SameData(ev)
 }
+
+// isLargeRestart is yieldsTo for a question whose text is not kept. Readers fetch that from
+// the buffer, which has a repeat only if its source is new.
+func (m *boundary) isLargeRestart(ev *aep.Event) bool {
+	if m.event == nil || m.wording() == "" || m.event.Owner() != ev.Owner() {
+		return false
+	}
+	return m.isAskedBefore(ev) && m.event.Source() != ev.Source()
+}
+
+// replaceLarge keeps the notes. The stored wording must be that of the kept event's source.
+func (m *boundary) replaceLarge(ev *aep.Event) {
+	if kept := keptQuestion(ev); kept != nil && kept != ev {
+		m.event = kept
+		m.name = strings.TrimSuffix(m.name, m.wording()) + aep.WordingOf(ev.Text())
+	}
+}
+
+// wording returns "" unless the question's text was too large to keep.
+func (m *boundary) wording() string { return strings.TrimLeft(m.name, string(conflict+renamed)) }
+
+func (m *boundary) isAskedBefore(ev *aep.Event) bool { return PositionOf(m.event).Less(PositionOf(ev)) }
 
 func (m *boundary) hasData() bool { return m.event != nil && m.event.HasData() }
 

@@ -117,6 +117,11 @@ func TestAnotherSourceIsNoConflict(t *testing.T) {
 		r.write(restart.Replace(first))
 		r.shows(disputed, false)
 		r.shows(`"questions":[`+restart.Replace(first), len(first) <= maxQuestionBytes)
+		r.shows(`"source":"y"`, true)
+		r = r.restarted()
+		r.write(first) // a late resend
+		r.shows(`"source":"y"`, true)
+		r.shows(disputed, false)
 	}
 }
 
