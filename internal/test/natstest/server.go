@@ -176,6 +176,20 @@ func (s *Server) Kill() { s.end(syscall.SIGKILL) }
 // Stop shuts the server down gracefully. A leader hands over first.
 func (s *Server) Stop() { s.end(syscall.SIGTERM) }
 
+// Reload replaces a text in the server's configuration, which the server then reads again.
+func (s *Server) Reload(from, to string) {
+	text, err := os.ReadFile(s.config)
+	if err == nil {
+		err = os.WriteFile(s.config, []byte(strings.ReplaceAll(string(text), from, to)), 0o600)
+	}
+	if err == nil {
+		err = s.cmd.Process.Signal(syscall.SIGHUP)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 func (s *Server) end(signal syscall.Signal) {
 	if s.cmd != nil {
 		_ = s.cmd.Process.Signal(signal) // it may have ended already

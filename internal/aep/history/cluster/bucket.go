@@ -15,8 +15,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
+// bucketSuffix follows the cluster's name in the bucket's.
+const bucketSuffix = "_usage"
+
 // bucketRetryBeats is the number of heartbeats between two attempts to get a bucket.
 const bucketRetryBeats = 5
+
+// permissionAttempts is the number of those attempts from one check of a missing permission
+// to the next. NATS logs each refusal.
+const permissionAttempts = 6
 
 // The sizes of a bucket in an account that requires one. NATS reserves the whole size, so
 // the largest is no more than the totals may take in memory (R2315).
@@ -34,14 +41,16 @@ var errNoBucket = errors.New("the bucket cannot be used")
 // the account's state and for consumers, and it reads from replicas that may be behind.
 type bucket struct {
 	// Immutable after Open.
-	log       *Log
-	name      string
-	writer    string // begins the id of each of this node's writes
-	mayUse    bool   // the NATS user has the permissions to read and write
-	mayCreate bool
+	log    *Log
+	name   string
+	writer string // begins the id of each of this node's writes
 
-	// Atomic. It is also true while NATS does not answer: Read and Write then fail.
-	usable atomic.Bool
+	// Owned by keepTrying, after Open.
+	denied []string // the subjects to which the NATS user may not publish
+
+	// Atomic.
+	usable    atomic.Bool // also while NATS does not answer: Read and Write then fail
+	mayCreate atomic.Bool
 
 	// Owned by the caller of Read, Write and Rewind.
 	known      map[history.ItemKey]revision
@@ -69,29 +78,49 @@ func (l *Log) Bucket() history.Bucket {
 // the connection does.
 func (l *Log) openBucket(ctx context.Context) (*bucket, error) {
 	b := &bucket{
-		log: l, name: l.cfg.Name + "_usage", writer: l.nodes.id + "-",
+		log: l, name: l.cfg.Name + bucketSuffix, writer: l.nodes.id + "-",
 		known: map[history.ItemKey]revision{}, orphanAge: defaultOrphanAge,
 	}
-	create := b.api("STREAM.CREATE")
-	var missing []string
-	for _, subject := range []string{b.route(b.subject(">")), b.api("STREAM.INFO"), b.api("DIRECT.GET"), b.api("STREAM.MSG.GET"), create} {
-		denied, err := l.denies(true, strings.ReplaceAll(subject, ">", "probe"))
+	for _, subject := range []string{b.route(b.subject(">")), b.api("STREAM.INFO"), b.api("DIRECT.GET"), b.api("STREAM.MSG.GET"), b.api("STREAM.CREATE")} {
+		denied, err := b.denies(subject)
 		if err != nil {
 			return nil, err
 		}
 		if denied {
-			missing = append(missing, "publish to "+subject)
+			b.denied = append(b.denied, subject)
 		}
 	}
-	b.mayCreate = !slices.Contains(missing, "publish to "+create)
-	b.mayUse = len(missing) == 0 || (len(missing) == 1 && !b.mayCreate)
-	if !b.mayUse {
-		b.warn(fmt.Errorf("the NATS user lacks permission to %s", strings.Join(missing, ", ")))
+	b.mayCreate.Store(!slices.Contains(b.denied, b.api("STREAM.CREATE")))
+	if !b.mayUse() {
+		b.warn(fmt.Errorf("the NATS user lacks permission to publish to %s", strings.Join(b.denied, ", publish to ")))
 		return b, nil
 	}
 	b.usable.Store(true)
 	_, _ = b.lookUp(ctx) // it has warned, or Read will try again
 	return b, nil
+}
+
+func (b *bucket) denies(subject string) (bool, error) {
+	return b.log.denies(true, strings.ReplaceAll(subject, ">", "probe"))
+}
+
+// mayUse reports whether the NATS user may read and write a bucket that exists.
+func (b *bucket) mayUse() bool {
+	return len(b.denied) == 0 || (len(b.denied) == 1 && !b.mayCreate.Load())
+}
+
+// recheckPermissions tries the denied subjects, up to the first that is still denied.
+func (b *bucket) recheckPermissions() {
+	for len(b.denied) > 0 {
+		before := b.log.nc.LastError()
+		denied, err := b.denies(b.denied[0])
+		// The connection is in use, so another error may have replaced a refusal.
+		if denied || err != nil || !errors.Is(b.log.nc.LastError(), before) {
+			return
+		}
+		b.denied = b.denied[1:]
+	}
+	b.mayCreate.Store(true)
 }
 
 func (b *bucket) warn(reason error) {
@@ -101,8 +130,14 @@ func (b *bucket) warn(reason error) {
 
 // keepTrying looks for the bucket while this node has none.
 func (b *bucket) keepTrying(ctx context.Context) {
-	for b.mayUse && sleep(ctx, bucketRetryBeats*b.log.cfg.Heartbeat) {
+	for attempt := 1; sleep(ctx, bucketRetryBeats*b.log.cfg.Heartbeat); attempt++ {
 		if b.usable.Load() {
+			continue
+		}
+		if attempt%permissionAttempts == 0 {
+			b.recheckPermissions()
+		}
+		if !b.mayUse() {
 			continue
 		}
 		if _, err := b.lookUp(ctx); err == nil {
@@ -152,7 +187,7 @@ func (b *bucket) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 
 // create makes the stream that "nats kv add" would, beside the log's and with as many replicas.
 func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
-	if !b.mayCreate {
+	if !b.mayCreate.Load() {
 		return nil, fmt.Errorf("%w: the NATS user lacks permission to publish to %s", errNoBucket, b.api("STREAM.CREATE"))
 	}
 	log, err := b.log.lookUp(ctx) // if the account has room for one stream, the log gets it

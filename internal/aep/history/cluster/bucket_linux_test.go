@@ -338,6 +338,26 @@ func TestNodeWorksWithoutPermissionForTheBucket(t *testing.T) {
 }
 
 // Covers R2624.
+func TestNodeNoticesANewPermissionForTheBucket(t *testing.T) {
+	t.Parallel()
+	for _, subject := range bucketPermissions {
+		c := natstest.Start(t, 1, fmt.Sprintf("authorization {users: [{user: u, password: p, permissions: {publish: {deny: %q}}}]}", subject))
+		cfg := testConfig(c)
+		cfg.User, cfg.Password = "u", "p"
+		cfg.Heartbeat = 20 * time.Millisecond
+		r := expectNoBucket(t, cfg, subject)
+		refusal := r.nc.LastError()
+		poll.Until(t, "it is refused again", func() bool { return !errors.Is(r.nc.LastError(), refusal) })
+		if r.Bucket() != nil {
+			t.Fatalf("it has a bucket without %s", subject)
+		}
+		c.Servers[0].Reload(subject, "unused")
+		poll.Until(t, "it has a bucket", func() bool { return r.Bucket() != nil })
+		r.put(item("x", []byte("data")))
+	}
+}
+
+// Covers R2624.
 func TestNodeWorksWithoutRoomForTheBucket(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(natstest.Start(t, 1, "accounts {A {jetstream {max_streams: 3}, users: [{user: u, password: p}]}}"))

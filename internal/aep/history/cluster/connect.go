@@ -84,6 +84,7 @@ func errorCode(err error) jetstream.ErrorCode {
 }
 
 func connectOptions(cfg Config) []nats.Option {
+	var lastRefusal string // the client runs its handlers one at a time
 	options := []nats.Option{
 		nats.Name("sluice " + cfg.Name),
 		nats.UserInfo(cfg.User, cfg.Password),
@@ -103,6 +104,12 @@ func connectOptions(cfg Config) []nats.Option {
 			cfg.Logger.Info("reconnected to NATS", "server", nc.ConnectedAddr())
 		}),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
+			if errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), cfg.Name+bucketSuffix) {
+				if err.Error() == lastRefusal { // see recheckPermissions
+					return
+				}
+				lastRefusal = err.Error()
+			}
 			if !errors.Is(err, nats.ErrSlowConsumer) { // the follower fetches what was dropped
 				cfg.Logger.Warn("NATS reported an error", "error", err)
 			}
