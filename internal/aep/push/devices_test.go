@@ -129,6 +129,34 @@ func TestR2205TheFile(t *testing.T) {
 	})
 }
 
+// Covers R3080.
+func TestAnUnreadableFileIsReadAgain(t *testing.T) {
+	inWorld(t, func(w *world) {
+		old := w.device("ann")
+		w.Stop()
+		text := w.stored()
+		w.check(os.WriteFile(w.file.path(), []byte("{"), 0o600))
+		w.start()
+		added := w.device("bob")
+		w.emit(question("s"))
+		pass(3 * rereadInterval)
+		if w.stored() != "{" || strings.Count(w.log.String(), "cannot read the devices") != 1 {
+			t.Errorf("the file is %s, and the log %s", w.stored(), w.log.String())
+		}
+		sent := w.Counters().Sent
+
+		w.check(os.WriteFile(w.file.path(), []byte(text), 0o600))
+		pass(2 * rereadInterval)
+		w.wantDevices(2)
+		if got := w.Counters().Sent - sent; got != 1 {
+			t.Errorf("%d more messages for the open question, want 1", got)
+		}
+		if got := w.stored(); !strings.Contains(got, old.Endpoint) || !strings.Contains(got, added.Endpoint) {
+			t.Errorf("the file is %s", got)
+		}
+	})
+}
+
 // testdata/format1.json pins the format. Its keys are those of RFC 8291's example.
 func TestR2205Format1Opens(t *testing.T) {
 	inWorld(t, func(w *world) {

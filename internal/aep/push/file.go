@@ -30,7 +30,8 @@ type file struct {
 	// Guarded by mu.
 	version    uint64 // of the service, as last written
 	failing    bool
-	unreadable bool // it may be a later release's, so it is left alone
+	unreadable bool      // it may be a later release's, so it is left alone
+	readAt     time.Time // of the last attempt
 }
 
 type storedFile struct {
@@ -50,22 +51,59 @@ func (f *file) path() string { return filepath.Join(f.dir, FileName) }
 
 // load never fails, because a relay is of use without notifications (R2205).
 func (s *Service) load() {
-	var stored storedFile
-	err := client.ReadFile(s.file.path(), maxFileBytes, func(text []byte) error {
+	s.file.mu.Lock()
+	defer s.file.mu.Unlock()
+	stored, err := s.file.readLocked()
+	if err != nil {
+		s.hub.Log.Warn("cannot read the devices for notifications; until that succeeds, new ones will not outlive a restart", "error", err)
+		return
+	}
+	s.addStored(stored)
+}
+
+// loadAgain reports whether it has read a file that was unreadable (R3080).
+func (s *Service) loadAgain() bool {
+	f := &s.file
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.unreadable || time.Since(f.readAt) < rereadInterval {
+		return false
+	}
+	stored, err := f.readLocked()
+	if err != nil {
+		return false // load has warned
+	}
+	s.hub.Log.Info("the devices for notifications can be read again")
+	s.addStored(stored)
+	return true
+}
+
+func (f *file) readLocked() (stored storedFile, err error) {
+	err = client.ReadFile(f.path(), maxFileBytes, func(text []byte) error {
 		err := json.Unmarshal(text, &stored)
 		if stored.Format != fileFormat && (err == nil || stored.Format != 0) {
 			return fmt.Errorf("it has format %d, and this release reads only %d", stored.Format, fileFormat)
 		}
 		return err
 	})
-	if err != nil && !errors.Is(err, syscall.ENOTDIR) {
-		s.file.unreadable = true
-		s.hub.Log.Warn("cannot read the devices for notifications; new ones will not outlive a restart", "error", err)
-		return
+	if errors.Is(err, syscall.ENOTDIR) {
+		err = nil
 	}
-	s.ended = storedMemory(stored.Gone)
-	for _, entry := range stored.Devices[:min(len(stored.Devices), maxDevices)] {
+	f.unreadable = err != nil
+	f.readAt = time.Now()
+	return stored, err
+}
+
+// addStored adds the file's devices to those in memory, which are newer.
+func (s *Service) addStored(stored storedFile) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended = storedMemory(append(stored.Gone, s.ended...))
+	for _, entry := range stored.Devices {
 		r := &entry.registration
+		if s.devices[r.Endpoint] != nil || len(s.devices) >= maxDevices {
+			continue
+		}
 		if err := r.parse(s.hosts); err != nil {
 			s.hub.Log.Warn("a stored device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
 			s.version++

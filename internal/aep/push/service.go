@@ -15,6 +15,8 @@ import (
 const (
 	// upkeepInterval is how often ended devices are removed, and a failed save is repeated.
 	upkeepInterval = 5 * time.Second
+	// rereadInterval is the time between two attempts to read the file, which may be large.
+	rereadInterval = 30 * time.Second
 	// stopGrace is how long a stop waits for the answers of push services.
 	stopGrace = 2 * time.Second
 )
@@ -72,11 +74,18 @@ func New(h *hub.Hub, cfg Config) *Service {
 // Start must follow the reading back of the history. Of what that holds, only the
 // open questions are news (R2208).
 func (s *Service) Start() {
+	s.serveStored()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.goLocked(s.upkeep)
+}
+
+// serveStored begins to notify the devices that were read from the file.
+func (s *Service) serveStored() {
 	s.checkHolders()
 	s.mu.Lock()
 	s.listenLocked()
 	hasDevices := len(s.devices) > 0
-	s.goLocked(s.upkeep)
 	s.mu.Unlock()
 	if hasDevices {
 		s.noteOpenQuestions()
@@ -125,6 +134,9 @@ func (s *Service) upkeep() {
 		case <-tick.C:
 		case <-s.stopping:
 			return
+		}
+		if s.loadAgain() {
+			s.serveStored()
 		}
 		s.checkHolders()
 		s.save()
