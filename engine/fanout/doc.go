@@ -20,6 +20,9 @@
 // a live member lags: it keeps its offset in the batch and queues references to
 // later matches. Member has a worked example.
 //
+// Whenever a member reads the log by itself, it skips what it cannot select (seek.go), and
+// the nearest are fed first (ready.go). Package postings explains both.
+//
 // Bytes are "owed" when they are accepted for a peer but not yet written to the
 // kernel. A member is stalled when its socket has accepted nothing for
 // Limits.StallAfter. Only a stalled member has events shed, or is cut
@@ -107,6 +110,9 @@
 //     paced or cut, and those in the log never keep a blocked member from skimming.
 //   - FANOUT-8: a member that keeps more than OrdinaryBytes is charged to its owner's
 //     account until it ends. Equal lists of subscriptions are charged once.
+//   - FANOUT-9: each distance of members in CatchUp, the checks for stalls and skimming
+//     each go first at least once in eight rounds of chores. Within a distance, accounts
+//     take turns, and an account's members are fed in the order of their arrival.
 //
 // Surprises:
 //

@@ -208,3 +208,22 @@ func BenchmarkLaggards(b *testing.B) {
 	b.SetBytes(members * events * 100)
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(members*events), "ns/delivery")
 }
+
+// BenchmarkReturn brings one of a crowd through 60,000 entries of the log, of which
+// it selects six.
+func BenchmarkReturn(b *testing.B) {
+	b.ReportAllocs()
+	const users = 10_000
+	a := &archived{t: b, Engine: simloop.New(simloop.Config{LogEntries: 1 << 16})}
+	a.publish(6*users, inTurn(users))
+	for i := 0; b.Loop(); i++ {
+		c := a.Connect("c", 0, simloop.Unlimited, false)
+		c.Subscribe(a.from(1, fmt.Sprint("attr:user=", i%users)), fanout.Plan{})
+		settle(b, a.Engine)
+		if c.Socket.Written < 600 {
+			b.Fatalf("%d bytes", c.Socket.Written)
+		}
+		c.Close()
+		a.Conns = a.Conns[:0]
+	}
+}

@@ -322,7 +322,7 @@ func (m *Member) proceed() {
 	canCatchUp := m.state == stateCatchUp && !m.behind() && !m.parked
 	if canCatchUp || m.loading() {
 		m.queued = true
-		m.set.ready.push(m)
+		m.set.ready[m.distance()].push(m)
 		m.set.lp.Ring()
 	}
 }

@@ -94,8 +94,8 @@ func (m *Member) loading() bool {
 }
 
 // load advances the mirror until the socket is full, it follows the log, or the
-// deadline passes.
-func (m *Member) load(deadline time.Time) {
+// deadline passes. Unless d is far, it also stops after one page of a longer snapshot.
+func (m *Member) load(d distance, deadline time.Time) {
 	for mi := m.set.mirrors[m]; m.loading(); {
 		switch {
 		case m.mirror == mirrorBegins:
@@ -110,7 +110,7 @@ func (m *Member) load(deadline time.Time) {
 		default:
 			m.readChanges(mi)
 		}
-		if !m.set.lp.Now().Before(deadline) {
+		if (d != distanceFar && len(mi.Snapshot) > 0) || !m.set.lp.Now().Before(deadline) {
 			m.proceed()
 			return
 		}
@@ -122,14 +122,17 @@ func (m *Member) load(deadline time.Time) {
 func (m *Member) readChanges(mi *Mirror) {
 	h, b := m.set.activate(), m.fill()
 	overtaken := false
-	for end := min(h, mi.Next+stepEntries); mi.Next < end && len(b.bytes) < m.set.pageBytes(); mi.Next++ {
+	k := m.set.seek(true, &mi.sub)
+	for mi.Next < h && !k.spent() && len(b.bytes) < m.set.pageBytes() {
 		e, err := m.set.log.At(mi.Next)
 		if overtaken = err != nil; overtaken {
 			break
 		}
-		if mi.Selector.Match(e.Event) {
+		selected := mi.Selector.Match(e.Event)
+		if selected {
 			m.appendEntry(b, e, &mi.sub, true)
 		}
+		mi.Next = k.after(mi.Next, h, selected)
 	}
 	m.write(b)
 	switch {

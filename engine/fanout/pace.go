@@ -40,14 +40,16 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 		*a = lookahead{from: m.cursor, to: m.cursor}
 		return true
 	}
-	for n := 0; a.to < s.cursor; a.to++ {
-		if m.outOfTime(&n, deadline) {
+	k := s.seek(false, m.subs...)
+	for a.to < s.cursor {
+		if k.late(deadline) {
 			return false
 		}
 		e, err := s.log.At(a.to)
 		if err != nil {
 			return true
 		}
+		before := a.count
 		for _, sub := range m.subs {
 			if sub.mirrors || !sub.Selector.Match(e.Event) {
 				continue
@@ -57,19 +59,9 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 			}
 			a.count++
 		}
+		a.to = k.after(a.to, s.cursor, a.count > before)
 	}
 	return true
-}
-
-// outOfTime counts the matching of one entry in tried, and checks the clock
-// every feedEntries selectors.
-func (m *Member) outOfTime(tried *int, deadline time.Time) bool {
-	if *tried < feedEntries {
-		*tried += len(m.subs)
-		return false
-	}
-	*tried = 0
-	return !m.set.lp.Now().Before(deadline)
 }
 
 // queueStalled applies the limits of a live member to a paced one that has
@@ -85,8 +77,9 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 		m.cursor = a.to
 		m.countShed(a.count)
 	}
-	for n := 0; m.cursor < s.cursor; m.cursor++ {
-		if m.outOfTime(&n, deadline) {
+	k := s.seek(false, m.subs...)
+	for m.cursor < s.cursor {
+		if k.late(deadline) {
 			return false
 		}
 		e, err := s.log.At(m.cursor)
@@ -94,12 +87,18 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 			s.cut(m, CutOverrun)
 			return true
 		}
+		selected := false
 		for i, sub := range m.subs {
-			if !sub.mirrors && sub.Selector.Match(e.Event) && !m.queueEntry(e, i) {
+			if sub.mirrors || !sub.Selector.Match(e.Event) {
+				continue
+			}
+			selected = true
+			if !m.queueEntry(e, i) {
 				s.cut(m, CutHard)
 				return true
 			}
 		}
+		m.cursor = k.after(m.cursor, s.cursor, selected)
 	}
 	return true
 }

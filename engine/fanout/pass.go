@@ -48,7 +48,7 @@ func (s *Set) Drain(deadline time.Time) (more bool) {
 		if !s.runChores(deadline) {
 			return true
 		}
-		if s.ready.len() == 0 && !s.hasNews() {
+		if !s.hasReady() && !s.hasNews() {
 			return false
 		}
 		if !s.lp.Now().Before(deadline) {
@@ -106,8 +106,43 @@ func (s *Set) endPass() {
 	}
 }
 
+// The chores, most pressing first. Those before choreChecks feed the members of one distance.
+const (
+	choreChecks = int(distances) + iota
+	choreSkim
+	chores
+)
+
 // runChores serves the members that need more than their group's batches. It
-// returns false when the deadline came first.
+// returns false when the deadline came first. While that goes on, every other round
+// begins with one of the later chores, in rotation, so that none starves (FANOUT-9).
 func (s *Set) runChores(deadline time.Time) bool {
-	return s.resume(deadline) && s.feedReady(deadline) && s.runChecks(deadline) && s.skim(deadline)
+	if !s.resume(deadline) {
+		return false
+	}
+	late := s.lateChores
+	s.lateChores++
+	if late%2 == 1 && !s.runChore(1+late/2%(chores-1), deadline) {
+		return false
+	}
+	for d := distanceNear; d < distances && s.hasReady(); d++ {
+		if !s.feedReady(d, deadline) {
+			return false
+		}
+	}
+	if !s.runChecks(deadline) || !s.skim(deadline) {
+		return false
+	}
+	s.lateChores = 0
+	return true
+}
+
+func (s *Set) runChore(chore int, deadline time.Time) bool {
+	switch chore {
+	case choreChecks:
+		return s.runChecks(deadline)
+	case choreSkim:
+		return s.skim(deadline)
+	}
+	return s.feedReady(distance(chore), deadline)
 }

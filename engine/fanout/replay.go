@@ -102,13 +102,15 @@ func (t *task) add(f From, before stream.Pos) {
 }
 
 // feed advances a member in CatchUp until its socket is full, it goes live, it
-// must wait for the loop's cursor, or the deadline passes.
-func (m *Member) feed(deadline time.Time) {
+// must wait for the loop's cursor, it proves to be further than d, or the deadline passes.
+func (m *Member) feed(d distance, deadline time.Time) {
 	for m.state == stateCatchUp && !m.behind() && !m.out.dead {
 		if !m.feedStep() {
 			return
 		}
-		if !m.set.lp.Now().Before(deadline) {
+		// One that has arrived joins now. By its next turn the cursor would have moved again.
+		arrived := m.cursor == m.set.cursor && m.tasks == nil && m.replies.count() == 0
+		if m.distance() > d || (!m.set.lp.Now().Before(deadline) && !arrived) {
 			m.proceed()
 			return
 		}
@@ -194,7 +196,8 @@ func (m *Member) readLog(limit stream.Pos) {
 	b := m.fill()
 	p := m.cursor
 	var last *stream.Entry
-	for n := 0; p < limit && n < feedEntries && len(b.bytes) < m.windowBytes(); p++ {
+	k := m.set.seek(!m.paced, m.subs...)
+	for p < limit && !k.spent() && len(b.bytes) < m.windowBytes() {
 		e, err := m.set.log.At(p)
 		if err != nil && p == m.cursor {
 			if m.mirror >= mirrorFollows {
@@ -208,12 +211,14 @@ func (m *Member) readLog(limit stream.Pos) {
 		if err != nil {
 			break // send what was read first
 		}
-		n, last = n+max(len(m.subs), 1), e
+		last = e
+		frames := len(b.recs)
 		for _, s := range m.subs {
 			if s.owes(e) && !e.Withdrawn() {
 				m.appendEntry(b, e, s, true)
 			}
 		}
+		p = k.after(p, limit, len(b.recs) > frames)
 	}
 	m.cursor = p
 	m.notePlace(last, false)

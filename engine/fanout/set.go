@@ -91,15 +91,16 @@ type Set struct {
 	surplus    surplus
 	behind     behind
 	fullTurns  int // in a row, that ended with batches due
+	lateChores int // rounds of chores in a row that the deadline has ended
 
 	unsent pendingList        // all, oldest first
 	young  *pending           // the first of them that hurryOld has not seen
 	due    [ranks]pendingList // by rank; none is held
 	full   int                // open ones of BatchBytes
 
-	ready    memberQueue // in CatchUp or loading a snapshot, and able to write
-	waiting  []*Member   // ahead of the cursor, or with a reply ahead of it
-	unparked memberQueue // were waiting when the cursor moved
+	ready    [distances]readyQueue
+	waiting  []*Member     // ahead of the cursor, or with a reply ahead of it
+	unparked fifo[*Member] // were waiting when the cursor moved
 
 	routedFrom stream.Pos // routes from here on cover the whole index
 
@@ -107,6 +108,9 @@ type Set struct {
 	skims        []*Member            // to be skimmed before the rest of the round of catching
 	skimmedAt    stream.Pos
 	skimmedBytes int64
+
+	seeker     seeker
+	sweepTimer loop.Timer
 
 	watched    memberList[progress] // members that lag or are paced
 	checkTimer loop.Timer
@@ -159,6 +163,7 @@ type Stats struct {
 	Cut        int64
 	Passes     int64
 	Gaps       int64
+	Tested     int64 // entries of the log that members have tested by themselves
 	Compressed int64 // events compressed, however many members got them
 	SavedBytes int64 // what compression took off Bytes
 }
@@ -170,6 +175,8 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	s.reached.Store(^uint64(0))
 	s.mirrors, s.pages.expiry.Fire = map[*Member]*Mirror{}, s.pages.clear
 	s.checkTimer.Fire, s.rest.Fire = s.planChecks, func() {}
+	s.seeker.set = s
+	s.sweepTimer.Fire = s.sweep
 	s.doze.delays = map[uint16]int{}
 	s.doze.timer.Fire = func() { s.doze.on.Store(false) } // the turn goes on to read the log
 	lp.AddDrainer(s)
@@ -246,35 +253,6 @@ func (s *Set) resume(deadline time.Time) bool {
 	return true
 }
 
-// feedReady feeds each member that was ready when it was called, once. It
-// returns false when the deadline came first.
-func (s *Set) feedReady(deadline time.Time) bool {
-	for i := range s.ready.len() {
-		m := s.ready.pop()
-		m.queued = false
-		if m.state == stateCatchUp || m.loading() {
-			s.feedContained(m, deadline)
-		}
-		if i&7 == 7 && !s.lp.Now().Before(deadline) {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *Set) feedContained(m *Member, deadline time.Time) {
-	defer func() {
-		if r := recover(); r != nil {
-			s.lp.CountPanic(r)
-			s.cut(m, CutPanic)
-		}
-	}()
-	m.feed(deadline)
-	if m.loading() {
-		m.load(deadline)
-	}
-}
-
 // newBatch returns an empty pooled batch.
 func (s *Set) newBatch() *Batch {
 	if b := popSpare(&s.spare); b != nil {
@@ -296,25 +274,4 @@ func (s *Set) recycle(b *Batch) {
 	clear(recs)
 	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], units: b.units[:0], recs: recs[:0], home: s}
 	s.spare = append(s.spare, b)
-}
-
-// memberQueue is a FIFO whose operations take constant time, amortised.
-type memberQueue struct {
-	in, out []*Member
-	at      int // in out
-}
-
-func (q *memberQueue) len() int { return len(q.in) + len(q.out) - q.at }
-
-func (q *memberQueue) push(m *Member) { q.in = append(q.in, m) }
-
-// pop takes the first member of a queue that is not empty.
-func (q *memberQueue) pop() (m *Member) {
-	if q.at == len(q.out) {
-		q.in, q.out = q.out[:0], q.in
-		q.at = 0
-	}
-	m, q.out[q.at] = q.out[q.at], nil
-	q.at++
-	return m
 }

@@ -42,6 +42,7 @@ func (s *Set) skim(deadline time.Time) bool {
 }
 
 func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
+	defer s.seeker.reset()
 	defer func() {
 		if r := recover(); r != nil {
 			s.lp.CountPanic(r)
@@ -65,7 +66,8 @@ func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
 // got there before the deadline.
 func (m *Member) skim(deadline time.Time) bool {
 	edge := m.set.cursor
-	for n := 1; m.cursor < edge; n++ {
+	k := m.set.seek(false, m.subs...)
+	for m.cursor < edge {
 		e, err := m.set.log.At(m.cursor)
 		if err != nil {
 			return true // overtaken: its next read cuts it
@@ -76,8 +78,8 @@ func (m *Member) skim(deadline time.Time) bool {
 			}
 		}
 		m.notePlace(e, false)
-		m.cursor++
-		if n%feedEntries == 0 && !m.set.lp.Now().Before(deadline) {
+		m.cursor = k.after(m.cursor, edge, false)
+		if k.late(deadline) {
 			return false
 		}
 	}

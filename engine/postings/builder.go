@@ -32,6 +32,16 @@ type posting struct {
 	offset uint16
 }
 
+// Reset empties the builder and keeps its memory. Lists are not affected.
+func (b *Builder) Reset() {
+	*b = Builder{
+		keys:     keyTable{b.keys.keys[:0], b.keys.slots[:0]},
+		tallies:  b.tallies[:0],
+		postings: b.postings[:0],
+		unkeyed:  b.unkeyed[:0],
+	}
+}
+
 // Add records the keys of the event at offset. Offsets must ascend and be below
 // MaxEvents; they may leave holes. keys is borrowed until return. An event with
 // more than MaxKeys counts as unkeyed.
@@ -73,7 +83,7 @@ func (b *Builder) Build() *List {
 		keys:    b.keys.clone(),
 		starts:  make([]uint32, len(b.tallies)+1),
 		offsets: make([]uint16, len(b.postings)),
-		unkeyed: slices.Clone(b.unkeyed),
+		unkeyed: append([]uint16(nil), b.unkeyed...),
 		events:  b.events,
 	}
 	// This is a counting sort. Each key's run is filled from its end, which leaves

@@ -45,7 +45,8 @@ func (t *keyTable) slot(key uint64) *uint32 {
 }
 
 func (t *keyTable) grow() {
-	t.slots = make([]uint32, max(2*len(t.slots), 64))
+	size := max(2*len(t.slots), 64)
+	t.slots = append(t.slots[:0], make([]uint32, size)...)
 	for n, key := range t.keys {
 		*t.slot(key) = uint32(n + 1)
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 // sampleList has 512 events, each with twelve common keys and four of its own.
-func sampleList() *List {
-	var b Builder
+func sampleList(b *Builder) *List {
+	b.Reset()
 	for i := range 512 {
 		b.Add(i, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, rand.Uint64(), rand.Uint64(), rand.Uint64(), rand.Uint64()})
 	}
@@ -17,14 +17,15 @@ func sampleList() *List {
 
 func BenchmarkBuild(b *testing.B) {
 	b.ReportAllocs()
+	var builder Builder
 	for b.Loop() {
-		sampleList()
+		sampleList(&builder)
 	}
-	b.ReportMetric(float64(sampleList().Bytes())/512, "B/event")
+	b.ReportMetric(float64(sampleList(&builder).Bytes())/512, "B/event")
 }
 
 func BenchmarkSelectNothing(b *testing.B) {
-	l := sampleList()
+	l := sampleList(new(Builder))
 	for _, n := range []int{1, 4096} {
 		b.Run(fmt.Sprint("keys=", n), func(b *testing.B) {
 			sets := [][]uint64{{1}, nil}

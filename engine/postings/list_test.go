@@ -43,6 +43,7 @@ func TestSelect(t *testing.T) {
 }
 
 func TestSelectReturnsExactlyTheEventsOfOneSet(t *testing.T) {
+	var b Builder
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		draw := func(lists int) [][]uint64 {
@@ -55,7 +56,7 @@ func TestSelectReturnsExactlyTheEventsOfOneSet(t *testing.T) {
 			return all
 		}
 		events, sets := draw(1+rng.IntN(300)), draw(1+rng.IntN(3))
-		var b Builder
+		b.Reset()
 		for i, keys := range events {
 			b.Add(i, keys)
 		}

@@ -12,6 +12,9 @@
 // dropped when it leaves the window. A withdrawn entry, such as one of a deleted
 // session, keeps its place in the window.
 //
+// Readers who are behind share postings for each block of a Log (block.go). Package
+// postings explains them.
+//
 // Invariants:
 //
 //   - STREAM-1 (CORE-1): positions are consecutive and never reused within a

@@ -31,6 +31,10 @@ type Log struct {
 	next   atomic.Uint64
 	oldest atomic.Uint64
 	total  atomic.Int64 // bytes ever appended
+
+	// Immutable after construction, and only for readers who are behind.
+	blocks       []blockSlot
+	blockEntries Pos
 }
 
 // NewLog returns a log bounded by entries (rounded up to a power of two) and by
@@ -38,6 +42,8 @@ type Log struct {
 func NewLog(entries int, bytes int64) *Log {
 	n := 1 << bits.Len(uint(max(entries, 2)-1))
 	l := &Log{slots: make([]atomic.Pointer[Entry], n), stamps: make([]atomic.Uint32, n), mask: Pos(n - 1), maxBytes: bytes}
+	l.blockEntries = Pos(min(max(n/minBlocks, 1), BlockEntries))
+	l.blocks = make([]blockSlot, Pos(n)/l.blockEntries+1) // both ends may lie within a block
 	l.next.Store(1)
 	l.oldest.Store(1)
 	return l

@@ -32,7 +32,7 @@ var testTools = []string{"internal/test/poll", "internal/test/slow", "internal/t
 // but the standard library besides.
 var onlyOurs = map[string][]string{
 	"engine/postings":         {},
-	"engine/stream":           {},
+	"engine/stream":           {"engine/postings"},
 	"engine/session":          {"engine/stream"},
 	"internal/test/poll":      {},
 	"internal/test/slow":      {},

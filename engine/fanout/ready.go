@@ -1,0 +1,159 @@
+package fanout
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/share"
+)
+
+// distance says how much a member has to read before it is live. The nearest are fed
+// first; package postings explains the design.
+type distance uint8
+
+const (
+	distanceNear    distance = iota // at most nearEntries of the log
+	distanceUnknown                 // a replay or snapshot has not begun; one step will tell
+	distanceFar
+	distances
+)
+
+// nearEntries is what a member passes in two steps, even without postings.
+const nearEntries = 2 * feedEntries
+
+// spareLines bounds the free list of a readyQueue.
+const spareLines = 4
+
+func (m *Member) distance() distance {
+	switch {
+	case m.state != stateCatchUp && m.mirror == mirrorBegins:
+		return distanceUnknown
+	case m.state != stateCatchUp || m.replays || m.cursor+nearEntries < m.set.cursor:
+		return distanceFar
+	case m.tasks != nil:
+		return distanceUnknown
+	}
+	return distanceNear
+}
+
+// readyQueue holds the members of one distance that are in CatchUp or load a snapshot,
+// and are able to write. Their accounts take turns. The zero value is empty.
+type readyQueue struct {
+	lines map[*share.Account]*line
+	turns fifo[*line]
+	spare []*line
+}
+
+// line is the members of one account in a readyQueue. Those without an account share one.
+type line struct {
+	account *share.Account
+	members fifo[*Member]
+}
+
+func (q *readyQueue) push(m *Member) {
+	var account *share.Account
+	if owner, ok := m.owner.(PayingOwner); ok {
+		account = owner.Account()
+	}
+	l := q.lines[account]
+	if l == nil {
+		l = q.addLine(account)
+	}
+	l.members.push(m)
+}
+
+func (q *readyQueue) addLine(account *share.Account) *line {
+	l := popSpare(&q.spare)
+	if l == nil {
+		l = new(line)
+	}
+	if q.lines == nil {
+		q.lines = map[*share.Account]*line{}
+	}
+	l.account = account
+	q.lines[account] = l
+	q.turns.push(l)
+	return l
+}
+
+// endTurn sends a line that was taken from turns to the back, or drops it if it is empty.
+func (q *readyQueue) endTurn(l *line) {
+	if l.members.len() > 0 {
+		q.turns.push(l)
+		return
+	}
+	delete(q.lines, l.account)
+	l.account = nil
+	if len(q.spare) < spareLines {
+		q.spare = append(q.spare, l)
+	}
+}
+
+// hasReady reports whether a member waits to be fed.
+func (s *Set) hasReady() bool {
+	return len(s.ready[distanceNear].lines)+len(s.ready[distanceUnknown].lines)+len(s.ready[distanceFar].lines) > 0
+}
+
+// feedReady feeds the members of one distance, each once. An account's turn lasts until
+// the deadline, so accounts get equal time, whatever their members cost. It returns false
+// when the deadline came first.
+func (s *Set) feedReady(d distance, deadline time.Time) bool {
+	q := &s.ready[d]
+	for range q.turns.len() {
+		l := q.turns.pop()
+		inTime := s.feedLine(l, d, deadline)
+		q.endTurn(l)
+		if !inTime || (q.turns.len() > 0 && !s.lp.Now().Before(deadline)) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *Set) feedLine(l *line, d distance, deadline time.Time) bool {
+	for i := range l.members.len() {
+		m := l.members.pop()
+		m.queued = false
+		if m.state == stateCatchUp || m.loading() {
+			s.feedContained(m, d, deadline)
+		}
+		if i&7 == 7 && !s.lp.Now().Before(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *Set) feedContained(m *Member, d distance, deadline time.Time) {
+	defer s.seeker.reset()
+	defer func() {
+		if r := recover(); r != nil {
+			s.lp.CountPanic(r)
+			s.cut(m, CutPanic)
+		}
+	}()
+	m.feed(d, deadline)
+	if m.loading() {
+		m.load(d, deadline)
+	}
+}
+
+// fifo is a queue whose operations take constant time, amortised.
+type fifo[T any] struct {
+	in, out []T
+	at      int // in out
+}
+
+func (q *fifo[T]) len() int { return len(q.in) + len(q.out) - q.at }
+
+func (q *fifo[T]) push(v T) { q.in = append(q.in, v) }
+
+// pop takes the first value of a queue that is not empty.
+func (q *fifo[T]) pop() (v T) {
+	if q.at == len(q.out) {
+		q.in, q.out = q.out[:0], q.in
+		q.at = 0
+	}
+	v, q.out[q.at] = q.out[q.at], v
+	q.at++
+	return v
+}

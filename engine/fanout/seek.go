@@ -1,0 +1,198 @@
+package fanout
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// minSeekEntries is the shortest way for which it pays to ask selectors for their keys.
+	minSeekEntries = 8
+	// maxSeekKeys bounds the keys of a member that seeks. Looking up more in each block
+	// would take as long as testing its entries.
+	maxSeekKeys = 8 * stream.BlockEntries
+	// sweepEvery is the time between sweeps. Postings outlast their last reader by two at most.
+	sweepEvery = 10 * time.Second
+)
+
+// seeker finds the entries that a member who reads the log by itself has to test.
+// Package postings explains the design. A set has one, which serves one member at a
+// time, so a member that waits keeps no keys. Owned by the loop.
+type seeker struct {
+	set   *Set
+	subs  []*Sub // those that may select something
+	eager bool   // see stream.Log.Postings
+	work  int    // selectors tested or looked up since the clock was last checked
+
+	keys  [][][]uint64 // the Candidates of each of subs, once they were needed
+	scans bool         // one of subs has none
+
+	// For from <= p < end, bit p-base of marks is set if the entry at p is a candidate.
+	base, from, end stream.Pos
+	marks           [stream.BlockEntries / 64]uint64
+
+	spare   []*Sub   // scratch
+	offsets []uint16 // scratch
+}
+
+// seek returns the set's seeker for one step of these subscriptions. It keeps what it
+// knows if they are those of the last step.
+func (s *Set) seek(eager bool, subs ...*Sub) *seeker {
+	k := &s.seeker
+	reading := k.spare[:0]
+	for _, sub := range subs {
+		if sub.from != never {
+			reading = append(reading, sub)
+		}
+	}
+	if !slices.Equal(reading, k.subs) {
+		k.reset()
+		k.subs = append(k.subs, reading...)
+	}
+	clear(reading)
+	k.spare = reading
+	k.eager = eager
+	k.work = 0
+	return k
+}
+
+// reset lets go of the subscriptions and their keys.
+func (k *seeker) reset() {
+	clear(k.subs)
+	clear(k.keys)
+	k.subs = k.subs[:0]
+	k.keys = k.keys[:0]
+	k.scans = false
+	k.end = 0
+}
+
+// spent reports whether the step has done its share of work (FANOUT-2).
+func (k *seeker) spent() bool { return k.work >= feedEntries }
+
+// late begins another step if this one is spent, and then reports whether the deadline
+// has passed.
+func (k *seeker) late(deadline time.Time) bool {
+	if !k.spent() {
+		return false
+	}
+	k.work = 0
+	return !k.set.lp.Now().Before(deadline)
+}
+
+// after returns the position to test after p, which the caller has tested. No entry
+// between them is selected. It never skips the last one before limit, from which a
+// Cursor takes its place.
+//
+// While each entry is selected, it needs no postings and builds none.
+func (k *seeker) after(p, limit stream.Pos, selected bool) stream.Pos {
+	k.set.stats.Tested++
+	k.work += max(len(k.subs), 1)
+	p++
+	last := limit - 1
+	if p >= last || k.scans {
+		return p
+	}
+	if len(k.subs) == 0 {
+		return last
+	}
+	for p < last {
+		known := k.from <= p && p < k.end
+		if !known && (selected || !k.markBlock(p, limit)) {
+			return p
+		}
+		p = k.firstMark(p)
+		if p < k.end || k.spent() {
+			break
+		}
+	}
+	return min(p, last)
+}
+
+// firstMark returns the first candidate from p on, or the block's end.
+func (k *seeker) firstMark(p stream.Pos) stream.Pos {
+	for p < k.end {
+		offset := p - k.base
+		if word := k.marks[offset/64] >> (offset % 64); word != 0 {
+			return p + stream.Pos(bits.TrailingZeros64(word))
+		}
+		p += 64 - offset%64
+	}
+	return k.end
+}
+
+// markBlock finds the candidates from p to the end of its block. It returns false if
+// the subscriptions do better without postings.
+func (k *seeker) markBlock(p, limit stream.Pos) bool {
+	if len(k.keys) == 0 && !k.loadKeys(int(limit-p)) {
+		return false
+	}
+	b := k.set.log.Postings(p, limit, k.eager)
+	k.base = b.Base
+	k.from, k.end = p, b.End
+	if b.Built {
+		k.work += feedEntries
+		k.set.planSweep()
+	}
+	if b.List == nil || !k.markCandidates(b) {
+		for i := range k.marks {
+			k.marks[i] = ^uint64(0)
+		}
+	}
+	return true
+}
+
+// markCandidates returns false if the postings do not serve some subscription.
+func (k *seeker) markCandidates(b stream.Block) (served bool) {
+	clear(k.marks[:])
+	for _, sets := range k.keys {
+		k.offsets, served = b.List.Select(k.offsets[:0], sets, int(k.from-b.Base))
+		if !served {
+			return false
+		}
+		for _, offset := range k.offsets {
+			k.marks[offset/64] |= 1 << (offset % 64)
+		}
+		for _, keys := range sets {
+			k.work += 1 + len(keys)/16
+		}
+	}
+	return true
+}
+
+// loadKeys asks the selectors for their keys, and reports whether those can shorten a
+// way of that many entries. Making a key costs about as much as a test.
+func (k *seeker) loadKeys(entries int) bool {
+	if entries < minSeekEntries {
+		return false
+	}
+	count := 0
+	for _, sub := range k.subs {
+		if sized, ok := sub.Selector.(Sized); ok {
+			_, keys := sized.Size()
+			count += keys
+		}
+	}
+	k.scans = count > min(entries*len(k.subs), maxSeekKeys)
+	for i := 0; i < len(k.subs) && !k.scans; i++ {
+		sets := k.subs[i].Selector.Candidates()
+		k.keys = append(k.keys, sets)
+		k.scans = len(sets) == 0
+	}
+	return !k.scans
+}
+
+// planSweep makes a set that has built postings sweep the log until all are freed.
+func (s *Set) planSweep() {
+	if !s.sweepTimer.Scheduled() {
+		s.lp.Schedule(&s.sweepTimer, s.lp.Now().Add(sweepEvery))
+	}
+}
+
+func (s *Set) sweep() {
+	if s.log.SweepPostings() {
+		s.planSweep()
+	}
+}
