@@ -3,6 +3,8 @@ package fanout
 import (
 	"math"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // backlogSample bounds how many lagging members, and how many in CatchUp, Backlog
@@ -26,6 +28,24 @@ func (s *Set) eachBehind(limit int, f func(*Member)) (count int) {
 	})
 	s.catching.oldest(limit, f)
 	return int(int64(count)*int64(s.watched.len())/int64(max(seen, 1))) + s.catching.len()
+}
+
+// SampleCursors calls f for each subscription with a Cursor whose member catches up. reached is
+// the entry that it has got to, or nil if its Archive has its place. Of many thousands, it visits
+// those that have been behind longest, and returns how many each call stands for. Loop only.
+func (s *Set) SampleCursors(f func(a Archive, reached *stream.Entry)) (weight float64) {
+	seen := s.catching.oldest(backlogSample, func(m *Member) {
+		sub := m.cursorSub()
+		if sub == nil {
+			return
+		}
+		if c := sub.Cursor; c.known || sub.from == never {
+			f(c.Archive, c.entry)
+		} else if e, err := s.log.At(m.cursor - 1); err == nil { // it waits for another subscription's replay
+			f(c.Archive, e)
+		}
+	})
+	return float64(s.catching.len()) / float64(max(seen, 1))
 }
 
 // UpToDate reports whether the member neither lags nor catches up. Loop only.

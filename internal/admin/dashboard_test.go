@@ -37,6 +37,9 @@ var dashboardRows = []struct {
 		{"Consumers behind", "short", []curve{{"over 100 events", behind(100)}, {"over 10,000 events", behind(10000)}}},
 		{"Disconnects", "cps", []curve{{"", "sluice_cuts_total"}, {"", "sluice_disconnects_total"}, {"timeout", "sluice_timeouts_total"}}},
 		{"Sessions", "short", []curve{{"kept", "sluice_sessions"}, {"limit", "sluice_sessions_limit"}}},
+		{"Readers catching up", "short", []curve{{"all", "sluice_cursor_readers_behind"}, {"not gaining", "sluice_cursor_readers_not_gaining"}}},
+		{"Furthest reader's lag", "s", []curve{{"", "sluice_cursor_lag_seconds"}}},
+		{"Reading from a cursor", "cps", []curve{{"pages of the history", "sluice_cursor_pages_total"}, {"gaps", "sluice_cursor_gaps_total"}}},
 	}},
 	{"Resources", false, []plot{
 		{"Memory", "bytes", []curve{

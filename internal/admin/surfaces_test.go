@@ -35,7 +35,8 @@ func surfaceMetrics() (m report.Metrics) {
 		aep.Usage{
 			Counts:         listing.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},
 			BufferedEvents: 114, BufferedBytes: 115, BufferLimit: 902,
-			Holds: []hub.Hold{{Fleet: "blue", For: hub.HeldForEvents, Times: 193, Duration: 194 * time.Second}},
+			CatchUp: report.CatchUp{Readers: 931, NotGaining: 932, Lag: 933 * time.Second},
+			Holds:   []hub.Hold{{Fleet: "blue", For: hub.HeldForEvents, Times: 193, Duration: 194 * time.Second}},
 		})
 	aep.HistoryMetrics(&m,
 		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, Saves: 815, SaveFailures: 816, Overtaken: true, SaveFailing: true, Reach: 817 * time.Second, StalledFor: 809 * time.Second},

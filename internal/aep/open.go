@@ -46,6 +46,7 @@ type running struct {
 	// Atomic.
 	history atomic.Pointer[historyParts] // nil without a log, and until it is open
 	clock   outageClock
+	catchUp atomic.Pointer[report.CatchUp] // of the latest sample; nil before the first
 
 	// Owned by the sampler.
 	buffersFrom stream.Pos // the log's position before the current rise of the buffers

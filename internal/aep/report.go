@@ -22,13 +22,16 @@ import (
 // buffersStep is the least growth of the buffers that is worth a moment.
 const buffersStep = 4 << 20
 
+// catchUpStep is the least growth of the readers that catch up that is worth a moment.
+const catchUpStep = 100
+
 // heldNow is the time within which holds count as equally recent, so that rows keep still.
 const heldNow = 10 * time.Second
 
 // Report implements surface.Surface.
 func (r *running) Report() report.Source {
 	source := report.Source{
-		Metrics: r.metrics, Load: load, Sample: r.sample, Refusals: r.Refusals(),
+		Metrics: r.metrics, Load: r.load, Sample: r.sample, Refusals: r.Refusals(),
 		Tables: []report.Table{
 			{Head: sessionTable, Fill: r.fillSessions, PerFleet: true},
 			{Head: holdTable, Fill: r.fillHolds, PerFleet: true},
@@ -52,6 +55,7 @@ type Usage struct {
 	BufferedEvents, BufferedBytes, BufferLimit int64
 	IndexBytes                                 int64
 	Holds                                      []hub.Hold
+	CatchUp                                    report.CatchUp
 }
 
 func (r *running) metrics(m *report.Metrics) {
@@ -61,6 +65,9 @@ func (r *running) metrics(m *report.Metrics) {
 	u.IndexBytes = r.SummaryBytes()
 	if h != nil {
 		u.IndexBytes += h.journal.IndexBytes()
+	}
+	if c := r.catchUp.Load(); c != nil {
+		u.CatchUp = *c
 	}
 	Metrics(m, r.Counters(), u)
 	PushMetrics(m, r.push.Counters())
@@ -103,6 +110,9 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Gauge("sluice_streams", "Live event streams (SSE).", u.Streams)
 	m.Gauge("sluice_sockets", "Open WebSockets.", u.Connections)
 	m.Gauge("sluice_subscriptions", "Subscriptions of streams and WebSockets.", u.Subscribers)
+	m.Gauge("sluice_cursor_readers_behind", "Readers with a cursor that are catching up, from the history or the live window.", u.CatchUp.Readers)
+	m.Gauge("sluice_cursor_readers_not_gaining", "Readers that are catching up, and whose lag has not shrunk in 5 s.", u.CatchUp.NotGaining)
+	m.Gauge("sluice_cursor_lag_seconds", "Largest lag of a reader that is catching up: the time from its place in the log to the newest event.", u.CatchUp.Lag)
 	m.Gauge("sluice_watchers", "Streams and WebSockets that watch the sessions.", c.Watches)
 	m.Counter("sluice_watch_snapshots_total", "Snapshots begun for watchers: one for each watch, and one each time that a watcher falls behind.", c.Snapshots)
 	m.Gauge("sluice_claims", "Sessions claimed by a WebSocket.", c.Claims)
@@ -161,10 +171,11 @@ func BucketMetrics(m *report.Metrics, st history.Stats) {
 }
 
 // load ranks laggards by bytes, because those decide who is disconnected.
-func load(w *serve.Worker) report.Load {
+func (r *running) load(w *serve.Worker) report.Load {
 	l, stats := report.LoadOf(w.Laggards()), w.Set().Stats()
 	l.Deliveries = stats.Deliveries
 	l.Shed = stats.Shed
+	l.CatchUp = report.CatchUp(r.Behind(w))
 	l.Rank = l.Worst.QueuedBytes
 	return l
 }
@@ -177,6 +188,7 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 	s.Rate(report.PlotDeliveries, "shed", "aep shed", loops.Shed)
 	s.Put(report.PlotConns, name, name, float64(counts.Streams+counts.Connections), 0)
 	s.Lag(name, loops)
+	r.sampleCatchUp(s, loops.CatchUp)
 	backlog := loops.Worst.QueuedBytes
 	if _, ok := s.Rose("backlog", backlog, report.BacklogStep); ok {
 		s.Note("backlog", "The consumer %s has the largest backlog, %s (consumers behind: %d).", loops.Worst, report.Mebibytes(backlog), loops.Behind)
@@ -195,6 +207,17 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 			Commits: uint64(stats.Batches), LongestCommit: max(h.journal.TakeLongestCommit(), stats.StalledFor),
 			QueuedBytes: stats.WaitingBytes, QueueLimit: history.DefaultBudgetBytes,
 		})
+	}
+}
+
+// sampleCatchUp records the readers that catch up, and notes when many do so at once.
+func (r *running) sampleCatchUp(s *report.Sampler, c report.CatchUp) {
+	r.catchUp.Store(&c)
+	s.Put(report.PlotCatchUp, "all", "all", float64(c.Readers), 0)
+	s.Put(report.PlotCatchUp, "not_gaining", "not gaining", float64(c.NotGaining), 0)
+	s.Put(report.PlotCatchUpLag, name, name, c.Lag.Seconds(), 0)
+	if _, ok := s.Rose("catch_up", c.Readers, catchUpStep); ok {
+		s.Note("backlog", "%d readers are catching up, and the furthest is %v behind.", c.Readers, c.Lag.Round(time.Second))
 	}
 }
 

@@ -176,6 +176,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},
 		{"readers", d.checkReaders},
+		{"catch-up", d.ifAEP(d.ifRecent(d.checkCatchUp))},
 		{"fleets", d.ifAEP(d.ifRecent(d.checkFleets))},
 		{"loops", d.checkLoops},
 		{"commits", d.ifRecent(d.checkCommits)},
@@ -201,7 +202,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 // adminChecks need only the admin listener, and no token. They run even if the relay's own
 // port refuses us: an overloaded relay does that, and its container has no token (R2828).
 var adminChecks = []string{
-	"admin", "readers", "fleets", "loops", "commits", "checkpoint", "memory",
+	"admin", "readers", "catch-up", "fleets", "loops", "commits", "checkpoint", "memory",
 	"backlog", "drain", "certificate", "history", "evictions", "events",
 }
 

@@ -22,6 +22,8 @@ const (
 
 	adviceReaders = "make the reader faster, or give it a narrower filter or capture=metadata; " +
 		"the operator's page lists the slowest consumers, and can disconnect one"
+	adviceCatchUp = "if the relay's cores or disk are busy, give it more; otherwise those readers or their network are too slow. " +
+		"Do not restart the relay, because all readers would then have to catch up"
 )
 
 // reader is a row of the admin listener's /consumers.
@@ -81,4 +83,29 @@ func (d *doctor) askReaders(ctx context.Context) (readers []reader, listed bool)
 		return nil, false
 	}
 	return page.Consumers, true
+}
+
+// checkCatchUp says whether the readers that catch up from a cursor gain (R3141).
+func (d *doctor) checkCatchUp(context.Context) finding {
+	behind, known := d.metrics["sluice_cursor_readers_behind"]
+	if !known {
+		return skip(tooOld)
+	}
+	if behind == 0 {
+		return ok("no reader is catching up")
+	}
+	lag := max(seconds(d.metrics["sluice_cursor_lag_seconds"]).Round(time.Second), time.Second)
+	seen := fmt.Sprintf("%.0f readers are up to %v behind", behind, lag)
+	if behind == 1 {
+		seen = fmt.Sprintf("1 reader is up to %v behind", lag)
+	}
+	notGaining := d.metrics["sluice_cursor_readers_not_gaining"]
+	if notGaining == 0 {
+		return ok("%s, and gaining or just back", seen)
+	}
+	seen += fmt.Sprintf(", and %.0f did not gain in 5 s", notGaining)
+	if 2*notGaining < behind {
+		return ok("%s", seen)
+	}
+	return warn(seen, adviceCatchUp)
 }

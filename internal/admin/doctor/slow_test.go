@@ -122,7 +122,7 @@ func TestAHealthyRelayIsNotSlow(t *testing.T) {
 	p := startPatient(t, "SLUICE_HISTORY=64MiB", "SLUICE_MEMORY_LIMIT=4GiB")
 	for range 2 {
 		found := examine(t, p.Addr, testToken, Options{Admin: "http://" + p.Admin})
-		for _, check := range []string{"readers", "fleets", "checkpoint", "memory", "history"} {
+		for _, check := range []string{"readers", "catch-up", "fleets", "checkpoint", "memory", "history"} {
 			want(t, found, check, OK)
 		}
 		p.await("loops", OK)
@@ -144,6 +144,34 @@ func TestAStalledReaderIsNamed(t *testing.T) {
 	}
 	_ = reader.Close()
 	p.await("readers", OK)
+}
+
+// Covers R3140 and R3141.
+func TestReadersThatDoNotGainAreCounted(t *testing.T) {
+	p := startPatient(t, "SLUICE_HISTORY=64MiB", "SLUICE_LOOPS=2")
+	p.publish(2000, 2000)
+	readers := []*relaytest.Stream{p.stream("cursor=start", 4096), p.stream("cursor=start", 4096)}
+	p.await("catch-up", Warn, "2 readers are up to", "2 did not gain", "Do not restart")
+	for _, reader := range readers {
+		_ = reader.Close()
+	}
+	p.await("catch-up", OK, "no reader")
+}
+
+// Covers R3141.
+func TestCatchUpWarnsUnlessMostReadersGain(t *testing.T) {
+	f := func(metrics string, v Verdict, text string) {
+		t.Helper()
+		d := &doctor{metrics: readMetrics(metrics)}
+		if got := d.checkCatchUp(t.Context()); got.verdict != v || !strings.Contains(got.seen, text) {
+			t.Errorf("%q: %+v", metrics, got)
+		}
+	}
+	const crowd = "sluice_cursor_readers_behind 100\nsluice_cursor_lag_seconds 12.3\nsluice_cursor_readers_not_gaining "
+	f("sluice_ready 1", Skip, "too old")
+	f(crowd+"0", OK, "100 readers are up to 12s behind, and gaining")
+	f(crowd+"49", OK, "49 did not gain")
+	f(crowd+"50", Warn, "50 did not gain")
 }
 
 // Covers R2822.

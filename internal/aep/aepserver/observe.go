@@ -84,6 +84,10 @@ func (s *Surface) Counters() Counters {
 	return c
 }
 
+// Behind sums up a loop's readers that catch up from a cursor. Call it about once a second,
+// on that loop.
+func (s *Surface) Behind(w *serve.Worker) store.Behind { return s.store.Behind(s.worker(w).Worker) }
+
 // UnusedExports lists the grants whose exports have all been useless. Any goroutine.
 func (s *Surface) UnusedExports() []otlpintake.Unused { return s.exports.Unused() }
 

@@ -58,3 +58,15 @@ func (t *times) at(millis int64) stream.Pos {
 	}
 	return max(t.next, 1)
 }
+
+// of returns when the entry at p was stored, in Unix milliseconds. For one that is newer
+// than the last mark, it returns the time of that call of markTime.
+func (t *times) of(p stream.Pos) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p >= t.next {
+		return t.now.Load()
+	}
+	after := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first > p })
+	return t.marks[max(after-1, 0)].millis
+}

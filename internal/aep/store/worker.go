@@ -25,6 +25,7 @@ type Worker struct {
 	flushDue bool         // a flush of the journal is posted
 
 	lowLatency map[*serve.Peer]struct{} // see NoteLowLatency
+	trends     map[*Reader]trend        // see Behind
 }
 
 // Attach returns a worker for each of the loops' own, in the same order. Call it once,

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 )
@@ -16,6 +17,15 @@ type Load struct {
 	Worst             Laggard
 	// Rank decides which loop's Worst is the worst of all.
 	Rank int64
+	// CatchUp is the part of Behind that reads from a cursor.
+	CatchUp CatchUp
+}
+
+// CatchUp sums up the readers that catch up from a cursor (R3140).
+type CatchUp struct {
+	Readers    int64
+	NotGaining int64         // of those
+	Lag        time.Duration // of the one that is furthest back
 }
 
 // Laggard is a copy of what identifies a consumer, for use off its loop.
@@ -47,6 +57,9 @@ func (l *Load) Add(o *Load) {
 	l.Shed += o.Shed
 	l.Behind += o.Behind
 	l.LagEvents = max(l.LagEvents, o.LagEvents)
+	l.CatchUp.Readers += o.CatchUp.Readers
+	l.CatchUp.NotGaining += o.CatchUp.NotGaining
+	l.CatchUp.Lag = max(l.CatchUp.Lag, o.CatchUp.Lag)
 }
 
 // String describes the consumer for a moment.

@@ -22,6 +22,8 @@ var (
 	PlotDelay      = Plot{"delay", "Ingest to last consumer", adminapi.Seconds}
 	PlotLag        = Plot{"lag", "Largest lag, in events", adminapi.Count}
 	PlotBehind     = Plot{"behind", "Consumers behind", adminapi.Count}
+	PlotCatchUp    = Plot{"catch_up", "Readers catching up", adminapi.Count}
+	PlotCatchUpLag = Plot{"catch_up_lag", "Furthest reader's lag", adminapi.Seconds}
 	PlotMemory     = Plot{"memory", "Memory by holder", adminapi.Bytes}
 	PlotProcess    = Plot{"process", "Process memory", adminapi.Bytes}
 	PlotQueues     = Plot{"queue", "Memory waiting for a store", adminapi.Bytes}
@@ -31,7 +33,7 @@ var (
 
 	// Plots has the order in which they are shown.
 	Plots = []Plot{
-		PlotEvents, PlotDeliveries, PlotSent, PlotConns, PlotDelay, PlotLag, PlotBehind,
+		PlotEvents, PlotDeliveries, PlotSent, PlotConns, PlotDelay, PlotLag, PlotBehind, PlotCatchUp, PlotCatchUpLag,
 		PlotProcess, PlotMemory, PlotQueues, PlotBusy, PlotCommits, PlotCommitTime,
 	}
 )
