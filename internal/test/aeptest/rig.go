@@ -49,12 +49,18 @@ type Rig struct {
 // end checks that all was given back.
 func NewRig(t testing.TB, budget int64) *Rig {
 	t.Helper()
+	return NewRigOn(t, budget, stream.NewLog(1<<12, 64<<20))
+}
+
+// NewRigOn is NewRig with an empty live window of the caller's. A large budget also raises
+// that of the subscriptions.
+func NewRigOn(t testing.TB, budget int64, events *stream.Log) *Rig {
+	t.Helper()
 	r := &Rig{T: t, Clock: simloop.NewClock(), Budget: serve.NewBudget(budget)}
 	r.Loop = simloop.NewLoop(0, r.Clock)
-	events := stream.NewLog(1<<12, 64<<20)
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events)
 	r.Surface = aepserver.New(aepserver.Config{
-		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.Clock.Now(), KeptBytes: 64 << 20, UsageDays: 20_000},
+		Config:       hub.Config{Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers, Started: r.Clock.Now(), KeptBytes: max(budget, 64<<20), UsageDays: 20_000},
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
 		Exports: otlpintake.Limits{Bytes: otlpintake.MaxBodyBytes, Records: 10_000},
 		Boot:    "boot",
