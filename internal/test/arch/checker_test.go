@@ -30,8 +30,8 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("serve knows no other", "engine/serve", "codec/aep", "may import of ours only")
 	f("unknown layer", "util", "fmt", "not below one of the layers")
 
-	f("stream is alone", "engine/stream", "engine/loop", "standard library and [] only")
-	f("stream has no library", "engine/stream", "golang.org/x/sys/unix", "standard library and [] only")
+	f("stream is alone", "engine/stream", "engine/loop", "standard library and [engine/postings] only")
+	f("stream has no library", "engine/stream", "golang.org/x/sys/unix", "standard library and [engine/postings] only")
 	f("session knows stream", "engine/session", "engine/stream", "")
 	f("session knows no other", "engine/session", "engine/loop", "standard library and [engine/stream] only")
 	f("relaytest is apart", "internal/test/relaytest", "codec/wsframe", "standard library and [internal/test/poll] only")
