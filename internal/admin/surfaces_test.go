@@ -38,6 +38,7 @@ func surfaceMetrics() (m report.Metrics) {
 			CatchUp: report.CatchUp{Readers: 931, NotGaining: 932, Lag: 933 * time.Second},
 			Holds:   []hub.Hold{{Fleet: "blue", For: hub.HeldForEvents, Times: 193, Duration: 194 * time.Second}},
 		})
+	aep.CacheMetrics(&m, history.CacheStats{Bytes: 3 << 20, BlocksLoaded: 2, BatchesRead: 280, EventsParsed: 7000, EventsTested: 28000})
 	aep.HistoryMetrics(&m,
 		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, Saves: 815, SaveFailures: 816, Overtaken: true, SaveFailing: true, Reach: 817 * time.Second, StalledFor: 809 * time.Second},
 		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})

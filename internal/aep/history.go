@@ -110,3 +110,11 @@ func (r *running) watch(j *history.Journal) {
 	case <-r.host.Stopped:
 	}
 }
+
+// fitMemory is the hub's FitMemory, and empties the history's cache in a shortage (R3112).
+func (r *running) fitMemory(short bool) (freed bool) {
+	if h := r.history.Load(); h != nil && short {
+		freed = h.journal.ShrinkCache()
+	}
+	return r.Hub().FitMemory(short) || freed
+}

@@ -74,6 +74,7 @@ func (r *running) metrics(m *report.Metrics) {
 	if h != nil {
 		st := h.journal.Stats()
 		HistoryMetrics(m, st, h.journal.State())
+		CacheMetrics(m, h.journal.CacheStats())
 		m.Commits("history", st.Batches, st.CommitTime)
 	}
 	if nodes := r.nodes(); nodes != nil {
@@ -155,6 +156,15 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)
 	m.Gauge("sluice_history_limit_bytes", "Size limit of the history: SLUICE_HISTORY, or in a cluster that of the stream.", state.MaxBytes)
 	m.Gauge("sluice_history_limit_seconds", "Age limit of the history: SLUICE_HISTORY_AGE, or in a cluster that of the stream.", state.MaxAge)
+}
+
+// CacheMetrics adds the work of the consumers that read the history, and the cache that they share.
+func CacheMetrics(m *report.Metrics, st history.CacheStats) {
+	m.Gauge("sluice_history_cache_bytes", "Memory of the history's cached blocks and index segments. It returns to 0 when nobody reads the history.", st.Bytes)
+	m.Counter("sluice_history_cache_loads_total", "Blocks of the history that were loaded into the cache, because several consumers needed them.", st.BlocksLoaded)
+	m.Counter("sluice_history_cache_parsed_events_total", "Events in those blocks.", st.EventsParsed)
+	m.Counter("sluice_cursor_batches_read_total", "Batches read from the history for consumers with a cursor, or for their cache.", st.BatchesRead)
+	m.Counter("sluice_cursor_tested_events_total", "Events of the history that were tested for a consumer with a cursor.", st.EventsTested)
 }
 
 // ClusterMetrics adds this node's view of its cluster.

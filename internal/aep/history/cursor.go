@@ -138,6 +138,14 @@ func (c Cursor) whole() Cursor {
 	return c
 }
 
+// nextBatch returns the lowest number whose batch may have records after c.
+func (c Cursor) nextBatch() uint64 {
+	if c.Whole {
+		return c.Batch + 1
+	}
+	return c.Batch
+}
+
 // afterHole returns the place after a dropped batch, given an earlier place.
 func (c Cursor) afterHole(batch uint64) Cursor {
 	return Cursor{Kind: AtRecord, Batch: batch, Time: c.Time, Log: c.Log}.whole()

@@ -1,9 +1,6 @@
 package history
 
-import (
-	"context"
-	"slices"
-)
+import "context"
 
 // FleetLog is a Log that keeps each fleet's events in batches of their own, and drops
 // those of the fleet that holds most (R1810). Its numbers grow by one, so a number
@@ -72,9 +69,17 @@ func (d *Drops) latestOf(first uint64, fleets []string, millis int64) uint64 {
 	if d == nil {
 		return latest
 	}
-	for name, drop := range d.Fleets {
-		if drop.Millis >= millis && (len(fleets) == 0 || slices.Contains(fleets, name)) {
+	note := func(drop Drop) {
+		if drop.Millis >= millis {
 			latest = max(latest, drop.Batch)
+		}
+	}
+	for _, name := range fleets {
+		note(d.Fleets[name])
+	}
+	if len(fleets) == 0 {
+		for _, drop := range d.Fleets {
+			note(drop)
 		}
 	}
 	return latest
@@ -106,4 +111,29 @@ func (d *Drops) after(earlier *Drops) *Drops {
 		}
 	}
 	return &later
+}
+
+// isLater reports whether d has a drop that other lacks.
+func (d *Drops) isLater(other *Drops) bool {
+	if d == nil || other == nil {
+		return d != nil
+	}
+	return d.Unknown > other.Unknown || d.Markers > other.Markers || len(d.after(other).Fleets) > 0
+}
+
+// trims is what retention has removed, as a Slice tells it.
+type trims struct {
+	first uint64
+	drops *Drops
+}
+
+func (s Slice) trims() trims { return trims{s.First, s.Drops} }
+
+// with returns what is known from two looks at one log, in either order.
+func (t trims) with(other trims) trims {
+	t.first = max(t.first, other.first)
+	if other.drops.isLater(t.drops) {
+		t.drops = other.drops
+	}
+	return t
 }

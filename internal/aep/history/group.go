@@ -75,7 +75,7 @@ type Record struct {
 	Session  string // lets a store erase a session without parsing events
 	Text     []byte
 	// Parsed is not stored. The Sink gets it back with this node's own records,
-	// and nil with all others.
+	// and nil with all others. A Visitor gets it with the records of the cache.
 	Parsed any
 	// Waited is set for the Sink in this node's own records: the time since they were submitted.
 	Waited  time.Duration

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 	"sync"
-	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -43,7 +42,9 @@ const (
 // the sessions of the oldest batches, which readers then scan.
 // A deletion is kept until its marker is trimmed, with all that it hides.
 type index struct {
-	plan memory.Plan // immutable after construction
+	// Immutable after construction.
+	plan        memory.Plan
+	recentBytes int64
 
 	mu sync.RWMutex
 	// Guarded by mu.
@@ -53,11 +54,11 @@ type index struct {
 	logBytes int64  // bounds the segments and spans; 0 for a log without holes
 	drops    *Drops // as of a few seconds ago, but with all that the follower has missed
 	spans    []span
-	deleted  map[sessionKey]Cursor    // the latest marker of each session
-	first    uint64                   // no batch below it is held
-	unsaved  map[ItemKey]struct{}     // nil without checkpoints
-	archive  Archive                  // or nil
-	recent   *atomic.Pointer[segment] // the last one that was read from it
+	deleted  map[sessionKey]Cursor // the latest marker of each session
+	first    uint64                // no batch below it is held
+	unsaved  map[ItemKey]struct{}  // nil without checkpoints
+	archive  Archive               // or nil
+	recent   *segmentCache         // of the archive; a reset replaces it
 }
 
 // segment lists which sessions the batches from base on hold.
@@ -90,7 +91,7 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 	x.floor, x.first = state.First, state.First
 	x.unsaved = nil
 	x.archive = archive
-	x.recent = new(atomic.Pointer[segment])
+	x.recent = newSegmentCache(x.recentBytes)
 	if saves {
 		x.unsaved = map[ItemKey]struct{}{}
 	}
@@ -105,7 +106,7 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 func (x *index) noteDrops(d *Drops) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if d != nil && (d.deletions(0) > x.drops.deletions(0) || len(d.after(x.drops).Fleets) > 0) {
+	if d.isLater(x.drops) {
 		x.drops = d
 	}
 }
@@ -355,6 +356,16 @@ func (x *index) hides(r *Record) bool {
 	defer x.mu.RUnlock()
 	marker, ok := x.deleted[sessionKey{r.Fleet, r.Session}]
 	return ok && r.After.Before(marker)
+}
+
+// hidesAny reports whether it hides any event among the records.
+func (x *index) hidesAny(records []Record) bool {
+	for i := range records {
+		if records[i].Kind == KindEvent && x.hides(&records[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // bytes estimates the memory in use.

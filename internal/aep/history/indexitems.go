@@ -159,6 +159,12 @@ func (s *segment) fill(data []byte) error {
 	return nil
 }
 
+func (x *index) pagedSegments() *segmentCache {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.recent
+}
+
 // page reads the pairs of a copy of a segment, if need be, and reports whether it has
 // them. Without them, a reader scans the segment's batches.
 func (x *index) page(s *segment) bool {
@@ -168,14 +174,13 @@ func (x *index) page(s *segment) bool {
 	if !s.paged || archive == nil {
 		return !s.paged
 	}
-	if held := recent.Load(); held != nil && held.base == s.base && held.last == s.last {
-		*s = *held
+	if recent.fill(s) {
 		return true
 	}
 	it, err := archive.Get(segmentKey(s.base))
 	if err != nil || s.fill(it.Data) != nil {
 		return false
 	}
-	recent.Store(new(*s))
+	recent.add(s)
 	return true
 }

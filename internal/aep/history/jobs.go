@@ -21,18 +21,36 @@ var errRestoring = errors.New("the history is being read back")
 // turnKey is the key of a job's *share.Turn in its context.
 type turnKey struct{}
 
-// Schedule runs job, which may read the log, in one of Config.Readers slots, which fleets
+// Schedule runs a job, which may read the log, in one of Config.Readers slots, which fleets
 // share by time. Unless it returns ErrFull, the job runs, if need be with an ended context.
-func (j *Journal) Schedule(fleet string, job func(context.Context)) error {
+func (j *Journal) Schedule(fleet string, run func(context.Context)) error {
+	return j.schedule(fleet, &job{run: run, lane: laneOther})
+}
+
+// schedule asks for a turn. Which of the fleet's jobs gets it is decided when it comes.
+func (j *Journal) schedule(fleet string, waiting *job) error {
 	if j.jobs.Waiting(fleet) >= maxJobs {
 		return fmt.Errorf("%w: %d reads of this fleet (fixed limit)", ErrFull, maxJobs)
 	}
+	o := j.orderOf(fleet)
+	o.push(waiting)
 	j.jobs.Go(fleet, func(turn *share.Turn) {
 		ctx, cancel := context.WithTimeout(context.WithValue(j.ctx, turnKey{}, turn), j.cfg.Wait)
 		defer cancel()
-		job(ctx)
+		next, lane := o.pop()
+		began := time.Now()
+		next.run(ctx)
+		o.charge(lane, time.Since(began))
 	})
 	return nil
+}
+
+func (j *Journal) orderOf(fleet string) *order {
+	o, ok := j.orders.Load(fleet)
+	if !ok {
+		o, _ = j.orders.LoadOrStore(fleet, new(order))
+	}
+	return o.(*order)
 }
 
 // turnOf returns the turn of a job, or nil outside one.
@@ -65,7 +83,7 @@ func (j *Journal) First() uint64 {
 	return j.index.first
 }
 
-// followTrims keeps the index in step with retention.
+// followTrims keeps the index and the cache in step with retention, and frees what is idle.
 func (j *Journal) followTrims() {
 	tick := time.NewTicker(trimPoll)
 	defer tick.Stop()
@@ -75,14 +93,16 @@ func (j *Journal) followTrims() {
 		case <-j.ctx.Done():
 			return
 		}
+		j.cache.expire()
+		j.index.pagedSegments().expire(blockIdle)
 		resets := j.Stats().Resets
-		slice, err := j.cfg.Log.Read(j.ctx, 1, 0, 0) // the next round tries again
+		t, err := j.readTrims(j.ctx) // the next round tries again
 		j.mu.Lock()
 		var early earlyTrim
 		if err == nil && j.stats.Resets == resets && !j.stats.Restoring {
-			j.index.trim(slice.First)
-			j.index.noteDrops(slice.Drops)
-			early = j.ledger.trim(slice.First, slice.Drops)
+			j.index.trim(t.first)
+			j.index.noteDrops(t.drops)
+			early = j.ledger.trim(t.first, t.drops)
 			j.stats.DroppedEarly += early.events
 		}
 		j.mu.Unlock()

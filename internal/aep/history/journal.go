@@ -39,8 +39,9 @@ type Config struct {
 	Retry       time.Duration // pause after an error of the log
 	Readers     int           // how many jobs of Schedule run at once; default 1
 	// ReadsHeld is told when the jobs of a fleet that reads most have waited. It must not block.
-	ReadsHeld func(fleet string)
-	Memory    memory.Plan // lowers the memory of the index
+	ReadsHeld  func(fleet string)
+	Memory     memory.Plan // lowers the memory of the index and the cache
+	CacheBytes int64       // memory for what Readers share
 }
 
 // Stats is a snapshot of a Journal's gauges and counters.
@@ -98,6 +99,11 @@ type Journal struct {
 	jobs   *share.Turns
 	saver  saver
 
+	orders    sync.Map // by fleet, the *order of its waiting jobs
+	cache     cache
+	trimCheck trimCheck
+	counts    readCounters
+
 	mu      sync.Mutex
 	state   State
 	head    Cursor        // placed, as of stats.Applied
@@ -136,6 +142,10 @@ func New(cfg Config) *Journal {
 		budget:       share.NewBudget(cfg.BudgetBytes),
 	}
 	j.index.plan = cfg.Memory
+	cacheBytes := cfg.Memory.Fit(cmp.Or(cfg.CacheBytes, DefaultCacheBytes))
+	j.index.recentBytes = cacheBytes / segmentShare
+	j.index.recent = newSegmentCache(j.index.recentBytes)
+	j.cache.maxBytes = cacheBytes - j.index.recentBytes
 	j.shared = time.NewTimer(SharedWait)
 	j.shared.Stop()
 	j.saver.wake = make(signal, 1)

@@ -106,6 +106,7 @@ func (f *follower) reset(start Start) {
 	f.saver.bytes.Store(0)
 	f.saver.deleted.Store(0)
 	f.index.reset(state, start.Saves, start.Archive)
+	f.cache.reset(state)
 	f.ledger.reset(state, nil)
 	f.sink.Reset(state)
 }

@@ -29,7 +29,11 @@ type node struct {
 }
 
 func start(t *testing.T, log history.Log) *node {
-	n := &node{Journal: history.New(history.Config{Log: log, BudgetBytes: 1 << 20}), t: t}
+	return startWith(t, history.Config{Log: log, BudgetBytes: 1 << 20})
+}
+
+func startWith(t *testing.T, cfg history.Config) *node {
+	n := &node{Journal: history.New(cfg), t: t}
 	if err := n.Start(t.Context(), n); err != nil {
 		t.Fatal(err)
 	}

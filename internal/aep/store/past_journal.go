@@ -24,6 +24,9 @@ const (
 	pagesBytes   = 64 << 20
 )
 
+// pageWait is how long a page with less than minPageBytes goes on to further jobs.
+const pageWait = 500 * time.Millisecond
+
 // CatchUpRetry is how long a reader waits after the history did not answer.
 const CatchUpRetry = time.Second
 
@@ -90,7 +93,7 @@ func (js journalStore) job(fleet string, barrier bool, f func(context.Context, e
 	}
 }
 
-// journalPast reads the history, a page in each job. It asks for the next page
+// journalPast reads the history, a page at a time. It asks for the next page
 // only when the socket has taken the last. Owned by its loop.
 type journalPast struct {
 	js      journalStore
@@ -98,6 +101,7 @@ type journalPast struct {
 	trimmed bool            // likewise: no event was sent since the last gap of that reason
 	page    *logPage        // nil while a job runs
 	retry   loop.Timer
+	needles func() needles // of the filter; a reader that finds all in the cache needs none
 }
 
 func (js journalStore) past(r *Reader) past {
@@ -105,6 +109,9 @@ func (js journalStore) past(r *Reader) past {
 	if !r.grant.AllFleets {
 		p.reader.OfFleet(r.grant.Fleet)
 	}
+	p.reader.OfKeys(r.filter.Candidates())
+	p.reader.StopAt(func(at history.Cursor) bool { return p.isOver(r, at) })
+	p.needles = sync.OnceValue(func() needles { return needlesOf(r.filter) })
 	p.retry.Fire = func() { p.more(r) }
 	return p
 }
@@ -132,27 +139,25 @@ func (p *journalPast) next(r *Reader) (step fanout.Step, resting bool) {
 func (p *journalPast) more(r *Reader) {
 	p.page = nil
 	r.hold(0)
-	page := &logPage{r: r, trimmed: &p.trimmed, at: r.at, parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0}
-	ahead := !r.checked && p.js.Head().Before(r.at) // the cursor may come from another node
-	p.js.job(r.grant.Fleet, ahead, func(ctx context.Context, err error) {
-		if r.closed.Load() {
-			return
-		}
-		failed := true // also after a panic
-		defer func() { r.w.OnLoop(func() { p.take(r, page, failed) }) }()
-		defer r.w.Loop().Recover()
-		if err == nil {
-			err = page.read(ctx, p.reader)
-		}
-		if failed = err != nil; failed {
-			r.s.logUnread(err)
-		}
-	})
+	page := &logPage{
+		r: r, past: p, at: r.at, told: r.at, began: time.Now(),
+		parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0,
+	}
+	if !r.checked && p.js.Head().Before(r.at) { // the cursor may come from another node
+		p.js.CatchUp(page.schedule)
+	} else {
+		page.schedule(nil)
+	}
+}
+
+// isOver reports whether a reader at a valid place needs no more of the history. Any goroutine.
+func (p *journalPast) isOver(r *Reader, at history.Cursor) bool {
+	return r.endsAt(at) || p.js.locate(at, true) != 0
 }
 
 // take continues the reader after a job. What a failed job has read is valid too.
 func (p *journalPast) take(r *Reader, page *logPage, failed bool) {
-	r.s.pageBytes.Add(-int64(cap(page.bytes)))
+	r.s.pageBytes.Add(-int64(page.counted))
 	switch l := r.w.Loop(); {
 	case r.closed.Load():
 	case failed && len(page.ends) == 0:
@@ -175,34 +180,77 @@ const everything = "{}"
 
 // logPage is the frames of one page. It implements history.Visitor.
 type logPage struct {
-	r       *Reader
-	trimmed *bool // see journalPast
-	parses  bool  // an event must be parsed for the filter or the ceiling
+	r      *Reader
+	past   *journalPast
+	began  time.Time
+	parses bool // an event must be parsed for the filter or the ceiling
 
 	scanner     aep.Scanner
 	text, named []byte // scratch
 
-	bytes []byte
-	limit int
-	ends  []int // of the frames that are not sent yet
-	sent  int
-	at    history.Cursor // after the page
-	told  history.Cursor // the last one that a frame has
+	bytes   []byte
+	limit   int
+	counted int   // its part of the store's pageBytes
+	ends    []int // of the frames that are not sent yet
+	sent    int
+	at      history.Cursor // after the page
+	told    history.Cursor // the last one that a frame has
 }
 
-// read fills the page, and ends it with its cursor.
-func (p *logPage) read(ctx context.Context, reader *history.Reader) error {
-	p.told, p.limit = p.at, maxPageBytes
-	if s := p.r.s; s.pageBytes.Load() > s.hub.Memory.Fit(pagesBytes) {
+// schedule asks for the page's next job, unless there is an error.
+func (p *logPage) schedule(err error) {
+	if err == nil {
+		err = p.past.reader.Schedule(p.r.grant.Fleet, p.run)
+	}
+	if err != nil {
+		p.r.s.logUnread(err)
+		p.finish(true)
+	}
+}
+
+// run is a job. A page with little in it goes straight on to another, because the way through
+// the loop and the socket costs more than passing many blocks.
+func (p *logPage) run(ctx context.Context) {
+	failed, goesOn := true, false // also after a panic
+	defer func() {
+		if goesOn {
+			p.schedule(nil)
+		} else {
+			p.finish(failed)
+		}
+	}()
+	defer p.r.w.Loop().Recover()
+	if p.r.closed.Load() {
+		return
+	}
+	s := p.r.s
+	p.limit = maxPageBytes
+	if s.pageBytes.Load() > s.hub.Memory.Fit(pagesBytes) {
 		p.limit = minPageBytes
 	}
-	defer func() { p.r.s.pageBytes.Add(int64(cap(p.bytes))) }() // until the loop takes it
-	_, err := reader.Read(ctx, p)
-	if p.at = reader.Cursor(); p.at != p.told {
+	end, err := p.past.reader.Read(ctx, p)
+	p.at = p.past.reader.Cursor()
+	p.count()
+	if failed = err != nil; failed {
+		s.logUnread(err)
+		return
+	}
+	goesOn = !end && len(p.bytes) < minPageBytes && time.Since(p.began) < pageWait && !p.past.isOver(p.r, p.at)
+}
+
+// count adds the page's memory to that of all pages, until the loop takes it.
+func (p *logPage) count() {
+	p.r.s.pageBytes.Add(int64(cap(p.bytes) - p.counted))
+	p.counted = cap(p.bytes)
+}
+
+// finish ends the page with its cursor, and hands it to the loop.
+func (p *logPage) finish(failed bool) {
+	if p.at != p.told {
 		p.add(entry.AppendCursor(p.bytes, p.r.wire, p.at))
 	}
 	p.r.s.pagesRead.Add(1)
-	return err
+	p.r.w.OnLoop(func() { p.past.take(p.r, p, failed) })
 }
 
 func (p *logPage) add(bytes []byte) { p.bytes, p.ends = bytes, append(p.ends, len(bytes)) }
@@ -214,8 +262,8 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 	}
 	text := rec.Text
 	if p.parses {
-		if named := p.r.filter.Sessions(); len(named) > 0 && len(named) <= 8 && !slices.Contains(named, rec.Session) {
-			return true // a shortcut
+		if rec.Parsed == nil && p.rulesOut(rec) {
+			return true
 		}
 		ev, err := entry.ParseRecord(&p.scanner, rec)
 		if err != nil {
@@ -238,19 +286,27 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 		p.bytes = pageBuffers.Get().(*pageBuffer)[:0]
 	}
 	p.add(entry.AppendCursorEvent(p.bytes, p.r.wire, text, rec.After))
-	*p.trimmed = false
+	p.past.trimmed = false
 	if p.r.wire != entry.WireSocket {
 		p.told = rec.After
 	}
 	return len(p.bytes) < p.limit
 }
 
+// rulesOut reports whether it is plain without parsing that the filter rejects an event.
+func (p *logPage) rulesOut(rec *history.Record) bool {
+	if named := p.r.filter.Sessions(); len(named) > 0 && len(named) <= maxNeedles {
+		return !slices.Contains(named, rec.Session)
+	}
+	return p.past.needles().ruleOut(rec.Text)
+}
+
 // Gap implements history.Visitor.
 func (p *logPage) Gap(why history.Gap, next history.Cursor) {
-	if why == history.Trimmed && *p.trimmed { // a narrow filter may pass many holes
+	if why == history.Trimmed && p.past.trimmed { // a narrow filter may pass many holes
 		return
 	}
-	*p.trimmed = why == history.Trimmed
+	p.past.trimmed = why == history.Trimmed
 	p.add(p.r.gap(p.bytes, why, next))
 	p.told = next
 }

@@ -84,7 +84,7 @@ func (r *Reader) Next() fanout.Step {
 			return step
 		}
 	}
-	if r.checked && r.End.Kind != 0 && r.at.Kind != history.AtTime && !r.at.Before(r.End) {
+	if r.checked && r.endsAt(r.at) {
 		return fanout.Step{Live: r.s.hub.Events.Next()} // beyond the replay's end
 	}
 	if p := r.s.locate(r.at, r.checked); p != 0 {
@@ -97,6 +97,11 @@ func (r *Reader) Next() fanout.Step {
 	}
 	r.past.more(r)
 	return fanout.Step{}
+}
+
+// endsAt reports whether a finite replay is complete at a valid place. Any goroutine.
+func (r *Reader) endsAt(at history.Cursor) bool {
+	return r.End.Kind != 0 && at.Kind != history.AtTime && !at.Before(r.End)
 }
 
 // Reopen implements fanout.Archive.

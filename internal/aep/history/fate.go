@@ -1,0 +1,75 @@
+package history
+
+import "context"
+
+// Fate is what has become of the place that a cursor names (R839).
+type Fate string
+
+// The fates of a cursor.
+const (
+	Held    Fate = "held"
+	Expired Fate = "expired" // retention has removed its batch
+	Lost    Fate = "lost"    // this log has not held it, or it is damaged
+)
+
+// Fate says what has become of a cursor's place. It blocks, so call it in a job,
+// after a Barrier.
+func (j *Journal) Fate(ctx context.Context, c Cursor) (Fate, error) {
+	head, applied, err := j.readable()
+	if err != nil {
+		return "", err
+	}
+	fate, err := j.fate(ctx, c, head.Log, applied)
+	if fate == damaged {
+		fate = Lost
+	}
+	return fate, err
+}
+
+// damaged is the fate of a place that is in this log, in an unreadable batch.
+const damaged Fate = "damaged"
+
+// fate asks the log itself.
+func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64) (Fate, error) {
+	return fateOf(c, log, applied, func(from, to uint64) (Cursor, trims, error) { return j.firstBatch(ctx, from, to) })
+}
+
+// batchFinder returns the end of the first batch with from <= number <= to, or the zero Cursor.
+type batchFinder func(from, to uint64) (end Cursor, t trims, err error)
+
+func (j *Journal) firstBatch(ctx context.Context, from, to uint64) (Cursor, trims, error) {
+	slice, err := j.read(ctx, from, to, 1)
+	return slice.firstEnd(), slice.trims(), err
+}
+
+func (s Slice) firstEnd() Cursor {
+	if len(s.Batches) == 0 {
+		return Cursor{}
+	}
+	return endOf(Cursor{}, s.Batches[0].Number, s.Batches[0].Parts)
+}
+
+func fateOf(c Cursor, log uint32, applied uint64, find batchFinder) (Fate, error) {
+	if (c.Kind != AtRecord && c.Kind != AtStart) || c.Batch > applied {
+		return Lost, nil
+	}
+	from := max(c.Batch, 1)
+	if c.Kind == AtStart {
+		from = 1 // a batch up to its number shows that the log was set back
+	}
+	end, t, err := find(from, c.Batch)
+	found := end != Cursor{}
+	switch {
+	case err != nil:
+		return "", err
+	case !found && c.Log == log && (c.Kind == AtStart || t.drops.covers(t.first, c.Batch)):
+		return Expired, nil
+	case !found || c.Kind == AtStart:
+		return Lost, nil
+	case end.Check == 0 && c.Log == log:
+		return damaged, nil
+	case end.Check != 0 && end.Check == c.Check:
+		return Held, nil
+	}
+	return Lost, nil
+}
