@@ -15,14 +15,19 @@ import (
 
 var errWaiting = errors.New("still waiting")
 
-// simulate runs a test on a simulated clock.
+// simulate runs a test on a simulated clock, once for each shape of log.
 func simulate(t *testing.T, test func(*testing.T, *historytest.Memory)) {
-	synctest.Test(t, func(t *testing.T) { test(t, historytest.NewMemory()) })
+	for name := range shapes {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, historytest.NewMemory()) })
+		})
+	}
 }
 
 // node is a journal with a sink that notes each text, and read-backs in brackets.
 type node struct {
 	*history.Journal
+	stateless
 	t    *testing.T
 	mu   sync.Mutex
 	seen []string
@@ -33,6 +38,7 @@ func start(t *testing.T, log history.Log) *node {
 }
 
 func startWith(t *testing.T, cfg history.Config) *node {
+	cfg.Log = shaped(t, cfg.Log)
 	n := &node{Journal: history.New(cfg), t: t}
 	if err := n.Start(t.Context(), n); err != nil {
 		t.Fatal(err)
