@@ -1,6 +1,7 @@
 package history
 
 import (
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -50,10 +51,11 @@ type cache struct {
 // cacheEntry is a range that is cached or being loaded.
 type cacheEntry struct {
 	// Immutable after construction.
-	from   uint64
-	fleet  string
-	began  time.Time
-	loaded chan struct{} // closed when the load has ended
+	rangeFrom uint64 // its key in the demand
+	from      uint64
+	fleet     string
+	began     time.Time
+	loaded    chan struct{} // closed when the load has ended
 
 	// Guarded by the cache's mu.
 	next    uint64
@@ -131,6 +133,7 @@ func (c *cache) want(r blockRange, number uint64, cost int, fleet string) (e *ca
 		return nil, 0
 	}
 	delete(c.demand, r.from)
+	rangeFrom := r.from
 	i := c.searchLocked(number)
 	if i > 0 {
 		r.from = max(r.from, c.entries[i-1].next)
@@ -141,7 +144,7 @@ func (c *cache) want(r blockRange, number uint64, cost int, fleet string) (e *ca
 	if r.from > number { // another reader was quicker
 		return nil, 0
 	}
-	e = &cacheEntry{from: r.from, next: r.next, fleet: fleet, began: time.Now(), loaded: make(chan struct{})}
+	e = &cacheEntry{rangeFrom: rangeFrom, from: r.from, next: r.next, fleet: fleet, began: time.Now(), loaded: make(chan struct{})}
 	c.entries = slices.Insert(c.entries, i, e)
 	c.starts = slices.Insert(c.starts, i, e.from)
 	return e, e.next
@@ -156,6 +159,9 @@ func (c *cache) finish(e *cacheEntry, b *block, t trims) {
 		return
 	}
 	room := c.roomLocked()
+	if b != nil && b.bytes > room && c.demand != nil {
+		c.demand[e.rangeFrom] = math.MinInt // another load would be in vain too
+	}
 	if b == nil || b.bytes > room || b.isTrimmed(t) || b.isTrimmed(c.trims) {
 		c.dropLocked(func(other *cacheEntry) bool { return other == e })
 		return

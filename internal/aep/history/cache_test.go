@@ -282,3 +282,49 @@ func TestCacheIsGivenBack(t *testing.T) {
 		holds("when idle", 0, 0)
 	})
 }
+
+// Covers R3110.
+func TestBatchLargerThanTheCacheIsNotLoadedAgain(t *testing.T) {
+	simulate(t, func(t *testing.T, log *historytest.Memory) {
+		n := startWith(t, history.Config{Log: log, CacheBytes: 32 << 10})
+		n.chat("", 1, 100, 100)
+		for range 20 {
+			n.wantRead(history.Oldest, "1")
+		}
+		if st := n.CacheStats(); st.BlocksLoaded != 1 || st.Bytes != 0 {
+			t.Errorf("%+v", st)
+		}
+	})
+}
+
+// distantLog takes a while to say what retention has removed.
+type distantLog struct {
+	*historytest.Memory
+	asked atomic.Int64
+}
+
+func (l *distantLog) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	if from > to {
+		l.asked.Add(1)
+		time.Sleep(2 * time.Millisecond)
+	}
+	return l.Memory.Read(ctx, from, to, maxBytes)
+}
+
+// Covers R3111.
+func TestReadersShareASlowAnswerAboutTrims(t *testing.T) {
+	simulate(t, func(t *testing.T, memory *historytest.Memory) {
+		log := &distantLog{Memory: memory}
+		n := start(t, log)
+		n.chat("", 1, 2, 2)
+		n.warm("", history.Oldest)
+		for range 40 {
+			time.Sleep(time.Millisecond)
+			n.chat("", 1, 2, 2)
+			n.read(history.Oldest)
+		}
+		if asked := log.asked.Load(); asked > 10 {
+			t.Errorf("the log was asked %d times", asked)
+		}
+	})
+}

@@ -18,6 +18,9 @@ const (
 	readCostBytes = 32 << 10
 	// trimsValid is how long readers of the cache share one answer about retention.
 	trimsValid = 10 * time.Millisecond
+	// trimsRest is how many times as long as it took an answer is valid in any case. A cluster may
+	// append more often than it can answer, and every job would then wait for it.
+	trimsRest = 4
 )
 
 // CacheStats counts the work of all Readers.
@@ -97,6 +100,7 @@ type trimCheck struct {
 	mu chanlock.Mutex // held while asking; taken before the cache's lock
 	// Guarded by mu.
 	at      time.Time
+	took    time.Duration
 	applied uint64
 }
 
@@ -106,13 +110,16 @@ func (j *Journal) checkTrims(ctx context.Context, applied uint64) error {
 	k := &j.trimCheck
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.applied >= applied && time.Since(k.at) < trimsValid {
+	began := time.Now()
+	age := began.Sub(k.at)
+	if age < min(trimsRest*k.took, time.Second) || (k.applied >= applied && age < trimsValid) {
 		return nil
 	}
 	if _, err := j.readTrims(ctx); err != nil {
 		return err
 	}
 	k.at, k.applied = time.Now(), applied
+	k.took = k.at.Sub(began)
 	return nil
 }
 
