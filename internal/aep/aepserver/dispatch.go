@@ -80,7 +80,7 @@ func (d *dispatch) audit(found control.Claimants) {
 	}
 }
 
-// OnStored implements submitter. It forwards the command, even if the sender has
+// OnStored implements store.Submitter. It forwards the command, even if the sender has
 // disconnected meanwhile. After a wait, it checks the sender's token and the claim
 // again (R403).
 func (d *dispatch) OnStored(_ *aep.Event, err error) {

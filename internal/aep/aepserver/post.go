@@ -402,7 +402,7 @@ func (b *body) jsonLine(f fault) int {
 	return -1
 }
 
-// OnStored implements submitter: it answers the request (R78, R803, R807).
+// OnStored implements store.Submitter: it answers the request (R78, R803, R807).
 func (b *body) OnStored(ev *aep.Event, err error) {
 	b.account.Give(b.lent)
 	switch x := b.x; {

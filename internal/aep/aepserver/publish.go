@@ -204,7 +204,7 @@ func (k *socket) OnQueued() { k.wake(forStored) }
 // unstoredSize is what ev adds to socket.unstoredBytes.
 func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }
 
-// OnStored implements submitter. After a failure it closes the socket, so that no
+// OnStored implements store.Submitter. After a failure it closes the socket, so that no
 // pong can acknowledge the event.
 func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)

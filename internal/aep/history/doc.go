@@ -11,7 +11,9 @@
 // gets holes. Drops says whose they are, so that only those fleets see a loss.
 //
 // A Cursor names a place in the log. A Reader reads on from one, in jobs that the
-// Journal schedules. The Journal keeps an index for that.
+// Journal schedules. The Journal keeps an index for that. A Reader passes blocks (pass.go),
+// which come from the cache that all share or straight from the log (page.go). Package
+// engine/postings explains that cache, and the order of the jobs.
 //
 // If the Log implements Checkpoints, the Journal saves its index and its sink's state
 // there (saver.go), and a start reads only the batches that follow (resume.go). The sink
@@ -24,9 +26,32 @@
 // A [BucketLog] has a [Bucket] beside it, for items that must outlast the log. The Journal
 // has its sink sync with that on a goroutine of its own (bucketsync.go).
 //
-// Thread rule: one mutex guards a Journal's queue and its batch in flight, and
-// another its index. Before them come the saver's lock and then the sink's, which are held
-// across I/O.
+// # The commit path
+//
+// An event changes goroutines four times:
+//
+//  1. Its loop takes room in the budget, and queues it under mu (waiting.go). The signal
+//     wakeWriter, or the timer of a shared commit, hands it on.
+//  2. The writer takes the queue's front as the flight, under mu. It packs and appends that
+//     with no lock of the journal, and then waits (write.go).
+//  3. The follower gets the batch from the log, like any other node's. It knows its own by
+//     the id, and uses the flight's parsed records. Under sinkMu it places and indexes them,
+//     and calls Sink.Apply. Then it moves the head under mu, and wakes the writer (follow.go).
+//  4. The writer ends the flight and frees its budget under mu. With no lock, it calls the
+//     submitters back, and then CommitSink.Committed.
+//  5. The loops deliver the event, and answer its publisher. With SQLite they wake once for
+//     both. In a cluster step 3 wakes them too, because the append's answer may come late.
+//
+// The writer could apply its own batches, and save two hand-overs. But another node's batch may
+// precede them, and only the follower knows. This way own, foreign and replayed events have
+// one path and one order.
+//
+// # Locks and invariants
+//
+// Thread rule: mu guards a Journal's queue and its batch in flight. The index, the ledger and the
+// cache each have a mutex that comes after it. Before it come the saver's lock and then sinkMu,
+// which are held across I/O. Four locks nest in step 3: sinkMu, the store's for applying
+// records, a shard of the session buffers, and the live window's.
 //
 // Invariants:
 //

@@ -13,8 +13,9 @@
 //   - claims.go: which sockets claim a session, each as a [Claimant].
 //   - sockets.go: which sockets have finished hello.
 //
-// It knows no loop and no history: package store decides when an event is inserted,
-// and package derived saves and loads the summaries, the totals and the ids.
+// It knows no loop. It uses the history's types, but neither reads nor writes it: package store
+// decides when an event is inserted, and package derived saves and loads the summaries, the
+// totals and the ids.
 //
 // Thread rule: any goroutine. A session's buffer may be read under a claim's lock, never
 // the reverse.

@@ -305,7 +305,7 @@ func (e *Export) submit(events []*aep.Event, r *Refusal) {
 	}
 }
 
-// OnStored implements submitter.
+// OnStored implements store.Submitter.
 func (e *Export) OnStored(ev *aep.Event, err error) {
 	switch status := 503; {
 	case err == nil && e.intake.store.IsShut() && !e.intake.store.Durable():

@@ -19,7 +19,8 @@
 // that needs room in the live window (refill.go). Reads of summaries that are not in memory
 // run in their fleets' turns (recall.go, owners.go).
 //
-// It knows no request and no socket; [Hooks] has the two things that it needs of them.
+// It knows no route and parses no request. A Reader holds its peer, to wake it and to send
+// its place. [Hooks] has the two things that the store needs of the server.
 //
 // Thread rule: a [Worker] and a Reader belong to their loop. Any goroutine may use a
 // Store, unless a method says otherwise.

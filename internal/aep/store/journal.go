@@ -16,7 +16,7 @@ type journalStore struct {
 }
 
 // UseJournal sends all events through j, and returns the sink with which to start it.
-// Call it after attach and before serving.
+// Call it after Attach and before serving.
 func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
 	s.derived.UseJournal(j)

@@ -21,7 +21,7 @@ type backend interface {
 	Submit(Submission) Progress
 	// Hurry ends the wait for a shared commit, after the loop's current reads. Loop only.
 	Hurry(*Worker)
-	// Accepts reports whether submit would accept events of f now.
+	// Accepts reports whether Submit would accept events of f now.
 	Accepts(f *hub.Fleet) bool
 	// Delete removes a session, and calls done on any goroutine with the JSON members that
 	// say when its events leave the disk. An error that it returns changes nothing. Unless
