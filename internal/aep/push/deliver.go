@@ -108,7 +108,7 @@ func (s *Service) tell(d *device, notices []notice) (pause time.Duration) {
 	fresh, known := s.untold(d, h.standing(notices))
 	var waiting []notice
 	if areQuestions {
-		waiting = d.stillWaiting(h, known)
+		waiting = s.stillWaiting(d, h, known)
 	}
 	if len(fresh) == 0 {
 		return 0
@@ -124,10 +124,10 @@ func (s *Service) tell(d *device, notices []notice) (pause time.Duration) {
 	if err != nil || answer.isTemporary() {
 		return s.retry(d, fresh)
 	}
-	if areQuestions {
-		d.waiting = append(d.waiting, fresh...)
-	}
 	s.mu.Lock()
+	if areQuestions {
+		d.waiting = slices.Concat(d.waiting, fresh)
+	}
 	d.told = d.told.with(keysOf(fresh)...)
 	s.version++
 	s.mu.Unlock()

@@ -99,10 +99,8 @@ type device struct {
 	notBefore      time.Time // by its push service's Retry-After
 	topicsRefilled time.Time // when its allowance of topics is whole again
 	queue          []notice
-	delivering     bool // a goroutine serves the queue
-
-	// Owned by the goroutine that serves the queue.
-	waiting []notice // the questions that it was told of, and that were open at the last look
+	delivering     bool     // a goroutine serves the queue
+	waiting        []notice // the questions that it was told of, and that were open at the last look; never changed in place
 }
 
 func newDevice(r *registration, since time.Time) *device {
@@ -179,7 +177,7 @@ func (s *Service) put(r *registration) error {
 		added.topicsRefilled = d.topicsRefilled
 		s.removeLocked(d)
 	}
-	s.devices[r.Endpoint] = added
+	s.addLocked(added)
 	s.version++
 	s.listenLocked()
 	return nil
@@ -253,7 +251,17 @@ func (s *Service) remove(d *device, r *registration) {
 
 func (s *Service) hasLocked(d *device) bool { return s.devices[d.Endpoint] == d }
 
+func (s *Service) addLocked(d *device) {
+	s.devices[d.Endpoint] = d
+	s.byFleet[d.Grant.Fleet] = append(s.byFleet[d.Grant.Fleet], d)
+}
+
 func (s *Service) removeLocked(d *device) {
+	fleet := d.Grant.Fleet
+	s.byFleet[fleet] = slices.DeleteFunc(s.byFleet[fleet], func(other *device) bool { return other == d })
+	if len(s.byFleet[fleet]) == 0 {
+		delete(s.byFleet, fleet)
+	}
 	delete(s.devices, d.Endpoint)
 	d.queue = nil
 	d.signal()

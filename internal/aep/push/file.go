@@ -112,7 +112,7 @@ func (s *Service) addStored(stored storedFile) {
 		d := newDevice(r, entry.Since)
 		d.told = storedMemory(entry.Told)
 		d.topicsRefilled = entry.TopicsRefilled
-		s.devices[r.Endpoint] = d
+		s.addLocked(d)
 	}
 }
 

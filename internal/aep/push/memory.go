@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
 const (
@@ -47,5 +49,35 @@ func (m memory) with(keys ...key) memory {
 	for _, k := range keys {
 		next = append(next, k[:]...)
 	}
-	return next[max(len(next)-maxRemembered*keyBytes, 0):]
+	return latest(next, maxRemembered*keyBytes)
+}
+
+// latest returns at most the last count elements, and does not keep the others alive.
+func latest[S ~[]E, E any](list S, count int) S {
+	if len(list) <= count {
+		return list
+	}
+	return slices.Clone(list[len(list)-count:])
+}
+
+func (s *Service) toldBytes(f *hub.Fleet) (n int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.byFleet[f.Name] {
+		n += int64(len(d.told) + len(d.waiting)*noticeBytes)
+	}
+	return n
+}
+
+// trimTold gives each of a fleet's devices an equal part. The keys come first, since they
+// are small and prevent repeats.
+func (s *Service) trimTold(f *hub.Fleet, bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	devices := s.byFleet[f.Name]
+	for _, d := range devices {
+		part := int(bytes) / len(devices)
+		d.told = latest(d.told, part/keyBytes*keyBytes)
+		d.waiting = latest(d.waiting, (part-len(d.told))/noticeBytes)
+	}
 }

@@ -1,6 +1,7 @@
 package push
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -40,8 +41,9 @@ const (
 // inbox is a fleet's events that the devices have not been offered yet. It exists while
 // a goroutine serves it. Guarded by Service.mu.
 type inbox struct {
-	events []storedEvent
-	bytes  int
+	events      []storedEvent
+	bytes       int64
+	hasQuestion bool
 }
 
 type storedEvent struct {
@@ -88,12 +90,23 @@ func (s *Service) note(f *hub.Fleet, ev *aep.Event, millis int64) {
 		s.inboxes[f] = in
 		s.goLocked(func() { s.distribute(f) })
 	}
-	if len(in.events) >= maxInboxEvents || in.bytes >= maxInboxBytes {
+	isQuestion := ev.Type() == questionType
+	isFirstQuestion := isQuestion && !in.hasQuestion
+	if s.isFullLocked(in) && !isFirstQuestion {
 		s.dropped.Add(1)
 		return
 	}
 	in.events = append(in.events, e)
-	in.bytes += ev.SizeBytes()
+	in.hasQuestion = in.hasQuestion || isQuestion
+	in.bytes += int64(ev.SizeBytes())
+	s.inboxBytes += int64(ev.SizeBytes())
+}
+
+// isFullLocked lets an inbox grow while it has less than is free of the budget, so that
+// busy fleets leave room for others (R3027).
+func (s *Service) isFullLocked(in *inbox) bool {
+	free := s.hub.Memory.Fit(math.MaxInt64) - s.inboxBytes
+	return len(in.events) >= maxInboxEvents || in.bytes >= min(maxInboxBytes, free)
 }
 
 func (s *Service) noteOpenQuestions() {
@@ -110,7 +123,7 @@ const gatherPause = 100 * time.Millisecond
 // distribute serves a fleet's inbox until it is empty.
 func (s *Service) distribute(f *hub.Fleet) {
 	for s.sleep(gatherPause, nil) {
-		events := s.takeInbox(f)
+		events, bytes := s.takeInbox(f)
 		if len(events) == 0 {
 			return
 		}
@@ -118,19 +131,22 @@ func (s *Service) distribute(f *hub.Fleet) {
 		for _, d := range s.devicesOf(f.Name) {
 			s.offer(d, f, events, made)
 		}
+		s.mu.Lock()
+		s.inboxBytes -= bytes
+		s.mu.Unlock()
 	}
 }
 
-func (s *Service) takeInbox(f *hub.Fleet) []storedEvent {
+func (s *Service) takeInbox(f *hub.Fleet) (events []storedEvent, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	in := s.inboxes[f]
-	events := in.events
+	events, bytes = in.events, in.bytes
 	*in = inbox{}
 	if len(events) == 0 {
 		delete(s.inboxes, f)
 	}
-	return events
+	return events, bytes
 }
 
 // offer queues the events that a device may have and wants. made caches their news.

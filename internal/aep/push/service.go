@@ -47,12 +47,15 @@ type Service struct {
 
 	mu sync.Mutex
 	// Guarded by mu.
-	devices map[string]*device // by endpoint
+	devices map[string]*device   // by endpoint
+	byFleet map[string][]*device // by the fleet of their grant
 	inboxes map[*hub.Fleet]*inbox
 	served  map[*hub.Fleet][]*device // those that have a queue
 	ended   memory                   // the subscriptions that their push services have called gone
 	version uint64                   // counts the changes that the file must get
 	stopped bool
+	// inboxBytes is all inboxes, and what was taken from them and is being offered.
+	inboxBytes int64
 
 	// Atomic.
 	sent, failed, gone, dropped atomic.Int64
@@ -63,10 +66,15 @@ func New(h *hub.Hub, cfg Config) *Service {
 	s := &Service{
 		hub: h, hosts: cfg.Hosts, transport: hosts(cfg.Hosts).transport(cfg.Roots), stopping: make(chan struct{}),
 		devices: map[string]*device{}, inboxes: map[*hub.Fleet]*inbox{}, served: map[*hub.Fleet][]*device{},
+		byFleet: map[string][]*device{},
 	}
 	s.requests, s.cancel = context.WithCancel(context.Background())
 	s.file.dir = cfg.DataDir
 	h.AddTable(&hub.Table{Name: "notifications", Effect: "a device is told only of the latest news", Bytes: s.queuedBytes, TrimTo: s.trimQueues})
+	h.AddTable(&hub.Table{
+		Name: "notified", Effect: "a notification can be repeated, or count too few open questions",
+		Bytes: s.toldBytes, TrimTo: s.trimTold,
+	})
 	s.load()
 	return s
 }

@@ -55,10 +55,15 @@ func (s *Service) untold(d *device, notices []notice) (fresh, known []notice) {
 
 // stillWaiting adds questions to those that a device was told of, and forgets the closed
 // ones. It returns those that somebody waits for.
-func (d *device) stillWaiting(h holder, more []notice) []notice {
-	open := h.standing(slices.Concat(d.waiting, more))
-	d.waiting = open[max(len(open)-maxQueued, 0):]
-	return slices.DeleteFunc(slices.Clone(d.waiting), func(n notice) bool { return n.state.IsStale })
+func (s *Service) stillWaiting(d *device, h holder, more []notice) []notice {
+	s.mu.Lock()
+	waiting := d.waiting
+	s.mu.Unlock()
+	open := latest(h.standing(slices.Concat(waiting, more)), maxQueued)
+	s.mu.Lock()
+	d.waiting = open
+	s.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(open), func(n notice) bool { return n.state.IsStale })
 }
 
 // distinct leaves out a question's repetition for the terminal while the first is there too.
