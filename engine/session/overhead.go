@@ -2,6 +2,7 @@ package session
 
 import (
 	"maps"
+	"slices"
 	"unsafe"
 )
 
@@ -32,13 +33,31 @@ func (b *Buffers) overheadLocked() int64 {
 
 // TrimOverheadTo acts once as a lower Config.Sessions would, until OverheadBytes is at
 // most bytes. It returns how many sessions it has evicted. Protected sessions stay, and
-// so does the last one. Any goroutine.
-func (b *Buffers) TrimOverheadTo(bytes int64) (evicted int) {
+// so do the last one and those that keep names. keep runs under locks and must not use the
+// buffers. Any goroutine.
+func (b *Buffers) TrimOverheadTo(bytes int64, keep func(session string) bool) (evicted int) {
+	var kept []string
+	evict := func(sh *shard, s *buffer) {
+		if b.protectsLocked(s) || keep(s.name) {
+			sh.lists[everySession].remove(s)
+			sh.lists[sparedSession].insert(s)
+			kept = append(kept, s.name)
+			return
+		}
+		b.dropLocked(sh, s)
+		evicted++
+	}
 	for count := b.Sessions() + 1; count > 0 && b.OverheadBytes() > bytes; count = count * 3 / 4 {
-		for excess := b.Sessions() - count; excess > 0 && b.evictUnprotected(); excess-- {
-			evicted++
+		// Writers may bring sessions back meanwhile, so the turns are bounded.
+		for turns := b.Sessions(); turns > 0 && b.Sessions() > count; turns-- {
+			if !b.withOldestUnprotected(evict) {
+				break
+			}
 		}
 		b.forgetEvicted(count)
+	}
+	for _, name := range slices.Backward(kept) {
+		b.Release(name)
 	}
 	if evicted == 0 {
 		return 0
@@ -52,15 +71,11 @@ func (b *Buffers) TrimOverheadTo(bytes int64) (evicted int) {
 	return evicted
 }
 
-// evictUnprotected evicts one session, and reports whether there was one to evict.
-func (b *Buffers) evictUnprotected() bool {
+// withOldestUnprotected visits the next session to evict, and reports whether there is one.
+func (b *Buffers) withOldestUnprotected(visit func(*shard, *buffer)) bool {
 	b.evict.Lock()
 	defer b.evict.Unlock()
-	if b.Sessions() <= 1 || b.spareLocked() == sparedSession {
-		return false
-	}
-	b.dropOldestLocked(everySession)
-	return true
+	return b.spareLocked() == everySession && b.withOldestLocked(everySession, visit)
 }
 
 // forgetEvicted leaves the record and the history what they would have for count sessions.

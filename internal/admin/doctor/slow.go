@@ -92,7 +92,7 @@ var holdAdvice = map[string]string{
 	"rows":    "its board is updated late: have it run fewer sessions at once, or give the relay more cores",
 	"bodies":  "its posts get 503: have it send fewer or smaller batches at once",
 	"filters": "its new subscriptions are refused: have it close unused connections, or use smaller filters",
-	"state":   "its events with usage or questions get 429: raise the relay's memory limit",
+	"state":   "its events wait or get 429: raise the relay's memory limit, or else lower SLUICE_USAGE_DAYS or delete its sessions, as the relay's log says",
 }
 
 // checkFleets names the fleets that are held now (R2822).

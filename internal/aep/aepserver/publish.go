@@ -78,7 +78,7 @@ func (k *socket) onEvent(msg []byte) {
 // admit charges ev to the client's address, unless that is zero, and to the grant.
 func (k *socket) admit(ev *aep.Event, client netip.Addr) hub.Denial {
 	now := k.peer.Now()
-	d := k.s.hub.Admit(k.grant, k.fleet, client, now, ev)
+	d := k.s.hub.AdmitOnSocket(k.grant, k.fleet, client, now, ev)
 	if d.Failed == hub.CheckRights { // unlike a request, a forbidden message counts against its address
 		return cmp.Or(k.s.hub.ChargeAddress(client, 1, now), d)
 	}
@@ -142,9 +142,15 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	}
 	// If the socket closes before the timer fires, the event's loss is logged from here.
 	k.w.throttled[k] = throttled{ev, d}
-	k.after(min(d.RetryAfter, throttleCheck), func() {
+	var retry func()
+	retry = func() {
 		if !k.storesEvents() {
 			k.dropThrottled()
+			return
+		}
+		// The session's owner may have left memory during the wait.
+		if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {
+			k.s.store.LoadOwners(k.fleet, names, func(error) { k.w.OnLoop(func() { k.after(throttleCheck, retry) }) })
 			return
 		}
 		delete(k.w.throttled, k)
@@ -165,7 +171,8 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 				k.wake(forRate)
 			}
 		}
-	})
+	}
+	k.after(min(d.RetryAfter, throttleCheck), retry)
 }
 
 // throttled is an event that waits for a rate.

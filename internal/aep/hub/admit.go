@@ -35,6 +35,15 @@ func (d Denial) IsRate() bool { return d.Failed == CheckAddressRate || d.Failed 
 // R646, R649). It takes them from the allowance of the client's address and of
 // the grant and its fleet. The caller counts and answers a denial. Any goroutine.
 func (h *Hub) Admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events ...*aep.Event) Denial {
+	return h.admit(g, f, client, now, events, false)
+}
+
+// AdmitOnSocket is Admit for an event whose wait would also hold up all later messages.
+func (h *Hub) AdmitOnSocket(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, ev *aep.Event) Denial {
+	return h.admit(g, f, client, now, []*aep.Event{ev}, true)
+}
+
+func (h *Hub) admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events []*aep.Event, onSocket bool) Denial {
 	for line, ev := range events {
 		if reason := h.RightsRefusal(g, f, ev); reason != "" {
 			return Denial{Failed: CheckRights, Reason: reason, Line: line}
@@ -43,7 +52,7 @@ func (h *Hub) Admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, e
 	if d := h.ChargeAddress(client, len(events), now); d.Failed != 0 {
 		return d
 	}
-	if d := f.checkState(events); d.Failed != 0 {
+	if d := f.checkState(events, onSocket); d.Failed != 0 {
 		return d
 	}
 	if wait, ok := g.AllowEvents(len(events), now); !ok {

@@ -41,9 +41,11 @@ type Fleet struct {
 	Open          atomic.Int64  // WebSockets
 	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
 	placed        atomic.Bool   // it counts towards max_fleets
-	// Whether its totals, and its summaries, may grow no further; see holdLargest.
-	totalsFull, summariesFull atomic.Bool
-	maxGrowthBytes            atomic.Int64 // of its state by one batch; 0 while there is room
+
+	// How far its state may still grow; see holdLargest.
+	totalsBound, summariesBound stateBound
+	maxGrowthBytes              atomic.Int64 // by one batch; 0 while there is room
+	sparedBytes                 int64        // of buffers that trimSessions had to leave; owned by FitMemory
 }
 
 // All returns the fleets, oldest first: shared, immutable.

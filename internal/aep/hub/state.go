@@ -1,22 +1,20 @@
 package hub
 
 import (
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-const (
-	// fleetBytes estimates a fleet that holds nothing. Most of it is its buffers' shards.
-	fleetBytes = 32 << 10
-	// growthBytes estimates a new summary, or a new line of totals with its receipt.
-	growthBytes = 640
-	// fullRetry is when a fleet that is held back should try again.
-	fullRetry = 5 * time.Second
-)
+// fleetBytes estimates a fleet that holds nothing. Most of it is its buffers' shards.
+const fleetBytes = 32 << 10
+
+// besideState shrinks a budget as the state shrinks the buffers, down to a quarter (R3028).
+// The buffers alone would not free enough, because the live window keeps their events.
+func (h *Hub) besideState(budget int64) int64 {
+	left := float64(h.Memory.BuffersBeside(h.stateBytes)) / float64(h.Memory.Buffers)
+	return max(int64(float64(budget)*left), budget/4)
+}
 
 // trimSummaries bounds the sum of the fleets' least shares of summaries (R3021). It returns
 // the fleets, and how many bytes each must keep beyond its share.
@@ -27,7 +25,7 @@ func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 		sizes[i] = f.Summaries.Bytes()
 	}
 	excess = make([]int64, len(fleets))
-	level, over := equalShare(sizes, max(h.Summaries.Limit(), h.Memory.Budget/2))
+	level, over := equalShare(sizes, h.besideState(max(h.Summaries.Limit(), h.Memory.Budget/2)))
 	if !over || level >= summary.MinShareBytes { // the set keeps larger shares by itself
 		return fleets, excess
 	}
@@ -59,82 +57,37 @@ func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	totals := make([]int64, len(fleets))
 	for i, f := range fleets {
 		totals[i] = f.Usage.Bytes()
+		summaries[i] += f.sparedBytes
 	}
 	count := int64(len(fleets))
 	room := h.Memory.State()
 	// Holding back would not make the fleets fewer, so they cannot take all of the room.
 	h.stateBytes = min(count*fleetBytes, room/2) + sumOf(totals) + sumOf(summaries)
-	over := h.stateBytes > room
 	reserve := h.Memory.Budget / 4
 	var most int64
-	if over {
+	if h.stateBytes > room {
 		most = max(room+reserve-h.stateBytes, reserve/count)
 	}
 
 	now := time.Now()
 	for i, f := range fleets {
-		totalsFull := over && totals[i] > most
-		summariesFull := over && summaries[i] > most
+		totalsFull := f.totalsBound.update(totals[i], most)
+		summariesFull := f.summariesBound.update(summaries[i], most)
 		f.maxGrowthBytes.Store(most)
-		f.totalsFull.Store(totalsFull)
-		f.summariesFull.Store(summariesFull)
 		if totalsFull {
 			f.Usage.ClosePastDay(now)
 		}
 		if !totalsFull && !summariesFull {
 			continue
 		}
+		remedy := summariesRemedy
+		if totalsFull {
+			remedy = totalsRemedy
+		}
 		if _, ok := h.fullLines.Allow(now); ok {
 			h.Log.Warn("totals, owners and open questions have used their part of the memory limit, holding back the fleets that have most; raise that limit",
+				"or", remedy,
 				"fleet", f.Name, "totals_bytes", totals[i], "summary_bytes", summaries[i], "all_bytes", h.stateBytes)
 		}
 	}
-}
-
-// checkState makes events wait if they add to state that may grow no further.
-func (f *Fleet) checkState(events []*aep.Event) Denial {
-	most := f.maxGrowthBytes.Load()
-	if most == 0 {
-		return Denial{}
-	}
-	var what string
-	switch {
-	case f.totalsFull.Load() && slices.ContainsFunc(events, summary.HasUsage):
-		what = "this fleet's totals of usage have used"
-	case f.summariesFull.Load() && slices.ContainsFunc(events, f.growsSummaries):
-		what = "this fleet's open questions and owned sessions have used"
-	case len(events) > 1 && f.growthBy(events) > most: // or each fleet's first batch would have no bound
-		what = "send smaller batches: with this one, the fleet could exceed"
-	default:
-		return Denial{}
-	}
-	f.NoteHeld(HeldForState)
-	reason := what + " its share of the relay's memory limit (SLUICE_MEMORY_LIMIT)"
-	return Denial{Failed: CheckGrantRate, Reason: reason, RetryAfter: fullRetry}
-}
-
-// growsSummaries is false for what a session needs to obey a command, close a question and end.
-func (f *Fleet) growsSummaries(ev *aep.Event) bool {
-	if ev.Class() != aep.ClassOrdinary {
-		return false
-	}
-	typ := ev.Type()
-	isAnswer := strings.HasPrefix(typ, "attention.") && typ != "attention.requested"
-	closes := isAnswer || strings.HasPrefix(typ, "control.") || typ == "session.ended"
-	return !closes || !f.Knows(ev.Session())
-}
-
-// growthBy estimates how many bytes of state some events could add.
-func (f *Fleet) growthBy(events []*aep.Event) (bytes int64) {
-	var last string
-	for _, ev := range events {
-		beginsOwned := ev.Session() != last && f.HasOwners() && !f.Knows(ev.Session())
-		last = ev.Session()
-		if ev.Type() == "attention.requested" {
-			bytes += growthBytes + int64(len(ev.Text()))
-		} else if beginsOwned || summary.HasUsage(ev) {
-			bytes += growthBytes
-		}
-	}
-	return bytes
 }

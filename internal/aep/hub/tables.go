@@ -41,7 +41,7 @@ func (h *Hub) addOwnTables() {
 			}
 			return f.Buffers.OverheadBytes()
 		},
-		TrimTo: func(f *Fleet, bytes int64) { h.retention.evicted.Add(int64(f.Buffers.TrimOverheadTo(bytes))) },
+		TrimTo: h.trimSessions,
 	})
 	h.AddTable(&Table{
 		Name: "lookups", Effect: "owners are read from the history again",
@@ -50,16 +50,25 @@ func (h *Hub) addOwnTables() {
 	})
 }
 
+// trimSessions spares the buffers of open questions. A grant with a filter finds its questions
+// there, and the buffer's first event keeps other such grants out of the session (R3025).
+func (h *Hub) trimSessions(f *Fleet, bytes int64) {
+	evicted := f.Buffers.TrimOverheadTo(bytes, f.Summaries.HasQuestion)
+	h.retention.evicted.Add(int64(evicted))
+	f.sparedBytes = max(f.Buffers.OverheadBytes()-bytes, 0)
+}
+
 // trimTables keeps all tables of all fleets within one budget, and reports whether it has
 // freed anything. The fleets that have most are cut to one size (R3020).
 func (h *Hub) trimTables(short bool) (freed bool) {
-	room := h.Memory.Budget
+	room := h.besideState(h.Memory.Budget)
 	if short {
-		room /= 4
+		room = h.Memory.Budget / 4
 	}
 	fleets := h.All()
 	sizes := make([]int64, len(fleets))
 	for i, f := range fleets {
+		f.sparedBytes = 0
 		for _, t := range h.tables {
 			sizes[i] += t.Bytes(f)
 		}

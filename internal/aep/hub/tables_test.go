@@ -3,6 +3,7 @@ package hub
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -149,9 +150,13 @@ func TestSummariesOfAThousandFleetsKeepOwnersAndQuestions(t *testing.T) {
 		}
 	}
 	wantHeld(t, modest, question, false)
-	if d := modest.checkState([]*aep.Event{question, question}); !d.IsRate() {
+	if d := modest.checkState([]*aep.Event{question, question}, false); !d.IsRate() {
 		t.Error("one batch may take more than the reserve allows")
 	}
+	wantHeld(t, large, question, false)
+	wantHeld(t, large, eventWith(t, "asks", "run.started", ""), false)
+	add(large, eventWith(t, "more", "attention.requested", `,"data":{"kind":"input","prompt":"?"}`))
+	fitNow(h)
 	wantHeld(t, large, question, true)
 	wantHeld(t, large, eventWith(t, "asks", "session.ended", ""), false)
 	wantHeld(t, large, eventWith(t, "new", "session.ended", ""), true)
@@ -162,12 +167,12 @@ func TestSummariesOfAThousandFleetsKeepOwnersAndQuestions(t *testing.T) {
 
 func wantHeld(t *testing.T, f *Fleet, ev *aep.Event, want bool) {
 	t.Helper()
-	if d := f.checkState([]*aep.Event{ev}); d.IsRate() != want {
+	if d := f.checkState([]*aep.Event{ev}, false); d.IsRate() != want {
 		t.Errorf("%s of %s in %s: %+v", ev.Type(), ev.Session(), f.Name, d)
 	}
 }
 
-// R3022
+// R3022, R3028
 func TestTheFleetWithMostTotalsWaitsUntilTheyExpire(t *testing.T) {
 	h, fleets, log := limitedHub(1<<20, 2)
 	now := time.Now()
@@ -192,7 +197,59 @@ func TestTheFleetWithMostTotalsWaitsUntilTheyExpire(t *testing.T) {
 	if got := h.Memory.BuffersBeside(h.stateBytes); got != h.Memory.Buffers/8 {
 		t.Errorf("the buffers still have %d bytes", got)
 	}
+	for id := range 10_000 {
+		modest.IDs.Add("s.otel", strconv.Itoa(id))
+	}
+	fitNow(h)
+	if got := modest.IDs.bytes(); got > h.Memory.Budget/4 {
+		t.Errorf("the tables still have %d bytes", got)
+	}
 	h.Usage.Expire(now.AddDate(0, 0, 10))
 	fitNow(h)
 	wantHeld(t, large, used, false)
+}
+
+// R3026
+func TestAHeldFleetKeepsHalfOfItsMarginForQuestions(t *testing.T) {
+	h, fleets, log := limitedHub(1<<20, 1)
+	f := fleets[0]
+	now := time.Now().UnixMilli()
+	spend := func(session int) {
+		spent := usage.Spending{Session: usage.SessionKey(strconv.Itoa(session)), Millis: now, Amounts: usage.Amounts{Input: 1}}
+		f.Usage.Add(usage.Stamp{Millis: now}, &usage.Change{Spent: spent})
+	}
+	const tokens = `,"data":{"gen_ai.usage.input_tokens":1}`
+	known := eventWith(t, "0", aep.TypeUsage, tokens)
+	fresh := eventWith(t, "new", aep.TypeUsage, tokens)
+	question := eventWith(t, "new", "attention.requested", `,"data":{"kind":"input","prompt":"?"}`)
+	passing := func() (names string) {
+		try := func(name string, onSocket bool, events ...*aep.Event) {
+			if !f.checkState(events, onSocket).IsRate() {
+				names += name
+			}
+		}
+		fitNow(h)
+		try("new ", false, fresh)
+		try("known ", false, known)
+		try("batch ", false, fresh, question)
+		try("socket ", true, fresh)
+		try("question", false, question)
+		return names
+	}
+	var stages []string
+	for session := range 12_000 {
+		spend(session)
+		if session%100 == 0 {
+			stages = append(stages, passing())
+		}
+	}
+	want := []string{"new known batch socket question", "known batch socket question", "batch socket question", "question"}
+	if got := slices.Compact(stages); !slices.Equal(got, want) {
+		t.Errorf("as the totals grow, these pass: %q", got)
+	}
+	for _, text := range []string{log.String(), f.checkState([]*aep.Event{fresh}, false).Reason} {
+		if !strings.Contains(text, "raise that limit") || !strings.Contains(text, usage.EnvDays) {
+			t.Errorf("no remedy in %q", text)
+		}
+	}
 }

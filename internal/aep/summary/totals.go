@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/pairing"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
@@ -182,7 +180,7 @@ func spendingOf(m *summary, ev *aep.Event, grown growth, e usage.Entry) usage.Sp
 	s := usage.Spending{
 		Names:      e.Names,
 		Amounts:    e.Amounts,
-		Session:    xxhash.Sum64String(m.name),
+		Session:    usage.SessionKey(m.name),
 		Position:   PositionOf(ev),
 		Renumbered: m.origin.CountsByID(),
 		EndsRun:    ev.Type() == "run.finished",

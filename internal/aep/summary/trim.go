@@ -35,3 +35,11 @@ func (t *Table) canSpareLocked(m *summary) bool {
 	isArchived := t.set.keeping() == InArchive && !m.unsaved
 	return isArchived || (own.Owner == "" && own.Holder == "")
 }
+
+// HasQuestion reports whether a session has an open question.
+func (t *Table) HasQuestion(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	return m != nil && m.waits()
+}

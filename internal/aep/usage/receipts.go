@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
@@ -31,6 +33,18 @@ type receiptPage struct {
 	saved, shared uint32
 	outdated      bool   // the bucket's copy must be replaced, even without a change
 	loaded        uint64 // a hash of the item that was loaded last
+}
+
+// SessionKey returns the hash under which a session has its receipt. It is stored.
+func SessionKey(name string) uint64 { return xxhash.Sum64String(name) }
+
+// HasReceipt reports whether the book has counted usage of a session lately.
+func (b *Book) HasReceipt(session string) bool {
+	key := SessionKey(session)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := b.receipts.pages[int(key%receiptPages)]
+	return p != nil && p.bySession[key] != nil
 }
 
 func (rs *receipts) page(number int) *receiptPage {

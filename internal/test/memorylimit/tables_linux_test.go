@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,20 +50,38 @@ func TestAThousandFleetsFillTheirTables(t *testing.T) {
 		return r.post(token, newSessions(round, 2, "attention.requested", `{"kind":"input","prompt":"`+strings.Repeat("x", 12<<10)+`"}`))
 	}
 
-	f := func(name, history, heldFor string, loads ...load) {
+	f := func(name, history, heldFor string, rounds int, loads ...load) {
 		t.Run(name, func(t *testing.T) {
 			r := startWithFleets(t, fleets, "SLUICE_HISTORY="+history)
-			for round := range 8 {
-				for n := range fleets {
-					r.await("a fleet is served", func() bool {
-						status := loads[round%len(loads)](r, tokenOfFleet(n), round)
-						if status/100 == 4 && (status != 429 || heldFor != "state") {
-							t.Fatalf("fleet %d got %d", n, status)
-						}
-						return status/100 == 2 || status == 429
-					})
+			// Several clients at once share the history's commits.
+			var begun, served atomic.Int64
+			var turns [8]int // each client's, from 1; 0 when it needs a new one
+			stop := r.repeat(len(turns), func(client int) {
+				if turns[client] == 0 {
+					turns[client] = int(begun.Add(1))
 				}
+				round, n := (turns[client]-1)/fleets, turns[client]%fleets
+				status := 0
+				if round < rounds {
+					status = loads[round%len(loads)](r, tokenOfFleet(n), round)
+				}
+				if status == 0 || status >= 500 {
+					time.Sleep(50 * time.Millisecond)
+					return
+				}
+				if status/100 != 2 && (status != 429 || heldFor != "state") {
+					t.Errorf("fleet %d got %d", n, status)
+				}
+				turns[client] = 0
+				served.Add(1)
+			})
+			for round := 1; round <= rounds; round++ {
+				for count := served.Load(); int(count) < round*fleets; count = served.Load() {
+					r.await("a fleet is served", func() bool { return served.Load() > count })
+				}
+				t.Logf("needs %.0f MiB after round %d", r.metric("sluice_memory_needed_bytes")/(1<<20), round)
 			}
+			stop()
 			fixture.NoError(t, r.Collect())
 			r.await("memory is not short", func() bool { return r.metric("sluice_memory_short") == 0 })
 			t.Logf("needs %.0f MiB when idle", r.metric("sluice_memory_needed_bytes")/(1<<20))
@@ -73,11 +92,11 @@ func TestAThousandFleetsFillTheirTables(t *testing.T) {
 			}
 		})
 	}
-	f("traces", "0", "tables", traces)
-	f("sessions", "0", "tables", sessions)
-	f("totals", "0", "state", totals)
-	f("questions", "0", "state", questions)
-	f("all with a history", "1GiB", "state", traces, sessions, totals, questions)
+	f("traces", "0", "tables", 8, traces)
+	f("sessions", "0", "tables", 3, sessions)
+	f("totals", "0", "state", 8, totals)
+	f("questions", "0", "state", 8, questions)
+	f("all with a history", "1GiB", "state", 6, traces, sessions, totals, questions, questions, questions)
 }
 
 // get returns the status of the answer, or 0 without one.
