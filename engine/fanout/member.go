@@ -110,6 +110,9 @@ type Plan struct {
 	Sources func() []*session.Buffers
 	// Permit, when set, hides sessions from gap frames and from Resume.
 	Permit Permit
+	// Candidates, if set, let All and Resume skip entries of the buffers. They are like the
+	// selector's, but need not tell one source from another. Shared, immutable.
+	Candidates [][]uint64
 }
 
 // From asks for all buffered entries of Session that follow After.

@@ -294,7 +294,9 @@ func (r *run) subscribe(o op) {
 		}
 		sub.Form = stream.Form(1 + slot*3 + generation%3)
 	}
-	r.model.subscribe(c, sub, r.plan(o))
+	plan := r.plan(o)
+	plan.Candidates = selector.Candidates()
+	r.model.subscribe(c, sub, plan)
 }
 
 // plan draws what to replay: nothing, all, what follows an event, or some

@@ -16,13 +16,15 @@ type task struct {
 	begins stream.Pos // when the member has been served up to here
 	from   []resume   // still to do
 	all    bool
-	shard  int            // with all: the next shard to list, counted through all sources
-	names  []string       // with all: the remaining sessions of the listed shard
-	merge  *session.Merge // replayed after the sessions in from
+	shard  int             // with all: the next shard to list, counted through all sources
+	names  []string        // with all: the remaining sessions of the listed shard
+	search *session.Search // with all: lists a source's sessions in place of its shards
+	merge  *session.Merge  // replayed after the sessions in from
 
-	sources []*session.Buffers
-	permit  Permit
-	visible map[string]bool // with permit: sessions known to be visible
+	sources    []*session.Buffers
+	candidates [][]uint64 // see Plan
+	permit     Permit
+	visible    map[string]bool // with permit: sessions known to be visible
 
 	cur    resume
 	active bool // cur is in progress
@@ -46,7 +48,7 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
 	}
-	t := &task{sub: sub, permit: p.Permit}
+	t := &task{sub: sub, permit: p.Permit, candidates: p.Candidates}
 	if p.Sources != nil {
 		t.sources = p.Sources()
 	} else {
@@ -294,6 +296,10 @@ func (m *Member) replayStep() {
 			n += m.mergeStep(t, b)
 			continue
 		}
+		if !t.active && len(t.from) == 0 && t.all && len(t.names) == 0 {
+			n += t.listSessions()
+			continue
+		}
 		if !t.active && !m.nextSession(t) {
 			m.endTask()
 			break
@@ -301,6 +307,30 @@ func (m *Member) replayStep() {
 		n += 1 + m.replaySession(t, b)
 	}
 	m.write(b)
+}
+
+// listSessions does one step of filling t.names, and returns its cost in entries. It clears
+// t.all when no session is left.
+func (t *task) listSessions() int {
+	source, shard := t.shard/session.Shards, t.shard%session.Shards
+	if source == len(t.sources) {
+		t.all = false
+		return 0
+	}
+	if shard == 0 && t.search == nil {
+		t.search = t.sources[source].Find(t.candidates, t.sub.from)
+	}
+	switch {
+	case t.search == nil:
+		t.names = t.sources[source].AppendNames(nil, shard)
+		t.shard++
+	case t.search.Done():
+		t.names, t.search = t.search.Sessions(), nil
+		t.shard += session.Shards
+	default:
+		return 1 + t.search.Advance()/scansPerEntry
+	}
+	return 0
 }
 
 // nextSession begins the next session of the task, with its gap frame if it is
@@ -311,13 +341,6 @@ func (m *Member) nextSession(t *task) bool {
 		t.cur, t.from[0] = t.from[0], resume{}
 		t.from = t.from[1:]
 	case t.all:
-		for len(t.names) == 0 {
-			if t.shard == len(t.sources)*session.Shards {
-				return false
-			}
-			t.names = t.sources[t.shard/session.Shards].AppendNames(nil, t.shard%session.Shards)
-			t.shard++
-		}
 		// A session is read when its turn comes, without a gap frame (R171).
 		t.cur = resume{buffers: t.sources[(t.shard-1)/session.Shards], name: t.names[0], after: stream.Sequence{Seq: -1}}
 		t.names = t.names[1:]

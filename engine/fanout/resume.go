@@ -7,6 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
+// scansPerEntry converts session.Step.Scanned into entries.
+const scansPerEntry = 32
+
 // Resume continues all sessions in arrival order after one event (R276). If the
 // buffers no longer hold that event, everything held is replayed.
 type Resume struct {
@@ -26,7 +29,7 @@ type Resume struct {
 func (m *Member) planResume(t *task, r *Resume) {
 	at, h := t.locate(r.Last), t.sub.from
 	if at == 0 || at >= h || (r.Unordered != nil && r.Unordered(at)) {
-		t.merge = session.MergeAll(t.sources, 1, h, r.Sessions)
+		t.beginMerge(1, r.Sessions)
 		// The peer's position decides more exactly whether this session has a gap.
 		t.merge.Include(r.Last.Session)
 		t.add(r.Last, h)
@@ -44,14 +47,24 @@ func (m *Member) planResume(t *task, r *Resume) {
 		t.sub.from, m.cursor = at+1, at+1
 		return
 	}
-	t.merge = session.MergeAll(t.sources, at+1, h, r.Sessions)
+	t.beginMerge(at+1, r.Sessions)
+}
+
+// beginMerge makes t replay the buffers in arrival order. It skips the entries that the
+// selector cannot match, and the gaps that the permit cannot reveal.
+func (t *task) beginMerge(from stream.Pos, sessions []string) {
+	interest := session.Interest{Entries: t.candidates}
+	if keyed, ok := t.permit.(Selector); ok {
+		interest.Gaps = keyed.Candidates()
+	}
+	t.merge = session.MergeAll(t.sources, from, t.sub.from, sessions)
+	t.merge.Narrow(interest)
 }
 
 // mergeStep appends the next entry or gap of t.merge and returns its cost in
 // entries.
 func (m *Member) mergeStep(t *task, b *Batch) int {
 	step, ok := t.merge.Next()
-	const scansPerEntry = 32
 	cost := 1 + step.Scanned/scansPerEntry
 	switch {
 	case !ok:

@@ -32,7 +32,8 @@ type buffer struct {
 	// lost is at least the Pos of every entry that the session no longer holds.
 	lost stream.Pos
 
-	loss loss // see Buffers.NoteLoss
+	loss     loss       // see Buffers.NoteLoss
+	lastHole stream.Pos // of the latest entry that arrived after a hole, or 0
 
 	conflicts int // entries that reused a held key with other content
 

@@ -82,6 +82,7 @@ type Buffers struct {
 	shards  [Shards]shard
 	holders [Shards]holders // apart from the shards, which every insert writes to
 	dropped record
+	index   index
 
 	// Atomic. Changed under the shard lock of the entry they count.
 	sessions atomic.Int64
@@ -101,7 +102,8 @@ type shard struct {
 	sessions map[string]*buffer
 	lists    [lists]recency
 	evicted  history
-	warmed   byte // keeps the compiler from dropping the reads of Warm
+	lost     stream.Pos // no session has a gap after this position
+	warmed   byte       // keeps the compiler from dropping the reads of Warm
 
 	_ [64]byte // avoids false sharing between shards
 }
@@ -225,6 +227,7 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	o := b.putLocked(sh, s, e, key)
 	s.created = e.Pos()
 	b.inheritLoss(s, e, past, returned)
+	sh.noteLossLocked(s)
 	o.Evicted, o.Returned = full, returned
 	return o
 }
@@ -240,8 +243,10 @@ func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o O
 		o.Conflicts = s.conflicts
 	}
 	if s.holeBefore(pointOf(e)) {
+		s.lastHole = e.Pos()
 		b.NoteThinned(e.Pos())
 	}
+	sh.noteLossLocked(s)
 	b.countLocked(before, s.size())
 	sh.refreshLocked(s)
 	return o

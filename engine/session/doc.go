@@ -4,8 +4,11 @@
 //
 // It knows no protocol: a session is a string, an event is a stream.Entry with
 // a Sequence, and two events are the same when their opaque 16-byte keys are.
-// It does no I/O, starts no goroutine and calls nothing of a protocol except the
-// functions that it is given. Several Buffers may share one log.
+// It does no I/O, and calls nothing of a protocol except an event's AppendKeys and
+// the functions that it is given. Several Buffers may share one log.
+//
+// Readers with filters share an index of the held entries, so that each looks only
+// at its candidates (R3130). The package's only timer drops that index.
 //
 // Specification: the relay contract, sections 7 (R160 to R175) and 8 (R190,
 // R192, R193), R423 for a replay that trimming overtakes, R470, R471 and R473
@@ -18,8 +21,9 @@
 // Locks, in this order, and no more than three at a time:
 //
 //	Buffers.evict -> shard.mu -> log | record.mu | what Protect calls
+//	index.mu -> shard.mu
 //
-// The last three are never held together. A new session is made, and an old one
+// The alternatives are never held together. A new session is made, and an old one
 // dropped, only with evict held; all else needs one shard's lock.
 //
 // Invariants:
@@ -37,6 +41,9 @@
 //     a session with more than Config.EventsPerSession entries.
 //   - SESSION-6: a session's recency is the Pos of what was last written to it,
 //     so recency is ingest order, exact across the shards.
+//   - SESSION-7: a block of the index lists every entry of its span that is still
+//     held, by SESSION-1. Entries are always read from the buffers, so trims and
+//     deletions need not reach the index.
 //
 // Rejected designs:
 //

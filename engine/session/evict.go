@@ -143,6 +143,7 @@ func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 			s.trimFirst()
 		}
 		b.countLocked(before, s.size())
+		sh.noteLossLocked(s)
 		if s.order.count == 0 {
 			sh.lists[holdingSession].remove(s)
 			b.noteEmptyLocked(s)

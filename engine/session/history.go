@@ -39,6 +39,7 @@ func (b *Buffers) rememberLocked(sh *shard, s *buffer) {
 		sh.evicted.young = make(map[string]eviction)
 	}
 	sh.evicted.young[s.name] = eviction{s.written, s.highest()}
+	sh.lost = max(sh.lost, s.written)
 	b.young++
 }
 
@@ -94,6 +95,7 @@ func (b *Buffers) NoteLateStart(session string) {
 	defer sh.mu.Unlock()
 	if s := sh.sessions[session]; s != nil {
 		s.lost, s.whole = max(s.lost, s.created), false
+		sh.noteLossLocked(s)
 	}
 }
 

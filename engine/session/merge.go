@@ -41,13 +41,19 @@ type Merge struct {
 	names    []string // still to open
 	shard    int      // next one to list
 	cursors  cursors
+
+	// Only after Narrow.
+	interest Interest
+	search   *Search // of the first source, for interest.Entries
+	visible  *Search // for interest.Gaps; nil until a loss is found
 }
 
 // Step is one result of Merge.Next: an entry, a gap, or neither.
 type Step struct {
 	Entry *stream.Entry // shared, immutable
 
-	// Gap says that entries of Session may be missing before Earliest.
+	// Gap says that entries of Session may be missing before Earliest. An entry has
+	// its Session too.
 	Gap      bool
 	Session  string
 	Earliest stream.Sequence
@@ -65,6 +71,9 @@ type cursor struct {
 	lowest point // the first to be trimmed (SESSION-3)
 	last   stream.Sequence
 	told   stream.Pos // the entry whose hole was last reported
+
+	narrowed bool
+	wanted   []span // what is left to read, if narrowed
 }
 
 // Merge begins a replay of the held entries with from <= Pos < before, of the
@@ -90,6 +99,10 @@ func (m *Merge) begin(sources []*Buffers) {
 	if len(m.sessions) > 0 {
 		m.shard = Shards
 	}
+	if len(m.interest.Entries) > 0 {
+		m.search = sources[0].search(m.interest.Entries, span{m.from, m.before})
+		m.visible = nil
+	}
 }
 
 // Include adds a session without reporting what it has lost so far. Call it at
@@ -97,7 +110,7 @@ func (m *Merge) begin(sources []*Buffers) {
 func (m *Merge) Include(session string) {
 	m.included = session
 	for _, b := range m.sources {
-		m.open(b, session)
+		m.open(b, cursor{name: session})
 	}
 }
 
@@ -110,8 +123,10 @@ func (m *Merge) Next() (step Step, ok bool) {
 		name := m.names[0]
 		m.names = m.names[1:]
 		if name != m.included || name == "" {
-			step = m.open(m.sources[0], name)
+			step = m.openListed(name)
 		}
+	case m.shard < Shards && m.search != nil:
+		step = m.listNarrowly()
 	case m.shard < Shards:
 		m.names = m.sources[0].shards[m.shard].knownNames()
 		m.shard++
@@ -126,6 +141,10 @@ func (m *Merge) Next() (step Step, ok bool) {
 	return step, true
 }
 
+// Opened reports whether all gaps that existed at the start have been reported, so that
+// the next step may be an entry.
+func (m *Merge) Opened() bool { return len(m.names) == 0 && m.shard == Shards && len(m.sources) <= 1 }
+
 // knownNames returns the sessions that are held or remembered as evicted.
 func (sh *shard) knownNames() []string {
 	sh.mu.Lock()
@@ -135,8 +154,20 @@ func (sh *shard) knownNames() []string {
 	return slices.AppendSeq(names, maps.Keys(sh.evicted.old))
 }
 
+// openListed opens a session of the first source.
+func (m *Merge) openListed(name string) Step {
+	b := m.sources[0]
+	if m.search == nil {
+		return m.open(b, cursor{name: name})
+	}
+	step := m.open(b, cursor{name: name, narrowed: true, wanted: m.search.found[name]})
+	step.Gap = step.Gap && b.Knows(name) // the index may list a deleted session
+	return step
+}
+
 // open adds the cursor of a session and reports what it has already lost.
-func (m *Merge) open(b *Buffers, name string) Step {
+func (m *Merge) open(b *Buffers, c cursor) Step {
+	name := c.name
 	sh := b.shard(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -149,11 +180,13 @@ func (m *Merge) open(b *Buffers, name string) Step {
 	if first := s.order.first(); first != nil {
 		step.Earliest = first.entry.Sequence
 	}
-	next, lowest, scanned := s.order.arrived(m.from, m.before)
+	next, lowest, scanned := c.seek(s, m.from, m.before)
 	step.Scanned = scanned
 	if next != nil {
-		last := s.order.lastOwed(m.before).Sequence
-		heap.Push(&m.cursors, &cursor{shard: sh, name: name, next: pointOf(next), lowest: pointOf(lowest), last: last})
+		c.shard = sh
+		c.next, c.lowest = pointOf(next), pointOf(lowest)
+		c.last = s.order.lastOwed(m.before).Sequence
+		heap.Push(&m.cursors, &c)
 	}
 	return step
 }
@@ -164,24 +197,26 @@ func (m *Merge) advance() (step Step) {
 	sh := c.shard
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	order := new(ordered)
-	if s := sh.sessions[c.name]; s != nil {
-		order = &s.order
-		if s.holeBefore(c.next) && c.told != c.next.pos {
-			c.told = c.next.pos
-			return Step{Gap: true, Session: c.name, Earliest: c.next.Sequence}
-		}
+	s := sh.sessions[c.name]
+	if s == nil {
+		heap.Pop(&m.cursors)
+		return Step{Gap: true, Session: c.name, Earliest: c.last.Next()}
 	}
-	from := c.next.pos
-	if _, held := order.find(c.lowest); held {
-		at, _ := order.find(c.next)
-		_, step.Entry = order.owed(at, m.before)
-		from++
+	if s.holeBefore(c.next) && c.told != c.next.pos {
+		c.told = c.next.pos
+		return Step{Gap: true, Session: c.name, Earliest: c.next.Sequence}
+	}
+	var next, lowest *stream.Entry
+	if _, held := s.order.find(c.lowest); held {
+		at, _ := s.order.find(c.next)
+		_, step.Entry = s.order.owed(at, m.before)
+		step.Session = c.name
+		next, lowest, step.Scanned = c.seek(s, c.next.pos+1, m.before)
 	} else {
+		// The gap ends at the next entry that is held, whether or not it is wanted.
 		step = Step{Gap: true, Session: c.name, Earliest: c.last.Next()}
+		next, lowest, step.Scanned = s.order.arrived(c.next.pos, m.before)
 	}
-	next, lowest, scanned := order.arrived(from, m.before)
-	step.Scanned = scanned
 	if next == nil {
 		heap.Pop(&m.cursors)
 		return step

@@ -44,6 +44,11 @@ func (h *Hub) addOwnTables() {
 		TrimTo: h.trimSessions,
 	})
 	h.AddTable(&Table{
+		Name: "postings", Effect: "replays with a filter take longer",
+		Bytes:  func(f *Fleet) int64 { return f.Buffers.IndexBytes() },
+		TrimTo: func(f *Fleet, bytes int64) { f.Buffers.TrimIndexTo(bytes) },
+	})
+	h.AddTable(&Table{
 		Name: "lookups", Effect: "owners are read from the history again",
 		Bytes:  func(f *Fleet) int64 { return f.Summaries.LoadedOwnerBytes() },
 		TrimTo: func(f *Fleet, _ int64) { f.Summaries.UnloadOwners(time.Now()) },

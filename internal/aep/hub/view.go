@@ -26,6 +26,9 @@ func (h *Hub) Confine(g *auth.Grant, own *Fleet, filter *aep.Filter, plan fanout
 		}
 		return sources
 	}
+	if plan.All || plan.Resume != nil {
+		plan.Candidates = filter.Candidates()
+	}
 	if g.Filter != nil {
 		plan.Permit = entry.PermitOf(g.Filter)
 	}

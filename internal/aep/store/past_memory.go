@@ -40,6 +40,7 @@ type memoryPast struct {
 	merge  *session.Merge // nil while it rests
 	before stream.Pos     // where merge ends
 	fleets []*hub.Fleet
+	opened bool // merge has opened its sessions, and checkUnlisted has followed
 	quiet  bool // a gap would be the second in a row, or precede the oldest event
 }
 
@@ -63,7 +64,8 @@ func (p *memoryPast) more(r *Reader) {
 			sources = append(sources, f.Buffers)
 		}
 		p.merge = session.MergeAll(sources, stream.Pos(r.at.Batch+1), p.before, r.filter.Sessions())
-		p.checkUnlisted(r)
+		p.merge.Narrow(session.Interest{Entries: r.filter.Candidates(), AnyGap: true})
+		p.opened = false
 	}
 	r.checked = true
 }
@@ -91,6 +93,11 @@ func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
 	if p.merge == nil {
 		return step, true
 	}
+	if !p.opened && p.merge.Opened() { // until now, a session could be forgotten unnoticed
+		p.opened = true
+		p.checkUnlisted(r)
+		return step, false
+	}
 	const scansPerEntry = 32
 	found, ok := p.merge.Next()
 	step.Cost = 1 + found.Scanned/scansPerEntry
@@ -102,7 +109,8 @@ func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
 		p.frame = entry.AppendCursor(nil, r.wire, r.at)
 	case found.Gap:
 		// A deleted session is no gap. One that was forgotten meanwhile is.
-		if slices.ContainsFunc(p.fleets, func(f *hub.Fleet) bool { return f.Buffers.Knows(found.Session) }) {
+		knows := func(f *hub.Fleet) bool { return f.Buffers.Knows(found.Session) }
+		if found.Session == "" || slices.ContainsFunc(p.fleets, knows) {
 			p.gap(r)
 		} else {
 			p.checkUnlisted(r)

@@ -33,7 +33,7 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("stream is alone", "engine/stream", "engine/loop", "standard library and [engine/postings] only")
 	f("stream has no library", "engine/stream", "golang.org/x/sys/unix", "standard library and [engine/postings] only")
 	f("session knows stream", "engine/session", "engine/stream", "")
-	f("session knows no other", "engine/session", "engine/loop", "standard library and [engine/stream] only")
+	f("session knows no other", "engine/session", "engine/loop", "standard library and [engine/postings engine/stream] only")
 	f("relaytest is apart", "internal/test/relaytest", "codec/wsframe", "standard library and [internal/test/poll] only")
 
 	f("fanout and net", "engine/fanout", "net", "never reaches net")

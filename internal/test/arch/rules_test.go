@@ -33,7 +33,7 @@ var testTools = []string{"internal/test/poll", "internal/test/slow", "internal/t
 var onlyOurs = map[string][]string{
 	"engine/postings":         {},
 	"engine/stream":           {"engine/postings"},
-	"engine/session":          {"engine/stream"},
+	"engine/session":          {"engine/postings", "engine/stream"},
 	"internal/test/poll":      {},
 	"internal/test/slow":      {},
 	"internal/test/testcert":  {},

@@ -1,0 +1,258 @@
+package session
+
+import (
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"github.com/sluice-relay/sluice/engine/postings"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// A block ends with blockEntries entries or blockKeys keys.
+	blockEntries = 4096
+	blockKeys    = 32 * blockEntries
+	// buildCost is what indexing an entry counts in Step.Scanned.
+	buildCost = 128
+	// buildStep is how much of that one step spends: about 0.1 ms.
+	buildStep = 64 * buildCost
+	// minIndexBytes is what the index may take however little the buffers hold.
+	minIndexBytes = 32 << 10
+	// indexIdle is how long the index is kept without a reader, at least.
+	indexIdle = 30 * time.Second
+)
+
+// index caches the postings of the held entries, in blocks of log positions. Package
+// postings has the design. Readers build it and writers never touch it, so a block may
+// list entries that are gone (SESSION-7). A reader keeps only a position between its
+// steps, so blocks may be dropped at any time.
+type index struct {
+	mu sync.Mutex
+
+	// Guarded by mu.
+	blocks   []*block    // ascending and disjoint
+	building *builder    // any reader who lacks a block advances it
+	entries  int         // in blocks
+	began    stream.Pos  // the log's Next when the first of them was begun
+	capped   bool        // TrimIndexTo has stopped its growth
+	finds    int         // calls of Find since it was idle
+	used     bool        // since idle was set
+	idle     *time.Timer // nil while nothing is kept
+	offsets  []uint16    // scratch
+
+	// Atomic.
+	bytes atomic.Int64 // of blocks
+}
+
+// span is the log positions from <= Pos < before.
+type span struct{ from, before stream.Pos }
+
+// block lists the entries that were held in a span. It retains no event.
+type block struct {
+	span
+	entries  []indexed // by offset
+	postings *postings.List
+	small    bool // less than half full
+}
+
+type indexed struct {
+	session string
+	pos     stream.Pos
+}
+
+func (k *block) bytes() int64 {
+	return int64(k.postings.Bytes() + cap(k.entries)*int(unsafe.Sizeof(indexed{})))
+}
+
+// builder cuts one Merge into blocks.
+type builder struct {
+	merge    *Merge
+	from     stream.Pos // of the next block
+	entries  []indexed
+	postings postings.Builder
+	keyCount int
+	keys     []uint64 // scratch
+}
+
+// IndexBytes returns the memory of the postings that readers have built. They stop growing
+// at half of Bytes, and are dropped within a minute of the last reader. Any goroutine.
+func (b *Buffers) IndexBytes() int64 { return b.index.bytes.Load() }
+
+// TrimIndexTo drops the oldest postings until IndexBytes is at most bytes. Readers then test
+// those entries one by one. Any goroutine.
+func (b *Buffers) TrimIndexTo(bytes int64) {
+	x := &b.index
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for len(x.blocks) > 0 && x.bytes.Load() > bytes {
+		x.removeLocked(0)
+		x.building, x.capped = nil, true
+	}
+}
+
+// searchStep moves s past one block, or does a part of building that block. It returns the
+// cost, as in Step.Scanned.
+func (x *index) searchStep(s *Search) (scanned int) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.touchLocked()
+	b := s.buffers
+	i := x.findLocked(s.left.from)
+	if i < len(x.blocks) && x.blocks[i].from <= s.left.from {
+		return x.selectLocked(x.blocks[i], s)
+	}
+	full := x.capped || x.bytes.Load() > max(b.Bytes()/2, minIndexBytes)
+	switch {
+	case full && b.log.Next()-x.began > stream.Pos(max(x.entries/2, blockEntries)):
+		// Much of it may list entries that are gone. Starting again costs no more than
+		// twice the entries that have arrived since the last start.
+		x.clearLocked()
+		return 0
+	case full && i < len(x.blocks):
+		return s.takeAll(x.blocks[i].from)
+	case full:
+		return s.takeAll(s.left.before)
+	case x.building == nil:
+		return x.beginLocked(b, i, s.left.from)
+	}
+	return x.buildLocked()
+}
+
+// findLocked returns the number of the first block that ends after p.
+func (x *index) findLocked(p stream.Pos) int {
+	return sort.Search(len(x.blocks), func(i int) bool { return x.blocks[i].before > p })
+}
+
+// selectLocked moves s past k.
+func (x *index) selectLocked(k *block, s *Search) (scanned int) {
+	var served bool
+	x.offsets, served = k.postings.Select(x.offsets[:0], s.candidates, 0)
+	if !served {
+		for offset := range k.entries {
+			x.offsets = append(x.offsets, uint16(offset))
+		}
+	}
+	for _, offset := range x.offsets {
+		if e := k.entries[offset]; s.left.from <= e.pos && e.pos < s.left.before {
+			s.add(e.session, span{e.pos, e.pos + 1})
+		}
+	}
+	s.left.from = k.before
+	return s.keyCount + len(x.offsets)
+}
+
+// beginLocked begins to index the entries from p up to block i, or up to the newest.
+func (x *index) beginLocked(b *Buffers, i int, p stream.Pos) (scanned int) {
+	// Rounding keeps readers who are each a little further back from making a block each.
+	todo := span{max(p-p%blockEntries, 1), b.log.Next()}
+	if len(x.blocks) == 0 {
+		x.began = todo.before
+	}
+	if i > 0 {
+		todo.from = max(todo.from, x.blocks[i-1].before)
+	}
+	if i < len(x.blocks) {
+		todo.before = x.blocks[i].from
+	}
+	// Each reader finds a few new entries at the end. A small block is built again with what
+	// follows it once that is half as long, so there are few blocks, and few rebuilds of an entry.
+	for ; i > 0 && x.blocks[i-1].before == todo.from; i-- {
+		last := x.blocks[i-1]
+		if !last.small || last.before-last.from > 2*(todo.before-todo.from) {
+			break
+		}
+		todo.from = last.from
+		x.removeLocked(i - 1)
+	}
+	names := b.writtenSince(todo.from)
+	merge := &Merge{sources: []*Buffers{b}, from: todo.from, before: todo.before, names: names, shard: Shards}
+	x.building = &builder{merge: merge, from: todo.from}
+	return Shards + len(names)
+}
+
+// buildLocked indexes some more entries.
+func (x *index) buildLocked() (scanned int) {
+	w := x.building
+	for scanned < buildStep {
+		step, ok := w.merge.Next()
+		scanned += buildCost + step.Scanned
+		if !ok {
+			x.endBlockLocked(w.merge.before)
+			x.building = nil
+			break
+		}
+		if step.Entry == nil {
+			continue
+		}
+		if len(w.entries) == blockEntries || w.keyCount >= blockKeys {
+			x.endBlockLocked(step.Entry.Pos())
+		}
+		w.add(step)
+		scanned += len(w.keys)
+	}
+	return scanned
+}
+
+// add indexes a step's entry. If its event panics, it becomes a candidate for everybody, so
+// that no other reader misses it.
+func (w *builder) add(step Step) {
+	offset := len(w.entries)
+	// The entry's own name would retain the event's bytes.
+	w.entries = append(w.entries, indexed{step.Session, step.Entry.Pos()})
+	defer func() {
+		if recover() != nil {
+			w.postings.AddUnkeyed(offset)
+		}
+	}()
+	w.keys = step.Entry.Event.AppendKeys(w.keys[:0])
+	w.keyCount += len(w.keys)
+	w.postings.Add(offset, w.keys)
+}
+
+func (x *index) endBlockLocked(before stream.Pos) {
+	w := x.building
+	k := &block{span: span{w.from, before}, entries: w.entries, postings: w.postings.Build()}
+	k.small = len(w.entries) < blockEntries/2 && w.keyCount < blockKeys/2
+	x.blocks = slices.Insert(x.blocks, x.findLocked(k.from), k)
+	x.entries += len(k.entries)
+	x.bytes.Add(k.bytes())
+	*w = builder{merge: w.merge, from: before, keys: w.keys}
+}
+
+func (x *index) removeLocked(i int) {
+	x.entries -= len(x.blocks[i].entries)
+	x.bytes.Add(-x.blocks[i].bytes())
+	x.blocks = slices.Delete(x.blocks, i, i+1)
+}
+
+func (x *index) clearLocked() {
+	x.blocks, x.building = nil, nil
+	x.entries, x.capped = 0, false
+	x.offsets = nil
+	x.bytes.Store(0)
+}
+
+// touchLocked notes a reader.
+func (x *index) touchLocked() {
+	x.used = true
+	if x.idle == nil {
+		x.idle = time.AfterFunc(indexIdle, x.expire)
+	}
+}
+
+// expire drops everything unless there has been a reader since its last call.
+func (x *index) expire() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.used {
+		x.used = false
+		x.idle.Reset(indexIdle)
+		return
+	}
+	x.clearLocked()
+	x.idle, x.finds = nil, 0
+}

@@ -1,0 +1,97 @@
+package session
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// maxSpans bounds a Search's memory, apart from one span for each session. Beyond it a
+	// session's last span grows, and the reader tests the entries in between.
+	maxSpans = 1024
+	// findsWithoutIndex is about how many replays by session cost as much as building the
+	// index. A lone reader is faster without it.
+	findsWithoutIndex = 8
+)
+
+// Search finds the held entries that a filter may match. It belongs to one reader and
+// needs no cleanup.
+type Search struct {
+	buffers    *Buffers
+	candidates [][]uint64
+	keyCount   int               // in candidates
+	left       span              // still to search
+	found      map[string][]span // by session, ascending
+	spanCount  int               // in found
+}
+
+// Find begins a search of the entries before a position, which is at most the log's Next.
+// candidates are a filter's sets of keys, as for postings.List.Select. Find returns nil if
+// the reader had better read all sessions. Any goroutine.
+func (b *Buffers) Find(candidates [][]uint64, before stream.Pos) *Search {
+	if len(candidates) == 0 {
+		return nil
+	}
+	x := &b.index
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.touchLocked()
+	x.finds++
+	if x.finds <= findsWithoutIndex {
+		return nil
+	}
+	return b.search(candidates, span{1, before})
+}
+
+func (b *Buffers) search(candidates [][]uint64, in span) *Search {
+	s := &Search{buffers: b, candidates: candidates, left: in, found: map[string][]span{}}
+	for _, keys := range candidates {
+		s.keyCount += len(keys)
+	}
+	return s
+}
+
+// Done reports whether the search is complete.
+func (s *Search) Done() bool { return s.left.from >= s.left.before }
+
+// Advance does one bounded step of a search that is not done, and returns its cost as in
+// Step.Scanned.
+func (s *Search) Advance() (scanned int) { return s.buffers.index.searchStep(s) }
+
+// Sessions returns the sessions in which something was found, in no order.
+func (s *Search) Sessions() []string { return slices.Collect(maps.Keys(s.found)) }
+
+func (s *Search) add(session string, next span) {
+	spans := s.found[session]
+	if last := len(spans) - 1; last >= 0 && (spans[last].before == next.from || s.spanCount >= maxSpans) {
+		spans[last].before = next.before
+		return
+	}
+	s.found[session] = append(spans, next)
+	s.spanCount++
+}
+
+// takeAll counts all entries up to a position as found, for lack of postings.
+func (s *Search) takeAll(before stream.Pos) (scanned int) {
+	names := s.buffers.writtenSince(s.left.from)
+	for _, name := range names {
+		s.add(name, span{s.left.from, before})
+	}
+	s.left.from = before
+	return Shards + len(names)
+}
+
+// writtenSince returns the sessions that may hold an entry at or after p.
+func (b *Buffers) writtenSince(p stream.Pos) (names []string) {
+	for i := range b.shards {
+		sh := &b.shards[i]
+		sh.mu.Lock()
+		for s := sh.lists[holdingSession].last; s != nil && s.written >= p; s = s.links[holdingSession].prev {
+			names = append(names, s.name)
+		}
+		sh.mu.Unlock()
+	}
+	return names
+}
