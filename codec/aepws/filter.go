@@ -96,10 +96,13 @@ func (f *Filter) Candidates() [][]uint64 {
 		sets = append(sets, set)
 	}
 	if len(sets) == 0 {
-		sets = append(sets, []uint64{textKey(tenantKey, f.tenant)})
+		sets = append(sets, []uint64{f.TenantKey()})
 	}
 	return sets
 }
+
+// TenantKey returns an index key that every matching event has.
+func (f *Filter) TenantKey() uint64 { return textKey(tenantKey, f.tenant) }
 
 // typeCandidates returns the keys of the types; none if a pattern begins with
 // a star.

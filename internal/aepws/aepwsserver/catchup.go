@@ -1,5 +1,16 @@
 package aepwsserver
 
+import "github.com/sluice-relay/sluice/engine/postings"
+
+// source is where a subscription that is behind finds events: the tail or a block.
+type source interface {
+	// at returns an event, or nil if it is not available.
+	at(number int64) *entry
+	// postings returns a run of numbers that includes from, for a reader on its way to
+	// limit. list has offsets from first, and may be nil.
+	postings(from, limit int64) (list *postings.List, first, end int64)
+}
+
 // stepEvents limits the events examined in one step of a subscription.
 const stepEvents = 1024
 
@@ -29,11 +40,15 @@ func (f *feed) step(s *sub) (more bool) {
 			return false
 		}
 	}
-	if s.next < f.h.tail.oldest() {
-		f.readFor(s)
-		return false
+	if s.next >= f.h.tail.oldest() {
+		f.expireLater()
+		return f.sendNext(s, f.h.tail)
 	}
-	return f.sendNext(s, f.h.tail.at)
+	if b := f.h.cached(s.next); b != nil {
+		return f.sendNext(s, b)
+	}
+	f.awaitBlock(s)
+	return false
 }
 
 // endReplay sends event.replayed (B52).
@@ -93,9 +108,8 @@ func (r *catchUpBatch) reset() {
 }
 
 // collect builds f.own from the events in [s.next, end), dropping the first
-// over matches (B60). at looks up an event, and returns nil if it is not
-// available.
-func (f *feed) collect(s *sub, end, over int64, at func(number int64) *entry) {
+// over matches (B60).
+func (f *feed) collect(s *sub, end, over int64, src source) {
 	r, g := &f.own, s.group
 	if r.g == g && r.from == s.next && r.end == end && over == 0 && s.dropped == 0 {
 		return
@@ -110,12 +124,15 @@ func (f *feed) collect(s *sub, end, over int64, at func(number int64) *entry) {
 		r.end = 0 // prevent reuse
 	}
 	b, now := &r.batch, f.w.Loop().Now()
-	n, size := s.next, 0
-	for end = min(end, n+f.bounds.step); n < end && len(b.marks) < f.bounds.frames && size < batchBytes; n++ {
-		e := at(n)
-		if e == nil {
+	size, tested := 0, int64(0)
+	f.numbers, r.next = f.candidates(f.numbers[:0], g, src, s.next, min(end, s.next+f.bounds.step))
+	for _, n := range f.numbers {
+		e := src.at(n)
+		if e == nil || len(b.marks) >= f.bounds.frames || size >= batchBytes {
+			r.next = n
 			break
 		}
+		tested++
 		if !g.selects(e) {
 			continue
 		}
@@ -132,23 +149,46 @@ func (f *feed) collect(s *sub, end, over int64, at func(number int64) *entry) {
 			r.reliable++
 		}
 	}
-	r.next = n
+	f.h.counts.tested.Add(tested)
 	b.build(g.key.id, s.dropped)
 }
 
-// sendNext sends the next batch of events from at, and reports whether the
+// candidates appends to dst the numbers in [from, end) of the events that g may select.
+// end is at most limit.
+func (f *feed) candidates(dst []int64, g *group, src source, from, limit int64) (numbers []int64, end int64) {
+	list, first, end := src.postings(from, limit)
+	end = min(end, limit)
+	served := false
+	if list != nil {
+		f.offsets, served = list.Select(f.offsets[:0], g.postingKeys(), int(from-first))
+	}
+	if !served {
+		for n := from; n < end; n++ {
+			dst = append(dst, n)
+		}
+		return dst, end
+	}
+	for _, offset := range f.offsets {
+		if n := first + int64(offset); n < end {
+			dst = append(dst, n)
+		}
+	}
+	return dst, end
+}
+
+// sendNext sends the next batch of events from src, and reports whether the
 // subscription has room for more.
-func (f *feed) sendNext(s *sub, at func(number int64) *entry) (more bool) {
+func (f *feed) sendNext(s *sub, src source) (more bool) {
 	end := f.edge()
 	if s.replay != nil {
 		end = s.replay.until + 1
 	} else if !s.droppable() {
-		if f.isGone(s, end, at) {
+		if f.isGone(s, end, src) {
 			f.tooSlow(s)
 			return false
 		}
 	}
-	f.collect(s, end, f.excess(s), at)
+	f.collect(s, end, f.excess(s), src)
 	r, b := &f.own, &f.own.batch
 	if r.next == s.next {
 		return true // the event has just left the tail
@@ -184,9 +224,9 @@ func (f *feed) sendNext(s *sub, at func(number int64) *entry) (more bool) {
 
 // isGone reports whether the next event of a subscription has left the log, though
 // it may still be in memory (B60).
-func (f *feed) isGone(s *sub, end int64, at func(number int64) *entry) bool {
+func (f *feed) isGone(s *sub, end int64, src source) bool {
 	for n, to := s.next, min(f.h.evicted()+1, end, s.next+f.bounds.step); n < to; n++ {
-		e := at(n)
+		e := src.at(n)
 		if e == nil {
 			return false
 		}
@@ -198,24 +238,18 @@ func (f *feed) isGone(s *sub, end int64, at func(number int64) *entry) bool {
 	return false
 }
 
-// takePage sends as much of a page as the socket accepts. The rest is read
-// again later.
-func (f *feed) takePage(s *sub, page []*entry) {
-	at := func(number int64) *entry {
-		if i := number - page[0].number; i >= 0 && i < int64(len(page)) {
-			return page[i]
-		}
-		return nil
-	}
+// takeBlock sends as much of a block as the socket accepts. A subscription keeps no
+// block, so a stalled one takes no memory.
+func (f *feed) takeBlock(s *sub, b *block) {
 	f.own.reset()
 	defer f.own.reset()
-	for !s.ended && !s.peer.Owes() && at(s.next) != nil {
+	for !s.ended && !s.peer.Owes() && b.has(s.next) {
 		endsReplay := s.replay != nil && s.next > s.replay.until
 		caughtUp := s.replay == nil && s.next >= f.edge()
 		if endsReplay || caughtUp {
 			return
 		}
-		if !f.sendNext(s, at) {
+		if !f.sendNext(s, b) {
 			return
 		}
 	}
@@ -232,9 +266,13 @@ func (f *feed) jump(s *sub) {
 		return
 	}
 	kept := int64(0)
-	for n := from; n < edge; n++ {
-		if e := f.h.tail.at(n); e != nil && g.selects(e) {
-			kept++
+	f.expireLater()
+	for next := from; next < edge; {
+		f.numbers, next = f.candidates(f.numbers[:0], g, f.h.tail, next, edge)
+		for _, n := range f.numbers {
+			if e := f.h.tail.at(n); e != nil && g.selects(e) {
+				kept++
+			}
 		}
 	}
 	f.drop(s, max(g.matched-s.base-kept, 0))

@@ -11,7 +11,7 @@ import (
 type start struct {
 	from   int64 // number of the first event that it may get
 	replay aepws.Replay
-	page   []*entry // events starting at from, if already read
+	block  *block // may have its first events; nil if none was read
 }
 
 // startOf resolves a cursor from memory. If known is false, call readStart in a
@@ -53,7 +53,7 @@ func (h *hub) gapStart(in scope, evicted int64, reason string) (s start, known b
 }
 
 // readStart resolves a cursor from the log. It blocks. The result includes the
-// first page, which retention might remove before a second read.
+// first block, if retention might remove it before a second read.
 func (h *hub) readStart(in scope, id string, n int64) (start, error) {
 	if n >= h.tail.next() {
 		if err := h.store.Refresh(); err != nil {
@@ -66,31 +66,49 @@ func (h *hub) readStart(in scope, id string, n int64) (start, error) {
 			return s, nil
 		}
 		if !s.replay.Gap { // the id has to be checked
-			list, err := h.page(n-1, pageEvents)
+			e, b, err := h.readEvent(n)
 			switch {
 			case errors.Is(err, aepwsstore.ErrEvicted):
 				continue
 			case err != nil:
 				return s, err
-			case list[0].number == n && in.hasID(list[0], id):
-				return start{from: n + 1, page: list[1:]}, nil
+			case e.number == n && in.hasID(e, id):
+				return start{from: n + 1, block: b}, nil
 			}
 			if s, known = h.gapStart(in, h.evicted(), aepws.ReasonCursorUnknown); known {
 				return s, nil
 			}
 		}
-		list, err := h.page(s.from-1, pageEvents)
+		e, b, err := h.readEvent(s.from)
 		switch {
 		case errors.Is(err, aepwsstore.ErrEvicted):
 			continue
 		case err != nil:
 			return s, err
 		}
-		s.from, s.page = list[0].number, list
-		s.replay.OldestCursor = in.cursor(list[0])
+		s.from, s.block = e.number, b
+		s.replay.OldestCursor = in.cursor(e)
 		return s, nil
 	}
 	return start{}, aepwsstore.ErrEvicted
+}
+
+// readEvent returns the first event from a number on. Near the log's start it also returns
+// a block of what follows. Elsewhere it reads one row at most: cursors come in no order, so
+// their blocks would push each other out of the cache. It blocks.
+func (h *hub) readEvent(number int64) (*entry, *block, error) {
+	b := h.cached(number)
+	if b == nil && number <= h.evicted()+blockEvents {
+		b, _ = h.readBlock(number) // if the error concerns this event, it comes again below
+	}
+	if b != nil {
+		return b.at(number), b, nil
+	}
+	page, err := h.page(number-1, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	return page[0], nil, nil
 }
 
 func cursorOf(id string, number int64) string {

@@ -18,9 +18,11 @@
 // filters, builds one batch per group of equal live subscriptions, and writes
 // it to each member. A subscription is behind while it replays, has a full
 // socket or waits for acknowledgements. Whenever its socket drains, it reads
-// from the tail, or from the log in a job, until it can rejoin its group. Its
-// backlog takes no memory: it is the group's match count minus the
-// subscription's. A window tracks a subscription's unacknowledged deliveries.
+// from the tail, or from blocks of the log, until it can rejoin its group. In both it
+// tests only the candidates that postings give it; engine/postings has the design.
+// block.go caches the blocks, and loader.go orders their reading. A subscription's
+// backlog takes no memory: it is the group's match count minus its
+// own. A window tracks a subscription's unacknowledged deliveries.
 //
 // An event passes through socket.go, admit.go, publish.go, the store's synced commit,
 // hub.go and pass.go. catchup.go serves readers that are behind, and acks.go redelivers.
@@ -35,7 +37,7 @@
 //
 // Thread rule: feeds, subscriptions, sockets, sessions, windows, unackedTables and
 // loopStates belong to their loop; loopState.answers has a mutex. Any goroutine
-// may use the hub and the tail, but only the log's goroutine calls append and
+// may use the hub, its cache and the tail, but only the log's goroutine calls append and
 // committed. The directory has one mutex per shard, held for one map access.
 // retryPlan and sessionSettings are immutable.
 //

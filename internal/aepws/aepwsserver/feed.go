@@ -59,7 +59,7 @@ type sub struct {
 	// replay's end.
 	next     int64
 	exact    bool
-	reading  bool // waits for a page
+	reading  bool // waits for the log
 	paused   bool // until something is acknowledged
 	base     int64
 	reliable int64
@@ -131,15 +131,18 @@ type feed struct {
 	// ready lists the sockets with work to do; spare is its second buffer.
 	ready, spare []subscriber
 
+	loader  loader
 	waiting []read // first in, first out
 	reads   int    // in flight
 	retry   loop.Timer
 	sweep   loop.Timer
 
-	own   catchUpBatch // for the subscription that is catching up now
-	round []*sub       // scratch
-	due   []overdue    // scratch
-	text  []byte       // scratch
+	own     catchUpBatch // for the subscription that is catching up now
+	offsets []uint16     // scratch
+	numbers []int64      // scratch
+	round   []*sub       // scratch
+	due     []overdue    // scratch
+	text    []byte       // scratch
 }
 
 // addFeed makes the feed of a worker's loop. Called before anything is served.
@@ -152,6 +155,7 @@ func (h *hub) addFeed(w *serve.Worker) *feed {
 	if h.began.IsZero() {
 		h.began = w.Loop().Now()
 	}
+	f.loader.expiry.Fire = f.expireUnused
 	f.retry.Fire = f.tryAgain
 	f.sweep.Fire = func() { f.tick(f.w.Loop().Now()) }
 	h.feeds = append(h.feeds, f)
@@ -175,7 +179,10 @@ func (f *feed) now() time.Duration { return f.w.Loop().Now().Sub(f.h.began) }
 // Drain implements loop.Drainer.
 func (f *feed) Drain(deadline time.Time) (more bool) {
 	more = f.runPasses(deadline)
-	return f.serveReady(deadline) || more
+	more = f.serveWoken(deadline) || more
+	more = f.serveReady(deadline) || more
+	f.loadNext()
+	return more
 }
 
 // enqueue schedules a socket's subscriptions for the loop's next turn.

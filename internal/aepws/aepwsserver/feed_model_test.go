@@ -90,6 +90,7 @@ func newFeedModel(t *testing.T, seed uint64) *feedModel {
 		loops: 1 + rnd.IntN(2), keep: int64(4 + rnd.IntN(60)), tail: 1 << (1 + rnd.IntN(7)), sendQueue: 1 + rnd.IntN(12), subs: 4,
 		retry: retryPolicy{ackTimeout: time.Second, backoff: 300 * time.Millisecond, maxBackoff: time.Second, attempts: 1 + rnd.IntN(3), unacked: 1 + rnd.IntN(12)},
 	}
+	cfg.cacheBytes = int64(rnd.IntN(3)) << 14
 	m := &feedModel{feedRig: newFeedRig(t, cfg), rnd: rnd, sq: int64(cfg.sendQueue), made: map[*line]int{}}
 	for _, f := range m.hub.feeds {
 		f.bounds = feedBounds{frames: 1 + rnd.IntN(6), tries: 1 + rnd.IntN(5), writes: 1 + rnd.IntN(3), step: int64(1 + rnd.IntN(20))}

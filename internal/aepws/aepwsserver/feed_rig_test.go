@@ -36,13 +36,14 @@ type feedRig struct {
 // feedConfig says what a feedRig starts with. Zero values stand for one loop and
 // bounds that are never met.
 type feedConfig struct {
-	loops     int
-	keep      int64 // events that the log keeps
-	tail      int   // entries, a power of two
-	sendQueue int
-	subs      int
-	retry     retryPolicy
-	before    int // events in the log from an earlier run
+	loops      int
+	keep       int64 // events that the log keeps
+	tail       int   // entries, a power of two
+	sendQueue  int
+	subs       int
+	retry      retryPolicy
+	before     int   // events in the log from an earlier run
+	cacheBytes int64 // zero caches nothing
 }
 
 func newFeedRig(t testing.TB, cfg feedConfig) *feedRig {
@@ -76,7 +77,7 @@ func (r *feedRig) setUp(cfg feedConfig, s store, j jobs) {
 	for range cfg.before {
 		r.publish(eventOf{})
 	}
-	set := hubSettings{maxSubscriptions: cfg.subs, sendQueue: cfg.sendQueue, tailEntries: cfg.tail, tailBytes: 64 << 20}
+	set := hubSettings{maxSubscriptions: cfg.subs, sendQueue: cfg.sendQueue, tailEntries: cfg.tail, tailBytes: 64 << 20, cacheBytes: cfg.cacheBytes}
 	if set.maxSubscriptions == 0 {
 		set.maxSubscriptions = 64
 	}
@@ -112,7 +113,7 @@ func (r *feedRig) finish() {
 	r.run()
 	for i, f := range r.hub.feeds {
 		if len(f.groups) != 0 || len(f.behind) != 0 || len(f.ready) != 0 || len(f.letterSubs) != 0 || len(f.waiting) != 0 ||
-			f.reads != 0 || !f.index.Empty() {
+			f.reads != 0 || len(f.loader.waiting) != 0 || !f.index.Empty() {
 			r.t.Errorf("loop %d: at the end %d groups, %d behind, %d ready, %d waiting, %d reads, empty index: %v", i,
 				len(f.groups), len(f.behind), len(f.ready), len(f.waiting), f.reads, f.index.Empty())
 		}
@@ -231,7 +232,7 @@ type memoryLog struct {
 	newest  int64
 	letters []aepwsstore.DeadLetter
 	fail    error
-	reads   int
+	rows    int // that Page has returned
 }
 
 func (m *memoryLog) append(e aepwsstore.Event) {
@@ -271,7 +272,6 @@ func (m *memoryLog) State() aepwsstore.State {
 func (m *memoryLog) Page(after int64, maxEvents int, maxBytes int64, dst []aepwsstore.Stored) ([]aepwsstore.Stored, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.reads++
 	if m.fail != nil {
 		return dst, m.fail
 	}
@@ -285,6 +285,7 @@ func (m *memoryLog) Page(after int64, maxEvents int, maxBytes int64, dst []aepws
 			break
 		}
 		got = append(got, e)
+		m.rows++
 	}
 	return got, nil
 }

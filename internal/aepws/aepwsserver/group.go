@@ -22,6 +22,7 @@ type group struct {
 	key       groupKey
 	filter    *aepws.Filter
 	item      *fanout.IndexItem[*group] // in feed.index
+	keys      [][]uint64                // see postingKeys; nil until it is called
 	subs      int                       // live or not
 	members   []member
 	receivers receivers
@@ -59,6 +60,15 @@ type bookmark struct{ ord, number int64 }
 // selects reports whether an event is for the group's subscriptions (B48, B61).
 func (g *group) selects(e *entry) bool {
 	return !e.stale && g.key.scope.sees(e.fleet) && g.filter.Match(&e.attributes)
+}
+
+// postingKeys returns the sets of keys that choose the group's candidates in postings.
+// They include the tenant, which may be all that tells one filter from another.
+func (g *group) postingKeys() [][]uint64 {
+	if g.keys == nil {
+		g.keys = g.key.scope.keys(append(g.filter.Candidates(), []uint64{g.filter.TenantKey()}))
+	}
+	return g.keys
 }
 
 // isReliable reports whether the group gets e in a mode other than best_effort,

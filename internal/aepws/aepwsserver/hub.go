@@ -30,6 +30,7 @@ type hubSettings struct {
 	retention        string // the retention limits, as a suffix for error messages
 	tailEntries      int
 	tailBytes        int64
+	cacheBytes       int64
 }
 
 // hub holds the newest events and one feed per loop. Its methods are safe for
@@ -40,6 +41,7 @@ type hub struct {
 	store store
 	jobs  jobs
 	tail  *tail
+	cache *blockCache
 	feeds []*feed
 	began time.Time // zero of the windows' clock
 
@@ -58,6 +60,7 @@ type hubCounts struct {
 	tooSlow            atomic.Int64
 	failed             atomic.Int64
 	pages              atomic.Int64
+	tested             atomic.Int64 // events tried for subscriptions that are behind
 	letters            atomic.Int64 // dead letters stored
 	lettersSkipped     atomic.Int64
 	lettersUndelivered atomic.Int64
@@ -65,7 +68,11 @@ type hubCounts struct {
 
 // newHub returns a hub over a log. Feeds are added before anything is served.
 func newHub(cfg hubSettings, s store, j jobs) *hub {
-	return &hub{cfg: cfg, store: s, jobs: j, tail: newTail(s.State().Newest, cfg.tailEntries, cfg.tailBytes)}
+	return &hub{
+		cfg: cfg, store: s, jobs: j,
+		tail:  newTail(s.State().Newest, cfg.tailEntries, cfg.tailBytes),
+		cache: &blockCache{maxBytes: cfg.cacheBytes},
+	}
 }
 
 // committed adds a commit's events, in order, to the tail. It runs on the log's

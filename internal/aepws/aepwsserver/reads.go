@@ -7,20 +7,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
 
-// readFor reads the next page for a subscription from the log.
-func (f *feed) readFor(s *sub) {
-	f.readPage(s, s.next-1, pageEvents, func(page []*entry, err error) error {
-		if errors.Is(err, aepwsstore.ErrEvicted) && s.droppable() {
-			f.jump(s)
-			return nil
-		}
-		if err == nil && !s.peer.Owes() {
-			f.takePage(s, page)
-		}
-		return err
-	})
-}
-
 // readPage reads a page in a job and passes it to use, unless s has ended. An
 // error from use ends s.
 func (f *feed) readPage(s *sub, after int64, events int, use func([]*entry, error) error) {
@@ -34,17 +20,22 @@ func (f *feed) readPage(s *sub, after int64, events int, use func([]*entry, erro
 					return
 				}
 				s.reading = false
-				switch err := use(page, err); {
-				case errors.Is(err, aepwsstore.ErrEvicted):
-					f.tooSlow(s)
-				case err != nil:
-					f.fail(s)
-				default:
-					f.enqueue(s.k)
-				}
+				f.afterRead(s, use(page, err))
 			}
 		},
 	})
+}
+
+// afterRead lets a subscription go on, or ends it if its read has failed.
+func (f *feed) afterRead(s *sub, err error) {
+	switch {
+	case errors.Is(err, aepwsstore.ErrEvicted):
+		f.tooSlow(s)
+	case err != nil:
+		f.fail(s)
+	default:
+		f.enqueue(s.k)
+	}
 }
 
 // read is a log read that runs in a job and completes on the loop.
@@ -53,8 +44,8 @@ type read struct {
 	work   func() (completion func())
 }
 
-// read queues r. There is at most one read per subscription, one per connection
-// and one for the pass.
+// read queues r. There is at most one read per subscription, one per connection,
+// one for the loader and one for the pass.
 func (f *feed) read(r read) {
 	f.waiting = append(f.waiting, r)
 	f.pump()
@@ -69,6 +60,7 @@ func (f *feed) pump() {
 				done := r.work()
 				return func() {
 					f.reads--
+					f.expireLater()
 					defer f.pump()
 					done()
 				}

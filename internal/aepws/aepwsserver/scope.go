@@ -31,7 +31,11 @@ func (s scope) hasID(e *entry, id string) bool { return s.sees(e.fleet) && e.id 
 // candidates returns a filter's index keys. A named fleet has keys of its own, so
 // its groups are not tried for other fleets' events.
 func (s scope) candidates(filter *aepws.Filter) [][]uint64 {
-	sets := filter.Candidates()
+	return s.keys(filter.Candidates())
+}
+
+// keys turns sets of index keys into those of the scope, in place.
+func (s scope) keys(sets [][]uint64) [][]uint64 {
 	if s.fleet != "" {
 		for _, keys := range sets {
 			mixFleet(keys, s.fleet)

@@ -154,8 +154,8 @@ func (f *feed) create(k subscriber, r *request, st *start) {
 		s.lastID, s.lastNumber = "", 0
 	}
 	f.lag(s)
-	if len(st.page) > 0 && !s.peer.Owes() {
-		f.takePage(s, st.page)
+	if st.block != nil {
+		f.takeBlock(s, st.block)
 	}
 	f.enqueue(k)
 }

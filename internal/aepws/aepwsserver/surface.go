@@ -61,10 +61,11 @@ type Surface struct {
 	counts  counts
 }
 
-// Limits of the in-memory tail. Older events are read from the log.
+// Limits of the in-memory tail, and of the cache of older events from the log.
 const (
 	tailEntries = 1 << 16
 	tailBytes   = 64 << 20
+	cacheBytes  = 64 << 20
 )
 
 // New returns a surface. Attach must be called before it serves. The error is
@@ -99,7 +100,7 @@ func New(cfg Settings, parts Parts) (*Surface, error) {
 func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 	s.hub = newHub(hubSettings{
 		maxSubscriptions: s.cfg.MaxSubscriptions, sendQueue: s.cfg.SendQueueEvents,
-		tailEntries: tailEntries, tailBytes: s.parts.Memory.Fit(tailBytes),
+		tailEntries: tailEntries, tailBytes: s.parts.Memory.Fit(tailBytes), cacheBytes: s.parts.Memory.Fit(cacheBytes),
 		retention: fmt.Sprintf(", which keeps %d events (AEPWS_RETENTION_EVENTS) and %d bytes (AEPWS_RETENTION_BYTES) for %d ms (AEPWS_RETENTION_MS)",
 			s.cfg.RetentionEvents, s.cfg.RetentionBytes, s.cfg.RetentionAge.Milliseconds()),
 	}, s.parts.Events, jobs)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/engine/postings"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
@@ -147,6 +148,19 @@ func (t *tail) at(number int64) *entry {
 	n, _ := e.Event.(*entry)
 	return n
 }
+
+// postings implements source.
+func (t *tail) postings(from, limit int64) (list *postings.List, first, end int64) {
+	r := t.run.Load()
+	if from <= r.base {
+		return nil, from, from + 1
+	}
+	b := r.log.Postings(stream.Pos(from-r.base), stream.Pos(limit-r.base), false)
+	return b.List, r.base + int64(b.Base), r.base + int64(b.End)
+}
+
+// sweepPostings frees unused postings, and reports whether any are left.
+func (t *tail) sweepPostings() (left bool) { return t.run.Load().log.SweepPostings() }
 
 // age returns the time since the commit of an event below next, if it is in the
 // current run.
