@@ -22,6 +22,9 @@ const (
 	// issuer's keys, so that a slow issuer leaves room for the others.
 	maxAwaitingKeys     = maxWaiting * 3 / 4
 	maxLaneAwaitingKeys = maxWaiting / 8
+	// longQueue is about 10 ms of checks. A shorter one is not worth a thread for a
+	// background worker.
+	longQueue = 64
 	// refusalSpan is how long a refused token is not checked again.
 	refusalSpan = time.Second
 )
@@ -43,7 +46,8 @@ type pool struct {
 	lanes    map[netip.Prefix]*lane // those with a callback in pending
 	turns    []*lane                // those with a queued check, served round-robin
 	waiting  int                    // callbacks in pending
-	workers  int
+	queued   int                    // checks in the lanes' queues
+	workers  [priorities]int
 }
 
 // lane is one address's share of the pool. Guarded by pool.mu.
@@ -78,8 +82,24 @@ type tokenCheck struct {
 	awaitedKeys bool
 }
 
-// maxWorkers leaves at least half of the processors to the loops.
-var maxWorkers = max(runtime.GOMAXPROCS(0)/2, 1)
+// priority is a worker's claim on the CPU.
+type priority int
+
+const (
+	normal priority = iota
+	background
+	priorities // how many there are
+)
+
+// maxWorkers has a worker for each core (R3150). Only half of them compete with
+// the loops, because a stranger can make them work. But not all may yield: a crowd
+// that comes back keeps every core busy, and would get a tenth of one for its tokens.
+var maxWorkers = workersFor(runtime.GOMAXPROCS(0))
+
+func workersFor(cores int) [priorities]int {
+	half := max(cores/2, 1)
+	return [priorities]int{normal: half, background: cores - half}
+}
 
 // verdict returns the latest outcome for a token, or nil.
 func (p *pool) verdict(d digest) *verdict {
@@ -128,15 +148,22 @@ func (p *pool) queueLocked(c *tokenCheck) {
 	if l.queue = append(l.queue, c); len(l.queue) == 1 {
 		p.turns = append(p.turns, l)
 	}
-	if p.workers < maxWorkers {
-		p.workers++
-		go p.work()
+	p.queued++
+	kind := normal
+	if p.workers[normal] == maxWorkers[normal] && p.queued >= longQueue {
+		kind = background
+	}
+	if p.workers[kind] < maxWorkers[kind] {
+		p.workers[kind]++
+		go p.work(kind)
 	}
 }
 
-func (p *pool) work() {
-	platform.RunInBackground() // deliveries come first
-	for c := p.next(); c != nil; c = p.next() {
+func (p *pool) work(kind priority) {
+	if kind == background {
+		platform.RunInBackground()
+	}
+	for c := p.next(kind); c != nil; c = p.next(kind) {
 		g, err := c.run()
 		if !p.awaitKeys(c, err) {
 			for _, w := range p.finish(c, g, err) {
@@ -147,14 +174,15 @@ func (p *pool) work() {
 }
 
 // next returns the next address's oldest check, or nil after retiring the worker.
-func (p *pool) next() *tokenCheck {
+func (p *pool) next(kind priority) *tokenCheck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.turns) == 0 {
 		p.turns = nil
-		p.workers--
+		p.workers[kind]--
 		return nil
 	}
+	p.queued--
 	l := p.turns[0]
 	c := l.queue[0]
 	p.turns[0], p.turns = nil, p.turns[1:]

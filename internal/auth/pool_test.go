@@ -60,15 +60,51 @@ func TestOneAddressCannotKeepOthersFromThePool(t *testing.T) {
 		t.Fatalf("another address: %v", err)
 	}
 	for turn := range p.waiting {
-		c := p.next()
+		c := p.next(normal)
 		if c.client.Is4() && turn != 1 {
 			t.Errorf("the other address waited for %d checks", turn)
 		}
 		p.finish(c, nil, ErrInvalid)
 	}
-	if len(p.lanes)+len(p.turns)+p.waiting != 0 {
+	if len(p.lanes)+len(p.turns)+p.waiting+p.queued != 0 {
 		t.Errorf("%d lanes, %d turns and %d waiters remain", len(p.lanes), len(p.turns), p.waiting)
 	}
+}
+
+// Covers R3150.
+func TestOnlyALongQueueGetsEveryCore(t *testing.T) {
+	for cores, want := range map[int][priorities]int{1: {1, 0}, 2: {1, 1}, 5: {2, 3}} {
+		if got := workersFor(cores); got != want {
+			t.Errorf("%d cores: %v", cores, got)
+		}
+	}
+	f := func(tokens int, want [priorities]int) {
+		t.Helper()
+		var p pool
+		var answered sync.WaitGroup
+		started, release := make(chan struct{}, tokens), make(chan struct{})
+		verify := func() (*Grant, error) {
+			started <- struct{}{}
+			<-release
+			return &Grant{}, nil
+		}
+		answered.Add(tokens)
+		for i := range uint64(tokens) {
+			_ = p.submit(&tokenCheck{digest: digest{i}, verify: verify}, func(*Grant, error) { answered.Done() })
+		}
+		got := p.workers // none can retire yet
+		if got != want {
+			t.Errorf("%d tokens: workers %v, want %v", tokens, got, want)
+		}
+		for range got[normal] + got[background] {
+			<-started
+		}
+		close(release)
+		answered.Wait()
+	}
+	f(1, [priorities]int{normal: 1})
+	f(longQueue-1, [priorities]int{normal: min(maxWorkers[normal], longQueue-1)})
+	f(4000, maxWorkers)
 }
 
 func TestWaitingForKeysOccupiesNoWorker(t *testing.T) {
@@ -76,7 +112,7 @@ func TestWaitingForKeysOccupiesNoWorker(t *testing.T) {
 	fetched, result := make(chan struct{}), make(chan error)
 	done := func(_ *Grant, err error) { result <- err }
 	slow := &signed.KeysError{Fetched: fetched}
-	for i := range maxWorkers {
+	for i := range maxWorkers[normal] {
 		_ = p.submit(&tokenCheck{digest: digest{1, uint64(i)}, verify: func() (*Grant, error) { return nil, slow }}, done)
 	}
 	_ = p.submit(&tokenCheck{verify: func() (*Grant, error) { panic("parser") }}, done)
@@ -84,7 +120,7 @@ func TestWaitingForKeysOccupiesNoWorker(t *testing.T) {
 		t.Errorf("first result: %v", err)
 	}
 	close(fetched)
-	for range maxWorkers {
+	for range maxWorkers[normal] {
 		if err := <-result; !errors.Is(err, slow) {
 			t.Errorf("after the fetch: %v", err)
 		}
