@@ -9,7 +9,8 @@ BENCH_OUT ?= bench/out
 REVISION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 .PHONY: bench
-bench: $(if $(ONLY),bench-suite,bench-fleet) ## compare the relay with NATS, Centrifugo and Bun (16 minutes)
+bench: $(if $(ONLY),bench-suite,bench-fleet) ## compare the relay with NATS, Centrifugo and Bun (18 minutes)
+	$(if $(ONLY),,$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --only sluice --only nats --only centrifugo)
 
 FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
@@ -25,13 +26,22 @@ bench-streams: build peers ## measure only the streams of "make bench" (7 minute
 bench-fleet-all: build peers ## "make bench", and the forms in memory, Bun with compression and a flood
 	$(FLEET) --only '*'
 
+RETURN = bin/sluicebench return --peers '$(PEERS)' --out '$(BENCH_OUT)'
+
+# RETURN_FLAGS='--only sluice --teams' chooses servers and loads; see "sluicebench return --help".
+RETURN_FLAGS ?=
+
+.PHONY: bench-return
+bench-return: build peers ## measure 10,000 readers that come back at once, beside NATS and Centrifugo (about 15 minutes)
+	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
+
 # These need no flags of their own.
 SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-fleet-all bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
@@ -123,6 +133,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
 	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench return --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench neighbours --quick --out '$(BENCH_OUT)/quick'

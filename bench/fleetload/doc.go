@@ -18,6 +18,9 @@
 //
 // [Board] measures viewers of the session list. It runs in one process.
 //
+// [Return] measures readers that all come back at once. It runs in one process too,
+// with a goroutine for each reader, because each retries and resumes by itself.
+//
 // The connections are spread over client processes, which run [Client]. An
 // event's agent and kind follow from its number, and its intended time from the
 // step's start and rate, so the processes share nothing else.

@@ -17,13 +17,15 @@ func installedPeers(t *testing.T, edit *strings.Replacer) string {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for program, config := range map[string]string{"nats-server": "nats-deployed.conf", "centrifugo": "centrifugo-deployed.json"} {
+	for _, program := range []string{"nats-server", "centrifugo"} {
 		if _, err := os.Stat(filepath.Join(installed, program)); err != nil {
 			t.Skipf(`%s is not installed: run "make peers", or set SLUICE_PEERS`, program)
 		}
 		if err := os.Symlink(filepath.Join(installed, program), filepath.Join(dir, program)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	for _, config := range []string{"nats-deployed.conf", "nats-return.conf", "centrifugo-deployed.json", "centrifugo-return.json"} {
 		text, err := os.ReadFile(filepath.Join("../rivals/peers", config))
 		if err != nil {
 			t.Fatal(err)

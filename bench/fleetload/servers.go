@@ -156,6 +156,15 @@ func (r role) fleetTopic() string {
 	return r.topic()
 }
 
+// filter returns what a consumer follows, for the relay.
+func (r role) filter() string {
+	members := [...]string{
+		followsSession: `"session":"` + r.topic() + `"`, followsTeam: `"team":"` + r.topic() + `"`,
+		followsQuestions: `"type":"attention.requested"`, followsEverything: "",
+	}[r.part]
+	return "{" + members + "}"
+}
+
 type sluice struct{ delay time.Duration }
 
 func (s sluice) greet(m *load.Member, r role, token string) {
@@ -164,11 +173,7 @@ func (s sluice) greet(m *load.Member, r role, token string) {
 		m.After, m.Ready = messages(emitterHello), `"hello"`
 		return
 	}
-	filter := [...]string{
-		followsSession: `"session":"` + r.topic() + `"`, followsTeam: `"team":"` + r.topic() + `"`,
-		followsQuestions: `"type":"attention.requested"`, followsEverything: "",
-	}[r.part]
-	subscribe := `{"type":"subscribe","id":"a","filter":{` + filter + `}`
+	subscribe := `{"type":"subscribe","id":"a","filter":` + r.filter()
 	if s.delay > 0 {
 		subscribe += fmt.Sprintf(`,"delay":%q`, s.delay)
 	}

@@ -196,7 +196,7 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 	first := w.script.First
 	last := w.last[s.last : s.last+s.count]
 	for _, mark := range marks {
-		n := unmark(mark)
+		n := Unmark(mark)
 		i := n - first
 		if i < 0 {
 			t.Repeated++
@@ -251,7 +251,7 @@ func (w *Crowd) answered(o *outbox, pongs int) {
 
 // spacing implements found.spacing.
 func (w *Crowd) spacing(mark int64) int {
-	if i := unmark(mark) - w.script.First; uint(i) < uint(len(w.script.Events)) {
+	if i := Unmark(mark) - w.script.First; uint(i) < uint(len(w.script.Events)) {
 		return int(w.script.Events[i].MinBytes)
 	}
 	return 0

@@ -76,7 +76,7 @@ func TestCrowdPlaysAScript(t *testing.T) {
 	for _, dropped := range []int64{0, 1} {
 		h := newHub(t)
 		h.publish = func(mark, _ int, _ []byte) {
-			if n := unmark(int64(mark)); dropped == 0 || n != 11 {
+			if n := Unmark(int64(mark)); dropped == 0 || n != 11 {
 				h.consumers[0].send(marked(n))
 			}
 		}

@@ -129,8 +129,8 @@ func (t *Tally) Merge(o *Tally) {
 // that no server gains from rising ids.
 func Mark(number int) uint32 { return uint32(number) * 0x9e3779b1 }
 
-// unmark undoes Mark: the factors are inverses modulo 2^32.
-func unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
+// Unmark undoes Mark: the factors are inverses modulo 2^32.
+func Unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
 
 // Play publishes this process's share of a script, and returns once its consumers
 // have all that they are owed and its pings are answered, a connection is lost, or

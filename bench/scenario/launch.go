@@ -25,7 +25,7 @@ type Server struct {
 	PID   int
 	Stop  func()
 
-	tls *tls.Config // for its clients, nil without TLS
+	running *server
 }
 
 // Launch starts the relay or a peer, and waits until it listens. The name of a
@@ -42,11 +42,43 @@ func Launch(ctx context.Context, o Options, name string, secure bool, env ...str
 	case ".json":
 		t = centrifugo{config: name}
 	}
-	s, err := start(ctx, &o, t, secure, env)
+	return exported(start(ctx, &o, t, secure, env))
+}
+
+// LaunchJetStream starts a NATS server for a cluster of relays, with its data in dir.
+func LaunchJetStream(ctx context.Context, program, dir string) (Server, error) {
+	return exported(start(ctx, nil, jetStream{program: program, dir: dir}, false, nil))
+}
+
+// LaunchRedis starts the redis-server of PATH in dir. It saves nothing.
+func LaunchRedis(ctx context.Context, dir string) (Server, error) {
+	return exported(start(ctx, nil, redis{dir: dir}, false, nil))
+}
+
+func exported(s *server, err error) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}
-	return Server{Addr: s.addr, Admin: s.admin, Cert: s.cert, PID: s.pid(), Stop: s.stop, tls: s.tls}, nil
+	return Server{Addr: s.addr, Admin: s.admin, Cert: s.cert, PID: s.pid(), Stop: s.stop, running: s}, nil
+}
+
+// TLS returns a configuration for the server's clients, or nil without TLS.
+func (s Server) TLS() *tls.Config { return s.running.tls.Clone() }
+
+// Shutdown ends the process gracefully, or kills it after limit. Unlike Stop, it
+// keeps the server's certificate for StartAgain.
+func (s Server) Shutdown(limit time.Duration) {
+	_ = s.running.process.StopWithin(limit) // a peer may exit with any code
+}
+
+// StartAgain follows Shutdown. It waits until a new process listens on the same
+// address, and returns its ID.
+func (s Server) StartAgain(ctx context.Context) (pid int, err error) {
+	r := s.running
+	if err := r.spawn(r.args, r.env); err != nil {
+		return 0, err
+	}
+	return r.pid(), r.await(ctx, "tcp", r.addr)
 }
 
 // Ask sends one message to a server with TLS, on a new WebSocket. It joins the
@@ -54,7 +86,7 @@ func Launch(ctx context.Context, o Options, name string, secure bool, env ...str
 func (s Server) Ask(ctx context.Context, path, message string, complete func(answer []byte) bool) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tls.Clone()}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.TLS()}}
 	conn, _, err := websocket.Dial(ctx, "wss://"+s.Addr+path, &websocket.DialOptions{HTTPClient: client})
 	if err != nil {
 		return nil, err

@@ -91,3 +91,13 @@ func (centrifugo) publisher(s *template, _ bool) load.Publisher {
 		},
 	}
 }
+
+// redis holds Centrifugo's history.
+type redis struct {
+	centrifugo
+	dir string
+}
+
+func (r redis) command(_ *Options, at site) (args, env []string) {
+	return []string{"redis-server", "--bind", "127.0.0.1", "--port", fmt.Sprint(at.port), "--dir", r.dir, "--save", ""}, nil
+}

@@ -40,6 +40,7 @@ type server struct {
 	dir, cert   string           // as in site
 	front       *server          // the proxy that listens on addr, if any
 	process     *process.Process // nil until it is started
+	args, env   []string         // of the process
 }
 
 // start runs a server and waits until it accepts connections.
@@ -79,6 +80,7 @@ func start(ctx context.Context, o *Options, t target, secure bool, env []string)
 
 // spawn starts the process.
 func (s *server) spawn(args, env []string) (err error) {
+	s.args, s.env = args, env
 	s.process, err = process.Start(process.Command(args[0], args[1:], env...))
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
 		return fmt.Errorf("%w: %s is not installed", ErrUnavailable, args[0])

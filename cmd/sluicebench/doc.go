@@ -5,6 +5,7 @@
 //	sluicebench serial   measure the steps that only one core can do
 //	sluicebench board    measure viewers of the session list
 //	sluicebench neighbours  measure what one noisy fleet costs the others
+//	sluicebench return   measure readers that all come back at once
 //	sluicebench run      run the benchmark suite
 //	sluicebench list     list its scenarios
 //	sluicebench report   render the report of a run again

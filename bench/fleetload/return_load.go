@@ -1,0 +1,183 @@
+package fleetload
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// publishEvery is the time between batches, and maxBatch bounds one that catches up.
+	publishEvery = 20 * time.Millisecond
+	maxBatch     = 500
+
+	// A reader tries again after a random time around readerRetry. The publisher and
+	// the probes wait for quickRetry.
+	readerRetry = time.Second
+	quickRetry  = 100 * time.Millisecond
+)
+
+// publication is an event and its sender.
+type publication struct {
+	text     []byte
+	agent    role
+	question bool
+}
+
+// absence says how readers come back once their connections have ended. Immutable.
+type absence struct {
+	until  time.Time
+	spread time.Duration
+	moved  bool // only the last node is left
+
+	connections context.Context // of the connections that are made from now on
+}
+
+// returnLoad is the publisher and the readers of a Return.
+type returnLoad struct {
+	// Immutable after construction.
+	server          resumer
+	at              *deployment
+	shape           Shape
+	rate            float64
+	sessions, teams []topicLog
+	questions       *topicLog
+	readers         []*reader
+
+	began time.Time // when event 0 is due; set before publishing starts
+
+	// Atomic.
+	absence   atomic.Pointer[absence]
+	published atomic.Int64          // events that the server has acknowledged
+	retries   atomic.Int64          // readers' attempts that ended without a subscription
+	lastError atomic.Pointer[error] // of such an attempt, or of the publisher
+	running   sync.WaitGroup
+}
+
+func newReturnLoad(o *Return, server resumer, at *deployment) (*returnLoad, error) {
+	shape := shapeOf(o.Readers)
+	l := &returnLoad{
+		server: server, at: at, shape: shape, rate: o.Rate,
+		sessions: make([]topicLog, shape.Agents), teams: make([]topicLog, shape.Teams), questions: new(topicLog),
+	}
+	for i := range o.Readers {
+		follows := l.sessionOf(i % shape.Agents)
+		owed := &l.sessions[follows.agent]
+		if o.Teams && i >= o.Readers*3/5 {
+			follows.part = followsTeam
+			owed = &l.teams[follows.team]
+		}
+		r, err := l.newReader(name('u', i), follows, owed)
+		if err != nil {
+			return nil, err
+		}
+		l.readers = append(l.readers, r)
+	}
+	return l, nil
+}
+
+func (l *returnLoad) sessionOf(agent int) role {
+	return role{part: followsSession, agent: agent, team: agent / l.shape.teamSize()}
+}
+
+func (l *returnLoad) newReader(user string, follows role, owed *topicLog) (*reader, error) {
+	token, err := l.server.token(user, follows)
+	return &reader{user: user, token: token, role: follows, owed: owed}, err
+}
+
+// dueBy returns how many events are due by a time.
+func (l *returnLoad) dueBy(t time.Time) int {
+	if l.began.IsZero() {
+		return 0
+	}
+	return eventsIn(t.Sub(l.began), l.rate)
+}
+
+func (l *returnLoad) dueAt(number int) time.Time {
+	return l.began.Add(time.Duration(float64(number) / l.rate * float64(time.Second)))
+}
+
+// publish sends what is due until ctx ends. It repeats a batch until the server takes it.
+func (l *returnLoad) publish(ctx context.Context, source *events) {
+	for next := 0; ctx.Err() == nil; pause(ctx, publishEvery) {
+		var batch []publication
+		for end := min(l.dueBy(time.Now()), next+maxBatch); next < end; next++ {
+			batch = append(batch, l.draw(source, next))
+		}
+		for len(batch) > 0 && ctx.Err() == nil {
+			err := l.server.publish(ctx, l.at.last(), batch)
+			if err == nil {
+				l.published.Store(int64(next))
+				break
+			}
+			l.lastError.Store(new(fmt.Errorf("publishing: %w", err)))
+			pause(ctx, quickRetry)
+		}
+	}
+}
+
+// draw makes an event, and lists it for its topics.
+func (l *returnLoad) draw(source *events, number int) publication {
+	cue, pattern, random := source.draw(number)
+	p := publication{agent: l.sessionOf(int(cue.Source)), question: cue.Lane == laneQuestion}
+	p.text = source.appendText(nil, number, p.agent.agent, pattern, random)
+	l.sessions[p.agent.agent].add(number)
+	l.teams[p.agent.team].add(number)
+	if p.question {
+		l.questions.add(number)
+	}
+	return p
+}
+
+// read keeps the i-th reader connected until ctx ends, as far as the absence allows.
+func (l *returnLoad) read(ctx context.Context, i int) {
+	for ctx.Err() == nil {
+		a := l.absence.Load()
+		pause(ctx, max(time.Until(a.until), 0)+rand.N(a.spread+1))
+		node := i % len(l.at.nodes)
+		if a.moved {
+			node = len(l.at.nodes) - 1
+		}
+		for a.connections.Err() == nil && !l.attempt(a.connections, node, l.readers[i]) {
+			l.retries.Add(1)
+			pause(ctx, readerRetry/2+rand.N(readerRetry))
+		}
+	}
+}
+
+// probe keeps a reader of questions connected until ctx ends. It never resumes.
+func (l *returnLoad) probe(ctx context.Context, r *reader) {
+	for ; ctx.Err() == nil; pause(ctx, quickRetry) {
+		r.position = position{}
+		l.attempt(ctx, len(l.at.nodes)-1, r)
+	}
+}
+
+// attempt follows on one connection, and reports whether the reader got to subscribe.
+func (l *returnLoad) attempt(ctx context.Context, node int, r *reader) bool {
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	err := l.server.follow(ctx, l.at.nodes[node], r)
+	subscribed := r.setOpen(false)
+	if !subscribed && ctx.Err() == nil {
+		l.lastError.Store(&err)
+	}
+	return subscribed
+}
+
+// behind returns how many of the readers lack an event that was due by a time.
+func (l *returnLoad) behind(readers []*reader, t time.Time) (count int) {
+	due := l.dueBy(t)
+	if int(l.published.Load()) < due {
+		return len(readers) // the topics' logs are behind too
+	}
+	for _, r := range readers {
+		if !r.reached(due) {
+			count++
+		}
+	}
+	return count
+}

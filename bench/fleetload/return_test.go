@@ -1,0 +1,140 @@
+package fleetload
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/scenario"
+)
+
+// quickReturn returns the report of a small run with teams.
+func quickReturn(t *testing.T, peers, server string, cases []string) (string, error) {
+	t.Helper()
+	o := QuickReturn
+	o.Relay, o.Peers = quickOptions(t, peers).Relay, peers
+	o.Servers, o.Cases = []string{server}, cases
+	o.Teams = true
+	o.Rate = 200
+	var out strings.Builder
+	err := o.Run(t.Context(), &out, io.Discard)
+	return out.String(), err
+}
+
+func TestReadersReturnToEachServer(t *testing.T) {
+	for server, cases := range map[string][]string{
+		"sluice":       {caseAway, caseStragglers, caseRestart},
+		clusterName:    {caseRestart, caseMove},
+		natsName:       {caseAway, caseRestart},
+		centrifugoName: {caseAway},
+		redisName:      {caseRestart},
+	} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			peers := ""
+			if server != "sluice" {
+				peers = installedPeers(t, strings.NewReplacer())
+			}
+			if _, err := exec.LookPath("redis-server"); err != nil && server == redisName {
+				t.Skip(err)
+			}
+			text, err := quickReturn(t, peers, server, cases)
+			hasNote := strings.Contains(text, "\n- ")
+			if err != nil || hasNote || strings.Count(text, "| "+server+" |") != 1+len(cases) {
+				t.Errorf("%v\n%s", err, text)
+			}
+		})
+	}
+}
+
+// forgetful is a server that never replays.
+type forgetful struct{ resumer }
+
+func (f forgetful) follow(ctx context.Context, at scenario.Server, r *reader) error {
+	r.position = position{}
+	return f.resumer.follow(ctx, at, r)
+}
+
+func TestAReturnFailsIfEventsAreMissing(t *testing.T) {
+	t.Parallel()
+	o := QuickReturn
+	o.Relay = quickOptions(t, "").Relay
+	lossy := trial{options: &o, server: forgetful{new(cursorRelay)}, sheet: new(returnSheet)}
+	lossy.sheet.log.Progress = io.Discard
+	if err := lossy.run(t.Context()); err == nil || !strings.Contains(err.Error(), "deliveries are missing") {
+		t.Error(err)
+	}
+}
+
+func TestAReaderCountsWhatGoesWrong(t *testing.T) {
+	f := func(want faults, current bool, numbers ...int) {
+		t.Helper()
+		r := &reader{owed: &topicLog{numbers: []int{2, 4, 6, 8}}}
+		r.setOpen(true)
+		for _, n := range numbers {
+			r.receive(fmt.Appendf(nil, `{"id":"bench-%010d-1"}`, load.Mark(n)))
+		}
+		if got := r.snapshot().faults; got != want || r.reached(7) != current {
+			t.Errorf("%v: %+v, current %t", numbers, got, r.reached(7))
+		}
+	}
+	f(faults{}, true, 2, 4, 6)
+	f(faults{}, false, 2, 4)
+	f(faults{missing: 1}, true, 2, 6)
+	f(faults{repeated: 1}, true, 2, 4, 4, 6)
+	f(faults{missing: 1, repeated: 1}, true, 4, 2, 6)
+	f(faults{stray: 1}, false, 2, 3)
+}
+
+func TestNobodyIsCurrentWhileTheServerTakesNoEvents(t *testing.T) {
+	r := &reader{owed: new(topicLog)}
+	r.setOpen(true)
+	l := &returnLoad{rate: 100, began: time.Now()}
+	for published, want := range map[int64]int{99: 1, 100: 0} {
+		l.published.Store(published)
+		if got := l.behind([]*reader{r}, l.began.Add(time.Second)); got != want {
+			t.Errorf("%d of 100 events: %d are behind", published, got)
+		}
+	}
+}
+
+func TestAReturnRefusesBadOptions(t *testing.T) {
+	for want, edit := range map[string]func(*Return){
+		`"bun"`:            func(o *Return) { o.Servers = []string{"bun"} },
+		`"crash"`:          func(o *Return) { o.Cases = []string{"crash"} },
+		"needs the server": func(o *Return) { o.Cases = []string{caseMove} },
+		"readers":          func(o *Return) { o.Readers = 1 },
+		"rate":             func(o *Return) { o.Rate = 0 },
+		"negative":         func(o *Return) { o.Spread = -1 },
+	} {
+		o := QuickReturn
+		edit(&o)
+		if err := o.Validate(); !errors.Is(err, ErrOptions) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
+// No answer of a peer may make its reader panic or hang.
+func FuzzPeersAnswers(f *testing.F) {
+	f.Add([]byte("PING\r\nMSG a 1 $JS.ACK.s.c.1.2.3.4.5 2\r\n{}\r\n"))
+	f.Add([]byte(protobuf{}.with(replyPush, protobuf{}.with(pushPublication, protobuf{}.withNumber(publicationOffset, 1)))))
+	closed, _ := net.Pipe()
+	_ = closed.Close()
+	f.Fuzz(func(t *testing.T, data []byte) {
+		_ = new(centrifugoRecovery).handle(&reader{owed: new(topicLog)}, data)
+		conn := natsConn{Conn: closed, lines: bufio.NewReader(bytes.NewReader(data))}
+		if _, payload, _ := conn.next(); !bytes.Contains(data, payload) {
+			t.Errorf("the payload %q is not in the input", payload)
+		}
+	})
+}
