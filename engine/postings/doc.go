@@ -47,6 +47,9 @@
 // On disk, the reader furthest back goes first (internal/aep/history/order.go). It
 // reaches the others, and they pass each block together, so the backlog may be larger
 // than the cache. Readers near the head and lone scans have their own shares of the time.
+// A reader keeps its rank for a third of the cache, so it needs few jobs. If the backlog
+// does not fit, the first of a crowd wait briefly for those who are still connecting
+// (internal/aep/history/convoy.go).
 //
 // Invariants:
 //

@@ -46,6 +46,7 @@ type cache struct {
 	trims      trims            // no block has an event that these have removed
 	resets     uint64
 	shortUntil time.Time
+	evictedAt  time.Time
 }
 
 // cacheEntry is a range that is cached or being loaded.
@@ -74,6 +75,13 @@ func (c *cache) shareBytes() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.roomLocked() / int64(max(len(c.fleetBytes), 1))
+}
+
+// isOverfull reports whether readers have lately needed more blocks than fit.
+func (c *cache) isOverfull() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.evictedAt) < blockIdle
 }
 
 func (c *cache) roomLocked() int64 {
@@ -168,6 +176,7 @@ func (c *cache) finish(e *cacheEntry, b *block, t trims) {
 	}
 	c.trimLocked(t) // a reader must know of every hole in the block
 	for c.bytes+b.bytes > room {
+		c.evictedAt = time.Now()
 		victim := c.victimLocked()
 		c.dropLocked(func(other *cacheEntry) bool { return other == victim })
 	}

@@ -328,3 +328,27 @@ func TestReadersShareASlowAnswerAboutTrims(t *testing.T) {
 		}
 	})
 }
+
+// Covers R3115.
+func TestReadersThatArriveOneByOneStillShare(t *testing.T) {
+	simulate(t, func(t *testing.T, log *historytest.Memory) {
+		const users, batches, events = 160, 100, 16
+		n := startWith(t, history.Config{Log: log, CacheBytes: 400 << 10})
+		n.chat("", batches, events, users)
+		var done sync.WaitGroup
+		for i := range users {
+			time.Sleep(50 * time.Millisecond)
+			done.Go(func() {
+				u, began := n.user(history.Oldest, i), time.Now()
+				n.catchUp("", u)
+				if took := time.Since(began); len(u.words) != batches*events/users || took > 5*time.Second {
+					t.Errorf("%s read %v in %s", u.name, u.words, took)
+				}
+			})
+		}
+		done.Wait()
+		if st := n.CacheStats(); st.BatchesRead > 40*batches {
+			t.Errorf("%+v", st)
+		}
+	})
+}

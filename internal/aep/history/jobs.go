@@ -27,11 +27,16 @@ func (j *Journal) Schedule(fleet string, run func(context.Context)) error {
 	return j.schedule(fleet, &job{run: run, lane: laneOther})
 }
 
-// schedule asks for a turn. Which of the fleet's jobs gets it is decided when it comes.
 func (j *Journal) schedule(fleet string, waiting *job) error {
 	if j.jobs.Waiting(fleet) >= maxJobs {
 		return fmt.Errorf("%w: %d reads of this fleet (fixed limit)", ErrFull, maxJobs)
 	}
+	j.enqueue(fleet, waiting)
+	return nil
+}
+
+// enqueue asks for a turn. Which of the fleet's jobs gets it is decided when it comes.
+func (j *Journal) enqueue(fleet string, waiting *job) {
 	o := j.orderOf(fleet)
 	o.push(waiting)
 	j.jobs.Go(fleet, func(turn *share.Turn) {
@@ -42,7 +47,6 @@ func (j *Journal) schedule(fleet string, waiting *job) error {
 		next.run(ctx)
 		o.charge(lane, time.Since(began))
 	})
-	return nil
 }
 
 func (j *Journal) orderOf(fleet string) *order {

@@ -45,6 +45,8 @@ type job struct {
 
 // order holds the waiting jobs of one fleet. The zero value is empty. Any goroutine.
 type order struct {
+	convoy convoy // has its own lock
+
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	lists    [laneCount]list.List // all but laneFurthest

@@ -52,7 +52,8 @@ func (p *page) step() error {
 		return err
 	}
 	if b != nil {
-		p.usedCache, p.directBytes = true, 0
+		p.usedCache, p.shares = true, true
+		p.directBytes = 0
 		p.pass(b, t)
 		return nil
 	}

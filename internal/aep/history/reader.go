@@ -55,8 +55,9 @@ type Reader struct {
 	missed Gap
 	gapped bool // nothing has followed the last gap
 
-	// What it has read directly.
-	demandFrom  uint64 // the start of the latest range
+	// How it has read.
+	shares      bool   // it has used the cache
+	demandFrom  uint64 // the start of the latest range that it read directly
 	demand      int    // what it has added to the demand for that
 	directBytes int    // the cost since it last used the cache
 
@@ -64,6 +65,7 @@ type Reader struct {
 	turn                 string // the fleet in whose turns it reads
 	jobs                 int
 	stageStart, stageEnd uint64
+	waited               bool // it has joined a convoy
 }
 
 // NewReader returns a reader of what follows a cursor. If sessions is not empty,
@@ -113,7 +115,8 @@ func (r *Reader) Schedule(fleet string, run func(context.Context)) error {
 		next = r.firstNumber()
 	}
 	stageBytes := int(r.j.cache.shareBytes() / cachedStages / parsedGrowth)
-	if next >= r.stageEnd || next < r.stageStart {
+	beginsStage := next >= r.stageEnd || next < r.stageStart
+	if beginsStage {
 		r.stageStart, r.stageEnd = next, max(x.after(next, applied, stageBytes), next+1)
 	}
 	r.turn = fleet
@@ -124,6 +127,14 @@ func (r *Reader) Schedule(fleet string, run func(context.Context)) error {
 		waiting.lane = laneNear
 	case r.directBytes >= aloneBytes:
 		waiting.lane = laneAlone
+	case r.jobs == 1:
+		r.j.orderOf(fleet).convoy.arrive(next)
+	case beginsStage && !r.waited && r.shares && r.j.cache.isOverfull():
+		r.waited = true // before join, after which the job may run
+		if r.j.orderOf(fleet).convoy.join(next, func() { r.j.enqueue(fleet, waiting) }) {
+			return nil
+		}
+		r.waited = false
 	}
 	return r.j.schedule(fleet, waiting)
 }

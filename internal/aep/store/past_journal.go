@@ -24,8 +24,12 @@ const (
 	pagesBytes   = 64 << 20
 )
 
-// pageWait is how long a page with less than minPageBytes goes on to further jobs.
-const pageWait = 500 * time.Millisecond
+// A page with less than minPageBytes goes on to further jobs for pageWait, or for
+// emptyPageWait while it would carry only its cursor.
+const (
+	pageWait      = 500 * time.Millisecond
+	emptyPageWait = 10 * time.Second
+)
 
 // CatchUpRetry is how long a reader waits after the history did not answer.
 const CatchUpRetry = time.Second
@@ -235,7 +239,11 @@ func (p *logPage) run(ctx context.Context) {
 		s.logUnread(err)
 		return
 	}
-	goesOn = !end && len(p.bytes) < minPageBytes && time.Since(p.began) < pageWait && !p.past.isOver(p.r, p.at)
+	wait := pageWait
+	if len(p.bytes) == 0 {
+		wait = emptyPageWait
+	}
+	goesOn = !end && len(p.bytes) < minPageBytes && time.Since(p.began) < wait && !p.past.isOver(p.r, p.at)
 }
 
 // count adds the page's memory to that of all pages, until the loop takes it.
