@@ -15,13 +15,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
+// trimNotice is more than a cache takes to notice a trim that no append has caused.
+const trimNotice = 20 * time.Millisecond
+
 var seeds = testrelay.SeedFlag("crowd.seed")
 
 // Covers R830, R832 and R833.
 func TestCrowdsGetWhatANaiveFilterSelects(t *testing.T) {
 	t.Parallel()
-	for relays := 1; relays <= 2; relays++ {
-		t.Run(fmt.Sprint("relays=", relays), func(t *testing.T) { runModel(t, newFile(t, 2<<20), relays) })
+	for relays := 1; relays <= slow.Size(1, 2); relays++ {
+		t.Run(fmt.Sprint("relays=", relays), func(t *testing.T) { runModel(t, newFile(t, slow.Size[int64](1<<20, 2<<20)), relays) })
 	}
 }
 
@@ -42,7 +45,7 @@ type model struct {
 	windowEvents int
 	log          []record
 	steps        []string       // those taken so far
-	counts       map[string]int // of the events and gaps that were checked
+	counts       map[string]int // of the events, gaps and blocks that readers have met
 }
 
 // action is a kind of step.
@@ -54,13 +57,14 @@ type action struct {
 
 func runModel(t *testing.T, s storage, relays int) {
 	m := &model{t: t, rnd: seeds.Rand(t), storage: s, nodes: make(nodes, relays), counts: map[string]int{}}
-	m.windowEvents = 512 << m.rnd.IntN(4)
+	m.windowEvents = 512 << m.rnd.IntN(slow.Size(2, 4))
 	for i := range m.nodes {
 		m.start(i)
 	}
 	for range slow.Size(40, 300) {
 		m.readers = append(m.readers, newReader(m.rnd, m.nodes[0].Store.Head().String()))
 	}
+	m.readers[0].grant, m.readers[0].filter = grants[0], everything // whatever goes wrong concerns it
 	defer func() {
 		t.Logf("%d records, a window of %d; checked %v", len(m.log), m.windowEvents, m.counts)
 		if t.Failed() {
@@ -79,13 +83,13 @@ func runModel(t *testing.T, s storage, relays int) {
 // which would refuse it.
 func (m *model) round() {
 	actions := []action{
-		{"publish", 8, m.publish},
+		{"publish", slow.Size(4, 8), m.publish},
 		{"leave", 3, func() { m.some((*reader).leave) }},
 		{"rewind", 3, func() { m.some(m.rewind) }},
 		{"return", 8, m.comeBack},
 		{"stall", 4, func() { m.some(m.throttle) }},
-		{"delete", 3, m.deleteSession},
-		{"trim", 2, func() { m.storage.trim(m) }},
+		{"delete", 3, func() { m.delete(pick(m.rnd, fleets), someSession(m.rnd)) }},
+		{"trim", slow.Size(1, 2), func() { m.storage.trim(m) }},
 		{"restart", 1, m.restart},
 		{"catch up", 3, m.catchUp},
 	}
@@ -94,15 +98,38 @@ func (m *model) round() {
 	restore := m.storage.backUp(m)
 	saved := slices.Clone(m.log)
 	m.shuffle(append(actions, action{"damage", 2, func() { m.storage.damage(m) }}))
-	m.step("catch up", m.catchUp)
+	m.changeUnderCache()
 	m.step("restore", func() {
 		m.nodes.sync()
 		restore()
 		m.noteRestore(saved)
 	})
 	m.step("publish", m.publish)
-	m.step("rewind", func() { m.some(m.rewind) })
-	m.step("catch up", m.catchUp)
+	m.step("read again", m.readAgain)
+}
+
+// changeUnderCache deletes and trims what the first node has just cached, and leaves its cache
+// full. Random steps seldom do so.
+func (m *model) changeUnderCache() {
+	m.step("restart with a large cache", func() {
+		m.nodes[0].stop()
+		m.startWith(0, history.DefaultCacheBytes)
+	})
+	m.step("read again", m.readAgain)
+	m.step("delete", func() { m.delete(pick(m.rnd, fleets), "s0") })
+	m.step("read again", m.readAgain)
+	m.step("trim", func() { m.storage.trim(m) })
+	m.step("read again", m.readAgain)
+}
+
+// readAgain lets enough readers read the whole log on the first node for it to be cached.
+func (m *model) readAgain() {
+	for _, r := range m.readers[:10] {
+		r.leave()
+		r.saved = []place{atStart}
+	}
+	m.connect(m.nodes[0])
+	m.catchUp()
 }
 
 func (m *model) shuffle(actions []action) {
@@ -141,6 +168,7 @@ func (m *model) check() {
 // noteTrims marks what the storage no longer has. The live window may go on serving it.
 func (m *model) noteTrims() {
 	held := m.storage.held()
+	isNews := false
 	later := 0 // events that have surely entered the window
 	for i := range slices.Backward(m.log) {
 		rec := &m.log[i]
@@ -148,6 +176,7 @@ func (m *model) noteTrims() {
 			continue
 		}
 		if !held(rec.batch) {
+			isNews = isNews || !rec.lost
 			rec.lost = true
 			if later > m.windowEvents {
 				m.noteGone(rec)
@@ -156,6 +185,9 @@ func (m *model) noteTrims() {
 		if rec.fleet != "" && !rec.lost && !rec.deleted && m.allHave(rec.batch) {
 			later++
 		}
+	}
+	if isNews {
+		time.Sleep(trimNotice)
 	}
 }
 
@@ -183,7 +215,14 @@ func (m *model) noteRestore(saved []record) {
 
 // start starts a node whose cache holds next to nothing, part of the log, or all of it.
 func (m *model) start(i int) {
-	m.nodes[i] = startNode(m.t, m.storage.open(), sizes{m.windowEvents, pick(m.rnd, []int64{64 << 10, 2 << 20, 64 << 20})})
+	m.startWith(i, pick(m.rnd, []int64{64 << 10, 1 << 20, 4 << 20, 64 << 20}))
+}
+
+func (m *model) startWith(i int, cacheBytes int64) {
+	if old := m.nodes[i]; old != nil {
+		m.counts["cached blocks"] += int(old.Journal.CacheStats().BlocksLoaded)
+	}
+	m.nodes[i] = startNode(m.t, m.storage.open(), sizes{m.windowEvents, cacheBytes})
 }
 
 // restart replaces a node. Its readers move to another, if there is one.
@@ -224,8 +263,7 @@ func (m *model) recentBatch() uint64 {
 	}
 }
 
-func (m *model) deleteSession() {
-	fleet, session := pick(m.rnd, fleets), someSession(m.rnd)
+func (m *model) delete(fleet, session string) {
 	n := pick(m.rnd, m.nodes)
 	m.post(fleet, 1) // a node refuses to delete in a fleet that it has never seen
 	m.nodes.sync()
@@ -257,7 +295,7 @@ func (m *model) rewind(r *reader) {
 	r.saved = r.saved[:max(len(r.saved)-m.rnd.IntN(4), 1)]
 	switch m.rnd.IntN(12) {
 	case 0:
-		r.saved = []place{{cursor: "start", gapped: true}} // what is trimmed by then is no gap
+		r.saved = []place{atStart}
 	case 1:
 		r.saved = []place{{cursor: history.Since(time.Unix(1, 0)).String()}}
 	}

@@ -15,10 +15,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // patience bounds each wait. Only a test that fails uses it up.
-const patience = time.Minute
+var patience = slow.Size(time.Minute, 5*time.Minute)
 
 // sizes is what a node keeps in memory.
 type sizes struct {
@@ -36,7 +37,7 @@ type node struct {
 func startNode(t testing.TB, log history.Log, s sizes) *node {
 	n := &node{Rig: aeptest.NewRigOn(t, 1<<30, stream.NewLog(s.windowEvents, 1<<30)), log: log}
 	aeptest.LoadObservers(t, n.Config.Auth, new(auth.Access), grantSpecs()...)
-	n.Journal = history.New(history.Config{Log: log, Readers: 2})
+	n.Journal = history.New(history.Config{Log: log, Readers: 2, CacheBytes: s.cacheBytes})
 	must(t, n.Journal.Start(t.Context(), n.Surface.UseJournal(n.Journal)))
 	t.Cleanup(n.stop)
 	return n
@@ -118,7 +119,8 @@ func (all nodes) request(n *node, text string) string {
 	all.await("a response", func() bool { return len(w.Received()) > 0 })
 	response := w.Text()
 	if !strings.HasPrefix(response, "HTTP/1.1 20") {
-		n.T.Fatalf("%.60q answered %q", text, response)
+		_, reason, _ := strings.Cut(response, "\r\n\r\n")
+		n.T.Fatalf("%.30q answered %.12s: %s", text, response, reason)
 	}
 	return response
 }

@@ -46,6 +46,9 @@ type place struct {
 	gapped bool   // a gap has followed its last event
 }
 
+// atStart is before the oldest event. What has been trimmed by then needs no gap.
+var atStart = place{cursor: "start", gapped: true}
+
 // reader checks all that one client gets, over all its connections.
 type reader struct {
 	transport
