@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -118,6 +119,10 @@ func (all nodes) request(n *node, text string) string {
 	w.Send(text)
 	all.await("a response", func() bool { return len(w.Received()) > 0 })
 	response := w.Text()
+	if strings.Contains(response, store.RestoringReason) { // nothing is stored, and a client would retry
+		all.sync()
+		return all.request(n, text)
+	}
 	if !strings.HasPrefix(response, "HTTP/1.1 20") {
 		_, reason, _ := strings.Cut(response, "\r\n\r\n")
 		n.T.Fatalf("%.30q answered %.12s: %s", text, response, reason)

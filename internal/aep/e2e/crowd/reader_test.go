@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -31,7 +32,12 @@ func (tr transport) dial(n *node, token, filter, level, cursor string) (*aeptest
 		query := url.Values{"access_token": {token}, "filter": {filter}, "capture": {level}, "cursor": {cursor}}
 		return &aeptest.CursorClient{Wire: n.Dial()}, []byte("GET /stream?" + query.Encode() + " HTTP/1.0\r\nHost: x\r\n\r\n")
 	}
-	w := n.SocketWith(token, aeptest.HelloText)
+	w := n.Dial()
+	w.Send(relaytest.HandshakeRequest("x", "/socket?access_token="+token, relaytest.WSOptions{}))
+	if !strings.HasPrefix(w.Text(), "HTTP/1.1 101 ") { // the node may be reading its history back
+		w.Reset()
+	}
+	w.Say(aeptest.HelloText)
 	if tr == overSharedSocket {
 		w.Say(`{"type":"subscribe","id":"other","filter":{"session":"nobody"}}`)
 	}
