@@ -55,9 +55,9 @@ type Hub struct {
 	tables []*Table // immutable once the relay serves
 
 	// Owned by the caller of FitMemory.
-	fitted                  time.Time // when the tables were last measured
-	stateBytes              int64     // see holdLargest
-	fullLines, summaryLines limit.Log
+	fitted                               time.Time // when the tables were last measured
+	stateBytes                           int64     // see holdLargest
+	fullLines, summaryLines, bufferLines limit.Log
 
 	// Atomic.
 	OnNews            atomic.Pointer[NewsFunc] // nil while nobody listens
@@ -73,6 +73,7 @@ func New(cfg *Config) *Hub {
 	h.Summaries.FitMemory(cfg.Memory)
 	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
 	h.fullLines = limit.Log{Count: 1, Interval: time.Minute}
+	h.bufferLines = limit.Log{Count: 8, Interval: time.Hour}
 	h.summaryLines = limit.Log{Count: 1, Interval: time.Minute}
 	h.addOwnTables()
 	h.StoredFleet(auth.DefaultFleet).TakePlace()

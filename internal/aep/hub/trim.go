@@ -42,9 +42,12 @@ func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 		}
 		trimmed = true
 		total := h.retention.trimmed.Add(int64(n))
-		if _, ok := f.lines.trimmed.Allow(time.Now()); ok {
+		if _, ok := f.lines.trimmed.Allow(time.Now()); !ok {
+			continue
+		}
+		if skipped, ok := h.bufferLines.Allow(time.Now()); ok {
 			h.Log.Warn("the replay buffers have used their part of the memory limit, trimming events from replay; raise that limit to keep more",
-				"limit", level, "trimmed", total, "fleet", f.Name)
+				"limit", level, "trimmed", total, "fleet", f.Name, "lines_left_out", skipped)
 		}
 	}
 	return trimmed
