@@ -60,7 +60,7 @@ func (d *State) Upkeep() (due bool) {
 	if err := errors.Join(errs...); err != nil {
 		d.hub.Log.Warn("cannot erase old summaries from the checkpoint; trying again", "error", err)
 	}
-	return d.totalsAreDue() || due
+	return d.totalsAreDue() || d.hub.Summaries.NeedsSave() || due
 }
 
 // beginExpiries reports whether it has changed a summary.

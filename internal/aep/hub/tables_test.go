@@ -165,6 +165,25 @@ func TestSummariesOfAThousandFleetsKeepOwnersAndQuestions(t *testing.T) {
 	wantHeld(t, large, question, false)
 }
 
+// R1601, R3021
+func TestSummariesThatLeftMemoryUnsavedAskForASave(t *testing.T) {
+	h, fleets, _ := limitedHub(1<<20, 1000)
+	h.Summaries.Begin(summary.InArchive, 0)
+	for i := range 3 {
+		ev := eventWith(t, fmt.Sprint("s", i), "session.started", "")
+		for _, f := range fleets {
+			f.Summaries.Add(summary.Write{Event: ev, Stored: summary.Place{Batch: 1}, Pos: 1, Millis: time.Now().UnixMilli()})
+		}
+	}
+	if h.Summaries.NeedsSave() {
+		t.Error("a save is due while all summaries are in memory")
+	}
+	fitNow(h)
+	if !h.Summaries.NeedsSave() {
+		t.Error("no save is due after the trim")
+	}
+}
+
 func wantHeld(t *testing.T, f *Fleet, ev *aep.Event, want bool) {
 	t.Helper()
 	if d := f.checkState([]*aep.Event{ev}, false); d.IsRate() != want {

@@ -116,6 +116,10 @@ func (t *Table) evictLocked(m *summary) {
 	t.removeLocked(m)
 }
 
+// NeedsSave reports whether a save would free much memory. Summaries that have left it unsaved
+// can be larger than their events, and would otherwise stay for minutes on an idle relay.
+func (s *Set) NeedsSave() bool { return s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16 }
+
 // Unsaved returns the sessions whose items have changed since they were saved, or all.
 func (t *Table) Unsaved(all bool) []string {
 	t.mu.Lock()
