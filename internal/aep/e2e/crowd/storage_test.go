@@ -1,10 +1,11 @@
 package crowd
 
 import (
-	"database/sql"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,16 +66,11 @@ func (f *file) trim(m *model) {
 }
 
 func (f *file) held() func(uint64) bool {
-	numbers := map[uint64]bool{}
-	f.with(func(c *sqldb.Conn) error {
-		return c.Rows("SELECT number FROM batches", nil, func(rows *sql.Rows) error {
-			var number uint64
-			err := rows.Scan(&number)
-			numbers[number] = true
-			return err
-		})
-	})
-	return func(batch uint64) bool { return numbers[batch] }
+	var list []byte
+	f.with(func(c *sqldb.Conn) error { return c.Row("SELECT json_group_array(number) FROM batches", nil, &list) })
+	var numbers []uint64
+	must(f.t, json.Unmarshal(list, &numbers))
+	return func(batch uint64) bool { return slices.Contains(numbers, batch) }
 }
 
 // damage overwrites a row. A relay may still deliver a good copy that it has in memory.
