@@ -48,21 +48,51 @@ type opening struct {
 // call Park or Pace.
 func (x *Exchange) Pace(next Handler) {
 	w := x.conn.w
-	o := &w.openings
-	if o.acceptor == nil {
-		o.acceptor, _ = x.conn.tr.(acceptor)
-	}
+	o := x.openings()
 	if x.length != 0 || !o.mustWait(w.loop.Turns()) {
 		next.Serve(x)
 		return
 	}
-	if o.loop == nil { // added now, so that it comes after the deliveries
-		o.loop, o.rest.Fire = w.loop, w.loop.Ring
-		w.loop.AddDrainer(o)
-	}
 	x.kept, x.parked = true, &parked{head: x.Head.Clone()}
-	o.queue = append(o.queue, opening{x, next})
-	w.loop.Ring()
+	o.add(w.loop, opening{x, next})
+}
+
+// ParkAndPace is Park for a request for a stream or WebSocket. Once resumed, it queues as
+// with Pace. After Park alone, a busy loop would greet one consumer in each turn, and large
+// bodies would wait behind the whole herd.
+func (x *Exchange) ParkAndPace(next Handler, bodies *Budget) (resume func()) {
+	w := x.conn.w
+	resumeUnpaced := x.Park(next, bodies)
+	if x.length != 0 {
+		return resumeUnpaced
+	}
+	o := x.openings()
+	return func() {
+		w.loop.PostOrLater(func() {
+			if len(o.queue) >= maxOpenings {
+				resumeUnpaced()
+				return
+			}
+			o.add(w.loop, opening{x, next})
+		})
+	}
+}
+
+func (x *Exchange) openings() *openings {
+	o := &x.conn.w.openings
+	if o.acceptor == nil {
+		o.acceptor, _ = x.conn.tr.(acceptor)
+	}
+	return o
+}
+
+func (o *openings) add(l *loop.Loop, request opening) {
+	if o.loop == nil { // added now, so that it comes after the deliveries
+		o.loop, o.rest.Fire = l, l.Ring
+		l.AddDrainer(o)
+	}
+	o.queue = append(o.queue, request)
+	l.Ring()
 }
 
 // mustWait counts a request and reports whether it has to join the queue.

@@ -49,6 +49,29 @@ func TestOtherRequestsPassAHerd(t *testing.T) {
 	wantGreeted(t, herd, len(herd))
 }
 
+// R3151
+func TestAParkedPublisherPassesAParkedHerd(t *testing.T) {
+	a, bodies := &app{}, NewBudget(1<<10)
+	var waiting []func()
+	r := newRig(t, handlerFunc(func(x *Exchange) { waiting = append(waiting, x.ParkAndPace(a, bodies)) }))
+	herd := make([]*sock, 4*openingsPerTurn)
+	for i := range herd {
+		herd[i] = r.dial()
+		herd[i].deliver([]byte(get("/stream")))
+	}
+	publisher := r.dial()
+	publisher.deliver([]byte(post("/echo", "body")))
+	for _, resume := range waiting {
+		resume()
+	}
+	<-r.bell
+	r.loop.Turn()
+	publisher.wantAnswers("OK body|")
+	wantGreeted(t, herd, openingsPerTurn)
+	r.run()
+	wantGreeted(t, herd, len(herd))
+}
+
 func TestHerdSkipsClosedConnections(t *testing.T) {
 	_, socks := newHerd(t, 2*openingsPerTurn)
 	gone, last := socks[len(socks)-2], socks[len(socks)-1]

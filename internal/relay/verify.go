@@ -38,9 +38,10 @@ type handlerFunc func(*serve.Exchange)
 // Serve implements serve.Handler.
 func (f handlerFunc) Serve(x *serve.Exchange) { f(x) }
 
-// serve passes a request to next, at once or after the check. Consumers that
-// need no check are paced instead: upgrades, and all requests if paced is set.
+// serve passes a request to next, at once or after the check. Consumers are
+// paced: upgrades, and all requests if paced is set.
 func (v verifier) serve(x *serve.Exchange, next serve.Handler, paced bool) {
+	paced = paced || x.Head.IsWebSocketUpgrade()
 	if v.auth.HasIssuers() {
 		header, _ := x.Head.Authorization()
 		query, _ := http1.QueryValue(x.Head.RawQuery, "access_token")
@@ -50,11 +51,15 @@ func (v verifier) serve(x *serve.Exchange, next serve.Handler, paced bool) {
 			if v.auth.Checking(client) {
 				bodies = v.laterBodies
 			}
-			v.verifyAll(client, tokens, x.Park(next, bodies))
+			park := x.Park
+			if paced {
+				park = x.ParkAndPace
+			}
+			v.verifyAll(client, tokens, park(next, bodies))
 			return
 		}
 	}
-	if paced || x.Head.IsWebSocketUpgrade() {
+	if paced {
 		x.Pace(next)
 		return
 	}

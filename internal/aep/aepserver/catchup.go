@@ -39,7 +39,7 @@ type parkedStream struct {
 
 func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	p := &parkedStream{s: s, grant: grant, req: req}
-	resume := x.Park(p, s.parkedBodies)
+	resume := x.ParkAndPace(p, s.parkedBodies)
 	s.store.CatchUp(func(err error) {
 		p.err = err
 		resume()
