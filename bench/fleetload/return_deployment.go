@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"sync"
 	"time"
 
@@ -112,16 +113,33 @@ func (d *deployment) close() {
 	_ = os.RemoveAll(d.dir)
 }
 
+// handshakesPerCore bounds the readers' unfinished handshakes. With thousands, the publisher
+// and the probes would wait seconds in this process, and that would count against the server.
+const handshakesPerCore = 32
+
+// handshakesKey is the key of a semaphore, a chan struct{}, in the readers' context.
+type handshakesKey struct{}
+
+func withHandshakeLimit(ctx context.Context) context.Context {
+	return context.WithValue(ctx, handshakesKey{}, make(chan struct{}, handshakesPerCore*runtime.GOMAXPROCS(0)))
+}
+
 // dialNode makes a full TLS handshake. The end of ctx resets the connection, as a
 // load balancer would, which also leaves no port in TIME_WAIT.
 func dialNode(ctx context.Context, at scenario.Server) (net.Conn, error) {
+	if running, ok := ctx.Value(handshakesKey{}).(chan struct{}); ok {
+		running <- struct{}{}
+		defer func() { <-running }()
+	}
 	socket, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", at.Addr)
 	if err != nil {
 		return nil, err
 	}
 	_ = socket.(*net.TCPConn).SetLinger(0)
 	context.AfterFunc(ctx, func() { _ = socket.Close() })
-	conn := tls.Client(socket, at.TLS())
+	config := at.TLS().Clone()
+	config.CurvePreferences = []tls.CurveID{tls.X25519} // as under the other loads
+	conn := tls.Client(socket, config)
 	return conn, conn.Handshake()
 }
 

@@ -194,7 +194,7 @@ func (t *trial) interrupt(ctx context.Context, c string) error {
 // sendAway resets the readers' connections.
 func (t *trial) sendAway(ctx context.Context, a absence) {
 	reset := t.reset
-	a.connections, t.reset = context.WithCancel(ctx)
+	a.connections, t.reset = context.WithCancel(withHandshakeLimit(ctx))
 	t.load.absence.Store(&a)
 	if reset != nil {
 		reset()
