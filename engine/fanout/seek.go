@@ -148,6 +148,7 @@ func (k *seeker) markBlock(p, limit stream.Pos) bool {
 func (k *seeker) markCandidates(b stream.Block) (served bool) {
 	clear(k.marks[:])
 	for _, sets := range k.keys {
+		k.set.stats.Lookups++
 		k.offsets, served = b.List.Select(k.offsets[:0], sets, int(k.from-b.Base))
 		if !served {
 			return false

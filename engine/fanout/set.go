@@ -164,6 +164,7 @@ type Stats struct {
 	Passes     int64
 	Gaps       int64
 	Tested     int64 // entries of the log that members have tested by themselves
+	Lookups    int64 // of one subscription in one block's postings
 	Compressed int64 // events compressed, however many members got them
 	SavedBytes int64 // what compression took off Bytes
 }

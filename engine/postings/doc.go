@@ -14,7 +14,8 @@
 //
 // A reader of the questions of a and b takes the rarer set, the users, and tests
 // events 3, 4 and 6. So a crowd costs one build for each block, and then each reader
-// a lookup for each block and a test for each candidate.
+// a lookup for each block and a test for each candidate. One level of Lists is enough
+// because the live window and the cache have fixed bounds: 128 blocks, and about 20.
 //
 // # The live window
 //

@@ -30,9 +30,10 @@ type CacheStats struct {
 	BatchesRead  int64 // from the log, for a block or for one reader
 	EventsParsed int64 // for blocks
 	EventsTested int64 // passed to visitors
+	Lookups      int64 // of one reader in one block's postings
 }
 
-type readCounters struct{ blocks, batches, parsed, tested atomic.Int64 }
+type readCounters struct{ blocks, batches, parsed, tested, lookups atomic.Int64 }
 
 // CacheStats returns the current figures.
 func (j *Journal) CacheStats() CacheStats {
@@ -42,6 +43,7 @@ func (j *Journal) CacheStats() CacheStats {
 		BatchesRead:  j.counts.batches.Load(),
 		EventsParsed: j.counts.parsed.Load(),
 		EventsTested: j.counts.tested.Load(),
+		Lookups:      j.counts.lookups.Load(),
 	}
 }
 

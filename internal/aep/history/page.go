@@ -28,6 +28,7 @@ type page struct {
 	began   time.Time
 
 	bytes, reads, tests int
+	lookups             int
 	checkedTrims        bool
 	usedCache           bool
 	ended               bool // before the end of the log

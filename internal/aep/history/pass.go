@@ -72,6 +72,7 @@ func (p *page) passRun(b *block, first, limit int, chosen *candidates) {
 		from += sort.Search(len(run), func(i int) bool { return p.at.Before(run[i].After) })
 	}
 	if !chosen.selected && b.postings != nil {
+		p.lookups++
 		p.offsets, chosen.served = b.postings.Select(p.offsets[:0], p.keys, from)
 		chosen.offsets, chosen.selected = p.offsets, true
 	}

@@ -158,6 +158,7 @@ func (r *Reader) Read(ctx context.Context, v Visitor) (end bool, err error) {
 	defer func() {
 		scratches.Put(p.scratch)
 		r.j.counts.tested.Add(int64(p.tests))
+		r.j.counts.lookups.Add(int64(p.lookups))
 	}()
 	if r.next == 0 {
 		if err := p.begin(); err != nil {

@@ -80,6 +80,7 @@ func (r *Rig) Finish() {
 	for _, w := range r.wires {
 		w.Reset()
 	}
+	r.wires = nil
 	r.Run()
 	if n, c := r.Worker.Conns(), r.Surface.Counts(); n != 0 || c.Connections != 0 || c.Subscribers != 0 {
 		r.T.Errorf("R334: %d connections left, counts %+v", n, c)

@@ -3,14 +3,11 @@ package crowd
 import (
 	"bytes"
 	"fmt"
-	"math/bits"
 	"math/rand/v2"
-	"runtime"
 	"slices"
-	"syscall"
 	"testing"
-	"time"
 
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/slow"
@@ -21,24 +18,35 @@ const (
 	batchEvents = 50
 	// cachedEventBytes is about what the history's cache takes for one event of these tests.
 	cachedEventBytes = 700
+	// windowEvents is the size of every relay's live window.
+	windowEvents = 1 << 16
 )
 
-// absence says what readers who all differ have missed, and where the relay has that.
+// attributes are those by which the readers of a crowd may differ.
+var attributes = []string{"team", "session"}
+
+// absence says what happens to the relay while its readers are away.
 type absence struct {
 	name    string
-	by      string // the attribute that tells the readers apart
-	restart bool   // they read the history, and not the live window
-	// cacheShare is the size of the history's cache, as a multiple of what they have missed.
+	restart bool // it empties the live window
+	// cacheShare is the size of the history's cache after the restart, as a multiple of the backlog.
 	cacheShare float64
 }
 
+// absences may follow each other on one backlog, in this order.
 var absences = []absence{
-	{"window/team", "team", false, 2},
-	{"window/session", "session", false, 2},
-	{"history/team", "team", true, 2},
-	{"history/session", "session", true, 2},
-	{"small-cache/team", "team", true, 1.0 / 3},
-	{"small-cache/session", "session", true, 1.0 / 3},
+	{name: "no-restart"},
+	{"large-cache", true, 2},
+	{"small-cache", true, 1.0 / 3},
+}
+
+// backlog is a relay with the events that some readers have missed.
+type backlog struct {
+	*node
+	storage storage
+	by      string // the attribute that tells the readers apart
+	readers int
+	cursor  string // before the events
 }
 
 // crowd is readers whose connections are open, and who are about to subscribe.
@@ -50,11 +58,9 @@ type crowd struct {
 
 func missedID(reader, seq int) string { return fmt.Sprintf("e%d-%d", reader, seq) }
 
-// prepare stores what the readers miss, and connects them.
-func (a absence) prepare(t testing.TB, s storage, readers int) *crowd {
-	events := missedEach * readers
-	size := sizes{1 << bits.Len(uint(events)), int64(a.cacheShare * float64(events*cachedEventBytes))}
-	n := startNode(t, s.open(), size)
+// storeBacklog starts a relay whose window and cache have their usual sizes.
+func storeBacklog(t testing.TB, s storage, by string, readers int) *backlog {
+	n := startNode(t, s.open(), sizes{windowEvents: windowEvents})
 	cursor := nodes{n}.post(n, "blue", []string{aeptest.Routine(0)})
 	var stored uint64
 	rnd := rand.New(rand.NewPCG(1, 1))
@@ -63,7 +69,7 @@ func (a absence) prepare(t testing.TB, s storage, readers int) *crowd {
 			var texts []string
 			for _, i := range batch {
 				e := relaytest.Event{ID: missedID(i, seq), Session: fmt.Sprint("u", i), Seq: uint64(seq), Extra: fmt.Sprintf(`"team":"u%d"`, i)}
-				if a.by != "session" { // few sessions are much quicker to store
+				if by != "session" { // few sessions are much quicker to store
 					e.Session = fmt.Sprint("s", seq)
 					e.Seq = stored
 				}
@@ -73,15 +79,21 @@ func (a absence) prepare(t testing.TB, s storage, readers int) *crowd {
 			nodes{n}.post(n, "blue", texts)
 		}
 	}
+	return &backlog{node: n, storage: s, by: by, readers: readers, cursor: cursor}
+}
+
+// connect opens the readers' connections after an absence.
+func (b *backlog) connect(a absence) *crowd {
 	if a.restart {
-		n.stop()
-		n = startNode(t, s.open(), size)
+		b.stop()
+		cacheBytes := a.cacheShare * float64(missedEach*b.readers*cachedEventBytes)
+		b.node = startNode(b.T, b.storage.open(), sizes{windowEvents, int64(cacheBytes)})
 	}
-	c := &crowd{node: n}
-	for i := range readers {
+	c := &crowd{node: b.node}
+	for i := range b.readers {
 		// Every event has this agent, so only the other attribute's keys save work.
-		filter := fmt.Sprintf(`{"agent":"probe",%q:"u%d"}`, a.by, i)
-		conn, request := transports[i%len(transports)].dial(n, "blue", filter, "full", cursor)
+		filter := fmt.Sprintf(`{"agent":"probe",%q:"u%d"}`, b.by, i)
+		conn, request := transports[i%len(transports)].dial(b.node, "blue", filter, "full", b.cursor)
 		c.conns = append(c.conns, conn)
 		c.requests = append(c.requests, request)
 	}
@@ -131,6 +143,11 @@ func (c *crowd) work() map[string]float64 {
 	}
 }
 
+// lookups returns how often the average reader has consulted a block's postings.
+func (c *crowd) lookups() float64 {
+	return float64(c.Journal.CacheStats().Lookups+c.Worker.Set().Stats().Lookups) / float64(len(c.conns))
+}
+
 // Covers R833.
 func TestWorkIsNotReadersTimesEvents(t *testing.T) {
 	t.Parallel()
@@ -144,59 +161,40 @@ func TestClusterWorkIsNotReadersTimesEvents(t *testing.T) {
 }
 
 func checkWork(t *testing.T, newStorage func(*testing.T) storage) {
-	const most = 25 // whatever the number of readers
-	for _, a := range absences {
-		t.Run(a.name, func(t *testing.T) {
-			c := a.prepare(t, newStorage(t), slow.Size(500, 5000))
-			c.comeBack()
-			c.check()
-			work := c.work()
-			for unit, times := range work {
-				t.Logf("%.1f %s", times, unit)
-				if times > most {
-					t.Errorf("want at most %d %s", most, unit)
-				}
-			}
-			if work["tests/event"] < 1 || a.restart != (work["reads/batch"] >= 1) {
-				t.Error("the readers took another path, or its work is not counted")
+	for _, by := range attributes {
+		t.Run(by, func(t *testing.T) {
+			missed := storeBacklog(t, newStorage(t), by, slow.Size(500, 5000))
+			for _, a := range absences {
+				c := missed.connect(a)
+				c.comeBack()
+				c.check()
+				c.checkCounts(a)
 			}
 		})
 	}
 }
 
-// BenchmarkReturn measures the process's CPU time from the subscriptions until the last reader is
-// live. Ten times the readers have missed ten times the events, and get ten times the cache.
-// Each of them should cost at most 1.5 times as much. Run it with -benchtime 1x.
-func BenchmarkReturn(b *testing.B) {
-	for _, a := range absences {
-		for _, readers := range []int{slow.Size(1000, 10_000), slow.Size(10_000, 100_000)} {
-			b.Run(fmt.Sprint(a.name, "/readers=", readers), func(b *testing.B) { benchmarkReturn(b, a, readers) })
+func (c *crowd) checkCounts(a absence) {
+	const (
+		most        = 25 // whatever the number of readers
+		cacheBlocks = 32 // more than a cache of up to the usual size holds
+	)
+	work := c.work()
+	c.T.Logf("%s: %.1f lookups/reader, %v", a.name, c.lookups(), work)
+	for unit, times := range work {
+		if times > most {
+			c.T.Errorf("%s: want at most %d %s", a.name, most, unit)
 		}
 	}
-}
-
-func benchmarkReturn(b *testing.B, a absence, readers int) {
-	var used time.Duration
-	b.StopTimer()
-	for range b.N {
-		c := a.prepare(b, newFile(b, 16<<30), readers)
-		runtime.GC()
-		before := cpuTime(b)
-		b.StartTimer()
-		c.comeBack()
-		b.StopTimer()
-		used += cpuTime(b) - before
-		c.check()
-		for unit, times := range c.work() {
-			b.ReportMetric(times, unit)
-		}
-		c.stop()
+	// A connection has up to two subscriptions.
+	mostLookups := float64(2 * (missedEach*len(c.conns)/stream.BlockEntries + 1))
+	if a.restart {
+		mostLookups = cacheBlocks / a.cacheShare
 	}
-	b.ReportMetric(float64(used.Microseconds())/float64(b.N*readers), "cpu-us/reader")
-}
-
-func cpuTime(t testing.TB) time.Duration {
-	var usage syscall.Rusage
-	must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	if c.lookups() > mostLookups {
+		c.T.Errorf("%s: want at most %.0f lookups/reader", a.name, mostLookups)
+	}
+	if work["tests/event"] < 1 || c.lookups() < 1 || a.restart != (work["reads/batch"] >= 1) {
+		c.T.Errorf("%s: the readers took another path, or its work is not counted", a.name)
+	}
 }

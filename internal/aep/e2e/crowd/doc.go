@@ -6,6 +6,7 @@
 //
 //   - The model compares what each reader gets with a naive filter of all that was
 //     acknowledged. -crowd.seed repeats its steps, but not the timing of the history's goroutines.
-//   - The test of cost counts the batches that are read and the events that are tested.
+//   - The test of cost counts the batches that are read, the lookups in postings, and the events
+//     that are tested.
 //   - BenchmarkReturn compares the CPU time for each reader at two sizes.
 package crowd
