@@ -29,7 +29,9 @@ func (s *Store) Behind(w *Worker) (b Behind) {
 	weight := w.Set().SampleCursors(func(a fanout.Archive, reached *stream.Entry) {
 		r := a.(*Reader)
 		var lag time.Duration
-		if at := s.timeOf(r.placeAt(reached)); 0 < at && at < newest {
+		// With a narrow filter, one page can take longer than gainPeriod.
+		at := max(s.timeOf(r.placeAt(reached)), r.readMillis.Load())
+		if 0 < at && at < newest {
 			lag = time.Duration(newest-at) * time.Millisecond
 		}
 		b.Lag = max(b.Lag, lag)

@@ -1,10 +1,14 @@
 package store_test
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
@@ -54,4 +58,56 @@ func checkBehind(t *testing.T, r *aeptest.Rig, inWindow bool) {
 	want("the other leaves", 1, 0, 10*time.Second, 22*time.Second)
 	a.Room(simloop.Unlimited)
 	want("caught up", 0, 0, 0, 0)
+}
+
+// slowLog reads 50 batches a second.
+type slowLog struct{ *historytest.Memory }
+
+func (l slowLog) Read(ctx context.Context, from, to uint64, _ int) (history.Slice, error) {
+	if from <= to {
+		time.Sleep(20 * time.Millisecond)
+	}
+	return l.Memory.Read(ctx, from, to, 1)
+}
+
+// Covers R3140.
+func TestReaderGainsWhileItFindsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := aeptest.PagingRig{Rig: aeptest.NewHistoryRig(t, history.Config{Log: slowLog{historytest.NewMemory()}})}
+		cursor := r.PublishAs("blue", "a0")
+		for seq := range uint64(450) {
+			time.Sleep(time.Second)
+			r.Append(aeptest.Routine(seq))
+		}
+		r.TurnWindow()
+		r.CursorStream("blue", `filter={"team":"nobody"}&cursor=`+cursor)
+		first := r.Surface.Behind(r.Worker)
+		for range 6 {
+			r.Settle()
+		}
+		if b := r.Surface.Behind(r.Worker); b.Readers != 1 || b.NotGaining != 0 || b.Lag >= first.Lag {
+			t.Errorf("%+v, and 6 s later %+v", first, b)
+		}
+		for r.Surface.Behind(r.Worker).Readers > 0 {
+			r.Settle()
+		}
+	})
+}
+
+// Covers R3140.
+func TestReaderThatStallsAtTheStartHasALag(t *testing.T) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		for seq := range 8 { // more than a page
+			r.StartPost("blue", aeptest.Notice(seq, 200<<10))
+		}
+		time.Sleep(time.Minute)
+		r.TurnWindow()
+		w := r.Dial()
+		w.Room(1000)
+		w.Send("GET /stream?access_token=t-blue&cursor=start HTTP/1.1\r\nHost: x\r\n\r\n")
+		r.Settle()
+		if b := r.Surface.Behind(r.Worker); b.Readers != 1 || b.Lag < time.Minute {
+			t.Errorf("%+v", b)
+		}
+	})
 }

@@ -162,6 +162,9 @@ func (p *journalPast) isOver(r *Reader, at history.Cursor) bool {
 // take continues the reader after a job. What a failed job has read is valid too.
 func (p *journalPast) take(r *Reader, page *logPage, failed bool) {
 	r.s.pageBytes.Add(-int64(page.counted))
+	if r.s.timeOf(r.at) > 0 { // the start of the log has no time, so the page's end stands for it
+		r.readMillis.Store(0)
+	}
 	switch l := r.w.Loop(); {
 	case r.closed.Load():
 	case failed && len(page.ends) == 0:
@@ -234,6 +237,7 @@ func (p *logPage) run(ctx context.Context) {
 	}
 	end, err := p.past.reader.Read(ctx, p)
 	p.at = p.past.reader.Cursor()
+	p.r.readMillis.Store(s.timeOf(p.at))
 	p.count()
 	if failed = err != nil; failed {
 		s.logUnread(err)

@@ -39,6 +39,8 @@ type Reader struct {
 
 	// Atomic.
 	closed atomic.Bool // its jobs need not run
+	// readMillis is the time of the place that the jobs of an unfinished page have reached, or 0.
+	readMillis atomic.Int64
 }
 
 // past reads what precedes the live window. It moves its reader's place. Loop only.
