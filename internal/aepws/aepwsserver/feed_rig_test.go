@@ -31,6 +31,7 @@ type feedRig struct {
 	scanner codec.Scanner
 	lines   []*line
 	opening *line // whose handshake is being served
+	panics  int64 // that the test provokes on each loop
 }
 
 // feedConfig says what a feedRig starts with. Zero values stand for one loop and
@@ -125,7 +126,7 @@ func (r *feedRig) finish() {
 		r.t.Errorf("%d bytes of the budget were not given back", n)
 	}
 	for i, l := range r.loops {
-		if n := l.Panics(); n != 0 || l.Fatal != nil {
+		if n := l.Panics(); n != r.panics || l.Fatal != nil {
 			r.t.Errorf("loop %d: %d panics, %v", i, n, l.Fatal)
 		}
 	}

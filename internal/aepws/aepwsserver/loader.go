@@ -50,13 +50,21 @@ func (f *feed) loadNext() {
 	f.read(read{
 		wanted: func() bool { return true },
 		work: func() func() {
-			b, err := f.h.readBlock(number)
+			b, err := f.readContained(number)
 			return func() {
 				l.wake(number, b, err)
 				f.w.Loop().Ring()
 			}
 		},
 	})
+}
+
+// readContained is hub.readBlock, but turns a panic into an error. Without a result, the
+// loader would never start another read. Any goroutine.
+func (f *feed) readContained(number int64) (b *block, err error) {
+	err = errNoEvents
+	defer f.w.Loop().Recover()
+	return f.h.readBlock(number)
 }
 
 // choose returns the number of the event to read.

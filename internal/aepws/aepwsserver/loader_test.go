@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
@@ -136,5 +137,28 @@ func TestALongReplayStarvesNobodyAheadOfIt(t *testing.T) {
 	}
 	if got := r.hub.counts.replayed.Load(); got != 10 || len(r.hub.feeds[0].behind) != 1 {
 		t.Errorf("%d events are replayed, and %d subscriptions behind", got, len(r.hub.feeds[0].behind))
+	}
+}
+
+// panickingLog panics when it reads its second block.
+type panickingLog struct{ *memoryLog }
+
+func (l panickingLog) Page(after int64, events int, bytes int64, dst []aepwsstore.Stored) ([]aepwsstore.Stored, error) {
+	if after == blockEvents {
+		panic("cannot read")
+	}
+	return l.memoryLog.Page(after, events, bytes, dst)
+}
+
+// B74
+func TestAPanicInOneReadHoldsUpNoOther(t *testing.T) {
+	r := newFeedRig(t, feedConfig{before: 3000})
+	r.hub.store = panickingLog{r.log}
+	r.panics = 1
+	r.open().ask(fromCursor("e1500:1500"))
+	r.open().ask(fromCursor("e2990:2990"))
+	r.run()
+	if failed, replayed := r.hub.counts.failed.Load(), r.hub.counts.replayed.Load(); failed != 1 || replayed != 10 {
+		t.Errorf("%d subscriptions have failed, and %d events are replayed", failed, replayed)
 	}
 }
