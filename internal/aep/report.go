@@ -212,6 +212,7 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 	s.Holder(report.PlotMemory, "window", "live window", r.host.Events.HeldBytes(), windowLimit)
 	s.Put(report.PlotMemory, "backlog", "largest backlog", float64(backlog), r.host.Workers[0].Set().Limits().HardBytes)
 	if h := r.history.Load(); h != nil {
+		s.Holder(report.PlotMemory, "history_cache", "history's cache", h.journal.CacheStats().Bytes, 0)
 		stats := h.journal.Stats()
 		s.Store("history", report.StoreLoad{
 			Commits: uint64(stats.Batches), LongestCommit: max(h.journal.TakeLongestCommit(), stats.StalledFor),
