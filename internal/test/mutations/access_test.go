@@ -75,7 +75,7 @@ var accessMutations = map[string][]mutation{
 		{"ceiling of a page", "ev.HasData(), «p.r.ceiling»)", "aep.NoCeiling"},
 	},
 	"internal/aep/listing/sessions.go": {
-		{"view of cached summaries", "«view != ln.view»", "false"},
+		{"view of cached summaries", "«last.view == r.read.view»", "true"},
 		{"order of the session list", "«r.Grant.Filter != nil»", "false"},
 	},
 	"internal/aep/listing/counts.go": {
