@@ -43,6 +43,9 @@ func TestMatchCommon(t *testing.T) {
 		if got := f.MatchCommon("s", common); got != want {
 			t.Errorf("%.60s: got %t", text, got)
 		}
+		if got := meetsEachSet(common.AppendKeys(nil, "s"), f.Candidates()); got != want {
+			t.Errorf("%.60s: by its keys, got %t", text, got)
+		}
 	}
 	if !common.IsValid() || common[:len(common)-1].IsValid() || (common + "\x00").IsValid() {
 		t.Errorf("%q alone must be valid, not one byte less or more", common)

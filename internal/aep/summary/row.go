@@ -65,6 +65,11 @@ func (r *Row) Values() aep.RowValues {
 	return aep.RowValues{r.state, r.agent, r.project, r.host, r.person}
 }
 
+// AppendKeys appends the keys by which an index finds the row. See [aep.RowFilter.Candidates].
+func (r *Row) AppendKeys(dst []uint64) []uint64 {
+	return r.common.AppendKeys(r.Values().AppendKeys(dst), r.Session)
+}
+
 // Waits reports whether the row has an open question.
 func (r *Row) Waits() bool { return r.open > 0 }
 
