@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/otlp"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 func postExport(t *testing.T, f *fixture.Relay, path, contentType, body string, headers ...string) *relaytest.Response {
@@ -96,6 +97,9 @@ func TestOTLPHasItsOwnSizeLimit(t *testing.T) {
 
 // Covers R2360, R2361.
 func TestOTLPTakesMoreThanAPostOfEvents(t *testing.T) {
+	if slow.Race {
+		t.Skip("with the race detector, 20 MB can take longer than the relay allows an export")
+	}
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	spans := []string{strings.Replace(relaytest.ChatSpan("s", 1), relaytest.Planted, strings.Repeat("x", 17<<20), 1)}
