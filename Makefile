@@ -251,10 +251,13 @@ race: ## run the tests with the race detector (needs a C compiler)
 NO_RACE := $(NEED_TOOLS) $(BENCH_SUITE)
 # They only compute, on their caller's goroutine.
 NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/aep/usage/breakdown internal/test/arch
+NO_RACE += internal/adapter/hooks internal/adapter/redact internal/client/render
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
+NO_RACE += internal/adapter/adaptercmd internal/aep/aepcmd
 # They are slow with the detector, and seldom change.
-NO_RACE += internal/sync/device internal/sync/synccmd
+NO_RACE += internal/sync/device% internal/sync/synccmd internal/sync/syncstore
+NO_RACE += internal/adapter/install internal/admin/doctor
 
 .PHONY: race-short
 race-short: $(NATS) ## run most packages' short tests with the race detector (builds nats-server once)

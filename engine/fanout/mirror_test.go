@@ -105,6 +105,9 @@ func (s *state) drain(v *viewer) (events []int64, snapshots int) {
 
 // Covers FANOUT-7, R1126 and R1127. The rows alone exceed every limit many times.
 func TestMirrorsConvergeAndCostNoEvent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	lapses := 0
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))

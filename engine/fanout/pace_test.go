@@ -11,6 +11,9 @@ import (
 // The backlog of stalled members is worked off over many short turns, and every
 // event is either delivered or counted.
 func TestStalledBacklogInShortTurns(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	e := simloop.New(simloop.Config{
 		LogEntries: 8192, Limits: fanout.Limits{SoftBytes: 100, HardBytes: 200, BatchBytes: 50, StallAfter: 5 * time.Second},
 	})

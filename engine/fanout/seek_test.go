@@ -157,6 +157,9 @@ func TestCrowdDoesNotTestEveryEntry(t *testing.T) {
 }
 
 func TestSkimmingSkipsAndOneSlowReaderBuildsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	for _, readers := range []int{1, 100} {
 		const events = 10_000
 		a := &archived{t: t, Engine: simloop.New(simloop.Config{})}

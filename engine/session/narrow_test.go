@@ -134,6 +134,9 @@ func (u *users) disturb(rnd *rand.Rand) {
 
 // R3130: narrowing changes neither a reader's entries nor its gaps.
 func TestANarrowedMergeEqualsAFilteredOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	for seed := range uint64(slow.Size(2, 100)) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		u := newUsers(Config{EventsPerSession: 600, Sessions: 28 + 4*int(seed%2)})

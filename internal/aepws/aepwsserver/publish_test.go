@@ -198,6 +198,9 @@ func TestPublisherGone(t *testing.T) {
 // Events that wait for room in the log's queue are bounded for all sockets
 // together.
 func TestBusyBytesAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
 	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: aepwsstore.Config{QueueCount: 1}})
 	r.open("first").tell(event("e0"))
 	r.await("a commit", func() bool { return r.log.Newest() == 1 })

@@ -212,6 +212,9 @@ const refusalTime = time.Minute
 // TestR472RefusalCost: what is refused is refused in a time that grows with its
 // length, not with its square: 4 MiB of the worst in far less than refusalTime.
 func TestR472RefusalCost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	const size = 4 << 20

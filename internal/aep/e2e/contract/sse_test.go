@@ -304,6 +304,9 @@ func TestR281GaugeFalls(t *testing.T) {
 // TestR282CompleteReplay: a replay is complete whatever its size and however
 // slow its reader (R282, R423, W12).
 func TestR282CompleteReplay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	const events = 9000
