@@ -54,7 +54,7 @@ $(SMALL_BENCHES): bench-%: build
 
 bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
 bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
-bench-board: ## measure viewers of the session list (2 minutes)
+bench-board: ## measure viewers of the session list (3 minutes)
 bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
 
 .PHONY: bench-history

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"time"
@@ -48,6 +50,7 @@ type audience struct {
 	viewers int
 	rows    bool // or else events
 	teams   bool // each viewer sees one
+	users   bool // each viewer has her own token, which shows one agent
 }
 
 // cost is what an audience takes of the relay.
@@ -65,7 +68,7 @@ func (b Board) Run(ctx context.Context, o Options, out io.Writer) error {
 	if b.Viewers < 1 || b.QuestionEvery < 1 {
 		return fmt.Errorf("%w: the viewers (%d) and the events for each question (%d) must be at least 1", ErrOptions, b.Viewers, b.QuestionEvery)
 	}
-	if _, err := readLimits().fit(b.agents()+teamViewers*b.Viewers, 1); err != nil {
+	if _, err := readLimits().fit(b.agents()+max(teamViewers*b.Viewers, b.agents()), 1); err != nil {
 		return err
 	}
 	b.Length *= time.Duration(b.Rounds)
@@ -80,6 +83,7 @@ func (b Board) Run(ctx context.Context, o Options, out io.Writer) error {
 		{title: fmt.Sprint(b.Viewers, " viewers of all rows"), viewers: b.Viewers, rows: true},
 		{title: fmt.Sprint(b.Viewers, " viewers of all events"), viewers: b.Viewers},
 		{title: fmt.Sprint(teamViewers*b.Viewers, " viewers of rows in ", b.Teams, " teams"), viewers: teamViewers * b.Viewers, rows: true, teams: true},
+		{title: fmt.Sprint(b.agents(), " viewers of rows, each with her own token"), viewers: b.agents(), rows: true, users: true},
 	} {
 		c, err := b.measure(ctx, o, a, scripts, sheet)
 		if err != nil {
@@ -98,7 +102,8 @@ func (b Board) Run(ctx context.Context, o Options, out io.Writer) error {
 		"%d agents of the demo publish %.0f events a second, each on its own WebSocket. At most 1 in %d is a question.\n"+
 			"Each load runs on a new relay for %v, after a warm-up of %v. Viewers use WebSockets without compression, and events have no delay.\n"+
 			"The relay's CPU includes ingest. One thread reads for all viewers, and its lag is part of a question's time.\n"+
-			"One viewer of each filter is decoded, and must end with the rows of /sessions.",
+			"A viewer's own token has a filter that selects one agent's sessions.\n"+
+			"One viewer of all rows, or one in each team, is decoded, and must end with the rows of /sessions.",
 		b.agents(), b.Rate, b.QuestionEvery, b.Length, b.WarmUp))
 }
 
@@ -109,12 +114,25 @@ func (b Board) measure(ctx context.Context, o Options, a audience, s scripts, sh
 	env := []string{ // the client's thread keeps a core, as in stage.open
 		fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-1, 1)), fmt.Sprint("AEP_MAX_SESSIONS=", sessions.MaxLimit), "AEP_TOKEN=" + boardToken,
 	}
+	var tokens []string
+	if a.users {
+		dir, err := os.MkdirTemp("", "sluice-board-")
+		if err != nil {
+			return c, err
+		}
+		defer os.RemoveAll(dir)
+		access := filepath.Join(dir, "access.toml")
+		if tokens, err = userTokens(access, a.viewers); err != nil {
+			return c, err
+		}
+		env = append(env, "SLUICE_ACCESS="+access)
+	}
 	relay, err := scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, report.TargetSluice, false, append(env, o.Env...)...)
 	if err != nil {
 		return c, err
 	}
 	defer relay.Stop()
-	members, witnesses := b.members(a)
+	members, witnesses := b.members(a, tokens)
 	crowd, err := load.NewCrowd(ctx, load.Options{Addr: relay.Addr, Timeout: time.Minute}, b.agents(), members)
 	if err != nil {
 		return c, err
@@ -173,8 +191,9 @@ func (s scripts) play(ctx context.Context, crowd *load.Crowd, pid int) (tally *l
 	return tally, used, err
 }
 
-// members returns the agents and viewers, and a witness for each filter of rows.
-func (b Board) members(a audience) (members []load.Member, witnesses []*witness) {
+// members returns the agents and viewers, and the witnesses among the viewers of rows.
+// tokens are the viewers' own, if they have any.
+func (b Board) members(a audience, tokens []string) (members []load.Member, witnesses []*witness) {
 	accepts, _ := json.Marshal(fleet.Accepts()) // strings always marshal
 	request := scenario.Upgrade("/socket", boardToken)
 	hello := messages(`{"type":"hello","versions":["0.1"],"role":"emitter","capabilities":{"control":{"accepts":` + string(accepts) + `}}}`)
@@ -188,15 +207,21 @@ func (b Board) members(a audience) (members []load.Member, witnesses []*witness)
 			m.To = int32((team + 1) * b.TeamSize)
 			filter["project"] = []string{name('t', team)}
 		}
-		sluice{}.greet(&m, role{part: followsEverything}, boardToken)
+		token := boardToken
+		if a.users {
+			token = tokens[i]
+			m.From, m.To = int32(i), int32(i+1)
+		}
+		sluice{}.greet(&m, role{part: followsEverything}, token)
 		if a.rows {
 			text, _ := json.Marshal(filter)
 			m.After = messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
 			m.Ready = `"` + sessions.SnapshotEnd + `"`
 			m.Lanes, m.Packed = 1<<laneQuestion, true // a row holds its questions whole
 		}
-		if a.rows && (i == 0 || (a.teams && i < b.Teams)) {
-			w := &witness{filter: filter}
+		firstOfTeam := (a.teams && i < b.Teams) || (a.users && i%b.TeamSize == 0)
+		if a.rows && (i == 0 || firstOfTeam) {
+			w := &witness{token: token, filter: filter}
 			m.Copy, witnesses = &w.frames, append(witnesses, w)
 		}
 		members = append(members, m)

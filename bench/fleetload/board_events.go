@@ -63,7 +63,7 @@ func (s *demoPlayer) script(length time.Duration) (load.Script, error) {
 	}, nil
 }
 
-// draw returns the next event, with a marker in its id and its team as its project.
+// draw returns the next event, with a marker in its id, its user, and its team as its project.
 // The text is nil for an event that belongs to no session, or to a question beyond
 // Board.QuestionEvery.
 func (s *demoPlayer) draw() (text []byte, cue load.Cue, err error) {
@@ -90,6 +90,7 @@ func (s *demoPlayer) draw() (text []byte, cue load.Cue, err error) {
 		members["subject"] = question
 	}
 	members[aep.AttrProject] = fmt.Appendf(nil, "%q", name('t', team))
+	members[userAttribute] = fmt.Appendf(nil, "%q", name('u', int(cue.Source)))
 	delete(members, "aep")
 	delete(members, "id")
 	rest, err := json.Marshal(members)
@@ -97,4 +98,24 @@ func (s *demoPlayer) draw() (text []byte, cue load.Cue, err error) {
 		return nil, cue, err
 	}
 	return fmt.Appendf(nil, `{"aep":"0.1","id":%s,%s`, id, rest[1:]), cue, nil
+}
+
+// userAttribute names an event's user. Each agent has its own.
+const userAttribute = "user"
+
+// userTokens writes an access file, and returns for each user a token that shows her events.
+func userTokens(access string, users int) (tokens []string, _ error) {
+	var app issuer
+	if err := app.writeAccess(access); err != nil {
+		return nil, err
+	}
+	for i := range users {
+		user := name('u', i)
+		token, err := app.sign(user, "observe", fmt.Sprintf("{%q:%q}", userAttribute, user))
+		if err != nil {
+			return nil, err
+		}
+		tokens = append(tokens, token)
+	}
+	return tokens, nil
 }

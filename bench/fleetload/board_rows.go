@@ -19,6 +19,7 @@ const settleTime = 2500 * time.Millisecond
 
 // witness is a viewer whose frames are kept, and decoded after the measurement.
 type witness struct {
+	token  string
 	filter sessions.Filter
 	frames bytes.Buffer
 }
@@ -30,22 +31,32 @@ func checkRows(ctx context.Context, crowd *load.Crowd, addr string, witnesses []
 	if _, err := crowd.Play(ctx, load.Script{Rate: 1, Start: time.Now(), Linger: settleTime}); err != nil {
 		return 0, 0, err
 	}
-	relay, err := relayclient.New(addr, boardToken)
-	if err != nil {
-		return 0, 0, err
-	}
-	list, err := sessions.Fetch(ctx, relay, sessions.Query{Limit: sessions.MaxLimit})
+	list, err := fetchSessions(ctx, addr, boardToken)
 	if err != nil {
 		return 0, 0, err
 	}
 	for _, w := range witnesses {
-		snapshots, err := w.check(list.Select(w.filter, sessions.MaxLimit))
+		visible := list
+		if w.token != boardToken {
+			if visible, err = fetchSessions(ctx, addr, w.token); err != nil {
+				return 0, 0, err
+			}
+		}
+		snapshots, err := w.check(visible.Select(w.filter, sessions.MaxLimit))
 		if err != nil {
 			return 0, 0, fmt.Errorf("%w: a viewer's rows are wrong: %w", ErrRelay, err)
 		}
 		extraSnapshots += snapshots - 1
 	}
 	return len(list.Sessions), extraSnapshots, nil
+}
+
+func fetchSessions(ctx context.Context, addr, token string) (sessions.List, error) {
+	relay, err := relayclient.New(addr, token)
+	if err != nil {
+		return sessions.List{}, err
+	}
+	return sessions.Fetch(ctx, relay, sessions.Query{Limit: sessions.MaxLimit})
 }
 
 func (w *witness) check(want sessions.List) (snapshots int, err error) {

@@ -21,7 +21,7 @@ func TestBoardReportsEachAudience(t *testing.T) {
 	if err := QuickBoard.Run(t.Context(), Options{Relay: self, Progress: io.Discard}, &out); err != nil {
 		t.Fatal(err)
 	}
-	for pattern, want := range map[string]int{`[0-9.]+ cores`: 4, `of [1-9]\d* questions`: 3, `ended ones \| [1-9]`: 2, `bytes \| 0\.\d+x`: 1} {
+	for pattern, want := range map[string]int{`[0-9.]+ cores`: 5, `of [1-9]\d* questions`: 4, `ended ones \| [1-9]`: 3, `bytes \| 0\.\d+x`: 1} {
 		if got := len(regexp.MustCompile(pattern).FindAllString(out.String(), -1)); got != want {
 			t.Errorf("%s occurs %d times, want %d, in\n%s", pattern, got, want, &out)
 		}

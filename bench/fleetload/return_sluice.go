@@ -9,15 +9,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/sluice-relay/sluice/bench/report"
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
 // cursorRelay is the relay with readers that follow over SSE with a cursor, as the
@@ -25,7 +21,7 @@ import (
 type cursorRelay struct {
 	cluster bool // two nodes on one NATS server, instead of one on SQLite
 
-	signer *signed.Signer
+	issuer
 	client *http.Client // of the publisher
 	header http.Header
 }
@@ -61,23 +57,6 @@ func (c *cursorRelay) start(ctx context.Context, o *Return, d *deployment) error
 	c.client = clientOf(ctx, d.last())
 	c.header = http.Header{"Authorization": {"Bearer " + token}, "Aep-Version": {"0.1"}, "Content-Type": {"application/x-ndjson"}}
 	return err
-}
-
-// writeAccess makes the signer, and an access file that trusts it.
-func (c *cursorRelay) writeAccess(path string) error {
-	private, public, err := signed.GenerateKey()
-	if err != nil {
-		return err
-	}
-	c.signer, err = signed.NewSigner(private)
-	return errors.Join(err, os.WriteFile(path+".pub", public, 0o600),
-		os.WriteFile(path, fmt.Appendf(nil, "[[issuer]]\nkeys = %q\n", path+".pub"), 0o600))
-}
-
-func (c *cursorRelay) sign(user, right, filter string) (string, error) {
-	return c.signer.Sign(signed.Claims{
-		Subject: user, Fleet: auth.DefaultFleet, May: []string{right}, Filter: filter, Expires: time.Now().Add(24 * time.Hour),
-	})
 }
 
 func (c *cursorRelay) token(user string, r role) (string, error) {

@@ -11,11 +11,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
-const boardHelp = `Plays the demo's agents four times, each on a new relay: with nobody watching, with
-viewers of all rows, with the same viewers following all events, and with ten times
-as many viewers of one team's rows. Measures the relay's CPU, the bytes sent, and how
-soon a question reaches its last viewer. The report is written to board.md in the
---out directory.`
+const boardHelp = `Plays the demo's agents five times, each on a new relay: with nobody watching, with
+viewers of all rows, with the same viewers following all events, with ten times as
+many viewers of one team's rows, and with a viewer for each agent who has her own
+token. Measures the relay's CPU, the bytes sent, and how soon a question reaches its
+last viewer. The report is written to board.md in the --out directory.`
 
 const (
 	flagViewers       = "viewers"
