@@ -41,6 +41,7 @@
 // A Mirror follows a state: a snapshot, sent in pages that equal mirrors share, and
 // then the entries that change it. If its member falls behind, it lapses, and starts
 // again from a new snapshot. Its batches are larger, and are written after events.
+// A Table makes snapshots with postings, so that mirrors that all differ stay cheap.
 //
 // An Output is a sequence of whole frames: replies, urgent frames and the last
 // frame go in between frames. Replies keep their own order.

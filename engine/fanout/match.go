@@ -40,7 +40,9 @@ func (s *Set) matchNew(now, deadline time.Time) {
 		if err != nil {
 			break // what was read is served first
 		}
-		hits := s.match(e)
+		candidates := s.lookup(e)
+		s.stats.Candidates += int64(len(candidates))
+		hits := s.match(e, candidates)
 		if len(hits) > 0 {
 			s.step.arrival = s.step.since.Add(-e.Waited())
 			s.step.flood = s.IsFlood != nil && s.IsFlood(e)
@@ -49,7 +51,7 @@ func (s *Set) matchNew(now, deadline time.Time) {
 			s.addHit(e, h)
 		}
 		s.step.bytes += int64(e.SizeBytes)
-		tried += 1 + len(s.index.scan) + len(hits)
+		tried += 1 + len(candidates)
 		if tried >= triesPerCheck {
 			tried, late = 0, !s.lp.Now().Before(deadline)
 		}
@@ -68,9 +70,8 @@ func (s *Set) matchNew(now, deadline time.Time) {
 	}
 }
 
-// match returns the subscriptions that select e, valid until the next call.
-func (s *Set) match(e *stream.Entry) []groupSub {
-	candidates := s.lookup(e)
+// match returns the candidates that select e. It overwrites the list.
+func (s *Set) match(e *stream.Entry, candidates []groupSub) []groupSub {
 	hits := candidates[:0]
 	for _, c := range candidates {
 		if !c.g.empty() && s.selects(c, e) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/postings"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -18,7 +19,7 @@ const (
 	sweepEvery = 10 * time.Second
 )
 
-// seeker finds the entries that a member who reads the log by itself has to test.
+// seeker finds the entries that a member who reads the log or a snapshot has to test.
 // Package postings explains the design. A set has one, which serves one member at a
 // time, so a member that waits keeps no keys. Owned by the loop.
 type seeker struct {
@@ -148,19 +149,26 @@ func (k *seeker) markBlock(p, limit stream.Pos) bool {
 func (k *seeker) markCandidates(b stream.Block) (served bool) {
 	clear(k.marks[:])
 	for _, sets := range k.keys {
-		k.set.stats.Lookups++
-		k.offsets, served = b.List.Select(k.offsets[:0], sets, int(k.from-b.Base))
-		if !served {
+		if !k.lookUp(b.List, sets, int(k.from-b.Base)) {
 			return false
 		}
 		for _, offset := range k.offsets {
 			k.marks[offset/64] |= 1 << (offset % 64)
 		}
+	}
+	return true
+}
+
+// lookUp sets k.offsets to one selector's candidates, as [postings.List.Select] does.
+func (k *seeker) lookUp(list *postings.List, sets [][]uint64, from int) (served bool) {
+	k.set.stats.Lookups++
+	k.offsets, served = list.Select(k.offsets[:0], sets, from)
+	if served {
 		for _, keys := range sets {
 			k.work += 1 + len(keys)/16
 		}
 	}
-	return true
+	return served
 }
 
 // loadKeys asks the selectors for their keys, and reports whether those can shorten a

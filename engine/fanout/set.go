@@ -163,7 +163,8 @@ type Stats struct {
 	Cut        int64
 	Passes     int64
 	Gaps       int64
-	Tested     int64 // entries of the log that members have tested by themselves
+	Candidates int64 // subscriptions that the index has found for new entries
+	Tested     int64 // entries of the log or of snapshots that members have tested by themselves
 	Lookups    int64 // of one subscription in one block's postings
 	Compressed int64 // events compressed, however many members got them
 	SavedBytes int64 // what compression took off Bytes

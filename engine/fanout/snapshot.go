@@ -15,8 +15,11 @@ const (
 )
 
 // Snapshot is a state, or a part of one, as entries that need not be in the log.
-// Shared, immutable.
-type Snapshot struct{ Entries []*stream.Entry }
+// Each mirror tests them all, unless a [Table] has made it. Shared, immutable.
+type Snapshot struct {
+	Entries []*stream.Entry
+	blocks  []*tableBlock // nil without a Table
+}
 
 // page is the frames that a run of a snapshot's entries has for equal mirrors.
 type page struct {
@@ -91,18 +94,68 @@ func (m *Member) pageOf(mi *Mirror) *page {
 	return p
 }
 
+// build fills the page until it is full or has taken a step's work. It may stay empty.
 func (p *page) build(s *Set, mi *Mirror, c *Coding) {
-	b, entries := new(Batch), mi.Snapshot[0].Entries
-	end := min(len(entries), mi.at+stepEntries)
-	for p.next = mi.at; p.next < end && len(b.bytes) < s.pageBytes(); p.next++ {
-		if e := entries[p.next]; mi.Selector.Match(e.Event) {
-			bytes := e.AppendFrame(b.bytes, mi.Form)
-			b.appendOwn(bytes, Record{entry: e, size: uint32(len(bytes) - len(b.bytes))})
-		}
+	b, k := new(Batch), s.seek(true, &mi.sub)
+	p.next = mi.at
+	for p.next < len(mi.Snapshot[0].Entries) && len(b.bytes) < s.pageBytes() && !k.spent() {
+		p.next = k.readSnapshot(b, mi, p.next)
 	}
 	p.batch, p.size = b, len(b.bytes)
 	if c.encodes(p.compressed) {
 		p.batch = new(Batch)
 		s.encode(p.batch, b, c, p.compressed)
 	}
+}
+
+// readSnapshot appends the mirror's frames to b, from the entry at from until its block
+// ends or the page is full. It returns the entry to go on with.
+func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from int) (next int) {
+	snapshot := mi.Snapshot[0]
+	base := from - from%stream.BlockEntries
+	next = min(base+stream.BlockEntries, len(snapshot.Entries))
+	entries := snapshot.Entries[base:next]
+	var block *tableBlock
+	if snapshot.blocks != nil {
+		block = snapshot.blocks[base/stream.BlockEntries]
+	}
+	if block == nil || !k.selectIn(block, entries, from-base, len(snapshot.Entries)) {
+		k.offsets = k.offsets[:0]
+		for offset := from - base; offset < len(entries); offset++ {
+			k.offsets = append(k.offsets, uint16(offset))
+		}
+	}
+	rejected := 0
+	for _, offset := range k.offsets {
+		e := entries[offset]
+		k.set.stats.Tested++
+		if !mi.Selector.Match(e.Event) {
+			rejected++
+			continue
+		}
+		bytes := e.AppendFrame(b.bytes, mi.Form)
+		b.appendOwn(bytes, Record{entry: e, size: uint32(len(bytes) - len(b.bytes))})
+		if len(b.bytes) >= k.set.pageBytes() {
+			next = base + int(offset) + 1
+			break
+		}
+	}
+	k.work += rejected // the page's size bounds the others
+	if block != nil && rejected > 0 {
+		block.rejected.Add(int64(rejected))
+	}
+	return next
+}
+
+// selectIn sets k.offsets to a mirror's candidates among a block's entries, unless no
+// postings serve it. total is the length of the snapshot.
+func (k *seeker) selectIn(block *tableBlock, entries []*stream.Entry, from, total int) (served bool) {
+	if k.scans || (len(k.keys) == 0 && !k.loadKeys(total)) {
+		return false
+	}
+	if block.buildIfDue(entries) {
+		k.work += feedEntries
+	}
+	list := block.list.Load()
+	return list != nil && k.lookUp(list, k.keys[0], from)
 }

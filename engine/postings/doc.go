@@ -38,6 +38,7 @@
 //
 // The replay buffers (engine/session/index.go) and aep-0.1's log
 // (internal/aepws/aepwsserver/block.go) have blocks of their own with the same Lists.
+// So do the snapshots of watches (engine/fanout/table.go).
 //
 // # The order
 //

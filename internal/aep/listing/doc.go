@@ -11,6 +11,15 @@
 // (watchturn.go). It alone appends rows, so its tables and the log's next position form a
 // snapshot. During an [Outage], snapshots say that they are outdated.
 //
+// A watch costs what it selects. A row has a key for its name, for each of its values, and
+// for each attribute common to its events. The watch's filters and its grant's require sets
+// of those keys. A changed row finds its watches in the loops' index of filters, and a
+// snapshot finds its rows in the postings of a fanout.Table. Keys only yield candidates:
+// [RowSelector.Match] decides. Loops build a block's postings after readers have scanned it
+// twice in vain, so a lone viewer or a viewer of all rows builds none. A filter with more
+// values than are worth looking up tests each row, a block or two in a step, in turn with
+// the other readers.
+//
 // An [Overview] has the operator's figures.
 //
 // It parses no request and writes no header, and package summary decides what a row says.

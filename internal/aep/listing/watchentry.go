@@ -18,7 +18,7 @@ import (
 // ceiling times that, plus the wire.
 const rowWires = entry.WirePlain + 1
 
-var rowSeeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
+var rowSeeds = [3]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
 
 // levelSet has a bit for each index of ceilings.
 type levelSet uint8
@@ -61,13 +61,14 @@ func (c *rowChange) subject() *FleetRow {
 // for readers of the fleet and for readers of all fleets.
 func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
 	r := c.subject()
-	own := rowScope(r.fleet)
-	dst = append(dst, own, rowScope(nil))
-	for i, value := range r.Values() {
-		key := rowValueKey(i, value)
-		dst = append(dst, own^key, rowScope(nil)^key)
+	own, all := rowScope(r.fleet), rowScope(nil)
+	start := len(dst)
+	dst = r.AppendKeys(dst)
+	for i, key := range dst[start:] {
+		dst[start+i] = own ^ key
+		dst = append(dst, all^key)
 	}
-	return dst
+	return append(dst, own, all)
 }
 
 // rowScope returns the key of a fleet's rows, or of all if f is nil.
@@ -76,10 +77,6 @@ func rowScope(f *hub.Fleet) uint64 {
 		return maphash.String(rowSeeds[1], "rows")
 	}
 	return maphash.String(rowSeeds[2], f.Name)
-}
-
-func rowValueKey(attribute int, value string) uint64 {
-	return maphash.String(rowSeeds[3], value) + uint64(attribute)
 }
 
 // Resolve implements stream.Event.
@@ -123,7 +120,7 @@ func NewRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events 
 
 // Size implements fanout.Sized.
 func (s *RowSelector) Size() (bytes, keys int) {
-	bytes, _ = s.events.Size()
+	bytes, keys = s.events.Size()
 	for _, values := range s.filter {
 		bytes += aep.TextsBytes(values)
 		keys = max(keys, len(values))
@@ -148,17 +145,13 @@ func (s *RowSelector) selects(r *FleetRow) bool {
 }
 
 // Candidates implements fanout.Selector.
-func (s *RowSelector) Candidates() (sets [][]uint64) {
+func (s *RowSelector) Candidates() [][]uint64 {
 	scope := rowScope(s.fleet)
-	for i := len(s.filter) - 1; i >= 0; i-- { // a state selects least
-		if s.filter[i] == nil {
-			continue
+	sets := s.filter.Candidates(s.events)
+	for _, keys := range sets {
+		for i := range keys {
+			keys[i] ^= scope
 		}
-		keys := make([]uint64, len(s.filter[i]))
-		for j, value := range s.filter[i] {
-			keys[j] = scope ^ rowValueKey(i, value)
-		}
-		sets = append(sets, keys)
 	}
 	if sets == nil {
 		return [][]uint64{{scope}}

@@ -15,14 +15,13 @@ type rowTable struct {
 	fleet *hub.Fleet
 	backlog
 
-	rows     map[string]sentRow
-	snapshot *fanout.Snapshot // nil if rows has changed since
-	text     []byte           // scratch
+	rows    map[string]sentRow
+	entries fanout.Table // of rows, for snapshots; they are not in the log
+	text    []byte       // scratch
 }
 
 type sentRow struct {
 	*FleetRow
-	entry *stream.Entry               // for snapshots; it is not in the log
 	texts [len(entry.Ceilings)]uint64 // hashes of the row's text at each ceiling
 }
 
@@ -68,13 +67,13 @@ func (t *rowTable) put(list []*stream.Entry, next FleetRow, urgent bool) []*stre
 		}
 	}
 	frame := entry.TextFrame(t.text)
-	to.entry = stream.NewEntry(&rowChange{to: to.FleetRow}, frame)
-	t.rows[to.Session], t.snapshot = to, nil
+	moved := from.FleetRow == nil || !from.SelectedAs(&to.Row)
+	t.rows[to.Session] = to
+	t.entries.Put(to.Session, stream.NewEntry(&rowChange{to: to.FleetRow}, frame), !moved)
 	if from.FleetRow == nil {
 		return append(list, change.entry(frame, urgent || to.Waits()))
 	}
 	urgent = urgent || !from.AsksAs(&to.Row)
-	moved := !from.SelectedAs(&to.Row)
 	if moved {
 		removal := &rowChange{from: from.FleetRow, to: to.FleetRow, removal: true}
 		list = append(list, removal.entry(entry.TextFrame(to.RemovalText()), urgent))
@@ -91,17 +90,6 @@ func (t *rowTable) remove(list []*stream.Entry, name string, urgent bool) []*str
 		return list
 	}
 	delete(t.rows, name)
-	t.snapshot = nil
+	t.entries.Delete(name)
 	return append(list, (&rowChange{from: from, removal: true}).entry(entry.TextFrame(from.RemovalText()), urgent || from.Waits()))
-}
-
-// current returns the table's snapshot, the same one until the table changes.
-func (t *rowTable) current() *fanout.Snapshot {
-	if t.snapshot == nil {
-		t.snapshot = &fanout.Snapshot{Entries: make([]*stream.Entry, 0, len(t.rows))}
-		for _, r := range t.rows {
-			t.snapshot.Entries = append(t.snapshot.Entries, r.entry)
-		}
-	}
-	return t.snapshot
 }

@@ -22,6 +22,8 @@ const (
 	// times as long as its sweeps or its copies of tables took. Those who ask meanwhile share it (R1128).
 	snapshotGap  = 20 * time.Millisecond
 	snapshotRest = 4
+	// postingsIdle is how long the tables keep their postings after the last snapshot.
+	postingsIdle = 30 * time.Second
 	// startsAtOnce bounds the watches that a loop starts in one call.
 	startsAtOnce = 128
 )
@@ -134,6 +136,7 @@ func (t *Watches) serveWatches() {
 		case <-tick.C:
 			tick.Reset(t.tick)
 			t.beginTick()
+			t.dropIdlePostings()
 		case <-urgent:
 			left = t.takeQuestions()
 			urgent, passed = nil, time.After(passGap)
@@ -209,6 +212,15 @@ func (t *Watches) beginTick() {
 	}
 }
 
+func (t *Watches) dropIdlePostings() {
+	if time.Since(t.snapshotAt) < postingsIdle {
+		return
+	}
+	for _, table := range t.tables {
+		table.entries.DropPostings()
+	}
+}
+
 // takeQuestions gives the tables the sessions whose questions have changed. It reports
 // whether it has left some, because a table is still busy with earlier ones.
 func (t *Watches) takeQuestions() (left bool) {
@@ -232,8 +244,8 @@ type snapshotRound struct {
 }
 
 // beginSnapshots has the requests answered once their own tables are up to date. If no
-// tick has had a change for a tick's time, it begins one, so that the snapshots are fresh,
-// and reports that.
+// tick has had a change for a tick's time and changes wait, it begins one, so that the
+// snapshots are fresh, and reports that. A tick visits every row.
 func (t *Watches) beginSnapshots() (ticked bool) {
 	t.mu.Lock()
 	requests := t.requests
@@ -243,7 +255,7 @@ func (t *Watches) beginSnapshots() (ticked bool) {
 		return false
 	}
 	rest := snapshotGap
-	ticked = time.Since(t.tickedAt) >= t.tick
+	ticked = time.Since(t.tickedAt) >= t.tick && t.hasChanges()
 	if ticked {
 		t.beginTick()
 		var sweeps time.Duration
@@ -275,6 +287,15 @@ func (t *Watches) beginSnapshots() (ticked bool) {
 	return ticked
 }
 
+func (t *Watches) hasChanges() bool {
+	for f := range t.tables {
+		if f.Summaries.HasChanges() {
+			return true
+		}
+	}
+	return false
+}
+
 // sendSnapshot starts a round's watchers. Between turns, the tables have exactly the
 // entries that are in the log.
 func (t *Watches) sendSnapshot(round *snapshotRound) {
@@ -303,7 +324,7 @@ func (t *Watches) sendSnapshot(round *snapshotRound) {
 func (t *Watches) snapshotOf(only *hub.Fleet) (parts []*fanout.Snapshot) {
 	for _, f := range t.hub.All() {
 		if table := t.tables[f]; table != nil && (only == nil || only == f) {
-			parts = append(parts, table.current())
+			parts = append(parts, table.entries.Snapshot())
 		}
 	}
 	return parts

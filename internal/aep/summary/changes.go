@@ -41,6 +41,13 @@ func (t *Table) TakeChanges(tick bool) (names []string, all bool) {
 	return names, taken.all
 }
 
+// HasChanges reports whether anything but the passing of time waits for [Table.TakeChanges].
+func (t *Table) HasChanges() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.changes.all || len(t.changes.routine)+len(t.changes.urgent) > 0
+}
+
 // NoteAll says that any row may have changed for a reason other than its events.
 func (t *Table) NoteAll() {
 	t.mu.Lock()
