@@ -109,6 +109,12 @@ func (f *Filter) MatchCommon(session string, c Common) bool {
 	return true
 }
 
+// MatchCommonOwner is MatchCommon without type, severity and capture. If it is true, so is
+// [Filter.MatchOwner] for each of the session's events.
+func (f *Filter) MatchCommonOwner(session string, c Common) bool {
+	return !slices.ContainsFunc(f.predicates, func(p predicate) bool { return !p.isKind() && !p.matchCommon(session, c) })
+}
+
 func (p *predicate) matchCommon(session string, c Common) bool {
 	if p.attr == attrSession {
 		return strlist.Contains(p.texts, session)

@@ -74,7 +74,7 @@ func (r *Router) FindClaimants(g *auth.Grant, c Command) (found Claimants) {
 		first := f.FirstEvent(c.Session)
 		ownership := f.OwnershipOf(c.Session)
 		f.EachClaimUnder(ownership, c.Session, func(k *hub.Claimant) bool {
-			if k.ReachableBy(g.Filter, c.Session, first) {
+			if f.Reaches(g.Filter, k, c.Session, first) {
 				h := k.Hello
 				found = Claimants{
 					Count: found.Count + 1, Fleet: f.Name, local: k, Unowned: ownership.Owner == "",
@@ -108,12 +108,12 @@ func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) 
 	return Refusal{}
 }
 
-// heldElsewhere reports whether g sees events of the session in another fleet
+// heldElsewhere reports whether g sees the session in another fleet
 // too (R647). Otherwise, while an agent is offline, any fleet could receive its
 // commands by claiming its session's name.
 func (r *Router) heldElsewhere(g *auth.Grant, claimed, session string) bool {
 	return slices.ContainsFunc(r.hub.FleetsOf(g), func(f *hub.Fleet) bool {
-		return f.Name != claimed && f.FirstEvent(session) != nil
+		return f.Name != claimed && (f.FirstEvent(session) != nil || f.Summaries.IsOpen(session))
 	})
 }
 

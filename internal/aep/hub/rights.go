@@ -89,6 +89,17 @@ func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Ev
 	return (filter == nil || filter.MatchOwner(first)) && (own == nil || own.MatchOwner(first))
 }
 
+// Reaches is [Claimant.ReachableBy], but also asks the summary of a session that has lost
+// its buffer (R3200). What all events have in common, the first one had too.
+func (f *Fleet) Reaches(filter *aep.Filter, k *Claimant, session string, first *aep.Event) bool {
+	if reachable := k.ReachableBy(filter, session, first); reachable || first != nil {
+		return reachable
+	}
+	common, known := f.Summaries.CommonAttributes(session)
+	covers := func(by *aep.Filter) bool { return by == nil || by.MatchCommonOwner(session, common) }
+	return known && covers(filter) && covers(k.Grant.Filter)
+}
+
 // visibleTo reports whether lists show k's claim under a grant's filter, which
 // may be nil (R648). The caller holds the claim's lock.
 func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool {
@@ -99,7 +110,7 @@ func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool 
 		return true
 	}
 	first := f.FirstEvent(session)
-	return k.ReachableBy(filter, session, first) && (!filter.TestsKind() || (first != nil && filter.Match(first)))
+	return f.Reaches(filter, k, session, first) && (!filter.TestsKind() || (first != nil && filter.Match(first)))
 }
 
 // EachClaim calls visit for every claim that g may see, until it returns false.

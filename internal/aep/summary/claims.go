@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // claimState caches whether a table's claims have a summary's session, so that a write
@@ -73,6 +75,25 @@ func (t *Table) IsConnected(name string) bool {
 	_, claimed := t.claims[name]
 	m := t.byName[name]
 	return claimed && (m == nil || !m.hasEnded())
+}
+
+// IsOpen reports whether a session has not ended, and is young enough for a row.
+func (t *Table) IsOpen(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	return m != nil && !m.hasEnded() && m.isRecent(time.Now().UnixMilli())
+}
+
+// CommonAttributes returns those on which all events of a session agree, and false if
+// its summary is not in memory.
+func (t *Table) CommonAttributes(name string) (_ aep.Common, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.byName[name]; m != nil {
+		return m.common, true
+	}
+	return "", false
 }
 
 // ClaimedNames lists the sessions that count as claimed.

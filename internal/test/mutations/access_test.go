@@ -159,7 +159,7 @@ var accessMutations = map[string][]mutation{
 	},
 	"internal/aep/control/command.go": {
 		{"fleet of a target", "FleetsOf(«g») {\n\t\tfirst", allFleets},
-		{"filter of a target", "ReachableBy(«g.Filter»,", "nil"},
+		{"filter of a target", "Reaches(«g.Filter»,", "nil"},
 		{"owner of a target", "«!g.MayAnswer(owner)»", "false"},
 		{"ambiguity among adapters", "«!found.Unowned»", "true"},
 		{"stopping by anybody", "«c.needsOwner()» &&", "true"},

@@ -114,6 +114,7 @@ type fleet struct {
 	sessions  map[string]*session // including evicted ones
 	nextSeq   map[string]uint64
 	evictions int
+	stored    []*event // all that were ever buffered
 	hasOwners bool
 	owners    map[string]string // of each session that has had an event; "" for none
 	holders   map[string]string // of the exclusive sessions: the subject of their first grant
@@ -149,6 +150,7 @@ func (w *world) buffer(e *event) {
 	if slices.ContainsFunc(s.held, func(o *event) bool { return o.ID == e.ID && o.Source == e.Source }) {
 		return
 	}
+	f.stored = append(f.stored, e)
 	if s.held = append(s.held, e); len(s.held) > bufferEvents {
 		s.floor, s.held = int(s.held[0].Seq), s.held[1:]
 	}
@@ -224,7 +226,35 @@ func (w *world) mayPublish(g *grant, e *event) bool {
 
 // reaches reports whether g's commands can use a claim of c (R645, R646).
 func (g *grant) reaches(c *client, name string) bool {
-	return c.holds(name) && g.sees(c.grant.fleet) && g.filter.covers(c, name) && c.grant.filter.covers(c, name)
+	covered := g.filter.covers(c, name) && c.grant.filter.covers(c, name)
+	if events := c.grant.fleet.evicted(name); !covered && len(events) > 0 {
+		covered = g.filter.ownsAll(events) && c.grant.filter.ownsAll(events)
+	}
+	return c.holds(name) && g.sees(c.grant.fleet) && covered
+}
+
+// evicted returns the events of a session that has only a summary.
+func (f *fleet) evicted(name string) []*event {
+	return where(f.stored, func(e *event) bool { return e.Session == name && f.held(name) == nil })
+}
+
+// ownsAll reports whether the events match f, and agree on what it tests (R3200).
+func (f filter) ownsAll(events []*event) bool {
+	for name, values := range f {
+		isCommon := func(value string) bool {
+			return !slices.ContainsFunc(events, func(e *event) bool { return !filter{name: {value}}.owns(e) })
+		}
+		if !slices.ContainsFunc(values, isCommon) {
+			return false
+		}
+	}
+	return true
+}
+
+// uses reports whether a fleet makes a command for the name ambiguous (R647).
+func (f *fleet) uses(name string) bool {
+	events := f.evicted(name)
+	return f.held(name) != nil || len(events) > 0 && last(events).Type != "session.ended"
 }
 
 // claimsShownTo returns the claims of c that g may list (R648).

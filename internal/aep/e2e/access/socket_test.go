@@ -74,7 +74,7 @@ func (w *world) command(c *client) {
 	g, e := c.grant, w.randomEvent(c.grant.fleet, commandTypes)
 	c.send(e.JSON())
 	targets := where(w.clients, func(o *client) bool { return g.reaches(o, e.Session) })
-	holdsToo := func(f *fleet) bool { return g.sees(f) && f != targets[0].grant.fleet && f.held(e.Session) != nil }
+	holdsToo := func(f *fleet) bool { return g.sees(f) && f != targets[0].grant.fleet && f.uses(e.Session) }
 	switch {
 	case !g.can("control") || !g.filter.allows("type", e.Type):
 		c.expect("unauthorized")
