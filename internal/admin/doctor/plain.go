@@ -51,7 +51,7 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 	if health.Sessions == nil {
 		return ok("the relay is healthy")
 	}
-	return ok("up for %v, %d sessions, %d subscribers, %d WebSockets",
+	return ok("up for %v, %d sessions in the replay buffers, %d subscribers, %d WebSockets",
 		time.Duration(health.Uptime)*time.Second, *health.Sessions, health.Subscribers, health.Connections)
 }
 
