@@ -1181,7 +1181,8 @@ class Publisher {
 
 /** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {AbortSignal} signal */
 async function bindAnswer(relay, data, question, signal) {
-	const list = await (await relay.get("/sessions?limit=1", await relay.token("token", signal), signal)).json();
+	// An older relay ignores check, and lists one session (R3201).
+	const list = await (await relay.get("/sessions?limit=1&check=1", await relay.token("token", signal), signal)).json();
 	return { ...data, sluicedigests: [digest(question.data)], sluiceceiling: list.ceiling };
 }
 

@@ -63,6 +63,10 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	if !ok {
 		return
 	}
+	if check, _ := http1.QueryValue(x.Head.RawQuery, "check"); check == "1" {
+		s.confirmReader(x, q.Ceiling)
+		return
+	}
 	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
 	switch since, valid := parseSince(text, x.Now()); {
 	case text == "" && q.Resume.IsFirst():
@@ -78,6 +82,14 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), err
 		})
 	}
+}
+
+// confirmReader answers GET /sessions?check=1 on the loop, with a list that leaves out every
+// session (R3201). It shares the list's route and form, so a proxy that lowers the ceiling
+// there lowers it here too, and an older relay gives a usable answer.
+func (s *Surface) confirmReader(x *serve.Exchange, ceiling aep.Ceiling) {
+	body := fmt.Appendf(nil, `{"boot":%q,"sessions":[],"more":true}`, s.Boot())
+	respond(x, 200, queryFields, aep.WithCeiling(body, ceiling))
 }
 
 // lastEvents implements GET /sessions/events, which returns the latest events of one

@@ -24,14 +24,14 @@ var parametersOf = map[string][]string{
 	"/socket":          nil,
 	"/connections":     {"limit", "page"},
 	"/cursor":          {"cursor"},
-	"/sessions":        {"filter", "capture", "fleet", "limit", "since", "page", "watch"},
+	"/sessions":        {"filter", "capture", "fleet", "limit", "since", "page", "watch", "check"},
 	watchRoute:         append([]string{"watch", "filter", "capture", "delay", "compress"}, aep.RowAttributes[:]...),
 	"/sessions/events": {"session", "last", "filter", "capture", "fleet", "page"},
 	"/usage":           append([]string{"fleet"}, breakdown.Parameters...),
 }
 
 // switches are the parameters for which any value but 0 and 1 means the default.
-var switches = []string{"live", "notices", "compress", "watch", "large", aep.ShowFleet}
+var switches = []string{"live", "notices", "compress", "watch", "check", "large", aep.ShowFleet}
 
 // ignoredParameters returns a warning about the parameters of a GET that have no effect, or
 // "" (R2404). They are not refused, because clients may send parameters that the relay does
