@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,10 +42,27 @@ func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.R
 	if _, err := aep.ParseFilter([]byte(cmd.String(orderFilter))); err != nil {
 		return orderUsage(cmd, fmt.Errorf(`--%s must be a JSON filter such as '{"sluiceproject":"shop"}': %w`, orderFilter, err))
 	}
-	targets, err := a.selectSessions(ctx, cmd)
+	listCtx, cancel := withResponseTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	list, err := sessions.FetchMatching(listCtx, relay, cmd.String(orderFilter))
 	if err != nil {
 		return fmt.Errorf("control: %w", err)
 	}
+	doubt := list.Doubt()
+	if len(list.Sessions) == 0 {
+		none := fmt.Errorf("--%s selects no session that is still open: see sluice sessions", orderFilter)
+		return fmt.Errorf("control: %w", cmp.Or(doubt, none))
+	}
+	// A doubt about other sessions must not keep these from being stopped.
+	err = a.sendToAll(ctx, cmd, relay, o, list.Sessions)
+	if _, sent := errors.AsType[cli.ExitCoder](err); doubt != nil && (sent || err == nil) {
+		return fmt.Errorf("control: %w", doubt)
+	}
+	return err
+}
+
+// sendToAll shows the targets, asks the user, and reports what becomes of each command.
+func (a *app) sendToAll(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order, targets []sessions.Session) error {
 	a.showSessions(targets...)
 	switch {
 	case cmd.Bool(orderYes):
@@ -86,39 +104,6 @@ func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.R
 		}
 	}
 	return nil
-}
-
-// selectSessions returns the sessions that have not ended and have an event that
-// matches --filter. Their states come from a second list, because a filter also
-// hides events from the state (R61).
-func (a *app) selectSessions(ctx context.Context, cmd *cli.Command) ([]sessions.Session, error) {
-	var lists [2]sessions.List
-	for i, filter := range []string{cmd.String(orderFilter), ""} {
-		var err error
-		if lists[i], err = a.fetchSessions(ctx, cmd, sessions.Query{Filter: filter, Limit: sessions.MaxLimit}, sessionsTimeout); err != nil {
-			return nil, err
-		}
-	}
-	if lists[0].More {
-		return nil, fmt.Errorf("--%s selects more sessions than the relay lists; narrow it", orderFilter)
-	}
-	whole := map[[2]string]sessions.Session{}
-	for _, s := range lists[1].Sessions {
-		whole[[2]string{s.Fleet, s.Name}] = s
-	}
-	var targets []sessions.Session
-	for _, s := range lists[0].Sessions {
-		if w, ok := whole[[2]string{s.Fleet, s.Name}]; ok {
-			s = w
-		}
-		if !s.Ended() {
-			targets = append(targets, s)
-		}
-	}
-	if targets == nil {
-		return nil, fmt.Errorf("--%s selects no session that is still open: see sluice sessions", orderFilter)
-	}
-	return targets, nil
 }
 
 // sendOne sends o to a session.

@@ -3,7 +3,6 @@ package aepcmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -80,17 +79,20 @@ func (a *app) runToCancel(ctx context.Context, cmd *cli.Command, s sessions.Sess
 	if s.Run != "" || !s.Connected || s.Ended() {
 		return s.Run, nil
 	}
-	var last render.Event
-	for _, typ := range []string{"delegation.subagent.started", "run.started"} {
-		filter, _ := json.Marshal(map[string]string{"session": s.Name, "type": typ}) // strings cannot fail
-		list, err := a.fetchSessions(ctx, cmd, sessions.Query{Filter: string(filter), Limit: offeredSessions}, sessionsTimeout)
-		i := slices.IndexFunc(list.Sessions, func(found sessions.Session) bool { return found.Fleet == s.Fleet })
-		if i < 0 {
-			return "", err
-		}
-		last, _ = render.Parse(list.Sessions[i].LastEvent)
+	if s.OnlyClaimed {
+		return "", fmt.Errorf("the relay holds no events of session %q, so its run is not known", s.Name)
 	}
-	return last.Run, nil
+	relay, err := a.Relay(cmd)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := withResponseTimeout(ctx, sessionsTimeout)
+	defer cancel()
+	if _, found, err := sessions.FetchLastEvent(ctx, relay, s, `{"type":"delegation.subagent.started"}`); !found {
+		return "", err
+	}
+	last, _, err := sessions.FetchLastEvent(ctx, relay, s, `{"type":"run.started"}`)
+	return last.Run, err
 }
 
 // withOpenRun addresses a cancel to the run that runToCancel chooses.
@@ -219,7 +221,7 @@ func (a *app) answersFor(ctx context.Context, cmd *cli.Command, list ...sessions
 // offerQuestions is offerSessions without the sessions that wait for somebody else
 // (R1746).
 func (a *app) offerQuestions(ctx context.Context, cmd *cli.Command, problem string) error {
-	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Limit: sessions.MaxLimit}, offerTimeout)
+	list, err := a.fetchCurrent(ctx, cmd, sessions.NoLimit, offerTimeout)
 	mine := a.answersFor(ctx, cmd, list.Sessions...)
 	if err != nil || mine == nil || list.Outdated != "" {
 		return a.offerSessions(ctx, cmd, "", problem)

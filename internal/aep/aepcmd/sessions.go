@@ -33,8 +33,8 @@ const (
 	sessionsTimeout = time.Minute
 )
 
-const sessionsHelp = `List the relay's recent sessions and those with an open question, the most
-recently active first. --since also lists earlier ones:
+const sessionsHelp = `List the relay's recent sessions, and those that are connected or have an open
+question, the most recently active first. --since also lists earlier ones:
 
    sluice sessions
    sluice sessions --since 2d
@@ -85,7 +85,7 @@ If the relay cannot store or follow events, its list may be old. The command
 prints the list, says so and exits with 1. --watch says so and goes on.
 
 Exit codes: 0 listed (even if there are no sessions) or stopped, 1 failed or the
-list may be old, 78 usage.`
+list may be old or lack a connected session, 78 usage.`
 
 func (a *app) sessionsCommand() *cli.Command {
 	return &cli.Command{
@@ -99,7 +99,10 @@ func (a *app) sessionsCommand() *cli.Command {
 			append(cmdline.RelayFlags(), sessionFilterFlags()...),
 			&cli.BoolFlag{Name: flagSessionsWatch, Usage: "keep the list up to date until interrupted", Local: true},
 			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},
-			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit, Local: true},
+			&cli.IntFlag{
+				Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit,
+				DefaultText: "all, or 10000 with --since", Local: true,
+			},
 			&cli.StringFlag{
 				Name: flagSessionsSince, Usage: "list the sessions that were active within this `AGE`, such as 2d, or since an RFC 3339 time",
 				DefaultText: "recent sessions", Local: true,
@@ -129,16 +132,14 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if _, ok := units.ParseTime(since, time.Now(), units.Ages{}); !ok && cmd.IsSet(flagSessionsSince) {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s %q is neither an age such as 2d nor an RFC 3339 time", flagSessionsSince, since)}
 	}
-	query := sessions.Query{Since: since, Limit: limit}
-	if len(filter) > 0 {
-		query.Limit = sessions.MaxLimit // the relay filters only a watch
+	if since == "" && !cmd.IsSet(flagSessionsLimit) {
+		limit = sessions.NoLimit
 	}
-	list, err := a.fetchSessions(ctx, cmd, query, sessionsTimeout)
-	list = list.Select(filter, limit)
+	list, err := a.listSessions(ctx, cmd, since, filter, limit)
 	switch {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
-	case len(list.Sessions) == 0 && list.Outdated != "": // there may well be some
+	case len(list.Sessions) == 0 && list.Doubt() != nil: // there may well be some
 	case len(list.Sessions) == 0 && len(filter) > 0:
 		fmt.Fprintln(a.Stderr, "sluice sessions: no session matches the filters")
 	case len(list.Sessions) == 0 && list.Cursor != "":
@@ -159,10 +160,24 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if list.More {
 		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
 	}
-	if err == nil && list.Outdated != "" {
-		return fmt.Errorf("sessions: %s", sessions.OutdatedText(list.Outdated))
+	if doubt := list.Doubt(); err == nil && doubt != nil {
+		return fmt.Errorf("sessions: %w", doubt)
 	}
 	return err
+}
+
+// listSessions returns the first sessions that match: the current ones if since is "".
+func (a *app) listSessions(ctx context.Context, cmd *cli.Command, since string, filter sessions.Filter, limit int) (list sessions.List, err error) {
+	count := limit
+	if len(filter) > 0 {
+		count = sessions.NoLimit // the relay filters only a watch
+	}
+	if since == "" {
+		list, err = a.fetchCurrent(ctx, cmd, count, sessionsTimeout)
+	} else {
+		list, err = a.fetchSessions(ctx, cmd, sessions.Query{Since: since, Limit: min(count, sessions.MaxLimit)}, sessionsTimeout)
+	}
+	return list.Select(filter, limit), err
 }
 
 func sessionFilterFlags() (flags []cli.Flag) {
@@ -217,6 +232,16 @@ func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, q sessions.Qu
 	return sessions.Fetch(ctx, relay, q)
 }
 
+func (a *app) fetchCurrent(ctx context.Context, cmd *cli.Command, limit int, timeout time.Duration) (sessions.List, error) {
+	relay, err := a.Relay(cmd)
+	if err != nil {
+		return sessions.List{}, err
+	}
+	ctx, cancel := withResponseTimeout(ctx, timeout)
+	defer cancel()
+	return sessions.FetchCurrent(ctx, relay, limit)
+}
+
 func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
 }
@@ -225,7 +250,11 @@ func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Co
 // the usage error of a command that needs one. If asking names a session, it
 // lists only that one, for its open questions.
 func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, problem string) error {
-	switch list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: asking, Limit: offeredSessions}, offerTimeout); {
+	query := sessions.Query{Only: asking, Limit: offeredSessions}
+	if asking != "" {
+		query.Since = sessions.SinceEver
+	}
+	switch list, err := a.fetchSessions(ctx, cmd, query, offerTimeout); {
 	case err != nil:
 		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
 	case list.Outdated != "":

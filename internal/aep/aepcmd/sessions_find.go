@@ -48,7 +48,7 @@ func (a *app) findTarget(ctx context.Context, cmd *cli.Command, name string) (se
 func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessions.List, error) {
 	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: name, Since: sessions.SinceEver, Limit: offeredSessions}, offerTimeout)
 	if err == nil && len(list.Sessions) == 0 {
-		list, err = a.fetchSessions(ctx, cmd, sessions.Query{Limit: sessions.MaxLimit}, sessionsTimeout)
+		list, err = a.fetchCurrent(ctx, cmd, sessions.NoLimit, sessionsTimeout)
 	}
 	if err != nil {
 		return list, fmt.Errorf("%w can be looked up: %w", errNoSession, err)
@@ -67,8 +67,8 @@ func (a *app) chooseSession(cmd *cli.Command, list sessions.List, name string) (
 	case len(found) > 1:
 		a.showSessions(found[:min(len(found), offeredSessions)]...)
 		return s, cmdline.UsageError{Err: fmt.Errorf("%q is ambiguous: it fits %d sessions; give more of the ID", name, len(found))}
-	case list.More:
-		return s, cmdline.UsageError{Err: fmt.Errorf("the relay holds too many sessions to tell which one %q means: give the whole ID", name)}
+	case list.Missed != nil:
+		return s, cmdline.UsageError{Err: fmt.Errorf("cannot tell which session %q means, so give the whole ID: %w", name, list.Doubt())}
 	}
 	fmt.Fprintf(a.Stderr, "%s: %q is session %s\n", cmd.FullName(), name, describeSession(found[0]))
 	return found[0], nil

@@ -2,6 +2,8 @@
 //
 //   - [Fetch] gets the list once (GET /sessions, R57, R842). A [List] formats itself
 //     as a table and finds sessions by a short name.
+//   - [FetchCurrent] adds the sessions that have a row or a claim but no buffer, and
+//     [FetchMatching] selects among them.
 //   - [Watch] follows the list as a stream of frames, and reconnects. A [View] folds
 //     the frames into rows, and formats them to fill a screen.
 //   - A [Reading] has what a session holds under a question's ID, and makes an answer of it.

@@ -35,6 +35,9 @@ type List struct {
 	Cursor     string `json:"cursor"`
 	Next       string `json:"next"`
 	Incomplete bool   `json:"incomplete"` // the relay has forgotten some summaries
+
+	// Missed says why [FetchCurrent] or [FetchMatching] may have left out a connected session.
+	Missed error `json:"-"`
 }
 
 // Query selects sessions.
@@ -66,7 +69,7 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 		query.Set("since", q.Since)
 	}
 	for {
-		query.Set("limit", strconv.Itoa(q.Limit-len(list.Sessions)))
+		query.Set("limit", strconv.Itoa(min(q.Limit-len(list.Sessions), MaxLimit)))
 		body, err := ask(ctx, r, http.MethodGet, "/sessions", query, noRoute)
 		if err != nil {
 			return List{}, err

@@ -50,6 +50,10 @@ type Session struct {
 	Renamed   []string `json:"renamed,omitempty"`
 	// Ceiling is that of the List in which the session came.
 	Ceiling string `json:"-"`
+	// OnlyClaimed says that the relay knows nothing of the session but its claim, and
+	// Unbuffered that the plain list lacks it. [FetchCurrent] sets both.
+	OnlyClaimed bool `json:"-"`
+	Unbuffered  bool `json:"-"`
 
 	Title   string    `json:"title,omitempty"`
 	Started time.Time `json:"started,omitzero"`

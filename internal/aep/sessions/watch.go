@@ -77,6 +77,7 @@ func Watch(ctx context.Context, r *client.Relay, f Filter, w Watcher) error {
 type watch struct {
 	relay   *client.Relay
 	filter  Filter
+	events  string // a filter that all of a session's events must match, or ""
 	watcher Watcher
 	silence time.Duration
 	pause   func(context.Context, time.Duration) error
@@ -96,6 +97,9 @@ func (w watch) attempt(ctx context.Context, connected func()) error {
 	defer cancel(nil)
 	query := url.Values{"watch": {"1"}}
 	maps.Copy(query, w.filter)
+	if w.events != "" {
+		query.Set("filter", w.events)
+	}
 	req, err := w.relay.Request(ctx, http.MethodGet, "/sessions", query, nil)
 	if err != nil {
 		return err

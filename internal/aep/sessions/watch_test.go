@@ -45,7 +45,7 @@ func watchAnswers(t *testing.T, silence time.Duration, answers ...http.HandlerFu
 		t.Fatal(err)
 	}
 	var got transcript
-	err = watch{relay, Filter{"project": {"a,b", "c"}}, &got, silence, func(context.Context, time.Duration) error { return nil }}.run(t.Context())
+	err = watch{relay, Filter{"project": {"a,b", "c"}}, "", &got, silence, func(context.Context, time.Duration) error { return nil }}.run(t.Context())
 	return fmt.Sprint(got.String(), err)
 }
 
