@@ -38,7 +38,8 @@
 //
 // The replay buffers (engine/session/index.go) and aep-0.1's log
 // (internal/aepws/aepwsserver/block.go) have blocks of their own with the same Lists.
-// So do the snapshots of watches (engine/fanout/table.go).
+// So do the snapshots of watches (engine/fanout/table.go), and the lists of sessions
+// (internal/aep/summary/index.go), whose blocks stay while nobody reads.
 //
 // # The order
 //

@@ -126,12 +126,12 @@ func (r *Router) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 	}
 }
 
-// claimMirror is what the other nodes claim, while somebody watches here.
+// claimMirror is what the other nodes claim.
 type claimMirror struct {
 	stop chan struct{}
 
 	mu sync.RWMutex // nothing is locked under it
-	// Guarded by mu; only the mirror's goroutine writes.
+	// Guarded by mu.
 	nodes map[string]*mirroredNode
 }
 
@@ -177,11 +177,7 @@ func (r *Router) runMirror(m *claimMirror, asked chan<- struct{}) {
 
 // askForClaims updates the mirror, and notes the rows that this may change. It blocks.
 func (r *Router) askForClaims(m *claimMirror) {
-	request := &nodeRequest{Op: opClaims, Known: map[uint64]uint64{}}
-	for _, n := range m.nodes {
-		request.Known[n.log] = n.next
-	}
-	answers, _ := r.askAll(request) // the missing ones expire
+	answers, _ := r.askAll(&nodeRequest{Op: opClaims, Known: m.places()}) // the missing ones expire
 	if m.apply(answers, r.tick+claimsLastFor) {
 		for _, f := range r.hub.All() {
 			r.reportAllClaims(f)
@@ -197,12 +193,26 @@ func (r *Router) askForClaims(m *claimMirror) {
 	}
 }
 
+// places returns how far the mirror has read each node's log.
+func (m *claimMirror) places() map[uint64]uint64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	known := map[uint64]uint64{}
+	for _, n := range m.nodes {
+		known[n.log] = n.next
+	}
+	return known
+}
+
 // apply reports whether claims have changed that the answers do not name.
 func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (others bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, a := range answers {
 		n := m.nodes[a.node]
+		if n != nil && n.log == a.News.Log && a.News.Next < n.next { // a later answer has overtaken it
+			continue
+		}
 		if a.News.Full {
 			others = others || len(a.Connected) > 0 || (n != nil && len(n.claims) > 0)
 			n = &mirroredNode{log: a.News.Log, claims: RemoteClaims{}}

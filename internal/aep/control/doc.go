@@ -4,7 +4,7 @@
 // loops (router.go):
 //
 //   - command.go: who claims a session, and would they deliver this command?
-//   - roster.go, rowclaims.go: what do they claim, for a roster or a list?
+//   - roster.go, rowclaims.go, listclaims.go: what do they claim, for a roster or a list?
 //   - claimsync.go: what has changed, once a tick while somebody watches?
 //
 // It also tells the summaries which sessions are claimed (protect.go).

@@ -56,6 +56,8 @@ type Router struct {
 
 	claimLog claimLog
 	mirror   atomic.Pointer[claimMirror] // nil unless somebody watches
+	// olderNodes has the claims of the nodes that cannot be asked by name, as of the latest list.
+	olderNodes claimMirror
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -77,6 +79,7 @@ func (r *Router) Join(c Cluster) {
 	r.cluster = c
 	r.listing = make(chan struct{}, maxListing)
 	r.asking = make(map[*hub.Fleet]int)
+	r.olderNodes.nodes = map[string]*mirroredNode{}
 	c.Serve(r.serveNode)
 }
 
@@ -110,7 +113,7 @@ type nodeRequest struct {
 
 	Command Command
 	Target  Claimants           // opDeliver: the node's answer to opFind
-	Claims  map[string][]string // opProbe: sessions by fleet
+	Claims  map[string][]string // opProbe, and opClaims for a list: sessions by fleet
 	Known   map[uint64]uint64   // opClaims: Next by Log, of the nodes' last claimNews
 }
 
@@ -181,6 +184,8 @@ func (r *Router) serveNode(data []byte, reply func([]byte)) {
 		a.Roster = r.localRoster(g)
 	case req.Op == opConnected:
 		a.listClaims(r.hub.FleetsOf(g), true)
+	case req.Op == opClaims && len(req.Claims) > 0:
+		a.listNamedClaims(r.hub, req.Claims)
 	case req.Op == opClaims:
 		r.answerClaims(&a, req.Known)
 	default:

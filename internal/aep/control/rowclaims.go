@@ -8,7 +8,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
@@ -52,29 +51,6 @@ func claimKeyOf(fleet, session string) claimKey {
 	return claimKey(binary.BigEndian.Uint64(sum[:]))
 }
 
-// listClaims adds this node's claims in some fleets to an answer, or only those on
-// sessions that a list could show.
-func (a *nodeAnswer) listClaims(fleets []*hub.Fleet, onlyKnown bool) {
-	index := map[string]int{}
-	for _, f := range fleets {
-		var names []string
-		f.Claims.Each(func(session string, _ *hub.Claimant) bool {
-			names = append(names, session)
-			return true
-		})
-		for _, name := range names {
-			c := localClaim(f, name)
-			if !c.Connected || (onlyKnown && !f.Knows(name)) {
-				continue
-			}
-			if _, ok := index[c.Commands]; !ok {
-				index[c.Commands], a.Commands = len(a.Commands), append(a.Commands, c.Commands)
-			}
-			a.Connected, a.Accepts = append(a.Connected, claimKeyOf(f.Name, name)), append(a.Accepts, index[c.Commands])
-		}
-	}
-}
-
 // RemoteClaims has the sessions that are claimed on other nodes, with their commands.
 type RemoteClaims map[claimKey]string
 
@@ -86,21 +62,6 @@ func (set RemoteClaims) add(a *nodeAnswer) {
 		}
 		set[key] = max(set[key], commands)
 	}
-}
-
-// ClaimsElsewhere asks the other nodes, if any, for the session list. That list
-// must work during a failure, so a node that does not answer has no claims. It
-// blocks.
-func (r *Router) ClaimsElsewhere(g *auth.Grant) RemoteClaims {
-	if r.cluster == nil {
-		return nil
-	}
-	answers, _ := r.collect(requestFor(opConnected, g))
-	set := make(RemoteClaims)
-	for i := range answers {
-		set.add(&answers[i])
-	}
-	return set
 }
 
 // ClaimOn describes a session's claimants, here or on another node.

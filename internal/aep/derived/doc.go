@@ -136,7 +136,7 @@
 //   - checkpoint.go: the items to save, and loading them.
 //   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
 //   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
-//   - archive.go: summaries for which memory has no room.
+//   - archive.go, archivequery.go: summaries for which memory has no room.
 //   - upkeep.go, shrink.go: erasing summaries for their age, or for the archive's size.
 //
 // It knows no loop, socket or reader, and appends nothing to the live window.

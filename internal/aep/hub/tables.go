@@ -49,6 +49,11 @@ func (h *Hub) addOwnTables() {
 		TrimTo: func(f *Fleet, bytes int64) { f.Buffers.TrimIndexTo(bytes) },
 	})
 	h.AddTable(&Table{
+		Name: "indexes", Effect: "the next list of sessions reads all summaries again",
+		Bytes:  func(f *Fleet) int64 { return f.Summaries.IndexBytes() },
+		TrimTo: func(f *Fleet, _ int64) { f.Summaries.DropIndexes() },
+	})
+	h.AddTable(&Table{
 		Name: "lookups", Effect: "owners are read from the history again",
 		Bytes:  func(f *Fleet) int64 { return f.Summaries.LoadedOwnerBytes() },
 		TrimTo: func(f *Fleet, _ int64) { f.Summaries.UnloadOwners(time.Now()) },

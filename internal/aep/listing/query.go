@@ -3,11 +3,13 @@ package listing
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -27,6 +29,7 @@ const (
 	maxQueryBytes  = 8 << 20  // of one response
 	maxUnsentBytes = 64 << 20 // of the responses of one lane
 	maxQueries     = 256      // running or waiting in one lane
+	maxLists       = 4        // of each kind, under way in one lane; each holds a page
 	entriesPerLock = 128
 )
 
@@ -58,7 +61,9 @@ type Lane struct {
 	unsent  *serve.Budget
 	cache   atomic.Pointer[listCache] // of the latest list, or nil
 
-	reading chanlock.Mutex // held by a query that reads the history; taken before mu
+	// A query takes at most one of these, before mu. So no kind waits for the end of another.
+	reading                chanlock.Mutex // held while a session's events are read
+	plainLists, sinceLists chan struct{}  // semaphores
 
 	mu chanlock.Mutex // held while a query reads memory, never on a loop
 	// Guarded by mu.
@@ -81,6 +86,14 @@ func fleetText(f *hub.Fleet) string {
 		return ""
 	}
 	return `,"fleet":` + strconv.Quote(f.Name)
+}
+
+// flagText returns a JSON member that is true, or else "".
+func flagText(name string, isSet bool) string {
+	if !isSet {
+		return ""
+	}
+	return `,"` + name + `":true`
 }
 
 // held returns a session's buffered entries that match, in order. It reuses buf.
@@ -126,7 +139,10 @@ func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 			return nil, err
 		}
 	}
-	ln, _ := s.lanes.LoadOrStore(f, &Lane{fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes))})
+	ln, _ := s.lanes.LoadOrStore(f, &Lane{
+		fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes)),
+		plainLists: make(chan struct{}, maxLists), sinceLists: make(chan struct{}, maxLists),
+	})
 	return ln.(*Lane), nil
 }
 
@@ -158,12 +174,41 @@ func (ln *Lane) Hold(bytes int) (release func(), err error) {
 // InTurn calls read with the lane's mu held while no other query reads memory,
 // unless the relay is shutting down. Long reads call ln.turn.Yield.
 func (s *Queries) InTurn(ln *Lane, read func()) {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	s.turns.Do(ln.fleet, func(turn *share.Turn) {
-		ln.turn = turn
+	s.takeTurn(ln, func() {
 		if !s.store.IsShut() {
 			read()
 		}
 	})
+}
+
+func (s *Queries) takeTurn(ln *Lane, read func()) {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+	s.turns.Do(ln.fleet, func(turn *share.Turn) {
+		ln.turn = turn
+		read()
+	})
+}
+
+// inSlices is InTurn for a read that also gives way to the queries of its own lane (R3243).
+// read calls pause often. A fleet begins one turn at a time, so read is a coroutine that
+// ends its turn there, and goes on in a new one.
+func (s *Queries) inSlices(ln *Lane, read func(pause func())) {
+	resume, stop := iter.Pull(func(endTurn func(struct{}) bool) {
+		if s.store.IsShut() {
+			return
+		}
+		began := time.Now()
+		read(func() {
+			if ln.Count() > 1 && time.Since(began) >= share.Slice {
+				endTurn(struct{}{})
+				began = time.Now()
+			}
+			ln.turn.Yield()
+		})
+	})
+	defer stop()
+	for more := true; more; {
+		s.takeTurn(ln, func() { _, more = resume() })
+	}
 }

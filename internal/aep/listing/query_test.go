@@ -2,8 +2,12 @@ package listing
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
@@ -21,6 +25,27 @@ func FuzzPageToken(f *testing.F) {
 			if again, _ := ParsePageToken(token.String()); again != token {
 				t.Errorf("%+v becomes %+v", token, again)
 			}
+		}
+	})
+}
+
+// Covers R3243.
+func TestALongReadGivesWayToItsOwnLane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ln := &Queries{store: new(store.Store), turns: share.NewTurns(1, nil)}, new(Lane)
+		ln.pending.Store(2)
+		steps, waited := 0, 0
+		s.inSlices(ln, func(pause func()) {
+			go s.InTurn(ln, func() { waited = steps })
+			for range 100 {
+				time.Sleep(share.Slice)
+				steps++
+				pause()
+			}
+		})
+		synctest.Wait()
+		if steps != 100 || waited != 1 {
+			t.Errorf("the other query has waited for %d of %d steps", waited, steps)
 		}
 	})
 }

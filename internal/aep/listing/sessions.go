@@ -3,11 +3,11 @@ package listing
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
-	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/derived"
@@ -26,7 +26,10 @@ type listed struct {
 	members      []byte         // nil if no event matches
 	latest       stream.Pos     // of the matching events
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
+	rank         int            // its place in the plain list
 }
+
+func (l listed) place() summary.Place { return summary.PlaceOf(l.written) }
 
 func (l listed) table() *summary.Table { return cmp.Or(l.archived, l.fleet.Summaries) }
 
@@ -37,16 +40,31 @@ func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.Rem
 
 // PlainSessions returns the body of GET /sessions without since, or nil at shutdown.
 func (s *Queries) PlainSessions(ln *Lane, q Query) (body []byte) {
-	remote := s.claimsFor(ln, q.Grant)
-	s.InTurn(ln, func() { body = s.bufferedSessions(s.newLister(ln, q), remote) })
+	ln.plainLists <- struct{}{}
+	defer func() { <-ln.plainLists }()
+	var chosen []listed
+	var more, omitted bool
+	s.inSlices(ln, func(pause func()) {
+		r := s.newLister(ln, q, pause)
+		chosen, more = r.choose(r.bufferedSessions())
+		omitted = slices.ContainsFunc(q.Fleets, r.omitsInMemory)
+	})
+	omitted = omitted || s.omitsArchived(q)
+	remote := s.claimsOn(q.Grant, chosen)
+	s.inSlices(ln, func(pause func()) {
+		p := plainPage(q, chosen, remote, pause)
+		body = fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s}`, s.store.Boot(), p.join(), more || p.more, flagText("omitted", omitted))
+	})
 	return body
 }
 
-// claimsFor asks the other nodes. Only the queries of the same lane wait with it.
-func (s *Queries) claimsFor(ln *Lane, g *auth.Grant) control.RemoteClaims {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	return s.router.ClaimsElsewhere(g)
+// claimsOn asks the other nodes about the sessions of a page. It blocks, so it takes no turn.
+func (s *Queries) claimsOn(g *auth.Grant, list []listed) control.RemoteClaims {
+	names := map[string][]string{}
+	for _, l := range list {
+		names[l.fleet.Name] = append(names[l.fleet.Name], l.Name)
+	}
+	return s.router.ClaimsElsewhere(g, names)
 }
 
 // lister describes sessions as plain /sessions does. It reads only the buffers that
@@ -54,15 +72,15 @@ func (s *Queries) claimsFor(ln *Lane, g *auth.Grant) control.RemoteClaims {
 type lister struct {
 	Query
 	s       *Queries
-	turn    *share.Turn
+	pause   func() // lets other queries go first
 	known   map[session.Info]listed
 	read    *listCache
 	entries []*stream.Entry // scratch, as is events
 	events  []*aep.Event
 }
 
-func (s *Queries) newLister(ln *Lane, q Query) *lister {
-	r := &lister{Query: q, s: s, turn: ln.turn}
+func (s *Queries) newLister(ln *Lane, q Query, pause func()) *lister {
+	r := &lister{Query: q, s: s, pause: pause}
 	r.read = &listCache{view: q.Ceiling.String() + " " + q.Filter.Canonical(), sessions: map[session.Info]listed{}}
 	r.read.bytes.Store(int64(len(r.read.view)))
 	if last := ln.cache.Swap(r.read); last != nil && last.view == r.read.view {
@@ -75,7 +93,7 @@ func (s *Queries) newLister(ln *Lane, q Query) *lister {
 // kept for the lane's next list. The key is the buffer's Info, which changes with each
 // write.
 func (r *lister) describe(l listed) listed {
-	r.turn.Yield()
+	r.pause()
 	if cached, ok := r.known[l.Info]; ok {
 		r.read.put(cached)
 		return cached
@@ -101,14 +119,34 @@ func (r *lister) describe(l listed) listed {
 	return l
 }
 
+// buffersOf returns those of a fleet's buffers that may have a matching event.
+func (r *lister) buffersOf(f *hub.Fleet) []session.Info {
+	all := f.Buffers.List()
+	if len(r.known) > len(all)/2 { // the previous list has read most of them
+		return all
+	}
+	search := f.Buffers.Find(r.Filter.Candidates(), r.s.hub.Events.Next())
+	if search == nil {
+		return all
+	}
+	for !search.Done() {
+		r.pause()
+		search.Advance()
+	}
+	found := map[string]bool{}
+	for _, name := range search.Sessions() {
+		found[name] = true
+	}
+	return slices.DeleteFunc(all, func(info session.Info) bool { return !found[info.Name] })
+}
+
 // bufferedSessions lists the sessions that have a buffer or an open question.
-func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byte {
-	var list []listed
+func (r *lister) bufferedSessions() (list []listed) {
 	for _, f := range r.Fleets {
 		waiting := map[string]stream.Pos{}
 		f.Summaries.Each(r.Filter, true, func(m summary.LastWrite) { waiting[m.Session] = m.Pos })
-		r.turn.Yield()
-		for _, info := range f.Buffers.List() {
+		r.pause()
+		for _, info := range r.buffersOf(f) {
 			list = append(list, listed{Info: info, fleet: f, latest: waiting[info.Name]})
 			delete(waiting, info.Name)
 		}
@@ -116,6 +154,12 @@ func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 			list = append(list, listed{Info: session.Info{Name: name, Written: pos}, fleet: f, latest: pos})
 		}
 	}
+	return list
+}
+
+// choose sorts a list, and returns the sessions that may fit on its page, in the order in
+// which they get room.
+func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 	filtered := r.Grant.Filter != nil
 	if filtered { // the order must not reveal hidden events
 		for i, l := range list {
@@ -123,121 +167,60 @@ func (s *Queries) bufferedSessions(r *lister, remote control.RemoteClaims) []byt
 			list[i].Written = list[i].latest
 		}
 	}
-	r.turn.Yield()
+	r.pause()
 	slices.SortFunc(list, func(a, b listed) int { return cmp.Compare(b.Written, a.Written) })
 	matches := func(i int) bool {
-		r.turn.Yield()
+		r.pause()
 		if !filtered {
 			list[i] = r.describe(list[i])
 		}
 		return list[i].members != nil
 	}
-	p, texts := page{limit: r.Count}, make([][]byte, len(list))
+	p := page{limit: r.Count}
 	for i := range r.byTurns(list, matches) {
-		text := list[i].text(r.Filter, r.Ceiling, remote)
+		if !p.add(list[i].members) {
+			break
+		}
+		list[i].rank = i
+		chosen = append(chosen, list[i])
+	}
+	return chosen, p.more
+}
+
+// plainPage takes as many of the chosen sessions as fit with their claims, and puts them
+// back into the list's order.
+func plainPage(q Query, chosen []listed, remote control.RemoteClaims, pause func()) page {
+	p, texts := page{limit: q.Count}, map[int][]byte{}
+	for _, l := range chosen {
+		pause()
+		text := l.text(q.Filter, q.Ceiling, remote)
 		if !p.add(text) {
 			break
 		}
-		texts[i] = text
+		texts[l.rank] = text
 	}
-	p.items = slices.DeleteFunc(texts, func(text []byte) bool { return text == nil }) // in the list's order
-	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.store.Boot(), p.join(), p.more)
+	for i, rank := range slices.Sorted(maps.Keys(texts)) {
+		p.items[i] = texts[rank]
+	}
+	return p
 }
 
-// SessionsSince lists a page of the sessions that were written since a time.
-func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error) {
-	ln.reading.Lock()
-	defer ln.reading.Unlock()
-	remote, next := s.claimsFor(ln, q.Grant), PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
-	var list []listed
-	var members string
-	s.InTurn(ln, func() {
-		r := s.newLister(ln, q)
-		for _, f := range q.Fleets {
-			var complete bool
-			if list, complete = r.appendSince(list, f, millis); !complete {
-				members = `,"incomplete":true`
-			}
+// omitsInMemory reports whether the reader may have a summary that the plain list leaves out
+// for lack of a buffer (R3240).
+func (r *lister) omitsInMemory(f *hub.Fleet) bool {
+	for m := range f.Summaries.Matching(r.Filter, r.pause) {
+		if !f.Buffers.HasEntries(m.Session) && !f.Summaries.HasQuestion(m.Session) {
+			return true
 		}
-	})
-	var cutoff summary.Place
-	for _, f := range q.Fleets {
-		found, err := s.store.ReadArchive(q.Grant.Fleet, derived.ArchiveQuery{
-			Fleet: f, Filter: q.Filter, Before: q.Resume.at, Millis: millis, Count: q.Count,
-		})
-		if err != nil {
-			return nil, err
-		}
-		if found.Damaged {
-			members = `,"incomplete":true`
-		}
-		if cutoff.Compare(found.Cutoff) < 0 {
-			cutoff = found.Cutoff
-		}
-		list = withArchived(list, f, found.Table)
 	}
-	slices.SortFunc(list, func(a, b listed) int { return summary.PlaceOf(b.written).Compare(summary.PlaceOf(a.written)) })
-	if end := slices.IndexFunc(list, func(l listed) bool { return summary.PlaceOf(l.written).Compare(cutoff) < 0 }); end >= 0 {
-		list = list[:end]
-	}
-	p := newSincePage(q, s.store, remote, list)
-	if err := s.store.InSteps(q.Grant.Fleet, p.step); err != nil {
-		return nil, err
-	}
-	next.at = p.last
-	if !p.more && cutoff != (summary.Place{}) {
-		p.more, next.at = true, cutoff
-	}
-	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.store.Boot(), p.join(), p.more, members, next.members(p.more)), nil
+	return false
 }
 
-// withArchived adds the summaries of a scratch table, which may be nil, to a list. They
-// replace what a buffer says.
-func withArchived(list []listed, f *hub.Fleet, archived *summary.Table) []listed {
-	if archived == nil {
-		return list
-	}
-	list = slices.DeleteFunc(list, func(l listed) bool {
-		_, replaced := archived.ExtentOf(l.Name)
-		return replaced && l.fleet == f
+// omitsArchived is omitsInMemory for the archive. The plain list must neither fail with the
+// disk nor scan it each time, so in doubt the answer is true. It blocks.
+func (s *Queries) omitsArchived(q Query) bool {
+	return slices.ContainsFunc(q.Fleets, func(f *hub.Fleet) bool {
+		found, err := s.store.ReadArchive(q.Grant.Fleet, derived.ArchiveQuery{Fleet: f, Filter: q.Filter, Unbuffered: true, IndexedOnly: true})
+		return err != nil || found.Cutoff != summary.Place{} // with a Count of 0, the first match sets it
 	})
-	archived.Each(new(aep.Filter), false, func(m summary.LastWrite) {
-		l := listedOf(f, m)
-		l.archived = archived
-		list = append(list, l)
-	})
-	return list
-}
-
-func listedOf(f *hub.Fleet, m summary.LastWrite) listed {
-	return listed{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}}
-}
-
-// appendSince appends a fleet's sessions that belong on this page or a later one, and
-// reports whether it has all the summaries since then. Only the listings that come
-// from a buffer are complete.
-func (r *lister) appendSince(list []listed, f *hub.Fleet, millis int64) (_ []listed, complete bool) {
-	add := func(l listed) {
-		if r.Resume.IsFirst() || summary.PlaceOf(l.written).Compare(r.Resume.at) < 0 {
-			list = append(list, l)
-		}
-	}
-	recent := r.s.store.Since(millis)
-	unlisted := map[string]session.Info{}
-	for _, info := range f.Buffers.List() {
-		unlisted[info.Name] = info
-	}
-	r.turn.Yield()
-	forgottenBatch, forgottenMillis := f.Summaries.Each(r.Filter, false, func(m summary.LastWrite) {
-		delete(unlisted, m.Session)
-		if recent.Includes(m.At.Batch, m.Millis) {
-			add(listedOf(f, m))
-		}
-	})
-	for _, info := range unlisted {
-		if l := r.describe(listed{Info: info, fleet: f}); l.members != nil && recent.Includes(l.written.Batch, l.written.Time) {
-			add(l)
-		}
-	}
-	return list, forgottenBatch == 0 || !recent.Includes(forgottenBatch, forgottenMillis)
 }

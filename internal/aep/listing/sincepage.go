@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
@@ -16,6 +17,7 @@ const maxAheadBytes = 2 * maxQueryBytes
 // batchReader is the part of the store that a sincePage needs.
 type batchReader interface {
 	EventsIn(ctx context.Context, batch uint64, visit func(*history.Record)) error
+	TableOf(f *hub.Fleet, session string) (*summary.Table, error)
 }
 
 // sincePage makes a page of a sorted list, in steps of the store. It first finds out which
@@ -56,12 +58,9 @@ func newSincePage(q Query, store batchReader, remote control.RemoteClaims, list 
 // step looks at one session of the list, or else puts one on the page.
 func (p *sincePage) step(ctx context.Context) (more bool, err error) {
 	if len(p.list) > 0 {
-		p.consider(p.list[0])
+		err = p.consider(p.list[0])
 		p.list = p.list[1:]
-		if len(p.candidates) > p.limit { // the last shows that there are more
-			p.list = nil
-		}
-		return true, nil
+		return true, err
 	}
 	if len(p.candidates) == 0 {
 		return false, nil
@@ -75,19 +74,23 @@ func (p *sincePage) step(ctx context.Context) (more bool, err error) {
 		p.describe(c, c.buffered)
 	}
 	if p.add(c.text(p.Filter, p.Ceiling, p.remote)) {
-		p.last = summary.PlaceOf(c.written)
+		p.last = c.place()
 	}
 	return !p.more, err
 }
 
 // consider makes a session a candidate, unless its summary has gone.
-func (p *sincePage) consider(l listed) {
+func (p *sincePage) consider(l listed) (err error) {
 	c := &candidate{listed: l}
 	if l.members == nil {
 		var ok bool
 		c.digest, ok = l.table().Digest(l.Name, p.Filter)
+		if !ok { // it may have left memory meanwhile
+			c.archived, err = p.store.TableOf(l.fleet, l.Name)
+			c.digest, ok = c.table().Digest(l.Name, p.Filter)
+		}
 		if !ok {
-			return
+			return err
 		}
 		if e := l.fleet.Buffers.Entry(l.Name, c.digest.Position); e != nil {
 			c.buffered = entry.EventOf(e)
@@ -96,6 +99,7 @@ func (p *sincePage) consider(l listed) {
 		}
 	}
 	p.candidates = append(p.candidates, c)
+	return nil
 }
 
 // readBatchOf describes the candidates whose last event is in the same batch as first's.

@@ -13,6 +13,7 @@ import (
 )
 
 type countedBatches struct {
+	batchReader
 	records map[uint64][]history.Record
 	reads   int
 }

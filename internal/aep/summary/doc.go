@@ -19,7 +19,8 @@
 // already has changes nothing. loss.go decides when a summary may be incomplete.
 //
 // A [Digest] is what a list shows, and a [Row] what a watch sends. While somebody
-// watches, whatever may change a row notes its session (changes.go).
+// watches, whatever may change a row notes its session (changes.go). A list finds its
+// summaries through an index (index.go) of memory (matching.go) and of the archive (archiveindex.go).
 //
 // Thread rule: any goroutine, unless a method says otherwise. Each table has one
 // mutex, under which nothing else is locked.
@@ -40,6 +41,8 @@
 //   - SUMMARY-6: the stored format gains no field, because version 1.1.0 would take that for
 //     damage. What is new goes where that version reads past it, as in repeats.go.
 //   - SUMMARY-7: a Row never changes once it is made, so loops share it without a lock.
+//   - SUMMARY-8: after its first event, a summary gains no common attribute. So an index needs
+//     no update, and its candidates are tested against the summary as it is now.
 //
 // The contracts are docs/protocols/cursor.md, section 3, and aep-sessions.md.
 package summary

@@ -88,6 +88,8 @@ func (t *Table) dropUnsavedLocked(name string) {
 func (t *Table) eraseLocked(name string) {
 	if m := t.byName[name]; m != nil {
 		t.removeLocked(m)
+	} else {
+		t.noteUnarchivedLocked()
 	}
 	delete(t.loadedOwners, name)
 	if t.set.keeping() != 0 {
@@ -111,6 +113,7 @@ func (t *Table) evictLocked(m *summary) {
 	if m.unsaved {
 		t.setUnsavedLocked(m.name, new(m.item()))
 	}
+	t.noteEvictedLocked(m)
 	t.archived = true
 	pairOf(t.byName, m).split()
 	t.removeLocked(m)
@@ -224,6 +227,8 @@ func (t *Table) load(s stored, unsaved bool) {
 		return
 	}
 	t.byName[m.name] = m
+	t.indexLocked(m)
+	t.noteUnarchivedLocked()
 	if unsaved || t.unsaved[m.name] != nil { // or it was spilled
 		t.changedLocked(m)
 	}
@@ -240,6 +245,7 @@ func (t *Table) NoteArchived() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.archived = true
+	t.inArchive = nil
 }
 
 // HasArchived reports whether some summaries may be only in the archive.

@@ -29,6 +29,10 @@ type Table struct {
 	emitters map[string]*emitter // by source
 	changes  changes
 	bytes    int64
+	// The indexes are nil until a list needs them.
+	inMemory  *memoryIndex
+	inArchive *ArchiveIndex
+	searched  bool // a list with a filter has read the table
 	// The latest write to a summary that was dropped for room.
 	forgottenBatch  uint64
 	forgottenMillis int64
@@ -151,6 +155,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	growth := t.hearSessionLocked(m, ev, latest, millis)
 	added.IsNew = m.events > events
 	if events == 0 {
+		t.indexLocked(m)
 		// The twin may have reported usage before the adapter's first event. Those totals now
 		// move to the adapter's names (R2302).
 		if moves, twin := adopt(t.byName, m); twin != nil {
@@ -216,6 +221,9 @@ func (t *Table) shrink(share int64) {
 func (t *Table) removeLocked(m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
+	if t.inMemory != nil && t.inMemory.noteObsolete() {
+		t.inMemory = nil
+	}
 	delete(t.loadedOwners, m.name)
 	freed := int64(m.size) + t.releaseLocked(m.emitter) + t.unassignLocked(m)
 	t.bytes -= freed
@@ -244,6 +252,7 @@ func (t *Table) Clear() {
 	t.archived = false
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
+	t.inMemory, t.inArchive = nil, nil
 	clear(t.emitters)
 	t.loadedOwners, t.loadedBytes = nil, 0
 	clear(t.byPerson)
@@ -319,7 +328,7 @@ func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)
 		for _, l := range p.all() {
 			for m := l.newest; m != nil && (m.waits() || !onlyWaiting); m = m.older {
 				if filter.MatchCommon(m.name, m.common) {
-					visit(LastWrite{m.name, m.written, m.pos, m.millis})
+					visit(m.lastWrite())
 				}
 			}
 		}

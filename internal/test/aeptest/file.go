@@ -15,11 +15,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 )
 
-// CountingFile is a history.db that counts the batches that are read.
+// CountingFile is a history.db that counts the batches and summaries that are read.
 type CountingFile struct {
 	*historystore.Log
-	BatchesRead atomic.Int64
-	faults      FileFaults // or nil
+	BatchesRead, SummariesRead atomic.Int64
+	faults                     FileFaults // or nil
 }
 
 // SaveFailed is lost on a relay that is killed, which must not begin to trim.
@@ -55,6 +55,19 @@ func (l *CountingFile) Follow(ctx context.Context, from uint64, f func(uint64, [
 		l.BatchesRead.Add(int64(min(len(parts), 1)))
 		return f(number, parts)
 	})
+}
+
+func (l *CountingFile) Get(key history.ItemKey) (history.Item, error) {
+	if key.Kind == history.ItemSummary {
+		l.SummariesRead.Add(1)
+	}
+	return l.Log.Get(key)
+}
+
+func (l *CountingFile) Summaries(fleet string, class uint8, before history.Cursor, limit int) ([]history.Item, error) {
+	items, err := l.Log.Summaries(fleet, class, before, limit)
+	l.SummariesRead.Add(int64(len(items)))
+	return items, err
 }
 
 func (l *CountingFile) Save(ctx context.Context, p history.Part) error {

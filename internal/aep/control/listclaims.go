@@ -1,0 +1,96 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// ClaimsElsewhere asks the other nodes, if any, about the sessions of one page of a list,
+// which are given by fleet (R3245). That list must work during a failure, so a node that
+// does not answer has no claims. It blocks.
+//
+// A node of 1.2.0 or earlier ignores the names, and takes the request for that of a mirror.
+// So it sends all its claims once, and then only what has changed.
+func (r *Router) ClaimsElsewhere(g *auth.Grant, sessions map[string][]string) RemoteClaims {
+	if r.cluster == nil || len(sessions) == 0 {
+		return nil
+	}
+	var answers []nodeAnswer
+	request := &nodeRequest{Op: opClaims, Claims: sessions, Known: r.olderNodes.places()}
+	if len(encodeGob(request)) <= r.cluster.MaxRequestBytes() {
+		answers, _ = r.askAll(request)
+	} else { // such a page costs about as much as all claims
+		answers, _ = r.collect(requestFor(opConnected, g))
+	}
+	r.olderNodes.apply(answers, claimLogFor)
+	set := make(RemoteClaims)
+	for i, a := range answers {
+		if a.News.Log == 0 {
+			set.add(&answers[i])
+		} else {
+			r.olderNodes.copyClaims(set, a.node, sessions)
+		}
+	}
+	return set
+}
+
+// copyClaims adds one node's claims on some sessions to a set.
+func (m *claimMirror) copyClaims(set RemoteClaims, node string, sessions map[string][]string) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	n := m.nodes[node]
+	if n == nil {
+		return
+	}
+	for fleet, names := range sessions {
+		for _, name := range names {
+			key := claimKeyOf(fleet, name)
+			if commands, ok := n.claims[key]; ok {
+				set[key] = max(set[key], commands)
+			}
+		}
+	}
+}
+
+// listClaims adds this node's claims in some fleets to an answer, or only those on
+// sessions that a list could show.
+func (a *nodeAnswer) listClaims(fleets []*hub.Fleet, onlyKnown bool) {
+	for _, f := range fleets {
+		var names []string
+		f.Claims.Each(func(session string, _ *hub.Claimant) bool {
+			names = append(names, session)
+			return true
+		})
+		if onlyKnown {
+			names = slices.DeleteFunc(names, func(name string) bool { return !f.Knows(name) })
+		}
+		a.addClaims(f, names)
+	}
+}
+
+// listNamedClaims adds this node's claims on some sessions, which are given by fleet.
+func (a *nodeAnswer) listNamedClaims(h *hub.Hub, sessions map[string][]string) {
+	for fleet, names := range sessions {
+		if f := h.Find(fleet); f != nil {
+			a.addClaims(f, names)
+		}
+	}
+}
+
+func (a *nodeAnswer) addClaims(f *hub.Fleet, names []string) {
+	index := map[string]int{}
+	for _, name := range names {
+		c := localClaim(f, name)
+		if !c.Connected {
+			continue
+		}
+		if _, ok := index[c.Commands]; !ok {
+			index[c.Commands] = len(a.Commands)
+			a.Commands = append(a.Commands, c.Commands)
+		}
+		a.Connected = append(a.Connected, claimKeyOf(f.Name, name))
+		a.Accepts = append(a.Accepts, index[c.Commands])
+	}
+}

@@ -1,0 +1,196 @@
+package summary
+
+import (
+	"math"
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
+)
+
+// maxArchiveIndexBytes bounds one fleet's ArchiveIndex.
+const maxArchiveIndexBytes = 64 << 20
+
+// ArchiveIndex has an entry for each summary that is not in memory, from the newest back to
+// its Reach. Lists extend it as far as they need, and a summary that leaves memory adds
+// itself. Any goroutine, off the loops.
+type ArchiveIndex struct {
+	table *Table // immutable
+
+	extending chanlock.Mutex // held across a read of the archive; taken before the table's mu
+
+	// Guarded by the table's mu.
+	index
+	spilled []string // were waiting for a save when it began, and are not in it yet
+	reaches [history.Classes]Reach
+}
+
+// Reach is the earliest write that an ArchiveIndex covers. It is zero if that covers all.
+type Reach struct {
+	At     Place
+	Millis int64
+}
+
+// ArchiveIndex returns the table's index, which it begins if there is none.
+func (t *Table) ArchiveIndex() *ArchiveIndex {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.inArchive != nil {
+		return t.inArchive
+	}
+	x := &ArchiveIndex{table: t}
+	for class := range x.reaches {
+		x.reaches[class] = Reach{Place{Batch: math.MaxUint64}, math.MaxInt64}
+	}
+	for name, it := range t.unsaved {
+		if it != nil {
+			x.spilled = append(x.spilled, name)
+		}
+	}
+	t.inArchive = x
+	return x
+}
+
+// maxBytes is at most a quarter of the budget that all fleets' tables share.
+func (x *ArchiveIndex) maxBytes() int64 { return x.table.set.plan.Fit(4*maxArchiveIndexBytes) / 4 }
+
+// noteEvictedLocked follows a summary's move from memory to the archive.
+func (t *Table) noteEvictedLocked(m *summary) {
+	if t.searched && !t.archived {
+		// This is the first, so an index that begins now covers all without reading the disk.
+		t.inArchive = &ArchiveIndex{table: t}
+	}
+	x := t.inArchive
+	if x == nil {
+		return
+	}
+	x.add(m.lastWrite(), m.common)
+	if x.bytes > x.maxBytes() {
+		t.inArchive = nil // the next list begins again with the newest
+	}
+}
+
+// noteUnarchivedLocked follows the erasure of a summary, or its return to memory.
+func (t *Table) noteUnarchivedLocked() {
+	if t.inArchive != nil && t.inArchive.noteObsolete() {
+		t.inArchive = nil
+	}
+}
+
+// Reach also reports whether there is room to extend the index. A quarter is left for
+// summaries that leave memory later.
+func (x *ArchiveIndex) Reach() (_ Reach, hasRoom bool) {
+	x.table.mu.Lock()
+	defer x.table.mu.Unlock()
+	return x.reaches[x.shortestLocked()], x.bytes < x.maxBytes()/4*3
+}
+
+// shortestLocked returns the class that reaches back least.
+func (x *ArchiveIndex) shortestLocked() (class uint8) {
+	for c, reach := range x.reaches {
+		if reach.At.Compare(x.reaches[class].At) > 0 {
+			class = uint8(c)
+		}
+	}
+	return class
+}
+
+// Extend adds up to count summaries. read returns that many of a class, as
+// [history.Archive.Summaries] does. Extend blocks.
+func (x *ArchiveIndex) Extend(count int, read func(class uint8, before history.Cursor) ([]history.Item, error)) error {
+	x.extending.Lock()
+	defer x.extending.Unlock()
+	t := x.table
+	t.mu.Lock()
+	spilled := x.spilled[:min(count, len(x.spilled))]
+	x.spilled = x.spilled[len(spilled):]
+	if len(x.spilled) == 0 {
+		x.spilled = nil
+	}
+	class := x.shortestLocked()
+	reach := x.reaches[class]
+	t.mu.Unlock()
+
+	// These come first, so that the reads below find any that have been saved meanwhile.
+	for _, name := range spilled {
+		if it, _ := t.Locate(name); it != nil {
+			x.addItem(*it)
+		}
+	}
+	if len(spilled) > 0 || reach == (Reach{}) {
+		return nil
+	}
+	items, err := read(class, reach.At.cursor())
+	if err != nil {
+		return err
+	}
+	for _, it := range items {
+		if _, archived := t.Locate(it.Name); archived {
+			x.addItem(it)
+		}
+		reach = Reach{PlaceOf(it.At), it.Millis}
+	}
+	if len(items) < count {
+		reach = Reach{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x.reaches[class] = reach
+	return nil
+}
+
+// addItem makes a damaged summary everybody's candidate, so that lists still report it.
+func (x *ArchiveIndex) addItem(it history.Item) {
+	var common aep.Common
+	if s, err := decode(it.Name, it.Data); err == nil {
+		common = s.common
+	}
+	x.table.mu.Lock()
+	defer x.table.mu.Unlock()
+	x.add(LastWrite{Session: it.Name, At: PlaceOf(it.At), Millis: it.Millis}, common)
+}
+
+// Search finds the newest entries of an ArchiveIndex that a filter may match. One goroutine
+// at a time.
+type Search struct {
+	Found Newest
+
+	index        *ArchiveIndex
+	filter       *aep.Filter
+	sets         [][]uint64
+	from, before Place
+	blocks       []int // still to search, the newest first
+}
+
+// Search begins a search for count entries with from <= At < before.
+func (x *ArchiveIndex) Search(filter *aep.Filter, from, before Place, count int) *Search {
+	s := &Search{Found: Newest{Count: count}, index: x, filter: filter, sets: filter.Candidates(), from: from, before: before}
+	x.table.mu.Lock()
+	defer x.table.mu.Unlock()
+	for number, b := range x.blocks {
+		if b.newest.Compare(from) >= 0 && b.oldest.Compare(before) < 0 {
+			s.blocks = append(s.blocks, number)
+		}
+	}
+	slices.SortFunc(s.blocks, func(i, j int) int { return x.blocks[j].newest.Compare(x.blocks[i].newest) })
+	return s
+}
+
+// Step searches one block, or reports that Found is complete.
+func (s *Search) Step() (done bool) {
+	if len(s.blocks) == 0 {
+		return true
+	}
+	b := s.index.table.blockOf(&s.index.index, s.blocks[0])
+	s.blocks = s.blocks[1:]
+	if b.newest.Compare(s.Found.floor) < 0 {
+		return true
+	}
+	for _, offset := range b.candidates(s.filter, s.sets) {
+		if w := b.entries[offset]; w.At.Compare(s.from) >= 0 && w.At.Compare(s.before) < 0 {
+			s.Found.Add(w)
+		}
+	}
+	return false
+}
