@@ -118,9 +118,13 @@ func NewRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events 
 	return entry.Shared(s, own)
 }
 
+// maxFreeKeys bounds the keys that a watch's filter of events gets in the index. They are
+// not charged, so that the index is never the reason to refuse a watch (R3222).
+const maxFreeKeys = 1024
+
 // Size implements fanout.Sized.
 func (s *RowSelector) Size() (bytes, keys int) {
-	bytes, keys = s.events.Size()
+	bytes, _ = s.events.Size()
 	for _, values := range s.filter {
 		bytes += aep.TextsBytes(values)
 		keys = max(keys, len(values))
@@ -147,7 +151,11 @@ func (s *RowSelector) selects(r *FleetRow) bool {
 // Candidates implements fanout.Selector.
 func (s *RowSelector) Candidates() [][]uint64 {
 	scope := rowScope(s.fleet)
-	sets := s.filter.Candidates(s.events)
+	events := s.events
+	if _, keys := events.Size(); keys > maxFreeKeys {
+		events = nil
+	}
+	sets := s.filter.Candidates(events)
 	for _, keys := range sets {
 		for i := range keys {
 			keys[i] ^= scope
