@@ -122,3 +122,24 @@ func TestClaims(t *testing.T) {
 		t.Errorf("%d claims of %d bytes", len(c.of), c.bytes)
 	}
 }
+
+func TestEvictedSessionsKeepTheirNamesUnlessTheyHaveEnded(t *testing.T) {
+	c := newClaims()
+	started := []byte(`{"type":"run.started"}`)
+	fill := func(count int, text []byte) {
+		for i := range count {
+			c.add(string(rune(0x4e00+i)), text)
+		}
+	}
+	c.add("open", started)
+	c.add("back", started)
+	fill(2*maxClaims, []byte(`{"type":"session.ended"}`))
+	c.add("back", started)
+	if got := c.evicted.all(); !reflect.DeepEqual(got, []string{"open"}) {
+		t.Errorf("got %q", got)
+	}
+	fill(10_000, started)
+	if got, want := len(c.evicted.all()), maxNamesBytes/len(`"一",`); got != want {
+		t.Errorf("%d names are kept, want %d", got, want)
+	}
+}

@@ -55,7 +55,8 @@ type Socket struct {
 	Claims func() []string
 	// HelloClaims is how many of the latest sessions the hello claims after a
 	// reconnect, which is an extension of this relay. With 0, the last event of
-	// each session is resent instead, which works with any relay.
+	// each recent session is resent instead, which works with any relay, and the hello
+	// claims only the earlier ones.
 	HelloClaims int
 }
 

@@ -110,9 +110,14 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	// A claim ends with its connection. An agent that waits for an answer publishes nothing,
 	// so unless the hello or a resent event claims its sessions again, the answer has no
 	// route.
-	sessions := s.claims.latest(agent.HelloClaims)
-	if agent.Claims != nil {
+	var sessions []string
+	switch {
+	case agent.Claims != nil:
 		sessions = agent.Claims()
+	case agent.HelloClaims > 0:
+		sessions = s.claims.latest(agent.HelloClaims)
+	default:
+		sessions = s.claims.evicted.all()
 	}
 	experimental := map[string]any{}
 	if len(sessions) > 0 {
