@@ -251,7 +251,7 @@ func (r *running) sampleBuffers(s *report.Sampler) {
 }
 
 var sessionTable = adminapi.Table{
-	ID: "sessions", Surface: name, Title: "Recent sessions", Note: "Event times are the agents' own.",
+	ID: "sessions", Surface: name, Title: "Recent sessions", Note: "Only those with a replay buffer. Event times are the agents' own.",
 	Columns: []adminapi.Column{
 		{ID: "session", Label: "Session", Unit: adminapi.Text},
 		{ID: "agent", Label: "Agent", Unit: adminapi.Text},
