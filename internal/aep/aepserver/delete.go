@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,7 +32,7 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	switch d := s.parseDeletion(x, g); {
 	case d == nil:
 	case s.store.Durable():
-		s.deleteDurably(x, d)
+		s.findAndDelete(x, g, d)
 	default:
 		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) (body []byte, err error) {
 			s.queries.InTurn(ln, func() {
@@ -42,9 +43,28 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-func (s *Surface) deleteDurably(x *serve.Exchange, d *deletion) {
+// findAndDelete first looks for archived summaries, which the response counts too. A
+// deletion does not fail for want of that answer.
+func (s *Surface) findAndDelete(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	x.Keep()
 	w := s.worker(x.Worker())
+	fleets := s.hub.FleetsOf(g)
+	mayBeArchived := func(f *hub.Fleet) bool { return f.Summaries.HasArchived() && !f.Knows(d.session) }
+	if slices.ContainsFunc(fleets, mayBeArchived) {
+		err := s.store.FindArchived(g.Fleet, fleets, d.session, func(archived []*hub.Fleet) {
+			w.OnLoop(func() {
+				d.members = s.whereHeld(g, d.fleet, d.session, archived)
+				s.deleteDurably(w, x, d)
+			})
+		})
+		if err == nil {
+			return
+		}
+	}
+	s.deleteDurably(w, x, d)
+}
+
+func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
 	err := s.store.Delete(d.fleet, d.session, func(erasure string, err error) {
 		w.OnLoop(func() {
 			if err != nil {
@@ -78,7 +98,7 @@ func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
 		respond(x, 400, textCORSFields, fmt.Appendf(nil, "the relay holds no events of fleet %.64q\n", fleetName))
 	default:
 		return &deletion{
-			fleet: f, session: name, members: s.whereHeld(g, f, name),
+			fleet: f, session: name, members: s.whereHeld(g, f, name, nil),
 			log: s.cfg.Log.With("grant", g.Name, "fleet", f.Name, "session", termsafe.ForLog(name), "client", x.ClientAddr().String()),
 		}
 	}
@@ -105,15 +125,16 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 }
 
 // whereHeld returns the JSON members that say whether f knows a session, and
-// which of g's other fleets do.
-func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string) string {
+// which of g's other fleets do. archived has the fleets whose archive holds it.
+func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string, archived []*hub.Fleet) string {
+	knows := func(f *hub.Fleet) bool { return f.Knows(name) || slices.Contains(archived, f) }
 	var others []string
 	for _, other := range s.hub.FleetsOf(g) {
-		if other != f && other.Knows(name) {
+		if other != f && knows(other) {
 			others = append(others, strconv.Quote(other.Name))
 		}
 	}
-	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.Name, f.Knows(name), strings.Join(others, ","))
+	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.Name, knows(f), strings.Join(others, ","))
 }
 
 // finish logs the deletion and returns the body of the response.

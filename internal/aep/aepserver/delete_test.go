@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
@@ -48,4 +49,26 @@ func TestDeletionStaysWithinTheGrant(t *testing.T) {
 	r.Delete("session=c", as+"plain").WantResponse(`"found":false,"other_fleets":["blue"]`)
 	r.Delete("session=c&fleet=blue", as+"plain").WantResponse(`"found":true`)
 	r.Reconnect("access_token=t-plain", "a:0:0").WantOutline("the other fleet's session", "b0")
+}
+
+func TestDeletionFindsAnArchivedSummary(t *testing.T) {
+	aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
+		r.Append(aeptest.StartOf("ann", "s"))
+		r.Restart(t)
+		blue := r.Hub.StoredFleet("blue")
+		blue.Summaries.TrimTo(0)
+		blue.Buffers.Clear()
+		if blue.Knows("s") {
+			t.Fatal("the session is still in memory")
+		}
+		f := func(query, want string) {
+			t.Helper()
+			w := r.Dial()
+			w.Send("DELETE /sessions?" + query + " HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer t-plain\r\n\r\n")
+			w.WantSoon(want)
+		}
+		f("session=s", `"found":false,"other_fleets":["blue"]`)
+		f("session=s&fleet=blue", `"found":true`)
+		f("session=s&fleet=blue", `"found":false`)
+	})
 }

@@ -23,6 +23,12 @@ func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
 	return (*archive).Get(history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: session})
 }
 
+// IsArchived reports whether a session's summary has left memory and can be read. It blocks.
+func (d *State) IsArchived(f *hub.Fleet, session string) bool {
+	it, err := d.stored(f, session)
+	return err == nil && it.Data != nil
+}
+
 // Recall brings a session's summary back into memory, so that the next event or claim
 // continues it instead of beginning another (R1602). It blocks. It must not overlap a
 // read-back's start or the applying of a record.

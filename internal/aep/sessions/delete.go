@@ -17,7 +17,7 @@ const noDeleteRoute = "it cannot delete sessions (DELETE /sessions). It may be a
 // Deletion is the relay's response to Delete.
 type Deletion struct {
 	Fleet       string    `json:"fleet"`
-	Found       bool      `json:"found"`        // in the relay's memory
+	Found       bool      `json:"found"`        // in the relay's memory or archive
 	OtherFleets []string  `json:"other_fleets"` // they keep a session of the same name
 	History     string    `json:"history"`      // none, file or cluster
 	Expires     time.Time `json:"expires"`      // in a cluster with an age limit

@@ -35,3 +35,17 @@ func (s *Store) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
 func (s *Store) ReadArchive(turn string, q derived.ArchiveQuery) (derived.Archived, error) {
 	return s.derived.ReadArchive(q, func(step func(context.Context) (bool, error)) error { return s.InSteps(turn, step) })
 }
+
+// FindArchived calls done with those of the fleets that have archived a session's summary.
+// It looks in the background, in the turn of a fleet. If it fails, done is not called.
+func (s *Store) FindArchived(turn string, fleets []*hub.Fleet, session string, done func([]*hub.Fleet)) error {
+	return s.inBackground(turn, func() {
+		var found []*hub.Fleet
+		for _, f := range fleets {
+			if s.derived.IsArchived(f, session) {
+				found = append(found, f)
+			}
+		}
+		done(found)
+	})
+}
