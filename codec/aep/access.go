@@ -112,9 +112,10 @@ func AppendRefreshed(dst, idRaw []byte, expires time.Time) []byte {
 // AppendGrantedCapabilities is AppendCapabilities with the member
 // experimental.may, which lists the rights of the client's token (R642).
 func AppendGrantedCapabilities(dst []byte, buffer int, boot string, may []string) []byte {
-	dst = AppendCapabilities(dst, buffer, "")
-	dst = jsontext.AppendQuoted(append(dst[:len(dst)-1], `,"experimental":{"boot":`...), boot)
-	return append(appendStrings(append(dst, `,"cursor":true,"may":`...), may), "}}"...)
+	if may == nil {
+		may = []string{}
+	}
+	return Capabilities{Buffer: buffer, Boot: boot, May: may}.Append(dst)
 }
 
 // appendStrings appends a JSON array.

@@ -2,24 +2,13 @@ package aep
 
 import (
 	"strconv"
-
-	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // AppendCapabilities appends the `capabilities` object of the discovery
 // document and of the relay's hello (R55, R56). Buffer is the number of events
 // kept for each session, boot the id drawn at start, "" to omit it.
 func AppendCapabilities(dst []byte, buffer int, boot string) []byte {
-	dst = append(dst, `{"filters":["attr-match"],"replay":{"buffer":`...)
-	dst = strconv.AppendInt(dst, int64(buffer), 10)
-	dst = append(dst, `,"all":true},"capture":["none","metadata","redacted",`+
-		`"full"],"control":{"accepts":[]},"roster":{}`...)
-	if boot == "" {
-		return append(dst, '}')
-	}
-	dst = append(dst, `,"experimental":{"boot":`...)
-	dst = jsontext.AppendQuoted(dst, boot)
-	return append(dst, `,"cursor":true}}`...)
+	return Capabilities{Buffer: buffer, Boot: boot}.Append(dst)
 }
 
 // AppendDiscovery appends the discovery document (R55).

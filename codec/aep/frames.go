@@ -2,6 +2,7 @@ package aep
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
@@ -17,6 +18,8 @@ const (
 	CodeLimitExceeded      = "limit-exceeded"
 	CodeNoRoute            = "no-route"
 	CodeUnauthorized       = "unauthorized"
+	CodeUnavailable        = "unavailable" // nothing was done (R403)
+	CodeUnconfirmed        = "unconfirmed" // the target may have the command (R404)
 	CodeUnsupported        = "unsupported"
 	CodeVersionUnsupported = "version-unsupported"
 )
@@ -26,6 +29,9 @@ const (
 	ReasonBackpressure = "backpressure"
 	ReasonShuttingDown = "shutting-down"
 )
+
+// FrameRelease is the type of the frame with which a socket ends its claim on a session (R3308).
+const FrameRelease = "release"
 
 // maxDelivered is the number of positions in a closing frame (R430).
 const maxDelivered = 1024
@@ -81,6 +87,15 @@ func AppendPong(dst, tRaw []byte) []byte {
 	return append(appendHead(dst, "pong", "t", tRaw), '}')
 }
 
+// AppendPongWithCursor is AppendPong with the member "cursor" (R838). A cursor's text
+// needs no escaping.
+func AppendPongWithCursor(dst, tRaw, cursor []byte) []byte {
+	dst = appendHead(dst, "pong", "t", tRaw)
+	dst = append(dst, `,"cursor":"`...)
+	dst = append(dst, cursor...)
+	return append(dst, `"}`...)
+}
+
 // AppendShed appends the frame which tells a consumer that count events were
 // not delivered to it (R424a).
 func AppendShed(dst []byte, count int64) []byte {
@@ -98,6 +113,8 @@ type ErrorFrame struct {
 	HasCause bool
 	Detail   string // free text, left out if empty
 	Versions bool   // list the supported versions (R306)
+
+	Temporary bool // the same message may pass later (R3300)
 }
 
 // AppendError appends an error frame.
@@ -113,6 +130,7 @@ func AppendError(dst []byte, f *ErrorFrame) []byte {
 	if f.Versions {
 		dst = append(dst, `,"versions":["0.1"]`...)
 	}
+	dst = strconv.AppendBool(append(dst, `,"temporary":`...), f.Temporary)
 	return append(dst, '}')
 }
 
@@ -226,4 +244,12 @@ func AppendClosingDetail(dst []byte, reason, detail string, delivered []Delivere
 	}
 	dst = append(dst[:len(dst)-1], `,"detail":`...)
 	return append(jsontext.AppendQuoted(dst, detail), '}')
+}
+
+// AppendClosingRetry is AppendClosingDetail with the member "retry_ms": how long the client
+// should wait before it reconnects (R3306).
+func AppendClosingRetry(dst []byte, reason, detail string, delivered []Delivered, wait time.Duration) []byte {
+	dst = AppendClosingDetail(dst, reason, detail, delivered)
+	dst = append(dst[:len(dst)-1], `,"retry_ms":`...)
+	return append(strconv.AppendInt(dst, wait.Milliseconds(), 10), '}')
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"time"
 
 	"github.com/bytedance/sonic"
 	"github.com/bytedance/sonic/decoder"
@@ -51,9 +52,10 @@ type (
 		Experimental json.RawMessage `json:"experimental"`
 	}
 	experimentalWire struct {
-		Sessions json.RawMessage `json:"sessions"`
-		Cursor   json.RawMessage `json:"cursor"`
-		Senders  json.RawMessage `json:"senders"`
+		Sessions  json.RawMessage `json:"sessions"`
+		Cursor    json.RawMessage `json:"cursor"`
+		Senders   json.RawMessage `json:"senders"`
+		Heartbeat json.RawMessage `json:"heartbeat_ms"`
 	}
 	controlWire struct {
 		Accepts json.RawMessage `json:"accepts"`
@@ -114,6 +116,8 @@ type Hello struct {
 	// Senders is capabilities.experimental.senders: the client wants a [FrameSender]
 	// before each command (R1700).
 	Senders bool
+	// Heartbeat is capabilities.experimental.heartbeat_ms, as [ParseHeartbeat] reads it.
+	Heartbeat time.Duration
 }
 
 // DecodeHello reads a hello frame, which Scanner.Scan has accepted. Members of
@@ -155,6 +159,7 @@ func (h *Hello) setCapabilities(raw []byte) error {
 		h.Sessions = claimedSessions(experimental.Sessions)
 		h.Cursor = string(experimental.Cursor) == "true"
 		h.Senders = string(experimental.Senders) == "true"
+		h.Heartbeat = ParseHeartbeat(string(experimental.Heartbeat))
 	}
 	h.Control = orAbsent(capabilities.Control)
 	h.Emits = orAbsent(capabilities.Emits)

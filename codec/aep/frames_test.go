@@ -11,7 +11,7 @@ import (
 
 func TestFrames(t *testing.T) {
 	id := []byte(`"s\u0031"`)
-	const caps = `{"filters":["attr-match"],"replay":{"buffer":10000,"all":true},"capture":["none","metadata","redacted","full"],"control":{"accepts":[]},"roster":{},"experimental":{"boot":"b\"1","cursor":true}}`
+	const caps = `{"filters":["attr-match"],"replay":{"buffer":10000,"all":true},"capture":["none","metadata","redacted","full"],"control":{"accepts":[]},"roster":{},"experimental":{"boot":"b\"1","cursor":true,"release":true}}`
 	for _, c := range []struct{ rule, got, want string }{
 		{"R55", string(AppendCapabilities(nil, 10000, `b"1`)), caps},
 		{"R55", string(AppendDiscovery(nil, 10000, `b"1`)), `{"aep":["0.1"],"role":"collector","endpoints":{"events":"/events","stream":"/stream","socket":"/socket"},"capabilities":` + caps + `}`},
@@ -26,10 +26,10 @@ func TestFrames(t *testing.T) {
 		{"R330", string(AppendPong(nil, []byte(`{"a": 1}`))), `{"type":"pong","t":{"a": 1}}`},
 		{"R330", string(AppendPong(nil, nil)), `{"type":"pong"}`},
 		{"R424a", string(AppendShed(nil, 12)), `{"type":"shed","count":12}`},
-		{"R320", string(AppendError(nil, &ErrorFrame{Code: CodeInvalidFilter, IDRaw: id, Detail: `a "b" <c>`})), `{"type":"error","id":"s\u0031","code":"invalid-filter","detail":"a \"b\" <c>"}`},
-		{"R306", string(AppendError(nil, &ErrorFrame{Code: CodeVersionUnsupported, Versions: true})), `{"type":"error","code":"version-unsupported","versions":["0.1"]}`},
-		{"R340", string(AppendError(nil, &ErrorFrame{Code: CodeInvalidEvent, Cause: "", HasCause: true, Detail: "d"})), `{"type":"error","code":"invalid-event","cause":"","detail":"d"}`},
-		{"R396", string(AppendError(nil, &ErrorFrame{Code: CodeNoRoute, Cause: "é\u2028\x00", HasCause: true})), `{"type":"error","code":"no-route","cause":"é` + "\u2028" + `\u0000"}`},
+		{"R320", string(AppendError(nil, &ErrorFrame{Code: CodeInvalidFilter, IDRaw: id, Detail: `a "b" <c>`})), `{"type":"error","id":"s\u0031","code":"invalid-filter","detail":"a \"b\" <c>","temporary":false}`},
+		{"R306", string(AppendError(nil, &ErrorFrame{Code: CodeVersionUnsupported, Versions: true})), `{"type":"error","code":"version-unsupported","versions":["0.1"],"temporary":false}`},
+		{"R340", string(AppendError(nil, &ErrorFrame{Code: CodeInvalidEvent, Cause: "", HasCause: true, Detail: "d"})), `{"type":"error","code":"invalid-event","cause":"","detail":"d","temporary":false}`},
+		{"R396", string(AppendError(nil, &ErrorFrame{Code: CodeNoRoute, Cause: "é\u2028\x00", HasCause: true})), `{"type":"error","code":"no-route","cause":"é` + "\u2028" + `\u0000","temporary":false}`},
 		{"R430", string(AppendClosing(nil, ReasonBackpressure, nil)), `{"type":"closing","reason":"backpressure","delivered":[]}`},
 		{"R430", string(AppendClosing(nil, ReasonShuttingDown, []Delivered{{id, "a", 1, 2}, {nil, "b", 0, 0}})), `{"type":"closing","reason":"shutting-down","delivered":[{"sub":"s\u0031","session":"a","epoch":1,"seq":2},{"session":"b","epoch":0,"seq":0}]}`},
 		{"R381", string(AppendRoster(nil, []byte(`1`), nil)), `{"type":"roster","id":1,"entries":[]}`},

@@ -89,6 +89,15 @@ func AppendRetryOpen(dst []byte, comment string, retryMillis int) []byte {
 	return append(dst, '\n')
 }
 
+// AppendRetryOpenWithID is AppendRetryOpen with an id, from which a client resumes if it
+// gets no event (R834). id must not contain CR, LF or NUL.
+func AppendRetryOpenWithID(dst []byte, comment string, retryMillis int, id []byte) []byte {
+	dst = AppendRetryOpen(dst, comment, retryMillis)
+	dst = append(dst[:len(dst)-1], "id: "...)
+	dst = append(dst, id...)
+	return append(dst, "\n\n"...)
+}
+
 func appendCommentLine(dst []byte, text string) []byte {
 	dst = append(dst, ": "...)
 	for {

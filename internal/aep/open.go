@@ -55,7 +55,7 @@ type running struct {
 // Open implements surface.Module.
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	r := m.attach(h)
-	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy, Trim: r.fitMemory}
+	hooks := surface.Hooks{Start: r.start, Busy: r.Busy, Trim: r.fitMemory}
 	if m.Push {
 		r.push = push.New(r.Hub(), push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir})
 	}

@@ -227,7 +227,7 @@ func judgeHead(s *stream) finding {
 	case encoding != "" && encoding != "identity":
 		return fail("the stream is compressed with "+quote(encoding)+", although the client did not request it", adviceCompression)
 	case !strings.Contains(cache, "no-transform"):
-		return warn(", but with Cache-Control "+quote(`"`+cache+`"`)+" instead of no-cache, no-transform",
+		return warn(", but with Cache-Control "+quote(`"`+cache+`"`)+" instead of no-cache, no-store, no-transform",
 			"let the reverse proxy pass the header on, or other proxies may buffer and compress")
 	}
 	return finding{verdict: OK}

@@ -72,16 +72,19 @@ func TestAnOutageRefusesRequestsAndHoldsSockets(t *testing.T) {
 	}
 }
 
-type rejectingLog struct{ history.Log }
+type rejectingLog struct {
+	history.Log
+	err error
+}
 
-func (rejectingLog) Append(context.Context, string, []history.Group) (uint64, error) {
-	return 0, history.ErrTooLarge
+func (l rejectingLog) Append(context.Context, string, []history.Group) (uint64, error) {
+	return 0, l.err
 }
 
 // Covers R812.
 func TestRequestTooLargeForTheHistoryGets413(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := aeptest.NewHistoryRig(t, history.Config{Log: rejectingLog{historytest.NewMemory()}})
+		r := aeptest.NewHistoryRig(t, history.Config{Log: rejectingLog{historytest.NewMemory(), history.ErrTooLarge}})
 		r.StartPost("blue", aeptest.Notice(1, 0)).WantSoon("HTTP/1.1 413", history.ErrTooLarge.Error(), "payload-too-large")
 	})
 }
@@ -91,7 +94,7 @@ func TestNothingAcknowledgesAnEventThatIsNotStored(t *testing.T) {
 	for _, want := range []string{"close 1013", "close 1001"} {
 		synctest.Test(t, func(t *testing.T) {
 			log := historytest.NewMemory()
-			cfg := history.Config{Log: rejectingLog{log}}
+			cfg := history.Config{Log: rejectingLog{log, history.ErrRejected}}
 			if want == "close 1001" {
 				cfg.Log = log
 			}

@@ -52,9 +52,9 @@ func (p *parkedStream) Serve(x *serve.Exchange) {
 	case ended != nil:
 		refuseToken(x, ended, true)
 	case p.err != nil:
-		retryLater(x, 503, p.err.Error())
+		p.s.retryLater(x, 503, p.err.Error())
 	case p.s.store.Restoring():
-		retryLater(x, 503, store.RestoringReason)
+		p.s.retryLater(x, 503, store.RestoringReason)
 	default:
 		p.s.openStream(x, p.grant, p.req)
 	}

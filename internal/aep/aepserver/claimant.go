@@ -64,11 +64,7 @@ func (k *socket) claim(session, holder string) {
 	}
 	bytes := c.bytes + claimSize(session)
 	for len(c.sessions) >= maxClaims || (len(c.sessions) > 0 && bytes > c.bytes && !k.fleet.Claimed.Admits(bytes)) {
-		last := c.recent.Remove(c.recent.Back()).(string)
-		delete(c.sessions, last)
-		bytes -= claimSize(last)
-		k.releaseHold(last)
-		k.s.router.LeaveClaim(k.fleet, last, k.claimant())
+		bytes -= k.dropClaim(c.recent.Back())
 	}
 	k.fleet.Claimed.Resize(c.bytes, bytes)
 	c.bytes = bytes
@@ -76,6 +72,28 @@ func (k *socket) claim(session, holder string) {
 	name := strings.Clone(session)
 	c.sessions[name] = c.recent.PushFront(name)
 	k.s.router.EnterClaim(k.fleet, name, k.claimant())
+}
+
+// onRelease ends the socket's claim on the session that the current frame names, if it has
+// one (R3308).
+func (k *socket) onRelease() {
+	session, _ := k.w.scanner.StringMember("session")
+	c := k.claimed
+	if c == nil || c.sessions[session] == nil {
+		return
+	}
+	bytes := c.bytes - k.dropClaim(c.sessions[session])
+	k.fleet.Claimed.Resize(c.bytes, bytes)
+	c.bytes = bytes
+}
+
+// dropClaim ends one claim. The caller gives its memory back to the fleet.
+func (k *socket) dropClaim(el *list.Element) (freedBytes int64) {
+	session := k.claimed.recent.Remove(el).(string)
+	delete(k.claimed.sessions, session)
+	k.releaseHold(session)
+	k.s.router.LeaveClaim(k.fleet, session, k.claimant())
+	return claimSize(session)
 }
 
 // hold marks a claim as the holder's, which outlasts the session's summary (R2523).

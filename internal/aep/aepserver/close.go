@@ -89,6 +89,9 @@ func (k *socket) stopDelivery(reason, detail string) []byte {
 	for _, p := range k.peer.Member().Delivered() {
 		delivered = append(delivered, aep.Delivered{IDRaw: idRawOf(p.Sub), Session: p.Session, Epoch: p.Epoch, Seq: p.Seq})
 	}
+	if k.heartbeat() != 0 && affectsCrowd(reason) {
+		return entry.TextFrame(aep.AppendClosingRetry(nil, reason, detail, delivered, k.s.reconnects.reserve(k.peer.Now())))
+	}
 	return entry.TextFrame(aep.AppendClosingDetail(nil, reason, detail, delivered))
 }
 
@@ -108,7 +111,7 @@ func (k *socket) OnTimer() {
 		k.reader().SendPlace()
 		k.w.watchers[k.peer].FollowOwners()
 		// Wake up in time for the silence timeout.
-		next := min(k.w.pingInterval(k.peer), max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
+		next := min(k.pingInterval(), max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
 		k.peer.SetTimer(next)
 	}
 }

@@ -55,7 +55,7 @@ func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 	s.store.Fate(g.Fleet, at, func(fate history.Fate, err error) {
 		w.OnLoop(func() {
 			if err != nil {
-				retryLater(x, 503, err.Error())
+				s.retryLater(x, 503, err.Error())
 				return
 			}
 			respond(x, 200, queryFields, []byte(`{"state":"`+fate+`"}`))

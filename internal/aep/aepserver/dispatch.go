@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -86,7 +87,10 @@ func (d *dispatch) audit(found control.Claimants) {
 func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	k := d.k
 	if err != nil {
-		d.reject(control.Refusal{Code: control.CodeUnavailable, Detail: "cannot store the command's audit copy: " + err.Error()})
+		d.reject(control.Refusal{
+			Code: aep.CodeUnavailable, Detail: "cannot store the command's audit copy: " + err.Error(),
+			Permanent: history.IsTooLargeAlone(err),
+		})
 		return
 	}
 	if d.waited {
@@ -143,7 +147,7 @@ func (d *dispatch) wait() {
 // input.
 func (d *dispatch) finish(why control.Refusal) {
 	if why.Code != "" && !d.k.peer.Gone() {
-		d.k.refuse(&aep.ErrorFrame{Code: why.Code, Cause: d.ev.ID(), HasCause: true, Detail: why.Detail})
+		d.k.refuse(&aep.ErrorFrame{Code: why.Code, Cause: d.ev.ID(), HasCause: true, Detail: why.Detail, Temporary: why.IsTemporary()})
 	}
 	if d.waited {
 		d.k.wake(forAnswer)
@@ -212,7 +216,7 @@ func (k *socket) onRoster() {
 		}
 	})
 	if !asked {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: control.TooManyAsking})
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: control.TooManyAsking, Temporary: true})
 		return
 	}
 	k.wait(forAnswer, nil)

@@ -4,7 +4,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/share"
-	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
@@ -25,7 +24,7 @@ func (k *socket) refusalToKeep(bytes int64) *aep.ErrorFrame {
 	if k.fleet.Kept.Admits(k.peer.Member().SizeBytes() + bytes) {
 		return nil
 	}
-	return &aep.ErrorFrame{Code: control.CodeUnavailable, Detail: k.s.hub.KeptReason()}
+	return &aep.ErrorFrame{Code: aep.CodeUnavailable, Detail: k.s.hub.KeptReason(), Temporary: true}
 }
 
 // sizeBytes estimates the memory of the stream's subscription.

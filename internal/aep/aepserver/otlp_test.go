@@ -18,7 +18,7 @@ func TestTheConnectionsOwnRefusalsAreRetried(t *testing.T) {
 	stalled.Send(head + "x")
 	large.Send(head + strings.Repeat("x", 200))
 	r.Pass(serve.BodyWindow + aeptest.Tick)
-	busy := aepserver.Busy(&http1.Head{Method: []byte("POST"), Path: []byte("/v1/traces")}, "full")
+	busy := new(aepserver.Surface).Busy(&http1.Head{Method: []byte("POST"), Path: []byte("/v1/traces")}, "full")
 	for _, w := range []*aeptest.Wire{stalled, large} {
 		aeptest.WantInOrder(t, w.Text(), " 503 ", "application/x-protobuf", "Retry-After: 1", "\r\n\r\n\x08\x0e")
 	}

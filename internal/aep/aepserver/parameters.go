@@ -20,12 +20,12 @@ const watchRoute = "/sessions?watch=1"
 
 // parametersOf has the query parameters that a GET of each route reads, besides access_token.
 var parametersOf = map[string][]string{
-	"/stream":          {"filter", "capture", "cursor", "since", "from", "live", "notices", "delay", "compress", aep.ShowFleet},
+	"/stream":          {"filter", "capture", "cursor", "since", "from", "live", "notices", "delay", "compress", aep.ShowFleet, aep.Heartbeat},
 	"/socket":          nil,
 	"/connections":     {"limit", "page"},
 	"/cursor":          {"cursor"},
 	"/sessions":        {"filter", "capture", "fleet", "limit", "since", "page", "watch", "check"},
-	watchRoute:         append([]string{"watch", "filter", "capture", "delay", "compress"}, aep.RowAttributes[:]...),
+	watchRoute:         append([]string{"watch", "filter", "capture", "delay", "compress", aep.Heartbeat}, aep.RowAttributes[:]...),
 	"/sessions/events": {"session", "last", "filter", "capture", "fleet", "page"},
 	"/usage":           append([]string{"fleet"}, breakdown.Parameters...),
 }
@@ -54,6 +54,8 @@ func ignoredParameters(h *http1.Head) string {
 			unknown = appendOnce(unknown, fmt.Sprintf("%+.64q", name))
 		case isSwitch && value != "" && value != "0" && value != "1":
 			faults = appendOnce(faults, name+" is ignored: it must be 0 or 1")
+		case isKnown && name == aep.Heartbeat && value != "" && aep.ParseHeartbeat(value) == 0:
+			faults = appendOnce(faults, name+" is ignored: it must be a number of milliseconds")
 		}
 	}
 	if len(unknown) > 0 {

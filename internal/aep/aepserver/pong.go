@@ -97,11 +97,12 @@ func (k *socket) sendPong(t []byte) {
 		t = nil
 	}
 	var scratch [192]byte
-	pong := aep.AppendPong(scratch[:0], t)
+	var pong []byte
 	if k.Greeting.Load().Cursor { // with it, a publisher can ask later whether its events were lost (R838)
-		pong = append(pong[:len(pong)-1], `,"cursor":"`...)
-		pong = k.s.store.Head().Append(pong)
-		pong = append(pong, `"}`...)
+		var cursor [96]byte
+		pong = aep.AppendPongWithCursor(scratch[:0], t, k.s.store.Head().Append(cursor[:0]))
+	} else {
+		pong = aep.AppendPong(scratch[:0], t)
 	}
 	k.peer.Reply(entry.TextFrame(pong))
 	k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/aep/control"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -43,7 +43,7 @@ func (k *socket) onEvent(msg []byte) {
 	isCommand := ev.Class() == aep.ClassCommand
 	switch {
 	case isCommand && k.ending:
-		k.refuse(&aep.ErrorFrame{Code: control.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down"})
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down", Temporary: true})
 		return
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
 		// A command must not overtake the socket's earlier events, which its answer would
@@ -118,7 +118,7 @@ func (k *socket) publish(ev *aep.Event, d hub.Denial) {
 // deny drops an event and tells its sender why.
 func (k *socket) deny(ev *aep.Event, d hub.Denial) {
 	k.s.hub.CountDenial(d)
-	k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: codeOf(d), Cause: ev.ID(), HasCause: true, Detail: d.Reason})
+	k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: codeOf(d), Cause: ev.ID(), HasCause: true, Detail: d.Reason, Temporary: d.IsRate()})
 }
 
 // codeOf returns the code of the error frame that reports d.
@@ -211,11 +211,15 @@ func (k *socket) OnQueued() { k.wake(forStored) }
 // unstoredSize is what ev adds to socket.unstoredBytes.
 func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }
 
-// OnStored implements store.Submitter. After a failure it closes the socket, so that no
-// pong can acknowledge the event.
+// OnStored implements store.Submitter. After a failure that may pass, it closes the socket,
+// so that no pong can acknowledge the event.
 func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)
 	k.chargeUnstored(ev, -1)
+	if history.IsTooLargeAlone(err) {
+		k.refuseTooLarge(ev, err)
+		err = nil // the event is settled, so the socket goes on
+	}
 	if err != nil && !errors.Is(err, history.ErrFull) {
 		k.owed = nil
 	}
@@ -238,6 +242,16 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 	default:
 		k.abandon(ev, err.Error())
 	}
+}
+
+// refuseTooLarge refuses an event that the history can never take. After a close, its
+// sender would resend it for ever (R3301). The pongs that are still owed answer later
+// pings, so unlike other refusals this one goes before them.
+func (k *socket) refuseTooLarge(ev *aep.Event, err error) {
+	f := &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Cause: ev.ID(), HasCause: true, Detail: err.Error()}
+	k.s.hub.CountRefusal()
+	k.logRefusal(senderOfEvent(ev), f.Detail)
+	k.peer.Reply(entry.TextFrame(aep.AppendError(nil, f)))
 }
 
 // abandon logs that ev is dropped and closes the socket with 1013.

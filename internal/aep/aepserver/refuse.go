@@ -23,7 +23,11 @@ import (
 // preflight succeeds, or the page could not read the refusal that follows.
 // Neither answer reveals more than a refusal, so neither needs a token. Any
 // goroutine.
-func Busy(h *http1.Head, reason string) *http1.Response {
+func (s *Surface) Busy(h *http1.Head, reason string) *http1.Response {
+	return s.busyAt(time.Now(), h, reason)
+}
+
+func (s *Surface) busyAt(now time.Time, h *http1.Head, reason string) *http1.Response {
 	switch {
 	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
 		return &http1.Response{Status: 204, Fields: preflightFields}
@@ -31,8 +35,12 @@ func Busy(h *http1.Head, reason string) *http1.Response {
 		format, _ := otlpintake.FormatOf(h)
 		return new(format.Refusal(503, reason))
 	case isEventSource(h):
-		body := fmt.Appendf(nil, "retry: %d\n", retryMillis())
-		return &http1.Response{Status: 200, Fields: confirmingFleets(streamFields10, h), Body: sse.AppendComment(body, reason)}
+		millis := retryMillis()
+		if heartbeatOf(h) != 0 {
+			millis = s.reconnects.reserveForStream(now)
+		}
+		body := fmt.Appendf(nil, "retry: %d\n", millis)
+		return &http1.Response{Status: 200, Fields: confirming(streamFields10, h), Body: sse.AppendComment(body, reason)}
 	}
 	return nil
 }
@@ -54,12 +62,16 @@ func unavailable(x *serve.Exchange, reason string) {
 
 // retryLater refuses a request in a way that its client retries, EventSource
 // included, and closes.
-func retryLater(x *serve.Exchange, status int, reason string) {
-	res := Busy(x.Head, reason)
-	if res == nil {
-		res = &http1.Response{Status: status, Fields: retryFields(time.Second), Body: []byte(reason + "\n")}
+func (s *Surface) retryLater(x *serve.Exchange, status int, reason string) {
+	if res := s.busyAt(x.Now(), x.Head, reason); res != nil {
+		x.Respond(res)
+		return
 	}
-	x.Respond(res)
+	wait := time.Second
+	if status == 503 && heartbeatOf(x.Head) != 0 {
+		wait = s.reconnects.reserve(x.Now()).Round(time.Second)
+	}
+	x.Respond(&http1.Response{Status: status, Fields: retryFields(wait), Body: []byte(reason + "\n")})
 }
 
 // retryFields are the fields of a refusal that the client may retry after wait.

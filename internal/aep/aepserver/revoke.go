@@ -40,7 +40,7 @@ func (st *eventStream) endWith(why string) {
 	st.peer.NoteEnd(why)
 	st.peer.Member().StopLive()
 	st.peer.DropUnsent()
-	st.peer.Send(st.comment(why))
+	st.peer.Send(st.lastBlock(why))
 	st.peer.EndStream()
 }
 
@@ -57,7 +57,7 @@ func (k *socket) onRefresh() {
 				return
 			}
 			if code, detail := k.renew(next, err); code != "" {
-				k.refuse(&aep.ErrorFrame{Code: code, IDRaw: idRaw, Detail: detail})
+				k.refuse(&aep.ErrorFrame{Code: code, IDRaw: idRaw, Detail: detail, Temporary: code == aep.CodeLimitExceeded})
 			} else {
 				k.peer.Reply(entry.TextFrame(aep.AppendRefreshed(nil, idRaw, next.Expires)))
 			}

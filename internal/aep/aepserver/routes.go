@@ -118,14 +118,14 @@ func (s *Surface) servePrivate(x *serve.Exchange, handle routeHandler, grant *au
 	switch h := x.Head; {
 	case errors.Is(err, auth.ErrBusy):
 		// The token could not be checked now. A 401 would make the client give it up.
-		retryLater(x, 503, err.Error())
+		s.retryLater(x, 503, err.Error())
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
 	case s.store.Restoring():
 		// Memory has only a part of the history, so lists and replays would be wrong, and the
 		// owners of sessions are not known.
-		retryLater(x, 503, store.RestoringReason)
+		s.retryLater(x, 503, store.RestoringReason)
 	case string(h.Path) == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
 			s.logIgnoredParameters(x, grant)

@@ -1,8 +1,6 @@
 package aepserver
 
 import (
-	"slices"
-
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 )
@@ -15,17 +13,4 @@ const fleetFilterRefusal = "a filter cannot test " + aep.AttrFleet + "; to read 
 func asksForFleets(h *http1.Head) bool {
 	value, _ := http1.QueryValue(h.RawQuery, aep.ShowFleet)
 	return value == "1" && string(h.Path) == "/stream"
-}
-
-// confirmingFleets returns the fields of a stream's response, with the confirmation if h
-// asks for fleets (R2803). It does not change its argument.
-func confirmingFleets(fields []http1.Field, h *http1.Head) []http1.Field {
-	if !asksForFleets(h) {
-		return fields
-	}
-	return append(
-		slices.Clip(fields),
-		http1.Field{Name: aep.ShowFleetHeader, Value: "1"},
-		http1.Field{Name: "Access-Control-Expose-Headers", Value: aep.ShowFleetHeader},
-	)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -73,7 +72,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	if !grant.Connect() {
-		retryLater(x, 429, grant.ConnectReason())
+		s.retryLater(x, 429, grant.ConnectReason())
 		return
 	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}
@@ -159,6 +158,9 @@ func (k *socket) OnText(msg []byte) {
 	case string(typ) == "ping":
 		// Its pong waits for the earlier events too, but later ones may go on meanwhile.
 		k.onPing(msg)
+	case string(typ) == aep.FrameRelease:
+		// It has no answer, and events claim when they are admitted, so it needs no commit.
+		k.onRelease()
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
 		k.hurryCommit()
 		k.wait(forStored, msg)
@@ -192,7 +194,7 @@ func (k *socket) onHello(msg []byte) {
 		k.fail(cutVersion, &aep.ErrorFrame{Code: aep.CodeVersionUnsupported, Versions: true}, 1002, "version unsupported")
 		return
 	case !k.fleet.Kept.Admits(h.SizeBytes()):
-		k.fail(cutOverload, &aep.ErrorFrame{Code: control.CodeUnavailable, Detail: k.s.hub.KeptReason()}, 1013, aep.ReasonBackpressure)
+		k.fail(cutOverload, &aep.ErrorFrame{Code: aep.CodeUnavailable, Detail: k.s.hub.KeptReason(), Temporary: true}, 1013, aep.ReasonBackpressure)
 		return
 	}
 	k.fleet.Kept.Resize(0, h.SizeBytes())
@@ -201,7 +203,7 @@ func (k *socket) onHello(msg []byte) {
 	refused := k.claimListed(h)
 	k.peer.SetLimit(max(k.s.cfg.MaxBodyBytes, leastLimitBytes))
 	k.peer.Reply(k.helloReply())
-	k.peer.SetTimer(pingInterval)
+	k.peer.SetTimer(k.pingInterval())
 	if refused > 0 {
 		k.refuseEvent(sender{}, &aep.ErrorFrame{
 			Code: aep.CodeUnauthorized, Detail: fmt.Sprintf("the token may not claim %d of the sessions listed in hello", refused),
@@ -209,15 +211,17 @@ func (k *socket) onHello(msg []byte) {
 	}
 }
 
-// helloReply returns the relay's hello, with the fleet's buffer size and a grant's
-// rights (R642).
+// helloReply returns the relay's hello, with the fleet's buffer size, a grant's
+// rights (R642) and the heartbeat that the client has asked for.
 func (k *socket) helloReply() []byte {
-	buffer := k.s.bufferEventsOf(k.grant)
-	if k.grant.AllFleets && buffer == k.s.cfg.BufferEvents {
+	c := aep.Capabilities{Buffer: k.s.bufferEventsOf(k.grant), Boot: k.s.Boot(), Heartbeat: k.heartbeat()}
+	if !k.grant.AllFleets || c.Buffer != k.s.cfg.BufferEvents {
+		c.May = strings.Split(k.grant.May.String(), ",")
+	}
+	if c.May == nil && c.Heartbeat == 0 {
 		return k.s.boot.Load().hello
 	}
-	may := strings.Split(k.grant.May.String(), ",")
-	return entry.TextFrame(aep.AppendHelloReply(nil, aep.AppendGrantedCapabilities(nil, buffer, k.s.Boot(), may)))
+	return entry.TextFrame(aep.AppendHelloReply(nil, c.Append(nil)))
 }
 
 func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
@@ -227,7 +231,7 @@ func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
 	})
 }
 
-// onFrame handles a message that is neither an event nor a ping.
+// onFrame handles a message that is not an event, a ping or a release.
 func (k *socket) onFrame(typ, msg []byte) {
 	switch string(typ) {
 	case "subscribe":

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -25,9 +26,6 @@ import (
 )
 
 const (
-	// pingInterval keeps proxies from closing an idle connection, and lets a client notice a
-	// dead one (R274, R330).
-	pingInterval = 25 * time.Second
 	// streamDrainTimeout is how long a stream may take to read what is queued when
 	// the relay shuts down; it leaves room for the end within R464's 5 s.
 	streamDrainTimeout = 3 * time.Second
@@ -44,7 +42,7 @@ const (
 var (
 	streamFields = []http1.Field{
 		{Name: "Content-Type", Value: "text/event-stream"},
-		{Name: "Cache-Control", Value: "no-cache, no-transform"},
+		{Name: "Cache-Control", Value: "no-cache, no-store, no-transform"}, // without no-store, Chromium reads ahead of the page
 		{Name: "X-Accel-Buffering", Value: "no"},
 		{Name: "Connection", Value: "keep-alive"},
 		corsField,
@@ -92,32 +90,33 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 
 func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	if (req.cursor || req.rows != nil) && s.outage().Refuses {
-		retryLater(x, 503, detailUnready)
+		s.retryLater(x, 503, detailUnready)
 		return
 	}
 	fields, gzip := negotiateStream(x)
 	f, err := s.hub.Fleet(grant.Fleet)
 	if err != nil {
-		retryLater(x, 503, err.Error())
+		s.retryLater(x, 503, err.Error())
 		return
 	}
 	if req.rows != nil {
 		req.watched = listing.NewRowSelector(grant, f, *req.rows, req.filter, req.ceiling)
 	}
 	if !f.Kept.Admits(req.sizeBytes()) {
-		retryLater(x, 503, s.hub.KeptReason())
+		s.retryLater(x, 503, s.hub.KeptReason())
 		return
 	}
 	if !grant.Connect() {
-		retryLater(x, 429, grant.ConnectReason())
+		s.retryLater(x, 429, grant.ConnectReason())
 		return
 	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}
+	st.heartbeatMillis = uint16(heartbeatOf(x.Head).Milliseconds())
 	open := x.Stream
 	if gzip {
 		open = x.StreamGzip
 	}
-	open(confirmingFleets(fields, x.Head), st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
+	open(confirming(fields, x.Head), st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
 	if st.peer == nil { // HEAD, or the connection is ending
 		grant.Disconnect()
 	}
@@ -137,6 +136,26 @@ func negotiateStream(x *serve.Exchange) (fields []http1.Field, gzip bool) {
 		return varyFields, false
 	}
 	return gzipFields, true
+}
+
+// confirming returns the fields of a stream's response, with a confirmation of the fleets
+// and the heartbeat if h asks for them (R2803, R3303). It does not change its argument.
+func confirming(fields []http1.Field, h *http1.Head) []http1.Field {
+	var exposed []string
+	confirm := func(name, value string) {
+		fields = append(slices.Clip(fields), http1.Field{Name: name, Value: value})
+		exposed = append(exposed, name)
+	}
+	if asksForFleets(h) {
+		confirm(aep.ShowFleetHeader, "1")
+	}
+	if interval := heartbeatOf(h); interval != 0 {
+		confirm(aep.HeartbeatHeader, strconv.FormatInt(interval.Milliseconds(), 10))
+	}
+	if exposed == nil {
+		return fields
+	}
+	return append(fields, http1.Field{Name: "Access-Control-Expose-Headers", Value: strings.Join(exposed, ", ")})
 }
 
 // parseStream reads the parameters of GET /stream. If several are wrong, the first check
@@ -254,6 +273,9 @@ type eventStream struct {
 	live    bool
 	notices bool // open, replay-exhausted and shed also go out as events
 	ending  bool // the timer is now the shutdown deadline
+
+	pingCount       uint8  // since its cursor was last sent
+	heartbeatMillis uint16 // as its client has asked, or 0
 }
 
 // begin registers the stream and returns its first block, which says that the stream is
@@ -269,7 +291,9 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		// Publishers' events may wait for a shared commit only while no reader's delay is too
 		// short for that wait (R1912).
 		st.s.store.NoteLowLatency(p, store.IsLowLatency(req.delay.InForce))
-		p.SetTimer(pingInterval)
+	}
+	if st.live || st.heartbeatMillis != 0 {
+		p.SetTimer(st.pingInterval())
 	}
 	wire := entry.WirePlain
 	if p.Chunked() {
@@ -278,19 +302,10 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if req.rows != nil {
 		return st.beginWatch(req, wire)
 	}
-	opening := sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())
 	if req.cursor {
 		// Both SSE formats have a variant with cursors. The Wire constants list the variants
 		// in the order of the formats, so one offset leads from either format to its variant.
 		st.subscribeAtCursor(req, wire+entry.WireCursorChunked-entry.WireChunked)
-		// The first block gets the start as its id, in front of its closing blank line.
-		// Without one, an EventSource that asked for "now" and is dropped before its first
-		// event would ask for "now" again, and miss what came in between. A start that cannot
-		// be read gets no id: its stream begins with a gap, whose id must be the first
-		// (R834).
-		if req.start.Kind != 0 {
-			opening = append(req.start.Append(append(opening[:len(opening)-1], "id: "...)), "\n\n"...)
-		}
 	} else {
 		st.subscribe(req, wire)
 	}
@@ -303,7 +318,19 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if req.showFleet {
 		opened = aep.AppendShowsFleet(slices.Clone(opened))
 	}
-	return st.appendWarnings(st.appendNotice(st.block(opening), "open", opened), req)
+	return st.appendWarnings(st.appendNotice(st.openingBlock(req.start), "open", opened), req)
+}
+
+// openingBlock returns a stream's first block, with start as its id. Without one, an
+// EventSource that asked for "now" and is dropped before its first event would ask for "now"
+// again, and miss what came in between. A start that is absent or cannot be read gives no id:
+// the latter's stream begins with a gap, whose id must be the first (R834).
+func (st *eventStream) openingBlock(start history.Cursor) []byte {
+	comment := "open " + st.s.Boot()
+	if start.Kind == 0 {
+		return st.block(sse.AppendRetryOpen(nil, comment, retryMillis()))
+	}
+	return st.block(sse.AppendRetryOpenWithID(nil, comment, retryMillis(), start.Append(nil)))
 }
 
 // appendWarnings appends the comments that say how the stream differs from what its client
@@ -422,12 +449,7 @@ func (st *eventStream) OnTimer() {
 		st.peer.Abort()
 		return
 	}
-	if st.pingWatch() {
-		return
-	}
-	st.peer.Urgent(st.comment("ping"))
-	st.reader.SendPlace()
-	st.peer.SetTimer(pingInterval)
+	st.ping()
 }
 
 // OnShutdown implements serve.StreamHandler. The stream sends its queued events
@@ -443,7 +465,7 @@ func (st *eventStream) Finished() { st.peer.NotifyDrained() }
 
 // OnDrained implements serve.StreamHandler.
 func (st *eventStream) OnDrained() {
-	st.peer.Send(st.comment("shutting-down"))
+	st.peer.Send(st.lastBlock(aep.ReasonShuttingDown))
 	st.peer.EndStream()
 }
 

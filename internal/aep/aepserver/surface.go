@@ -62,6 +62,7 @@ type Surface struct {
 	replayers      sync.Map // by fleet
 	lines          limit.Log
 	parameterLines limit.Log
+	reconnects     reconnectSchedule
 
 	// Atomic.
 	boot    atomic.Pointer[bootTexts]

@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-const needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello"}`
+const needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello","temporary":false}`
 
 // TestR330Pings: a frame with the time and a protocol ping each 25 s after
 // hello, never earlier. A peer whose stack answers the latter and which says

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -58,19 +56,8 @@ func stateRefusal(f *aep.RowFilter) string {
 func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 	st.s.logDelayWarning(st.peer, st.grant, req.delay)
 	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: req.watched, Delay: req.delay}, nil)
-	return st.appendWarnings(st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())), req)
-}
-
-// pingWatch sends a heartbeat that a page can see (R1129), and reports whether the
-// stream is a watch.
-func (st *eventStream) pingWatch() bool {
-	v := st.s.worker(st.peer.Worker()).watchers[st.peer]
-	if v != nil {
-		v.FollowOwners()
-		v.Ping()
-		st.peer.SetTimer(watchPingInterval)
-	}
-	return v != nil
+	st.peer.SetTimer(st.pingInterval())
+	return st.appendWarnings(st.openingBlock(req.start), req)
 }
 
 // onWatch handles a watch frame (R1120). A refused one leaves the earlier watch alone.
@@ -93,6 +80,7 @@ func (k *socket) onWatch(msg []byte) {
 	v := k.w.watchers[k.peer]
 	if v == nil {
 		v = k.s.newWatcher(k.peer, entry.WireSocket, &k.grant)
+		k.peer.SetTimer(k.pingInterval())
 	}
 	v.Set(next, nil)
 }
@@ -141,9 +129,6 @@ func (k *socket) endWatch(id string, ack []byte) bool {
 	return true
 }
 
-// watchPingInterval lets a page notice a silent connection within 15 s (R1129).
-const watchPingInterval = 14 * time.Second
-
 // closeWatcher ends the watch of a closed connection, if it has one.
 func (w *worker) closeWatcher(p *serve.Peer) {
 	if v := w.watchers[p]; v != nil {
@@ -152,18 +137,9 @@ func (w *worker) closeWatcher(p *serve.Peer) {
 	}
 }
 
-// pingInterval returns the time between a connection's heartbeats.
-func (w *worker) pingInterval(p *serve.Peer) time.Duration {
-	if w.watchers[p] != nil {
-		return watchPingInterval
-	}
-	return pingInterval
-}
-
 // newWatcher registers a connection until closeWatcher.
 func (s *Surface) newWatcher(p *serve.Peer, wire int, grant **auth.Grant) *listing.Watcher {
 	v := s.watches.WatcherOf(p, wire, grant)
 	s.worker(p.Worker()).watchers[p] = v
-	p.SetTimer(watchPingInterval)
 	return v
 }

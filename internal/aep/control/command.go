@@ -13,12 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// Error codes of a relay with history or in a cluster (R403, R404).
-const (
-	CodeUnavailable = "unavailable" // nothing was forwarded
-	codeUnconfirmed = "unconfirmed" // the target may have the command
-)
-
 // maxForwardDelay is how long after naming its claimant a node accepts the command.
 // It covers the wait for the other nodes and for the audit copy.
 const maxForwardDelay = 20 * time.Second
@@ -43,9 +37,23 @@ func (c Command) FramesFor(k *hub.Claimant, sender *auth.Grant) []byte {
 func (c Command) needsOwner() bool { return c.Type != "control.cancel" && c.Type != "control.pause" }
 
 // Refusal is why a command is not delivered. The zero value is no refusal.
-type Refusal struct{ Code, Detail string }
+type Refusal struct {
+	Code, Detail string
+	// Permanent marks a refusal that will not pass, although others with its code do. It
+	// marks the exception because the refusals of an older node lack it.
+	Permanent bool
+}
 
-var targetGone = Refusal{aep.CodeNoRoute, "the target is gone"}
+// IsTemporary reports whether the same command may pass later (R3300).
+func (r Refusal) IsTemporary() bool {
+	switch r.Code {
+	case aep.CodeUnavailable, aep.CodeUnconfirmed, aep.CodeAmbiguous, aep.CodeLimitExceeded:
+		return !r.Permanent
+	}
+	return false
+}
+
+var targetGone = Refusal{Code: aep.CodeNoRoute, Detail: "the target is gone"}
 
 // Claimants counts the claims that a command could use, and describes one of them. Its
 // exported fields travel between nodes.
@@ -95,15 +103,15 @@ func (r *Router) FindClaimants(g *auth.Grant, c Command) (found Claimants) {
 func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) Refusal {
 	switch {
 	case found.Count == 0:
-		return Refusal{aep.CodeNoRoute, "no connection claims this session"}
+		return Refusal{Code: aep.CodeNoRoute, Detail: "no connection claims this session"}
 	case found.Forbidden != "" && (found.Count == 1 || !found.Unowned):
-		return Refusal{aep.CodeUnauthorized, fmt.Sprintf("the session belongs to %q; this token may only cancel or pause it (answers_for)", found.Forbidden)}
+		return Refusal{Code: aep.CodeUnauthorized, Detail: fmt.Sprintf("the session belongs to %q; this token may only cancel or pause it (answers_for)", found.Forbidden)}
 	case found.Count > 1:
-		return Refusal{aep.CodeAmbiguous, "more than one connection claims this session"}
+		return Refusal{Code: aep.CodeAmbiguous, Detail: "more than one connection claims this session"}
 	case r.heldElsewhere(g, found.Fleet, session):
-		return Refusal{aep.CodeAmbiguous, "more than one fleet holds this session; use a token of the fleet that you mean"}
+		return Refusal{Code: aep.CodeAmbiguous, Detail: "more than one fleet holds this session; use a token of the fleet that you mean", Permanent: true}
 	case found.Unsupported:
-		return Refusal{aep.CodeUnsupported, "the target does not accept this command"}
+		return Refusal{Code: aep.CodeUnsupported, Detail: "the target does not accept this command"}
 	}
 	return Refusal{}
 }
@@ -123,9 +131,9 @@ func (r *Router) heldElsewhere(g *auth.Grant, claimed, session string) bool {
 func (r *Router) deliverForwarded(g *auth.Grant, c Command, target Claimants, done func(Refusal)) {
 	switch err := r.cluster.Check(); {
 	case err != nil:
-		done(Refusal{CodeUnavailable, err.Error()})
+		done(Refusal{Code: aep.CodeUnavailable, Detail: err.Error()})
 	case time.Since(r.hub.Started)-target.Uptime > maxForwardDelay:
-		done(Refusal{CodeUnavailable, fmt.Sprintf("the command took longer than %v to reach its node (fixed limit)", maxForwardDelay)})
+		done(Refusal{Code: aep.CodeUnavailable, Detail: fmt.Sprintf("the command took longer than %v to reach its node (fixed limit)", maxForwardDelay)})
 	default:
 		if found, why := r.ConfirmClaimant(g, c, target.Fleet); why.Code != "" {
 			done(why)
@@ -170,11 +178,11 @@ func (r *Router) FindInCluster(g *auth.Grant, c Command) (Claimants, Refusal) {
 	// A node that is gone can deliver nothing, but the claimant may be about to
 	// reconnect from there (R867).
 	if _, gone := errors.AsType[nodeGone](err); err != nil && (!gone || found.Count == 0) {
-		return found, Refusal{CodeUnavailable, err.Error()}
+		return found, Refusal{Code: aep.CodeUnavailable, Detail: err.Error()}
 	}
 	if most := r.cluster.MaxRequestBytes(); found.IsRemote() && len(forwardRequest(g, c, found)) > most {
 		reason := fmt.Sprintf("the command for another node is larger than %d bytes (max_payload of the NATS server)", most)
-		return found, Refusal{aep.CodeLimitExceeded, reason}
+		return found, Refusal{Code: aep.CodeLimitExceeded, Detail: reason, Permanent: true}
 	}
 	return found, Refusal{}
 }
@@ -207,7 +215,7 @@ func (r *Router) Forward(g *auth.Grant, c Command, target Claimants) Refusal {
 		a, err = decodeAnswer(target.node, data)
 	}
 	if err != nil {
-		return Refusal{codeUnconfirmed, "the command may or may not have reached its target: " + err.Error()}
+		return Refusal{Code: aep.CodeUnconfirmed, Detail: "the command may or may not have reached its target: " + err.Error()}
 	}
 	return a.Refusal
 }

@@ -61,7 +61,7 @@ func (r *Router) RosterFrame(g *auth.Grant, idRaw []byte) (frame []byte) {
 		answers, err = r.collect(requestFor(opRoster, g))
 	}
 	if err != nil {
-		return entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: CodeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
+		return entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnavailable, IDRaw: idRaw, Detail: err.Error(), Temporary: true}))
 	}
 	list := r.localRoster(g)
 	for _, a := range answers {

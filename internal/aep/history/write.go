@@ -219,6 +219,9 @@ func (w *writer) commit(f *flight, batches []NewBatch) error {
 		case errors.Is(err, ErrUnsaved):
 			w.awaitSave()
 			continue
+		case errors.Is(err, ErrTooLarge) && len(f.waiters) == 1:
+			w.noteFailure(f)
+			return tooLargeAloneError{err}
 		case errors.Is(err, ErrRejected):
 			w.noteFailure(f)
 			return err
@@ -235,6 +238,18 @@ func (w *writer) commit(f *flight, batches []NewBatch) error {
 		}
 		return nil
 	}
+}
+
+// tooLargeAloneError is the ErrTooLarge of a submission that had a commit to itself.
+type tooLargeAloneError struct{ error }
+
+func (e tooLargeAloneError) Unwrap() error { return e.error }
+
+// IsTooLargeAlone reports whether a submission has failed because of its own size, and not
+// that of others in its commit.
+func IsTooLargeAlone(err error) bool {
+	_, ok := errors.AsType[tooLargeAloneError](err)
+	return ok
 }
 
 // noteFailure counts a failed append and reports whether it was stored anyway.

@@ -30,7 +30,7 @@ func TestStreamBeginsAtOnce(t *testing.T) {
 			if got := s.Response.Header.Get("Content-Type"); got != "text/event-stream" {
 				t.Errorf("Content-Type %q", got)
 			}
-			if got := s.Response.Header.Get("Cache-Control"); got != "no-cache, no-transform" {
+			if got := s.Response.Header.Get("Cache-Control"); got != "no-cache, no-store, no-transform" {
 				t.Errorf("Cache-Control %q", got)
 			}
 		}

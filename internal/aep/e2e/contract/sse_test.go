@@ -55,7 +55,7 @@ func TestR271Opening(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, want := range map[string]string{
-			"Content-Type": "text/event-stream", "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no",
+			"Content-Type": "text/event-stream", "Cache-Control": "no-cache, no-store, no-transform", "X-Accel-Buffering": "no",
 			"Connection": "keep-alive", "Access-Control-Allow-Origin": "*", "Content-Length": "", "Content-Encoding": "",
 		} {
 			if got := s.Response.Header.Get(name); got != want {

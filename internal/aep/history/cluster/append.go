@@ -24,8 +24,8 @@ const (
 
 // Append tries once to store the parts. The servers remember id for two minutes.
 func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uint64, error) {
-	if len(parts) == 0 || len(parts) > maxParts {
-		return 0, fmt.Errorf("%w: a batch must have 1 to %d parts (fixed limit)", history.ErrRejected, maxParts)
+	if len(parts) == 0 {
+		return 0, fmt.Errorf("%w: a batch must have a part", history.ErrRejected)
 	}
 	if err := l.checkSize(parts); err != nil {
 		return 0, err
@@ -68,9 +68,12 @@ func (l *Log) locate(ctx context.Context, id string) (jetstream.PubAck, error) {
 	return ack, nil
 }
 
-// checkSize refuses a batch that would fill the stream. NATS would acknowledge it,
-// and then trim all earlier batches and this one's head.
+// checkSize refuses a batch that has too many parts or would fill the stream. NATS would
+// acknowledge the latter, and then trim all earlier batches and this one's head.
 func (l *Log) checkSize(parts []history.Group) error {
+	if len(parts) > maxParts {
+		return fmt.Errorf("%w: they need more than %d messages (max_payload of the NATS server)", history.ErrTooLarge, maxParts)
+	}
 	var size int64
 	for _, part := range parts {
 		size += int64(len(part.Data))

@@ -1,0 +1,38 @@
+package aep
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
+
+// Capabilities is what varies in the `capabilities` object of the discovery document and
+// of the relay's hello (R55, R56).
+type Capabilities struct {
+	Buffer    int           // events kept for each session
+	Boot      string        // the id drawn at start
+	May       []string      // the rights of the client's token (R642); nil to omit them
+	Heartbeat time.Duration // the socket's interval (R3303); 0 to omit it
+}
+
+// Append appends the object. With only a Buffer, it has no member "experimental".
+func (c Capabilities) Append(dst []byte) []byte {
+	dst = append(dst, `{"filters":["attr-match"],"replay":{"buffer":`...)
+	dst = strconv.AppendInt(dst, int64(c.Buffer), 10)
+	dst = append(dst, `,"all":true},"capture":["none","metadata","redacted",`+
+		`"full"],"control":{"accepts":[]},"roster":{}`...)
+	if c.Boot == "" && c.May == nil && c.Heartbeat == 0 {
+		return append(dst, '}')
+	}
+	dst = append(dst, `,"experimental":{"boot":`...)
+	dst = jsontext.AppendQuoted(dst, c.Boot)
+	dst = append(dst, `,"cursor":true,"release":true`...)
+	if c.May != nil {
+		dst = appendStrings(append(dst, `,"may":`...), c.May)
+	}
+	if c.Heartbeat != 0 {
+		dst = strconv.AppendInt(append(dst, `,"`+Heartbeat+`":`...), c.Heartbeat.Milliseconds(), 10)
+	}
+	return append(dst, "}}"...)
+}
