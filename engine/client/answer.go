@@ -11,8 +11,10 @@ import (
 
 const (
 	maxDigests = 64
-	// maxAnswerBytes keeps attention.answered under 1 MiB, even if all of it needs escapes.
-	maxAnswerBytes = 128 << 10
+	// An answer over maxCopyBytes may not fit into attention.answered, which then
+	// has only the first cutCopyRunes of its text.
+	maxCopyBytes = 800 << 10
+	cutCopyRunes = 65_536
 )
 
 var errQuestionDiffers = errors.New("the answer is for another text than the one that was asked")
@@ -42,6 +44,9 @@ func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
 	if answer.Text != "" {
 		given["text"] = answer.Text
 	}
+	if len(encode(answer.Text)) > maxCopyBytes {
+		given["text"] = fmt.Sprintf("%.*s…", cutCopyRunes, answer.Text)
+	}
 	by := cmp.Or(command.By, fmt.Sprintf("%.256s", command.Event.Agent))
 	q.session.replyLocked("attention.answered", object{"answer": given, "by": by, "via": "control"},
 		Attributes{"subject": q.id, "capture": q.Capture}, command)
@@ -64,8 +69,8 @@ func (q *question) answerIn(command value) (Answer, error) {
 		return Answer{}, errors.New("the command has a member in two spellings")
 	}
 	for _, member := range []value{given.get("option"), given.get("text")} {
-		if member != nil && (!member.isString() || len(member) > maxAnswerBytes) {
-			return Answer{}, errors.New("an answer's option and text are strings of at most 128 KiB")
+		if member != nil && !member.isString() {
+			return Answer{}, errors.New("an answer's option and text must be strings")
 		}
 	}
 	a := Answer{Option: given.text("option"), Text: strings.TrimSpace(given.text("text"))}

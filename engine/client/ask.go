@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 )
@@ -45,6 +46,7 @@ type question struct {
 	text            []byte
 	digest, lowered string // of its data, and of what a lower ceiling leaves of that
 	asked           time.Time
+	index           int64 // how many entries were queued before it
 	confirmed, done chan struct{}
 
 	// Guarded by Client.mu until done is closed.
@@ -57,8 +59,8 @@ type question struct {
 // did not offer. A denial is an Answer, not an error.
 //
 // It fails with [KindTimeout] if nobody answers. It withdraws the question and fails
-// with [KindCancelled] if ctx ends, the session ends or is stopped, or the client is
-// closed.
+// with [KindCancelled] if ctx ends, the session ends or is stopped or released, or the
+// client is closed.
 func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	c := s.client
 	q, err := s.newQuestion(asked)
@@ -86,15 +88,15 @@ func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case !slices.Contains(c.questions, q):
+	case c.questions[q.id] == nil:
 	case ctx.Err() != nil:
 		q.resolveLocked("dismissed", nil, Answer{}, cancelled(ctx))
 	case confirmed != nil:
-		q.resolveLocked("dismissed", nil, Answer{}, c.relay.unreachable(c.outage))
+		q.resolveLocked("dismissed", nil, Answer{}, c.relay.explain(c.outage))
 	default:
+		q.endLocked(Answer{}, failure(KindTimeout, "", "nobody answered within %v", q.Timeout))
 		s.replyLocked("attention.timeout", object{"after_ms": q.Timeout.Milliseconds()},
 			Attributes{"severity": "warning", "subject": q.id, "capture": "metadata"}, nil)
-		q.endLocked(Answer{}, failure(KindTimeout, "", "nobody answered within %v", q.Timeout))
 	}
 	return q.answer, q.err
 }
@@ -132,7 +134,7 @@ func (s *Session) newQuestion(asked Question) (q *question, err error) {
 	// A reader whose ceiling hides content gets this prompt from the relay in place of ours,
 	// so its answer has this digest (R249, R250).
 	q.lowered = digest(q.data(s.client.options.Agent+" requests "+q.kind, q.Options))
-	q.text, err = draft(q.id, "attention.requested", s.origin, data, Attributes{"severity": "notice", "capture": q.Capture})
+	q.text, err = draft(q.id, "attention.requested", *s.origin.Load(), data, Attributes{"severity": "notice", "capture": q.Capture})
 	return q, err
 }
 
@@ -159,13 +161,19 @@ func (q *question) publish(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 		return cancelled(ctx)
-	case s.asking == maxQuestions:
+	case s.released:
+		return usage("session %.100q was released: Client.Session begins its next turn", s.name)
+	case len(c.asking[s.name]) == maxQuestions:
 		return usage("a session has at most %d open questions", maxQuestions)
 	}
-	s.asking++
+	if s.ended && !s.foreign {
+		s.sent = nil // the relay lists no question at the position of the end
+	}
 	s.noteLocked("attention.requested")
+	c.questions[q.id] = q
+	c.asking[s.name] = append(c.asking[s.name], q)
+	q.index = c.endLocked()
 	q.text = s.pushLocked(pending{text: q.text, id: q.id, typ: "attention.requested", question: q})
-	c.questions = append(c.questions, q)
 	c.awaitLocked()
 	return nil
 }
@@ -179,43 +187,49 @@ func (q *question) isConfirmed() bool {
 	}
 }
 
-// resolveLocked publishes that the question is closed, and ends it.
+// resolveLocked ends the question, and publishes that it is closed.
 func (q *question) resolveLocked(resolution string, cause *Command, answer Answer, err error) {
+	q.endLocked(answer, err)
 	q.session.replyLocked("attention.resolved", object{"resolution": resolution, "latency_ms": time.Since(q.asked).Milliseconds()},
 		Attributes{"severity": "notice", "subject": q.id, "capture": "metadata"}, cause)
-	q.endLocked(answer, err)
 }
 
 // endLocked makes Ask return, unless the question has ended already.
 func (q *question) endLocked(answer Answer, err error) {
-	c := q.session.client
-	if i := slices.Index(c.questions, q); i >= 0 {
-		c.questions = slices.Delete(c.questions, i, i+1)
-		q.session.asking--
-		q.answer, q.err = answer, err
-		close(q.done)
+	c, name := q.session.client, q.session.name
+	if c.questions[q.id] == nil {
+		return
 	}
+	delete(c.questions, q.id)
+	c.asking[name] = slices.DeleteFunc(c.asking[name], func(other *question) bool { return other == q })
+	if len(c.asking[name]) == 0 {
+		delete(c.asking, name)
+	}
+	q.answer, q.err = answer, err
+	close(q.done)
 }
 
-// questionLocked returns the open question with an id, or nil.
-func (c *Client) questionLocked(id string) *question {
-	for _, q := range c.questions {
-		if q.id == id {
-			return q
+// questionsLocked returns the open questions, the oldest first.
+func (c *Client) questionsLocked() []*question {
+	return slices.SortedFunc(maps.Values(c.questions), func(a, b *question) int { return cmp.Compare(a.index, b.index) })
+}
+
+// withdrawLocked withdraws the session's questions, but not those of a successor.
+func (s *Session) withdrawLocked(why string) {
+	for _, q := range slices.Clone(s.client.asking[s.name]) {
+		if q.session == s {
+			q.resolveLocked("dismissed", nil, Answer{}, withdrawn(why))
 		}
 	}
-	return nil
 }
 
-func (c *Client) isAskingLocked(selects func(*question) bool) bool {
-	return slices.ContainsFunc(c.questions, selects)
-}
-
-// dismissLocked withdraws the selected questions. Cause may be nil.
-func (c *Client) dismissLocked(selects func(*question) bool, cause *Command, why string) {
-	for _, q := range slices.Clone(c.questions) {
-		if selects(q) {
-			q.resolveLocked("dismissed", cause, Answer{}, failure(KindCancelled, "", "the question was withdrawn: %s", why))
-		}
+// dismissLocked withdraws questions, so that Ask fails with err. Cause may be nil.
+func dismissLocked(questions []*question, cause *Command, err error) {
+	for _, q := range slices.Clone(questions) {
+		q.resolveLocked("dismissed", cause, Answer{}, err)
 	}
+}
+
+func withdrawn(why string) error {
+	return failure(KindCancelled, "", "the question was withdrawn: %s", why)
 }

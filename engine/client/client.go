@@ -2,10 +2,8 @@ package client
 
 import (
 	"cmp"
-	"container/list"
 	"context"
 	"crypto/rand"
-	"log/slog"
 	"maps"
 	"net/url"
 	"os"
@@ -24,7 +22,7 @@ type Options struct {
 	// AEP_TOKEN_FILE, or the saved login for the address.
 	Token string
 	// TokenFunc replaces Token. It is called for each connection, and before a
-	// signed token expires.
+	// signed token expires. While its token is empty or refused, events stay queued.
 	TokenFunc func(context.Context) (string, error)
 	// Agent names this program in its events. The default is "client".
 	Agent string
@@ -33,14 +31,18 @@ type Options struct {
 	// error rejects the command. The context ends with Close.
 	Commands map[string]func(context.Context, Command) error
 	// OnProblem gets what no call is waiting for: the start of an outage, a refused
-	// event, or a handler's panic. It may be called from several goroutines, and must
-	// not block, as Flush and Close do. The default is slog.Warn.
+	// event, or a handler's panic. It runs on a goroutine of its own, one call at a
+	// time, so it may block. Its panic is logged. The default is slog.Warn.
 	OnProblem func(error)
 	// MaxPending bounds the bytes of unconfirmed events. The default is 8 MiB.
 	MaxPending int
 	// Timeout is how long a call waits for a relay that makes no progress. The
 	// default is 30 s.
 	Timeout time.Duration
+	// Heartbeat is how often the relay shows that an idle connection is alive. After
+	// two and a half intervals of silence, the client reconnects. The default is 5 s,
+	// and the relay keeps it between 1 s and 25 s.
+	Heartbeat time.Duration
 }
 
 // Client is a link to one relay.
@@ -55,17 +57,17 @@ type Client struct {
 	end      context.CancelFunc
 	wake     chan struct{} // the link has something to write
 	inbox    chan job
+	problems *problems
 
 	// Guarded by mu.
 	mu sync.Mutex
 	queue
-	sessions  map[string]*list.Element // of recent
-	recent    list.List                // of *Session, the most recently used first
-	epoch     int64                    // of the newest session
-	questions []*question              // open ones, the oldest first
-	acks      memory[*[]byte]          // an acknowledgement is nil while its handler runs
-	stopLink  func()                   // nil until the first event
-	handled   chan struct{}            // closed when no handler runs any more
+	sessions
+	questions map[string]*question   // the open ones, by id
+	asking    map[string][]*question // the same, by their session's name
+	acks      memory[*[]byte]        // an acknowledgement is nil while its handler runs
+	stopLink  func()                 // nil until the first event
+	handled   chan struct{}          // closed when no handler runs any more
 
 	// Atomic.
 	ids atomic.Uint64
@@ -74,12 +76,13 @@ type Client struct {
 // Connect chooses the relay's address and token. It does not use the network: the
 // first event, command or read does. Call [Client.Close] when done.
 func Connect(o Options) (*Client, error) {
-	if o.MaxPending < 0 || o.Timeout < 0 {
-		return nil, usage("MaxPending and Timeout cannot be negative")
+	if o.MaxPending < 0 || o.Timeout < 0 || o.Heartbeat < 0 {
+		return nil, usage("MaxPending, Timeout and Heartbeat cannot be negative")
 	}
 	o.Agent = cmp.Or(o.Agent, "client")
 	o.MaxPending = cmp.Or(o.MaxPending, 8<<20)
 	o.Timeout = cmp.Or(o.Timeout, 30*time.Second)
+	o.Heartbeat = max(cmp.Or(o.Heartbeat, 5*time.Second), time.Millisecond)
 	o.Commands = maps.Clone(o.Commands)
 	for typ, handler := range o.Commands {
 		if !isCommand(typ) || handler == nil {
@@ -87,7 +90,7 @@ func Connect(o Options) (*Client, error) {
 		}
 	}
 	if o.OnProblem == nil {
-		o.OnProblem = func(err error) { slog.Warn(err.Error()) }
+		o.OnProblem = logProblem
 	}
 	r, err := chooseRelay(o)
 	if err != nil {
@@ -97,8 +100,9 @@ func Connect(o Options) (*Client, error) {
 	c := &Client{
 		options: o, relay: r, host: cmp.Or(host, "localhost"), idPrefix: rand.Text()[:16] + "-",
 		wake: make(chan struct{}, 1), inbox: make(chan job, maxWaitingCommands),
-		queue:    queue{changed: make(chan struct{})},
-		sessions: map[string]*list.Element{}, acks: memory[*[]byte]{limit: maxRememberedCommands},
+		queue:     queue{changed: make(chan struct{}), flushes: map[*refusals]int64{}},
+		questions: map[string]*question{}, asking: map[string][]*question{},
+		problems: &problems{callback: o.OnProblem}, acks: memory[*[]byte]{limit: maxRememberedCommands},
 	}
 	c.source = "aep://" + url.PathEscape(c.host) + "/agent/" + url.PathEscape(o.Agent)
 	c.life, c.end = context.WithCancel(context.Background())
@@ -116,7 +120,8 @@ func (c *Client) Close(ctx context.Context) error {
 		return nil
 	}
 	c.end()
-	c.dismissLocked(func(*question) bool { return true }, nil, "the client was closed")
+	defer c.problems.finish()
+	dismissLocked(c.questionsLocked(), nil, withdrawn("the client was closed"))
 	stopLink := c.stopLink
 	c.mu.Unlock()
 	if stopLink == nil {

@@ -61,14 +61,14 @@ func (c *Client) Command(ctx context.Context, o Order) (Event, error) {
 
 	d := &delivery{Client: c, Order: o, attempts: attempts{relay: c.relay}, deadline: time.Now().Add(o.Timeout)}
 	var final, outage error
-	for final == nil && limited.Err() == nil {
+	for final == nil && limited.Err() == nil && !d.isLockedOut() {
 		ack, err := d.attempt(limited)
 		if err == nil {
 			return ack, nil
 		}
 		if final = d.final(err); final == nil && limited.Err() == nil {
 			outage = err
-			sleep(limited, d.next())
+			d.pause(limited, err)
 		}
 	}
 	switch {
@@ -82,7 +82,7 @@ func (c *Client) Command(ctx context.Context, o Order) (Event, error) {
 	case c.life.Err() != nil:
 		return Event{}, failure(KindCancelled, "", "the client was closed")
 	}
-	return Event{}, cmp.Or(d.refusal, c.relay.unreachable(outage))
+	return Event{}, cmp.Or(d.refusal, c.relay.explain(outage))
 }
 
 // delivery is the state of one call of Command (R2762).
@@ -105,7 +105,10 @@ func (d *delivery) attempt(ctx context.Context) (Event, error) {
 			return Event{}, err
 		}
 	}
-	hello := func() object { return object{"role": "consumer", "identity": d.identity()} }
+	hello := func() object {
+		extensions := object{"heartbeat_ms": d.options.Heartbeat.Milliseconds()}
+		return object{"role": "consumer", "identity": d.identity(), "capabilities": object{"experimental": extensions}}
+	}
 	s, err := d.Client.relay.dial(ctx, hello, "control", "observe")
 	if err != nil {
 		return Event{}, err
@@ -138,7 +141,10 @@ func (d *delivery) attempt(ctx context.Context) (Event, error) {
 	for err == nil {
 		select {
 		case <-ctx.Done():
-			return Event{}, fmt.Errorf("%v", context.Cause(ctx)) // not wrapped: errClosed is no verdict
+			if errors.Is(context.Cause(ctx), errClosed) {
+				return Event{}, ctx.Err() // errClosed would pass for a verdict
+			}
+			return Event{}, context.Cause(ctx)
 		case <-resend:
 			d.firstSent = cmp.Or(d.firstSent, time.Now())
 			d.copies++
@@ -146,6 +152,8 @@ func (d *delivery) attempt(ctx context.Context) (Event, error) {
 			err = s.write(d.text)
 		case m := <-messages:
 			switch m.text("type") {
+			case "ping":
+				err = s.write([]byte(`{"type":"pong"}`))
 			case "subscribed":
 				d.succeeded()
 				resend = time.After(0)
@@ -247,7 +255,7 @@ func (d *delivery) refused(frame value) error {
 		d.copies--
 	}
 	mayReconnect := code == "no-route" && time.Since(d.firstSent) < routeWait
-	mayPass := passes(frame) || code == "ambiguous" || mayReconnect
+	mayPass := passes(frame) || isTemporary(frame, code == "ambiguous") || mayReconnect
 	hasTime := time.Until(d.deadline) > retryWait+replyWait
 	if d.copies > 0 || (mayPass && hasTime) {
 		return nil

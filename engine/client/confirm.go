@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -42,31 +41,32 @@ func (l *link) confirm(ping int64) (problems []error, err error) {
 	for _, frame := range refused {
 		id := frame.text("cause")
 		p := pending{id: id, typ: "event"}
-		if i := slices.IndexFunc(l.events[next:f.count], func(p pending) bool { return p.id == id }); i >= 0 {
+		index := l.settled
+		if i := slices.IndexFunc(l.events[next:f.count], func(p pending) bool { return p.id == id && !p.isRelease() }); i >= 0 {
 			if passes(frame) {
 				l.goBackLocked(next+i, frame)
 				return problems, nil
 			}
 			p = l.events[next+i]
+			index += int64(next + i)
 			next += i + 1
-		} else if q := l.questionLocked(id); q != nil && q.isConfirmed() { // it was sent again
+		} else if q := l.questions[id]; q != nil && q.isConfirmed() { // it was sent again
 			if passes(frame) {
 				return problems, fmt.Errorf("the relay says %s", explain(frame))
 			}
 			p.question = q
+			index = l.endLocked() // no flush waits for it
 		} else if f.count == 0 {
 			continue // of an event that will be sent again
 		}
-		refusal := failure(KindRefused, frame.text("code"), "the relay refuses %.100s %.100q: %s", p.typ, p.id, explain(frame))
-		l.refusal = cmp.Or(l.refusal, refusal)
-		l.refusals++
-		problems = append(problems, refusal)
-		if p.question != nil {
-			p.question.endLocked(Answer{}, refusal)
-		}
+		problems = append(problems, l.refuseLocked(p, index, frame.text("code"), explain(frame)))
 	}
 	l.written -= f.count
 	l.settleLocked(f.count)
+	if len(l.events) == 0 {
+		l.doublings = 0
+	}
+	l.watchLocked()
 	if f.count > 0 {
 		l.outage = nil
 		l.resends.succeeded()
@@ -84,8 +84,41 @@ func (l *link) confirm(ping int64) (problems []error, err error) {
 func (l *link) goBackLocked(taken int, frame value) {
 	l.settleLocked(taken)
 	l.outage = fmt.Errorf("the relay says %s", explain(frame))
-	l.progress = progress{batch: 1, first: l.first}
+	l.progress = progress{batch: 1, mayAsk: l.mayAsk, first: l.first}
 	l.first = append(l.first, l.pingLocked())
 	l.pausedUntil = time.Now().Add(l.resends.next())
 	l.carefulUntil = time.Now().Add(caution)
+}
+
+// maxOversizeCloses is how often an event must cause a close with 1009 to be given up.
+const maxOversizeCloses = 3
+
+// oversize finds the event for which a proxy closes with 1009. Its positions count
+// the entries ever queued.
+type oversize struct {
+	end     int64 // entries before this go one at a time
+	suspect int64 // the last entry that was alone in flight at such a close
+	closes  int   // how often it was
+}
+
+// noteTooLargeLocked counts a close with 1009, and returns the refusal of an event that
+// it gives up. Such a close names no event, so only one that was alone can be blamed.
+func (l *link) noteTooLargeLocked() (refusal error) {
+	o := &l.oversize
+	o.end = max(o.end, l.settled+int64(l.written))
+	if l.written != 1 || len(l.flights) != 1 || l.flights[0].count != 1 {
+		return nil
+	}
+	if o.suspect != l.settled {
+		o.suspect, o.closes = l.settled, 0
+	}
+	o.closes++
+	if o.closes < maxOversizeCloses {
+		return nil
+	}
+	p := l.events[0]
+	why := fmt.Sprintf("its %d bytes are too large for the relay or a proxy, which closes with 1009", len(p.text))
+	refusal = l.refuseLocked(p, l.settled, "limit-exceeded", why)
+	l.settleLocked(1)
+	return refusal
 }

@@ -4,7 +4,7 @@
 // [Connect] returns a [Client]. A [Session] numbers its events, and the client
 // keeps each one until the relay has confirmed it. It reconnects, resends and
 // renews tokens by itself. [Client.Follow] resumes from its cursor, drops
-// repeats and reports gaps.
+// repeats and reports gaps. [Session.Release] lets another worker take a session over.
 //
 // Nothing is redacted. An event with data has the capture level "full" unless
 // the caller names another, so a reader with a lower ceiling gets only its
@@ -18,12 +18,16 @@
 //
 // Invariants:
 //
-//   - LINK-1: an event leaves the queue only with the pong that follows it.
+//   - LINK-1: an event leaves the queue only with the pong that follows it, or as
+//     refused after it has caused several closes with 1009.
 //   - LINK-2: the order of a session's events in the queue is that of their seq,
 //     which has no holes.
 //   - LINK-3: reading never waits for writing or for a handler, because the relay
 //     stops reading from a client that does not read.
-//   - LINK-4: an *Error ends the attempts to connect; any other error passes.
+//   - LINK-4: an *Error ends the attempts to connect; any other error passes. So does
+//     the refusal of a token that can be renewed.
+//   - LINK-5: once the queue is confirmed, the socket claims only the names that have
+//     an open session or an open question.
 //
 // The contract is docs/protocols/clients.md.
 package client

@@ -16,6 +16,7 @@ const (
 	typeAccepted = "control.accepted"
 	typeRejected = "control.rejected"
 	typeEnded    = "session.ended"
+	typeRelease  = "release" // a frame, not an event
 
 	// maxEventBytes is what every relay takes as one message (R332).
 	maxEventBytes = 1 << 20

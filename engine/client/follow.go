@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// streamSilence is three heartbeats (R274).
+	// streamSilence is three heartbeats of a relay that has confirmed no shorter one (R274).
 	streamSilence = 75 * time.Second
 	// maxRememberedEvents is more than a publisher resends after a reconnect.
 	maxRememberedEvents = 16_384
@@ -50,8 +50,8 @@ type Item struct {
 // runs.
 //
 // An error is the last pair. It has [KindUnreachable] only if no stream opens within
-// [Options.Timeout] of the start; later outages are waited out. Close ends the loop
-// without an error.
+// [Options.Timeout] of the start; later outages are waited out. A token from a function
+// or a file may be refused for as long. Close ends the loop without an error.
 func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		f := &follower{
@@ -78,6 +78,8 @@ type follower struct {
 
 var errNoFleets = errors.New("the relay is too old to name each event's fleet")
 
+var errJump = errors.New("the clock has jumped")
+
 // errLeft means that the caller has left the loop.
 var errLeft = errors.New("the loop has ended")
 
@@ -85,7 +87,7 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 	if f.client.life.Err() != nil {
 		return errClosed
 	}
-	query := url.Values{}
+	query := url.Values{"heartbeat_ms": {strconv.FormatInt(f.client.options.Heartbeat.Milliseconds(), 10)}}
 	if len(o.Filter) > 0 {
 		filter, err := marshal(o.Filter)
 		if err != nil {
@@ -113,7 +115,10 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 		if ctx.Err() != nil {
 			break
 		}
-		if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusBadRequest {
+		if errors.Is(err, errJump) {
+			continue
+		}
+		if refusal := f.relay.verdict(err); refusal != nil && refusal.status == http.StatusBadRequest {
 			return failure(KindRefused, "invalid-filter", "the relay refuses the filter: %s", refusal.detail)
 		}
 		if errors.Is(err, errNoFleets) && !f.worked { // later, an upgrade may not have reached every node
@@ -122,11 +127,14 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 		if final := f.final(err); final != nil {
 			return final
 		}
-		if f.wait == 0 {
-			f.client.options.OnProblem(f.relay.unreachable(err))
+		if f.isLockedOut() {
+			return f.relay.explain(err)
+		}
+		if f.isNews {
+			f.client.problems.report(f.relay.explain(err))
 		}
 		outage = err
-		sleep(ctx, f.next())
+		f.pause(ctx, err)
 	}
 	switch {
 	case caller.Err() != nil:
@@ -134,33 +142,50 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 	case f.client.life.Err() != nil:
 		return nil
 	}
-	return f.relay.unreachable(outage)
+	return f.relay.explain(outage)
 }
 
 // stream returns why one connection has ended.
 func (f *follower) stream(ctx context.Context, query url.Values) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silence := time.AfterFunc(f.relay.timeout+streamSilence, cancel)
-	defer silence.Stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := time.AfterFunc(f.relay.timeout+dialTimeout, func() { cancel(errSilent) })
 	response, err := f.relay.get(ctx, "/stream", query, "text/event-stream")
+	late.Stop()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	if f.showFleet && response.Header.Get("Sluice-Show-Fleet") != "1" {
-		return errNoFleets // it would pass on what publishers claim (R2808)
-	}
-	return readBlocks(watched{response.Body, silence}, func(b block) error {
-		if ctx.Err() != nil {
-			return ctx.Err()
+	body := &watchdog{source: response.Body}
+	patience := patienceFor(response.Header.Get("Sluice-Heartbeat-Ms"), streamSilence)
+	go func() {
+		// A stream cannot ping, so a new one is the only check.
+		if body.awaitSilence(ctx, patience, func() { cancel(errJump) }) {
+			cancel(errSilent)
 		}
-		if f.wait != 0 || !f.worked {
+	}()
+	var retry time.Duration
+	isOpen := false
+	err = readBlocks(body, func(b block) error {
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case isOpen, b.id == "" && b.data == nil: // a refusal, also a proxy's, has only a retry
+			retry = cmp.Or(b.retry, retry)
+		case f.showFleet && response.Header.Get("Sluice-Show-Fleet") != "1":
+			return errNoFleets // it would pass on what publishers claim (R2808)
+		default: // the opening, whose retry is meant for an EventSource
+			isOpen = true
+			retry = 0
 			f.start.Stop()
 			f.succeeded()
 		}
 		return f.deliver(b)
 	})
+	if ctx.Err() != nil && !errors.Is(err, errLeft) {
+		return context.Cause(ctx)
+	}
+	return &retryError{err, retry}
 }
 
 func (f *follower) deliver(b block) error {
@@ -190,22 +215,11 @@ func (f *follower) deliver(b block) error {
 	return nil
 }
 
-// watched runs a timer only while a read waits, so a slow caller is no silence.
-type watched struct {
-	body    io.Reader
-	silence *time.Timer
-}
-
-func (w watched) Read(p []byte) (int, error) {
-	w.silence.Reset(streamSilence)
-	defer w.silence.Stop()
-	return w.body.Read(p)
-}
-
 // block is a message of server-sent events. Its data is transferred.
 type block struct {
 	name, id string
 	data     []byte
+	retry    time.Duration
 }
 
 // readBlocks passes each complete block to handle, until either fails.
@@ -222,6 +236,8 @@ func readBlocks(r io.Reader, handle func(block) error) error {
 			b.name = string(text)
 		case "id":
 			b.id = string(text)
+		case "retry":
+			b.retry = waitOf(string(text), time.Millisecond)
 		case "data":
 			if len(b.data)+len(text) > maxMessageBytes {
 				return tooLong

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 )
 
 func blocksOf(r io.Reader) (blocks []block, err error) {
@@ -18,12 +19,12 @@ func blocksOf(r io.Reader) (blocks []block, err error) {
 	return blocks, err
 }
 
-const sampleStream = ": open\nid: c0\n\nevent: gap\r\ndata:{}\r\nid: c1\r\n\r\ndata: a\ndata: b\n\ndata: torn\nid: c2\n"
+const sampleStream = ": open\nretry: 7\nid: c0\n\nevent: gap\r\ndata:{}\r\nid: c1\r\n\r\ndata: a\ndata: b\n\ndata: torn\nid: c2\n"
 
 // R2763
 func TestOnlyCompleteBlocksCount(t *testing.T) {
 	got, _ := blocksOf(strings.NewReader(sampleStream))
-	want := []block{{id: "c0"}, {"gap", "c1", []byte("{}")}, {data: []byte("a\nb")}}
+	want := []block{{id: "c0", retry: 7 * time.Millisecond}, {"gap", "c1", []byte("{}"), 0}, {data: []byte("a\nb")}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

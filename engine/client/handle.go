@@ -39,28 +39,33 @@ func (c *Client) receive(command Command) {
 	if c.bytes-replyBytes > c.options.MaxPending || e.ID == "" || len(e.ID) > maxCommandIDBytes || e.Session == "" {
 		return
 	}
+	command.Session = c.latestLocked(e.Session)
+	if command.Session == nil {
+		command.Session = c.foreignSessionLocked(e.Session)
+	}
 	if ack, retried := c.acks.find(e); retried {
 		if *ack != nil {
-			c.pushLocked(pending{text: *ack, id: value(*ack).text("id"), typ: value(*ack).text("type")})
+			c.repeatLocked(eventOf(*ack))
 		}
 		return
 	}
-	command.Session = c.knownSessionLocked(e.Session)
-	inSession := func(q *question) bool { return q.session.name == e.Session }
+	asking := c.asking[e.Session]
 	j := job{command, new([]byte)}
 	hasHandler := c.options.Commands[e.Type] != nil
-	q := c.questionLocked(e.Subject)
+	q := c.questions[e.Subject]
 	switch {
-	case e.Type == typeRespond && q != nil && inSession(q):
+	case e.Type == typeRespond && q != nil && q.session.name == e.Session:
 		*j.ack = q.answerLocked(&command, form != nil)
 	case form == nil:
 		*j.ack = command.rejectLocked("invalid", "the command repeats a member's name", nil)
-	case e.Type == typeCancel && c.isAskingLocked(inSession):
+	case e.Type == typeCancel && len(asking) > 0:
 		*j.ack = command.acceptLocked()
-		c.dismissLocked(inSession, &command, "somebody has stopped the session")
+		dismissLocked(asking, &command, withdrawn("somebody has stopped the session"))
 		if hasHandler {
 			c.offer(j)
 		}
+	case !command.Session.isOpenLocked():
+		*j.ack = command.rejectLocked("refused", "this worker has released the session", Attributes{"sluicereason": "released"})
 	case hasHandler:
 		if !c.offer(j) {
 			return
@@ -71,6 +76,12 @@ func (c *Client) receive(command Command) {
 		*j.ack = command.rejectLocked("unsupported", "the agent has no handler for this command", nil)
 	}
 	c.acks.remember(e, j.ack)
+}
+
+// repeatLocked queues an acknowledgement again. It may be older than its name's open
+// session, so it makes no claim for that one.
+func (c *Client) repeatLocked(ack Event) {
+	c.foreignSessionLocked(ack.Session).queueLocked(pending{text: ack.Raw, id: ack.ID, typ: ack.Type})
 }
 
 // offer reports whether there was room for the job.
@@ -108,7 +119,7 @@ func (c *Client) handle(ctx context.Context, command Command) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("the handler of %s has failed", command.Event.Type)
-			c.options.OnProblem(failure(KindRejected, "refused", "%v: %v: %s", err, cause, debug.Stack()))
+			c.problems.report(failure(KindRejected, "refused", "%v: %v: %s", err, cause, debug.Stack()))
 		}
 	}()
 	return c.options.Commands[command.Event.Type](ctx, command)

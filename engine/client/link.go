@@ -2,12 +2,15 @@ package client
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/coder/websocket"
 )
 
 const (
@@ -23,6 +26,9 @@ const (
 	// caution is how long events go one at a time after a passing refusal. Only that
 	// keeps a later event from overtaking a refused one (R2756).
 	caution = time.Minute
+	// claimsPerReminder is how many new claims may pass before the open questions are
+	// resent to a relay that cannot release. It drops the quietest of maxSessions claims.
+	claimsPerReminder = 2048
 )
 
 // link carries the queue to the relay over one connection after another. Messages
@@ -32,8 +38,14 @@ type link struct {
 	// Immutable after construction.
 	*Client
 
+	// Owned by run.
+	connections attempts
+
 	// Guarded by Client.mu.
-	connections  attempts
+	socket       *socket // of the latest connection
+	doublings    int     // of the patience with a silent relay
+	newClaims    int     // since the questions were last resent
+	oversize     oversize
 	resends      attempts // after passing refusals
 	pausedUntil  time.Time
 	carefulUntil time.Time
@@ -44,6 +56,7 @@ type link struct {
 // progress is how far one connection has got with the queue.
 type progress struct {
 	batch    int
+	mayAsk   bool      // checkRouting has nothing more to find out
 	first    [][]byte  // messages to write before the queue's
 	flights  []flight  // the oldest first
 	written  int       // events of the queue
@@ -62,7 +75,7 @@ type flight struct {
 // startLocked starts the goroutines of the link and of the handlers.
 func (c *Client) startLocked() {
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &link{Client: c, connections: attempts{relay: c.relay}}
+	l := &link{Client: c, connections: attempts{relay: c.relay}, resends: attempts{relay: c.relay}}
 	var running sync.WaitGroup
 	running.Go(func() { l.run(ctx) })
 	c.stopLink = func() {
@@ -79,22 +92,37 @@ func (l *link) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		l.mu.Lock()
-		final := l.connections.final(err)
-		isFirst := l.connections.wait == 0
-		wait := l.connections.next()
-		l.outage = err
-		l.mu.Unlock()
-		if final != nil {
+		if final := l.connections.final(err); final != nil {
+			l.problems.report(final)
 			l.fail(final)
-			l.options.OnProblem(final)
 			return
 		}
-		if isFirst {
-			l.options.OnProblem(l.relay.unreachable(err))
+		if refusal := l.noteOutage(err); refusal != nil {
+			l.problems.report(refusal)
 		}
-		sleep(ctx, wait)
+		if l.connections.isNews {
+			l.problems.report(l.relay.explain(err))
+		}
+		l.connections.pause(ctx, err)
 	}
+}
+
+// noteOutage prepares for the next connection. It returns the refusal of an event that
+// it gives up.
+func (l *link) noteOutage(err error) (refusal error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.outage = err
+	switch {
+	case l.connections.isLockedOut():
+		dismissLocked(l.questionsLocked(), nil, l.relay.explain(err))
+	case errors.Is(err, errSilent) && len(l.flights) > 0:
+		l.doublings = min(l.doublings+1, maxDoublings)
+	case websocket.CloseStatus(err) == websocket.StatusMessageTooBig:
+		refusal = l.noteTooLargeLocked()
+	}
+	l.progress = progress{}
+	return refusal
 }
 
 // connection returns why one connection has ended.
@@ -104,12 +132,10 @@ func (l *link) connection(ctx context.Context) error {
 		return err
 	}
 	l.mu.Lock()
-	l.progress = progress{batch: firstBatch}
-	for _, q := range l.questions {
-		if q.isConfirmed() { // a relay without a history has lost it
-			l.first = append(l.first, q.text)
-		}
-	}
+	l.socket = s
+	l.outage = nil
+	// A relay without a history has lost the questions.
+	l.progress = progress{batch: firstBatch, mayAsk: s.hasGrant, first: l.appendQuestionsLocked(nil)}
 	l.first = append(l.first, l.pingLocked())
 	l.mu.Unlock()
 
@@ -126,6 +152,17 @@ func (l *link) connection(ctx context.Context) error {
 	return err
 }
 
+// appendQuestionsLocked appends the open questions that have left the queue.
+func (l *link) appendQuestionsLocked(texts [][]byte) [][]byte {
+	l.newClaims = 0
+	for _, q := range l.questionsLocked() {
+		if q.isConfirmed() {
+			texts = append(texts, q.text)
+		}
+	}
+	return texts
+}
+
 func (l *link) hello() object {
 	accepts := slices.AppendSeq([]string{typeRespond, typeCancel}, maps.Keys(l.options.Commands))
 	slices.Sort(accepts)
@@ -133,7 +170,7 @@ func (l *link) hello() object {
 	defer l.mu.Unlock()
 	return object{"role": "emitter", "identity": l.identity(), "capabilities": object{
 		"control":      object{"accepts": slices.Compact(accepts)},
-		"experimental": object{"senders": true, "sessions": l.claimsLocked()},
+		"experimental": object{"senders": true, "sessions": l.claimsLocked(), "heartbeat_ms": l.options.Heartbeat.Milliseconds()},
 	}}
 }
 
@@ -143,6 +180,7 @@ func (l *link) write(ctx context.Context, s *socket) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		l.checkRouting(ctx)
 		var due time.Time
 		texts, due = l.next(texts[:0])
 		if len(texts) > 0 {
@@ -173,11 +211,11 @@ func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
 	l.first = nil
 	now := time.Now()
 	batch, flights := l.batch, maxFlights
-	if now.Before(l.carefulUntil) {
+	if now.Before(l.carefulUntil) || l.settled < l.oversize.end {
 		batch, flights = 1, 1
 	}
 	switch {
-	case len(l.flights) >= flights:
+	case len(l.flights) >= flights, l.mustCheckRoutingLocked():
 		return texts, due
 	case now.Before(l.pausedUntil):
 		return texts, l.pausedUntil
@@ -185,7 +223,7 @@ func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
 		l.begun = now
 	}
 	for l.written < len(l.events) && l.unpinged < batch {
-		texts = append(texts, l.events[l.written].text)
+		texts = l.appendEntryLocked(texts, l.events[l.written])
 		l.written++
 		l.unpinged++
 	}
@@ -200,11 +238,38 @@ func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
 	return texts, due
 }
 
+// appendEntryLocked appends the messages for an entry of the queue.
+func (l *link) appendEntryLocked(texts [][]byte, p pending) [][]byte {
+	switch {
+	case p.question != nil && errors.Is(p.question.err, errNoCommands):
+		return texts
+	case l.socket.canRelease:
+	case p.isRelease():
+		return texts
+	case p.claims:
+		l.newClaims++
+		if l.newClaims >= claimsPerReminder {
+			texts = l.appendQuestionsLocked(texts)
+		}
+	}
+	return append(texts, p.text)
+}
+
+// watchLocked tells the watchdog whether a pong is due.
+func (l *link) watchLocked() {
+	var pinged time.Time
+	if len(l.flights) > 0 {
+		pinged = l.flights[0].sent
+	}
+	l.socket.wire.watchdog.expect(pinged, l.doublings)
+}
+
 // pingLocked returns a ping that makes a flight of the events since the last one.
 func (l *link) pingLocked() []byte {
 	l.pings++
 	l.flights = append(l.flights, flight{l.pings, l.unpinged, time.Now()})
 	l.unpinged = 0
+	l.watchLocked()
 	return []byte(`{"type":"ping","t":` + strconv.FormatInt(l.pings, 10) + "}")
 }
 
@@ -245,7 +310,7 @@ func (l *link) read(s *socket) error {
 		switch typ := m.text("type"); {
 		case typ == "ping":
 			l.writeFirst([]byte(`{"type":"pong"}`))
-		case typ == "pong":
+		case typ == "pong" && integerOf(m.get("t")) != 0: // 0 is that of socket.probe
 			problems, err = l.confirm(integerOf(m.get("t")))
 		case typ == "error":
 			problems = l.noteError(m)
@@ -258,7 +323,7 @@ func (l *link) read(s *socket) error {
 		}
 		previous = m
 		for _, problem := range problems {
-			l.options.OnProblem(problem)
+			l.problems.report(problem)
 		}
 		if err != nil {
 			return err

@@ -135,7 +135,7 @@ func savedLogin(address string) (login, error) {
 }
 
 // readTokenFile returns a file's first token, or all its text if it is a message
-// with an invitation (R1537).
+// with an invitation (R1537). It returns "" if the file has neither.
 func readTokenFile(path string) (string, error) {
 	content, err := readFile(path)
 	if err != nil {
@@ -148,7 +148,7 @@ func readTokenFile(path string) (string, error) {
 		}
 	}
 	if len(lines) == 0 {
-		return "", usage("%s contains no token", path)
+		return "", nil
 	}
 	if text := strings.Join(lines, "\n"); hasInvitation(text) {
 		return text, nil

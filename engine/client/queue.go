@@ -3,30 +3,35 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 )
 
 // minEventBytes is charged for a shorter event, for its bookkeeping.
 const minEventBytes = 256
 
-// queue holds the events that no pong has confirmed (R2754).
+// queue holds the events and releases that no pong has confirmed (R2754).
 type queue struct {
-	events   []pending
-	bytes    int
-	settled  int64         // how many events have left
-	awaited  int64         // a call waits until so many have left
-	changed  chan struct{} // closed and replaced when events leave, or final is set
-	refusal  *Error        // the first since the last flush
-	refusals int
-	outage   error // why the last attempt failed; nil after a pong
-	final    error // why there will be no other attempt
+	events     []pending
+	releases   int                 // among events; each follows an event or an open session, which bounds them
+	bytes      int                 // of the others
+	settled    int64               // how many events have left
+	awaited    int64               // a call waits until so many have left
+	changed    chan struct{}       // closed and replaced when events leave, or final is set
+	flushes    map[*refusals]int64 // each waiting flush, and the end of its events
+	unreported refusals            // that no flush was waiting for
+	outage     error               // why the last attempt failed; nil after a pong
+	final      error               // why there will be no other attempt
 }
 
 type pending struct {
 	text     []byte
 	id, typ  string
 	question *question // nil for other events
+	claims   bool      // it may add a claim at the relay
 }
+
+func (p pending) isRelease() bool { return p.typ == typeRelease }
 
 func cost(size int) int { return max(size, minEventBytes) }
 
@@ -56,21 +61,22 @@ func (c *Client) Send(ctx context.Context, event any) error {
 	if err := c.roomLocked(ctx, len(text)); err != nil {
 		return err
 	}
-	if e.Session != "" && e.Type != "attention.routed" { // which makes no claim (R143)
-		s := c.knownSessionLocked(e.Session)
-		if s.foreign {
-			s.epoch, s.seq = e.Epoch, e.Seq
-		}
-		s.noteLocked(e.Type)
+	p := pending{text: text, id: e.ID, typ: e.Type}
+	if e.Session == "" || e.Type == "attention.routed" { // which makes no claim (R143)
+		c.pushLocked(p)
+	} else {
+		c.sendLocked(e, p)
 	}
-	c.pushLocked(pending{text: text, id: e.ID, typ: e.Type})
 	return nil
 }
 
-// Flush waits until the relay has confirmed all events queued so far. It fails with
-// [KindRefused] if the relay has refused any since the last Flush. It fails with
-// [KindUnreachable] after [Options.Timeout] without a confirmation; the events then
-// stay queued, and a later Flush can succeed.
+// Flush waits until the relay has confirmed all events and releases queued so far.
+// It fails with [KindRefused] if the relay refuses one of those events. A refusal that
+// no Flush was waiting for fails the next one.
+//
+// After [Options.Timeout] without a confirmation it fails with [KindUnreachable], or
+// with [KindUnauthorized] if the token is the cause. The events then stay queued, and a
+// later Flush can succeed.
 func (c *Client) Flush(ctx context.Context) error {
 	if c.life.Err() != nil {
 		return errClosed
@@ -81,22 +87,66 @@ func (c *Client) Flush(ctx context.Context) error {
 func (c *Client) flush(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	end := c.settled + int64(len(c.events))
+	end := c.endLocked()
+	for c.life.Err() != nil && end > c.settled && c.events[end-c.settled-1].isRelease() {
+		end-- // disconnecting releases too
+	}
+	refused := c.unreported
+	c.unreported = refusals{}
+	c.flushes[&refused] = end
+	defer delete(c.flushes, &refused)
 	for c.settled < end || c.final != nil {
 		if err := c.progressLocked(ctx, KindUnreachable); err != nil {
+			c.unreported.add(refused)
 			return err
 		}
 	}
-	first, others := c.refusal, c.refusals-1
-	c.refusal, c.refusals = nil, 0
-	switch {
-	case first == nil:
-		return nil
-	case others == 0:
-		return first
-	}
-	return failure(KindRefused, first.Reason, "%s (and %d more)", first.message, others)
+	return refused.err()
 }
+
+// refusals is what a flush has to report.
+type refusals struct {
+	first *Error
+	count int
+}
+
+func (r *refusals) add(more refusals) {
+	r.first = cmp.Or(r.first, more.first)
+	r.count += more.count
+}
+
+func (r *refusals) err() error {
+	switch r.count {
+	case 0:
+		return nil
+	case 1:
+		return r.first
+	}
+	return failure(KindRefused, r.first.Reason, "%s (and %d more)", r.first.message, r.count-1)
+}
+
+// refuseLocked fails the calls that wait for an event, and returns their error. Index is
+// how many entries were queued before it.
+func (c *Client) refuseLocked(p pending, index int64, code, why string) error {
+	refusal := failure(KindRefused, code, "the relay refuses %.100s %.100q: %s", p.typ, p.id, why)
+	isAwaited := false
+	for refused, end := range c.flushes {
+		if index < end && c.settled < end {
+			refused.add(refusals{refusal, 1})
+			isAwaited = true
+		}
+	}
+	if !isAwaited {
+		c.unreported.add(refusals{refusal, 1})
+	}
+	if p.question != nil {
+		p.question.endLocked(Answer{}, refusal)
+	}
+	return refusal
+}
+
+// endLocked returns how many entries have ever been queued.
+func (c *Client) endLocked() int64 { return c.settled + int64(len(c.events)) }
 
 // roomLocked waits until the queue has room for a caller's event.
 func (c *Client) roomLocked(ctx context.Context, size int) error {
@@ -135,29 +185,39 @@ func (c *Client) progressLocked(ctx context.Context, kind string) error {
 			return nil
 		}
 	}
-	const unconfirmed = "%d events are not confirmed: "
+	unconfirmed := fmt.Sprintf("%d events are not confirmed", len(c.events)-c.releases)
+	if len(c.events) == c.releases {
+		unconfirmed = "a release is not confirmed"
+	}
 	if final, ok := c.final.(*Error); ok {
 		if len(c.events) == 0 {
 			return final
 		}
-		return failure(final.Kind, final.Reason, unconfirmed+"%s", len(c.events), final.message)
+		return failure(final.Kind, final.Reason, "%s: %s", unconfirmed, final.message)
 	}
 	if ctx.Err() != nil {
-		return failure(KindCancelled, "", unconfirmed+"%w", len(c.events), ctx.Err())
+		return failure(KindCancelled, "", "%s: %w", unconfirmed, ctx.Err())
 	}
-	return failure(kind, "", unconfirmed+"no progress for %v with the relay at %s: %v",
-		len(c.events), c.options.Timeout, c.relay.URL, cmp.Or(c.outage, errSilent))
+	if denial := c.relay.denial(c.outage); denial != nil && kind != KindFull {
+		return failure(denial.Kind, denial.Reason, "%s: %s", unconfirmed, denial.message)
+	}
+	return failure(kind, "", "%s: no progress for %v with the relay at %s: %v",
+		unconfirmed, c.options.Timeout, c.relay.URL, cmp.Or(c.outage, errSilent))
 }
 
 // awaitLocked asks the link to have the queued events confirmed without delay.
 func (c *Client) awaitLocked() {
-	c.awaited = c.settled + int64(len(c.events))
+	c.awaited = c.endLocked()
 	c.wakeLink()
 }
 
 func (c *Client) pushLocked(p pending) {
 	c.events = append(c.events, p)
-	c.bytes += cost(len(p.text))
+	if p.isRelease() {
+		c.releases++
+	} else {
+		c.bytes += cost(len(p.text))
+	}
 	if c.stopLink == nil {
 		c.startLocked()
 	}
@@ -170,7 +230,11 @@ func (c *Client) settleLocked(count int) {
 		return
 	}
 	for _, p := range c.events[:count] {
-		c.bytes -= cost(len(p.text))
+		if p.isRelease() {
+			c.releases--
+		} else {
+			c.bytes -= cost(len(p.text))
+		}
 		if p.question != nil {
 			close(p.question.confirmed)
 		}
@@ -186,8 +250,8 @@ func (c *Client) fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.final = cmp.Or(c.final, err)
-	for len(c.questions) > 0 {
-		c.questions[0].endLocked(Answer{}, err)
+	for _, q := range c.questions {
+		q.endLocked(Answer{}, err)
 	}
 	c.broadcastLocked()
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -15,19 +14,19 @@ import (
 	"time"
 )
 
-const (
-	// dialTimeout bounds the opening of a stream or a socket.
-	dialTimeout = 10 * time.Second
-	firstWait   = 100 * time.Millisecond
-	longestWait = 5 * time.Second
-)
+// dialTimeout bounds the opening of a stream or a socket.
+const dialTimeout = 10 * time.Second
 
-// relay is a relay's address and the way to its tokens. It is immutable.
+// relay is a relay's address and the way to its tokens.
 type relay struct {
+	// Immutable after construction.
 	login
 	renew     func(context.Context) (string, error) // nil if the tokens are fixed
 	timeout   time.Duration
 	transport *http.Transport // used without an http.Client, so no redirect is followed
+
+	// Atomic.
+	reached atomic.Bool // a connection has worked, so the address is right
 }
 
 // chooseRelay chooses address and token as the sluice program does (R1302).
@@ -47,6 +46,9 @@ func chooseRelay(o Options) (r *relay, err error) {
 	case token == "" && path != "":
 		if token, err = readTokenFile(path); err != nil {
 			return nil, err
+		}
+		if token == "" && r.URL == "" { // an invitation would come too late to name the address
+			return nil, usage("%s contains no token", path)
 		}
 		r.renew = rereading(path, token)
 	}
@@ -84,7 +86,7 @@ func rereading(path, first string) func(context.Context) (string, error) {
 	var last atomic.Value
 	last.Store(first)
 	return func(context.Context) (string, error) {
-		if token, err := readTokenFile(path); err == nil {
+		if token, err := readTokenFile(path); err == nil && token != "" {
 			last.Store(token)
 		}
 		return last.Load().(string), nil
@@ -121,8 +123,11 @@ func (r *relay) token(ctx context.Context, publishing bool) (token string, err e
 		if token, err = r.renewed(ctx); err != nil {
 			return "", fmt.Errorf("no token: %v", err) // not wrapped, so that it passes (LINK-4)
 		}
-		if l, err = loginOf(token, r.URL); err != nil {
-			return "", err
+		if strings.TrimSpace(token) == "" {
+			return "", failure(KindUnauthorized, "", "the token is empty")
+		}
+		if l, err = loginOf(token, r.URL); err != nil { // it may be half written
+			return "", failure(KindUnauthorized, "", "%s", err.(*Error).message)
 		}
 	}
 	if publishing && !l.Up {
@@ -139,9 +144,7 @@ func (r *relay) renewed(ctx context.Context) (string, error) {
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		if token, err = r.renew(ctx); err == nil && token == "" {
-			err = errors.New("TokenFunc returned an empty one")
-		}
+		token, err = r.renew(ctx)
 		done <- err
 	}()
 	select {

@@ -6,95 +6,117 @@ import (
 	"maps"
 	"net/url"
 	"strconv"
-	"time"
+	"sync/atomic"
 )
 
-const (
-	// maxSessions is how many claims the relay keeps for a connection (R146).
-	maxSessions = 10_000
-	// maxClaimBytes leaves room for the rest of a hello of 64 KiB (R332).
-	maxClaimBytes = 48 << 10
-)
+// maxEpoch is the highest integer that every reader of JSON keeps exact.
+const maxEpoch = 1<<53 - 1
+
+// SessionOptions configures a new session.
+type SessionOptions struct {
+	// Shared opens the session to other publishers.
+	Shared bool
+	// Epoch orders this part of the session after those with a lower one. Nil takes the
+	// clock's milliseconds. If the workers' clocks differ, pass the number of the turn.
+	Epoch *int64
+	// Source defaults to aep://HOST/agent/AGENT/session/NAME.
+	Source string
+}
 
 // Session publishes the events of one piece of work, and fills in their id, time,
 // source, epoch and seq.
 type Session struct {
 	// Immutable after construction.
-	client  *Client
-	name    string
-	origin  []byte // the members that all its events have
-	foreign bool   // known only from Send, so another emitter owns its seq
+	client *Client
+	name   string
 
 	// Guarded by client.mu.
-	epoch, seq  int64 // of the next event; if foreign, of the last
-	used, ended bool
-	asking      int // open questions
+	source   string
+	next     position  // of the next event that it numbers
+	sent     *position // of the last event from Send, while another emitter owns the seq
+	passed   int64     // the highest epoch that the name has had, or -1
+	byClock  bool      // its epoch comes from the clock, not from a caller
+	foreign  bool      // known only from Send, so it has no epoch of its own
+	emitted  bool      // Emit has numbered an event
+	claimed  bool      // it has published since it was opened
+	ended    bool      // by session.ended
+	released bool      // by Release
+
+	// Atomic.
+	origin atomic.Pointer[[]byte] // the members that all its events have
 }
 
-// Session returns the session of this name, or a new one if the client has none or
-// it has ended. An empty name generates one. In a fleet with owners, other
-// publishers can neither write into the session nor receive its commands.
-func (c *Client) Session(name string) *Session { return c.session(name, false) }
+type position struct{ epoch, seq int64 }
+
+// Session returns the session of this name. It begins a new one, with a higher epoch,
+// if the client has none or it has ended or been released. An empty name generates one.
+// In a fleet with owners, other publishers can neither write into the session nor
+// receive its commands.
+func (c *Client) Session(name string) *Session {
+	s, _ := c.OpenSession(name, SessionOptions{}) // only an epoch or a source can be wrong
+	return s
+}
 
 // SharedSession is like [Client.Session], but a new session is open to other publishers.
-func (c *Client) SharedSession(name string) *Session { return c.session(name, true) }
+func (c *Client) SharedSession(name string) *Session {
+	s, _ := c.OpenSession(name, SessionOptions{Shared: true})
+	return s
+}
 
-func (c *Client) session(name string, shared bool) *Session {
+// OpenSession is [Client.Session] with options. It fails with [KindUsage] if the name
+// has had that epoch or a higher one, or is open with another epoch or source.
+func (c *Client) OpenSession(name string, o SessionOptions) (*Session, error) {
+	if o.Epoch != nil && (*o.Epoch < 0 || *o.Epoch > maxEpoch) {
+		return nil, usage("an epoch must be between 0 and 2^53-1, not %d", *o.Epoch)
+	}
 	if name == "" {
 		name = c.options.Agent + "-" + c.newID()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if known := c.sessions[name]; known != nil {
-		if s := known.Value.(*Session); !s.ended && !s.foreign {
-			return s
-		}
-		c.forgetLocked(name)
+	if o.Epoch == nil {
+		c.awaitClockLocked(name)
 	}
-	s := c.newSession(name, shared)
-	c.epoch = max(c.epoch+1, time.Now().UnixMilli())
-	s.epoch = c.epoch
-	s.touchLocked()
+	s := c.open.get(name)
+	if s.isInUseLocked() {
+		if (o.Epoch != nil && *o.Epoch != s.next.epoch) || (o.Source != "" && o.Source != s.source) {
+			return nil, usage("session %.100q is open with the epoch %d and the source %.200q: release it first", name, s.next.epoch, s.source)
+		}
+		return s, nil
+	}
+	epoch, byClock, err := c.nextEpochLocked(name, o.Epoch)
+	if err != nil {
+		return nil, err
+	}
+	if s == nil || s.ended {
+		s = &Session{client: c, name: name}
+		s.openLocked()
+	}
+	s.describeLocked(o)
+	s.foreign = false
+	s.next.epoch = epoch
+	s.passed = epoch
+	s.byClock = byClock
+	return s, nil
+}
+
+// isInUseLocked reports whether OpenSession returns an open session as it is. s may be nil.
+func (s *Session) isInUseLocked() bool { return s != nil && !s.ended && !s.foreign }
+
+// foreignSessionLocked returns a new session for the events of another emitter.
+func (c *Client) foreignSessionLocked(name string) *Session {
+	s := &Session{client: c, name: name, foreign: true, sent: &position{}, passed: -1}
+	s.describeLocked(SessionOptions{Shared: true})
 	return s
 }
 
-func (c *Client) newSession(name string, shared bool) *Session {
-	origin := object{"source": c.source + "/session/" + url.PathEscape(name), "agent": c.options.Agent, "session": name}
-	if !shared {
+func (s *Session) describeLocked(o SessionOptions) {
+	s.source = cmp.Or(o.Source, s.client.source+"/session/"+url.PathEscape(s.name))
+	origin := object{"source": s.source, "agent": s.client.options.Agent, "session": s.name}
+	if !o.Shared {
 		origin["sluiceexclusive"] = true
 	}
-	return &Session{client: c, name: name, origin: inside(encode(origin))}
-}
-
-// knownSessionLocked returns the session of a name, or else a foreign one.
-func (c *Client) knownSessionLocked(name string) *Session {
-	if known := c.sessions[name]; known != nil {
-		return known.Value.(*Session)
-	}
-	s := c.newSession(name, true)
-	s.foreign = true
-	return s
-}
-
-func (c *Client) forgetLocked(name string) {
-	c.recent.Remove(c.sessions[name])
-	delete(c.sessions, name)
-}
-
-// claimsLocked returns the sessions that a new connection takes over. Those with
-// an open question claim themselves too, since it is sent again.
-func (c *Client) claimsLocked() []string {
-	names, size := []string{}, 0
-	for e := c.recent.Front(); e != nil; e = e.Next() {
-		if s := e.Value.(*Session); s.used && !s.ended {
-			size += len(encode(s.name)) + 1
-			if size > maxClaimBytes {
-				break
-			}
-			names = append(names, s.name)
-		}
-	}
-	return names
+	s.origin.Store(new(inside(encode(origin))))
 }
 
 // Name returns the session's name.
@@ -120,7 +142,7 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 	}
 	c := s.client
 	p := pending{id: c.newID(), typ: typ}
-	if p.text, err = draft(p.id, typ, s.origin, data, all); err != nil {
+	if p.text, err = draft(p.id, typ, *s.origin.Load(), data, all); err != nil {
 		return "", err
 	}
 	c.mu.Lock()
@@ -128,47 +150,61 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 	if err := c.roomLocked(ctx, len(p.text)+positionBytes); err != nil {
 		return "", err
 	}
+	if !s.foreign {
+		s.emitted = true
+		s.sent = nil
+	}
 	s.noteLocked(typ)
 	s.pushLocked(p)
+	if typ == typeEnded {
+		s.closeLocked()
+	}
 	return p.id, nil
 }
 
-// noteLocked is called before a caller's event enters the queue.
-func (s *Session) noteLocked(typ string) {
-	s.used = true
-	s.ended = typ == typeEnded || (s.ended && typ != "session.started")
-	if typ == typeEnded {
-		s.client.dismissLocked(func(q *question) bool { return q.session == s }, nil, "its session has ended")
+// sendLocked queues an event that another emitter has numbered.
+func (c *Client) sendLocked(e Event, p pending) {
+	s := c.latestLocked(e.Session)
+	if s == nil || s.released {
+		s = c.foreignSessionLocked(e.Session)
+		s.openLocked()
 	}
-	s.touchLocked()
+	s.passed = max(s.passed, min(e.Epoch, maxEpoch-1))
+	if !s.emitted {
+		s.sent = &position{e.Epoch, e.Seq}
+		s.ended = false
+	}
+	s.noteLocked(e.Type)
+	s.queueLocked(p)
+	if e.Type == typeEnded {
+		s.closeLocked()
+	}
 }
 
-// touchLocked makes the session the most recently used.
-func (s *Session) touchLocked() {
-	c := s.client
-	if known := c.sessions[s.name]; known != nil {
-		c.recent.MoveToFront(known)
-		return
+// noteLocked is called before a caller's event enters the queue. The event reopens a
+// session that has only ended or been forgotten, unless that has a successor.
+func (s *Session) noteLocked(typ string) {
+	s.ended = typ == typeEnded || (s.ended && typ != "session.started")
+	if typ == typeEnded {
+		s.withdrawLocked("its session has ended")
 	}
-	for e := c.recent.Back(); e != nil && len(c.sessions) >= maxSessions; e = e.Prev() {
-		if old := e.Value.(*Session); old.asking == 0 {
-			c.forgetLocked(old.name)
-		}
+	if latest := s.client.latestLocked(s.name); !s.released && (latest == nil || latest == s) {
+		s.openLocked()
 	}
-	c.sessions[s.name] = c.recent.PushFront(s)
 }
 
 // pushLocked gives a draft its position (LINK-2), queues it and returns its text.
 func (s *Session) pushLocked(p pending) []byte {
+	at := cmp.Or(s.sent, &s.next)
 	p.text = append(p.text, `,"epoch":`...)
-	p.text = strconv.AppendInt(p.text, s.epoch, 10)
+	p.text = strconv.AppendInt(p.text, at.epoch, 10)
 	p.text = append(p.text, `,"seq":`...)
-	p.text = strconv.AppendInt(p.text, s.seq, 10)
+	p.text = strconv.AppendInt(p.text, at.seq, 10)
 	p.text = append(p.text, '}')
-	if !s.foreign {
-		s.seq++
+	if s.sent == nil {
+		s.next.seq++
 	}
-	s.client.pushLocked(p)
+	s.queueLocked(p)
 	return p.text
 }
 
@@ -185,10 +221,9 @@ func (s *Session) replyLocked(typ string, data object, attributes Attributes, ca
 	}
 	p := pending{id: s.client.newID(), typ: typ}
 	var err error
-	if p.text, err = draft(p.id, typ, s.origin, data, all); err != nil {
+	if p.text, err = draft(p.id, typ, *s.origin.Load(), data, all); err != nil {
 		// The parts of a reply are bounded, so only a huge name of the agent or session gets here.
-		s.client.refusal = cmp.Or(s.client.refusal, err.(*Error))
-		s.client.refusals++
+		s.client.unreported.add(refusals{err.(*Error), 1})
 		return nil
 	}
 	return s.pushLocked(p)

@@ -16,15 +16,25 @@ import (
 	"github.com/coder/websocket"
 )
 
-// socketSilence is how long a relay may say nothing. It pings every 25 s (R330).
+// socketSilence is how long a relay may say nothing if it has confirmed no heartbeat.
+// It pings every 25 s (R330).
 const socketSilence = 60 * time.Second
 
 // socket is a WebSocket that has exchanged its hellos. One goroutine reads; any
 // may write or close.
 type socket struct {
-	ws    *websocket.Conn
-	token string
-	wire  *cork
+	// Immutable after dial.
+	ws         *websocket.Conn
+	token      string
+	wire       *cork
+	patience   time.Duration
+	canRelease bool
+	hasGrant   bool            // so the relay has tokens
+	life       context.Context // its cause is errSilent if the watchdog has ended it
+	end        context.CancelCauseFunc
+
+	// Owned by the reader.
+	retry time.Duration // the wait that the relay's closing has named
 }
 
 // dial connects and sends hello. The token must have the rights.
@@ -46,11 +56,13 @@ func (r *relay) dial(ctx context.Context, hello func() object, rights ...string)
 		return nil, err
 	}
 	s.ws = ws
+	s.life, s.end = context.WithCancelCause(context.Background())
 	ws.SetReadLimit(maxMessageBytes)
 	if err := s.greet(ctx, hello(), rights); err != nil {
 		s.abandon()
 		return nil, err
 	}
+	go s.watch()
 	return s, nil
 }
 
@@ -66,13 +78,18 @@ func (s *socket) greet(ctx context.Context, hello object, rights []string) error
 	}
 	if reply.text("type") != "hello" {
 		code := reply.text("code")
-		if code == "" || code == "unavailable" || code == "limit-exceeded" {
-			return fmt.Errorf("no hello from the relay: %s", explain(reply))
+		if reply.text("type") != "error" || isTemporary(reply, code == "" || code == "unavailable" || code == "limit-exceeded") {
+			_, _ = s.read(ctx) // a closing may follow, and name a wait
+			return &retryError{fmt.Errorf("no hello from the relay: %s", explain(reply)), s.retry}
 		}
 		return failure(KindRefused, code, "the relay refuses the connection: %s", explain(reply))
 	}
+	extensions := reply.get("capabilities", "experimental")
+	s.patience = patienceFor(string(extensions.get("heartbeat_ms")), socketSilence)
+	s.canRelease = string(extensions.get("release")) == "true"
+	s.hasGrant = extensions.get("may") != nil
 	var may []string // a plain token has no list, and all rights (R642)
-	_ = json.Unmarshal(reply.get("capabilities", "experimental", "may"), &may)
+	_ = json.Unmarshal(extensions.get("may"), &may)
 	for _, right := range rights {
 		if may != nil && !slices.Contains(may, right) {
 			return failure(KindUnauthorized, "unauthorized", "the token lacks the right %q", right)
@@ -83,11 +100,30 @@ func (s *socket) greet(ctx context.Context, hello object, rights []string) error
 
 // read returns the next message, which is nil if it is no JSON object.
 func (s *socket) read(ctx context.Context) (value, error) {
-	ctx, cancel := context.WithTimeout(ctx, socketSilence)
-	defer cancel()
 	_, text, err := s.ws.Read(ctx)
-	return parseObject(text), err
+	if err != nil {
+		if errors.Is(context.Cause(s.life), errSilent) {
+			err = errSilent
+		}
+		return nil, &retryError{err, s.retry}
+	}
+	m := parseObject(text)
+	if m.text("type") == "closing" {
+		s.retry = waitOf(string(m.get("retry_ms")), time.Millisecond)
+	}
+	return m, nil
 }
+
+// watch closes the socket when it falls silent.
+func (s *socket) watch() {
+	if s.wire.watchdog.awaitSilence(s.life, s.patience, func() { go s.probe() }) {
+		s.end(errSilent)
+		s.abandon()
+	}
+}
+
+// probe asks for a sign of life. It leaves a failure to the reader.
+func (s *socket) probe() { _ = s.write([]byte(`{"type":"ping","t":0}`)) }
 
 // write sends messages together. It blocks until the socket takes them or closes,
 // as it does when a read fails.
@@ -101,10 +137,14 @@ func (s *socket) write(texts ...[]byte) error {
 	return s.wire.hold(false)
 }
 
-func (s *socket) abandon() { _ = s.ws.CloseNow() }
+func (s *socket) abandon() {
+	s.end(nil)
+	_ = s.ws.CloseNow()
+}
 
 // close ends the connection in order, unless the relay takes too long.
 func (s *socket) close() {
+	s.end(nil)
 	late := time.AfterFunc(time.Second, func() { _ = s.wire.Close() })
 	defer late.Stop()
 	_ = s.ws.Close(websocket.StatusNormalClosure, "")
@@ -116,11 +156,19 @@ func explain(frame value) string {
 }
 
 // passes reports whether an error frame refuses what would be taken later. Rates,
-// queues and sizes share a code, so the detail decides.
+// queues and sizes share a code, so the detail decides for an older relay.
 func passes(frame value) bool {
 	code, detail := frame.text("code"), frame.text("detail")
 	isRate := strings.Contains(detail, "per second") || strings.Contains(detail, "are waiting")
-	return code == "unavailable" || (code == "limit-exceeded" && isRate)
+	return isTemporary(frame, code == "unavailable" || (code == "limit-exceeded" && isRate))
+}
+
+// isTemporary returns what an error frame says, or the guess if it does not say.
+func isTemporary(frame value, guess bool) bool {
+	if member := frame.get("temporary"); member != nil {
+		return string(member) == "true"
+	}
+	return guess
 }
 
 // cork lies under a WebSocket and joins its writes. The library makes a system
@@ -128,7 +176,8 @@ func passes(frame value) bool {
 type cork struct {
 	// Immutable after the upgrade.
 	transport *http.Transport
-	io.ReadWriteCloser
+	watchdog  *watchdog
+	io.Closer
 
 	// Guarded by mu.
 	mu     sync.Mutex
@@ -143,12 +192,15 @@ func (c *cork) RoundTrip(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if conn, upgraded := response.Body.(io.ReadWriteCloser); upgraded {
-		c.ReadWriteCloser = conn
+		c.Closer = conn
+		c.watchdog = &watchdog{source: conn}
 		c.buffer = bufio.NewWriterSize(conn, 64<<10)
 		response.Body = c
 	}
 	return response, nil
 }
+
+func (c *cork) Read(p []byte) (int, error) { return c.watchdog.Read(p) }
 
 func (c *cork) Write(p []byte) (int, error) {
 	c.mu.Lock()

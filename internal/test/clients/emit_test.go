@@ -116,23 +116,20 @@ func TestAWrongTokenFailsAtOnce(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		const secret = "a-token-that-the-relay-does-not-know"
-		for _, token := range []object{{"token": secret}, {"token_from": team.write("token", secret)}} {
-			d := team.driver("SLUICE_URL=" + team.url)
-			token["timeout"] = patient
-			d.do("connect", token)
-			d.emit("s", "session.started")
-			d.do("follow", nil)
-			for _, c := range []call{
-				d.begin("flush", nil),
-				d.begin("next", nil),
-				d.begin("command", object{"session": "s", "type": "control.pause", "timeout": patient}),
-			} {
-				if f := c.fails("unauthorized"); strings.Contains(f.Message, secret) {
-					t.Errorf("%s quotes the token: %s", c.op, f.Message)
-				}
+		d := team.driver("SLUICE_URL=" + team.url)
+		d.do("connect", object{"token": secret, "timeout": patient})
+		d.emit("s", "session.started")
+		d.do("follow", nil)
+		for _, c := range []call{
+			d.begin("flush", nil),
+			d.begin("next", nil),
+			d.begin("command", object{"session": "s", "type": "control.pause", "timeout": patient}),
+		} {
+			if f := c.fails("unauthorized"); strings.Contains(f.Message, secret) {
+				t.Errorf("%s quotes the token: %s", c.op, f.Message)
 			}
-			d.begin("emit", object{"session": "s", "type": "session.ended"}).fails("unauthorized")
 		}
+		d.begin("emit", object{"session": "s", "type": "session.ended"}).fails("unauthorized")
 
 		reader := team.driver()
 		reader.do("connect", object{"url": team.url, "token": team.sign(signed.Claims{Subject: "wall", May: []string{"observe"}})})

@@ -25,7 +25,9 @@ type request struct {
 	TokenFrom               string `json:"token_from"`
 	MaxPending              int    `json:"max_pending"`
 	ShowFleet               bool   `json:"show_fleet"`
-	Timeout                 time.Duration
+	Epoch                   *int64
+	Source, As, Handle      string
+	Timeout, Heartbeat      time.Duration
 	Delay                   *time.Duration
 	Commands, Options, From []string
 	Session, Type, ID       string
@@ -43,6 +45,7 @@ type driver struct {
 	leave  func()
 
 	cancels sync.Map // of requests in progress, by their number
+	handles sync.Map // of sessions
 	output  sync.Mutex
 }
 
@@ -96,6 +99,15 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 		return nil, d.connect(r)
 	case "emit":
 		return d.emit(ctx, r)
+	case "session":
+		s, err := d.client.OpenSession(r.Session, client.SessionOptions{Shared: r.Shared, Epoch: r.Epoch, Source: r.Source})
+		if err == nil && r.As != "" {
+			d.handles.Store(r.As, s)
+		}
+		return nil, err
+	case "release":
+		d.session(r).Release()
+		return nil, nil
 	case "send":
 		return nil, d.client.Send(ctx, r.Event)
 	case "flush":
@@ -126,6 +138,7 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 func (d *driver) connect(r request) (err error) {
 	o := client.Options{
 		URL: r.URL, Token: r.Token, Agent: r.Agent, MaxPending: r.MaxPending, Timeout: r.Timeout,
+		Heartbeat: r.Heartbeat * time.Millisecond,
 		Commands:  map[string]func(context.Context, client.Command) error{},
 		OnProblem: func(err error) { d.print(object{"problem": describe(err)}) },
 	}
@@ -161,6 +174,9 @@ func (d *driver) handle(ctx context.Context, c client.Command) error {
 }
 
 func (d *driver) session(r request) *client.Session {
+	if s, known := d.handles.Load(r.Handle); known {
+		return s.(*client.Session)
+	}
 	if r.Shared {
 		return d.client.SharedSession(r.Session)
 	}

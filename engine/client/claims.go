@@ -1,0 +1,196 @@
+package client
+
+import (
+	"container/list"
+	"time"
+)
+
+const (
+	// maxSessions is how many claims the relay keeps for a connection (R146).
+	maxSessions = 10_000
+	// maxClaimBytes leaves room for the rest of a hello of 64 KiB (R332).
+	maxClaimBytes = 48 << 10
+)
+
+// sessions holds the latest session of each name, in one of two lists. They have
+// separate bounds, so that short sessions cannot push out a long one.
+type sessions struct {
+	open           sessionList
+	closed         sessionList // released, ended, or pushed out of open
+	forgottenEpoch int64       // the highest that came from the clock and has left closed
+}
+
+// sessionList finds sessions by name, and keeps them in the order of their last use.
+type sessionList struct {
+	byName map[string]*list.Element
+	order  list.List // of *Session, the most recently used first
+}
+
+func (l *sessionList) get(name string) *Session {
+	if e := l.byName[name]; e != nil {
+		return e.Value.(*Session)
+	}
+	return nil
+}
+
+// touch adds a session, or makes it the most recently used.
+func (l *sessionList) touch(s *Session) {
+	if e := l.byName[s.name]; e != nil {
+		l.order.MoveToFront(e)
+		return
+	}
+	if l.byName == nil {
+		l.byName = map[string]*list.Element{}
+	}
+	l.byName[s.name] = l.order.PushFront(s)
+}
+
+func (l *sessionList) remove(s *Session) {
+	l.order.Remove(l.byName[s.name])
+	delete(l.byName, s.name)
+}
+
+func (l *sessionList) oldest() *Session { return l.order.Back().Value.(*Session) }
+
+// latestLocked returns nil for a name that the client does not know.
+func (c *Client) latestLocked(name string) *Session {
+	if s := c.open.get(name); s != nil {
+		return s
+	}
+	return c.closed.get(name)
+}
+
+// Release withdraws the session's open questions and gives up its claim, so that
+// another worker can receive its commands. It is queued behind the events: call
+// [Client.Flush] before the next worker begins. The event session.ended releases too.
+//
+// Afterwards the session rejects new commands, Ask fails, and Emit leaves no claim.
+// A second call does nothing. A relay of version 1.2.0 or older keeps the claim until
+// the client disconnects.
+func (s *Session) Release() {
+	c := s.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.released = true
+	if c.life.Err() == nil && c.final == nil {
+		s.withdrawLocked("its session was released")
+		s.closeLocked()
+	}
+}
+
+func (s *Session) isOpenLocked() bool { return s.client.open.get(s.name) == s }
+
+// openLocked makes the session the latest of its name, and the most recently used.
+func (s *Session) openLocked() {
+	c := s.client
+	if !s.isOpenLocked() {
+		if previous := c.latestLocked(s.name); previous != nil {
+			previous.closeLocked()
+			c.closed.remove(previous)
+			s.passed = max(s.passed, previous.passed)
+		}
+		c.spareClaimLocked()
+	}
+	c.open.touch(s)
+}
+
+// closeLocked gives up the claim of an open session, and does nothing to another.
+func (s *Session) closeLocked() {
+	c := s.client
+	if !s.isOpenLocked() {
+		return
+	}
+	c.open.remove(s)
+	c.closed.touch(s)
+	if s.claimed {
+		s.claimed = false
+		c.releaseLocked(s.name)
+	}
+	if c.closed.order.Len() > maxSessions {
+		old := c.closed.oldest()
+		c.closed.remove(old)
+		if old.byClock {
+			c.forgottenEpoch = max(c.forgottenEpoch, old.next.epoch)
+		}
+	}
+}
+
+// spareClaimLocked makes room for one more claim. Left to itself, the relay would drop
+// the quietest session, which is often one that waits for an answer.
+func (c *Client) spareClaimLocked() {
+	for c.open.order.Len() >= max(maxSessions, len(c.asking)+1) {
+		if old := c.open.oldest(); len(c.asking[old.name]) > 0 {
+			c.open.touch(old)
+		} else {
+			old.closeLocked()
+		}
+	}
+}
+
+// queueLocked queues an event of the session. Every event claims its session, so a late
+// one is followed by another release (LINK-5).
+func (s *Session) queueLocked(p pending) {
+	c := s.client
+	p.claims = !s.claimed
+	current := c.open.get(s.name)
+	switch current {
+	case s:
+		s.claimed = true
+	case nil:
+		c.spareClaimLocked()
+	}
+	c.pushLocked(p)
+	if current == nil || !current.claimed {
+		c.releaseLocked(s.name)
+	}
+}
+
+// releaseLocked queues a release, unless a question needs the claim. Then the
+// question's outcome brings the release.
+func (c *Client) releaseLocked(name string) {
+	if len(c.asking[name]) == 0 {
+		c.pushLocked(pending{text: encode(object{"type": typeRelease, "session": name}), typ: typeRelease})
+	}
+}
+
+// claimsLocked returns the sessions that a new connection takes over. Those with
+// an open question claim themselves too, since it is sent again.
+func (c *Client) claimsLocked() []string {
+	names, size := []string{}, 0
+	for e := c.open.order.Front(); e != nil; e = e.Next() {
+		if s := e.Value.(*Session); s.claimed && !s.ended {
+			size += len(encode(s.name)) + 1
+			if size > maxClaimBytes {
+				break
+			}
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
+// awaitClockLocked releases the mutex for a millisecond if the name's next epoch would
+// otherwise be ahead of the clock. Another worker's next turn could then sort before it.
+func (c *Client) awaitClockLocked(name string) {
+	last := c.latestLocked(name)
+	if last != nil && !c.open.get(name).isInUseLocked() && last.passed == time.Now().UnixMilli() {
+		c.mu.Unlock()
+		time.Sleep(time.Millisecond)
+		c.mu.Lock()
+	}
+}
+
+// nextEpochLocked checks a given epoch, or chooses one if that is nil (R3353).
+func (c *Client) nextEpochLocked(name string, given *int64) (epoch int64, byClock bool, err error) {
+	last, now := c.latestLocked(name), time.Now().UnixMilli()
+	switch {
+	case given == nil && last == nil:
+		return max(now, c.forgottenEpoch+1), true, nil
+	case given == nil:
+		followsClock := last.byClock && last.passed == last.next.epoch
+		return max(now, last.passed+1), now > last.passed || followsClock, nil
+	case last != nil && *given <= last.passed:
+		return 0, false, usage("session %.100q has reached the epoch %d, so %d is too low", name, last.passed, *given)
+	}
+	return *given, false, nil
+}
