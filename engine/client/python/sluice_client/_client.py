@@ -17,7 +17,8 @@ from ._inbox import Handler, Inbox
 from ._outbox import Outbox
 from ._publisher import publish
 from ._relay import Relay
-from ._session import Session, Sessions, check_type
+from ._session import Session, check_type
+from ._sessions import Sessions
 
 _QUICK_CLOSE_SECONDS = 5
 

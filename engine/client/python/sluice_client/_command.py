@@ -8,9 +8,10 @@ from typing import Any
 
 from websockets.asyncio.client import ClientConnection
 
+from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import Event, child, decode, digest, encode, string
-from ._relay import MAX_MESSAGE_BYTES, Attempts, Relay, explain, is_temporary
+from ._relay import MAX_MESSAGE_BYTES, Relay, explain, is_temporary
 
 _RETRY_SECONDS = 0.5
 _VERDICT_SECONDS = 1  # for the relay to refuse a copy

@@ -10,9 +10,10 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
 
+from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import decode, encode, identity, string
-from ._relay import MAX_MESSAGE_BYTES, Attempts, Body, Relay, StatusError
+from ._relay import MAX_MESSAGE_BYTES, Body, Relay, StatusError
 
 _MAX_REMEMBERED = 16_384  # more than any publisher resends
 _SILENCE_SECONDS = 75  # the relay pings every 25 s

@@ -8,11 +8,13 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
+from ._asking import Asking
 from ._errors import SluiceError, describe
 from ._events import CANCEL, RESPOND, Event, identity, repeats_a_name, string
 from ._outbox import Entry
 from ._question import Rejection
-from ._session import Asking, Session, Sessions
+from ._session import Session
+from ._sessions import Sessions
 
 _MAX_REMEMBERED = 4096
 _MAX_WAITING = 64

@@ -6,8 +6,9 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from ._attempts import Attempts
 from ._errors import Report, SluiceError, require
-from ._relay import Attempts, Relay
+from ._relay import Relay
 from ._waiting import Signal
 
 _MAX_EVENT_BYTES = 1 << 20  # what every relay takes on a socket (R332)

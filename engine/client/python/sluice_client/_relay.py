@@ -1,4 +1,4 @@
-"""Requests and WebSockets to the relay, and which of their failures pass (R2757)."""
+"""Requests and WebSockets to the relay."""
 
 import asyncio
 import re
@@ -11,9 +11,8 @@ from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import InvalidStatus
 
 from ._access import Access
-from ._errors import Report, SluiceError, describe, require
+from ._errors import Report, SluiceError, require
 from ._events import HOST, Event, child, decode, encode, string
-from ._waiting import Backoff
 
 T = TypeVar("T")
 
@@ -223,56 +222,3 @@ def is_temporary(refusal: Event) -> bool:
     if refusal.get("code") == "limit-exceeded":
         return bool(re.search("per second|are waiting", string(refusal, "detail")))
     return refusal.get("code") == "unavailable"
-
-
-class Attempts:
-    """Paces the connections of one purpose, and reports each outage once."""
-
-    def __init__(self, relay: Relay) -> None:
-        self.has_worked = False
-        self._relay = relay
-        self._backoff = Backoff()
-        self._rejections = 0  # of the token, in a row
-        self._cause = ""  # of the last failure, "" while all is well
-
-    def succeeded(self) -> None:
-        self.has_worked = True
-        self._backoff.reset()
-        self._rejections = 0
-        self._cause = ""
-
-    def unreachable(self) -> SluiceError:
-        cause = self._cause or "it does not answer"
-        message = f"cannot reach the relay at {self._relay.access.url}: {cause}"
-        return SluiceError("unreachable", message)
-
-    async def failed(self, error: Exception) -> None:
-        """Waits for the next attempt, or raises SluiceError if none could succeed."""
-        self._relay.require_open()
-        if isinstance(error, SluiceError):
-            raise error
-        if isinstance(error, StatusError):
-            self._judge(error)
-        is_new = not self._cause
-        self._cause = describe(error)
-        if is_new:
-            self._relay.report(self.unreachable())
-        await self._relay.within(60, asyncio.sleep(self._backoff.next()))
-
-    def _judge(self, error: StatusError) -> None:
-        status = error.status
-        if 300 <= status < 400:
-            message = (
-                f"{self._relay.access.url} redirects to {error.target!r} ({status})"
-            )
-            raise SluiceError("unreachable", f"{message}: use the relay's own address")
-        if status == 401 and self._relay.access.renews:
-            self._rejections += error.code != "token-expired"
-            if self._rejections < 3:
-                return
-        if status in (401, 403):
-            raise SluiceError("unauthorized", str(error), error.code) from None
-        # A proxy may answer 404 while the relay behind it restarts.
-        passes = status in (408, 429) or (status == 404 and self.has_worked)
-        if status < 500 and not passes:
-            raise SluiceError("refused", str(error), error.code) from None

@@ -1,0 +1,93 @@
+"""A question from its event to its outcome (R2760)."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from ._errors import SluiceError
+from ._events import Event, string
+from ._outbox import Entry
+from ._question import Answer, Question
+from ._waiting import Signal
+
+if TYPE_CHECKING:
+    from ._session import Session
+
+
+class Asking:
+    """An open question."""
+
+    def __init__(self, session: Session, question: Question, entry: Entry) -> None:
+        self.question = question
+        self._session = session
+        self._sessions = session._sessions
+        self._entry = entry
+        self._asked_at = time.monotonic()
+        self._outcome: Answer | SluiceError | None = None
+        self._closed = Signal()
+        self._sessions.asking.setdefault(session.name, {})[entry.id] = self
+        self._sessions.outbox.held[entry] = self._close
+
+    async def wait(self, timeout: float) -> Answer:
+        outbox = self._sessions.outbox
+        try:
+            # A question that nobody could see does not time out.
+            if not await outbox.until(self._is_settled, self._asked_at):
+                self.dismiss(outbox.attempts.unreachable())
+            if self._outcome is None:
+                await self._closed.wait(self._asked_at + timeout - time.monotonic())
+        except BaseException:
+            self.dismiss(SluiceError("cancelled", "the question was withdrawn"))
+            raise
+        if isinstance(self._outcome, Answer):
+            return self._outcome
+        if self._outcome is not None:
+            raise self._outcome
+        data = {"after_ms": self._age_ms()}
+        self._record("attention.timeout", data, severity="warning")
+        error = SluiceError("timeout", f"nobody answered within {timeout:g} s")
+        self._close(error)
+        raise error
+
+    def answered(self, answer: Answer, command: Event) -> None:
+        given = {"option": answer.option, "text": answer.text}
+        data = {
+            "answer": {name: value for name, value in given.items() if value},
+            "by": answer.by or string(command, "agent")[:256],
+            "via": "control",
+        }
+        order = {"cause": command["id"], "sluiceby": answer.by}
+        self._record("attention.answered", data, capture=self.question.capture, **order)
+        self._resolve("answered", answer, order)
+
+    def dismiss(self, why: SluiceError, **order: str) -> None:
+        if self._outcome is None:
+            self._resolve("dismissed", why, order)
+
+    def _resolve(
+        self, resolution: str, outcome: Answer | SluiceError, order: dict[str, str]
+    ) -> None:
+        data = {"resolution": resolution, "latency_ms": self._age_ms()}
+        self._record("attention.resolved", data, severity="notice", **order)
+        self._close(outcome)
+
+    def _record(self, type: str, data: Event, **attributes: str) -> None:
+        id = self._entry.id
+        usual = {"subject": id, "cause": id, "capture": "metadata"}
+        self._session._record(type, data, **(usual | attributes))
+
+    def _close(self, outcome: Answer | SluiceError) -> None:
+        self._outcome = outcome
+        others = self._sessions.asking[self._session.name]
+        del others[self._entry.id]
+        if not others:
+            del self._sessions.asking[self._session.name]
+        self._sessions.outbox.release(self._entry)
+        self._closed.notify()
+
+    def _is_settled(self) -> bool:
+        return self._outcome is not None or not self._entry.queued
+
+    def _age_ms(self) -> int:
+        return round((time.monotonic() - self._asked_at) * 1000)
