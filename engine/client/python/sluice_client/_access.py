@@ -36,18 +36,20 @@ class Access:
         text = token if isinstance(token, str) else ""
         if self._file:
             text = _token_in(self._file)
+            # The token may come later, but an invitation's address is needed now.
+            require(text or address, "AEP_TOKEN_FILE has no token")
 
         self.renews = bool(self._function or self._file)
         self._login = _login_in(text, address) if text else {}
         address = address or self._login.get("url", "")
         saved: Login = {}
-        if not text and not self._function:
+        if not text and not self.renews:
             saved = self._login = _saved_login(address)
         elif address:
             with suppress(SluiceError):  # only its certificate authority counts
                 saved = _saved_login(address)
         self.url: str = address or saved.get("url", _DEFAULT_URL)
-        self.has_token = bool(self._login or self._function)
+        self.has_token = bool(self._login or self.renews)
         self.tls: ssl.SSLContext | None = None
         if self.url.startswith("https:"):
             ca_file = os.environ.get("SLUICE_CA_FILE") or string(saved, "ca_file")
@@ -67,7 +69,8 @@ class Access:
             login = _login_in(text, self.url)
         elif self._file:
             with suppress(SluiceError):  # it may be half written: keep the last token
-                login = self._login = _login_in(_token_in(self._file), self.url)
+                if text := _token_in(self._file):
+                    login = self._login = _login_in(text, self.url)
         if publishing and "adapter_token" in login and not login.get("up"):
             return string(login, "adapter_token")
         return string(login, "token")
@@ -164,7 +167,8 @@ def _token_in(path: str) -> str:
     text = _read(path, "AEP_TOKEN_FILE")  # the path may be a misplaced token
     lines = [line.strip() for line in text.split("\n")]
     tokens = [line for line in lines if line and not line.startswith("#")]
-    require(tokens, "AEP_TOKEN_FILE has no token")
+    if not tokens:
+        return ""
     is_message = _INVITATION in tokens[0] or tokens[0].startswith("```")
     is_message = is_message or not all(map(_is_token, tokens))
     return text if is_message and _INVITATION in _only_base64(text) else tokens[0]

@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING
 
 from ._errors import SluiceError
-from ._events import Event, string
+from ._events import Event, encode, string
 from ._outbox import Entry
 from ._question import Answer, Question
 from ._waiting import Signal
@@ -14,27 +14,31 @@ from ._waiting import Signal
 if TYPE_CHECKING:
     from ._session import Session
 
+# attention.answered repeats the answer's text, and must fit in an event (R3366).
+_MAX_COPY_BYTES = 800 << 10
+_EXCERPT_LENGTH = 1 << 16
+
 
 class Asking:
     """An open question."""
 
     def __init__(self, session: Session, question: Question, entry: Entry) -> None:
         self.question = question
-        self._session = session
+        self.session = session
         self._sessions = session._sessions
         self._entry = entry
         self._asked_at = time.monotonic()
         self._outcome: Answer | SluiceError | None = None
         self._closed = Signal()
         self._sessions.asking.setdefault(session.name, {})[entry.id] = self
-        self._sessions.outbox.held[entry] = self._close
+        self._sessions.outbox.hold(entry, self._close)
 
     async def wait(self, timeout: float) -> Answer:
         outbox = self._sessions.outbox
         try:
             # A question that nobody could see does not time out.
             if not await outbox.until(self._is_settled, self._asked_at):
-                self.dismiss(outbox.attempts.unreachable())
+                self.dismiss(outbox.outage())
             if self._outcome is None:
                 await self._closed.wait(self._asked_at + timeout - time.monotonic())
         except BaseException:
@@ -52,6 +56,8 @@ class Asking:
 
     def answered(self, answer: Answer, command: Event) -> None:
         given = {"option": answer.option, "text": answer.text}
+        if len(encode(answer.text)) > _MAX_COPY_BYTES:
+            given["text"] = answer.text[:_EXCERPT_LENGTH] + "…"
         data = {
             "answer": {name: value for name, value in given.items() if value},
             "by": answer.by or string(command, "agent")[:256],
@@ -75,15 +81,15 @@ class Asking:
     def _record(self, type: str, data: Event, **attributes: str) -> None:
         id = self._entry.id
         usual = {"subject": id, "cause": id, "capture": "metadata"}
-        self._session._record(type, data, **(usual | attributes))
+        self.session._record(type, data, **(usual | attributes))
 
     def _close(self, outcome: Answer | SluiceError) -> None:
         self._outcome = outcome
-        others = self._sessions.asking[self._session.name]
+        others = self._sessions.asking[self.session.name]
         del others[self._entry.id]
         if not others:
-            del self._sessions.asking[self._session.name]
-        self._sessions.outbox.release(self._entry)
+            del self._sessions.asking[self.session.name]
+        self._sessions.outbox.let_go(self._entry)
         self._closed.notify()
 
     def _is_settled(self) -> bool:

@@ -1,10 +1,15 @@
 """Which failures of a connection pass, and when to try again (R2757)."""
 
 import asyncio
+import math
+import random
+import time
 
 from ._errors import SluiceError, describe
-from ._relay import Relay, StatusError
-from ._waiting import Backoff
+from ._relay import Relay, StatusError, TokenError
+from ._waiting import Backoff, sleep_unless_clock_jumps
+
+_MAX_WAIT_SECONDS = 30  # whatever the relay or a proxy asks for
 
 
 class Attempts:
@@ -12,49 +17,98 @@ class Attempts:
 
     def __init__(self, relay: Relay) -> None:
         self.has_worked = False
+        self.asked_wait = 0.0  # seconds before the next attempt
         self._relay = relay
         self._backoff = Backoff()
-        self._rejections = 0  # of the token, in a row
-        self._cause = ""  # of the last failure, "" while all is well
+        self._failure: SluiceError | None = None  # the last; None while all is well
+        self._failed_at = 0.0
+        self._reported: set[str] = set()  # the kinds of error in this outage
+        self._refused_seconds = 0.0  # since the relay last took the token
+
+    def admitted(self) -> None:
+        """Notes that the relay has taken the token. The connection may still fail."""
+        self._refused_seconds = 0
+        if self._is_refused():
+            self._failure = None
 
     def succeeded(self) -> None:
         self.has_worked = True
         self._backoff.reset()
-        self._rejections = 0
-        self._cause = ""
+        self._failure = None
+        self._reported.clear()
+        self._refused_seconds = 0
 
-    def unreachable(self) -> SluiceError:
-        cause = self._cause or "it does not answer"
-        message = f"cannot reach the relay at {self._relay.access.url}: {cause}"
-        return SluiceError("unreachable", message)
+    def error(self, otherwise: str = "") -> SluiceError:
+        """Returns the error of a call that gives up now."""
+        if self._failure:
+            return SluiceError(*self._failure.args)
+        return self._unreachable(otherwise or "it does not answer")
+
+    def is_revoked(self) -> bool:
+        """Reports whether the token has been refused for the whole timeout (R3360)."""
+        return self._is_refused() and self._refused_seconds >= self._relay.timeout
 
     async def failed(self, error: Exception) -> None:
-        """Waits for the next attempt, or raises SluiceError if none could succeed."""
+        """Waits for the next attempt, or raises SluiceError if the call should end."""
+        self.note(error)
+        if self.is_revoked():
+            raise self.error()
+        await self.pause()
+
+    def note(self, error: Exception) -> None:
+        """Records a failure, or raises SluiceError if no attempt could succeed."""
         self._relay.require_open()
+        now = time.monotonic()
+        if self._is_refused():
+            self._refused_seconds += now - self._failed_at
+        self._failed_at = now
+        self._failure = self._judge(error)
+        if self._failure.kind not in self._reported:
+            self._reported.add(self._failure.kind)
+            self._relay.report(self.error())
+        if isinstance(error, StatusError):
+            self.asked_wait = error.retry_after * random.uniform(1, 1.5)
+
+    async def pause(self) -> None:
+        asked = min(self.asked_wait, _MAX_WAIT_SECONDS)
+        self.asked_wait = 0
+        await self._relay.within(math.inf, asyncio.sleep(asked))
+        rest = self._backoff.next() - asked
+        await self._relay.within(math.inf, sleep_unless_clock_jumps(rest))
+
+    def _is_refused(self) -> bool:
+        return self._failure is not None and self._failure.kind == "unauthorized"
+
+    def _judge(self, error: Exception) -> SluiceError:
+        """Returns a failure that may pass, and raises one that is final."""
         if isinstance(error, SluiceError):
             raise error
-        if isinstance(error, StatusError):
-            self._judge(error)
-        is_new = not self._cause
-        self._cause = describe(error)
-        if is_new:
-            self._relay.report(self.unreachable())
-        await self._relay.within(60, asyncio.sleep(self._backoff.next()))
-
-    def _judge(self, error: StatusError) -> None:
-        status = error.status
-        if 300 <= status < 400:
-            message = (
-                f"{self._relay.access.url} redirects to {error.target!r} ({status})"
-            )
+        if isinstance(error, TokenError):
+            return self._unauthorized(str(error), "unauthorized")
+        if not isinstance(error, StatusError) or self.is_outage(error):
+            return self._unreachable(describe(error))
+        if error.status in (401, 403):
+            return self._unauthorized(str(error), error.code)
+        if 300 <= error.status < 400:
+            url = self._relay.access.url
+            message = f"{url} redirects to {error.target!r} ({error.status})"
             raise SluiceError("unreachable", f"{message}: use the relay's own address")
-        if status == 401 and self._relay.access.renews:
-            self._rejections += error.code != "token-expired"
-            if self._rejections < 3:
-                return
-        if status in (401, 403):
-            raise SluiceError("unauthorized", str(error), error.code) from None
-        # A proxy may answer 404 while the relay behind it restarts.
-        passes = status in (408, 429) or (status == 404 and self.has_worked)
-        if status < 500 and not passes:
-            raise SluiceError("refused", str(error), error.code) from None
+        raise SluiceError("refused", str(error), error.code) from None
+
+    def is_outage(self, error: StatusError) -> bool:
+        """Reports whether a status says nothing about the request itself (R3363)."""
+        if error.status in (408, 429) or error.status >= 500:
+            return True
+        return self._relay.has_worked and (
+            error.status == 404 or not error.is_from_relay
+        )
+
+    def _unauthorized(self, message: str, code: str) -> SluiceError:
+        error = SluiceError("unauthorized", message, code)
+        if not self._relay.access.renews:
+            raise error from None
+        return error
+
+    def _unreachable(self, cause: str) -> SluiceError:
+        message = f"cannot reach the relay at {self._relay.access.url}: {cause}"
+        return SluiceError("unreachable", message)

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import AsyncGenerator, Callable, Mapping
-from contextlib import suppress
 from typing import Any, final
 
 from ._access import Access, Token
 from ._command import Delivery
-from ._errors import SluiceError, require
+from ._errors import Reporter, SluiceError, require
 from ._events import Event, decode, encode, is_command, new_event, new_id, source_of
 from ._follow import Follower, Item
 from ._inbox import Handler, Inbox
@@ -29,9 +27,10 @@ def connect(
     *,
     agent: str = "client",
     commands: Mapping[str, Handler] | None = None,
-    on_problem: Callable[[SluiceError], None] | None = None,
+    on_problem: Callable[[SluiceError], object] | None = None,
     max_pending: int = 8 << 20,
     timeout: float = 30,
+    heartbeat: float = 5,
 ) -> Client:
     """Returns a client, which opens its connections when it needs them.
 
@@ -41,21 +40,22 @@ def connect(
 
     commands has a handler for each type of command. A handler accepts a command
     by returning, and rejects it by raising. on_problem gets the errors that no
-    call waits for; by default they are logged. max_pending bounds the bytes that
-    the relay has not confirmed. A call fails after timeout seconds without progress.
+    call waits for; by default they are logged. It may be a coroutine function,
+    which runs as a task that the client does not wait for.
+
+    max_pending bounds the bytes that the relay has not confirmed. A call fails after
+    timeout seconds without progress. The relay sends a sign of life every heartbeat
+    seconds, from 1 to 25, and the client reconnects after missing two.
     """
     require(isinstance(agent, str) and agent, "agent must be a name")
     require(max_pending > 0, "max_pending must be positive")
     require(timeout > 0, "timeout must be positive")
+    require(heartbeat > 0, "heartbeat must be positive")
     for type, handler in (commands or {}).items():
         require(is_command(type), f"{type} is not the type of a command")
         require(callable(handler), f"the handler of {type} is not a function")
 
-    def report(error: SluiceError) -> None:
-        with suppress(Exception):
-            (on_problem or logging.getLogger("sluice_client").warning)(error)
-
-    relay = Relay(Access(url, token), agent, timeout, report)
+    relay = Relay(Access(url, token), agent, timeout, heartbeat, Reporter(on_problem))
     return Client(relay, commands or {}, max_pending)
 
 
@@ -81,15 +81,27 @@ class Client:
         else:
             await self._close_quickly()
 
-    def session(self, name: str | None = None, *, shared: bool = False) -> Session:
+    def session(
+        self,
+        name: str | None = None,
+        *,
+        shared: bool = False,
+        epoch: int | None = None,
+        source: str | None = None,
+    ) -> Session:
         """Returns the open session of this name, or a new one.
 
         In a fleet with owners, no other grant can publish into it unless it is shared.
+        epoch orders the turns of several workers; by default it is the clock's
+        milliseconds. source replaces the one that is made from the host's name.
         """
         self._relay.require_open()
         name = name or f"{self._relay.agent}-{new_id()}"
         require(isinstance(name, str), "a session's name must be a string")
-        return self._sessions.open(name, shared)
+        is_epoch = type(epoch) is int and 0 <= epoch < 1 << 53
+        require(epoch is None or is_epoch, "epoch must be an integer from 0 to 2**53-1")
+        require(source is None or isinstance(source, str), "source must be a string")
+        return self._sessions.open(name, shared, epoch, source or None)
 
     async def send(self, event: Mapping[str, Any] | str) -> None:
         """Queues a finished event unchanged. Waits while the queue is full."""
@@ -103,14 +115,13 @@ class Client:
         require(isinstance(id, str) and id, "an event is a JSON object with an id")
         check_type(members.get("type"))
         await self._outbox.make_room(len(text))
-        self._sessions.note_finished(members)
-        self._outbox.add(members["id"], members["type"], text)
+        self._sessions.add_finished(members, text)
 
     async def flush(self) -> None:
         """Returns when the relay has confirmed all earlier events.
 
-        Raises the first refusal since the last flush. If the relay is unreachable,
-        the events stay queued.
+        Raises the first refusal among them, or an earlier one that no flush has
+        raised. If the relay is unreachable, the events stay queued.
         """
         self._relay.require_open()
         await self._outbox.flush()
@@ -182,9 +193,7 @@ class Client:
             return
         sessions.is_closing = True
         try:
-            for name in list(sessions.asking):
-                for asking in sessions.questions(name):
-                    asking.dismiss(SluiceError("cancelled", "the client is closing"))
+            sessions.withdraw_all(SluiceError("cancelled", "the client is closing"))
             await self._inbox.close(patience)
             # A task that goes on emitting would keep the queue from ever emptying.
             self._outbox.is_sealed = True
@@ -201,8 +210,13 @@ class Client:
 
     def _start_publishing(self) -> None:
         if self._publisher is None:
-            receive = self._inbox.receive
-            work = publish(self._relay, self._outbox, self._capabilities, receive)
+            work = publish(
+                self._relay,
+                self._outbox,
+                self._capabilities,
+                self._inbox.receive,
+                self._sessions.withdraw_all,
+            )
             self._publisher = asyncio.create_task(work)
 
     def _capabilities(self) -> Event:

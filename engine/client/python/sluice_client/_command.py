@@ -3,15 +3,12 @@
 import math
 import time
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any
-
-from websockets.asyncio.client import ClientConnection
 
 from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import Event, child, decode, digest, encode, string
-from ._relay import MAX_MESSAGE_BYTES, Relay, explain, is_temporary
+from ._relay import MAX_MESSAGE_BYTES, Relay, Socket, explain, is_temporary, seconds_in
 
 _RETRY_SECONDS = 0.5
 _VERDICT_SECONDS = 1  # for the relay to refuse a copy
@@ -57,7 +54,7 @@ class Delivery:
         try:
             await self._relay.within(self._timeout, self._deliver())
         except TimeoutError:
-            failure = self._refusal or self._attempts.unreachable()
+            failure = self._refusal or self._attempts.error()
         except SluiceError as error:
             failure = error
 
@@ -100,28 +97,28 @@ class Delivery:
             self._event["data"]["sluiceceiling"] = listing["ceiling"]
         self._needs_ceiling = False
 
-    async def _exchange(self, socket: ClientConnection) -> None:
+    async def _exchange(self, socket: Socket) -> None:
         id, session = self._event["id"], self._event["session"]
         request: Event = {"type": "subscribe", "id": "ack", "delay": "0"}
         request["filter"] = {"session": session, "cause": id}
         request["from"] = [{"session": session}]  # finds what a lost socket missed
-        await socket.send(encode(request), text=True)
+        await socket.send(encode(request))
         send_at = math.inf
         while not self._acknowledgement:
             if time.monotonic() >= send_at:
                 self._copies += 1
                 send_at = time.monotonic() + self._timeout / 4
-                await socket.send(encode(self._event), text=True)
-            message: Event = {}
-            with suppress(TimeoutError):
-                wait = max(send_at - time.monotonic(), 0)
-                message = decode(await self._relay.within(wait, socket.recv()))
-
+                await socket.send(encode(self._event))
+            message = await self._receive(socket, send_at)
             type = message.get("type")
             is_ours = message.get("cause") == id
             if type == "subscribed":
                 self._attempts.succeeded()
                 send_at = 0
+            elif type == "ping":
+                await socket.send(encode({"type": "pong", "t": message.get("t", 0)}))
+            elif type == "closing":
+                self._attempts.asked_wait = seconds_in(message.get("retry_ms"))
             elif type == "error" and is_ours:
                 send_at = time.monotonic() + self._refused(message)
             elif type == "error" and message.get("id") == "ack":
@@ -131,6 +128,17 @@ class Delivery:
             # An agent that has restarted may have applied an earlier copy (R1743).
             if self._doubt and self._doubts >= self._copies:
                 self._acknowledgement = self._acknowledgement or self._doubt
+
+    async def _receive(self, socket: Socket, until: float) -> Event:
+        """Returns the next message, or an empty one once it is time to send."""
+        silent_at = socket.heard_at + socket.patience
+        wait = max(min(until, silent_at) - time.monotonic(), 0)
+        try:
+            return decode(await self._relay.listen(wait, socket.receive()))
+        except TimeoutError:
+            if silent_at <= until:
+                raise
+            return {}
 
     def _refused(self, error: Event) -> float:
         """Returns when to send the next copy, or raises the refusal if it is final."""

@@ -1,9 +1,7 @@
 """Follows events as a server-sent stream, which has a cursor for each (R2763)."""
 
 import math
-import re
-import time
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
@@ -13,10 +11,18 @@ from urllib.parse import urlencode
 from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import decode, encode, identity, string
-from ._relay import MAX_MESSAGE_BYTES, Body, Relay, StatusError
+from ._relay import (
+    MAX_MESSAGE_BYTES,
+    Body,
+    Relay,
+    StatusError,
+    patience_for,
+    seconds_in,
+)
+from ._waiting import ClockJumped
 
 _MAX_REMEMBERED = 16_384  # more than any publisher resends
-_SILENCE_SECONDS = 75  # the relay pings every 25 s
+_SILENCE_SECONDS = 75  # unless it confirms a heartbeat, a relay pings every 25 s
 
 
 @dataclass(frozen=True)
@@ -49,11 +55,49 @@ class Blocks:
             if not line:
                 yield self._fields
                 self._fields = {}
-            elif name in (b"event", b"data", b"id"):
+            elif line.startswith(b": open"):
+                self._fields[b"open"] = b""
+            elif name in (b"event", b"data", b"id", b"retry"):
                 self._fields[name] = value.removeprefix(b" ")
         self._line += rest
         if len(self._line) > MAX_MESSAGE_BYTES:
             raise SluiceError("refused", "the stream has a message of over 16 MiB")
+
+
+class _Stream:
+    """The blocks of one response."""
+
+    def __init__(self, relay: Relay, attempts: Attempts, body: Body) -> None:
+        heartbeat_ms = body.headers.get("sluice-heartbeat-ms")
+        self._patience = patience_for(heartbeat_ms, _SILENCE_SECONDS)
+        self._relay = relay
+        self._attempts = attempts
+        self._body = body
+        self._blocks = Blocks()
+        self._ready: deque[dict[bytes, bytes]] = deque()
+
+    async def begin(self) -> None:
+        """Raises an error for a page, and for the empty stream of a refusal (R3363)."""
+        if not self._body.headers.get("content-type", "").startswith(
+            "text/event-stream"
+        ):
+            raise ConnectionError("the answer is not a stream of events")
+        block = await self.take()
+        while block.keys() <= {b"retry"}:
+            block = await self.take()
+        self._ready.appendleft(block)
+
+    async def take(self) -> dict[bytes, bytes]:
+        while not self._ready:
+            data = await self._relay.listen(self._patience, self._body.read())
+            if not data:
+                raise ConnectionError("the stream has ended")
+            self._ready.extend(self._blocks.feed(data))
+        block = self._ready.popleft()
+        # The opening block's wait is for EventSource, which has no back-off.
+        if b"retry" in block and b"open" not in block:
+            self._attempts.asked_wait = seconds_in(block[b"retry"].decode("latin-1"))
+        return block
 
 
 class Follower:
@@ -71,7 +115,8 @@ class Follower:
         self._relay = relay
         self._cursor = cursor or "now"
         self._show_fleet = show_fleet
-        self._query: dict[str, str | bytes] = {}
+        self._query: dict[str, str | bytes] = {"heartbeat_ms": str(relay.heartbeat_ms)}
+        self._attempts = Attempts(relay)
         self._seen: OrderedDict[bytes, None] = OrderedDict()
         if filter is not None:
             require(isinstance(filter, Mapping), "the filter must be a mapping")
@@ -84,48 +129,53 @@ class Follower:
 
     async def items(self) -> AsyncGenerator[Item, None]:
         relay = self._relay
-        attempts = Attempts(relay)
-        give_up_at = time.monotonic() + relay.timeout
+        limit = relay.timeout
+        failure: Exception | None = None
         while not relay.closed:
-            try:
-                async with AsyncExitStack() as stack:
-                    # Only the first stream has a time limit.
-                    left = (
-                        math.inf
-                        if attempts.has_worked
-                        else give_up_at - time.monotonic()
-                    )
-                    body = await relay.within(left, self._open(stack, attempts))
-                    if self._show_fleet:
-                        _require_fleets(body, attempts)
-                    blocks = Blocks()
-                    while data := await relay.within(_SILENCE_SECONDS, body.read()):
-                        attempts.succeeded()
-                        for block in blocks.feed(data):
-                            if item := self._item_in(block):
-                                yield item
-                                relay.require_open()
-                    raise ConnectionError("the stream has ended")
-            except Exception as error:
+            async with AsyncExitStack() as stack:
                 try:
-                    if not attempts.has_worked and time.monotonic() >= give_up_at:
-                        raise attempts.unreachable() from None
-                    await attempts.failed(error)
+                    stream = await relay.within(limit, self._open(stack, failure))
+                except TimeoutError:
+                    raise self._attempts.error() from None
                 except SluiceError:
-                    if not relay.closed:
-                        raise
+                    if relay.closed:
+                        return
+                    raise
+                limit = math.inf  # only the first stream has a time limit
+                try:
+                    while not relay.closed:
+                        if item := self._item_in(await stream.take()):
+                            yield item
+                except ClockJumped:
+                    failure = None
+                except Exception as error:
+                    failure = error
 
-    async def _open(self, stack: AsyncExitStack, attempts: Attempts) -> Body:
+    async def _open(self, stack: AsyncExitStack, failure: Exception | None) -> _Stream:
         """Retries until a stream opens, and leaves closing it to the stack."""
         target = "/stream?" + urlencode({"cursor": self._cursor, **self._query})
+        attempts = self._attempts
         while True:
+            if failure:
+                await attempts.failed(failure)
             try:
                 request = self._relay.get(target, "text/event-stream")
-                return await stack.enter_async_context(request)
-            except Exception as error:
-                if isinstance(error, StatusError) and error.status == 400:
+                body = await stack.enter_async_context(request)
+                stream = _Stream(self._relay, attempts, body)
+                await stream.begin()
+                if self._show_fleet:
+                    _require_fleets(body, attempts)
+            except StatusError as error:
+                if error.status == 400 and not attempts.is_outage(error):
                     raise SluiceError("refused", str(error), "invalid-filter") from None
-                await attempts.failed(error)
+                failure = error
+            except Exception as error:
+                await stack.aclose()
+                failure = error
+            else:
+                self._relay.has_worked = True
+                attempts.succeeded()
+                return stream
 
     def _item_in(self, block: dict[bytes, bytes]) -> Item | None:
         self._cursor = block.get(b"id", b"").decode(errors="replace") or self._cursor
@@ -147,7 +197,7 @@ class Follower:
 
 def _require_fleets(body: Body, attempts: Attempts) -> None:
     """Rejects a relay that would pass on the fleets that publishers claim (R2808)."""
-    if re.search(rb"(?im)^sluice-show-fleet:[ \t]*1[ \t]*\r$", body.head):
+    if body.headers.get("sluice-show-fleet") == "1":
         return
     cause = "the relay is too old to name each event's fleet"
     if attempts.has_worked:  # an upgrade may not have reached every node

@@ -6,12 +6,11 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from ._asking import Asking
 from ._errors import SluiceError, describe
 from ._events import CANCEL, RESPOND, Event, identity, repeats_a_name, string
-from ._outbox import Entry
 from ._question import Rejection
 from ._session import Session
 from ._sessions import Sessions
@@ -49,6 +48,13 @@ class _Job:
     is_acknowledged: bool = False
 
 
+class _Acknowledgement(NamedTuple):
+    session: str
+    id: str
+    type: str
+    text: bytes
+
+
 _handling: ContextVar[_Job | None] = ContextVar("handling", default=None)
 
 
@@ -60,7 +66,7 @@ class Inbox:
         self._sessions = sessions
         self._handlers = dict(handlers)
         # Each command's acknowledgement, or None while it waits for its handler.
-        self._seen: OrderedDict[bytes, Entry | None] = OrderedDict()
+        self._seen: OrderedDict[bytes, _Acknowledgement | None] = OrderedDict()
         self._jobs: deque[_Job] = deque()
         self._current: _Job | None = None
         self._worker: asyncio.Task[None] | None = None
@@ -69,18 +75,22 @@ class Inbox:
         """Acts on a command. The sender of one that is dropped retries it."""
         sessions = self._sessions
         id, key = string(event, "id"), identity(event)
-        is_usable = string(event, "session") and 0 < len(id) <= _MAX_ID_LENGTH
+        name = string(event, "session")
+        is_usable = name and 0 < len(id) <= _MAX_ID_LENGTH
         if not is_usable or not sessions.outbox.has_reserve():
             return
         if key in self._seen:
             if known := self._seen[key]:
-                sessions.outbox.add(known.id, known.type, known.text)
+                sessions.add(*known)
             return
         if sessions.is_closing:
             return
-        job = _Job(
-            Command(event, by, sessions.target_of(event)), id, event["type"], key
-        )
+        session = sessions.latest(name)
+        if session is None:
+            # Its epoch is forgotten, and a new one would outrank the next worker's.
+            sessions.outbox.add_release(name)
+            return
+        job = _Job(Command(event, by, session), id, event["type"], key)
         try:
             self._dispatch(job, text)
         except Rejection as rejection:
@@ -88,6 +98,8 @@ class Inbox:
 
     def _dispatch(self, job: _Job, text: str | bytes) -> None:
         command = job.command
+        if not self._sessions.is_open(command.session.name):
+            raise Rejection("refused", "the agent has released the session", "released")
         questions = self._sessions.asking.get(command.session.name, {})
         asking = None
         if job.type == RESPOND:
@@ -171,9 +183,12 @@ class Inbox:
             detail = str(rejection)[:_MAX_DETAIL_LENGTH]
             data = {"reason": rejection.reason, "detail": detail}
             order |= {"severity": "warning", "sluicereason": rejection.cause}
-            self._seen[job.key] = session._record("control.rejected", data, **order)
+            entry = session._record("control.rejected", data, **order)
         else:
-            self._seen[job.key] = session._record("control.accepted", None, **order)
+            entry = session._record("control.accepted", None, **order)
+        self._seen[job.key] = _Acknowledgement(
+            session.name, entry.id, entry.type, entry.text
+        )
         self._seen.move_to_end(job.key)
         while len(self._seen) > _MAX_REMEMBERED:
             del self._seen[next(key for key, ack in self._seen.items() if ack)]

@@ -1,6 +1,7 @@
 """The events that the relay has not confirmed, and who waits for them (R2754)."""
 
 import asyncio
+import math
 import time
 from collections import deque
 from collections.abc import Callable
@@ -8,9 +9,11 @@ from dataclasses import dataclass
 
 from ._attempts import Attempts
 from ._errors import Report, SluiceError, require
+from ._events import encode
 from ._relay import Relay
 from ._waiting import Signal
 
+RELEASE = "release"
 _MAX_EVENT_BYTES = 1 << 20  # what every relay takes on a socket (R332)
 _MIN_EVENT_BYTES = 256  # stands for the cost of an entry
 _RESERVE_BYTES = 1 << 20  # for acknowledgements and the outcomes of questions
@@ -18,13 +21,28 @@ _RESERVE_BYTES = 1 << 20  # for acknowledgements and the outcomes of questions
 
 @dataclass(eq=False, slots=True)
 class Entry:
-    """A queued event."""
+    """A queued event, or the release of a session."""
 
     number: int
     id: str
     type: str
     text: bytes
     queued: bool = True
+    claims: bool = False  # its session was not claimed before
+    too_large: int = 0  # closes with 1009 while it alone was in flight
+
+
+@dataclass(eq=False)
+class _Refusals:
+    """The refusals that one flush will raise."""
+
+    last: float = math.inf  # the number of the last entry that it waits for
+    first: SluiceError | None = None
+    count: int = 0
+
+    def add(self, error: SluiceError | None, count: int = 1) -> None:
+        self.first = self.first or error
+        self.count += count
 
 
 class Outbox:
@@ -37,8 +55,10 @@ class Outbox:
         self.held: dict[Entry, Report] = {}
         self.attempts = Attempts(relay)
         self.writable = Signal()  # the writer has something to do
+        self.asked = Signal()  # held has grown
         self.waiting = 0  # callers that wait for a confirmation
         self.failure: SluiceError | None = None  # final
+        self.obstacle = ""  # the temporary refusal of the oldest event
         self.is_sealed = False  # callers may add nothing more
 
         self._relay = relay
@@ -50,11 +70,17 @@ class Outbox:
         self._progress_at = 0.0
         self._changed = Signal()
         self._turn = asyncio.Lock()  # keeps the callers that wait for room in order
-        self._refusal: SluiceError | None = None  # the first since the last flush
-        self._refusals = 0
+        self._releases = 0  # among the entries
+        self._flushes: set[_Refusals] = set()  # that are waiting
+        self._next_flush = _Refusals()
 
     def __len__(self) -> int:
-        return len(self.written) + len(self.unwritten)
+        """Counts the events, without the releases."""
+        return len(self.written) + len(self.unwritten) - self._releases
+
+    def outage(self) -> SluiceError:
+        """Returns the error of a call that has waited in vain."""
+        return self.attempts.error(self.obstacle)
 
     def unconfirmed(self) -> str:
         events = "1 event is" if len(self) == 1 else f"{len(self)} events are"
@@ -73,7 +99,7 @@ class Outbox:
             fits = await self.until(lambda: self._bytes <= room, since)
         self.check()
         if not fits:
-            cause = self.attempts.unreachable()
+            cause = self.outage()
             raise SluiceError(
                 "full", f"the queue is full: {self.unconfirmed()}; {cause}"
             )
@@ -90,7 +116,16 @@ class Outbox:
         self.writable.notify()
         return entry
 
-    def release(self, entry: Entry) -> None:
+    def add_release(self, session: str) -> None:
+        self._releases += 1
+        self.add("", RELEASE, encode({"type": RELEASE, "session": session}))
+
+    def hold(self, entry: Entry, on_refusal: Report) -> None:
+        """Repeats a question on each connection."""
+        self.held[entry] = on_refusal
+        self.asked.notify()
+
+    def let_go(self, entry: Entry) -> None:
         """Stops repeating a question."""
         del self.held[entry]
         self._changed.notify()
@@ -112,6 +147,9 @@ class Outbox:
         """Removes the oldest written event."""
         entry = self.written.popleft()
         entry.queued = False
+        if entry.type == RELEASE:
+            self._releases -= 1
+        self.obstacle = ""
         self._bytes -= max(len(entry.text), _MIN_EVENT_BYTES)
         self._settled = max(self._settled, entry.number)
         self._progress_at = time.monotonic()
@@ -119,8 +157,11 @@ class Outbox:
         return entry
 
     def refused(self, error: SluiceError, entry: Entry | None = None) -> None:
-        self._refusal = self._refusal or error
-        self._refusals += 1
+        """Fails each flush that waits for an event, or else the next (R3361)."""
+        number = entry.number if entry else self._settled + 1
+        waiting = [flush for flush in self._flushes if number <= flush.last]
+        for flush in waiting or [self._next_flush]:
+            flush.add(error)
         self._relay.report(error)
         if entry is not None and entry in self.held:
             self.held[entry](error)
@@ -156,19 +197,34 @@ class Outbox:
         return True
 
     async def flush(self, patience: float | None = None) -> None:
+        refusals = self._next_flush
+        self._next_flush = _Refusals()
+        self._flushes.add(refusals)
+        try:
+            await self._await_confirmation(refusals, patience)
+        except BaseException:  # this caller does not learn of them
+            self._next_flush.add(refusals.first, refusals.count)
+            raise
+        finally:
+            self._flushes.remove(refusals)
+        if first := refusals.first:
+            more = f" (and {refusals.count - 1} more)" if refusals.count > 1 else ""
+            raise SluiceError("refused", f"{first}{more}", first.reason)
+
+    async def _await_confirmation(
+        self, flush: _Refusals, patience: float | None
+    ) -> None:
+        def done() -> bool:
+            # Closing the socket releases all sessions anyway.
+            return self._settled >= flush.last or (self.is_sealed and not self)
+
         since = time.monotonic()
         async with self._turn:  # includes the events that wait for room
-            last = self._added
+            flush.last = self._added
         try:
-            if not await self.until(lambda: self._settled >= last, since, patience):
-                raise self.attempts.unreachable()
+            if not await self.until(done, since, patience):
+                raise self.outage()
             self.check()
         except SluiceError as error:
             message = f"{error}; {self.unconfirmed()}"
             raise SluiceError(error.kind, message, error.reason) from None
-        refusal, others = self._refusal, self._refusals - 1
-        self._refusal = None
-        self._refusals = 0
-        if refusal:
-            more = f" (and {others} more)" if others else ""
-            raise SluiceError("refused", f"{refusal}{more}", refusal.reason)

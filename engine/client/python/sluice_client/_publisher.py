@@ -12,28 +12,44 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
-from websockets.asyncio.client import ClientConnection
 from websockets.exceptions import ConnectionClosed
+from websockets.frames import CloseCode
 
 from ._access import expiry_of
-from ._errors import SluiceError, describe
+from ._errors import Report, SluiceError, describe
 from ._events import Event, decode, encode, string
-from ._outbox import Outbox
-from ._relay import Relay, explain, is_temporary
-from ._waiting import Backoff
+from ._outbox import RELEASE, Outbox
+from ._relay import (
+    SILENCE_SECONDS,
+    Relay,
+    Socket,
+    TokenError,
+    explain,
+    is_temporary,
+    seconds_in,
+)
+from ._waiting import Backoff, ClockJumped, watch
 
 _MAX_FLIGHTS = 4
 _MAX_BATCH = 1024
 _SLOW_PONG_SECONDS = 2
 _PING_DELAY_SECONDS = 0.1
 _CAREFUL_SECONDS = 60
-_SILENCE_SECONDS = 60  # the relay pings every 25 s
+_PONG_SECONDS = 10
+_PROBE_SECONDS = 3  # for the pong after a jump of the clock
+_PROBE = 0  # that ping's number, which no flight has
+_MAX_TOO_LARGE = 3
+_CLAIMS_PER_REPEAT = 2500  # far below the claims that a socket keeps (R146)
 
 Receiver = Callable[[Event, str | bytes, str], None]  # a command, its text, its sender
 
 
 async def publish(
-    relay: Relay, outbox: Outbox, capabilities: Callable[[], Event], receive: Receiver
+    relay: Relay,
+    outbox: Outbox,
+    capabilities: Callable[[], Event],
+    receive: Receiver,
+    withdraw_questions: Report,
 ) -> None:
     """Connects again and again, until a failure is final or the task is cancelled."""
     pace = _Pace()
@@ -43,9 +59,13 @@ async def publish(
                 token = await relay.token(publishing=True)
                 opening = relay.socket(token, "emitter", capabilities(), "publish")
                 async with opening as socket:
-                    await _Connection(relay, outbox, socket, pace).run(token, receive)
+                    connection = _Connection(relay, outbox, socket, pace)
+                    await connection.run(token, receive, withdraw_questions)
             except Exception as error:
-                await outbox.attempts.failed(error)
+                outbox.attempts.note(error)
+                if outbox.attempts.is_revoked():
+                    withdraw_questions(outbox.outage())
+                await outbox.attempts.pause()
     except SluiceError as error:
         if not outbox.waiting and not outbox.held and not relay.closed:
             relay.report(error)
@@ -58,12 +78,17 @@ async def publish(
 
 
 class _Pace:
-    """After a temporary refusal, events go one by one so that none overtakes."""
+    """What a connection learns for the next ones."""
 
     def __init__(self) -> None:
         self.backoff = Backoff()
         self.resume_at = 0.0
+        # After a temporary refusal, events go one by one so that none overtakes.
         self.careful_until = 0.0
+        # They also do up to this entry, to find the one that a gateway cannot take.
+        self.last_suspect = 0
+        # A relay that holds a socket back is silent too, so each silence doubles this.
+        self.patience_factor = 1
 
 
 class _Flight(NamedTuple):
@@ -76,7 +101,7 @@ class _Connection:
     """One socket. Only _write sends, so that reading never waits for it (R730)."""
 
     def __init__(
-        self, relay: Relay, outbox: Outbox, socket: ClientConnection, pace: _Pace
+        self, relay: Relay, outbox: Outbox, socket: Socket, pace: _Pace
     ) -> None:
         self._relay = relay
         self._outbox = outbox
@@ -89,33 +114,99 @@ class _Connection:
         self._batch = 8  # small at first, so that a rate limit still shows progress
         self._unpinged = 0  # events written since the last ping
         self._ping_at = math.inf
+        self._probed_at = math.inf
+        self._claims = 0  # since the open questions were repeated
 
-    async def run(self, token: str, receive: Receiver) -> None:
+    async def run(self, token: str, receive: Receiver, withdraw: Report) -> None:
+        self._outbox.attempts.admitted()
         self._outbox.rewind()
         self._outbox.repeat_questions()
         tasks = [asyncio.create_task(self._write())]
         if self._relay.access.renews:
             tasks.append(asyncio.create_task(self._renew(token)))
+        if self._socket.rights is None:  # only a relay with tokens names rights
+            tasks.append(asyncio.create_task(self._refuse_questions(withdraw)))
         try:
-            await self._read(receive)
+            with self._relay.running(self._read(receive)) as reading:
+                await self._watch(reading)
+        except ConnectionClosed as closed:
+            is_theirs = closed.rcvd_then_sent is not False
+            if (
+                is_theirs
+                and closed.rcvd
+                and closed.rcvd.code == CloseCode.MESSAGE_TOO_BIG
+            ):
+                self._note_too_large()
+            raise
         finally:
             for task in tasks:
                 task.cancel()
+
+    async def _watch(self, reading: asyncio.Future[None]) -> None:
+        """Raises the reader's error, or TimeoutError once the relay is silent."""
+        while True:
+            try:
+                await watch(reading, self._silent_at)
+                break
+            except ClockJumped:
+                self._probed_at = time.monotonic()
+                self._send_frame({"type": "ping", "t": _PROBE})
+        if reading.done():
+            return reading.result()
+        if self._outbox.written:
+            self._pace.patience_factor = min(self._pace.patience_factor * 2, 32)
+        silence = time.monotonic() - self._socket.heard_at
+        raise TimeoutError(f"it has been silent for {silence:.0f} s")
+
+    def _silent_at(self) -> float:
+        """Returns when the connection counts as dead, unless something arrives."""
+        heard_at = self._socket.heard_at
+        factor = self._pace.patience_factor
+        if self._probed_at < math.inf:
+            return max(heard_at, self._probed_at) + min(
+                _PROBE_SECONDS * factor, SILENCE_SECONDS
+            )
+        # A ping that is due counts as sent: a dead socket may block the writer.
+        pinged_at = self._flights[0].sent_at if self._flights else self._ping_at
+        return min(
+            heard_at + min(self._socket.patience * factor, SILENCE_SECONDS),
+            max(heard_at, pinged_at) + _PONG_SECONDS * factor,
+        )
+
+    def _note_too_large(self) -> None:
+        """Gives up an event that has caused the close 1009 again and again (R3364)."""
+        written = self._outbox.written
+        for entry in written:
+            self._pace.last_suspect = max(self._pace.last_suspect, entry.number)
+        if len(written) != 1:
+            return
+        written[0].too_large += 1
+        if written[0].too_large >= _MAX_TOO_LARGE:
+            entry = self._outbox.settle()
+            message = (
+                f"{entry.type} {entry.id} is too large for the relay or a proxy: "
+                f"its {len(entry.text)} bytes close the socket with 1009"
+            )
+            self._outbox.refused(
+                SluiceError("refused", message, "limit-exceeded"), entry
+            )
 
     async def _write(self) -> None:
         with suppress(ConnectionClosed):  # the reader finds out why
             while True:
                 step = self._next_step()
                 if isinstance(step, bytes):
-                    await self._socket.send(step, text=True)
-                else:
+                    await self._socket.send(step)
+                elif step > 0:
                     await self._outbox.writable.wait(step)
 
     def _next_step(self) -> bytes | float:
         """Returns the next message, or how long to wait for one."""
         outbox = self._outbox
         now = time.monotonic()
-        careful = now < self._pace.careful_until
+        queue = outbox.written or outbox.unwritten
+        is_suspect = queue and queue[0].number <= self._pace.last_suspect
+        careful = is_suspect or now < self._pace.careful_until
         if self._frames:
             return encode(self._frames.popitem()[1])
         if now < self._pace.resume_at:
@@ -132,10 +223,18 @@ class _Connection:
             return encode({"type": "ping", "t": self._pings})
         if not outbox.unwritten:
             return self._ping_at - now
-        outbox.written.append(outbox.unwritten.popleft())
+        entry = outbox.unwritten.popleft()
+        outbox.written.append(entry)
         self._unpinged += 1
         self._ping_at = min(self._ping_at, now + _PING_DELAY_SECONDS)
-        return outbox.written[-1].text
+        if self._socket.can_release:
+            return entry.text
+        # An older relay keeps all claims, and would push out that of a waiting session.
+        self._claims += entry.claims and entry not in outbox.held
+        if self._claims >= _CLAIMS_PER_REPEAT:
+            self._claims = 0
+            outbox.repeat_questions()
+        return 0 if entry.type == RELEASE else entry.text
 
     def _send_frame(self, frame: Event) -> None:
         self._frames[frame["type"]] = frame
@@ -147,18 +246,32 @@ class _Connection:
             await asyncio.sleep(max((expiry - time.time()) / 2, 1))
             try:
                 renewed = await self._relay.token(publishing=True)
-            except (OSError, SluiceError) as error:
+            except (OSError, TokenError) as error:
                 failure = f"cannot renew the token: {describe(error)}"
                 self._relay.report(SluiceError("unauthorized", failure))
                 continue
-            if renewed != token:
+            if renewed and renewed != token:
                 token = renewed
                 self._send_frame({"type": "refresh", "id": "refresh", "token": token})
+
+    async def _refuse_questions(self, withdraw: Report) -> None:
+        """Fails each question if this relay could route no answer (R3365)."""
+        while not self._outbox.held:
+            await self._outbox.asked.wait()
+        if not await self._relay.refuses_commands():
+            return
+        message = (
+            "the relay has no token, so nobody could answer; "
+            'start it with "sluice up", or with AEP_TOKEN'
+        )
+        while True:
+            withdraw(SluiceError("unauthorized", message))
+            await self._outbox.asked.wait()
 
     async def _read(self, receive: Receiver) -> None:
         previous: Event = {}
         while True:
-            text = await self._relay.within(_SILENCE_SECONDS, self._socket.recv())
+            text = await self._socket.receive()
             message = decode(text)
             type = string(message, "type")
             if "." in type:
@@ -166,9 +279,14 @@ class _Connection:
                 named = previous.get("type") == "sender"
                 named = named and previous.get("id") == message.get("id")
                 receive(message, text, string(previous, "grant") if named else "")
+                await asyncio.sleep(0)  # lets handlers keep up with a burst
             elif type == "ping":
                 self._outbox.attempts.succeeded()
                 self._send_frame({"type": "pong", "t": message.get("t", 0)})
+            elif type == "closing":
+                self._outbox.attempts.asked_wait = seconds_in(message.get("retry_ms"))
+            elif type == "pong" and message.get("t") == _PROBE:
+                self._probed_at = math.inf
             elif type == "pong":
                 self._confirm(message.get("t"))
             elif type == "error":
@@ -200,7 +318,7 @@ class _Connection:
         for _ in range(flight.events):
             error = errors.pop(outbox.written[0].id, None)
             if error and is_temporary(error):
-                self._start_over()
+                self._start_over(error)
                 return
             entry = outbox.settle()
             if error:
@@ -208,12 +326,18 @@ class _Connection:
                 refusal = SluiceError("refused", message, string(error, "code"))
                 outbox.refused(refusal, entry)
         self._pace.backoff.reset()
+        if not outbox:
+            self._pace.patience_factor = 1
         if time.monotonic() - flight.sent_at > _SLOW_PONG_SECONDS:
             self._batch = max(self._batch // 2, 1)
         elif flight.events >= self._batch:
             self._batch = min(self._batch * 2, _MAX_BATCH)
 
-    def _start_over(self) -> None:
+    def _start_over(self, refusal: Event) -> None:
+        self._outbox.obstacle = f"it takes no events for now: {explain(refusal)}"
+        is_new = time.monotonic() >= self._pace.careful_until
+        if is_new and refusal.get("code") == "unavailable":
+            self._relay.report(self._outbox.outage())
         self._outbox.rewind()
         self._flights.clear()
         self._unpinged = 0

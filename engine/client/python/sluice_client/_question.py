@@ -9,7 +9,6 @@ from ._events import Event, child, decode, digest, encode, string, timestamp
 _LEVELS = ("none", "metadata", "redacted", "full")
 _MAX_OPTIONS = 16
 _MAX_DIGESTS = 64
-_MAX_ANSWER_BYTES = 512 << 10  # the outcome repeats it, and must fit in an event
 
 
 @dataclass(frozen=True)
@@ -108,8 +107,6 @@ class Question:
             self._check_digests(data)
         if has_values:
             raise Rejection("invalid", "the question is not a form")
-        if len(encode(text)) > _MAX_ANSWER_BYTES:
-            raise Rejection("invalid", "the text is longer than 512 KiB")
 
         if not option:
             option, text = self._option_for(text)

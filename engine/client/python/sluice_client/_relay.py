@@ -2,8 +2,10 @@
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Awaitable
-from contextlib import asynccontextmanager, suppress
+import time
+from collections.abc import AsyncIterator, Awaitable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager, suppress
+from email.utils import mktime_tz, parsedate_tz
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
@@ -13,10 +15,12 @@ from websockets.exceptions import InvalidStatus
 from ._access import Access
 from ._errors import Report, SluiceError, require
 from ._events import HOST, Event, child, decode, encode, string
+from ._waiting import ClockJumped, watch
 
 T = TypeVar("T")
 
 MAX_MESSAGE_BYTES = 16 << 20
+SILENCE_SECONDS = 60  # unless it confirms a heartbeat, a relay pings every 25 s
 _OPENING_SECONDS = 10
 _READ_BYTES = 64 << 10
 
@@ -24,13 +28,69 @@ _READ_BYTES = 64 << 10
 class StatusError(Exception):
     """The relay, or a proxy, has answered with another status than expected."""
 
-    def __init__(self, status: int, body: bytes, location: str) -> None:
+    def __init__(self, status: int, headers: Mapping[str, str], body: bytes) -> None:
         answer = decode(body)
         detail = string(answer, "detail") or body.decode(errors="replace").strip()
         self.status = status
-        self.target = location.partition("?")[0][:200]  # of a redirect
+        self.target = headers.get("location", "").partition("?")[0][:200]
+        self.retry_after = _seconds_until(headers.get("retry-after", ""))
         self.code = string(answer, "error")
+        self.is_from_relay = _is_from_relay(status, headers, answer)
         super().__init__(f"the relay answered {status} {detail[:500]}".strip())
+
+
+def _is_from_relay(status: int, headers: Mapping[str, str], answer: Event) -> bool:
+    """Recognizes the two forms of the relay's own refusals (R3363)."""
+    if status in (401, 403) and string(answer, "error") and string(answer, "detail"):
+        return True
+    is_text = headers.get("content-type") == "text/plain; charset=utf-8"
+    is_public = headers.get("access-control-allow-origin") == "*"
+    return status in (400, 403, 426) and is_text and is_public
+
+
+def _seconds_until(retry_after: str) -> float:
+    """Reads a number of seconds or a date. Anything else is 0."""
+    if retry_after.isdecimal():
+        return float(retry_after)
+    with suppress(ValueError, OverflowError, IndexError):
+        if date := parsedate_tz(retry_after):
+            return max(mktime_tz(date) - time.time(), 0)
+    return 0
+
+
+def seconds_in(milliseconds: object) -> float:
+    """Reads a time from a header, a field or a frame. Anything else is 0."""
+    text = str(milliseconds)
+    return float(text) / 1000 if text.isdecimal() else 0
+
+
+def patience_for(heartbeat_ms: object, otherwise: float = SILENCE_SECONDS) -> float:
+    """Returns how long a connection may be silent, given what the relay confirms."""
+    return min(2.5 * seconds_in(heartbeat_ms), otherwise) or otherwise
+
+
+class TokenError(Exception):
+    """The token is unusable. A file or a function may give a better one later."""
+
+
+class Socket:
+    """A WebSocket, and what the relay's hello has said."""
+
+    def __init__(self, connection: ClientConnection, hello: Event) -> None:
+        features = child(child(hello, "capabilities"), "experimental")
+        self.rights = features.get("may")
+        self.can_release = features.get("release") is True
+        self.patience = patience_for(features.get("heartbeat_ms"))
+        self.heard_at = time.monotonic()
+        self._connection = connection
+
+    async def send(self, text: bytes) -> None:
+        await self._connection.send(text, text=True)
+
+    async def receive(self) -> str | bytes:
+        text = await self._connection.recv()
+        self.heard_at = time.monotonic()
+        return text
 
 
 class _ConnectWithoutRedirects(connect):
@@ -44,9 +104,10 @@ class Body:
     """The body of an HTTP response. Only read takes from the connection."""
 
     def __init__(self, reader: asyncio.StreamReader, head: bytes) -> None:
-        self.head = head
+        fields = (line.partition(":") for line in head.decode("latin-1").split("\r\n"))
+        self.headers = {name.lower(): value.strip() for name, _, value in fields}
         self._reader = reader
-        self._chunked = re.search(rb"(?im)^transfer-encoding:\s*chunked", head)
+        self._chunked = self.headers.get("transfer-encoding", "").lower() == "chunked"
         self._left = 0  # bytes of the current chunk
 
     async def read(self) -> bytes:
@@ -67,6 +128,9 @@ class Body:
 
     async def read_all(self, limit: int) -> bytes:
         text = bytearray()
+        length = self.headers.get("content-length", "")
+        if length.isdecimal():  # a proxy may leave the connection open
+            limit = int(min(float(length), limit))
         while len(text) < limit and (data := await self.read()):
             text += data
         return bytes(text)
@@ -76,12 +140,19 @@ class Relay:
     """What the connections of one client share."""
 
     def __init__(
-        self, access: Access, agent: str, timeout: float, report: Report
+        self,
+        access: Access,
+        agent: str,
+        timeout: float,
+        heartbeat: float,
+        report: Report,
     ) -> None:
         self.access = access
         self.agent = agent
         self.timeout = timeout
+        self.heartbeat_ms = round(min(max(heartbeat, 1), 25) * 1000)
         self.report = report
+        self.has_worked = False  # so the address is a relay's
         self.closed = False
         self._waits: set[asyncio.Future[Any]] = set()
         self._requests: set[asyncio.StreamWriter] = set()
@@ -110,16 +181,32 @@ class Relay:
 
         Unlike asyncio.wait_for before Python 3.12, it never loses a cancellation.
         """
+        with self.running(work) as task:
+            await asyncio.wait([task], timeout=seconds)
+            return self._result_of(task, seconds)
+
+    async def listen(self, seconds: float, read: Awaitable[T]) -> T:
+        """Is like within, for a read from a connection. It may raise ClockJumped."""
+        deadline = time.monotonic() + seconds
+        with self.running(read) as task:
+            await watch(task, lambda: deadline)
+            return self._result_of(task, seconds)
+
+    def _result_of(self, task: asyncio.Future[T], seconds: float) -> T:
+        if not task.done():
+            raise TimeoutError(f"no answer within {seconds:.3g} s")
+        if task.cancelled():
+            self.require_open()
+        return task.result()
+
+    @contextmanager
+    def running(self, work: Awaitable[T]) -> Iterator[asyncio.Future[T]]:
+        """Runs work until the block ends or the client closes."""
         task = asyncio.ensure_future(work)
         self._waits.add(task)
         try:
             self.require_open()
-            await asyncio.wait([task], timeout=seconds)
-            if not task.done():
-                raise TimeoutError(f"no answer within {seconds:.3g} s")
-            if task.cancelled():
-                self.require_open()
-            return task.result()
+            yield task
         finally:
             task.add_done_callback(self._forget)
             task.cancel()
@@ -134,6 +221,19 @@ class Relay:
             return await self.within(self.timeout, self.access.token(publishing))
         except TimeoutError:
             raise TimeoutError("the token function did not return in time") from None
+        except SluiceError as error:
+            raise TokenError(str(error)) from None
+
+    async def refuses_commands(self) -> bool:
+        """Reports whether the relay says that it routes no commands."""
+        try:
+            async with self.get("/connections?limit=0", "application/json") as body:
+                page = await self.within(
+                    _OPENING_SECONDS, body.read_all(MAX_MESSAGE_BYTES)
+                )
+        except Exception:
+            return False
+        return child(decode(page), "relay").get("control") is False
 
     @asynccontextmanager
     async def get(self, target: str, accept: str) -> AsyncIterator[Body]:
@@ -158,10 +258,10 @@ class Relay:
     @asynccontextmanager
     async def socket(
         self, token: str, role: str, capabilities: Event, right: str
-    ) -> AsyncIterator[ClientConnection]:
+    ) -> AsyncIterator[Socket]:
         """Yields a WebSocket after both hellos, if the token has the right."""
         try:
-            socket = await _ConnectWithoutRedirects(
+            connection = await _ConnectWithoutRedirects(
                 self.access.url.replace("http", "ws", 1) + "/socket",
                 additional_headers={"Authorization": f"Bearer {token}"}
                 if token
@@ -174,28 +274,34 @@ class Relay:
                 max_size=MAX_MESSAGE_BYTES,
             )
         except InvalidStatus as error:
-            body = bytes(error.response.body or b"")
-            location = "".join(error.response.headers.get_all("Location")[:1])
-            raise StatusError(error.response.status_code, body, location) from None
+            response = error.response
+            headers = {k.lower(): v for k, v in response.headers.raw_items()}
+            body = bytes(response.body or b"")
+            raise StatusError(response.status_code, headers, body) from None
         try:
+            features = capabilities.setdefault("experimental", {})
+            features["heartbeat_ms"] = self.heartbeat_ms
             hello: Event = {"type": "hello", "versions": ["0.1"], "role": role}
             hello["identity"] = {"agent": self.agent, "instance": HOST}
-            await socket.send(
+            await connection.send(
                 encode({**hello, "capabilities": capabilities}), text=True
             )
-            reply = decode(await self.within(_OPENING_SECONDS, socket.recv()))
+            reply = decode(await self.within(_OPENING_SECONDS, connection.recv()))
             if reply.get("type") != "hello":
                 raise ConnectionError(f"the relay refuses the hello: {explain(reply)}")
-            rights = child(child(reply, "capabilities"), "experimental").get("may")
-            if isinstance(rights, list) and right not in rights:
-                lack = f"the token lacks the right {right}"
-                raise SluiceError("unauthorized", lack, "unauthorized")
+            self.has_worked = True
+            socket = Socket(connection, reply)
+            if isinstance(socket.rights, list) and right not in socket.rights:
+                raise TokenError(f"the token lacks the right {right}")
             yield socket
+        except (TimeoutError, ClockJumped):
+            connection.transport.abort()  # nobody would answer a close frame
+            raise
         finally:
             # A relay that does not read would hold up the closing handshake.
-            timer = asyncio.get_running_loop().call_later(1, socket.transport.abort)
+            timer = asyncio.get_running_loop().call_later(1, connection.transport.abort)
             with suppress(OSError):
-                await socket.close()
+                await connection.close()
             timer.cancel()
 
 
@@ -206,9 +312,9 @@ async def _read_head(reader: asyncio.StreamReader) -> Body:
         raise ConnectionError("the answer is not HTTP")
     body = Body(reader, head)
     if status[1] != b"200":
-        found = re.search(rb"(?im)^location: *(\S+)", head)
-        location = found[1].decode(errors="replace") if found else ""
-        raise StatusError(int(status[1]), await body.read_all(_READ_BYTES), location)
+        raise StatusError(
+            int(status[1]), body.headers, await body.read_all(_READ_BYTES)
+        )
     return body
 
 
@@ -219,6 +325,9 @@ def explain(refusal: Event) -> str:
 
 def is_temporary(refusal: Event) -> bool:
     """Reports whether an error frame names a rate, a queue or an outage (R2420)."""
+    if isinstance(temporary := refusal.get("temporary"), bool):
+        return temporary
+    # Relays up to 1.2.0 say it only in words.
     if refusal.get("code") == "limit-exceeded":
         return bool(re.search("per second|are waiting", string(refusal, "detail")))
     return refusal.get("code") == "unavailable"

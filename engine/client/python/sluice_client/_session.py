@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from ._sessions import Sessions
 
 _MAX_QUESTIONS = 32
-_SEQ_BYTES = 27  # room for seq, which is added last
+_POSITION_BYTES = 49  # room for epoch and seq, which are added last
 
 
 def check_type(type: object) -> None:
@@ -26,18 +26,18 @@ def check_type(type: object) -> None:
 class Session:
     """Publishes the events of one session. Get it from Client.session."""
 
-    def __init__(self, sessions: Sessions, name: str, shared: bool) -> None:
+    def __init__(self, sessions: Sessions, name: str) -> None:
         agent = sessions.relay.agent
         self._sessions = sessions
         self._name = name
         self._origin: Event = {"source": source_of(agent, name), "agent": agent}
-        self._origin |= {"session": name, "epoch": sessions.next_epoch()}
-        if not shared:
-            self._origin["sluiceexclusive"] = True
+        self._origin["session"] = name
+        self._epoch: int | None = None  # None while it is known only from send
         self._seq = 0
-        self._is_borrowed = False  # another emitter owns seq, so it stands still
-        self._is_claimed = False
+        self._sent: tuple[int, int] | None = None  # the last position that send saw
+        self._has_emitted = False  # in its own epoch
         self._has_ended = False
+        self._is_released = False  # by a call of release, which is final
 
     @property
     def name(self) -> str:
@@ -58,8 +58,28 @@ class Session:
         check_type(type)
         event = new_event(self._origin, type, data, attributes)
         text = encode(event)
-        await self._sessions.outbox.make_room(len(text) + _SEQ_BYTES)
-        return self._add(event, text).id
+        await self._sessions.outbox.make_room(len(text) + _POSITION_BYTES)
+        self._has_emitted = self._epoch is not None
+        if not self._is_released:
+            self._sessions.resume(self)
+        if type == "session.ended":
+            self._sessions.withdraw(self, "the session has ended")
+        self._add(event, text)
+        if type == "session.ended":
+            self._has_ended = True
+            self._sessions.release(self)
+        return str(event["id"])
+
+    async def release(self) -> None:
+        """Withdraws the open questions, and lets another worker serve the session.
+
+        The release is queued behind the events: flush before that worker begins.
+        From now on, commands are rejected, and Client.session begins a higher epoch.
+        """
+        self._is_released = True
+        if not self._sessions.outbox.failure:
+            self._sessions.withdraw(self, "the session was released")
+            self._sessions.release(self)
 
     async def ask(
         self,
@@ -93,11 +113,13 @@ class Session:
             self._origin, "attention.requested", question.data, attributes
         )
         encoded = encode(event)
-        await sessions.outbox.make_room(len(encoded) + _SEQ_BYTES)
+        await sessions.outbox.make_room(len(encoded) + _POSITION_BYTES)
         if sessions.is_closing:
             raise SluiceError("cancelled", "the client is closing")
         has_room = len(sessions.questions(self._name)) < _MAX_QUESTIONS
         require(has_room, f"the session has {_MAX_QUESTIONS} open questions")
+        require(not self._is_released, "the session was released")
+        sessions.resume(self, is_asking=True)
         return await Asking(self, question, self._add(event, encoded)).wait(timeout)
 
     def _record(self, type: str, data: Event | None, **attributes: str) -> Entry:
@@ -107,9 +129,12 @@ class Session:
         return self._add(event, encode(event))
 
     def _add(self, event: Event, text: bytes) -> Entry:
-        """Gives an event its seq as it enters the queue, so that both orders agree."""
-        self._sessions.note(self, event["type"])
-        text = b'%s,"seq":%d}' % (text[:-1], self._seq)
-        if not self._is_borrowed:
-            self._seq += 1
-        return self._sessions.outbox.add(event["id"], event["type"], text)
+        """Numbers an event as it enters the queue, so that both orders agree."""
+        text = b'%s,"epoch":%d,"seq":%d}' % (text[:-1], *self._next_position())
+        return self._sessions.add(self._name, event["id"], event["type"], text, self)
+
+    def _next_position(self) -> tuple[int, int]:
+        if self._sent and not self._has_emitted:
+            return self._sent  # another emitter owns seq, so it stands still (R2759)
+        self._seq += 1
+        return self._epoch or 0, self._seq - 1

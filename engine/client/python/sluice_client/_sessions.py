@@ -2,11 +2,12 @@
 
 import time
 from collections import OrderedDict
+from dataclasses import dataclass
 
 from ._asking import Asking
-from ._errors import SluiceError
+from ._errors import SluiceError, require
 from ._events import Event, encode, string
-from ._outbox import Outbox
+from ._outbox import Entry, Outbox
 from ._relay import Relay
 from ._session import Session
 
@@ -14,76 +15,198 @@ _MAX_SESSIONS = 10_000  # as many as a connection can claim (R146)
 _MAX_CLAIM_BYTES = 48 << 10  # a hello has at most 64 KiB (R332)
 
 
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+@dataclass(slots=True)
+class _Record:
+    """What the client knows of one name."""
+
+    session: Session  # the latest object
+    highest_epoch: int = -1
+    begun_ms: int = 0  # the clock at the last automatic epoch
+    is_claimed: bool = False  # once the relay has read the whole queue
+
+
 class Sessions:
-    """The sessions that a client remembers."""
+    """The sessions that a client remembers.
+
+    A name is open or released, never both. Only an open name is claimed or has
+    questions. Any event claims its session, so a late one is followed by a release.
+    """
 
     def __init__(self, relay: Relay, outbox: Outbox) -> None:
         self.relay = relay
         self.outbox = outbox
         self.asking: dict[str, dict[str, Asking]] = {}  # by session and id
         self.is_closing = False
-        self._known: OrderedDict[str, Session] = OrderedDict()  # the last used last
-        self._epoch = 0
-
-    def next_epoch(self) -> int:
-        self._epoch = max(self._epoch + 1, time.time_ns() // 1_000_000)
-        return self._epoch
+        self._open: OrderedDict[str, _Record] = OrderedDict()  # the last used last
+        self._released: OrderedDict[str, _Record] = OrderedDict()
+        self._forgotten_epoch = 0  # the highest automatic one
 
     def questions(self, name: str) -> list[Asking]:
         return list(self.asking.get(name, {}).values())
 
-    def open(self, name: str, shared: bool) -> Session:
-        session = self._known.get(name)
-        if session is None or session._has_ended or session._is_borrowed:
-            session = Session(self, name, shared)
-        return self._remember(session)
+    def is_open(self, name: str) -> bool:
+        return name in self._open
 
-    def target_of(self, command: Event) -> Session:
-        name = string(command, "session")
-        return self._known.get(name) or self.open(name, shared=True)
+    def latest(self, name: str) -> Session | None:
+        record = self._find(name)
+        return record.session if record else None
 
-    def note(self, session: Session, type: str) -> None:
-        """Is called just before an event of a session enters the queue."""
-        if type == "session.ended":
-            for asking in self.questions(session.name):
-                asking.dismiss(SluiceError("cancelled", "the session has ended"))
-            session._has_ended = True
-        session._is_claimed = True
-        known = self._known.get(session.name, session)
-        self._remember(known if session._has_ended else session)
+    def open(
+        self, name: str, shared: bool, epoch: int | None, source: str | None
+    ) -> Session:
+        """Returns the open session of a name, or begins its next epoch."""
+        record = self._find(name)
+        if record and name in self._open and not record.session._has_ended:
+            session = record.session
+        else:
+            session = Session(self, name)
+        record = record or _Record(session)
+        if session._epoch is None:
+            session._epoch = self._begin_epoch(record, epoch)
+            if source:
+                session._origin["source"] = source
+            if not shared:
+                session._origin["sluiceexclusive"] = True
+        own_epoch, own_source = session._epoch, session._origin["source"]
+        require(
+            epoch in (None, own_epoch), f"{name} is open with the epoch {own_epoch}"
+        )
+        require(
+            source in (None, own_source), f"{name} is open with the source {own_source}"
+        )
+        record.session = session
+        self._keep_open(record)
+        return session
 
-    def note_finished(self, event: Event) -> None:
-        """Is like note, for an event whose position another emitter has chosen."""
-        name, seq = string(event, "session"), event.get("seq")
-        if not name or not isinstance(seq, int):
-            return  # it claims nothing
-        session = self._known.get(name)
-        if session is None or session._has_ended:
-            session = self.open(name, shared=True)
-            session._is_borrowed = True
-        self.note(session, event["type"])
-        if session._is_borrowed:
-            session._origin["epoch"] = event.get("epoch", 0)
-            session._seq = seq
+    def resume(self, session: Session, is_asking: bool = False) -> None:
+        """Opens an ended or forgotten session again, unless it has a successor.
+
+        A question needs the claim in any case.
+        """
+        if session.name in self._open:
+            return
+        record = self._find(session.name) or _Record(session, session._epoch or 0)
+        if is_asking and session._has_ended and session._sent:
+            # Readers would not list a question at the position of session.ended.
+            session._sent = None
+            if session._epoch is None:
+                session._epoch = self._begin_epoch(record, None)
+        if is_asking or record.session is session:
+            record.session = session
+            self._keep_open(record)
+
+    def add(
+        self, name: str, id: str, type: str, text: bytes, author: Session | None = None
+    ) -> Entry:
+        """Queues an event, and then a release if the event is a late one."""
+        record = self._open.get(name)
+        if record:
+            self._open.move_to_end(name)
+        else:
+            self._make_room()  # for the moment in which the event holds a claim
+        entry = self.outbox.add(id, type, text)
+        if record and record.is_claimed:
+            return entry
+        entry.claims = True
+        if record and (record.session is author or type == "attention.requested"):
+            record.is_claimed = True
+        else:
+            self.outbox.add_release(name)
+        return entry
+
+    def add_finished(self, event: Event, text: bytes) -> None:
+        """Queues an event whose position another emitter has chosen."""
+        name, type = string(event, "session"), event["type"]
+        epoch, seq = event.get("epoch", 0), event.get("seq")
+        if not name or not isinstance(seq, int) or not isinstance(epoch, int):
+            self.outbox.add(event["id"], type, text)  # it claims nothing
+            return
+        record = self._find(name) or _Record(Session(self, name))
+        session = record.session
+        is_over = session._has_ended or name not in self._open
+        if is_over and (session._is_released or session._seq > 0):
+            session = record.session = Session(self, name)
+        self._keep_open(record)
+        session._has_ended = type == "session.ended"
+        if session._has_ended:
+            self.withdraw(session, "the session has ended")
+        session._sent = epoch, seq
+        record.highest_epoch = max(record.highest_epoch, epoch)
+        self.add(name, event["id"], type, text, session)
+        if session._has_ended:
+            self.release(session)
+
+    def withdraw(self, session: Session, why: str) -> None:
+        """Dismisses a session's questions, but not those of its successor."""
+        is_latest = self.latest(session.name) is session
+        for asking in self.questions(session.name):
+            if is_latest or asking.session is session:
+                asking.dismiss(SluiceError("cancelled", why))
+
+    def withdraw_all(self, why: SluiceError) -> None:
+        for name in list(self.asking):
+            for asking in self.questions(name):
+                asking.dismiss(SluiceError(*why.args))
+
+    def release(self, session: Session) -> None:
+        """Gives up the claim, unless a successor has it. Withdraw questions first."""
+        name = session.name
+        record = self._open.get(name)
+        if record is None or record.session is not session:
+            return
+        if record.is_claimed:
+            record.is_claimed = False
+            self.outbox.add_release(name)
+        self._released[name] = self._open.pop(name)
+        if len(self._released) > _MAX_SESSIONS:
+            _, oldest = self._released.popitem(last=False)
+            self._forgotten_epoch = max(self._forgotten_epoch, oldest.begun_ms)
 
     def claims(self) -> list[str]:
         """Returns the open sessions that fit in a hello, the last used first."""
         names = []
         room = _MAX_CLAIM_BYTES
-        for name, session in reversed(self._known.items()):
-            if session._is_claimed and not session._has_ended:
+        for name, record in reversed(self._open.items()):
+            if record.is_claimed:
                 room -= len(encode(name)) + 1
                 if room < 0:
                     break
                 names.append(name)
         return names
 
-    def _remember(self, session: Session) -> Session:
-        self._known[session.name] = session
-        self._known.move_to_end(session.name)
-        if len(self._known) > _MAX_SESSIONS:
-            oldest = next(
-                n for n in self._known if n not in self.asking or n == session.name
-            )
-            del self._known[oldest]
-        return session
+    def _find(self, name: str) -> _Record | None:
+        return self._open.get(name) or self._released.get(name)
+
+    def _begin_epoch(self, record: _Record, epoch: int | None) -> int:
+        last = record.highest_epoch
+        if epoch is None:
+            last = max(last, self._forgotten_epoch)
+            if last == _now_ms():
+                # An epoch ahead of the clock would outrank the next worker's.
+                time.sleep(0.001)
+            record.begun_ms = _now_ms()
+            epoch = max(record.begun_ms, last + 1)
+        require(epoch > last, f"epoch must be above {last}, which the session has used")
+        record.highest_epoch = epoch
+        return epoch
+
+    def _keep_open(self, record: _Record) -> None:
+        name = record.session.name
+        if name not in self._open:
+            self._released.pop(name, None)
+            self._make_room()
+            self._open[name] = record
+        self._open.move_to_end(name)
+
+    def _make_room(self) -> None:
+        """Releases the oldest idle session, before the relay drops a waiting one."""
+        while len(self._open) >= max(_MAX_SESSIONS, len(self.asking) + 1):
+            name, record = next(iter(self._open.items()))
+            if name in self.asking:
+                self._open.move_to_end(name)
+            else:
+                self.release(record.session)

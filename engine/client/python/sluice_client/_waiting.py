@@ -3,6 +3,13 @@
 import asyncio
 import math
 import random
+import time
+from collections.abc import Callable
+from typing import Any
+
+_TICK_SECONDS = 1
+_JUMP_SECONDS = 3
+_GRACE_SECONDS = 0.1
 
 
 class Signal:
@@ -31,6 +38,33 @@ class Signal:
 def _wake(waiter: asyncio.Future[None]) -> None:
     if not waiter.done():
         waiter.set_result(None)
+
+
+class ClockJumped(Exception):
+    """The machine has probably slept, so its connections may be dead."""
+
+
+async def watch(work: asyncio.Future[Any], deadline: Callable[[], float]) -> None:
+    """Waits until work is done or a moving deadline has passed. Raises ClockJumped."""
+    while not work.done():
+        left = deadline() - time.monotonic()
+        # A process that was busy must read what has arrived before it gives up.
+        step = min(left, _TICK_SECONDS) if left > 0 else _GRACE_SECONDS
+        expected = time.time() + step  # the monotonic clock may stand still in sleep
+        await asyncio.wait([work], timeout=step)
+        if not work.done() and abs(time.time() - expected) > _JUMP_SECONDS:
+            raise ClockJumped("the clock has jumped")
+        if left <= 0 and deadline() <= time.monotonic():
+            return
+
+
+async def sleep_unless_clock_jumps(seconds: float) -> None:
+    end = time.monotonic() + seconds
+    while (step := min(end - time.monotonic(), _TICK_SECONDS)) > 0:
+        expected = time.time() + step
+        await asyncio.sleep(step)
+        if abs(time.time() - expected) > _JUMP_SECONDS:
+            return
 
 
 class Backoff:

@@ -5,7 +5,7 @@
 
 It runs the client of sluice_client, which describes each call, on a thread of
 its own. Handlers and a token function run on further threads, and may block.
-on_problem must neither block nor call the client.
+on_problem must neither block nor call the client, but it may be a coroutine function.
 
 Close the client. If the program exits first, it tries for 5 seconds to deliver
 what is left, but by then Python may refuse to open a connection.
@@ -44,20 +44,23 @@ def connect(
     *,
     agent: str = "client",
     commands: Mapping[str, Callable[[Command], object]] | None = None,
-    on_problem: Callable[[SluiceError], None] | None = None,
+    on_problem: Callable[[SluiceError], object] | None = None,
     max_pending: int = 8 << 20,
     timeout: float = 30,
+    heartbeat: float = 5,
 ) -> Client:
     """Returns a client, which opens its connections when it needs them."""
     handlers = dict(commands or {})
     for type, handler in handlers.items():
-        # Nobody would await it, and its command would be accepted all the same.
+        # It would run on the client's thread, where it could not call the client.
         is_plain = callable(handler) and not inspect.iscoroutinefunction(handler)
         require(is_plain, f"the handler of {type} must be a plain function")
 
     async def handle(command: _async.Command) -> None:
         ours = Command(command.event, command.by, client._wrap(command.session))
-        await _on_thread(partial(handlers[command.event["type"]], ours))
+        result = await _on_thread(partial(handlers[command.event["type"]], ours))
+        if inspect.isawaitable(result):  # as from a lambda around a coroutine function
+            await result
 
     inner = _async.connect(
         url,
@@ -67,6 +70,7 @@ def connect(
         on_problem=on_problem,
         max_pending=max_pending,
         timeout=timeout,
+        heartbeat=heartbeat,
     )
     client = Client(inner)
     return client
@@ -157,6 +161,11 @@ class Session:
         """Queues an event and returns its id. Blocks while the queue is full."""
         return self._loop.call(lambda: self._inner.emit(type, data, **attributes))
 
+    def release(self) -> None:
+        """Withdraws the open questions, and lets another worker serve the session."""
+        if not self._loop.is_stopped:
+            self._loop.call(self._inner.release)
+
     def ask(
         self,
         prompt: str,
@@ -205,11 +214,20 @@ class Client:
         else:
             self._close_quickly()
 
-    def session(self, name: str | None = None, *, shared: bool = False) -> Session:
+    def session(
+        self,
+        name: str | None = None,
+        *,
+        shared: bool = False,
+        epoch: int | None = None,
+        source: str | None = None,
+    ) -> Session:
         """Returns the open session of this name, or a new one."""
 
         async def find() -> Session:
-            return self._wrap(self._inner.session(name, shared=shared))
+            return self._wrap(
+                self._inner.session(name, shared=shared, epoch=epoch, source=source)
+            )
 
         return self._loop.call(find)
 

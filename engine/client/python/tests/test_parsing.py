@@ -78,7 +78,7 @@ class Streams(unittest.IsolatedAsyncioTestCase):
         return found
 
     async def test_a_response_may_be_split_anywhere(self) -> None:
-        want = [{b"id": b"a"}, {b"data": b"{}", b"id": b"b"}]
+        want = [{b"open": b"", b"id": b"a"}, {b"data": b"{}", b"id": b"b"}]
         for at in range(len(self.RESPONSE)):
             got = await self.read(self.RESPONSE[:at], self.RESPONSE[at:])
             self.assertEqual(got, want, at)

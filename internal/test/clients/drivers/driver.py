@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import AsyncGenerator, Generator, Iterator
 from contextlib import contextmanager
-from itertools import islice
+from itertools import count, islice
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ from sluice_client import Answer, Item, SluiceError, blocking
 Request = dict[str, Any]
 
 output = threading.Lock()
+problems = count()
 
 
 def write(**members: object) -> None:
@@ -47,19 +48,32 @@ def replying(request: Request) -> Iterator[None]:
 def options(request: Request, *names: str) -> dict[str, Any]:
     """Returns those of a request's members that it has, as keyword arguments."""
     found = {name: request[name] for name in names if request.get(name) is not None}
-    for name in found.keys() & {"timeout", "delay"}:
+    for name in found.keys() & {"timeout", "delay", "heartbeat"}:
         found[name] /= 1000
     if "from" in found:
         found["from_"] = found.pop("from")
     return found | (request.get("attributes") or {})
 
 
+async def report_badly(error: SluiceError) -> None:
+    """Writes a problem. Then the first call fails, and later ones never return."""
+    await asyncio.sleep(0)
+    write(problem=describe(error))
+    if next(problems) == 0:
+        raise RuntimeError("the callback broke")
+    await asyncio.Event().wait()
+
+
 def connect_options(request: Request, handler: object) -> dict[str, Any]:
-    found = options(request, "url", "token", "agent", "max_pending", "timeout")
+    found = options(
+        request, "url", "token", "agent", "max_pending", "timeout", "heartbeat"
+    )
     if path := request.get("token_from"):
         found["token"] = lambda: Path(path).read_text().strip()
     found["commands"] = dict.fromkeys(request.get("commands") or (), handler)
     found["on_problem"] = lambda error: write(problem=describe(error))
+    if request.get("async_problems"):
+        found["on_problem"] = report_badly
     return found
 
 
@@ -95,6 +109,7 @@ class AsyncDriver:
     client: sluice_client.Client
 
     def __init__(self) -> None:
+        self.handles: dict[str, sluice_client.Session] = {}
         self.items: AsyncGenerator[Item, None] | None = None
         self.tasks: dict[int, asyncio.Task[Any] | None] = {}
         self.loop = asyncio.new_event_loop()
@@ -118,8 +133,10 @@ class AsyncDriver:
             await command.session.emit(data["emit"])
 
     def session(self, request: Request) -> sluice_client.Session:
-        shared = request.get("shared", False)
-        return self.client.session(request.get("session"), shared=shared)
+        if "handle" in request:
+            return self.handles[request["handle"]]
+        given = {k: request[k] for k in request.keys() & {"shared", "epoch", "source"}}
+        return self.client.session(request.get("session"), **given)
 
     async def run(self, request: Request) -> object:
         match request["op"]:
@@ -131,6 +148,10 @@ class AsyncDriver:
                 for data in payloads(request):
                     id = await session.emit(request["type"], data, **options(request))
                 return id
+            case "session":
+                self.handles[request.get("as", "")] = self.session(request)
+            case "release":
+                await self.session(request).release()
             case "send":
                 await self.client.send(request["event"])
             case "flush":
@@ -166,6 +187,7 @@ class BlockingDriver:
     client: blocking.Client
 
     def __init__(self) -> None:
+        self.handles: dict[str, blocking.Session] = {}
         self.items: Generator[Item, None, None] | None = None
 
     def start(self, request: Request) -> None:
@@ -184,8 +206,10 @@ class BlockingDriver:
             command.session.emit(data["emit"])
 
     def session(self, request: Request) -> blocking.Session:
-        shared = request.get("shared", False)
-        return self.client.session(request.get("session"), shared=shared)
+        if "handle" in request:
+            return self.handles[request["handle"]]
+        given = {k: request[k] for k in request.keys() & {"shared", "epoch", "source"}}
+        return self.client.session(request.get("session"), **given)
 
     def run(self, request: Request) -> object:
         match request["op"]:
@@ -196,6 +220,10 @@ class BlockingDriver:
                 for data in payloads(request):
                     id = session.emit(request["type"], data, **options(request))
                 return id
+            case "session":
+                self.handles[request.get("as", "")] = self.session(request)
+            case "release":
+                self.session(request).release()
             case "send":
                 self.client.send(request["event"])
             case "flush":
