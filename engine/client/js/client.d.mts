@@ -18,30 +18,38 @@ export interface Options {
 	agent?: string;
 	/** A handler for each type of command that this client's sessions accept. */
 	commands?: Record<string, Handler>;
-	/** Gets each outage and each refused event. By default they go to `console.warn`. */
+	/** Gets each outage and each refused event. By default they go to `console.warn`. It may be asynchronous: nothing waits for it, and its failure is logged. */
 	onProblem?: (error: SluiceError) => void;
 	/** The most bytes of events that the relay has not confirmed. By default 8 MiB. */
 	maxPending?: number;
 	/** How long a call waits for a relay that makes no progress. By default 30 s. */
 	timeout?: number;
+	/** How often the relay shows that a connection is alive, from 1 to 25 s. The client reconnects after 2.5 times as much silence. By default 5 s. */
+	heartbeat?: number;
 }
 
 export interface Client {
-	/** Returns the session of that name, or a new one. In a fleet with owners, others may publish into it only if it is `shared`. */
-	session(name?: string, options?: { shared?: boolean }): Session;
+	/** Returns the open session of that name, or else a new one in a higher epoch. */
+	session(name?: string, options?: SessionOptions): Session;
 	/** Queues a finished event unchanged, or throws `full`. It can be passed as the sink of an SDK's emitter. */
 	send: (event: object | string) => void;
-	/** Resolves when the relay has confirmed all earlier events, and rejects if it has refused one. */
+	/** Resolves when the relay has confirmed all earlier events and releases, and rejects if it has refused one. */
 	flush(): Promise<void>;
 	/** Sends a command, retries it, and resolves to the agent's `control.accepted`. */
 	command(session: string, type: string, data?: object, options?: CommandOptions): Promise<Event>;
 	/** Yields events and gaps, across disconnects. It reads only as fast as its caller. */
 	follow(options?: FollowOptions): AsyncGenerator<Item, void, void>;
-	/**
-	 * Withdraws open questions, flushes and disconnects. A command whose handler is still running is not acknowledged.
-	 * Node cannot abort a WebSocket, so a relay that hangs keeps the process alive: call `process.exit` if this fails.
-	 */
+	/** Withdraws open questions, flushes and disconnects. A command whose handler is still running is not acknowledged. */
 	close(): Promise<void>;
+}
+
+export interface SessionOptions {
+	/** In a fleet with owners, lets others publish into the session. */
+	shared?: boolean;
+	/** Orders the turns of a session, so it must rise with each. By default the clock's milliseconds. */
+	epoch?: number;
+	/** The `source` of its events. By default `aep://HOST/agent/AGENT/session/SESSION`. */
+	source?: string;
 }
 
 export interface Session {
@@ -50,6 +58,8 @@ export interface Session {
 	emit(type: string, data?: object, attributes?: Attributes): string;
 	/** Asks a person, by default for permission. It rejects with `timeout` or `cancelled` if nobody answers. */
 	ask(prompt: string, options?: AskOptions): Promise<Answer>;
+	/** Withdraws open questions and gives up the session's commands, as `session.ended` does. Await `flush` before another worker takes over. */
+	release(): void;
 }
 
 /** How much content an event's `data` holds. A reader with a lower ceiling gets only metadata. */

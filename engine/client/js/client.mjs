@@ -37,6 +37,8 @@ function demand(condition, message) {
 const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
 /** @param {unknown} value @returns {value is string} */
 const isName = (value) => typeof value === "string" && value !== "";
+/** Reports whether a value is a name that UTF-8 can hold. @param {unknown} value @returns {value is string} */
+const isText = (value) => isName(value) && !/\p{Cs}/u.test(value);
 /** @param {unknown} value */
 const isPositive = (value) => typeof value === "number" && value > 0;
 /** @param {string} type */
@@ -84,16 +86,70 @@ function onAbort(signal, action) {
 	return () => signal?.removeEventListener("abort", action);
 }
 
+/** A time limit for the relay. A process that was itself busy or suspended first gets time to read what has arrived. */
+class Deadline {
+	/** @type {Timer} */
+	#timer;
+	#due = 0;
+
+	/** @param {number} ms @param {() => void} action */
+	constructor(ms, action) {
+		this.action = action;
+		this.reset(ms);
+	}
+
+	/** @param {number} ms */
+	reset(ms) {
+		this.clear();
+		this.#due = performance.now() + ms;
+		this.#timer = later(ms, () => {
+			const lateness = Math.max(performance.now() - this.#due, 1);
+			this.#timer = later(Math.min(lateness, 10_000), this.action);
+		});
+	}
+
+	/** Leaves at most that much time. @param {number} ms */
+	shorten(ms) {
+		const left = this.#due - performance.now();
+		if (this.#timer && (left > ms || left < 0)) this.reset(ms);
+	}
+
+	clear() {
+		clearTimeout(this.#timer);
+		this.#timer = undefined;
+	}
+}
+
+/** Runs action when connections may have died unnoticed, until the returned function is called (R3342). @param {() => void} action */
+function onWake(action) {
+	let clock = Date.now();
+	let uptime = performance.now();
+	const timer = setInterval(() => {
+		// A browser delays a hidden page's timers, so there a late one says nothing.
+		const expected = globalThis.document?.hidden ? performance.now() - uptime : 1000;
+		const jump = Math.abs(Date.now() - clock - expected);
+		clock = Date.now();
+		uptime = performance.now();
+		if (jump > 5000) action();
+	}, 1000);
+	timer.unref?.();
+	globalThis.addEventListener?.("online", action);
+	return () => {
+		clearInterval(timer);
+		globalThis.removeEventListener?.("online", action);
+	};
+}
+
 /**
  * Waits for a promise, but fails when the signal aborts or the time has passed.
  * @template T @param {Promise<T>} promise @param {number} ms @param {AbortSignal} signal @param {string} what @returns {Promise<T>}
  */
 function within(promise, ms, signal, what) {
 	const result = deferred();
-	const timer = later(ms, () => result.reject(new Error(`${what} took over ${ms} ms`)));
+	const deadline = new Deadline(ms, () => result.reject(new Error(`${what} took over ${ms} ms`)));
 	const forget = onAbort(signal, () => result.reject(signal.reason));
 	promise.then(result.resolve, result.reject);
-	return result.promise.finally(forget).finally(() => clearTimeout(timer));
+	return result.promise.finally(forget).finally(() => deadline.clear());
 }
 
 /** @param {number} ms @param {AbortSignal} [signal] */
@@ -102,6 +158,13 @@ function sleep(ms, signal) {
 	const timer = later(ms, result.resolve);
 	const forget = onAbort(signal, () => result.reject(signal?.reason));
 	return result.promise.finally(forget).finally(() => clearTimeout(timer));
+}
+
+/** Sleeps, but no longer than until the network may be back. @param {number} ms @param {AbortSignal} signal */
+function backOff(ms, signal) {
+	const woken = deferred();
+	const forget = onWake(woken.resolve);
+	return withChild(signal, (child) => Promise.race([sleep(ms, child), woken.promise])).finally(forget);
 }
 
 /** Remembers at least the last `limit` events by source and id, and at most twice as many. @template T */
@@ -189,8 +252,10 @@ function sha256(message) {
 
 /** @param {unknown} value */
 const isToken = (value) => typeof value === "string" && /^[ -~]+$/.test(value);
+/** @param {string} url in normal form */
+const isLoopback = (url) => /^https?:\/\/(localhost|127(\.\d+){3}|\[::1\])([:/]|$)/.test(url);
 /** Reports whether a saved or invited token may go to an address in normal form. @param {string} url */
-const isSecure = (url) => /^(https:|http:\/\/(localhost|127(\.\d+){3}|\[::1\])([:/]|$))/.test(url);
+const isSecure = (url) => url.startsWith("https:") || isLoopback(url);
 /** Returns what follows each start of an invitation, without what mail and chat insert. @param {string} text */
 const invitationsIn = (text) => text.replace(/[^\w-]/g, "").split("sluice_invitation_", 20).slice(1);
 
@@ -257,8 +322,7 @@ function tokenFile(path) {
 		try {
 			const text = readFile(path);
 			const first = text.split("\n").map((line) => line.trim()).find((line) => line !== "" && !line.startsWith("#"));
-			demand(first, `${path} holds no token`);
-			last = invitationsIn(text).length > 0 ? text : first;
+			if (first) last = invitationsIn(text).length > 0 ? text : first;
 		} catch (error) {
 			if (last === "") throw error;
 		}
@@ -297,12 +361,58 @@ function expiryOf(token) {
 
 /** A response other than a success. Retry decides whether it is final. */
 class HTTPError extends Error {
-	/** @param {number} status @param {string} body */
-	constructor(status, body) {
+	/** @param {Response} response @param {string} body */
+	constructor({ status, headers }, body) {
+		super();
 		const json = parse(body);
-		super(`the relay answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`);
 		this.status = status;
 		this.code = isName(json?.error) ? json.error : "";
+		this.isRelays = isRelays(status, headers, json);
+		this.wait = retryAfter(headers);
+		const target = headers.get("Location")?.split("?")[0] ?? "an address that the browser hides";
+		if (status < 400) this.message = `it redirects to ${target}, and no request follows that: use the relay's own address`;
+		else this.message = `the server answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`;
+	}
+}
+
+/** Reports whether a refusal has the relay's own form. @param {number} status @param {Headers} headers @param {Json | undefined} json its body */
+function isRelays(status, headers, json) {
+	if ((status === 401 || status === 403) && isName(json?.error) && isName(json.detail)) return true;
+	const allowsPages = !runtime || headers.get("Access-Control-Allow-Origin") === "*"; // a page cannot read that header
+	return [400, 403, 426].includes(status) && headers.get("Content-Type") === "text/plain; charset=utf-8" && allowsPages;
+}
+
+/** Returns the milliseconds that Retry-After asks for, plus a random part, or 0 (R3343). @param {Headers} headers */
+function retryAfter(headers) {
+	const value = headers.get("Retry-After") ?? "";
+	const ms = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - Date.now();
+	return boundedWait(ms) * (1 + Math.random() / 2);
+}
+
+/** @param {unknown} ms as a server has named it */
+const boundedWait = (ms) => Math.min(Math.max(Number(ms) || 0, 0), 30_000);
+/** Returns how long a connection may be silent, or 0 unless the relay has confirmed a heartbeat (R3340). @param {unknown} heartbeat */
+const patienceFor = (heartbeat) => 2.5 * boundedWait(heartbeat);
+
+/** A token is refused or unusable. That is final only for a fixed one. */
+class Denial extends Error {
+	/** @param {string} message */
+	constructor(message, code = "") {
+		super(message);
+		this.code = code;
+	}
+}
+
+/** An open socket has ended, or a stream has not opened. */
+class Disconnect extends Error {
+	closeCode = 0;
+	/** The client has given up waiting for a pong. */
+	lacksPong = false;
+
+	/** @param {string} message @param {number} wait how long the server has asked the client to stay away */
+	constructor(message, wait = 0) {
+		super(message);
+		this.wait = wait;
 	}
 }
 
@@ -315,9 +425,10 @@ class Relay {
 	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
 
 	/** @param {api.Options} options */
-	constructor({ url, token, agent = "client", timeout = 30_000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+	constructor({ url, token, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
 		demand(isName(agent), "agent must be a name");
 		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
+		demand(isPositive(heartbeat), "heartbeat must be a positive number of milliseconds");
 		const env = runtime?.env ?? {};
 		const given = url || env.SLUICE_URL;
 		const address = given ? normalAddress(given) : "";
@@ -326,7 +437,9 @@ class Relay {
 			this.#login = loginOf(typeof this.#source === "function" ? "" : this.#source, address);
 		} else if (env.AEP_TOKEN_FILE) {
 			this.#source = tokenFile(env.AEP_TOKEN_FILE);
-			this.#login = loginOf(this.#source(), address);
+			const first = this.#source();
+			demand(first || address, `${env.AEP_TOKEN_FILE} holds no token`); // an invitation would choose the address
+			this.#login = loginOf(first, address);
 		} else {
 			this.#login = savedLogin(address) ?? loginOf("", address);
 		}
@@ -337,8 +450,13 @@ class Relay {
 		this.agent = agent;
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
 		this.timeout = timeout;
+		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
+		// Bun would send even a request for loopback to HTTP_PROXY, with its token.
+		this.route = isLoopback(this.url) ? { proxy: false } : {};
 		/** @param {api.SluiceError} error */
-		this.report = (error) => void Promise.resolve(error).then(onProblem).catch(() => {});
+		this.report = (error) => void Promise.resolve(error).then(onProblem).catch((failure) => {
+			console.warn(`sluice: onProblem failed for "${error.message}":`, failure);
+		});
 	}
 
 	/** @param {TokenUse} use @param {AbortSignal} signal @returns {Promise<string>} */
@@ -347,89 +465,182 @@ class Relay {
 		const text = Promise.resolve().then(this.#source).catch((error) => {
 			throw new Error(`the token function failed: ${describe(error)}`);
 		});
-		return loginOf(await within(text, this.timeout, signal, "the token function"), this.url)[use];
+		const given = await within(text, this.timeout, signal, "the token function");
+		try {
+			return loginOf(given, this.url)[use];
+		} catch (error) {
+			throw new Denial(describe(error)); // it may be half written
+		}
 	}
 
 	/** Returns a successful response. @param {string} path @param {string} token @param {AbortSignal} signal */
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
-		const response = await fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store" });
-		if (response.status >= 400) throw new HTTPError(response.status, await response.text());
-		if (response.ok) return response;
-		const target = response.headers.get("Location")?.split("?")[0] ?? "an address that the browser hides";
-		throw new SluiceError("unreachable", `${this.url} redirects to ${target}, and no request follows that: use the relay's own address`);
+		const response = await fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...this.route });
+		if (!response.ok) throw new HTTPError(response, await response.text());
+		return response;
 	}
 
-	/**
-	 * Opens a WebSocket, and passes each message to receive until that returns a result. It fails when the connection ends.
-	 * @template T @param {string} token @param {Json} hello @param {"publish" | "control"} right @param {AbortSignal} signal
-	 * @param {(message: Json, text: string, socket: WebSocket) => T | void} receive The relay's hello comes first.
-	 * @returns {Promise<T>}
-	 */
-	async converse(token, hello, right, signal, receive) {
-		const socket = this.#dial(token);
-		const end = deferred();
-		const expect = (/** @type {number} */ ms) => later(ms, () => end.reject(new Error(`the relay was silent for ${ms / 1000} s`)));
-		let watchdog = expect(10_000);
-		let isOpen = false;
-		let isGreeted = false;
-		/** @param {string} text */
-		const take = (text) => {
-			const message = parse(text) ?? {};
-			if (!isGreeted) checkHello(message, right);
-			isGreeted = true;
-			this.hasAnswered = true;
-			clearTimeout(watchdog);
-			watchdog = expect(60_000); // the relay pings every 25 s
-			if (message.type === "ping") socket.send(JSON.stringify({ type: "pong", t: message.t }));
-			const result = receive(message, text, socket);
-			if (result !== undefined) end.resolve(result);
-		};
-		socket.onopen = () => {
-			isOpen = true;
-			socket.send(JSON.stringify({ type: "hello", versions: ["0.1"], identity: { agent: this.agent, instance: this.host }, ...hello }));
-		};
-		socket.onmessage = ({ data }) => {
-			try {
-				take(data);
-			} catch (error) {
-				socket.onmessage = null;
-				end.reject(error);
-			}
-		};
-		socket.onerror = () => end.resolve(); // Node 22 fires no close after it
-		socket.onclose = () => end.resolve();
-		const forget = onAbort(signal, () => end.reject(signal.reason));
-		const result = await end.promise.finally(() => {
-			forget();
-			clearTimeout(watchdog);
-			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
-			socket.close(1000);
-			// A frozen relay never answers that. Only Bun can stop waiting for it.
-			if ("terminate" in socket) later(1000, () => /** @type {any} */ (socket).terminate()).unref();
+	/** Returns the text of a short response. @param {string} path @param {string} token @param {AbortSignal} signal */
+	read(path, token, signal) {
+		return withChild(signal, (child) => {
+			const text = this.get(path, token, child).then((response) => response.text());
+			return within(text, 10_000, child, "the request");
 		});
-		if (result !== undefined) return result;
-		if (isOpen) throw new Error("the connection has ended");
-		// A WebSocket hides why its handshake failed, so ask over HTTP. Without a token, use a route that checks the origin too.
-		await withChild(signal, (child) => within(this.get(token ? "/.well-known/aep" : "/connections", token, child), 10_000, child, "the request"));
-		throw new Error("the WebSocket handshake has failed");
-	}
-
-	/** @param {string} token */
-	#dial(token) {
-		demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, or Bun");
-		const url = `${this.url.replace("http", "ws")}/socket`;
-		if (token === "") return new WebSocket(url);
-		if (!runtime) return new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`); // a browser cannot set a header
-		return new WebSocket(url, /** @type {any} */ ({ headers: { Authorization: `Bearer ${token}` } }));
 	}
 }
 
-/** @param {Json} message the first on a socket @param {string} right */
-function checkHello({ type, code, detail, capabilities }, right) {
-	if (type !== "hello") throw new Error(`the relay does not accept the connection: ${detail ?? code ?? type}`);
-	const may = capabilities?.experimental?.may;
-	if (Array.isArray(may) && !may.includes(right)) throw new SluiceError("unauthorized", `the token lacks the right "${right}"`, "unauthorized");
+/** Opens a WebSocket. After hangUp, it cannot keep the process alive (R3344). @param {Relay} relay @param {string} token */
+function dial(relay, token) {
+	demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, or Bun");
+	const url = `${relay.url.replace("http", "ws")}/socket`;
+	if (!runtime) {
+		const socket = new WebSocket(token ? `${url}?access_token=${encodeURIComponent(token)}` : url); // a browser cannot set a header
+		return { socket, hangUp: () => socket.close(1000) };
+	}
+
+	// A WebSocket waits for ever for the answer to its close. Bun's has terminate. Node shows the
+	// TCP connection only on a diagnostics channel, where a header tells ours from the others.
+	const id = newID();
+	const headers = { "X-Request-Id": id, ...(token && { Authorization: `Bearer ${token}` }) };
+	const socket = new WebSocket(url, /** @type {any} */ ({ headers, ...relay.route }));
+	let terminate = () => /** @type {any} */ (socket).terminate?.();
+	/** @param {any} request */
+	const identify = (request) => {
+		const isShared = request.socket?.alpnProtocol === "h2";
+		if (String(request.headers).includes(id) && !isShared) terminate = () => request.socket.destroy();
+	};
+	const requests = runtime.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
+	requests.subscribe(identify);
+	const hangUp = () => {
+		requests.unsubscribe(identify);
+		socket.close(1000);
+		later(1000, terminate).unref?.();
+	};
+	return { socket, hangUp };
+}
+
+/** One WebSocket. It greets the relay, answers its pings, and notices silence (R3340 to R3342). */
+class Connection {
+	#end = deferred();
+	#disconnect = new Disconnect("the connection has ended");
+	#watchdog;
+	#patience = 10_000;
+	/** @type {("caller" | "check")[]} who waits for each pong */
+	#pings = [];
+	#isOpen = false;
+	#isGreeted = false;
+
+	/** @param {Relay} relay @param {string} token @param {"publish" | "control"} right @param {number} stretch multiplies the time limits */
+	constructor(relay, token, right, stretch = 1) {
+		this.relay = relay;
+		this.token = token;
+		this.right = right;
+		this.stretch = stretch;
+		this.link = dial(relay, token);
+		this.#watchdog = new Deadline(this.#patience, () => {
+			const silence = new Disconnect("the connection is silent");
+			silence.lacksPong = this.#pings.includes("caller");
+			this.#end.reject(silence);
+		});
+	}
+
+	/**
+	 * Passes each message to receive until that returns a result. It fails when the connection ends.
+	 * @template T @param {Json} capabilities @param {AbortSignal} signal
+	 * @param {(message: Json, text: string) => T | void} receive The relay's hello comes first.
+	 * @returns {Promise<T>}
+	 */
+	async converse(capabilities, signal, receive) {
+		const { socket, hangUp } = this.link;
+		socket.onopen = () => this.#greet(capabilities);
+		socket.onmessage = ({ data }) => {
+			try {
+				const message = parse(data) ?? {};
+				const result = this.#hear(message) ? receive(message, data) : undefined;
+				if (result !== undefined) this.#end.resolve(result);
+			} catch (error) {
+				socket.onmessage = null;
+				this.#end.reject(error);
+			}
+		};
+		socket.onerror = () => this.#end.resolve(); // Node 22 fires no close after it
+		socket.onclose = ({ code }) => {
+			this.#disconnect.closeCode = code;
+			this.#end.resolve();
+		};
+		const forgetAbort = onAbort(signal, () => this.#end.reject(signal.reason));
+		const forgetWake = onWake(() => this.#check());
+		const result = await this.#end.promise.finally(() => {
+			forgetAbort();
+			forgetWake();
+			this.#watchdog.clear();
+			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
+			hangUp();
+		});
+		if (result !== undefined) return result;
+		if (this.#isOpen) throw this.#disconnect;
+		// A WebSocket hides why its handshake failed, so ask over HTTP. Without a token, use a route that checks the origin too.
+		await this.relay.read(this.token ? "/.well-known/aep" : "/connections", this.token, signal);
+		throw new Error("the WebSocket handshake has failed");
+	}
+
+	/** @param {string} text */
+	send(text) {
+		this.link.socket.send(text);
+	}
+
+	/** @param {"caller" | "check"} waiter */
+	ping(waiter = "caller") {
+		this.send(`{"type":"ping","t":${Date.now()}}`);
+		this.#pings.push(waiter);
+		if (this.#pings.length === 1) this.#watchdog.shorten(this.#limit());
+	}
+
+	endStretch() {
+		this.stretch = 1;
+		this.#watchdog.shorten(this.#limit());
+	}
+
+	#check() {
+		if (!this.#isGreeted) return;
+		if (!this.#pings.includes("check")) this.ping("check");
+		this.#watchdog.shorten(3000);
+	}
+
+	#limit() {
+		const patience = this.#pings.length > 0 ? Math.min(this.#patience, 10_000) : this.#patience;
+		return Math.min(patience * this.stretch, 60_000);
+	}
+
+	/** @param {Json} capabilities */
+	#greet(capabilities) {
+		const { agent, host: instance, heartbeat } = this.relay;
+		const role = this.right === "publish" ? "emitter" : "consumer";
+		const experimental = { ...capabilities.experimental, heartbeat_ms: heartbeat };
+		this.#isOpen = true;
+		this.send(JSON.stringify({ type: "hello", versions: ["0.1"], role, identity: { agent, instance }, capabilities: { ...capabilities, experimental } }));
+	}
+
+	/** Reports whether the caller gets the message too. @param {Json} message */
+	#hear(message) {
+		if (!this.#isGreeted) this.#checkHello(message);
+		if (message.type === "ping") this.send(JSON.stringify({ type: "pong", t: message.t }));
+		if (message.type === "closing") this.#disconnect.wait = boundedWait(message.retry_ms);
+		const waiter = message.type === "pong" ? this.#pings.shift() : undefined;
+		this.#watchdog.reset(this.#limit());
+		return waiter !== "check";
+	}
+
+	/** @param {Json} message the first on a socket */
+	#checkHello({ type, code, detail, capabilities, retry_ms: wait }) {
+		if (type !== "hello") throw new Disconnect(`the relay does not accept the connection: ${detail ?? code ?? type}`, boundedWait(wait));
+		const { may, heartbeat_ms: heartbeat } = capabilities?.experimental ?? {};
+		if (Array.isArray(may) && !may.includes(this.right)) throw new Denial(`the token lacks the right "${this.right}"`, "unauthorized");
+		this.#isGreeted = true;
+		this.#patience = patienceFor(heartbeat) || 60_000; // an older relay pings every 25 s
+		this.relay.hasAnswered = true;
+	}
 }
 
 /** Runs work with a signal that aborts with the parent, or afterwards. @template T @param {AbortSignal} parent @param {(signal: AbortSignal) => Promise<T>} work */
@@ -444,27 +655,34 @@ async function withChild(parent, work) {
 	}
 }
 
-/** Reports whether an error frame refuses what would pass later. Rates and sizes share a code (R2420). @param {Json} frame */
-const isTemporary = ({ code, detail }) => code === "unavailable" || (code === "limit-exceeded" && /per second|are waiting/.test(detail));
+/** Reports whether an error frame refuses what would pass later. Older relays say so only in words (R2420). @param {Json} frame */
+function isTemporary({ temporary, code, detail }) {
+	if (typeof temporary === "boolean") return temporary;
+	return code === "unavailable" || (code === "limit-exceeded" && /per second|are waiting/.test(detail));
+}
 
 /** Decides whether to try again after a failure, and when. */
 class Retry {
 	#failures = 0;
-	#denials = 0;
 	#relay;
-	#isReported = false;
+	#onRevoked;
+	/** @type {Set<api.ErrorKind>} in this outage */
+	#reported = new Set();
+	/** @type {{code: string, since: number} | undefined} set while each attempt fails for its token */
+	denial;
 	/** Of the latest failure, if nothing has succeeded since. */
 	cause = "";
 
-	/** @param {Relay} relay */
-	constructor(relay) {
+	/** @param {Relay} relay @param {(error: SluiceError) => void} [onRevoked] Without it, tokens that are refused for the timeout are final. */
+	constructor(relay, onRevoked) {
 		this.#relay = relay;
+		this.#onRevoked = onRevoked;
 	}
 
 	succeeded() {
 		this.#failures = 0;
-		this.#denials = 0;
-		this.#isReported = false;
+		this.#reported.clear();
+		this.denial = undefined;
 		this.cause = "";
 	}
 
@@ -477,21 +695,39 @@ class Retry {
 	async after(error, signal) {
 		signal.throwIfAborted();
 		if (error instanceof SluiceError) throw error;
-		if (error instanceof HTTPError) this.#judge(error);
 		this.cause = describe(error);
-		if (!this.#isReported) this.#relay.report(this.unreachable("; retrying"));
-		this.#isReported = true;
-		await sleep(this.nextDelay(), signal);
+		const failure = error instanceof HTTPError ? this.#judge(error) : error;
+		if (failure instanceof Denial) this.#noteDenial(failure);
+		else this.denial = undefined;
+
+		const problem = this.failure("; retrying");
+		if (!this.#reported.has(problem.kind)) this.#relay.report(problem);
+		this.#reported.add(problem.kind);
+		await this.pause(error instanceof HTTPError || error instanceof Disconnect ? error.wait : 0, signal);
 	}
 
-	/** @param {HTTPError} error */
-	#judge({ status, code, message }) {
-		this.#denials = status === 401 && code !== "token-expired" ? this.#denials + 1 : 0;
-		if (status >= 500 || status === 408 || status === 429) return;
-		if (status === 404 && this.#relay.hasAnswered) return; // a proxy has lost the relay
-		if (status === 401 && this.#relay.renews && this.#denials < 3) return;
-		if (status === 401 || status === 403) throw new SluiceError("unauthorized", message, code);
+	/** @param {number} asked the least time, as a server has named it @param {AbortSignal} signal */
+	async pause(asked, signal) {
+		await Promise.all([sleep(asked, signal), backOff(this.nextDelay(), signal)]);
+	}
+
+	/** Throws if a response is final, and returns a Denial if it refuses the token. @param {HTTPError} error */
+	#judge({ status, code, message, isRelays }) {
+		if (status >= 500 || status === 408 || status === 429) return undefined;
+		if (this.#relay.hasAnswered && !isRelays) return undefined; // a proxy has lost the relay
+		if (status === 401 || status === 403) return new Denial(message, code);
+		if (status < 400) throw new SluiceError("unreachable", `cannot reach the relay at ${this.#relay.url}: ${message}`);
 		throw new SluiceError("refused", message, status === 400 ? "invalid-filter" : code);
+	}
+
+	/** @param {Denial} denial */
+	#noteDenial({ code }) {
+		const since = this.denial?.since ?? performance.now();
+		this.denial = { code, since };
+		if (!this.#relay.renews) throw this.failure();
+		if (performance.now() - since < this.#relay.timeout) return;
+		if (!this.#onRevoked) throw this.failure();
+		this.#onRevoked(this.failure());
 	}
 
 	/** Repeats an attempt until it returns. @template T @param {AbortSignal} signal @param {() => Promise<T>} attempt */
@@ -505,7 +741,9 @@ class Retry {
 		}
 	}
 
-	unreachable(suffix = "") {
+	/** Returns the error for a call that cannot wait any longer. */
+	failure(suffix = "") {
+		if (this.denial) return new SluiceError("unauthorized", this.cause + suffix, this.denial.code);
 		return new SluiceError("unreachable", `cannot reach the relay at ${this.#relay.url}: ${this.cause || "it does not answer"}${suffix}`);
 	}
 }
@@ -513,13 +751,14 @@ class Retry {
 // ---- Publishing (R2754 to R2756)
 
 /**
- * @typedef {object} Entry An event's text, and its place in the queue.
+ * @typedef {object} Entry The text of an event or a release, and its place in the queue.
  * @property {string} id
  * @property {string} type
  * @property {string} text
  * @property {number} size
  * @property {boolean} [isQueued]
  * @property {boolean} [isUrgent] somebody waits for its confirmation
+ * @property {number} [oversized] how often a socket was closed with 1009 while it alone was under way
  * @property {(refusal?: SluiceError) => void} [settled]
  */
 
@@ -533,6 +772,35 @@ function entryOf(event, text = stringify(event)) {
 	return { id, type, text, size };
 }
 
+/** @param {string} session @returns {Entry} */
+function releaseOf(session) {
+	const text = JSON.stringify({ type: "release", session });
+	return { id: "", type: "release", text, size: text.length };
+}
+
+/** @param {Entry} entry */
+const isEvent = ({ type }) => type !== "release";
+
+/** The refusals that one flush fails with. */
+class Refusals {
+	/** @type {SluiceError | undefined} */
+	first;
+	count = 0;
+
+	/** @param {SluiceError | undefined} refusal */
+	add(refusal, count = 1) {
+		this.first ??= refusal;
+		this.count += count;
+	}
+
+	throwIfAny() {
+		const { first, count } = this;
+		if (first) throw count > 1 ? new SluiceError("refused", `${first.message} (and ${count - 1} more)`, first.reason) : first;
+	}
+}
+
+/** @typedef {{last: Entry, refusals: Refusals, done: ReturnType<typeof deferred>, deadline: Deadline}} Flush A call that waits. */
+
 /** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a flight. */
 class Outbox {
 	/** @type {Entry[]} */
@@ -540,17 +808,21 @@ class Outbox {
 	#bytes = 0;
 	#batch = 8;
 	#limitedUntil = 0;
-	/** @type {Set<ReturnType<typeof deferred>>} */
+	/** @type {Entry | undefined} the last that was under way at a close with 1009 */
+	#lastSuspect;
+	/** @type {Set<Flush>} */
 	#flushes = new Set();
-	/** @type {SluiceError | undefined} the first since the last flush */
-	#refusal;
-	#refusals = 0;
+	#unheard = new Refusals(); // no flush has waited for them
+	/** Multiplies a connection's time limits, because a relay that holds it back may be silent too (R3341). */
+	stretch = 1;
+	/** Whether the latest relay has announced the frame. */
+	canRelease = false;
 	/** @type {unknown} */
 	failure;
 
 	// These belong to the current connection.
-	/** @type {WebSocket | undefined} */
-	#socket;
+	/** @type {Connection | undefined} */
+	#connection;
 	#written = 0; // entries at the start of the queue
 	#unpinged = 0; // the last of those
 	/** @type {{count: number, at: number}[]} count is 0 for a flight that will be sent again */
@@ -562,12 +834,12 @@ class Outbox {
 	/** @type {Timer} */
 	#pause;
 
-	/** @param {Relay} relay @param {number} maxPending */
-	constructor(relay, maxPending) {
+	/** @param {Relay} relay @param {number} maxPending @param {Retry} retry */
+	constructor(relay, maxPending, retry) {
 		demand(isPositive(maxPending), "maxPending must be a positive number of bytes");
 		this.relay = relay;
 		this.maxPending = maxPending;
-		this.retry = new Retry(relay);
+		this.retry = retry;
 	}
 
 	/** Reports whether the client may still add its own events, which can exceed maxPending. */
@@ -581,7 +853,7 @@ class Outbox {
 		demand(size <= this.maxPending, `the event ${type} has ${size} bytes, which is more than maxPending`);
 		if (this.#bytes + size <= this.maxPending) return;
 		this.#hurry();
-		const advice = this.retry.cause ? this.retry.unreachable().message : "await flush() between bursts";
+		const advice = this.retry.cause ? this.retry.failure().message : "await flush() between bursts";
 		throw new SluiceError("full", `${this.queue.length} unconfirmed events fill maxPending; ${advice}`);
 	}
 
@@ -593,36 +865,51 @@ class Outbox {
 		this.#write();
 	}
 
-	/** @param {WebSocket} socket @param {Entry[]} again confirmed events that the relay may have lost */
-	attach(socket, again) {
+	/** @param {Connection} connection @param {Entry[]} again confirmed events that the relay may have lost */
+	attach(connection, again) {
 		for (const entry of again) {
 			entry.isQueued = true;
 			this.#bytes += entry.size;
 		}
 		this.queue = again.concat(this.queue);
-		this.#socket = socket;
+		this.#connection = connection;
+		this.retry.denial = undefined;
 		if (this.queue.length === 0) this.#ping(); // only a pong ends the outage
 		this.#write();
 	}
 
-	detach() {
+	/** @param {unknown} why the connection has ended */
+	detach(why) {
+		if (why instanceof Disconnect && why.lacksPong) this.stretch = Math.min(2 * this.stretch, 32);
+		if (why instanceof Disconnect && why.closeCode === 1009) this.#noteOversized();
 		clearTimeout(this.#lazyPing);
 		clearTimeout(this.#pause);
 		this.#pause = undefined;
-		this.#socket = undefined;
+		this.#connection = undefined;
 		this.#written = 0;
 		this.#unpinged = 0;
 		this.#flights = [];
 		this.#errors.clear();
 	}
 
+	/** A proxy does not say which message was too large, so those under way are sent again one by one. */
+	#noteOversized() {
+		if (!this.#lastSuspect?.isQueued) this.#lastSuspect = this.queue[this.#written - 1];
+		if (this.#written !== 1) return;
+		const [entry] = this.queue;
+		entry.oversized = (entry.oversized ?? 0) + 1;
+		if (entry.oversized < 3) return;
+		const detail = `its ${entry.size} bytes are too large for the relay or a proxy, which closes the connection with 1009`;
+		this.#settle(1, new Map([[entry.id, { code: "limit-exceeded", detail }]]));
+	}
+
 	#write() {
-		if (!this.#socket || this.#pause) return;
+		if (!this.#connection || this.#pause) return;
 		// After a temporary refusal, only a single event under way keeps the order (R2421).
-		const isLimited = performance.now() < this.#limitedUntil;
+		const isLimited = performance.now() < this.#limitedUntil || this.#lastSuspect?.isQueued;
 		while (this.#written < this.queue.length && this.#flights.length < (isLimited ? 1 : 4)) {
 			const entry = this.queue[this.#written];
-			this.#socket.send(entry.text);
+			if (isEvent(entry) || this.canRelease) this.#connection.send(entry.text);
 			this.#written++;
 			this.#unpinged++;
 			if (isLimited || entry.isUrgent || this.#unpinged >= this.#batch) this.#ping();
@@ -632,7 +919,7 @@ class Outbox {
 
 	#ping() {
 		clearTimeout(this.#lazyPing);
-		this.#socket?.send(`{"type":"ping","t":${Date.now()}}`);
+		this.#connection?.ping();
 		this.#flights.push({ count: this.#unpinged, at: performance.now() });
 		this.#unpinged = 0;
 	}
@@ -660,21 +947,32 @@ class Outbox {
 		else if (count >= this.#batch) this.#batch = Math.min(2 * this.#batch, 1024);
 
 		const postponed = this.queue.slice(0, count).findIndex(({ id }) => isTemporary(errors.get(id) ?? {}));
-		const settled = this.queue.splice(0, postponed < 0 ? count : postponed);
-		this.#written -= settled.length;
-		if (settled.length > 0 || this.queue.length === 0) this.retry.succeeded();
+		this.#settle(postponed < 0 ? count : postponed, errors);
 		if (postponed >= 0) this.#goBack(errors.get(this.queue[0].id)?.detail);
-		for (const entry of settled) {
-			entry.isQueued = false;
-			this.#bytes -= entry.size;
+		if (this.queue.length === 0) {
+			this.retry.succeeded();
+			this.stretch = 1;
+			this.#connection?.endStretch();
 		}
-		for (const entry of settled) {
+		this.#write();
+	}
+
+	/** Removes the first entries, as confirmed or refused. @param {number} count @param {Map<string, Json>} errors by ID */
+	#settle(count, errors) {
+		if (count === 0) return;
+		this.#written -= count;
+		this.retry.succeeded();
+		for (const entry of this.queue.splice(0, count)) {
 			const error = errors.get(entry.id);
 			const refusal = error && this.#refuse(`the event ${entry.type} (${entry.id})`, error);
+			entry.isQueued = false;
+			this.#bytes -= entry.size;
 			entry.settled?.(refusal);
 		}
-		if (settled.length > 0) this.#flushes.forEach((flush) => flush.resolve());
-		this.#write();
+		for (const { last, done, deadline } of this.#flushes) {
+			if (last.isQueued) deadline.reset(this.relay.timeout);
+			else done.resolve();
+		}
 	}
 
 	/** Sends the whole queue again after a pause, and ignores the answers to what is under way. @param {string} cause */
@@ -693,41 +991,49 @@ class Outbox {
 	/** @param {string} what @param {Json} frame */
 	#refuse(what, { code, detail = code }) {
 		const refusal = new SluiceError("refused", `the relay refuses ${what}: ${detail}`, code);
-		this.#refusal ??= refusal;
-		this.#refusals++;
+		// Entries settle in order, so a flush whose last one is still queued waits for this one.
+		const waiting = [...this.#flushes].filter(({ last }) => last.isQueued);
+		for (const { refusals } of waiting) refusals.add(refusal);
+		if (waiting.length === 0) this.#unheard.add(refusal);
 		this.relay.report(refusal);
 		return refusal;
 	}
 
 	/** Reports whether a flush has received the error. @param {unknown} error */
-	fail(error) {
-		this.failure = error;
-		this.#flushes.forEach((flush) => flush.reject(error));
+	failFlushes(error) {
+		for (const { done } of this.#flushes) done.reject(error);
 		return this.#flushes.size > 0;
 	}
 
-	async flush() {
+	/** @param {Entry | undefined} last the entry to wait for */
+	async flush(last) {
 		if (this.failure) throw this.failure;
-		const last = this.queue.at(-1);
-		this.#hurry();
-		while (last?.isQueued) await this.#progress();
-		const [refusal, others] = [this.#refusal, this.#refusals - 1];
-		this.#refusal = undefined;
-		this.#refusals = 0;
-		if (refusal) throw others > 0 ? new SluiceError("refused", `${refusal.message} (and ${others} more)`, refusal.reason) : refusal;
+		const refusals = this.#unheard;
+		this.#unheard = new Refusals();
+		if (last) await this.#waitFor(last, refusals);
+		refusals.throwIfAny();
 	}
 
-	#progress() {
-		if (this.failure) throw this.failure;
-		const flush = deferred();
-		const timer = later(this.relay.timeout, () => flush.reject(this.retry.unreachable(`; ${this.queue.length} events are not confirmed`)));
+	/** @param {Entry} last @param {Refusals} refusals */
+	async #waitFor(last, refusals) {
+		const done = deferred();
+		const giveUp = () => done.reject(this.retry.failure(`; ${this.queue.filter(isEvent).length} events are not confirmed`));
+		const flush = { last, refusals, done, deadline: new Deadline(this.relay.timeout, giveUp) };
 		this.#flushes.add(flush);
-		return flush.promise.finally(() => {
-			clearTimeout(timer);
+		this.#hurry();
+		try {
+			await done.promise;
+		} catch (error) {
+			this.#unheard.add(refusals.first, refusals.count);
+			throw error;
+		} finally {
+			flush.deadline.clear();
 			this.#flushes.delete(flush);
-		});
+		}
 	}
 }
+
+// ---- Sessions (R2753)
 
 /** @param {string} type @param {Json} own the members that the client fills in @param {unknown} data @param {Json} attributes */
 function envelope(type, own, data, attributes) {
@@ -739,70 +1045,257 @@ function envelope(type, own, data, attributes) {
 	return { aep: "0.1", id: newID(), type, time: new Date().toISOString(), ...own, ...attributes, capture, data };
 }
 
-/** Numbers a session's events, and holds its open questions. */
+/** One turn of a session in this client. It numbers the events, and holds the open questions. */
 class Session {
 	/** @type {Map<string, Question>} by ID */
 	questions = new Map();
-	/** @type {"new" | "open" | "ended"} */
-	state = "new";
+	/** @type {"open" | "ended" | "released"} Only an open one keeps its claim. The program may open an ended one again. */
+	state = "open";
+	hasClaim = false;
+	isShared = true;
+	/** @type {number | undefined} unset while the session is known only from send */
+	epoch;
+	isOnClock = false;
 	seq = 0;
-	/** Another emitter numbers the events, so this one repeats its last position (R2759). */
-	isBorrowed = false;
+	/** @type {{epoch: number, seq: number} | undefined} the last position from send, where another emitter numbers the events */
+	sent;
 
-	/** @param {Publisher} publisher @param {string} name @param {number} epoch @param {boolean} isShared */
-	constructor(publisher, name, epoch, isShared) {
+	/** @param {Publisher} publisher @param {string} name @param {number} lastEpoch the name's highest so far, or -1 */
+	constructor(publisher, name, lastEpoch) {
 		this.publisher = publisher;
 		this.name = name;
-		this.epoch = epoch;
-		this.isShared = isShared;
+		this.lastEpoch = lastEpoch;
 		this.source = `${publisher.relay.source}/session/${encodeURIComponent(name)}`;
 		/** @type {api.Session} */
-		this.handle = Object.freeze({ name, emit: this.emit.bind(this), ask: this.ask.bind(this) });
+		this.handle = Object.freeze({ name, emit: this.emit.bind(this), ask: this.ask.bind(this), release: this.release.bind(this) });
 	}
 
-	/** @param {string} type @param {unknown} data @param {Json} attributes */
-	#draft(type, data, attributes) {
-		const { source, name: session, epoch, seq } = this;
-		const own = { source, agent: this.publisher.relay.agent, session, epoch, seq, sluiceexclusive: this.isShared ? undefined : true };
+	/** Returns the other emitter's position, which this one repeats until it has numbered an event itself (R2759). */
+	#borrowed() {
+		return this.seq === 0 ? this.sent : undefined;
+	}
+
+	/** @param {string} type @param {unknown} data @param {Json} attributes @param {Session["sent"]} borrowed */
+	#draft(type, data, attributes, borrowed) {
+		const { source, name: session } = this;
+		const { epoch, seq } = borrowed ?? this;
+		const isExclusive = !this.isShared && !borrowed; // only a session's first event can ask for that
+		const own = { source, agent: this.publisher.relay.agent, session, epoch, seq, sluiceexclusive: isExclusive || undefined };
 		return entryOf(envelope(type, own, data, attributes));
 	}
 
-	/** @param {Entry} entry */
-	#commit(entry) {
-		if (!this.isBorrowed) this.seq++;
-		this.publisher.add(entry, this);
+	/** @param {Entry} entry @param {Session["sent"]} borrowed */
+	#commit(entry, borrowed) {
+		if (!borrowed) this.seq++;
+		this.publisher.sessions.publish(entry, this);
 		return entry;
 	}
 
 	/** Publishes an acknowledgement or an outcome, also if the queue is full. @param {string} type @param {unknown} data @param {Json} attributes */
 	reply(type, data, attributes) {
-		return this.#commit(this.#draft(type, data, attributes));
+		const borrowed = this.#borrowed();
+		return this.#commit(this.#draft(type, data, attributes, borrowed), borrowed);
 	}
 
 	/** @param {string} type @param {object} [data] @param {api.Attributes} [attributes] */
 	emit(type, data, attributes = {}) {
-		const entry = this.#draft(type, data, attributes);
+		const { sessions } = this.publisher;
+		const borrowed = this.epoch === undefined ? this.sent : undefined;
+		let entry = this.#draft(type, data, attributes, borrowed);
 		this.publisher.admit(entry);
-		if (type !== "session.ended" || this.questions.size === 0) return this.#commit(entry).id;
-		this.dismissAll("its session has ended");
-		return this.reply(type, data, attributes).id; // the outcomes have taken its seq
+		if (!type.startsWith("control.")) sessions.reopen(this);
+		if (type === "session.ended" && this.questions.size > 0) {
+			this.dismissAll("its session has ended");
+			entry = this.#draft(type, data, attributes, borrowed); // the outcomes have taken its seq
+		}
+		this.#commit(entry, borrowed);
+		if (type === "session.ended") sessions.end(this);
+		return entry.id;
 	}
 
 	/** @param {string} prompt @param {api.AskOptions} [options] @returns {Promise<api.Answer>} */
 	async ask(prompt, options = {}) {
+		const { sessions } = this.publisher;
 		options.signal?.throwIfAborted();
+		demand(this.state !== "released", "the session is released: call session() again");
+		const latest = sessions.get(this.name) ?? this;
+		if (latest !== this) return latest.ask(prompt, options); // it gets the answers
 		demand(this.questions.size < 32, "a session can have at most 32 open questions");
 		const question = new Question(this, prompt, options);
-		if (!this.publisher.relay.hasToken) throw new SluiceError("unauthorized", "ask needs a token, because a relay without one takes no answers");
-		const entry = this.#draft("attention.requested", question.data, { severity: "notice", capture: question.capture });
+		this.publisher.checkAnswerable();
+		// A question at the position of session.ended would never be listed.
+		const borrowed = this.state === "open" ? this.#borrowed() : undefined;
+		if (!borrowed && this.epoch === undefined) sessions.number(this);
+		const entry = this.#draft("attention.requested", question.data, { severity: "notice", capture: question.capture }, borrowed);
 		this.publisher.admit(entry);
 		entry.isUrgent = true;
-		return question.open(this.#commit(entry), options.signal);
+		sessions.reopen(this);
+		return question.open(this.#commit(entry, borrowed), options.signal);
+	}
+
+	release() {
+		if (this.publisher.isClosed) return;
+		this.dismissAll("its session was released");
+		this.publisher.sessions.end(this);
+		this.state = "released";
 	}
 
 	/** @param {string} why @param {Json} [command] the attributes that name the command which stops the questions */
 	dismissAll(why, command) {
 		for (const question of this.questions.values()) question.dismiss(new SluiceError("cancelled", `the question was withdrawn: ${why}`), command);
+	}
+}
+
+/** The relay keeps as many claims for a socket (R146). */
+const maxSessions = 10_000;
+
+/** Returns the clock's milliseconds, or the next epoch if the clock is behind. @param {number} last */
+function epochAfter(last) {
+	// Waiting the millisecond out keeps epochs from running ahead. A test's clock may stand still.
+	let now = Date.now();
+	for (let tries = 0; now === last && tries < 200_000; tries++) now = Date.now();
+	return Math.max(now, last + 1);
+}
+
+/** The latest session of each name. An event claims its session, so this also queues the releases. */
+class Sessions {
+	/** @type {Map<string, Session>} open without a question, the least recently used first */
+	#idle = new Map();
+	/** @type {Map<string, Session>} open with a question, and never forgotten */
+	#asking = new Map();
+	/** @type {Map<string, Session>} ended or released, the oldest first */
+	#past = new Map();
+	#forgottenEpoch = -1; // the highest that came from the clock
+	#newClaims = 0;
+
+	/** @param {Publisher} publisher */
+	constructor(publisher) {
+		this.publisher = publisher;
+	}
+
+	/** @param {string} name */
+	get(name) {
+		return this.#idle.get(name) ?? this.#asking.get(name) ?? this.#past.get(name);
+	}
+
+	/** Returns a session that can only reject commands. Its epoch is lost, and the lowest overtakes no successor. @param {string} name */
+	forgotten(name) {
+		const session = new Session(this.publisher, name, 0);
+		session.epoch = 0;
+		session.state = "released";
+		return session;
+	}
+
+	/** Returns the open session of a name, or else a successor that is not filed yet. @param {string} name */
+	#current(name) {
+		const known = this.get(name);
+		return known?.state === "open" ? known : new Session(this.publisher, name, known?.lastEpoch ?? -1);
+	}
+
+	/** @param {string} name @param {api.SessionOptions} options */
+	open(name, { shared = false, epoch, source }) {
+		demand(isText(name) && encoder.encode(name).length <= 1024, "a session's name must be a text of 1 to 1,024 bytes");
+		demand(epoch === undefined || (Number.isSafeInteger(epoch) && epoch >= 0), "epoch must be an integer from 0 to 2^53 - 1");
+		demand(source === undefined || (isText(source) && encoder.encode(source).length <= 4096), "source must be a text of 1 to 4,096 bytes");
+		const session = this.#current(name);
+		if (session.epoch !== undefined) {
+			demand(epoch === undefined || epoch === session.epoch, `the session is open in epoch ${session.epoch}: release it first`);
+			demand(source === undefined || source === session.source, "the session is open with another source: release it first");
+			return session;
+		}
+		this.number(session, epoch);
+		session.isShared = shared;
+		session.source = source ?? session.source;
+		this.file(session);
+		return session;
+	}
+
+	/** Gives a session an epoch of its own. @param {Session} session @param {number} [given] */
+	number(session, given) {
+		const epoch = given ?? epochAfter(Math.max(session.lastEpoch, this.#forgottenEpoch));
+		demand(epoch > session.lastEpoch, `epoch must be above ${session.lastEpoch}, which the session has reached`);
+		session.epoch = epoch;
+		session.lastEpoch = epoch;
+		session.isOnClock = given === undefined && epoch <= Math.max(Date.now(), this.#forgottenEpoch + 1);
+	}
+
+	/** Opens an ended session again, unless it has a successor. @param {Session} session */
+	reopen(session) {
+		if (session.state === "ended" && (this.get(session.name) ?? session) === session) session.state = "open";
+	}
+
+	/** Notes that an open session was used, or that its questions have changed. @param {Session} session */
+	file(session) {
+		const { name, questions } = session;
+		const wasOpen = this.#idle.delete(name) || this.#asking.delete(name);
+		this.#past.delete(name);
+		// One claim stays free for late events.
+		if (!wasOpen && this.#idle.size + this.#asking.size >= maxSessions - 1) {
+			const [oldest] = this.#idle.values();
+			if (oldest) this.end(oldest);
+		}
+		(questions.size > 0 ? this.#asking : this.#idle).set(name, session);
+	}
+
+	/** Gives up the claim of a session that has no questions. @param {Session} session */
+	end(session) {
+		if (session.state !== "open") return;
+		if (session.hasClaim) this.publisher.add(releaseOf(session.name));
+		session.state = "ended";
+		session.hasClaim = false;
+		this.#idle.delete(session.name);
+		this.#past.set(session.name, session);
+		if (this.#past.size <= maxSessions) return;
+		const [{ name, epoch = 0, isOnClock }] = this.#past.values();
+		this.#past.delete(name);
+		if (isOnClock) this.#forgottenEpoch = Math.max(this.#forgottenEpoch, epoch);
+	}
+
+	/** @param {Entry} entry an event @param {Session} session */
+	publish(entry, session) {
+		if (!session.hasClaim) this.#countClaim();
+		if (session.state === "open") {
+			this.file(session);
+			session.hasClaim = true;
+		}
+		this.publisher.add(entry);
+		// A late event claims again. Only a successor that has published may keep that claim.
+		if (!this.get(session.name)?.hasClaim) this.publisher.add(releaseOf(session.name));
+	}
+
+	/** @param {Entry} entry an event that another emitter has numbered @param {string} name @param {number} epoch @param {number} seq */
+	publishSent(entry, name, epoch, seq) {
+		const isAcknowledgement = entry.type.startsWith("control.");
+		const session = (isAcknowledgement && this.get(name)) || this.#current(name);
+		if (entry.type === "session.ended") session.dismissAll("its session has ended");
+		session.sent = { epoch, seq };
+		session.lastEpoch = Math.max(session.lastEpoch, epoch);
+		this.publish(entry, session);
+		if (entry.type === "session.ended") this.end(session);
+	}
+
+	/** A relay without releases drops the claim that has gone longest without an event, so this repeats the questions in time. */
+	#countClaim() {
+		const { outbox } = this.publisher;
+		this.#newClaims++;
+		if (outbox.canRelease || this.#newClaims % 4000 !== 0) return;
+		for (const { entry } of this.questions()) {
+			if (outbox.hasReserve()) outbox.add({ ...entry, settled: undefined });
+		}
+	}
+
+	questions() {
+		return [...this.#asking.values()].flatMap((session) => [...session.questions.values()]);
+	}
+
+	/** Returns the most recently used claims that fit into a hello (R332). */
+	claims() {
+		let room = 48 << 10;
+		const names = [...this.#idle.values(), ...this.#asking.values()].filter(({ hasClaim }) => hasClaim).map(({ name }) => name);
+		return names.reverse().filter((name) => {
+			room -= encoder.encode(JSON.stringify(name)).length + 1;
+			return room >= 0;
+		});
 	}
 }
 
@@ -831,11 +1324,19 @@ function repeatsName(text) {
 	return count(JSON.parse(text)) !== members;
 }
 
+/** Returns as much of an answer's text as attention.answered can repeat. @param {string} text */
+function excerpt(text) {
+	if (encoder.encode(JSON.stringify(text)).length <= 800 << 10) return text;
+	return `${[...text].slice(0, 65_536).join("")}…`;
+}
+
 class Question {
 	#result = deferred();
 	#askedAt = performance.now();
 	/** @type {Timer} */
 	#timer;
+	/** @type {Deadline | undefined} */
+	#confirmation;
 	#forget = () => {};
 	entry = /** @type {Entry} */ ({});
 
@@ -862,12 +1363,14 @@ class Question {
 
 	/** @param {Entry} entry the queued question @param {AbortSignal} [signal] */
 	open(entry, signal) {
-		const { outbox, relay } = this.session.publisher;
+		const { outbox, relay, sessions } = this.session.publisher;
 		this.entry = entry;
 		this.session.questions.set(entry.id, this);
+		sessions.file(this.session);
 		// A question that nobody could see does not time out.
-		this.#timer = later(relay.timeout, () => this.dismiss(outbox.retry.unreachable("; the question was withdrawn")));
+		this.#confirmation = new Deadline(relay.timeout, () => this.dismiss(outbox.retry.failure("; the question was withdrawn")));
 		entry.settled = (refusal) => {
+			this.#confirmation?.clear();
 			clearTimeout(this.#timer);
 			if (refusal) this.fail(refusal);
 			else this.#timer = later(this.#askedAt + this.timeout - performance.now(), () => this.#expire());
@@ -877,10 +1380,12 @@ class Question {
 	}
 
 	#close() {
+		this.#confirmation?.clear();
 		clearTimeout(this.#timer);
 		this.#forget();
 		this.entry.settled = undefined;
 		this.session.questions.delete(this.entry.id);
+		this.session.publisher.sessions.file(this.session);
 	}
 
 	/** @param {unknown} error */
@@ -919,7 +1424,6 @@ class Question {
 		if (isAmbiguous) return ["invalid", "the answer has a member in two spellings"];
 		const { option = "", text = "", values } = isObject(answer) ? answer : {};
 		if (typeof option !== "string" || typeof text !== "string") return ["invalid", "option and text must be strings"];
-		if (text.length > 1 << 17) return ["invalid", "the text is too long"]; // attention.answered repeats it
 		const hasValues = Object.keys(values ?? {}).length > 0;
 		// A forged text must not keep a person from refusing (R2541).
 		const mismatch = option === "deny" && !hasValues ? undefined : this.#checkDigests(command.data ?? {});
@@ -955,7 +1459,7 @@ class Question {
 	/** @param {{option: string, text: string}} answer @param {string} by @param {Json} command */
 	apply({ option, text }, by, command) {
 		const link = { cause: command.id, sluiceby: by || undefined };
-		const answer = { option: option || undefined, text: text || undefined };
+		const answer = { option: option || undefined, text: excerpt(text) || undefined };
 		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
 		this.#resolve("answered", link);
 		// In a conflict, readers offer only "deny", even if the question does not (R2506).
@@ -969,14 +1473,14 @@ class Question {
 // ---- The publishing socket, and the commands that it receives (R2755, R2758, R2759)
 
 class Publisher {
-	/** @type {Map<string, Session>} the least recently used first */
-	#sessions = new Map();
-	#epoch = 0;
+	sessions = new Sessions(this);
 	/** @type {AbortController | undefined} set by the first event */
 	#link;
 	/** @type {Json | undefined} the previous message on the socket */
 	#previous;
-	/** @type {Recent<{ack?: Entry}>} */
+	/** @type {SluiceError | undefined} set while the socket leads to a relay that routes no commands */
+	#noAnswers;
+	/** @type {Recent<{session: Session, ack?: Entry}>} */
 	#seen = new Recent(4096);
 	#turn = Promise.resolve(); // of the last handler
 	#waiting = 0;
@@ -985,35 +1489,15 @@ class Publisher {
 	/** @param {Relay} relay @param {api.Options} options */
 	constructor(relay, { commands = {}, maxPending = 8 * MiB }) {
 		this.relay = relay;
-		this.outbox = new Outbox(relay, maxPending);
+		this.outbox = new Outbox(relay, maxPending, new Retry(relay, (error) => this.#failCalls(error)));
 		this.handlers = new Map(Object.entries(commands));
 		for (const [type, handler] of this.handlers) demand(isCommand(type) && typeof handler === "function", `commands: ${type} must be a command's type, with a function`);
 	}
 
-	/** @param {string} name @param {boolean} isShared */
-	session(name, isShared) {
-		demand(isName(name) && encoder.encode(name).length <= 1024 && !/\p{Cs}/u.test(name), "a session's name must be a text of 1 to 1,024 bytes");
-		const known = this.#sessions.get(name);
-		if (known && known.state !== "ended" && !known.isBorrowed) return known;
-		this.#epoch = Math.max(Date.now(), this.#epoch + 1);
-		return this.#use(new Session(this, name, this.#epoch, isShared));
-	}
-
-	/** @param {Session} session */
-	#use(session) {
-		// Several objects can stand for one name. A late reply of an ended one must not displace
-		// its successor, and an answer must find its question through any of them.
-		const known = this.#sessions.get(session.name);
-		if (known && session.state === "ended") session = known;
-		if (known) session.questions = known.questions;
-		this.#sessions.delete(session.name);
-		this.#sessions.set(session.name, session);
-		for (const { name, questions } of this.#sessions.size > 10_000 ? this.#sessions.values() : []) {
-			if (questions.size > 0) continue;
-			this.#sessions.delete(name);
-			break;
-		}
-		return session;
+	/** Throws if it is known that no answer could arrive. */
+	checkAnswerable() {
+		if (!this.relay.hasToken) throw new SluiceError("unauthorized", "ask needs a token, because a relay without one takes no answers");
+		if (this.#noAnswers) throw this.#noAnswers;
 	}
 
 	/** Throws unless the caller may add an event. @param {Entry} entry */
@@ -1022,10 +1506,8 @@ class Publisher {
 		this.outbox.checkRoom(entry);
 	}
 
-	/** @param {Entry} entry @param {Session} [session] */
-	add(entry, session) {
-		if (session && !entry.type.startsWith("control.")) session.state = entry.type === "session.ended" ? "ended" : "open";
-		if (session) this.#use(session);
+	/** @param {Entry} entry */
+	add(entry) {
 		this.outbox.add(entry);
 		if (this.#link) return;
 		this.#link = new AbortController();
@@ -1041,25 +1523,24 @@ class Publisher {
 		this.admit(entry);
 		const { session: name, epoch = 0, seq } = event;
 		// The relay judges the rest. An event without a position claims no session.
-		if (!isName(name) || /\p{Cs}/u.test(name) || !Number.isInteger(seq) || !Number.isInteger(epoch)) return this.add(entry);
-		const session = this.#sessions.get(name) ?? Object.assign(new Session(this, name, epoch, true), { isBorrowed: true });
-		if (session.isBorrowed) Object.assign(session, { epoch, seq });
-		if (entry.type === "session.ended") session.dismissAll("its session has ended");
-		this.add(entry, session);
+		if (isText(name) && Number.isSafeInteger(seq) && Number.isSafeInteger(epoch)) this.sessions.publishSent(entry, name, epoch, seq);
+		else this.add(entry);
 	}
 
-	#questions() {
-		return [...this.#sessions.values()].flatMap((session) => [...session.questions.values()]);
+	/** Fails the flushes and questions that wait, and reports whether there were any. @param {unknown} error */
+	#failCalls(error) {
+		const questions = this.sessions.questions();
+		for (const question of questions) question.dismiss(error);
+		return this.outbox.failFlushes(error) || questions.length > 0;
 	}
 
 	/** @param {AbortSignal} signal */
 	async #run(signal) {
 		try {
-			await this.outbox.retry.run(signal, () => withChild(signal, (connection) => this.#connect(connection)));
+			await this.outbox.retry.run(signal, () => withChild(signal, (attempt) => this.#connect(attempt)));
 		} catch (error) {
-			const questions = this.#questions();
-			const isHeard = this.outbox.fail(error) || questions.length > 0;
-			for (const question of questions) question.fail(error);
+			this.outbox.failure = error;
+			const isHeard = this.#failCalls(error);
 			if (!isHeard && !signal.aborted) this.relay.report(/** @type {SluiceError} */ (error));
 		}
 	}
@@ -1068,31 +1549,42 @@ class Publisher {
 	async #connect(signal) {
 		const token = await this.relay.token("adapter_token", signal);
 		const accepts = [...new Set([respondType, cancelType, ...this.handlers.keys()])];
-		const hello = { role: "emitter", capabilities: { control: { accepts }, experimental: { senders: true, sessions: this.#claims() } } };
-		await this.relay.converse(token, hello, "publish", signal, (message, text, socket) => {
-			if (message.type === "hello") {
-				this.outbox.attach(socket, this.#questions().map(({ entry }) => entry).filter(({ isQueued }) => !isQueued));
-				this.#renew(token, socket, signal).catch(() => {}); // the connection has ended
-			}
+		const capabilities = { control: { accepts }, experimental: { senders: true, sessions: this.sessions.claims() } };
+		const connection = new Connection(this.relay, token, "publish", this.outbox.stretch);
+		await connection.converse(capabilities, signal, (message, text) => {
+			if (message.type === "hello") this.#resume(connection, message.capabilities?.experimental ?? {}, signal);
 			if (message.type === "pong") this.outbox.notePong();
 			if (message.type === "error") this.outbox.noteError(message);
 			if (message.type?.includes(".")) this.#receive(message, text);
 			this.#previous = message;
-		}).finally(() => this.outbox.detach());
-	}
-
-	/** Returns the most recently used open sessions that fit into a hello (R332). */
-	#claims() {
-		let room = 48 << 10;
-		const names = [...this.#sessions.values()].filter(({ state }) => state === "open").map(({ name }) => name);
-		return names.reverse().filter((name) => {
-			room -= encoder.encode(JSON.stringify(name)).length + 1;
-			return room >= 0;
+		}).catch((error) => {
+			this.#noAnswers = undefined;
+			this.outbox.detach(error);
+			throw error;
 		});
 	}
 
-	/** Replaces a signed token at half of its remaining life. @param {string} token @param {WebSocket} socket @param {AbortSignal} signal */
-	async #renew(token, socket, signal) {
+	/** @param {Connection} connection @param {Json} announced by the relay's hello @param {AbortSignal} signal */
+	#resume(connection, { release, may }, signal) {
+		const confirmed = this.sessions.questions().map(({ entry }) => entry).filter(({ isQueued }) => !isQueued);
+		this.outbox.canRelease = release === true;
+		this.outbox.attach(connection, confirmed);
+		this.#renew(connection, signal).catch(() => {}); // the connection has ended
+		// A relay that names the token's rights has tokens, and so routes commands.
+		if (!may && this.relay.hasToken) void this.#checkRouting(connection.token, signal);
+	}
+
+	/** Withdraws the questions if the relay says that it routes no commands. @param {string} token @param {AbortSignal} signal */
+	async #checkRouting(token, signal) {
+		const status = await this.relay.read("/connections?limit=0", token, signal).catch(() => "");
+		if (parse(status)?.relay?.control !== false || signal.aborted) return;
+		this.#noAnswers = new SluiceError("unauthorized", "no answer could arrive: the relay runs without a token, so it routes no commands");
+		for (const question of this.sessions.questions()) question.dismiss(this.#noAnswers);
+	}
+
+	/** Replaces a signed token at half of its remaining life. @param {Connection} connection @param {AbortSignal} signal */
+	async #renew(connection, signal) {
+		let { token } = connection;
 		while (this.relay.renews && expiryOf(token) > 0) {
 			await sleep(Math.max((expiryOf(token) - Date.now()) / 2, 1000), signal);
 			const next = await this.relay.token("adapter_token", signal).catch((error) => {
@@ -1100,7 +1592,8 @@ class Publisher {
 				this.relay.report(new SluiceError("unauthorized", `cannot renew the token: ${describe(error)}`));
 				return token;
 			});
-			if (next !== token) socket.send(JSON.stringify({ type: "refresh", token: next }));
+			if (next === "" || next === token) continue;
+			connection.send(JSON.stringify({ type: "refresh", token: next }));
 			token = next;
 		}
 	}
@@ -1110,19 +1603,19 @@ class Publisher {
 		// The sender of a dropped command retries. An acknowledgement repeats the ID, so that must fit into an event.
 		if (this.isClosed || !this.outbox.hasReserve() || event.id.length > 4096) return;
 		const known = this.#seen.get(event);
-		if (known?.ack) this.outbox.add({ ...known.ack });
+		if (known?.ack) this.sessions.publish({ ...known.ack }, known.session);
 		if (known) return;
 
 		const by = this.#previous?.type === "sender" && this.#previous.id === event.id ? String(this.#previous.grant ?? "") : "";
 		const link = { cause: event.id, sluiceby: by || undefined };
-		const session = this.#sessions.get(event.session) ?? this.session(event.session, true);
+		const session = this.sessions.get(event.session) ?? this.sessions.forgotten(event.session);
 		const question = event.type === respondType ? session.questions.get(event.subject) : undefined;
 		const stopsQuestions = event.type === cancelType && session.questions.size > 0;
-		const handler = this.handlers.get(event.type);
+		const handler = session.state === "open" ? this.handlers.get(event.type) : undefined;
 		if (handler && !question && !stopsQuestions && this.#waiting >= 64) return;
 
-		/** @type {{ack?: Entry}} */
-		const record = {};
+		/** @type {{session: Session, ack?: Entry}} */
+		const record = { session };
 		this.#seen.set(event, record);
 		/** @param {Rejection} [rejection] */
 		const acknowledge = (rejection) => {
@@ -1131,6 +1624,7 @@ class Publisher {
 			else record.ack = session.reply("control.rejected", { reason, detail }, { ...link, severity: "warning", sluicereason });
 		};
 		const command = { event: /** @type {api.Event} */ (event), by, session: session.handle };
+		if (session.state !== "open") return acknowledge(["refused", "this worker has released the session", "released"]);
 		if (repeatsName(text)) return acknowledge(["invalid", "the command repeats a member's name"]);
 		if (question) {
 			const answer = question.read(event, by);
@@ -1167,10 +1661,10 @@ class Publisher {
 
 	async close() {
 		this.isClosed = true;
-		for (const session of [...this.#sessions.values()]) session.dismissAll("the client is closed");
+		for (const { session } of this.sessions.questions()) session.dismissAll("the client is closed");
 		await sleep(0); // a handler that has told its program to end is acknowledged first
 		try {
-			await this.outbox.flush();
+			await this.outbox.flush(this.outbox.queue.findLast(isEvent)); // the end of the socket releases too
 		} finally {
 			this.#link?.abort(new SluiceError("usage", "the client is closed"));
 		}
@@ -1182,7 +1676,8 @@ class Publisher {
 /** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {AbortSignal} signal */
 async function bindAnswer(relay, data, question, signal) {
 	// An older relay ignores check, and lists one session (R3201).
-	const list = await (await relay.get("/sessions?limit=1&check=1", await relay.token("token", signal), signal)).json();
+	const list = parse(await relay.read("/sessions?limit=1&check=1", await relay.token("token", signal), signal));
+	if (!list) throw new Error("the server answers with a page that is not the relay's");
 	return { ...data, sluicedigests: [digest(question.data)], sluiceceiling: list.ceiling };
 }
 
@@ -1219,13 +1714,13 @@ class Order {
 		const { relay, event, question } = this;
 		const { signal } = call;
 		const retry = new Retry(relay);
-		const deadline = later(this.timeout, () => call.abort(this.#refusal ?? retry.unreachable()));
+		const deadline = later(this.timeout, () => call.abort(this.#refusal ?? retry.failure()));
 		try {
 			if (question?.data) event.data = await retry.run(signal, () => bindAnswer(relay, event.data, question, signal));
 			const text = JSON.stringify(event);
 			return await retry.run(signal, async () => {
-				const receive = (/** @type {Json} */ message, /** @type {string} */ _, /** @type {WebSocket} */ socket) => this.#receive(message, socket, text);
-				return relay.converse(await relay.token("token", signal), { role: "consumer" }, "control", signal, receive).finally(() => clearTimeout(this.#timer));
+				const connection = new Connection(relay, await relay.token("token", signal), "control");
+				return connection.converse({}, signal, (message) => this.#receive(message, connection, text)).finally(() => clearTimeout(this.#timer));
 			});
 		} catch (error) {
 			const isRejected = error instanceof SluiceError && error.kind === "rejected";
@@ -1236,22 +1731,22 @@ class Order {
 		}
 	}
 
-	/** @param {Json} message @param {WebSocket} socket @param {string} text the command @returns {api.Event | void} */
-	#receive(message, socket, text) {
+	/** @param {Json} message @param {Connection} connection @param {string} text the command @returns {api.Event | void} */
+	#receive(message, connection, text) {
 		const { session, id } = this.event;
 		const sendIn = (/** @type {number} */ ms) => {
 			clearTimeout(this.#timer);
 			this.#timer = later(ms, send);
 		};
 		const send = () => {
-			socket.send(text);
+			connection.send(text);
 			this.#copies++;
 			sendIn(this.timeout / 4);
 		};
 		if (message.type === "hello") {
 			this.#isSubscribed = false;
 			this.#rejections = 0; // the replay repeats them
-			socket.send(JSON.stringify({ type: "subscribe", id: "ack", filter: { session, cause: id }, from: [{ session }], delay: "0" }));
+			connection.send(JSON.stringify({ type: "subscribe", id: "ack", filter: { session, cause: id }, from: [{ session }], delay: "0" }));
 		} else if (message.type === "subscribed") {
 			this.#isSubscribed = true;
 			send();
@@ -1299,63 +1794,93 @@ class NoFleets extends Error {
 	message = "the relay is too old to name each event's fleet";
 }
 
+/** @typedef {{event?: string, data?: string, id?: string, retry?: string}} Block */
+
 /**
- * Yields the complete blocks of one stream of server-sent events. It reads only when asked, so TCP holds the relay back.
- * @param {Relay} relay @param {URLSearchParams} query @param {AbortSignal} signal
+ * Yields the complete blocks of server-sent events. It reads only when asked, so TCP holds the relay back.
+ * @param {Response} response @param {AbortSignal} signal
  */
-async function* blocksOf(relay, query, signal) {
+async function* blocksOf({ body, headers }, signal) {
+	const patience = patienceFor(headers.get("Sluice-Heartbeat-Ms")) || 75_000;
+	const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader();
+	const decoder = new TextDecoder();
+	/** @type {Block} */
+	let block = {};
+	for (let rest = ""; ;) {
+		const { value, done } = await within(reader.read(), patience, signal, "the relay's heartbeat");
+		if (done) return;
+		const lines = decoder.decode(value, { stream: true }).split("\n");
+		lines[0] = rest + lines[0];
+		rest = lines.pop() ?? "";
+		if (rest.length > 16 * MiB) throw new SluiceError("refused", "the stream has an event over 16 MiB");
+		for (const line of lines) {
+			const [prefix, name] = /^(event|data|id|retry): ?/.exec(line) ?? [];
+			if (prefix) Object.assign(block, { [name]: line.slice(prefix.length) });
+			if (line !== "") continue;
+			yield block;
+			block = {};
+		}
+	}
+}
+
+/**
+ * Yields the blocks of one stream that have data or a cursor. After an orderly end, as at a token's expiry, it waits until the next is due.
+ * @param {Relay} relay @param {URLSearchParams} query @param {Retry} retry @param {AbortSignal} signal
+ */
+async function* streamOf(relay, query, retry, signal) {
 	const request = new AbortController();
-	const forget = onAbort(signal, () => request.abort(signal.reason));
+	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
+	let hasOpened = false;
+	let wait = 0;
+	const forgetWake = onWake(() => hasOpened && request.abort());
 	try {
 		const opening = relay.get(`/stream?${query}`, await relay.token("token", signal), request.signal, "text/event-stream");
-		const { body, headers } = await within(opening, 10_000, signal, "opening the stream");
-		if (query.has("show_fleet") && headers.get("Sluice-Show-Fleet") !== "1") throw new NoFleets();
-		const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader();
-		const decoder = new TextDecoder();
-		/** @type {{event?: string, data?: string, id?: string}} */
-		let block = {};
-		for (let rest = ""; ;) {
-			const { value, done } = await within(reader.read(), 75_000, signal, "the relay's heartbeat");
-			if (done) return;
-			const lines = decoder.decode(value, { stream: true }).split("\n");
-			lines[0] = rest + lines[0];
-			rest = lines.pop() ?? "";
-			if (rest.length > 16 * MiB) throw new SluiceError("refused", "the stream has an event over 16 MiB");
-			for (const line of lines) {
-				const [prefix, name] = /^(event|data|id): ?/.exec(line) ?? [];
-				if (prefix) Object.assign(block, { [name]: line.slice(prefix.length) });
-				if (line !== "") continue;
-				yield block;
-				signal.throwIfAborted();
-				block = {};
-			}
+		const response = await within(opening, 10_000, signal, "opening the stream");
+		const { headers } = response;
+		if (!headers.get("Content-Type")?.startsWith("text/event-stream")) throw new Error("the server answers with a page that is not the relay's");
+		const lacksFleets = query.has("show_fleet") && headers.get("Sluice-Show-Fleet") !== "1";
+		for await (const block of blocksOf(response, request.signal)) {
+			signal.throwIfAborted();
+			if (block.retry) wait = boundedWait(block.retry);
+			if (!block.id && block.data === undefined) continue;
+			if (lacksFleets) throw new NoFleets();
+			if (!hasOpened) wait = 0; // the opening's retry is for EventSource
+			hasOpened = true;
+			yield block;
 		}
+	} catch (error) {
+		const hasWoken = request.signal.aborted && !signal.aborted;
+		if (!hasWoken) throw error;
 	} finally {
-		forget();
+		forgetAbort();
+		forgetWake();
 		request.abort();
 	}
+	// A busy relay, or a proxy that has lost it, sends an empty stream.
+	if (!hasOpened) throw new Disconnect("it is busy or away", wait);
+	await retry.pause(wait, signal);
 }
 
 /** @param {Relay} relay @param {api.FollowOptions} options @param {AbortController} call @returns {AsyncGenerator<api.Item, void, void>} */
 async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet }, call) {
 	demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
 	demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
-	const query = new URLSearchParams({ cursor });
+	const query = new URLSearchParams({ cursor, heartbeat_ms: String(relay.heartbeat) });
 	if (filter !== undefined) query.set("filter", stringify(filter));
 	if (delay !== undefined) query.set("delay", `${Math.floor(delay)}ms`);
 	if (showFleet) query.set("show_fleet", "1");
 	const retry = new Retry(relay);
 	const seen = new Recent(16_384);
 	let hasOpened = false;
-	const contact = later(relay.timeout, () => call.abort(retry.unreachable()));
-	onAbort(call.signal, () => clearTimeout(contact));
+	const contact = new Deadline(relay.timeout, () => call.abort(retry.failure()));
+	onAbort(call.signal, () => contact.clear());
 	for (;;) {
 		try {
-			for await (const { event: name, data, id } of blocksOf(relay, query, call.signal)) {
+			for await (const { event: name, data, id } of streamOf(relay, query, retry, call.signal)) {
 				if (id) {
 					cursor = id;
 					hasOpened = true;
-					clearTimeout(contact);
+					contact.clear();
 					retry.succeeded();
 					relay.hasAnswered = true;
 				}
@@ -1369,7 +1894,6 @@ async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet }, cal
 				seen.set(identity, true);
 				yield { event: /** @type {api.Event} */ (event), ...(showFleet && { fleet }), cursor };
 			}
-			await sleep(retry.nextDelay(), call.signal); // an orderly end, as at a token's expiry, is no outage
 		} catch (error) {
 			// Once a stream has opened, this is an outage: an upgrade may not have reached every node.
 			if (error instanceof NoFleets && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
@@ -1392,14 +1916,14 @@ export function connect(options = {}) {
 	const checkOpen = () => demand(!publisher.isClosed, closed.message);
 
 	return {
-		session(name, { shared = false } = {}) {
+		session(name, sessionOptions = {}) {
 			checkOpen();
-			return publisher.session(name ?? `${relay.agent}-${newID()}`, shared).handle;
+			return publisher.sessions.open(name ?? `${relay.agent}-${newID()}`, sessionOptions).handle;
 		},
 		send: (event) => publisher.send(event),
 		async flush() {
 			checkOpen();
-			await publisher.outbox.flush();
+			await publisher.outbox.flush(publisher.outbox.queue.at(-1));
 		},
 		async command(session, type, data, commandOptions = {}) {
 			checkOpen();

@@ -23,8 +23,9 @@ async function checkStream() {
 	const blocks = events.map((event) => Buffer.from(`: note\ndata: ${JSON.stringify(event)}\nid: after-${event.id}\n\n`));
 	const torn = blocks[4].subarray(0, random(blocks[4].length));
 	let bytes = Buffer.concat([...blocks.slice(0, 4), torn]);
+	const headers = { "Content-Type": "text/event-stream" };
 	globalThis.fetch = async (address) => {
-		if (String(address).includes("cursor=after-e3")) return new Response(blocks[4]);
+		if (String(address).includes("cursor=after-e3")) return new Response(blocks[4], { headers });
 		return new Response(new ReadableStream({
 			pull(stream) {
 				const length = 1 + random(20);
@@ -32,7 +33,7 @@ async function checkStream() {
 				bytes = bytes.subarray(length);
 				if (bytes.length === 0) stream.close();
 			},
-		}));
+		}), { headers });
 	};
 	const items = connect({ url, token: "t" }).follow();
 	for (const event of events) assert.deepEqual((await items.next()).value, { event, cursor: `after-${event.id}` });

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, SluiceError } from "../../../../engine/client/js/client.mjs";
 
-/** @import {Client, Command, Item} from "../../../../engine/client/js/client.mjs" */
+/** @import {Client, Command, Item, Session} from "../../../../engine/client/js/client.mjs" */
 
 /** @type {Client} */
 let client;
@@ -15,6 +15,10 @@ let items;
 let following = new AbortController();
 /** @type {Map<number, AbortController>} by the request's number */
 const questions = new Map();
+/** @type {Map<string, Session>} by the name that a request has given as "as" */
+const handles = new Map();
+let problems = 0;
+let isClosed = false;
 
 /** @param {object} line */
 const print = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
@@ -33,18 +37,38 @@ async function handle({ event, by, session }) {
 	if (event.data?.emit) session.emit(event.data.emit);
 }
 
+/** @param {Error} error */
+const report = (error) => print({ problem: describe(error) });
+
+/** Fails the first time, and never returns afterwards. @param {Error} error */
+async function reportLater(error) {
+	await sleep(0);
+	report(error);
+	problems++;
+	if (problems === 1) throw new Error("the callback broke");
+	await new Promise(() => {});
+}
+
+/** @param {any} request */
+const sessionOf = ({ handle, session, shared, epoch, source }) => handles.get(handle) ?? client.session(session, { shared, epoch, source });
+
 /** @type {Record<string, (request: any) => unknown>} */
 const operations = {
-	connect({ url, token, token_from, agent, max_pending, timeout, commands = [] }) {
+	connect({ url, token, token_from, agent, max_pending, timeout, heartbeat, async_problems, commands = [] }) {
 		client = connect({
-			url, agent, timeout, maxPending: max_pending,
+			url, agent, timeout, heartbeat, maxPending: max_pending,
 			token: token_from ? () => readFileSync(token_from, "utf8").trim() : token,
 			commands: Object.fromEntries(commands.map((/** @type {string} */ type) => [type, handle])),
-			onProblem: (error) => print({ problem: describe(error) }),
+			onProblem: async_problems ? reportLater : report,
 		});
 	},
-	emit({ session: name, shared, type, data, attributes, count, first = 0 }) {
-		const session = client.session(name, { shared });
+	session(request) {
+		const session = sessionOf(request);
+		if (request.as) handles.set(request.as, session);
+	},
+	release: (request) => sessionOf(request).release(),
+	emit({ type, data, attributes, count, first = 0, ...request }) {
+		const session = sessionOf(request);
 		if (count === undefined) return session.emit(type, data, attributes);
 		let id;
 		for (let done = 0; done < count; done++) {
@@ -58,11 +82,14 @@ const operations = {
 	},
 	send: ({ event }) => client.send(event),
 	flush: () => client.flush(),
-	close: () => client.close(),
-	ask({ n, session, prompt, options, text, from, capture, timeout }) {
+	close() {
+		isClosed = true;
+		return client.close();
+	},
+	ask({ n, prompt, options, text, from, capture, timeout, ...request }) {
 		const withdrawal = new AbortController();
 		questions.set(n, withdrawal);
-		return client.session(session).ask(prompt, { options, text, from, capture, timeout, signal: withdrawal.signal });
+		return sessionOf(request).ask(prompt, { options, text, from, capture, timeout, signal: withdrawal.signal });
 	},
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
@@ -92,4 +119,5 @@ async function serve(line) {
 	}
 }
 
-createInterface({ input: process.stdin }).on("line", serve).on("close", () => process.exit(0));
+// After close, the process must end by itself.
+createInterface({ input: process.stdin }).on("line", serve).on("close", () => isClosed || process.exit(0));
