@@ -1,6 +1,7 @@
 package aep
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -13,7 +14,7 @@ type Capabilities struct {
 	Buffer    int           // events kept for each session
 	Boot      string        // the id drawn at start
 	May       []string      // the rights of the client's token (R642); nil to omit them
-	Heartbeat time.Duration // the socket's interval (R3303); 0 to omit it
+	Heartbeat time.Duration // the socket's interval (R3303); 0 for the default
 }
 
 // Append appends the object. With only a Buffer, it has no member "experimental".
@@ -31,8 +32,7 @@ func (c Capabilities) Append(dst []byte) []byte {
 	if c.May != nil {
 		dst = appendStrings(append(dst, `,"may":`...), c.May)
 	}
-	if c.Heartbeat != 0 {
-		dst = strconv.AppendInt(append(dst, `,"`+Heartbeat+`":`...), c.Heartbeat.Milliseconds(), 10)
-	}
+	dst = append(dst, `,"`+Heartbeat+`":`...)
+	dst = strconv.AppendInt(dst, cmp.Or(c.Heartbeat, MaxHeartbeat).Milliseconds(), 10)
 	return append(dst, "}}"...)
 }

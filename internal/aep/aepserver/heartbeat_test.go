@@ -39,7 +39,7 @@ func TestHeartbeatsComeAsConfirmed(t *testing.T) {
 			stream := sendGet(r, "/stream?cursor=now&show_fleet=1&heartbeat_ms="+asked, "")
 			head := stream.Text()
 			if confirmed == "" {
-				wantOccurrences(t, hello, "heartbeat_ms", 0)
+				aeptest.WantParts(t, hello, `"heartbeat_ms":25000}`)
 				wantOccurrences(t, head, "Sluice-Heartbeat-Ms", 0)
 				aeptest.WantParts(t, head, ": warning heartbeat_ms is ignored")
 			} else {

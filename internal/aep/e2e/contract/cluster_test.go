@@ -87,6 +87,19 @@ func TestClusterNodeIsReadyOnlyWithNATS(t *testing.T) {
 	fixture.NoError(t, r.Wait())
 }
 
+// Covers R3301.
+func TestClusterRefusesAnEventBeyondItsPayloadLimit(t *testing.T) {
+	env := clusterEnv(natstest.Start(t, 1, "max_payload: 4096"))
+	env["AEP_MAX_BODY"] = "8MiB"
+	w := fixture.Start(t, env).Socket(t, "")
+	w.Say(relaytest.Event{Session: "s", Seq: 1, Data: `{"text":"` + strings.Repeat("x", 4<<20) + `"}`}.JSON())
+	got := w.Text()
+	if !strings.Contains(got, `"limit-exceeded","cause"`) || !strings.Contains(got, `"temporary":false`) {
+		t.Fatalf("got %s, want a permanent refusal", got)
+	}
+	sayConfirmed(w, relaytest.Event{Session: "s", Seq: 2}.JSON())
+}
+
 // Covers R811.
 func TestClusterCredentials(t *testing.T) {
 	env := clusterEnv(natstest.Start(t, 1, `authorization {user: relay, password: "a,@SECRET123"}`))
