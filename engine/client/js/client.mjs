@@ -508,10 +508,10 @@ function dial(relay, token) {
 	/** @param {any} request */
 	const identify = (request) => {
 		const isShared = request.socket?.alpnProtocol === "h2";
-		if (String(request.headers).includes(id) && !isShared) terminate = () => request.socket.destroy();
+		if (String(request.headers).includes(id) && !isShared) terminate = () => request.socket?.destroy?.();
 	};
 	const requests = runtime.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
-	requests.subscribe(identify);
+	if (!("terminate" in socket)) requests.subscribe(identify);
 	const hangUp = () => {
 		requests.unsubscribe(identify);
 		socket.close(1000);
