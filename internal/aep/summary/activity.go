@@ -186,9 +186,10 @@ func (c boundary) closes(m boundary) bool {
 }
 
 // isClosed reports whether a run or question was closed before it came. If its
-// closing may be forgotten, a known position shows that it is a resend.
+// closing may be forgotten, a known position shows that it is a resend. That does not hold
+// at the closing's own position, which a client's questions may share (R3355).
 func (w *work) isClosed(m boundary, seen bool) bool {
-	return (seen && !w.settled.Less(m.at)) || slices.ContainsFunc(w.closings, func(c boundary) bool { return c.closes(m) })
+	return (seen && m.at.Less(w.settled)) || slices.ContainsFunc(w.closings, func(c boundary) bool { return c.closes(m) })
 }
 
 func (w *work) close(c boundary) {

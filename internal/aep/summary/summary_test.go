@@ -301,3 +301,18 @@ func TestChangesAreNotedOnlyWhileWatched(t *testing.T) {
 	r.Hub.DropSession(r.Fleet, "s", summary.Place{})
 	wantChanges(r, true, "routine", "s")
 }
+
+// Covers R3355.
+func TestManyQuestionsMayShareAPosition(t *testing.T) {
+	r := aeptest.NewRowRig(t)
+	write := func(id, typ, members string) {
+		r.Write(strings.Replace(aeptest.Typed(1, typ, members), `"e1"`, `"`+id+`"`, 1))
+	}
+	for i := range 40 {
+		id := fmt.Sprint("q", i)
+		write(id, "attention.requested", "")
+		wantRow(r, `"open_questions":1`)
+		write("end-"+id, "attention.resolved", `,"subject":"`+id+`"`)
+		wantRow(r, `"state":"active"`)
+	}
+}
