@@ -22,7 +22,7 @@ const (
 	maxEventBytes = 1 << 20
 	// maxMessageBytes is the relay's default limit for an event.
 	maxMessageBytes = 16 << 20
-	// positionBytes is room for an event's epoch and seq.
+	// positionBytes is room for an event's epoch, seq and sluiceexclusive.
 	positionBytes = 64
 )
 

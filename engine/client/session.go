@@ -32,6 +32,7 @@ type Session struct {
 
 	// Guarded by client.mu.
 	source   string
+	shared   bool
 	next     position  // of the next event that it numbers
 	sent     *position // of the last event from Send, while another emitter owns the seq
 	passed   int64     // the highest epoch that the name has had, or -1
@@ -113,9 +114,7 @@ func (c *Client) foreignSessionLocked(name string) *Session {
 func (s *Session) describeLocked(o SessionOptions) {
 	s.source = cmp.Or(o.Source, s.client.source+"/session/"+url.PathEscape(s.name))
 	origin := object{"source": s.source, "agent": s.client.options.Agent, "session": s.name}
-	if !o.Shared {
-		origin["sluiceexclusive"] = true
-	}
+	s.shared = o.Shared
 	s.origin.Store(new(inside(encode(origin))))
 }
 
@@ -195,6 +194,9 @@ func (s *Session) noteLocked(typ string) {
 
 // pushLocked gives a draft its position (LINK-2), queues it and returns its text.
 func (s *Session) pushLocked(p pending) []byte {
+	if s.sent == nil && !s.shared { // otherwise the other emitter's first event has decided
+		p.text = append(p.text, `,"sluiceexclusive":true`...)
+	}
 	at := cmp.Or(s.sent, &s.next)
 	p.text = append(p.text, `,"epoch":`...)
 	p.text = strconv.AppendInt(p.text, at.epoch, 10)
