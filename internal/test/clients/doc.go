@@ -13,13 +13,15 @@
 //	{"n":1,"error":{"kind":"full","reason":"","message":"..."}}
 //
 // The operations are those of the API, with its arguments as members and times in
-// milliseconds: connect, emit, send, flush, close, ask, command and follow. There
-// are these additions:
+// milliseconds: connect, session, emit, send, release, flush, close, ask, command and
+// follow. There are these additions:
 //
 //   - connect: token_from names a file for a token function to read. commands lists
 //     the types that get the driver's handler.
 //   - emit: count repeats it, and numbers the events as data.i, from first. An error
 //     then says in done how many were emitted.
+//   - session: as keeps the object under a name, which emit, ask and release can give
+//     as handle in place of session.
 //   - next takes count items from the iterator that follow has made.
 //   - abort cancels the ask whose n is target.
 //

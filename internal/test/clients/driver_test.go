@@ -3,6 +3,7 @@ package clients
 import (
 	"bufio"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"path/filepath"
@@ -90,7 +91,7 @@ func (m *team) driver(env ...string) *driver {
 		_ = cmd.Process.Kill()
 		<-d.ended
 		if t.Failed() {
-			t.Logf("problems: %.2000v\nstandard error: %.4000s", d.problems, d.stderr.String())
+			t.Logf("problems: %.2000s\nstandard error: %.4000s", fmt.Sprint(d.problems), d.stderr.String())
 		}
 	})
 	return d
