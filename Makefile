@@ -285,8 +285,8 @@ test-recipes: ## run the recipes of docs/reference/ask.md with the real framewor
 	SLUICE_SLOW=1 SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestAskRecipes$$' ./cmd/sluice
 
 .PHONY: test-mutations
-test-mutations: ## drop each check of access, approval and totals in turn; a test must fail (needs Node)
-	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
+test-mutations: ## drop each check of access, approval and totals in turn; a test must fail (needs Node 22 and Python, or micromamba)
+	.ci/node .ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents

@@ -15,6 +15,8 @@ import (
 // parallelTests is far above the number of cores, because the tests mostly wait.
 const parallelTests = "8"
 
+var builtRelay = flag.String("clients.relay", "", "the path of a sluice program to use instead of building one")
+
 // Set by TestMain.
 var (
 	program  string // sluice
@@ -42,9 +44,12 @@ func TestMain(m *testing.M) {
 }
 
 func prepare(dir string) (err error) {
-	program = filepath.Join(dir, "sluice")
-	if err := testrelay.Build(program); err != nil {
-		return err
+	program = *builtRelay
+	if program == "" {
+		program = filepath.Join(dir, "sluice")
+		if err := testrelay.Build(program); err != nil {
+			return err
+		}
 	}
 	goDriver = filepath.Join(dir, "driver")
 	machine, err = setUp(filepath.Join(dir, "root"))

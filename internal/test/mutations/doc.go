@@ -8,5 +8,6 @@
 //     notice, or a test of package hub if only a deletion, a reload or a second node
 //     reaches the check.
 //   - approval_test.go: what binds an answer to its question, in rows, readers and askers.
+//   - clients_test.go: the same in the public clients, for Go, JavaScript and Python.
 //   - derived_test.go: what keeps the state that is derived from the log exact.
 package mutations

@@ -21,6 +21,15 @@ const root = "../../.."
 // expression as «this». That expression is replaced by without.
 type mutation struct{ name, code, without string }
 
+// find returns the code without its marks, and checks that a file's text has it once.
+func (m mutation) find(t *testing.T, file, text string) string {
+	original := strings.NewReplacer("«", "", "»", "").Replace(m.code)
+	if n := strings.Count(text, original); n != 1 {
+		t.Fatalf("%s has %q %d times, want once: update the mutation %q", file, original, n, m.name)
+	}
+	return original
+}
+
 // switchSource is added to each mutated package, so that one build holds all
 // mutations and a variable selects one.
 const switchSource = `package %s
@@ -61,10 +70,7 @@ func mutatedSources(t *testing.T, table map[string][]mutation) map[string]string
 		text, dir := string(data), filepath.Dir(path)
 		isScript := filepath.Ext(path) == ".mjs" // the tests run it in Node
 		for _, m := range list {
-			original := strings.NewReplacer("«", "", "»", "").Replace(m.code)
-			if n := strings.Count(text, original); n != 1 {
-				t.Fatalf("%s has %q %d times, want once: update the mutation %q", file, original, n, m.name)
-			}
+			original := m.find(t, file, text)
 			call := strings.NewReplacer("«", fmt.Sprintf("mutated(%q, ", m.name), "»", ", "+m.without+")")
 			if isScript {
 				call = strings.NewReplacer("«", fmt.Sprintf("(process.env.SLUICE_MUTATION === %q ? %s : (", m.name, m.without), "»", "))")
@@ -107,6 +113,11 @@ func TestMutationsMatchTheCode(t *testing.T) {
 	for _, trial := range slices.Concat(approvalTrials, derivedTrials) {
 		mutatedSources(t, trial.mutations)
 	}
+	for _, list := range clientMutations {
+		for _, m := range list {
+			m.applyTo(t, m.file)
+		}
+	}
 }
 
 func TestEachDroppedCheckIsNoticed(t *testing.T) {
@@ -117,6 +128,7 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 		checkMutations(t, scriptedMutations, "internal/aep/hub", "--- FAIL: ", "-test.run="+scriptedTests)
 	})
 	t.Run("approval", func(t *testing.T) { checkTrials(t, approvalTrials) })
+	t.Run("clients", checkClients)
 	t.Run("derived", func(t *testing.T) { checkTrials(t, derivedTrials) })
 	t.Run("fold", func(t *testing.T) {
 		checkMutations(t, modelMutations, "internal/aep/derived", "--- FAIL: ", "-test.run=^TestDerivedState", "-derived.runs=12")
@@ -159,15 +171,20 @@ func checkMutations(t *testing.T, table map[string][]mutation, pkg, failure stri
 		for _, m := range list {
 			t.Run(m.name, func(t *testing.T) {
 				out, _ := run(m.name)
-				_, difference, noticed := strings.Cut(out, failure)
-				if !noticed {
-					t.Fatalf("the tests found no difference:\n%s", out)
-				}
-				first, _, _ := strings.Cut(difference, "\n")
-				t.Logf("%.120s", first)
+				wantNoticed(t, out, failure)
 			})
 		}
 	}
+}
+
+func wantNoticed(t *testing.T, out, failure string) {
+	t.Helper()
+	_, difference, noticed := strings.Cut(out, failure)
+	if !noticed {
+		t.Fatalf("the tests found no difference:\n%s", out)
+	}
+	first, _, _ := strings.Cut(difference, "\n")
+	t.Logf("%.120s", first)
 }
 
 func check(t *testing.T, err error) {

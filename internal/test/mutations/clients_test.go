@@ -1,0 +1,123 @@
+package mutations
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+// Tests of the clients' common suite.
+const (
+	checksDigests = "TestAYesCountsOnlyForWhatWasAsked"
+	sendsDigests  = "TestTheDigestIsThatOfRFC8785"
+	checksSenders = "TestOnlyTheFrameBeforeAnAnswerNamesItsSender"
+)
+
+const (
+	clientSuite  = "internal/test/clients"
+	goClient     = "engine/client/"
+	jsClient     = "engine/client/js/client.mjs"
+	pythonClient = "engine/client/python/sluice_client/"
+)
+
+// clientMutations remove the public clients' checks of digest and sender. The keys are
+// the suite's names for the clients.
+var clientMutations = map[string][]struct {
+	file, test string
+	mutation
+}{
+	"go": {
+		{goClient + "answer.go", checksDigests, mutation{"digest", "«d != q.digest» &&", "d == q.lowered"}},
+		{goClient + "answer.go", checksDigests, mutation{"lowered digest", "«level < slices.Index(levels, q.Capture)»", "true"}},
+		{goClient + "answer.go", checksDigests, mutation{"no digests", "«len(digests) == 0»", "false"}},
+		{goClient + "answer.go", checksDigests, mutation{"only a denial with any digest", `«a.Option != "deny"» ||`, "false"}},
+		{goClient + "command.go", sendsDigests, mutation{"digest that is sent", "«[]string{digest(shown)}»", "nil"}},
+		{goClient + "answer.go", checksSenders, mutation{"sender", "«!slices.Contains(q.From, command.By)»", "false"}},
+		{goClient + "link.go", checksSenders, mutation{"type of the frame before", `«previous.text("type") == "sender"»`, "true"}},
+		{goClient + "link.go", checksSenders, mutation{"id of the frame before", `«previous.text("id") == command.Event.ID»`, "true"}},
+	},
+	"node": {
+		{jsClient, checksDigests, mutation{"digest", "«valid.includes(sent)»", "true"}},
+		{jsClient, checksDigests, mutation{"lowered digest", "«levels.indexOf(ceiling) < levels.indexOf(this.capture)»", "true"}},
+		{jsClient, checksDigests, mutation{"no digests", "«digests.length >= 1»", "true"}},
+		{jsClient, checksDigests, mutation{"only a denial with any digest", `«option === "deny"» && !hasValues`, "true"}},
+		{jsClient, sendsDigests, mutation{"digest that is sent", "«[digest(question.data)]»", "undefined"}},
+		{jsClient, checksSenders, mutation{"sender", "«!this.from.includes(by)»", "false"}},
+		{jsClient, checksSenders, mutation{"type of the frame before", `«this.#previous?.type === "sender"»`, "true"}},
+		{jsClient, checksSenders, mutation{"id of the frame before", "«this.#previous.id === event.id»", "true"}},
+	},
+	"asyncio": {
+		{pythonClient + "_question.py", checksDigests, mutation{"digest", "«given not in valid»", "False"}},
+		{pythonClient + "_question.py", checksDigests, mutation{"lowered digest", "«_LEVELS.index(ceiling) < _LEVELS.index(self.capture)»", "True"}},
+		{pythonClient + "_question.py", checksDigests, mutation{"no digests", "«0» < len(digests)", "-1"}},
+		{pythonClient + "_question.py", checksDigests, mutation{"only a denial with any digest", `«option != "deny"» or has_values`, "False"}},
+		{pythonClient + "_command.py", sendsDigests, mutation{"digest that is sent", "«[digest(shown)]»", "None"}},
+		{pythonClient + "_question.py", checksSenders, mutation{"sender", "«by not in self._people»", "False"}},
+		{pythonClient + "_publisher.py", checksSenders, mutation{"type of the frame before", `«previous.get("type") == "sender"»`, "True"}},
+		{pythonClient + "_publisher.py", checksSenders, mutation{"id of the frame before", `«previous.get("id") == message.get("id")»`, "True"}},
+	},
+}
+
+// applyTo returns a file's text without and with the mutation.
+func (m mutation) applyTo(t *testing.T, file string) (original, mutant []byte) {
+	original, err := os.ReadFile(filepath.Join(root, file))
+	check(t, err)
+	before, rest, _ := strings.Cut(m.code, "«")
+	_, after, _ := strings.Cut(rest, "»")
+	text := string(original)
+	return original, []byte(strings.Replace(text, m.find(t, file, text), before+m.without+after, 1))
+}
+
+// checkClients runs the suite in a copy of the clients. They are processes of their own,
+// which no overlay reaches.
+func checkClients(t *testing.T) {
+	if !*mutate {
+		t.Skip("run make test-mutations")
+	}
+	tree := copyClients(t)
+	relay := filepath.Join(tree, "sluice")
+	check(t, testrelay.Build(relay))
+	suite := buildMutant(t, nil, filepath.Join(root, clientSuite))
+	for client, list := range clientMutations {
+		run := func(tests ...string) (string, error) {
+			cmd := exec.CommandContext(t.Context(), suite, "-clients.relay="+relay, "-test.run=^("+strings.Join(tests, "|")+")$/^"+client+"$")
+			cmd.Dir = filepath.Join(tree, clientSuite)
+			cmd.Env = append(cmd.Environ(), "SLUICE_CLIENTS="+tree)
+			out, err := cmd.CombinedOutput()
+			return string(out), err
+		}
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			if out, err := run(checksDigests, sendsDigests, checksSenders); err != nil {
+				t.Fatalf("without a mutation: %v\n%s", err, out)
+			}
+			for _, m := range list {
+				t.Run(m.name, func(t *testing.T) {
+					original, mutant := m.applyTo(t, m.file)
+					check(t, os.WriteFile(filepath.Join(tree, m.file), mutant, 0o600))
+					out, _ := run(m.test)
+					check(t, os.WriteFile(filepath.Join(tree, m.file), original, 0o600))
+					wantNoticed(t, out, ", want ") // a client that does not start fails in other words
+				})
+			}
+		})
+	}
+}
+
+// copyClients returns a module with only the clients and their drivers.
+func copyClients(t *testing.T) string {
+	tree := t.TempDir()
+	for _, dir := range []string{goClient, clientSuite + "/drivers"} {
+		check(t, os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(root, dir))))
+	}
+	for _, file := range []string{"go.mod", "go.sum"} {
+		text, err := os.ReadFile(filepath.Join(root, file))
+		check(t, err)
+		check(t, os.WriteFile(filepath.Join(tree, file), text, 0o600))
+	}
+	return tree
+}
