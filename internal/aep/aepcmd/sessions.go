@@ -50,8 +50,9 @@ questions appear below their session, with the ID that "sluice control respond"
 needs. STATE is one of:
 
    waiting  a question is open
-   stale    the agent is not connected, and each open question has expired, or
-            wants a command although the agent is not heard from
+   stale    each open question is from before its program started again; or the
+            agent is not connected, and the question has expired, or wants a
+            command although the agent is not heard from
    silent   not heard from: not connected, and nothing sent for 90 s
    paused   the agent is held until "sluice control resume"
    idle     all runs have ended, or a coding tool has had no prompt yet

@@ -44,6 +44,8 @@ type Session struct {
 	// has the IDs of the listed ones.
 	StaleQuestions int      `json:"stale_questions,omitempty"`
 	Stale          []string `json:"stale,omitempty"`
+	// Superseded has those of Stale whose program has started again.
+	Superseded []string `json:"superseded,omitempty"`
 	// Conflicts has the IDs of the listed questions that have come with another text too,
 	// and Renamed those of the ones that were asked before the session's names changed.
 	Conflicts []string `json:"conflicts,omitempty"`
@@ -136,6 +138,8 @@ func (s Session) remarks() string {
 }
 
 func (s Session) isStale(q render.Event) bool { return slices.Contains(s.Stale, q.ID) }
+
+func (s Session) isSuperseded(q render.Event) bool { return slices.Contains(s.Superseded, q.ID) }
 
 // staleLast is Open with the stale questions after the others.
 func (s Session) staleLast() []render.Event {

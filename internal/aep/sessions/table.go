@@ -183,7 +183,9 @@ func (t *table) questions(s Session) {
 		} else if q.Data == nil { // as the relay lists a large question (R60)
 			rows[0].Text = "the list does not have this question's text: see sluice timeline or sluice control respond"
 		}
-		if s.isStale(q) {
+		if s.isSuperseded(q) {
+			t.line(t.o.Width, render.Dim, "  stale, its program has started again, so probably nobody waits for it:")
+		} else if s.isStale(q) {
 			t.line(t.o.Width, render.Dim, "  stale, probably nobody waits for it:")
 		}
 		// Any publisher of the session can change the names in its row. The question must not

@@ -165,7 +165,7 @@ idle   10m  b        $1.00    coder`
 
 // Covers R1643.
 func TestStaleQuestionsAreSetApart(t *testing.T) {
-	const two = `,"open_questions":2,"stale_questions":1,"stale":["old"],"questions":[` +
+	const two = `,"open_questions":2,"stale_questions":1,"stale":["old"],"superseded":["old"],"questions":[` +
 		`{"type":"attention.requested","id":"old","data":{"prompt":"Old?"}},{"type":"attention.requested","id":"new","data":{"prompt":"New?"}}]`
 	var v View
 	apply(t, &v, snapshot, rowOf("dead", "waiting", 0, asks("Anybody?")+`,"heard":false,"stale_questions":1,"stale":["q"]`),
@@ -184,7 +184,7 @@ silent   10m  gone     coder  (not heard from)`
 		list.Sessions = append(list.Sessions, *s)
 	}
 	text := string(list.AppendTable(nil, render.Options{Width: 200}, ourClock))
-	for part, n := range map[string]int{"1+1 stale": 1, " 1 stale": 1, "(not heard from)": 2, "nobody waits for it": 2} {
+	for part, n := range map[string]int{"1+1 stale": 1, " 1 stale": 1, "(not heard from)": 2, "nobody waits for it": 2, "started again": 1} {
 		if strings.Count(text, part) != n || strings.Index(text, "Old?") < strings.Index(text, "New?") {
 			t.Errorf("want %q %d times, and the stale question last, in\n%s", part, n, text)
 		}

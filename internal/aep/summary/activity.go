@@ -30,7 +30,7 @@ type activity struct {
 	origin  Origin
 	endedAt stream.Sequence // of the last session.ended
 	latest  stream.Sequence // of the last event other than control.*
-	work    *work           // nil unless a run, question, tool call or pause follows endedAt
+	work    *work           // nil unless a run, question, tool call, pause or rerun follows endedAt
 }
 
 // work holds runs, questions and tool calls. Each list is in the order of positions.
@@ -39,6 +39,7 @@ type work struct {
 	runs      []boundary // the open ones
 	closings  []boundary // the latest answers and ends of runs
 	tools     []boundary // the calls that have not ended
+	reruns    []boundary // see reruns.go
 	lastRun   uint64     // of the latest event, while several runs are open
 	runEnded  stream.Sequence
 	paused    stream.Sequence // of the last pause
@@ -99,6 +100,9 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	// A command may be acknowledged after the end, and usage or a title reported.
 	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage || typ == aep.TypeTitled {
 		return
+	}
+	if typ == "session.started" {
+		a.noteStart(ev)
 	}
 	isLatest := a.latest.Less(m.at)
 	if isLatest {
@@ -318,5 +322,5 @@ func (a *activity) bytes() int {
 	if w == nil {
 		return 0
 	}
-	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(boundary{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings)+cap(w.tools))
+	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(boundary{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings)+cap(w.tools)+cap(w.reruns))
 }

@@ -9,7 +9,7 @@
 //   - repeats.go: an open question keeps its first text, and notes a conflict or a new name.
 //   - facts.go, usage.go: names, tokens and cost. totals.go: what those add to the totals over time.
 //   - owner.go: a session's owner and holder. The first event in the log decides.
-//   - heard.go, stale.go: whether the session's source is alive, and still waits for answers.
+//   - heard.go, stale.go, reruns.go: whether the session's source is alive, and still waits for answers.
 //   - claims.go, lists.go, people.go, window.go: which summaries and rows go first when
 //     there are too many.
 //   - reported.go: all that sets apart a session that only reports. See [Origin].

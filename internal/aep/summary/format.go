@@ -110,9 +110,10 @@ func (x *Extent) describe(c *fields.Codec) {
 }
 
 func describeWork(c *fields.Codec, w *work) {
-	for _, list := range []*[]boundary{&w.questions, &w.runs, &w.closings, &w.tools} {
-		fields.List(c, list, describeBoundary)
-	}
+	fields.List(c, &w.questions, describeBoundary)
+	fields.List(c, &w.runs, describeBoundary)
+	w.describeClosings(c)
+	fields.List(c, &w.tools, describeBoundary)
 	c.Hash(&w.lastRun)
 	for _, at := range []*stream.Sequence{&w.runEnded, &w.paused, &w.unpaused, &w.settled} {
 		describePosition(c, at)

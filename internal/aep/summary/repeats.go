@@ -74,6 +74,9 @@ func (w *work) takeRepeat(ev *aep.Event) bool {
 		first.replaceLarge(ev)
 		w.measure()
 	}
+	if first.at.Epoch < ev.Epoch() {
+		w.noteRerun(repeatKey(first.key), ev)
+	}
 	return true
 }
 

@@ -168,7 +168,7 @@ func (c *content) SetClaim(cl Claim) {
 	c.Claim = cl
 	if cl.Connected {
 		c.heard = true
-		c.stale = staleQuestions{}
+		c.stale.all = c.stale.superseded
 	}
 }
 

@@ -18,33 +18,46 @@ const (
 // staleQuestions are the open questions that nobody seems to wait for (R1642). They
 // are derived whenever a row or a list is made.
 type staleQuestions struct {
+	all        questionSet
+	superseded questionSet // those that are stale even while the session is claimed
+}
+
+type questionSet struct {
 	count int
 	ids   string // of the listed ones, as the elements of a JSON array
+}
+
+func (s *questionSet) add(id string, isListed bool) {
+	s.count++
+	if !isListed || len(id) > maxListedEventBytes {
+		return
+	}
+	if s.ids != "" {
+		s.ids += ","
+	}
+	s.ids += string(jsontext.AppendQuoted(nil, id))
 }
 
 // staleLocked returns a session's stale questions, and when the next of the others
 // expires, or 0.
 func (t *Table) staleLocked(m *summary, now int64) (stale staleQuestions, nextExpiry int64) {
-	if t.isClaimedLocked(m) {
-		return stale, 0
-	}
+	isClaimed := t.isClaimedLocked(m)
 	isGone := !m.heard(now) && m.origin.TakesCommands()
 	open := m.questions()
-	var ids []byte
 	for i, q := range open {
-		if from := staleFrom(q.event, isGone); now < from {
-			if from != never && (nextExpiry == 0 || from < nextExpiry) {
-				nextExpiry = from
-			}
-			continue
+		isListed := i >= len(open)-maxListedQuestions
+		from := int64(never)
+		if m.work.isSuperseded(q) {
+			from = longAgo
+			stale.superseded.add(q.event.ID(), isListed)
+		} else if !isClaimed {
+			from = staleFrom(q.event, isGone)
 		}
-		stale.count++
-		if id := q.event.ID(); i >= len(open)-maxListedQuestions && len(id) <= maxListedEventBytes {
-			ids = jsontext.AppendQuoted(append(ids, ','), id)
+		if now >= from {
+			stale.all.add(q.event.ID(), isListed)
+		} else if from != never && (nextExpiry == 0 || from < nextExpiry) {
+			nextExpiry = from
 		}
-	}
-	if len(ids) > 0 {
-		stale.ids = string(ids[1:])
 	}
 	return stale, nextExpiry
 }
@@ -88,11 +101,15 @@ func expiryOf(question *aep.Event) int64 {
 
 // appendMembers appends nothing at a ceiling that hides what the mark follows from.
 func (s staleQuestions) appendMembers(b []byte, ceiling aep.Ceiling) []byte {
-	if s.count == 0 || ceiling == aep.CeilingAt(aep.LevelNone) {
+	if s.all.count == 0 || ceiling == aep.CeilingAt(aep.LevelNone) {
 		return b
 	}
-	b = strconv.AppendInt(append(b, `,"stale_questions":`...), int64(s.count), 10)
-	return append(append(append(b, `,"stale":[`...), s.ids...), ']')
+	b = strconv.AppendInt(append(b, `,"stale_questions":`...), int64(s.all.count), 10)
+	b = append(append(append(b, `,"stale":[`...), s.all.ids...), ']')
+	if s.superseded.ids == "" {
+		return b
+	}
+	return append(append(append(b, `,"superseded":[`...), s.superseded.ids...), ']')
 }
 
 // lastHeard returns when a session that nobody claims last showed that its agent lives.

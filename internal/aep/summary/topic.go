@@ -60,7 +60,7 @@ func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (state Standing, ok bo
 	}
 	now := time.Now().UnixMilli()
 	isGone := !m.heard(now) && m.origin.TakesCommands()
-	state.IsStale = !t.isClaimedLocked(m) && now >= staleFrom(q.event, isGone)
+	state.IsStale = m.work.isSuperseded(*q) || (!t.isClaimedLocked(m) && now >= staleFrom(q.event, isGone))
 	return state, true
 }
 

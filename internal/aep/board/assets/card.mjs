@@ -55,7 +55,7 @@ export function showCard(card, question, mayFold) {
 	const left = question.closedAt ? 0 : deadlineOf(question) - now();
 	const isUrgent = left > 0 && left < Infinity;
 	const when = isUrgent ? `${span(left)} left` : waited && `${waited} ago`;
-	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && (row.heard ? "Stale" : "Offline"), when));
+	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && (row.heard || question.superseded ? "Stale" : "Offline"), when));
 	card.classList.toggle("urgent", isUrgent);
 	const isFolded = mayFold && !card.dataset.unfolded && (isForOthers(row) || card.classList.contains("long"));
 	card.classList.toggle("folded", isFolded);
@@ -72,6 +72,7 @@ export function showCard(card, question, mayFold) {
 	card.dataset.tone = outcome?.tone ?? "";
 	card.classList.toggle("closed", question.closedAt > 0);
 	card.classList.toggle("stale", question.stale === true);
+	find(".superseded", card).hidden = !question.superseded;
 	card.classList.toggle("others", isForOthers(row));
 	// Only a card that has had buttons keeps their room.
 	if (!outcome) card.classList.add("answerable");

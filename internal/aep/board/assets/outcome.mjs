@@ -61,7 +61,8 @@ const mayBeUnclaimed = " If it still runs, it may have reconnected without claim
 
 /** Says why this page cannot answer an open question, if so. @param {Question} question */
 function obstacle(question) {
-	const { event, row, stale } = question;
+	const { event, row } = question;
+	const stale = question.stale && !question.superseded; // the new run may still take an answer
 	if (stale && row.heard) return "The question has expired, and its agent is not connected.";
 	const machine = row.host || "The agent’s machine";
 	const doubt = codingTools.has(row.agent) ? "" : mayBeUnclaimed;

@@ -23,6 +23,7 @@ import { count } from "./words.mjs";
  * @property {string} [ceiling] at which its row last listed it
  * @property {number} closedAt by performance.now(); 0 while it is open
  * @property {boolean} [stale] as its row last listed it
+ * @property {boolean} [superseded] likewise: it is stale because its program has started again
  * @property {boolean} [disputed] another text has come under its ID
  * @property {boolean} [replaced] its row lists such a text in its place
  * @property {Command[]} attempts this page's latest answers
@@ -93,7 +94,8 @@ export function syncQuestions() {
 /** @param {string} key @param {Row} row @param {AgentEvent} event @returns {Question} */
 function newQuestion(key, row, event) {
 	const [stale, disputed] = [row.stale?.includes(event.id), row.conflicts?.includes(event.id)];
-	return { key, event, row, heading: headingOf(row, event), ceiling, closedAt: 0, attempts: [], stale, disputed };
+	const superseded = row.superseded?.includes(event.id);
+	return { key, event, row, heading: headingOf(row, event), ceiling, closedAt: 0, attempts: [], stale, superseded, disputed };
 }
 
 /** A card never changes its text: another text or position under the same ID gets its own (R1751). @param {Row} row @param {AgentEvent} event */
@@ -128,7 +130,8 @@ function update(question, isListed) {
 	question.row = row ?? question.row;
 	question.disputed ||= row?.conflicts?.includes(question.event.id);
 	if (isListed) question.ceiling = ceiling;
-	if (isListed || row?.connected) question.stale = row?.stale?.includes(question.event.id);
+	if (isListed) question.superseded = row?.superseded?.includes(question.event.id);
+	if (isListed || row?.connected) question.stale = question.superseded || row?.stale?.includes(question.event.id);
 	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
 	else if (!question.closedAt) Object.assign(question, { closedAt: performance.now(), ending: hasNamesake(question.row) ? {} : undefined });
 	const hasSuccessor = question.closedAt > 0 && row?.questions?.some((event) => event?.id === question.event.id);

@@ -54,6 +54,7 @@
  * @property {number} [open_questions]
  * @property {number} [stale_questions] how many of them nobody seems to wait for
  * @property {string[]} [stale] the IDs of the listed ones among those
+ * @property {string[]} [superseded] those of `stale` whose program has started again
  * @property {string[]} [conflicts] the IDs of the listed questions that have come with another text too
  * @property {string[]} [renamed] the IDs of those that were asked before the session's names changed
  * @property {(AgentEvent | null)[]} [questions]

@@ -90,6 +90,10 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 		}
 		look("connected")
 
+		rerun := relaytest.Event{Type: "session.started", Session: "s", Extra: `"epoch":1`}
+		c.as("blue").want(202, publish(rerun.JSON()))
+		look("superseded")
+
 		// A row tells of the last run only while none is open.
 		failed := relaytest.Event{Type: "run.failed", Session: "s", Seq: uint64(len(fullSession())), Run: "r", Severity: "error"}
 		c.as("blue").want(202, publish(failed.JSON()))

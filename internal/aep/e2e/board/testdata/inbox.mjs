@@ -246,5 +246,7 @@ export async function staleQuestionsAreSetApart() {
 
 	(await connect()).start("old", { epoch: 1 });
 	await until(() => button(card(page, expired), "Allow").isEnabled());
-	await awaitTitle(page, 1);
+	await awaitText(card(page, expired), "has started again"); // R3320
+	await awaitText(page, "Nobody is waiting for you.");
+	await checkAccessible(page);
 }
