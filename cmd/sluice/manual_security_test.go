@@ -70,7 +70,7 @@ func TestTailRereadsItsTokenFile(t *testing.T) {
 		if strings.HasPrefix(flags, "renewed") {
 			r.Await("afterwards", output)
 		} else {
-			r.Await("401...expired\nexited", output)
+			r.Await("401...expired...trying again", output) // the file may still get a good token
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,8 @@ type Refusal struct {
 	Name   string // the relay's error code, if any
 	Text   string // the relay's reason, then advice
 	Proxy  bool   // a forward proxy refused, not the relay
+
+	isPage bool // the body is HTML
 }
 
 // Error implements error.
@@ -57,10 +60,29 @@ func (b *Busy) Error() string {
 	return text
 }
 
+// sentAway is the end of a connection whose relay has named a wait.
+type sentAway struct {
+	error
+	wait time.Duration
+}
+
+func (e sentAway) Unwrap() error { return e.error }
+
+// WithAskedWait adds the retry_ms of a closing frame to the error that ended its connection.
+func WithAskedWait(err error, millis int64) error {
+	if err == nil || millis <= 0 {
+		return err
+	}
+	return sentAway{err, time.Duration(min(millis, MaxRetryAfter.Milliseconds())) * time.Millisecond}
+}
+
 // AskedWait returns how long the answer behind err asks the client to wait.
 func AskedWait(err error) time.Duration {
 	if busy, ok := errors.AsType[*Busy](err); ok {
 		return busy.After
+	}
+	if away, ok := errors.AsType[sentAway](err); ok {
+		return away.wait
 	}
 	return 0
 }
@@ -110,7 +132,8 @@ func AnswerError(resp *http.Response, body []byte, advice Advice) error {
 	case status < 300:
 		hint = "unexpected answer: is this a relay?"
 	}
-	return &Refusal{Status: status, Name: name, Text: Join(reason, Join(RedirectAdvice(resp), hint))}
+	isPage := bytes.HasPrefix(bytes.TrimSpace(body), []byte("<"))
+	return &Refusal{Status: status, Name: name, Text: Join(reason, Join(RedirectAdvice(resp), hint)), isPage: isPage}
 }
 
 // readReason extracts the code and reason from any surface's error body. For

@@ -38,6 +38,9 @@ type Relay struct {
 	HTTP *http.Client
 	// Roots are the authorities that HTTP trusts, nil for the system's.
 	Roots *x509.CertPool
+	// ClockOffset, if set, replaces the difference between the wall clock and the monotonic
+	// one. Tests cannot put the machine to sleep.
+	ClockOffset func() time.Duration
 
 	socket    string      // path of a Unix socket, "" for TCP
 	startedBy string      // see StartedBy

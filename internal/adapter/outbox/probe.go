@@ -12,7 +12,7 @@ var probeTimeout = 3 * time.Second
 
 // Probe makes the outbox reconnect if the relay falls silent before it has
 // acknowledged the session's last event. A connection dies in silence when the
-// machine changes networks, and is otherwise replaced only after half a minute.
+// machine changes networks, and is otherwise replaced only after 10 s or more.
 func (o *Outbox) Probe(session string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -36,8 +36,9 @@ func (o *Outbox) send(ctx context.Context) {
 		o.cfg.Log.Warn(client.OutageText(kind, reason))
 	})
 	retry.Backoff = client.Backoff{First: firstWait, Longest: maxWait}
+	var patience publish.Patience
 	for {
-		err := o.attempt(ctx, retry)
+		err := o.attempt(ctx, retry, &patience)
 		o.update(func() { o.status.Connected, o.status.Error = false, client.Clean(err.Error()) })
 		if ctx.Err() != nil || retry.Wait(ctx, err) != nil {
 			return
@@ -46,16 +47,17 @@ func (o *Outbox) send(ctx context.Context) {
 }
 
 // attempt sends the log until the connection fails, and returns why.
-func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector) error {
+func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector, patience *publish.Patience) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	context.AfterFunc(ctx, o.wake)
 	r := &reader{o: o, ctx: ctx, cancel: cancel}
 	sent := o.Status().Sent
 	_, err := publish.Run(ctx, o.cfg.Relay, r, publish.Options{
+		Patience: patience,
 		Socket: &publish.Socket{
 			Agent: o.cfg.Agent, Instance: o.cfg.Instance, Accepts: o.cfg.Accepts,
 			OnCommandFrom: o.cfg.OnCommand, OnUnauthorized: o.unauthorized,
-			Claims: o.claims, OnHello: r.start,
+			Claims: o.claims, Release: o.isClosed, OnHello: r.start,
 			OnCursor: func(cursor string) { o.update(func() { o.state.Cursor, o.unsaved = cursor, true }) },
 			OnConnect: func() {
 				retry.Connected()
@@ -109,6 +111,15 @@ func (o *Outbox) claims() (names []string) {
 		}
 	}
 	return names
+}
+
+// isClosed reports whether a session's claim may go. An end that is sent again may be that of a
+// session which has resumed since.
+func (o *Outbox) isClosed(name string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s := o.sessions[name]
+	return s == nil || !s.open
 }
 
 // reader is the endless input of one call of publish.Run: the kept events that

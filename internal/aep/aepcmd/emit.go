@@ -56,7 +56,7 @@ are printed on standard output, one JSON object per line; all others are rejecte
 Acknowledge each with a control.accepted or control.rejected event on the input.
 An unacknowledged command may be printed again with the same id: carry it out once,
 and repeat the acknowledgement. Sending commands also needs --ws, but "sluice
-control" is easier.
+control" is easier. A session.ended gives up the claim, if the relay supports that.
 
    agent | sluice emit --ws --agent builder --accept control.cancel | agent-control
 
@@ -169,6 +169,7 @@ func (a *app) emitOptions(cmd *cli.Command) (publish.Options, error) {
 	o.Socket = &publish.Socket{
 		Agent: cmd.String(emitAgent), Instance: cmd.String(emitInstance), Accepts: cmd.StringSlice(emitAccept),
 		OnCommand: a.printCommand,
+		Release:   func(string) bool { return true },
 	}
 	return o, nil
 }

@@ -74,6 +74,7 @@ func (f *follower) take(r *request, it *item, text []byte) error {
 		f.moveTo(r, it.cursor)
 	case isUp:
 		f.connected()
+		f.tolerance.Served()
 		f.up, f.wasUp = true, true
 		if !r.hasCursor() && !r.muted && (!r.named || f.start.reached == "") {
 			f.byPosition, f.dirty = true, true

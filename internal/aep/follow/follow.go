@@ -15,7 +15,7 @@ import (
 const maxTries = 5
 
 // follower is one run of Follow. Its goroutine owns all fields; the reading
-// goroutine uses only o, which does not change.
+// goroutine uses only o and offers, which do not change while it runs.
 type follower struct {
 	o      Options
 	sink   Sink
@@ -23,6 +23,9 @@ type follower struct {
 	link   *client.Reconnector
 	scan   aep.Scanner
 	buf    []byte
+
+	offers    offers
+	tolerance client.Tolerance
 
 	cursor string  // where to resume; "" before the first one
 	start  request // that took the cursor from which Options.From goes on live
@@ -123,12 +126,16 @@ func (f *follower) end() error {
 func (f *follower) run(ctx context.Context) error {
 	again := false // the last attempt found a restarted relay
 	for tries := 0; ; {
-		err := f.attempt(ctx)
+		awake, stop := f.o.Relay.UntilClockJump(ctx)
+		err := client.OrClockJump(awake, f.attempt(awake))
+		stop()
 		broken := client.SinkFailed(err)
 		switch {
 		case ctx.Err() != nil && !broken, err == nil:
 			return nil
-		case broken, client.Refused(err), errors.Is(err, ErrTooLong), errors.Is(err, ErrOptions):
+		case client.Refused(err) && !f.tolerance.Outlasts(f.o.Relay, err):
+			return err
+		case broken, errors.Is(err, ErrTooLong), errors.Is(err, ErrOptions):
 			return err
 		case errors.Is(err, errNoFleets) && !f.wasUp:
 			return ErrOldRelay // later it is an outage, as when an upgrade has not reached every node
@@ -139,6 +146,9 @@ func (f *follower) run(ctx context.Context) error {
 			continue // from the beginning
 		}
 		again = false
+		if errors.Is(err, errSilent) {
+			f.o.Relay.HTTP.CloseIdleConnections() // they took the same path
+		}
 		if errors.Is(err, errShed) && f.progress {
 			continue // at once, before the relay trims its buffers
 		}
@@ -155,7 +165,7 @@ func (f *follower) run(ctx context.Context) error {
 		if err := f.saveSoon(); err != nil {
 			return err
 		}
-		if f.link.Wait(ctx, err) != nil {
+		if f.o.Relay.BackOff(ctx, err, f.link.Wait) != nil {
 			return nil
 		}
 	}

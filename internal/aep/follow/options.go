@@ -70,7 +70,7 @@ type Options struct {
 	// Bounds and times; zero stands for the default.
 	MaxEventBytes int           // of an event's text; 64 MiB
 	Remember      int           // events remembered at least; 100,000, not below 64
-	Silence       time.Duration // read timeout; 75 s
+	Silence       time.Duration // read timeout, unless the relay confirms a short heartbeat; 75 s
 
 	// pause waits between attempts. Tests override it.
 	pause func(context.Context, time.Duration) error

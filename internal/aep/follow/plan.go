@@ -22,13 +22,13 @@ const (
 // when everything wanted has arrived.
 func (f *follower) attempt(ctx context.Context) error {
 	f.up, f.progress = false, false
-	cursors, err := f.hasCursors(ctx)
+	err := f.discover(ctx)
 	switch {
 	case err != nil:
 		return err
 	case f.o.Once && len(f.o.From) > 0 && f.cursor == "":
 		return f.replayPositions(ctx) // a cursor would add the other sessions
-	case !cursors:
+	case !f.offers.cursors:
 		return f.fallBack(ctx)
 	case f.byPosition:
 		err = f.convert(ctx)
@@ -60,29 +60,45 @@ func (f *follower) attempt(ctx context.Context) error {
 // ageOf returns a time as an age, so that the relay's clock may differ. It rounds up.
 func ageOf(t time.Time) string { return fmt.Sprintf("%ds", max(time.Since(t), 0)/time.Second+1) }
 
-// hasCursors reports whether the relay's discovery document announces cursors.
-// Each attempt asks, because the relay may have been replaced.
-func (f *follower) hasCursors(ctx context.Context) (bool, error) {
+// offers are the extensions that a relay's discovery document announces.
+type offers struct{ cursors, heartbeat bool }
+
+// discover sets f.offers. Each attempt asks, because the relay may have been replaced.
+func (f *follower) discover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, f.o.Silence)
 	defer cancel()
 	req, err := f.o.Relay.Request(ctx, http.MethodGet, "/.well-known/aep", nil, nil)
 	if err != nil {
-		return false, fmt.Errorf("%w: %w", ErrOptions, err)
+		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	resp, err := f.o.Relay.HTTP.Do(req)
 	if err != nil {
-		return false, client.WithoutURL(err)
+		return client.WithoutURL(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
+	// A proxy's page must not make a reader go on without its cursor, which could lose events.
+	wantsDocument := f.offers.cursors && resp.StatusCode != http.StatusNotFound
 	if resp.StatusCode != http.StatusOK {
-		if err := f.refused(resp, 0); !client.Refused(err) {
-			return false, err
+		if err := f.refused(resp, 0); !client.Refused(err) || wantsDocument {
+			return err
 		}
-		return false, nil // the request for events reports a refusal that matters
+		f.offers = offers{}
+		return nil // the request for events reports a refusal that matters
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	if err != nil {
+		return client.WithoutURL(err)
+	}
+	if wantsDocument && !json.Valid(body) {
+		return errNoDiscovery
+	}
+	f.offers = offers{}
 	var discovery frame
-	return json.Unmarshal(body, &discovery) == nil && discovery.Capabilities.Experimental.Cursor, client.WithoutURL(err)
+	if json.Unmarshal(body, &discovery) == nil {
+		has := discovery.Capabilities.Experimental
+		f.offers = offers{cursors: has.Cursor, heartbeat: has.Release} // a relay with releases has heartbeats too
+	}
+	return nil
 }
 
 // startAtPositions replays Options.From. It takes its cursor first, so that no

@@ -47,13 +47,15 @@ func gaveUp(err error) error {
 var (
 	errEnded  = errors.New("the relay has ended the stream")
 	errTorn   = errors.New("the connection was cut inside a message")
-	errSilent = errors.New("no data received for three heartbeat intervals")
+	errSilent = errors.New("no data received for several heartbeat intervals")
 	// errTooMany means that a request had more positions than the relay takes
 	// (R173).
 	errTooMany = errors.New("the relay takes fewer positions")
 	// errNoCursor means that discovery and the request reached different relays, as
 	// during an upgrade behind one address.
 	errNoCursor = errors.New("the relay has announced cursors but sends none")
+	// errNoDiscovery means that something else, such as a proxy, answers in the relay's place.
+	errNoDiscovery = errors.New("the answer is not the relay's discovery document")
 	// errNoFleets means that the relay has not confirmed Options.ShowFleet.
 	errNoFleets = errors.New("the relay is too old to name each event's fleet")
 	// errShed ends a connection in order to fetch what was shed.

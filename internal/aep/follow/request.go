@@ -2,8 +2,10 @@ package follow
 
 import (
 	"net/url"
+	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -70,6 +72,9 @@ func (f *follower) query(r *request) url.Values {
 	}
 	if f.o.ShowFleet {
 		query.Set(aep.ShowFleet, "1")
+	}
+	if f.offers.heartbeat { // an older relay would log a warning
+		query.Set(aep.Heartbeat, strconv.FormatInt(client.Heartbeat.Milliseconds(), 10))
 	}
 	if !r.live {
 		query.Set("live", "0")

@@ -430,7 +430,7 @@ func TestStreamSplitAnywhere(t *testing.T) {
 	for cut := range text.Len() {
 		var got []string
 		f := follower{o: Options{MaxEventBytes: 1000, Silence: time.Minute}}
-		w := newWatch(func() {}, time.Minute)
+		w := client.NewWatchdog(time.Minute, func() {})
 		body := &pieces{text.Bytes()[:cut], text.Bytes()[cut:]}
 		err := f.readStream(body, &request{live: true}, w, func(b *batch) error {
 			for i := range b.items {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -33,10 +34,14 @@ type frame struct {
 	Code         string          `json:"code"`
 	Detail       string          `json:"detail"`
 	ShowFleet    bool            `json:"show_fleet"`
+	Temporary    *bool           `json:"temporary"`
+	RetryMillis  int64           `json:"retry_ms"`
 	Capabilities struct {
 		Experimental struct {
-			Boot   string `json:"boot"`
-			Cursor bool   `json:"cursor"`
+			Boot      string          `json:"boot"`
+			Cursor    bool            `json:"cursor"`
+			Release   bool            `json:"release"`
+			Heartbeat json.RawMessage `json:"heartbeat_ms"`
 		} `json:"experimental"`
 	} `json:"capabilities"`
 }
@@ -51,21 +56,28 @@ func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 	}
 	defer func() { _ = c.CloseNow() }() // no closing handshake is needed
 	c.SetReadLimit(int64(f.o.MaxEventBytes))
-	for _, text := range [][]byte{[]byte(`{"type":"hello","versions":["0.1"],"role":"consumer"}`), f.subscribe(r)} {
+	for _, text := range [][]byte{f.hello(), f.subscribe(r)} {
 		if err := say(ctx, c, text); err != nil {
 			return err
 		}
 	}
-	s := socketReader{conn: c, watch: newWatch(cancel, f.o.Silence), req: r, emit: emit, showFleet: f.o.ShowFleet}
-	defer s.watch.timer.Stop()
+	s := socketReader{conn: c, watch: client.NewWatchdog(f.o.Silence, cancel), req: r, emit: emit, o: &f.o}
 	for {
 		switch err := s.next(ctx); {
 		case errors.Is(err, websocket.ErrMessageTooBig):
 			return f.tooLong()
 		case err != nil:
-			return client.SocketError(err)
+			return client.WithAskedWait(client.SocketError(err), s.retryMillis)
 		}
 	}
+}
+
+func (f *follower) hello() []byte {
+	b := []byte(`{"type":"hello","versions":["0.1"],"role":"consumer"`)
+	if f.offers.heartbeat {
+		b = fmt.Appendf(b, `,"capabilities":{"experimental":{"heartbeat_ms":%d}}`, client.Heartbeat.Milliseconds())
+	}
+	return append(b, '}')
 }
 
 // subscribe returns the subscribe frame (section 12.4).
@@ -104,13 +116,14 @@ func say(ctx context.Context, c *websocket.Conn, text []byte) error {
 
 type socketReader struct {
 	conn  *websocket.Conn
-	watch *watch
+	o     *Options
+	watch *client.Watchdog
 	req   *request
 	emit  emitter
 	scan  aep.Scanner
 
-	showFleet  bool // see Options
-	subscribed bool
+	retryMillis int64 // from a closing frame
+	subscribed  bool
 }
 
 // next reads one message and emits it as a batch.
@@ -137,18 +150,18 @@ func (s *socketReader) next(ctx context.Context) error {
 
 // message reads one message. Every read resets the silence timeout.
 func (s *socketReader) message(ctx context.Context) (websocket.MessageType, []byte, error) {
-	s.watch.begin()
+	s.watch.Begin()
 	kind, r, err := s.conn.Reader(ctx)
-	if err := s.watch.end(err); err != nil {
+	if err := endRead(s.watch, err); err != nil {
 		return 0, nil, err
 	}
 	text := make([]byte, 0, 1024)
 	for {
 		text = slices.Grow(text, 512)
-		s.watch.begin()
+		s.watch.Begin()
 		n, err := r.Read(text[len(text):cap(text)])
 		text = text[:len(text)+n]
-		switch err := s.watch.end(err); {
+		switch err := endRead(s.watch, err); {
 		case err == io.EOF:
 			return kind, text, nil
 		case err != nil:
@@ -174,11 +187,12 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 		if s.req.hasCursor() && !m.Capabilities.Experimental.Cursor {
 			return errNoCursor
 		}
+		s.watch.SetLimit(s.o.silenceFor(string(m.Capabilities.Experimental.Heartbeat)))
 		if boot := m.Capabilities.Experimental.Boot; boot != "" {
 			it = item{what: isBoot, text: boot}
 		}
 	case "subscribed":
-		if s.showFleet && !m.ShowFleet {
+		if s.o.ShowFleet && !m.ShowFleet {
 			return errNoFleets
 		}
 		s.subscribed = true
@@ -188,6 +202,7 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	case "shed":
 		it = item{what: isShed, n: m.Count}
 	case "closing":
+		s.retryMillis = m.RetryMillis
 		it = item{what: isClosing, text: m.Reason}
 	case "ping":
 		pong := []byte(`{"type":"pong"`)
@@ -198,11 +213,14 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 			return err
 		}
 	case "error":
-		if m.Code == "limit-exceeded" && len(s.req.from) > 0 {
-			return errTooMany
-		}
 		if m.Code == "unauthorized" && s.subscribed {
 			break // the token has ended (R650); the next connection may have a new one
+		}
+		if aep.IsTemporary(m.Code, m.Detail, m.Temporary) {
+			return errors.New("the relay says " + client.Clean(client.Join(m.Code, m.Detail)))
+		}
+		if m.Code == "limit-exceeded" && len(s.req.from) > 0 {
+			return errTooMany
 		}
 		return &client.Refusal{Text: client.Clean(m.Code + ": " + m.Detail)}
 	}

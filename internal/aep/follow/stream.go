@@ -7,7 +7,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"sync/atomic"
+	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -21,32 +21,21 @@ const readBytes = 64 << 10
 // headSlack is how much longer than an event's text its line may be.
 const headSlack = 4 << 10
 
-// watch cancels a context when a read takes too long. Time spent blocked on
-// output does not count.
-type watch struct {
-	timer  *time.Timer
-	limit  time.Duration
-	silent atomic.Bool
-}
-
-func newWatch(cancel context.CancelFunc, limit time.Duration) *watch {
-	w := &watch{limit: limit}
-	w.timer = time.AfterFunc(limit, func() {
-		w.silent.Store(true)
-		cancel()
-	})
-	return w
-}
-
-func (w *watch) begin() { w.timer.Reset(w.limit) }
-
-// end stops the timer and returns err, or errSilent if the timeout caused it.
-func (w *watch) end(err error) error {
-	w.timer.Stop()
-	if err != nil && w.silent.Load() {
+// endRead ends a watchdog's wait and returns err, or errSilent if the watchdog caused it.
+func endRead(w *client.Watchdog, err error) error {
+	if w.End() && err != nil {
 		return errSilent
 	}
 	return err
+}
+
+// silenceFor returns the read timeout for the heartbeat that the relay has confirmed, if any.
+func (o *Options) silenceFor(heartbeatMillis string) time.Duration {
+	millis, err := strconv.ParseInt(heartbeatMillis, 10, 32)
+	if err != nil || millis <= 0 {
+		return o.Silence
+	}
+	return min(time.Duration(millis)*time.Millisecond*5/2, o.Silence)
 }
 
 // stream reads GET /stream until it ends, and never returns nil for one that
@@ -80,19 +69,18 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	if err := emit(up); err != nil {
 		return err
 	}
-	w := newWatch(cancel, f.o.Silence)
-	defer w.timer.Stop()
+	w := client.NewWatchdog(f.o.silenceFor(resp.Header.Get(aep.HeartbeatHeader)), cancel)
 	return f.readStream(client.StreamBody(resp), r, w, emit)
 }
 
-func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter) error {
+func (f *follower) readStream(body io.Reader, r *request, w *client.Watchdog, emit emitter) error {
 	limit := f.o.MaxEventBytes + headSlack
 	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: limit, MaxEventBytes: limit}}
 	buf := make([]byte, readBytes)
 	for {
-		w.begin()
+		w.Begin()
 		n, err := body.Read(buf)
-		err = w.end(err)
+		err = endRead(w, err)
 		b := &batch{data: make([]byte, 0, n)}
 		tooLong := replay.Feed(buf[:n], b.sse)
 		if cursor := cursorOf(replay.Decoder.LastEventID()); cursor != "" {

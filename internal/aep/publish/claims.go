@@ -41,7 +41,7 @@ type claim struct {
 }
 
 func newClaims() *claims {
-	return &claims{order: list.New(), of: map[string]*list.Element{}, evicted: claimNames{of: map[string]*list.Element{}}}
+	return &claims{order: list.New(), of: map[string]*list.Element{}, evicted: newClaimNames()}
 }
 
 // add keeps text, borrowed, as the last event of a session.
@@ -60,14 +60,20 @@ func (c *claims) add(session string, text []byte) {
 	held.text = append(held.text[:0], text...)
 	c.order.MoveToBack(e)
 	for c.bytes > maxClaimBytes || c.order.Len() > maxClaims {
-		oldest := c.order.Front()
-		gone := oldest.Value.(*claim)
-		c.bytes -= len(gone.text)
-		delete(c.of, gone.session)
-		c.order.Remove(oldest)
+		gone := c.order.Front().Value.(*claim)
+		c.remove(gone.session)
 		if !c.endsSession(gone.text) {
 			c.evicted.add(gone.session)
 		}
+	}
+}
+
+func (c *claims) remove(session string) {
+	c.evicted.remove(session)
+	if e, known := c.of[session]; known {
+		c.bytes -= len(e.Value.(*claim).text)
+		delete(c.of, session)
+		c.order.Remove(e)
 	}
 }
 
@@ -104,6 +110,8 @@ type claimNames struct {
 	of    map[string]*list.Element
 	bytes int
 }
+
+func newClaimNames() claimNames { return claimNames{of: map[string]*list.Element{}} }
 
 // add takes a name that n does not have.
 func (n *claimNames) add(session string) {

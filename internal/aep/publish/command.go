@@ -25,10 +25,6 @@ const (
 	typeAccepted = "control.accepted"
 	typeRejected = "control.rejected"
 
-	// Refusals of a cluster.
-	codeUnavailable = "unavailable"
-	codeUnconfirmed = "unconfirmed" // the target may have the command
-
 	// DefaultWindow is how long to wait for an acknowledgement.
 	DefaultWindow = 10 * time.Second
 	// resends is how often a command is sent within the window.
@@ -276,7 +272,7 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 			}
 		case <-alarm.C:
 			if time.Since(heard) > silence {
-				return false, fmt.Errorf("no message from the relay for %v", silence)
+				return false, silenceError(silence)
 			}
 			err = conn.write(ctx, []byte(`{"type":"ping"}`))
 		case <-c.window.C:
@@ -377,7 +373,7 @@ func (t *commandConn) handle(ctx context.Context, m *message) (done bool, err er
 	case m.Type == "error" && (id == ackSub || id == endSub):
 		return false, fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
 	case m.Type == "error" && m.cause() == t.order.ID && t.ack == nil:
-		if m.Code != codeUnconfirmed {
+		if m.Code != aep.CodeUnconfirmed {
 			t.routed--
 		}
 		if t.retry(m) {
@@ -398,7 +394,7 @@ func (t *commandConn) handle(ctx context.Context, m *message) (done bool, err er
 
 // refused acts on an error of the relay about the command (R390 to R393).
 func (t *commandConn) refused(m *message) (done bool, err error) {
-	if m.Code == codeUnavailable || m.Code == codeUnconfirmed {
+	if m.Code == aep.CodeUnavailable || m.Code == aep.CodeUnconfirmed {
 		// A failover. Reconnect and resend, since another node may be healthy.
 		return false, fmt.Errorf("the relay says %s", m.why())
 	}

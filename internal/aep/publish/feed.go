@@ -22,7 +22,8 @@ type line struct {
 	start, end int
 	number     int64  // in the input, from 1
 	element    int64  // as in input.Record
-	session    string // that it claims over a WebSocket, if the stream keeps claims
+	session    string // that it claims over a WebSocket
+	ends       bool   // its session has ended; set only with Socket.Release
 }
 
 // batch holds consecutive input lines, ready to be sent.

@@ -125,7 +125,7 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 		if !first {
 			p.stats.Retries++
 		}
-		a, err := p.post(ctx, body, n)
+		a, err := p.attempt(ctx, body, n)
 		switch {
 		case ctx.Err() != nil:
 			return a, ctx.Err()
@@ -136,13 +136,14 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 			continue
 		case err == nil:
 			p.outage.over()
+			p.tolerance.Served()
 			p.learn(a)
 			return a, nil
 		}
 		if isOverRate(err) {
 			limited++
 		}
-		if err := p.o.Wait(ctx, err); err != nil {
+		if err := p.relay.BackOff(ctx, err, p.o.Wait); err != nil {
 			return a, err
 		}
 		if limited >= maxOverRate && n > 1 {
@@ -167,11 +168,29 @@ func (p *poster) learn(a answer) {
 	}
 }
 
-// post makes one request. Body is borrowed until return.
-func (p *poster) post(ctx context.Context, body []byte, n int) (answer, error) {
+// attempt is post, but gives up on a connection that seems dead.
+func (p *poster) attempt(ctx context.Context, body []byte, n int) (answer, error) {
+	ctx, cancel := p.relay.UntilClockJump(ctx)
+	defer cancel()
+	begun := time.Now()
+	watch := client.NewWatchdog(p.o.Patience.limit(), cancel)
+	watch.Begin()
+	a, err := p.post(ctx, body, n, watch.Begin)
+	if watch.End() && err != nil {
+		p.relay.HTTP.CloseIdleConnections() // they took the same path
+		return a, p.o.Patience.runOut()
+	}
+	if err == nil {
+		p.o.Patience.confirmed(time.Since(begun))
+	}
+	return a, p.tolerate(err)
+}
+
+// post makes one request, and calls onSend for each part that it sends. Body is borrowed until return.
+func (p *poster) post(ctx context.Context, body []byte, n int, onSend func()) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	lent := &loan{bytes: body}
+	lent := &loan{bytes: body, onRead: onSend}
 	defer lent.end()
 	req, err := p.relay.Request(ctx, http.MethodPost, "/events", nil, lent.reader())
 	if err != nil {
@@ -196,6 +215,8 @@ func (p *poster) post(ctx context.Context, body []byte, n int) (answer, error) {
 // loan is a request body that can be revoked. Package http may keep reading a
 // body after Do returns, for example after an early response.
 type loan struct {
+	onRead func() // may be nil
+
 	mu    sync.Mutex
 	bytes []byte // nil once it is ended
 }
@@ -219,6 +240,9 @@ func (r *loanReader) Read(p []byte) (int, error) {
 	defer r.loan.mu.Unlock()
 	if r.loan.bytes == nil {
 		return 0, io.ErrClosedPipe
+	}
+	if r.loan.onRead != nil {
+		r.loan.onRead()
 	}
 	n := copy(p, r.loan.bytes[r.offset:])
 	r.offset += n

@@ -71,6 +71,8 @@ type Options struct {
 	// Wait, if set, replaces the back-off, its notices and Timeout. It is called
 	// after each failed attempt and returns nil to retry, or the error for Run.
 	Wait func(ctx context.Context, failure error) error
+	// Patience, if set, lasts from one call of Run to the next, for a caller that reconnects by itself.
+	Patience *Patience
 
 	// Refused gets each refused line, Notice a sentence when an outage starts or
 	// ends or a rate limit slows a WebSocket, and Progress the input bytes completed
@@ -95,6 +97,9 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.LineBytes, DefaultLineBytes)
 	if o.Linger <= 0 {
 		o.Linger = DefaultLinger
+	}
+	if o.Patience == nil {
+		o.Patience = new(Patience)
 	}
 	if o.Refused == nil {
 		o.Refused = func(Refusal) {}
@@ -165,6 +170,16 @@ type sender struct {
 	feed   *feed
 	outage outage
 	stats  Stats
+
+	tolerance client.Tolerance
+}
+
+// tolerate turns the final error of a request or handshake into an outage if it may pass (R3323).
+func (s *sender) tolerate(err error) error {
+	if final, ok := errors.AsType[finalError](err); ok && s.tolerance.Outlasts(s.relay, final.error) {
+		return final.error
+	}
+	return err
 }
 
 // finish reports a completed batch and recycles it.

@@ -3,7 +3,6 @@ package publish
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -32,17 +31,22 @@ func (s *stream) pace(lines int, took time.Duration) {
 	}
 }
 
-// isTemporary reports whether an error frame refuses what would pass later. Rates,
-// queues and sizes share a code, so the detail decides. An unknown limit counts as
-// permanent: otherwise one event could block all later ones for ever.
+// isTemporary reports whether to send again what an error frame refuses. A command's target may
+// stay in doubt for ever, and the lines after it must not wait for that.
 func (m *message) isTemporary() bool {
-	switch m.Code {
-	case codeUnavailable:
-		return true
-	case aep.CodeLimitExceeded:
-		return strings.Contains(m.Detail, "per second") || strings.Contains(m.Detail, "are waiting")
+	if m.Code == aep.CodeNoRoute || m.Code == aep.CodeAmbiguous || m.Code == aep.CodeUnconfirmed {
+		return false
 	}
-	return false
+	return m.mayPass()
+}
+
+// mayPass reports whether the relay calls a refusal temporary, by its member or else by its words.
+func (m *message) mayPass() bool {
+	var member *bool
+	if m.Temporary != nil {
+		member = new(string(m.Temporary) == "true")
+	}
+	return aep.IsTemporary(m.Code, m.Detail, member)
 }
 
 // rateLimit is what a stream knows of a relay that refuses lines for now, as

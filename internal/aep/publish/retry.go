@@ -32,7 +32,7 @@ func (t *commandConn) patience(refusal *message) time.Duration {
 	case aep.CodeAmbiguous:
 		// The relay suspends a dead connection's claims within 5 s. A name that
 		// several fleets hold stays ambiguous.
-		if !strings.Contains(refusal.Detail, "fleet") {
+		if refusal.mayPass() {
 			return t.order.Window
 		}
 	case aep.CodeNoRoute:
@@ -42,7 +42,9 @@ func (t *commandConn) patience(refusal *message) time.Duration {
 		return t.order.Reconnect
 	case aep.CodeLimitExceeded:
 		// A rate or a queue has room again soon. A size does not change.
-		if !strings.Contains(refusal.Detail, "larger than") {
+		// The window bounds the retries, so a limit that the relay does not explain gets them too.
+		isUnknown := refusal.Temporary == nil && !strings.Contains(refusal.Detail, "larger than")
+		if refusal.mayPass() || isUnknown {
 			return t.order.Window
 		}
 	}

@@ -26,6 +26,9 @@ func (s *stream) settle(r settled) error {
 		s.sent = s.sent[1:]
 		s.outage.over()
 		s.pace(f.to-f.from, time.Since(f.at))
+		if s.isIdle() {
+			s.o.Patience.confirmed(time.Since(f.at))
+		}
 		errs := s.match(f, r.errors)
 		r.errors = nil
 		if first, found := firstTemporary(errs); found {
@@ -47,7 +50,7 @@ func (s *stream) settle(r settled) error {
 			return err
 		}
 	}
-	if len(s.queue)+len(s.sent) == 0 {
+	if s.isIdle() {
 		s.oneByOne = false
 	}
 	return nil
@@ -122,8 +125,12 @@ func (s *stream) count(f flight, errs []lineError) error {
 		text := f.batch.text(i)
 		s.stats.Events++
 		s.stats.Bytes += int64(len(text) + 1)
-		if session := f.batch.lines[i].session; session != "" {
-			s.claims.add(session, text)
+		switch l := f.batch.lines[i]; {
+		case l.session == "", s.o.Socket.Claims != nil:
+		case s.releases(l):
+			s.claims.remove(l.session)
+		default:
+			s.claims.add(l.session, text)
 		}
 	}
 	return strict
@@ -132,6 +139,7 @@ func (s *stream) count(f flight, errs []lineError) error {
 // advance reports a flight whose lines are accepted or refused. It does not wait for
 // the batch's end, which a rate limit may put minutes away.
 func (s *stream) advance(f flight) {
+	s.tooLongCloses = 0
 	if f.to == len(f.batch.lines) {
 		s.finish(f.batch)
 	} else {

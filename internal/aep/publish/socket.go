@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -58,6 +60,9 @@ type Socket struct {
 	// each recent session is resent instead, which works with any relay, and the hello
 	// claims only the earlier ones.
 	HelloClaims int
+	// Release, if set, reports whether to give up the claim on a session whose end is being
+	// sent. Only a relay that announces releases gets one.
+	Release func(session string) bool
 }
 
 // message holds the members of a relay's message that the client uses.
@@ -77,7 +82,11 @@ type message struct {
 	Epoch   json.Number     `json:"epoch"`
 	Seq     json.Number     `json:"seq"`
 	Data    json.RawMessage `json:"data"`
-	text    []byte
+
+	Temporary   json.RawMessage `json:"temporary"`
+	RetryMillis json.RawMessage `json:"retry_ms"`
+
+	text []byte
 }
 
 // parseMessage reads a message by exact names, as the relay does: the sender of an event
@@ -99,6 +108,9 @@ type extensions struct {
 	Boot   string
 	Cursor bool
 	May    []string // the token's rights; nil unless it has a grant
+
+	Release         bool
+	HeartbeatMillis int64 `json:"heartbeat_ms"`
 }
 
 func (e extensions) lacks(right string) bool { return e.May != nil && !slices.Contains(e.May, right) }
@@ -155,6 +167,10 @@ func newHello(role, agent, instance string, accepts []string) hello {
 type socketConn struct {
 	ws    *websocket.Conn
 	hello extensions
+	watch *client.Watchdog // times each read, unless it is nil
+
+	retryMillis int64 // from a closing frame; owned by read
+	ponging     atomic.Bool
 }
 
 // dial opens a WebSocket and exchanges hellos. After ErrFinal, do not retry.
@@ -169,7 +185,7 @@ func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error
 	c := &socketConn{ws: ws}
 	if err := c.greet(ctx, h); err != nil {
 		_ = ws.CloseNow()
-		return nil, err
+		return nil, client.WithAskedWait(err, c.retryMillis)
 	}
 	return c, nil
 }
@@ -206,18 +222,40 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 // object has no type. Its text is the caller's.
 func (c *socketConn) read(ctx context.Context) (*message, error) {
 	for {
-		_, text, err := c.ws.Read(ctx)
+		text, err := c.readText(ctx)
 		if err != nil {
 			return nil, err
 		}
 		m := parseMessage(text)
+		if m.Type == "closing" {
+			c.retryMillis, _ = strconv.ParseInt(string(m.RetryMillis), 10, 64) // 0 if there is none
+		}
 		if m.Type != "ping" {
 			return m, nil
 		}
-		if err := c.write(ctx, appendPong(nil, m.T)); err != nil {
-			return nil, err
-		}
+		c.pong(ctx, m.T)
 	}
+}
+
+func (c *socketConn) readText(ctx context.Context) ([]byte, error) {
+	if c.watch != nil {
+		c.watch.Begin()
+		defer c.watch.End()
+	}
+	_, text, err := c.ws.Read(ctx)
+	return text, err
+}
+
+// pong answers a ping, unless an earlier answer is still being written. It does not wait: while the
+// relay holds the socket back, writes block, and only its heartbeats show that it is there.
+func (c *socketConn) pong(ctx context.Context, t []byte) {
+	if c.ponging.Swap(true) {
+		return
+	}
+	go func() {
+		defer c.ponging.Store(false)
+		_ = c.write(context.WithoutCancel(ctx), appendPong(nil, t)) // the next read fails too
+	}()
 }
 
 // appendPong answers a ping (R330).

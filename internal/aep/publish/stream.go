@@ -3,7 +3,6 @@ package publish
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,10 +20,13 @@ const (
 	// window is how many batches may be under way: one is being sent while the
 	// pong of the other is due.
 	window = 2
-	// silence is how long the relay may stay silent while a pong is due.
+	// silence is how long the relay may send nothing but heartbeats while a pong is due.
 	silence = 30 * time.Second
 	// idlePing is the ping interval on an idle connection.
 	idlePing = 20 * time.Second
+	// maxTooLongCloses is how often a line by itself must end a connection with 1009 before it is
+	// refused. One close may come from a gateway that is being replaced.
+	maxTooLongCloses = 3
 )
 
 // flight is part of a batch that is sent together, followed by a ping.
@@ -42,6 +44,8 @@ type stream struct {
 	*sender
 	scanner aep.Scanner
 	claims  *claims
+	ended   claimNames // the latest sessions that have ended
+	hello   extensions // of the current connection
 	pings   uint64
 
 	batches <-chan *batch
@@ -54,7 +58,8 @@ type stream struct {
 
 	// oneByOne sends one line at a time, to find the oversized line that made the
 	// relay close (R332). It lasts until the backlog is confirmed.
-	oneByOne bool
+	oneByOne      bool
+	tooLongCloses int // that the first unconfirmed line has caused
 	// flightLines bounds a flight; see pace.
 	flightLines int
 	limit       rateLimit
@@ -64,7 +69,7 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)
-	st := &stream{sender: s, claims: newClaims(), batches: batches, limit: newRateLimit(s.o.Timeout)}
+	st := &stream{sender: s, claims: newClaims(), ended: newClaimNames(), batches: batches, limit: newRateLimit(s.o.Timeout)}
 	go func() {
 		defer close(batches)
 		for {
@@ -89,10 +94,10 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 			return s.stats, inputError(st.input)
 		case ctx.Err() != nil:
 			return s.stats, ctx.Err()
-		case errors.Is(err, ErrFinal), errors.Is(err, ErrRefusedLine), errors.Is(err, ErrGaveUp):
+		case isFinal(err):
 			return s.stats, err
 		}
-		if err := s.o.Wait(ctx, err); err != nil {
+		if err := s.relay.BackOff(ctx, err, s.o.Wait); err != nil {
 			return s.stats, err
 		}
 	}
@@ -119,7 +124,7 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	default:
 		sessions = s.claims.evicted.all()
 	}
-	experimental := map[string]any{}
+	experimental := map[string]any{aep.Heartbeat: client.Heartbeat.Milliseconds()}
 	if len(sessions) > 0 {
 		experimental["sessions"] = sessions
 	}
@@ -129,13 +134,13 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if agent.OnCommandFrom != nil {
 		experimental["senders"] = true
 	}
-	if len(experimental) > 0 {
-		h.Capabilities["experimental"] = experimental
-	}
+	h.Capabilities["experimental"] = experimental
 	conn, err := dial(ctx, s.relay, h)
 	if err != nil {
-		return false, err
+		return false, s.tolerate(err)
 	}
+	s.tolerance.Served()
+	s.hello = conn.hello
 	// These come before anything is sent. A token that may not publish would have each event
 	// refused for good, and the caller may have to go back to events that the relay has
 	// lost.
@@ -150,8 +155,14 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if agent.OnConnect != nil {
 		agent.OnConnect()
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	in := newInbox(conn, agent)
+	return s.serve(ctx, conn)
+}
+
+// serve is the part of connection that follows the hellos.
+func (s *stream) serve(ctx context.Context, conn *socketConn) (done bool, err error) {
+	ctx, cancel := s.relay.UntilClockJump(ctx)
+	conn.watch = client.NewWatchdog(s.silenceLimit(), cancel)
+	in := newInbox(conn, s.o.Socket)
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -164,12 +175,43 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 		cancel()
 		conn.abandon()
 		<-read
+		err = client.WithAskedWait(err, conn.retryMillis)
 	}()
 	// The relay's rate is not known yet. A whole batch might take longer than the wait for
 	// its pong, and start again with each reconnect. So begin with one line; see pace.
 	s.flightLines = 1
 	s.requeue()
-	return s.drive(ctx, conn, in)
+	done, err = s.drive(ctx, conn, in)
+	if !conn.watch.End() || done || isFinal(err) {
+		return done, client.OrClockJump(ctx, err)
+	}
+	s.relay.HTTP.CloseIdleConnections() // they took the same path
+	if s.isIdle() {
+		return false, silenceError(s.silenceLimit())
+	}
+	return false, s.o.Patience.runOut()
+}
+
+func isFinal(err error) bool {
+	return errors.Is(err, ErrFinal) || errors.Is(err, ErrRefusedLine) || errors.Is(err, ErrGaveUp)
+}
+
+func (s *stream) isIdle() bool { return len(s.queue)+len(s.sent) == 0 }
+
+// silenceLimit returns how long the relay may send nothing at all.
+func (s *stream) silenceLimit() time.Duration {
+	if s.isIdle() {
+		return quickPing + firstPatience
+	}
+	return s.o.Patience.limit()
+}
+
+// pingInterval returns how often to ping on an idle connection.
+func (s *stream) pingInterval() time.Duration {
+	if millis := s.hello.HeartbeatMillis; millis > 0 && millis <= client.Heartbeat.Milliseconds() {
+		return idlePing
+	}
+	return quickPing
 }
 
 // requeue moves unconfirmed flights to the front of the queue, after the events
@@ -201,6 +243,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 	alarm := time.NewTicker(time.Second)
 	defer alarm.Stop()
 	for {
+		conn.watch.SetLimit(s.silenceLimit())
 		if len(s.queue) > 0 && len(s.sent) < s.window() {
 			if err := s.limit.pause(ctx); err != nil {
 				return false, err
@@ -210,7 +253,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 			}
 			continue
 		}
-		idle := len(s.queue)+len(s.sent) == 0
+		idle := s.isIdle()
 		if idle && s.drained {
 			return true, nil
 		}
@@ -237,9 +280,9 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 			}
 		case <-alarm.C:
 			switch quiet := time.Since(heard); {
-			case quiet > silence+idlePing, !idle && quiet > silence:
-				return false, fmt.Errorf("no message from the relay for %v", quiet.Round(time.Second))
-			case idle && quiet > idlePing:
+			case idle && quiet > silence+idlePing, !idle && quiet > silence+s.o.Patience.grown:
+				return false, silenceError(quiet)
+			case idle && quiet > s.pingInterval():
 				if err := conn.write(ctx, []byte(`{"type":"ping"}`)); err != nil {
 					return false, s.broken(in, err)
 				}
@@ -294,9 +337,8 @@ func (s *stream) screen(b *batch) {
 			b.refused = append(b.refused, b.refusal(i, reason))
 			continue
 		}
-		if s.o.Socket.Claims == nil {
-			l.session = session
-		}
+		l.session = session
+		l.ends = session != "" && s.o.Socket.Release != nil && s.leavesEnded(session)
 		kept = append(kept, l)
 	}
 	b.lines = kept
@@ -353,6 +395,11 @@ func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 		if err := conn.ws.Write(ctx, websocket.MessageText, f.batch.text(i)); err != nil {
 			return err
 		}
+		if l := f.batch.lines[i]; s.releases(l) {
+			if err := conn.release(ctx, l.session); err != nil {
+				return err
+			}
+		}
 	}
 	ping := strconv.AppendUint([]byte(`{"type":"ping","t":`), f.ping, 10)
 	return conn.write(ctx, append(ping, '}'))
@@ -366,7 +413,7 @@ func TooLong(failure error) bool {
 }
 
 // broken returns why a connection ended. If a message was too long and only one
-// line was in flight, that line is refused; with more, the next connection
+// line was in flight, that counts against the line; with more, the next connection
 // finds it.
 func (s *stream) broken(in *inbox, err error) error {
 	// Prefer the relay's close frame to the write error.
@@ -386,6 +433,11 @@ func (s *stream) broken(in *inbox, err error) error {
 	}
 	s.oneByOne = true
 	if f := s.sent; len(f) == 1 && !f[0].claim && f[0].to-f[0].from == 1 {
+		s.outage.backoff.Reset() // the relay is there
+		s.tooLongCloses++
+		if s.tooLongCloses < maxTooLongCloses {
+			return err
+		}
 		r := Refusal{Line: f[0].batch.lines[f[0].from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
 		s.refuse(r)
 		s.sent = nil

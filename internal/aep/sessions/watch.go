@@ -88,7 +88,13 @@ func (w watch) run(ctx context.Context) error {
 		w.watcher.Outage(client.OutageText(kind, reason))
 	})
 	retry.Longest = maxRetryWait
-	return retry.Run(ctx, func(ctx context.Context) error { return w.attempt(ctx, func() { retry.Connected() }) }, client.Refused)
+	var tolerance client.Tolerance
+	connected := func() {
+		retry.Connected()
+		tolerance.Served()
+	}
+	isFinal := func(err error) bool { return client.Refused(err) && !tolerance.Outlasts(w.relay, err) }
+	return retry.Run(ctx, func(ctx context.Context) error { return w.attempt(ctx, connected) }, isFinal)
 }
 
 // attempt serves one connection and never returns nil.

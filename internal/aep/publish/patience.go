@@ -1,0 +1,42 @@
+package publish
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+const (
+	firstPatience   = 10 * time.Second
+	longestPatience = time.Minute
+	// quickPing is the ping interval on an idle connection that gets no short heartbeat.
+	quickPing = 4 * time.Second
+)
+
+// Patience is how long the relay may be silent while it owes a confirmation (R3321). A relay that
+// holds a publisher back may be silent too, so the time doubles whenever it runs out. The zero
+// value is ready for use, by one goroutine.
+type Patience struct {
+	first time.Duration // replaces firstPatience in tests
+	grown time.Duration
+}
+
+func (p *Patience) limit() time.Duration { return cmp.Or(p.grown, p.first, firstPatience) }
+
+// runOut doubles the limit, and returns the attempt's error.
+func (p *Patience) runOut() error {
+	err := silenceError(p.limit())
+	p.grown = min(2*p.limit(), longestPatience)
+	return err
+}
+
+// confirmed starts over if the first limit would have been enough.
+func (p *Patience) confirmed(took time.Duration) {
+	if took < cmp.Or(p.first, firstPatience) {
+		p.grown = 0
+	}
+}
+
+func silenceError(quiet time.Duration) error {
+	return fmt.Errorf("no message from the relay for %v", quiet.Round(time.Second))
+}
