@@ -5,8 +5,10 @@ import base64
 import hashlib
 import json
 import random
+import time
 import unittest
 from contextlib import suppress
+from email.utils import formatdate
 
 from sluice_client import SluiceError
 from sluice_client._access import _login_in, expiry_of, normal_address
@@ -89,6 +91,18 @@ class Streams(unittest.IsolatedAsyncioTestCase):
             with suppress(ConnectionError, EOFError, StatusError):
                 blocks = await self.read(response, b"")
                 self.assertLessEqual(len(blocks), response.count(b"\n"), response)
+
+    def test_retry_after_is_seconds_or_a_date(self) -> None:
+        def wait(text: str) -> float:
+            return StatusError(503, {"retry-after": text}, b"").retry_after
+
+        self.assertEqual(wait("7"), 7)
+        self.assertGreater(wait(formatdate(time.time() + 3600, usegmt=True)), 1800)
+        past = "Sun, 06 Nov 1994 08:49:37 GMT"
+        for text in ("", "-1", "nan", "²", past):
+            self.assertEqual(wait(text), 0, text)
+        for damaged in mutations(past.encode()):
+            self.assertGreaterEqual(wait(damaged.decode("latin-1")), 0, damaged)
 
     def test_a_line_is_bounded(self) -> None:
         blocks = Blocks()

@@ -22,6 +22,7 @@ Request = dict[str, Any]
 
 output = threading.Lock()
 problems = count()
+closed = threading.Event()
 
 
 def write(**members: object) -> None:
@@ -157,6 +158,7 @@ class AsyncDriver:
             case "flush":
                 await self.client.flush()
             case "close":
+                closed.set()
                 await self.client.close()
             case "ask":
                 ask = self.session(request).ask
@@ -229,6 +231,7 @@ class BlockingDriver:
             case "flush":
                 self.client.flush()
             case "close":
+                closed.set()
                 self.client.close()
             case "ask":
                 ask = self.session(request).ask
@@ -250,4 +253,5 @@ class BlockingDriver:
 driver = AsyncDriver() if sys.argv[1] == "asyncio" else BlockingDriver()
 for line in sys.stdin.buffer:
     driver.start(json.loads(line))
-os._exit(0)  # like a crash: the blocking client would close itself at exit
+if not closed.is_set():
+    os._exit(0)  # like a crash: the blocking client would close itself at exit
