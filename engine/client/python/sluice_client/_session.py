@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from ._sessions import Sessions
 
 _MAX_QUESTIONS = 32
-_POSITION_BYTES = 49  # room for epoch and seq, which are added last
+_POSITION_BYTES = 72  # room for epoch, seq and sluiceexclusive, which are added last
 
 
 def check_type(type: object) -> None:
@@ -36,6 +36,7 @@ class Session:
         self._seq = 0
         self._sent: tuple[int, int] | None = None  # the last position that send saw
         self._has_emitted = False  # in its own epoch
+        self._is_exclusive = False
         self._has_ended = False
         self._is_released = False  # by a call of release, which is final
 
@@ -130,11 +131,14 @@ class Session:
 
     def _add(self, event: Event, text: bytes) -> Entry:
         """Numbers an event as it enters the queue, so that both orders agree."""
-        text = b'%s,"epoch":%d,"seq":%d}' % (text[:-1], *self._next_position())
-        return self._sessions.add(self._name, event["id"], event["type"], text, self)
-
-    def _next_position(self) -> tuple[int, int]:
+        exclusive = b""
         if self._sent and not self._has_emitted:
-            return self._sent  # another emitter owns seq, so it stands still (R2759)
-        self._seq += 1
-        return self._epoch or 0, self._seq - 1
+            # Another emitter owns seq, and has decided who may publish (R2759).
+            epoch, seq = self._sent
+        else:
+            epoch, seq = self._epoch or 0, self._seq
+            self._seq += 1
+            if self._is_exclusive and "sluiceexclusive" not in event:
+                exclusive = b',"sluiceexclusive":true'
+        text = b'%s%s,"epoch":%d,"seq":%d}' % (text[:-1], exclusive, epoch, seq)
+        return self._sessions.add(self._name, event["id"], event["type"], text, self)

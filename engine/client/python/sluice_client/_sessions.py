@@ -69,8 +69,7 @@ class Sessions:
             session._epoch = self._begin_epoch(record, epoch)
             if source:
                 session._origin["source"] = source
-            if not shared:
-                session._origin["sluiceexclusive"] = True
+            session._is_exclusive = not shared
         own_epoch, own_source = session._epoch, session._origin["source"]
         require(
             epoch in (None, own_epoch), f"{name} is open with the epoch {own_epoch}"
