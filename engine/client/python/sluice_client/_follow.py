@@ -19,7 +19,7 @@ from ._relay import (
     patience_for,
     seconds_in,
 )
-from ._waiting import ClockJumped
+from ._waiting import ClockJumped, sleep_unless_clock_jumps
 
 _MAX_REMEMBERED = 16_384  # more than any publisher resends
 _SILENCE_SECONDS = 75  # unless it confirms a heartbeat, a relay pings every 25 s
@@ -161,6 +161,7 @@ class Follower:
             try:
                 request = self._relay.get(target, "text/event-stream")
                 body = await stack.enter_async_context(request)
+                stack.enter_context(self._relay.running(_fail_at_jump(body)))
                 stream = _Stream(self._relay, attempts, body)
                 await stream.begin()
                 if self._show_fleet:
@@ -193,6 +194,12 @@ class Follower:
         if len(self._seen) > _MAX_REMEMBERED:
             self._seen.popitem(last=False)
         return Item(message, None, self._cursor, fleet or None)
+
+
+async def _fail_at_jump(body: Body) -> None:
+    """Ends a stream when the clock jumps, even while the caller asks for no item."""
+    await sleep_unless_clock_jumps(math.inf)
+    body.fail(ClockJumped("the clock has jumped"))
 
 
 def _require_fleets(body: Body, attempts: Attempts) -> None:

@@ -126,6 +126,10 @@ class Body:
         self._left -= len(data)
         return data
 
+    def fail(self, error: Exception) -> None:
+        """Makes the current or the next read raise an error."""
+        self._reader.set_exception(error)
+
     async def read_all(self, limit: int) -> bytes:
         text = bytearray()
         length = self.headers.get("content-length", "")
