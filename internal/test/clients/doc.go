@@ -17,7 +17,8 @@
 // follow. There are these additions:
 //
 //   - connect: token_from names a file for a token function to read. commands lists
-//     the types that get the driver's handler.
+//     the types that get the driver's handler. async_problems makes onProblem
+//     asynchronous: its first call fails, and later ones never return.
 //   - emit: count repeats it, and numbers the events as data.i, from first. An error
 //     then says in done how many were emitted.
 //   - session: as keeps the object under a name, which emit, ask and release can give
