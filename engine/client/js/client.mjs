@@ -1829,10 +1829,11 @@ async function* blocksOf({ body, headers }, signal) {
  */
 async function* streamOf(relay, query, retry, signal) {
 	const request = new AbortController();
-	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
 	let hasOpened = false;
 	let wait = 0;
 	const forgetWake = onWake(() => hasOpened && request.abort());
+	onAbort(request.signal, forgetWake); // a caller that has stopped asking never reaches the finally
+	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
 	try {
 		const opening = relay.get(`/stream?${query}`, await relay.token("token", signal), request.signal, "text/event-stream");
 		const response = await within(opening, 10_000, signal, "opening the stream");
@@ -1853,7 +1854,6 @@ async function* streamOf(relay, query, retry, signal) {
 		if (!hasWoken) throw error;
 	} finally {
 		forgetAbort();
-		forgetWake();
 		request.abort();
 	}
 	// A busy relay, or a proxy that has lost it, sends an empty stream.

@@ -32,3 +32,8 @@ func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
 func TestARuntimeWithoutWebSocketIsNamed(t *testing.T) {
 	runNode(t, "testdata/nosocket.mjs")
 }
+
+// R3342
+func TestAStreamReconnectsWhenABrowserComesOnline(t *testing.T) {
+	runNode(t, "testdata/online.mjs")
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,11 +48,12 @@ type item struct {
 
 // driver is a process that runs one client.
 type driver struct {
-	t      *testing.T
-	input  io.Writer
-	last   int // n of the last request
-	stderr relaytest.LogBuffer
-	ended  chan struct{}
+	t       *testing.T
+	process *os.Process
+	input   io.WriteCloser
+	last    int // n of the last request
+	stderr  relaytest.LogBuffer
+	ended   chan struct{}
 
 	mu       sync.Mutex
 	replies  map[int]line
@@ -82,6 +84,7 @@ func (m *team) driver(env ...string) *driver {
 	output, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
+	d.process = cmd.Process
 	go func() {
 		defer close(d.ended)
 		d.read(output)

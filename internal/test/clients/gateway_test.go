@@ -2,6 +2,7 @@ package clients
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -22,6 +23,7 @@ type gateway struct {
 
 	maxMessage atomic.Uint64 // a client's larger frame closes its socket with 1009; 0 for no limit
 	oversized  atomic.Int64  // how often that has happened
+	pongDelay  atomic.Int64  // in nanoseconds; it also holds up what follows the pong
 	silences   atomic.Int64  // a connection carries bytes only until this changes
 
 	mu       sync.Mutex
@@ -34,6 +36,7 @@ type gateway struct {
 type arrival struct {
 	path string
 	at   time.Time
+	conn net.Conn
 }
 
 func (m *team) startGateway() *gateway {
@@ -109,7 +112,7 @@ func (g *gateway) serve(conn net.Conn) {
 		return
 	}
 	g.mu.Lock()
-	g.log = append(g.log, arrival{request.URL.Path, time.Now()})
+	g.log = append(g.log, arrival{request.URL.Path, time.Now(), conn})
 	response := g.response
 	g.mu.Unlock()
 	if response != "" {
@@ -189,6 +192,9 @@ func (g *gateway) adopt(conn net.Conn, silences int64) gatewayConn {
 func (c gatewayConn) isSilent() bool { return c.silences != c.g.silences.Load() }
 
 func (c gatewayConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(`"type":"pong"`)) { // a client's frames are masked
+		time.Sleep(time.Duration(c.g.pongDelay.Load()))
+	}
 	if c.isSilent() {
 		return len(p), nil
 	}
