@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync/atomic"
 )
 
@@ -164,6 +165,10 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 // sendLocked queues an event that another emitter has numbered.
 func (c *Client) sendLocked(e Event, p pending) {
 	s := c.latestLocked(e.Session)
+	if s != nil && s.isLateAckLocked(e.Type) {
+		s.queueLocked(p)
+		return
+	}
 	if s == nil || s.released {
 		s = c.foreignSessionLocked(e.Session)
 		s.openLocked()
@@ -180,9 +185,18 @@ func (c *Client) sendLocked(e Event, p pending) {
 	}
 }
 
+// isLateAckLocked reports whether a caller's event only acknowledges a command of a
+// session that is over. That must not open it again (R3352).
+func (s *Session) isLateAckLocked(typ string) bool {
+	return strings.HasPrefix(typ, "control.") && !s.isOpenLocked()
+}
+
 // noteLocked is called before a caller's event enters the queue. The event reopens a
 // session that has only ended or been forgotten, unless that has a successor.
 func (s *Session) noteLocked(typ string) {
+	if s.isLateAckLocked(typ) {
+		return
+	}
 	s.ended = typ == typeEnded || (s.ended && typ != "session.started")
 	if typ == typeEnded {
 		s.withdrawLocked("its session has ended")

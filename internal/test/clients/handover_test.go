@@ -160,6 +160,34 @@ func TestALateAcknowledgementChangesNoClaim(t *testing.T) {
 	})
 }
 
+// R3352
+func TestAProgramsOwnLateAcknowledgementLeavesNoClaim(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", nil)
+		send := func(session, typ string) {
+			e := decode[object](t, []byte(relaytest.Event{Session: session, Type: typ}.JSON()))
+			e["cause"] = "stop"
+			alice.do("send", object{"event": e})
+		}
+		send("ended", "session.ended")
+		send("ended", "control.accepted")
+
+		send("released", "session.started")
+		alice.do("release", object{"session": "released"})
+		send("released", "control.accepted")
+
+		alice.takeOver("emitted", "old")
+		alice.emit("emitted", "session.ended")
+		alice.do("emit", object{"handle": "old", "type": "control.accepted", "attributes": object{"cause": "stop"}})
+
+		alice.do("flush", nil)
+		for _, session := range []string{"ended", "released", "emitted"} {
+			team.wantUnclaimed(session)
+		}
+	})
+}
+
 // R3350, R3352
 func TestAReleasedObjectLeavesItsSuccessorAlone(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {

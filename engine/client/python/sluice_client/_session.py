@@ -61,7 +61,7 @@ class Session:
         text = encode(event)
         await self._sessions.outbox.make_room(len(text) + _POSITION_BYTES)
         self._has_emitted = self._epoch is not None
-        if not self._is_released:
+        if not self._is_released and not type.startswith("control."):
             self._sessions.resume(self)
         if type == "session.ended":
             self._sessions.withdraw(self, "the session has ended")

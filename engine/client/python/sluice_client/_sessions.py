@@ -124,6 +124,9 @@ class Sessions:
         if not name or not isinstance(seq, int) or not isinstance(epoch, int):
             self.outbox.add(event["id"], type, text)  # it claims nothing
             return
+        if name in self._released and type.startswith("control."):
+            self.add(name, event["id"], type, text)  # a late acknowledgement (R3352)
+            return
         record = self._find(name) or _Record(Session(self, name))
         session = record.session
         is_over = session._has_ended or name not in self._open
