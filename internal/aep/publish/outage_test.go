@@ -96,6 +96,24 @@ func TestSilentConnectionsAreReplacedWithGrowingPatience(t *testing.T) {
 	}
 }
 
+// Covers R3321.
+func TestASlowUploadIsResentOnlyOnce(t *testing.T) {
+	t.Parallel()
+	const first = 50 * time.Millisecond
+	tunnel := func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		_ = client.Pause(r.Context(), 10*first)
+		accepting(w, r)
+	}
+	o := Options{Patience: &Patience{first: first}}
+	p := &poster{sender: &sender{relay: inTurn(t, tunnel), o: o}}
+	body := make([]byte, 1<<20)
+	_, _ = p.attempt(t.Context(), body, 1) // it looks like a dead connection
+	if a, err := p.attempt(t.Context(), body, 1); err != nil || a.verdict != taken {
+		t.Errorf("the resend gets %+v, %v", a, err)
+	}
+}
+
 // Covers R3322.
 func TestClockJumpReplacesTheConnection(t *testing.T) {
 	t.Parallel()

@@ -173,7 +173,7 @@ func (p *poster) attempt(ctx context.Context, body []byte, n int) (answer, error
 	ctx, cancel := p.relay.UntilClockJump(ctx)
 	defer cancel()
 	begun := time.Now()
-	watch := client.NewWatchdog(p.o.Patience.limit(), cancel)
+	watch := client.NewWatchdog(p.o.Patience.limitFor(len(body)), cancel)
 	watch.Begin()
 	a, err := p.post(ctx, body, n, watch.Begin)
 	if watch.End() && err != nil {
