@@ -24,6 +24,7 @@
 //   - session: as keeps the object under a name, which emit, ask and release can give
 //     as handle in place of session.
 //   - next takes count items from the iterator that follow has made.
+//   - memory collects garbage, and returns the live bytes, or in Python the live blocks.
 //   - abort cancels the ask whose n is target.
 //
 // A driver also prints {"problem":...} for each problem that its client reports, and

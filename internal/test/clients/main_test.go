@@ -67,7 +67,7 @@ var languages = []language{
 		must(t, buildGoDriver())
 		return []string{goDriver}
 	}},
-	{"node", needing("node", "drivers/driver.mjs")},
+	{"node", needing("node", "--expose-gc", "drivers/driver.mjs")},
 	{"bun", needing("bun", "drivers/driver.mjs")},
 	{"asyncio", needing("python3", "-B", "drivers/driver.py", "asyncio")},
 	{"blocking", needing("python3", "-B", "drivers/driver.py", "blocking")},

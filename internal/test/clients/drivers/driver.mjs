@@ -98,6 +98,12 @@ const operations = {
 		following = new AbortController();
 		items = client.follow({ filter, cursor, delay, showFleet, signal: following.signal });
 	},
+	memory() {
+		const { Bun, gc } = /** @type {any} */ (globalThis);
+		if (Bun) return Bun.gc(true);
+		gc();
+		return process.memoryUsage().heapUsed;
+	},
 	async next({ count = 1 }) {
 		const taken = [];
 		while (taken.length < count) {

@@ -4,6 +4,7 @@ Each line of input is a request, which runs concurrently and gets one line of ou
 """
 
 import asyncio
+import gc
 import json
 import os
 import sys
@@ -106,6 +107,11 @@ def plain(value: Answer | Item) -> dict[str, Any]:
     return {name: member for name, member in vars(value).items() if member is not None}
 
 
+def live_blocks() -> int:
+    gc.collect()
+    return sys.getallocatedblocks()
+
+
 class AsyncDriver:
     client: sluice_client.Client
 
@@ -173,6 +179,8 @@ class AsyncDriver:
                     await self.items.aclose()
                 given = options(request, "filter", "cursor", "delay", "show_fleet")
                 self.items = self.client.follow(**given)
+            case "memory":
+                return live_blocks()
             case "next" if self.items:
                 taken = []
                 async for item in self.items:
@@ -243,6 +251,8 @@ class BlockingDriver:
                     self.items.close()
                 given = options(request, "filter", "cursor", "delay", "show_fleet")
                 self.items = self.client.follow(**given)
+            case "memory":
+                return live_blocks()
             case "next" if self.items:
                 return list(map(plain, islice(self.items, request.get("count", 1))))
             case op:

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"maps"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -129,6 +130,11 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "follow":
 		d.follow(r)
 		return nil, nil
+	case "memory":
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return stats.HeapAlloc, nil
 	case "next":
 		return d.take(max(r.Count, 1))
 	}
