@@ -84,11 +84,12 @@ func Find(commit string) (string, error) {
 }
 
 // Tree returns a temporary directory with the files of a commit that [Find] has
-// found.
-func Tree(tb testing.TB, commit string) string {
+// found: those under the given paths, or else all.
+func Tree(tb testing.TB, commit string, paths ...string) string {
 	tb.Helper()
 	tree, archive := tb.TempDir(), filepath.Join(tb.TempDir(), "tree.tar")
-	run(tb, exec.Command("git", "-C", root(tb), "archive", "-o", archive, commit))
+	args := append([]string{"-C", root(tb), "archive", "-o", archive, commit}, paths...)
+	run(tb, exec.Command("git", args...))
 	run(tb, exec.Command("tar", "-xf", archive, "-C", tree))
 	return tree
 }
