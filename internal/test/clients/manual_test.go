@@ -86,6 +86,13 @@ func TestTheManualsExamplesWork(t *testing.T) {
 			agent := team.example("clients.md", "Commands")
 			must(t, agent.AwaitExit())
 			awaitOutput(t, agent, "alice wants 3 replicas")
+
+			must(t, team.example("clients.md", "Several workers").AwaitExit())
+			for turn, e := range team.wantTypes("chat-7", "session.started", "session.started", "session.started") {
+				if e.Epoch != int64(turn) || e.Source != "aep://shop/agent/chat" {
+					t.Errorf("turn %d begins with %s", turn, e.text)
+				}
+			}
 		}
 	})
 }
