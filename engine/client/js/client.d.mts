@@ -37,9 +37,11 @@ export interface Client {
 	flush(): Promise<void>;
 	/** Sends a command, retries it, and resolves to the agent's `control.accepted`. */
 	command(session: string, type: string, data?: object, options?: CommandOptions): Promise<Event>;
-	/** Yields events and gaps, across disconnects. It reads only as fast as its caller. */
+	/** Yields events and gaps, across disconnects. A slow caller loses nothing. */
 	follow(options?: FollowOptions): AsyncGenerator<Item, void, void>;
-	/** Withdraws open questions, flushes and disconnects. A command whose handler is still running is not acknowledged. */
+	/** Lists sessions with their open runs and questions. */
+	sessions(options?: SessionsOptions): Promise<SessionList>;
+	/** Aborts open replies, withdraws open questions, flushes and disconnects. A command whose handler is still running is not acknowledged. */
 	close(): Promise<void>;
 }
 
@@ -50,6 +52,8 @@ export interface SessionOptions {
 	epoch?: number;
 	/** The `source` of its events. By default `aep://HOST/agent/AGENT/session/SESSION`. */
 	source?: string;
+	/** Extension attributes, such as `sluiceproject`, for all that the client publishes in the session. Other values for an open session are an error. */
+	attributes?: Record<string, string | number | boolean>;
 }
 
 export interface Session {
@@ -58,8 +62,82 @@ export interface Session {
 	emit(type: string, data?: object, attributes?: Attributes): string;
 	/** Asks a person, by default for permission. It rejects with `timeout` or `cancelled` if nobody answers. */
 	ask(prompt: string, options?: AskOptions): Promise<Answer>;
-	/** Withdraws open questions and gives up the session's commands, as `session.ended` does. Await `flush` before another worker takes over. */
+	/** Begins a message whose text comes in pieces. */
+	reply(options?: ReplyOptions): Writer;
+	/** Aborts open replies, withdraws open questions and gives up the session's commands, as `session.ended` does. Await `flush` before another worker takes over. */
 	release(): void;
+}
+
+export interface ReplyOptions {
+	/** The `subject` of its events, unique in the session. By default random. */
+	id?: string;
+	/** How long text after the first piece waits for more. By default 100 ms; with 0, each write is sent at once. */
+	join?: number;
+	/** Such as `run`, `step` or `capture`. The end of that run aborts the reply. */
+	attributes?: Attributes;
+}
+
+export interface Writer {
+	readonly id: string;
+	/** Takes all of the text, or none and throws `full`. After an abort it throws `cancelled`. */
+	write(text: string): void;
+	/** Publishes the whole text. Only the first `end` or `abort` counts. */
+	end(): void;
+	/** Publishes the text so far, marked as aborted. */
+	abort(): void;
+	/** Writes all of a source and ends, waiting while the queue is full. On a failure it aborts and rejects; after an abort it rejects with `cancelled`. */
+	pipe(source: AsyncIterable<string> | Iterable<string>): Promise<void>;
+}
+
+/** Turns the items of `follow` into the text of each reply. */
+export class Replies {
+	/** Returns the replies that the item has changed. Repeats and other events change none. */
+	add(item: Item): Reply[];
+}
+
+export interface Reply {
+	id: string;
+	session: string;
+	/** "" if it has none. */
+	run: string;
+	/** The text so far. It grows only at its end. */
+	text: string;
+	/** What this item has appended to `text`. */
+	added: string;
+	done: boolean;
+	aborted: boolean;
+	/** Text may be missing after `text`. The whole text mends that, unless it was cut. */
+	gap: boolean;
+}
+
+export interface SessionsOptions {
+	/** A filter on events, such as `{ session: "chat-7" }`. */
+	filter?: object;
+	/** Lists only sessions with an event since then: a time in RFC 3339, or an age such as "2d". */
+	since?: string;
+	signal?: AbortSignal;
+}
+
+export interface SessionList {
+	/** The most recently written first. */
+	sessions: ListedSession[];
+	/** Follow from here to get every later event. */
+	cursor: string;
+	/** Sessions may be missing. */
+	incomplete: boolean;
+}
+
+/** An element of `GET /sessions`. */
+export interface ListedSession {
+	session: string;
+	agent: string;
+	state: "active" | "waiting" | "idle" | "ended";
+	/** The open run. */
+	run?: string;
+	/** The latest open questions, which `command` takes as `question`. */
+	questions?: Event[];
+	open_questions?: number;
+	[member: string]: unknown;
 }
 
 /** How much content an event's `data` holds. A reader with a lower ceiling gets only metadata. */
@@ -100,6 +178,11 @@ export interface AskOptions {
 	from?: string[];
 	/** By default "full", because the client redacts nothing. */
 	capture?: Exclude<Level, "none">;
+	/** The end of this run withdraws the question, and a Stop of another run spares it. */
+	run?: string;
+	step?: string;
+	/** The `id` of the event that led to the question, such as a `tool.requested`. */
+	cause?: string;
 	/** By default one hour. */
 	timeout?: number;
 	/** Withdraws the question. */
@@ -148,6 +231,11 @@ export interface FollowOptions {
 	 * If the relay is too old for that, the error is "refused" with the reason "unsupported".
 	 */
 	showFleet?: boolean;
+	/**
+	 * By default "sse". Use "websocket" in a page, where all tabs share six HTTP connections to a host.
+	 * An event's `cursor` is then the place before its batch, so a later `follow` from it repeats that batch.
+	 */
+	transport?: "sse" | "websocket";
 	/** Ends the iteration with the signal's reason. */
 	signal?: AbortSignal;
 }
@@ -166,7 +254,7 @@ export type ErrorKind =
 	| "rejected" // by the agent
 	| "unanswered" // the command may have been applied
 	| "timeout" // nobody answered the question
-	| "cancelled"; // the question was stopped or withdrawn
+	| "cancelled"; // the question was stopped or withdrawn, or the reply aborted
 
 export class SluiceError extends Error {
 	constructor(kind: ErrorKind, message: string, reason?: string);

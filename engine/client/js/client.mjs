@@ -11,6 +11,8 @@
 const MiB = 1 << 20;
 const respondType = "control.attention.respond";
 const cancelType = "control.cancel";
+const pieceType = "x.sluice.message.delta";
+const wholeType = "x.sluice.message.replied";
 const levels = ["none", "metadata", "redacted", "full"];
 const encoder = new TextEncoder();
 
@@ -39,6 +41,10 @@ const isObject = (value) => typeof value === "object" && value !== null && !Arra
 const isName = (value) => typeof value === "string" && value !== "";
 /** Reports whether a value is a name that UTF-8 can hold. @param {unknown} value @returns {value is string} */
 const isText = (value) => isName(value) && !/\p{Cs}/u.test(value);
+/** @param {string} text */
+const bytesOf = (text) => encoder.encode(text).length;
+/** @param {unknown} value @returns {value is string} */
+const isID = (value) => isText(value) && bytesOf(value) <= 1024;
 /** @param {unknown} value */
 const isPositive = (value) => typeof value === "number" && value > 0;
 /** @param {string} type */
@@ -531,7 +537,7 @@ class Connection {
 	#isOpen = false;
 	#isGreeted = false;
 
-	/** @param {Relay} relay @param {string} token @param {"publish" | "control"} right @param {number} stretch multiplies the time limits */
+	/** @param {Relay} relay @param {string} token @param {"publish" | "control" | "observe"} right @param {number} stretch multiplies the time limits */
 	constructor(relay, token, right, stretch = 1) {
 		this.relay = relay;
 		this.token = token;
@@ -767,7 +773,7 @@ function entryOf(event, text = stringify(event)) {
 	const { id, type } = event;
 	demand(isName(id) && isName(type) && type.includes("."), "an event needs an id, and a type with a dot");
 	demand(!isCommand(type), `${type} is a command: send it with command()`);
-	const size = Math.max(encoder.encode(text).length, 256);
+	const size = Math.max(bytesOf(text), 256);
 	demand(size <= MiB, `the event ${type} has ${size} bytes, and the limit is 1 MiB`);
 	return { id, type, text, size };
 }
@@ -799,7 +805,7 @@ class Refusals {
 	}
 }
 
-/** @typedef {{last: Entry, refusals: Refusals, done: ReturnType<typeof deferred>, deadline: Deadline}} Flush A call that waits. */
+/** @typedef {{last: Entry, refusals?: Refusals, done: ReturnType<typeof deferred>, deadline: Deadline}} Flush A call that waits. */
 
 /** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a flight. */
 class Outbox {
@@ -847,7 +853,18 @@ class Outbox {
 		return this.#bytes < this.maxPending + MiB;
 	}
 
-	/** @param {Entry} entry */
+	/** Counts text that waits in a writer as queued. A negative number gives the room back. @param {number} bytes */
+	hold(bytes) {
+		this.#bytes += bytes;
+	}
+
+	/** Waits until the queued events are settled. Their refusals are left to the next flush. */
+	async drain() {
+		const last = this.queue.at(-1);
+		if (last) await this.#waitFor(last);
+	}
+
+	/** @param {{size: number, type: string}} entry */
 	checkRoom({ size, type }) {
 		if (this.failure) throw this.failure;
 		demand(size <= this.maxPending, `the event ${type} has ${size} bytes, which is more than maxPending`);
@@ -992,8 +1009,8 @@ class Outbox {
 	#refuse(what, { code, detail = code }) {
 		const refusal = new SluiceError("refused", `the relay refuses ${what}: ${detail}`, code);
 		// Entries settle in order, so a flush whose last one is still queued waits for this one.
-		const waiting = [...this.#flushes].filter(({ last }) => last.isQueued);
-		for (const { refusals } of waiting) refusals.add(refusal);
+		const waiting = [...this.#flushes].filter(({ last, refusals }) => last.isQueued && refusals);
+		for (const { refusals } of waiting) refusals?.add(refusal);
 		if (waiting.length === 0) this.#unheard.add(refusal);
 		this.relay.report(refusal);
 		return refusal;
@@ -1014,7 +1031,7 @@ class Outbox {
 		refusals.throwIfAny();
 	}
 
-	/** @param {Entry} last @param {Refusals} refusals */
+	/** @param {Entry} last @param {Refusals} [refusals] */
 	async #waitFor(last, refusals) {
 		const done = deferred();
 		const giveUp = () => done.reject(this.retry.failure(`; ${this.queue.filter(isEvent).length} events are not confirmed`));
@@ -1024,7 +1041,7 @@ class Outbox {
 		try {
 			await done.promise;
 		} catch (error) {
-			this.#unheard.add(refusals.first, refusals.count);
+			if (refusals) this.#unheard.add(refusals.first, refusals.count);
 			throw error;
 		} finally {
 			flush.deadline.clear();
@@ -1045,10 +1062,31 @@ function envelope(type, own, data, attributes) {
 	return { aep: "0.1", id: newID(), type, time: new Date().toISOString(), ...own, ...attributes, capture, data };
 }
 
-/** One turn of a session in this client. It numbers the events, and holds the open questions. */
+const coreAttribute = /^(aep|id|type|time|source|agent|session|epoch|seq|data|subject|run|step|cause|severity|capture|traceparent)$/;
+const writtenAttribute = /^sluice(by|exclusive|reason|owner|holder|fleet|digest|board)$/;
+
+/** Returns a checked copy of a session's attributes (R3400). A bad one would cost the session all its events. @param {unknown} given */
+function sessionAttributes(given) {
+	demand(isObject(given), "attributes must be an object");
+	for (const [name, value] of Object.entries(given)) {
+		demand(/^[a-z0-9]{1,20}$/.test(name), `the attribute "${name}" must have a name of 1 to 20 lower-case letters and digits`);
+		demand(!coreAttribute.test(name), `a session takes only extension attributes, and "${name}" is not one`);
+		demand(!writtenAttribute.test(name), `the relay or the client writes "${name}", so it cannot be a session's attribute`);
+		const isValid = value === "" || isText(value) || typeof value === "boolean" || Number.isSafeInteger(value);
+		demand(isValid, `the attribute "${name}" must be a string, an integer or a boolean`);
+	}
+	demand(bytesOf(stringify(given)) <= 8192, "a session's attributes are over 8 KiB");
+	return { ...given };
+}
+
+/** One turn of a session in this client. It numbers the events, and holds the open questions and writers. */
 class Session {
 	/** @type {Map<string, Question>} by ID */
 	questions = new Map();
+	/** @type {Set<Writer>} */
+	writers = new Set();
+	/** @type {Json} of all its events */
+	attributes = {};
 	/** @type {"open" | "ended" | "released"} Only an open one keeps its claim. The program may open an ended one again. */
 	state = "open";
 	hasClaim = false;
@@ -1067,7 +1105,7 @@ class Session {
 		this.lastEpoch = lastEpoch;
 		this.source = `${publisher.relay.source}/session/${encodeURIComponent(name)}`;
 		/** @type {api.Session} */
-		this.handle = Object.freeze({ name, emit: this.emit.bind(this), ask: this.ask.bind(this), release: this.release.bind(this) });
+		this.handle = Object.freeze({ name, emit: this.emit.bind(this), ask: this.ask.bind(this), reply: this.reply.bind(this), release: this.release.bind(this) });
 	}
 
 	/** Returns the other emitter's position, which this one repeats until it has numbered an event itself (R2759). */
@@ -1081,7 +1119,12 @@ class Session {
 		const { epoch, seq } = borrowed ?? this;
 		const isExclusive = !this.isShared && !borrowed; // only a session's first event can ask for that
 		const own = { source, agent: this.publisher.relay.agent, session, epoch, seq, sluiceexclusive: isExclusive || undefined };
-		return entryOf(envelope(type, own, data, attributes));
+		const event = envelope(type, own, data, attributes);
+		for (const [name, value] of Object.entries(this.attributes)) {
+			const given = Object.hasOwn(attributes, name) ? attributes[name] : undefined;
+			demand(given === undefined || given === value, `the session has another value for the attribute "${name}"`);
+		}
+		return entryOf(Object.assign(event, this.attributes));
 	}
 
 	/** @param {Entry} entry @param {Session["sent"]} borrowed */
@@ -1091,8 +1134,9 @@ class Session {
 		return entry;
 	}
 
-	/** Publishes an acknowledgement or an outcome, also if the queue is full. @param {string} type @param {unknown} data @param {Json} attributes */
-	reply(type, data, attributes) {
+	/** Publishes an acknowledgement, an outcome or a writer's text, also if the queue is full. @param {string} type @param {unknown} data @param {Json} attributes */
+	note(type, data, attributes) {
+		this.publisher.sendWaitingText(this.name);
 		const borrowed = this.#borrowed();
 		return this.#commit(this.#draft(type, data, attributes, borrowed), borrowed);
 	}
@@ -1104,10 +1148,9 @@ class Session {
 		let entry = this.#draft(type, data, attributes, borrowed);
 		this.publisher.admit(entry);
 		if (!type.startsWith("control.")) sessions.reopen(this);
-		if (type === "session.ended" && this.questions.size > 0) {
-			this.dismissAll("its session has ended");
-			entry = this.#draft(type, data, attributes, borrowed); // the outcomes have taken its seq
-		}
+		const { seq } = this;
+		this.prepareFor(type, attributes.run);
+		if (this.seq !== seq) entry = this.#draft(type, data, attributes, borrowed);
 		this.#commit(entry, borrowed);
 		if (type === "session.ended") sessions.end(this);
 		return entry.id;
@@ -1123,26 +1166,65 @@ class Session {
 		demand(this.questions.size < 32, "a session can have at most 32 open questions");
 		const question = new Question(this, prompt, options);
 		this.publisher.checkAnswerable();
+		this.publisher.sendWaitingText(this.name);
 		// A question at the position of session.ended would never be listed.
 		const borrowed = this.state === "open" ? this.#borrowed() : undefined;
 		if (!borrowed && this.epoch === undefined) sessions.number(this);
-		const entry = this.#draft("attention.requested", question.data, { severity: "notice", capture: question.capture }, borrowed);
+		const entry = this.#draft("attention.requested", question.data, { ...question.origin, severity: "notice", capture: question.capture }, borrowed);
 		this.publisher.admit(entry);
 		entry.isUrgent = true;
 		sessions.reopen(this);
 		return question.open(this.#commit(entry, borrowed), options.signal);
 	}
 
+	/** @param {api.ReplyOptions} [options] @returns {api.Writer} */
+	reply(options = {}) {
+		const { sessions, outbox } = this.publisher;
+		demand(!this.publisher.isClosed, "the client is closed");
+		demand(this.state !== "released", "the session is released: call session() again");
+		const latest = sessions.get(this.name) ?? this;
+		if (latest !== this) return latest.reply(options);
+		demand(this.writers.size < 32, "a session can have at most 32 open replies");
+		const writer = new Writer(this, options);
+		demand([...this.writers].every(({ id }) => id !== writer.id), "the session has an open reply with this id");
+		const empty = this.#draft(pieceType, { text: "", chars: 0, index: 0 }, writer.attributes, undefined);
+		demand(empty.size <= 64 << 10, "a reply's attributes are over 64 KiB");
+		if (!outbox.hasReserve()) outbox.checkRoom(empty); // its whole text will not ask for room
+		writer.envelopeBytes = empty.size;
+		sessions.reopen(this);
+		sessions.file(this);
+		this.writers.add(writer);
+		return writer.handle;
+	}
+
 	release() {
 		if (this.publisher.isClosed) return;
-		this.dismissAll("its session was released");
+		this.withdraw("its session was released");
 		this.publisher.sessions.end(this);
 		this.state = "released";
 	}
 
-	/** @param {string} why @param {Json} [command] the attributes that name the command which stops the questions */
-	dismissAll(why, command) {
-		for (const question of this.questions.values()) question.dismiss(new SluiceError("cancelled", `the question was withdrawn: ${why}`), command);
+	/** Publishes what must come before an event. @param {string} type @param {unknown} run */
+	prepareFor(type, run) {
+		this.publisher.sendWaitingText(this.name);
+		if (type === "session.ended") this.withdraw("its session has ended");
+		if (isName(run) && /^run\.(finished|failed|cancelled)$/.test(type)) this.withdraw("its run has ended", run);
+	}
+
+	/** Aborts the open replies and withdraws the open questions. @param {string} why @param {string} [run] limits it to those of one run */
+	withdraw(why, run) {
+		for (const writer of this.writers) {
+			if (run === undefined || writer.attributes.run === run) writer.abort(why);
+		}
+		for (const question of this.questions.values()) {
+			if (run === undefined || question.origin.run === run) question.withdraw(why);
+		}
+	}
+
+	/** Returns the questions that a control.cancel withdraws (R3401). @param {Json} command */
+	stoppedBy({ run, data }) {
+		const isForOneRun = data?.scope === "run" && isName(run);
+		return [...this.questions.values()].filter(({ origin }) => !isForOneRun || origin.run === undefined || origin.run === run);
 	}
 }
 
@@ -1193,18 +1275,21 @@ class Sessions {
 	}
 
 	/** @param {string} name @param {api.SessionOptions} options */
-	open(name, { shared = false, epoch, source }) {
-		demand(isText(name) && encoder.encode(name).length <= 1024, "a session's name must be a text of 1 to 1,024 bytes");
+	open(name, { shared = false, epoch, source, attributes }) {
+		demand(isID(name), "a session's name must be a text of 1 to 1,024 bytes");
 		demand(epoch === undefined || (Number.isSafeInteger(epoch) && epoch >= 0), "epoch must be an integer from 0 to 2^53 - 1");
-		demand(source === undefined || (isText(source) && encoder.encode(source).length <= 4096), "source must be a text of 1 to 4,096 bytes");
+		demand(source === undefined || (isText(source) && bytesOf(source) <= 4096), "source must be a text of 1 to 4,096 bytes");
+		const own = attributes === undefined ? undefined : sessionAttributes(attributes);
 		const session = this.#current(name);
 		if (session.epoch !== undefined) {
 			demand(epoch === undefined || epoch === session.epoch, `the session is open in epoch ${session.epoch}: release it first`);
 			demand(source === undefined || source === session.source, "the session is open with another source: release it first");
+			demand(own === undefined || canonical(own) === canonical(session.attributes), "the session is open with other attributes: release it first");
 			return session;
 		}
 		this.number(session, epoch);
 		session.isShared = shared;
+		session.attributes = own ?? {};
 		session.source = source ?? session.source;
 		this.file(session);
 		return session;
@@ -1229,15 +1314,20 @@ class Sessions {
 		const { name, questions } = session;
 		const wasOpen = this.#idle.delete(name) || this.#asking.delete(name);
 		this.#past.delete(name);
-		// One claim stays free for late events.
-		if (!wasOpen && this.#idle.size + this.#asking.size >= maxSessions - 1) {
-			const [oldest] = this.#idle.values();
-			if (oldest) this.end(oldest);
-		}
+		if (!wasOpen) this.#spareClaim();
 		(questions.size > 0 ? this.#asking : this.#idle).set(name, session);
 	}
 
-	/** Gives up the claim of a session that has no questions. @param {Session} session */
+	/** Makes room for one more claim. The relay would drop the quietest session, which often waits for an answer. */
+	#spareClaim() {
+		if (this.#idle.size + this.#asking.size < maxSessions) return;
+		const [oldest] = this.#idle.values();
+		if (!oldest) return;
+		oldest.withdraw("the client has too many open sessions");
+		this.end(oldest);
+	}
+
+	/** Gives up the claim of a session that has no questions or writers. @param {Session} session */
 	end(session) {
 		if (session.state !== "open") return;
 		if (session.hasClaim) this.publisher.add(releaseOf(session.name));
@@ -1257,17 +1347,19 @@ class Sessions {
 		if (session.state === "open") {
 			this.file(session);
 			session.hasClaim = true;
+		} else if (this.get(session.name)?.state !== "open") {
+			this.#spareClaim();
 		}
 		this.publisher.add(entry);
 		// A late event claims again. Only a successor that has published may keep that claim.
 		if (!this.get(session.name)?.hasClaim) this.publisher.add(releaseOf(session.name));
 	}
 
-	/** @param {Entry} entry an event that another emitter has numbered @param {string} name @param {number} epoch @param {number} seq */
-	publishSent(entry, name, epoch, seq) {
+	/** @param {Entry} entry an event that another emitter has numbered @param {Json} event */
+	publishSent(entry, { session: name, epoch = 0, seq, run }) {
 		const isAcknowledgement = entry.type.startsWith("control.");
 		const session = (isAcknowledgement && this.get(name)) || this.#current(name);
-		if (entry.type === "session.ended") session.dismissAll("its session has ended");
+		session.prepareFor(entry.type, run);
 		session.sent = { epoch, seq };
 		session.lastEpoch = Math.max(session.lastEpoch, epoch);
 		this.publish(entry, session);
@@ -1284,6 +1376,10 @@ class Sessions {
 		}
 	}
 
+	allOpen() {
+		return [...this.#idle.values(), ...this.#asking.values()];
+	}
+
 	questions() {
 		return [...this.#asking.values()].flatMap((session) => [...session.questions.values()]);
 	}
@@ -1291,9 +1387,9 @@ class Sessions {
 	/** Returns the most recently used claims that fit into a hello (R332). */
 	claims() {
 		let room = 48 << 10;
-		const names = [...this.#idle.values(), ...this.#asking.values()].filter(({ hasClaim }) => hasClaim).map(({ name }) => name);
+		const names = this.allOpen().filter(({ hasClaim }) => hasClaim).map(({ name }) => name);
 		return names.reverse().filter((name) => {
-			room -= encoder.encode(JSON.stringify(name)).length + 1;
+			room -= bytesOf(JSON.stringify(name)) + 1;
 			return room >= 0;
 		});
 	}
@@ -1326,7 +1422,7 @@ function repeatsName(text) {
 
 /** Returns as much of an answer's text as attention.answered can repeat. @param {string} text */
 function excerpt(text) {
-	if (encoder.encode(JSON.stringify(text)).length <= 800 << 10) return text;
+	if (bytesOf(JSON.stringify(text)) <= 800 << 10) return text;
 	return `${[...text].slice(0, 65_536).join("")}…`;
 }
 
@@ -1341,7 +1437,7 @@ class Question {
 	entry = /** @type {Entry} */ ({});
 
 	/** @param {Session} session @param {string} prompt @param {api.AskOptions} options */
-	constructor(session, prompt, { options = [], text = false, from = [], capture = "full", timeout = 3_600_000 }) {
+	constructor(session, prompt, { options = [], text = false, from = [], capture = "full", timeout = 3_600_000, run, step, cause }) {
 		demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
 		demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
 		demand(options.length <= 16, "a question can have at most 16 options");
@@ -1349,9 +1445,11 @@ class Question {
 		demand(Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*")), "from must list exact names");
 		demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
 		demand(isPositive(timeout) && timeout < 2 ** 31, "timeout must be a positive number of milliseconds, up to 24 days");
+		demand([run, step, cause].every((id) => id === undefined || isID(id)), "run, step and cause must be texts of 1 to 1,024 bytes");
 		const isPermission = !text && options.length === 0;
 		const choices = isPermission ? [{ id: "allow", label: "Allow" }, { id: "deny", label: "Deny" }] : options.map((id) => ({ id, label: id }));
 		this.session = session;
+		this.origin = { run, step, cause };
 		this.from = [...from];
 		this.capture = capture;
 		this.timeout = timeout;
@@ -1369,11 +1467,13 @@ class Question {
 		sessions.file(this.session);
 		// A question that nobody could see does not time out.
 		this.#confirmation = new Deadline(relay.timeout, () => this.dismiss(outbox.retry.failure("; the question was withdrawn")));
+		let isListed = false; // then it needs an outcome, also if a later copy is refused
 		entry.settled = (refusal) => {
 			this.#confirmation?.clear();
 			clearTimeout(this.#timer);
-			if (refusal) this.fail(refusal);
-			else this.#timer = later(this.#askedAt + this.timeout - performance.now(), () => this.#expire());
+			if (refusal) return isListed ? this.dismiss(refusal) : this.fail(refusal);
+			isListed = true;
+			this.#timer = later(this.#askedAt + this.timeout - performance.now(), () => this.#expire());
 		};
 		this.#forget = onAbort(signal, () => this.dismiss(signal?.reason));
 		return this.#result.promise;
@@ -1396,7 +1496,7 @@ class Question {
 
 	/** @param {string} type @param {Json} data @param {Json} attributes */
 	#note(type, data, attributes) {
-		this.session.reply(type, data, { subject: this.entry.id, cause: this.entry.id, ...attributes });
+		this.session.note(type, data, { run: this.origin.run, subject: this.entry.id, cause: this.entry.id, ...attributes });
 	}
 
 	/** @param {string} resolution @param {Json} [command] */
@@ -1413,6 +1513,11 @@ class Question {
 	dismiss(error, command) {
 		this.#resolve("dismissed", command);
 		this.fail(error);
+	}
+
+	/** @param {string} why @param {Json} [command] the attributes that name the command which stops the question */
+	withdraw(why, command) {
+		this.dismiss(new SluiceError("cancelled", `the question was withdrawn: ${why}`), command);
 	}
 
 	/** Returns the answer in a command, or why it does not count. @param {Json} command @param {string} by @returns {{option: string, text: string} | Rejection} */
@@ -1470,6 +1575,158 @@ class Question {
 	}
 }
 
+// ---- Writing a reply (R3402, R3403)
+
+const maxPieceBytes = 32 << 10;
+const maxWholeBytes = 256 << 10;
+
+/** Returns the whole characters at the start of a text that fit into so many bytes of UTF-8. @param {string} text @param {number} bytes */
+function head(text, bytes) {
+	if (3 * text.length <= bytes) return text;
+	return text.slice(0, encoder.encodeInto(text, new Uint8Array(bytes)).read);
+}
+
+/** Publishes one message in pieces, and then whole. Text takes its room in the queue when it is written, so sending it cannot fail. */
+class Writer {
+	#waiting = "";
+	#heldBytes = 0; // the room in the queue for #waiting
+	#half = ""; // the start of a surrogate pair
+	#whole = "";
+	#wholeBytes = 0; // also counts what is cut off
+	#pieces = 0;
+	/** @type {Timer} */
+	#timer;
+	/** Aborts at the end, with the error for further text. */
+	#life = new AbortController();
+	envelopeBytes = 0;
+
+	/** @param {Session} session @param {api.ReplyOptions} options */
+	constructor(session, { id = newID(), join = 100, attributes = {} }) {
+		demand(isID(id), "a reply's id must be a text of 1 to 1,024 bytes");
+		demand(join === 0 || isPositive(join), "join must be a number of milliseconds");
+		demand(isObject(attributes), "attributes must be an object");
+		demand(attributes.subject === undefined && attributes.severity === undefined, "the client fills in a reply's subject and severity");
+		this.session = session;
+		this.publisher = session.publisher;
+		this.id = id;
+		this.join = join;
+		/** @type {Json} */
+		this.attributes = { ...attributes, subject: id };
+		/** @type {api.Writer} */
+		this.handle = Object.freeze({ id, write: this.write.bind(this), end: this.end.bind(this), abort: () => this.abort("by its writer"), pipe: this.pipe.bind(this) });
+	}
+
+	/** @param {string} given */
+	write(given) {
+		this.#life.signal.throwIfAborted();
+		demand(typeof given === "string", "a reply's text must be a string");
+		const all = this.#half + given;
+		const half = /[\ud800-\udbff]/.test(all.slice(-1)) ? all.slice(-1) : "";
+		const text = all.slice(0, all.length - half.length).replace(/\p{Cs}/gu, "\ufffd");
+		if (text !== "") {
+			this.#takeRoom(text);
+			this.#append(text);
+		}
+		this.#half = half;
+	}
+
+	/** @param {string} text */
+	#takeRoom(text) {
+		const escapedBytes = bytesOf(JSON.stringify(text)) - '""'.length;
+		const size = escapedBytes + (this.#waiting === "" ? this.envelopeBytes : 0);
+		this.publisher.admit({ type: pieceType, size });
+		this.publisher.outbox.hold(size);
+		this.#heldBytes += size;
+	}
+
+	/** @param {string} text */
+	#append(text) {
+		const send = () => this.publisher.sendWaitingText(this.session.name);
+		if (this.#waiting === "") this.publisher.noteWaitingText(this);
+		this.#waiting += text;
+		const fillsPiece = this.#heldBytes - this.envelopeBytes >= maxPieceBytes;
+		if (this.#pieces === 0 || this.join === 0 || fillsPiece) send();
+		else this.#timer ??= later(this.join, send);
+	}
+
+	sendPieces() {
+		clearTimeout(this.#timer);
+		this.#timer = undefined;
+		this.publisher.outbox.hold(-this.#heldBytes);
+		this.#heldBytes = 0;
+		while (this.#waiting !== "") {
+			const text = head(this.#waiting, maxPieceBytes);
+			this.#waiting = this.#waiting.slice(text.length);
+			this.session.note(pieceType, { text, chars: [...text].length, index: this.#pieces }, { ...this.attributes, severity: "debug" });
+			this.#pieces++;
+			if (this.#wholeBytes < maxWholeBytes) this.#whole += head(text, maxWholeBytes - this.#wholeBytes);
+			this.#wholeBytes += bytesOf(text);
+		}
+	}
+
+	end() {
+		this.#finish(new SluiceError("usage", "the reply has ended"), false);
+	}
+
+	/** @param {string} why */
+	abort(why) {
+		this.#finish(new SluiceError("cancelled", `the reply was aborted: ${why}`), true);
+	}
+
+	/** @param {SluiceError} error for further text @param {boolean} isAborted */
+	#finish(error, isAborted) {
+		if (!this.session.writers.delete(this)) return;
+		if (this.#half !== "" && !isAborted) this.#append("\ufffd");
+		this.publisher.sendWaitingText(this.session.name);
+		// An escape makes six bytes of one, and the event must stay within 1 MiB.
+		const fits = bytesOf(JSON.stringify(this.#whole)) <= 900 << 10;
+		const text = fits ? this.#whole : head(this.#whole, 150 << 10);
+		const isCut = bytesOf(text) < this.#wholeBytes;
+		this.session.note(wholeType, { text, pieces: this.#pieces, aborted: isAborted || undefined, incomplete: isCut || undefined }, this.attributes);
+		this.#whole = "";
+		this.#life.abort(error);
+	}
+
+	/** @param {AsyncIterable<string> | Iterable<string>} source */
+	async pipe(source) {
+		const { signal } = this.#life;
+		signal.throwIfAborted();
+		const copied = deferred();
+		onAbort(signal, () => copied.reject(signal.reason)); // also while the source is silent
+		this.#copy(source).then(copied.resolve, copied.reject);
+		try {
+			await copied.promise;
+		} catch (error) {
+			this.abort(describe(error));
+			throw error;
+		}
+		this.end();
+	}
+
+	/** @param {AsyncIterable<string> | Iterable<string>} source */
+	async #copy(source) {
+		// A part must fit into the empty queue, even with escapes.
+		const step = Math.ceil(Math.min(this.publisher.outbox.maxPending / 16, MiB));
+		for await (const text of source) {
+			demand(typeof text === "string", "a reply's text must be a string");
+			for (let at = 0; at < text.length; at += step) await this.#writeOrWait(text.slice(at, at + step));
+		}
+	}
+
+	/** @param {string} text */
+	async #writeOrWait(text) {
+		for (;;) {
+			try {
+				return this.write(text);
+			} catch (error) {
+				if (!(error instanceof SluiceError) || error.kind !== "full") throw error;
+			}
+			this.publisher.sendAllWaitingText();
+			await this.publisher.outbox.drain();
+		}
+	}
+}
+
 // ---- The publishing socket, and the commands that it receives (R2755, R2758, R2759)
 
 class Publisher {
@@ -1484,6 +1741,8 @@ class Publisher {
 	#seen = new Recent(4096);
 	#turn = Promise.resolve(); // of the last handler
 	#waiting = 0;
+	/** @type {Map<string, Writer[]>} the writers with waiting text, by session, in the order in which it began to wait */
+	#joining = new Map();
 	isClosed = false;
 
 	/** @param {Relay} relay @param {api.Options} options */
@@ -1500,7 +1759,7 @@ class Publisher {
 		if (this.#noAnswers) throw this.#noAnswers;
 	}
 
-	/** Throws unless the caller may add an event. @param {Entry} entry */
+	/** Throws unless the caller may add an event. @param {{size: number, type: string}} entry */
 	admit(entry) {
 		demand(!this.isClosed, "the client is closed");
 		this.outbox.checkRoom(entry);
@@ -1514,6 +1773,23 @@ class Publisher {
 		void this.#run(this.#link.signal);
 	}
 
+	/** @param {Writer} writer */
+	noteWaitingText(writer) {
+		const { name } = writer.session;
+		this.#joining.set(name, [...this.#joining.get(name) ?? [], writer]);
+	}
+
+	/** Queues the text that a session's writers are joining, so that no event passes it. @param {string} name */
+	sendWaitingText(name) {
+		const writers = this.#joining.get(name) ?? [];
+		this.#joining.delete(name); // each piece calls this again
+		for (const writer of writers) writer.sendPieces();
+	}
+
+	sendAllWaitingText() {
+		for (const name of this.#joining.keys()) this.sendWaitingText(name);
+	}
+
 	/** @param {object | string} given */
 	send(given) {
 		const text = typeof given === "string" ? given : stringify(given);
@@ -1523,7 +1799,7 @@ class Publisher {
 		this.admit(entry);
 		const { session: name, epoch = 0, seq } = event;
 		// The relay judges the rest. An event without a position claims no session.
-		if (isText(name) && Number.isSafeInteger(seq) && Number.isSafeInteger(epoch)) this.sessions.publishSent(entry, name, epoch, seq);
+		if (isText(name) && Number.isSafeInteger(seq) && Number.isSafeInteger(epoch)) this.sessions.publishSent(entry, event);
 		else this.add(entry);
 	}
 
@@ -1603,6 +1879,7 @@ class Publisher {
 		// The sender of a dropped command retries. An acknowledgement repeats the ID, so that must fit into an event.
 		if (this.isClosed || !this.outbox.hasReserve() || event.id.length > 4096) return;
 		const known = this.#seen.get(event);
+		this.sendWaitingText(event.session);
 		if (known?.ack) this.sessions.publish({ ...known.ack }, known.session);
 		if (known) return;
 
@@ -1610,7 +1887,8 @@ class Publisher {
 		const link = { cause: event.id, sluiceby: by || undefined };
 		const session = this.sessions.get(event.session) ?? this.sessions.forgotten(event.session);
 		const question = event.type === respondType ? session.questions.get(event.subject) : undefined;
-		const stopsQuestions = event.type === cancelType && session.questions.size > 0;
+		const stopped = event.type === cancelType ? session.stoppedBy(event) : [];
+		const stopsQuestions = stopped.length > 0;
 		const handler = session.state === "open" ? this.handlers.get(event.type) : undefined;
 		if (handler && !question && !stopsQuestions && this.#waiting >= 64) return;
 
@@ -1620,8 +1898,8 @@ class Publisher {
 		/** @param {Rejection} [rejection] */
 		const acknowledge = (rejection) => {
 			const [reason, detail, sluicereason] = rejection ?? [];
-			if (!rejection) record.ack = session.reply("control.accepted", undefined, link);
-			else record.ack = session.reply("control.rejected", { reason, detail }, { ...link, severity: "warning", sluicereason });
+			if (!rejection) record.ack = session.note("control.accepted", undefined, link);
+			else record.ack = session.note("control.rejected", { reason, detail }, { ...link, severity: "warning", sluicereason });
 		};
 		const command = { event: /** @type {api.Event} */ (event), by, session: session.handle };
 		if (session.state !== "open") return acknowledge(["refused", "this worker has released the session", "released"]);
@@ -1634,7 +1912,7 @@ class Publisher {
 		}
 		if (stopsQuestions) {
 			acknowledge();
-			session.dismissAll(`it was stopped by ${by || "somebody"}`, link);
+			for (const each of stopped) each.withdraw(`it was stopped by ${by || "somebody"}`, link);
 			if (!handler || this.#waiting >= 64) return;
 			return this.#handle(handler, command, (rejection) => rejection && this.relay.report(new SluiceError("rejected", `the handler of ${cancelType} failed: ${rejection[1]}`)));
 		}
@@ -1661,7 +1939,7 @@ class Publisher {
 
 	async close() {
 		this.isClosed = true;
-		for (const { session } of this.sessions.questions()) session.dismissAll("the client is closed");
+		for (const session of this.sessions.allOpen()) session.withdraw("the client is closed");
 		await sleep(0); // a handler that has told its program to end is acknowledged first
 		try {
 			await this.outbox.flush(this.outbox.queue.findLast(isEvent)); // the end of the socket releases too
@@ -1700,7 +1978,7 @@ class Order {
 		const about = question && { subject: question.id, cause: question.id };
 		/** @type {Json} */
 		this.event = envelope(type, { id, source: relay.source, agent: relay.agent, session }, data, { ...attributes, ...about });
-		demand(encoder.encode(stringify(this.event)).length <= MiB, "the command is over 1 MiB");
+		demand(bytesOf(stringify(this.event)) <= MiB, "the command is over 1 MiB");
 		demand(!question || isName(question.id), "the question must be an event");
 		demand(!question || question.data || this.event.data?.answer?.option === "deny", "a question without data can only be denied");
 		if (!relay.hasToken) throw new SluiceError("unauthorized", "a command needs a token");
@@ -1823,11 +2101,21 @@ async function* blocksOf({ body, headers }, signal) {
 	}
 }
 
+/** @param {Json} subscription the members of a subscribe frame @param {number} heartbeat */
+function queryOf({ cursor, filter, delay, show_fleet: showFleet }, heartbeat) {
+	const query = new URLSearchParams({ cursor, heartbeat_ms: String(heartbeat) });
+	if (filter !== undefined) query.set("filter", stringify(filter));
+	if (delay !== undefined) query.set("delay", delay);
+	if (showFleet) query.set("show_fleet", "1");
+	return query;
+}
+
 /**
  * Yields the blocks of one stream that have data or a cursor. After an orderly end, as at a token's expiry, it waits until the next is due.
- * @param {Relay} relay @param {URLSearchParams} query @param {Retry} retry @param {AbortSignal} signal
+ * @param {Relay} relay @param {Json} subscription @param {Retry} retry @param {AbortSignal} signal
  */
-async function* streamOf(relay, query, retry, signal) {
+async function* streamOf(relay, subscription, retry, signal) {
+	const query = queryOf(subscription, relay.heartbeat);
 	const request = new AbortController();
 	let hasOpened = false;
 	let wait = 0;
@@ -1861,14 +2149,102 @@ async function* streamOf(relay, query, retry, signal) {
 	await retry.pause(wait, signal);
 }
 
+/** The blocks that a WebSocket has received and the caller has not taken. It cannot hold the relay back, so it closes instead (R3407). */
+class Inbox {
+	/** @type {Block[]} */
+	#blocks = [];
+	#length = 0; // of their messages
+	#change = deferred();
+	#hasEnded = false;
+	#isSubscribed = false;
+	/** The relay has announced the end, as at a token's expiry. */
+	isClosing = false;
+
+	/** @param {Connection} connection @param {Json} subscription */
+	constructor(connection, subscription) {
+		this.connection = connection;
+		this.subscription = subscription;
+	}
+
+	/** @param {Json} message @param {string} text @returns {"full" | void} */
+	receive(message, text) {
+		const { type, cursor } = message;
+		if (!this.#isSubscribed) return this.#subscribe(message);
+		if (type === "closing") this.isClosing = true;
+		if (type === "cursor") return this.#add({ id: cursor }, text);
+		if (type === "gap") return this.#add({ event: "gap", data: text, id: cursor }, text);
+		if (type?.includes(".")) return this.#add({ data: text }, text);
+	}
+
+	/** @param {Json} message */
+	#subscribe(message) {
+		const { type, code, detail = code } = message;
+		if (type === "hello") this.connection.send(JSON.stringify({ type: "subscribe", id: "follow", ...this.subscription }));
+		if (type === "error") {
+			const why = `the relay refuses the subscription: ${detail}`;
+			if (code === "unauthorized") throw new Denial(why, code);
+			throw isTemporary(message) ? new Error(why) : new SluiceError("refused", why, code);
+		}
+		if (type !== "subscribed") return;
+		if (this.subscription.show_fleet && message.show_fleet !== true) throw new NoFleets();
+		this.#isSubscribed = true;
+	}
+
+	/** @param {Block} block @param {string} text @returns {"full" | void} */
+	#add(block, text) {
+		this.#blocks.push(block);
+		this.#length += text.length;
+		this.#change.resolve();
+		// Closing at a cursor makes progress even if one batch fills the queue.
+		if (this.#length > (block.id ? 4 * MiB : 32 * MiB)) return "full";
+	}
+
+	end() {
+		this.#hasEnded = true;
+		this.#change.resolve();
+	}
+
+	/** Yields all blocks, also those that are left at the end. */
+	async *blocks() {
+		while (this.#blocks.length > 0 || !this.#hasEnded) {
+			await this.#change.promise;
+			this.#change = deferred();
+			const taken = this.#length;
+			yield* this.#blocks.splice(0);
+			this.#length -= taken;
+		}
+	}
+}
+
+/**
+ * Does what streamOf does, over one WebSocket. Only gaps and the ends of batches have a cursor (R3406).
+ * @param {Relay} relay @param {Json} subscription @param {Retry} retry @param {AbortSignal} signal
+ */
+async function* socketOf(relay, subscription, retry, signal) {
+	const connection = new Connection(relay, await relay.token("token", signal), "observe");
+	const inbox = new Inbox(connection, subscription);
+	const conversation = connection.converse({}, signal, (message, text) => inbox.receive(message, text));
+	const ending = conversation.catch((error) => error).finally(() => inbox.end());
+	for await (const block of inbox.blocks()) {
+		signal.throwIfAborted();
+		yield block;
+	}
+	const why = await ending;
+	if (why instanceof Disconnect && inbox.isClosing) await retry.pause(why.wait, signal);
+	else if (why !== "full") throw why;
+}
+
 /** @param {Relay} relay @param {api.FollowOptions} options @param {AbortController} call @returns {AsyncGenerator<api.Item, void, void>} */
-async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet }, call) {
+async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet, transport = "sse" }, call) {
 	demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
 	demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
-	const query = new URLSearchParams({ cursor, heartbeat_ms: String(relay.heartbeat) });
-	if (filter !== undefined) query.set("filter", stringify(filter));
-	if (delay !== undefined) query.set("delay", `${Math.floor(delay)}ms`);
-	if (showFleet) query.set("show_fleet", "1");
+	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
+	const open = transport === "sse" ? streamOf : socketOf;
+	const subscription = {
+		filter: filter && JSON.parse(stringify(filter)), // the caller may change its own
+		delay: delay === undefined ? undefined : `${Math.floor(delay)}ms`,
+		show_fleet: showFleet ? true : undefined,
+	};
 	const retry = new Retry(relay);
 	const seen = new Recent(16_384);
 	let hasOpened = false;
@@ -1876,7 +2252,7 @@ async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet }, cal
 	onAbort(call.signal, () => contact.clear());
 	for (;;) {
 		try {
-			for await (const { event: name, data, id } of streamOf(relay, query, retry, call.signal)) {
+			for await (const { event: name, data, id } of open(relay, { ...subscription, cursor }, retry, call.signal)) {
 				if (id) {
 					cursor = id;
 					hasOpened = true;
@@ -1899,8 +2275,143 @@ async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet }, cal
 			if (error instanceof NoFleets && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
 			await retry.after(error, call.signal);
 		}
-		query.set("cursor", cursor);
 	}
+}
+
+// ---- Reading replies (R3404)
+
+/** What a reader has of one reply. */
+class Progress {
+	text = "";
+	next = 0; // the index of the piece that continues the text
+	hasHole = false;
+	gap = false;
+	done = false;
+	aborted = false;
+
+	/** @param {api.Event} event the first that was seen */
+	constructor({ id, subject = id, session = "", run = "" }) {
+		this.names = { id: subject, session, run };
+	}
+
+	/** Returns the text that a piece adds, or undefined if nothing has changed. @param {Json} data */
+	addPiece({ text, index }) {
+		if (this.hasHole || index < this.next) return undefined;
+		this.hasHole = index !== this.next || typeof text !== "string" || this.text.length + text.length > 16 * MiB;
+		this.gap = this.hasHole;
+		if (this.hasHole) return "";
+		this.next++;
+		this.text += text;
+		return text;
+	}
+
+	/** Returns the text that the whole message adds. @param {Json} data */
+	addWhole({ text, pieces, incomplete, aborted }) {
+		const continues = typeof text === "string" && text.startsWith(this.text);
+		const added = continues ? text.slice(this.text.length) : "";
+		const isMended = continues && incomplete !== true;
+		this.text += added;
+		this.gap = !isMended && pieces !== this.next;
+		this.done = true;
+		this.aborted = aborted === true;
+		return added;
+	}
+
+	/** @param {string} added @returns {api.Reply} */
+	report(added) {
+		const { names, text, done, aborted, gap } = this;
+		return { ...names, text, added, done, aborted, gap };
+	}
+
+	size() {
+		const { id, session, run } = this.names;
+		return this.text.length + id.length + session.length + run.length;
+	}
+}
+
+export class Replies {
+	/** @type {Map<string, Progress>} the least recently changed first */
+	#open = new Map();
+	#size = 0;
+	/** @type {Recent<boolean>} */
+	#done = new Recent(10_000);
+
+	/** @param {api.Item} item @returns {api.Reply[]} */
+	add({ event, fleet }) {
+		if (!event) return this.#noteGap();
+		if (event.type !== pieceType && event.type !== wholeType) return [];
+		const identity = { source: [fleet, event.session], id: event.subject ?? event.id };
+		if (this.#done.get(identity)) return [];
+		const key = keyOf(identity);
+		const reply = this.#take(key) ?? new Progress(event);
+		const data = event.data ?? {};
+		const added = event.type === pieceType ? reply.addPiece(data) : reply.addWhole(data);
+		if (reply.done) this.#done.set(identity, true);
+		else this.#keep(key, reply);
+		return added === undefined ? [] : [reply.report(added)];
+	}
+
+	/** Any open reply may have lost pieces, or its end. Its next event tells. */
+	#noteGap() {
+		const changed = [...this.#open.values()].filter(({ gap }) => !gap);
+		for (const reply of changed) reply.gap = true;
+		return changed.map((reply) => reply.report(""));
+	}
+
+	/** @param {string} key */
+	#take(key) {
+		const reply = this.#open.get(key);
+		this.#open.delete(key);
+		this.#size -= reply?.size() ?? 0;
+		return reply;
+	}
+
+	/** @param {string} key @param {Progress} reply */
+	#keep(key, reply) {
+		this.#open.set(key, reply);
+		this.#size += reply.size();
+		while (this.#open.size > 10_000 || this.#size > 64 * MiB) {
+			const [oldest] = this.#open.keys();
+			this.#take(oldest);
+		}
+	}
+}
+
+// ---- Listing sessions (R3405)
+
+/** @param {Relay} relay @param {URLSearchParams} query @param {AbortController} call */
+function readSessions(relay, query, call) {
+	const { signal } = call;
+	const retry = new Retry(relay);
+	const deadline = new Deadline(relay.timeout, () => call.abort(retry.failure()));
+	return retry.run(signal, async () => {
+		const text = await relay.read(`/sessions?${query}`, await relay.token("token", signal), signal);
+		const page = parse(text);
+		if (!Array.isArray(page?.sessions) || !isName(page.cursor)) throw new Error("the server answers with a page that is not the relay's");
+		relay.hasAnswered = true;
+		return { page, length: text.length };
+	}).finally(() => deadline.clear());
+}
+
+/** @param {Relay} relay @param {api.SessionsOptions} options @param {AbortController} call @returns {Promise<api.SessionList>} */
+async function listSessions(relay, { filter, since = "1970-01-01T00:00:00Z" }, call) {
+	demand(isName(since), 'since must be a time in RFC 3339, or an age such as "2d"');
+	const query = new URLSearchParams({ since });
+	if (filter !== undefined) query.set("filter", stringify(filter));
+	/** @type {api.SessionList} */
+	const list = { sessions: [], cursor: "", incomplete: false };
+	let room = 64 * MiB;
+	for (let pages = 0; pages < 100 && room > 0; pages++) {
+		const { page, length } = await readSessions(relay, query, call);
+		list.sessions.push(...page.sessions);
+		list.cursor ||= page.cursor;
+		list.incomplete ||= page.incomplete === true || isName(page.outdated);
+		if (!page.more) return list;
+		if (!isName(page.next)) break;
+		query.set("page", page.next);
+		room -= length;
+	}
+	return { ...list, incomplete: true };
 }
 
 // ---- The client
@@ -1911,7 +2422,7 @@ export function connect(options = {}) {
 	const relay = new Relay(options);
 	const publisher = new Publisher(relay, options);
 	const closed = new SluiceError("cancelled", "the client is closed");
-	/** @type {Set<AbortController>} the commands and follows in progress */
+	/** @type {Set<AbortController>} the commands, lists and follows in progress */
 	const calls = new Set();
 	const checkOpen = () => demand(!publisher.isClosed, closed.message);
 
@@ -1923,6 +2434,7 @@ export function connect(options = {}) {
 		send: (event) => publisher.send(event),
 		async flush() {
 			checkOpen();
+			publisher.sendAllWaitingText();
 			await publisher.outbox.flush(publisher.outbox.queue.at(-1));
 		},
 		async command(session, type, data, commandOptions = {}) {
@@ -1931,6 +2443,14 @@ export function connect(options = {}) {
 			const call = new AbortController();
 			calls.add(call);
 			return order.run(call).finally(() => calls.delete(call));
+		},
+		async sessions(listOptions = {}) {
+			checkOpen();
+			const { signal } = listOptions;
+			const call = new AbortController();
+			const forget = onAbort(signal, () => call.abort(signal?.reason));
+			calls.add(call);
+			return listSessions(relay, listOptions, call).finally(forget).finally(() => calls.delete(call));
 		},
 		async *follow(followOptions = {}) {
 			checkOpen();

@@ -4,9 +4,9 @@
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, SluiceError } from "../../../../engine/client/js/client.mjs";
+import { connect, Replies, SluiceError } from "../../../../engine/client/js/client.mjs";
 
-/** @import {Client, Command, Item, Session} from "../../../../engine/client/js/client.mjs" */
+/** @import {Client, Command, Item, Session, Writer} from "../../../../engine/client/js/client.mjs" */
 
 /** @type {Client} */
 let client;
@@ -17,6 +17,8 @@ let following = new AbortController();
 const questions = new Map();
 /** @type {Map<string, Session>} by the name that a request has given as "as" */
 const handles = new Map();
+/** @type {Record<string, Writer>} by ID */
+const writers = {};
 let problems = 0;
 let isClosed = false;
 
@@ -49,8 +51,14 @@ async function reportLater(error) {
 	await new Promise(() => {});
 }
 
-/** @param {any} request */
-const sessionOf = ({ handle, session, shared, epoch, source }) => handles.get(handle) ?? client.session(session, { shared, epoch, source });
+/** @param {any} request @param {any} [attributes] */
+const sessionOf = ({ handle, session, shared, epoch, source }, attributes) => handles.get(handle) ?? client.session(session, { shared, epoch, source, attributes });
+
+/** @param {string[]} pieces @param {string} [fail] */
+async function* sourceOf(pieces, fail) {
+	yield* pieces;
+	if (fail) throw new Error(fail);
+}
 
 /** @type {Record<string, (request: any) => unknown>} */
 const operations = {
@@ -63,7 +71,7 @@ const operations = {
 		});
 	},
 	session(request) {
-		const session = sessionOf(request);
+		const session = sessionOf(request, request.attributes);
 		if (request.as) handles.set(request.as, session);
 	},
 	release: (request) => sessionOf(request).release(),
@@ -80,23 +88,38 @@ const operations = {
 		}
 		return id;
 	},
+	reply({ id, join, attributes, ...request }) {
+		const writer = sessionOf(request).reply({ id, join, attributes });
+		writers[writer.id] = writer;
+		return writer.id;
+	},
+	write({ id, pieces }) {
+		for (const piece of pieces) writers[id].write(piece);
+	},
+	end: ({ id, aborted }) => (aborted ? writers[id].abort() : writers[id].end()),
+	pipe: ({ id, pieces, fail }) => writers[id].pipe(sourceOf(pieces ?? [], fail)),
+	replies({ items: given }) {
+		const replies = new Replies();
+		return given.flatMap((/** @type {Item} */ item) => replies.add(item));
+	},
+	sessions: ({ filter, since }) => client.sessions({ filter, since }),
 	send: ({ event }) => client.send(event),
 	flush: () => client.flush(),
 	close() {
 		isClosed = true;
 		return client.close();
 	},
-	ask({ n, prompt, options, text, from, capture, timeout, ...request }) {
+	ask({ n, prompt, options, text, from, capture, timeout, run, step, cause, ...request }) {
 		const withdrawal = new AbortController();
 		questions.set(n, withdrawal);
-		return sessionOf(request).ask(prompt, { options, text, from, capture, timeout, signal: withdrawal.signal });
+		return sessionOf(request).ask(prompt, { options, text, from, capture, timeout, run, step, cause, signal: withdrawal.signal });
 	},
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
-	follow({ filter, cursor, delay, show_fleet: showFleet }) {
+	follow({ filter, cursor, delay, transport, show_fleet: showFleet }) {
 		following.abort();
 		following = new AbortController();
-		items = client.follow({ filter, cursor, delay, showFleet, signal: following.signal });
+		items = client.follow({ filter, cursor, delay, transport, showFleet, signal: following.signal });
 	},
 	memory() {
 		const { Bun, gc } = /** @type {any} */ (globalThis);
