@@ -173,10 +173,13 @@ function backOff(ms, signal) {
 	return withChild(signal, (child) => Promise.race([sleep(ms, child), woken.promise])).finally(forget);
 }
 
-/** Remembers at least the last `limit` events by source and id, and at most twice as many. @template T */
+/** Remembers the last `limit` events by source and id. @template T */
 class Recent {
-	/** @type {Map<string, T>[]} the newer first */
-	#generations = [new Map(), new Map()];
+	/** @type {Map<string, T>} */
+	#values = new Map();
+	/** @type {string[]} a ring, because a Map finds its oldest key only by skipping the deleted ones */
+	#keys = [];
+	#oldest = 0;
 
 	/** @param {number} limit */
 	constructor(limit) {
@@ -185,14 +188,16 @@ class Recent {
 
 	/** @param {Json} event */
 	get(event) {
-		const key = keyOf(event);
-		return this.#generations[0].get(key) ?? this.#generations[1].get(key);
+		return this.#values.get(keyOf(event));
 	}
 
-	/** @param {Json} event @param {T} value */
+	/** @param {Json} event one that get does not know @param {T} value */
 	set(event, value) {
-		if (this.#generations[0].size >= this.limit) this.#generations = [new Map(), this.#generations[0]];
-		this.#generations[0].set(keyOf(event), value);
+		const key = keyOf(event);
+		this.#values.delete(this.#keys[this.#oldest]);
+		this.#values.set(key, value);
+		this.#keys[this.#oldest] = key;
+		this.#oldest = (this.#oldest + 1) % this.limit;
 	}
 }
 
