@@ -266,3 +266,18 @@ func TestASecondTextIsNotAnnounced(t *testing.T) {
 		w.want(d)
 	})
 }
+
+// Covers R3420.
+func TestAStreamedReplyIsNotAnnounced(t *testing.T) {
+	inWorld(t, func(w *world) {
+		d := w.device("ann")
+		for _, typ := range []string{"run.started", "x.sluice.message.delta", "x.sluice.message.delta", aep.TypeReplied} {
+			w.emit(relaytest.Event{Type: typ, Session: "s", Run: "r", Subject: "m", Data: `{"text":"word"}`})
+			pass(long)
+			w.want(d)
+		}
+		w.emit(relaytest.Event{Type: "run.failed", Session: "s", Run: "r"})
+		pass(long)
+		w.want(d, fails)
+	})
+}
