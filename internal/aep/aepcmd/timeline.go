@@ -108,6 +108,7 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
+	b.KeepPieces = cmd.Bool(flagTimelineAll)
 	t := b.Timeline()
 	if cmd.Bool(flagTimelineJSON) {
 		out := json.NewEncoder(a.JSONOut())

@@ -23,6 +23,9 @@ type position struct{ epoch, seq int64 }
 
 // Builder collects the events of one session. One goroutine.
 type Builder struct {
+	// KeepPieces gives each piece of a streamed reply a node of its own.
+	KeepPieces bool
+
 	session    string
 	items      kept
 	seen       map[[2]string]struct{} // source and id

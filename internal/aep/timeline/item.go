@@ -23,13 +23,14 @@ type item struct {
 	hasSeq                 bool
 	arrival                int // breaks ties
 
-	name     string // of the tool, question or delegation
-	key      string // call id of a tool, session of a child, option of an answer
-	duration int64  // milliseconds; -1 if not reported
-	failed   bool   // a tool's payload reports an error, whatever the event's type
-	words    string // the rest of the payload
-	by       string // see render.Event.By
-	usage    *Usage // or nil
+	name     string   // of the tool, question or delegation
+	key      string   // call id of a tool, session of a child, option of an answer
+	duration int64    // milliseconds; -1 if not reported
+	failed   bool     // a tool's payload reports an error, whatever the event's type
+	words    string   // the rest of the payload
+	by       string   // see render.Event.By
+	usage    *Usage   // or nil
+	message  *message // or nil
 
 	origin   render.Origin
 	question []render.Row // whole, unlike the other texts
@@ -44,6 +45,7 @@ func newItem(e render.Event) item {
 		time: e.Time, severity: e.Severity, epoch: e.Epoch, seq: e.Seq, hasSeq: e.HasSeq,
 		by: keep(e.By), duration: -1, usage: usageOf(e), origin: render.Origin{Project: keep(e.Project), Host: keep(e.Host), Person: keep(e.Person)},
 	}
+	i.message = messageOf(e)
 	if e.Type == render.QuestionType {
 		i.question, i.brief = e.Question()
 	}
@@ -100,6 +102,9 @@ func (i *item) sizeBytes() int {
 	size := 400 + len(i.origin.Project) + len(i.origin.Host) + len(i.origin.Person)
 	for _, row := range i.question {
 		size += 96 + 2*len(row.Text) // its node has a copy
+	}
+	if i.message != nil {
+		size += 32 + len(i.message.text)
 	}
 	return size + len(i.id) + len(i.source) + len(i.typ) + len(i.agent) + len(i.run) + len(i.step) +
 		len(i.subject) + len(i.cause) + len(i.name) + len(i.key) + len(i.words) + len(i.by)

@@ -17,6 +17,7 @@ const (
 	KindAttention  Kind = "attention"
 	KindDelegation Kind = "delegation"
 	KindCommand    Kind = "command"
+	KindReply      Kind = "reply"   // a reply that came in pieces
 	KindEvent      Kind = "event"   // an event by itself
 	KindRestart    Kind = "restart" // a new epoch
 	KindGap        Kind = "gap"     // missing events
@@ -68,6 +69,8 @@ type Node struct {
 	// are not truncated.
 	Question []string `json:"question,omitempty"`
 	Epoch    int64    `json:"epoch"`
+	// Pieces counts the pieces of a reply.
+	Pieces int `json:"pieces,omitempty"`
 	// Missing is a gap's size, or 0 if unknown. Announced is set if the relay
 	// reported the gap.
 	Missing   int64   `json:"missing,omitempty"`

@@ -21,6 +21,8 @@ type treeBuilder struct {
 	attention   map[string]*Node // by the id of the request
 	commands    map[string]*Node
 	delegations map[[2]string]*Node // run, key
+	drafts      map[draftKey]*draft
+	keepPieces  bool
 
 	last   position
 	placed bool // last is set
@@ -33,6 +35,7 @@ func newTreeBuilder(b *Builder) *treeBuilder {
 		runs: map[string]*Node{}, steps: map[string]map[string]*Node{}, calls: map[[2]string]*Node{},
 		waiting: map[[2]string][]*Node{}, tools: map[string]*Node{}, attention: map[string]*Node{},
 		commands: map[string]*Node{}, delegations: map[[2]string]*Node{},
+		drafts: map[draftKey]*draft{}, keepPieces: b.KeepPieces,
 	}
 }
 
@@ -41,6 +44,10 @@ func (w *treeBuilder) insert(i *item) {
 	w.header(i)
 	if i.hasSeq && !aep.OnlyReports(w.t.Session) {
 		w.position(i)
+	}
+	if i.message != nil && !w.keepPieces {
+		w.reply(i)
+		return
 	}
 	switch i.typ {
 	case "run.started", "run.finished", "run.failed", "run.cancelled":

@@ -7,12 +7,14 @@ import { explainRejection } from "./commands.mjs";
 import { differ } from "./consent.mjs";
 import { describeEnding } from "./ending.mjs";
 import { meaningful } from "./names.mjs";
+import { addPiece, completeDraft, dropDrafts, interruptDrafts, isPiece, shortfallOf } from "./pieces.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { endingTypes } from "./questions.mjs";
 import { keyOf, record, text } from "./wire.mjs";
 import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./words.mjs";
 
 /** @import {Outcome} from "./calls.mjs" */
+/** @import {Draft} from "./pieces.mjs" */
 /** @import {Ending} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
 
@@ -40,6 +42,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Entry[]} entries
  * @property {Map<string, Entry>} started by the key of entryOf
  * @property {Map<string | undefined, Entry>} calls by the ID of their request, and of each of their questions
+ * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
  * @property {boolean} [isPaused]
  */
@@ -120,7 +123,7 @@ function entryOf(event) {
 	const phase = phaseOf(event);
 	if (phases.includes(phase) || (phase && verified(event))) return [{ event, kind: "note", what: capital(prose(phase)), detail: prose(data.message), how: verified(event) }, ""];
 	const said = saidIn(event);
-	if (replyTypes.includes(type)) return [{ event, kind: "reply", what: "Agent", detail: "", said, how: data.incomplete ? "interrupted" : "" }, ""];
+	if (replyTypes.includes(type)) return [{ event, kind: "reply", what: "Agent", detail: "", said, how: shortfallOf(event) }, ""];
 	const isPrompt = type === "message.user.submitted" || (type === "run.started" && said);
 	if (isPrompt) return [{ event, kind: "user", what: "Prompt", detail: "", said, how: actorOf(event) }, ""];
 	const detail = type === "control.rejected" ? prose(capital(explainRejection(event))) : said ? "" : detailOf(event);
@@ -184,7 +187,9 @@ function addStep({ entries, started, calls, isPaused }, entry, key) {
 /** Adds what the agent said. Words that came late name the call that they belong in front of (R2831). @param {Folding} folding @param {Entry} entry */
 function addReply(folding, entry) {
 	const { entries, calls } = folding;
-	if (!entry.said) return;
+	const streamed = completeDraft(folding.drafts, entry);
+	if (streamed) folding.reply = streamed;
+	if (streamed || !entry.said) return;
 	const call = calls.get(text(entry.event.data?.before));
 	entries.splice(call ? entries.lastIndexOf(call) : entries.length, 0, entry);
 	folding.reply = entry;
@@ -206,7 +211,10 @@ function addNote(folding, entry, previous) {
 		for (const call of calls.values()) call.isHeld = false;
 		folding.isPaused = false;
 	}
-	if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) abandon(started, event);
+	if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) {
+		abandon(started, event);
+		interruptDrafts(folding.drafts, event);
+	}
 }
 
 /** Ends what the end of a run or session leaves open. Subagents can outlive their run. @param {Map<string, Entry>} started @param {AgentEvent} end */
@@ -220,8 +228,14 @@ function abandon(started, end) {
 /** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
 export function fold(events) {
 	/** @type {Folding} */
-	const folding = { entries: [], started: new Map(), calls: new Map() };
+	const folding = { entries: [], started: new Map(), calls: new Map(), drafts: new Map() };
 	for (const [i, event] of events.entries()) {
+		if ((event.epoch ?? 0) !== (events[i - 1]?.epoch ?? 0)) dropDrafts(folding.drafts);
+		if (isPiece(event)) {
+			const reply = addPiece(folding.drafts, event);
+			if (reply) folding.entries.push(reply);
+			continue;
+		}
 		if (skipped.test(event.type) || notices.includes(phaseOf(event))) continue;
 		const asked = endingTypes.includes(event.type) && folding.started.get(keyOf("question", event.subject));
 		if (asked) {

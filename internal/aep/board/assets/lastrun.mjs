@@ -6,7 +6,7 @@ import { sessionEvents } from "./api.mjs";
 import { repaint } from "./paint.mjs";
 import { relay } from "./rows.mjs";
 import { keyOf, remember, text } from "./wire.mjs";
-import { capital, causeOf, reasonWords, replyOf } from "./words.mjs";
+import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs";
 
 /** @import {AgentEvent, Row} from "./wire.mjs" */
 
@@ -46,7 +46,8 @@ export function failureOf(row, cause = reasonWords(row.last_run?.reason)) {
 
 /** Returns the account of a row's last run. Without one, it fetches it and redraws. @param {Row} row */
 export const accountOf = (row) => lookUp(runKey(row), async () => {
-	const type = [`run.${row.last_run?.outcome}`, "message.agent.replied"];
+	const outcome = row.last_run?.outcome;
+	const type = [`run.${outcome}`, ...(outcome === "finished" ? replyTypes : [])];
 	const { events } = await sessionEvents(row, { filter: JSON.stringify({ type }), last: String(eventsRead) });
 	return read(row, events);
 });
@@ -107,7 +108,7 @@ function read(row, events) {
 	const end = events.find(({ epoch = 0, seq }) => epoch === (run?.epoch ?? 0) && seq === (run?.seq ?? 0));
 	if (!end) return { lack: "gone" };
 	if (end.type === "run.cancelled") return { by: teammateOf(row, end), reply: text(end.data?.reason) };
-	const said = events.findLast((event) => event.type === "message.agent.replied" && end.run && event.run === end.run);
+	const said = events.findLast((event) => replyTypes.includes(event.type) && end.run && event.run === end.run);
 	const reply = end.type === "run.failed" ? capital(causeOf(end)) : replyOf(end) || (said && replyOf(said));
 	if (reply) return { reply };
 	return { lack: end.capture === "redacted" || end.capture === "full" ? "empty" : "withheld" };

@@ -58,10 +58,15 @@ function blockElement({ kind, text, depth, mark }) {
 /** @param {string} reply */
 const blocksOf = (reply) => readBlocks(reply.trim().replaceAll("\t", "    ").split(/\r?\n/).map(visible).join("\n"));
 
-/** @param {HTMLElement} body @param {Block[]} blocks */
+/** Keeps the blocks that are unchanged, so that a selection survives while a reply grows. @param {HTMLElement} body @param {Block[]} blocks */
 function showBlocks(body, blocks) {
-	body.replaceChildren();
-	for (const block of blocks) body.append(tableElement(block, asIs) ?? blockElement(block));
+	const shown = [...body.childNodes];
+	for (const [i, block] of blocks.entries()) {
+		const made = tableElement(block, asIs) ?? blockElement(block);
+		if (i >= shown.length) body.append(made);
+		else if (!shown[i].isEqualNode(made)) shown[i].replaceWith(made);
+	}
+	for (const node of shown.slice(blocks.length)) node.remove();
 }
 
 /** Fills an element of the class "said-text" with a whole reply. @param {HTMLElement} body @param {string} reply */

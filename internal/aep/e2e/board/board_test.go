@@ -146,6 +146,8 @@ func TestBoard(t *testing.T) {
 	run("callsHaveTrueOutcomes", access)                          // R2832, R2839
 	run("conversationIsFollowed", access, "SLUICE_HISTORY=64MiB") // R2834, R2835
 	run("cardShowsLastWords", access)                             // R2836, R2838
+	run("aStreamedReplyIsOneEntry", access)                       // R3422
+	run("aStreamedReplySaysWhatItLacks", access)                  // R3421
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
 	run("usageIsCharted", access)          // R2380, R2381, R2382

@@ -7,6 +7,7 @@ import * as fleet from "./fleet.mjs";
 import * as inbox from "./inbox.mjs";
 import * as mine from "./mine.mjs";
 import * as notify from "./notify.mjs";
+import * as pieces from "./pieces.mjs";
 import * as reported from "./reported.mjs";
 import * as runs from "./runs.mjs";
 import { scenario, tell } from "./setup.mjs";
@@ -15,7 +16,7 @@ import * as trust from "./trust.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...cards, ...conversation, ...fleet, ...inbox, ...mine, ...notify, ...reported, ...runs, ...trust, ...usage };
+const scenarios = { ...access, ...cards, ...conversation, ...fleet, ...inbox, ...mine, ...notify, ...pieces, ...reported, ...runs, ...trust, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
