@@ -22,10 +22,11 @@ function heapBytes() {
 	return process.memoryUsage().heapUsed;
 }
 
-const before = heapBytes();
+let before = 0;
 let next = 0;
 for await (const { event } of connect({ url: "https://relay.example", token: "t" }).follow()) {
 	assert.equal(event?.seq, next);
+	if (next === 0) before = heapBytes(); // by now Node has loaded the code of its fetch
 	next++;
 	if (next < count) continue;
 	const kept = heapBytes() - before;
