@@ -50,8 +50,9 @@ type question struct {
 	confirmed, done chan struct{}
 
 	// Guarded by Client.mu until done is closed.
-	answer Answer
-	err    error
+	answer         Answer
+	err            error
+	oversizeCloses int // with 1009, while it was resent alone
 }
 
 // Ask publishes a question and waits for the first valid answer, also over a restart

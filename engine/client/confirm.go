@@ -96,15 +96,42 @@ const maxOversizeCloses = 3
 // oversize finds the event for which a proxy closes with 1009. Its positions count
 // the entries ever queued.
 type oversize struct {
-	end     int64 // entries before this go one at a time
-	suspect int64 // the last entry that was alone in flight at such a close
-	closes  int   // how often it was
+	end      int64 // entries before this go one at a time
+	suspect  int64 // the last entry that was alone in flight at such a close
+	closes   int   // how often it was
+	isRecent bool  // the last connection ended so, and an open question may be the cause
+}
+
+// appendSuspectLocked resends the next confirmed question once nothing else is in flight.
+// It reports whether the queue has to wait.
+func (l *link) appendSuspectLocked(texts [][]byte) (_ [][]byte, isResending bool) {
+	for len(l.suspects) > 0 && len(l.flights) == 0 {
+		q := l.suspects[0]
+		l.suspects = l.suspects[1:]
+		if q.isConfirmed() && l.questions[q.id] != nil {
+			texts = append(texts, q.text, l.pingLocked())
+			l.flights[0].suspect = q
+		}
+	}
+	return texts, len(l.suspects) > 0 || l.suspectLocked() != nil
+}
+
+// suspectLocked returns the question that is alone in flight, or nil.
+func (l *link) suspectLocked() *question {
+	if len(l.flights) == 0 {
+		return nil
+	}
+	return l.flights[0].suspect
 }
 
 // noteTooLargeLocked counts a close with 1009, and returns the refusal of an event that
 // it gives up. Such a close names no event, so only one that was alone can be blamed.
 func (l *link) noteTooLargeLocked() (refusal error) {
 	o := &l.oversize
+	o.isRecent = true
+	if q := l.suspectLocked(); q != nil {
+		return l.blameQuestionLocked(q)
+	}
 	o.end = max(o.end, l.settled+int64(l.written))
 	if l.written != 1 || len(l.flights) != 1 || l.flights[0].count != 1 {
 		return nil
@@ -116,9 +143,24 @@ func (l *link) noteTooLargeLocked() (refusal error) {
 	if o.closes < maxOversizeCloses {
 		return nil
 	}
-	p := l.events[0]
-	why := fmt.Sprintf("its %d bytes are too large for the relay or a proxy, which closes with 1009", len(p.text))
-	refusal = l.refuseLocked(p, l.settled, "limit-exceeded", why)
+	refusal = l.refuseTooLargeLocked(l.events[0], l.settled)
 	l.settleLocked(1)
 	return refusal
+}
+
+// blameQuestionLocked counts such a close against a resent question. The relay may still
+// list one that is given up, so that is dismissed.
+func (l *link) blameQuestionLocked(q *question) (refusal error) {
+	q.oversizeCloses++
+	if q.oversizeCloses < maxOversizeCloses || l.questions[q.id] == nil {
+		return nil
+	}
+	refusal = l.refuseTooLargeLocked(pending{text: q.text, id: q.id, typ: "attention.requested"}, l.endLocked())
+	q.resolveLocked("dismissed", nil, Answer{}, refusal)
+	return refusal
+}
+
+func (l *link) refuseTooLargeLocked(p pending, index int64) error {
+	why := fmt.Sprintf("its %d bytes are too large for the relay or a proxy, which closes with 1009", len(p.text))
+	return l.refuseLocked(p, index, "limit-exceeded", why)
 }

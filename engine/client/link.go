@@ -56,20 +56,22 @@ type link struct {
 // progress is how far one connection has got with the queue.
 type progress struct {
 	batch    int
-	mayAsk   bool      // checkRouting has nothing more to find out
-	first    [][]byte  // messages to write before the queue's
-	flights  []flight  // the oldest first
-	written  int       // events of the queue
-	unpinged int       // the last of those, which are in no flight yet
-	begun    time.Time // when the first of those was written
-	refused  []value   // error frames since the last pong
+	mayAsk   bool        // checkRouting has nothing more to find out
+	first    [][]byte    // messages to write before the queue's
+	suspects []*question // to resend one at a time, before the queue
+	flights  []flight    // the oldest first
+	written  int         // events of the queue
+	unpinged int         // the last of those, which are in no flight yet
+	begun    time.Time   // when the first of those was written
+	refused  []value     // error frames since the last pong
 }
 
 // flight is a batch whose pong is due.
 type flight struct {
-	ping  int64
-	count int
-	sent  time.Time
+	ping    int64
+	count   int
+	sent    time.Time
+	suspect *question // resent alone, or nil
 }
 
 // startLocked starts the goroutines of the link and of the handlers.
@@ -134,8 +136,15 @@ func (l *link) connection(ctx context.Context) error {
 	l.mu.Lock()
 	l.socket = s
 	l.outage = nil
+	l.progress = progress{batch: firstBatch, mayAsk: s.hasGrant}
 	// A relay without a history has lost the questions.
-	l.progress = progress{batch: firstBatch, mayAsk: s.hasGrant, first: l.appendQuestionsLocked(nil)}
+	if l.oversize.isRecent {
+		l.oversize.isRecent = false
+		l.newClaims = 0
+		l.suspects = l.questionsLocked()
+	} else {
+		l.first = l.appendQuestionsLocked(nil)
+	}
 	l.first = append(l.first, l.pingLocked())
 	l.mu.Unlock()
 
@@ -209,6 +218,10 @@ func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
 	defer l.mu.Unlock()
 	texts = append(texts, l.first...)
 	l.first = nil
+	texts, isResending := l.appendSuspectLocked(texts)
+	if isResending {
+		return texts, due
+	}
 	now := time.Now()
 	batch, flights := l.batch, maxFlights
 	if now.Before(l.carefulUntil) || l.settled < l.oversize.end {
@@ -267,7 +280,7 @@ func (l *link) watchLocked() {
 // pingLocked returns a ping that makes a flight of the events since the last one.
 func (l *link) pingLocked() []byte {
 	l.pings++
-	l.flights = append(l.flights, flight{l.pings, l.unpinged, time.Now()})
+	l.flights = append(l.flights, flight{ping: l.pings, count: l.unpinged, sent: time.Now()})
 	l.unpinged = 0
 	l.watchLocked()
 	return []byte(`{"type":"ping","t":` + strconv.FormatInt(l.pings, 10) + "}")
