@@ -48,8 +48,8 @@ func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
 		given["text"] = fmt.Sprintf("%.*s…", cutCopyRunes, answer.Text)
 	}
 	by := cmp.Or(command.By, fmt.Sprintf("%.256s", command.Event.Agent))
-	q.session.replyLocked("attention.answered", object{"answer": given, "by": by, "via": "control"},
-		Attributes{"subject": q.id, "capture": q.Capture}, command)
+	q.session.reactLocked("attention.answered", object{"answer": given, "by": by, "via": "control"},
+		Attributes{"subject": q.id, "capture": q.Capture}.with("run", q.Run), command)
 	answer.By = command.By
 	if answer.Option != "" && !slices.Contains(q.Options, answer.Option) {
 		// Readers offer only "deny" for a question in conflict (R2506), but the caller

@@ -27,6 +27,9 @@ type Question struct {
 	// Nothing is redacted. A reader with a lower ceiling does not see the prompt.
 	Capture string
 	Timeout time.Duration // the default is one hour
+	// Run, Step and Cause are the question's attributes of those names. The end of its
+	// run withdraws it, and a Stop of another run does not.
+	Run, Step, Cause string
 }
 
 // Answer is what a person has decided.
@@ -60,8 +63,8 @@ type question struct {
 // did not offer. A denial is an Answer, not an error.
 //
 // It fails with [KindTimeout] if nobody answers. It withdraws the question and fails
-// with [KindCancelled] if ctx ends, the session ends or is stopped or released, or the
-// client is closed.
+// with [KindCancelled] if ctx ends, its run or session ends or is stopped, the session is
+// released, or the client is closed.
 func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	c := s.client
 	q, err := s.newQuestion(asked)
@@ -96,8 +99,8 @@ func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 		q.resolveLocked("dismissed", nil, Answer{}, c.relay.explain(c.outage))
 	default:
 		q.endLocked(Answer{}, failure(KindTimeout, "", "nobody answered within %v", q.Timeout))
-		s.replyLocked("attention.timeout", object{"after_ms": q.Timeout.Milliseconds()},
-			Attributes{"severity": "warning", "subject": q.id, "capture": "metadata"}, nil)
+		s.reactLocked("attention.timeout", object{"after_ms": q.Timeout.Milliseconds()},
+			Attributes{"severity": "warning", "subject": q.id, "capture": "metadata"}.with("run", q.Run), nil)
 	}
 	return q.answer, q.err
 }
@@ -135,7 +138,8 @@ func (s *Session) newQuestion(asked Question) (q *question, err error) {
 	// A reader whose ceiling hides content gets this prompt from the relay in place of ours,
 	// so its answer has this digest (R249, R250).
 	q.lowered = digest(q.data(s.client.options.Agent+" requests "+q.kind, q.Options))
-	q.text, err = draft(q.id, "attention.requested", *s.origin.Load(), data, Attributes{"severity": "notice", "capture": q.Capture})
+	attributes := Attributes{"severity": "notice", "capture": q.Capture}.with("run", q.Run).with("step", q.Step).with("cause", q.Cause)
+	q.text, err = s.draft(q.id, "attention.requested", data, attributes)
 	return q, err
 }
 
@@ -163,7 +167,7 @@ func (q *question) publish(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return cancelled(ctx)
 	case s.released:
-		return usage("session %.100q was released: Client.Session begins its next turn", s.name)
+		return s.releasedError()
 	case len(c.asking[s.name]) == maxQuestions:
 		return usage("a session has at most %d open questions", maxQuestions)
 	}
@@ -171,6 +175,7 @@ func (q *question) publish(ctx context.Context) error {
 		s.sent = nil // the relay lists no question at the position of the end
 	}
 	s.noteLocked("attention.requested")
+	c.sendTextLocked(s.name) // before the question takes its index
 	c.questions[q.id] = q
 	c.asking[s.name] = append(c.asking[s.name], q)
 	q.index = c.endLocked()
@@ -191,8 +196,8 @@ func (q *question) isConfirmed() bool {
 // resolveLocked ends the question, and publishes that it is closed.
 func (q *question) resolveLocked(resolution string, cause *Command, answer Answer, err error) {
 	q.endLocked(answer, err)
-	q.session.replyLocked("attention.resolved", object{"resolution": resolution, "latency_ms": time.Since(q.asked).Milliseconds()},
-		Attributes{"severity": "notice", "subject": q.id, "capture": "metadata"}, cause)
+	q.session.reactLocked("attention.resolved", object{"resolution": resolution, "latency_ms": time.Since(q.asked).Milliseconds()},
+		Attributes{"severity": "notice", "subject": q.id, "capture": "metadata"}.with("run", q.Run), cause)
 }
 
 // endLocked makes Ask return, unless the question has ended already.
@@ -215,8 +220,10 @@ func (c *Client) questionsLocked() []*question {
 	return slices.SortedFunc(maps.Values(c.questions), func(a, b *question) int { return cmp.Compare(a.index, b.index) })
 }
 
-// withdrawLocked withdraws the session's questions, but not those of a successor.
+// withdrawLocked aborts the session's replies and withdraws its questions, but not those
+// of a successor.
 func (s *Session) withdrawLocked(why string) {
+	s.client.abortLocked(s.name, func(w *ReplyWriter) bool { return w.session == s })
 	for _, q := range slices.Clone(s.client.asking[s.name]) {
 		if q.session == s {
 			q.resolveLocked("dismissed", nil, Answer{}, withdrawn(why))

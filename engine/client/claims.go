@@ -60,11 +60,11 @@ func (c *Client) latestLocked(name string) *Session {
 	return c.closed.get(name)
 }
 
-// Release withdraws the session's open questions and gives up its claim, so that
+// Release ends the session's open replies and questions and gives up its claim, so that
 // another worker can receive its commands. It is queued behind the events: call
 // [Client.Flush] before the next worker begins. The event session.ended releases too.
 //
-// Afterwards the session rejects new commands, Ask fails, and Emit leaves no claim.
+// Afterwards the session rejects new commands, Ask and Reply fail, and Emit leaves no claim.
 // A second call does nothing. A relay of version 1.2.0 or older keeps the claim until
 // the client disconnects.
 func (s *Session) Release() {
@@ -76,6 +76,10 @@ func (s *Session) Release() {
 		s.withdrawLocked("its session was released")
 		s.closeLocked()
 	}
+}
+
+func (s *Session) releasedError() error {
+	return usage("session %.100q was released: Client.Session begins its next turn", s.name)
 }
 
 func (s *Session) isOpenLocked() bool { return s.client.open.get(s.name) == s }

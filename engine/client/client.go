@@ -63,11 +63,13 @@ type Client struct {
 	mu sync.Mutex
 	queue
 	sessions
-	questions map[string]*question   // the open ones, by id
-	asking    map[string][]*question // the same, by their session's name
-	acks      memory[*[]byte]        // an acknowledgement is nil while its handler runs
-	stopLink  func()                 // nil until the first event
-	handled   chan struct{}          // closed when no handler runs any more
+	questions map[string]*question      // the open ones, by id
+	asking    map[string][]*question    // the same, by their session's name
+	writers   map[string][]*ReplyWriter // the open ones, by their session's name
+	joining   map[string][]*ReplyWriter // those with waiting text, the oldest text first
+	acks      memory[*[]byte]           // an acknowledgement is nil while its handler runs
+	stopLink  func()                    // nil until the first event
+	handled   chan struct{}             // closed when no handler runs any more
 
 	// Atomic.
 	ids atomic.Uint64
@@ -102,6 +104,7 @@ func Connect(o Options) (*Client, error) {
 		wake: make(chan struct{}, 1), inbox: make(chan job, maxWaitingCommands),
 		queue:     queue{changed: make(chan struct{}), flushes: map[*refusals]int64{}},
 		questions: map[string]*question{}, asking: map[string][]*question{},
+		writers: map[string][]*ReplyWriter{}, joining: map[string][]*ReplyWriter{},
 		problems: &problems{callback: o.OnProblem}, acks: memory[*[]byte]{limit: maxRememberedCommands},
 	}
 	c.source = "aep://" + url.PathEscape(c.host) + "/agent/" + url.PathEscape(o.Agent)
@@ -109,7 +112,7 @@ func Connect(o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close withdraws open questions, ends reads and commands, flushes and disconnects.
+// Close ends open replies, questions, reads and commands, flushes and disconnects.
 // It releases everything even if it returns the error of [Client.Flush]. A context
 // that has ended prevents the flush; see [context.WithoutCancel]. A second call does
 // nothing.
@@ -121,6 +124,9 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	c.end()
 	defer c.problems.finish()
+	for name := range c.writers {
+		c.abortLocked(name, func(*ReplyWriter) bool { return true })
+	}
 	dismissLocked(c.questionsLocked(), nil, withdrawn("the client was closed"))
 	stopLink := c.stopLink
 	c.mu.Unlock()

@@ -5,6 +5,7 @@
 // keeps each one until the relay has confirmed it. It reconnects, resends and
 // renews tokens by itself. [Client.Follow] resumes from its cursor, drops
 // repeats and reports gaps. [Session.Release] lets another worker take a session over.
+// [Session.Reply] streams text, and [Replies] puts it together again.
 //
 // Nothing is redacted. An event with data has the capture level "full" unless
 // the caller names another, so a reader with a lower ceiling gets only its
@@ -13,8 +14,8 @@
 //
 // The package imports only the standard library and coder/websocket.
 //
-// Thread rule: any goroutine may use a Client or a Session. One mutex guards all
-// their state, and is never held during I/O or a callback.
+// Thread rule: any goroutine may use a Client, a Session or a ReplyWriter. One mutex
+// guards all their state, and is never held during I/O or a callback.
 //
 // Invariants:
 //
@@ -28,6 +29,7 @@
 //     the refusal of a token that can be renewed.
 //   - LINK-5: once the queue is confirmed, the socket claims only the names that have
 //     an open session or an open question.
+//   - LINK-6: a session's waiting text enters the queue before its next event.
 //
 // The contract is docs/protocols/clients.md.
 package client

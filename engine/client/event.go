@@ -94,6 +94,10 @@ func isCommand(typ string) bool {
 	return typ == typeRespond || typ == typeCancel || typ == "control.pause" || typ == "control.resume"
 }
 
+func endsRun(typ string) bool {
+	return typ == "run.finished" || typ == "run.failed" || typ == "run.cancelled"
+}
+
 // checkEventType keeps the caller from publishing a command, or a frame of the protocol.
 func checkEventType(typ string) error {
 	switch {

@@ -88,12 +88,8 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 		return errClosed
 	}
 	query := url.Values{"heartbeat_ms": {strconv.FormatInt(f.client.options.Heartbeat.Milliseconds(), 10)}}
-	if len(o.Filter) > 0 {
-		filter, err := marshal(o.Filter)
-		if err != nil {
-			return err
-		}
-		query.Set("filter", string(filter))
+	if err := setFilter(query, o.Filter); err != nil {
+		return err
 	}
 	if o.Delay != 0 {
 		query.Set("delay", strconv.FormatInt(max(o.Delay.Milliseconds(), 0), 10)+"ms")
@@ -118,8 +114,8 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 		if errors.Is(err, errJump) {
 			continue
 		}
-		if refusal := f.relay.verdict(err); refusal != nil && refusal.status == http.StatusBadRequest {
-			return failure(KindRefused, "invalid-filter", "the relay refuses the filter: %s", refusal.detail)
+		if refusal := f.relay.filterRefusal(err); refusal != nil {
+			return refusal
 		}
 		if errors.Is(err, errNoFleets) && !f.worked { // later, an upgrade may not have reached every node
 			return failure(KindRefused, "unsupported", "%v", err)
@@ -143,6 +139,23 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 		return nil
 	}
 	return f.relay.explain(outage)
+}
+
+func setFilter(query url.Values, filter map[string]any) error {
+	if len(filter) == 0 {
+		return nil
+	}
+	text, err := marshal(filter)
+	query.Set("filter", string(text))
+	return err
+}
+
+// filterRefusal returns the error for a request that failed for its filter, or else nil.
+func (r *relay) filterRefusal(err error) error {
+	if refusal := r.verdict(err); refusal != nil && refusal.status == http.StatusBadRequest {
+		return failure(KindRefused, "invalid-filter", "the relay refuses the filter: %s", refusal.detail)
+	}
+	return nil
 }
 
 // stream returns why one connection has ended.

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"runtime/debug"
+	"slices"
 )
 
 const (
 	maxWaitingCommands    = 64
 	maxRememberedCommands = 4096
-	// replyBytes is how far the client's own events may exceed MaxPending.
-	replyBytes = 1 << 20
+	// reserveBytes is how far the client's own events may exceed MaxPending.
+	reserveBytes = 1 << 20
 	// maxCommandIDBytes bounds the remembered acknowledgements, which repeat the id.
 	maxCommandIDBytes = 1024
 )
@@ -36,7 +37,7 @@ func (c *Client) receive(command Command) {
 	form, _ := canonical(e.Raw, maxDepth)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.bytes-replyBytes > c.options.MaxPending || e.ID == "" || len(e.ID) > maxCommandIDBytes || e.Session == "" {
+	if c.bytes-reserveBytes > c.options.MaxPending || e.ID == "" || len(e.ID) > maxCommandIDBytes || e.Session == "" {
 		return
 	}
 	command.Session = c.latestLocked(e.Session)
@@ -49,7 +50,7 @@ func (c *Client) receive(command Command) {
 		}
 		return
 	}
-	asking := c.asking[e.Session]
+	stopped := c.stoppedLocked(e)
 	j := job{command, new([]byte)}
 	hasHandler := c.options.Commands[e.Type] != nil
 	q := c.questions[e.Subject]
@@ -58,9 +59,9 @@ func (c *Client) receive(command Command) {
 		*j.ack = q.answerLocked(&command, form != nil)
 	case form == nil:
 		*j.ack = command.rejectLocked("invalid", "the command repeats a member's name", nil)
-	case e.Type == typeCancel && len(asking) > 0:
+	case len(stopped) > 0:
 		*j.ack = command.acceptLocked()
-		dismissLocked(asking, &command, withdrawn("somebody has stopped the session"))
+		dismissLocked(stopped, &command, withdrawn("somebody has stopped the session"))
 		if hasHandler {
 			c.offer(j)
 		}
@@ -78,9 +79,22 @@ func (c *Client) receive(command Command) {
 	c.acks.remember(e, j.ack)
 }
 
+// stoppedLocked returns the questions that a command withdraws. The Stop of one run
+// spares only those that name another (R3401).
+func (c *Client) stoppedLocked(command *Event) []*question {
+	if command.Type != typeCancel {
+		return nil
+	}
+	isForRun := command.Run != "" && value(command.Data).text("scope") == "run"
+	return slices.DeleteFunc(slices.Clone(c.asking[command.Session]), func(q *question) bool {
+		return isForRun && q.Run != "" && q.Run != command.Run
+	})
+}
+
 // repeatLocked queues an acknowledgement again. It may be older than its name's open
 // session, so it makes no claim for that one.
 func (c *Client) repeatLocked(ack Event) {
+	c.sendTextLocked(ack.Session)
 	c.foreignSessionLocked(ack.Session).queueLocked(pending{text: ack.Raw, id: ack.ID, typ: ack.Type})
 }
 
@@ -126,11 +140,11 @@ func (c *Client) handle(ctx context.Context, command Command) (err error) {
 }
 
 func (c *Command) acceptLocked() (ack []byte) {
-	return c.Session.replyLocked(typeAccepted, nil, nil, c)
+	return c.Session.reactLocked(typeAccepted, nil, nil, c)
 }
 
 func (c *Command) rejectLocked(reason, detail string, attributes Attributes) (ack []byte) {
 	all := Attributes{"severity": "warning"}
 	maps.Copy(all, attributes)
-	return c.Session.replyLocked(typeRejected, object{"reason": reason, "detail": fmt.Sprintf("%.500s", detail)}, all, c)
+	return c.Session.reactLocked(typeRejected, object{"reason": reason, "detail": fmt.Sprintf("%.500s", detail)}, all, c)
 }

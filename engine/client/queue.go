@@ -61,6 +61,10 @@ func (c *Client) Send(ctx context.Context, event any) error {
 	if err := c.roomLocked(ctx, len(text)); err != nil {
 		return err
 	}
+	c.sendTextLocked(e.Session)
+	if endsRun(e.Type) {
+		c.endRunLocked(e.Session, e.Run)
+	}
 	p := pending{text: text, id: e.ID, typ: e.Type}
 	if e.Session == "" || e.Type == "attention.routed" { // which makes no claim (R143)
 		c.pushLocked(p)
@@ -70,7 +74,7 @@ func (c *Client) Send(ctx context.Context, event any) error {
 	return nil
 }
 
-// Flush waits until the relay has confirmed all events and releases queued so far.
+// Flush waits until the relay has confirmed all events, text and releases so far.
 // It fails with [KindRefused] if the relay refuses one of those events. A refusal that
 // no Flush was waiting for fails the next one.
 //
@@ -87,6 +91,9 @@ func (c *Client) Flush(ctx context.Context) error {
 func (c *Client) flush(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for name := range c.joining {
+		c.sendTextLocked(name)
+	}
 	end := c.endLocked()
 	for c.life.Err() != nil && end > c.settled && c.events[end-c.settled-1].isRelease() {
 		end-- // disconnecting releases too

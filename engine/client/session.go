@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -22,6 +23,9 @@ type SessionOptions struct {
 	Epoch *int64
 	// Source defaults to aep://HOST/agent/AGENT/session/NAME.
 	Source string
+	// Attributes go on every event that the client makes for the session, also after its
+	// release. They must be extensions that neither the relay nor the client writes.
+	Attributes Attributes
 }
 
 // Session publishes the events of one piece of work, and fills in their id, time,
@@ -45,7 +49,7 @@ type Session struct {
 	released bool      // by Release
 
 	// Atomic.
-	origin atomic.Pointer[[]byte] // the members that all its events have
+	origin atomic.Pointer[origin]
 }
 
 type position struct{ epoch, seq int64 }
@@ -55,7 +59,7 @@ type position struct{ epoch, seq int64 }
 // In a fleet with owners, other publishers can neither write into the session nor
 // receive its commands.
 func (c *Client) Session(name string) *Session {
-	s, _ := c.OpenSession(name, SessionOptions{}) // only an epoch or a source can be wrong
+	s, _ := c.OpenSession(name, SessionOptions{}) // only options can be wrong
 	return s
 }
 
@@ -66,10 +70,14 @@ func (c *Client) SharedSession(name string) *Session {
 }
 
 // OpenSession is [Client.Session] with options. It fails with [KindUsage] if the name
-// has had that epoch or a higher one, or is open with another epoch or source.
+// has had that epoch or a higher one, or is open with another epoch, source or attributes.
 func (c *Client) OpenSession(name string, o SessionOptions) (*Session, error) {
 	if o.Epoch != nil && (*o.Epoch < 0 || *o.Epoch > maxEpoch) {
 		return nil, usage("an epoch must be between 0 and 2^53-1, not %d", *o.Epoch)
+	}
+	attributes, err := sessionAttributes(o.Attributes)
+	if err != nil {
+		return nil, err
 	}
 	if name == "" {
 		name = c.options.Agent + "-" + c.newID()
@@ -84,6 +92,9 @@ func (c *Client) OpenSession(name string, o SessionOptions) (*Session, error) {
 		if (o.Epoch != nil && *o.Epoch != s.next.epoch) || (o.Source != "" && o.Source != s.source) {
 			return nil, usage("session %.100q is open with the epoch %d and the source %.200q: release it first", name, s.next.epoch, s.source)
 		}
+		if o.Attributes != nil && !maps.Equal(attributes, s.origin.Load().attributes) {
+			return nil, usage("session %.100q is open with other attributes: release it first", name)
+		}
 		return s, nil
 	}
 	epoch, byClock, err := c.nextEpochLocked(name, o.Epoch)
@@ -94,7 +105,7 @@ func (c *Client) OpenSession(name string, o SessionOptions) (*Session, error) {
 		s = &Session{client: c, name: name}
 		s.openLocked()
 	}
-	s.describeLocked(o)
+	s.describeLocked(o, attributes)
 	s.foreign = false
 	s.next.epoch = epoch
 	s.passed = epoch
@@ -108,15 +119,16 @@ func (s *Session) isInUseLocked() bool { return s != nil && !s.ended && !s.forei
 // foreignSessionLocked returns a new session for the events of another emitter.
 func (c *Client) foreignSessionLocked(name string) *Session {
 	s := &Session{client: c, name: name, foreign: true, sent: &position{}, passed: -1}
-	s.describeLocked(SessionOptions{Shared: true})
+	s.describeLocked(SessionOptions{Shared: true}, nil)
 	return s
 }
 
-func (s *Session) describeLocked(o SessionOptions) {
+func (s *Session) describeLocked(o SessionOptions, attributes map[string]string) {
 	s.source = cmp.Or(o.Source, s.client.source+"/session/"+url.PathEscape(s.name))
-	origin := object{"source": s.source, "agent": s.client.options.Agent, "session": s.name}
+	members := object{"source": s.source, "agent": s.client.options.Agent, "session": s.name}
+	maps.Copy(members, o.Attributes)
 	s.shared = o.Shared
-	s.origin.Store(new(inside(encode(origin))))
+	s.origin.Store(&origin{inside(encode(members)), attributes})
 }
 
 // Name returns the session's name.
@@ -137,12 +149,9 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 	for _, more := range attributes {
 		maps.Copy(all, more)
 	}
-	if _, named := all["sluiceexclusive"]; named {
-		return "", usage("Session and SharedSession decide on sluiceexclusive")
-	}
 	c := s.client
 	p := pending{id: c.newID(), typ: typ}
-	if p.text, err = draft(p.id, typ, *s.origin.Load(), data, all); err != nil {
+	if p.text, err = s.draft(p.id, typ, data, all); err != nil {
 		return "", err
 	}
 	c.mu.Lock()
@@ -155,6 +164,9 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 		s.sent = nil
 	}
 	s.noteLocked(typ)
+	if endsRun(typ) {
+		c.endRunLocked(s.name, all.run())
+	}
 	s.pushLocked(p)
 	if typ == typeEnded {
 		s.closeLocked()
@@ -206,8 +218,19 @@ func (s *Session) noteLocked(typ string) {
 	}
 }
 
+// endRunLocked aborts the replies of a run, and withdraws its questions (R3401).
+func (c *Client) endRunLocked(name, run string) {
+	if run == "" {
+		return
+	}
+	c.abortLocked(name, func(w *ReplyWriter) bool { return w.run == run })
+	asking := slices.DeleteFunc(slices.Clone(c.asking[name]), func(q *question) bool { return q.Run != run })
+	dismissLocked(asking, nil, withdrawn("its run has ended"))
+}
+
 // pushLocked gives a draft its position (LINK-2), queues it and returns its text.
 func (s *Session) pushLocked(p pending) []byte {
+	s.client.sendTextLocked(s.name)
 	if s.sent == nil && !s.shared { // otherwise the other emitter's first event has decided
 		p.text = append(p.text, `,"sluiceexclusive":true`...)
 	}
@@ -224,9 +247,9 @@ func (s *Session) pushLocked(p pending) []byte {
 	return p.text
 }
 
-// replyLocked queues an event of the client's own, even if the queue is full, and
-// returns its text. Its cause is the command, or else its subject.
-func (s *Session) replyLocked(typ string, data object, attributes Attributes, cause *Command) []byte {
+// reactLocked records an acknowledgement or the outcome of a question, and returns its
+// text. Its cause is the command, or else its subject.
+func (s *Session) reactLocked(typ string, data object, attributes Attributes, cause *Command) []byte {
 	all := Attributes{"cause": attributes["subject"]}
 	maps.Copy(all, attributes)
 	if cause != nil {
@@ -235,10 +258,16 @@ func (s *Session) replyLocked(typ string, data object, attributes Attributes, ca
 			all["sluiceby"] = cause.By
 		}
 	}
+	return s.recordLocked(typ, data, all)
+}
+
+// recordLocked queues an event of the client's own, even if the queue is full, and
+// returns its text.
+func (s *Session) recordLocked(typ string, data object, attributes Attributes) []byte {
 	p := pending{id: s.client.newID(), typ: typ}
 	var err error
-	if p.text, err = draft(p.id, typ, *s.origin.Load(), data, all); err != nil {
-		// The parts of a reply are bounded, so only a huge name of the agent or session gets here.
+	if p.text, err = s.draft(p.id, typ, data, attributes); err != nil {
+		// Its parts are bounded, so only a huge name of the agent or session gets here.
 		s.client.unreported.add(refusals{err.(*Error), 1})
 		return nil
 	}

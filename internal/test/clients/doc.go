@@ -13,8 +13,8 @@
 //	{"n":1,"error":{"kind":"full","reason":"","message":"..."}}
 //
 // The operations are those of the API, with its arguments as members and times in
-// milliseconds: connect, session, emit, send, release, flush, close, ask, command and
-// follow. There are these additions:
+// milliseconds: connect, session, emit, send, release, flush, close, ask, reply, command,
+// sessions and follow. There are these additions:
 //
 //   - connect: token_from names a file for a token function to read. commands lists
 //     the types that get the driver's handler. async_problems makes onProblem
@@ -23,6 +23,9 @@
 //     then says in done how many were emitted.
 //   - session: as keeps the object under a name, which emit, ask and release can give
 //     as handle in place of session.
+//   - reply returns an id, by which write, end and pipe name the writer. write and pipe
+//     take pieces. With fail, pipe's source fails after them. With aborted, end aborts.
+//   - replies adds items to a new Replies, and returns all that it has returned.
 //   - next takes count items from the iterator that follow has made.
 //   - memory collects garbage, and returns the live bytes, or in Python the live blocks.
 //   - abort cancels the ask whose n is target.

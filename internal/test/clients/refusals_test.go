@@ -257,11 +257,25 @@ func TestOneLargeEventDoesNotBlockTheQueue(t *testing.T) {
 		alice.emit("s", "session.ended")
 		alice.begin("flush", nil).fails("refused/limit-exceeded")
 		alice.awaitProblem("refused")
-		alice.do("close", nil)
+		alice.do("flush", nil)
 		team.wantTypes("s", "session.started", "session.ended")
 		if closes := g.oversized.Load(); closes < 3 {
 			t.Errorf("the client has given up after %d closes", closes)
 		}
+
+		// A confirmed question becomes too large for the connections that resend it.
+		g.maxMessage.Store(0)
+		small, question := team.ask(alice, "small", nil)
+		large, _ := team.ask(alice, "large", object{"prompt": strings.Repeat("x", 5000)})
+		alice.do("flush", nil)
+		g.maxMessage.Store(2000)
+		g.drop()
+		alice.emit("later", "session.started")
+		large.fails("refused/limit-exceeded")
+		team.await("large", "attention.resolved")
+		team.await("later", "session.started")
+		team.dial(machine.people["alice"].Token, "small").respond(question, `{"answer":{"option":"deny"}}`)
+		small.wantAnswer(answer{Option: "deny", By: "alice"})
 	})
 }
 

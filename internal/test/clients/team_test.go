@@ -105,6 +105,7 @@ type event struct {
 	Seq, Epoch                                                                     int64
 	Data                                                                           json.RawMessage
 	SluiceBy, SluiceReason, SluiceOwner                                            string
+	Step, ChatUser                                                                 string
 	SluiceExclusive                                                                bool
 
 	text string

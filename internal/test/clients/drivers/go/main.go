@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,7 +30,7 @@ type request struct {
 	Epoch                   *int64
 	Source, As, Handle      string
 	Timeout, Heartbeat      time.Duration
-	Delay                   *time.Duration
+	Delay, Join             *time.Duration
 	Commands, Options, From []string
 	Session, Type, ID       string
 	Prompt, Capture, Cursor string
@@ -37,6 +38,11 @@ type request struct {
 	Data, Event, Question   json.RawMessage
 	Attributes              client.Attributes
 	Filter                  object
+	Run, Step, Cause, Fail  string
+	Pieces                  []string
+	Aborted                 bool
+	Items                   []client.Item
+	Since                   time.Time
 }
 
 type driver struct {
@@ -47,6 +53,7 @@ type driver struct {
 
 	cancels sync.Map // of requests in progress, by their number
 	handles sync.Map // of sessions
+	writers sync.Map // of replies, by their ID
 	output  sync.Mutex
 }
 
@@ -101,7 +108,7 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "emit":
 		return d.emit(ctx, r)
 	case "session":
-		s, err := d.client.OpenSession(r.Session, client.SessionOptions{Shared: r.Shared, Epoch: r.Epoch, Source: r.Source})
+		s, err := d.client.OpenSession(r.Session, client.SessionOptions{Shared: r.Shared, Epoch: r.Epoch, Source: r.Source, Attributes: r.Attributes})
 		if err == nil && r.As != "" {
 			d.handles.Store(r.As, s)
 		}
@@ -118,6 +125,7 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "ask":
 		a, err := d.session(r).Ask(ctx, client.Question{
 			Prompt: r.Prompt, Options: r.Options, Text: r.Text, From: r.From, Capture: r.Capture, Timeout: r.Timeout,
+			Run: r.Run, Step: r.Step, Cause: r.Cause,
 		})
 		return object{"allowed": a.Allowed, "option": a.Option, "text": a.Text, "by": a.By}, err
 	case "abort":
@@ -130,6 +138,24 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "follow":
 		d.follow(r)
 		return nil, nil
+	case "reply":
+		w, err := d.session(r).Reply(client.ReplyOptions{ID: r.ID, Join: optional(r.Join), Attributes: r.Attributes})
+		if err != nil {
+			return nil, err
+		}
+		d.writers.Store(w.ID(), w)
+		return w.ID(), nil
+	case "write", "end", "pipe":
+		return nil, d.write(ctx, r)
+	case "replies":
+		var replies client.Replies
+		var changed []client.Reply
+		for _, item := range r.Items {
+			changed = append(changed, replies.Add(item)...)
+		}
+		return changed, nil
+	case "sessions":
+		return d.client.Sessions(ctx, client.SessionsOptions{Filter: r.Filter, Since: r.Since})
 	case "memory":
 		var stats runtime.MemStats
 		runtime.GC()
@@ -207,6 +233,44 @@ func (d *driver) emit(ctx context.Context, r request) (result any, err error) {
 	return result, nil
 }
 
+func (d *driver) write(ctx context.Context, r request) error {
+	stored, _ := d.writers.Load(r.ID)
+	w := stored.(*client.ReplyWriter)
+	switch {
+	case r.Aborted:
+		return w.Abort(ctx)
+	case r.Op == "end":
+		return w.End(ctx)
+	case r.Op == "pipe":
+		return w.Pipe(ctx, r.source)
+	}
+	for _, piece := range r.Pieces {
+		if err := w.Write(ctx, piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r request) source(yield func(string, error) bool) {
+	for _, piece := range r.Pieces {
+		if !yield(piece, nil) {
+			return
+		}
+	}
+	if r.Fail != "" {
+		yield("", errors.New(r.Fail))
+	}
+}
+
+// optional converts milliseconds for an option whose zero value is its default.
+func optional(millis *time.Duration) time.Duration {
+	if millis == nil {
+		return 0
+	}
+	return cmp.Or(*millis*time.Millisecond, -1)
+}
+
 func (d *driver) command(ctx context.Context, r request) (any, error) {
 	o := client.Order{Session: r.Session, Type: r.Type, Data: r.Data, ID: r.ID, Attributes: r.Attributes, Timeout: r.Timeout}
 	if r.Question != nil {
@@ -220,13 +284,7 @@ func (d *driver) command(ctx context.Context, r request) (any, error) {
 
 func (d *driver) follow(r request) {
 	d.leave()
-	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, ShowFleet: r.ShowFleet}
-	if r.Delay != nil {
-		o.Delay = *r.Delay * time.Millisecond
-		if o.Delay == 0 {
-			o.Delay = -1
-		}
-	}
+	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, ShowFleet: r.ShowFleet, Delay: optional(r.Delay)}
 	ctx, cancel := context.WithCancel(context.Background())
 	d.next, _ = iter.Pull2(d.client.Follow(ctx, o)) // stopping it would race with a waiting next
 	d.leave = cancel

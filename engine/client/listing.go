@@ -1,0 +1,108 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/url"
+	"time"
+)
+
+// maxPages bounds a list. A page has up to 1,000 sessions and 8 MiB (R60).
+const maxPages = 10
+
+// SessionsOptions selects what [Client.Sessions] lists.
+type SessionsOptions struct {
+	Filter map[string]any // as in [FollowOptions]
+	Since  time.Time      // only sessions with an event since then; zero for all
+}
+
+// SessionList is the result of [Client.Sessions].
+type SessionList struct {
+	// Sessions are objects as in GET /sessions, with members such as "session", "state",
+	// "run" and "questions". The most recently written comes first.
+	Sessions   []json.RawMessage
+	Cursor     string // following from here misses nothing
+	Incomplete bool   // the relay has forgotten sessions or is behind, or there are too many
+}
+
+// sessionsPage is one answer of the relay (R841).
+type sessionsPage struct {
+	SessionList
+	Next, Outdated string
+}
+
+// Sessions lists up to 10,000 sessions with their open runs and questions. It retries
+// each request for [Options.Timeout].
+func (c *Client) Sessions(ctx context.Context, o SessionsOptions) (SessionList, error) {
+	if o.Since.IsZero() {
+		o.Since = time.Unix(0, 0) // only a list with since has pages and a cursor
+	}
+	query := url.Values{"since": {o.Since.UTC().Format(time.RFC3339Nano)}}
+	if err := setFilter(query, o.Filter); err != nil {
+		return SessionList{}, err
+	}
+	var all SessionList
+	for range maxPages {
+		page, err := c.awaitPage(ctx, query)
+		if err != nil {
+			return SessionList{}, err
+		}
+		all.Sessions = append(all.Sessions, page.Sessions...)
+		all.Cursor = cmp.Or(all.Cursor, page.Cursor)
+		all.Incomplete = all.Incomplete || page.Incomplete || page.Outdated != ""
+		if page.Next == "" {
+			return all, nil
+		}
+		query.Set("page", page.Next)
+	}
+	all.Incomplete = true
+	return all, nil
+}
+
+func (c *Client) awaitPage(caller context.Context, query url.Values) (*sessionsPage, error) {
+	ctx, cancel := c.untilClose(caller)
+	defer cancel(nil)
+	late := time.AfterFunc(c.options.Timeout, func() { cancel(errSilent) })
+	defer late.Stop()
+	tries := attempts{relay: c.relay}
+	var outage error
+	for c.life.Err() == nil {
+		page, err := c.relay.readPage(ctx, query)
+		if err == nil {
+			tries.succeeded()
+			return page, nil
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		if final := cmp.Or(c.relay.filterRefusal(err), tries.final(err)); final != nil {
+			return nil, final
+		}
+		outage = err
+		tries.pause(ctx, err)
+	}
+	switch {
+	case caller.Err() != nil:
+		return nil, cancelled(caller)
+	case c.life.Err() != nil:
+		return nil, errClosed
+	}
+	return nil, c.relay.explain(outage)
+}
+
+func (r *relay) readPage(ctx context.Context, query url.Values) (*sessionsPage, error) {
+	response, err := r.get(ctx, "/sessions", query, "application/json")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	var page sessionsPage
+	err = json.NewDecoder(io.LimitReader(response.Body, maxMessageBytes)).Decode(&page)
+	if err != nil || page.Cursor == "" {
+		return nil, cmp.Or(err, errors.New("its answer is not a list of sessions"))
+	}
+	return &page, nil
+}
