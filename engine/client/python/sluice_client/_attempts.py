@@ -18,6 +18,7 @@ class Attempts:
     def __init__(self, relay: Relay) -> None:
         self.has_worked = False
         self.asked_wait = 0.0  # seconds before the next attempt
+        self._spread = 1.0  # its random factor, which the limit must not remove
         self._relay = relay
         self._backoff = Backoff()
         self._failure: SluiceError | None = None  # the last; None while all is well
@@ -67,11 +68,13 @@ class Attempts:
             self._reported.add(self._failure.kind)
             self._relay.report(self.error())
         if isinstance(error, StatusError):
-            self.asked_wait = error.retry_after * random.uniform(1, 1.5)
+            self.asked_wait = error.retry_after
+            self._spread = random.uniform(1, 1.5)
 
     async def pause(self) -> None:
-        asked = min(self.asked_wait, _MAX_WAIT_SECONDS)
+        asked = min(self.asked_wait, _MAX_WAIT_SECONDS) * self._spread
         self.asked_wait = 0
+        self._spread = 1
         await self._relay.within(math.inf, asyncio.sleep(asked))
         rest = self._backoff.next() - asked
         await self._relay.within(math.inf, sleep_unless_clock_jumps(rest))
