@@ -14,7 +14,22 @@ from ._client import Client, connect
 from ._errors import SluiceError
 from ._follow import Item
 from ._inbox import Command
+from ._listing import SessionList
 from ._question import Answer
+from ._replies import Replies, Reply
 from ._session import Session
+from ._writer import ReplyWriter
 
-__all__ = ["Answer", "Client", "Command", "Item", "Session", "SluiceError", "connect"]
+__all__ = [
+    "Answer",
+    "Client",
+    "Command",
+    "Item",
+    "Replies",
+    "Reply",
+    "ReplyWriter",
+    "Session",
+    "SessionList",
+    "SluiceError",
+    "connect",
+]

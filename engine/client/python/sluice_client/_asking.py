@@ -22,16 +22,19 @@ _EXCERPT_LENGTH = 1 << 16
 class Asking:
     """An open question."""
 
-    def __init__(self, session: Session, question: Question, entry: Entry) -> None:
+    def __init__(
+        self, session: Session, question: Question, entry: Entry, run: str
+    ) -> None:
         self.question = question
         self.session = session
+        self.run = run
         self._sessions = session._sessions
         self._entry = entry
         self._asked_at = time.monotonic()
         self._outcome: Answer | SluiceError | None = None
         self._closed = Signal()
         self._sessions.asking.setdefault(session.name, {})[entry.id] = self
-        self._sessions.outbox.hold(entry, self._close)
+        self._sessions.outbox.hold(entry, self._refused)
 
     async def wait(self, timeout: float) -> Answer:
         outbox = self._sessions.outbox
@@ -71,6 +74,12 @@ class Asking:
         if self._outcome is None:
             self._resolve("dismissed", why, order)
 
+    def _refused(self, why: SluiceError) -> None:
+        if self._entry.is_repeated and why.reason == "limit-exceeded":
+            self.dismiss(why)  # the relay may still list it (R3364)
+        else:
+            self._close(why)
+
     def _resolve(
         self, resolution: str, outcome: Answer | SluiceError, order: dict[str, str]
     ) -> None:
@@ -80,7 +89,7 @@ class Asking:
 
     def _record(self, type: str, data: Event, **attributes: str) -> None:
         id = self._entry.id
-        usual = {"subject": id, "cause": id, "capture": "metadata"}
+        usual = {"subject": id, "cause": id, "capture": "metadata", "run": self.run}
         self.session._record(type, data, **(usual | attributes))
 
     def _close(self, outcome: Answer | SluiceError) -> None:

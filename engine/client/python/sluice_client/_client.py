@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Mapping
+from datetime import datetime
 from typing import Any, final
 
 from ._access import Access, Token
+from ._attributes import Attributes, check_attributes
 from ._command import Delivery
 from ._errors import Reporter, SluiceError, require
 from ._events import Event, decode, encode, is_command, new_event, new_id, source_of
 from ._follow import Follower, Item
 from ._inbox import Handler, Inbox
+from ._listing import SessionList, list_sessions
 from ._outbox import Outbox
 from ._publisher import publish
 from ._relay import Relay
@@ -88,12 +91,16 @@ class Client:
         shared: bool = False,
         epoch: int | None = None,
         source: str | None = None,
+        attributes: Attributes | None = None,
     ) -> Session:
         """Returns the open session of this name, or a new one.
 
         In a fleet with owners, no other grant can publish into it unless it is shared.
         epoch orders the turns of several workers; by default it is the clock's
         milliseconds. source replaces the one that is made from the host's name.
+
+        attributes go on every event that the client makes for the session, also after
+        its release. They must be extensions that neither relay nor client writes.
         """
         self._relay.require_open()
         name = name or f"{self._relay.agent}-{new_id()}"
@@ -101,7 +108,19 @@ class Client:
         is_epoch = type(epoch) is int and 0 <= epoch < 1 << 53
         require(epoch is None or is_epoch, "epoch must be an integer from 0 to 2**53-1")
         require(source is None or isinstance(source, str), "source must be a string")
-        return self._sessions.open(name, shared, epoch, source or None)
+        if attributes is not None:
+            check_attributes(attributes)
+        return self._sessions.open(name, shared, epoch, source or None, attributes)
+
+    async def sessions(
+        self, filter: Mapping[str, Any] | None = None, *, since: datetime | None = None
+    ) -> SessionList:
+        """Lists up to 10,000 sessions with their open runs and questions.
+
+        since leaves out those without an event since then.
+        """
+        self._relay.require_open()
+        return await list_sessions(self._relay, filter, since)
 
     async def send(self, event: Mapping[str, Any] | str) -> None:
         """Queues a finished event unchanged. Waits while the queue is full."""
@@ -124,6 +143,7 @@ class Client:
         raised. If the relay is unreachable, the events stay queued.
         """
         self._relay.require_open()
+        self._sessions.writers.send_all_text()
         await self._outbox.flush()
 
     async def command(
@@ -177,7 +197,7 @@ class Client:
         return Follower(self._relay, filter, cursor, delay, show_fleet).items()
 
     async def close(self) -> None:
-        """Withdraws open questions, flushes, and disconnects even if that fails."""
+        """Ends replies and questions, flushes, and disconnects even if that fails."""
         await self._close(self._relay.timeout)
 
     async def _close_quickly(self) -> None:
@@ -195,6 +215,7 @@ class Client:
         try:
             sessions.withdraw_all(SluiceError("cancelled", "the client is closing"))
             await self._inbox.close(patience)
+            sessions.writers.abort_all()
             # A task that goes on emitting would keep the queue from ever emptying.
             self._outbox.is_sealed = True
             await self._outbox.flush(patience)

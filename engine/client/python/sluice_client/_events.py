@@ -18,12 +18,14 @@ Event = dict[str, Any]
 
 RESPOND = "control.attention.respond"
 CANCEL = "control.cancel"
+DELTA = "x.sluice.message.delta"
+REPLIED = "x.sluice.message.replied"
+OWN_MEMBERS = re.compile("aep|id|type|time|source|agent|session|epoch|seq|data")
 HOST = socket.gethostname() or "localhost"
 
 _COMMAND = re.compile(
     r"control\.(attention\.respond|cancel|pause|resume)|x\.[^.]+\.control\..+"
 )
-_OWN_MEMBERS = re.compile("aep|id|type|time|source|agent|session|epoch|seq|data")
 _ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
 
@@ -53,7 +55,7 @@ def new_event(
 ) -> Event:
     """Returns an event without seq. origin has its source, agent and session."""
     for name in attributes:
-        require(not _OWN_MEMBERS.fullmatch(name), f"the client sets {name} itself")
+        require(not OWN_MEMBERS.fullmatch(name), f"the client sets {name} itself")
     event = {"aep": "0.1", "id": new_id(), "type": type, "time": timestamp()}
     if data is None:
         return {**event, **origin, **attributes}

@@ -10,7 +10,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from ._asking import Asking
 from ._errors import SluiceError, describe
-from ._events import CANCEL, RESPOND, Event, identity, repeats_a_name, string
+from ._events import CANCEL, RESPOND, Event, child, identity, repeats_a_name, string
 from ._question import Rejection
 from ._session import Session
 from ._sessions import Sessions
@@ -56,6 +56,13 @@ class _Acknowledgement(NamedTuple):
 
 
 _handling: ContextVar[_Job | None] = ContextVar("handling", default=None)
+
+
+def _spares(stop: Event, asking: Asking) -> bool:
+    """Reports whether a Stop is for one run, and a question names another (R3401)."""
+    run = string(stop, "run")
+    is_for_run = run != "" and child(stop, "data").get("scope") == "run"
+    return is_for_run and asking.run not in ("", run)
 
 
 class Inbox:
@@ -111,8 +118,10 @@ class Inbox:
         if asking:
             self._answer(job, asking)
             return
-        if job.type == CANCEL and questions:
-            self._stop(job, list(questions.values()))
+        if job.type == CANCEL:
+            stopped = [q for q in questions.values() if not _spares(command.event, q)]
+            if stopped:
+                self._stop(job, stopped)
         if job.type in self._handlers:
             self._enqueue(job)
         elif job.type == RESPOND:

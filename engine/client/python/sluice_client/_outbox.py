@@ -29,6 +29,7 @@ class Entry:
     text: bytes
     queued: bool = True
     claims: bool = False  # its session was not claimed before
+    is_repeated: bool = False  # a question that the relay has confirmed before
     too_large: int = 0  # closes with 1009 while it alone was in flight
 
 
@@ -60,6 +61,7 @@ class Outbox:
         self.failure: SluiceError | None = None  # final
         self.obstacle = ""  # the temporary refusal of the oldest event
         self.is_sealed = False  # callers may add nothing more
+        self.max_event_bytes = min(max_bytes, _MAX_EVENT_BYTES)
 
         self._relay = relay
         self._max_bytes = max_bytes
@@ -89,7 +91,7 @@ class Outbox:
     async def make_room(self, size: int) -> None:
         """Returns when an event fits. Call add before the next await."""
         require(not self.is_sealed, "the client is closed")
-        limit = min(self._max_bytes, _MAX_EVENT_BYTES)
+        limit = self.max_event_bytes
         require(size <= limit, f"the event has {size} bytes, and the limit is {limit}")
         room = max(self._max_bytes - max(size, _MIN_EVENT_BYTES), 0)
         since = time.monotonic()
@@ -140,6 +142,7 @@ class Outbox:
         for entry in reversed(self.held):
             if not entry.queued:
                 entry.queued = True
+                entry.is_repeated = True
                 self._bytes += max(len(entry.text), _MIN_EVENT_BYTES)
                 self.unwritten.appendleft(entry)
 

@@ -6,10 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ._asking import Asking
+from ._attributes import Attributes, check_agreement
 from ._errors import SluiceError, require
-from ._events import Event, encode, is_command, new_event, source_of
+from ._events import Event, encode, is_command, new_event, new_id, source_of
 from ._outbox import Entry
 from ._question import Answer, Question
+from ._writer import ReplyWriter
 
 if TYPE_CHECKING:
     from ._sessions import Sessions
@@ -32,6 +34,7 @@ class Session:
         self._name = name
         self._origin: Event = {"source": source_of(agent, name), "agent": agent}
         self._origin["session"] = name
+        self._attributes: Attributes = {}
         self._epoch: int | None = None  # None while it is known only from send
         self._seq = 0
         self._sent: tuple[int, int] | None = None  # the last position that send saw
@@ -57,7 +60,7 @@ class Session:
         """
         self._sessions.relay.require_open()
         check_type(type)
-        event = new_event(self._origin, type, data, attributes)
+        event = self._new_event(type, data, attributes)
         text = encode(event)
         await self._sessions.outbox.make_room(len(text) + _POSITION_BYTES)
         self._has_emitted = self._epoch is not None
@@ -65,14 +68,32 @@ class Session:
             self._sessions.resume(self)
         if type == "session.ended":
             self._sessions.withdraw(self, "the session has ended")
+        self._sessions.note_run_end(event)
         self._add(event, text)
         if type == "session.ended":
             self._has_ended = True
             self._sessions.release(self)
         return str(event["id"])
 
+    def reply(
+        self,
+        id: str | None = None,
+        *,
+        join: float = 0.1,
+        **attributes: str | int | bool,
+    ) -> ReplyWriter:
+        """Begins a message, whose text is published as it is written.
+
+        After the first piece, text waits join seconds for more. attributes, such as run
+        or capture, go on all of its events.
+        """
+        self._sessions.relay.require_open()
+        require(not self._sessions.outbox.is_sealed, "the client is closed")
+        require(not self._is_released, "the session was released")
+        return ReplyWriter(self, id or new_id(), join, attributes)
+
     async def release(self) -> None:
-        """Withdraws the open questions, and lets another worker serve the session.
+        """Ends open replies and questions, and lets another worker serve the session.
 
         The release is queued behind the events: flush before that worker begins.
         From now on, commands are rejected, and Client.session begins a higher epoch.
@@ -91,11 +112,15 @@ class Session:
         from_: Sequence[str] = (),
         capture: str = "full",
         timeout: float = 3600,
+        run: str = "",
+        step: str = "",
+        cause: str = "",
     ) -> Answer:
         """Asks a person for permission, for one of the options, or for text.
 
         from_ names the only grants that may answer. A reader whose ceiling is
-        below capture does not see the prompt. Cancelling withdraws the question.
+        below capture does not see the prompt. Cancelling withdraws the question,
+        and so does the end of its run. A Stop of another run does not.
         """
         sessions = self._sessions
         sessions.relay.require_open()
@@ -110,9 +135,11 @@ class Session:
         )
         sessions.relay.require_token()
         attributes = {"severity": "notice", "capture": capture}
-        event = new_event(
-            self._origin, "attention.requested", question.data, attributes
-        )
+        for name, value in {"run": run, "step": step, "cause": cause}.items():
+            require(isinstance(value, str), f"{name} must be a string")
+            if value:
+                attributes[name] = value
+        event = self._new_event("attention.requested", question.data, attributes)
         encoded = encode(event)
         await sessions.outbox.make_room(len(encoded) + _POSITION_BYTES)
         if sessions.is_closing:
@@ -121,16 +148,24 @@ class Session:
         require(has_room, f"the session has {_MAX_QUESTIONS} open questions")
         require(not self._is_released, "the session was released")
         sessions.resume(self, is_asking=True)
-        return await Asking(self, question, self._add(event, encoded)).wait(timeout)
+        entry = self._add(event, encoded)
+        return await Asking(self, question, entry, run).wait(timeout)
+
+    def _new_event(
+        self, type: str, data: Mapping[str, Any] | None, attributes: Attributes
+    ) -> Event:
+        check_agreement(self._attributes, attributes)
+        return new_event(self._origin, type, data, {**self._attributes, **attributes})
 
     def _record(self, type: str, data: Event | None, **attributes: str) -> Entry:
         """Queues an event of the client's own, without waiting for room."""
         present = {name: value for name, value in attributes.items() if value}
-        event = new_event(self._origin, type, data, present)
+        event = self._new_event(type, data, present)
         return self._add(event, encode(event))
 
     def _add(self, event: Event, text: bytes) -> Entry:
         """Numbers an event as it enters the queue, so that both orders agree."""
+        self._sessions.writers.send_text(self._name)
         exclusive = b""
         if self._sent and not self._has_emitted:
             # Another emitter owns seq, and has decided who may publish (R2759).

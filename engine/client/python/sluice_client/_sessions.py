@@ -5,14 +5,17 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from ._asking import Asking
+from ._attributes import Attributes, check_agreement
 from ._errors import SluiceError, require
 from ._events import Event, encode, string
 from ._outbox import Entry, Outbox
 from ._relay import Relay
 from ._session import Session
+from ._writer import Writers
 
 _MAX_SESSIONS = 10_000  # as many as a connection can claim (R146)
 _MAX_CLAIM_BYTES = 48 << 10  # a hello has at most 64 KiB (R332)
+_RUN_ENDS = ("run.finished", "run.failed", "run.cancelled")
 
 
 def _now_ms() -> int:
@@ -40,6 +43,7 @@ class Sessions:
         self.relay = relay
         self.outbox = outbox
         self.asking: dict[str, dict[str, Asking]] = {}  # by session and id
+        self.writers = Writers()
         self.is_closing = False
         self._open: OrderedDict[str, _Record] = OrderedDict()  # the last used last
         self._released: OrderedDict[str, _Record] = OrderedDict()
@@ -56,7 +60,12 @@ class Sessions:
         return record.session if record else None
 
     def open(
-        self, name: str, shared: bool, epoch: int | None, source: str | None
+        self,
+        name: str,
+        shared: bool,
+        epoch: int | None,
+        source: str | None,
+        attributes: Attributes | None,
     ) -> Session:
         """Returns the open session of a name, or begins its next epoch."""
         record = self._find(name)
@@ -70,6 +79,11 @@ class Sessions:
             if source:
                 session._origin["source"] = source
             session._is_exclusive = not shared
+            session._attributes = dict(attributes or {})
+        elif attributes is not None:
+            has_same_names = attributes.keys() == session._attributes.keys()
+            require(has_same_names, f"{name} is open with other attributes")
+            check_agreement(session._attributes, attributes)
         own_epoch, own_source = session._epoch, session._origin["source"]
         require(
             epoch in (None, own_epoch), f"{name} is open with the epoch {own_epoch}"
@@ -102,6 +116,7 @@ class Sessions:
         self, name: str, id: str, type: str, text: bytes, author: Session | None = None
     ) -> Entry:
         """Queues an event, and then a release if the event is a late one."""
+        self.writers.send_text(name)
         record = self._open.get(name)
         if record:
             self._open.move_to_end(name)
@@ -121,6 +136,8 @@ class Sessions:
         """Queues an event whose position another emitter has chosen."""
         name, type = string(event, "session"), event["type"]
         epoch, seq = event.get("epoch", 0), event.get("seq")
+        self.writers.send_text(name)
+        self.note_run_end(event)
         if not name or not isinstance(seq, int) or not isinstance(epoch, int):
             self.outbox.add(event["id"], type, text)  # it claims nothing
             return
@@ -142,9 +159,20 @@ class Sessions:
         if session._has_ended:
             self.release(session)
 
+    def note_run_end(self, event: Event) -> None:
+        """Ends a run's replies and questions, if the event is its end (R3401)."""
+        if event["type"] not in _RUN_ENDS or not string(event, "run"):
+            return
+        name, run = string(event, "session"), event["run"]
+        self.writers.abort(name, lambda writer: writer._run == run)
+        for asking in self.questions(name):
+            if asking.run == run:
+                asking.dismiss(SluiceError("cancelled", "the run has ended"))
+
     def withdraw(self, session: Session, why: str) -> None:
-        """Dismisses a session's questions, but not those of its successor."""
+        """Ends a session's replies and questions, but not those of its successor."""
         is_latest = self.latest(session.name) is session
+        self.writers.abort(session.name, lambda w: is_latest or w._session is session)
         for asking in self.questions(session.name):
             if is_latest or asking.session is session:
                 asking.dismiss(SluiceError("cancelled", why))

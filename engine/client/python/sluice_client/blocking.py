@@ -20,20 +20,23 @@ import inspect
 import os
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from typing import Any, TypeVar, final
 
 import sluice_client as _async
 
+from ._attributes import Attributes
 from ._errors import SluiceError, require
 from ._follow import Item
 from ._inbox import BaseCommand
+from ._listing import SessionList
 from ._question import Answer
 
-__all__ = ["Client", "Command", "Session", "connect"]
+__all__ = ["Client", "Command", "ReplyWriter", "Session", "connect"]
 
 _T = TypeVar("_T")
 
@@ -141,6 +144,49 @@ class _Loop:
         self._thread.join(1)  # a name lookup cannot be interrupted
 
 
+@final
+class ReplyWriter:
+    """Writes one message. "with" ends it, or aborts it after an exception."""
+
+    def __init__(self, loop: _Loop, inner: _async.ReplyWriter) -> None:
+        self._loop = loop
+        self._inner = inner
+
+    def __enter__(self) -> ReplyWriter:
+        return self
+
+    def __exit__(self, error_type: object, *_: object) -> None:
+        if error_type is None:
+            self.end()
+        else:
+            with suppress(SluiceError):  # the first error counts
+                self.abort()
+
+    @property
+    def id(self) -> str:
+        return self._inner.id
+
+    def write(self, text: str) -> None:
+        """Appends text. Blocks while the queue is full."""
+        self._loop.call(lambda: self._inner.write(text))
+
+    def end(self) -> None:
+        """Publishes the whole text. Does nothing after end or an abort."""
+        if not self._loop.is_stopped:
+            self._loop.call(self._inner.end)
+
+    def abort(self) -> None:
+        """Is like end, but marks the text as aborted."""
+        if not self._loop.is_stopped:
+            self._loop.call(self._inner.abort)
+
+    def pipe(self, pieces: Iterable[str]) -> None:
+        """Writes all pieces and ends the reply. An exception aborts it."""
+        with self:
+            for text in pieces:
+                self.write(text)
+
+
 class Session:
     """Publishes the events of one session. Get it from Client.session."""
 
@@ -161,8 +207,22 @@ class Session:
         """Queues an event and returns its id. Blocks while the queue is full."""
         return self._loop.call(lambda: self._inner.emit(type, data, **attributes))
 
+    def reply(
+        self,
+        id: str | None = None,
+        *,
+        join: float = 0.1,
+        **attributes: str | int | bool,
+    ) -> ReplyWriter:
+        """Begins a message, whose text is published as it is written."""
+
+        async def begin() -> _async.ReplyWriter:
+            return self._inner.reply(id, join=join, **attributes)
+
+        return ReplyWriter(self._loop, self._loop.call(begin))
+
     def release(self) -> None:
-        """Withdraws the open questions, and lets another worker serve the session."""
+        """Ends open replies and questions, and lets another worker serve the session."""
         if not self._loop.is_stopped:
             self._loop.call(self._inner.release)
 
@@ -175,6 +235,9 @@ class Session:
         from_: Sequence[str] = (),
         capture: str = "full",
         timeout: float = 3600,
+        run: str = "",
+        step: str = "",
+        cause: str = "",
     ) -> Answer:
         """Asks a person. KeyboardInterrupt withdraws the question."""
         return self._loop.call(
@@ -185,6 +248,9 @@ class Session:
                 from_=from_,
                 capture=capture,
                 timeout=timeout,
+                run=run,
+                step=step,
+                cause=cause,
             )
         )
 
@@ -221,15 +287,28 @@ class Client:
         shared: bool = False,
         epoch: int | None = None,
         source: str | None = None,
+        attributes: Attributes | None = None,
     ) -> Session:
         """Returns the open session of this name, or a new one."""
 
         async def find() -> Session:
             return self._wrap(
-                self._inner.session(name, shared=shared, epoch=epoch, source=source)
+                self._inner.session(
+                    name,
+                    shared=shared,
+                    epoch=epoch,
+                    source=source,
+                    attributes=attributes,
+                )
             )
 
         return self._loop.call(find)
+
+    def sessions(
+        self, filter: Mapping[str, Any] | None = None, *, since: datetime | None = None
+    ) -> SessionList:
+        """Lists up to 10,000 sessions with their open runs and questions."""
+        return self._loop.call(lambda: self._inner.sessions(filter, since=since))
 
     def send(self, event: Mapping[str, Any] | str) -> None:
         """Queues a finished event unchanged, as the sink of another emitter."""
@@ -284,7 +363,7 @@ class Client:
         return read()
 
     def close(self) -> None:
-        """Withdraws open questions, flushes, and disconnects even if that fails."""
+        """Ends replies and questions, flushes, and disconnects even if that fails."""
         self._close(self._inner.close)
 
     def _close_quickly(self) -> None:

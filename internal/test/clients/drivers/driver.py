@@ -12,12 +12,21 @@ import threading
 import time
 from collections.abc import AsyncGenerator, Generator, Iterator
 from contextlib import contextmanager
+from datetime import datetime
 from itertools import count, islice
 from pathlib import Path
 from typing import Any
 
 import sluice_client
-from sluice_client import Answer, Item, SluiceError, blocking
+from sluice_client import (
+    Answer,
+    Item,
+    Replies,
+    Reply,
+    SessionList,
+    SluiceError,
+    blocking,
+)
 
 Request = dict[str, Any]
 
@@ -50,8 +59,10 @@ def replying(request: Request) -> Iterator[None]:
 def options(request: Request, *names: str) -> dict[str, Any]:
     """Returns those of a request's members that it has, as keyword arguments."""
     found = {name: request[name] for name in names if request.get(name) is not None}
-    for name in found.keys() & {"timeout", "delay", "heartbeat"}:
+    for name in found.keys() & {"timeout", "delay", "heartbeat", "join"}:
         found[name] /= 1000
+    if "since" in found:
+        found["since"] = datetime.fromisoformat(found["since"])
     if "from" in found:
         found["from_"] = found.pop("from")
     return found | (request.get("attributes") or {})
@@ -79,8 +90,17 @@ def connect_options(request: Request, handler: object) -> dict[str, Any]:
     return found
 
 
+def session_options(request: Request) -> dict[str, Any]:
+    found = {k: request[k] for k in request.keys() & {"shared", "epoch", "source"}}
+    if request["op"] == "session":
+        found["attributes"] = request.get("attributes")
+    return found
+
+
 def ask_options(request: Request) -> dict[str, Any]:
-    return options(request, "options", "text", "from", "capture", "timeout")
+    return options(
+        request, "options", "text", "from", "capture", "timeout", "run", "step", "cause"
+    )
 
 
 def command_options(request: Request) -> dict[str, Any]:
@@ -96,6 +116,23 @@ def payloads(request: Request) -> Iterator[Any]:
         yield {**(request.get("data") or {}), "i": request.get("first", 0) + k}
 
 
+def source(request: Request) -> Iterator[str]:
+    yield from request["pieces"]
+    if "fail" in request:
+        raise RuntimeError(request["fail"])
+
+
+async def async_source(request: Request) -> AsyncGenerator[str, None]:
+    for piece in source(request):
+        yield piece
+
+
+def assemble(items: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    replies = Replies()
+    changes = (replies.add(Item(i.get("event"), i.get("gap"), "")) for i in items)
+    return [plain(reply) for changed in changes for reply in changed]
+
+
 def announce(command: sluice_client.Command | blocking.Command) -> dict[str, Any]:
     """Reports the start of a handler, and returns the command's data."""
     name = command.session.name
@@ -103,7 +140,7 @@ def announce(command: sluice_client.Command | blocking.Command) -> dict[str, Any
     return command.event.get("data") or {}
 
 
-def plain(value: Answer | Item) -> dict[str, Any]:
+def plain(value: Answer | Item | Reply | SessionList) -> dict[str, Any]:
     return {name: member for name, member in vars(value).items() if member is not None}
 
 
@@ -117,6 +154,7 @@ class AsyncDriver:
 
     def __init__(self) -> None:
         self.handles: dict[str, sluice_client.Session] = {}
+        self.writers: dict[str, sluice_client.ReplyWriter] = {}
         self.items: AsyncGenerator[Item, None] | None = None
         self.tasks: dict[int, asyncio.Task[Any] | None] = {}
         self.loop = asyncio.new_event_loop()
@@ -142,8 +180,7 @@ class AsyncDriver:
     def session(self, request: Request) -> sluice_client.Session:
         if "handle" in request:
             return self.handles[request["handle"]]
-        given = {k: request[k] for k in request.keys() & {"shared", "epoch", "source"}}
-        return self.client.session(request.get("session"), **given)
+        return self.client.session(request.get("session"), **session_options(request))
 
     async def run(self, request: Request) -> object:
         match request["op"]:
@@ -159,6 +196,24 @@ class AsyncDriver:
                 self.handles[request.get("as", "")] = self.session(request)
             case "release":
                 await self.session(request).release()
+            case "reply":
+                writer = self.session(request).reply(**options(request, "id", "join"))
+                self.writers[writer.id] = writer
+                return writer.id
+            case "write":
+                for piece in request["pieces"]:
+                    await self.writers[request["id"]].write(piece)
+            case "end" if request.get("aborted"):
+                await self.writers[request["id"]].abort()
+            case "end":
+                await self.writers[request["id"]].end()
+            case "pipe":
+                await self.writers[request["id"]].pipe(async_source(request))
+            case "replies":
+                return assemble(request["items"])
+            case "sessions":
+                given = options(request, "filter", "since")
+                return plain(await self.client.sessions(**given))
             case "send":
                 await self.client.send(request["event"])
             case "flush":
@@ -198,6 +253,7 @@ class BlockingDriver:
 
     def __init__(self) -> None:
         self.handles: dict[str, blocking.Session] = {}
+        self.writers: dict[str, blocking.ReplyWriter] = {}
         self.items: Generator[Item, None, None] | None = None
 
     def start(self, request: Request) -> None:
@@ -218,8 +274,7 @@ class BlockingDriver:
     def session(self, request: Request) -> blocking.Session:
         if "handle" in request:
             return self.handles[request["handle"]]
-        given = {k: request[k] for k in request.keys() & {"shared", "epoch", "source"}}
-        return self.client.session(request.get("session"), **given)
+        return self.client.session(request.get("session"), **session_options(request))
 
     def run(self, request: Request) -> object:
         match request["op"]:
@@ -234,6 +289,24 @@ class BlockingDriver:
                 self.handles[request.get("as", "")] = self.session(request)
             case "release":
                 self.session(request).release()
+            case "reply":
+                writer = self.session(request).reply(**options(request, "id", "join"))
+                self.writers[writer.id] = writer
+                return writer.id
+            case "write":
+                for piece in request["pieces"]:
+                    self.writers[request["id"]].write(piece)
+            case "end" if request.get("aborted"):
+                self.writers[request["id"]].abort()
+            case "end":
+                self.writers[request["id"]].end()
+            case "pipe":
+                self.writers[request["id"]].pipe(source(request))
+            case "replies":
+                return assemble(request["items"])
+            case "sessions":
+                given = options(request, "filter", "since")
+                return plain(self.client.sessions(**given))
             case "send":
                 self.client.send(request["event"])
             case "flush":

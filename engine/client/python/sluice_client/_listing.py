@@ -1,0 +1,73 @@
+"""Reads the relay's list of sessions, page by page (R3405)."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from typing import Any
+from urllib.parse import urlencode
+
+from ._attempts import Attempts
+from ._errors import SluiceError, require
+from ._events import Event, decode, encode, string
+from ._relay import MAX_MESSAGE_BYTES, Relay, StatusError
+
+_MAX_PAGES = 10  # each has up to 1,000 sessions and 8 MiB (R60)
+
+
+@dataclass(frozen=True)
+class SessionList:
+    """Sessions as in GET /sessions, the most recently written first.
+
+    Following from cursor misses nothing. incomplete says that the relay has forgotten
+    sessions or is behind, or that there are too many.
+    """
+
+    sessions: list[dict[str, Any]]
+    cursor: str
+    incomplete: bool
+
+
+async def list_sessions(
+    relay: Relay, filter: Mapping[str, Any] | None, since: datetime | None
+) -> SessionList:
+    # Only a list with since has pages and a cursor.
+    query: dict[str, str | bytes] = {"since": "1970-01-01T00:00:00Z"}
+    if since is not None:
+        require(isinstance(since, datetime), "since must be a datetime")
+        query["since"] = since.astimezone(timezone.utc).isoformat()
+    if filter is not None:
+        require(isinstance(filter, Mapping), "the filter must be a mapping")
+        query["filter"] = encode(dict(filter))
+    sessions: list[Event] = []
+    incomplete = False
+    for _ in range(_MAX_PAGES):
+        attempts = Attempts(relay)
+        reading = _read_page(relay, attempts, "/sessions?" + urlencode(query))
+        try:
+            page = await relay.within(relay.timeout, reading)
+        except TimeoutError:
+            raise attempts.error() from None
+        sessions += page["sessions"]
+        incomplete = incomplete or page.get("incomplete") is True or "outdated" in page
+        query["page"] = string(page, "next")
+        if not query["page"]:
+            return SessionList(sessions, page["cursor"], incomplete)
+    return SessionList(sessions, page["cursor"], incomplete=True)
+
+
+async def _read_page(relay: Relay, attempts: Attempts, target: str) -> Event:
+    while True:
+        try:
+            async with relay.get(target, "application/json") as body:
+                page = decode(await body.read_all(MAX_MESSAGE_BYTES))
+            if not isinstance(page.get("sessions"), list) or not string(page, "cursor"):
+                raise ConnectionError("its answer is not a list of sessions")
+        except StatusError as error:
+            if error.status == 400 and not attempts.is_outage(error):
+                raise SluiceError("refused", str(error), "invalid-filter") from None
+            await attempts.failed(error)
+        except Exception as error:
+            await attempts.failed(error)
+        else:
+            relay.has_worked = True
+            return page
