@@ -37,3 +37,13 @@ func TestARuntimeWithoutWebSocketIsNamed(t *testing.T) {
 func TestAStreamReconnectsWhenABrowserComesOnline(t *testing.T) {
 	runNode(t, "testdata/online.mjs")
 }
+
+// R3354
+func TestAClientKeepsAsManySessionsAsItCanClaim(t *testing.T) {
+	runNode(t, "testdata/claims.mjs")
+}
+
+// R3402, R3404
+func TestRepliesAtTheirLimits(t *testing.T) {
+	runNode(t, "testdata/replies.mjs")
+}

@@ -193,6 +193,13 @@ func (p *Proxy) Release() {
 	p.changed.Broadcast()
 }
 
+// Idle reports whether no connection is open.
+func (p *Proxy) Idle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.conns) == 0
+}
+
 // Targets returns the request targets seen so far.
 func (p *Proxy) Targets() []string {
 	p.mu.Lock()
