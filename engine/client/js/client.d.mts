@@ -137,6 +137,9 @@ export interface ListedSession {
 	/** The latest open questions, which `command` takes as `question`. */
 	questions?: Event[];
 	open_questions?: number;
+	project?: string;
+	person?: string;
+	usage?: { input_tokens?: number; output_tokens?: number; cost?: number; currency?: string };
 	[member: string]: unknown;
 }
 
