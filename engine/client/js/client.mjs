@@ -2289,7 +2289,6 @@ async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet, trans
 class Progress {
 	text = "";
 	next = 0; // the index of the piece that continues the text
-	hasHole = false;
 	gap = false;
 	done = false;
 	aborted = false;
@@ -2301,10 +2300,10 @@ class Progress {
 
 	/** Returns the text that a piece adds, or undefined if nothing has changed. @param {Json} data */
 	addPiece({ text, index }) {
-		if (this.hasHole || index < this.next) return undefined;
-		this.hasHole = index !== this.next || typeof text !== "string" || this.text.length + text.length > 16 * MiB;
-		this.gap = this.hasHole;
-		if (this.hasHole) return "";
+		if (index < this.next) return undefined;
+		const hadGap = this.gap;
+		this.gap = index !== this.next || typeof text !== "string" || this.text.length + text.length > 16 * MiB;
+		if (this.gap) return hadGap ? undefined : "";
 		this.next++;
 		this.text += text;
 		return text;
@@ -2344,13 +2343,14 @@ export class Replies {
 	/** @param {api.Item} item @returns {api.Reply[]} */
 	add({ event, fleet }) {
 		if (!event) return this.#noteGap();
-		if (event.type !== pieceType && event.type !== wholeType) return [];
+		const isPiece = event.type === pieceType && isName(event.subject);
+		if (!isPiece && event.type !== wholeType) return [];
 		const identity = { source: [fleet, event.session], id: event.subject ?? event.id };
 		if (this.#done.get(identity)) return [];
 		const key = keyOf(identity);
 		const reply = this.#take(key) ?? new Progress(event);
 		const data = event.data ?? {};
-		const added = event.type === pieceType ? reply.addPiece(data) : reply.addWhole(data);
+		const added = isPiece ? reply.addPiece(data) : reply.addWhole(data);
 		if (reply.done) this.#done.set(identity, true);
 		else this.#keep(key, reply);
 		return added === undefined ? [] : [reply.report(added)];
@@ -2384,6 +2384,9 @@ export class Replies {
 
 // ---- Listing sessions (R3405)
 
+/** A page has up to 1,000 sessions and 8 MiB (R60). */
+const maxPages = 10;
+
 /** @param {Relay} relay @param {URLSearchParams} query @param {AbortController} call */
 function readSessions(relay, query, call) {
 	const { signal } = call;
@@ -2394,7 +2397,7 @@ function readSessions(relay, query, call) {
 		const page = parse(text);
 		if (!Array.isArray(page?.sessions) || !isName(page.cursor)) throw new Error("the server answers with a page that is not the relay's");
 		relay.hasAnswered = true;
-		return { page, length: text.length };
+		return page;
 	}).finally(() => deadline.clear());
 }
 
@@ -2405,16 +2408,14 @@ async function listSessions(relay, { filter, since = "1970-01-01T00:00:00Z" }, c
 	if (filter !== undefined) query.set("filter", stringify(filter));
 	/** @type {api.SessionList} */
 	const list = { sessions: [], cursor: "", incomplete: false };
-	let room = 64 * MiB;
-	for (let pages = 0; pages < 100 && room > 0; pages++) {
-		const { page, length } = await readSessions(relay, query, call);
+	for (let pages = 0; pages < maxPages; pages++) {
+		const page = await readSessions(relay, query, call);
 		list.sessions.push(...page.sessions);
 		list.cursor ||= page.cursor;
 		list.incomplete ||= page.incomplete === true || isName(page.outdated);
 		if (!page.more) return list;
 		if (!isName(page.next)) break;
 		query.set("page", page.next);
-		room -= length;
 	}
 	return { ...list, incomplete: true };
 }
