@@ -400,6 +400,8 @@ test-clients: test-own-clients $(NATS) ## run our clients, public ones and a bro
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/board ./internal/aep/e2e/otel
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+		.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/chat
+	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 
 # AGENTS chooses the tools, and RUN the tests. AGENTS_PREFIX names an npm prefix

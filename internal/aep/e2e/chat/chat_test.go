@@ -1,0 +1,91 @@
+package chat
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+func TestMain(m *testing.M) {
+	testrelay.Main()
+	os.Exit(m.Run())
+}
+
+// packages are the browser's driver, followed by those that the manual installs.
+var packages = nodetest.Packages{
+	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
+	Names: []string{"playwright-core@1.65.1", "ai@7.0.173", "zod@4.6.7", "hono@4.13.19", "@hono/node-server@2.1.9", "jose@6.2.18", "esbuild@0.28.2"},
+}
+
+func TestTheManualInstallsTheTestedVersions(t *testing.T) {
+	want := "npm install " + strings.Join(packages.Names[1:], " ")
+	if !strings.Contains(manual.Page(t, "chat.md"), want) {
+		t.Errorf("docs/chat.md lacks %q", want)
+	}
+}
+
+func TestTheApplicationIsUnder100Lines(t *testing.T) {
+	lines := 0
+	for _, name := range []string{"server.mjs", "page.js", "public/index.html"} {
+		lines += strings.Count(manual.Page(t, "examples/chat/"+name), "\n")
+	}
+	if lines >= 100 {
+		t.Errorf("the application has %d lines", lines)
+	}
+}
+
+func TestChatInChromium(t *testing.T) {
+	modules := packages.Modules(t)
+	root, err := filepath.Abs(manual.Path(t, ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, access := signingKey(t)
+	settings := []string{access, "SLUICE_SURFACES=aep", "SLUICE_HISTORY=1GiB", "SLUICE_DATA=" + t.TempDir(), "AEP_PORT=" + testrelay.FixedPort(t)}
+	relay := testrelay.SpawnKilled(t, settings...)
+	script := nodetest.Run(t, modules, map[string]string{
+		"root": root, "key": key, "relay": "http://" + relay.Addr, "devtools": nodetest.OpenBrowser(t),
+		"bundle": regexp.MustCompile(`esbuild page\.js .*`).FindString(manual.Page(t, "chat.md")),
+	}, "main.mjs", "site.mjs", "paced.mjs")
+
+	var line string
+	for script.Next(&line); line != "passed"; script.Next(&line) {
+		switch line {
+		case "kill":
+			relay.Kill()
+		case "start":
+			relay = testrelay.SpawnKilled(t, settings...)
+		default:
+			t.Log(line)
+		}
+	}
+	testrelay.CheckLog(t, relay)
+}
+
+// signingKey returns a private key in PEM, and the setting that trusts it.
+func signingKey(t *testing.T) (key, access string) {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	privateDER, privateErr := x509.MarshalPKCS8PrivateKey(private)
+	publicDER, publicErr := x509.MarshalPKIXPublicKey(public)
+	path := filepath.Join(t.TempDir(), "sluice.key.pub")
+	err = os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: publicDER}), 0o600)
+	if err := errors.Join(privateErr, publicErr, err); err != nil {
+		t.Fatal(err)
+	}
+	key = string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: privateDER}))
+	return key, testrelay.Access(t, fmt.Sprintf("[[issuer]]\nkeys = %q", path))
+}
