@@ -36,7 +36,7 @@ bench-return: build peers ## measure 10,000 readers that come back at once, besi
 	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
 
 # These need no flags of their own.
-SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
+SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors loops compress tokens admin)
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
@@ -55,6 +55,7 @@ $(SMALL_BENCHES): bench-%: build
 bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
 bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
 bench-board: ## measure viewers of the session list (3 minutes)
+bench-chat: ## measure 1,000 streamed replies, with and without joining (90 seconds)
 bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
 
 .PHONY: bench-history
@@ -138,6 +139,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench neighbours --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench chat --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench otlp --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'

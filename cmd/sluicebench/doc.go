@@ -6,6 +6,7 @@
 //	sluicebench board    measure viewers of the session list
 //	sluicebench neighbours  measure what one noisy fleet costs the others
 //	sluicebench return   measure readers that all come back at once
+//	sluicebench chat     measure streamed replies
 //	sluicebench run      run the benchmark suite
 //	sluicebench list     list its scenarios
 //	sluicebench report   render the report of a run again

@@ -47,7 +47,7 @@ func (a *app) command() *cli.Command {
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
-			a.compressCommand(), a.cursorsCommand(), a.otlpCommand(),
+			a.compressCommand(), a.cursorsCommand(), a.chatCommand(), a.otlpCommand(),
 			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.restartCommand(), a.adminCommand(),
 			a.guestCommand(), a.guestInsideCommand(),
 		},

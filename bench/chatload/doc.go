@@ -1,0 +1,8 @@
+// Package chatload measures what streamed replies cost a relay with a history,
+// with and without joining their pieces.
+//
+// It writes and reads with the Go client, as a product would. A run fails unless
+// the pieces give every reader exactly the text that was written.
+//
+// Thread rule: Run starts its own goroutines, and ends them before it returns.
+package chatload
