@@ -33,19 +33,17 @@ type tokenGrant struct {
 
 // FleetLimits bounds one fleet. A zero field stands for the relay's setting.
 type FleetLimits struct {
-	BufferEvents   int   // AEP_BUFFER
-	MaxSessions    int   // AEP_MAX_SESSIONS
-	BufferBytes    int64 // see DefaultBufferBytes
+	BufferLimits
 	BytesPerSecond int64 // of published events; 0 for no limit
 
 	owners *bool // nil if the table does not say; see Access.HasOwners
 }
 
-// Buffers returns the limits that a fleet in use keeps until a restart.
-func (l FleetLimits) Buffers() FleetLimits {
-	l.BytesPerSecond = 0
-	l.owners = nil
-	return l
+// BufferLimits bounds a fleet's buffers. A fleet in use keeps them until a restart.
+type BufferLimits struct {
+	BufferEvents int   // AEP_BUFFER
+	MaxSessions  int   // AEP_MAX_SESSIONS
+	BufferBytes  int64 // see DefaultBufferBytes
 }
 
 // Add gives a token a grant. The error is a [*FieldError].
@@ -94,9 +92,11 @@ func (c *Access) limits(fleet string) FleetLimits {
 		return own
 	}
 	return FleetLimits{
-		BufferEvents:   cmp.Or(own.BufferEvents, c.FleetDefaults.BufferEvents),
-		MaxSessions:    cmp.Or(own.MaxSessions, c.FleetDefaults.MaxSessions),
-		BufferBytes:    cmp.Or(own.BufferBytes, c.FleetDefaults.BufferBytes),
+		BufferLimits: BufferLimits{
+			BufferEvents: cmp.Or(own.BufferEvents, c.FleetDefaults.BufferEvents),
+			MaxSessions:  cmp.Or(own.MaxSessions, c.FleetDefaults.MaxSessions),
+			BufferBytes:  cmp.Or(own.BufferBytes, c.FleetDefaults.BufferBytes),
+		},
 		BytesPerSecond: cmp.Or(own.BytesPerSecond, c.FleetDefaults.BytesPerSecond),
 	}
 }

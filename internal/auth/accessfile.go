@@ -91,9 +91,11 @@ func readFleets(t table) map[string]FleetLimits {
 func readFleetLimits(t table) FleetLimits {
 	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second", "owners")
 	return FleetLimits{
-		BufferEvents:   t.number("buffer", 1, math.MaxInt32),
-		MaxSessions:    t.number("max_sessions", 1, math.MaxInt32),
-		BufferBytes:    readSize(t, "buffer_bytes"),
+		BufferLimits: BufferLimits{
+			BufferEvents: t.number("buffer", 1, math.MaxInt32),
+			MaxSessions:  t.number("max_sessions", 1, math.MaxInt32),
+			BufferBytes:  readSize(t, "buffer_bytes"),
+		},
 		BytesPerSecond: readSize(t, "bytes_per_second"),
 		owners:         readSwitch(t, "owners"),
 	}

@@ -69,8 +69,8 @@ func TestExampleAccessFile(t *testing.T) {
 	if want := `wall observe {"type":["run.*","session.*"]} metadata 2030 10` + "\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
-	for fleet, want := range map[string]FleetLimits{"blue": {1000, 100, 256 << 20, 0, nil}, "red": {1000, 100, 16 << 20, 0, nil}, DefaultFleet: {}} {
-		if got := a.FleetLimits(fleet); got != want {
+	for fleet, want := range map[string]BufferLimits{"blue": {1000, 100, 256 << 20}, "red": {1000, 100, 16 << 20}, DefaultFleet: {}} {
+		if got := a.FleetLimits(fleet); got != (FleetLimits{BufferLimits: want}) {
 			t.Errorf("%s: %v, want %v", fleet, got, want)
 		}
 	}
@@ -127,7 +127,7 @@ func TestBufferBoundCountsEveryFleet(t *testing.T) {
 	for text, want := range map[string]int64{
 		"#": 1000, wallGrant + "fleet = 'b'": 2000, bounds + jwksIssuer: 1130, bounds + jwksIssuer + "fleet = 'b'": 1110,
 	} {
-		if _, got := mustParseAccess(t, text).BufferBound(FleetLimits{BufferEvents: 1, BufferBytes: 1000}); got != want {
+		if _, got := mustParseAccess(t, text).BufferBound(BufferLimits{BufferEvents: 1, BufferBytes: 1000}); got != want {
 			t.Errorf("%q: %d bytes, want %d", text, got, want)
 		}
 	}
@@ -135,7 +135,7 @@ func TestBufferBoundCountsEveryFleet(t *testing.T) {
 
 // Covers R607.
 func TestOtherFleetsGetSmallBuffersByDefault(t *testing.T) {
-	_, got := mustParseAccess(t, jwksIssuer).BufferBound(FleetLimits{BufferEvents: 1, BufferBytes: 1 << 30})
+	_, got := mustParseAccess(t, jwksIssuer).BufferBound(BufferLimits{BufferEvents: 1, BufferBytes: 1 << 30})
 	if want := int64(1<<30 + 255*(16<<20)); got != want {
 		t.Errorf("%d bytes, want %d", got, want)
 	}

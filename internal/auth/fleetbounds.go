@@ -68,7 +68,7 @@ func (s *tokenSet) countFleets() int {
 
 // BufferBound returns how many fleets the file's tokens can fill, and how many
 // bytes their replay buffers can then hold. relay has the relay's settings.
-func (c *Access) BufferBound(relay FleetLimits) (fleets int, bytes int64) {
+func (c *Access) BufferBound(relay BufferLimits) (fleets int, bytes int64) {
 	add := func(name string) {
 		own := c.limits(name)
 		fleets++
@@ -95,9 +95,9 @@ func (c *Access) ChangesBounds(old *Access) bool {
 		maps.Copy(names, c.namedFleets())
 	}
 	for name := range names {
-		if c.limits(name).Buffers() != old.limits(name).Buffers() {
+		if c.limits(name).BufferLimits != old.limits(name).BufferLimits {
 			return true
 		}
 	}
-	return c.FleetDefaults.Buffers() != old.FleetDefaults.Buffers()
+	return c.FleetDefaults.BufferLimits != old.FleetDefaults.BufferLimits
 }

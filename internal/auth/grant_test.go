@@ -51,7 +51,7 @@ func TestExpiryIsDueOnlyWhileConnected(t *testing.T) {
 	a := New()
 	loadAccess(t, a, wallGrant+"expires = 2030-01-01T00:00:00+02:00")
 	g := grantInURL(t, a, "s3cret")
-	g.Connect()
+	_ = g.Connect()
 	for now, want := range map[time.Time]error{g.Expires.Add(-1): nil, g.Expires: ErrExpired} {
 		_, err := a.Authenticate([]byte("Bearer s3cret"), "", now)
 		if !errors.Is(err, want) || !errors.Is(a.Ended(g, now), want) || a.ExpiryDue(now) != (want != nil) {
@@ -69,15 +69,15 @@ func TestGrantLimitsSurviveRotation(t *testing.T) {
 	a, now := New(), time.Now()
 	loadAccess(t, a, limited)
 	old := grantInURL(t, a, "s3cret")
-	if _, ok := old.AllowEvents(20, now); !ok || !old.Connect() {
+	if _, ok := old.AllowEvents(20, now); !ok || old.Connect() != nil {
 		t.Fatal("refused within the limits")
 	}
 	loadAccess(t, a, strings.Replace(limited, "s3cret", "next", 1)+limited+"fleet = 'other'")
 	next, foreign := grantInURL(t, a, "next"), grantInURL(t, a, "s3cret")
-	if next.Connect() || !old.Renew(next) || !foreign.Connect() || next.Renew(foreign) {
+	if next.Connect() == nil || old.Renew(next) != nil || foreign.Connect() != nil || next.Renew(foreign) == nil {
 		t.Error("want one connection for each fleet and name")
 	}
-	if next.Disconnect(); !next.Connect() {
+	if next.Disconnect(); next.Connect() != nil {
 		t.Error("a closed connection still counts")
 	}
 	f := func(g *Grant, n int, after, want time.Duration) {

@@ -50,7 +50,7 @@ func TestIssuerErrorsNameTheLine(t *testing.T) {
 // Covers R907.
 func TestFleetsOfAnIssuersTableAreItsOnlyOnes(t *testing.T) {
 	c := mustParseAccess(t, jwksIssuer+"fleets = {A = 'a', B = 'b', C = 'b'}")
-	fleets, _ := c.BufferBound(FleetLimits{})
+	fleets, _ := c.BufferBound(BufferLimits{})
 	if names := slices.Sorted(maps.Keys(c.namedFleets())); fleets != 3 || !slices.Equal(names, []string{"a", "b", DefaultFleet}) {
 		t.Errorf("%d fleets, named %v", fleets, names)
 	}

@@ -45,37 +45,37 @@ type usage struct {
 	expiries    tally[int64] // connections by the Unix second of their expiry
 }
 
-// Connect registers a stream or socket, and reports whether the grant's limit
-// admits it. Each success needs one Disconnect. Only registered connections are
+// Connect registers a stream or socket, or returns the limit that refuses
+// it. Each success needs one Disconnect. Only registered connections are
 // ended at expiry.
-func (g *Grant) Connect() bool { return g.addConnections(1, 0) }
+func (g *Grant) Connect() error { return g.addConnections(1, 0) }
 
 // Disconnect undoes one successful Connect.
-func (g *Grant) Disconnect() { g.addConnections(-1, 0) }
+func (g *Grant) Disconnect() { _ = g.addConnections(-1, 0) }
 
-// Renew moves a connection from g to next, and reports whether next's limit
-// admits it. If not, the connection stays with g.
-func (g *Grant) Renew(next *Grant) bool {
+// Renew moves a connection from g to next. If a limit refuses that, the connection
+// stays with g.
+func (g *Grant) Renew(next *Grant) error {
 	leaving := 0
 	if g.holder() == next.holder() && g.MaxConnections > 0 {
 		leaving = 1
 	}
-	if !next.addConnections(1, leaving) {
-		return false
+	if err := next.addConnections(1, leaving); err != nil {
+		return err
 	}
 	g.Disconnect()
-	return true
+	return nil
 }
 
 // addConnections adds n connections unless that exceeds the limit, which does
 // not count those that are leaving.
-func (g *Grant) addConnections(n, leaving int) bool {
+func (g *Grant) addConnections(n, leaving int) error {
 	if u := g.usage; u != nil && (g.MaxConnections > 0 || !g.Expires.IsZero()) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		if g.MaxConnections > 0 {
 			if n > 0 && u.connections[g.holder()]+n-leaving > g.MaxConnections {
-				return false
+				return fmt.Errorf("too many connections for this grant: the limit is %d (max_connections)", g.MaxConnections)
 			}
 			u.connections.add(g.holder(), n)
 		}
@@ -84,7 +84,7 @@ func (g *Grant) addConnections(n, leaving int) bool {
 		}
 	}
 	g.Count(Connections, n)
-	return true
+	return nil
 }
 
 // ExpiryDue reports whether the grant of a connection expires in the second of
@@ -111,11 +111,6 @@ func (g *Grant) AllowEvents(n int, now time.Time) (retryAfter time.Duration, ok 
 	cost := time.Duration(min(float64(n)*float64(time.Second)/g.EventsPerSecond, float64(maxDebt)))
 	ok, retryAfter = u.buckets.Allow(g.holder(), cost, burstSpan, now)
 	return retryAfter, ok
-}
-
-// ConnectReason returns what to tell a client that Connect or Renew refused.
-func (g *Grant) ConnectReason() string {
-	return fmt.Sprintf("too many connections for this grant: the limit is %d (max_connections)", g.MaxConnections)
 }
 
 // RateReason returns what to tell a client that AllowEvents refused.

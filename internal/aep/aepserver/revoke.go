@@ -83,8 +83,9 @@ func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
 		return aep.CodeUnauthorized, "the new token is another person's; open a new connection with it"
 	case next.MinDelay > k.grant.MinDelay: // running subscriptions keep their delay
 		return aep.CodeUnauthorized, "the new token has a longer min_delay; open a new connection with it"
-	case !k.grant.Renew(next):
-		return aep.CodeLimitExceeded, next.ConnectReason()
+	}
+	if err := k.grant.Renew(next); err != nil {
+		return aep.CodeLimitExceeded, err.Error()
 	}
 	k.grant = next
 	k.passClaims()

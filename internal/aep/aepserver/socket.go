@@ -71,8 +71,8 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		unavailable(x, err.Error())
 		return
 	}
-	if !grant.Connect() {
-		s.retryLater(x, 429, grant.ConnectReason())
+	if err := grant.Connect(); err != nil {
+		s.retryLater(x, 429, err.Error())
 		return
 	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}

@@ -106,8 +106,8 @@ func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 		s.retryLater(x, 503, s.hub.KeptReason())
 		return
 	}
-	if !grant.Connect() {
-		s.retryLater(x, 429, grant.ConnectReason())
+	if err := grant.Connect(); err != nil {
+		s.retryLater(x, 429, err.Error())
 		return
 	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}

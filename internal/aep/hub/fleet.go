@@ -148,7 +148,7 @@ func (h *Hub) placesTaken(name string) int {
 // buffersFor returns the buffers of a new fleet, with the default bounds except
 // where the access file sets others.
 func (h *Hub) buffersFor(name string) *session.Buffers {
-	if name == auth.DefaultFleet && h.Auth.FleetLimits(name).Buffers() == (auth.FleetLimits{}) {
+	if name == auth.DefaultFleet && h.Auth.FleetLimits(name).BufferLimits == (auth.BufferLimits{}) {
 		return h.Buffers
 	}
 	return session.New(h.boundsOf(name), h.Events)

@@ -52,7 +52,7 @@ func testFleetIsLimitedInBytes(t *testing.T) {
 // Covers R858.
 func TestReachOfFleetsIsLogged(t *testing.T) {
 	r, lines := aeptest.NewRightsRig(t), new(strings.Builder)
-	small := auth.FleetLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}
+	small := auth.FleetLimits{BufferLimits: auth.BufferLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}}
 	limitFleets(r, map[string]auth.FleetLimits{"blue": small, "red": small})
 	r.Config.Log = slog.New(slog.NewTextHandler(lines, nil))
 	r.Hub.LogReach(2 << 20)

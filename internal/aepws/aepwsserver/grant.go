@@ -55,12 +55,19 @@ func ownerOf(g *auth.Grant) string {
 // adopt moves the connection to a grant, or rejects the current message and
 // keeps the old one (B69, B70).
 func (k *socket) adopt(g *auth.Grant) bool {
-	switch old := k.grant; {
-	case k.machine.state == stateReady && (k.s.scopeOf(g) != k.scope() || g.May&usedRights != old.May&usedRights):
+	old := k.grant
+	if k.machine.state == stateReady && (k.s.scopeOf(g) != k.scope() || g.May&usedRights != old.May&usedRights) {
 		k.reject(aepws.Error{Code: aepws.Unauthorized, Message: "the new token must have the same fleet and rights as the session's"})
 		return false
-	case old == nil && !g.Connect(), old != nil && !old.Renew(g):
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: g.ConnectReason()})
+	}
+	var err error
+	if old == nil {
+		err = g.Connect()
+	} else {
+		err = old.Renew(g)
+	}
+	if err != nil {
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error()})
 		return false
 	}
 	k.grant = g

@@ -88,10 +88,12 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		s.refuse(x, refusedConnections, 503, aepws.InternalError, tooManyConnections(s.cfg.MaxConnections), retryField)
 		return
 	}
-	if grant != nil && !grant.Connect() {
-		s.open.Add(-1)
-		s.refuse(x, refusedConnections, 429, aepws.InternalError, grant.ConnectReason(), retryField)
-		return
+	if grant != nil {
+		if err := grant.Connect(); err != nil {
+			s.open.Add(-1)
+			s.refuse(x, refusedConnections, 429, aepws.InternalError, err.Error(), retryField)
+			return
+		}
 	}
 	k := &socket{s: s, l: s.loops[x.Loop().ID], grant: grant}
 	k.machine.settings = &s.sessions

@@ -42,7 +42,7 @@ func (c Config) AccessDoubts() (doubts []string) {
 // BufferBound returns how many fleets an access file allows for, and how many
 // bytes their replay buffers can hold together.
 func (c Config) BufferBound(access *auth.Access) (fleets int, bytes int64) {
-	return access.BufferBound(auth.FleetLimits{BufferEvents: c.BufferEvents, BufferBytes: c.BufferBytes})
+	return access.BufferBound(auth.BufferLimits{BufferEvents: c.BufferEvents, BufferBytes: c.BufferBytes})
 }
 
 // FleetsTightWarning is the warning for [Config.FleetsTight].

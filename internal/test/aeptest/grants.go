@@ -124,7 +124,7 @@ func NewViewRig(t *testing.T, specs ...auth.GrantSpec) ViewRig {
 	for _, name := range []string{"default", "blue", "green"} {
 		specs = append(specs, auth.GrantSpec{Name: name, Fleet: name})
 	}
-	limits := map[string]auth.FleetLimits{"blue": {BufferEvents: 3, MaxSessions: 3}}
+	limits := map[string]auth.FleetLimits{"blue": {BufferLimits: auth.BufferLimits{BufferEvents: 3, MaxSessions: 3}}}
 	LoadObservers(t, r.Config.Auth, &auth.Access{MaxFleets: 3, Fleets: limits}, specs...)
 	return r
 }
