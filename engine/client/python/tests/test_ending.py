@@ -4,6 +4,7 @@ The suite in internal/test/clients covers what the three clients have in common.
 """
 
 import asyncio
+import os
 import signal
 import subprocess
 import sys
@@ -12,6 +13,12 @@ import unittest
 from collections.abc import Iterator
 
 from sluice_client import Command, SluiceError, blocking, connect
+
+
+def setUpModule() -> None:
+    # The default address may be a relay that somebody is using.
+    if not os.environ.get("SLUICE_URL"):
+        raise RuntimeError("set SLUICE_URL to a relay that these tests may publish to")
 
 
 def types_of(client: blocking.Client, session: str) -> Iterator[str]:
