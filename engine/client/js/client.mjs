@@ -1193,7 +1193,7 @@ class Session {
 		const writer = new Writer(this, options);
 		demand([...this.writers].every(({ id }) => id !== writer.id), "the session has an open reply with this id");
 		const empty = this.#draft(pieceType, { text: "", chars: 0, index: 0 }, writer.attributes, undefined);
-		demand(empty.size <= 64 << 10, "a reply's attributes are over 64 KiB");
+		demand(empty.size <= maxPieceBytes, "a reply's attributes are over 32 KiB");
 		if (!outbox.hasReserve()) outbox.checkRoom(empty); // its whole text will not ask for room
 		writer.envelopeBytes = empty.size;
 		sessions.reopen(this);
@@ -1639,7 +1639,7 @@ class Writer {
 	#takeRoom(text) {
 		const escapedBytes = bytesOf(JSON.stringify(text)) - '""'.length;
 		const size = escapedBytes + (this.#waiting === "" ? this.envelopeBytes : 0);
-		this.publisher.admit({ type: pieceType, size });
+		this.publisher.admit({ type: pieceType, size: Math.min(size, MiB, this.publisher.outbox.maxPending) }); // R3450
 		this.publisher.outbox.hold(size);
 		this.#heldBytes += size;
 	}
@@ -1681,7 +1681,7 @@ class Writer {
 	/** @param {SluiceError} error for further text @param {boolean} isAborted */
 	#finish(error, isAborted) {
 		if (!this.session.writers.delete(this)) return;
-		if (this.#half !== "" && !isAborted) this.#append("\ufffd");
+		if (this.#half !== "") this.#append("\ufffd");
 		this.publisher.sendWaitingText(this.session.name);
 		// An escape makes six bytes of one, and the event must stay within 1 MiB.
 		const fits = bytesOf(JSON.stringify(this.#whole)) <= 900 << 10;

@@ -21,7 +21,7 @@
 //     asynchronous: its first call fails, and later ones never return.
 //   - emit: count repeats it, and numbers the events as data.i, from first. An error
 //     then says in done how many were emitted.
-//   - session: as keeps the object under a name, which emit, ask and release can give
+//   - session: as keeps the object under a name, which emit, ask, reply and release can give
 //     as handle in place of session.
 //   - reply returns an id, by which write, end and pipe name the writer. write and pipe
 //     take pieces. With fail, pipe's source fails after them. With aborted, end aborts.

@@ -110,6 +110,24 @@ func TestAReplyIsStreamedAndPutTogether(t *testing.T) {
 	})
 }
 
+// R3450, R3451
+func TestTheLimitsOfAReply(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", object{"max_pending": 2000})
+		long := strings.Repeat("a", 5000)
+		alice.openReply("s", "m", long)
+		alice.begin("reply", object{"session": "s", "id": "m"}).fails("usage")
+		alice.do("end", object{"id": "m"})
+		team.wantText("s", long+" ="+long)
+
+		alice.begin("reply", object{"session": "s", "attributes": object{"note": strings.Repeat("a", 33<<10)}}).fails("usage")
+		alice.do("session", object{"session": "s", "as": "old"})
+		alice.do("release", object{"handle": "old"})
+		alice.begin("reply", object{"handle": "old"}).fails("usage")
+	})
+}
+
 func checkOrderOfText(team *team, alice *driver) {
 	alice.openReply("s", "m", "", "a", "b", "😀")
 	team.wantText("s", "a")

@@ -15,6 +15,11 @@ async function takeTexts() {
 async function checkSurrogates() {
 	await session.reply({ join: 0 }).pipe(["a\ud83d", "\ude00", "\ude00b", "\ud83d"]);
 	assert.deepEqual(await takeTexts(), ["a", "😀", "\ufffdb", "\ufffd", "a😀\ufffdb\ufffd"]);
+
+	const writer = session.reply();
+	writer.write("a\ud83d");
+	writer.abort();
+	assert.deepEqual(await takeTexts(), ["a", "\ufffd", "a\ufffd"]);
 }
 
 async function checkFullQueue() {
