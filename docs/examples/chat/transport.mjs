@@ -13,6 +13,7 @@ import { Replies } from "@sluice-relay/client";
 export const chunkType = "x.chat.message.chunk";
 const runEnds = ["run.finished", "run.cancelled", "run.failed"];
 const questionEnds = ["attention.answered", "attention.resolved", "attention.timeout"];
+const partMissing = "A part of the reply may be missing. Reload the page.";
 
 /** Serves one chat. @implements {ChatTransport<UIMessage>} */
 export class SluiceTransport {
@@ -102,26 +103,38 @@ export class SluiceTransport {
 	/** @param {string} run @param {string} cursor @param {AbortSignal} [signal] @returns {AsyncGenerator<UIMessageChunk, void>} */
 	async *#read(run, cursor, signal) {
 		const replies = new Replies();
-		const begun = new Set();
+		const unfinished = new Set(); // the texts that have begun, and are not whole yet
+		let hasAllParts = false; // the history may have dropped the run's start
 		yield { type: "start", messageId: run };
 		for await (const item of this.#follow({ run }, cursor, signal)) {
-			for (const { id, added, done } of replies.add(item)) {
-				if (!begun.has(id)) yield { type: "text-start", id };
-				begun.add(id);
+			for (const { id, added, done, gap } of replies.add(item)) {
+				if (!unfinished.has(id)) yield { type: "text-start", id };
+				unfinished.add(id);
 				if (added) yield { type: "text-delta", id, delta: added };
 				if (done) yield { type: "text-end", id };
+				if (done && !gap) unfinished.delete(id);
 			}
 			const { event } = item;
 			if (!event) {
-				// The whole text will mend the gap, unless the run's end was lost too.
-				const { sessions: [row] } = await this.#list();
-				if (row?.run !== run) throw new Error("A part of the reply may be missing. Reload the page.");
+				// A gap within a text is mended by the whole text. Elsewhere, nothing shows what was lost.
+				if (unfinished.size === 0) hasAllParts = false;
+				if (!await this.#willSeeEnd(run)) throw new Error(partMissing);
 				continue;
 			}
+			if (event.type === "run.started") hasAllParts = true;
 			if (event.type === chunkType) yield /** @type {UIMessageChunk} */ (event.data);
 			if (event.type === "run.failed") yield { type: "error", errorText: "The reply has failed." };
-			if (runEnds.includes(event.type)) return;
+			if (!runEnds.includes(event.type)) continue;
+			if (!hasAllParts || unfinished.size > 0) yield { type: "error", errorText: partMissing };
+			return;
 		}
+	}
+
+	/** Reports whether a run is still open, or the relay still has its end. @param {string} run */
+	async #willSeeEnd(run) {
+		const { sessions: [row] } = await this.#list();
+		const last = /** @type {Event | null | undefined} */ (row?.last_event);
+		return row?.run === run || (last?.run === run && runEnds.includes(last.type));
 	}
 
 	#list() {

@@ -73,6 +73,18 @@ func TestChatInChromium(t *testing.T) {
 	testrelay.CheckLog(t, relay)
 }
 
+func TestTheTransportMendsOrReportsAGap(t *testing.T) {
+	root, err := filepath.Abs(manual.Path(t, ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var line string
+	nodetest.Run(t, packages.Modules(t), root, "gaps.mjs").Next(&line)
+	if line != "passed" {
+		t.Error(line)
+	}
+}
+
 // signingKey returns a private key in PEM, and the setting that trusts it.
 func signingKey(t *testing.T) (key, access string) {
 	public, private, err := ed25519.GenerateKey(nil)
