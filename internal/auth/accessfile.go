@@ -9,10 +9,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
@@ -58,6 +56,7 @@ func ParseAccess(path string, text []byte) (*Access, error) {
 	for _, t := range root.tables("issuer") {
 		c.readIssuer(t, filepath.Dir(path))
 	}
+	signed.ReserveFleets(c.Issuers, DefaultFleet)
 	if named, most := len(c.namedFleets()), cmp.Or(c.MaxFleets, DefaultMaxFleets); named > most {
 		root.failAt("max_fleets", fmt.Errorf("%d fleets, including %q, are more than %d (max_fleets)", named, DefaultFleet, most))
 	}
@@ -190,15 +189,14 @@ func readToken(t table) (d digest) {
 
 // readIssuer adds an issuer, whose key file is relative to dir.
 func (c *Access) readIssuer(t table, dir string) {
-	t.only("keys", "issuer", "audience", "skew", "fleet", "may", "subjects", "claims", "scope_prefix", "fleets", "revoked_ids", "revoked_before")
+	t.only("keys", "issuer", "audience", "skew", "fleet", "may", "subjects", "claims", "scope_prefix", "fleets", "revoked_ids", "revoked_before",
+		"namespaces", "except_namespaces")
 	spec := signed.IssuerSpec{
 		Keys: t.text("keys"), Issuer: t.text("issuer"), Audience: t.text("audience"), Skew: t.text("skew"),
 		Fleet: t.text("fleet"), May: t.texts("may"), Claims: map[string]string{},
-		Subjects: t.texts("subjects"), ScopePrefix: t.text("scope_prefix"), Fleets: readFleetIDs(t),
+		Subjects: readAdmitted(t, "subjects"), ScopePrefix: t.text("scope_prefix"), Fleets: readFleetIDs(t),
 		RevokedIDs: t.texts("revoked_ids"), RevokedBefore: t.time("revoked_before"),
-	}
-	if t.values["subjects"] != nil && spec.Subjects == nil {
-		spec.Subjects = []string{} // NewIssuer refuses it; nil would admit everybody
+		Namespaces: readAdmitted(t, "namespaces"), ExceptNamespaces: t.texts("except_namespaces"),
 	}
 	for ours, theirs := range t.table("claims").values {
 		spec.Claims[ours], _ = theirs.(string) // NewIssuer refuses ""
@@ -221,10 +219,15 @@ func (c *Access) readIssuer(t table, dir string) {
 		return
 	}
 	c.Issuers = append(c.Issuers, issuer)
-	if spec.Fleets == nil {
-		c.issuerFleets = append(c.issuerFleets, spec.Fleet)
+	c.issuerFleets = append(c.issuerFleets, issuer.Fleets()...)
+}
+
+// readAdmitted returns nil, which admits everybody, only if the key is missing.
+func readAdmitted(t table, key string) []string {
+	if t.values[key] == nil {
+		return nil
 	}
-	c.issuerFleets = slices.AppendSeq(c.issuerFleets, maps.Values(spec.Fleets))
+	return append([]string{}, t.texts(key)...)
 }
 
 // readFleetIDs returns an issuer's table of fleets, or nil if it has none.

@@ -68,7 +68,7 @@ func (a *Auth) Verify(client netip.Addr, token string, done func(*Grant, error))
 	}
 }
 
-// Ended returns [ErrRevoked] if a grant or its key was removed or changed,
+// Ended returns [ErrRevoked] if a grant's token would now be refused or get another grant,
 // [ErrExpired] if it has expired, and otherwise nil, also for a nil grant.
 func (a *Auth) Ended(g *Grant, now time.Time) error {
 	switch {

@@ -108,8 +108,10 @@ func (g *Grant) equal(other *Grant) bool {
 	return g.SameView(other) && g.Name == other.Name && g.May == other.May && g.Expires.Equal(other.Expires) &&
 		g.MaxConnections == other.MaxConnections && g.EventsPerSecond == other.EventsPerSecond &&
 		g.Delay == other.Delay && g.HasDelay == other.HasDelay && g.MinDelay == other.MinDelay &&
-		slices.Equal(g.AnswersFor, other.AnswersFor)
+		slices.Equal(sortedSet(g.AnswersFor), sortedSet(other.AnswersFor))
 }
+
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
 func (g *Grant) expired(now time.Time) bool { return !g.Expires.IsZero() && !now.Before(g.Expires) }
 

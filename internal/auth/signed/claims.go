@@ -66,8 +66,19 @@ func (m members) find(name string) (_ json.RawMessage, err error) {
 	return nil, err
 }
 
-// claims reads all claims, in the shape that spec describes.
-func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
+// reading is what a token says, before a table gives it a fleet and rights. Immutable.
+type reading struct {
+	Claims // without Fleet and May
+	ids    fleetIDs
+	scopes scopes
+	names  map[string]string // the IssuerSpec.Claims with which it was read
+}
+
+// read reads all claims, under the names that spec gives them. After an error, the
+// result has those that are valid.
+func (m members) read(spec *IssuerSpec) (r *reading, err error) {
+	r = &reading{names: spec.Claims}
+	c := &r.Claims
 	read := func(name string, into any) {
 		if theirs, ok := spec.Claims[name]; ok {
 			name = theirs
@@ -93,23 +104,30 @@ func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
 	c.IssuedAt = issued.Time()
 	c.NotBefore = notBefore.Time()
 	c.Expires = expires.Time()
-	if spec.Subjects != nil {
-		// A workload's token has no scope or fleet, so the access file gives both (R900).
-		c.Fleet, c.May = spec.Fleet, slices.Clone(spec.May)
-		return c, err
+	if !spec.isForWorkloads() {
+		read("fleet", &r.ids)
+		read("scope", &r.scopes)
 	}
-	var ids fleetIDs
-	var all scopes
-	read("fleet", &ids)
-	read("scope", &all)
-	for _, scope := range all {
-		if right, ok := strings.CutPrefix(scope, cmp.Or(spec.ScopePrefix, scopePrefix)); ok {
+	return r, err
+}
+
+// under returns the claims with the fleet and the rights that a table gives them.
+func (r *reading) under(spec *IssuerSpec, sub string) (Claims, error) {
+	c := r.Claims
+	if spec.isForWorkloads() {
+		// A workload's token has no scope or fleet, so the access file gives both (R900).
+		c.Fleet = cmp.Or(spec.Fleet, namespaceOf(sub))
+		c.May = spec.May
+		return c, nil
+	}
+	for _, scope := range r.scopes {
+		right, ok := strings.CutPrefix(scope, cmp.Or(spec.ScopePrefix, scopePrefix))
+		if ok && (spec.May == nil || slices.Contains(spec.May, right)) {
 			c.May = append(c.May, right)
 		}
 	}
-	if err == nil {
-		c.Fleet, err = ids.fleet(spec.Fleets)
-	}
+	fleet, err := r.ids.fleet(spec.Fleets)
+	c.Fleet = cmp.Or(fleet, spec.Fleet)
 	return c, err
 }
 

@@ -17,11 +17,12 @@
 //     bounded in time and size. Tokens cause at most one every ten seconds.
 //   - SIGNED-4: a failed fetch keeps the previous keys.
 //   - SIGNED-5: at most one table accepts a token, whatever their order.
+//   - SIGNED-6: a reload judges a token with the code that has verified it.
 //
 // Thread rule: any goroutine may call any function. Loops may call only
 // [Shaped] and [Issuers.Ended].
 //
 // Specifications: RFC 7515 (signatures), RFC 7517 (keys), RFC 7519 (claims),
 // RFC 8725 (best practices), RFC 9864 (Ed25519), OpenID Connect Discovery 1.0,
-// and rules R610 to R619 and R900 to R919 of the access contract.
+// and rules R610 to R619, R900 to R919 and R3520 to R3525 of the access contract.
 package signed

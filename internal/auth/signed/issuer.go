@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 )
@@ -34,6 +35,16 @@ type IssuerSpec struct {
 	ScopePrefix   string            `toml:"scope_prefix"`
 	RevokedIDs    []string          `toml:"revoked_ids"`
 	RevokedBefore time.Time         `toml:"revoked_before"`
+
+	Namespaces       []string `toml:"namespaces"` // their service accounts get May in the fleet of that name
+	ExceptNamespaces []string `toml:"except_namespaces"`
+}
+
+// isForWorkloads reports whether the table, and not the token, gives the fleet and the rights.
+func (spec *IssuerSpec) isForWorkloads() bool { return spec.Subjects != nil || spec.Namespaces != nil }
+
+func (spec *IssuerSpec) mapsScopeOrFleet() bool {
+	return spec.Claims["scope"] != "" || spec.Claims["fleet"] != "" || spec.ScopePrefix != ""
 }
 
 // validate checks the keys that shape a grant, before defaults are filled in.
@@ -54,27 +65,37 @@ func (spec *IssuerSpec) validate() error {
 		return errors.New("fleets is empty: list a fleet ID, or remove the issuer")
 	case spec.Fleets != nil && spec.Fleet != "":
 		return errors.New("fleets cannot be combined with fleet; the table lists all fleets of the issuer")
+	case spec.Namespaces != nil:
+		return spec.validateNamespaces()
+	case spec.ExceptNamespaces != nil:
+		return errors.New("except_namespaces needs namespaces")
 	case spec.Subjects == nil:
 		return nil
 	case spec.May == nil || spec.Fleet == "":
 		return errors.New("subjects needs both may and fleet, which say what the subjects get")
-	case spec.Claims["scope"] != "" || spec.Claims["fleet"] != "" || spec.ScopePrefix != "":
+	case spec.mapsScopeOrFleet():
 		return errors.New("subjects get may and fleet, so claims.scope, claims.fleet and scope_prefix would have no effect")
 	}
 	return subjects(spec.Subjects).validate()
 }
 
-// policy is a digest of the settings that shape a grant.
+// policy is a digest of the settings that shape a grant. Version 1.2.0 judges a [Record] by it.
 type policy [sha256.Size]byte
+
+// serials numbers the tables of all reloads, from 1.
+var serials atomic.Uint64
 
 // Issuer verifies the tokens of one signer, or of some of its subjects. Immutable
 // once in [Issuers], except for its keys.
 type Issuer struct {
-	spec    IssuerSpec
-	skew    time.Duration
-	policy  policy // a change ends its tokens
-	revoked map[string]bool
-	source  *source
+	spec       IssuerSpec
+	skew       time.Duration
+	policy     policy
+	serial     uint64
+	namespaces namespaces
+	listed     subjects // those of spec, or the accounts of the listed namespaces
+	revoked    map[string]bool
+	source     *source
 }
 
 // NewIssuer validates spec and reads its key file, which is relative to dir.
@@ -90,9 +111,12 @@ func NewIssuer(spec IssuerSpec, dir string) (*Issuer, error) {
 	if err != nil || skew < 0 || skew > maxSkew {
 		return nil, fmt.Errorf(`skew must be a time such as "30s", at most %v (fixed limit)`, maxSkew)
 	}
-	i := &Issuer{spec: spec, skew: skew, revoked: map[string]bool{}}
+	i := &Issuer{spec: spec, skew: skew, serial: serials.Add(1), namespaces: newNamespaces(&spec), listed: spec.Subjects, revoked: map[string]bool{}}
+	for name := range i.namespaces.listed {
+		i.listed = append(i.listed, accountPrefix+name+":*")
+	}
 	i.policy = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %q %q %q", spec.Audience, spec.Fleet, spec.May, spec.Claims, skew,
-		slices.Sorted(slices.Values(spec.Subjects)), spec.Fleets, spec.ScopePrefix))
+		slices.Sorted(slices.Values(slices.Concat(spec.Subjects, spec.Namespaces))), spec.Fleets, spec.ScopePrefix))
 	for _, id := range spec.RevokedIDs {
 		i.revoked[id] = id != ""
 	}
@@ -143,18 +167,6 @@ func sourceOf(tables []*Issuer, o origin) *source {
 	return nil
 }
 
-// Ended reports whether a verified token has been revoked, has lost its key or
-// issuer, or was verified under settings that have changed. It ignores expiry.
-func (s Issuers) Ended(t *Token) bool {
-	for _, i := range s[t.Issuer] {
-		if i.policy == t.policy { // at most one, because their subjects differ
-			return i.revokes(t) ||
-				!slices.ContainsFunc(i.source.state.Load().keys, func(k key) bool { return k.thumbprint == t.thumbprint })
-		}
-	}
-	return true
-}
-
-func (i *Issuer) revokes(t *Token) bool {
-	return i.revoked[t.ID] || t.IssuedAt.Before(i.spec.RevokedBefore)
+func (i *Issuer) revokes(c *Claims) bool {
+	return i.revoked[c.ID] || c.IssuedAt.Before(i.spec.RevokedBefore)
 }

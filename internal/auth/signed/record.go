@@ -1,9 +1,6 @@
 package signed
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Record is what [Issuers.Ended] and a grant need of a verified token, in a form that
 // is stored as JSON. It lacks the signature, so the token cannot be made from it.
@@ -19,16 +16,32 @@ type Record struct {
 	Capture  string    `json:"capture,omitempty"`
 	Workload bool      `json:"workload,omitempty"`
 	Policy   []byte    `json:"policy"`
-	Key      []byte    `json:"key"` // its thumbprint
+	Key      []byte    `json:"key"`            // its thumbprint
+	Said     *said     `json:"said,omitempty"` // nil in a record of 1.2.0
+}
+
+// said is the rest of a reading, with which a changed table can judge a Record (R3522).
+type said struct {
+	Sub      string            `json:"sub,omitempty"`
+	Audience []string          `json:"audience"`
+	Expires  time.Time         `json:"expires"`
+	FleetIDs []fleetID         `json:"fleet_ids,omitempty"`
+	Scopes   []string          `json:"scopes,omitempty"`
+	Names    map[string]string `json:"names,omitempty"`
 }
 
 // Record leaves out the token's limits and delays.
 func (t *Token) Record() *Record {
-	return &Record{
+	record := &Record{
 		Issuer: t.Issuer, ID: t.ID, Subject: t.Subject, IssuedAt: storable(t.IssuedAt), Until: storable(t.Until),
 		Fleet: t.Fleet, May: t.May, Filter: t.Filter, Capture: t.Capture, Workload: t.Workload,
 		Policy: t.policy[:], Key: []byte(t.thumbprint),
 	}
+	if last := t.accepted.Load(); last != nil {
+		r := last.reading
+		record.Said = &said{Sub: t.Sub, Audience: r.Audience, Expires: storable(r.Expires), FleetIDs: r.ids, Scopes: r.scopes, Names: r.names}
+	}
+	return record
 }
 
 // storable returns the nearest time that RFC 3339 can spell.
@@ -52,12 +65,19 @@ func (r *Record) Token() *Token {
 		Until: r.Until, Workload: r.Workload, thumbprint: string(r.Key),
 	}
 	copy(t.policy[:], r.Policy)
+	if s := r.Said; s != nil {
+		t.Sub = s.Sub
+		t.Audience = s.Audience
+		t.Expires = s.Expires
+		c := t.Claims
+		c.Fleet, c.May = "", nil
+		t.accepted.Store(&acceptance{reading: &reading{Claims: c, ids: s.FleetIDs, scopes: s.Scopes, names: s.Names}})
+	}
 	return t
 }
 
 // AwaitsKeys reports whether the issuer that has verified t has no keys yet, as after a start.
 func (s Issuers) AwaitsKeys(t *Token) bool {
-	return slices.ContainsFunc(s[t.Issuer], func(i *Issuer) bool {
-		return i.policy == t.policy && len(i.source.state.Load().keys) == 0
-	})
+	i := s.accepting(t)
+	return i != nil && len(i.source.state.Load().keys) == 0
 }

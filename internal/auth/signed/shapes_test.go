@@ -57,7 +57,8 @@ func FuzzClaims(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var m members
 		_ = json.Unmarshal([]byte(text), &m)
-		if c, _ := m.claims(spec); c.Fleet != "" && c.Fleet != "red" {
+		r, _ := m.read(spec)
+		if c, _ := r.under(spec, ""); c.Fleet != "" && c.Fleet != "red" {
 			t.Errorf("the fleet %q is not in the table", c.Fleet)
 		}
 	})

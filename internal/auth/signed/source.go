@@ -216,5 +216,6 @@ func (s *source) poll(now time.Time) (state *keyState, changed bool) {
 	old := s.reported
 	s.reported = state
 	same := slices.EqualFunc(old.keys, state.keys, func(a, b key) bool { return a.thumbprint == b.thumbprint })
-	return state, !same || !slices.Equal(old.skipped, state.skipped) || (old.err == nil) != (state.err == nil)
+	isFirst := s.isUnfetched(old) && !s.isUnfetched(state)
+	return state, isFirst || !same || !slices.Equal(old.skipped, state.skipped) || (old.err == nil) != (state.err == nil)
 }

@@ -45,29 +45,53 @@ func Covers(patterns []string, sub string) bool {
 	})
 }
 
+func (s subjects) overlaps(other subjects) bool {
+	return slices.ContainsFunc(s, other.covers) || slices.ContainsFunc(other, s.covers)
+}
+
+// tableFor returns the index of the table that judges a subject, or -1. A pattern of
+// namespaces gets only what no table lists (R3525).
+func tableFor(tables []*Issuer, sub string) int {
+	if n := slices.IndexFunc(tables, func(i *Issuer) bool { return i.lists(sub) }); n >= 0 {
+		return n
+	}
+	namespace := namespaceOf(sub)
+	return slices.IndexFunc(tables, func(i *Issuer) bool { return i.namespaces.matches(namespace) })
+}
+
+// lists reports whether sub belongs to this table, whatever the issuer's other tables say.
+func (i *Issuer) lists(sub string) bool {
+	if i.spec.Namespaces != nil {
+		return i.namespaces.listed[namespaceOf(sub)]
+	}
+	return i.spec.Subjects == nil || i.listed.covers(sub)
+}
+
 // CheckAgainst returns an error if a token could belong both to i and to one of
 // the earlier tables (R902). The error starts with the key at fault.
 func (i *Issuer) CheckAgainst(earlier []*Issuer) error {
-	own := subjects(i.spec.Subjects)
-	count := len(own)
+	key := "subjects"
+	if i.spec.Namespaces != nil {
+		key = "namespaces"
+	}
+	count := len(i.listed) + len(i.namespaces.patterns)
 	for n, other := range earlier {
 		if other.Name() != i.Name() {
 			continue
 		}
-		theirs := subjects(other.spec.Subjects)
-		if own == nil || theirs == nil {
-			return errors.New("issuer: another [[issuer]] has this name, so both need subjects; to trust several keys of one issuer, put them in one key file")
+		if !i.spec.isForWorkloads() || !other.spec.isForWorkloads() {
+			return errors.New("issuer: another [[issuer]] has this name, so both need subjects or namespaces; to trust several keys of one issuer, put them in one key file")
 		}
-		count += len(theirs)
+		count += len(other.listed) + len(other.namespaces.patterns)
 		if count > maxSubjects {
 			break
 		}
-		if slices.ContainsFunc(own, theirs.covers) || slices.ContainsFunc(theirs, own.covers) {
-			return fmt.Errorf("subjects overlap with those of [[issuer]] number %d; a subject can have only one grant", n+1)
+		if i.listed.overlaps(other.listed) || subjects(i.namespaces.patterns).overlaps(other.namespaces.patterns) {
+			return fmt.Errorf("%s overlap with those of [[issuer]] number %d; a subject can have only one grant", key, n+1)
 		}
 	}
 	if count > maxSubjects {
-		return fmt.Errorf("subjects: more than %d for one issuer (fixed limit)", maxSubjects)
+		return fmt.Errorf("%s: more than %d for one issuer (fixed limit)", key, maxSubjects)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func TestSubjectsOfOneIssuerMustNotOverlap(t *testing.T) {
 	f(strings.Repeat("a ", maxSubjects), "b", "fixed limit")
 }
 
-// Covers R903.
+// Covers R614.
 func TestChangedSettingsEndOnlyTheirTablesTokens(t *testing.T) {
 	k := testKey("a")
 	keys := keyFile(t, keySet(k))

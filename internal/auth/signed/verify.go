@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -48,18 +49,21 @@ var algorithms = []jose.SignatureAlgorithm{
 	jose.EdDSA, ed25519Algorithm, jose.ES256, jose.ES384, jose.ES512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
 }
 
-// Token is a verified token, narrowed to what its issuer may grant. Immutable.
+// Token is a verified token, narrowed to what its issuer may grant. Its exported
+// fields are immutable.
 type Token struct {
 	Claims
 	// Until is Expires plus the issuer's clock skew.
 	Until time.Time
-	// Workload says that the issuer lists its subject (R900).
+	// Workload says that the issuer lists its subject (R900) or its namespace.
 	Workload bool
 	// Sub is the claim sub itself. Subject may come from another claim, which users choose.
 	Sub string
 
 	policy     policy // of the issuer
 	thumbprint string // of the key
+	payload    []byte // the claims as JSON; without the signature, they make no token
+	accepted   atomic.Pointer[acceptance]
 }
 
 // Shaped reports whether text looks like a signed token.
@@ -83,7 +87,10 @@ func Inspect(text string) (Claims, error) {
 	if err != nil {
 		return Claims{}, err
 	}
-	return m.claims(&IssuerSpec{})
+	var spec IssuerSpec
+	r, readErr := m.read(&spec)
+	c, err := r.under(&spec, "")
+	return c, cmp.Or(readErr, err)
 }
 
 // Verify checks a token. It does not wait for keys: see [KeysError].
@@ -97,28 +104,29 @@ func (s Issuers) Verify(text string, now time.Time) (*Token, error) {
 		return nil, errIssuer
 	}
 	sub := m.text("sub") // not claims.sub, which may be a name that users choose
-	n := slices.IndexFunc(tables, func(i *Issuer) bool { return i.spec.Subjects == nil || subjects(i.spec.Subjects).covers(sub) })
+	n := tableFor(tables, sub)
 	i := tables[max(n, 0)]
-	claims, claimsErr := m.claims(&i.spec)
-	t := &Token{Claims: claims, Workload: i.spec.Subjects != nil, Sub: sub, policy: i.policy}
+	r, readErr := m.read(&i.spec)
 	// The signature comes first, so that a forged token cannot probe for the
 	// subjects and fleets of the access file.
-	switch t.thumbprint, err = i.source.verify(jws, t.IssuedAt, now); {
+	thumbprint, err := i.source.verify(jws, r.IssuedAt, now)
+	switch {
 	case err != nil:
 		return nil, err
+	case n < 0 && slices.ContainsFunc(tables, func(i *Issuer) bool { return i.spec.Namespaces != nil }):
+		return nil, errNamespace
 	case n < 0:
 		return nil, errSubject
-	case claimsErr != nil:
-		return nil, claimsErr
 	}
-	t.Until = t.Expires.Add(i.skew)
-	t.Fleet = cmp.Or(t.Fleet, i.spec.Fleet)
-	if i.spec.May != nil {
-		t.May = slices.DeleteFunc(t.May, func(right string) bool { return !slices.Contains(i.spec.May, right) })
-	}
-	if err := i.check(t, now); err != nil {
+	c, fleetErr := r.under(&i.spec, sub)
+	if err := cmp.Or(readErr, fleetErr, i.checkAudience(&c), i.checkTimes(&c, now), i.checkGrant(&c)); err != nil {
 		return nil, err
 	}
+	t := &Token{
+		Claims: c, Until: c.Expires.Add(i.skew), Workload: i.spec.isForWorkloads(), Sub: sub,
+		policy: i.policy, thumbprint: thumbprint, payload: jws.UnsafePayloadWithoutVerification(),
+	}
+	t.accepted.Store(&acceptance{n, i.serial, r})
 	return t, nil
 }
 
@@ -150,23 +158,34 @@ func (s *source) verify(jws *jose.JSONWebSignature, issued, now time.Time) (stri
 	return "", errSignature
 }
 
-func (i *Issuer) check(t *Token, now time.Time) error {
-	switch latest := now.Add(i.skew); {
-	case !slices.Contains(t.Audience, i.spec.Audience):
+func (i *Issuer) checkAudience(c *Claims) error {
+	if !slices.Contains(c.Audience, i.spec.Audience) {
 		return errAudience
-	case t.Expires.IsZero():
+	}
+	return nil
+}
+
+func (i *Issuer) checkTimes(c *Claims, now time.Time) error {
+	switch latest := now.Add(i.skew); {
+	case c.Expires.IsZero():
 		return errNoExpiry
-	case !now.Before(t.Until):
+	case !now.Before(c.Expires.Add(i.skew)):
 		return ErrExpired
-	case t.NotBefore.After(latest) || t.IssuedAt.After(latest):
+	case c.NotBefore.After(latest) || c.IssuedAt.After(latest):
 		return errEarly
-	case i.revokes(t):
+	}
+	return nil
+}
+
+func (i *Issuer) checkGrant(c *Claims) error {
+	switch {
+	case i.revokes(c):
 		return ErrRevoked
-	case t.Fleet == "":
+	case c.Fleet == "":
 		return errNoFleet
-	case i.spec.Fleet != "" && t.Fleet != i.spec.Fleet:
+	case i.spec.Fleet != "" && c.Fleet != i.spec.Fleet:
 		return errFleet
-	case len(t.May) == 0:
+	case len(c.May) == 0:
 		return fmt.Errorf("the token has no scope that its issuer may grant, such as %sobserve", i.spec.ScopePrefix)
 	}
 	return nil
