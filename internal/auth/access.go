@@ -48,7 +48,7 @@ type BufferLimits struct {
 
 // Add gives a token a grant. The error is a [*FieldError].
 func (c *Access) Add(token string, spec GrantSpec) error {
-	g, err := spec.Grant()
+	g, err := spec.listedGrant()
 	if err == nil {
 		c.grants = append(c.grants, tokenGrant{digestOf([]byte(token)), g})
 	}

@@ -127,7 +127,7 @@ func (c *Access) readGrant(t table) {
 		Filter: readFilter(t), Capture: t.text("capture"), Expires: t.time("expires"),
 		MaxConnections: t.number("max_connections", 0, math.MaxInt32), EventsPerSecond: t.float("events_per_second"),
 		Delay: readDelay(t, "delay"), MinDelay: readDelay(t, "min_delay"), AnswersFor: t.texts("answers_for"),
-	}.Grant()
+	}.listedGrant()
 	if wrong, ok := errors.AsType[*FieldError](err); ok {
 		t.failAt(wrong.Field, wrong)
 	}

@@ -144,7 +144,7 @@ func (a *Auth) fillLocked(set, old *tokenSet, wanted []tokenGrant) (changes Chan
 // issue returns g connected to its limits and counters.
 func (a *Auth) issue(g Grant) *Grant {
 	g.usage, g.counters = &a.usage, a.counts.of(&g)
-	if g.AllFleets { // a plain token, which may have been in URLs and their logs
+	if g.IsPlain() { // its token may have been in URLs and their logs
 		inURL := g
 		inURL.May &^= Operate
 		g.inURL = &inURL

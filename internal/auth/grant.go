@@ -61,7 +61,7 @@ func (r Right) String() string {
 type Grant struct {
 	Name      string // for logs and metrics; never a secret
 	Fleet     string // where it publishes
-	AllFleets bool   // it reads and commands every fleet
+	AllFleets bool   // its rights apply to every fleet; see IsPlain
 	May       Right
 	Filter    *aep.Filter // nil matches every event
 	Capture   aep.Ceiling

@@ -28,7 +28,7 @@ func (c *Access) HasOwners(fleet string) bool {
 // HasOwners reports whether the loaded access file gives a fleet's sessions owners.
 func (a *Auth) HasOwners(fleet string) bool { return a.access().HasOwners(fleet) }
 
-// Person returns NAME for the grants NAME and NAME/adapter, and "" for a plain token or a workload.
+// Person returns NAME for the grants NAME and NAME/adapter, and "" for a grant of all fleets or a workload.
 func (g *Grant) Person() string {
 	if g.AllFleets || g.Workload {
 		return ""
@@ -47,7 +47,7 @@ func (g *Grant) OwnerOfNew() string {
 // ActsAs reports whether g may publish into and claim the sessions of owner, which is ""
 // for a session without one (R1713).
 func (g *Grant) ActsAs(owner string) bool {
-	return owner == "" || g.AllFleets || g.Person() == owner
+	return owner == "" || g.IsPlain() || g.Person() == owner
 }
 
 // MayAnswer reports whether g, given the right to control, may send any command to
@@ -59,7 +59,7 @@ func (g *Grant) MayAnswer(owner string) bool {
 // Holder returns what stands for g as the holder of an exclusive session (R2520). It is the
 // same on every node, and for every token of a listed name or of an issuer's subject.
 func (g *Grant) Holder() string {
-	if g.AllFleets {
+	if g.IsPlain() {
 		return "plain"
 	}
 	return g.holderID
@@ -74,7 +74,7 @@ func holderOf(names ...string) string {
 // ActsAsHolder reports whether g may publish into and claim the sessions of holder, which
 // is "" for a session that is not exclusive (R2521).
 func (g *Grant) ActsAsHolder(holder string) bool {
-	return holder == "" || g.AllFleets || g.holderID == holder
+	return holder == "" || g.IsPlain() || g.holderID == holder
 }
 
 func checkAnswersFor(patterns []string) error {

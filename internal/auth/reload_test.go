@@ -99,7 +99,7 @@ func variedFiles() (files []string) {
 		clusterTable+"fleet='green';subjects=['system:serviceaccount:blue:agent']")
 	add(clusterTable+"fleet='blue';subjects=", "['system:serviceaccount:blue:*']", "['x','system:*']", "['x']", "['x'];"+clusterTable+"namespaces=['blue']")
 	const grant = "[[grant]];name='wall';token='listed';may=['observe'];"
-	add(grant, "", "fleet='default'", "fleet='blue'", "filter={agent='a'}", "capture='none'", "expires=2200-01-01T00:00:00Z",
+	add(grant, "", "fleet='default'", "fleet='*'", "fleet='blue'", "filter={agent='a'}", "capture='none'", "expires=2200-01-01T00:00:00Z",
 		"max_connections=1", "events_per_second=1", "delay='1s'", "min_delay='1s'", "answers_for=['a']")
 	add("[[grant]];", "name='door';token='listed';may=['observe']", "name='wall';token='listed';may=['control']",
 		"name='wall';may=['observe'];token_sha256='"+strings.Repeat("0", 64)+"'")

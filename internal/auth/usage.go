@@ -19,7 +19,7 @@ const (
 // and renewals.
 type holder struct{ fleet, name string }
 
-func (g *Grant) holder() holder { return holder{g.Fleet, g.Name} }
+func (g *Grant) holder() holder { return holder{g.ListedFleet(), g.Name} }
 
 // tally counts by key and keeps no zeros. The zero value is empty.
 type tally[K comparable] map[K]int

@@ -68,7 +68,7 @@ Resume where the previous run stopped:
 
    sluice tail --state ~/.sluice-tail --json >> events.ndjson
 
-Archive all fleets with a plain token, each event with its fleet's name:
+With a grant of all fleets, archive each event with its fleet's name:
 
    sluice tail --show-fleet --state ~/.sluice-all --json >> all.ndjson
 

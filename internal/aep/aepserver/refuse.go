@@ -136,7 +136,7 @@ func (s *Surface) logRefusal(g *auth.Grant, from sender, transport string, clien
 	who := identityOf(g, strings.Clone(cmp.Or(from.agent, from.source))) // must not keep the event alive
 	s.refusalLines.tally.Add("aep events over "+transport, serve.Example{At: now, Client: client, Identity: who, Detail: reason})
 	lines := s.refusalLines.ofGrant(g)
-	if g.AllFleets {
+	if g.IsPlain() {
 		lines = s.refusalLines.of(from.source)
 	}
 	if skipped, ok := lines.Allow(now); ok {

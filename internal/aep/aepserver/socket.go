@@ -215,7 +215,7 @@ func (k *socket) onHello(msg []byte) {
 // rights (R642) and the heartbeat that the client has asked for.
 func (k *socket) helloReply() []byte {
 	c := aep.Capabilities{Buffer: k.s.bufferEventsOf(k.grant), Boot: k.s.Boot(), Heartbeat: k.heartbeat()}
-	if !k.grant.AllFleets || c.Buffer != k.s.cfg.BufferEvents {
+	if !k.grant.IsPlain() || c.Buffer != k.s.cfg.BufferEvents {
 		c.May = strings.Split(k.grant.May.String(), ",")
 	}
 	if c.May == nil && c.Heartbeat == 0 {

@@ -22,7 +22,7 @@ func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 // Otherwise, whoever takes the name first after a restart would share the session unnoticed.
 // A session from before the setting, or from a relay of 1.1.0, could not have a holder.
 func insistsOnHolding(g *auth.Grant, ev *aep.Event, t summary.Ownership) bool {
-	return t.Stamp == history.StampedHolder && !g.AllFleets && ev.IsExclusive()
+	return t.Stamp == history.StampedHolder && !g.IsPlain() && ev.IsExclusive()
 }
 
 // holderFor returns the holder whom an ordinary event of g names. If somebody else has begun

@@ -44,7 +44,7 @@ type Queries struct {
 
 	turns *share.Turns // a slot is taken after a lane's mu
 
-	lanes sync.Map // by *hub.Fleet, which is nil for readers of all fleets
+	lanes sync.Map // by *hub.Fleet, which is nil for plain tokens, or by observersLane
 }
 
 // NewQueries returns the queries of a node.
@@ -129,6 +129,10 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
+// observersLane is the key for the grants that observe all fleets, which must not use up
+// the operator's limits (R672).
+type observersLane struct{}
+
 // LaneOf returns the lane for g's queries. The error is a message for the client.
 func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 	var f *hub.Fleet
@@ -139,7 +143,11 @@ func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 			return nil, err
 		}
 	}
-	ln, _ := s.lanes.LoadOrStore(f, &Lane{
+	var key any = f
+	if g.AllFleets && !g.IsPlain() {
+		key = observersLane{}
+	}
+	ln, _ := s.lanes.LoadOrStore(key, &Lane{
 		fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes)),
 		plainLists: make(chan struct{}, maxLists), sinceLists: make(chan struct{}, maxLists),
 	})

@@ -117,7 +117,7 @@ func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Po
 	}
 	begin := aep.AppendSnapshot(nil, v.IDRaw, time.Now(), strings.Split(may.String(), ","), open)
 	begin = aep.WithCeiling(begin, entry.Ceilings[v.Selector.level])
-	if g := *v.grant; !g.AllFleets { // a plain token is nobody's
+	if g := *v.grant; !g.IsPlain() { // a plain token is nobody's
 		begin = aep.WithName(begin, g.Name)
 	}
 	var answersFor []string

@@ -175,8 +175,12 @@ type letterCause struct {
 
 // deadLetter creates the dead letter for a rejected or unacknowledged event. It
 // only counts the letter if the event cannot be read, or if the subscription is
-// already reading for another letter.
+// already reading for another letter or may cause none.
 func (f *feed) deadLetter(s *sub, o overdue, why letterCause) {
+	if s.group.key.scope.noLetters {
+		f.h.counts.lettersSkipped.Add(1)
+		return
+	}
 	if e := f.h.tail.at(o.number); e != nil {
 		f.writeLetter(s, e, o, why)
 		return

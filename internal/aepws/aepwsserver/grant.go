@@ -36,7 +36,7 @@ func checkUsable(g *auth.Grant) error {
 func (s *Surface) scopeOf(g *auth.Grant) scope {
 	switch {
 	case g.AllFleets:
-		return scope{all: s.tokens.Enabled() && !s.parts.DefaultFleetOnly}
+		return scope{all: s.tokens.Enabled() && !s.parts.DefaultFleetOnly, noLetters: !g.IsPlain()}
 	case g.Fleet == auth.DefaultFleet:
 		return scope{}
 	}
@@ -46,10 +46,10 @@ func (s *Surface) scopeOf(g *auth.Grant) scope {
 // ownerOf returns the namespace of a grant's session ids (B44). All plain tokens
 // share one. Neither fleets nor rights contain a space.
 func ownerOf(g *auth.Grant) string {
-	if g.AllFleets {
+	if g.IsPlain() {
 		return ""
 	}
-	return g.Fleet + " " + (g.May & usedRights).String() + " " + g.Name
+	return g.ListedFleet() + " " + (g.May & usedRights).String() + " " + g.Name
 }
 
 // adopt moves the connection to a grant, or rejects the current message and

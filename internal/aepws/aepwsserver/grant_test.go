@@ -153,3 +153,15 @@ func TestOnlyTheSameGrantTakesASessionOver(t *testing.T) {
 	r.openAs("s", "new")
 	w.want("rotated token", "session.closed s replaced", "close 1000")
 }
+
+// Covers R3527 and B44.
+func TestObserverOfAllFleetsIsNoPlainToken(t *testing.T) {
+	r := grantRig(t, specs{"archive": spec("a", "*", "observe"), "namesake": spec("a", "", "observe")})
+	plain, namesake := r.openAs("s", "plain"), r.openAs("s", "namesake")
+	w := r.openAs("s", "archive")
+	plain.want("the plain token's session stays")
+	namesake.want("the namesake's session stays")
+	w.tell(subscribeAll, event("e"), strings.Replace(event("c"), "task.progress", commandType, 1))
+	r.answered()
+	w.want("archive", "subscription.created", "event.rejected e unauthorized", "event.rejected c unauthorized")
+}

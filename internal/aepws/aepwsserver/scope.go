@@ -11,6 +11,8 @@ import (
 type scope struct {
 	fleet string // where it publishes
 	all   bool   // it reads every fleet; fleet is then the default one
+	// noLetters keeps a grant that observes all fleets from writing into them (R3528).
+	noLetters bool
 }
 
 func (s scope) sees(fleet string) bool { return s.all || s.fleet == fleet }

@@ -56,7 +56,7 @@ func lookAlikes(grants []*auth.Grant, name string) string {
 	folded, found := fold(name), map[string]bool{}
 	for _, g := range grants {
 		if other := personOf(g); other != name && fold(other) == folded {
-			found[fmt.Sprintf("%s (%s)", spell(other), g.Fleet)] = true
+			found[fmt.Sprintf("%s (%s)", spell(other), g.ListedFleet())] = true
 		}
 	}
 	return list(found)
@@ -71,7 +71,7 @@ func otherForms(grants []*auth.Grant, name, fleet string) string {
 	found := map[string]bool{}
 	for _, g := range grants {
 		expired := !g.Expires.IsZero() && !g.Expires.After(time.Now())
-		if expired || (fleet != "" && g.Fleet != fleet) {
+		if expired || (fleet != "" && g.ListedFleet() != fleet) {
 			continue
 		}
 		if other := personOf(g); other != name && norm.NFC.String(other) == composed {

@@ -103,8 +103,8 @@ func (m Machine) Revoke(name, fleet string) (fleets, warnings []string, err erro
 	var remaining string
 	err = m.edit(func(a auth.AccessText, _ map[string]string) (auth.AccessText, error) {
 		for _, g := range a.Grants() {
-			if hers(g) && !slices.Contains(fleets, g.Fleet) {
-				fleets = append(fleets, g.Fleet)
+			if hers(g) && !slices.Contains(fleets, g.ListedFleet()) {
+				fleets = append(fleets, g.ListedFleet())
 			}
 		}
 		remaining = otherForms(a.Grants(), name, fleet)
@@ -130,7 +130,7 @@ func howToRevoke(words string) string {
 
 func grantsOf(name, fleet string) func(*auth.Grant) bool {
 	return func(g *auth.Grant) bool {
-		return (g.Name == name || g.Name == name+adapterSuffix) && (fleet == "" || g.Fleet == fleet)
+		return (g.Name == name || g.Name == name+adapterSuffix) && (fleet == "" || g.ListedFleet() == fleet)
 	}
 }
 
@@ -148,7 +148,7 @@ func notFound(grants []*auth.Grant, name, fleet string) error {
 	}
 	people := map[string]bool{}
 	for _, g := range grants {
-		people[fmt.Sprintf("%s (%s)", personOf(g), g.Fleet)] = true
+		people[fmt.Sprintf("%s (%s)", personOf(g), g.ListedFleet())] = true
 	}
 	return fmt.Errorf("%s; the access file lists %s", missing, cmp.Or(list(people), "nobody"))
 }
@@ -171,14 +171,14 @@ func (m Machine) People(fleet string) (people []Person, warnings []string, _ err
 	if err != nil {
 		return nil, nil, err
 	}
-	grants := slices.DeleteFunc(access.Grants(), func(g *auth.Grant) bool { return fleet != "" && g.Fleet != fleet })
+	grants := slices.DeleteFunc(access.Grants(), func(g *auth.Grant) bool { return fleet != "" && !g.Sees(fleet) })
 	folded, named := map[string]string{}, map[[2]string]bool{}
 	for _, g := range grants {
 		folded[personOf(g)] = fold(personOf(g))
-		named[[2]string{g.Name, g.Fleet}] = true
+		named[[2]string{g.Name, g.ListedFleet()}] = true
 	}
 	for _, g := range grants {
-		p := Person{Name: personOf(g), Fleet: g.Fleet, May: []string{}, Expires: g.Expires}
+		p := Person{Name: personOf(g), Fleet: g.ListedFleet(), May: []string{}, Expires: g.Expires}
 		p.Adapter = named[[2]string{p.Name + adapterSuffix, p.Fleet}]
 		if g.Name == p.Name {
 			p.May = strings.Split(g.May.String(), ",")

@@ -113,7 +113,7 @@ var accessMutations = map[string][]mutation{
 	"internal/aep/hub/holders.go": {
 		{"holder of a publisher's session", "«!g.ActsAsHolder(t.Holder)»", "false"},
 		{"late request to hold", "&& «insistsOnHolding(g, ev, t)»", "false"},
-		{"late request of a plain token", "«!g.AllFleets»", "true"},
+		{"late request of a plain token", "«!g.IsPlain()»", "true"},
 		{"request to hold", "!t.Exists && «ev.IsExclusive()»", "true"},
 	},
 	"internal/auth/signed.go": {
@@ -128,7 +128,7 @@ var accessMutations = map[string][]mutation{
 	"internal/auth/owners.go": {
 		{"person of a workload", "«g.Workload»", "false"},
 		{"first publisher of an owned session", "«!strings.HasSuffix(g.Name, AdapterSuffix)»", "false"},
-		{"plain token in an exclusive session", "«g.AllFleets» || g.holderID", "false"},
+		{"plain token in an exclusive session", "«g.IsPlain()» || g.holderID", "false"},
 		{"patterns of answers_for", "Covers(«g.AnswersFor»,", `[]string{"*"}`},
 	},
 	"internal/aep/aepserver/post.go": {

@@ -70,7 +70,7 @@ func (c *client) tolerates(message string) bool {
 	}
 	// Later steps may trim a session while a live reader's replay ends (R423).
 	words := strings.Fields(message)
-	return words[0] == "replay-exhausted" && (c.grant.plain || len(c.subs) > 0 && c.w.knows(c.grant, words[1]))
+	return words[0] == "replay-exhausted" && (c.grant.allFleets || len(c.subs) > 0 && c.w.knows(c.grant, words[1]))
 }
 
 func (c *client) next() (string, error) {

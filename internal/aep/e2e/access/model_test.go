@@ -81,12 +81,13 @@ type grant struct {
 	name, token string
 	fleet       *fleet
 	plain       bool // AEP_TOKEN
+	allFleets   bool // that, or a grant with fleet = "*"
 	may         []string
 	identity
 }
 
 func (g *grant) can(right string) bool { return slices.Contains(g.may, right) }
-func (g *grant) sees(f *fleet) bool    { return g.plain || g.fleet == f }
+func (g *grant) sees(f *fleet) bool    { return g.allFleets || g.fleet == f }
 func (g *grant) filtered() bool        { return len(g.filter) > 0 }
 func (g *grant) reads(e *event) bool   { return g.sees(e.fleet) && g.filter.matches(e) }
 
@@ -165,7 +166,7 @@ func (w *world) replay(g *grant, v view, name string, after int) (seen []string)
 		seen = append(seen, g.shown(v, later...)...)
 	}
 	switch s := g.fleet.sessions[name]; {
-	case g.plain || after < 0:
+	case g.allFleets || after < 0:
 	case s == nil || !g.filter.names(name) && !slices.ContainsFunc(s.held, g.reads):
 		seen = append(seen, describeGap(name, after+1)) // as for an unknown session
 	case after >= s.floor:

@@ -15,7 +15,7 @@ var (
 // identity is who a grant is within its fleet.
 type identity struct {
 	label      string // its name in the access file or the token
-	person     string // "" for the plain token and for workloads
+	person     string // "" for grants of all fleets and for workloads
 	issuer     string // "" unless its token is signed
 	adapter    bool
 	workload   bool
@@ -82,7 +82,7 @@ func (g *grant) mayCommand(typ, owner string) bool {
 
 // toldPatterns returns the answers_for of g's snapshots, or nil if they have none.
 func (g *grant) toldPatterns() *[]string {
-	if g.plain || !g.fleet.hasOwners {
+	if g.allFleets || !g.fleet.hasOwners {
 		return nil
 	}
 	return new(slices.Concat(strings.Fields(g.person), g.answersFor))

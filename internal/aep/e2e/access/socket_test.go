@@ -125,7 +125,7 @@ func (w *world) roster(c *client) {
 // refresh offers a token, which must have the socket's rights (R651).
 func (w *world) refresh(c *client) {
 	g, next, reply := c.grant, pick(w, w.grants...), "unauthorized"
-	if next.fleet == g.fleet && next.plain == g.plain && next.ceiling == g.ceiling && next.filter.equal(g.filter) &&
+	if next.fleet == g.fleet && next.allFleets == g.allFleets && next.ceiling == g.ceiling && next.filter.equal(g.filter) &&
 		slices.Equal(where(rights, next.can), where(rights, g.can)) && (!g.fleet.hasOwners || g.person == next.person) {
 		reply = "refreshed"
 	}

@@ -44,7 +44,7 @@ var (
 )
 
 // Covers R320, R402, R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846, R1122, R1124, R1125,
-// R1700, R1710, R1711, R1713 to R1715, R2500, R2502, R2520, R2521, R2525, R2526.
+// R1700, R1710, R1711, R1713 to R1715, R2500, R2502, R2520, R2521, R2525, R2526, R3527.
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
@@ -77,7 +77,7 @@ func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 	for _, name := range []string{"default", "blue", "blue.2", "green"}[:2+w.IntN(3)] {
 		w.fleets = append(w.fleets, &fleet{name: name, hasOwners: !w.oneIn(3), owners: map[string]string{}, holders: map[string]string{}, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
 	}
-	w.grants = []*grant{{view: everything, name: "plain", identity: identity{label: "(plain)"}, token: "plain-token-of-the-test", fleet: w.fleets[0], plain: true, may: rights}}
+	w.grants = []*grant{{view: everything, name: "plain", identity: identity{label: "(plain)"}, token: "plain-token-of-the-test", fleet: w.fleets[0], plain: true, allFleets: true, may: rights}}
 	for i := range grantsPerRelay {
 		g := &grant{view: everything, name: fmt.Sprint("g", i), fleet: w.fleets[i%len(w.fleets)], may: rights}
 		if i >= len(w.fleets) {
@@ -88,6 +88,12 @@ func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 		}
 		w.choosePerson(g)
 		w.note("grant %s: %+v, in fleet %s with owners %t", g.name, g, g.fleet.name, g.fleet.hasOwners)
+		w.grants = append(w.grants, g)
+	}
+	for i, v := range []view{everything, w.randomView()} {
+		g := &grant{view: v, name: fmt.Sprint("archive", i), fleet: w.fleets[0], allFleets: true, may: []string{"observe"}}
+		g.identity = identity{label: pick(w, people...), answersFor: []string{}}
+		w.note("grant %s: %+v", g.name, g)
 		w.grants = append(w.grants, g)
 	}
 	historySize := "0"
@@ -123,14 +129,17 @@ func (w *world) issueTokens() string {
 			g.token, g.issuer = w.sign(g, g.name, key), g.name
 			continue
 		}
-		if len(g.answersFor) == 0 && w.oneIn(3) {
+		fleet := g.fleet.name
+		if g.allFleets {
+			fleet = "*"
+		} else if len(g.answersFor) == 0 && w.oneIn(3) {
 			g.token, g.issuer = w.sign(g, "sluice", key), "sluice"
 			continue
 		}
 		g.token = g.name + "-token-of-the-test"
 		token := pick(w, fmt.Sprintf("token = %q", g.token), fmt.Sprintf("token_sha256 = '%x'", sha256.Sum256([]byte(g.token))))
 		file = fmt.Appendf(file, "[[grant]]\n%s\nname = %q\nfleet = %q\nmay = %s\nfilter = '%s'\ncapture = %q\nanswers_for = %s\n",
-			token, g.label, g.fleet.name, w.json(g.may), w.json(g.filter), levels[g.ceiling], w.json(g.answersFor))
+			token, g.label, fleet, w.json(g.may), w.json(g.filter), levels[g.ceiling], w.json(g.answersFor))
 	}
 	path := filepath.Join(dir, "access.toml")
 	w.check(os.WriteFile(path, file, 0o600))
