@@ -254,6 +254,24 @@ groups:
           summary: "The relay keeps disconnecting slow consumers ({{ $labels.reason }})."
           description: "sluice_cuts_total: Consumers that the relay disconnected."
 
+      - alert: SluiceFleetsNearLimit
+        expr: 'sluice_fleets / sluice_fleets_limit > 0.8'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay has over 80% of its fleets. Raise max_fleets in the access file."
+          description: "sluice_fleets: Fleets that are in use, or that the access file names. sluice_fleets_limit: Maximum number of fleets: max_fleets in the access file."
+
+      - alert: SluiceFleetsFull
+        expr: 'increase(sluice_fleets_refused_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "New fleets are refused. Raise max_fleets in the access file."
+          description: "sluice_fleets_refused_total: Requests refused because their fleet would exceed max_fleets."
+
       - alert: SluiceActiveSessionsEvicted
         expr: 'increase(sluice_sessions_returned_total[10m]) > 0'
         for: 0m

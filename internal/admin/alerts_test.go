@@ -136,6 +136,8 @@ var alerts = []alert{
 		"The relay keeps disconnecting slow consumers ({{ $labels.reason }}).",
 		`sluice_cuts_total{reason="stalled"}`, "0+0x17 9+0x2", "0+1x20",
 	},
+	nearLimit("FleetsNearLimit", "sluice_fleets", "sluice_fleets_limit", "The relay has over 80% of its fleets. Raise max_fleets in the access file."),
+	rising("FleetsFull", critical, "sluice_fleets_refused_total", "New fleets are refused. Raise max_fleets in the access file."),
 	rising("ActiveSessionsEvicted", warning, "sluice_sessions_returned_total", "Sessions are evicted while still in use."),
 	{
 		"CommitsSlow", warning, "10m", `rate(sluice_store_commit_seconds_total[5m]) / rate(sluice_store_commits_total[5m]) > 0.5`,
@@ -184,6 +186,7 @@ var divisors = []object{
 	{"series": "sluice_tls_certificate_lifetime_seconds", "values": "7776000+0x20"},
 	{"series": "sluice_connections_limit", "values": "100+0x20"},
 	{"series": "sluice_descriptors_limit", "values": "100+0x20"},
+	{"series": "sluice_fleets_limit", "values": "100+0x20"},
 	{"series": "sluice_drain_seconds", "values": "10+0x20"},
 	{"series": "sluice_held_limit_bytes", "values": "100+0x20"},
 	{"series": "sluice_memory_limit_bytes", "values": "100+0x20"},

@@ -56,11 +56,13 @@ type Usage struct {
 	IndexBytes                                 int64
 	Holds                                      []hub.Hold
 	CatchUp                                    report.CatchUp
+	Places                                     hub.Places
 }
 
 func (r *running) metrics(m *report.Metrics) {
 	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Hub().Holds()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
+	u.Places = r.Hub().Places()
 	h := r.history.Load()
 	u.IndexBytes = r.SummaryBytes()
 	if h != nil {
@@ -96,6 +98,9 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Counter("sluice_otlp_dropped_records_total", records+"that say nothing about an agent's session. Most spans are.", c.Exported.Dropped)
 	m.Counter("sluice_otlp_duplicate_records_total", records+"left out because an earlier export had them.", c.Exported.Duplicate)
 	m.Counter("sluice_otlp_rejected_records_total", records+"that are malformed or outside the token's filter.", c.Exported.Rejected)
+	m.Gauge("sluice_fleets", "Fleets that are in use, or that the access file names.", u.Places.Taken)
+	m.Gauge("sluice_fleets_limit", "Maximum number of fleets: max_fleets in the access file.", u.Places.Limit)
+	m.Counter("sluice_fleets_refused_total", "Requests refused because their fleet would exceed max_fleets.", u.Places.Refused)
 	m.Gauge("sluice_sessions", "Sessions kept for replay in all fleets.", u.Sessions)
 	m.Gauge("sluice_sessions_limit", "Maximum sessions kept for replay: the sum of AEP_MAX_SESSIONS over the fleets in use.", u.SessionLimit)
 	m.Counter("sluice_sessions_evicted_total", "Sessions evicted from replay to make room. This is normal as sessions finish.", c.SessionsEvicted)

@@ -95,6 +95,8 @@ func (d *doctor) loadMetrics(ctx context.Context, base string) finding {
 
 const adviceDescriptors = "raise LimitNOFILE of the unit, or --ulimit nofile of the container (docs/reference/operations.md, The kernel)"
 
+const adviceFleets = "raise max_fleets in the access file, which needs no restart"
+
 // judgeMetrics checks whether the relay has spare capacity.
 func judgeMetrics(m map[string]float64) finding {
 	fds, limit := m["sluice_descriptors_open"], m["sluice_descriptors_limit"]
@@ -103,13 +105,19 @@ func judgeMetrics(m map[string]float64) finding {
 	}
 	conns, most := m["sluice_connections"], m["sluice_connections_limit"]
 	seen := fmt.Sprintf("ready, %.0f of %.0f descriptors, %.0f of %.0f connections", fds, limit, conns, most)
-	switch {
+	fleets, maxFleets := m["sluice_fleets"], m["sluice_fleets_limit"]
+	withFleets := fmt.Sprintf("%s, %.0f of %.0f fleets", seen, fleets, maxFleets)
+	switch refused := m["sluice_fleets_refused_total"]; {
+	case refused > 0 && fleets >= maxFleets:
+		return fail(fmt.Sprintf("%s; requests of further fleets refused: %.0f", withFleets, refused), adviceFleets)
 	case limit > 0 && fds > nearLimit*limit:
 		return warn(seen, "descriptors are running out: "+adviceDescriptors)
 	case most > 0 && conns > nearLimit*most:
 		return warn(seen, "connections near their limit: raise SLUICE_MAX_CONNS or the descriptors: "+adviceDescriptors)
 	case m["sluice_loop_panics"] > 0:
 		return warn(fmt.Sprintf("%s; %.0f panics were contained", seen, m["sluice_loop_panics"]), "that is a bug: please report it, with the log")
+	case fleets > nearLimit*maxFleets:
+		return warn(withFleets, "fleets near their limit: "+adviceFleets)
 	case limit > 0 && limit < fewDescriptors:
 		return warn(seen, "the limit allows few consumers: "+adviceDescriptors)
 	}

@@ -100,6 +100,7 @@ func (h *Hub) Fleet(name string) (*Fleet, error) {
 		return f, nil
 	}
 	if most := h.Auth.MaxFleets(); h.placesTaken(name) >= most {
+		h.placesRefused.Add(1)
 		return nil, fmt.Errorf("relay would hold more than %d fleets (max_fleets in SLUICE_ACCESS)", most)
 	}
 	if f == nil {

@@ -81,6 +81,9 @@ func TestR621BoundsArePerFleet(t *testing.T) {
 	if !strings.HasPrefix(got, "HTTP/1.1 503 ") || !strings.Contains(got, "3 fleets (max_fleets") {
 		t.Errorf("a fourth fleet: %q", got)
 	}
+	if p := r.Hub.Places(); p.Taken < 3 || p.Limit != 3 || p.Refused != 1 { // R3526
+		t.Errorf("places: %+v", p)
+	}
 }
 
 // Covers R607.

@@ -64,6 +64,7 @@ type Hub struct {
 	refused, overRate atomic.Int64
 	secondTexts       atomic.Int64
 	reruns            atomic.Int64
+	placesRefused     atomic.Int64
 	retention         retention
 }
 
