@@ -14,7 +14,7 @@ import (
 // Random clients publish, subscribe, resume and reject. After each step, every
 // client must have received exactly what a model predicts.
 //
-// Covers B65, B66.
+// Covers B65, B66, R3528.
 func TestFleetsAreIsolated(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -39,7 +39,7 @@ type fleetEvent struct{ fleet, tenant, id string }
 
 type fleetClient struct {
 	*wire
-	fleet, tenant    string // the plain token has no fleet
+	fleet, tenant    string // no fleet stands for all
 	observe, publish bool
 	subs             int
 	unacked          []int // events sent to sub_1
@@ -77,6 +77,11 @@ func newFleetModel(t *testing.T, seed uint64) *fleetModel {
 			token, session = fmt.Sprint("t", i), "s0"
 			c.observe, c.publish = slices.Contains(may, "observe"), slices.Contains(may, "publish")
 			grants[token] = spec(token, c.fleet, may...)
+			m.load(grants)
+		} else if !slices.Contains(may, "publish") {
+			token, session = fmt.Sprint("t", i), "s0"
+			c.publish = false
+			grants[token] = spec(token, "*", may...)
 			m.load(grants)
 		}
 		c.tell("{" + c.tenant + openedWith(session, token)[1:])
@@ -154,6 +159,10 @@ func (m *fleetModel) reject(c *fleetClient) {
 	}
 	e, letters := m.events[c.unacked[0]-1], &m.surface.hub.counts.letters
 	c.unacked = c.unacked[1:]
+	observesAll := c.fleet == "" && !c.publish
+	if observesAll {
+		letters = &m.surface.hub.counts.lettersSkipped
+	}
 	before := letters.Load()
 	m.pass(time.Second) // a subscription makes one letter a second
 	c.tell(fmt.Sprintf(`{"type":"event.rejected","payload":{"acknowledged_event_id":%q,"subscription_id":"sub_1"}}`, e.id))
@@ -161,7 +170,7 @@ func (m *fleetModel) reject(c *fleetClient) {
 	m.run()
 	for _, other := range m.clients {
 		for range other.subs {
-			if other.gets(e) {
+			if other.gets(e) && !observesAll {
 				other.expect("event.dead_lettered %s", e.id)
 			}
 		}
