@@ -204,6 +204,10 @@ func (c *Conn) gone() {
 	if c.socket != nil {
 		c.releaseSocket()
 	}
+	if f := c.w.afterRelease[c]; f != nil {
+		delete(c.w.afterRelease, c)
+		f()
+	}
 	c.releaseClient()
 	c.dropParser()
 	c.dropProgress()

@@ -123,6 +123,9 @@ func (x *Exchange) BodyRate(window time.Duration, minBytes int64) {
 
 var continueFrame = []byte(http1.Continue)
 
+// CloseAfterResponse turns keep-alive off for a request that is not an upgrade.
+func (x *Exchange) CloseAfterResponse() { x.keepAlive = false }
+
 // Keep prevents reuse of the exchange, so that it can be answered after Serve
 // and Body.End have returned.
 func (x *Exchange) Keep() { x.kept = true }

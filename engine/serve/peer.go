@@ -285,6 +285,20 @@ func (p *Peer) DropUnsent() {
 	}
 }
 
+// AfterRelease calls f once the peer no longer occupies a connection. That can be seconds
+// after OnClose, if the client ignores the close. Call it once, from OnClose.
+func (p *Peer) AfterRelease(f func()) {
+	c := p.c
+	if c.phase == phaseGone || p.keepAlive {
+		f()
+		return
+	}
+	if c.w.afterRelease == nil {
+		c.w.afterRelease = map[*Conn]func(){}
+	}
+	c.w.afterRelease[c] = f
+}
+
 // closed ends the peer and notifies its handler.
 func (p *Peer) closed() {
 	if p.gone {

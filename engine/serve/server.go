@@ -114,19 +114,20 @@ type Worker struct {
 	common *share.Account // of input without a holder
 
 	// Owned by the loop.
-	heads      *http1.Scratch
-	frames     wsframe.Scratch
-	buf        []byte // of a response being built
-	first      *Conn  // list of connections
-	dateText   []byte
-	dateAt     int64
-	serving    bool   // inside Handler.Serve; heads is in use
-	reading    bool   // OnData of a connection runs
-	inBurst    bool   // see loop.BurstHandler
-	afterBurst func() // apart from after, which mail between the reads may use
-	after      func()
-	stopping   bool
-	stats      Stats
+	heads        *http1.Scratch
+	frames       wsframe.Scratch
+	buf          []byte // of a response being built
+	first        *Conn  // list of connections
+	dateText     []byte
+	dateAt       int64
+	serving      bool             // inside Handler.Serve; heads is in use
+	reading      bool             // OnData of a connection runs
+	inBurst      bool             // see loop.BurstHandler
+	afterBurst   func()           // apart from after, which mail between the reads may use
+	afterRelease map[*Conn]func() // see Peer.AfterRelease
+	after        func()
+	stopping     bool
+	stats        Stats
 
 	exchanges  pool[Exchange]
 	parsers    pool[http1.Parser]

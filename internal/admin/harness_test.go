@@ -62,6 +62,7 @@ func fullSnapshot() *Snapshot {
 		WindowBytes: 903, WindowLimit: 904, LogPosition: 116, Connections: 117, HeldBytes: 122, HeldLimit: 123,
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},
 		Grants:      []auth.GrantCounts{{Fleet: "blue", Name: "wall", Counts: [...]int64{31, 32, 33, 34}}},
+		FleetCounts: []auth.FleetCounts{{Fleet: "blue", Events: 35, Bytes: 36, Connections: 37, Refusals: 38}},
 		Issuers:     []signed.KeyStatus{{Issuer: "https://login.example", Keys: 2, Err: context.DeadlineExceeded}},
 		Responses:   map[Response]int64{{"aep", "/events", 401}: 17},
 		Timeouts:    map[string]int64{"head": 4}, ReloadFailing: map[string]bool{"tokens": true},

@@ -62,6 +62,12 @@ func (s *Snapshot) Metrics() report.Metrics {
 		m.Gauge("sluice_issuer_keys", "Signing keys of an issuer that the relay can use.", i.Keys, "issuer", i.Issuer)
 		m.Gauge("sluice_issuer_keys_failing", "1 if the latest attempt to fetch or read an issuer's keys failed, otherwise 0.", i.Err != nil, "issuer", i.Issuer)
 	}
+	for _, f := range s.FleetCounts {
+		m.Counter("sluice_fleet_events_total", "Events that this node accepted from a fleet.", f.Events, "fleet", f.Fleet)
+		m.Counter("sluice_fleet_bytes_total", "Bytes of the events that this node accepted from a fleet.", f.Bytes, "fleet", f.Fleet)
+		m.Counter("sluice_fleet_refusals_total", "Refused connections, commands and attempts to publish of a fleet.", f.Refusals, "fleet", f.Fleet)
+		m.Gauge("sluice_fleet_connections", "Open streams and WebSockets of a fleet.", f.Connections, "fleet", f.Fleet)
+	}
 	for _, g := range s.Grants {
 		labels := []string{"fleet", g.Fleet, "grant", g.Name}
 		m.Counter("sluice_grant_published_events_total", "Events accepted from a grant.", g.Counts[auth.Published], labels...)

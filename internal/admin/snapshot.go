@@ -65,6 +65,8 @@ type Snapshot struct {
 
 	// Grants has one element per fleet and name. Package auth bounds their number.
 	Grants []auth.GrantCounts
+	// FleetCounts has one element per fleet, up to max_fleets.
+	FleetCounts []auth.FleetCounts
 	// Issuers has one element per issuer of the access file.
 	Issuers []signed.KeyStatus
 

@@ -20,9 +20,10 @@ type Access struct {
 	Fleets        map[string]FleetLimits // overrides FleetDefaults
 	Issuers       []*signed.Issuer
 
-	grants       []tokenGrant
-	clearTokens  bool     // the file has a token that is not hashed
-	issuerFleets []string // that issuers can sign for; "" for any fleet
+	grants            []tokenGrant
+	clearTokens       bool     // the file has a token that is not hashed
+	issuerFleets      []string // that issuers can sign for; "" for any fleet
+	matchesNamespaces bool     // an issuer has a pattern of namespaces, so it is meant for many fleets
 }
 
 // tokenGrant is a token's digest with its grant, not yet issued.
@@ -34,7 +35,11 @@ type tokenGrant struct {
 // FleetLimits bounds one fleet. A zero field stands for the relay's setting.
 type FleetLimits struct {
 	BufferLimits
-	BytesPerSecond int64 // of published events; 0 for no limit
+
+	// For each node; 0 for no limit. A reload applies them at once.
+	BytesPerSecond  int64 // of published events
+	EventsPerSecond float64
+	MaxConnections  int
 
 	owners *bool // nil if the table does not say; see Access.HasOwners
 }
@@ -97,7 +102,9 @@ func (c *Access) limits(fleet string) FleetLimits {
 			MaxSessions:  cmp.Or(own.MaxSessions, c.FleetDefaults.MaxSessions),
 			BufferBytes:  cmp.Or(own.BufferBytes, c.FleetDefaults.BufferBytes),
 		},
-		BytesPerSecond: cmp.Or(own.BytesPerSecond, c.FleetDefaults.BytesPerSecond),
+		BytesPerSecond:  cmp.Or(own.BytesPerSecond, c.FleetDefaults.BytesPerSecond),
+		EventsPerSecond: cmp.Or(own.EventsPerSecond, c.FleetDefaults.EventsPerSecond),
+		MaxConnections:  cmp.Or(own.MaxConnections, c.FleetDefaults.MaxConnections),
 	}
 }
 

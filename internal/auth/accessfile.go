@@ -11,10 +11,12 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
@@ -88,15 +90,17 @@ func readFleets(t table) map[string]FleetLimits {
 }
 
 func readFleetLimits(t table) FleetLimits {
-	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second", "owners")
+	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second", "events_per_second", "max_connections", "owners")
 	return FleetLimits{
 		BufferLimits: BufferLimits{
 			BufferEvents: t.number("buffer", 1, math.MaxInt32),
 			MaxSessions:  t.number("max_sessions", 1, math.MaxInt32),
 			BufferBytes:  readSize(t, "buffer_bytes"),
 		},
-		BytesPerSecond: readSize(t, "bytes_per_second"),
-		owners:         readSwitch(t, "owners"),
+		BytesPerSecond:  readSize(t, "bytes_per_second"),
+		EventsPerSecond: readRate(t, "events_per_second"),
+		MaxConnections:  t.number("max_connections", 1, math.MaxInt32),
+		owners:          readSwitch(t, "owners"),
 	}
 }
 
@@ -106,6 +110,15 @@ func readSwitch(t table, key string) *bool {
 		return nil
 	}
 	return new(value[bool](t, key, "true or false, without quotes"))
+}
+
+func readRate(t table, key string) float64 {
+	rate := t.float(key)
+	inRange := rate >= minEventsPerSecond && rate <= limit.MaxRate // false for NaN
+	if t.values[key] != nil && !inRange {
+		t.fail(key, "must be from %v to %d", minEventsPerSecond, limit.MaxRate)
+	}
+	return rate
 }
 
 func readSize(t table, key string) int64 {
@@ -220,6 +233,9 @@ func (c *Access) readIssuer(t table, dir string) {
 	}
 	c.Issuers = append(c.Issuers, issuer)
 	c.issuerFleets = append(c.issuerFleets, issuer.Fleets()...)
+	if spec.Namespaces != nil && slices.Contains(issuer.Fleets(), "") {
+		c.matchesNamespaces = true
+	}
 }
 
 // readAdmitted returns nil, which admits everybody, only if the key is missing.

@@ -70,7 +70,7 @@ func TestExampleAccessFile(t *testing.T) {
 		t.Errorf("got %swant %s", got, want)
 	}
 	for fleet, want := range map[string]BufferLimits{"blue": {1000, 100, 256 << 20}, "red": {1000, 100, 16 << 20}, DefaultFleet: {}} {
-		if got := a.FleetLimits(fleet); got != (FleetLimits{BufferLimits: want}) {
+		if got := a.FleetLimits(fleet); got.BufferLimits != want {
 			t.Errorf("%s: %v, want %v", fleet, got, want)
 		}
 	}

@@ -28,6 +28,10 @@ var ErrNoToken = errors.New("no token given: authentication cannot be turned off
 // several at once, so that a token can be rotated. The zero value has none
 // and allows everything. Any goroutine; not to be copied.
 type Auth struct {
+	// Immutable once the relay serves.
+	open     *Grant          // openGrant, counted for its fleet; nil in the zero value
+	capacity func() Capacity // see SetCapacity
+
 	mu sync.Mutex
 	// Guarded by mu.
 	last credential // the latest one given out
@@ -38,6 +42,7 @@ type Auth struct {
 	// Each has its own lock.
 	usage  usage
 	counts counterTable
+	fleets fleetTable
 	pool   pool
 }
 
@@ -52,7 +57,8 @@ type tokenSet struct {
 	grants      []*Grant     // of digests[i]
 	access      *Access      // never nil
 	issuers     signed.Issuers
-	oneFleet    bool // see Auth.HasOneFleet
+	oneFleet    bool            // see Auth.HasOneFleet
+	expected    map[string]bool // see expectedFleets
 }
 
 // digest is the SHA-256 of a token in four words: comparing words takes 2 to
@@ -67,7 +73,8 @@ type digests []digest
 // New returns an Auth for the non-empty tokens. With none, it allows every
 // request (R40).
 func New(tokens ...string) *Auth {
-	a := &Auth{}
+	a := &Auth{open: new(*openGrant)}
+	a.open.auth = a
 	_ = a.Set(tokens) // cannot fail on a new Auth
 	return a
 }
@@ -103,6 +110,7 @@ func (a *Auth) Load(tokens []string, access *Access) (Changes, error) {
 	}
 	changes := a.fillLocked(set, cmp.Or(old, &tokenSet{}), wanted)
 	set.oneFleet = set.countFleets() <= 1
+	set.expected = set.expectedFleets()
 	set.issuers = a.issuers().Replace(set.access.Issuers)
 	a.valid.Store(set)
 	return changes, nil
@@ -143,7 +151,8 @@ func (a *Auth) fillLocked(set, old *tokenSet, wanted []tokenGrant) (changes Chan
 
 // issue returns g connected to its limits and counters.
 func (a *Auth) issue(g Grant) *Grant {
-	g.usage, g.counters = &a.usage, a.counts.of(&g)
+	g.auth = a
+	g.counters = a.counts.of(&g)
 	if g.IsPlain() { // its token may have been in URLs and their logs
 		inURL := g
 		inURL.May &^= Operate

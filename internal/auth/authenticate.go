@@ -30,7 +30,7 @@ var (
 func (a *Auth) Authenticate(authorization []byte, query string, now time.Time) (*Grant, error) {
 	valid := a.valid.Load()
 	if valid == nil {
-		return openGrant, nil
+		return cmp.Or(a.open, openGrant), nil
 	}
 	var g *Grant
 	err := ErrMissing

@@ -27,7 +27,12 @@ const (
 	OtherGrants     = "(other)"
 )
 
-type counters [counterKinds]atomic.Int64
+type counters struct {
+	signed bool // immutable; it counts in counterTable.signed
+
+	values  [counterKinds]atomic.Int64
+	dropped atomic.Bool // it has left the table
+}
 
 // GrantCounts is the counters of the grants with one fleet and name.
 type GrantCounts struct {
@@ -42,11 +47,19 @@ type counterTable struct {
 	listed, signed int // names in byHolder, by the kind of token
 }
 
-// Count adds n to one of the grant's counters.
+// Count adds n to one of the grant's counters. A refusal also counts for its fleet.
 func (g *Grant) Count(kind Counter, n int) {
 	if g.counters != nil {
-		g.counters[kind].Add(int64(n))
+		g.counters.values[kind].Add(int64(n))
 	}
+	if kind == Refused && g.auth != nil {
+		g.auth.fleets.find(g.Fleet).refusals.Add(int64(n))
+	}
+}
+
+// lostCounters reports whether g, which may be nil, must be issued again to be counted.
+func (g *Grant) lostCounters() bool {
+	return g != nil && g.counters != nil && g.counters.dropped.Load()
 }
 
 func (t *counterTable) of(g *Grant) *counters {
@@ -63,10 +76,35 @@ func (t *counterTable) of(g *Grant) *counters {
 		h = holder{name: OtherGrants}
 	}
 	if t.byHolder[h] == nil {
-		t.byHolder[h] = &counters{}
+		t.byHolder[h] = &counters{signed: g.credential == 0}
 		*names++
 	}
 	return t.byHolder[h]
+}
+
+// forget drops the counters of a fleet's grants. Those of the listed grants, which are not
+// issued again, start from zero instead.
+func (t *counterTable) forget(fleet string, listed []*Grant) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for h, c := range t.byHolder {
+		if h.fleet != fleet {
+			continue
+		}
+		if slices.ContainsFunc(listed, func(g *Grant) bool { return g.counters == c }) {
+			for _, kind := range []Counter{Published, Refused, Commands} {
+				c.values[kind].Store(0)
+			}
+			continue
+		}
+		delete(t.byHolder, h)
+		c.dropped.Store(true)
+		if c.signed {
+			t.signed--
+		} else {
+			t.listed--
+		}
+	}
 }
 
 // Counts returns all counters, sorted by fleet and name.
@@ -76,8 +114,8 @@ func (a *Auth) Counts() []GrantCounts {
 	var all []GrantCounts
 	for h, c := range a.counts.byHolder {
 		row := GrantCounts{Fleet: h.fleet, Name: h.name}
-		for kind := range c {
-			row.Counts[kind] = c[kind].Load()
+		for kind := range c.values {
+			row.Counts[kind] = c.values[kind].Load()
 		}
 		all = append(all, row)
 	}

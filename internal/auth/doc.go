@@ -16,7 +16,8 @@
 // A connection keeps its grant and registers with [Grant.Connect]. After a reload,
 // and when [Auth.ExpiryDue] says so, the relay has each connection ask
 // [Auth.Ended]. Limits and counters belong to a grant's fleet and name, so they
-// outlast reloads and renewals.
+// outlast reloads and renewals. A fleet has limits and counters too, which all
+// surfaces share, and a claim on the last connections ([Grant.CheckReserve]).
 //
 // The package never reads a request or writes a response, and it keeps only
 // digests of tokens (R15). Each surface enforces the grant and formats its own

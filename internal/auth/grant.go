@@ -83,8 +83,8 @@ type Grant struct {
 	credential credential    // 0 unless the token is in a tokenSet
 	token      *signed.Token // nil unless the token is signed
 	inURL      *Grant        // replaces this grant if the token came in a URL
-	usage      *usage        // nil if no Auth issued the grant
-	counters   *counters     // likewise
+	auth       *Auth         // nil if no Auth issued the grant
+	counters   *counters     // likewise, and on a relay without tokens
 }
 
 // openGrant is everybody's grant on a relay without tokens.

@@ -23,7 +23,7 @@ func (a *Auth) ReferenceTo(g *Grant) (Reference, error) {
 	switch {
 	case g.token != nil:
 		return Reference{Signed: g.token.Record()}, nil
-	case g == openGrant:
+	case g == openGrant, g == a.open:
 		return Reference{}, nil
 	}
 	set := a.valid.Load()
@@ -45,7 +45,7 @@ func (a *Auth) Resolve(ref Reference, now time.Time) (*Grant, error) {
 	set := a.valid.Load()
 	switch {
 	case set == nil && ref.SHA256 == nil && ref.Signed == nil:
-		return openGrant, nil
+		return cmp.Or(a.open, openGrant), nil
 	case set == nil:
 		return nil, ErrRevoked
 	case ref.Signed != nil:

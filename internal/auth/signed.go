@@ -76,7 +76,7 @@ func (a *Auth) needsCheck(token []byte, now time.Time) bool {
 		return false
 	}
 	v := a.pool.verdict(d)
-	return v == nil || !now.Before(v.until) || a.Ended(v.grant, now) != nil
+	return v == nil || !now.Before(v.until) || a.Ended(v.grant, now) != nil || v.grant.lostCounters()
 }
 
 // remembered returns the latest verdict on a signed token.

@@ -8,13 +8,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-const (
-	// burstSpan is how many seconds' worth of events a grant may publish at once.
-	burstSpan = 2 * time.Second
-	// maxDebt keeps the cost of a huge batch from overflowing.
-	maxDebt = 365 * 24 * time.Hour
-)
-
 // holder identifies the grants that share limits and counters, across reloads
 // and renewals.
 type holder struct{ fleet, name string }
@@ -34,57 +27,115 @@ func (t *tally[K]) add(key K, n int) {
 	}
 }
 
-// usage tracks what the holders of limited or expiring grants are using. Other
-// grants never take its locks.
+// usage tracks what grants and fleets are using.
 type usage struct {
-	buckets limit.Buckets[holder] // of events; has its own lock
+	// Of events. Each has its own lock, which only those with a limit take.
+	buckets      limit.Buckets[holder]
+	fleetBuckets limit.Buckets[string]
 
 	mu sync.Mutex
 	// Guarded by mu.
-	connections tally[holder]
-	expiries    tally[int64] // connections by the Unix second of their expiry
+	connections tally[holder] // of grants with a limit
+	byFleet     tally[string] // all connections, because a reload may add a limit
+	closing     tally[string] // by fleet; see Closing
+	expiries    tally[int64]  // connections by the Unix second of their expiry
 }
 
 // Connect registers a stream or socket, or returns the limit that refuses
-// it. Each success needs one Disconnect. Only registered connections are
-// ended at expiry.
-func (g *Grant) Connect() error { return g.addConnections(1, 0) }
+// it, which may be [ErrReserved]. Each success needs one Disconnect. Only registered
+// connections are ended at expiry.
+func (g *Grant) Connect() error {
+	if g.auth != nil && g.auth.capacity != nil {
+		if err := g.CheckReserve(g.auth.capacity()); err != nil {
+			return err
+		}
+	}
+	return g.connect(nil)
+}
 
 // Disconnect undoes one successful Connect.
-func (g *Grant) Disconnect() { _ = g.addConnections(-1, 0) }
+func (g *Grant) Disconnect() {
+	if g.auth == nil {
+		return
+	}
+	u := &g.auth.usage
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addLocked(g, -1)
+}
+
+// Closing keeps a connection in its fleet's limits after Disconnect, until release is called.
+// Otherwise clients that ignore the relay's close could fill the relay (R3500).
+func (g *Grant) Closing() (release func()) {
+	g.addClosing(1)
+	return func() { g.addClosing(-1) }
+}
+
+func (g *Grant) addClosing(n int) {
+	if g.auth == nil {
+		return
+	}
+	u := &g.auth.usage
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.closing.add(g.Fleet, n)
+}
 
 // Renew moves a connection from g to next. If a limit refuses that, the connection
 // stays with g.
 func (g *Grant) Renew(next *Grant) error {
-	leaving := 0
-	if g.holder() == next.holder() && g.MaxConnections > 0 {
-		leaving = 1
-	}
-	if err := next.addConnections(1, leaving); err != nil {
+	if err := next.connect(g); err != nil {
 		return err
 	}
 	g.Disconnect()
 	return nil
 }
 
-// addConnections adds n connections unless that exceeds the limit, which does
-// not count those that are leaving.
-func (g *Grant) addConnections(n, leaving int) error {
-	if u := g.usage; u != nil && (g.MaxConnections > 0 || !g.Expires.IsZero()) {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		if g.MaxConnections > 0 {
-			if n > 0 && u.connections[g.holder()]+n-leaving > g.MaxConnections {
-				return fmt.Errorf("too many connections for this grant: the limit is %d (max_connections)", g.MaxConnections)
-			}
-			u.connections.add(g.holder(), n)
-		}
-		if !g.Expires.IsZero() {
-			u.expiries.add(g.Expires.Unix(), n)
-		}
+// connect adds a connection that is about to leave the grant old, or is new if old is nil.
+func (g *Grant) connect(old *Grant) error {
+	if g.auth == nil {
+		return nil
+	}
+	g.auth.CountFleet(g.Fleet)
+	u := &g.auth.usage
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err := u.checkLocked(g, old); err != nil {
+		g.Count(Refused, 1)
+		return err
+	}
+	u.addLocked(g, 1)
+	return nil
+}
+
+func (u *usage) checkLocked(g, old *Grant) error {
+	held := u.connections[g.holder()]
+	if old != nil && old.holder() == g.holder() && old.MaxConnections > 0 {
+		held--
+	}
+	if g.MaxConnections > 0 && held >= g.MaxConnections {
+		return fmt.Errorf("too many connections for this grant: the limit is %d (max_connections)", g.MaxConnections)
+	}
+	if old != nil && old.Fleet == g.Fleet { // a lowered limit ends no connection (R3500)
+		return nil
+	}
+	if most := g.auth.FleetLimits(g.Fleet).MaxConnections; most > 0 && u.heldLocked(g.Fleet) >= most {
+		return fmt.Errorf("too many connections for this fleet: the limit is %d (max_connections)", most)
+	}
+	return nil
+}
+
+func (u *usage) heldLocked(fleet string) int { return u.byFleet[fleet] + u.closing[fleet] }
+
+func (u *usage) addLocked(g *Grant, n int) {
+	u.byFleet.add(g.Fleet, n)
+	if g.MaxConnections > 0 {
+		u.connections.add(g.holder(), n)
+	}
+	if !g.Expires.IsZero() {
+		u.expiries.add(g.Expires.Unix(), n)
 	}
 	g.Count(Connections, n)
-	return nil
 }
 
 // ExpiryDue reports whether the grant of a connection expires in the second of
@@ -98,22 +149,4 @@ func (a *Auth) ExpiryDue(now time.Time) bool {
 		}
 	}
 	return false
-}
-
-// AllowEvents takes n events from the grant's token bucket, or takes none and
-// returns how long to wait. A full bucket admits a batch of any size and goes
-// into debt.
-func (g *Grant) AllowEvents(n int, now time.Time) (retryAfter time.Duration, ok bool) {
-	u := g.usage
-	if u == nil || g.EventsPerSecond == 0 || n <= 0 {
-		return 0, true
-	}
-	cost := time.Duration(min(float64(n)*float64(time.Second)/g.EventsPerSecond, float64(maxDebt)))
-	ok, retryAfter = u.buckets.Allow(g.holder(), cost, burstSpan, now)
-	return retryAfter, ok
-}
-
-// RateReason returns what to tell a client that AllowEvents refused.
-func (g *Grant) RateReason() string {
-	return fmt.Sprintf("too many events for this grant: the limit is %.10g per second (events_per_second)", g.EventsPerSecond)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -17,6 +18,9 @@ func (r *Relay) setCapRefusals(cfg *serve.Config) {
 	if r.cfg.MaxConns == 0 {
 		setting += ", derived from ulimit -n"
 	}
+	r.host.Auth.SetCapacity(func() auth.Capacity {
+		return auth.Capacity{Open: int(r.server.Conns()), Limit: limits.Conns, Setting: setting}
+	})
 	full := fmt.Sprintf("too many connections: the limit is %d (%s)", limits.Conns, setting)
 	noFiles := fmt.Sprintf("too many open files: the limit is %d (ulimit -n)", limits.Descriptors)
 	noMemory := fmt.Sprintf("memory is short: the limit is %d bytes (%s, or the container's)", r.cfg.Memory.Limit, config.EnvMemory)

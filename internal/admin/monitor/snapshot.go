@@ -93,7 +93,8 @@ func (m *Monitor) base() *admin.Snapshot {
 	refused, limits := m.Server.Refused(), m.Server.Limits()
 	_, windowLimit := m.Events.Capacity()
 	s := &admin.Snapshot{
-		Grants: m.Auth.Counts(), Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(), Doors: m.Doors(),
+		Grants: m.Auth.Counts(), FleetCounts: m.Auth.FleetCounts(),
+		Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(), Doors: m.Doors(),
 		Timeouts: map[string]int64{}, Disconnects: map[string]int64{},
 		WindowBytes: m.Events.HeldBytes(), WindowLimit: windowLimit, LogPosition: uint64(m.Events.Next()),
 		Connections: m.Server.Conns(), HeldBytes: m.Input.UsedBytes(), HeldLimit: m.InputLimit,

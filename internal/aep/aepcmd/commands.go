@@ -14,6 +14,6 @@ func Commands(env *cmdline.Env) []*cli.Command {
 	a := &app{env}
 	return []*cli.Command{
 		a.loginCommand(), a.logoutCommand(), a.openCommand(), a.tailCommand(), a.forwardCommand(), a.emitCommand(), a.controlCommand(),
-		a.sessionsCommand(), a.timelineCommand(), a.usageCommand(), a.historyCommand(), a.validateCommand(), a.demoCommand(),
+		a.sessionsCommand(), a.timelineCommand(), a.usageCommand(), a.fleetsCommand(), a.historyCommand(), a.validateCommand(), a.demoCommand(),
 	}
 }

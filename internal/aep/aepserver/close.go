@@ -166,6 +166,7 @@ func (k *socket) OnClose() {
 	k.w.closeWatcher(k.peer)
 	k.subs = nil
 	k.s.store.NoteLowLatency(k.peer, false)
+	k.peer.AfterRelease(k.grant.Closing())
 	k.grant.Disconnect()
 	k.fleet.Open.Add(-1)
 }

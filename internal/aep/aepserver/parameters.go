@@ -23,6 +23,7 @@ var parametersOf = map[string][]string{
 	"/stream":          {"filter", "capture", "cursor", "since", "from", "live", "notices", "delay", "compress", aep.ShowFleet, aep.Heartbeat},
 	"/socket":          nil,
 	"/connections":     {"limit", "page"},
+	"/fleets":          nil,
 	"/cursor":          {"cursor"},
 	"/sessions":        {"filter", "capture", "fleet", "limit", "since", "page", "watch", "check"},
 	watchRoute:         append([]string{"watch", "filter", "capture", "delay", "compress", aep.Heartbeat}, aep.RowAttributes[:]...),

@@ -339,7 +339,7 @@ func (b *body) admit(x *serve.Exchange) {
 		respond(x, 202, nil, nil)
 	default:
 		x.Keep()
-		b.grant.Count(auth.Published, len(b.events))
+		hub.CountPublished(b.grant, b.events...)
 		b.fleet.StampAll(&b.w.scanner, b.grant, b.events)
 		b.lent = b.taken
 		b.taken = 0

@@ -12,7 +12,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -102,7 +101,7 @@ func (k *socket) publish(ev *aep.Event, d hub.Denial) {
 	case d.Failed != 0:
 		k.deny(ev, d)
 	default:
-		k.grant.Count(auth.Published, 1)
+		hub.CountPublished(k.grant, ev)
 		var holder string
 		if k.fleet.HasOwners() {
 			ev = k.fleet.Stamp(&k.w.scanner, k.grant, ev)

@@ -63,6 +63,7 @@ func init() {
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
 		"/usage":           {cors: true, methods: methods{"GET": (*Surface).getUsage}},
+		"/fleets":          {cors: true, methods: methods{"GET": (*Surface).getFleets}},
 		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},
 		"/devices/test":    {methods: methods{"POST": (*Surface).devices}},
 		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},
@@ -92,6 +93,9 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	grant, err := s.authenticate(x)
 	if err == nil && s.hub.Find(grant.Fleet) != nil { // the hub bounds the number of accounts
 		x.ChargeTo(grant.Fleet)
+	}
+	if err == nil && s.cfg.Auth.UsesReserve(grant) && !h.IsWebSocketUpgrade() {
+		x.CloseAfterResponse() // idle connections belong to no fleet, and would fill the reserve (R3503)
 	}
 	r := routes[path]
 	switch handle := r.methods[method]; {

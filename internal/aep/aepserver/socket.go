@@ -72,7 +72,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	if err := grant.Connect(); err != nil {
-		s.retryLater(x, 429, err.Error())
+		s.retryLater(x, auth.RefusalStatus(err), err.Error())
 		return
 	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}

@@ -107,7 +107,7 @@ func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 		return
 	}
 	if err := grant.Connect(); err != nil {
-		s.retryLater(x, 429, err.Error())
+		s.retryLater(x, auth.RefusalStatus(err), err.Error())
 		return
 	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}
@@ -474,6 +474,7 @@ func (st *eventStream) OnDrained() {
 func (st *eventStream) OnClose() {
 	st.reader.Close()
 	st.s.worker(st.peer.Worker()).closeWatcher(st.peer)
+	st.peer.AfterRelease(st.grant.Closing())
 	st.grant.Disconnect()
 	if st.live {
 		st.live = false

@@ -55,26 +55,38 @@ func (h *Hub) admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, e
 	if d := f.checkState(events, onSocket); d.Failed != 0 {
 		return d
 	}
-	if wait, ok := g.AllowEvents(len(events), now); !ok {
-		return Denial{Failed: CheckGrantRate, Reason: g.RateReason(), RetryAfter: wait}
+	var ordinary, bytes int
+	for _, ev := range events {
+		if ev.Class() == aep.ClassOrdinary {
+			ordinary++
+			bytes += len(ev.Text())
+		}
 	}
-	return h.chargeFleet(f, events, now)
+	if wait, err := g.AllowEvents(len(events), ordinary, now); err != nil {
+		return Denial{Failed: CheckGrantRate, Reason: err.Error(), RetryAfter: wait}
+	}
+	d := h.chargeFleet(f, bytes, now)
+	if d.Failed != 0 {
+		g.RefundEvents(len(events), ordinary)
+	}
+	return d
+}
+
+// CountPublished counts admitted events for g and its fleet.
+func CountPublished(g *auth.Grant, events ...*aep.Event) {
+	bytes := 0
+	for _, ev := range events {
+		bytes += len(ev.Text())
+	}
+	g.CountPublished(len(events), bytes)
 }
 
 // chargeFleet takes the bytes that a history would store from the fleet's
 // allowance (R856). Commands stay possible while a fleet floods.
-func (h *Hub) chargeFleet(f *Fleet, events []*aep.Event, now time.Time) Denial {
+func (h *Hub) chargeFleet(f *Fleet, bytes int, now time.Time) Denial {
 	const burst = 2 * time.Second
-	rate, bytes := h.Auth.FleetLimits(f.Name).BytesPerSecond, 0
-	if rate == 0 {
-		return Denial{}
-	}
-	for _, ev := range events {
-		if ev.Class() == aep.ClassOrdinary {
-			bytes += len(ev.Text())
-		}
-	}
-	if bytes == 0 {
+	rate := h.Auth.FleetLimits(f.Name).BytesPerSecond
+	if rate == 0 || bytes == 0 {
 		return Denial{}
 	}
 	cost := time.Duration(min(float64(bytes)/float64(rate)*float64(time.Second), 1<<60))

@@ -113,6 +113,7 @@ func (h *Hub) Fleet(name string) (*Fleet, error) {
 // TakePlace makes the fleet count towards max_fleets until the relay stops, even beyond it.
 func (f *Fleet) TakePlace() {
 	if !f.placed.Load() { // loops read this cache line
+		f.auth.CountFleet(f.Name)
 		f.placed.Store(true)
 	}
 }

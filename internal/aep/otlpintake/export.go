@@ -298,7 +298,7 @@ func (e *Export) submit(events []*aep.Event, r *Refusal) {
 	case e.intake.store.IsShut():
 		e.finish(Unavailable("shutting down"))
 	default:
-		e.Grant.Count(auth.Published, len(events))
+		hub.CountPublished(e.Grant, events...)
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
 		e.intake.store.Submit(store.Submission{Worker: e.Worker, Fleet: e.Fleet, Events: events, From: e, Sender: e.Grant, Pipelined: true})

@@ -62,7 +62,7 @@ func (k *socket) adopt(g *auth.Grant) bool {
 	}
 	var err error
 	if old == nil {
-		err = g.Connect()
+		err = k.s.connect(g)
 	} else {
 		err = old.Renew(g)
 	}
@@ -74,6 +74,16 @@ func (k *socket) adopt(g *auth.Grant) bool {
 	return true
 }
 
+// connect registers a connection that s.open already counts. The surface's own limit has a
+// reserve, as the relay's has (R3502).
+func (s *Surface) connect(g *auth.Grant) error {
+	capacity := auth.Capacity{Open: int(s.open.Load()), Limit: s.cfg.MaxConnections, Setting: "AEPWS_MAX_CONNECTIONS"}
+	if err := g.CheckReserve(capacity); err != nil {
+		return err
+	}
+	return g.Connect()
+}
+
 func missingRight(r auth.Right) aepws.Error {
 	return aepws.Error{Code: aepws.Unauthorized, Message: "the token does not have the " + r.String() + " right"}
 }
@@ -82,8 +92,10 @@ func missingRight(r auth.Right) aepws.Error {
 // message, and rejects it if they refuse it (B67, B70).
 func (k *socket) mayPublish(e *aepws.Envelope) bool {
 	right := auth.Publish
+	ordinary := 1
 	if string(e.Type) == commandType {
 		right = auth.Control
+		ordinary = 0
 	}
 	if !k.grant.Can(right) {
 		k.reject(missingRight(right))
@@ -93,8 +105,8 @@ func (k *socket) mayPublish(e *aepws.Envelope) bool {
 		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error(), Reason: aepws.ReasonRateLimited})
 		return false
 	}
-	if _, ok := k.grant.AllowEvents(1, k.conn.Now()); !ok {
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: k.grant.RateReason(), Reason: aepws.ReasonRateLimited})
+	if _, err := k.grant.AllowEvents(1, ordinary, k.conn.Now()); err != nil {
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error(), Reason: aepws.ReasonRateLimited})
 		return false
 	}
 	return true
@@ -110,6 +122,6 @@ func (k *socket) account(p *publication) {
 		k.s.parts.Log.Info("aepws command", "grant", g.Name, "fleet", g.Fleet, "session", k.machine.name(),
 			"source", e.Source, "id", e.ID, "sequence", p.result.Seq)
 	default:
-		g.Count(auth.Published, 1)
+		g.CountPublished(1, len(e.Text))
 	}
 }

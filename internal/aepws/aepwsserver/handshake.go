@@ -89,9 +89,9 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	if grant != nil {
-		if err := grant.Connect(); err != nil {
+		if err := s.connect(grant); err != nil {
 			s.open.Add(-1)
-			s.refuse(x, refusedConnections, 429, aepws.InternalError, err.Error(), retryField)
+			s.refuse(x, refusedConnections, auth.RefusalStatus(err), aepws.InternalError, err.Error(), retryField)
 			return
 		}
 	}

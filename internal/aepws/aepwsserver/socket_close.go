@@ -53,6 +53,9 @@ func (k *socket) Stalled() {
 func (k *socket) OnClose() {
 	k.gone = true
 	k.step(&input{kind: inLost})
+	if k.grant != nil {
+		k.conn.AfterRelease(k.grant.Closing())
+	}
 	k.release()
 }
 

@@ -69,6 +69,26 @@ func (t *Buckets[K]) allow(k K, cost, capacity, at time.Duration, take bool) (ok
 	return true, 0
 }
 
+// Refund gives back a cost that Allow has just taken.
+func (t *Buckets[K]) Refund(k K, cost time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i, found := t.index[k]; found {
+		t.buckets[i].full -= min(cost, spanBound)
+	}
+}
+
+// DeleteFunc forgets the keys for which del returns true. It visits all keys.
+func (t *Buckets[K]) DeleteFunc(del func(K) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k, i := range t.index {
+		if del(k) {
+			t.removeLocked(i)
+		}
+	}
+}
+
 // Len returns the number of keys that are remembered.
 func (t *Buckets[K]) Len() int {
 	t.mu.Lock()
@@ -108,11 +128,15 @@ func (t *Buckets[K]) evictLocked(at time.Duration) {
 		if oldest == 0 || (!full && t.buckets[oldest].full > at) {
 			return
 		}
-		t.unlinkLocked(oldest)
-		delete(t.index, t.buckets[oldest].key)
-		t.buckets[oldest] = bucket[K]{next: t.free}
-		t.free = oldest
+		t.removeLocked(oldest)
 	}
+}
+
+func (t *Buckets[K]) removeLocked(i int32) {
+	t.unlinkLocked(i)
+	delete(t.index, t.buckets[i].key)
+	t.buckets[i] = bucket[K]{next: t.free}
+	t.free = i
 }
 
 // unusedLocked returns an unused element.

@@ -103,6 +103,7 @@ func (c checker) sessions() {
 	c.claimFullSession("blue")
 	c.relay.Socket(c.t, "")
 
+	c.want(200, call("GET /fleets"))
 	c.want(200, call("GET /connections"))
 	c.want(200, call("GET /connections?limit=1"))
 	c.want(200, call("GET /sessions"))
