@@ -28,11 +28,11 @@ func signClaims(members string) string {
 // reloader is an Auth whose access files find issuerKey in "keys" and "copy", but not in "none".
 type reloader struct {
 	*Auth
-	t   *testing.T
+	t   testing.TB
 	dir string
 }
 
-func newReloader(t *testing.T) reloader {
+func newReloader(t testing.TB) reloader {
 	r := reloader{New(), t, t.TempDir()}
 	for name, text := range map[string]string{"keys": issuerSet, "copy": issuerSet, "none": `{"keys":[]}`} {
 		r.check(os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600))
@@ -217,5 +217,28 @@ func TestFirstFetchFromANewAddressDecides(t *testing.T) {
 		if err := r.Ended(g, time.Now()); (err == nil) != want {
 			t.Errorf("after fetching %s: %v", body, err)
 		}
+	}
+}
+
+// BenchmarkEndedAfterAReload is what a reload costs a loop for each signed token.
+func BenchmarkEndedAfterAReload(b *testing.B) {
+	r := newReloader(b)
+	var text strings.Builder
+	text.WriteString("max_fleets=2000;" + peopleTable + "fleets.blue='blue';")
+	for n := range 1000 {
+		fmt.Fprintf(&text, "fleets.id%d='f%[1]d';", n)
+	}
+	r.load(text.String())
+	before := r.issuers()
+	g, err := r.grant(signClaims(personClaims))
+	r.check(err)
+	r.load(text.String() + "fleets.new='new'")
+	after := r.issuers()
+	b.ReportAllocs()
+	for b.Loop() {
+		if after.Ended(g.token) {
+			b.Fatal("the token has ended")
+		}
+		before, after = after, before
 	}
 }
