@@ -51,9 +51,9 @@ type Registered struct {
 
 // grantName is shared by the tokens of one grant.
 type grantName struct {
-	Fleet string `json:"fleet"`
-	Name  string `json:"name"`
-	Plain bool   `json:"plain,omitempty"`
+	Fleet     string `json:"fleet"`
+	Name      string `json:"name"`
+	AllFleets bool   `json:"plain,omitempty"`
 }
 
 func nameOf(g *auth.Grant) grantName { return grantName{g.Fleet, g.Name, g.AllFleets} }

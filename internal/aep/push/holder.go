@@ -55,7 +55,7 @@ func (s *Service) devicesOf(fleet string) (list []*device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.devices {
-		if fleet == "" || d.Grant.Plain || d.Grant.Fleet == fleet {
+		if fleet == "" || d.Grant.AllFleets || d.Grant.Fleet == fleet {
 			list = append(list, d)
 		}
 	}
