@@ -61,13 +61,20 @@ func (r *running) openLog(ctx context.Context) (*historyParts, error) {
 	c, path := r.cfg.History, filepath.Join(r.host.DataDir, historystore.FileName)
 	store, err := historystore.Open(historystore.Config{
 		Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Readers: r.readers(), Logger: r.host.Log,
-		Squeezed: func(fleet string) { r.Hub().StoredFleet(fleet).NoteHeld(hub.HeldForHistory) },
+		Squeezed: r.noteSqueezed,
 	})
 	if err != nil {
 		return nil, err
 	}
 	r.host.Log.Info("history opened", "path", path, "sync", c.Sync)
 	return &historyParts{log: store, store: store}, nil
+}
+
+// noteSqueezed counts a trim. That of an erased fleet's rows must not bring the fleet back.
+func (r *running) noteSqueezed(fleet string) {
+	if h := r.Hub(); h.Find(fleet) != nil || h.ErasedAt(fleet).IsZero() {
+		h.StoredFleet(fleet).NoteHeld(hub.HeldForHistory)
+	}
 }
 
 // historyReady returns why the relay's memory does not follow the log, or nil.

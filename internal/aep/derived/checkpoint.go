@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
@@ -36,6 +37,9 @@ func (d *State) describeName(c *fields.Codec, f *hub.Fleet) *hub.Fleet {
 		name = f.Name
 	}
 	fields.Text(c, &name)
+	if c.Reading() && d.outdated[name] { // its fields are read into a fleet that nobody keeps
+		return &hub.Fleet{Summaries: summary.NewSet().NewTable(name, nil)}
+	}
 	return d.hub.StoredFleet(name)
 }
 

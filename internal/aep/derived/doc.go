@@ -124,6 +124,38 @@
 // If a save fails, trimming goes on, because ingest and erasure matter more than derived
 // state. A metric says so at once, and a start before the next save marks the loss.
 //
+// # Erasing a fleet
+//
+// An erasure is a marker in the log, like the deletion of a session. But the marker expires,
+// and totals do not: a node that was away would bring them back, and its copy would be the
+// heavier one. So each name's latest history.Erasure is kept for good wherever totals are kept,
+// and every stored item can be told to be from before or after it.
+//
+//   - DERIVED-7: memory has nothing from before an erasure that the relay knows. On learning of
+//     one, it drops the whole fleet. From then on it skips the records and items that precede it.
+//   - DERIVED-8: a relay learns of an erasure only at its marker or in Open. Both come before
+//     the next fleet of that name, so dropping everything takes nothing from that one.
+//
+// Each store tells old items from new ones in its own way:
+//
+//   - history.db lists the erasure in the marker's transaction. From then on it hides the
+//     fleet's items, and it removes them before the next save. It takes none from a relay that has
+//     yet to read the marker. So a kill at any point leaves nothing to load.
+//   - A cluster's chain has the erasure as an item, which cancels the fleet's earlier items. A
+//     start ignores a fleet's items if it knows of a later erasure than the chain does.
+//   - The bucket has that item too, and the names of the next fleet's items include the erasure.
+//     So the two fleets' copies of a day never meet, and any node removes an old one that it finds.
+//
+// A save that an erasure interrupts leaves the fleet out from there on. Its mark precedes the
+// marker, so a start reads all of the next fleet's events from the log.
+//
+// A running node may find an erasure in the bucket first. It then merges nothing until it has
+// read the marker. If its log turns out to have none, it reads back, and Open takes the erasure.
+//
+// Version 1.2.0 must not serve what is erased. The marker's group has a new version, at which
+// it stops. It cannot start beyond the marker either: it refuses the file's version, and cannot
+// read a chain's mark, so it begins with the oldest batch.
+//
 // # Files
 //
 // The hub holds the state and adds each event to it; packages summary and usage know what an
@@ -136,6 +168,7 @@
 //   - checkpoint.go: the items to save, and loading them.
 //   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
 //   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
+//   - erasure.go: dropping erased fleets. bucketview.go: keeping them out of the bucket.
 //   - archive.go, archivequery.go: summaries for which memory has no room.
 //   - upkeep.go, shrink.go: erasing summaries for their age, or for the archive's size.
 //
@@ -144,7 +177,7 @@
 // # Thread rule
 //
 // The journal calls a State through the store's sink, one call at a time. Only Upkeep and
-// SyncBucket may overlap those, and never Open. The store calls Recall and LoadOwner under the
+// the two methods for the bucket may overlap those, and never Open. The store calls Recall and LoadOwner under the
 // lock with which it applies records. Any goroutine may call TableOf, ReadArchive and
 // ExpireTotals. They may read the archive or take long, so no loop calls them.
 //
@@ -160,10 +193,14 @@
 //   - Holding trims until a save succeeds: a save that keeps failing would stop ingest.
 //   - Telling buffers, summaries and totals of a loss separately: each counts in another
 //     unit, and every caller had to know which of them its cause reaches.
+//   - Erasing a fleet by a reset: that would end the streams of all other fleets.
+//   - Telling an erased fleet's totals by their stamps: a node that has missed the marker adds
+//     new events to the old day, which then looks new.
+//   - A whole save for each erasure: a thousand of them would push others' events out of the stream.
 //   - New fields in the existing items: version 1.1.0 takes them for damage, so it could run
 //     neither beside this version nor after it.
 //
-// The contracts are docs/protocols/checkpoints.md and usage.md. The model in
+// The contracts are docs/protocols/checkpoints.md, usage.md and erasing.md. The model in
 // model_test.go compares relays on one file with a plain fold of the log,
-// after each step of a random mix of events, cut saves, kills and trims.
+// after each step of a random mix of events, cut saves, kills, trims and erasures.
 package derived

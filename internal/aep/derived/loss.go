@@ -60,6 +60,9 @@ func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
 //	ErasedUnread        yes     no: the session is gone      no: likewise
 //	NotRefilled         no      no: the checkpoint has them  yes
 func (d *State) Lose(l Loss) {
+	if d.concernsErased(l) {
+		return
+	}
 	switch l.Cause {
 	case TrimmedBeforeStart:
 		d.tellTotals(l)

@@ -53,7 +53,7 @@ var modelFleets = []string{"blue", "red"}
 var modelZones = []*time.Location{time.UTC, time.FixedZone("America/Los_Angeles", -8*3600), time.FixedZone("Asia/Tokyo", 9*3600)}
 
 // Covers R1600, R1602, R1603, R1607, R1608, R1815, R2300, R2301, R2302, R2304, R2306, R2314,
-// R2316, R2600 and USAGE-1.
+// R2316, R2600, R3541, R3543, R3544, USAGE-1, DERIVED-7 and DERIVED-8.
 func TestDerivedStateEqualsAFoldOfTheLog(t *testing.T) {
 	t.Parallel()
 	runs := *modelRuns
@@ -143,7 +143,7 @@ func (m *stateModel) run() {
 func (m *stateModel) disturb(losses bool) {
 	i := m.random.IntN(len(m.relays))
 	r := m.relays[i]
-	switch choice := m.random.IntN(24); {
+	switch choice := m.random.IntN(26); {
 	case choice < 4:
 		m.evict(r)
 	case choice < 6:
@@ -166,6 +166,8 @@ func (m *stateModel) disturb(losses bool) {
 		m.lag(r)
 	case choice == 21 && losses:
 		m.toggleSaves(r)
+	case choice >= 24:
+		m.erase()
 	case choice == 22:
 		m.pause()
 	default:
@@ -273,6 +275,33 @@ func (m *stateModel) delete() {
 	}
 	if slices.ContainsFunc(m.relays, (*modelRelay).savesFail) { // erasure does not wait for ever
 		m.expose(j)
+	}
+}
+
+// erase ends a fleet, and may kill the relay before it has saved that. The next fleet uses the
+// same names, and some of its agents resend the same events.
+func (m *stateModel) erase() {
+	r, fleet := m.writer(), m.anyJob().fleet
+	kills := m.random.IntN(3) == 0
+	if kills {
+		r.killAfter(m.random.IntN(2))
+	}
+	m.submit(r, history.Record{Kind: history.KindErase, Fleet: fleet})
+	m.note("erase %s on %s, batch %d", fleet, r.name, r.Journal.Stats().Applied)
+	for _, j := range m.jobs {
+		if j.fleet != fleet {
+			continue
+		}
+		j.log = nil
+		j.exposed = false
+		j.lostSummary = false
+		if m.random.IntN(2) == 0 {
+			clear(j.agents)
+		}
+	}
+	if kills {
+		m.note("kill %s", r.name)
+		m.restart(slices.Index(m.relays, r))
 	}
 }
 

@@ -20,7 +20,9 @@ import (
 func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
 	d.bucketMu.Lock()
 	defer d.bucketMu.Unlock()
-	lacksTotals := d.openTotals(ctx, start) // it compares the log with the earlier one
+	bucket := d.readWholeBucket(ctx, start.Bucket)
+	incomplete := d.openErasures(&start)
+	lacksTotals := d.openTotals(ctx, start, bucket) // it compares the log with the earlier one
 	d.begin(start)
 	if start.Salvage != nil {
 		d.loadSalvage(start.Salvage)
@@ -33,7 +35,10 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 	if err := d.load(start.Mark.State, start.Items); err != nil {
 		return nil, asDamage(err)
 	}
-	if lacksTotals {
+	for fleet := range incomplete {
+		d.Lose(Loss{Cause: DamagedBatch, Fleet: fleet, Through: start.Mark.Placed})
+	}
+	if lacksTotals || len(incomplete) > 0 {
 		if err := d.recount(); err != nil {
 			return nil, err
 		}

@@ -70,6 +70,9 @@ func (d *State) measure(archive history.Archive, limit int64) (*shrinking, error
 	sizes, err := archive.SummaryBytes()
 	s := &shrinking{limit: limit, excess: -limit}
 	for name, size := range sizes {
+		if d.hub.Find(name) == nil && !d.hub.ErasedAt(name).IsZero() { // its summaries are about to go
+			continue
+		}
 		s.excess += size
 		s.fleets = append(s.fleets, &fleetCut{
 			fleet: d.hub.StoredFleet(name), walk: archiveWalk{fleet: name}, bytes: size, people: summary.Holdings{},

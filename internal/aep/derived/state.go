@@ -27,10 +27,16 @@ type State struct {
 
 	// bucketMu is held by Open and by a sync with the bucket, across their I/O.
 	bucketMu chanlock.Mutex
+	view     bucketView // guarded by bucketMu
+
+	// erasedMu keeps an erasure from overlapping a merge. It is taken after bucketMu.
+	erasedMu chanlock.Mutex
+	erased   history.Erasures // those applied to the hub; only the sink sets it, and reads it without the lock
 
 	// Owned by the journal's sink.
 	reading
-	batches int // how many were applied
+	batches  int             // how many were applied
+	outdated map[string]bool // the fleets that were erased after the loaded mark had described them
 
 	// Owned by the journal's saver, which waits while Open runs.
 	upkeep upkeep
@@ -52,7 +58,7 @@ type reading struct {
 }
 
 // New returns the state of a hub that has no history yet.
-func New(h *hub.Hub) *State { return &State{hub: h} }
+func New(h *hub.Hub) *State { return &State{hub: h, view: newBucketView()} }
 
 // UseJournal gives the state its history. Call it before the journal starts.
 func (d *State) UseJournal(j *history.Journal) { d.journal = j }

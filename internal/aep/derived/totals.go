@@ -14,7 +14,7 @@ import (
 )
 
 // This file keeps the totals of usage in step with the history (R2304 to R2306). Apart
-// from Lose and bucket.go, nothing else in this package calls package usage.
+// from Lose and the bucket's files, nothing else in this package calls package usage.
 
 // UsageItems implements history.ItemSource.
 func (d *State) UsageItems(whole bool) []history.Item {
@@ -29,7 +29,7 @@ func (d *State) UsageItems(whole bool) []history.Item {
 //
 // Totals in memory stay if the log is still the same, because it may no longer have their
 // events. So this precedes any other change to the state.
-func (d *State) openTotals(ctx context.Context, start history.Start) (lacking bool) {
+func (d *State) openTotals(ctx context.Context, start history.Start, bucket history.Bucket) (lacking bool) {
 	books, read := d.hub.Usage, d.place.Batch
 	books.UseBucket(start.Bucket != nil)
 	books.Advance(read)
@@ -41,7 +41,7 @@ func (d *State) openTotals(ctx context.Context, start history.Start) (lacking bo
 	if loaded.Damaged > 0 {
 		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
 	}
-	shared := d.openBucket(ctx, start, isOtherLog && read > 0)
+	shared := d.openBucket(ctx, bucket, start.Log, isOtherLog && read > 0)
 	books.Begin(d.startOfLog)
 	return books.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
 }
@@ -108,6 +108,9 @@ func (d *State) recount() error {
 	r := d.newRecount()
 	var scanner aep.Scanner
 	return d.journal.Scan(func(record *history.Record) bool {
+		if record.Kind == history.KindErase || d.IsErased(record) {
+			return true
+		}
 		if record.Kind == history.KindDelete {
 			r.delete(record.Fleet, record.Session, record.After)
 		} else if ev, err := entry.ParseRecord(&scanner, record); err == nil {

@@ -1,6 +1,8 @@
 package entry
 
 import (
+	"strconv"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -64,6 +66,9 @@ func SelectorOf(filter *aep.Filter) fanout.Selector { return selector{filter} }
 
 // SelectorIn returns a filter on the events of one fleet.
 func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector {
+	if !key.isDefault() { // an erased fleet and the next of its name must share no group
+		fleet += "#" + strconv.FormatUint(key.fleet.mask, 36)
+	}
 	s := &fleetSelector{filter, key, fleet + filter.Canonical()}
 	return Shared(s, key)
 }

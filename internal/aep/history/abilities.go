@@ -2,13 +2,14 @@ package history
 
 // logAbilities is what a Log can do beyond its interface. A field is nil if the log lacks
 // that ability. Two combinations are deployed: SQLite has fleets, checkpoints and archive,
-// and a cluster has checkpoints, buckets and beating.
+// and a cluster has checkpoints, buckets, beating and versioned.
 type logAbilities struct {
 	fleets      FleetLog
 	checkpoints Checkpoints
 	archive     Archive
 	buckets     BucketLog
 	beating     BeatingLog
+	versioned   VersionedLog
 }
 
 func abilitiesOf(log Log) (a logAbilities) {
@@ -17,6 +18,7 @@ func abilitiesOf(log Log) (a logAbilities) {
 	a.archive, _ = log.(Archive)
 	a.buckets, _ = log.(BucketLog)
 	a.beating, _ = log.(BeatingLog)
+	a.versioned, _ = log.(VersionedLog)
 	return a
 }
 

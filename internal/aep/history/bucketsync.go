@@ -19,8 +19,8 @@ type BeatingLog interface {
 	StopBeating(ctx context.Context) (last uint64, err error)
 }
 
-// bucket returns nil unless the log has one now.
-func (j *Journal) bucket() Bucket {
+// Bucket returns nil unless the log has one now.
+func (j *Journal) Bucket() Bucket {
 	if j.log.buckets != nil {
 		return j.log.buckets.Bucket()
 	}
@@ -52,7 +52,7 @@ func (j *Journal) syncBucket(urgent bool) error {
 	if j.deriver == nil || j.ctx.Err() != nil {
 		return nil
 	}
-	err := j.deriver.SyncBucket(j.ctx, j.bucket(), urgent)
+	err := j.deriver.SyncBucket(j.ctx, j.Bucket(), urgent)
 	if err == nil || errors.Is(err, ErrBehind) { // then other nodes are saving
 		return nil
 	}
@@ -67,7 +67,7 @@ func (j *Journal) syncBucket(urgent bool) error {
 // stores its last one, and reads it (R2625). The totals do not wait for that.
 func (j *Journal) syncLast() {
 	err := j.syncBucket(true)
-	if err == nil && j.bucket() != nil && j.readFarewell() {
+	if err == nil && j.Bucket() != nil && j.readFarewell() {
 		err = j.syncBucket(true)
 	}
 	if err != nil {

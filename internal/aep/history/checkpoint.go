@@ -29,6 +29,8 @@ const (
 	ItemUsage
 	// ItemTotals is a part of their details, which 1.1.0 ignores.
 	ItemTotals
+	// ItemErasure is a fleet's latest [Erasure]. It cancels the items of that fleet that were saved before it.
+	ItemErasure
 )
 
 // IsUsage reports whether an item of this kind outlasts its checkpoint.
@@ -90,7 +92,7 @@ const (
 type Checkpoints interface {
 	// Load returns the items of the latest complete save and of all that it builds on,
 	// each key once, in any order, and none with nil Data. With ErrDamaged, it returns the
-	// latest items of usage that it can read.
+	// latest items of usage and the erasures that it can read.
 	Load(ctx context.Context) ([]Item, error)
 	// Turn does not block. The Journal asks about once a second, and before each save.
 	Turn() Turn

@@ -33,7 +33,7 @@ func (s *Selection) hasTime(millis int64) bool {
 }
 
 // Export calls event with the selected events that the log holds now, in its
-// order and without those of deleted sessions (R850). It calls gap with the number
+// order and without those of deleted sessions and erased fleets (R850). It calls gap with the number
 // of each batch at which events may be missing. The record is borrowed until return.
 func Export(ctx context.Context, log Source, sel Selection, event func(*Record) error, gap func(why Gap, batch uint64)) error {
 	state, err := log.State(ctx)
@@ -42,7 +42,11 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	}
 	// A marker follows what it hides, so the markers need a pass of their own.
 	deleted := map[sessionKey]Cursor{}
+	erased := Erasures{}
 	err = scan(ctx, log, state, nil, func(Gap, uint64) {}, func(r *Record) error {
+		if r.Kind == KindErase {
+			erased[r.Fleet] = FileErasure(r.After.Batch, r.After.Time)
+		}
 		if r.Kind == KindDelete && sel.hasSession(r) {
 			deleted[sessionKey{r.Fleet, r.Session}] = r.After
 		}
@@ -52,7 +56,8 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 		return err
 	}
 	return scan(ctx, log, state, sel.Fleets, gap, func(r *Record) error {
-		if r.Kind != KindEvent || !sel.hasSession(r) || !sel.hasTime(r.After.Time) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}]) {
+		isRemoved := erased.Hide(r) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}])
+		if r.Kind != KindEvent || !sel.hasSession(r) || !sel.hasTime(r.After.Time) || isRemoved {
 			return nil
 		}
 		return event(r)

@@ -266,6 +266,9 @@ func (j *Journal) apply(number uint64, parts [][]byte, records []Record) {
 	if after := place(records, j.placed, endOf(j.placed, number, parts)); after != j.placed {
 		j.placed = after
 		j.index.add(after, records)
+		if records[0].Kind == KindErase {
+			j.applyErasure(&records[0])
+		}
 		j.cache.erase(records)
 		j.ledger.add(after, records)
 		j.saver.note(after, records, j.limits)

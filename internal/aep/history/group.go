@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// Version is the format of the groups that this program writes:
+// Version is the latest format of groups that this program reads:
 //
 //	group  = version:1 writer:8 serial:8 unixNanoseconds:8 s2(record...)
 //	record = kind:1 position:uvarint fleet session text
@@ -22,7 +22,14 @@ import (
 // batch, whose transient and durable records go into separate groups. A text that
 // is too long for one group is cut into pieces, marked in the kind's high bits. A position
 // has as many needless bytes as the value of the record's Stamp; any reader decodes it.
-const Version = 1
+const Version = erasureVersion
+
+// Both versions have that layout. Only a group with a KindErase has the second, so that
+// older relays stop there, and nowhere else.
+const (
+	plainVersion   = 1
+	erasureVersion = 2
+)
 
 const (
 	headerBytes      = 25
@@ -50,7 +57,11 @@ const (
 	KindEvent     Kind = iota // an ordinary event
 	KindTransient             // an agent.* event or a command's copy; never read back
 	KindDelete                // drops the earlier events of Session in Fleet
+	KindErase                 // ends Fleet; it is alone in its batch
 )
+
+// IsMarker reports whether records of this kind remove earlier ones.
+func (k Kind) IsMarker() bool { return k == KindDelete || k == KindErase }
 
 // Stamp says which attributes the relay that admitted an event has written or removed, so
 // that they are true. The values are stored.
@@ -91,7 +102,19 @@ type Group struct {
 	Data          []byte
 	UnpackedBytes int
 	Transient     bool // holds transient records only
-	Deletes       bool // holds a delete marker
+	Deletes       bool // holds a marker of either kind
+}
+
+// ErasedFleet returns the fleet that the group erases and the time of that, or "".
+func (g Group) ErasedFleet() (fleet string, millis int64) {
+	if len(g.Data) == 0 || g.Data[0] != erasureVersion {
+		return "", 0
+	}
+	records, err := Unpack(g.Data)
+	if err != nil || len(records) == 0 || records[0].Kind != KindErase {
+		return "", 0
+	}
+	return records[0].Fleet, endOf(Cursor{}, 0, [][]byte{g.Data}).Time
 }
 
 // batchID identifies a batch among those of all writers.
@@ -136,8 +159,8 @@ func packAll(h header, records []Record) Group {
 
 // packer builds one group after another in the same buffers.
 type packer struct {
-	plain, packed    []byte
-	durable, deletes bool
+	plain, packed            []byte
+	durable, deletes, erases bool
 }
 
 func (p *packer) add(r *Record) {
@@ -148,7 +171,8 @@ func (p *packer) add(r *Record) {
 	}
 	p.plain = appendField(appendField(appendField(b, r.Fleet), r.Session), r.Text)
 	p.durable = p.durable || r.Kind != KindTransient
-	p.deletes = p.deletes || r.Kind == KindDelete
+	p.deletes = p.deletes || r.Kind.IsMarker()
+	p.erases = p.erases || r.Kind == KindErase
 }
 
 func appendField[T string | []byte](b []byte, field T) []byte {
@@ -158,7 +182,10 @@ func appendField[T string | []byte](b []byte, field T) []byte {
 func (p *packer) finish(h header) Group {
 	//lint:ignore SA1019 s2 is the format that released relays read.
 	p.packed = s2.Encode(p.packed[:cap(p.packed)], p.plain)
-	data := append(make([]byte, 0, headerBytes+len(p.packed)), Version)
+	data := append(make([]byte, 0, headerBytes+len(p.packed)), plainVersion)
+	if p.erases {
+		data[0] = erasureVersion
+	}
 	data = binary.BigEndian.AppendUint64(data, h.id.writer)
 	data = binary.BigEndian.AppendUint64(data, h.id.serial)
 	data = binary.BigEndian.AppendUint64(data, uint64(h.time.UnixNano()))
@@ -173,7 +200,7 @@ func (p *packer) finish(h header) Group {
 }
 
 func readHeader(data []byte) (header, error) {
-	if len(data) > 0 && data[0] != Version {
+	if len(data) > 0 && (data[0] < plainVersion || data[0] > Version) {
 		return header{}, fmt.Errorf("%w: found version %d, but this program reads version %d; upgrade sluice",
 			ErrVersion, data[0], Version)
 	}
@@ -214,7 +241,7 @@ func appendUnpacked(records []Record, room, data []byte) ([]Record, error) {
 func (r *Record) read(b []byte) (rest []byte, err error) {
 	position, n := binary.Uvarint(b[1:])
 	r.Kind, r.piece = Kind(b[0]&^pieceMarks), b[0]&pieceMarks
-	if r.Kind > KindDelete || n <= 0 || position > math.MaxUint32 {
+	if r.Kind > KindErase || n <= 0 || position > math.MaxUint32 {
 		return nil, ErrDamaged
 	}
 	r.Stamp = stampOf(b[1 : 1+n])

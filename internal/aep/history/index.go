@@ -55,6 +55,7 @@ type index struct {
 	drops    *Drops // as of a few seconds ago, but with all that the follower has missed
 	spans    []span
 	deleted  map[sessionKey]Cursor // the latest marker of each session
+	erased   Erasures              // replaced, never changed; a reset keeps it
 	first    uint64                // no batch below it is held
 	unsaved  map[ItemKey]struct{}  // nil without checkpoints
 	archive  Archive               // or nil
@@ -149,6 +150,9 @@ func (x *index) add(end Cursor, records []Record) {
 	for i := range records {
 		switch r := &records[i]; r.Kind {
 		case KindDelete:
+			if x.erased.Hide(r) {
+				continue
+			}
 			x.deleted[sessionKey{r.Fleet, r.Session}] = r.After
 			x.changedLocked(sessionKey{r.Fleet, r.Session}.item())
 		case KindEvent:
@@ -350,12 +354,12 @@ func (x *index) seek(millis int64) uint64 {
 	return x.spans[i-1].first
 }
 
-// hides reports whether a later marker has deleted a placed record's session.
+// hides reports whether a later marker has deleted a placed record's session or fleet.
 func (x *index) hides(r *Record) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	marker, ok := x.deleted[sessionKey{r.Fleet, r.Session}]
-	return ok && r.After.Before(marker)
+	return (ok && r.After.Before(marker)) || x.erased.Hide(r)
 }
 
 // hidesAny reports whether it hides any event among the records.

@@ -124,7 +124,9 @@ func (x *index) resume(m *mark, items []Item) error {
 		case ItemDeletion:
 			var marker Cursor
 			err = fields.Read(it.Data, CheckpointVersion, func(c *fields.Codec) { describeCursor(c, &marker) })
-			x.deleted[sessionKey{it.Fleet, it.Name}] = marker
+			if !x.erased[it.Fleet].Covers(marker) {
+				x.deleted[sessionKey{it.Fleet, it.Name}] = marker
+			}
 		case ItemSegment:
 			if s := x.segmentOfLocked(it.ItemKey); s != nil && it.Data != nil {
 				err = s.fill(it.Data)

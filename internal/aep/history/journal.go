@@ -70,7 +70,7 @@ type Stats struct {
 }
 
 // Journal batches submissions into a Log and follows the Log into a Sink. Its
-// methods may be called from any goroutine; only Start and Close block.
+// methods may be called from any goroutine; only Start, Erase and Close block.
 // Callbacks run on the journal's goroutines and must not block.
 type Journal struct {
 	cfg      Config
@@ -265,7 +265,7 @@ func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	stats := j.stats
-	stats.HasBucket = j.bucket() != nil
+	stats.HasBucket = j.Bucket() != nil
 	stats.Reach = j.ledger.reach()
 	stats.WaitingBytes = j.budget.UsedBytes()
 	if j.flight != nil {

@@ -208,13 +208,13 @@ func TestBatchesInFlightReachTheNewLog(t *testing.T) {
 func TestUnknownVersionStopsTheJournal(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		n, release := start(t, log), log.Lag()
-		_, _ = log.Append(t.Context(), "newer", []history.Group{{Data: []byte{2}}})
+		_, _ = log.Append(t.Context(), "newer", []history.Group{{Data: []byte{3}}})
 		request := n.submit("a")
 		release()
 		request.is(history.ErrClosed)
 		<-n.Done()
 		for _, err := range []error{n.Err(), history.New(history.Config{Log: log}).Start(t.Context(), n)} {
-			if !errors.Is(err, history.ErrVersion) || !strings.Contains(err.Error(), "version 2, but this program reads version 1") {
+			if !errors.Is(err, history.ErrVersion) || !strings.Contains(err.Error(), "version 3, but this program reads version 2") {
 				t.Errorf("error %v", err)
 			}
 		}

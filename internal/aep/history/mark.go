@@ -31,6 +31,10 @@ type mark struct {
 	runs     []run
 
 	sink []byte // from Deriver.Cut
+
+	// hasErasures adds a field that version 1.2.0 takes for damage. That one then reads the whole
+	// log and stops at the marker, instead of starting beyond it and serving the erased events.
+	hasErasures bool
 }
 
 func (m *mark) describe(c *fields.Codec) {
@@ -50,6 +54,9 @@ func (m *mark) describe(c *fields.Codec) {
 	})
 	fields.List(c, &m.runs, describeRun)
 	fields.Text(c, &m.sink)
+	if c.Tail(m.hasErasures) {
+		c.Bool(&m.hasErasures)
+	}
 }
 
 func describeCursor(c *fields.Codec, at *Cursor) {

@@ -34,7 +34,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s.reread = reread
 	f.unusable = nil
 	store := f.log.checkpoints
-	start := Start{Log: state, Bucket: f.bucket()}
+	start := Start{Log: state, Bucket: f.Bucket()}
 	if store == nil || f.deriver == nil {
 		return f.beginWithOldest(start)
 	}
@@ -105,7 +105,9 @@ func (f *follower) reset(start Start) {
 	f.placed, f.limits = state.Start(), state
 	f.saver.bytes.Store(0)
 	f.saver.deleted.Store(0)
+	f.saver.lacksErasure.Store(false)
 	f.index.reset(state, start.Saves, start.Archive)
+	f.AddErasures(ErasuresIn(start.Items...))
 	f.cache.reset(state)
 	f.ledger.reset(state, nil)
 	f.sink.Reset(state)

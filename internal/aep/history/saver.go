@@ -76,6 +76,8 @@ type saver struct {
 	bytes   atomic.Int64
 	deleted atomic.Uint64 // the last batch with a deletion marker
 
+	lacksErasure atomic.Bool // see ExpectErasures
+
 	mu chanlock.Mutex // held during a save or a load; taken before the journal's sinkMu
 	// Guarded by mu.
 	store        Checkpoints // nil if there are none
@@ -83,6 +85,8 @@ type saver struct {
 	number       uint64 // of the last mark
 	savedAt      time.Time
 	retry        bool // a save has failed, or the sink has asked for one
+	// The erasures as of the latest save's cut, and of the latest complete one's.
+	cutErasures, savedErasures Erasures
 	// reread ends the follower's Follow, so that it loads the checkpoint again.
 	reread context.CancelCauseFunc
 }
@@ -92,7 +96,7 @@ func (s *saver) note(end Cursor, records []Record, state State) {
 	bytes := int64(1)
 	for i := range records {
 		bytes += int64(len(records[i].Text))
-		if records[i].Kind == KindDelete {
+		if records[i].Kind.IsMarker() {
 			s.deleted.Store(end.Batch)
 			s.wake.send()
 		}
@@ -184,7 +188,7 @@ func (j *Journal) saveIfDue(now bool) error {
 		s.retry = true
 	}
 	turn := s.store.Turn()
-	if turn == LoadAgain {
+	if turn == LoadAgain || s.lacksErasure.Load() {
 		s.store = nil
 		s.reread(fmt.Errorf("%w: %w", ErrLost, errKnowsLess))
 		return nil
@@ -277,6 +281,8 @@ func (j *Journal) saveLocked(whole bool) error {
 	m.placed = j.placed
 	m.number = max(m.number, m.placed.Batch)
 	m.runs = j.ledger.copyRuns()
+	s.cutErasures = j.Erasures()
+	m.hasErasures = len(s.cutErasures) > 0
 	keys := j.index.cut(&m, whole)
 	state, sinkKeys := j.deriver.Cut(whole)
 	s.bytes.Store(0)
@@ -298,6 +304,9 @@ func (j *Journal) saveLocked(whole bool) error {
 		if p.Last {
 			p.Items = append(items, markItem)
 		}
+		if p.First {
+			p.Items = append(j.unsavedErasures(whole), p.Items...)
+		}
 		err := j.ctx.Err()
 		if err == nil {
 			err = s.store.Save(j.ctx, p)
@@ -309,6 +318,7 @@ func (j *Journal) saveLocked(whole bool) error {
 		j.noteSaved(items)
 	}
 	s.number, s.savedAt = m.number, time.Now()
+	s.savedErasures = s.cutErasures
 	return nil
 }
 
@@ -318,6 +328,9 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 	defer j.sinkMu.Unlock()
 	p.Items, p.AsOf = nil, j.placed.Batch
 	for bytes := 0; len(keys) > 0 && len(p.Items) < partItems && bytes < partBytes; keys = keys[1:] {
+		if j.erasedSinceCut(keys[0].Fleet) {
+			continue
+		}
 		var it Item
 		if keys[0].Kind.ofIndex() {
 			it = j.index.item(keys[0])
@@ -330,7 +343,8 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 	// A start may find any part of an archive without the next one, so each needs totals
 	// that are as new as its summaries (HISTORY-4).
 	if j.log.archive != nil || len(keys) == 0 {
-		p.Items = append(p.Items, j.deriver.UsageItems(p.Whole)...)
+		totals := slices.DeleteFunc(j.deriver.UsageItems(p.Whole), func(it Item) bool { return j.erasedSinceCut(it.Fleet) })
+		p.Items = append(p.Items, totals...)
 	}
 	return keys
 }
@@ -339,6 +353,9 @@ func (j *Journal) noteSaved(items []Item) {
 	j.sinkMu.Lock()
 	defer j.sinkMu.Unlock()
 	for _, it := range items {
+		if j.erasedSinceCut(it.Fleet) {
+			continue
+		}
 		if it.Kind.ofIndex() {
 			j.index.saved(it)
 		} else {

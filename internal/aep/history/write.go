@@ -79,7 +79,8 @@ func (j *Journal) applyOwn(number uint64, parts [][]byte, records []Record) {
 	j.apply(number, parts, records)
 }
 
-func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind == KindDelete }
+func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind.IsMarker() }
+func (w *waiter) erases() bool  { return len(w.records) > 0 && w.records[0].Kind == KindErase }
 
 // writer is the goroutine that appends.
 type writer struct {
@@ -158,7 +159,8 @@ func (w *writer) flightLengthLocked() int {
 			fits = total <= maxCommitBytes && w.fleetBytes[next.fleet()] <= maxBatchBytes
 		}
 		mixes := w.log.fleets != nil && next.deletes() != w.queue[0].deletes() // see NewBatch
-		if n > 0 && (!fits || mixes) {
+		hasErasure := next.erases() || w.queue[0].erases()
+		if n > 0 && (!fits || mixes || hasErasure) {
 			return n
 		}
 	}

@@ -32,8 +32,8 @@
 //     request without the right uses up no allowance.
 //   - HUB-5: a deletion removes a session from the buffers, the summaries, the ids and the live
 //     window. The totals keep its usage.
-//   - HUB-6: a Fleet lasts until the relay stops, so a pointer to it stays valid, also across
-//     a reset.
+//   - HUB-6: a Fleet lasts until it is erased, also across a reset. A pointer to an erased one
+//     stays safe to use, and never reaches the next fleet of that name (erase.go).
 //
 // The contracts are docs/protocols/access.md and trust.md.
 package hub

@@ -14,7 +14,7 @@ import (
 )
 
 // Fleet is the state that one fleet shares with no other. It is created on first
-// use and lasts until the relay stops. Any goroutine.
+// use and lasts until it is erased. Any goroutine.
 type Fleet struct {
 	// Immutable after construction.
 	Name      string
@@ -41,6 +41,7 @@ type Fleet struct {
 	Open          atomic.Int64  // WebSockets
 	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
 	placed        atomic.Bool   // it counts towards max_fleets
+	erased        atomic.Bool
 
 	// How far its state may still grow; see holdLargest.
 	totalsBound, summariesBound stateBound
@@ -66,13 +67,14 @@ func (h *Hub) Find(name string) *Fleet {
 // addLocked lists the fleet before publishers can find it, so that a reader of
 // all fleets misses none that has events.
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
-	f := &Fleet{Name: name, Key: entry.NewFleetKey(len(h.All()), name), Buffers: buffers, auth: h.Auth}
+	f := &Fleet{Name: name, Key: entry.NewFleetKey(h.added, name), Buffers: buffers, auth: h.Auth}
 	f.Kept, f.Claimed = Allowance{h.kept.Account(name)}, Allowance{h.claimed.Account(name)}
 	f.Usage = h.Usage.Of(name)
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })
 	buffers.Protect(f.Summaries.IsConnected)
+	h.added++
 	list := append(h.All(), f)
 	h.list.Store(&list)
 	h.byName.Store(name, f)
@@ -110,7 +112,7 @@ func (h *Hub) Fleet(name string) (*Fleet, error) {
 	return f, nil
 }
 
-// TakePlace makes the fleet count towards max_fleets until the relay stops, even beyond it.
+// TakePlace makes the fleet count towards max_fleets from now on, even beyond it.
 func (f *Fleet) TakePlace() {
 	if !f.placed.Load() { // loops read this cache line
 		f.auth.CountFleet(f.Name)

@@ -46,9 +46,14 @@ type Hub struct {
 	// OnBegin, if it is set before serving, is told of each session that begins in a fleet with owners.
 	OnBegin func(f *Fleet, session string)
 
-	mu     sync.Mutex // held while a fleet is added
+	mu     sync.Mutex // held while a fleet is added or removed
 	byName sync.Map
-	list   atomic.Pointer[[]*Fleet] // append-only; the default fleet is first
+	list   atomic.Pointer[[]*Fleet] // its elements never change; the default fleet is first
+
+	// Guarded by mu.
+	added      int // how many fleets there have been
+	erasedAt   map[string]time.Time
+	eraseHooks []func(Erasure)
 
 	rerunSessions limit.Buckets[uint64] // spaces the warnings about one session
 
@@ -76,6 +81,7 @@ func New(cfg *Config) *Hub {
 	h.fullLines = limit.Log{Count: 1, Interval: time.Minute}
 	h.bufferLines = limit.Log{Count: 8, Interval: time.Hour}
 	h.summaryLines = limit.Log{Count: 1, Interval: time.Minute}
+	h.erasedAt = map[string]time.Time{}
 	h.addOwnTables()
 	h.StoredFleet(auth.DefaultFleet).TakePlace()
 	return h

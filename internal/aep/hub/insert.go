@@ -96,9 +96,13 @@ func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 // DropSessions is DropSession for every session of every fleet.
 func (h *Hub) DropSessions() {
 	for _, f := range h.All() {
-		f.Buffers.Clear()
-		f.IDs.clear()
-		f.Summaries.Clear()
+		f.dropSessions()
 	}
 	h.Events.Withdraw(h.Events.Next(), func(*stream.Entry) bool { return true })
+}
+
+func (f *Fleet) dropSessions() {
+	f.Buffers.Clear()
+	f.IDs.clear()
+	f.Summaries.Clear()
 }

@@ -237,11 +237,14 @@ func (s *Store) endTurn(h *heldSubmission) {
 func (s *Store) tickGates() {
 	s.gates.tick.Add(1)
 	s.gates.stalled.Store(s.stalledFor() >= stallLimit)
-	s.gates.byFleet.Range(func(_, value any) bool {
+	s.gates.byFleet.Range(func(fleet, value any) bool {
 		g := value.(*gate)
 		g.mu.Lock()
 		g.senders = nil
 		s.gates.detector.decayLocked(g)
+		if fleet.(*hub.Fleet).Erased() && g.recent == 0 { // the detector no longer counts it
+			s.gates.byFleet.Delete(fleet)
+		}
 		g.matchedLocked(s.passedLocked(g))
 		g.mu.Unlock()
 		return true

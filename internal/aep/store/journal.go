@@ -48,6 +48,8 @@ func (js journalStore) Submit(sub Submission) Progress {
 	waits := sub.MayWait && !js.s.IsShut()
 	var err error
 	switch {
+	case sub.Fleet.Erased():
+		err = ErrErased
 	case waits:
 		// Each commit costs a sync of the disk, so routine events share one (R1910).
 		err = js.j.EnqueueShared(p.records, p.done)

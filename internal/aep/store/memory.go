@@ -71,6 +71,9 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *Submission) (n int, full bool
 			err = ErrInternal
 		}
 	}()
+	if sub.Fleet.Erased() {
+		return 0, false, ErrErased
+	}
 	var deadline time.Time
 	if len(sub.Events) > clockEvents {
 		deadline = l.Now().Add(loop.PassBudget)

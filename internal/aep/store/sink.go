@@ -113,15 +113,18 @@ func (k *sink) Restored() {
 // endPeers ends some streams and sockets, and waits for that.
 func (k *sink) endPeers(which PeerChoice) {
 	for _, w := range k.s.workers {
-		if w.Conns() == 0 {
-			continue
+		if w.Conns() > 0 {
+			k.s.endPeersOn(w, which)
 		}
-		ended := make(chan struct{})
-		w.Loop().PostOrLater(func() { k.s.hooks.EndPeers(w.Worker, which, func() { close(ended) }) })
-		select {
-		case <-ended:
-		case <-time.After(resetTimeout):
-		}
+	}
+}
+
+func (s *Store) endPeersOn(w *Worker, which PeerChoice) {
+	ended := make(chan struct{})
+	w.Loop().PostOrLater(func() { s.hooks.EndPeers(w.Worker, which, func() { close(ended) }) })
+	select {
+	case <-ended:
+	case <-time.After(resetTimeout):
 	}
 }
 
@@ -143,6 +146,13 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	for i := range records {
 		r := &records[i]
 		k.derived.BeforeRecord(r)
+		if r.Kind == history.KindErase {
+			k.derived.ApplyErasures(k.disconnect)
+			continue
+		}
+		if k.derived.IsErased(r) { // a start may know of an erasure before it has read the marker
+			continue
+		}
 		if f == nil || f.Name != r.Fleet {
 			f = k.derived.Fleet(r.Fleet)
 			// A checkpoint names every fleet that the relay has ever had. If each of those

@@ -27,6 +27,8 @@ type backend interface {
 	// say when its events leave the disk. An error that it returns changes nothing. Unless
 	// the store is durable, it does all the work itself, so call it off the loops.
 	Delete(f *hub.Fleet, session string, done func(erasure string, err error)) error
+	// erase does the work of Store.Erase. It blocks.
+	erase(name string) (members string, err error)
 	// stalledFor returns how long the events that are being stored have taken so far.
 	stalledFor() time.Duration
 	// Durable reports whether events outlast this process. If so, other nodes may

@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +25,7 @@ type Set struct {
 	plan   memory.Plan   // set before use
 
 	// Atomic.
-	tables                         atomic.Pointer[[]*Table] // append-only
+	tables                         atomic.Pointer[[]*Table] // its elements never change
 	historyBytes, indexBytes, used atomic.Int64
 	serial                         atomic.Uint32
 	spilled, maxAgeMillis          atomic.Int64
@@ -49,6 +50,13 @@ func (s *Set) NewTable(fleet string, forgot func(shareBytes int64)) *Table {
 	t.unsaved = map[string]*history.Item{}
 	s.tables.Store(new(append(s.all(), t)))
 	return t
+}
+
+// Remove takes a table out of the set; its memory counts until it is cleared. It must not
+// overlap NewTable.
+func (s *Set) Remove(t *Table) {
+	others := slices.DeleteFunc(slices.Clone(s.all()), func(other *Table) bool { return other == t })
+	s.tables.Store(&others)
 }
 
 func (s *Set) all() []*Table { return *s.tables.Load() }

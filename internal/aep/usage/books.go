@@ -65,6 +65,21 @@ func (s *Books) ofLocked(fleet string) *Book {
 	return b
 }
 
+// Erase forgets a fleet's book. The caller removes its stored items, and passes none of them in again.
+func (s *Books) Erase(fleet string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b := s.byFleet[fleet]; b != nil {
+		b.clear()
+		delete(s.byFleet, fleet)
+	}
+	for key := range s.sharing.postponed {
+		if key.Fleet == fleet {
+			delete(s.sharing.postponed, key)
+		}
+	}
+}
+
 func (s *Books) all() []*Book {
 	s.mu.Lock()
 	defer s.mu.Unlock()

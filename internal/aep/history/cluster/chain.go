@@ -119,9 +119,12 @@ func cutField(data []byte) (field, rest []byte) {
 	return data[n:][:size], data[n:][size:]
 }
 
+// itemsByFleet has the items' data, so that an erasure cancels a fleet's in one step.
+type itemsByFleet map[string]map[history.ItemKey][]byte
+
 // decodeBlocks returns the items that are left after all blocks.
 func decodeBlocks(data []byte) ([]history.Item, error) {
-	latest := make(map[history.ItemKey][]byte)
+	latest := itemsByFleet{}
 	for len(data) > 0 {
 		var block []byte
 		block, data = cutField(data)
@@ -137,14 +140,16 @@ func decodeBlocks(data []byte) ([]history.Item, error) {
 		}
 	}
 	items := make([]history.Item, 0, len(latest))
-	for key, data := range latest {
-		items = append(items, history.Item{ItemKey: key, Data: data})
+	for _, ofFleet := range latest {
+		for key, data := range ofFleet {
+			items = append(items, history.Item{ItemKey: key, Data: data})
+		}
 	}
 	return items, nil
 }
 
 // applyItems reports whether plain consists of whole items.
-func applyItems(latest map[history.ItemKey][]byte, plain []byte) bool {
+func applyItems(latest itemsByFleet, plain []byte) bool {
 	for len(plain) > 0 {
 		fleet, rest := cutField(plain[1:])
 		name, rest := cutField(rest)
@@ -153,7 +158,7 @@ func applyItems(latest map[history.ItemKey][]byte, plain []byte) bool {
 		}
 		key := history.ItemKey{Kind: history.ItemKind(plain[0]), Fleet: string(fleet), Name: string(name)}
 		if rest[0] == 0 {
-			delete(latest, key)
+			delete(latest[key.Fleet], key)
 			plain = rest[1:]
 			continue
 		}
@@ -162,7 +167,10 @@ func applyItems(latest map[history.ItemKey][]byte, plain []byte) bool {
 		if data == nil {
 			return false
 		}
-		latest[key] = bytes.Clone(data) // one item must not keep its block in memory
+		if latest[key.Fleet] == nil || key.Kind == history.ItemErasure {
+			latest[key.Fleet] = map[history.ItemKey][]byte{}
+		}
+		latest[key.Fleet][key] = bytes.Clone(data) // one item must not keep its block in memory
 	}
 	return true
 }

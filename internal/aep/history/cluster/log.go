@@ -50,8 +50,9 @@ type Log struct {
 }
 
 var (
-	_ history.Log        = (*Log)(nil)
-	_ history.BeatingLog = (*Log)(nil)
+	_ history.Log          = (*Log)(nil)
+	_ history.BeatingLog   = (*Log)(nil)
+	_ history.VersionedLog = (*Log)(nil)
 )
 
 // Open connects, creates the stream if there is none, and starts the heartbeat.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
 const (
@@ -33,6 +35,7 @@ type Node struct {
 type presence struct {
 	Node
 	offer
+	Reads   int           `json:"reads,omitempty"` // the latest version of groups; 1.2.0 does not say
 	Leaving bool          `json:"leaving,omitempty"`
 	heardAt time.Duration // Nodes.uptime at this heartbeat
 }
@@ -92,6 +95,7 @@ func (n *Nodes) leaveSubject() string       { return n.prefix + ".leave" }
 // beat returns the payload of this node's next heartbeat.
 func (n *Nodes) beat(reached uint64, o offer) []byte {
 	p := presence{Node: Node{ID: n.id, Host: n.host, Version: n.version, Reached: reached}, offer: o, Leaving: n.leaving.Load()}
+	p.Reads = history.Version
 	payload, _ := json.Marshal(p) // cannot fail for this type
 	return payload
 }
@@ -207,4 +211,18 @@ func (n *Nodes) Check() error {
 		return fmt.Errorf("the cluster has more than %d nodes (fixed limit)", maxNodes)
 	}
 	return nil
+}
+
+// CheckReaders implements history.VersionedLog (R3548).
+func (l *Log) CheckReaders(version int) error {
+	n := l.nodes
+	n.mu.Lock()
+	for _, p := range n.known {
+		if !p.Leaving && p.Reads < version {
+			n.mu.Unlock()
+			return fmt.Errorf("%w: node %.40q on %.80q has version %.40q", history.ErrOlderNode, p.ID, p.Host, p.Version)
+		}
+	}
+	n.mu.Unlock()
+	return n.Check()
 }

@@ -17,6 +17,10 @@ type newRow struct {
 	parts      []byte
 	groups     [][]byte // what parts encodes
 	bytes      int64
+
+	// Set if the row is the marker of an erasure.
+	erasedFleet  string
+	erasedMillis int64
 }
 
 func rowOf(b history.NewBatch) newRow {
@@ -30,6 +34,7 @@ func rowOf(b history.NewBatch) newRow {
 		row.bytes += int64(g.UnpackedBytes)
 		if g.Deletes {
 			row.holder = markersHolder
+			row.erasedFleet, row.erasedMillis = g.ErasedFleet()
 		}
 	}
 	if (history.Batch{Parts: parts}).IsLoss() {
@@ -142,6 +147,9 @@ func (l *Log) insertRow(c *sqldb.Conn, t *totals, row newRow) error {
 	err := c.Exec("INSERT INTO batches VALUES (?, ?, ?, ?, ?)", t.last, row.storedID(), row.bytes, l.cfg.Now().UnixMilli(), row.parts)
 	if err == nil && row.holder == markersHolder {
 		err = c.Exec("INSERT INTO deletions VALUES (?)", t.last)
+	}
+	if err == nil && row.erasedFleet != "" {
+		err = noteErasure(c, t, row)
 	}
 	return err
 }

@@ -49,7 +49,11 @@ const (
 var _ history.Archive = (*Log)(nil)
 
 // Load implements history.Checkpoints.
-func (l *Log) Load(context.Context) ([]history.Item, error) {
+func (l *Log) Load(ctx context.Context) ([]history.Item, error) {
+	return l.withErasures(ctx, l.loadItems)
+}
+
+func (l *Log) loadItems() ([]history.Item, error) {
 	items, err := l.items(selectItems+"WHERE kind IN (?, ?, ?)", history.ItemMark, history.ItemDeletion, history.ItemIDs)
 	if isMissingTable(err) {
 		return nil, history.ErrNoCheckpoint
@@ -80,7 +84,12 @@ func (l *Log) Oldest(fleet string, class uint8, after history.Cursor, limit int)
 }
 
 func (l *Log) items(query string, args ...any) (items []history.Item, err error) {
-	err = l.db.Read(func(c *sqldb.Conn) error {
+	var hidden history.Erasures
+	err = l.db.Snapshot(func(c *sqldb.Conn) (err error) {
+		hidden, err = unpurged(c)
+		if err != nil {
+			return err
+		}
 		return c.Rows(query, args, func(rows *sql.Rows) error {
 			var it history.Item
 			if err := rows.Scan(&it.Kind, &it.Fleet, &it.Name, &it.Class, &it.At.Batch, &it.At.Index, &it.Millis, &it.Data); err != nil {
@@ -96,7 +105,7 @@ func (l *Log) items(query string, args ...any) (items []history.Item, err error)
 	if sqldb.Corrupt(err) {
 		err = fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
 	}
-	return items, err
+	return withoutFleets(items, hidden), err
 }
 
 // HasSummary implements history.Archive.
@@ -126,6 +135,9 @@ func (l *Log) SummaryBytes() (map[string]int64, error) {
 
 // Save implements history.Checkpoints.
 func (l *Log) Save(ctx context.Context, p history.Part) error {
+	if err := l.purge(ctx); err != nil {
+		return err
+	}
 	size := 0
 	for _, it := range p.Items {
 		size += len(it.Data) + 2*(len(it.Fleet)+len(it.Name)) + itemOverhead
@@ -138,7 +150,11 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 		if err != nil {
 			return err
 		}
-		for _, it := range p.Items {
+		items, err := storable(c, p)
+		if err != nil {
+			return err
+		}
+		for _, it := range items {
 			if err := putItem(c, it); err != nil {
 				return err
 			}

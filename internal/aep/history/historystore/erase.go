@@ -27,14 +27,15 @@ type place struct {
 	markers int
 }
 
-// eraser removes the events of deleted sessions from the disk. It keeps its
+// eraser removes the events of deleted sessions and erased fleets from the disk. It keeps its
 // progress over errors; after a restart it repeats the pass. Owned by the
 // background goroutine.
 type eraser struct {
 	log        *Log
 	markers    map[session]place // each session's latest
-	next, last uint64            // the rows left to rewrite; last is 0 between passes
-	waitsSince time.Time         // for the checkpoint
+	fleets     history.Erasures
+	next, last uint64    // the rows left to rewrite; last is 0 between passes
+	waitsSince time.Time // for the checkpoint
 	scrubbed   bool
 }
 
@@ -57,6 +58,9 @@ func (e *eraser) run(ctx context.Context) error {
 		}
 	}
 	if !e.scrubbed {
+		if err := l.purge(ctx); err != nil {
+			return err
+		}
 		if err := l.scrub(ctx); err != nil {
 			return err
 		}
@@ -124,6 +128,9 @@ func (e *eraser) plan(c *sqldb.Conn, t *totals) error {
 		})
 		return err
 	})
+	if err == nil && number != 0 {
+		e.fleets, err = erasuresAfter(c, 0)
+	}
 	if err == nil {
 		e.last = number
 	}
@@ -132,9 +139,12 @@ func (e *eraser) plan(c *sqldb.Conn, t *totals) error {
 
 // erases reports whether a marker follows the event.
 func (e *eraser) erases(r history.Record, at place) bool {
+	if at.number < e.fleets[r.Fleet].Batch {
+		return r.Kind != history.KindErase // the marker of a deletion has a session's name
+	}
 	marker := e.markers[session{r.Fleet, r.Session}]
 	precedes := at.number < marker.number || (at.number == marker.number && at.markers <= marker.markers)
-	return r.Kind != history.KindDelete && precedes
+	return !r.Kind.IsMarker() && precedes
 }
 
 // rewriteSlice searches the next rows without the write lock, and rewrites those

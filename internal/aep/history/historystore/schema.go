@@ -46,7 +46,23 @@ CREATE TRIGGER only_with_shares BEFORE UPDATE ON totals
 WHEN new.shares IS old.shares AND (new.trimmed, new.last, new.bytes) <> (old.trimmed, old.last, old.bytes) BEGIN
 	SELECT RAISE(ABORT, 'history.db now has format version 2: upgrade this relay');
 END;
+`, `
+CREATE TABLE erasures (batch INTEGER PRIMARY KEY, fleet TEXT NOT NULL UNIQUE, millis INTEGER NOT NULL);
 `}}
+
+// A file gets a version only when it needs it, so that earlier releases can use it until then.
+const (
+	firstVersion = iota + 1
+	holesVersion
+	erasuresVersion
+)
+
+// migrateTo raises the file's version, within a transaction.
+func migrateTo(c *sqldb.Conn, version int) error {
+	upTo := schema
+	upTo.Scripts = schema.Scripts[:version]
+	return upTo.MigrateInside(c)
+}
 
 // prepare creates or checks the tables, and returns the log's boot id.
 func prepare(db *sqldb.DB) (boot string, err error) {
@@ -89,9 +105,7 @@ func create(c *sqldb.Conn) error {
 	_, err := c.Transaction(func(c *sqldb.Conn) error {
 		version, err := schema.Version(c)
 		if err == nil && version == 0 {
-			first := schema
-			first.Scripts = schema.Scripts[:1]
-			err = first.MigrateInside(c)
+			err = migrateTo(c, firstVersion)
 		}
 		if err != nil {
 			return err

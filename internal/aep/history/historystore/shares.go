@@ -44,7 +44,7 @@ type shares struct {
 	unknown uint64 // see history.Drops
 	spared  uint64 // the first row of the last commit, which followers may not have read yet
 	stale   bool   // 1.0.0 has changed rows, so the holders' sizes may be too high
-	holed   bool   // the file has version 2
+	holed   bool   // the file has version 2 or later
 }
 
 type holder struct {

@@ -199,7 +199,7 @@ func (l *Log) drop(c *sqldb.Conn, t *totals, rows []oldRow, forShare bool) error
 	t.holed = true
 	// This is the first hole in the middle of the log. Version 1.0.0 would take it for
 	// damage, so the same transaction raises the file's format version (R1816).
-	return schema.MigrateInside(c)
+	return migrateTo(c, holesVersion)
 }
 
 // noteDrop records who loses a row. It unpacks a row of 1.0.0 to find that out.

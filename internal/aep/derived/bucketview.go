@@ -1,0 +1,114 @@
+package derived
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/usage"
+)
+
+// bucketView is what a node has seen of its bucket. It stands between the bucket and the
+// totals, which know nothing of erasures (R3545).
+type bucketView struct {
+	erasures history.Erasures
+	totals   map[history.ItemKey]struct{} // the keys of all other items
+
+	// What has been read, and not yet given to the totals.
+	unmerged map[history.ItemKey][]byte
+	whole    bool
+}
+
+func newBucketView() bucketView {
+	return bucketView{erasures: history.Erasures{}, totals: map[history.ItemKey]struct{}{}, unmerged: map[history.ItemKey][]byte{}}
+}
+
+// prefixAfter begins the names of the items of the fleet that follows an erasure.
+func prefixAfter(e history.Erasure) string {
+	if e.Batch == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d:", e.Millis, e.Batch)
+}
+
+func (v *bucketView) read(ctx context.Context, bucket history.Bucket) error {
+	items, whole, err := bucket.Read(ctx)
+	if err != nil {
+		return err
+	}
+	if whole {
+		*v = newBucketView()
+		v.whole = true
+	}
+	for _, it := range items {
+		v.note(it)
+		if it.Kind != history.ItemErasure {
+			v.unmerged[it.ItemKey] = it.Data
+		}
+	}
+	return nil
+}
+
+func (v *bucketView) write(ctx context.Context, bucket history.Bucket, it history.Item) error {
+	err := bucket.Write(ctx, it)
+	if err == nil {
+		v.note(it)
+	}
+	return err
+}
+
+func (v *bucketView) note(it history.Item) {
+	switch {
+	case it.Kind == history.ItemErasure:
+		v.erasures[it.Fleet] = history.ErasuresIn(it)[it.Fleet] // a damaged one is written again
+	case it.Data == nil:
+		delete(v.totals, it.ItemKey)
+	default:
+		v.totals[it.ItemKey] = struct{}{}
+	}
+}
+
+// take returns the unmerged items that follow the known erasures, under their plain names.
+func (v *bucketView) take(known history.Erasures) usage.Pulled {
+	pulled := usage.Pulled{Whole: v.whole}
+	for key, data := range v.unmerged {
+		if name, isCurrent := strings.CutPrefix(key.Name, prefixAfter(known[key.Fleet])); isCurrent {
+			key.Name = name
+			pulled.Items = append(pulled.Items, history.Item{ItemKey: key, Data: data})
+		}
+	}
+	v.unmerged = map[history.ItemKey][]byte{}
+	v.whole = false
+	return pulled
+}
+
+// share writes the erasures that the bucket lacks, and removes the items that precede them.
+// It removes those even if the bucket is full, since that makes room.
+func (v *bucketView) share(ctx context.Context, bucket history.Bucket, known history.Erasures) (err error) {
+	for fleet, e := range known.After(v.erasures) {
+		err = v.write(ctx, bucket, e.Item(fleet))
+		if err != nil {
+			break
+		}
+	}
+	if len(known) == 0 || (err != nil && !errors.Is(err, history.ErrBucketFull)) {
+		return err
+	}
+	return errors.Join(err, v.removeErased(ctx, bucket, known))
+}
+
+func (v *bucketView) removeErased(ctx context.Context, bucket history.Bucket, known history.Erasures) error {
+	for key := range v.totals {
+		e := known[key.Fleet]
+		if strings.HasPrefix(key.Name, prefixAfter(e)) || v.erasures[key.Fleet].Follows(e) {
+			continue
+		}
+		// If another node has changed the item, the next read tells whether it is gone.
+		if err := v.write(ctx, bucket, history.Item{ItemKey: key}); err != nil && !errors.Is(err, history.ErrBehind) {
+			return err
+		}
+	}
+	return nil
+}

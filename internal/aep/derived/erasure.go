@@ -1,0 +1,63 @@
+package derived
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+// ApplyErasures drops the fleets of whose erasure the journal has learned since the last call
+// (DERIVED-7). For disconnect, see [hub.Hub.EraseFleet].
+func (d *State) ApplyErasures(disconnect func(*hub.Fleet)) {
+	d.erasedMu.Lock()
+	defer d.erasedMu.Unlock()
+	known := d.journal.Erasures()
+	for name, e := range known {
+		if e.Is(d.erased[name]) {
+			continue
+		}
+		d.hub.EraseFleet(name, time.UnixMilli(e.Millis), disconnect)
+		delete(d.dropped, name)
+		delete(d.adopted, name)
+	}
+	d.erased = known
+}
+
+// IsErased reports whether a record's fleet was erased after it.
+func (d *State) IsErased(r *history.Record) bool { return d.erased.Hide(r) }
+
+// concernsErased reports whether a loss has taken only events of a fleet that was erased since.
+func (d *State) concernsErased(l Loss) bool {
+	return l.Cause != NotRefilled && d.erased[l.Fleet].Covers(l.Through)
+}
+
+// openErasures applies the erasures that a start knows, and takes what they have ended out of
+// its items. It returns the fleets for which that may have cost later events too, because the
+// checkpoint's writer had passed the erasure without knowing it.
+func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) {
+	d.journal.AddErasures(d.view.erasures)
+	d.ApplyErasures(func(*hub.Fleet) {}) // the reset has ended all peers
+	if len(d.erased) == 0 {
+		return nil
+	}
+	unknown := d.erased.After(history.ErasuresIn(start.Items...))
+	if start.Mark != nil { // a salvage has the state of the mark that was tried last
+		d.outdated = map[string]bool{}
+		for name, e := range d.erased {
+			if _, isUnknown := unknown[name]; isUnknown || e.Covers(start.Mark.Placed) {
+				d.outdated[name] = true
+			}
+		}
+	}
+	incomplete = map[string]bool{}
+	start.Items = slices.DeleteFunc(slices.Clone(start.Items), func(it history.Item) bool {
+		e, isUnknown := unknown[it.Fleet]
+		if isUnknown && it.Kind == history.ItemSummary && start.Mark != nil && !e.Covers(start.Mark.Placed) {
+			incomplete[it.Fleet] = true
+		}
+		return isUnknown
+	})
+	return incomplete
+}

@@ -1,0 +1,77 @@
+package hub
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// Erasure says that a fleet has ended.
+type Erasure struct {
+	Name  string
+	At    time.Time
+	Fleet *Fleet // the one that has left the hub, or nil if it had none
+}
+
+// OnErase has hook called, off the loops, for each erasure that this process learns of. A start
+// learns of the earlier ones again, so whatever is stored must go only if it precedes At.
+// Ingest waits for the hook.
+func (h *Hub) OnErase(hook func(Erasure)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.eraseHooks = append(h.eraseHooks, hook)
+}
+
+// ErasedAt returns when a fleet of that name was last erased, or zero.
+func (h *Hub) ErasedAt(name string) time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.erasedAt[name]
+}
+
+// Erased reports whether the fleet has left the hub. Its name may be another's by now.
+func (f *Fleet) Erased() bool { return f.erased.Load() }
+
+// EraseFleet removes all that the hub has of a fleet, and frees its place (R3541). If the fleet
+// exists, it calls disconnect, after which nothing may insert into it. It reads the whole live
+// window, so call it off the loops.
+func (h *Hub) EraseFleet(name string, at time.Time, disconnect func(*Fleet)) {
+	if name == auth.DefaultFleet {
+		return
+	}
+	h.mu.Lock()
+	f := h.removeLocked(name)
+	h.erasedAt[name] = at
+	hooks := h.eraseHooks
+	h.mu.Unlock()
+
+	if f != nil {
+		disconnect(f)
+		f.dropSessions()
+		h.Events.Withdraw(h.Events.Next(), func(e *stream.Entry) bool {
+			_, key := entry.Unwrap(e.Event)
+			return key == f.Key
+		})
+	}
+	for _, hook := range hooks {
+		hook(Erasure{Name: name, At: at, Fleet: f})
+	}
+}
+
+// removeLocked undoes addLocked, and returns the fleet or nil.
+func (h *Hub) removeLocked(name string) *Fleet {
+	h.Usage.Erase(name)
+	f := h.Find(name)
+	if f == nil {
+		return nil
+	}
+	h.byName.Delete(name)
+	f.erased.Store(true)
+	others := slices.DeleteFunc(slices.Clone(h.All()), func(other *Fleet) bool { return other == f })
+	h.list.Store(&others)
+	h.Summaries.Remove(f.Summaries)
+	return f
+}

@@ -1,0 +1,66 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+var (
+	// ErrDefaultFleet refuses to erase the fleet that every relay has.
+	ErrDefaultFleet = errors.New("the fleet " + auth.DefaultFleet + " cannot be erased")
+	// ErrErased fails the events that were admitted to a fleet before its erasure.
+	ErrErased = errors.New("the fleet was erased")
+)
+
+// Erase ends the fleet of that name on every node, whether or not this one knows it (R3540).
+// It does not block, and calls done as Delete does, on another goroutine. After an error the
+// fleet may be erased all the same, and the call can be repeated.
+func (s *Store) Erase(name string, done func(members string, err error)) {
+	go func() {
+		if name == "" || name == auth.DefaultFleet {
+			done("", ErrDefaultFleet)
+			return
+		}
+		done(s.erase(name))
+	}()
+}
+
+func (m memoryStore) erase(name string) (string, error) {
+	m.s.hub.EraseFleet(name, time.Now(), func(f *hub.Fleet) {
+		// Also a loop without connections may be inserting the rest of a request.
+		for _, w := range m.s.workers {
+			m.s.endPeersOn(w, peersOf(f))
+		}
+	})
+	return `"history":"none"`, nil
+}
+
+func (js journalStore) erase(name string) (string, error) {
+	if err := js.j.Erase(name); err != nil {
+		return "", err
+	}
+	// If all nodes died now, the marker could expire, and the bucket's totals would not.
+	ctx, cancel := context.WithTimeout(context.Background(), history.DefaultWait)
+	defer cancel()
+	if err := js.s.derived.ShareErasures(ctx); err != nil {
+		return "", fmt.Errorf("erase the fleet's totals: %w", err)
+	}
+	return erasure(js.j.State(), time.Now()), nil
+}
+
+// disconnect ends the streams and sockets of an erased fleet.
+func (k *sink) disconnect(f *hub.Fleet) {
+	if !k.s.restoring.Load() {
+		k.endPeers(peersOf(f))
+	}
+}
+
+func peersOf(f *hub.Fleet) PeerChoice {
+	return func(g *auth.Grant, _ bool) bool { return g.Fleet == f.Name && !g.AllFleets }
+}
