@@ -58,7 +58,9 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	hooks := surface.Hooks{Start: r.start, Busy: r.Busy, Trim: r.fitMemory}
 	if m.Push {
 		r.push = push.New(r.Hub(), push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir})
+		hooks.EraseFleet = r.push.EraseFleet
 	}
+	r.Hub().OnErase(func(e hub.Erasure) { h.EraseFleet(e.Name, e.At) })
 	if m.Board {
 		r.board = board.New()
 		hooks.Home, hooks.Resolve = r.board, r.board.Resolve
@@ -103,6 +105,7 @@ func (m *Module) attach(h *surface.Host) *running {
 	}
 	r := &running{cfg: m, host: h}
 	cfg.Outage = r.outage
+	cfg.FinishErasures = h.FinishErasures
 	cfg.Devices = func(x *serve.Exchange, g *auth.Grant, guarded error) { r.push.Serve(x, g, guarded) }
 	r.Surface = aepserver.New(cfg)
 	r.Attach(h.Workers)

@@ -3,6 +3,7 @@ package aepws
 import (
 	"errors"
 	"path/filepath"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
@@ -62,7 +63,12 @@ func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, 
 		h.Log.Info("event log opened", "path", path, "events", s.Log.Events, "newest", s.Log.Newest)
 	}
 	r.Attach(h.Workers, h.Jobs)
-	return r, surface.Hooks{Refusals: r.Refusals}, nil
+	return r, surface.Hooks{Refusals: r.Refusals, EraseFleet: r.eraseFleet}, nil
+}
+
+func (r *running) eraseFleet(fleet string, at time.Time) (finish func() error) {
+	r.HideFleet(fleet, at)
+	return func() error { return r.log.EraseFleet(fleet, at) }
 }
 
 // Access returns the tokens that the surface accepts or, if it requires none, its

@@ -30,6 +30,17 @@ var (
 	errFleetName = errors.New("must be 1 to 64 lower-case letters, digits, dots, hyphens or underscores, and start with a letter or digit")
 )
 
+// CheckErasable returns why no fleet of this name can be erased, or nil.
+func CheckErasable(fleet string) error {
+	switch {
+	case fleet == DefaultFleet:
+		return errors.New("the fleet default cannot be erased")
+	case !fleetName.MatchString(fleet):
+		return fmt.Errorf("a fleet's name %w", errFleetName)
+	}
+	return nil
+}
+
 // Right is a set of things that a token may do.
 type Right uint8
 

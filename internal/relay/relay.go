@@ -60,6 +60,8 @@ type Relay struct {
 	// Set by Run, before it shuts down.
 	admin *admin.Server
 
+	erasures erasures // has its own lock
+
 	// Atomic.
 	draining  atomic.Bool
 	closing   atomic.Bool // the shutdown delay is over
@@ -146,6 +148,7 @@ func (r *Relay) makeHost(version string) error {
 		Auth: access.auth, Guard: guard, Roots: roots,
 		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
+		EraseFleet: r.eraseFleet, FinishErasures: r.erasures.finish,
 		Stopped: r.served, Fail: r.fail,
 	}
 	return nil
@@ -200,6 +203,7 @@ func (r *Relay) Start() (err error) {
 	}()
 	go r.reclaim()
 	go r.watchCapacity()
+	go r.watchErasures()
 	if r.doors.acme != nil {
 		go r.runACME()
 	}

@@ -155,6 +155,9 @@ type Hooks struct {
 	// surface keeps beyond Host.Memory, and reports whether there was any. What the operator
 	// has sized is dropped only if memory is short.
 	Trim func(short bool) bool
+	// EraseFleet stops serving what a fleet has stored up to a time, without blocking. finish
+	// removes that from the disk, and is called until it succeeds. A start repeats both.
+	EraseFleet func(fleet string, at time.Time) (finish func() error)
 	// About is a sentence for the page /about.
 	About string
 }
@@ -208,6 +211,10 @@ type Host struct {
 	CheckData func(file string) error
 	// StoreOpened gives the process room for a store's goroutines.
 	StoreOpened func()
+
+	// EraseFleet calls every surface's Hooks.EraseFleet. FinishErasures waits for the disk.
+	EraseFleet     func(fleet string, at time.Time)
+	FinishErasures func() error
 
 	// Stopped is closed when the loops have ended.
 	Stopped <-chan struct{}

@@ -39,7 +39,8 @@ func (a *app) fleetsCommand() *cli.Command {
 		Flags: append(cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: flagFleetsJSON, Local: true, Usage: "print one JSON object per fleet"},
 		),
-		Action: a.runFleets,
+		Action:   a.runFleets,
+		Commands: []*cli.Command{a.fleetsEraseCommand()},
 	}
 }
 

@@ -171,16 +171,21 @@ func (k *socket) OnClose() {
 	k.fleet.Open.Add(-1)
 }
 
-// endPeers ends the surface's streams and sockets on w's loop. Loop only.
+// endPeers ends the surface's streams and sockets on w's loop: those that which
+// selects, and those of erased fleets. Loop only.
 func endPeers(w *serve.Worker, which store.PeerChoice, done func()) {
 	w.WalkPeers(func(h serve.StreamHandler) {
 		switch h := h.(type) {
 		case *socket:
-			if which(h.grant, h.reader() != nil) {
+			if h.fleet.Erased() {
+				h.EndIfRevoked()
+			} else if which(h.grant, h.reader() != nil) {
 				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, store.RestoringReason))
 			}
 		case *eventStream:
-			if which(h.grant, h.reader != nil) {
+			if h.fleet.Erased() {
+				h.EndIfRevoked()
+			} else if which(h.grant, h.reader != nil) {
 				h.endWith(reasonReset)
 			}
 		}

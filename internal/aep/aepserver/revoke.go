@@ -3,21 +3,22 @@ package aepserver
 import (
 	"bytes"
 	"errors"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
 // events are dropped; the closing frame says where to resume with another token.
 func (k *socket) EndIfRevoked() {
-	err := k.s.cfg.Auth.Ended(k.grant, k.peer.Now())
+	why, err := k.s.accessEnded(k.grant, k.fleet, k.peer.Now())
 	if err == nil {
 		return
 	}
-	why := tokenFault(err)
 	k.s.cut(k.peer, "websocket", why)
 	refusal := entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: err.Error()}))
 	k.closeWith(1008, why, serve.CloseTimeout, refusal, k.stopDelivery(why, ""))
@@ -26,13 +27,24 @@ func (k *socket) EndIfRevoked() {
 // EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
 // events are dropped.
 func (st *eventStream) EndIfRevoked() {
-	err := st.s.cfg.Auth.Ended(st.grant, st.peer.Now())
+	why, err := st.s.accessEnded(st.grant, st.fleet, st.peer.Now())
 	if err == nil {
 		return
 	}
-	why := tokenFault(err)
 	st.s.cut(st.peer, "sse", why)
 	st.endWith(why)
+}
+
+// accessEnded returns a nil error while a connection may go on. An erasure counts as a
+// revocation, which all clients know (R3573).
+func (s *Surface) accessEnded(g *auth.Grant, f *hub.Fleet, now time.Time) (why string, err error) {
+	if f.Erased() {
+		return cutRevoked, errFleetErased
+	}
+	if err := s.cfg.Auth.Ended(g, now); err != nil {
+		return tokenFault(err), err
+	}
+	return "", nil
 }
 
 // endWith drops queued events and ends the stream with a comment.

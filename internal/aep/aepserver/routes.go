@@ -63,7 +63,7 @@ func init() {
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
 		"/usage":           {cors: true, methods: methods{"GET": (*Surface).getUsage}},
-		"/fleets":          {cors: true, methods: methods{"GET": (*Surface).getFleets}},
+		"/fleets":          {cors: true, methods: methods{"GET": (*Surface).getFleets, "DELETE": (*Surface).eraseFleet}},
 		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},
 		"/devices/test":    {methods: methods{"POST": (*Surface).devices}},
 		"/openapi.json":    {cors: true, public: true, methods: methods{"GET": (*Surface).describe}},

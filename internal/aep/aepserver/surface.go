@@ -29,6 +29,8 @@ type Config struct {
 	Outage func() listing.Outage // must not block
 	// Devices serves the routes of notifications. guarded is the Guard's refusal, or nil.
 	Devices func(x *serve.Exchange, g *auth.Grant, guarded error)
+	// FinishErasures, if not nil, waits until erased fleets have left the node's own files.
+	FinishErasures func() error
 
 	BufferEvents   int   // as discovery states it (R55)
 	MaxBodyBytes   int64 // of one POST /events
@@ -68,6 +70,7 @@ type Surface struct {
 	boot    atomic.Pointer[bootTexts]
 	sealed  atomic.Bool // pings are not answered any more
 	cuts    cutCounters
+	erasing atomic.Int64 // requests under way
 	dropped atomic.Int64 // bytes owed to connections that were ended
 }
 
@@ -121,6 +124,7 @@ func New(cfg Config) *Surface {
 		Bytes:  func(f *hub.Fleet) int64 { return s.replayersOf(f).Bytes() },
 		TrimTo: func(f *hub.Fleet, bytes int64) { s.replayersOf(f).TrimTo(bytes) },
 	})
+	s.hub.OnErase(func(e hub.Erasure) { s.replayers.Delete(e.Fleet) })
 	return s
 }
 

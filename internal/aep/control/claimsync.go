@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -119,7 +120,8 @@ func (r *Router) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 	told := map[sessionKey]bool{}
 	for _, key := range changed {
 		if !told[key] {
-			c := localClaim(key.fleet, key.session)
+			current := cmp.Or(r.hub.Find(key.fleet.Name), key.fleet) // an erased fleet's name may be another's
+			c := localClaim(current, key.session)
 			told[key] = true
 			a.News.Changed = append(a.News.Changed, claimChange{key.fleet.Name, key.session, c.Connected, c.Commands})
 		}

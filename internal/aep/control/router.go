@@ -225,6 +225,9 @@ func (r *Router) CountAsking(f *hub.Fleet, delta int) (ok bool) {
 	if ok = r.asking[f]+delta <= maxAsking; ok {
 		r.asking[f] += delta
 	}
+	if r.asking[f] == 0 {
+		delete(r.asking, f)
+	}
 	return ok
 }
 

@@ -83,6 +83,7 @@ func New(cfg *Config) *Hub {
 	h.summaryLines = limit.Log{Count: 1, Interval: time.Minute}
 	h.erasedAt = map[string]time.Time{}
 	h.addOwnTables()
+	h.OnErase(func(e Erasure) { h.Auth.ForgetFleet(e.Name) })
 	h.StoredFleet(auth.DefaultFleet).TakePlace()
 	return h
 }

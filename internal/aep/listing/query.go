@@ -51,6 +51,12 @@ type Queries struct {
 func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
 	q := &Queries{hub: h, store: s, router: r, turns: share.NewTurns(1, h.HeldNoter(hub.HeldForQueries))}
 	h.AddTable(&hub.Table{Name: "lists", Effect: "the next list of sessions takes longer", Bytes: q.cachedBytes, TrimTo: q.dropCache})
+	h.OnErase(func(e hub.Erasure) {
+		if e.Fleet != nil {
+			q.lanes.Delete(e.Fleet)
+			q.dropCache(nil, 0) // of the readers of all fleets
+		}
+	})
 	return q
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -79,6 +80,9 @@ type snapshotRequest struct {
 func (t *Watches) countWatch(f *hub.Fleet, n int64) {
 	t.mu.Lock()
 	t.byFleet[f] += n
+	if t.byFleet[f] == 0 {
+		delete(t.byFleet, f)
+	}
 	t.mu.Unlock()
 	if t.count.Add(n) == 0 {
 		t.signal()
@@ -190,7 +194,13 @@ func (t *Watches) dropTables() {
 func (t *Watches) followFleets() {
 	all := t.watched(nil)
 	t.coversAll = t.coversAll && all
-	for _, f := range t.hub.All() {
+	fleets := t.hub.All() // first, so that a name never has two tables
+	for f, table := range t.tables {
+		if f.Erased() {
+			t.removeTable(table)
+		}
+	}
+	for _, f := range fleets {
 		table := t.tables[f]
 		switch {
 		case !all && !t.watched(f):
@@ -201,6 +211,17 @@ func (t *Watches) followFleets() {
 			t.enqueue(table)
 		}
 	}
+}
+
+// removeTable takes an erased fleet's rows away from those who watch all fleets (R3573).
+func (t *Watches) removeTable(table *rowTable) {
+	var list []*stream.Entry
+	for name := range table.rows {
+		list = table.remove(list, name, false)
+	}
+	t.appendRows(list)
+	delete(t.tables, table.fleet)
+	t.advanceRounds(slices.Concat(table.covered, table.asked))
 }
 
 // beginTick has every table take all its changes.

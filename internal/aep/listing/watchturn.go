@@ -84,17 +84,22 @@ func (t *Watches) takeTurn() {
 	t.sendRows(table)
 	if len(table.routine) == 0 {
 		table.filled = true
-		for _, round := range table.covered {
-			round.behind--
-			if round.behind == 0 {
-				t.sendSnapshot(round)
-			}
-		}
+		t.advanceRounds(table.covered)
 		table.covered = nil
 	}
 	t.queue.Charge(&table.flow, int64(time.Since(began)))
 	t.enqueue(table)
 	runtime.Gosched() // or the loops may wait for the end of a time slice
+}
+
+// advanceRounds lets rounds wait for one table less.
+func (t *Watches) advanceRounds(rounds []*snapshotRound) {
+	for _, round := range rounds {
+		round.behind--
+		if round.behind == 0 {
+			t.sendSnapshot(round)
+		}
+	}
 }
 
 // takeRoutine takes the changes for a tick or a snapshot, if one is due.
@@ -132,6 +137,11 @@ func (t *Watches) sendRows(table *rowTable) {
 	if table.ticking && len(list) > ofQuestions {
 		t.tickedAt = time.Now()
 	}
+	t.appendRows(list)
+	table.appended = [2]stream.Pos{table.appended[1], t.hub.Events.Next()}
+}
+
+func (t *Watches) appendRows(list []*stream.Entry) {
 	for len(list) > 0 && !t.store.IsShut() {
 		list = t.store.AppendRows(list)
 		t.store.Ring()
@@ -139,7 +149,6 @@ func (t *Watches) sendRows(table *rowTable) {
 			time.Sleep(passGap) // for the loops to make room
 		}
 	}
-	table.appended = [2]stream.Pos{table.appended[1], t.hub.Events.Next()}
 }
 
 // cut removes up to n names from the front of a list.

@@ -63,7 +63,18 @@ func New(h *hub.Hub, s *store.Store) *Intake {
 		Name: "exporters", Effect: "grants whose exports are useless are not listed",
 		Bytes: t.uses.bytes, TrimTo: t.uses.trimTo,
 	})
+	h.OnErase(t.forget)
 	return t
+}
+
+// forget drops an erased fleet's spans, and what is known of its exporters.
+func (t *Intake) forget(e hub.Erasure) {
+	t.mu.Lock()
+	delete(t.fleets, e.Fleet)
+	t.mu.Unlock()
+	t.uses.mu.Lock()
+	delete(t.uses.fleets, e.Name)
+	t.uses.mu.Unlock()
 }
 
 // exportSlots leaves half of the processors to the loops. More than four decoders
@@ -98,6 +109,9 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fleets[f] == nil {
+		if f.Erased() {
+			return new(fleetExports) // a late export must not keep the fleet in memory
+		}
 		t.fleets[f] = new(fleetExports)
 	}
 	return t.fleets[f]

@@ -96,7 +96,7 @@ func (e *request) checkHead(h *http1.Head, knownType bool) *Refusal {
 		return Unavailable(store.RestoringReason)
 	}
 	var err error
-	if e.fleet, err = e.intake.hub.Fleet(e.Grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
+	if e.fleet, err = e.intake.hub.Fleet(e.Grant.Fleet); err != nil { // only the operator can make room, so a retry cannot help
 		return &Refusal{Status: 403, Reason: err.Error()}
 	}
 	return nil

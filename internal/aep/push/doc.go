@@ -12,7 +12,7 @@
 // So a busy fleet or a slow push service holds up only itself. routes.go answers
 // requests, devices.go registers, holder.go checks tokens, file.go stores, message.go
 // words, allowance.go limits topics, vapid.go signs, and send.go and hosts.go guard
-// what is dialled.
+// what is dialled. erase.go removes the devices of an erased fleet.
 //
 // A notice counts as told once its push service has answered. A crash in between
 // repeats the message under the same tag, which browsers show once.

@@ -104,6 +104,10 @@ func (s *Service) addStored(stored storedFile) {
 		if s.devices[r.Endpoint] != nil || len(s.devices) >= maxDevices {
 			continue
 		}
+		if s.isErasedLocked(r) {
+			s.version++
+			continue
+		}
 		if err := r.parse(s.hosts); err != nil {
 			s.hub.Log.Warn("a stored device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
 			s.version++

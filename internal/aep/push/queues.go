@@ -18,6 +18,9 @@ func (s *Service) startDeliveryLocked(d *device, f *hub.Fleet) {
 		defer s.mu.Unlock()
 		i := slices.Index(s.served[f], d)
 		s.served[f] = slices.Delete(s.served[f], i, i+1)
+		if len(s.served[f]) == 0 {
+			delete(s.served, f)
+		}
 	})
 }
 

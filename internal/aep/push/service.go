@@ -51,6 +51,7 @@ type Service struct {
 	byFleet map[string][]*device // by the fleet of their grant
 	inboxes map[*hub.Fleet]*inbox
 	served  map[*hub.Fleet][]*device // those that have a queue
+	erased  map[string]time.Time     // by fleet, for a file that is read late
 	ended   memory                   // the subscriptions that their push services have called gone
 	version uint64                   // counts the changes that the file must get
 	stopped bool
@@ -66,7 +67,7 @@ func New(h *hub.Hub, cfg Config) *Service {
 	s := &Service{
 		hub: h, hosts: cfg.Hosts, transport: hosts(cfg.Hosts).transport(cfg.Roots), stopping: make(chan struct{}),
 		devices: map[string]*device{}, inboxes: map[*hub.Fleet]*inbox{}, served: map[*hub.Fleet][]*device{},
-		byFleet: map[string][]*device{},
+		byFleet: map[string][]*device{}, erased: map[string]time.Time{},
 	}
 	s.requests, s.cancel = context.WithCancel(context.Background())
 	s.file.dir = cfg.DataDir

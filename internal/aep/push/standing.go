@@ -15,7 +15,7 @@ func (h holder) standing(notices []notice) (kept []notice) {
 	for _, n := range notices {
 		hasSameView := g.Filter == nil || g.SameView(n.grant)
 		isAllowed := g.Sees(n.fleet.Name) && g.MayAnswer(n.owner) && hasSameView
-		if taken[n.key] || !isAllowed || !h.wants(n.typ) {
+		if taken[n.key] || n.fleet.Erased() || !isAllowed || !h.wants(n.typ) {
 			continue
 		}
 		state, stands := n.topic.StandsIn(n.fleet.Summaries, g.Filter)

@@ -14,7 +14,9 @@ import (
 const noDeleteRoute = "it cannot delete sessions (DELETE /sessions). It may be an older Sluice or another relay, " +
 	"or its aep surface is off"
 
-// Deletion is the relay's response to Delete.
+const noEraseRoute = "it cannot erase fleets (DELETE /fleets). That needs Sluice 1.3, with its aep surface on"
+
+// Deletion is the relay's response to Delete or EraseFleet.
 type Deletion struct {
 	Fleet       string    `json:"fleet"`
 	Found       bool      `json:"found"`        // in the relay's memory or archive
@@ -24,12 +26,21 @@ type Deletion struct {
 }
 
 // Delete deletes a session of a fleet, or of the token's own fleet if that is "".
-func Delete(ctx context.Context, r *client.Relay, fleet, session string) (d Deletion, err error) {
+func Delete(ctx context.Context, r *client.Relay, fleet, session string) (Deletion, error) {
 	query := url.Values{"session": {session}}
 	if fleet != "" {
 		query.Set("fleet", fleet)
 	}
-	body, err := ask(ctx, r, http.MethodDelete, "/sessions", query, noDeleteRoute)
+	return askToDelete(ctx, r, "/sessions", query, noDeleteRoute)
+}
+
+// EraseFleet erases a whole fleet (R3570).
+func EraseFleet(ctx context.Context, r *client.Relay, fleet string) (Deletion, error) {
+	return askToDelete(ctx, r, "/fleets", url.Values{"fleet": {fleet}}, noEraseRoute)
+}
+
+func askToDelete(ctx context.Context, r *client.Relay, path string, query url.Values, missing string) (d Deletion, err error) {
+	body, err := ask(ctx, r, http.MethodDelete, path, query, missing)
 	if err == nil && (json.Unmarshal(body, &d) != nil || d.History == "") {
 		return Deletion{}, fmt.Errorf("%s did not confirm the deletion: is this a Sluice relay?", r)
 	}
@@ -39,7 +50,7 @@ func Delete(ctx context.Context, r *client.Relay, fleet, session string) (d Dele
 // Durable reports whether the relay keeps a history.
 func (d Deletion) Durable() bool { return d.History != "none" }
 
-// Erasure returns a sentence that says when the session's bytes leave the disk.
+// Erasure returns a sentence that says when the events' bytes leave the disk.
 func (d Deletion) Erasure() string {
 	switch {
 	case !d.Durable():

@@ -11,7 +11,7 @@
 //   - [FetchAnswersFor] says whose questions a token may answer.
 //   - [FetchOmitted] gets the questions that are too large for the list.
 //   - [FetchUsage] gets the totals of all sessions over time.
-//   - [Delete] deletes a session (DELETE /sessions, R820).
+//   - [Delete] deletes a session (DELETE /sessions, R820), and [EraseFleet] a fleet.
 //
 // All text that it formats is safe for a terminal.
 //

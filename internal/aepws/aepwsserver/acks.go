@@ -208,6 +208,9 @@ func (f *feed) deadLetter(s *sub, o overdue, why letterCause) {
 
 // writeLetter encodes and stores a dead letter.
 func (f *feed) writeLetter(s *sub, e *entry, o overdue, why letterCause) {
+	if e.erased.Load() {
+		return
+	}
 	author, tenant := s.k.author(), s.k.tenant()
 	d := aepws.DeadLetter{
 		EventID: e.id, SubscriptionID: s.group.key.id, Target: e.attributes.Target,

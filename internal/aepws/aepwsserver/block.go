@@ -48,7 +48,7 @@ func (b *block) postings(_, _ int64) (list *postings.List, first, end int64) {
 	return b.list, b.first, b.end
 }
 
-// blockCache keeps the recently used blocks for all loops (B73). Stored events never change,
+// blockCache keeps the recently used blocks for all loops (B73). Erased events are marked in place,
 // so only eviction outdates a block, and hub.cached checks that. Any goroutine.
 type blockCache struct {
 	maxBytes int64 // immutable after construction
@@ -77,6 +77,12 @@ func (c *blockCache) get(number int64) *block {
 	c.uses++
 	c.slots[i].used = c.uses
 	return c.slots[i].block
+}
+
+func (c *blockCache) all() []blockSlot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.slots)
 }
 
 // missing returns the numbers to read for one that is not cached. They are aligned, so
@@ -164,6 +170,7 @@ func (h *hub) readBlock(number int64) (*block, error) {
 	}
 	b := newBlock(events)
 	h.cache.add(b)
+	h.erasures.hide(events...)
 	return b, nil
 }
 

@@ -45,7 +45,8 @@ type hub struct {
 	feeds []*feed
 	began time.Time // zero of the windows' clock
 
-	counts hubCounts
+	erasures erasures
+	counts   hubCounts
 }
 
 // hubCounts has the counters that Deliveries describes.
@@ -79,6 +80,7 @@ func newHub(cfg hubSettings, s store, j jobs) *hub {
 // goroutine.
 func (h *hub) committed(batch []aepwsstore.Stored) {
 	h.tail.append(batch)
+	h.hideInTail(h.tail.next() - int64(len(batch)))
 	h.ring()
 }
 
@@ -134,6 +136,7 @@ func (h *hub) page(after int64, events int) ([]*entry, error) {
 	for i := range rows {
 		list[i] = newEntry(&s, &rows[i])
 	}
+	h.erasures.hide(list...)
 	return list, nil
 }
 

@@ -17,18 +17,24 @@ type scope struct {
 
 func (s scope) sees(fleet string) bool { return s.all || s.fleet == fleet }
 
-// cursor returns an event's cursor, or "" if the event is of another fleet: a
+// cursor returns an event's cursor, or "" if it is erased or of another fleet: a
 // cursor contains the event's id.
 func (s scope) cursor(e *entry) string {
-	if !s.sees(e.fleet) {
+	if !s.sees(e.fleet) || e.erased.Load() {
 		return ""
 	}
 	return cursorOf(e.id, e.number)
 }
 
 // hasID reports whether e has the id. It is false for an event of another fleet,
-// so that a cursor cannot confirm a guess.
-func (s scope) hasID(e *entry, id string) bool { return s.sees(e.fleet) && e.id == id }
+// so that a cursor cannot confirm a guess. An erased event has lost its id, but a
+// reader of all fleets may have stopped there.
+func (s scope) hasID(e *entry, id string) bool {
+	if e.erased.Load() {
+		return s.all
+	}
+	return s.sees(e.fleet) && e.id == id
+}
 
 // candidates returns a filter's index keys. A named fleet has keys of its own, so
 // its groups are not tried for other fleets' events.

@@ -12,7 +12,7 @@ import (
 )
 
 // entry is an event of the log as the loops see it. It implements stream.Event.
-// Immutable; any goroutine.
+// Immutable, except for erased; any goroutine.
 type entry struct {
 	number     int64
 	id         string
@@ -23,8 +23,10 @@ type entry struct {
 	mode       aepws.Mode
 	// A stale event is never delivered: it had expired when it was stored (B61),
 	// or its text is unreadable.
-	stale   bool
-	expires int64 // in milliseconds since 1970, 0 for never
+	stale    bool
+	erased   atomic.Bool // with its fleet; it then counts as expired
+	expires  int64       // in milliseconds since 1970, 0 for never
+	storedAt int64       // in milliseconds since 1970
 }
 
 // idSeed keeps publishers from choosing ids whose hashes collide.
@@ -39,18 +41,19 @@ func newEntry(s *aepws.Scanner, e *aepwsstore.Stored) *entry {
 	attributes, err := s.ReadStored(e.Text, e.Tenant)
 	n := &entry{
 		number: e.Seq, id: e.ID, fleet: e.Fleet, text: e.Text, attributes: attributes,
-		key: keyOf(e.ID), mode: aepws.Mode(e.Mode), stale: err != nil,
+		key: keyOf(e.ID), mode: aepws.Mode(e.Mode), stale: err != nil, storedAt: e.StoredAt.UnixMilli(),
 	}
+	n.erased.Store(e.Fleet == aepwsstore.ErasedFleet)
 	if !e.ExpiresAt.IsZero() {
 		n.expires = e.ExpiresAt.UnixMilli()
-		n.stale = n.stale || n.expires <= e.StoredAt.UnixMilli()
+		n.stale = n.stale || n.expires <= n.storedAt
 	}
 	return n
 }
 
 // expired reports whether the event must not be delivered any more at now (B61).
 func (e *entry) expired(now time.Time) bool {
-	return e.expires != 0 && e.expires <= now.UnixMilli()
+	return e.erased.Load() || (e.expires != 0 && e.expires <= now.UnixMilli())
 }
 
 // AppendKeys implements stream.Event. An event of a named fleet has each key

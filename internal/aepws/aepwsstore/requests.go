@@ -139,6 +139,10 @@ func (w *writer) dropDead() error {
 	if err != nil {
 		return fmt.Errorf("event log: the oldest of %d dead letters: %w", w.cur.dead, err)
 	}
+	return w.removeDead(number, charge)
+}
+
+func (w *writer) removeDead(number, charge int64) error {
 	if err := w.db.Writer.Exec(deleteDead, number); err != nil {
 		return err
 	}

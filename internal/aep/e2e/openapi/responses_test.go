@@ -130,6 +130,9 @@ func (c checker) sessions() {
 	readUntil("snapshot.end")
 	c.want(200, call("DELETE /sessions?session=s&fleet=blue"))
 	readUntil("row.removed")
+
+	c.want(200, call("DELETE /fleets?fleet=gone"))
+	c.want(400, call("DELETE /fleets?fleet=default"))
 }
 
 func (c checker) streams() {

@@ -1,0 +1,76 @@
+package aepcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+// eraseTimeout leaves the relay time to rewrite a fleet's rows in aepws.db.
+const eraseTimeout = 2 * time.Minute
+
+const fleetsEraseHelp = `End a fleet's connections and claims, and remove its events, sessions, totals of
+usage and devices, on every node of a cluster. This cannot be undone, and
+releases before 1.3 cannot open the history afterwards.
+
+   sluice fleets erase blue
+
+Revoke the fleet's access first: what it publishes afterwards starts a new fleet
+of the same name. The command needs a plain token, such as AEP_TOKEN; a grant is
+not enough. If it fails or is interrupted, run it again.
+
+Exit codes: 0 erased, also if the relay did not know the fleet; 1 failed or
+declined; 78 usage.`
+
+func (a *app) fleetsEraseCommand() *cli.Command {
+	return &cli.Command{
+		Name:        "erase",
+		Usage:       "remove everything that the relay keeps of a fleet",
+		ArgsUsage:   "NAME",
+		Description: fleetsEraseHelp,
+		Flags:       []cli.Flag{&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "erase without asking"}},
+		Action:      a.runFleetsErase,
+	}
+}
+
+func (a *app) runFleetsErase(ctx context.Context, cmd *cli.Command) error {
+	if cmd.NArg() != 1 {
+		return cmdline.UsageError{Err: fmt.Errorf("%s takes one fleet, got %d: see sluice fleets", cmd.FullName(), cmd.NArg())}
+	}
+	fleet := cmd.Args().First()
+	if err := auth.CheckErasable(fleet); err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	relay, err := a.Relay(cmd)
+	if err != nil {
+		return err
+	}
+	if !cmd.Bool("yes") {
+		if !a.Attended(cmd) {
+			return cmdline.UsageError{Err: errors.New("erasing a fleet cannot be undone: confirm it in a terminal, or pass --yes")}
+		}
+		question := fmt.Sprintf("Erase all events, totals and devices of fleet %s at %s? This cannot be undone.", fleet, relay)
+		if yes, _ := a.Decide(ctx, cmd, question, false); !yes {
+			return errors.New("fleets erase: nothing was erased")
+		}
+	}
+	ctx, cancel := withResponseTimeout(ctx, eraseTimeout)
+	defer cancel()
+	d, err := sessions.EraseFleet(ctx, relay, fleet)
+	if err != nil {
+		return fmt.Errorf("fleets erase: %w", err)
+	}
+	result := "Erased fleet " + fleet + "."
+	if !d.Found {
+		result = "The relay did not list a fleet " + fleet + " (see sluice fleets). Anything stored under that name is erased."
+	}
+	_, err = fmt.Fprintf(a.Stdout, "%s\n%s\nBackups keep what they hold.\n", result, d.Erasure())
+	return err
+}

@@ -1,0 +1,90 @@
+package aepserver
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// maxErasing bounds the erasures under way, each of which has a goroutine.
+const maxErasing = 64
+
+var errFleetErased = errors.New("the token's fleet was erased")
+
+// eraseFleet implements DELETE /fleets (R3570). Loop only.
+func (s *Surface) eraseFleet(x *serve.Exchange, g *auth.Grant) {
+	if !s.guarded(x) || refuseRepeated(x, "fleet") {
+		return
+	}
+	if reason := s.erasureRefusal(x.Head, g); reason != "" {
+		forbid(x, -1, reason)
+		return
+	}
+	name, _ := http1.QueryValue(x.Head.RawQuery, "fleet")
+	if err := auth.CheckErasable(name); err != nil {
+		respond(x, 400, textCORSFields, fmt.Appendf(nil, "the query parameter fleet: %v\n", err))
+		return
+	}
+	if s.erasing.Add(1) > maxErasing {
+		s.erasing.Add(-1)
+		unavailable(x, fmt.Sprintf("%d fleets are being erased already (fixed limit)", maxErasing))
+		return
+	}
+	x.Keep()
+	w := s.worker(x.Worker())
+	log := s.cfg.Log.With("grant", g.Name, "fleet", name, "client", x.ClientAddr().String())
+	go func() {
+		defer s.erasing.Add(-1)
+		body, err := s.erase(name)
+		if err != nil {
+			log.Warn("fleet erasure not confirmed", "error", err)
+		} else {
+			log.Info("fleet erased")
+		}
+		w.OnLoop(func() { answerErasure(x, body, err) })
+	}()
+}
+
+// erasureRefusal returns why a request may not erase a fleet, or "" (R3571).
+func (s *Surface) erasureRefusal(h *http1.Head, g *auth.Grant) string {
+	_, tokenInURL := http1.QueryValue(h.RawQuery, "access_token")
+	switch {
+	case !s.cfg.Auth.Enabled() && h.Header("Origin") != nil:
+		return "this relay has no token, so web pages cannot erase fleets"
+	case s.cfg.Auth.Enabled() && tokenInURL:
+		return "to erase a fleet, send the token in the Authorization header, not in the URL"
+	case !g.IsPlain() || !g.Can(auth.Operate):
+		return "erasing a fleet needs a plain token, such as AEP_TOKEN; a grant is not enough"
+	}
+	return ""
+}
+
+// erase waits for the history and this node's other files, and returns the response's body.
+func (s *Surface) erase(name string) (body []byte, err error) {
+	found := s.hub.Find(name) != nil
+	stored := make(chan error, 1)
+	s.store.Erase(name, func(members string, err error) {
+		body = fmt.Appendf(nil, `{"fleet":%q,"found":%t,%s}`, name, found, members)
+		stored <- err
+	})
+	err = <-stored
+	if err == nil && s.cfg.FinishErasures != nil {
+		err = s.cfg.FinishErasures()
+	}
+	return body, err
+}
+
+func answerErasure(x *serve.Exchange, body []byte, err error) {
+	switch {
+	case errors.Is(err, history.ErrOlderNode), errors.Is(err, history.ErrTooManyErasures):
+		respond(x, 409, textCORSFields, []byte(err.Error()+"\n"))
+	case err != nil:
+		unavailable(x, "the erasure may be incomplete, so repeat it: "+err.Error())
+	default:
+		respond(x, 200, queryFields, body)
+	}
+}

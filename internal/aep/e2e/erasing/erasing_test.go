@@ -1,0 +1,204 @@
+package erasing
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/released"
+)
+
+const claimingHello = `{"type":"hello","versions":["0.1"],"role":"emitter","capabilities":{"experimental":{"sessions":["job"]}}}`
+
+// Covers R3570, R3571, R3572.
+func TestOnlyAConfirmedPlainTokenErases(t *testing.T) {
+	t.Parallel()
+	n := newNode(t).start(program)
+	n.publish("acme", formerMark)
+	n.run("plain", "acme", 78, "--yes")
+	n.run("plain", "--yes", 78, "takes one fleet")
+	n.run("plain", "default --yes", 78, "cannot be erased")
+	n.run("acme", "acme --yes", 1, "plain token")
+	n.run("plain", "typo --yes", 0, "did not list a fleet typo")
+	for query, status := range map[string]int{
+		"": 400, "fleet=default": 400, "fleet=*": 400, "fleet=ACME": 400, "fleet=acme&fleet=stays": 400,
+		"fleet=acme&access_token=" + token("plain"): 403,
+	} {
+		fixture.WantStatusText(t, query, n.do("plain", "DELETE /fleets?"+query, ""), status, "")
+	}
+	n.wantMarks("acme", formerMark)
+	n.erase()
+	n.run("plain", "acme --yes", 0, "did not list a fleet acme")
+}
+
+// Covers R3573, R3574, R3575.
+func TestTheNextOwnerFindsNothing(t *testing.T) {
+	t.Parallel()
+	for name, settings := range map[string][]string{"memory": nil, "file": {withHistory}} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, settings...).start(program)
+			checkHandover(t, n, n)
+		})
+	}
+}
+
+// Covers R3573, R3574, R3575.
+func TestTheNextOwnerFindsNothingInCluster(t *testing.T) {
+	t.Parallel()
+	cluster := "SLUICE_CLUSTER=" + natstest.Start(t, 1).URL()
+	checkHandover(t, newNode(t, withHistory, cluster).start(program), newNode(t, withHistory, cluster).start(program))
+}
+
+// checkHandover erases through one node, while the customers use n.
+func checkHandover(t *testing.T, eraser, n *node) {
+	n.publish("acme", formerMark)
+	n.publish("stays", otherMark)
+	device, otherDevice := n.fillOwnFiles("acme", formerMark), n.fillOwnFiles("stays", otherMark)
+	eraser.wantMarks("plain", formerMark, otherMark)
+	n.wantAEPWS("plain", formerMark, otherMark)
+	agent, otherAgent := n.as("acme").Socket(t, claimingHello), n.as("stays").Socket(t, claimingHello)
+	stream, watch, binding := n.open("acme", "/stream"), n.open("acme", "/sessions?watch=1"), n.dialAEPWS("acme")
+	streamOfAll, watchOfAll := n.open("plain", "/stream"), n.open("plain", "/sessions?watch=1")
+	awaitBlock(t, watchOfAll, "snapshot.end")
+
+	eraser.erase()
+	awaitBlock(t, stream, ": token-revoked")
+	awaitBlock(t, watch, ": token-revoked")
+	agent.Refused("unauthorized")
+	agent.Frame("closing")
+	agent.Closes(1008)
+	binding.Want("session.error")
+	binding.WantClose(1008)
+	awaitBlock(t, watchOfAll, "row.removed", formerMark)
+	otherAgent.Barrier()
+	if list := n.do("plain", "GET /fleets", ""); strings.Contains(string(list.Body), "acme") {
+		t.Errorf("the fleet is still listed: %s", list.Body)
+	}
+	n.wantMarks("plain", otherMark)
+	n.wantMarks("acme")
+	n.wantDevice("acme", device, 400)
+	n.wantDevice("stays", otherDevice, 200)
+
+	n.publish("acme", nextMark)
+	n.fillOwnFiles("acme", nextMark)
+	awaitBlock(t, streamOfAll, `"job"`, nextMark)
+	awaitBlock(t, watchOfAll, `"job"`, nextMark)
+	n.wantMarks("acme", nextMark)
+	n.wantMarks("stays", otherMark)
+	n.wantAEPWS("acme", nextMark)
+	n.wantAEPWS("plain", otherMark, nextMark)
+	n.awaitCleanFiles(device)
+}
+
+// Covers R3574, R3575.
+func TestAKilledRelayFinishesByItself(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, withHistory).start(program)
+	n.publish("acme", formerMark)
+	n.publish("stays", otherMark)
+	device := n.fillOwnFiles("acme", formerMark)
+	fixture.NoError(t, n.Stop()) // which saves a checkpoint
+	if got := n.filesWith(formerMark); !slices.Equal(got, []string{"aepws.db", "history.db"}) {
+		t.Fatalf("before erasing, the search finds %v", got)
+	}
+	path := filepath.Join(n.dir, "devices.json")
+	devices, err := os.ReadFile(path)
+	fixture.NoError(t, err)
+
+	n.start(program).erase()
+	n.Kill()
+	fixture.NoError(t, os.WriteFile(path, devices, 0o600)) // as if the kill had come earlier
+	checkReturn(t, n, device)
+}
+
+// Covers R3574, R3575.
+func TestANodeThatWasDownErasesTooInCluster(t *testing.T) {
+	t.Parallel()
+	cluster := "SLUICE_CLUSTER=" + natstest.Start(t, 1).URL()
+	eraser, n := newNode(t, withHistory, cluster).start(program), newNode(t, withHistory, cluster).start(program)
+	n.publish("acme", formerMark)
+	device := n.fillOwnFiles("acme", formerMark)
+	fixture.NoError(t, n.Stop())
+	eraser.erase()
+	eraser.publish("stays", otherMark)
+	fixture.NoError(t, eraser.Stop()) // its checkpoint is past the erasure
+	checkReturn(t, n, device)
+}
+
+// checkReturn starts a node after an erasure. Further starts must spare the next owner.
+func checkReturn(t *testing.T, n *node, device string) {
+	n.start(program)
+	n.wantMarks("plain", otherMark)
+	n.wantDevice("acme", device, 400)
+	n.publish("acme", nextMark)
+	nextDevice := n.fillOwnFiles("acme", nextMark)
+	n.wantAEPWS("acme", nextMark)
+	n.awaitCleanFiles(device)
+	for _, end := range []func(){n.Kill, func() { fixture.NoError(t, n.Stop()) }} {
+		end()
+		n.start(program)
+		n.wantMarks("acme", nextMark)
+		n.wantMarks("plain", nextMark, otherMark)
+		n.wantAEPWS("plain", nextMark)
+		n.wantDevice("acme", nextDevice, 200)
+	}
+}
+
+// Covers R810, R3575.
+func TestAnOlderReleaseServesNothingThatWasErased(t *testing.T) {
+	t.Parallel()
+	older := released.Program(t, released.V120)
+	n := newNode(t, withHistory).start(program)
+	n.publish("acme", formerMark)
+	device := n.fillOwnFiles("acme", formerMark)
+	n.fillOwnFiles("stays", otherMark)
+	fixture.NoError(t, n.Stop())
+	n.start(older).wantMarks("acme", formerMark)
+	n.run("plain", "acme --yes", 1, "needs Sluice 1.3")
+	fixture.NoError(t, n.Stop())
+
+	n.start(program).erase()
+	n.Kill()
+	n.wantNoStart(older)
+	n.start(program).publish("stays", otherMark)
+	n.awaitCleanFiles(device)
+	fixture.NoError(t, n.Stop())
+	n.wantNoStart(older)
+
+	n.settings = slices.DeleteFunc(n.settings, func(s string) bool { return s == withHistory })
+	n.start(older).wantAEPWS("plain", otherMark)
+}
+
+// Covers R810, R3570.
+func TestAnOlderNodePreventsErasingInCluster(t *testing.T) {
+	t.Parallel()
+	older := released.Program(t, released.V120)
+	cluster := "SLUICE_CLUSTER=" + natstest.Start(t, 1).URL()
+	old, n := newNode(t, withHistory, cluster).start(older), newNode(t, withHistory, cluster).start(program)
+	n.publish("acme", formerMark)
+	n.run("plain", "acme --yes", 1, "409")
+	old.wantMarks("acme", formerMark)
+	fixture.NoError(t, old.Stop())
+	poll.Until(t, "the erasure", func() bool { return n.do("plain", "DELETE /fleets?fleet=acme", "").Status == 200 })
+	n.publish("stays", otherMark)
+	fixture.NoError(t, n.Stop())
+	old.wantNoStart(older)
+}
+
+func (n *node) wantNoStart(older string) {
+	n.t.Helper()
+	r, err := process.StartRelay(older, []string{"serve"}, n.settings...)
+	if err == nil {
+		r.Kill()
+		n.t.Fatalf("the older release has started:\n%s", r.Tail())
+	}
+	if text := err.Error(); !strings.Contains(text, "newer") && !strings.Contains(text, "upgrade sluice") {
+		n.t.Fatalf("the older release fails for another reason: %v", err)
+	}
+}
