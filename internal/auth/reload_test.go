@@ -104,7 +104,7 @@ func variedFiles() (files []string) {
 	add("[[grant]];", "name='door';token='listed';may=['observe']", "name='wall';token='listed';may=['control']",
 		"name='wall';may=['observe'];token_sha256='"+strings.Repeat("0", 64)+"'")
 	const everybody = grant + "fleet='blue';" + peopleTable + clusterTable + "namespaces=['b*'];"
-	const bounds = "buffer=1;max_sessions=1;buffer_bytes=1;bytes_per_second=1;owners=true"
+	const bounds = "buffer=1;max_sessions=1;buffer_bytes=1;bytes_per_second=1;events_per_second=1;max_connections=1;owners=true"
 	add("max_fleets=9;"+everybody, "", "[fleet_defaults];"+bounds, "[fleet.blue];"+bounds)
 	return files
 }

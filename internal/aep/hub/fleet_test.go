@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -98,4 +100,20 @@ func TestNamedFleetKeepsItsPlace(t *testing.T) {
 			t.Errorf("fleet %q: error %v, want it to fit: %v", c.fleet, err, c.fits)
 		}
 	}
+}
+
+// Covers R3506.
+func TestErasedFleetsNameStartsWithoutCountsOrDebt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := aeptest.NewRightsRig(t)
+		limitFleets(r, map[string]auth.FleetLimits{"blue": {EventsPerSecond: 0.001}})
+		event := aeptest.StartOf("ann", "a")
+		aeptest.WantInOrder(t, r.AnswerToPost("blue", event), " 202 ")
+		aeptest.WantInOrder(t, r.AnswerToPost("blue", event), " 429 ")
+		r.Hub.EraseFleet("blue", time.Now(), func(*hub.Fleet) {})
+		if counts, found := r.Config.Auth.CountsOfFleet("blue"); found {
+			t.Errorf("still counted: %+v", counts)
+		}
+		aeptest.WantInOrder(t, r.AnswerToPost("blue", event), " 202 ")
+	})
 }
