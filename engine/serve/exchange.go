@@ -43,6 +43,7 @@ type Exchange struct {
 	isHead    bool // the answer has no body
 	proxied   bool // see http1.Head.Proxied
 	keepAlive bool
+	noLinger  bool // see SkipLinger
 	expects   bool // the client waits for 100 Continue
 	reading   bool // ReadBody was called
 	responded bool
@@ -122,6 +123,10 @@ func (x *Exchange) BodyRate(window time.Duration, minBytes int64) {
 }
 
 var continueFrame = []byte(http1.Continue)
+
+// SkipLinger makes a short response that closes the connection free it at once. A request
+// with a body still lingers, because its client could lose the response to a reset (R76).
+func (x *Exchange) SkipLinger() { x.noLinger = x.length == 0 }
 
 // CloseAfterResponse turns keep-alive off for a request that is not an upgrade.
 func (x *Exchange) CloseAfterResponse() { x.keepAlive = false }
@@ -238,6 +243,7 @@ func (x *Exchange) settle() {
 	if keepAlive && !x.ended {
 		return
 	}
+	noLinger := x.noLinger
 	c.x = nil
 	x.lost()
 	c.w.freeExchange(x)
@@ -245,6 +251,9 @@ func (x *Exchange) settle() {
 		c.closeAfterFlush()
 	}
 	c.afterWrite()
+	if noLinger && c.phase == phaseLinger {
+		c.close()
+	}
 }
 
 // data takes body bytes from the parser.

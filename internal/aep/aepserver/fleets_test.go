@@ -41,6 +41,10 @@ func TestNearlyFullRelayServesAnotherFleet(t *testing.T) {
 		r.JoinAs("blue")
 		r.Config.Auth.SetCapacity(func() auth.Capacity { return auth.Capacity{Open: 16, Limit: 16, Setting: "SLUICE_MAX_CONNS"} })
 		r.Ask("GET /stream", "Authorization: Bearer t-blue").WantResponse(" 503 ", "reserved", "SLUICE_MAX_CONNS")
+		r.Run()
+		if n := r.Worker.Conns(); n != 1 {
+			t.Errorf("%d connections, want the refused one closed", n)
+		}
 		aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.StartOf("ann", "a")), " 202 ", "Connection: close")
 		w := r.JoinAs("red")
 		w.Say(`{"type":"ping","t":1}`)

@@ -74,6 +74,13 @@ func (s *Surface) retryLater(x *serve.Exchange, status int, reason string) {
 	x.Respond(&http1.Response{Status: status, Fields: retryFields(wait), Body: []byte(reason + "\n")})
 }
 
+// refuseConnection answers an error of Grant.Connect. A client that leaks connections may
+// leak refused ones too, so the relay does not wait for it to close (R3503).
+func (s *Surface) refuseConnection(x *serve.Exchange, err error) {
+	x.SkipLinger()
+	s.retryLater(x, auth.RefusalStatus(err), err.Error())
+}
+
 // retryFields are the fields of a refusal that the client may retry after wait.
 func retryFields(wait time.Duration) []http1.Field {
 	return []http1.Field{

@@ -72,7 +72,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	if err := grant.Connect(); err != nil {
-		s.retryLater(x, auth.RefusalStatus(err), err.Error())
+		s.refuseConnection(x, err)
 		return
 	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}

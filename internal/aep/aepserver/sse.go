@@ -107,7 +107,7 @@ func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 		return
 	}
 	if err := grant.Connect(); err != nil {
-		s.retryLater(x, auth.RefusalStatus(err), err.Error())
+		s.refuseConnection(x, err)
 		return
 	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}

@@ -91,6 +91,8 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 	if grant != nil {
 		if err := s.connect(grant); err != nil {
 			s.open.Add(-1)
+			x.CloseAfterResponse()
+			x.SkipLinger() // the client may never close (R3503)
 			s.refuse(x, refusedConnections, auth.RefusalStatus(err), aepws.InternalError, err.Error(), retryField)
 			return
 		}
