@@ -65,7 +65,8 @@ func (s *Surface) erasureRefusal(h *http1.Head, g *auth.Grant) string {
 
 // erase waits for the history and this node's other files, and returns the response's body.
 func (s *Surface) erase(name string) (body []byte, err error) {
-	found := s.hub.Find(name) != nil
+	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
+	found := isCounted || s.hub.Find(name) != nil
 	stored := make(chan error, 1)
 	s.store.Erase(name, func(members string, err error) {
 		body = fmt.Appendf(nil, `{"fleet":%q,"found":%t,%s}`, name, found, members)

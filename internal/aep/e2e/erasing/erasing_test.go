@@ -202,3 +202,24 @@ func (n *node) wantNoStart(older string) {
 		n.t.Fatalf("the older release fails for another reason: %v", err)
 	}
 }
+
+// Covers R3574.
+func TestAnErasureIsNotConfirmedWhileDevicesMayRemain(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	fixture.NoError(t, os.WriteFile(filepath.Join(n.dir, "devices.json"), []byte("{damaged"), 0o600))
+	n.start(program).run("plain", "acme --yes", 1, "cannot rewrite devices.json")
+}
+
+// Covers R3575.
+func TestAReaderOfAllFleetsResumesAtAnErasedEvent(t *testing.T) {
+	t.Parallel()
+	n := newNode(t).start(program)
+	n.fillOwnFiles("stays", "before")
+	n.fillOwnFiles("acme", formerMark)
+	n.fillOwnFiles("stays", "after")
+	n.erase()
+	n.wantAEPWSAfter("plain", formerMark+":2", "after")
+	n.Kill()
+	n.start(program).wantAEPWSAfter("plain", formerMark+":2", "after")
+}

@@ -131,10 +131,15 @@ func (n *node) dialAEPWS(name string) *fixture.AEPWS {
 // wantAEPWS replays the aep-0.1 log, which must begin with these events.
 func (n *node) wantAEPWS(name string, ids ...string) {
 	n.t.Helper()
+	n.wantAEPWSAfter(name, "start:0", ids...)
+}
+
+func (n *node) wantAEPWSAfter(name, cursor string, ids ...string) {
+	n.t.Helper()
 	w := n.dialAEPWS(name)
 	defer w.Close()
 	w.Say(`{"aep_version":"0.1","id":"sub","type":"subscription.requested","source":"agent:a","created_at":"2026-01-01T00:00:00Z",` +
-		`"payload":{"types":["task.*"],"delivery_mode":"replayable","from_cursor":"start:0"}}`)
+		`"payload":{"types":["task.*"],"delivery_mode":"replayable","from_cursor":"` + cursor + `"}}`)
 	w.Want("subscription.created")
 	for _, id := range ids {
 		if got := w.Want("task.progress").ID; got != id {
