@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -89,6 +90,70 @@ func TestAnErasedFleetLeavesTheFile(t *testing.T) {
 		if err := r.tryErase("default"); !errors.Is(err, store.ErrDefaultFleet) {
 			t.Errorf("erasing the default fleet: %v", err)
 		}
+	})
+}
+
+// Covers R3544.
+func TestAnErasureBetweenTwoPartsOfASave(t *testing.T) {
+	for _, reused := range []bool{false, true} {
+		withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
+			r.store(append(questionsOf("old", 200, 1), usageEvent(1, 100, "1"))...)
+			r.file.afterPart.Store(new(func() {
+				r.erase()
+				if reused {
+					r.store(usageEvent(1, 7, "1"))
+				}
+			}))
+			time.Sleep(11 * time.Minute)
+			r.restart(t)
+			if !reused {
+				r.wantErased()
+				return
+			}
+			r.wantListed("s:1")
+			r.wantTokens(7)
+		})
+	}
+}
+
+// Covers R3542 and R3543.
+func TestTrimmingAnErasedFleetIsNoLoss(t *testing.T) {
+	withFile(t, historystore.Config{MaxAge: 10 * time.Minute}, func(t *testing.T, r *rig) {
+		start := r.journal.Head()
+		r.store(usageEvent(1, 100, "1"))
+		r.erase()
+		time.Sleep(12 * time.Minute)
+		r.restart(t)
+		r.wantErased()
+		r.store(startOf("new"))
+		var read sessionsRead
+		if _, err := r.journal.NewReader(start, nil).Read(t.Context(), &read); err != nil || !slices.Equal(read, []string{"new"}) {
+			t.Errorf("read %v; error %v", read, err)
+		}
+	})
+}
+
+// Covers R3544.
+func TestABackupKeepsAnUnfinishedErasure(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
+		r.store(usageEvent(1, 100, "1"))
+		if err := r.journal.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		// No journal reads this marker, so the checkpoint keeps the fleet.
+		marker := history.Pack([]history.Record{{Kind: history.KindErase, Fleet: "blue"}})
+		_, appendErr := r.file.Append(t.Context(), "marker", []history.Group{marker})
+		backup := filepath.Join(t.TempDir(), "backup.db")
+		backupErr := historystore.Backup(t.Context(), r.cfg.Path, backup)
+		r.stop(t)
+		_, err := historystore.Restore(t.Context(), backup, r.cfg.Path)
+		if err := errors.Join(appendErr, backupErr, err); err != nil {
+			t.Fatal(err)
+		}
+		r.start(t)
+		r.wantErased()
+		r.wantListed()
+		r.wantTokens(0)
 	})
 }
 

@@ -324,6 +324,9 @@ func (m *stateModel) evict(r *modelRelay) {
 
 // claim brings a summary back into memory, and keeps it there longer than others.
 func (m *stateModel) claim(r *modelRelay) {
+	if r.Journal.Stats().Restoring { // it lags within a read-back, and admits nobody
+		return
+	}
 	if len(r.claims) == 2 {
 		r.claims[0].Reset()
 		r.claims = r.claims[1:]

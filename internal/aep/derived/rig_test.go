@@ -42,6 +42,8 @@ type countingFile struct {
 	cutsSaves atomic.Bool
 	// getTime is how long each Get takes, as a time.Duration.
 	getTime atomic.Int64
+	// afterPart runs once, after the next part is stored.
+	afterPart atomic.Pointer[func()]
 }
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
@@ -57,7 +59,11 @@ func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 			l.extraBytes.Store(0)
 		}
 	}
-	return l.Log.Save(ctx, p)
+	err := l.Log.Save(ctx, p)
+	if f := l.afterPart.Swap(nil); f != nil {
+		(*f)()
+	}
+	return err
 }
 
 func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {

@@ -1,6 +1,9 @@
 package history
 
-import "context"
+import (
+	"context"
+	"maps"
+)
 
 // FleetLog is a Log that keeps each fleet's events in batches of their own, and drops
 // those of the fleet that holds most (R1810). Its numbers grow by one, so a number
@@ -63,23 +66,24 @@ func (d *Drops) Through(first uint64, fleet string) uint64 {
 }
 
 // latestOf returns the latest dropped batch that may have held events of some fleets, or of
-// any if none is named. It leaves out losses that are known to be older than millis.
-func (d *Drops) latestOf(first uint64, fleets []string, millis int64) uint64 {
+// any if none is named. It leaves out losses that are known to be older than millis, and
+// those of fleets that were erased since.
+func (d *Drops) latestOf(first uint64, fleets []string, millis int64, erased Erasures) uint64 {
 	latest := d.Common(first)
 	if d == nil {
 		return latest
 	}
-	note := func(drop Drop) {
-		if drop.Millis >= millis {
+	note := func(name string, drop Drop) {
+		if drop.Millis >= millis && drop.Batch > erased[name].Batch {
 			latest = max(latest, drop.Batch)
 		}
 	}
 	for _, name := range fleets {
-		note(d.Fleets[name])
+		note(name, d.Fleets[name])
 	}
 	if len(fleets) == 0 {
-		for _, drop := range d.Fleets {
-			note(drop)
+		for name, drop := range d.Fleets {
+			note(name, drop)
 		}
 	}
 	return latest
@@ -111,6 +115,17 @@ func (d *Drops) after(earlier *Drops) *Drops {
 		}
 	}
 	return &later
+}
+
+// without leaves out the drops of fleets that were erased since.
+func (d *Drops) without(erased Erasures) *Drops {
+	if d == nil || len(erased) == 0 {
+		return d
+	}
+	rest := *d
+	rest.Fleets = maps.Clone(d.Fleets)
+	maps.DeleteFunc(rest.Fleets, func(name string, drop Drop) bool { return drop.Batch < erased[name].Batch })
+	return &rest
 }
 
 // isLater reports whether d has a drop that other lacks.

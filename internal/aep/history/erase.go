@@ -8,13 +8,13 @@ import (
 
 // This file has the journal's part in erasing a fleet. Package derived has the design.
 
-// maxErasures bounds the names that were ever erased. Each takes about 100 bytes for good.
-const maxErasures = 100_000
+// MaxErasures bounds the names that were ever erased. Each takes about 100 bytes for good.
+const MaxErasures = 100_000
 
-// Errors of Erase after which nothing has changed.
+// The reasons for refusing an erasure.
 var (
 	ErrOlderNode       = errors.New("an older node would stop at the erasure; upgrade all nodes first")
-	ErrTooManyErasures = fmt.Errorf("the history has %d erased fleets (fixed limit)", maxErasures)
+	ErrTooManyErasures = fmt.Errorf("the relay remembers %d erased fleets (fixed limit)", MaxErasures)
 )
 
 var errNotErased = errors.New("the erasure has not taken effect; check the nodes' clocks, and repeat it")
@@ -27,6 +27,7 @@ type VersionedLog interface {
 }
 
 // Erase appends the marker that ends a fleet, and waits until the sink has it (R3540).
+// The caller keeps to MaxErasures.
 func (j *Journal) Erase(fleet string) error {
 	// A node that has just joined shows only once its heartbeat is read.
 	if err := awaitCall(j.Barrier); err != nil {
@@ -38,9 +39,6 @@ func (j *Journal) Erase(fleet string) error {
 		}
 	}
 	before := j.Erasures()
-	if _, repeats := before[fleet]; !repeats && len(before) >= maxErasures {
-		return ErrTooManyErasures
-	}
 	marker := []Record{{Kind: KindErase, Fleet: fleet}}
 	err := awaitCall(func(done func(error)) error { return j.Submit(marker, done) })
 	if err == nil && j.Erasures()[fleet].Is(before[fleet]) {
@@ -98,6 +96,7 @@ func (j *Journal) applyErasure(marker *Record) {
 	}
 	j.AddErasures(Erasures{marker.Fleet: e})
 	j.cache.dropBlocks(func(b *block) bool { return b.fleets[marker.Fleet] != 0 })
+	j.ledger.erase(marker.Fleet)
 	j.orders.Delete(marker.Fleet)
 }
 

@@ -74,7 +74,7 @@ func scan(ctx context.Context, log Source, state State, fleets []string, gap fun
 			return err
 		}
 		hasHole := slice.Drops == nil || uint64(len(slice.Batches)) < slice.Next-next
-		if hasHole && slice.Drops.after(state.Drops).latestOf(slice.First, fleets, 0) >= next {
+		if hasHole && slice.Drops.after(state.Drops).latestOf(slice.First, fleets, 0, nil) >= next {
 			gap(Trimmed, next)
 		}
 		for _, b := range slice.Batches {

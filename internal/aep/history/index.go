@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -90,6 +91,10 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 	x.spans = nil
 	x.deleted = map[sessionKey]Cursor{}
 	x.floor, x.first = state.First, state.First
+	if state.Drops != nil { // a file that was copied back has lost its later erasures
+		x.erased = maps.Clone(x.erased)
+		maps.DeleteFunc(x.erased, func(_ string, e Erasure) bool { return e.Batch > state.Last })
+	}
 	x.unsaved = nil
 	x.archive = archive
 	x.recent = newSegmentCache(x.recentBytes)
@@ -117,7 +122,7 @@ func (x *index) noteDrops(d *Drops) {
 func (x *index) dropped(fleets ...string) uint64 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return x.drops.latestOf(0, fleets, 0)
+	return x.drops.latestOf(0, fleets, 0, x.erased)
 }
 
 // begin says from which number on the follower has really read the log.

@@ -107,7 +107,7 @@ func (j *Journal) followTrims() {
 		if err == nil && j.stats.Resets == resets && !j.stats.Restoring {
 			j.index.trim(t.first)
 			j.index.noteDrops(t.drops)
-			early = j.ledger.trim(t.first, t.drops)
+			early = j.ledger.trim(t.first, t.drops.without(j.Erasures()))
 			j.stats.DroppedEarly += early.events
 		}
 		j.mu.Unlock()

@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -77,6 +78,16 @@ func (l *ledger) add(end Cursor, records []Record) {
 			r.events, r.bytes = r.events+1, r.bytes+int64(len(e.Text))
 			r.fleets[e.Fleet] += int64(len(e.Text))
 		}
+	}
+}
+
+// erase takes a fleet's events out, so that dropping their batches counts as no loss.
+func (l *ledger) erase(fleet string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := &Drops{Fleets: map[string]Drop{fleet: {Batch: math.MaxUint64}}}
+	for i := range l.runs {
+		l.runs[i].trim(0, all)
 	}
 }
 

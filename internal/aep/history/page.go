@@ -25,6 +25,7 @@ type page struct {
 	visitor Visitor
 	head    Cursor
 	applied uint64
+	erased  Erasures
 	began   time.Time
 
 	bytes, reads, tests int

@@ -114,7 +114,7 @@ func (p *page) passLoss(t trims, batch uint64) {
 	if holeEnds && batch <= p.next {
 		return
 	}
-	through := t.drops.latestOf(t.first, p.fleets, since)
+	through := t.drops.latestOf(t.first, p.fleets, since, p.erased)
 	if through < p.next {
 		return
 	}

@@ -150,7 +150,7 @@ func (r *Reader) firstNumber() uint64 {
 // Read reads one page and reports whether it has reached the end. It blocks, so
 // call it in a job (see Schedule). After an error it may be called again.
 func (r *Reader) Read(ctx context.Context, v Visitor) (end bool, err error) {
-	p := page{Reader: r, ctx: ctx, visitor: v, began: time.Now()}
+	p := page{Reader: r, ctx: ctx, visitor: v, erased: r.j.Erasures(), began: time.Now()}
 	if p.head, p.applied, err = r.j.readable(); err != nil {
 		return false, err
 	}

@@ -130,7 +130,7 @@ func (f *follower) resume(start Start) (*Salvage, error) {
 	defer f.sinkMu.Unlock()
 	f.placed = m.placed
 	f.ledger.reset(start.Log, m.runs)
-	f.ledger.trim(start.Log.First, start.Log.Drops) // what went while no relay ran is not counted
+	f.ledger.trim(start.Log.First, start.Log.Drops.without(f.Erasures())) // what went while no relay ran is not counted
 	if err := f.index.resume(m, start.Items); err != nil {
 		return nil, err
 	}

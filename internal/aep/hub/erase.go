@@ -32,6 +32,13 @@ func (h *Hub) ErasedAt(name string) time.Time {
 	return h.erasedAt[name]
 }
 
+// ErasedCount returns how many names were ever erased.
+func (h *Hub) ErasedCount() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.erasedAt)
+}
+
 // Erased reports whether the fleet has left the hub. Its name may be another's by now.
 func (f *Fleet) Erased() bool { return f.erased.Load() }
 

@@ -27,6 +27,10 @@ func (s *Store) Erase(name string, done func(members string, err error)) {
 			done("", ErrDefaultFleet)
 			return
 		}
+		if s.hub.ErasedAt(name).IsZero() && s.hub.ErasedCount() >= history.MaxErasures {
+			done("", history.ErrTooManyErasures)
+			return
+		}
 		done(s.erase(name))
 	}()
 }

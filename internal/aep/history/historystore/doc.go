@@ -27,5 +27,5 @@
 //   - HISTORYSTORE-6: while saves succeed, neither an append nor retention drops a row
 //     above the checkpoint's mark (guard.go), and the mark never goes back.
 //   - HISTORYSTORE-7: a file with an erasure has version 3. From the marker's commit on, no
-//     earlier item of its fleet is read or saved (erasures.go).
+//     earlier item of its fleet is returned or saved (erasures.go).
 package historystore
