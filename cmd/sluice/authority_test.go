@@ -47,6 +47,7 @@ var dialling = []string{
 	"emit --url $URL $DIR/aep.json",
 	"firehose publish --url $URL --hex $DIR/frame.txt",
 	"firehose tail --url $URL",
+	"fleets --url $URL",
 	"fleets erase --url $URL --yes gone",
 	"forward --url $URL --to $PLAIN",
 	"forward --url $PLAIN --to $URL --since all --type run.started",

@@ -90,7 +90,7 @@ var (
 func parseOnly(ctx context.Context, args []string) error {
 	root := sluice(cmdtest.Env())
 	eachCommand(root, "sluice", func(c *cli.Command, _ string) {
-		if len(c.Commands) > 0 && c.Name != "adapter" && c.Name != "sessions" { // other groups only report a missing command
+		if len(c.Commands) > 0 && c.Name != "adapter" && c.Name != "sessions" && c.Name != "fleets" { // other groups only report a missing command
 			return
 		}
 		c.Action = func(_ context.Context, c *cli.Command) error {
