@@ -170,6 +170,9 @@ func (s *Server) Start() {
 	s.cmd = cmd
 }
 
+// PID returns the process ID of a running server.
+func (s *Server) PID() int { return s.cmd.Process.Pid }
+
 // Kill ends the server as kill -9 does.
 func (s *Server) Kill() { s.end(syscall.SIGKILL) }
 
