@@ -67,10 +67,8 @@ type source struct {
 }
 
 func newSource(cell *deployment) *source {
-	conn, err := relaytest.Dial(cell.nodes[0].Addr)
-	fixture.NoError(cell.tb, err)
-	cell.tb.Cleanup(func() { _ = conn.Close() })
-	return &source{client: cell.client(0, operatorToken), conn: conn}
+	c := cell.client(0, operatorToken)
+	return &source{client: c, conn: c.dial()}
 }
 
 func (s *source) send(b *testing.B, requests int) {

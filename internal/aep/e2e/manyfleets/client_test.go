@@ -24,6 +24,13 @@ func (c client) request(method, target, body string) string {
 		method, target, c.addr, c.token, len(body), body)
 }
 
+func (c client) dial() *relaytest.Conn {
+	conn, err := relaytest.Dial(c.addr)
+	fixture.NoError(c.tb, err)
+	c.tb.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
 func (c client) do(method, target, body string) *relaytest.Response {
 	c.tb.Helper()
 	response, err := relaytest.Do(c.addr, method, c.request(method, target, body), poll.Patience)

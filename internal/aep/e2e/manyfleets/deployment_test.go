@@ -1,6 +1,7 @@
 package manyfleets
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -46,10 +47,11 @@ func (i *issuer) table(audience string) string {
 	return fmt.Sprintf("[[issuer]]\nissuer = %q\nkeys = %q\naudience = %q\nmay = ['publish', 'observe']\n", issuerName, i.keyFile, audience)
 }
 
+// token never returns the same one twice, because the relay remembers a refusal for a second.
 func (i *issuer) token(namespace, audience string) string {
 	token, err := i.signer.Sign(signed.Claims{
 		Issuer: issuerName, Audience: []string{audience}, Expires: time.Now().Add(time.Hour),
-		Subject: "system:serviceaccount:" + namespace + ":agent",
+		Subject: "system:serviceaccount:" + namespace + ":agent", ID: rand.Text(),
 	})
 	fixture.NoError(i.tb, err)
 	return token
