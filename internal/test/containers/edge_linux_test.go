@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"os"
@@ -60,6 +61,14 @@ func TestEdgePage(t *testing.T) {
 	r.section("Publish and follow")
 	r.checkGrants()
 	r.wantOutput(showProbe, `"tcpSocket":{"port":"http"}`)
+
+	r.section("Limit a fleet")
+	r.section("See what each fleet uses")
+	r.Await("green", r.Last)
+	r.addManyFleets()
+	r.section("Archive all fleets")
+	r.RunScript("AEP_TOKEN=many-fleets-token-1500 sluice sessions")
+	r.checkRemoval()
 
 	r.section("Size it")
 	r.wantOutput("kubectl -n sluice exec sluice-0 -- /sluice serve --print-config", "SLUICE_HISTORY_AGE=720h")
@@ -179,6 +188,30 @@ func (r *reader) checkGrants() {
 	}
 }
 
+// addManyFleets writes more grants than a client-side apply could hold. The page's next
+// step applies them.
+func (r *reader) addManyFleets() {
+	var grants strings.Builder
+	for i := 2; i <= 1500; i++ {
+		digest := sha256.Sum256(fmt.Append(nil, "many-fleets-token-", i))
+		fmt.Fprintf(&grants, "[[grant]]\nname = 'people'\nfleet = 'tenant-%d'\nmay = ['observe', 'control']\ntoken_sha256 = '%x'\n", i, digest)
+	}
+	r.Save("fleets/many.toml", grants.String())
+}
+
+// checkRemoval checks that the page's steps lock a fleet's agents out, and erase only its events.
+func (r *reader) checkRemoval() {
+	const asAgent = "export AEP_TOKEN=$(kubectl -n tenant-1 create token agent --audience sluice); "
+	r.RunScript(asAgent + emit("leaving"))
+	r.Await("tenant-1 x.test.mark.leaving", r.Background...)
+	r.section("Remove a fleet")
+	r.wantOutput(asAgent+"! "+emit("too_late"), "401 Unauthorized")
+	stored := r.RunScript("sluice tail --token-file archive.token --no-follow --json")
+	if !strings.Contains(stored, "index-7") || strings.Contains(stored, "leaving") {
+		r.T.Errorf("the history after the erasure:\n%s", stored)
+	}
+}
+
 func (r *reader) checkNodesShareEvents() {
 	r.publish("on_nats")
 	for i := range 3 {
@@ -244,7 +277,7 @@ func (r *reader) checkBadUpdateCanBeUndone() {
 	r.RunScript(`
 		kubectl -n sluice set env statefulset/sluice SLUICE_DELAY=soon
 		until kubectl -n sluice get pod sluice-2 -o yaml | grep soon; do sleep 0.5; done
-		kubectl apply -k relay`)
+		kubectl apply --server-side --force-conflicts -k relay`)
 	r.awaitRollout()
 }
 
