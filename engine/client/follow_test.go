@@ -26,7 +26,7 @@ func TestOnlyCompleteBlocksCount(t *testing.T) {
 	got, _ := blocksOf(strings.NewReader(sampleStream))
 	want := []block{{id: "c0", retry: 7 * time.Millisecond}, {"gap", "c1", []byte("{}"), 0}, {data: []byte("a\nb")}}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("got %#v, want %#v", got, want)
 	}
 }
 
@@ -59,7 +59,7 @@ func FuzzBlocksDoNotDependOnReads(f *testing.F) {
 		whole, _ := blocksOf(strings.NewReader(stream))
 		split, _ := blocksOf(iotest.OneByteReader(strings.NewReader(stream)))
 		if !reflect.DeepEqual(whole, split) {
-			t.Errorf("%q and %q", whole, split)
+			t.Errorf("%#v and %#v", whole, split)
 		}
 	})
 }
