@@ -67,16 +67,11 @@ func (s *Surface) erasureRefusal(h *http1.Head, g *auth.Grant) string {
 func (s *Surface) erase(name string) (body []byte, err error) {
 	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
 	found := isCounted || s.hub.Find(name) != nil
-	stored := make(chan error, 1)
-	s.store.Erase(name, func(members string, err error) {
-		body = fmt.Appendf(nil, `{"fleet":%q,"found":%t,%s}`, name, found, members)
-		stored <- err
-	})
-	err = <-stored
+	members, err := s.store.Erase(name)
 	if err == nil && s.cfg.FinishErasures != nil {
 		err = s.cfg.FinishErasures()
 	}
-	return body, err
+	return fmt.Appendf(nil, `{"fleet":%q,"found":%t,%s}`, name, found, members), err
 }
 
 func answerErasure(x *serve.Exchange, body []byte, err error) {

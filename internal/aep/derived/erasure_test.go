@@ -20,9 +20,8 @@ import (
 )
 
 func (r *rig) tryErase(fleet string) error {
-	done := make(chan error)
-	r.node.Erase(fleet, func(_ string, err error) { done <- err })
-	return <-done
+	_, err := r.node.Erase(fleet)
+	return err
 }
 
 func (r *rig) erase() {

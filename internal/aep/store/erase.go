@@ -19,20 +19,16 @@ var (
 )
 
 // Erase ends the fleet of that name on every node, whether or not this one knows it (R3540).
-// It does not block, and calls done as Delete does, on another goroutine. After an error the
-// fleet may be erased all the same, and the call can be repeated.
-func (s *Store) Erase(name string, done func(members string, err error)) {
-	go func() {
-		if name == "" || name == auth.DefaultFleet {
-			done("", ErrDefaultFleet)
-			return
-		}
-		if s.hub.ErasedAt(name).IsZero() && s.hub.ErasedCount() >= history.MaxErasures {
-			done("", history.ErrTooManyErasures)
-			return
-		}
-		done(s.erase(name))
-	}()
+// It blocks, and returns JSON members as Delete does. After an error the fleet may be erased
+// all the same, and the call can be repeated.
+func (s *Store) Erase(name string) (members string, err error) {
+	if name == "" || name == auth.DefaultFleet {
+		return "", ErrDefaultFleet
+	}
+	if s.hub.ErasedAt(name).IsZero() && s.hub.ErasedCount() >= history.MaxErasures {
+		return "", history.ErrTooManyErasures
+	}
+	return s.erase(name)
 }
 
 func (m memoryStore) erase(name string) (string, error) {
