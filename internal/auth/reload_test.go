@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 var (
@@ -209,10 +211,9 @@ func TestFirstFetchFromANewAddressDecides(t *testing.T) {
 		r.check(err)
 		r.load("[[issuer]];keys='" + server.URL + "'")
 		r.check(r.Ended(g, time.Now()))
-		for start := time.Now(); len(r.issuers().Poll(start)) == 0; time.Sleep(time.Millisecond) {
-			if time.Since(start) > time.Minute {
-				t.Fatalf("the fetch of %s was not reported", body)
-			}
+		start := time.Now()
+		if !poll.Within(time.Minute, func() bool { return len(r.issuers().Poll(start)) > 0 }) {
+			t.Fatalf("the fetch of %s was not reported", body)
 		}
 		if err := r.Ended(g, time.Now()); (err == nil) != want {
 			t.Errorf("after fetching %s: %v", body, err)

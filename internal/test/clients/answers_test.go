@@ -3,13 +3,13 @@ package clients
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // answerCase is an answer to a question, and what its asker makes of it.
@@ -47,7 +47,7 @@ func answerCases(t *testing.T) []answerCase {
 		{"text", `{"text":"\u00a0allow "}`, "", "allow"},
 		longest(`\u0001`),
 	}
-	if os.Getenv("SLUICE_SLOW") == "" {
+	if !slow.On() {
 		return cases
 	}
 	// Encoders disagree on the size of each of these.

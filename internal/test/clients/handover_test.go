@@ -3,7 +3,6 @@ package clients
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // withHandler has the options of a client that handles Stop and vendorCommand.
@@ -139,8 +139,8 @@ func TestALateAcknowledgementChangesNoClaim(t *testing.T) {
 			t.Helper()
 			a.takeOver(session, "old")
 			calls := len(a.calls())
-			slow := relaytest.Event{Type: vendorCommand, Session: session, NoSeq: true, Data: `{"sleep":500}`}
-			team.connect(machine.people["alice"].Token).say(slow.JSON())
+			slowCommand := relaytest.Event{Type: vendorCommand, Session: session, NoSeq: true, Data: `{"sleep":500}`}
+			team.connect(machine.people["alice"].Token).say(slowCommand.JSON())
 			poll.Until(t, "the handler starts", func() bool { return len(a.calls()) > calls })
 			a.do("release", object{"handle": "old"})
 			meanwhile()
@@ -301,9 +301,7 @@ func TestEpochsDoNotRunAheadOfTheClock(t *testing.T) {
 
 // R3354
 func TestShortSessionsLeaveAWaitingQuestionItsClaim(t *testing.T) {
-	if os.Getenv("SLUICE_SLOW") == "" {
-		t.Skip("SLUICE_SLOW is not set: run make test-slow")
-	}
+	slow.Only(t)
 	f := func(name, program, typ string) {
 		t.Run(name, func(t *testing.T) {
 			forEachClient(t, func(t *testing.T, team *team) {

@@ -3,13 +3,13 @@ package clients
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // connectBoth gives a client a socket and a stream that have worked, and returns its read of the next item.
@@ -132,9 +132,7 @@ func TestARateLimitCausesNoStormOfReconnects(t *testing.T) {
 
 // Version 1.2.0 is silent while it holds a socket back (R3341).
 func TestASilentRateLimitStillLetsEventsThrough(t *testing.T) {
-	if os.Getenv("SLUICE_SLOW") == "" {
-		t.Skip("it takes half a minute: set SLUICE_SLOW=1")
-	}
+	slow.Only(t)
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.program = released.Program(t, released.V120)
 		team.publishAtOnePerSecond(2, 8)
