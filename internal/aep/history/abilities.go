@@ -1,8 +1,8 @@
 package history
 
 // logAbilities is what a Log can do beyond its interface. A field is nil if the log lacks
-// that ability. Two combinations are deployed: SQLite has fleets, checkpoints and archive,
-// and a cluster has checkpoints, buckets, beating and versioned.
+// that ability. Two combinations are deployed: both have checkpoints and versioned, SQLite
+// also has fleets and archive, and a cluster buckets and beating.
 type logAbilities struct {
 	fleets      FleetLog
 	checkpoints Checkpoints

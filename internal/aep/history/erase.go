@@ -22,7 +22,7 @@ var errNotErased = errors.New("the erasure has not taken effect; check the nodes
 // VersionedLog is a Log that knows who else reads it.
 type VersionedLog interface {
 	// CheckReaders returns an ErrOlderNode if a live node cannot read groups of a version, and
-	// another error if it cannot tell. It does not block.
+	// another error if it cannot tell.
 	CheckReaders(version int) error
 }
 

@@ -28,7 +28,7 @@ func TestAnErasureCancelsItsFleetsEarlierItems(t *testing.T) {
 }
 
 // Covers R3548.
-func TestAnOlderNodeCountsUntilItLeaves(t *testing.T) {
+func TestAnOlderNodeCountsUntilItIsSilent(t *testing.T) {
 	l := &Log{nodes: &Nodes{id: "new", interval: time.Hour, known: map[string]*presence{}}}
 	if l.CheckReaders(history.Version) == nil {
 		t.Error("a node that has heard no heartbeat vouches for the others")
@@ -41,5 +41,11 @@ func TestAnOlderNodeCountsUntilItLeaves(t *testing.T) {
 	}
 	f(string(l.nodes.beat(0, offer{})), nil)
 	f(`{"id":"old","version":"1.2.0","saves":true}`, history.ErrOlderNode)
-	f(`{"id":"old","version":"1.2.0","leaving":true}`, nil)
+	f(`{"id":"old","version":"1.2.0","leaving":true}`, history.ErrOlderNode)
+	for beat := range silentBeats {
+		l.nodes.heard(l.nodes.beat(0, offer{}), time.Now().Add(time.Duration(beat+1)*time.Hour))
+	}
+	if err := l.CheckReaders(history.Version); err != nil {
+		t.Errorf("after the older node has fallen silent: %v", err)
+	}
 }

@@ -218,7 +218,7 @@ func (l *Log) CheckReaders(version int) error {
 	n := l.nodes
 	n.mu.Lock()
 	for _, p := range n.known {
-		if !p.Leaving && p.Reads < version {
+		if p.Reads < version { // also one that is leaving: it serves its readers to the end
 			n.mu.Unlock()
 			return fmt.Errorf("%w: node %.40q on %.80q has version %.40q", history.ErrOlderNode, p.ID, p.Host, p.Version)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -26,6 +27,21 @@ const (
 var purgeItems = []string{
 	"DELETE FROM checkpoint WHERE rowid IN (SELECT rowid FROM checkpoint WHERE kind IN (3, 4, 5, 6) AND fleet = ? LIMIT ?)",
 	"DELETE FROM usage_totals WHERE rowid IN (SELECT rowid FROM usage_totals WHERE fleet = ? LIMIT ?)",
+}
+
+var _ history.VersionedLog = (*Log)(nil)
+
+// CheckReaders implements history.VersionedLog (R3548). No older relay runs on a file that has
+// an erasure already, so other programs hold up only the first one.
+func (l *Log) CheckReaders(int) error {
+	if !l.db.HasOtherProgram() {
+		return nil
+	}
+	erased, err := l.erasures()
+	if err != nil || len(erased) > 0 {
+		return err
+	}
+	return fmt.Errorf("%w: an older relay or another program has %s open", history.ErrOlderNode, FileName)
 }
 
 // noteErasure lists the erasure whose marker is the last row.
