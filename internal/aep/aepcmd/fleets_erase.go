@@ -26,8 +26,8 @@ Revoke the fleet's access first: what it publishes afterwards starts a new fleet
 of the same name. The command needs a plain token, such as AEP_TOKEN; a grant is
 not enough. If it fails or is interrupted, run it again.
 
-Exit codes: 0 erased, also if the relay did not know the fleet; 1 failed or
-declined; 78 usage.`
+Exit codes: 0 erased, now or earlier; 1 failed or declined, or the relay's
+history has no such fleet; 78 usage.`
 
 func (a *app) fleetsEraseCommand() *cli.Command {
 	return &cli.Command{
@@ -35,8 +35,11 @@ func (a *app) fleetsEraseCommand() *cli.Command {
 		Usage:       "remove everything that the relay keeps of a fleet",
 		ArgsUsage:   "NAME",
 		Description: fleetsEraseHelp,
-		Flags:       []cli.Flag{&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "erase without asking"}},
-		Action:      a.runFleetsErase,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "erase without asking"},
+			&cli.BoolFlag{Name: "force", Usage: "erase even if the relay does not list the fleet"},
+		},
+		Action: a.runFleetsErase,
 	}
 }
 
@@ -63,7 +66,7 @@ func (a *app) runFleetsErase(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, cancel := withResponseTimeout(ctx, eraseTimeout)
 	defer cancel()
-	d, err := sessions.EraseFleet(ctx, relay, fleet)
+	d, err := sessions.EraseFleet(ctx, relay, fleet, cmd.Bool("force"))
 	if err != nil {
 		return fmt.Errorf("fleets erase: %w", err)
 	}

@@ -13,7 +13,11 @@ import (
 // maxErasing bounds the erasures under way, each of which has a goroutine.
 const maxErasing = 64
 
-var errFleetErased = errors.New("the token's fleet was erased")
+var (
+	errFleetErased  = errors.New("the token's fleet was erased")
+	errUnknownFleet = errors.New("this node holds no fleet of that name, so nothing was erased. " +
+		"Check the name with sluice fleets; to erase it anyway, pass --force (force=1)")
+)
 
 // eraseFleet implements DELETE /fleets (R3570). Loop only.
 func (s *Surface) eraseFleet(x *serve.Exchange, g *auth.Grant) {
@@ -34,12 +38,14 @@ func (s *Surface) eraseFleet(x *serve.Exchange, g *auth.Grant) {
 		unavailable(x, fmt.Sprintf("%d fleets are being erased already (fixed limit)", maxErasing))
 		return
 	}
+	force, _ := http1.QueryValue(x.Head.RawQuery, "force")
+	isForced := force == "1"
 	x.Keep()
 	w := s.worker(x.Worker())
 	log := s.cfg.Log.With("grant", g.Name, "fleet", name, "client", x.ClientAddr().String())
 	go func() {
 		defer s.erasing.Add(-1)
-		body, err := s.erase(name)
+		body, err := s.erase(name, isForced)
 		if err != nil {
 			log.Warn("fleet erasure not confirmed", "error", err)
 		} else {
@@ -64,9 +70,16 @@ func (s *Surface) erasureRefusal(h *http1.Head, g *auth.Grant) string {
 }
 
 // erase waits for the history and this node's other files, and returns the response's body.
-func (s *Surface) erase(name string) (body []byte, err error) {
-	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
-	found := isCounted || s.hub.Find(name) != nil
+func (s *Surface) erase(name string, isForced bool) (body []byte, err error) {
+	found, err := s.holdsFleet(name)
+	if err != nil {
+		return nil, err
+	}
+	// A marker bars the way back to older releases, so a mistyped name must not write one.
+	isRepeat := !s.hub.ErasedAt(name).IsZero()
+	if s.store.Durable() && !found && !isRepeat && !isForced {
+		return nil, errUnknownFleet
+	}
 	members, err := s.store.Erase(name)
 	if err == nil && s.cfg.FinishErasures != nil {
 		err = s.cfg.FinishErasures()
@@ -74,9 +87,18 @@ func (s *Surface) erase(name string) (body []byte, err error) {
 	return fmt.Appendf(nil, `{"fleet":%q,"found":%t,%s}`, name, found, members), err
 }
 
+// holdsFleet blocks until this node has the events that any node has acknowledged.
+func (s *Surface) holdsFleet(name string) (bool, error) {
+	caughtUp := make(chan error, 1)
+	s.store.CatchUp(func(err error) { caughtUp <- err })
+	err := <-caughtUp
+	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
+	return isCounted || s.hub.Find(name) != nil, err
+}
+
 func answerErasure(x *serve.Exchange, body []byte, err error) {
 	switch {
-	case errors.Is(err, history.ErrOlderNode), errors.Is(err, history.ErrTooManyErasures):
+	case errors.Is(err, history.ErrOlderNode), errors.Is(err, history.ErrTooManyErasures), errors.Is(err, errUnknownFleet):
 		respond(x, 409, textCORSFields, []byte(err.Error()+"\n"))
 	case err != nil:
 		unavailable(x, "the erasure may be incomplete, so repeat it: "+err.Error())

@@ -34,9 +34,13 @@ func Delete(ctx context.Context, r *client.Relay, fleet, session string) (Deleti
 	return askToDelete(ctx, r, "/sessions", query, noDeleteRoute)
 }
 
-// EraseFleet erases a whole fleet (R3570).
-func EraseFleet(ctx context.Context, r *client.Relay, fleet string) (Deletion, error) {
-	return askToDelete(ctx, r, "/fleets", url.Values{"fleet": {fleet}}, noEraseRoute)
+// EraseFleet erases a whole fleet (R3570). With force, the relay does so even if it does not know the name.
+func EraseFleet(ctx context.Context, r *client.Relay, fleet string, force bool) (Deletion, error) {
+	query := url.Values{"fleet": {fleet}}
+	if force {
+		query.Set("force", "1")
+	}
+	return askToDelete(ctx, r, "/fleets", query, noEraseRoute)
 }
 
 func askToDelete(ctx context.Context, r *client.Relay, path string, query url.Values, missing string) (d Deletion, err error) {

@@ -3,6 +3,7 @@ package erasing
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -35,6 +36,45 @@ func TestOnlyAConfirmedPlainTokenErases(t *testing.T) {
 	n.wantMarks("acme", formerMark)
 	n.erase()
 	n.run("plain", "acme --yes", 0, "did not list a fleet acme")
+}
+
+// Covers R3570, R3572.
+func TestAMistypedNameChangesNoHistory(t *testing.T) {
+	t.Parallel()
+	older := released.Program(t, released.V120)
+	n := newNode(t, withHistory).start(program)
+	n.publish("acme", formerMark)
+	n.run("plain", "acne --yes", 1, "nothing was erased")
+	fixture.NoError(t, n.Stop())
+	n.start(older).wantMarks("acme", formerMark)
+	fixture.NoError(t, n.Stop())
+
+	n.start(program).run("plain", "acne --yes --force", 0, "did not list a fleet acne")
+	n.erase()
+	fixture.NoError(t, n.Stop())
+	n.start(program).run("plain", "acme --yes", 0, "did not list a fleet acme")
+}
+
+// Covers R3548.
+func TestAnOlderRelayOnTheSameFilePreventsErasing(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells the releases' locks apart")
+	}
+	t.Parallel()
+	older := released.Program(t, released.V120)
+	n := newNode(t, withHistory, "SLUICE_SURFACES=aep")
+	old, peer := *n, *n
+	old.start(older).publish("acme", formerMark)
+	n.start(program).run("plain", "acme --yes", 1, "has history.db open")
+	fixture.NoError(t, old.Stop())
+
+	old.start(older) // as when an update is rolled back
+	n.run("plain", "acme --yes", 1, "has history.db open")
+	old.wantMarks("acme", formerMark)
+	old.Kill()
+
+	peer.start(program)
+	n.erase()
 }
 
 // Covers R3573, R3574, R3575.

@@ -131,7 +131,7 @@ func (c checker) sessions() {
 	c.want(200, call("DELETE /sessions?session=s&fleet=blue"))
 	readUntil("row.removed")
 
-	c.want(200, call("DELETE /fleets?fleet=gone"))
+	c.want(200, call("DELETE /fleets?fleet=gone&force=1"))
 	c.want(400, call("DELETE /fleets?fleet=default"))
 }
 
