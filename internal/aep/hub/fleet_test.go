@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -65,6 +66,19 @@ func TestReachOfFleetsIsLogged(t *testing.T) {
 	if strings.Contains(lines.String(), "WARN") {
 		t.Errorf("a warning for buffers as large as the history:\n%s", lines)
 	}
+}
+
+// Covers R858.
+func TestReachOfManyFleetsNamesOnlyTheFirst(t *testing.T) {
+	r, lines := aeptest.NewRightsRig(t), new(strings.Builder)
+	limits := map[string]auth.FleetLimits{}
+	for i := range 100 {
+		limits[fmt.Sprintf("t%02d", i)] = auth.FleetLimits{BufferLimits: auth.BufferLimits{BufferEvents: 7}}
+	}
+	limitFleets(r, limits)
+	r.Config.Log = slog.New(slog.NewTextHandler(lines, nil))
+	r.Hub.LogReach(2 << 20)
+	aeptest.WantInOrder(t, lines.String(), `fleets="t00,t01,`, `,t19 and 80 more"`, "buffer=7")
 }
 
 func TestR621BoundsArePerFleet(t *testing.T) {

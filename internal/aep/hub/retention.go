@@ -115,9 +115,19 @@ func (h *Hub) LogReach(historyBytes int64) {
 		if events < float64(historyBytes)/typicalEventBytes {
 			log = h.Log.Warn
 		}
-		log("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", strings.Join(fleets[c], ","),
+		log("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", listFleets(fleets[c]),
 			"about_events", int64(events), "buffer_bytes", units.FormatSize(c.Bytes), "buffer", c.EventsPerSession, "max_sessions", c.Sessions)
 	}
+}
+
+// maxLoggedFleets bounds the names in one line of the log.
+const maxLoggedFleets = 20
+
+func listFleets(names []string) string {
+	if more := len(names) - maxLoggedFleets; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxLoggedFleets], ","), more)
+	}
+	return strings.Join(names, ",")
 }
 
 // LastUnlistedLoss returns the latest position that the buffers may have lost without
