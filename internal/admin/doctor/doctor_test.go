@@ -220,7 +220,7 @@ func TestProxies(t *testing.T) {
 			w.Header().Set("Connection", "close")
 		}
 		return false
-	}}, "keep-alive", Warn, "keepalive_timeout")
+	}}, "keep-alive", Warn, "keepalive_timeout", "SLUICE_MAX_CONNS")
 	f("answers preflights itself", front{respond: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodOptions {
 			w.WriteHeader(http.StatusMethodNotAllowed)

@@ -219,7 +219,8 @@ func (d *doctor) checkKeepAlive(ctx context.Context) finding {
 		}
 	}
 	return warn("each request needs a new connection",
-		"this slows publishers: let the reverse proxy keep connections open (keepalive_timeout above 0 with nginx)")
+		"this slows publishers: let the reverse proxy keep connections open (keepalive_timeout above 0 with nginx); "+
+			"if the relay is nearly full, it closes them itself: raise SLUICE_MAX_CONNS")
 }
 
 // checkOrigin finds out what web pages may do (R36, R38).
