@@ -73,7 +73,7 @@ func (e *eraser) run(ctx context.Context) error {
 		return c.Exec("DELETE FROM deletions WHERE number <= ?", e.last)
 	})
 	if err == nil {
-		l.cfg.Logger.Info("erased deleted sessions from the history", "sessions", len(e.markers))
+		l.cfg.Logger.Info("erased deleted sessions from the history", "sessions", len(e.markers), "fleets", len(e.fleets))
 		*e = eraser{log: l}
 	}
 	return err
