@@ -18,13 +18,18 @@ func spec(name, fleet string, may ...string) auth.GrantSpec {
 // load makes the grants and the token "plain" valid.
 func (r *rig) load(grants specs) {
 	r.t.Helper()
-	var access auth.Access
+	r.loadInto(&auth.Access{}, grants)
+}
+
+// loadInto is load with the other settings of access.
+func (r *rig) loadInto(access *auth.Access, grants specs) {
+	r.t.Helper()
 	for token, s := range grants {
 		if err := access.Add(token, s); err != nil {
 			r.t.Fatal(err)
 		}
 	}
-	if _, err := r.surface.tokens.Load([]string{"plain"}, &access); err != nil {
+	if _, err := r.surface.tokens.Load([]string{"plain"}, access); err != nil {
 		r.t.Fatal(err)
 	}
 }
