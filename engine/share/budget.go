@@ -21,7 +21,8 @@ type Budget struct {
 	limit    int64
 	used     atomic.Int64
 	debtor   atomic.Pointer[Account] // the holder that may overdraw, or nil
-	accounts sync.Map                // by holder
+	accounts sync.Map                // *balance by holder; written under mu
+	mu       sync.Mutex              // nothing is locked under it
 }
 
 // NewBudget returns a budget of limit bytes.
@@ -50,22 +51,12 @@ func (b *Budget) take(a *Account, n int64) bool {
 // Give returns n bytes that Take reserved.
 func (b *Budget) Give(n int64) { b.used.Add(-n) }
 
-// Account returns a holder's account. It lasts as long as the budget, so the caller
-// bounds the number of holders.
-func (b *Budget) Account(holder string) *Account {
-	a, ok := b.accounts.Load(holder)
-	if !ok {
-		a, _ = b.accounts.LoadOrStore(holder, &Account{budget: b, holder: holder})
-	}
-	return a.(*Account)
-}
-
 // Account is what one holder has of a Budget. Calls that race may each see the room that
 // the others are about to use; only Take never exceeds the limit.
 type Account struct {
 	budget *Budget
 	holder string
-	held   atomic.Int64
+	held   *atomic.Int64 // shared with its balance
 }
 
 // Holder returns the holder's name.
@@ -100,7 +91,7 @@ func (a *Account) Take(n int64) bool {
 	if !a.Admit() || !a.budget.take(a, n) {
 		return false
 	}
-	a.held.Add(n)
+	a.add(n)
 	return true
 }
 
@@ -108,7 +99,7 @@ func (a *Account) Take(n int64) bool {
 // any size.
 func (a *Account) Charge(n int64) {
 	a.budget.used.Add(n)
-	a.held.Add(n)
+	a.add(n)
 }
 
 // Give returns n bytes that Take or Charge reserved.

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"maps"
 	"runtime"
 	"sync"
 	"time"
@@ -14,13 +15,15 @@ const (
 	// A holder counts as heavy when it has worked for heavyUse within usePeriod.
 	heavyUse  = 100 * time.Millisecond
 	usePeriod = time.Second
+	// forgetAfter is how long an idle holder is remembered, and with it its debt.
+	forgetAfter = time.Minute
 )
 
 // Turns runs work in a few slots, and gives every holder the same share of their time.
 // A holder's work begins in the order of its arrival. No holder has begun more work than
 // there are slots, so one that is alone can use them all.
 //
-// Its callers bound the holders, which are never forgotten, and the work that waits.
+// Its callers bound the work that waits. Idle holders are forgotten as other work runs (R3507).
 type Turns struct {
 	// Immutable after construction.
 	slots int
@@ -32,6 +35,7 @@ type Turns struct {
 	queue     Queue[*holder] // those with work that could run, each once
 	running   int
 	suspended int
+	sweptAt   time.Time
 }
 
 // holder is guarded by Turns.mu.
@@ -160,6 +164,18 @@ func (t *Turns) chargeLocked(turn *Turn) {
 		h.used, h.usedFrom = 0, now
 	}
 	h.used += took
+	t.forgetIdleLocked(now)
+}
+
+// forgetIdleLocked looks at all holders, so it does nothing more than once in forgetAfter.
+func (t *Turns) forgetIdleLocked(now time.Time) {
+	if now.Sub(t.sweptAt) < forgetAfter {
+		return
+	}
+	t.sweptAt = now
+	maps.DeleteFunc(t.holders, func(_ string, h *holder) bool {
+		return h.begun == 0 && len(h.waiting) == 0 && now.Sub(h.usedFrom) >= forgetAfter
+	})
 }
 
 func (t *Turns) enqueueLocked(h *holder) {

@@ -18,6 +18,9 @@ func (s *Surface) replayersOf(f *hub.Fleet) *store.Replayers {
 	r, ok := s.replayers.Load(f)
 	if !ok {
 		r, _ = s.replayers.LoadOrStore(f, new(store.Replayers))
+		if f.Erased() { // a late reader must not keep the fleet in memory
+			s.replayers.Delete(f)
+		}
 	}
 	return r.(*store.Replayers)
 }

@@ -157,6 +157,9 @@ func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 		fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes)),
 		plainLists: make(chan struct{}, maxLists), sinceLists: make(chan struct{}, maxLists),
 	})
+	if f != nil && f.Erased() { // a late query must not keep the fleet in memory
+		s.lanes.Delete(f)
+	}
 	return ln.(*Lane), nil
 }
 

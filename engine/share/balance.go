@@ -1,0 +1,69 @@
+package share
+
+import (
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"weak"
+)
+
+// balance is what a Budget remembers of a holder. It refers to the Account weakly, so that
+// the collector tells when no caller has it. Zero bytes alone would not do: a request that
+// has taken nothing yet would keep the old account, and its holder would have two shares.
+type balance struct {
+	holder  string
+	held    *atomic.Int64 // changed only through a live Account
+	account weak.Pointer[Account]
+	budget  weak.Pointer[Budget] // weak, since a budget may lead to its accounts
+}
+
+// Account returns a holder's account, which is the same for as long as a caller keeps it.
+// The budget forgets a holder that has no bytes and whose account nobody keeps (R3507).
+func (b *Budget) Account(holder string) *Account {
+	if a, _ := b.find(holder); a != nil {
+		return a
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a, held := b.find(holder)
+	if a != nil {
+		return a
+	}
+	if held == nil {
+		held = new(atomic.Int64)
+	}
+	a = &Account{budget: b, holder: strings.Clone(holder), held: held}
+	entry := &balance{holder: a.holder, held: held, account: weak.Make(a), budget: weak.Make(b)}
+	b.accounts.Store(a.holder, entry)
+	runtime.AddCleanup(a, (*balance).forgetIfEmpty, entry)
+	return a
+}
+
+// find returns a holder's live account or nil, and its bytes or nil.
+func (b *Budget) find(holder string) (*Account, *atomic.Int64) {
+	value, found := b.accounts.Load(holder)
+	if !found {
+		return nil, nil
+	}
+	entry := value.(*balance)
+	return entry.account.Value(), entry.held
+}
+
+// forgetIfEmpty runs once the account is collected. A later account has its own balance.
+func (entry *balance) forgetIfEmpty() {
+	b := entry.budget.Value()
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if entry.held.Load() == 0 {
+		b.accounts.CompareAndDelete(entry.holder, entry)
+	}
+}
+
+// add changes what the holder has.
+func (a *Account) add(n int64) {
+	a.held.Add(n)
+	runtime.KeepAlive(a) // or the balance could be forgotten just before the change
+}
