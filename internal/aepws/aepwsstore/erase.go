@@ -43,7 +43,23 @@ func (l *Log) EraseFleet(fleet string, until time.Time) error {
 	if err := l.eraseRows(selectFleetEvents, args, (*writer).blank); err != nil {
 		return err
 	}
-	return l.eraseRows(selectFleetDead, args, (*writer).eraseDead)
+	if err := l.eraseRows(selectFleetDead, args, (*writer).eraseDead); err != nil {
+		return err
+	}
+	return l.sweepWAL()
+}
+
+// sweepWAL removes the old pages of an erasure that was killed after its commit, for which no
+// row is left to find. Once is enough, and a start repeats every erasure.
+func (l *Log) sweepWAL() error {
+	if l.sweptWAL.Load() {
+		return nil
+	}
+	_, err := l.eraseSome(nil, nil)
+	if err == nil {
+		l.sweptWAL.Store(true)
+	}
+	return err
 }
 
 // eraseRows searches without the write lock, and writes in small transactions.
@@ -54,16 +70,21 @@ func (l *Log) eraseRows(query string, args []any, erase func(*writer, int64) err
 			return err
 		}
 		for len(numbers) > 0 {
-			r := &eraseRequest{numbers: numbers, erase: erase, done: make(chan error, 1)}
-			if err := l.writes.Put(r, r.bytes()); err != nil {
+			if numbers, err = l.eraseSome(numbers, erase); err != nil {
 				return err
 			}
-			if err := <-r.done; err != nil {
-				return err
-			}
-			numbers = r.left
 		}
 	}
+}
+
+// eraseSome runs one transaction, and truncates the WAL if no row is left.
+func (l *Log) eraseSome(numbers []int64, erase func(*writer, int64) error) (left []int64, err error) {
+	r := &eraseRequest{numbers: numbers, erase: erase, done: make(chan error, 1)}
+	if err := l.writes.Put(r, r.bytes()); err != nil {
+		return nil, err
+	}
+	err = <-r.done
+	return r.left, err
 }
 
 func (l *Log) findRows(query string, args []any) (numbers []int64, err error) {

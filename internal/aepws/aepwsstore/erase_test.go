@@ -1,6 +1,8 @@
 package aepwsstore
 
 import (
+	"bytes"
+	"os"
 	"testing"
 	"time"
 )
@@ -48,5 +50,22 @@ func TestErasingAFleetKeepsTheNumbersAndTheOtherFleets(t *testing.T) {
 	}
 	if letters, err := l.DeadLetters(100); err != nil || len(letters) != 6 {
 		t.Errorf("got %d dead letters, %v", len(letters), err)
+	}
+}
+
+// Covers R3575.
+func TestRepeatingAnErasureRemovesTheOldPagesThatAKillHasLeft(t *testing.T) {
+	l := fresh(t)
+	e := ev("zq7former")
+	e.Fleet = "a"
+	seq := add(t, l, e)
+	interrupted := &eraseRequest{numbers: []int64{seq}, erase: (*writer).blank}
+	wantErr(t, "the commit before the kill", <-script(t, l, interrupted.apply), nil)
+
+	wantErr(t, "repeating", l.EraseFleet("a", at), nil)
+	for _, path := range []string{l.cfg.Path, l.cfg.Path + "-wal"} {
+		if content, err := os.ReadFile(path); err != nil || bytes.Contains(content, []byte(e.ID)) {
+			t.Errorf("%s still has the event, or cannot be read: %v", path, err)
+		}
 	}
 }

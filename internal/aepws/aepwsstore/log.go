@@ -28,6 +28,8 @@ type Log struct {
 	state  atomic.Pointer[State]
 	stats  counts
 
+	sweptWAL atomic.Bool // see sweepWAL
+
 	// closed is written once, inside closing.
 	closing sync.Once
 	closed  error
