@@ -93,9 +93,24 @@ func overwrite(path string, text []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
+// temporaryPattern matches the name under which replace writes a file.
+func temporaryPattern(path string) string { return filepath.Base(path) + ".*.new" }
+
+// RemoveUnfinished deletes the copies that a kill during WriteFile has left beside a file.
+func RemoveUnfinished(path string) error {
+	dir := filepath.Dir(path)
+	names, err := fs.Glob(os.DirFS(dir), temporaryPattern(path))
+	for _, name := range names {
+		if failed := os.Remove(filepath.Join(dir, name)); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
 func replace(path string, text []byte) error {
 	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, filepath.Base(path)+".*.new")
+	f, err := os.CreateTemp(dir, temporaryPattern(path))
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 var errNotSaved = errors.New("cannot rewrite " + FileName + ": see the relay's log")
@@ -23,13 +25,26 @@ func (s *Service) EraseFleet(fleet string, at time.Time) (finish func() error) {
 	}
 	return func() error {
 		if s.save() {
-			return nil
+			return s.file.sweep()
 		}
 		if _, err := os.Stat(s.file.path()); err != nil {
 			return nil // without a usable data directory, devices are only in memory
 		}
 		return errNotSaved
 	}
+}
+
+// sweep removes what killed saves have left, which may list erased devices. Once is enough,
+// and a start repeats every erasure.
+func (f *file) sweep() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.swept {
+		return nil
+	}
+	err := client.RemoveUnfinished(f.path())
+	f.swept = err == nil
+	return err
 }
 
 func (s *Service) isErasedLocked(r *registration) bool {

@@ -32,6 +32,7 @@ type file struct {
 	failing    bool
 	unreadable bool      // it may be a later release's, so it is left alone
 	readAt     time.Time // of the last attempt
+	swept      bool
 }
 
 type storedFile struct {

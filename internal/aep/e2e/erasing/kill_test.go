@@ -3,6 +3,8 @@ package erasing
 import (
 	"bytes"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -140,4 +142,20 @@ func (n *node) wantNoAEPWS(fleet string) {
 	w.Say(fixture.AEPWSDomain("agent:a", "probe"))
 	w.Want("event.acknowledged")
 	n.wantAEPWS(fleet, "probe")
+}
+
+// Covers R3574.
+func TestErasingRemovesTheDevicesThatAKilledSaveHasLeft(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, withHistory).start(program)
+	device := n.fillAcme()
+	n.Kill()
+	path := filepath.Join(n.dir, "devices.json")
+	devices, err := os.ReadFile(path)
+	fixture.NoError(t, err)
+	fixture.NoError(t, os.WriteFile(path+".123.new", devices, 0o600)) // as before a save's rename
+	n.start(program).wantErased()
+	if left := n.filesWith(fixture.Submatch(t, `"auth":"([^"]+)"`, device)); len(left) > 0 {
+		t.Errorf("the device is still in %v", left)
+	}
 }
