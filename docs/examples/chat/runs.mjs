@@ -1,10 +1,11 @@
 // The server's half of a transport for the AI SDK: it publishes each UI message stream as a run of a session.
 import { connect } from "@sluice-relay/client";
+import { Calls } from "./calls.mjs";
 import { chunkType } from "./transport.mjs";
 
 /** @import { Options, Session } from "@sluice-relay/client" */
 /** @typedef {ReadableStream<import("ai").UIMessageChunk>} Chunks */
-/** @typedef {{session: Session, run: string, signal: AbortSignal}} Turn Stop aborts the signal. */
+/** @typedef {{session: Session, run: string, signal: AbortSignal, calls: Calls}} Turn Stop aborts the signal. */
 
 export class Runs {
 	#sluice;
@@ -29,7 +30,8 @@ export class Runs {
 
 		const session = this.#sluice.session(name, { attributes });
 		const stop = new AbortController();
-		const turn = { session, run: crypto.randomUUID(), signal: stop.signal };
+		const run = crypto.randomUUID();
+		const turn = { session, run, signal: stop.signal, calls: new Calls(session, run, stop.signal) };
 		const release = () => {
 			stop.abort();
 			this.#open.delete(name);
@@ -51,7 +53,7 @@ export class Runs {
 }
 
 /** Publishes the chunks, and then the run's end, which aborts any open writer. @param {Turn} turn @param {Chunks} chunks */
-async function publishRun({ session, run, signal }, chunks) {
+async function publishRun({ session, run, signal, calls }, chunks) {
 	/** @type {Map<string, ReturnType<Session["reply"]>>} */
 	const writers = new Map();
 	let failed = false;
@@ -74,6 +76,7 @@ async function publishRun({ session, run, signal }, chunks) {
 					break;
 				default:
 					session.emit(chunkType, chunk, { run, severity: "debug" });
+					calls.publish(chunk);
 			}
 		}
 	} catch (error) {

@@ -21,14 +21,15 @@ app.get("/token", async (c) => c.text(await sign({ sub: c.var.user, scope: "slui
 app.get("/chats/:id{[\\w-]{1,64}}", (c) => c.json({ url, session: sessionOf(c), messages: load(sessionOf(c)) }));
 app.post("/chats/:id{[\\w-]{1,64}}", async (c) => {
 	const text = await c.req.text();
-	const started = await runs.start(sessionOf(c), { chatuser: c.var.user }, async ({ session, run, signal }) => {
+	const started = await runs.start(sessionOf(c), { chatuser: c.var.user }, async ({ session, run, signal, calls }) => {
 		const messages = load(session.name);
 		messages.push({ id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text }] });
 		save(session.name, messages);
 		const refund = tool({
 			inputSchema: z.object({ euros: z.number() }),
-			async execute({ euros }) {
-				const answer = await session.ask(`Refund ${euros} euros?`, { from: [c.var.user], run, signal });
+			async execute({ euros }, { toolCallId }) {
+				const cause = await calls.causeOf(toolCallId);
+				const answer = await session.ask(`Refund ${euros} euros?`, { from: [c.var.user], run, cause, signal });
 				return answer.allowed ? pay(c.var.user, euros) : "The refund was denied.";
 			},
 		});

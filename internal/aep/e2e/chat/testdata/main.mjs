@@ -120,6 +120,15 @@ say("Deny and Stop both prevent a refund");
 await prompt(tabs[1], "refund");
 await tabs[0].click("#deny");
 await ends("finished", "The refund was denied.");
+const callEvents = [];
+for await (const { event } of alice.client.follow({ filter: { session, type: ["tool.*", "attention.requested"] }, cursor: "start" })) {
+	if (event) callEvents.push(event);
+	if (event?.type === "tool.completed") break;
+}
+const [call] = callEvents;
+assert.deepEqual(callEvents.map(({ type, run, cause }) => [type, run, cause]), [
+	["tool.requested", call.run, undefined], ["attention.requested", call.run, call.id], ["tool.completed", call.run, call.id],
+]);
 await prompt(tabs[0], "refund");
 await tabs[1].waitForSelector("#ask");
 await tabs[1].click("#stop");
