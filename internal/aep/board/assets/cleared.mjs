@@ -6,9 +6,10 @@ import { stored } from "./token.mjs";
 import { list } from "./wire.mjs";
 
 const key = `sluice-board-cleared:${location.pathname}`;
-const maxCleared = 1000;
+const maxStored = 100_000; // at most 1.1 million characters, within every browser's quota
+const maxUnlisted = 1000; // they may return with another token, or when the relay has restarted
 
-const read = () => new Set(list(stored(() => JSON.parse(localStorage.getItem(key) ?? "[]"))));
+const read = () => new Set(list(stored(() => JSON.parse(localStorage.getItem(key) ?? "[]"))).map(Number));
 
 let cleared = read();
 
@@ -22,10 +23,17 @@ function hash(run) {
 /** @param {string} run its runKey */
 export const isCleared = (run) => cleared.has(hash(run));
 
-/** @param {string[]} runs their runKeys, oldest first */
-export function clear(runs) {
-	cleared = new Set([...cleared, ...runs.map(hash)].slice(-maxCleared));
-	stored(() => localStorage.setItem(key, JSON.stringify([...cleared])));
+/**
+ * Clears runs, and forgets the oldest of those that are no longer listed.
+ * @param {string[]} runs their runKeys, oldest first
+ * @param {string[]} listed the runKeys of all rows
+ */
+export function clear(runs, listed) {
+	const current = new Set(listed.map(hash));
+	cleared = new Set([...cleared, ...runs.map(hash)]);
+	const unlisted = [...cleared].filter((run) => !current.has(run));
+	for (const run of unlisted.slice(0, -maxUnlisted)) cleared.delete(run);
+	stored(() => localStorage.setItem(key, JSON.stringify([...cleared].slice(-maxStored))));
 }
 
 addEventListener("storage", (event) => {

@@ -144,9 +144,19 @@ function showRow(item, row, namesProject) {
 	setText(find(".name", item), name);
 	setText(find(".failure", item), failureOf(row));
 	showState(find(".state", item), state, state === "active" ? row.tool : "");
-	setText(find(".who", item), joined(namesProject && joined(row.project, fleetName(row.fleet)), !row.heard && row.state === "waiting" && "offline", row.incomplete && "may lack events", row.parent && "subagent", row.label !== name && row.label, ownerOf(row)));
+	showWho(find(".who", item), row, namesProject);
 	setText(find(".amount", item), spending([row]).cost);
 	setText(find("time", item), age(row.since));
+}
+
+/** Shows warnings and the person whole, and as much of the rest as fits. @param {HTMLElement} element @param {Row} row @param {boolean} namesProject */
+function showWho(element, row, namesProject) {
+	const isOffline = !row.heard && row.state === "waiting";
+	const whole = joined(isOffline && "offline", row.incomplete && "may lack events", row.person);
+	const project = namesProject && joined(row.project, fleetName(row.fleet));
+	const rest = joined(project, row.parent && "subagent", row.label !== nameOf(row) && row.label, row.host, row.agent);
+	setText(find(".whole", element), whole);
+	setText(find(".rest", element), whole && rest ? ` · ${rest}` : rest);
 }
 
 /** @param {HTMLElement} element @param {string} state @param {string} [detail] */

@@ -12,9 +12,12 @@ import { replyOf, replyTypes } from "./words.mjs";
 
 /** @import {Lookup} from "./lastrun.mjs" */
 /** @import {Question} from "./questions.mjs" */
+/** @import {AgentEvent} from "./wire.mjs" */
 
 const minPause = 1000;
 const lateWithin = 60_000;
+const eventsRead = 24; // other calls may follow the question
+const typesRead = [...replyTypes, "tool.*", "attention.requested"];
 
 /** @type {WeakMap<Question, Lookup>} */
 const lookups = new WeakMap();
@@ -37,10 +40,46 @@ export function showLastWords(card, question) {
 
 /** @param {Question} question @param {Lookup} lookup */
 async function fetchWords({ row, event: asked }, lookup) {
-	const { events } = await sessionEvents(row, { filter: JSON.stringify({ type: replyTypes, run: asked.run }), last: "8" });
+	const { events } = await sessionEvents(row, { filter: JSON.stringify({ type: typesRead, run: asked.run }), last: String(eventsRead) });
 	// Claude Code may deliver the words seconds after the question about a call.
 	const waited = Math.abs(now() - Date.parse(asked.time));
 	if (asked.cause && waited < lateWithin) Object.assign(lookup, { tries: 0, dueAt: performance.now() + Math.max(waited, minPause) });
-	const earlier = events.filter((event) => event.source === asked.source && (byPosition(event, asked) < 0 || event.data?.before));
-	return { reply: earlier.map(replyOf).findLast(Boolean) };
+	return { reply: wordsAbout(asked, events.filter((event) => event.source === asked.source)) };
+}
+
+/**
+ * Returns the last message before a question, unless it may be about another call or question.
+ * @param {AgentEvent} asked @param {AgentEvent[]} events the latest of its run, oldest first
+ */
+function wordsAbout(asked, events) {
+	const earlier = inSpokenOrder(events).filter(({ place }) => byPosition(place, asked) < 0).map(({ event }) => event);
+	const requests = new Set(events.filter(isRequest).map(({ id }) => id));
+	/** @param {AgentEvent} event */
+	function isOther(event) {
+		if (isRequest(event)) return event.id !== asked.cause;
+		if (event.type.startsWith("tool.")) return !requests.has(event.cause ?? ""); // a call that reports only its end
+		const isSame = event.id === asked.id || (!!asked.cause && event.cause === asked.cause);
+		return event.type === "attention.requested" && !isSame;
+	}
+	const since = earlier.slice(earlier.findLastIndex(isOther) + 1);
+	return since.filter(isMessage).map(replyOf).findLast(Boolean);
+}
+
+/** @param {AgentEvent} event */
+const isRequest = ({ type }) => type === "tool.requested";
+
+/** @param {AgentEvent} event */
+const isMessage = ({ type }) => replyTypes.includes(type);
+
+/**
+ * Puts each message that came late in front of the call that it names (R2831), or drops it if that call was not read.
+ * @param {AgentEvent[]} events oldest first
+ * @returns {{event: AgentEvent, place: AgentEvent}[]} place is the event whose position counts
+ */
+function inSpokenOrder(events) {
+	const late = events.filter((event) => isMessage(event) && event.data?.before);
+	return events.filter((event) => !late.includes(event)).flatMap((place) => {
+		const inFront = late.filter((message) => message.data?.before === place.id);
+		return [...inFront, place].map((event) => ({ event, place }));
+	});
 }

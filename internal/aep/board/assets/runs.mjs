@@ -80,9 +80,14 @@ function rank(row) {
 	return 3 * whose + what;
 }
 
+/** Returns the rows that may belong in the inbox, in order. */
+function ranked() {
+	return [...listed().values()].filter((row) => needsPerson(row) || isInterrupted(row)).sort((a, b) => rank(a) - rank(b) || endedAt(b) - endedAt(a));
+}
+
 /** Returns the rows that belong in the inbox, in order. */
 function candidates() {
-	const all = [...listed().values()].filter((row) => needsPerson(row) || isInterrupted(row)).sort((a, b) => rank(a) - rank(b) || endedAt(b) - endedAt(a));
+	const all = ranked();
 	const byTeammates = all.filter(isInterrupted).slice(0, maxRuns).filter((row) => storyOf(row)?.by);
 	// A pause that is the user's own leaves the run before it in the inbox.
 	return all.filter((row) => byTeammates.includes(row) || needsPerson(row)).map((row) => (byTeammates.includes(row) ? row : { ...row, paused: false }));
@@ -185,7 +190,7 @@ function showBox(card, run, say) {
 
 /** @param {string[]} keys */
 function clearRuns(keys) {
-	clear(keys);
+	clear(keys, [...listed().values()].map(runKey));
 	shown = shown.filter((run) => !keys.includes(run.key));
 	paintNow();
 }
@@ -193,5 +198,6 @@ function clearRuns(keys) {
 // It clears the earlier runs too, but none that is still to appear, and no pause.
 find("#runs-clear").onclick = () => {
 	const earlier = candidates().slice(maxRuns);
-	clearRuns([...shown.map((run) => run.row), ...earlier].filter((row) => !isHeld(row)).map(runKey).reverse());
+	const unread = ranked().filter(isInterrupted).slice(maxRuns); // they would take the place of the stopped runs on show
+	clearRuns([...shown.map((run) => run.row), ...earlier, ...unread].filter((row) => !isHeld(row)).map(runKey).reverse());
 };

@@ -140,6 +140,11 @@ func TestBoard(t *testing.T) {
 	run("aLaptopSleeps", access)                                   // R2872, R2873
 	run("sessionIsSteered", access)
 	run("runsEndInTheInbox", access)
+	run("clearAllEmptiesALargeInbox", access, "SLUICE_HISTORY=1GiB")
+	run("clearAllTakesStoppedRuns", access)
+	run("rowsNameTheirPerson", access)
+	run("wordsBelongToTheirCall", access)
+	run("aClientsQuestionHasItsRun", access)
 	run("proxyIsNotTheRelay", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
 	run("sessionIsAConversation", access)                         // R2830, R2831, R2833, R2837
