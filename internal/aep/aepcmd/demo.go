@@ -30,7 +30,9 @@ const demoHelp = `Publishes valid events from a fleet of simulated agents. Their
 runs, steps and tool calls, some slow and some failing. The agents report
 progress, ask questions, delegate to sub-agents, and occasionally fail or
 restart in a new epoch. Each belongs to a project, a host and a person, and
-reports tokens and cost.
+reports tokens and cost. All these names begin with "demo-", so the made-up cost
+has its own rows in "sluice usage" and on the board. It does count in the totals
+of the day and of the token's fleet.
 
 Run these in two terminals:
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -45,11 +46,10 @@ type agent struct {
 	gone      bool   // the last events are planned
 	fresh     bool   // the event that is being made is the first after a start
 
-	main       *scope
-	runsWanted int
-	resume     bool // the next run continues one that was lost
-	past       []*scope
-	question   *question
+	main     *scope
+	told     int // stories begun, plus the place of the first
+	past     []*scope
+	question *question
 
 	acks     map[string][]byte // by source and id of the command; nil while pending
 	ackOrder []string
@@ -76,22 +76,32 @@ type scope struct {
 	last          string // id of the last event
 	trace         string // trace id of the run
 	input, output int    // tokens of the run so far
+
+	story   *story  // nil for a sub-agent
+	turns   []turn  // still to come; the first is the open run's
+	done    int     // steps of the first turn that are finished
+	resume  bool    // the next run continues one that was lost
+	percent float64 // of the open run
+	answer  string  // to the last request for input
 }
 
 func newAgent(f *Fleet, index int) *agent {
 	p := &profiles[index%len(profiles)]
 	a := &agent{
 		fleet: f, index: index, profile: p,
-		name: fmt.Sprintf("%s-%d", p.name, index/len(profiles)+1),
+		name: fmt.Sprintf("%s%s-%d", namePrefix, p.name, index/len(profiles)+1),
+		told: index / len(profiles),
 		rng:  rand.New(rand.NewPCG(f.cfg.Seed, uint64(index))),
 		acks: map[string][]byte{},
 	}
 	// Two agents in a row share a project, and a person works on one project.
 	team := index / 2 % min(len(projects), 3+f.cfg.Agents/25)
-	a.project, a.person = &projects[team], people[(team+index/len(projects)%2*len(projects))%len(people)]
-	host := a.person + "-laptop"
+	a.project = &projects[team]
+	person := (team + index/len(projects)%2*len(projects)) % len(people)
+	a.person = namePrefix + people[person]
+	host := fmt.Sprint(namePrefix, "pc", 1+person)
 	if p.onServer {
-		host = fmt.Sprint("build-", 1+index/len(profiles)%8)
+		host = fmt.Sprint(namePrefix, "ci", 1+index/len(profiles)%8)
 	}
 	a.source = "aep://" + host + "/agent/" + a.name
 	a.level = []level{levelRedacted, levelFull, levelRedacted, levelRedacted, levelFull, levelMetadata}[index%6]
@@ -150,7 +160,7 @@ func (a *agent) refill() {
 		a.farewell()
 	case a.main == nil || !a.main.open:
 		a.planSession()
-	case a.main.runs < a.runsWanted || a.resume:
+	case len(a.main.turns) > 0:
 		a.planRun()
 	default:
 		a.planEnd()
@@ -160,7 +170,7 @@ func (a *agent) refill() {
 // newScope names a session. It is open once its first event is made.
 func (a *agent) newScope() *scope {
 	a.names++
-	s := &scope{name: fmt.Sprintf("%s.%s.%d", a.name, a.fleet.tag, a.names)}
+	s := &scope{name: fmt.Sprintf("%s.%s.%d", strings.TrimPrefix(a.name, namePrefix), a.fleet.tag, a.names)}
 	if a.past = append(a.past, s); len(a.past) > pastSessions {
 		first := 0
 		if a.past[0] == a.main {
@@ -212,6 +222,3 @@ func (a *agent) farewell() {
 
 // chance returns true with probability p.
 func (a *agent) chance(p float64) bool { return a.rng.Float64() < p }
-
-// pick returns a random element.
-func pick[T any](a *agent, list []T) T { return list[a.rng.IntN(len(list))] }

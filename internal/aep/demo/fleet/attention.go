@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -17,9 +16,13 @@ const (
 	otherWindow = 20
 )
 
+// notAsked is what an agent says in place of a question that it skips.
+const notAsked = "No need to ask: my settings cover this."
+
 // question is an open attention request of an agent.
 type question struct {
 	scope     *scope
+	inquiry   *inquiry
 	id        string // of the request
 	at        time.Duration
 	kind      string
@@ -57,49 +60,39 @@ var form = []field{
 	{"note", "string", "A note for the log", nil},
 }
 
-// planPermission calls a guarded tool, mostly after a human was asked.
-func (a *agent) planPermission(s *scope, t tool) {
-	if !a.chance(0.6) {
-		a.plan = append(a.plan, a.call(s, t)...)
-		return
-	}
+// planInquiry plans a question and the call that follows it. A refusal replaces
+// the rest of the story.
+func (a *agent) planInquiry(s *scope, in *inquiry, c call) {
 	granted := new(bool)
-	i := a.rng.IntN(len(t.values))
-	a.ask(s, "permission", t.name, aep.Prompt{
-		Before: "Permission requested: " + t.name + " — ", Command: t.values[i], After: " (" + t.reasons[i] + ")",
-		Incomplete: strings.HasSuffix(t.values[i], cutMark),
-	}, allowOrDeny, granted)
-	t.values = t.values[i : i+1]
+	a.ask(s, in, granted)
 	a.add(0.3, func() []byte {
-		if !*granted {
-			return a.denied(s, t, "user_setting")
+		if *granted || in.ifRefused == "" {
+			tasks := a.attempts(s, c)
+			a.insert(tasks[1:]...)
+			return tasks[0].do()
 		}
-		call := a.call(s, t)
-		a.insert(call[1:]...)
-		return call[0].do()
+		a.plan = nil
+		a.add(0.5, func() []byte { return a.endStep(s, "error") })
+		a.planReply(s, in.ifRefused, nil)
+		return a.denied(s, c.tool, "user_setting")
 	})
 }
 
-// planQuestion plans a request other than for permission.
-func (a *agent) planQuestion(s *scope) {
-	if a.chance(0.3) {
-		a.ask(s, "form", "rollout", aep.Prompt{Before: "How shall I roll this out?"}, nil, new(bool))
-		return
-	}
-	q := pick(a, questions)
-	a.ask(s, q.kind, q.subject, q.prompt, q.options, new(bool))
-}
-
 // ask plans a request, and how it ends if no command answers it.
-func (a *agent) ask(s *scope, kind, subject string, prompt aep.Prompt, options [][2]string, granted *bool) {
+func (a *agent) ask(s *scope, in *inquiry, granted *bool) {
+	kind, subject := in.kind, in.subject
+	prompt, options := in.prompt, in.options
 	a.add(1, func() []byte {
+		if kind == "input" {
+			s.answer = in.usual
+		}
 		byCommand := a.fleet.cfg.Control
 		// The user gets a few questions that stay, and only ones that say what they want.
 		if byCommand && (a.level < levelRedacted || a.fleet.Stats().Questions >= a.fleet.maxAsking) {
 			*granted = true
-			return a.status(s, "an earlier answer covers this", 50, "info")
+			return a.status(s, notAsked, "info")
 		}
-		q := &question{scope: s, at: a.now, kind: kind, byCommand: byCommand, granted: granted}
+		q := &question{scope: s, inquiry: in, at: a.now, kind: kind, byCommand: byCommand, granted: granted}
 		d := data("kind", kind)
 		if a.level < levelRedacted { // structure only (R249)
 			prompt = aep.Prompt{Before: a.name + " requests " + kind + ": " + subject}
@@ -143,7 +136,7 @@ func (a *agent) ending(q *question, expires time.Duration) []task {
 	case q.kind == "form":
 		made.Values = map[string]json.RawMessage{"staged": json.RawMessage("true"), "percent": json.RawMessage("20")}
 	case q.wantsText():
-		made.Text = "Autumn"
+		made.Text = q.inquiry.usual
 	case a.chance(0.75):
 		made.Option = q.allow
 	default:
@@ -168,6 +161,11 @@ func (a *agent) ending(q *question, expires time.Duration) []task {
 func (a *agent) answered(q *question, w *answer, via, cause string) []byte {
 	q.answered = true
 	*q.granted = q.kind == "form" || w.Option == q.allow
+	if q.wantsText() {
+		q.scope.answer = w.Text
+	} else if i := slices.Index(q.options, w.Option); i >= 0 && q.kind == "input" {
+		q.scope.answer = q.inquiry.options[i][1]
+	}
 	d := payload{}
 	if w.Option != "" {
 		d["option"] = w.Option

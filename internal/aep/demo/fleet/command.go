@@ -215,7 +215,7 @@ func (a *agent) cancel(c *command, s *scope) (reason, detail string, follow []ta
 	}
 	a.plan = nil
 	a.held = false
-	a.resume = false
+	s.turns = nil // the rest of the story builds on this run
 	then := func(do func() []byte) { follow = append(follow, task{do: do}) }
 	if a.question != nil {
 		then(a.drop)

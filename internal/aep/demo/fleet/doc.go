@@ -21,6 +21,11 @@
 //     answered with the recorded acknowledgement, byte for byte.
 //   - FLEET-5: what is kept is bounded for each agent: the plan is one run
 //     long, and pastSessions, ackCount and urgentCount are the other bounds.
+//   - FLEET-6: every project, person, agent, host and model begins with "demo-",
+//     so that simulated cost never adds to a real name's.
+//   - FLEET-7: a session tells one story, in order. Chance adds only what fits
+//     any story, such as a timeout or a crash. A refusal, a failed run or a
+//     cancellation ends the story.
 //
 // Specification: the AEP 0.1 relay contract, sections 5, 6 and 14, and the
 // payload schemas of the AEP registry.

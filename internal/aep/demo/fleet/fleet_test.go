@@ -37,7 +37,7 @@ func next(t testing.TB, f *Fleet) Event {
 // FLEET-2, FLEET-3: a long run of the script, with and without commands.
 func TestEveryEventIsValid(t *testing.T) {
 	for _, control := range []bool{false, true} {
-		f := newTestFleet(t, Config{Seed: 7, Agents: 6, Rate: 20, Control: control})
+		f := newTestFleet(t, Config{Seed: 8, Agents: 6, Rate: 20, Control: control})
 		m := newModel(t)
 		fresh := 0
 		for range 8_000 {
@@ -214,12 +214,14 @@ func TestNames(t *testing.T) {
 		if e.Agent != f.Name(ev.Agent) || e.Demofleet != f.Tag() {
 			t.Fatalf("agent %q tag %q, want %q %q", e.Agent, e.Demofleet, f.Name(ev.Agent), f.Tag())
 		}
-		if e.Session != "" && !strings.HasPrefix(e.Session, e.Agent+"."+f.Tag()+".") {
+		if e.Session != "" && !strings.HasPrefix("demo-"+e.Session, e.Agent+"."+f.Tag()+".") {
 			t.Fatalf("session %q", e.Session)
 		}
 		agents[e.Agent] = true
 	}
-	if got := slices.Sorted(maps.Keys(agents)); !slices.Equal(got, []string{"coder-1", "coder-2", "operator-1", "researcher-1", "researcher-2"}) {
+	if got := slices.Sorted(maps.Keys(agents)); !slices.Equal(got, []string{
+		"demo-coder-1", "demo-coder-2", "demo-operator-1", "demo-researcher-1", "demo-researcher-2",
+	}) {
 		t.Errorf("agents %v", got)
 	}
 }

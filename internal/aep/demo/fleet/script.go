@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 )
@@ -9,13 +10,16 @@ import (
 // planSession begins a session.
 func (a *agent) planSession() {
 	s := a.newScope()
-	a.main, a.runsWanted = s, 1+a.rng.IntN(3)
-	a.add(2, func() []byte { return a.startSession(s, pick(a, a.profile.labels), "", nil) })
+	s.story = &a.profile.stories[a.told%len(a.profile.stories)]
+	s.turns = s.story.turns
+	a.told++
+	a.main = s
+	a.add(2, func() []byte { return a.startSession(s, s.story.title, "", nil) })
 }
 
 func (a *agent) startSession(s *scope, label, cause string, parent payload) []byte {
 	s.open, s.began = true, a.now
-	d := data("client", payload{"name": "sluice-demo", "version": "1"}).with("gen_ai.request.model", a.profile.model)
+	d := data("client", payload{"name": "sluice-demo", "version": "1"}).with("gen_ai.request.model", namePrefix+a.profile.model)
 	if parent != nil {
 		d.with("parent", parent)
 	}
@@ -29,33 +33,32 @@ func (a *agent) endSession(s *scope, reason, cause string) []byte {
 	return a.emit(s, "session.ended", more{cause: cause, data: d})
 }
 
-// planRun plans a run from its start to its end.
+// planRun plans the story's next turn, or the rest of one that a crash cut short.
 func (a *agent) planRun() {
-	s, prompt := a.main, pick(a, a.profile.prompts)
+	s := a.main
+	t := s.turns[0]
 	trigger := "user"
-	if a.resume {
-		trigger, a.resume = "resume", false
+	if s.resume {
+		trigger = "resume"
+		s.resume = false
 	} else if a.chance(0.5) {
 		a.add(2, func() []byte {
-			return a.emit(s, "message.user.submitted", more{data: a.text(payload{}, "text", prompt)})
+			return a.emit(s, "message.user.submitted", more{data: a.text(payload{}, "text", t.prompt)})
 		})
 	}
-	a.add(1, func() []byte { return a.startRun(s, trigger, prompt, "") })
+	a.add(1, func() []byte { return a.startRun(s, trigger, t.prompt, "") })
 	if s.runs == 0 && a.level >= levelRedacted {
-		a.add(0.1, func() []byte { return a.emit(s, aep.TypeTitled, more{data: a.text(payload{}, "title", prompt)}) })
+		a.add(0.1, func() []byte { return a.emit(s, aep.TypeTitled, more{data: a.text(payload{}, "title", s.story.title)}) })
 	}
-	steps := 1 + a.rng.IntN(len(a.profile.steps))
 	tasks := a.chance(0.6)
-	if tasks {
-		for i := range steps {
-			a.add(0.2, func() []byte { return a.emit(s, "progress.task.planned", more{data: a.todo(i)}) })
-		}
+	for i := s.done; tasks && i < len(t.steps); i++ {
+		a.add(0.2, func() []byte { return a.emit(s, "progress.task.planned", more{data: a.todo(t, i)}) })
 	}
-	for i := range steps {
-		a.planStep(s, i, steps)
+	for i := s.done; i < len(t.steps); i++ {
+		a.planStep(s, t, i)
 		if tasks {
 			a.add(0.3, func() []byte {
-				return a.emit(s, "progress.task.completed", more{data: a.todo(i).with("status", "completed")})
+				return a.emit(s, "progress.task.completed", more{data: a.todo(t, i).with("status", "completed")})
 			})
 		}
 		switch p := a.rng.Float64(); {
@@ -67,11 +70,14 @@ func (a *agent) planRun() {
 			return
 		}
 	}
-	a.planSuccess(s)
+	if t.artifact != "" {
+		a.planArtifact(s, t.artifact)
+	}
+	a.planReply(s, t.reply, s.turns[1:])
 }
 
-func (a *agent) todo(i int) payload {
-	return data("task", a.text(data("id", fmt.Sprint("t", i+1)), "title", a.profile.steps[i]))
+func (a *agent) todo(t turn, i int) payload {
+	return data("task", a.text(data("id", fmt.Sprint("t", i+1)), "title", t.steps[i].name))
 }
 
 func (a *agent) startRun(s *scope, trigger, prompt, cause string) []byte {
@@ -103,23 +109,26 @@ func (a *agent) failRun(s *scope, reason string, f fault) []byte {
 	return a.endRun(s, "run.failed", "error", s.last, data("reason", reason).with("error", a.fault(f)))
 }
 
-func (a *agent) planSuccess(s *scope) {
-	reply := pick(a, a.profile.replies)
-	if a.chance(0.4) {
-		a.add(1, func() []byte {
-			n := a.rng.IntN(90_000)
-			artifact := data("id", fmt.Sprint("a", s.seq)).with("mime", "text/markdown").with("bytes", n)
-			a.text(artifact, "name", "report.md")
-			return a.emit(s, "progress.artifact.produced", more{data: data("artifact", a.text(artifact, "uri", "file:///tmp/report.md"))})
-		})
-	}
+func (a *agent) planArtifact(s *scope, name string) {
+	a.add(1, func() []byte {
+		artifact := data("id", fmt.Sprint("a", s.seq)).with("mime", "text/markdown").with("bytes", 400+a.rng.IntN(4000))
+		a.text(artifact, "name", name)
+		return a.emit(s, "progress.artifact.produced", more{data: data("artifact", a.text(artifact, "uri", "file:///tmp/"+name))})
+	})
+}
+
+// planReply finishes the run. The story goes on with the turns in rest.
+func (a *agent) planReply(s *scope, reply string, rest []turn) {
+	words := func() string { return strings.ReplaceAll(reply, answerMark, s.answer) }
 	if a.chance(0.6) {
 		a.add(1, func() []byte {
-			return a.emit(s, "message.agent.replied", more{data: a.text(payload{}, "text", reply)})
+			return a.emit(s, "message.agent.replied", more{data: a.text(payload{}, "text", words())})
 		})
 	}
 	a.add(1, func() []byte {
-		return a.endRun(s, "run.finished", "", s.runID, a.runUsage(s, a.text(payload{}, "summary", reply)))
+		s.turns = rest
+		s.done = 0
+		return a.endRun(s, "run.finished", "", s.runID, a.runUsage(s, a.text(payload{}, "summary", words())))
 	})
 	if a.chance(0.25) {
 		rating, label := 1, "thumbs_up"
@@ -133,13 +142,16 @@ func (a *agent) planSuccess(s *scope) {
 	}
 }
 
+// planFailure fails the run, which ends the story.
 func (a *agent) planFailure(s *scope) {
-	f := pick(a, pick(a, a.profile.tools).faults)
 	a.add(0.5, func() []byte {
-		d := data("error", a.fault(f)).with("code", f.kind).with("fatal", true)
+		d := data("error", a.fault(overloaded)).with("code", overloaded.kind).with("fatal", true)
 		return a.emit(s, "error.raised", more{severity: "critical", data: d})
 	})
-	a.add(0.5, func() []byte { return a.failRun(s, "error", f) })
+	a.add(0.5, func() []byte {
+		s.turns = nil
+		return a.failRun(s, "error", overloaded)
+	})
 }
 
 // planRestart crashes the agent in the middle of a run. The new process knows
@@ -154,9 +166,9 @@ func (a *agent) planRestart(s *scope) {
 		s.epoch++
 		s.seq = 0
 		s.step = ""
-		return a.failRun(s, "agent_restarted", fault{"process_ended", "the agent exited unexpectedly"})
+		s.resume = true
+		return a.failRun(s, "agent_restarted", crashed)
 	})
-	a.resume = true
 }
 
 // planEnd ends the session and has the agent rest.

@@ -98,6 +98,8 @@ func TestBoard(t *testing.T) {
 			for script.Next(&line); line != "passed"; script.Next(&line) {
 				switch line {
 				case "busy":
+				case "demo":
+					playDemo(t, relay.Addr)
 				case "kill":
 					relay.Kill()
 				case "freeze":
@@ -155,6 +157,7 @@ func TestBoard(t *testing.T) {
 	run("aStreamedReplySaysWhatItLacks", access)                  // R3421
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
+	run("demoTellsAStory", access)
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)

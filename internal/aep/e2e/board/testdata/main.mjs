@@ -4,6 +4,7 @@ import * as access from "./access.mjs";
 import * as cards from "./cards.mjs";
 import * as conversation from "./conversation.mjs";
 import * as crowd from "./crowd.mjs";
+import * as demo from "./demo.mjs";
 import * as fleet from "./fleet.mjs";
 import * as inbox from "./inbox.mjs";
 import * as lastwords from "./lastwords.mjs";
@@ -18,7 +19,7 @@ import * as trust from "./trust.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...cards, ...conversation, ...crowd, ...fleet, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...trust, ...usage };
+const scenarios = { ...access, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...trust, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
