@@ -1,6 +1,7 @@
 // The page's HTTP requests. Everything live comes over the socket instead. An
 // answer counts as the relay's only if it has the relay's form (R2170).
 
+import { errorOf, Temporary } from "./retry.mjs";
 import { token } from "./token.mjs";
 import { record, text } from "./wire.mjs";
 
@@ -30,9 +31,14 @@ function parsed(body) {
 	}
 }
 
-/** Sends a GET. The relay redirects none of them. @param {string} path */
-function request(path) {
-	return fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(timeout) });
+/** Sends a GET, and reads its answer to the end. The relay redirects none of them. @param {string} path */
+async function request(path) {
+	try {
+		const response = await fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(timeout) });
+		return { response, body: await response.text() };
+	} catch {
+		throw new Temporary("the relay cannot be reached");
+	}
 }
 
 /**
@@ -40,15 +46,10 @@ function request(path) {
  * @param {string} path @param {(answer: Record<string, unknown>) => boolean} isExpected
  */
 async function get(path, isExpected) {
-	/** @type {Response} */
-	let response;
-	try {
-		response = await request(path);
-	} catch {
+	const { response, body } = await request(path).catch((error) => {
 		isIntercepted = false;
-		throw new Error("the relay cannot be reached");
-	}
-	const body = await response.text();
+		throw error;
+	});
 	const answer = parsed(body);
 	const wantsSignIn = signInStatuses.includes(response.status);
 	const byGuard = response.status === 403 && body.includes("AEP_ORIGINS"); // R38
@@ -56,7 +57,7 @@ async function get(path, isExpected) {
 	isIntercepted = response.ok ? !isExpected(answer) : response.type === "opaqueredirect" || (wantsSignIn && !refused);
 	if (isIntercepted) throw new Error("a proxy answered in the relay’s place");
 	if (refused) throw new Refused(refused);
-	if (!response.ok) throw new Error(`status ${response.status}`);
+	if (!response.ok) throw errorOf(response);
 	return answer;
 }
 
@@ -120,10 +121,11 @@ export async function sessionPage(page) {
  */
 export async function usageTotals(since, by) {
 	const ask = (/** @type {string} */ tz) => request(`usage?${new URLSearchParams({ since, by, tz })}`);
-	let response = await ask(new Intl.DateTimeFormat().resolvedOptions().timeZone || "UTC");
-	if (response.status === 400) response = await ask("UTC"); // the relay does not know the browser's zone
+	const local = await ask(new Intl.DateTimeFormat().resolvedOptions().timeZone || "UTC");
+	const isZoneUnknown = local.response.status === 400;
+	const { response, body } = isZoneUnknown ? await ask("UTC") : local;
 	if ([403, 404].includes(response.status)) throw new Declined(`status ${response.status}`);
-	const answer = parsed(await response.text());
-	if (!response.ok || !Array.isArray(answer.rows)) throw new Error(`no totals, status ${response.status}`);
+	const answer = parsed(body);
+	if (!response.ok || !Array.isArray(answer.rows)) throw errorOf(response);
 	return /** @type {Totals} */ (answer);
 }

@@ -1,5 +1,6 @@
 // What became of a tool call (R2832), and what it ran, changed and printed (R2833).
 
+import { withoutColours } from "./colours.mjs";
 import { declines, readPrompt } from "./prompt.mjs";
 import { list, record, text } from "./wire.mjs";
 
@@ -9,6 +10,11 @@ import { list, record, text } from "./wire.mjs";
 
 // The tools' names for a text and for what replaces it.
 const replacements = [["old_string", "new_string"], ["old_str", "new_str"], ["oldString", "newString"], ["oldText", "newText"]];
+// The arguments that a diff shows.
+const changeNames = [...replacements.flat(), "content", "file_text"];
+// The arguments that can stand for a call, and the members that can hold what it has printed, best first.
+const mainNames = ["command", "pattern", "file_path", "filePath", "path", "url"];
+const wrapperNames = ["text", "output", "llmContent", "file", "content"];
 
 /** @param {AgentEvent | undefined} end */
 export const exitCodeOf = (end) => (typeof end?.data?.exit_code === "number" ? end.data.exit_code : 0);
@@ -43,14 +49,37 @@ const pathOf = (args) => text(args.file_path) || text(args.filePath) || text(arg
 /** Codex passes its patch as a command. @param {Record<string, unknown>} args */
 const patchOf = ({ command }) => (text(command).trimStart().startsWith("*** Begin Patch") ? text(command).trim() : "");
 
-/** Returns a call's command or path, or else all its arguments. @param {AgentEvent} event */
-export function commandOf({ data = {} }) {
-	const given = data.args ?? data.args_redacted;
+/** @param {Record<string, unknown>} args */
+const mainName = (args) => mainNames.find((name) => text(args[name]));
+
+/** @param {AgentEvent} event */
+const argumentsOf = ({ data = {} }) => data.args ?? data.args_redacted;
+
+/** @param {unknown} value */
+const isEmpty = (value) => value === undefined || value === null || (typeof value === "object" && Object.keys(value).length === 0);
+
+/** Returns a call's command, path or address, or else all its arguments. @param {AgentEvent} event */
+export function commandOf(event) {
+	const given = argumentsOf(event);
+	if (typeof given === "string") return given;
 	const args = record(given);
-	if (args.plan || args.questions) return ""; // its question shows them
+	if (isEmpty(given) || args.plan || args.questions) return ""; // its question shows them
 	const files = patchOf(args).match(/(?<=^\*\*\* \w{1,9} File: ).+/gm);
-	const main = files?.join("\n") || text(given) || text(args.command) || text(args.pattern) || pathOf(args) || text(args.url);
-	return main || (Object.keys(args).length ? JSON.stringify(args) : "");
+	if (files) return files.join("\n");
+	const name = mainName(args);
+	if (!name) return JSON.stringify(given);
+	const method = name === "url" || name === "path" ? text(args.method) : "";
+	return method ? `${method} ${args[name]}` : text(args[name]);
+}
+
+/** Returns all of a call's arguments, unless its line, its diff and its plan show them (R3702). @param {Record<string, unknown>} args @param {string} diff @param {string} plan */
+function allArguments(args, diff, plan) {
+	const hasLine = !args.plan && !args.questions;
+	const main = mainName(args);
+	if (hasLine && !main) return ""; // the line has them all
+	const isShown = (/** @type {string} */ name) =>
+		(hasLine && name === main) || (name === "plan" && args.plan === plan) || (changeNames.includes(name) && text(args[name]) !== "" && diff !== "");
+	return Object.keys(args).every(isShown) ? "" : JSON.stringify(args, null, 2);
 }
 
 /** Returns a replacement as a diff. Equal first and last lines are its context. @param {string} before @param {string} after */
@@ -77,28 +106,49 @@ function diffOf(args) {
 	}).join("");
 }
 
-/** Returns what a tool has printed, without the members that the tools wrap it in. @param {unknown} result @returns {string} */
+/** @param {unknown} result */
+const asJSON = (result) => JSON.stringify(result, (_, value) => (typeof value === "string" ? withoutColours(value) : value), 2);
+
+/**
+ * Returns what a tool has printed, without the members that the tools wrap it in, and whether that is all it has returned.
+ * @param {unknown} result @returns {{output: string, isAll: boolean}}
+ */
 function printed(result) {
-	if (result === undefined || result === null) return "";
-	if (typeof result !== "object") return String(result);
-	if (Array.isArray(result)) return result.map(printed).join("\n");
+	if (isEmpty(result)) return { output: "", isAll: true };
+	if (typeof result !== "object") return { output: String(result), isAll: true };
+	if (Array.isArray(result)) {
+		const parts = result.map(printed);
+		return { output: parts.map(({ output }) => output).join("\n"), isAll: parts.every(({ isAll }) => isAll) };
+	}
 	const members = record(result);
-	if (typeof members.stdout === "string") return [members.stdout.trimEnd(), text(members.stderr)].filter(Boolean).join("\n");
-	const inner = members.text ?? members.output ?? members.llmContent ?? members.file ?? members.content ?? members.value;
-	if (inner) return printed(inner);
-	return Object.keys(members).length ? JSON.stringify(result, null, 2) : "";
+	if (typeof members.stdout === "string") {
+		const { stdout, stderr, interrupted, isImage, noOutputExpected, ...others } = members;
+		const isAll = isEmpty(others) && !interrupted && !isImage && !noOutputExpected && text(stderr) === (stderr ?? "");
+		return { output: [stdout.trimEnd(), text(stderr)].filter(Boolean).join("\n"), isAll };
+	}
+	const names = Object.keys(members).filter((name) => name !== "type" || !["text", "json"].includes(text(members.type)));
+	const wrapper = (names.length === 1 ? [...wrapperNames, "value"] : wrapperNames).find((name) => members[name]);
+	if (!wrapper) return { output: asJSON(result), isAll: true };
+	const { output, isAll } = printed(members[wrapper]);
+	return { output, isAll: isAll && names.length === 1 };
 }
 
 /** Returns what a call or a question unfolds to. @param {Entry} entry */
 export function contentsOf({ event, kind, end, outcome, asked = [] }) {
 	const prompts = (kind === "asked" ? [event] : asked.map((question) => question.event)).map(readPrompt);
-	const args = record(kind === "tool" && (event.data?.args ?? event.data?.args_redacted));
+	const args = record(kind === "tool" && argumentsOf(event));
 	const result = end?.data?.result ?? end?.data?.result_redacted;
 	// Only Claude Code's own patch says what an overwritten file has lost.
 	const applied = list(record(result).structuredPatch).map((part) => `@@\n${list(record(part).lines).map(text).join("\n")}\n`).join("");
 	const diff = applied || prompts.findLast((prompt) => prompt.diff)?.diff || diffOf(args);
 	const plan = prompts.findLast((prompt) => prompt.isPlan)?.command || text(args.plan);
 	const onlyConfirms = outcome === "done" && (diff || plan);
-	const output = onlyConfirms ? "" : printed(result) || text(record(end?.data?.error).message);
-	return { diff, plan, output: output.replaceAll("\r\n", "\n").trimEnd() };
+	const { output, isAll } = onlyConfirms ? { output: "", isAll: isEmpty(result) } : printed(result);
+	const error = text(record(end?.data?.error).message);
+	const whole = output.includes(error) ? output : [output, error].filter(Boolean).join("\n");
+	return {
+		args: allArguments(args, diff, plan), diff, plan,
+		output: withoutColours(whole).replaceAll("\r\n", "\n").trimEnd(),
+		result: isAll ? "" : asJSON(result),
+	};
 }

@@ -4,8 +4,9 @@
 import { addressOf } from "./address.mjs";
 import { contentsOf } from "./calls.mjs";
 import { element, showDiff, showPlan } from "./content.mjs";
-import { find, renderList, setText } from "./dom.mjs";
+import { create, find, renderList, setText } from "./dom.mjs";
 import { clock, format } from "./format.mjs";
+import { itemsIn, placeItem, removeItem } from "./parts.mjs";
 import { showText } from "./reply.mjs";
 import { reveal, spelledOut } from "./reveal.mjs";
 import { eventKey } from "./wire.mjs";
@@ -13,6 +14,12 @@ import { excerpt } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
 /** @import {Place} from "./wire.mjs" */
+
+/** @type {WeakMap<Entry, HTMLElement>} */
+const items = new WeakMap();
+
+/** Returns the element of an entry that has been drawn. @param {Entry} entry */
+export const itemOf = (entry) => items.get(entry);
 
 /** Sums up what other events can change in an entry. @param {Entry} entry @returns {string} */
 const versionOf = ({ what, how, said, end, asked = [] }) => [what, how, said?.length, end?.id, ...asked.map(versionOf)].join("\n");
@@ -23,14 +30,56 @@ export function linkTo(link, { fleet }, session) {
 	else link.removeAttribute("href");
 }
 
-/** @param {HTMLElement} parent @param {Entry[]} entries @param {Place} place @param {Entry} [call] whose questions they are */
-export function showEntries(parent, entries, place, call) {
-	renderList(parent, "entry", entries, ({ event }) => eventKey(event), (item, entry) => {
-		const version = versionOf(entry);
-		if (item.dataset.version === version) return;
-		item.dataset.version = version;
-		showEntry(item, entry, place, call);
+/** Draws all entries. It reuses their elements, so that focus and selections survive. @param {HTMLElement} parent @param {Entry[]} entries @param {Place} place */
+export function showEntries(parent, entries, place) {
+	const shown = itemsIn(parent);
+	const unused = new Map(shown.map((item) => [item.dataset.key, item]));
+	const wanted = entries.map((entry) => {
+		const key = eventKey(entry.event);
+		const item = unused.get(key) ?? newItem(entry);
+		unused.delete(key);
+		updateEntry(item, entry, place);
+		return item;
 	});
+	const kept = new Set(wanted);
+	for (const item of shown) if (!kept.has(item)) removeItem(item);
+	for (const [i, item] of wanted.entries()) placeItem(parent, item, wanted[i - 1]);
+}
+
+/**
+ * Is showEntries for a list that has only grown and changed since it was drawn.
+ * @param {HTMLElement} parent @param {Entry[]} entries @param {number} added @param {Set<Entry>} changed @param {Place} place
+ */
+export function showChanges(parent, entries, added, changed, place) {
+	for (const entry of changed) {
+		const item = items.get(entry);
+		if (item) updateEntry(item, entry, place);
+	}
+	// New entries are at the end or near it.
+	let start = entries.length;
+	for (let found = 0; found < added; start--) if (!items.has(entries[start - 1])) found++;
+	for (let i = start; i < entries.length; i++) {
+		if (items.has(entries[i])) continue;
+		const item = newItem(entries[i]);
+		updateEntry(item, entries[i], place);
+		placeItem(parent, item, items.get(entries[i - 1]));
+	}
+}
+
+/** @param {Entry} entry */
+function newItem({ event }) {
+	const item = create("entry");
+	item.dataset.key = eventKey(event);
+	return item;
+}
+
+/** @param {HTMLElement} item @param {Entry} entry @param {Place} place @param {Entry} [call] */
+function updateEntry(item, entry, place, call) {
+	if (!call) items.set(entry, item);
+	const version = versionOf(entry);
+	if (item.dataset.version === version) return;
+	item.dataset.version = version;
+	showEntry(item, entry, place, call);
 }
 
 /** @param {HTMLElement} item @param {Entry} entry @param {Place} place @param {Entry} [call] */
@@ -39,7 +88,7 @@ function showEntry(item, entry, place, call) {
 	const time = Date.parse(event.time);
 	// A question repeats its call's command only if the two differ.
 	const command = entry.command === call?.command ? "" : entry.command ?? "";
-	item.className = `${kind} ${tone}`;
+	item.className = `entry ${kind} ${tone}`;
 	if (outcome) item.dataset.outcome = outcome;
 	setText(find("time", item), Number.isNaN(time) ? "" : clock(time));
 	find("time", item).title = format(time, "time");
@@ -49,14 +98,19 @@ function showEntry(item, entry, place, call) {
 	setText(find(".detail", item), call && /^Permission requested: \S+$/.test(detail) ? "" : detail);
 	reveal(find(".command", item), excerpt(command));
 	showText(find(".said-text", item), said);
-	showEntries(find("ol", item), asked, place, entry);
+	renderList(find(".inner", item), "entry", asked, (one) => eventKey(one.event), (inner, one) => updateEntry(inner, one, place, entry));
 	if (excerpt(command) !== command) offer(item, "Whole command", command, "command", reveal);
 	if (call) return;
-	const { diff, plan, output } = contentsOf(entry);
+	const { args, diff, plan, output, result } = contentsOf(entry);
+	offer(item, "Arguments", args, "arguments", showPlain);
 	offer(item, "Change", diff, "diff", showDiff);
 	offer(item, "Plan", plan, "plan", (body, text) => showPlan(body, text, "h3"));
-	offer(item, "Output", output === detail ? "" : output, "output", (body, text) => body.append(element("span", "", spelledOut(text))));
+	offer(item, "Output", output === detail ? "" : output, "output", showPlain);
+	offer(item, "Whole result", result, "whole-result", showPlain);
 }
+
+/** @param {HTMLElement} body @param {string} text */
+const showPlain = (body, text) => body.append(element("span", "", spelledOut(text)));
 
 /**
  * Lets an item unfold to a text, unless that is empty.

@@ -4,6 +4,7 @@
 import { sessionPage } from "./api.mjs";
 import { find, setText } from "./dom.mjs";
 import { paintNow, repaint } from "./paint.mjs";
+import { waitAfter } from "./retry.mjs";
 import { relay, rows } from "./rows.mjs";
 import { listed } from "./twins.mjs";
 import { placeKey } from "./wire.mjs";
@@ -19,6 +20,8 @@ import { number } from "./words.mjs";
  * @property {boolean} [isLoading]
  * @property {boolean} [incomplete]
  * @property {string} [error]
+ * @property {number} failures in a row
+ * @property {number} dueAt when the next page may be read
  */
 
 const step = 50;
@@ -40,7 +43,11 @@ async function readOn(into) {
 		}
 		into.next = next;
 		into.incomplete ||= incomplete;
+		into.error = "";
+		into.failures = 0;
 	} catch (error) {
+		into.failures++;
+		into.dueAt = performance.now() + waitAfter(error, into.failures);
 		into.error = error instanceof Error ? error.message : String(error);
 	}
 	into.isLoading = false;
@@ -48,8 +55,8 @@ async function readOn(into) {
 }
 
 /** @param {Reading} of @param {number} matches */
-function noteOf({ found, next, wanted, error, incomplete }, matches) {
-	if (error) return `The earlier sessions could not be read: ${error}.`;
+function noteOf({ found, next, wanted, error, dueAt, incomplete }, matches) {
+	if (error) return `The earlier sessions could not be read: ${error}.${dueAt === Infinity ? "" : " Trying again…"}`;
 	if (matches > wanted) return "";
 	if (found.size >= maxSessions) return `The board reads only the latest ${number(maxSessions)}. For more, run sluice sessions --since.`;
 	if (next !== undefined) return "Loading…";
@@ -66,11 +73,11 @@ export function earlierDays(matches, isSearching) {
 	find("#past").hidden = !isShown;
 	find("#past-toggle").hidden = isSearching;
 	setText(find("#past-toggle"), isEarlierOpen ? "Hide earlier sessions" : "Show earlier sessions");
-	reading = isShown ? reading ?? { found: new Map(), next: "", wanted: step } : undefined;
+	reading = isShown ? reading ?? { found: new Map(), next: "", wanted: step, failures: 0, dueAt: 0 } : undefined;
 	if (!reading) return days;
 
 	const found = [...listed(reading.found)].filter(([key, row]) => !rows.has(key) && matches(row)).map(([, row]) => row);
-	const mayRead = relay.live && !reading.isLoading && !reading.error && reading.next !== undefined && reading.found.size < maxSessions;
+	const mayRead = relay.live && !reading.isLoading && performance.now() >= reading.dueAt && reading.next !== undefined && reading.found.size < maxSessions;
 	if (mayRead && found.length <= reading.wanted) void readOn(reading);
 	setText(find("#past-note"), noteOf(reading, found.length));
 	find("#past-more").hidden = !reading.error && found.length <= reading.wanted;
@@ -94,5 +101,6 @@ find("#past-more").onclick = () => {
 	if (!reading) return;
 	reading.wanted += step;
 	reading.error = "";
+	reading.dueAt = 0;
 	repaint();
 };

@@ -3,11 +3,12 @@
 
 import { actorOf, verified } from "./actor.mjs";
 import { commandOf, exitCodeOf, outcomeOf } from "./calls.mjs";
+import { withoutColours } from "./colours.mjs";
 import { explainRejection } from "./commands.mjs";
 import { differ } from "./consent.mjs";
 import { describeEnding } from "./ending.mjs";
 import { meaningful } from "./names.mjs";
-import { addPiece, completeDraft, dropDrafts, interruptDrafts, isPiece, shortfallOf } from "./pieces.mjs";
+import { addPiece, completeDraft, dropDrafts, interruptDrafts, isPiece, messageKey, shortfallOf } from "./pieces.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { endingTypes } from "./questions.mjs";
 import { keyOf, record, text } from "./wire.mjs";
@@ -45,6 +46,8 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
  * @property {boolean} [isPaused]
+ * @property {AgentEvent} [previous] the latest event
+ * @property {Set<Entry>} changed by the events that are being added
  */
 
 const names = new Map([["control.rejected", "Command refused"], ["error.raised", "Error"]]);
@@ -86,8 +89,9 @@ const prose = (...values) => excerpt(...values).replace(/\s+/g, " ");
 /** @param {AgentEvent} event */
 function detailOf({ data = {} }) {
 	const error = record(data.error);
-	return prose(error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
-		data.text, data.title, data.label, data.reason, data.rule, data.phase, error.type);
+	const values = [error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
+		data.text, data.title, data.label, data.reason, data.rule, data.phase, error.type];
+	return prose(withoutColours(values.map(text).find(Boolean) ?? ""));
 }
 
 /** Returns the phase of a status. A relay keeps its subject at every capture level. @param {AgentEvent} event */
@@ -144,6 +148,14 @@ function conclude(entry) {
 	if (end && tone === "bad") entry.detail = detailOf(end) || entry.detail;
 }
 
+/** Notes that an entry has changed, and with a question its call. @param {Folding} folding @param {Entry | undefined} entry */
+function touch({ changed, calls }, entry) {
+	if (!entry) return;
+	changed.add(entry);
+	const call = entry.kind === "asked" && calls.get(entry.event.id);
+	if (call) changed.add(call);
+}
+
 /** @param {Entry} asked @param {AgentEvent} end */
 function settle(asked, end) {
 	asked.ending = { ...asked.ending, [end.type]: end };
@@ -169,7 +181,7 @@ function addQuestion({ entries, started, calls }, entry, key) {
 }
 
 /** Adds the start or the end of a call or a subagent. @param {Folding} folding @param {Entry} entry @param {string} key */
-function addStep({ entries, started, calls, isPaused }, entry, key) {
+function addStep({ entries, started, calls, changed, isPaused }, entry, key) {
 	const { event } = entry;
 	if (/\.(requested|started)$/.test(event.type)) {
 		entries.push(entry);
@@ -182,6 +194,7 @@ function addStep({ entries, started, calls, isPaused }, entry, key) {
 	if (first === entry) entries.push(entry);
 	if (first === started.get(key)) started.delete(key);
 	first.end = event;
+	changed.add(first);
 }
 
 /** Adds what the agent said. Words that came late name the call that they belong in front of (R2831). @param {Folding} folding @param {Entry} entry */
@@ -189,6 +202,7 @@ function addReply(folding, entry) {
 	const { entries, calls } = folding;
 	const streamed = completeDraft(folding.drafts, entry);
 	if (streamed) folding.reply = streamed;
+	touch(folding, streamed);
 	if (streamed || !entry.said) return;
 	const call = calls.get(text(entry.event.data?.before));
 	entries.splice(call ? entries.lastIndexOf(call) : entries.length, 0, entry);
@@ -206,12 +220,18 @@ function addNote(folding, entry, previous) {
 		// A pause takes effect when it holds a call, so the call comes first.
 		const call = calls.get(event.cause) ?? calls.get(previous?.id);
 		if (call) call.isHeld = true;
+		touch(folding, call);
 		folding.isPaused = true;
 	} else if (phase === "resumed" || event.type === "session.ended") {
-		for (const call of calls.values()) call.isHeld = false;
+		for (const call of calls.values()) {
+			if (call.isHeld) touch(folding, call);
+			call.isHeld = false;
+		}
 		folding.isPaused = false;
 	}
 	if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) {
+		for (const open of started.values()) if (!open.isOver) touch(folding, open);
+		touchDrafts(folding);
 		abandon(started, event);
 		interruptDrafts(folding.drafts, event);
 	}
@@ -225,29 +245,55 @@ function abandon(started, end) {
 	}
 }
 
+/** @param {Folding} folding */
+function touchDrafts(folding) {
+	for (const { entry } of folding.drafts.values()) touch(folding, entry);
+}
+
+/** @param {Folding} folding @param {AgentEvent} event */
+function addEvent(folding, event) {
+	const { entries, started, drafts, previous } = folding;
+	folding.previous = event;
+	if ((event.epoch ?? 0) !== (previous?.epoch ?? 0)) {
+		touchDrafts(folding);
+		dropDrafts(drafts);
+	}
+	if (isPiece(event)) {
+		const reply = addPiece(drafts, event);
+		if (reply) entries.push(reply);
+		touch(folding, drafts.get(messageKey(event))?.entry);
+		return;
+	}
+	if (skipped.test(event.type) || notices.includes(phaseOf(event))) return;
+	const asked = endingTypes.includes(event.type) && started.get(keyOf("question", event.subject));
+	if (asked) {
+		settle(asked, event);
+		touch(folding, asked);
+		return;
+	}
+	const [entry, key] = entryOf(event);
+	touch(folding, started.get(key)); // a question may dispute an earlier one
+	if (entry.kind === "asked") addQuestion(folding, entry, key);
+	else if (entry.kind === "reply") addReply(folding, entry);
+	else if (key) addStep(folding, entry, key);
+	else addNote(folding, entry, previous);
+	touch(folding, entry);
+}
+
+/** @returns {Folding} */
+export const newFolding = () => ({ entries: [], started: new Map(), calls: new Map(), drafts: new Map(), changed: new Set() });
+
+/** Adds the next events, and returns the entries that they may have changed. @param {Folding} folding @param {AgentEvent[]} events oldest first */
+export function foldOn(folding, events) {
+	folding.changed = new Set();
+	for (const event of events) addEvent(folding, event);
+	for (const entry of folding.changed) if (entry.kind === "tool" || entry.kind === "subagent") conclude(entry);
+	return folding.changed;
+}
+
 /** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
 export function fold(events) {
-	/** @type {Folding} */
-	const folding = { entries: [], started: new Map(), calls: new Map(), drafts: new Map() };
-	for (const [i, event] of events.entries()) {
-		if ((event.epoch ?? 0) !== (events[i - 1]?.epoch ?? 0)) dropDrafts(folding.drafts);
-		if (isPiece(event)) {
-			const reply = addPiece(folding.drafts, event);
-			if (reply) folding.entries.push(reply);
-			continue;
-		}
-		if (skipped.test(event.type) || notices.includes(phaseOf(event))) continue;
-		const asked = endingTypes.includes(event.type) && folding.started.get(keyOf("question", event.subject));
-		if (asked) {
-			settle(asked, event);
-			continue;
-		}
-		const [entry, key] = entryOf(event);
-		if (entry.kind === "asked") addQuestion(folding, entry, key);
-		else if (entry.kind === "reply") addReply(folding, entry);
-		else if (key) addStep(folding, entry, key);
-		else addNote(folding, entry, events[i - 1]);
-	}
-	for (const entry of folding.entries) if (entry.kind === "tool" || entry.kind === "subagent") conclude(entry);
+	const folding = newFolding();
+	foldOn(folding, events);
 	return folding.entries;
 }

@@ -19,11 +19,20 @@ function offerLatest() {
 	latest.hidden = isAtEnd();
 }
 
+/** @param {Element[]} elements @param {number} y in the window */
+const lastAbove = (elements, y) => elements.findLast((element) => topOf(element) <= y);
+
+/** Returns the entry or the inbox at a height. It is much cheaper than elementFromPoint on a long page. @param {number} y */
+function anchorAt(y) {
+	const part = lastAbove(children(find("#entries")), y);
+	const candidates = [find("#inbox"), part && lastAbove(children(part), y)];
+	return candidates.find((element) => element && topOf(element) <= y && y < element.getBoundingClientRect().bottom);
+}
+
 /** Changes the entries without moving those on the screen. Safari does not see to that itself. @param {() => void} change */
 export function keepingPlace(change) {
-	const { left, width } = find("#timeline").getBoundingClientRect();
 	// Several, because an earlier page may merge the first entry into another.
-	const anchors = [0.3, 0.6, 0.9].flatMap((share) => document.elementFromPoint(left + width / 2, innerHeight * share)?.closest("#entries > li, #inbox") ?? []);
+	const anchors = [0.3, 0.6, 0.9].flatMap((share) => anchorAt(innerHeight * share) ?? []);
 	const tops = anchors.map(topOf);
 	change();
 	const kept = anchors.findIndex((anchor) => anchor.isConnected);

@@ -5,23 +5,30 @@ import { sessionEvents } from "./api.mjs";
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { isPiece } from "./pieces.mjs";
+import { waitAfter } from "./retry.mjs";
 import { hasNamesake } from "./rows.mjs";
 import { eventKey, placeKey } from "./wire.mjs";
 
 /** @import {AgentEvent, Place} from "./wire.mjs" */
 
+/** @typedef {{reason: string, isTemporary: boolean, count: number}} Failure */
+
 /**
  * @typedef {object} History
  * @property {Place} place
  * @property {Map<string, AgentEvent>} events
- * @property {AgentEvent[]} [sorted] the same, oldest first, until they change
+ * @property {AgentEvent[]} [sorted] the same, oldest first. It grows at its end; any other change replaces it.
  * @property {number} laterPieces how many of them are pieces that continue a reply
  * @property {string} [next] names the page before the earliest event
  * @property {boolean} loading
- * @property {boolean} [stale] an event has come during the request
+ * @property {boolean} [wantsLatest] the latest page has to be read
+ * @property {boolean} [wantsEarlier] the page that next names has to be read
+ * @property {{after?: AgentEvent}} [unread] where events may be missing until the latest page is read
+ * @property {AgentEvent[]} lostAfter the events that are followed by some that the relay no longer holds
  * @property {boolean} [full] earlier events do not fit
  * @property {boolean} [incomplete] earlier events are gone (R1241)
- * @property {string} error
+ * @property {Failure} [failure] of the latest read
+ * @property {number} [timer] is set while a failed read waits for its next try
  */
 
 export const subscription = "session";
@@ -30,6 +37,7 @@ const maxEvents = 5000;
 const maxPieces = 20_000;
 const piecesPageSize = 1000;
 const maxPiecesPages = 10;
+const maxLost = 20;
 const liveDelay = 150;
 
 /** @type {History | undefined} */
@@ -38,11 +46,13 @@ export let past;
 /** Follows a session, or none. @param {Place | undefined} place */
 export function follow(place) {
 	if ((place && placeKey(place)) === (past && placeKey(past.place))) return;
-	past = place && { place, events: new Map(), laterPieces: 0, loading: true, error: "" };
+	clearTimeout(past?.timer);
+	past = place && { place, events: new Map(), laterPieces: 0, loading: false, lostAfter: [] };
 	subscribe();
 }
 
 export function subscribe() {
+	if (past) markUnread(past);
 	send(past ? { type: "subscribe", id: subscription, filter: { session: past.place.session } } : { type: "unsubscribe", id: subscription });
 }
 
@@ -50,29 +60,97 @@ export function subscribe() {
 export function noteEvent(event) {
 	if (!past || event.session !== past.place.session || event.seq === undefined) return;
 	if (!hasNamesake(past.place)) add(past, [event]);
-	else if (past.loading) past.stale = true;
-	else void load(); // only a request can name the fleet
+	else load(); // only a request can name the fleet
 }
 
-/** Reads the latest page, or the one that page names. @param {string} [page] */
-export async function load(page) {
-	const h = past;
-	if (!h) return;
-	Object.assign(h, { loading: true, stale: false, error: "" });
-	const before = new Set(h.events.keys());
+/** Notes where the events that are known to be complete end. Each call makes a new note. @param {History} h */
+function markUnread(h) {
+	h.unread = { after: h.unread ? h.unread.after : inOrder(h).at(-1) };
+}
+
+/** Reads the latest page. */
+export function load() {
+	if (!past) return;
+	markUnread(past);
+	past.wantsLatest = true;
+	void readWanted(past);
+}
+
+/** Reads the page before the earliest event. */
+export function loadEarlier() {
+	if (!past || past.loading) return;
+	past.wantsEarlier = true;
+	void readWanted(past);
+}
+
+/** Repeats the read that has failed. */
+export function retry() {
+	if (!past) return;
+	clearTimeout(past.timer);
+	past.timer = undefined;
+	void readWanted(past);
+}
+
+/** Reads one page at a time. A page stays wanted until it has been read (R3700). @param {History} h */
+async function readWanted(h) {
+	if (h.loading || h.timer) return;
+	h.loading = true;
 	try {
-		const { events, next, incomplete } = await sessionEvents(h.place, { last: String(pageSize), ...(page && { page }) });
-		const joinsUp = events.length > 0 && before.has(eventKey(events[0]));
-		if (!page && !joinsUp && next) for (const key of before) remove(h, key); // or a gap would go unnoticed
-		if (page || !joinsUp) Object.assign(h, { next, incomplete, full: false });
-		add(h, events);
-		if ((page || !joinsUp) && events.some(isPiece)) await readPastPieces(h, events);
+		while (h === past && (h.wantsLatest || h.wantsEarlier)) {
+			await (h.wantsLatest ? readLatest(h) : readEarlier(h));
+			h.failure = undefined;
+		}
 	} catch (error) {
-		h.error = error instanceof Error ? error.message : String(error);
+		const count = (h.failure?.count ?? 0) + 1;
+		const wait = waitAfter(error, count);
+		h.failure = { reason: error instanceof Error ? error.message : String(error), isTemporary: wait < Infinity, count };
+		if (h.failure.isTemporary && h === past) h.timer = window.setTimeout(retry, wait);
 	}
 	h.loading = false;
 	repaint();
-	if (h.stale && h === past) void load();
+}
+
+/** @param {History} h */
+async function readLatest(h) {
+	const { unread } = h;
+	const after = unread?.after;
+	const known = inOrder(h);
+	const knownCount = known.length;
+	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(pageSize) });
+	const [first] = events;
+	const joinsUp = after && first && h.events.has(eventKey(first)) && byPosition(first, after) <= 0;
+	if (!joinsUp) {
+		if (next) for (const event of known.slice(0, knownCount)) remove(h, eventKey(event)); // or a gap would go unnoticed
+		else if (after && first && skips(after, first)) h.lostAfter = [...h.lostAfter, after].slice(-maxLost);
+		Object.assign(h, { next, incomplete, full: false });
+	}
+	add(h, events);
+	// If events were missed during the request, the page is read again.
+	h.wantsLatest = h.unread !== unread;
+	h.unread = h.wantsLatest ? { after: events.at(-1) ?? after } : undefined;
+	if (!joinsUp && events.some(isPiece)) await readPastPieces(h, events);
+}
+
+/** Reports whether events lie between two positions. @param {AgentEvent} a @param {AgentEvent} b */
+function skips(a, b) {
+	const due = (a.epoch ?? 0) === (b.epoch ?? 0) ? (a.seq ?? 0) + 1 : 0;
+	return byPosition(a, b) < 0 && (b.seq ?? 0) > due;
+}
+
+/** @param {History} h */
+async function readEarlier(h) {
+	const events = h.next ? await readNext(h, pageSize) : [];
+	h.wantsEarlier = false;
+	if (events.some(isPiece)) await readPastPieces(h, events);
+}
+
+/** Reads the page that next names. @param {History} h @param {number} size */
+async function readNext(h, size) {
+	h.wantsEarlier = true;
+	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(size), page: h.next ?? "" });
+	Object.assign(h, { next, incomplete, wantsEarlier: false });
+	add(h, events);
+	return events;
 }
 
 /** Reads earlier pages until the events that are not pieces would fill one (R3422). @param {History} h @param {AgentEvent[]} first */
@@ -80,9 +158,7 @@ async function readPastPieces(h, first) {
 	let others = first.filter((event) => !isPiece(event)).length;
 	for (let pages = 0; pages < maxPiecesPages && others < pageSize; pages++) {
 		if (!h.next || h.full || h !== past) return;
-		const { events, next, incomplete } = await sessionEvents(h.place, { last: String(piecesPageSize), page: h.next });
-		Object.assign(h, { next, incomplete });
-		add(h, events);
+		const events = await readNext(h, piecesPageSize);
 		others += events.filter((event) => !isPiece(event)).length;
 	}
 }
@@ -95,6 +171,7 @@ function remove(h, key) {
 	const event = h.events.get(key);
 	if (event && isLaterPiece(event)) h.laterPieces--;
 	h.events.delete(key);
+	if (event && h.lostAfter.includes(event) && !isLaterPiece(event)) h.lostAfter = h.lostAfter.filter((one) => one !== event);
 	h.sorted = undefined;
 }
 
@@ -103,11 +180,14 @@ function add(h, events) {
 	for (const event of events) {
 		const key = eventKey(event);
 		const known = h.events.get(key);
+		if (known && known.capture === event.capture) continue;
 		if (known && isLaterPiece(known)) h.laterPieces--;
 		h.events.set(key, event);
 		if (isLaterPiece(event)) h.laterPieces++;
+		const last = h.sorted?.at(-1);
+		if (!known && last && byPosition(last, event) <= 0) h.sorted?.push(event);
+		else h.sorted = undefined;
 	}
-	h.sorted = undefined;
 	if (h.laterPieces > maxPieces) {
 		const oldest = inOrder(h).filter(isLaterPiece).slice(0, h.laterPieces - maxPieces + piecesPageSize);
 		for (const event of oldest) remove(h, eventKey(event));

@@ -4,6 +4,7 @@
 import { verified } from "./actor.mjs";
 import { sessionEvents } from "./api.mjs";
 import { repaint } from "./paint.mjs";
+import { Temporary, waitAfter } from "./retry.mjs";
 import { relay } from "./rows.mjs";
 import { keyOf, remember, text } from "./wire.mjs";
 import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs";
@@ -18,11 +19,11 @@ import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs"
  * @property {"withheld" | "empty" | "gone" | "unread"} [lack] why there is none
  */
 
-/** @typedef {{tries: number, dueAt: number, account?: Account}} Lookup */
+/** @typedef {{tries: number, dueAt: number, failures?: number, account?: Account}} Lookup */
 
 const maxRequests = 2;
 const maxLookups = 100;
-const maxTries = 3;
+const maxTries = 3; // a temporary failure does not count
 const retryAfter = 5000;
 const eventsRead = 8; // a subagent's run may have ended after its parent's
 
@@ -90,13 +91,16 @@ export function advance(lookup, ask) {
 /** @param {Lookup} lookup @param {() => Promise<Account>} ask */
 async function fetchAccount(lookup, ask) {
 	requests++;
-	lookup.tries++;
 	lookup.dueAt = Infinity;
 	try {
 		lookup.account = await ask();
-	} catch {
+		lookup.failures = 0;
+	} catch (error) {
 		lookup.account ??= { lack: "unread" };
-		lookup.dueAt = performance.now() + retryAfter * lookup.tries;
+		lookup.failures = (lookup.failures ?? 0) + 1;
+		const isTemporary = error instanceof Temporary;
+		if (!isTemporary) lookup.tries++;
+		lookup.dueAt = performance.now() + (isTemporary ? waitAfter(error, lookup.failures) : retryAfter * lookup.tries);
 	}
 	requests--;
 	repaint();

@@ -27,7 +27,8 @@ export function showLastWords(card, question) {
 	if (!question.event.run || question.closedAt || question.attempts.length) return; // an answered card keeps its height
 	const lookup = lookups.get(question) ?? { tries: 0, dueAt: 0 };
 	lookups.set(question, lookup);
-	const reply = advance(lookup, () => fetchWords(question, lookup))?.reply;
+	const { reply, lack } = advance(lookup, () => fetchWords(question, lookup)) ?? {};
+	markUnread(card, lack === "unread");
 	if (!reply || card.dataset.words === reply) return;
 	card.dataset.words = reply;
 	const label = element("i", "soft", ["The agent’s own words, not verified:"]);
@@ -36,6 +37,13 @@ export function showLastWords(card, question) {
 	showReply(words, reply);
 	card.querySelector(".last-words")?.remove();
 	find(".ask", card).before(words);
+}
+
+/** Keeps words that could not be read from passing for silence (R3700). @param {HTMLElement} card @param {boolean} isUnread */
+function markUnread(card, isUnread) {
+	const mark = card.querySelector(".unread-words");
+	if (!isUnread) mark?.remove();
+	else if (!mark) find(".ask", card).before(element("p", "soft unread-words", ["The agent’s last words could not be read."]));
 }
 
 /** @param {Question} question @param {Lookup} lookup */

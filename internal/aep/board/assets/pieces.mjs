@@ -20,7 +20,7 @@ const gapMark = " […] ";
 export const isPiece = ({ type }) => type === "x.sluice.message.delta";
 
 /** @param {AgentEvent} event */
-const messageKey = ({ source, run, subject }) => keyOf(source, run, subject);
+export const messageKey = ({ source, run, subject }) => keyOf(source, run, subject);
 
 /** Says why a reply's whole text ends early, if it does. @param {AgentEvent} event */
 export function shortfallOf({ data = {} }) {

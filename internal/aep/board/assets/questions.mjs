@@ -6,6 +6,7 @@ import { noteEffect } from "./commands.mjs";
 import { differ, headingOf } from "./consent.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
+import { persistently } from "./retry.mjs";
 import { ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
 import { eventKey, keyOf, placeKey, remember, text } from "./wire.mjs";
 import { count } from "./words.mjs";
@@ -163,7 +164,9 @@ async function fetchEnding(question) {
 	}
 }
 
-/** Finds no events if the request fails. The card then says what it lacks. @param {Question} question @param {object} filter */
-function matching({ row }, filter) {
-	return sessionEvents(row, { filter: JSON.stringify(filter) }).catch(() => ({ events: /** @type {AgentEvent[]} */ ([]) }));
+/** Finds no events if the request fails for good. The card then says what it lacks. @param {Question} question @param {object} filter */
+function matching(question, filter) {
+	const read = () => sessionEvents(question.row, { filter: JSON.stringify(filter) });
+	const isWanted = () => questions.get(question.key) === question;
+	return persistently(read, isWanted).catch(() => ({ events: /** @type {AgentEvent[]} */ ([]) }));
 }

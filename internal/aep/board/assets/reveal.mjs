@@ -18,6 +18,7 @@ export function reveal(element, text) {
 	element.hidden = !text;
 	element.classList.toggle("lines", lines.length > 1);
 	renderList(element, "line", lines, byIndex, (line, content, n) => {
+		line.dataset.number = String(n + 1);
 		const pieces = content.split(invisible); // the odd ones are the invisible characters
 		if (n < lines.length - 1) pieces[pieces.length - 1] += "\n";
 		renderList(line, "piece", pieces, byIndex, (span, piece, i) => {

@@ -1,11 +1,12 @@
 // One session: its facts, its conversation and its controls.
 
-import { linkTo, showEntries } from "./conversation.mjs";
+import { linkTo, showChanges, showEntries } from "./conversation.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
-import { fold } from "./entries.mjs";
+import { foldOn, newFolding } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { keepingPlace } from "./following.mjs";
-import { inOrder, load } from "./history.mjs";
+import { inOrder, loadEarlier, retry } from "./history.mjs";
+import { failureText, showHoles, unreadAfter } from "./holes.mjs";
 import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
 import { foldReported } from "./reported.mjs";
@@ -24,6 +25,8 @@ const longFact = 24; // characters that no longer fit two lines of a column
 
 /** @type {AgentEvent[] | undefined} */
 let drawn;
+let drawnCount = 0;
+let folding = newFolding();
 /** @type {Entry[]} */
 let entries = [];
 
@@ -46,21 +49,40 @@ function showHeading(past, row) {
 	showFacts(past.place, row);
 }
 
-/** @param {History} past */
-function showConversation(past) {
-	if (drawn !== inOrder(past)) {
-		drawn = inOrder(past);
-		entries = onlyReports(past.place.session) ? foldReported(drawn) : fold(drawn);
+/** Draws the events. Those that have come at the end cost the same on a page of any length (R3704). @param {History} past */
+function showEvents(past) {
+	const events = inOrder(past);
+	if (events === drawn && events.length === drawnCount) return;
+	if (onlyReports(past.place.session)) {
+		entries = foldReported(events);
+		showEntries(find("#entries"), entries, past.place);
+	} else if (events === drawn) {
+		const count = entries.length;
+		const changed = foldOn(folding, events.slice(drawnCount));
+		showChanges(find("#entries"), entries, entries.length - count, changed, past.place);
+	} else {
+		folding = newFolding();
+		foldOn(folding, events);
+		entries = folding.entries;
 		showEntries(find("#entries"), entries, past.place);
 	}
-	setText(find("#timeline-note"), noteOf(past));
+	drawn = events;
+	drawnCount = events.length;
+}
+
+/** @param {History} past */
+function showConversation(past) {
+	showEvents(past);
+	showHoles(past, entries);
+	const failure = unreadAfter(past) ? undefined : past.failure;
+	setText(find("#timeline-note"), failure ? failureText(failure) : noteOf(past));
 
 	const earlier = find("#earlier");
-	const isOffered = past.error !== "" || (past.next !== undefined && !past.full);
+	const isOffered = failure !== undefined || (past.next !== undefined && !past.full);
 	if (!isOffered && document.activeElement === earlier) find("#timeline-title").focus({ preventScroll: true });
 	earlier.hidden = !isOffered;
-	setText(earlier, past.error ? "Try again" : "Show earlier");
-	earlier.onclick = () => past.loading || load(past.next);
+	setText(earlier, failure ? "Try again" : "Show earlier");
+	earlier.onclick = failure ? retry : loadEarlier;
 }
 
 /** Names a session that has no row. @param {Place} place @param {AgentEvent[]} events */
@@ -74,17 +96,16 @@ function nameFrom(place, events) {
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
 export function fateOf(past, id) {
 	const asked = entries.flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
-	if (past.loading && !asked) return "";
+	if ((past.loading || past.unread) && !asked) return "";
 	if (asked?.tone === "open") return "The linked question is further up, in the conversation.";
 	return `The linked question is no longer open.${asked?.how ? ` ${asked.how}.` : ""}`;
 }
 
 /** @param {History} past */
-function noteOf({ error, full, incomplete, loading, events }) {
-	if (error) return `The events could not be read: ${error}`;
+function noteOf({ full, incomplete, unread, events }) {
 	if (full) return "For earlier events, run sluice timeline.";
 	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
-	return loading ? "Loading…" : "The relay holds no events of this session.";
+	return unread ? "Loading…" : "The relay holds no events of this session.";
 }
 
 /** @param {Place} place @param {Row | undefined} row */

@@ -3,6 +3,7 @@
 
 import { Declined, usageTotals } from "./api.mjs";
 import { repaint } from "./paint.mjs";
+import { waitAfter } from "./retry.mjs";
 
 /** @import {Totals} from "./wire.mjs" */
 /** @typedef {"project" | "person"} Dimension */
@@ -16,6 +17,8 @@ export let totals;
 /** Whether the latest request has failed, so that the totals may be old. */
 export let hasFailed = false;
 
+let failures = 0;
+let retryInterval = 0;
 let isDeclined = false;
 let isAsking = false;
 let askedAt = -Infinity;
@@ -44,7 +47,7 @@ export function refreshTotals(dimension) {
 }
 
 function interval() {
-	if (hasFailed) return busyInterval;
+	if (hasFailed) return retryInterval;
 	if (!hasNews) return idleInterval;
 	return totals?.rows.length ? busyInterval : firstInterval;
 }
@@ -61,7 +64,11 @@ async function ask(dimension) {
 	try {
 		totals = { ...(await read(`day,fleet,${dimension}`, held)), dimension };
 		hasFailed = false;
+		failures = 0;
 	} catch (error) {
+		failures++;
+		const wait = waitAfter(error, failures);
+		retryInterval = wait === Infinity ? busyInterval : performance.now() - askedAt + wait;
 		hasFailed = true;
 		needsAllDays = true;
 		isDeclined = error instanceof Declined;

@@ -1,5 +1,6 @@
 // Turns the board's numbers and names into text.
 
+import { withoutColours } from "./colours.mjs";
 import { now, relay } from "./rows.mjs";
 import { record, text } from "./wire.mjs";
 
@@ -62,7 +63,7 @@ export const reasonWords = (code) => (code === "unknown" ? "" : text(code).repla
 export function causeOf({ data = {} }) {
 	const error = record(data.error);
 	const codes = new Set([reasonWords(data.reason), reasonWords(error.type)]);
-	return text(error.message) || text(data.error) || [...codes].filter(Boolean).join(", ");
+	return withoutColours(text(error.message) || text(data.error)) || [...codes].filter(Boolean).join(", ");
 }
 
 /** The types of what an agent says. */

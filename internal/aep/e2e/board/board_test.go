@@ -158,6 +158,14 @@ func TestBoard(t *testing.T) {
 	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
 	run("demoTellsAStory", access)
+
+	run("aHoleIsMarkedAndFilled", access)               // R3700, R3701
+	run("everyReadIsRepeated", access)                  // R3700
+	run("lostEventsAreMarked", access, "AEP_BUFFER=20") // R3701
+	run("aCallUnfoldsToAllThatItHas", access)           // R3702
+	run("outputLosesOnlyItsColours", access)            // R3703
+	run("aLongPageCostsNoMore", access)                 // R3704
+
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)

@@ -16,7 +16,7 @@ export function setText(element, text) {
 }
 
 /** Copies a template, without the wrapper that SVG elements need. @param {string} name */
-function create(name) {
+export function create(name) {
 	const { content } = /** @type {HTMLTemplateElement} */ (find(`#${name}-template`));
 	return document.importNode(find(":not(.wrapper)", content), true);
 }

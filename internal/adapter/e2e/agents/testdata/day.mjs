@@ -107,7 +107,7 @@ async function endedRuns() {
 }
 
 /** @param {string} command @param {string} outcome */
-const call = (command, outcome) => page.locator(`#entries > li.tool[data-outcome=${outcome}]`, { has: page.locator(".command", { hasText: command }) });
+const call = (command, outcome) => page.locator(`.part > .entry.tool[data-outcome=${outcome}]`, { has: page.locator(".command", { hasText: command }) });
 
 /** Returns the content of a call, such as ".output". @param {Locator} entry @param {string} content */
 async function unfold(entry, content) {
@@ -117,7 +117,7 @@ async function unfold(entry, content) {
 
 /** Expects the messages and calls of the session's page, each with a part of its text. @param {string[]} parts */
 async function expectConversation(parts) {
-	const entries = page.locator("#entries > :is(li.reply, li.tool)");
+	const entries = page.locator(".part > :is(.reply, .tool)");
 	await until(async () => (await entries.count()) >= parts.length);
 	const texts = await entries.allInnerTexts();
 	assert.deepEqual(texts.map((text, i) => (text.includes(parts[i] ?? "\0") ? parts[i] : text)), parts);
@@ -130,16 +130,16 @@ async function conversations() {
 	await visit("shop");
 	await expectConversation(["cart.go", "leaves out the tax", "cart.go", "git status", "v1.4.0-rc", "v1.4.0", "Shall I write the release notes too?"]);
 	const edit = call("cart.go", "done").last();
-	await awaitText(edit.locator("li.asked"), "Allowed");
+	await awaitText(edit.locator(".asked"), "Allowed");
 	await awaitText((await unfold(edit, ".diff")).locator(".added"), "return sum + Tax(sum)");
 	await awaitText(await unfold(call("git status", "done"), ".output"), "?? cart.go");
 	await inspect();
-	await photograph(page.locator("#entries > li.reply").first());
+	await photograph(page.locator(".part > .entry.reply").first());
 	await leaveSession();
 
 	await visit("blog");
 	await expectConversation(["lack a time zone", "git switch", "cat feed.xml", "The feed is missing", "feed.xml", ".git/notes"]);
-	await expectText(page.locator("#entries > li.reply").last());
+	await expectText(page.locator(".part > .entry.reply").last());
 	await awaitText(call("cat feed.xml", "failed"), "exit 1");
 	await awaitText(await unfold(call("cat feed.xml", "failed"), ".output"), "No such file");
 	await awaitText((await unfold(call("feed.xml", "done"), ".diff")).locator(".added"), "<updated>12:00Z</updated>");

@@ -25,7 +25,7 @@ function request(session, name, args) {
 }
 
 /** @param {Page} page @param {string} text */
-const call = (page, text) => page.locator("#entries > .tool", { hasText: text });
+const call = (page, text) => page.locator(".part > .tool", { hasText: text });
 
 async function openSession() {
 	const page = await openBoard("token=secret-blue&session=s1");
@@ -54,7 +54,7 @@ export async function sessionIsAConversation() {
 	await agent.flush();
 	const page = await openSession();
 	await awaitText(page, "Run finished");
-	const names = await page.locator("#entries > li > p .what").allInnerTexts();
+	const names = await page.locator(".part > .entry > p .what").allInnerTexts();
 	assert.deepEqual(names, ["Session started", "Run started", "Prompt", "Agent", "Bash", "Edit", "Write", "apply_patch", "ExitPlanMode", "Bash", "Agent", "Run finished"]);
 	assert.deepEqual(await page.locator("#entries :is(th, td)").allInnerTexts(), ["File", "Lines", "a|b", "12", script, "3", "⚠️"]);
 	assert.match(await call(page, "echo x").locator(".asked").innerText(), /Allowed by bob\s+sudo echo/);
@@ -143,8 +143,8 @@ export async function conversationIsFollowed() {
 	const page = await openSession();
 	/** @param {string} selector */
 	const topOf = (selector) => page.evaluate((one) => document.querySelector(one)?.getBoundingClientRect().top ?? NaN, selector);
-	const lastCall = () => page.locator("#entries > :last-child", { hasText: `step ${calls};` }).waitFor();
-	const isAtEnd = async () => (await topOf("#say")) < 844 && (await topOf("#entries > :last-child")) > 100;
+	const lastCall = () => page.locator(".part:last-child > :last-child", { hasText: `step ${calls};` }).waitFor();
+	const isAtEnd = async () => (await topOf("#say")) < 844 && (await topOf(".part:last-child > :last-child")) > 100;
 	await lastCall();
 	await work(10);
 	await lastCall();
@@ -153,7 +153,7 @@ export async function conversationIsFollowed() {
 	// Neither later nor earlier events move what she reads, also where the browser does not help.
 	await page.evaluate(() => {
 		document.body.style.overflowAnchor = "none";
-		document.querySelector("#entries > :nth-child(2)")?.setAttribute("id", "read");
+		document.querySelector(".part > :nth-child(2)")?.setAttribute("id", "read");
 		scrollTo(0, 0);
 	});
 	const top = await topOf("#read");
@@ -172,7 +172,7 @@ export async function conversationIsFollowed() {
 	assert.match(await page.locator("#timeline-note").innerText(), /run sluice timeline/);
 	const changed = await page.evaluateHandle(() => {
 		const items = new Set();
-		const observer = new MutationObserver((records) => records.forEach(({ target }) => items.add(target.parentElement?.closest("#entries > li"))));
+		const observer = new MutationObserver((records) => records.forEach(({ target }) => items.add(target.parentElement?.closest(".part > .entry"))));
 		observer.observe(document.querySelector("#entries") ?? document, { subtree: true, childList: true, attributes: true });
 		return items;
 	});

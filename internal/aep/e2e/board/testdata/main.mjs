@@ -1,11 +1,13 @@
 // Runs one scenario for board_test.go, and prints "passed" or what went wrong.
 import assert from "node:assert/strict";
 import * as access from "./access.mjs";
+import * as calls from "./calls.mjs";
 import * as cards from "./cards.mjs";
 import * as conversation from "./conversation.mjs";
 import * as crowd from "./crowd.mjs";
 import * as demo from "./demo.mjs";
 import * as fleet from "./fleet.mjs";
+import * as holes from "./holes.mjs";
 import * as inbox from "./inbox.mjs";
 import * as lastwords from "./lastwords.mjs";
 import * as mine from "./mine.mjs";
@@ -19,7 +21,7 @@ import * as trust from "./trust.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...trust, ...usage };
+const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...trust, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

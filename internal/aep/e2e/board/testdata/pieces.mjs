@@ -11,7 +11,7 @@ const replied = "x.sluice.message.replied";
 
 /** Waits until the last reply has a text and a state. @param {Page} page @param {string} text @param {string} state */
 async function awaitReply(page, text, state) {
-	const parts = page.locator("#entries > .reply").last().locator(".how, .said-text");
+	const parts = page.locator(".part > .reply").last().locator(".how, .said-text");
 	await until(async () => (await parts.allTextContents()).join("|") === `${state}|${text.trim()}`);
 }
 
@@ -75,7 +75,7 @@ export async function aStreamedReplySaysWhatItLacks() {
 	session.emit(replied, { text: "Let me see", pieces: 1, aborted: true }, { subject: "stopped" });
 	session.emit("run.finished");
 	await awaitText(page, "Run finished");
-	assert.deepEqual(await page.locator("#entries > .reply .how").allTextContents(), ["", "interrupted", "", "interrupted"]);
+	assert.deepEqual(await page.locator(".part > .reply .how").allTextContents(), ["", "interrupted", "", "interrupted"]);
 	await awaitText(page, "Never ended");
 	await awaitText(await openBoard(), "Let me see");
 }

@@ -56,8 +56,8 @@ export async function sessionsThatOnlyReport() {
 	await awaitText(page, "2 model requests");
 
 	await page.evaluate(() => (location.hash = "session=alone.otel&fleet=blue"));
-	await until(async () => (await page.locator("#entries li").count()) === 6);
-	const entries = await page.locator("#entries > li").allInnerTexts();
+	await until(async () => (await page.locator("#entries .entry").count()) === 6);
+	const entries = await page.locator(".part > .entry").allInnerTexts();
 	assert.deepEqual(entries.map((text) => text.replace(/^[\d:]{8}/, "").replace(/\s+/g, " ").trim()), [
 		"Run started", "Model request m1 · 1K tokens · $1.00", "Bash done · 4 s", "Read done · 2 s", "2 model requests m1 · 3K tokens · $3.00", "Run finished 8 s",
 	]);

@@ -1,0 +1,148 @@
+// Scenarios for reads that fail for a while.
+import assert from "node:assert/strict";
+import { connect, permission } from "./agent.mjs";
+import { until } from "./setup.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, problems } from "./tab.mjs";
+
+/** @import {Page} from "./tab.mjs" */
+
+const replied = "x.sluice.message.replied";
+
+/** Opens the board behind a proxy that can refuse reads and cut the socket. @param {string} fragment @param {number} [status] of the first reads */
+async function openBehindProxy(fragment, status = 0) {
+	const profile = await newProfile({ width: 390 });
+	const proxy = {
+		status, retryAfter: "0", isDown: false, cut: async () => {},
+		/** @type {string[]} */
+		refused: [],
+	};
+	await profile.route(/\/(sessions\/events|usage)\?|\/sessions\?since/, (route) => {
+		if (!proxy.status) return route.fallback();
+		proxy.refused.push(decodeURIComponent(route.request().url()));
+		return route.fulfill({ status: proxy.status, headers: { "Retry-After": proxy.retryAfter }, body: "busy" });
+	});
+	await profile.routeWebSocket(/socket/, (socket) => {
+		proxy.cut = () => socket.close();
+		return proxy.isDown ? socket.close() : void socket.connectToServer();
+	});
+	const page = await openTab(`token=secret-blue${fragment}`, profile);
+	await awaitConnection(page, "live");
+	return { page, proxy };
+}
+
+/** Chromium logs each refusal. */
+function excuseRefusals() {
+	problems.splice(0, Infinity, ...problems.filter((problem) => !/status of (400|429|503)/.test(problem)));
+}
+
+/** Moves the clock by which the board decides that a read is due. @param {Page} page */
+const skipMinute = (page) => page.evaluate(() => {
+	const now = performance.now.bind(performance);
+	performance.now = () => now() + 60_000;
+});
+
+export async function aHoleIsMarkedAndFilled() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	/** @param {string} text */
+	const say = (text) => session.emit(replied, { text });
+	for (let n = 0; n < 250; n++) say(`Step ${n}.`);
+	await agent.flush();
+	const { page, proxy } = await openBehindProxy("&session=s1");
+	await awaitText(page, "Step 249.");
+	const mark = page.locator(".hole");
+	const lastTexts = async () => (await page.locator("#entries :is(.said-text, .hole span)").allTextContents()).slice(-3);
+	/** @param {number} status @param {() => void} meanwhile */
+	async function reconnect(status, meanwhile) {
+		Object.assign(proxy, { status, isDown: true });
+		await proxy.cut();
+		await awaitConnection(page, "lost");
+		meanwhile();
+		await agent.flush();
+		proxy.isDown = false;
+		await mark.waitFor();
+	}
+
+	await reconnect(503, () => say("I have dropped the table."));
+	say("All is well.");
+	await awaitText(page, "All is well.");
+	assert.deepEqual(await lastTexts(), ["Step 249.", "Events may be missing here. The events could not be read: status 503. Trying again…", "All is well."]);
+	await checkAccessible(page);
+	proxy.status = 0;
+	await mark.waitFor({ state: "detached" });
+	assert.deepEqual(await lastTexts(), ["Step 249.", "I have dropped the table.", "All is well."]);
+
+	// The button reads what is missing. If more than a page has come since, what precedes the hole leaves.
+	await reconnect(400, () => say("Missed."));
+	for (let n = 0; n < 210; n++) say(`Later ${n}.`);
+	await awaitText(page, "Later 209.");
+	proxy.status = 0;
+	await button(mark, "Try again").click();
+	await mark.waitFor({ state: "detached" });
+	assert.equal(await page.getByText("All is well.").count(), 0);
+
+	// An earlier page is read again too, no sooner than Retry-After says.
+	const delays = await page.evaluateHandle(() => {
+		const set = window.setTimeout;
+		/** @type {number[]} */
+		const long = [];
+		Object.assign(window, { setTimeout: (/** @type {() => void} */ run, delay = 0) => set(run, delay >= 100_000 ? long.push(delay) : delay) });
+		return long;
+	});
+	Object.assign(proxy, { status: 429, retryAfter: "100" });
+	await button(page, "Show earlier").click();
+	await awaitText(page.locator("#timeline-note"), "status 429. Trying again…");
+	await until(() => delays.evaluate((all) => all.length >= 3));
+	assert(await delays.evaluate((all) => new Set(all).size === all.length), "the waits are not random");
+	proxy.status = 0;
+	await awaitText(page, "Missed.");
+	assert.equal(await page.locator("#timeline-note").textContent(), "");
+	excuseRefusals();
+}
+
+export async function everyReadIsRepeated() {
+	const agent = await connect();
+	const asking = agent.start("s1");
+	asking.emit(replied, { text: "This deletes the fixtures." });
+	const question = asking.ask(permission("make clean"));
+	const large = agent.start("s2").ask(permission(`echo ${"x".repeat(20_000)} && rm tail`));
+	const done = agent.start("s3");
+	done.emit("run.finished", { summary: "The tax is added.", cost: { total: 3, currency: "USD" } });
+	await agent.flush();
+	const { page, proxy } = await openBehindProxy("", 503);
+	await button(page, "Show earlier sessions").click();
+	await awaitText(page.locator("#past-note"), "status 503. Trying again…");
+	await awaitText(page, "The reply could not be read.");
+	await awaitText(card(page, question), "last words could not be read");
+	await until(async () => {
+		await skipMinute(page);
+		return proxy.refused.filter((url) => url.includes("run.finished")).length > 3;
+	});
+
+	proxy.status = 0;
+	await skipMinute(page);
+	await awaitText(page, "The tax is added.");
+	await awaitText(card(page, question), "This deletes the fixtures.");
+	assert.equal(await card(page, question).locator(".unread-words").count(), 0);
+	await until(async () => (await card(page, large).textContent())?.includes("&& rm tail"));
+	await awaitText(page.locator("#past-note"), "The relay holds no earlier sessions.");
+	await awaitText(page.locator("#usage-today"), "$3.00");
+	excuseRefusals();
+}
+
+export async function lostEventsAreMarked() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	session.emit(replied, { text: "Before." });
+	await agent.flush();
+	const { page, proxy } = await openBehindProxy("&session=s1");
+	await awaitText(page, "Before.");
+	proxy.isDown = true;
+	await proxy.cut();
+	await awaitConnection(page, "lost");
+	for (let n = 0; n < 50; n++) session.emit(replied, { text: `Step ${n}.` });
+	await agent.flush();
+	proxy.isDown = false;
+	await awaitText(page, "Step 49.");
+	await awaitText(page.locator(".reply:has-text('Before.') + .hole"), "The relay no longer holds them.");
+}
