@@ -77,6 +77,9 @@ function isWhole(scope, text) {
 	return true;
 }
 
+/** @param {import("playwright-core").Locator} element */
+const heightOf = (element) => element.evaluate((box) => Math.round(box.getBoundingClientRect().height));
+
 // Covers R2867.
 export async function rowsNameTheirPerson() {
 	const agent = await connect();
@@ -85,11 +88,13 @@ export async function rowsNameTheirPerson() {
 		const session = agent.start(`s${i}`, { sluiceperson, agent: "claude-code" }, { label: "feature/retry-failed-uploads-with-backoff" });
 		session.emit("x.sluice.session.titled", { title: "Retry failed uploads" });
 	}
+	agent.start("nobody", { sluiceperson: undefined, agent: "claude-code" }).emit("x.sluice.session.titled", { title: "Retry failed uploads" });
 	await agent.flush();
 	const page = await openBoard();
 	for (const width of [360, 1000, 1280, 1920]) {
 		await page.setViewportSize({ width, height: 800 });
 		for (const [i, person] of people.entries()) assert(await row(page, `s${i}`).evaluate(isWhole, person), `${person} is cut off at ${width} px`);
+		assert.equal(await heightOf(row(page, "nobody")), await heightOf(row(page, "s0")), `a row without a person is out of line at ${width} px`);
 		await checkAccessible(page);
 	}
 }
