@@ -78,7 +78,8 @@ func activate(t *testing.T, env []string, sockets ...heldSocket) *exec.Cmd {
 	return cmd
 }
 
-func TestR18RestartRefusesNoConnection(t *testing.T) {
+// Covers R18.
+func TestRestartRefusesNoConnection(t *testing.T) {
 	sockets := []heldSocket{holdSocket(t, "tcp", "127.0.0.1:0"), holdSocket(t, "unix", socketPath(t))}
 	for range 2 {
 		// No relay runs now: before the first one, then between the two.
@@ -103,7 +104,8 @@ func TestR18RestartRefusesNoConnection(t *testing.T) {
 	}
 }
 
-func TestR961SocketNamedTLS(t *testing.T) {
+// Covers R961.
+func TestSocketNamedTLS(t *testing.T) {
 	ca := testcert.NewCA()
 	cert, key := ca.Issue(time.Now().Add(time.Hour), "127.0.0.1").Write(t.TempDir())
 	plain, secure := holdSocket(t, "tcp", "127.0.0.1:0"), holdSocket(t, "tcp", "127.0.0.1:0")
@@ -138,7 +140,8 @@ func TestReadableTLSKeyGetsAWarning(t *testing.T) {
 	}
 }
 
-func TestR963PrintConfigChecksTheCertificate(t *testing.T) {
+// Covers R963.
+func TestPrintConfigChecksTheCertificate(t *testing.T) {
 	cert, key := testcert.NewCA().Issue(time.Now().Add(time.Hour), "localhost").Write(t.TempDir())
 	o := run(t, nil, "serve", "--print-config", "--tls-cert", key, "--tls-key", cert)
 	if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "(--tls-cert)") || !strings.Contains(o.Stderr, "switched") {
@@ -147,7 +150,8 @@ func TestR963PrintConfigChecksTheCertificate(t *testing.T) {
 }
 
 // The guards follow the inherited socket, whatever AEP_HOST says.
-func TestR18GuardsFollowTheInheritedSocket(t *testing.T) {
+// Covers R18.
+func TestGuardsFollowTheInheritedSocket(t *testing.T) {
 	f := func(bound, setting string, foreignHostStatus int, wantLog ...string) {
 		t.Helper()
 		s := holdSocket(t, "tcp", bound)
@@ -168,7 +172,8 @@ func TestR18GuardsFollowTheInheritedSocket(t *testing.T) {
 	f(":0", "AEP_HOST=127.0.0.1 AEP_TOKEN=x", http.StatusUnauthorized, "reachable from other hosts")
 }
 
-func TestR18UnusableDescriptorsStopTheStart(t *testing.T) {
+// Covers R18.
+func TestUnusableDescriptorsStopTheStart(t *testing.T) {
 	f := func(name string, file *os.File, env ...string) {
 		t.Helper()
 		cmd := activatedCommand(t, append(env, "AEP_BUFFER=wrong"), file) // it must not get to serve
@@ -189,7 +194,8 @@ func TestR18UnusableDescriptorsStopTheStart(t *testing.T) {
 	f("no number", s.file, "LISTEN_FDS=one")
 }
 
-func TestR18SocketsOfAnotherProcessAreIgnored(t *testing.T) {
+// Covers R18.
+func TestSocketsOfAnotherProcessAreIgnored(t *testing.T) {
 	o := run(t, []string{fmt.Sprint("LISTEN_PID=", syscall.Getppid()), "LISTEN_FDS=1"}, "serve")
 	if o.served == nil || o.served.ListenAddrs()[0] != "localhost:8787" {
 		t.Errorf("exit %d, stderr %q", o.Code, o.Stderr)

@@ -11,7 +11,8 @@ import (
 )
 
 // As during a restart, clients arrive at a socket that nobody serves yet.
-func TestR1920OverflowShowsInLogMetricAndDoctor(t *testing.T) {
+// Covers R1920.
+func TestOverflowShowsInLogMetricAndDoctor(t *testing.T) {
 	socket := holdSocket(t, "tcp", "127.0.0.1:0")
 	const queueLimit = 4
 	if err := syscall.Listen(int(socket.file.Fd()), queueLimit); err != nil {

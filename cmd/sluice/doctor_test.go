@@ -55,7 +55,8 @@ func TestDoctor(t *testing.T) {
 	f("timeout", env, cmdline.ExitUsage, "", "--timeout is not between", "--timeout", "1h", p.Addr)
 }
 
-func TestR1342DoctorWarnsAndSucceeds(t *testing.T) {
+// Covers R1342.
+func TestDoctorWarnsAndSucceeds(t *testing.T) {
 	env := []string{"AEP_TOKEN=" + cmdtest.Secret}
 	p := cmdtest.Serve(t, env...)
 	o := sluice.Run(t, nil, env, "doctor", "--quick", "--timeout", "1m", "--admin", "off", p.Addr)
@@ -70,7 +71,8 @@ func TestDoctorKeepsATokenFileFromTheOutsider(t *testing.T) {
 	l.expect("", "doctor --quick --timeout 1m --admin off --token-file "+l.state("token")+" --url "+p.Addr, cmdline.ExitOK, "closed to outsiders: /stream")
 }
 
-func TestR1343FindingsWrapBetweenWords(t *testing.T) {
+// Covers R1343.
+func TestFindingsWrapBetweenWords(t *testing.T) {
 	f := doctor.Finding{Check: "stream", Verdict: doctor.Fail, Seen: "the headers arrived, but no data", Advice: "set proxy_buffering off"}
 	const want = `fail  stream       the headers arrived,
                    but no data

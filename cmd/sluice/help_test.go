@@ -50,7 +50,8 @@ func TestTyposGetSuggestions(t *testing.T) {
 	}
 }
 
-func TestD5TyposDoNotEchoAPhrase(t *testing.T) {
+// Covers D5.
+func TestTyposDoNotEchoAPhrase(t *testing.T) {
 	const testPhrase = "legal winner thank year wave sausage worth useful legal winner thank yellow"
 	word := strings.Fields(testPhrase)[0]
 	for _, args := range [][]string{
@@ -156,7 +157,8 @@ func TestTimeAndSizeFlagsAcceptUnits(t *testing.T) {
 	})
 }
 
-func TestR1345HelpLeadsWithTheMainJob(t *testing.T) {
+// Covers R1345.
+func TestHelpLeadsWithTheMainJob(t *testing.T) {
 	f := func(name, pattern string) {
 		t.Helper()
 		if help := helpOf(t, name); !regexp.MustCompile("(?s)" + pattern).MatchString(help) {

@@ -371,7 +371,8 @@ func TestSettingFoundWrongAtStart(t *testing.T) {
 	}
 }
 
-func TestR11KubernetesServiceLinkIsSkipped(t *testing.T) {
+// Covers R11.
+func TestKubernetesServiceLinkIsSkipped(t *testing.T) {
 	for _, link := range []string{"tcp://10.96.12.7:80", "tcp://[fd00::7]:80", "udp://10.96.12.7:53", "sctp://10.96.12.7:9"} {
 		var env []string
 		for _, service := range []string{"AEP", "AEPWS", "SLUICE", "SLUICE_ADMIN", "FIREHOSE", "SYNC"} {

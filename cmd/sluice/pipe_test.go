@@ -112,7 +112,8 @@ func fullPipe(t *testing.T) *os.File {
 	return w
 }
 
-func TestR14RelaySurvivesItsLogReader(t *testing.T) {
+// Covers R14.
+func TestRelaySurvivesItsLogReader(t *testing.T) {
 	for name, pipe := range map[string]func(*testing.T) *os.File{"gone": brokenPipe, "stalled": fullPipe} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

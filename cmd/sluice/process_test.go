@@ -84,10 +84,11 @@ func dialSocket(t *testing.T, addr string, recvBytes int) *relaytest.WS {
 	return w
 }
 
-// TestR460ToR464Signal: SIGTERM with streams and sockets open ends the process
+// TestSignalEndsTheProcessInOrder: SIGTERM with streams and sockets open ends the process
 // in an orderly way, with status 0, in under 5 s; further signals change
 // nothing.
-func TestR460ToR464Signal(t *testing.T) {
+// Covers R460, R461, R462, R463 and R464.
+func TestSignalEndsTheProcessInOrder(t *testing.T) {
 	p := cmdtest.Serve(t)
 	var streams []*relaytest.Stream
 	var sockets []*relaytest.WS
@@ -266,11 +267,11 @@ func peakOfFlood(t *testing.T, slow func(*cmdtest.Relay, *relaytest.WS)) int {
 	return procStatus(t, p, "VmHWM")
 }
 
-// TestR422StalledReader: a reader with a receive buffer of 4 KiB that stalls
+// TestStalledReader: a reader with a receive buffer of 4 KiB that stalls
 // under 100 MB of notice events costs the relay less than 32 MiB over the same
 // flood without it, disturbs nobody, and is told its positions when it reads
 // again, up to 5 s after it was cut (R422 to R430).
-func TestR422StalledReader(t *testing.T) {
+func TestStalledReader(t *testing.T) {
 	slow.Only(t) // it floods two relays with 100 MB each
 	without := peakOfFlood(t, nil)
 	with := peakOfFlood(t, func(p *cmdtest.Relay, slow *relaytest.WS) {

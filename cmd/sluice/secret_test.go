@@ -34,7 +34,8 @@ func wantSecretsRefused(t *testing.T, name string, args ...string) {
 	}
 }
 
-func TestR11RelayReadsSecretsAlike(t *testing.T) {
+// Covers R11.
+func TestRelayReadsSecretsAlike(t *testing.T) {
 	for name, field := range map[string]func(*config.Config) settings.Secret{
 		settings.EnvToken:        func(c *config.Config) settings.Secret { return c.Token },
 		"AEPWS_TOKEN":            func(c *config.Config) settings.Secret { return c.Modules[1].(*aepws.Module).Token },
@@ -54,7 +55,8 @@ func TestR11RelayReadsSecretsAlike(t *testing.T) {
 	}
 }
 
-func TestR11TokenFileIsTrimmed(t *testing.T) {
+// Covers R11.
+func TestTokenFileIsTrimmed(t *testing.T) {
 	for _, text := range append([]string{"\uFEFF# a comment\r\n" + cmdtest.Secret}, paddedSecrets...) {
 		got, err := config.Config{TokenFile: cmdtest.File(t, "token", text)}.Tokens()
 		if err != nil || !slices.Equal(got, []string{cmdtest.Secret}) {

@@ -13,7 +13,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
-func TestR1511CheckRefusesAddressesThatCannotBeOpened(t *testing.T) {
+// Covers R1511.
+func TestCheckRefusesAddressesThatCannotBeOpened(t *testing.T) {
 	own := netip.MustParseAddr("192.0.2.1")
 	n := network{firstPort: 1024, own: []netip.Addr{own}, resolve: func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		if host == "relay.test" {

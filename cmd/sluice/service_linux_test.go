@@ -107,7 +107,8 @@ func TestServeChecksTheServicesSettings(t *testing.T) {
 	}
 }
 
-func TestR1511CheckActsAsTheServicesUser(t *testing.T) {
+// Covers R1511.
+func TestCheckActsAsTheServicesUser(t *testing.T) {
 	needRoot(t)
 	m := newPackaged(t, nobody)
 	const check = "serve --service --check"

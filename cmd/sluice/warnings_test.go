@@ -21,7 +21,8 @@ func wantStderr(t *testing.T, want string, variables []string, args ...string) {
 	}
 }
 
-func TestR923RepeatedFlagKeepsItsLastValue(t *testing.T) {
+// Covers R923.
+func TestRepeatedFlagKeepsItsLastValue(t *testing.T) {
 	o := run(t, nil, "serve", "--port", "1", "--port", "2", "--log-format", "json")
 	if o.served == nil || o.served.Port != 2 || !regexp.MustCompile(`^\{.*"--port is given more than once.*}\n$`).MatchString(o.Stderr) {
 		t.Errorf("stderr %q, configuration %v", o.Stderr, o.served)
@@ -52,7 +53,8 @@ func TestEveryFlagWithOneValueNoticesASecond(t *testing.T) {
 	})
 }
 
-func TestR921CommandsWarnOfDoubtfulFiles(t *testing.T) {
+// Covers R921.
+func TestCommandsWarnOfDoubtfulFiles(t *testing.T) {
 	file := func(text string) string { return cmdtest.File(t, "file", text) }
 	wantStderr(t, `warning: .*line 1 gives all rights.*\n.*warning: .*\[fleet.blue]`, nil,
 		"serve", "--print-config", "--token-file", file("alice\n"), "--access", file("[fleet.blue]"))
@@ -65,13 +67,15 @@ func TestR921CommandsWarnOfDoubtfulFiles(t *testing.T) {
 	}
 }
 
-func TestR922VariableFromAUTF16File(t *testing.T) {
+// Covers R922.
+func TestVariableFromAUTF16File(t *testing.T) {
 	if o := run(t, []string{"AEP_TOKEN=\xff\xfesecret\r"}, "serve"); o.served == nil || !regexp.MustCompile(`^\[AEP_TOKEN [^]]*UTF-16[^]]*UTF-8]$`).MatchString(fmt.Sprint(o.served.Warnings)) {
 		t.Errorf("stderr %q, configuration %v", o.Stderr, o.served)
 	}
 }
 
-func TestR1344MisspelledVariables(t *testing.T) {
+// Covers R1344.
+func TestMisspelledVariables(t *testing.T) {
 	for name, want := range map[string]string{
 		"SLUICE_TOKEN": "AEP_TOKEN", "SLUICE_TOKEN_FILE": "AEP_TOKEN_FILE", "SLUICE_PORT": "AEP_PORT", "AEP_HISTORY": "SLUICE_HISTORY",
 		"SLUICE_HISTROY": "SLUICE_HISTORY", "SLUICE_DATA_DIR": "SLUICE_DATA", "SLUICE_MAX_OWNERS": "MAX_OWNERS", "AEPWS_TOKNE": "AEPWS_TOKEN",

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-func TestR1020ParseDelay(t *testing.T) {
+// Covers R1020.
+func TestParseDelay(t *testing.T) {
 	f := func(want time.Duration, wantErr error, texts ...string) {
 		t.Helper()
 		for _, text := range texts {

@@ -2,7 +2,8 @@ package aep
 
 import "testing"
 
-func TestR1340RefusalListsAllMissingMembers(t *testing.T) {
+// Covers R1340.
+func TestRefusalListsAllMissingMembers(t *testing.T) {
 	f := func(text, rule, want string) {
 		t.Helper()
 		_, err := admit(text)

@@ -2,7 +2,8 @@ package aep
 
 import "testing"
 
-func TestR140InstructIsACommandAndItsOutcomesAreNot(t *testing.T) {
+// Covers R140.
+func TestInstructIsACommandAndItsOutcomesAreNot(t *testing.T) {
 	for command, want := range map[string][2]string{
 		TypeInstruct:                {TypeInstructionDelivered, TypeInstructionDropped},
 		InstructType("claude-code"): {"x.claude-code.instruction.delivered", "x.claude-code.instruction.dropped"},

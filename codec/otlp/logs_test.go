@@ -14,7 +14,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-func TestR1203Fixtures(t *testing.T) {
+// Covers R1203.
+func TestLogRecordsMapAsThePublishedFixturesSay(t *testing.T) {
 	type record struct {
 		Input   struct{ Resource, Attributes kv }
 		Primary *struct {
@@ -51,7 +52,8 @@ func TestR1203Fixtures(t *testing.T) {
 
 // The model reported 1,200 input tokens. Anthropic's API leaves the 300 cached
 // ones out of that number, and OpenAI's does not.
-func TestR1205RealExports(t *testing.T) {
+// Covers R1205.
+func TestRealExports(t *testing.T) {
 	for name, want := range map[string]string{
 		"claude-code-2.1.358": "usage 1500 80 0.00646, tool.requested Bash, tool.completed Bash, usage 1500 80 0.00646",
 		"codex-0.177.3":       "session.started , usage 1200 80 0, tool.requested exec_command, tool.completed exec_command, usage 1200 80 0",
@@ -73,7 +75,8 @@ func TestR1205RealExports(t *testing.T) {
 	}
 }
 
-func TestR1203R1205Tables(t *testing.T) {
+// Covers R1203 and R1205.
+func TestLogRecordsBecomeEventsAndUsage(t *testing.T) {
 	f := func(name string, members kv, want ...string) {
 		t.Helper()
 		all := kv{"tool_name": "t", "function_name": "t", "model": "m"}
@@ -109,7 +112,8 @@ func TestR1203R1205Tables(t *testing.T) {
 	wantEvents(t, mapBoth(t, logs(kv{"service.name": "gemini-cli"}, details)), typeAndData)
 }
 
-func TestR1203PlacesOfTheName(t *testing.T) {
+// Covers R1203.
+func TestPlacesOfTheName(t *testing.T) {
 	usage := kv{"output_tokens": 1}
 	inBody, inField := logRecord("api_request", usage), logRecord("", usage)
 	inBody.Body, inField.EventName = anyValue("claude_code.api_request"), "claude_code.api_request"
@@ -118,7 +122,8 @@ func TestR1203PlacesOfTheName(t *testing.T) {
 	wantEvents(t, mapBoth(t, logs(kv{"service.name": "claude-code"}, logRecord("api_request", usage))), agent, "claude-code")
 }
 
-func TestR1206IDsOfLogRecords(t *testing.T) {
+// Covers R1206.
+func TestIDsOfLogRecords(t *testing.T) {
 	call := func(arguments string) *logspb.LogRecord {
 		return logRecord("gemini_cli.tool_call", kv{"function_name": "t", "function_args": arguments})
 	}
@@ -143,7 +148,8 @@ func TestR1206IDsOfLogRecords(t *testing.T) {
 	wantEvents(t, approval("User"), id, approval("Config").Events[0].ID)
 }
 
-func TestR1208Resource(t *testing.T) {
+// Covers R1208.
+func TestResourceAttributesDescribeTheEvents(t *testing.T) {
 	f := func(resource kv, want string) {
 		t.Helper()
 		wantEvents(t, mapBoth(t, logs(resource, logRecord("codex.conversation_starts", kv{"user.email": "a@b.example"}))), func(e Event) string {
@@ -158,7 +164,8 @@ func TestR1208Resource(t *testing.T) {
 	f(kv{"user.email": "a@b.example", "sluice.person": "a@b.example", "process.owner": "o"}, "<nil> o aep:///agent/codex")
 }
 
-func TestR1212TimesOfLogRecords(t *testing.T) {
+// Covers R1212.
+func TestTimesOfLogRecords(t *testing.T) {
 	start := func(at, observed uint64, timestamp string) *logspb.LogRecord {
 		r := logRecord("codex.conversation_starts", kv{"event.timestamp": timestamp})
 		r.TimeUnixNano, r.ObservedTimeUnixNano = at, observed
@@ -176,7 +183,8 @@ func TestR1212TimesOfLogRecords(t *testing.T) {
 	}
 }
 
-func TestR1213Requests(t *testing.T) {
+// Covers R1213.
+func TestModelRequestsAreReportedWithTheirStatus(t *testing.T) {
 	r := mapBoth(t, logs(nil,
 		logRecord("codex.api_request", kv{keyStatus: "200"}),
 		logRecord("codex.api_request", kv{keyStatus: 429}),
@@ -194,7 +202,8 @@ func TestR1213Requests(t *testing.T) {
 	}
 }
 
-func TestR1206IDsConfirmNoGuess(t *testing.T) {
+// Covers R1206.
+func TestIDsConfirmNoGuess(t *testing.T) {
 	call := func(members kv) *logspb.LogRecord {
 		members["tool_name"] = "t"
 		return logRecord("codex.tool_result", members)
@@ -212,7 +221,8 @@ func TestR1206IDsConfirmNoGuess(t *testing.T) {
 }
 
 // The records are those of Codex 0.177.3 on its WebSocket transport.
-func TestR2895WarmUpIsNotCounted(t *testing.T) {
+// Covers R2895.
+func TestWarmUpIsNotCounted(t *testing.T) {
 	completed := func(input, output any) *logspb.LogRecord {
 		return logRecord("codex.sse_event", kv{
 			"conversation.id": "c", "event.kind": "response.completed", "input_token_count": input, "output_token_count": output,

@@ -26,7 +26,8 @@ func embed(content []byte, numbers ...protowire.Number) []byte {
 	return content
 }
 
-func TestR1200JSON(t *testing.T) {
+// Covers R1200.
+func TestJSONExportIsReadLeniently(t *testing.T) {
 	body := ` {"future":[1],"resourceSpans":[{"scopeSpans":[{"scope":null,"spans":[{
 		"traceId":"ABABABABABABABABABABABABABABABAB","spanId":"0000000000000001","parentSpanId":"","kind":3,"future":{"a":[]},
 		"startTimeUnixNano":1800000000000000000,"endTimeUnixNano":"1800000000005000000","status":{"code":"STATUS_CODE_OK"},"name":null,
@@ -38,7 +39,8 @@ func TestR1200JSON(t *testing.T) {
 	wantEvents(t, mustMap(t, Traces, JSON, []byte(body)), line, line(mapSpans(t, spanRecord(1, 0, "chat", 0, 5, someTokens)).Events[0]))
 }
 
-func TestR1200Protobuf(t *testing.T) {
+// Covers R1200.
+func TestProtobufExportIsReadLeniently(t *testing.T) {
 	record, _ := proto.Marshal(logRecord("codex.conversation_starts", nil))
 	cutPrompt := embed(append(embed([]byte("prompt"), 1), embed([]byte("caf\xc3"), 1, 2)...), 6)
 	unknown := embed([]byte("future"), 99)
@@ -47,7 +49,8 @@ func TestR1200Protobuf(t *testing.T) {
 	wantEvents(t, mustMap(t, Logs, Protobuf, body), func(e Event) string { return e.Host }, "h")
 }
 
-func TestR1201Refused(t *testing.T) {
+// Covers R1201.
+func TestBodyThatIsNotOTLPIsRefusedWhole(t *testing.T) {
 	f := func(encoding Encoding, body, want string) {
 		t.Helper()
 		if _, err := Map(Traces, encoding, []byte(body)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
@@ -74,7 +77,8 @@ func TestR1201Refused(t *testing.T) {
 }
 
 // Unmarshalled whole, each of these bodies takes 40 to 150 times its size.
-func TestR1201Memory(t *testing.T) {
+// Covers R1201.
+func TestMappingAnExportTakesBoundedMemory(t *testing.T) {
 	const count = 100_000
 	many := func(number protowire.Number) []byte { return bytes.Repeat(embed(nil, number), count) }
 	nested := embed(nil, 1, 5)
@@ -109,7 +113,8 @@ func TestR1201Memory(t *testing.T) {
 	}
 }
 
-func TestR1201IndexOfSpansIsBounded(t *testing.T) {
+// Covers R1201.
+func TestIndexOfSpansIsBounded(t *testing.T) {
 	var m mapper
 	for i := range maxSpans + 10 {
 		m.link(spanID{trace: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}, place{}, 0, nil)
@@ -119,7 +124,8 @@ func TestR1201IndexOfSpansIsBounded(t *testing.T) {
 	}
 }
 
-func TestR1202Rejected(t *testing.T) {
+// Covers R1202.
+func TestRejectedRecordDoesNotStopItsExport(t *testing.T) {
 	check := func(r Result, want string) {
 		t.Helper()
 		if r.Rejected != 1 || r.Mapped != 1 || !strings.HasPrefix(r.Message, "record 2: ") || !strings.Contains(r.Message, want) || strings.Contains(r.Message, secret) {
@@ -158,7 +164,8 @@ func TestR1202Rejected(t *testing.T) {
 	}
 }
 
-func TestR1202Responses(t *testing.T) {
+// Covers R1202.
+func TestResponsesReportPartialSuccess(t *testing.T) {
 	f := func(got []byte, want string) {
 		t.Helper()
 		if string(got) != want {
@@ -227,7 +234,8 @@ func planted() []proto.Message {
 	return append(exports, logs(content, records...))
 }
 
-func TestR1207NoContent(t *testing.T) {
+// Covers R1207.
+func TestNoContent(t *testing.T) {
 	for _, export := range planted() {
 		r := mapBoth(t, export)
 		all := fmt.Sprint(r.Message, r.Requests)
@@ -240,7 +248,8 @@ func TestR1207NoContent(t *testing.T) {
 	}
 }
 
-func TestR1207NamesAreBounded(t *testing.T) {
+// Covers R1207.
+func TestNamesAreBounded(t *testing.T) {
 	long := "\x1b\u202ex" + strings.Repeat("é", 5000)
 	call := func(session string) Event {
 		return mapBoth(t, traces(kv{"service.name": long, "host.name": long, "sluice.project": long, "sluice.person": long},

@@ -128,7 +128,8 @@ func (r *receiver) deliver(random *rand.Rand, count int, encoding Encoding, body
 	}
 }
 
-func TestR2330R2331R2332RealExportsCutAndRepeated(t *testing.T) {
+// Covers R2330, R2331 and R2332.
+func TestRealExportsCutAndRepeated(t *testing.T) {
 	for name, want := range map[string]tally{
 		"adk":       {input: 12000, output: 120, runs: 10, calls: 6},
 		"langchain": {input: 3000, output: 30, runs: 1, calls: 2},
@@ -166,7 +167,8 @@ func TestR2330R2331R2332RealExportsCutAndRepeated(t *testing.T) {
 
 // The trees have what the recordings lack: cost, totals that disagree with their
 // requests, children that outlast their parents, and several scopes.
-func TestR2330R2331AnyTreeCutAndRepeated(t *testing.T) {
+// Covers R2330 and R2331.
+func TestAnyTreeCutAndRepeated(t *testing.T) {
 	for seed := range uint64(1000) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		count := 2 + random.IntN(10)
@@ -207,7 +209,8 @@ func TestR2330R2331AnyTreeCutAndRepeated(t *testing.T) {
 	}
 }
 
-func TestR1211AcrossExports(t *testing.T) {
+// Covers R1211.
+func TestAcrossExports(t *testing.T) {
 	f := func(want int64, spans ...*tracepb.Span) {
 		t.Helper()
 		r := newReceiver(t)
@@ -230,7 +233,8 @@ func TestR1211AcrossExports(t *testing.T) {
 	f(35, span(1, 0, agent, 10, 30), span(2, 1, "chat", 20, 10), span(3, 1, "chat", 30, 25))
 }
 
-func TestR1210R1211AgentsInTurn(t *testing.T) {
+// Covers R1210 and R1211.
+func TestAgentsInTurn(t *testing.T) {
 	r := newReceiver(t)
 	r.storeSpans(spanRecord(3, 2, "chat", 0, 1, someTokens))
 	r.storeSpans(spanRecord(2, 1, "invoke_agent", 0, 2, nil))
@@ -242,7 +246,8 @@ func TestR1210R1211AgentsInTurn(t *testing.T) {
 		"run.started {}", "run.finished {duration_ms:1,model:m,input_tokens:3}")
 }
 
-func TestR2333MemoryIsBounded(t *testing.T) {
+// Covers R2333.
+func TestMemoryIsBounded(t *testing.T) {
 	r := newReceiver(t)
 	flood := func(operation string, from, to int) {
 		var spans []*tracepb.Span

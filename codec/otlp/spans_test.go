@@ -29,7 +29,8 @@ func mapSpans(t *testing.T, spans ...*tracepb.Span) Result {
 	return mapBoth(t, traces(kv{"service.name": "app"}, spans...))
 }
 
-func TestR1204R1212Turn(t *testing.T) {
+// Covers R1204 and R1212.
+func TestSpansOfATurnBecomeEventsInTimeOrder(t *testing.T) {
 	r := mapSpans(t, turn()...)
 	wantEvents(t, r, typeAndData,
 		"run.started {}",
@@ -47,7 +48,8 @@ func TestR1204R1212Turn(t *testing.T) {
 		func(e Event) string { return e.Type }, runStarted, toolRequested, toolCompleted, runFinished)
 }
 
-func TestR1204Operations(t *testing.T) {
+// Covers R1204.
+func TestSpanIsMappedByItsOperation(t *testing.T) {
 	f := func(operation string, code tracepb.Status_StatusCode, members kv, want string) {
 		t.Helper()
 		s := spanRecord(1, 0, operation, 0, 5, members)
@@ -74,7 +76,8 @@ func TestR1204Operations(t *testing.T) {
 	f("", ok, kv{keySystem: "gcp.vertex.agent", keyInput: 3}, "usage {input_tokens:3}")
 }
 
-func TestR2896Workflow(t *testing.T) {
+// Covers R2896.
+func TestWorkflowSpanBecomesARun(t *testing.T) {
 	show := func(e Event) string { return typeAndData(e) + e.Subject }
 	workflow := spanRecord(1, 0, "invoke_workflow", 0, 9, kv{"gen_ai.workflow.name": "research", keyInput: 10, keyOutput: 1})
 	agent := spanRecord(2, 1, "invoke_agent", 1, 8, kv{"gen_ai.workflow.name": "research", "gen_ai.agent.name": "writer"})
@@ -90,7 +93,8 @@ func TestR2896Workflow(t *testing.T) {
 	wantEvents(t, mapSpans(t, failed), show, "run.started {}", "run.failed {duration_ms:5,reason:error,error:{type:GraphRecursionError}}")
 }
 
-func TestR1204R1205OpenInference(t *testing.T) {
+// Covers R1204 and R1205.
+func TestOpenInference(t *testing.T) {
 	kind := func(id, parent byte, kind string, start, end float64, members kv) *tracepb.Span {
 		members[keyKind] = kind
 		return spanRecord(id, parent, "", start, end, members)
@@ -113,7 +117,8 @@ func TestR1204R1205OpenInference(t *testing.T) {
 		"run.finished {duration_ms:7}writer", "run.finished {duration_ms:9}")
 }
 
-func TestR1205RenamedCacheAttribute(t *testing.T) {
+// Covers R1205.
+func TestRenamedCacheAttribute(t *testing.T) {
 	members := kv{keyInput: 9, "gen_ai.usage.cache_write.input_tokens": 7}
 	const want = "usage {input_tokens:9,cache_creation.input_tokens:7}"
 	wantEvents(t, mapSpans(t, spanRecord(1, 0, "chat", 0, 1, members)), typeAndData, want)
@@ -121,7 +126,8 @@ func TestR1205RenamedCacheAttribute(t *testing.T) {
 	wantEvents(t, mapBoth(t, logs(kv{"service.name": "copilot-chat", "session.id": "s"}, record)), typeAndData, want)
 }
 
-func TestR1204ToolsThatLog(t *testing.T) {
+// Covers R1204.
+func TestToolsThatLog(t *testing.T) {
 	show := func(e Event) string { return e.Agent + " " + e.Session + " " + typeAndData(e) }
 	wantEvents(t, mapBoth(t, traces(kv{"service.name": "copilot-chat", "session.id": "s"}, turn()...)), show,
 		"vscode s run.started {}", "vscode s run.finished {duration_ms:30}")
@@ -131,7 +137,8 @@ func TestR1204ToolsThatLog(t *testing.T) {
 	wantEvents(t, mapBoth(t, traces(kv{"service.name": "unknown_service:/bin/node"}, turn()[0])), func(e Event) string { return e.Agent }, "unknown")
 }
 
-func TestR1206R1210AnyBatches(t *testing.T) {
+// Covers R1206 and R1210.
+func TestAnyBatches(t *testing.T) {
 	identity := func(r Result) (all []string) {
 		for _, e := range r.Events {
 			all = append(all, e.ID+" "+e.Session+" "+typeAndRun(e))
@@ -153,7 +160,8 @@ func TestR1206R1210AnyBatches(t *testing.T) {
 	}
 }
 
-func TestR1209Sessions(t *testing.T) {
+// Covers R1209.
+func TestSpanFindsItsSession(t *testing.T) {
 	named := func(id string) kv { return kv{"gen_ai.conversation.id": id} }
 	chat := spanRecord(3, 2, "chat", 0, 1, someTokens)
 	f := func(want string, resource kv, spans ...*tracepb.Span) {
@@ -168,7 +176,8 @@ func TestR1209Sessions(t *testing.T) {
 	f(testTrace, nil, chat)
 }
 
-func TestR1210Runs(t *testing.T) {
+// Covers R1210.
+func TestSpansFindTheirRun(t *testing.T) {
 	wantEvents(t, mapSpans(t,
 		spanRecord(4, 3, "chat", 30, 40, someTokens),
 		spanRecord(5, 3, "execute_tool", 40, 50, nil),
@@ -184,7 +193,8 @@ func TestR1210Runs(t *testing.T) {
 		typeAndRun, "usage trace")
 }
 
-func TestR1211UsageCountsOnce(t *testing.T) {
+// Covers R1211.
+func TestUsageCountsOnce(t *testing.T) {
 	f := func(spans []*tracepb.Span, want ...string) {
 		t.Helper()
 		r := mapSpans(t, spans...)

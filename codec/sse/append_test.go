@@ -36,7 +36,8 @@ func table(t testing.TB, file string) (names []string, columns [][]string) {
 	return names, columns
 }
 
-func TestR272R274Blocks(t *testing.T) {
+// Covers R272 and R274.
+func TestBlocksAreWrittenExactly(t *testing.T) {
 	id, ok := AppendID(nil, "s-1", 2, 7)
 	if !ok {
 		t.Fatal("no id")

@@ -6,7 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-func TestR273AppendID(t *testing.T) {
+// Covers R273.
+func TestAppendID(t *testing.T) {
 	f := func(session string, epoch, seq int64, want string) {
 		t.Helper()
 		got, ok := AppendID([]byte("<"), session, epoch, seq)
@@ -25,7 +26,8 @@ func TestR273AppendID(t *testing.T) {
 	f("s", 1, -2, "")
 }
 
-func TestR276ParseLastEventID(t *testing.T) {
+// Covers R276.
+func TestParseLastEventID(t *testing.T) {
 	f := func(v, session string, epoch, seq int64) {
 		t.Helper()
 		s, e, q, ok := ParseLastEventID([]byte(v))

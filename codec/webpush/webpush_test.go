@@ -17,7 +17,8 @@ const (
 		"pK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN"
 )
 
-func TestR2215ExampleOfRFC8291(t *testing.T) {
+// Covers R2215.
+func TestExampleOfRFC8291(t *testing.T) {
 	r, err := ParseRecipient(rfcReceiver, rfcAuth)
 	if err != nil {
 		t.Fatal(err)

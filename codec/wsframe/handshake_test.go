@@ -21,7 +21,8 @@ func rfcRequest() *UpgradeRequest {
 	}
 }
 
-func TestR301HandshakeErrors(t *testing.T) {
+// Covers R301.
+func TestHandshakeErrors(t *testing.T) {
 	f := func(name string, change func(q *UpgradeRequest), want *HandshakeError) {
 		t.Helper()
 		q := rfcRequest()
@@ -75,7 +76,8 @@ func TestR301HandshakeErrors(t *testing.T) {
 	f("order", func(q *UpgradeRequest) { q.Key, q.Version = nil, nil }, ErrUpgradeKey)
 }
 
-func TestR301Answers(t *testing.T) {
+// Covers R301.
+func TestHandshakeErrorsGiveStatusAndHeader(t *testing.T) {
 	f := func(err *HandshakeError, status int, name, value string) {
 		t.Helper()
 		gotName, gotValue := err.Header()
@@ -92,7 +94,8 @@ func TestR301Answers(t *testing.T) {
 	f(ErrUpgradeSubprotocol, 400, "", "")
 }
 
-func TestR302FirstSubprotocol(t *testing.T) {
+// Covers R302.
+func TestFirstSubprotocol(t *testing.T) {
 	for value, want := range map[string]string{
 		"": "", "chat": "chat", "chat, superchat": "chat", "a.b-c_d!~1,x": "a.b-c_d!~1",
 		" , ,\tz": "z", "a b, c": "", "x\x00": "", "\xff": "", ",,": "",

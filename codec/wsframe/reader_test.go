@@ -49,7 +49,8 @@ func conversation() (wire []byte, items []string) {
 	}
 }
 
-func TestR303SplitAtEveryByte(t *testing.T) {
+// Covers R303.
+func TestSplitAtEveryByte(t *testing.T) {
 	wire, want := conversation()
 	for i := 1; i < len(wire); i++ {
 		items, err := run(t, new(Reader), wire[:i], wire[i:])
@@ -153,7 +154,8 @@ func brokenStreams() []broken {
 	return list
 }
 
-func TestR333Errors(t *testing.T) {
+// Covers R333.
+func TestBrokenStreamsGiveTheirErrorAndCloseCode(t *testing.T) {
 	codes := map[*Error]int{
 		ErrTextUTF8: CloseInvalidPayload, ErrCloseReasonUTF8: CloseInvalidPayload, ErrMessageTooBig: CloseTooBig,
 	}
@@ -206,9 +208,10 @@ func TestClientRefusesMasked(t *testing.T) {
 	}
 }
 
-// TestR332LimitFollowsTheField proves that the limit can change between
+// TestLimitFollowsTheField proves that the limit can change between
 // messages and inside one.
-func TestR332LimitFollowsTheField(t *testing.T) {
+// Covers R332.
+func TestLimitFollowsTheField(t *testing.T) {
 	r, s := new(Reader), new(Scratch)
 	f := func(limit int64, fin bool, op Op, size int, want error) {
 		t.Helper()
@@ -230,9 +233,10 @@ func TestR332LimitFollowsTheField(t *testing.T) {
 	f(0, true, OpText, DefaultLimit+1, ErrMessageTooBig)
 }
 
-// TestR332DecidedBeforeTheMask proves that a peer cannot put off the verdict
+// TestDecidedBeforeTheMask proves that a peer cannot put off the verdict
 // by holding back the mask.
-func TestR332DecidedBeforeTheMask(t *testing.T) {
+// Covers R332.
+func TestDecidedBeforeTheMask(t *testing.T) {
 	for _, wire := range []string{"\x81\xff\x00\x00\x00\x04\x00\x00\x00\x00", "\x81\xfe\xff\xff", "\xc1\x81"} {
 		r := &Reader{Limit: 1000}
 		for i, piece := range cut([]byte(wire), 1) {

@@ -25,10 +25,11 @@ func completable(p []byte, tries int) bool {
 	return false
 }
 
-// TestR333TextFailsFast proves that text is refused with the first byte after
+// TestTextFailsFast proves that text is refused with the first byte after
 // which no text can follow, and not before, whether it arrives in a frame that
 // is not finished or in a fragment of its own.
-func TestR333TextFailsFast(t *testing.T) {
+// Covers R333.
+func TestTextFailsFast(t *testing.T) {
 	edges := []byte{
 		'a', 0x00, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc2, 0xdf,
 		0xe0, 0xe1, 0xec, 0xed, 0xee, 0xef, 0xf0, 0xf1, 0xf3, 0xf4, 0xf5, 0xff,

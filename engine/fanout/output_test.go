@@ -28,9 +28,10 @@ func (s *fullSocket) StreamBuffers()             {}
 func (s *fullSocket) RemoteAddr() netip.AddrPort { return netip.AddrPort{} }
 func (s *fullSocket) LocalAddr() netip.AddrPort  { return netip.AddrPort{} }
 
-// TestR426SmallFrames: half a million small frames for a peer that does not read
+// TestSmallFrames: half a million small frames for a peer that does not read
 // are put together: a handful of segments, not one each, and in order.
-func TestR426SmallFrames(t *testing.T) {
+// Covers R426.
+func TestSmallFrames(t *testing.T) {
 	const count = 500_000
 	s := &fullSocket{}
 	var o Output
@@ -66,9 +67,10 @@ func TestR426SmallFrames(t *testing.T) {
 	}
 }
 
-// TestR426FrameBoundaries: frames that were put together are still cut at their
+// TestFrameBoundaries: frames that were put together are still cut at their
 // ends.
-func TestR426FrameBoundaries(t *testing.T) {
+// Covers R426.
+func TestFrameBoundaries(t *testing.T) {
 	for room := range 30 {
 		s := &fullSocket{room: 1}
 		var o Output

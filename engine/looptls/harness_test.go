@@ -45,19 +45,19 @@ func clientConfig() *tls.Config {
 //     A cloned configuration ends resumption: TestSessionsResume.
 //  9. Hanging handshakes keep others out: TestHangingHandshakesMakeRoom,
 //     TestClientInTheQueueOutlastsHangingHandshakes; edge,
-//     TestR969UnfinishedHandshakesCountForTheirAddress.
+//     TestUnfinishedHandshakesCountForTheirAddress.
 //  10. Six streams to a host: a limit of browsers, which docs/reference/tls.md explains.
-//  11. GetCertificate blocks: edge, TestR965SilentAuthorityBlocksNoHandshake.
-//  12. A refusal is unencrypted: edge, TestR960ListenersShareTheConnectionCap.
+//  11. GetCertificate blocks: edge, TestSilentAuthorityBlocksNoHandshake.
+//  12. A refusal is unencrypted: edge, TestListenersShareTheConnectionCap.
 //  13. Input buffers never shrink: TestEndlessHandshakeMessageIsRefused,
 //     TestLongHandshakeIsRefused. doc.go says why no budget counts them.
 //  14. Plaintext is compared with ciphertext: TestUnackedBytesArePlaintext;
-//     edge, TestR427R428StalledConsumersAreDisconnected.
+//     edge, TestStalledConsumersAreDisconnected.
 //  15. Surviving a read error is not promised: TestInputSplitAtEveryByte.
 //  16. A key wears out: TestConnectionEndsBeforeItsKeyIsUsedUp.
 //  17. The default suites include CBC: TestVersionsSuitesAndProtocols.
 //  18. An established connection pauses: edge,
-//     TestR730PublisherIsPausedBehindAReplay.
+//     TestPublisherIsPausedBehindAReplay.
 type rig struct {
 	tb    testing.TB
 	clock *simloop.Clock

@@ -7,9 +7,10 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
-// TestR46Body: a request for which there is no room is answered by its handler,
-// and the connection goes on.
-func TestR46Body(t *testing.T) {
+// TestRequestWithoutRoomIsAnsweredByItsHandler: a request for which there is no
+// room is answered by its handler, and the connection goes on.
+// Covers R46.
+func TestRequestWithoutRoomIsAnsweredByItsHandler(t *testing.T) {
 	a := &app{}
 	r := newRigConfig(t, Config{Handler: a, Budget: NewBudget(1000)})
 	s := r.dial()
@@ -18,9 +19,10 @@ func TestR46Body(t *testing.T) {
 	s.wantState("open")
 }
 
-// TestR46GivenBack: whatever was reserved is given back in every ending, at
+// TestGivenBack: whatever was reserved is given back in every ending, at
 // once.
-func TestR46GivenBack(t *testing.T) {
+// Covers R46.
+func TestGivenBack(t *testing.T) {
 	const halfBody = "POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nhalf of it"
 	halfFrame := textFrame(strings.Repeat("x", 200))[:100]
 	holding := func(p *recorder) { p.peer.Hold() }
@@ -102,8 +104,10 @@ func TestR46GivenBack(t *testing.T) {
 	}
 }
 
-// TestR46Message: a message for which there is no room closes 1013.
-func TestR46Message(t *testing.T) {
+// TestMessageWithoutRoomClosesTheSocket: a message for which there is no room
+// closes 1013.
+// Covers R46.
+func TestMessageWithoutRoomClosesTheSocket(t *testing.T) {
 	a := &app{}
 	r := newRigConfig(t, Config{Handler: a, Budget: NewBudget(2000)})
 	s, p := openSocket(r, a)

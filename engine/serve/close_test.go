@@ -44,9 +44,10 @@ func TestPeerClosesWhileOwed(t *testing.T) {
 	s.wantState("closed")
 }
 
-// TestR333ProtocolErrors: one Close with the right code, then a FIN; others do
+// TestProtocolErrors: one Close with the right code, then a FIN; others do
 // not suffer.
-func TestR333ProtocolErrors(t *testing.T) {
+// Covers R333.
+func TestProtocolErrors(t *testing.T) {
 	long := strings.Repeat("x", 126)
 	for _, c := range []struct {
 		name, in string
@@ -117,9 +118,10 @@ func TestCloseSocket(t *testing.T) {
 	}
 }
 
-// TestR428Patience: a peer that does not finish the handshake in time is reset,
-// whatever it does meanwhile.
-func TestR428Patience(t *testing.T) {
+// TestUnfinishedClosingHandshakeIsReset: a peer that does not finish the handshake
+// in time is reset, whatever it does meanwhile.
+// Covers R428.
+func TestUnfinishedClosingHandshakeIsReset(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		room int

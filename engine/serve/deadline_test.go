@@ -14,9 +14,10 @@ const (
 	bodyTimeout = "Request Timeout request body is slower than 4096 bytes in 10s (fixed limit)\n (close)|"
 )
 
-// TestR47HeadDeadline: a head has 10 s from its first octet, however many
+// TestHeadDeadline: a head has 10 s from its first octet, however many
 // follow; then it is answered with 408 and closed.
-func TestR47HeadDeadline(t *testing.T) {
+// Covers R47.
+func TestHeadDeadline(t *testing.T) {
 	r := newRig(t, &app{})
 	s, other := r.dial(), r.dial()
 	r.pass(seconds(20)) // time before the first octet does not count
@@ -42,9 +43,10 @@ func TestR47HeadDeadline(t *testing.T) {
 	s.wantState("closed")
 }
 
-// TestR47HeadInTime: a head that is complete in time is served, and the next
+// TestHeadInTime: a head that is complete in time is served, and the next
 // head has its own 10 s.
-func TestR47HeadInTime(t *testing.T) {
+// Covers R47.
+func TestHeadInTime(t *testing.T) {
 	r := newRig(t, &app{})
 	s := r.dial()
 	in := get("/now")

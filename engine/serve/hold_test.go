@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// TestR49HeldRequests: 64 requests wait behind an unfinished answer; one more
+// TestHeldRequests: 64 requests wait behind an unfinished answer; one more
 // closes the connection.
-func TestR49HeldRequests(t *testing.T) {
+// Covers R49.
+func TestHeldRequests(t *testing.T) {
 	for name, deliver := range map[string]func(*sock, string){
 		"in one piece":   (*sock).send,
 		"octet by octet": (*sock).sendBytes,
@@ -34,8 +35,9 @@ func TestR49HeldRequests(t *testing.T) {
 	}
 }
 
-// TestR49HeldBytes: 1 MiB waits; one octet more closes the connection.
-func TestR49HeldBytes(t *testing.T) {
+// TestHeldBytes: 1 MiB waits; one octet more closes the connection.
+// Covers R49.
+func TestHeldBytes(t *testing.T) {
 	const head = "POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 1100000\r\n\r\n"
 	a := &app{}
 	r := newRig(t, a)
@@ -53,9 +55,10 @@ func TestR49HeldBytes(t *testing.T) {
 	}
 }
 
-// TestR49HeldBodyCounts: what is held of a body is no request, whatever it looks
+// TestHeldBodyCounts: what is held of a body is no request, whatever it looks
 // like, and what is no HTTP is refused when its turn comes.
-func TestR49HeldBodyCounts(t *testing.T) {
+// Covers R49.
+func TestHeldBodyCounts(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s := r.dial()
@@ -117,9 +120,10 @@ func TestSlowReaderOfAnswers(t *testing.T) {
 	s.wantAnswers("OK /now|")
 }
 
-// TestR46HeldBudget: held input counts in the budget; without room there the
+// TestHeldBudget: held input counts in the budget; without room there the
 // connection is closed.
-func TestR46HeldBudget(t *testing.T) {
+// Covers R46.
+func TestHeldBudget(t *testing.T) {
 	a := &app{}
 	r := newRigConfig(t, Config{Handler: a, Budget: NewBudget(1000)})
 	s, other := r.dial(), r.dial()

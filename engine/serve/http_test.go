@@ -8,9 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 )
 
-// TestR49PipelinedInOrder: answers leave in request order, whichever is ready
+// TestPipelinedInOrder: answers leave in request order, whichever is ready
 // first.
-func TestR49PipelinedInOrder(t *testing.T) {
+// Covers R49.
+func TestPipelinedInOrder(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s := r.dial()
@@ -243,9 +244,10 @@ func TestExpectKept(t *testing.T) {
 	s.wantState("open")
 }
 
-// TestR76AnswerBeforeBody: a small body is read and dropped, a large one ends
+// TestAnswerBeforeBody: a small body is read and dropped, a large one ends
 // the connection after its client could read the answer.
-func TestR76AnswerBeforeBody(t *testing.T) {
+// Covers R76.
+func TestAnswerBeforeBody(t *testing.T) {
 	small := strings.Repeat("s", drainBody)
 	large := small + "x"
 	for _, c := range []struct {

@@ -35,9 +35,10 @@ func (b *badBody) Done() {
 	}
 }
 
-// TestR14PanicHTTP: a panic in a handler ends its own connection and is counted.
+// TestPanicHTTP: a panic in a handler ends its own connection and is counted.
 // One in Done has nothing to end.
-func TestR14PanicHTTP(t *testing.T) {
+// Covers R14.
+func TestPanicHTTP(t *testing.T) {
 	for _, c := range []struct {
 		where, state, answers string
 	}{
@@ -85,8 +86,9 @@ func TestR14PanicHTTP(t *testing.T) {
 	}
 }
 
-// TestR14PanicPeer: the same for each call of a stream's or socket's handler.
-func TestR14PanicPeer(t *testing.T) {
+// TestPanicPeer: the same for each call of a stream's or socket's handler.
+// Covers R14.
+func TestPanicPeer(t *testing.T) {
 	for _, c := range []struct {
 		event string
 		act   func(r *rig, s *sock, p *recorder)

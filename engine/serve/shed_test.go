@@ -2,7 +2,8 @@ package serve
 
 import "testing"
 
-func TestR2796ShedsTheHalfWithTheLargestBacklogs(t *testing.T) {
+// Covers R2796.
+func TestShedsTheHalfWithTheLargestBacklogs(t *testing.T) {
 	r := newRig(t, feedServer{})
 	backlogs := []int{shedBytes - 1, 3 * shedBytes, shedBytes, 0, 2 * shedBytes}
 	var conns []*Conn

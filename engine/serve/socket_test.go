@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
-// TestR300Upgrade: the handshake, and what is refused (R300 to R302).
-func TestR300Upgrade(t *testing.T) {
+// TestUpgradeIsAcceptedOrRefused: the handshake, and what is refused (R300 to R302).
+func TestUpgradeIsAcceptedOrRefused(t *testing.T) {
 	without := func(field string) string {
 		at := strings.Index(upgradeHead, field)
 		end := at + strings.Index(upgradeHead[at:], "\r\n") + 2
@@ -184,8 +184,10 @@ func TestPongsOwed(t *testing.T) {
 	}
 }
 
-// TestR332Limit: the limit is the default at first, then what SetLimit says.
-func TestR332Limit(t *testing.T) {
+// TestMessageLimitFollowsSetLimit: the limit is the default at first, then what
+// SetLimit says.
+// Covers R332.
+func TestMessageLimitFollowsSetLimit(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)

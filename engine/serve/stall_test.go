@@ -33,9 +33,10 @@ var owings = map[string]func(r *rig, p *recorder){
 	},
 }
 
-// TestR424Stalled: a peer that takes nothing for 90 s while it is owed bytes is
-// given up, once; a plain write is tried every 10 s.
-func TestR424Stalled(t *testing.T) {
+// TestStalledPeerIsGivenUpOnce: a peer that takes nothing for 90 s while it is owed
+// bytes is given up, once; a plain write is tried every 10 s.
+// Covers R424.
+func TestStalledPeerIsGivenUpOnce(t *testing.T) {
 	for name, owe := range owings {
 		t.Run(name, func(t *testing.T) {
 			forBothPeers(t, func(t *testing.T, r *rig, s *sock, p *recorder) {
@@ -73,9 +74,10 @@ func TestR424Stalled(t *testing.T) {
 	}
 }
 
-// TestR424Progress: bytes that the kernel takes, or that the peer acknowledges,
-// are progress.
-func TestR424Progress(t *testing.T) {
+// TestTakenOrAcknowledgedBytesAreProgress: bytes that the kernel takes, or that the
+// peer acknowledges, are progress.
+// Covers R424.
+func TestTakenOrAcknowledgedBytesAreProgress(t *testing.T) {
 	for name, step := range map[string]func(*sock){
 		"taken":        func(s *sock) { s.take(1) },
 		"acknowledged": func(s *sock) { s.unacked-- },
@@ -133,8 +135,10 @@ func TestStalledSocketCloses(t *testing.T) {
 	}
 }
 
-// TestR424Answer: an HTTP answer that nobody takes ends the connection too.
-func TestR424Answer(t *testing.T) {
+// TestUnreadAnswerEndsTheConnection: an HTTP answer that nobody takes ends the
+// connection too.
+// Covers R424.
+func TestUnreadAnswerEndsTheConnection(t *testing.T) {
 	r := newRig(t, &app{})
 	s := r.dial()
 	s.room = 0

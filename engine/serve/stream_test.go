@@ -20,9 +20,10 @@ func headOf(t *testing.T, s *sock) (head, body string) {
 	return head, body
 }
 
-// TestR271StreamHead: the head leaves at once; HTTP/1.1 gets chunks, HTTP/1.0 a
+// TestStreamHead: the head leaves at once; HTTP/1.1 gets chunks, HTTP/1.0 a
 // body that ends with the connection.
-func TestR271StreamHead(t *testing.T) {
+// Covers R271.
+func TestStreamHead(t *testing.T) {
 	for _, c := range []struct {
 		in      string
 		chunked bool
@@ -74,9 +75,10 @@ func TestR271StreamHead(t *testing.T) {
 	}
 }
 
-// TestR192BeginBeforeHead: begin registers the peer before anything of the
+// TestBeginBeforeHead: begin registers the peer before anything of the
 // answer is written, and what it returns follows the head in the same write.
-func TestR192BeginBeforeHead(t *testing.T) {
+// Covers R192.
+func TestBeginBeforeHead(t *testing.T) {
 	a := &app{}
 	p := &recorder{}
 	var s *sock
@@ -102,9 +104,10 @@ func TestR192BeginBeforeHead(t *testing.T) {
 	}
 }
 
-// TestR49FiniteStream: behind a finite stream the next pipelined request is
+// TestFiniteStream: behind a finite stream the next pipelined request is
 // served; input that comes meanwhile waits.
-func TestR49FiniteStream(t *testing.T) {
+// Covers R49.
+func TestFiniteStream(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s := r.dial()
@@ -178,9 +181,10 @@ func TestFiniteStreamThatCloses(t *testing.T) {
 	}
 }
 
-// TestR49LiveStream: input after a live stream is discarded, also what was held
+// TestLiveStream: input after a live stream is discarded, also what was held
 // when it began.
-func TestR49LiveStream(t *testing.T) {
+// Covers R49.
+func TestLiveStream(t *testing.T) {
 	a := &app{}
 	var kept *Exchange
 	p := &recorder{}
@@ -206,8 +210,9 @@ func TestR49LiveStream(t *testing.T) {
 	later.wantState("fin")
 }
 
-// TestR281StreamGone: when the client goes its subscriber goes at once.
-func TestR281StreamGone(t *testing.T) {
+// TestStreamGone: when the client goes its subscriber goes at once.
+// Covers R281.
+func TestStreamGone(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s := r.dial()

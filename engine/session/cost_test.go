@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// TestR471ResumeCost: a resume that delivers one event costs about as much in a
+// TestResumeCost: a resume that delivers one event costs about as much in a
 // buffer of 400,000 events as in one of 400. A scan would cost a thousand times
-// as much. Also covers W28.
-func TestR471ResumeCost(t *testing.T) {
+// as much. Covers R471 and W28.
+func TestResumeCost(t *testing.T) {
 	cost := func(events int) time.Duration {
 		log := stream.NewLog(16, math.MaxInt64)
 		buffers := session.New(session.Config{EventsPerSession: events, Sessions: 1}, log)

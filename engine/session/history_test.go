@@ -15,7 +15,8 @@ func (w *writer) inTurn(prefix string, n int, rounds int64) {
 	}
 }
 
-func TestR164GradualEviction(t *testing.T) {
+// Covers R164.
+func TestGradualEviction(t *testing.T) {
 	const limit, rounds = 20, 10
 	for _, active := range []int{limit + 1, 2 * limit, 5 * limit} {
 		b, _ := newBuffers(Config{EventsPerSession: 100, Sessions: limit, Gradual: true})

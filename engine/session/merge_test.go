@@ -12,7 +12,8 @@ import (
 
 // Sessions of several chunks, written in order, nearly so and at random, merge
 // into arrival order, also while trimming overtakes the reader.
-func TestR276Merge(t *testing.T) {
+// Covers R276.
+func TestSessionsMergeInArrivalOrder(t *testing.T) {
 	for seed := range uint64(10) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		b, log := newBuffers(Config{EventsPerSession: 700, Sessions: 3})
@@ -61,7 +62,8 @@ func TestR276Merge(t *testing.T) {
 }
 
 // Under concurrent trimming and eviction, every entry comes or its session has a gap.
-func TestR276MergeConcurrently(t *testing.T) {
+// Covers R276.
+func TestMergeConcurrently(t *testing.T) {
 	const puts = 4000
 	b, log := newBuffersKeeping(Config{EventsPerSession: 20, Sessions: 6, Gradual: true}, puts)
 	var wg sync.WaitGroup

@@ -15,7 +15,8 @@ func fill(accounts ...*Account) {
 	}
 }
 
-func TestR1830HoldersGetEqualShares(t *testing.T) {
+// Covers R1830.
+func TestHoldersGetEqualShares(t *testing.T) {
 	for n := range int64(4) {
 		b := NewBudget(120)
 		var accounts []*Account
@@ -34,7 +35,8 @@ func TestR1830HoldersGetEqualShares(t *testing.T) {
 	}
 }
 
-func TestR1830TheLargestHolderIsRefusedAndNamed(t *testing.T) {
+// Covers R1830.
+func TestTheLargestHolderIsRefusedAndNamed(t *testing.T) {
 	b := NewBudget(100)
 	var refused []string
 	b.OnRefusal = func(holder string) { refused = append(refused, holder) }
@@ -56,7 +58,8 @@ func TestR1830TheLargestHolderIsRefusedAndNamed(t *testing.T) {
 	}
 }
 
-func TestR1830AnUndividedBudgetGoesToOneHolder(t *testing.T) {
+// Covers R1830.
+func TestAnUndividedBudgetGoesToOneHolder(t *testing.T) {
 	b := NewBudget(100)
 	b.Undivided = func() bool { return true }
 	a := b.Account("only")

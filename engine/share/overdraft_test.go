@@ -10,7 +10,8 @@ func grow(a *Account, size int64) (taken int64) {
 	return taken
 }
 
-func TestR2797OneItemAtATimeMayExceedTheBudget(t *testing.T) {
+// Covers R2797.
+func TestOneItemAtATimeMayExceedTheBudget(t *testing.T) {
 	b := NewBudget(100)
 	first, second := b.Account("a"), b.Account("b")
 	if got := grow(first, 300); got != 50 {

@@ -13,7 +13,8 @@ func wantDoubts(t *testing.T, text string, doubts []string, want string) {
 	}
 }
 
-func TestR921DoubtfulTokens(t *testing.T) {
+// Covers R921.
+func TestDoubtfulTokens(t *testing.T) {
 	const good = "0123456789abcdef"
 	f := func(text, want string) {
 		t.Helper()
@@ -30,7 +31,8 @@ func TestR921DoubtfulTokens(t *testing.T) {
 	f(strings.Repeat("alice\n", maxDoubts+3), ".*line 10 [^\n]*\n[^\n]*3 more such warnings")
 }
 
-func TestR921UnreachableFleet(t *testing.T) {
+// Covers R921.
+func TestUnreachableFleet(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		access, err := ParseAccess("f", []byte("[fleet.default]\n[fleet.blue]\n"+text))
@@ -51,7 +53,8 @@ func TestR921UnreachableFleet(t *testing.T) {
 	f(issuer, "")
 }
 
-func TestR922SecretsNameTheirEncoding(t *testing.T) {
+// Covers R922.
+func TestSecretsNameTheirEncoding(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		_, tokensErr := ReadTokenFile(writeFile(t, text))

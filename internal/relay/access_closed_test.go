@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
-func TestR600AccessFileWithoutGrantsClosesTheRelay(t *testing.T) {
+// Covers R600.
+func TestAccessFileWithoutGrantsClosesTheRelay(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.toml")
 	if err := os.WriteFile(path, []byte("# no grants"), 0o600); err != nil {
 		t.Fatal(err)

@@ -80,7 +80,8 @@ func (r *loaderRig) want(valid string, lines ...string) {
 	}
 }
 
-func TestR604AccessFileIsReloadedWhenItChanges(t *testing.T) {
+// Covers R604.
+func TestAccessFileIsReloadedWhenItChanges(t *testing.T) {
 	r := newLoaderRig(t)
 	path := r.cfg.AccessFile
 	r.write(path, grantText("b"))
@@ -99,7 +100,8 @@ func TestR604AccessFileIsReloadedWhenItChanges(t *testing.T) {
 	r.want("p", "[fleet.blue] has no effect", "fill the memory limit", "until a restart")
 }
 
-func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
+// Covers R604.
+func TestBrokenAccessFileKeepsTheGrants(t *testing.T) {
 	r := newLoaderRig(t)
 	for whole, n := grantText("a"), 0; n < len(whole)-1; n++ {
 		r.write(r.cfg.AccessFile, whole[:n])
@@ -124,7 +126,8 @@ func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
 	r.want("ap", "changed=a", "kind=tokens")
 }
 
-func TestR604OneBrokenFileDoesNotBlockTheOther(t *testing.T) {
+// Covers R604.
+func TestOneBrokenFileDoesNotBlockTheOther(t *testing.T) {
 	r := newLoaderRig(t)
 	r.swap(grantText("b") + "typo = 1")
 	r.write(r.cfg.TokenFile, "secret-0123456789-q")
@@ -139,7 +142,8 @@ func TestR604OneBrokenFileDoesNotBlockTheOther(t *testing.T) {
 	r.want("bq", "is also in AEP_TOKEN", "kind=grants")
 }
 
-func TestR920TokenFileIsReloadedWhenItChanges(t *testing.T) {
+// Covers R920.
+func TestTokenFileIsReloadedWhenItChanges(t *testing.T) {
 	r := newLoaderRig(t)
 	f := func(text, valid, line string) {
 		t.Helper()
@@ -161,7 +165,8 @@ func TestR920TokenFileIsReloadedWhenItChanges(t *testing.T) {
 	r.want("a", "kind=tokens", "kind=grants")
 }
 
-func TestR920TokensCanMoveBetweenTheFiles(t *testing.T) {
+// Covers R920.
+func TestTokensCanMoveBetweenTheFiles(t *testing.T) {
 	r := newLoaderRig(t)
 	r.swap(grantText("p"))
 	r.write(r.cfg.TokenFile, "secret-0123456789-a")
@@ -174,7 +179,8 @@ func TestR920TokensCanMoveBetweenTheFiles(t *testing.T) {
 	}
 }
 
-func TestR921ReloadWarnsOfALabel(t *testing.T) {
+// Covers R921.
+func TestReloadWarnsOfALabel(t *testing.T) {
 	r := newLoaderRig(t)
 	r.write(r.cfg.TokenFile, "alice\nsecret-0123456789-q\n")
 	r.want("aq", "line 1 gives all rights", "tokens=2")

@@ -14,7 +14,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func TestR1921NeededDrain(t *testing.T) {
+// Covers R1921.
+func TestNeededDrain(t *testing.T) {
 	f := func(conns int64, loops int, want time.Duration) {
 		t.Helper()
 		if got := neededDrain(conns, loops*closeRate); got != want {
@@ -28,7 +29,8 @@ func TestR1921NeededDrain(t *testing.T) {
 	f(1_080_000, 2, 10*time.Second)
 }
 
-func TestR1921RunningRelayWarnsOfItsDrain(t *testing.T) {
+// Covers R1921.
+func TestRunningRelayWarnsOfItsDrain(t *testing.T) {
 	cfg, err := config.FromMap(map[string]string{
 		"AEP_PORT": "0", "AEP_HOST": "127.0.0.1", "SLUICE_SURFACES": "aep", "SLUICE_ADMIN": "off",
 		"SLUICE_DATA": t.TempDir(), "SLUICE_LOOPS": "1", "SLUICE_DRAIN": "1s",

@@ -83,7 +83,8 @@ func TestDataDirCheckLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestR17UnwritableStoreFailsReadiness(t *testing.T) {
+// Covers R17.
+func TestUnwritableStoreFailsReadiness(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
 	r := fixture.Run(t, fixture.Config(t, map[string]string{"SLUICE_SURFACES": "sync", "SLUICE_DATA": data}))

@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func TestR922BodiesNameTheirEncoding(t *testing.T) {
+// Covers R922.
+func TestBodiesNameTheirEncoding(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartAllSurfaces(t)
 	for path, text := range map[string]string{

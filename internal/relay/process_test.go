@@ -15,7 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func TestR17ProbesOnEverySurface(t *testing.T) {
+// Covers R17.
+func TestProbesOnEverySurface(t *testing.T) {
 	for _, surface := range []string{"aep", "aepws", "sync", "firehose"} {
 		for _, token := range []string{"", fixture.Token} {
 			f := fixture.Start(t, map[string]string{"SLUICE_SURFACES": surface, "AEP_TOKEN": token})
@@ -28,7 +29,8 @@ func TestR17ProbesOnEverySurface(t *testing.T) {
 }
 
 // An idle loop must not look hung when there is no admin listener.
-func TestR17IdleRelayStaysReady(t *testing.T) {
+// Covers R17.
+func TestIdleRelayStaysReady(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"SLUICE_LOOPS": "2"})
 	if _, err := f.Server.Monitor().Snapshot(t.Context()); err != nil { // each loop turns once
@@ -39,7 +41,8 @@ func TestR17IdleRelayStaysReady(t *testing.T) {
 	f.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
 }
 
-func TestR460ShutdownDelayServesWhileUnready(t *testing.T) {
+// Covers R460.
+func TestShutdownDelayServesWhileUnready(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	if err := os.WriteFile(tokens, []byte(fixture.Token), 0o600); err != nil {
 		t.Fatal(err)
@@ -57,7 +60,8 @@ func TestR460ShutdownDelayServesWhileUnready(t *testing.T) {
 	// The cleanup sends the second signal, which skips the rest of the delay.
 }
 
-func TestR460ShutdownDelayEnds(t *testing.T) {
+// Covers R460.
+func TestShutdownDelayEnds(t *testing.T) {
 	f := fixture.Start(t, map[string]string{"SLUICE_SHUTDOWN_DELAY": "200ms"})
 	began := time.Now()
 	if err := f.Shutdown(); err != nil || time.Since(began) < 200*time.Millisecond {
@@ -65,7 +69,8 @@ func TestR460ShutdownDelayEnds(t *testing.T) {
 	}
 }
 
-func TestR13LogsThatOtherHostsCanConnect(t *testing.T) {
+// Covers R13.
+func TestLogsThatOtherHostsCanConnect(t *testing.T) {
 	for host, want := range map[string]int{"": 1, "0.0.0.0": 1, "127.0.0.1": 0, "localhost": 0} {
 		r := fixture.Run(t, fixture.Config(t, map[string]string{"AEP_HOST": host, "AEP_TOKEN": fixture.Token}))
 		if got := strings.Count(r.Log.String(), "reachable from other hosts on "+r.Addr); got != want {
@@ -123,7 +128,8 @@ func (l watchedListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-func TestR18LastAcceptedIsServed(t *testing.T) {
+// Covers R18.
+func TestLastAcceptedIsServed(t *testing.T) {
 	ln, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
 	if err != nil {
 		t.Fatal(err)

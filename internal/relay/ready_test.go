@@ -34,7 +34,7 @@ func startTwoLoops(t *testing.T) *Relay {
 }
 
 // R17: a stuck loop makes the relay unready until it turns again.
-func TestR17StuckLoopIsNotReady(t *testing.T) {
+func TestStuckLoopIsNotReady(t *testing.T) {
 	t.Parallel()
 	r := startTwoLoops(t)
 	await := func(want error) {

@@ -32,7 +32,8 @@ func exchangeHead(t *testing.T, c *relaytest.Conn, request string) *relaytest.Re
 	return r
 }
 
-func TestR35PagesReadDiscovery(t *testing.T) {
+// Covers R35.
+func TestPagesReadDiscovery(t *testing.T) {
 	t.Parallel()
 	const foreign = "Origin: https://dashboard.example"
 	guarded, open := fixture.StartWithToken(t, nil), fixture.Start(t, nil)

@@ -7,7 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
-func TestR1342StartWarnsOfOpenRegistration(t *testing.T) {
+// Covers R1342.
+func TestStartWarnsOfOpenRegistration(t *testing.T) {
 	t.Parallel()
 	f := func(r *fixture.Relay, want bool) {
 		t.Helper()

@@ -14,7 +14,7 @@ import (
 )
 
 // Covers S2, S47, S54, F52 and F70.
-func TestS2GrantsOpenNoSyncOrFirehoseRoute(t *testing.T) {
+func TestGrantsOpenNoSyncOrFirehoseRoute(t *testing.T) {
 	t.Parallel()
 	const grant = "token-with-every-right"
 	file := filepath.Join(t.TempDir(), "access.toml")
@@ -47,7 +47,7 @@ func TestS2GrantsOpenNoSyncOrFirehoseRoute(t *testing.T) {
 }
 
 // Covers S54.
-func TestS54RegistrationTokenIsNotLogged(t *testing.T) {
+func TestRegistrationTokenIsNotLogged(t *testing.T) {
 	t.Parallel()
 	const token = "hidden-0123456789"
 	f := fixture.StartAllSurfaces(t, "SLUICE_ACCESS_LOG", "on", "SYNC_REGISTRATION_TOKEN", token, "SYNC_BASE_PATHS", "/b")
@@ -63,7 +63,7 @@ func TestS54RegistrationTokenIsNotLogged(t *testing.T) {
 }
 
 // Covers F52.
-func TestF52FramesAreLimitedPerAddress(t *testing.T) {
+func TestFramesAreLimitedPerAddress(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, fixture.FirehoseEnv("FIREHOSE_FRAMES_PER_SECOND", "1", "FIREHOSE_PUBLISH_TOKEN", fixture.PublishSecret))
 	publish := f.Bearing("POST", "/firehose/publish", "Bearer "+fixture.PublishSecret, fixture.SizedIdentity(t, 0))
@@ -77,7 +77,7 @@ func TestF52FramesAreLimitedPerAddress(t *testing.T) {
 }
 
 // Covers B70.
-func TestB70EventsAreLimitedPerAddress(t *testing.T) {
+func TestEventsAreLimitedPerAddress(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"SLUICE_SURFACES": "aepws", "SLUICE_DATA": t.TempDir(), "AEPWS_EVENTS_PER_SECOND": "1"})
 	for i := range 100 {

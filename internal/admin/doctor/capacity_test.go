@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-func TestR1921DoctorAdvisesALongerDrain(t *testing.T) {
+// Covers R1921.
+func TestDoctorAdvisesALongerDrain(t *testing.T) {
 	f := func(metrics string, v Verdict, text string) {
 		t.Helper()
 		d := &doctor{metrics: readMetrics("sluice_connections 500000\n" + metrics)}

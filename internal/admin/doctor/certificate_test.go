@@ -10,14 +10,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
-func TestR970CertificateOfARealRelay(t *testing.T) {
+// Covers R970.
+func TestCertificateOfARealRelay(t *testing.T) {
 	t.Parallel()
 	cert, key := testcert.NewCA().Issue(time.Now().AddDate(0, 0, 3), "relay.test").Write(t.TempDir())
 	r := testrelay.SpawnKilled(t, "SLUICE_TLS_CERT="+cert, "SLUICE_TLS_KEY="+key, "SLUICE_TLS_PORT=0", "SLUICE_SURFACES=aep")
 	want(t, examine(t, r.Addr, "", Options{Admin: "http://" + r.Admin}), "certificate", Warn, "relay.test valid until")
 }
 
-func TestR970CertificateVerdicts(t *testing.T) {
+// Covers R970.
+func TestCertificateVerdicts(t *testing.T) {
 	series := func(name string, daysLeft, days int) string {
 		return fmt.Sprintf("%s{name=%q} %d\n%s{name=%[2]q} %[5]d\n",
 			expiryMetric, name, time.Now().AddDate(0, 0, daysLeft).Unix(), lifetimeMetric, days*86400)

@@ -50,7 +50,8 @@ func TestHealthyRelay(t *testing.T) {
 	}
 }
 
-func TestR1033PublishUnderADelay(t *testing.T) {
+// Covers R1033.
+func TestPublishUnderADelay(t *testing.T) {
 	t.Parallel()
 	found := examine(t, startRelay(t, "SLUICE_DELAY=10s"), "", Options{Publish: true})
 	if want(t, found, "publish", OK); strings.Contains(found["publish"].Line(false), "delay") {

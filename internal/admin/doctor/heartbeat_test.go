@@ -116,7 +116,8 @@ func TestHeartbeat(t *testing.T) {
 	}
 }
 
-func TestR1343StoppedRelayIsNoProxyFault(t *testing.T) {
+// Covers R1343.
+func TestStoppedRelayIsNoProxyFault(t *testing.T) {
 	t.Parallel()
 	f := func(address, seen string, stop func()) {
 		t.Helper()

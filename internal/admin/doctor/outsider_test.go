@@ -90,7 +90,8 @@ func TestSurfacesThatAreOff(t *testing.T) {
 	want(t, examine(t, address, "", Options{}), "token", Fail, "404")
 }
 
-func TestR1342RegistrationIsUnset(t *testing.T) {
+// Covers R1342.
+func TestRegistrationIsUnset(t *testing.T) {
 	t.Parallel()
 	f := func(token string, v Verdict, settings ...string) {
 		t.Helper()

@@ -7,7 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-func TestR1513ReloadsInMetrics(t *testing.T) {
+// Covers R1513.
+func TestReloadsInMetrics(t *testing.T) {
 	f := func(metrics string, verdict Verdict, seen ...string) {
 		t.Helper()
 		d := doctor{Options: Options{Relay: &client.Relay{}}, metrics: readMetrics(metrics)}

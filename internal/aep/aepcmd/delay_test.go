@@ -18,7 +18,8 @@ import (
 
 // The completion is a routine event, and the wait for it is shorter than the delay.
 // It is published after the acknowledgement has arrived, which would take it along.
-func TestR1032ControlUnderADelay(t *testing.T) {
+// Covers R1032.
+func TestControlUnderADelay(t *testing.T) {
 	for _, setting := range []string{"SLUICE_DELAY", "SLUICE_MIN_DELAY"} {
 		f := fixture.StartWithToken(t, map[string]string{setting: "10s"})
 		target, err := relaytest.StartControlTarget(relaytest.TargetConfig{
@@ -43,7 +44,8 @@ func TestR1032ControlUnderADelay(t *testing.T) {
 	}
 }
 
-func TestR1034TailAsksForADelay(t *testing.T) {
+// Covers R1034.
+func TestTailAsksForADelay(t *testing.T) {
 	f := fixture.Start(t, nil)
 	for delay, way := range map[time.Duration]string{time.Second: "--ws=false", 2 * time.Second: "--ws"} {
 		cmd, _ := tail(t, &cmdtest.Relay{Addr: f.Addr}, io.Discard, "--delay", delay.String(), way)

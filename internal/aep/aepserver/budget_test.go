@@ -27,10 +27,11 @@ func wantBusy(w *aeptest.Wire, what string) {
 
 func chunk(p string) string { return fmt.Sprintf("%x\r\n%s\r\n", len(p), p) }
 
-// TestR46Bodies: a body that needs more memory than there is, in one line, in
-// many, of one event or of many, is answered 503, and all is given back.
-// Also covers R71.
-func TestR46Bodies(t *testing.T) {
+// TestBodyWithoutRoomIsAnswered503: a body that needs more memory than there is, in
+// one line, in many, of one event or of many, is answered 503, and all is given
+// back.
+// Covers R46 and R71.
+func TestBodyWithoutRoomIsAnswered503(t *testing.T) {
 	const asJSON = "Content-Type: application/json"
 	small := strings.Repeat(aeptest.Notice(1, 1000)+"\n", 100)
 	large := aeptest.Notice(1, 150_000)
@@ -67,9 +68,11 @@ func TestR46Bodies(t *testing.T) {
 	}
 }
 
-// TestR46AllTogether: the bound is on all connections together, bodies and
-// unfinished messages alike, and what one gives back another can have.
-func TestR46AllTogether(t *testing.T) {
+// TestMemoryBoundIsOnAllConnectionsTogether: the bound is on all connections
+// together, bodies and unfinished messages alike, and what one gives back another
+// can have.
+// Covers R46.
+func TestMemoryBoundIsOnAllConnectionsTogether(t *testing.T) {
 	r := aeptest.NewRig(t, smallBudget)
 	line := aeptest.Notice(1, 18_000)
 	body := fmt.Sprintf("Content-Length: %d", len(line))
@@ -98,9 +101,10 @@ func TestR46AllTogether(t *testing.T) {
 	}
 }
 
-// TestR46Message: a message that needs more memory than there is closes 1013,
-// with positions (R430), and disturbs no other socket.
-func TestR46Message(t *testing.T) {
+// TestMessageWithoutRoomClosesTheSocket: a message that needs more memory than
+// there is closes 1013, with positions (R430), and disturbs no other socket.
+// Covers R46.
+func TestMessageWithoutRoomClosesTheSocket(t *testing.T) {
 	for name, in := range map[string]string{
 		"one frame": aeptest.ClientFrame(relaytest.OpText, strings.Repeat(" ", 200_000)),
 		"fragments": strings.Repeat(string(relaytest.Frame{NotFinal: true, Payload: []byte(strings.Repeat(" ", 20_000))}.Bytes()), 6),
@@ -135,9 +139,10 @@ func TestR46Message(t *testing.T) {
 	}
 }
 
-// TestR49Waiting: behind a replay that its reader holds up 64 requests wait, or
-// 1 MiB of them; more closes the connection.
-func TestR49Waiting(t *testing.T) {
+// TestRequestsBehindAReplayAreBounded: behind a replay that its reader holds up 64
+// requests wait, or 1 MiB of them; more closes the connection.
+// Covers R49.
+func TestRequestsBehindAReplayAreBounded(t *testing.T) {
 	const next = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
 	long := func(n int) string { // one request of n bytes
 		return aeptest.PostHead(fmt.Sprintf("Content-Length: %d", n)) + strings.Repeat(" ", n-len(aeptest.PostHead("Content-Length: 1234567")))

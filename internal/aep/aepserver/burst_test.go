@@ -20,7 +20,8 @@ func postBurst(r *aeptest.Rig, n int, severity string) {
 
 // A reader that takes any bytes at all gets a whole burst, and neither the
 // relay's pings nor answers to its own count against it.
-func TestR420BurstIsNotShed(t *testing.T) {
+// Covers R420.
+func TestBurstIsNotShed(t *testing.T) {
 	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Socket()
@@ -40,7 +41,8 @@ func TestR420BurstIsNotShed(t *testing.T) {
 }
 
 // A burst may pass HARD before the relay knows that the reader has stalled.
-func TestR422StallAfterBurst(t *testing.T) {
+// Covers R422.
+func TestStallAfterBurst(t *testing.T) {
 	t.Parallel()
 	for severity, want := range map[string]string{"info": "s0 s10 [shed 9]", "notice": ""} {
 		r := aeptest.NewRig(t, 64<<20)
@@ -59,7 +61,8 @@ func TestR422StallAfterBurst(t *testing.T) {
 	}
 }
 
-func TestR423OvertakenReaderIsTold(t *testing.T) {
+// Covers R423.
+func TestOvertakenReaderIsTold(t *testing.T) {
 	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	socket, stream := r.Socket(), r.Reconnect("", "")
@@ -86,7 +89,8 @@ func TestR423OvertakenReaderIsTold(t *testing.T) {
 
 // A stalled reader of debug and info events keeps its connection, however fast
 // the log turns over.
-func TestR420FloodFasterThanStall(t *testing.T) {
+// Covers R420.
+func TestFloodFasterThanStall(t *testing.T) {
 	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Reconnect("", "")

@@ -49,7 +49,8 @@ func wantRouted(r *aeptest.Rig, target *aeptest.Wire) {
 	}
 }
 
-func TestR145ClaimInHello(t *testing.T) {
+// Covers R145.
+func TestClaimInHello(t *testing.T) {
 	f := func(role, sessions string, claims int64) {
 		t.Helper()
 		r := newControlRig(t)
@@ -70,7 +71,8 @@ func TestR145ClaimInHello(t *testing.T) {
 	f("consumer", `["s"]`, 0)
 }
 
-func TestR392SilentClaimantIsSuspended(t *testing.T) {
+// Covers R392.
+func TestSilentClaimantIsSuspended(t *testing.T) {
 	for name, speak := range map[string]func(*aeptest.Wire){
 		"pong":    (*aeptest.Wire).Pong,
 		"message": func(w *aeptest.Wire) { w.Say(`{"type":"pong"}`) },
@@ -101,7 +103,8 @@ func TestR392SilentClaimantIsSuspended(t *testing.T) {
 
 // Two claimants that answer stay ambiguous, though they name one instance. If
 // one falls silent later, the next refused command finds that out.
-func TestR392LiveClaimantsStayAmbiguous(t *testing.T) {
+// Covers R392.
+func TestLiveClaimantsStayAmbiguous(t *testing.T) {
 	r := newControlRig(t)
 	first, second := joinClaimant(r), joinClaimant(r)
 	first.Pong()
@@ -113,7 +116,8 @@ func TestR392LiveClaimantsStayAmbiguous(t *testing.T) {
 	second.WantFrames("the silent one", "ping")
 }
 
-func TestR392OnePingForManySessions(t *testing.T) {
+// Covers R392.
+func TestOnePingForManySessions(t *testing.T) {
 	r := newControlRig(t)
 	hello := claimingHello("emitter", `["a","b","s"]`)
 	old := r.SocketWith("t", hello)

@@ -12,11 +12,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR424StalledSocket: a socket whose kernel takes no byte for 90 s is told
+// TestStalledSocket: a socket whose kernel takes no byte for 90 s is told
 // so, with its positions, and reset 5 s later, whether it reads or not (R428).
 // It says something all the time, so that silence is not the reason.
-// Also covers R430 and W24.
-func TestR424StalledSocket(t *testing.T) {
+// Covers R424, R430 and W24.
+func TestStalledSocket(t *testing.T) {
 	for name, c := range map[string]struct {
 		reads  bool // again after it was given up
 		answer bool // the Close
@@ -78,9 +78,10 @@ func wantFarewell(t *testing.T, frames []string, reason, last string) {
 	}
 }
 
-// TestR424StalledStream: a stream whose kernel takes no byte for 90 s is reset
+// TestStalledStream: a stream whose kernel takes no byte for 90 s is reset
 // and forgotten (R427); one that ever takes a byte is kept, live or replaying.
-func TestR424StalledStream(t *testing.T) {
+// Covers R424.
+func TestStalledStream(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	r.Post(aeptest.Notice(0, 100))
 	open := func(query string) *aeptest.Wire {
@@ -116,9 +117,10 @@ func TestR424StalledStream(t *testing.T) {
 	}
 }
 
-// TestR462SocketFarewells: what is queued for at most 2 s, then closing and
+// TestSocketFarewells: what is queued for at most 2 s, then closing and
 // Close 1001; whoever does not finish the handshake in 2 s more is cut (W38).
-func TestR462SocketFarewells(t *testing.T) {
+// Covers R462.
+func TestSocketFarewells(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	idle, polite, slow, dead, late := r.Socket(), r.Socket(), r.Socket(), r.Socket(), r.Upgrade()
 	for _, w := range []*aeptest.Wire{slow, dead} {
@@ -166,9 +168,10 @@ func TestR462SocketFarewells(t *testing.T) {
 	}
 }
 
-// TestR461StreamFarewells: what is queued, the comment, the end; a stream that
+// TestStreamFarewells: what is queued, the comment, the end; a stream that
 // reads nothing is reset in time for R464, a replay ends as a live one.
-func TestR461StreamFarewells(t *testing.T) {
+// Covers R461.
+func TestStreamFarewells(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	r.Post(aeptest.Notice(0, 100))
 	live, old, dead := r.Stream("", "HTTP/1.1"), r.Stream("", "HTTP/1.0"), r.Stream("", "HTTP/1.1")

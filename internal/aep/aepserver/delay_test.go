@@ -57,7 +57,8 @@ func (all delayedReaders) want(what, want string) {
 	}
 }
 
-func TestR1021R1027OnlyUrgentEventsEndTheWait(t *testing.T) {
+// Covers R1021 and R1027.
+func TestOnlyUrgentEventsEndTheWait(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		readers := openDelayedReaders(r)
 		var seq uint64
@@ -85,7 +86,8 @@ func TestR1021R1027OnlyUrgentEventsEndTheWait(t *testing.T) {
 	})
 }
 
-func TestR1021UrgencyCrossesNodes(t *testing.T) {
+// Covers R1021.
+func TestUrgencyCrossesNodes(t *testing.T) {
 	aeptest.WithCluster(t, func(c *aeptest.Cluster) {
 		c.Claimant(c.B, "blue", "ann", "claimed")
 		readers := openDelayedReaders(c.C.Rig)
@@ -105,7 +107,8 @@ func TestR1021UrgencyCrossesNodes(t *testing.T) {
 	})
 }
 
-func TestR1027ReplaysNeverWait(t *testing.T) {
+// Covers R1027.
+func TestReplaysNeverWait(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		postNow(r, aeptest.Routine(0), aeptest.Routine(1))
 		r.Config.MinDelay = aep.MaxDelay
@@ -123,7 +126,8 @@ func TestR1027ReplaysNeverWait(t *testing.T) {
 	})
 }
 
-func TestR1028RepliesAndShutdownSendWhatWaits(t *testing.T) {
+// Covers R1028.
+func TestRepliesAndShutdownSendWhatWaits(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		readers := openDelayedReaders(r)
 		sockets := delayedReaders{readers[1], readers[3]}
@@ -146,7 +150,8 @@ func TestR1028RepliesAndShutdownSendWhatWaits(t *testing.T) {
 	})
 }
 
-func TestR1029R1030HeartbeatsLeaveEventsWaiting(t *testing.T) {
+// Covers R1029 and R1030.
+func TestHeartbeatsLeaveEventsWaiting(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		readers := []*aeptest.CursorClient{r.CursorStream("wall", "cursor=now&delay=10s"), r.CursorSocket("wall", `"cursor":"now","delay":"10s"`)}
 		postNow(r, aeptest.Routine(0))
@@ -168,7 +173,8 @@ func TestR1029R1030HeartbeatsLeaveEventsWaiting(t *testing.T) {
 	})
 }
 
-func TestR1029R1030CommandsAndClosingLeaveEventsWaiting(t *testing.T) {
+// Covers R1029 and R1030.
+func TestCommandsAndClosingLeaveEventsWaiting(t *testing.T) {
 	r := aeptest.NewRightsRig(t)
 	agent := r.SocketWith("t-blue", aeptest.HelloClaiming("ann", "claimed"), `{"type":"subscribe","filter":{"session":"s"},"delay":"10s"}`)
 	agent.Frames()
@@ -190,7 +196,8 @@ func TestR1029R1030CommandsAndClosingLeaveEventsWaiting(t *testing.T) {
 	}
 }
 
-func TestR1030DeletionRemovesWaitingEvents(t *testing.T) {
+// Covers R1030.
+func TestDeletionRemovesWaitingEvents(t *testing.T) {
 	r := aeptest.NewQueryRig(t)
 	reader := delayedReaders{r.Stream("delay=10s", "HTTP/1.0")}
 	r.Post(aeptest.Routine(0), relaytest.Event{ID: "kept", Session: "other"}.JSON())
@@ -199,7 +206,8 @@ func TestR1030DeletionRemovesWaitingEvents(t *testing.T) {
 	reader.want("after the deletion", "kept")
 }
 
-func TestR1022R1023R1024DelayInForce(t *testing.T) {
+// Covers R1022, R1023 and R1024.
+func TestDelayInForce(t *testing.T) {
 	const tooLong, unreadable = "delay is shortened: more than 10s (fixed limit)", "delay is ignored: not a duration with a unit, such as 250ms"
 	for _, c := range []struct {
 		relay, relayMin time.Duration
@@ -267,7 +275,8 @@ func loadGrants(r *aeptest.Rig, specs ...auth.GrantSpec) {
 	r.Run()
 }
 
-func TestR1025NoConnectionEvadesANewMinimum(t *testing.T) {
+// Covers R1025.
+func TestNoConnectionEvadesANewMinimum(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	short, long := auth.GrantSpec{Name: "short", MinDelay: "1s"}, auth.GrantSpec{Name: "long", MinDelay: "2s"}
 	loadGrants(r, short, long)

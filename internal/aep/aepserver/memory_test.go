@@ -31,7 +31,8 @@ var stalledInputs = map[string]func(*aeptest.Rig){
 	},
 }
 
-func TestR1831UnfinishedInputLeavesRoomForOtherFleets(t *testing.T) {
+// Covers R1831.
+func TestUnfinishedInputLeavesRoomForOtherFleets(t *testing.T) {
 	const budget = 1_000_000
 	for name, stall := range stalledInputs {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +54,8 @@ func TestR1831UnfinishedInputLeavesRoomForOtherFleets(t *testing.T) {
 	}
 }
 
-func TestR1831TheOnlyFleetHasTheWholeBudget(t *testing.T) {
+// Covers R1831.
+func TestTheOnlyFleetHasTheWholeBudget(t *testing.T) {
 	r := aeptest.NewFleetsRig(t, 1_000_000, "red")
 	for range 19 {
 		stalledInputs["body"](r)
@@ -64,7 +66,8 @@ func TestR1831TheOnlyFleetHasTheWholeBudget(t *testing.T) {
 	}
 }
 
-func TestR1832EventsCountUntilTheyAreStored(t *testing.T) {
+// Covers R1832.
+func TestEventsCountUntilTheyAreStored(t *testing.T) {
 	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		socket, release := r.JoinAs("blue"), log.Hold()
 		socket.Say(aeptest.Notice(1, 100_000))

@@ -11,7 +11,8 @@ import (
 
 // A reader that is served from the log gets its whole backlog before an orderly
 // end, and none of it once its token is revoked.
-func TestR422EndOfPacedReader(t *testing.T) {
+// Covers R422.
+func TestEndOfPacedReader(t *testing.T) {
 	t.Parallel()
 	const all = "s0 s1 s2 s3 s4 s5 s6 s7 s8 s9"
 	for name, c := range map[string]struct {
@@ -50,7 +51,8 @@ func TestR422EndOfPacedReader(t *testing.T) {
 
 // A page that drops after a later event resumes behind the shed ones, so it must
 // have been told by then.
-func TestR424aNoticePrecedesLaterEvents(t *testing.T) {
+// Covers R424a.
+func TestNoticePrecedesLaterEvents(t *testing.T) {
 	for _, events := range []int{2, 10} { // live, and served from the log
 		r := aeptest.NewRig(t, 64<<20)
 		w := r.Reconnect("notices=1", "")

@@ -63,10 +63,11 @@ func kept(t *testing.T, frames []string) (seqs []int, rest []string) {
 	return seqs, rest
 }
 
-// TestR420Severities: over SOFT, events of debug, of info and of no severity
-// are dropped, all others kept; when the consumer is up to date it is told how
-// many were dropped (R424a), and nothing is dropped any more.
-func TestR420Severities(t *testing.T) {
+// TestLowSeveritiesAreDroppedOverTheSoftLimit: over SOFT, events of debug, of info
+// and of no severity are dropped, all others kept; when the consumer is up to date
+// it is told how many were dropped (R424a), and nothing is dropped any more.
+// Covers R420.
+func TestLowSeveritiesAreDroppedOverTheSoftLimit(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Socket()
 	w.Stall()
@@ -97,9 +98,10 @@ func TestR420Severities(t *testing.T) {
 	}
 }
 
-// TestR420Soft: Q is compared before the event is added, strictly: at SOFT an
-// info event is kept, a byte above it is not.
-func TestR420Soft(t *testing.T) {
+// TestEventAtTheSoftLimitIsKept: Q is compared before the event is added, strictly:
+// at SOFT an info event is kept, a byte above it is not.
+// Covers R420.
+func TestEventAtTheSoftLimitIsKept(t *testing.T) {
 	for over, dropped := range []bool{false, true} {
 		r := aeptest.NewRig(t, 64<<20)
 		w := r.Socket()
@@ -115,9 +117,11 @@ func TestR420Soft(t *testing.T) {
 	}
 }
 
-// TestR422Hard: at HARD one more event is taken, whatever its size; a byte above
-// it is the end, for a socket with its positions, for a stream at once.
-func TestR422Hard(t *testing.T) {
+// TestConsumerEndsAboveTheHardLimit: at HARD one more event is taken, whatever its
+// size; a byte above it is the end, for a socket with its positions, for a stream
+// at once.
+// Covers R422.
+func TestConsumerEndsAboveTheHardLimit(t *testing.T) {
 	t.Parallel()
 	for over, ends := range []bool{false, true} {
 		r := aeptest.NewRig(t, 64<<20)
@@ -149,9 +153,10 @@ func TestR422Hard(t *testing.T) {
 	}
 }
 
-// TestR427Hard: the same for a stream: it is reset and forgotten, and nothing
-// more is said.
-func TestR427Hard(t *testing.T) {
+// TestStreamIsResetAboveTheHardLimit: the same for a stream: it is reset and
+// forgotten, and nothing more is said.
+// Covers R427.
+func TestStreamIsResetAboveTheHardLimit(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Stream("", "HTTP/1.1")
 	w.Stall()

@@ -17,7 +17,8 @@ func turnLog(r *aeptest.Rig) {
 	r.Publish(strings.Repeat("z0 ", entries+1))
 }
 
-func TestR276ResumesAllSessions(t *testing.T) {
+// Covers R276.
+func TestResumesAllSessions(t *testing.T) {
 	for _, source := range []string{"log", "buffers"} {
 		r := aeptest.NewRig(t, 64<<20)
 		r.Publish("a0 b0 a1 c1 b1 c0 a2")
@@ -44,7 +45,8 @@ func TestR276ResumesAllSessions(t *testing.T) {
 	}
 }
 
-func TestR276ReportsOtherSessionsGaps(t *testing.T) {
+// Covers R276.
+func TestReportsOtherSessionsGaps(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	r.Publish("a0 b0 c0 d0 e0 f0 g0 h0 i0 j0 a1")
 	turnLog(r) // the eleventh session evicts b
@@ -54,7 +56,8 @@ func TestR276ReportsOtherSessionsGaps(t *testing.T) {
 	r.Reconnect(`filter={"session":"a"}`, "a:0:0").WantOutline("not selected", "a1")
 }
 
-func TestR169UnknownSession(t *testing.T) {
+// Covers R169.
+func TestUnknownSession(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	const from = `[{"session":"a","epoch":2,"seq":3},{"session":"b"}]`
 	r.Reconnect("from="+from, "").WantOutline("stream", "[replay-exhausted a 2:4]")
@@ -63,7 +66,8 @@ func TestR169UnknownSession(t *testing.T) {
 	w.WantFrames("socket", aeptest.Subscribed, `{"type":"replay-exhausted","sub":"q","session":"a","earliest":{"epoch":2,"seq":4}}`)
 }
 
-func TestR274Notices(t *testing.T) {
+// Covers R274.
+func TestStreamNoticesAreNamedEventsOnRequest(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	named := func(name, members string) string {
 		return fmt.Sprintf("[event: %s\ndata: {\"type\":%[1]q,%s}]", name, members)
@@ -85,7 +89,8 @@ func TestR274Notices(t *testing.T) {
 
 // After a restart of the relay, an agent sends its last event again to claim its
 // session. A page that had that event from the old relay has seen nothing here.
-func TestR276ResentEventIsNoPlaceInLog(t *testing.T) {
+// Covers R276.
+func TestResentEventIsNoPlaceInLog(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	r.Publish("b0")
 	r.Upgrade().Say(aeptest.HelloText, relaytest.Event{ID: "a7", Session: "a", Seq: 7}.JSON())

@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
-func TestR40RevokedToken(t *testing.T) {
+// Covers R40.
+func TestRevokedToken(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	r.SetTokens("old", "kept")
 	stream, keptStream := r.Stream("access_token=old", "HTTP/1.1"), r.Stream("access_token=kept", "HTTP/1.1")

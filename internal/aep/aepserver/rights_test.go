@@ -115,7 +115,8 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 	aeptest.WantInOrder(t, log.String(), "events refused", "max_fleets")
 }
 
-func TestR620ClosingListsOwnPositions(t *testing.T) {
+// Covers R620.
+func TestClosingListsOwnPositions(t *testing.T) {
 	r := aeptest.NewViewRig(t)
 	w := r.SocketWith("blue", aeptest.HelloText, `{"type":"subscribe","id":"q"}`)
 	r.Feed("blue", "a1")
@@ -129,7 +130,8 @@ func TestR620ClosingListsOwnPositions(t *testing.T) {
 	}
 }
 
-func TestR625ReadingNeedsRightAndConnection(t *testing.T) {
+// Covers R625.
+func TestReadingNeedsRightAndConnection(t *testing.T) {
 	r := aeptest.NewViewRig(t, auth.GrantSpec{Name: "one", MaxConnections: 1}, auth.GrantSpec{Name: "blind", May: []string{"publish"}})
 	f := func(method, query, status string) *aeptest.Wire {
 		t.Helper()

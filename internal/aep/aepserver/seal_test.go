@@ -12,7 +12,7 @@ import (
 // Once the streams end nothing is acknowledged any more: requests get 503
 // (R463), and a ping, whose pong tells that what came before it is in, gets
 // nothing (R329).
-func TestR463Sealed(t *testing.T) {
+func TestNothingIsAcknowledgedOnceStreamsEnd(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	event := relaytest.Event{Session: "s"}.JSON()
 	w := r.Upgrade()

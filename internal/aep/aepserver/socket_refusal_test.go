@@ -33,7 +33,8 @@ func TestSocketRefusalsAreExplainedAndLogged(t *testing.T) {
 	f("SLUICE_INGEST_RATE", aeptest.Notice(0, 0), aeptest.PauseOf("ann", "s"))
 }
 
-func TestR332CloseNamesTheLimit(t *testing.T) {
+// Covers R332.
+func TestCloseNamesTheLimit(t *testing.T) {
 	const hugeFrame = "\x81\xff\x00\x00\x00\x00\x10\x00\x00\x00mask"
 	r := aeptest.NewRig(t, 1<<20)
 	before, after := r.Upgrade(), r.Socket()

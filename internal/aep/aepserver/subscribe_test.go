@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
-func TestR325RefusalsNameTheLimit(t *testing.T) {
+// Covers R325.
+func TestRefusalsNameTheLimit(t *testing.T) {
 	t.Parallel()
 	f := func(subscriptions int, members, want string) {
 		t.Helper()

@@ -13,10 +13,11 @@ import (
 
 const needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello","temporary":false}`
 
-// TestR330Pings: a frame with the time and a protocol ping each 25 s after
-// hello, never earlier. A peer whose stack answers the latter and which says
-// nothing else stays for good (R331).
-func TestR330Pings(t *testing.T) {
+// TestSocketIsPingedAtIntervals: a frame with the time and a protocol ping each 25
+// s after hello, never earlier. A peer whose stack answers the latter and which
+// says nothing else stays for good (R331).
+// Covers R330.
+func TestSocketIsPingedAtIntervals(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	w := r.Upgrade()
 	r.Pass(9 * time.Second)
@@ -44,9 +45,10 @@ func TestR330Pings(t *testing.T) {
 	r.WantCounts("after 1,000 s", 1, 0)
 }
 
-// TestR274StreamPings: a live stream gets a comment each 25 s, a replay that
+// TestStreamPings: a live stream gets a comment each 25 s, a replay that
 // its reader holds up gets none.
-func TestR274StreamPings(t *testing.T) {
+// Covers R274.
+func TestStreamPings(t *testing.T) {
 	for _, version := range []string{"HTTP/1.1", "HTTP/1.0"} {
 		r := aeptest.NewRig(t, 1<<20)
 		chunked := version == "HTTP/1.1"
@@ -75,10 +77,10 @@ func TestR274StreamPings(t *testing.T) {
 	}
 }
 
-// TestR308HelloDeadline: 10 s from the upgrade for a complete hello, whatever
+// TestHelloDeadline: 10 s from the upgrade for a complete hello, whatever
 // else comes; the first frame is the error (R307), and all that counts the
-// connection goes at once (R334). Also covers W24.
-func TestR308HelloDeadline(t *testing.T) {
+// connection goes at once (R334). Covers R308 and W24.
+func TestHelloDeadline(t *testing.T) {
 	hello := aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText)
 	const badJSON = `{"type":"error","code":"bad-json"`
 	for name, c := range map[string]struct {
@@ -120,9 +122,10 @@ func TestR308HelloDeadline(t *testing.T) {
 	}
 }
 
-// TestR308HelloInTime: a hello that is complete within 10 s is in time, and the
+// TestHelloInTime: a hello that is complete within 10 s is in time, and the
 // deadline is over with it.
-func TestR308HelloInTime(t *testing.T) {
+// Covers R308.
+func TestHelloInTime(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	w := r.Upgrade()
 	hello := aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText)
@@ -135,9 +138,9 @@ func TestR308HelloInTime(t *testing.T) {
 	r.WantCounts("after hello", 1, 0)
 }
 
-// TestR331Silence: a peer from which nothing has come for 90 s is told its
-// positions, closed with 1001, and cut if it does not answer. Also covers W24.
-func TestR331Silence(t *testing.T) {
+// TestSilentPeerIsClosed: a peer from which nothing has come for 90 s is told its
+// positions, closed with 1001, and cut if it does not answer. Covers R331 and W24.
+func TestSilentPeerIsClosed(t *testing.T) {
 	for name, heard := range map[string]string{
 		"nothing":       "",
 		"protocol pong": aeptest.ClientFrame(relaytest.OpPong, ""),

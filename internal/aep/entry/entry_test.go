@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func TestR1002QuestionsAndAcknowledgementsRankAboveErrors(t *testing.T) {
+// Covers R1002.
+func TestQuestionsAndAcknowledgementsRankAboveErrors(t *testing.T) {
 	for typ, want := range map[string]bool{"attention.requested": true, "control.accepted": true, "control.rejected": true, "tool.failed": false} {
 		e := entry.FleetKey{}.Entry(aeptest.Parsed(t, relaytest.Event{ID: "e", Type: typ, Severity: "error", Session: "s", Cause: "c"}.JSON()))
 		if !e.Urgent || e.Awaited != want {

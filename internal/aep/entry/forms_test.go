@@ -11,10 +11,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR197OneTextALevel: an event has one frame for each wire and level that
+// TestOneTextALevel: an event has one frame for each wire and level that
 // results, whatever the ceiling that leads to it, and the frame that it came
-// with where nothing is rewritten. Also covers W28.
-func TestR197OneTextALevel(t *testing.T) {
+// with where nothing is rewritten. Covers R197 and W28.
+func TestOneTextALevel(t *testing.T) {
 	ceiling := map[string]aep.Ceiling{"": aep.NoCeiling}
 	for _, name := range []string{"none", "metadata", "redacted", "full"} {
 		level, _ := aep.ParseLevel(name)

@@ -10,10 +10,10 @@ import (
 // fails.
 const patience = time.Minute
 
-// TestR401TargetLocksOneShard: looking for the target of a command waits for
+// TestTargetLocksOneShard: looking for the target of a command waits for
 // nobody but the shard of its session, so that its cost does not grow with their number.
-// Also covers W28.
-func TestR401TargetLocksOneShard(t *testing.T) {
+// Covers R401 and W28.
+func TestTargetLocksOneShard(t *testing.T) {
 	f := new(Fleet)
 	want, one, other := &Claimant{}, &Claimant{}, &Claimant{}
 	for i := range 10_000 {

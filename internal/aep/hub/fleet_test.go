@@ -81,7 +81,8 @@ func TestReachOfManyFleetsNamesOnlyTheFirst(t *testing.T) {
 	aeptest.WantInOrder(t, lines.String(), `fleets="t00,t01,`, `,t19 and 80 more"`, "buffer=7")
 }
 
-func TestR621BoundsArePerFleet(t *testing.T) {
+// Covers R621.
+func TestBoundsArePerFleet(t *testing.T) {
 	r := aeptest.NewViewRig(t, auth.GrantSpec{Name: "red", Fleet: "red"})
 	log := r.RecordWarnings()
 	r.Feed("green", "a0 a1 a2 a3")

@@ -67,7 +67,8 @@ func fillKept(r *aeptest.Rig, a hub.Allowance, left int64) {
 	r.T.Cleanup(func() { a.Give(filler) })
 }
 
-func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
+// Covers R1834.
+func TestLargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
 	t.Parallel()
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +88,8 @@ func TestR1834LargeFiltersAreRefusedOnlyToTheirFleet(t *testing.T) {
 	}
 }
 
-func TestR1834RefusalsSayToRetry(t *testing.T) {
+// Covers R1834.
+func TestRefusalsSayToRetry(t *testing.T) {
 	r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
 	w := r.JoinAs("red", subscribeText(1, `{"session":"s"}`))
 	fillKept(r, r.Hub.Find("red").Kept, 0)
@@ -103,7 +105,8 @@ func TestR1834RefusalsSayToRetry(t *testing.T) {
 	aeptest.WantInOrder(t, strings.Join(hello.Frames(), "\n"), keptReason, "close 1013")
 }
 
-func TestR1834ASmallFilterMayReplaceALargeOne(t *testing.T) {
+// Covers R1834.
+func TestASmallFilterMayReplaceALargeOne(t *testing.T) {
 	for _, kind := range []string{"subscribe", "watch"} {
 		t.Run(kind, func(t *testing.T) {
 			text := func(values int) string {
@@ -141,7 +144,8 @@ func wantNearHeap(r *aeptest.Rig, open func()) {
 	}
 }
 
-func TestR1833ChargesFollowTheHeap(t *testing.T) {
+// Covers R1833.
+func TestChargesFollowTheHeap(t *testing.T) {
 	const sockets = 8
 	list := func(format, separator string, n, mark int) string {
 		items := make([]string, n)
@@ -178,7 +182,8 @@ func TestR1833ChargesFollowTheHeap(t *testing.T) {
 	}
 }
 
-func TestR1833EqualFiltersExistAndCountOnce(t *testing.T) {
+// Covers R1833.
+func TestEqualFiltersExistAndCountOnce(t *testing.T) {
 	for name, open := range largeConsumers {
 		t.Run(name, func(t *testing.T) {
 			r := aeptest.NewFleetsRig(t, 64<<20, "red")
@@ -197,7 +202,8 @@ func TestR1833EqualFiltersExistAndCountOnce(t *testing.T) {
 	}
 }
 
-func TestR1833OrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
+// Covers R1833.
+func TestOrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
 	r := aeptest.NewFleetsRig(t, 64<<20, "red")
 	w := r.JoinAs("red", subscribeText(1, wideFilter(20, 1)), subscribeText(2, wideFilter(20, 2)), `{"type":"watch","id":3}`, aeptest.Notice(1, 100))
 	f := r.Hub.Find("red")
@@ -214,7 +220,8 @@ func TestR1833OrdinaryAndEndedSubscriptionsCountNothing(t *testing.T) {
 	}
 }
 
-func TestR1835ClaimsStopGrowingAtTheShare(t *testing.T) {
+// Covers R1835.
+func TestClaimsStopGrowingAtTheShare(t *testing.T) {
 	r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
 	f := r.Hub.StoredFleet("red")
 	fillKept(r, f.Claimed, 0)
@@ -229,7 +236,8 @@ func TestR1835ClaimsStopGrowingAtTheShare(t *testing.T) {
 	r.WantHeld("red", hub.HeldForFilters)
 }
 
-func TestR1836UnreadRepliesCount(t *testing.T) {
+// Covers R1836.
+func TestUnreadRepliesCount(t *testing.T) {
 	r := aeptest.NewFleetsRig(t, 64<<20, "red", "blue")
 	kept := r.Hub.StoredFleet("red").Kept
 	fillKept(r, kept, 1<<20)

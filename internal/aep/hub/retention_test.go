@@ -10,7 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func TestR164OneSessionTooMany(t *testing.T) {
+// Covers R164.
+func TestOneSessionTooMany(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	log := r.RecordWarnings()
 	for seq := range 20 {
@@ -29,7 +30,8 @@ func TestR164OneSessionTooMany(t *testing.T) {
 	}
 }
 
-func TestR161ReusedID(t *testing.T) {
+// Covers R161.
+func TestReusedID(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	log := r.RecordWarnings()
 	f := func(e relaytest.Event, conflicts int64, lines int) {
@@ -51,7 +53,8 @@ func TestR161ReusedID(t *testing.T) {
 	f(relaytest.Event{Session: "b", Seq: 1}, 3, 2)
 }
 
-func TestR175TrimmingIsReported(t *testing.T) {
+// Covers R175.
+func TestTrimmingIsReported(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	log := r.RecordWarnings()
 	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Bytes: 65536}, r.Config.Events)

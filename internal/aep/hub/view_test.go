@@ -16,7 +16,8 @@ func fromQuery(session string, seq int) string {
 	return "from=" + url.QueryEscape(fmt.Sprintf(`[{"session":%q,"epoch":0,"seq":%d}]`, session, seq))
 }
 
-func TestR620ReadersSeeOnlyTheirFleet(t *testing.T) {
+// Covers R620.
+func TestReadersSeeOnlyTheirFleet(t *testing.T) {
 	for token, want := range map[string]string{"default": "a0 a1", "blue": "a0 a2", "green": "a0 a3", "all": "a0 a1 a0 a2 a0 a3"} {
 		r := aeptest.NewViewRig(t)
 		live, indexed := r.Watch(token, "", ""), r.Watch(token, "filter="+url.QueryEscape(`{"agent":"a"}`), "")
@@ -31,7 +32,8 @@ func TestR620ReadersSeeOnlyTheirFleet(t *testing.T) {
 	}
 }
 
-func TestR622GrantNarrowsSubscriptions(t *testing.T) {
+// Covers R622.
+func TestGrantNarrowsSubscriptions(t *testing.T) {
 	r := aeptest.NewViewRig(t, auth.GrantSpec{Name: "wall", Fleet: "blue", Filter: `{"agent":["a","b"]}`, Capture: "none"})
 	const filter = `{"agent":["b","c"]}`
 	open := func() []*aeptest.Wire {
@@ -51,7 +53,8 @@ func TestR622GrantNarrowsSubscriptions(t *testing.T) {
 	}
 }
 
-func TestR623HiddenSessionsLookUnknown(t *testing.T) {
+// Covers R623.
+func TestHiddenSessionsLookUnknown(t *testing.T) {
 	r := aeptest.NewViewRig(t,
 		auth.GrantSpec{Name: "agent", Fleet: "blue", Filter: `{"agent":"a"}`},
 		auth.GrantSpec{Name: "session", Fleet: "blue", Filter: `{"session":"e"}`})
@@ -69,7 +72,8 @@ func TestR623HiddenSessionsLookUnknown(t *testing.T) {
 	r.Watch("session", fromQuery("e", 0), "").WantOutline("granted by name", "[replay-exhausted e 0:3]")
 }
 
-func TestR623EvictionDuringReplayIsReported(t *testing.T) {
+// Covers R623.
+func TestEvictionDuringReplayIsReported(t *testing.T) {
 	r := aeptest.NewViewRig(t, auth.GrantSpec{Name: "agent", Fleet: "blue", Filter: `{"agent":"probe"}`})
 	for seq := range uint64(3) {
 		aeptest.IngestInto(t, r.Surface, "blue", relaytest.Padded("a", seq, "notice", 1<<20))
@@ -86,7 +90,8 @@ func TestR623EvictionDuringReplayIsReported(t *testing.T) {
 	}
 }
 
-func TestR624ResumingAllFleets(t *testing.T) {
+// Covers R624.
+func TestResumingAllFleets(t *testing.T) {
 	t.Parallel()
 	r := aeptest.NewViewRig(t)
 	r.Feed("blue", "a0 a1 a2 a3")

@@ -17,7 +17,8 @@ func questionUntil(session string, left time.Duration) relaytest.Event {
 	return q
 }
 
-func TestR2880OnlyAPublicOriginIsTheContact(t *testing.T) {
+// Covers R2880.
+func TestOnlyAPublicOriginIsTheContact(t *testing.T) {
 	for _, origin := range strings.Fields("https://relay.example.com https://Relay.example.ORG:8443 https://a.github.io https://a.co.uk") {
 		if got := contactOf(origin); got != origin {
 			t.Errorf("%s has the contact %s", origin, got)
@@ -41,7 +42,8 @@ func TestR2880OnlyAPublicOriginIsTheContact(t *testing.T) {
 	})
 }
 
-func TestR2881ATokenServesForAnHour(t *testing.T) {
+// Covers R2881.
+func TestATokenServesForAnHour(t *testing.T) {
 	inWorld(t, func(w *world) {
 		d := w.device("ann")
 		var last string
@@ -73,7 +75,8 @@ func TestR2881ATokenServesForAnHour(t *testing.T) {
 	})
 }
 
-func TestR2882RetryAfterHoldsBackEverything(t *testing.T) {
+// Covers R2882.
+func TestRetryAfterHoldsBackEverything(t *testing.T) {
 	for status, value := range map[int]string{406: "90", 429: "Sat, 01 Jan 2000 00:01:34 GMT", 503: "90"} {
 		inWorld(t, func(w *world) {
 			d := w.device("ann")
@@ -95,7 +98,8 @@ func TestR2882RetryAfterHoldsBackEverything(t *testing.T) {
 	}
 }
 
-func TestR2211AQuestionIsRetriedWhileItIsOpen(t *testing.T) {
+// Covers R2211.
+func TestAQuestionIsRetriedWhileItIsOpen(t *testing.T) {
 	inWorld(t, func(w *world) {
 		back, down := w.device("ann"), w.device("ann")
 		back.AnswerWith(answer(406))
@@ -155,7 +159,8 @@ func TestTheLatestMessageCountsWhatIsOpen(t *testing.T) {
 	})
 }
 
-func TestR2885AnEndedSubscriptionIsRemembered(t *testing.T) {
+// Covers R2885.
+func TestAnEndedSubscriptionIsRemembered(t *testing.T) {
 	inWorld(t, func(w *world) {
 		gone, removed := w.device("ann"), w.device("ann")
 		w.check(w.Remove(w.grant("ann"), removed.Endpoint))

@@ -15,7 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
-func TestR2204DevicesEndWithTheirTokens(t *testing.T) {
+// Covers R2204.
+func TestDevicesEndWithTheirTokens(t *testing.T) {
 	inWorld(t, func(w *world) {
 		if w.hub.OnNews.Load() != nil {
 			t.Error("the hub calls although there is no device")
@@ -48,7 +49,8 @@ func TestR2204DevicesEndWithTheirTokens(t *testing.T) {
 	})
 }
 
-func TestR2204SignedTokens(t *testing.T) {
+// Covers R2204.
+func TestSignedTokens(t *testing.T) {
 	inWorld(t, func(w *world) {
 		const issuer = "[[issuer]]\nkeys = 'key.pub'\n"
 		newKey := func() *signed.Signer {
@@ -94,7 +96,8 @@ func TestR2204SignedTokens(t *testing.T) {
 	})
 }
 
-func TestR2205TheFile(t *testing.T) {
+// Covers R2205.
+func TestTheFile(t *testing.T) {
 	inWorld(t, func(w *world) {
 		if _, err := os.Stat(w.file.path()); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("before the first device: %v", err)
@@ -158,7 +161,8 @@ func TestAnUnreadableFileIsReadAgain(t *testing.T) {
 }
 
 // testdata/format1.json pins the format. Its keys are those of RFC 8291's example.
-func TestR2205Format1Opens(t *testing.T) {
+// Covers R2205.
+func TestFormat1Opens(t *testing.T) {
 	inWorld(t, func(w *world) {
 		text, err := os.ReadFile("testdata/format1.json")
 		w.check(err)

@@ -9,7 +9,8 @@ import (
 )
 
 // Only texts are checked here; nothing is dialled.
-func TestR2212AllowedEndpoints(t *testing.T) {
+// Covers R2212.
+func TestAllowedEndpoints(t *testing.T) {
 	listed, err := ParseHosts("Push.test, other.test:8443,[::1]:9")
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +54,8 @@ func FuzzAllowedEndpoints(f *testing.F) {
 }
 
 // Only values are classified here; nothing is dialled.
-func TestR2213PublicAddresses(t *testing.T) {
+// Covers R2213.
+func TestPublicAddresses(t *testing.T) {
 	for want, list := range map[bool]string{
 		true: "203.0.113.5 2001:db8::1 64:ff9b::203.0.113.5",
 		false: "127.0.0.1 ::1 0.0.0.0 0.1.2.3 :: 10.0.0.1 172.16.0.1 192.168.0.1 169.254.0.1 100.64.0.1 224.0.0.1 255.255.255.255 " +
@@ -67,7 +69,8 @@ func TestR2213PublicAddresses(t *testing.T) {
 	}
 }
 
-func TestR2213OnlyAListedHostMayBePrivate(t *testing.T) {
+// Covers R2213.
+func TestOnlyAListedHostMayBePrivate(t *testing.T) {
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

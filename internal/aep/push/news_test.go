@@ -48,7 +48,8 @@ func TestOnlyOpenQuestionsAreAnnounced(t *testing.T) {
 	})
 }
 
-func TestR2210HostileNamesFitAndHideCommands(t *testing.T) {
+// Covers R2210.
+func TestHostileNamesFitAndHideCommands(t *testing.T) {
 	inWorld(t, func(w *world) {
 		d := w.device("ann")
 		for _, session := range []string{strings.Repeat("s", 1024), strings.Repeat("&", 1024)} {
@@ -64,7 +65,8 @@ func TestR2210HostileNamesFitAndHideCommands(t *testing.T) {
 	})
 }
 
-func TestR2206TheGrantDecides(t *testing.T) {
+// Covers R2206.
+func TestTheGrantDecides(t *testing.T) {
 	inWorld(t, func(w *world) {
 		ann, bob, lead, plain := w.device("ann"), w.device("bob"), w.device("lead"), w.device("plain")
 		blind, narrow, blue := w.device("blind"), w.device("narrow"), w.device("blue")
@@ -108,7 +110,8 @@ func TestR2206TheGrantDecides(t *testing.T) {
 	})
 }
 
-func TestR2207Runs(t *testing.T) {
+// Covers R2207.
+func TestDeviceIsToldOfEndedRuns(t *testing.T) {
 	inWorld(t, func(w *world) {
 		all, failures := w.device("ann"), w.remote.Subscribe()
 		sub := subscription(failures)
@@ -147,7 +150,8 @@ func TestR2207Runs(t *testing.T) {
 	})
 }
 
-func TestR2208OnceForEach(t *testing.T) {
+// Covers R2208.
+func TestOnceForEach(t *testing.T) {
 	inWorld(t, func(w *world) {
 		d := w.device("ann")
 		forTerminal := func(first relaytest.Event) {
@@ -186,7 +190,8 @@ func TestR2208OnceForEach(t *testing.T) {
 	})
 }
 
-func TestR2209ABurstIsOneMessage(t *testing.T) {
+// Covers R2209.
+func TestABurstIsOneMessage(t *testing.T) {
 	inWorld(t, func(w *world) {
 		d := w.device("ann")
 		for i := range 7 {
@@ -209,7 +214,8 @@ func answer(status int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
 }
 
-func TestR2211AnswersOfTheService(t *testing.T) {
+// Covers R2211.
+func TestAnswersOfTheService(t *testing.T) {
 	inWorld(t, func(w *world) {
 		gone, refusing, down, back := w.device("ann"), w.device("ann"), w.device("ann"), w.device("ann")
 		gone.AnswerWith(answer(410))
@@ -230,7 +236,8 @@ func TestR2211AnswersOfTheService(t *testing.T) {
 	})
 }
 
-func TestR2214NobodyDelaysTheOthers(t *testing.T) {
+// Covers R2214.
+func TestNobodyDelaysTheOthers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		slow, quick, blue := w.device("ann"), w.device("ann"), w.device("blue")
 		slow.AnswerWith(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })

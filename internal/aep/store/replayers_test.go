@@ -7,7 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
-func TestR276ReplayedIDIsNoPlaceInLog(t *testing.T) {
+// Covers R276.
+func TestReplayedIDIsNoPlaceInLog(t *testing.T) {
 	for _, from := range []string{"from=all", `from=[{"session":"a"},{"session":"b"}]`} {
 		r := aeptest.NewRig(t, 64<<20)
 		r.Publish("a0 b0 a1 b1")

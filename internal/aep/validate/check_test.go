@@ -276,7 +276,8 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-func TestR2334ARunEndsOnce(t *testing.T) {
+// Covers R2334.
+func TestARunEndsOnce(t *testing.T) {
 	end := func(session string, seq int, kind, run string) string {
 		return strings.Replace(event(session, fmt.Sprint(seq), 0, seq), `"progress.status"`, fmt.Sprintf(`"run.%s","run":%q`, kind, run), 1) + "\n"
 	}

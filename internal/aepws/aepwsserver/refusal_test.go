@@ -169,7 +169,8 @@ func TestExtraFilterMemberIsLoggedOnce(t *testing.T) {
 	}
 }
 
-func TestR922MessageNamesItsByteOrderMark(t *testing.T) {
+// Covers R922.
+func TestMessageNamesItsByteOrderMark(t *testing.T) {
 	msg := []byte("\uFEFF{}")
 	err := new(aepws.Scanner).Scan(msg, new(aepws.Envelope))
 	if got := scanFaultText(msg, err); !strings.Contains(got, "byte order mark") {

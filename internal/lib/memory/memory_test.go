@@ -11,7 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-func TestR2790FindsTheGroupWithAndWithoutANamespace(t *testing.T) {
+// Covers R2790.
+func TestFindsTheGroupWithAndWithoutANamespace(t *testing.T) {
 	mount := t.TempDir()
 	own := filepath.Join(mount, "system.slice", "sluice.service")
 	if err := os.MkdirAll(own, 0o755); err != nil {
@@ -55,7 +56,8 @@ func FuzzNumberIn(f *testing.F) {
 	})
 }
 
-func TestR2798TheMeterTellsGarbageFromNeed(t *testing.T) {
+// Covers R2798.
+func TestTheMeterTellsGarbageFromNeed(t *testing.T) {
 	m := NewMeter(Plan{}, func() int64 { return 1000 })
 	kept := slices.Repeat([]byte{1}, 32*mebibyte)
 	runtime.GC()
@@ -114,7 +116,8 @@ func (r *guardRig) endCollection(t *testing.T) {
 	poll.Until(t, "the collection ends", func() bool { return !r.collecting.Load() })
 }
 
-func TestR2795R2796TheGuardFreesOncePerCollectionUnlessItIsUrgent(t *testing.T) {
+// Covers R2795 and R2796.
+func TestTheGuardFreesOncePerCollectionUnlessItIsUrgent(t *testing.T) {
 	r := newGuardRig(t, 0)
 	r.see(t, Use{Go: 200, Live: 100, Outside: 10}, false, 0) // garbage
 	r.see(t, Use{Go: 200, Live: 190, Outside: 10}, true, 1)
@@ -139,7 +142,8 @@ func TestTheGuardRestsWhileNothingCanBeFreed(t *testing.T) {
 	r.see(t, full, true, 2)
 }
 
-func TestR2791TheSoftLimitGivesWayToSockets(t *testing.T) {
+// Covers R2791.
+func TestTheSoftLimitGivesWayToSockets(t *testing.T) {
 	r := newGuardRig(t, 192*mebibyte)
 	for _, c := range []struct{ outside, want int64 }{{16, 0}, {80, 128}, {150, 96}, {0, 192}} {
 		r.see(t, Use{Go: 20, Live: 10, Outside: c.outside}, false, 0)

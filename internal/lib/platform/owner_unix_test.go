@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-func TestR1515NoOwnerChangesThroughALink(t *testing.T) {
+// Covers R1515.
+func TestNoOwnerChangesThroughALink(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root gives files away")
 	}

@@ -47,13 +47,15 @@ func (a *authority) wantLog(texts ...string) {
 func stored(p testcert.Pair) []byte { return slices.Concat(p.KeyPEM, p.CertPEM) }
 
 // NewACME sends no request, so this is safe even if the guard is broken.
-func TestR964TestsCannotUseAPublicAuthority(t *testing.T) {
+// Covers R964.
+func TestTestsCannotUseAPublicAuthority(t *testing.T) {
 	if _, err := NewACME(ACMEConfig{Directory: DefaultDirectory}); !errors.Is(err, errPublicInTest) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestR965BackoffIsBounded(t *testing.T) {
+// Covers R965.
+func TestBackoffIsBounded(t *testing.T) {
 	var waits []time.Duration
 	for wait := time.Duration(0); len(waits) < 14; {
 		wait = nextWait(wait, os.ErrDeadlineExceeded)
@@ -64,7 +66,8 @@ func TestR965BackoffIsBounded(t *testing.T) {
 	}
 }
 
-func TestR966R967StoredCertificates(t *testing.T) {
+// Covers R966 and R967.
+func TestStoredCertificates(t *testing.T) {
 	a := newAuthority(t)
 	dir := a.domain().dir
 	must(t, dir.write("a.test", stored(issue(30, "other.test"))))
@@ -84,7 +87,8 @@ func TestR966R967StoredCertificates(t *testing.T) {
 }
 
 // Release 1.0.0 left its files to the manager of package autocert.
-func TestR967FolderOfAnEarlierRelease(t *testing.T) {
+// Covers R967.
+func TestFolderOfAnEarlierRelease(t *testing.T) {
 	a := newAuthority(t)
 	old := func() *tls.Certificate {
 		m := &autocert.Manager{
@@ -110,7 +114,8 @@ func TestR967FolderOfAnEarlierRelease(t *testing.T) {
 	}
 }
 
-func TestR967CertificateIsServedIfItCannotBeStored(t *testing.T) {
+// Covers R967.
+func TestCertificateIsServedIfItCannotBeStored(t *testing.T) {
 	a := newAuthority(t)
 	must(t, os.MkdirAll(a.domain().dir.path("a.test"), 0o700))
 	for range 2 {
@@ -141,7 +146,8 @@ func TestARefusalAtAnyStepIsLoggedAndItsWaitKept(t *testing.T) {
 	}
 }
 
-func TestR1527OnlyTheAuthoritysWaitOutlastsARestart(t *testing.T) {
+// Covers R1527.
+func TestOnlyTheAuthoritysWaitOutlastsARestart(t *testing.T) {
 	f := func(h http.HandlerFunc, logged string, afterRestart time.Duration) {
 		t.Helper()
 		a := newAuthority(t)
@@ -165,7 +171,8 @@ func TestR1527OnlyTheAuthoritysWaitOutlastsARestart(t *testing.T) {
 	f(refuse(503, "serverInternal", "Date", "Mon, 01 Jan 2001 00:00:00 GMT", "Retry-After", "Mon, 01 Jan 2001 03:00:00 GMT"), "serverInternal", 3*time.Hour)
 }
 
-func TestR1527AClockThatGoesBackDoesNotProlongAWait(t *testing.T) {
+// Covers R1527.
+func TestAClockThatGoesBackDoesNotProlongAWait(t *testing.T) {
 	a := newAuthority(t)
 	d := a.domain()
 	for from, want := range map[time.Duration]time.Duration{365 * day: time.Hour, -20 * time.Minute: 40 * time.Minute, -day: 0} {
@@ -179,7 +186,8 @@ func TestR1527AClockThatGoesBackDoesNotProlongAWait(t *testing.T) {
 	}
 }
 
-func TestR1527NamesShareTheRefusalOfTheAccount(t *testing.T) {
+// Covers R1527.
+func TestNamesShareTheRefusalOfTheAccount(t *testing.T) {
 	a := newAuthority(t)
 	a.answer("account", refuse(429, "rateLimited", "Retry-After", "7200"))
 	for _, d := range a.start("a.test", "b.test").domains {
@@ -191,7 +199,8 @@ func TestR1527NamesShareTheRefusalOfTheAccount(t *testing.T) {
 	}
 }
 
-func TestR1528NamesAreIndependent(t *testing.T) {
+// Covers R1528.
+func TestNamesAreIndependent(t *testing.T) {
 	a := newAuthority(t)
 	a.answer("order a.test", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	a.answer("order b.test", refuse(429, "rateLimited", "Retry-After", "700"))
@@ -209,7 +218,8 @@ func TestR1528NamesAreIndependent(t *testing.T) {
 	}
 }
 
-func TestR1529NoOrderSoonAfterAnIssuance(t *testing.T) {
+// Covers R1529.
+func TestNoOrderSoonAfterAnIssuance(t *testing.T) {
 	for ahead, want := range map[time.Duration]time.Duration{0: 60 * day, 2 * time.Hour: 60*day + 2*time.Hour, -70 * day: 2 * day, -400 * day: 2 * day} {
 		a := newAuthority(t)
 		a.ahead = ahead
@@ -230,7 +240,8 @@ func TestR1529NoOrderSoonAfterAnIssuance(t *testing.T) {
 	}
 }
 
-func TestR1529AnUnusableCertificateCountsAsIssued(t *testing.T) {
+// Covers R1529.
+func TestAnUnusableCertificateCountsAsIssued(t *testing.T) {
 	a := newAuthority(t)
 	a.forName = "other.test"
 	d := a.domain()
@@ -242,7 +253,8 @@ func TestR1529AnUnusableCertificateCountsAsIssued(t *testing.T) {
 	}
 }
 
-func TestR1530AnInterruptedOrderIsCollected(t *testing.T) {
+// Covers R1530.
+func TestAnInterruptedOrderIsCollected(t *testing.T) {
 	f := func(failing string, status http.HandlerFunc, orders int) {
 		t.Helper()
 		a := newAuthority(t)
@@ -264,7 +276,8 @@ func TestR1530AnInterruptedOrderIsCollected(t *testing.T) {
 	f("chain", refuse(404, "malformed"), 2)
 }
 
-func TestR1526ReasonsOfOrdersAndValidations(t *testing.T) {
+// Covers R1526.
+func TestReasonsOfOrdersAndValidations(t *testing.T) {
 	problem := &acme.Error{ProblemType: "urn:ietf:params:acme:error:dns", Detail: "no address", Subproblems: []acme.Subproblem{{Detail: "NXDOMAIN"}}}
 	for err, want := range map[error]string{
 		&acme.AuthorizationError{Errors: []error{problem}}: "the authority says: no address; NXDOMAIN (dns)",

@@ -28,7 +28,8 @@ func issue(days int, name string) testcert.Pair {
 
 func logTo(b *relaytest.LogBuffer) *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
 
-func TestR963BadFilesKeepThePreviousCertificate(t *testing.T) {
+// Covers R963.
+func TestBadFilesKeepThePreviousCertificate(t *testing.T) {
 	var log relaytest.LogBuffer
 	dir, w := t.TempDir(), &watch.Watcher{Log: logTo(&log)}
 	cert, key := issue(30, "old.test").Write(dir)
@@ -60,7 +61,8 @@ func TestR963BadFilesKeepThePreviousCertificate(t *testing.T) {
 	f(testcert.Pair{CertPEM: chain, KeyPEM: next.KeyPEM}, "new.test", "reloaded")
 }
 
-func TestR963FilesAsPeopleSaveThem(t *testing.T) {
+// Covers R963.
+func TestFilesAsPeopleSaveThem(t *testing.T) {
 	p := issue(30, "a.test")
 	cert, key := string(p.CertPEM), string(p.KeyPEM)
 	f := func(cert, key, want string) {
@@ -82,7 +84,8 @@ func TestR963FilesAsPeopleSaveThem(t *testing.T) {
 	f(key, cert, "switched")
 }
 
-func TestR963KeyThatCannotSignAHandshakeIsRefused(t *testing.T) {
+// Covers R963.
+func TestKeyThatCannotSignAHandshakeIsRefused(t *testing.T) {
 	for _, key := range []crypto.PublicKey{
 		&ecdsa.PublicKey{Curve: elliptic.P224()},
 		&rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), 511), E: 65537},
@@ -100,7 +103,8 @@ func TestR963KeyThatCannotSignAHandshakeIsRefused(t *testing.T) {
 	}
 }
 
-func TestR963ExpiredCertificateStartsWithAWarning(t *testing.T) {
+// Covers R963.
+func TestExpiredCertificateStartsWithAWarning(t *testing.T) {
 	var log relaytest.LogBuffer
 	p := issue(-1, "old.test")
 	both, _ := testcert.Pair{CertPEM: slices.Concat(p.KeyPEM, p.CertPEM)}.Write(t.TempDir())

@@ -17,7 +17,8 @@ type boundAt struct {
 
 func (b boundAt) Addr() net.Addr { return b.addr }
 
-func TestR18InheritedSocketsReplaceHost(t *testing.T) {
+// Covers R18.
+func TestInheritedSocketsReplaceHost(t *testing.T) {
 	tcp := func(addr string) net.Listener {
 		return boundAt{addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
 	}

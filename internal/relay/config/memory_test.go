@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
-func TestR2790TheContainerSuppliesTheLimit(t *testing.T) {
+// Covers R2790.
+func TestTheContainerSuppliesTheLimit(t *testing.T) {
 	f := func(container, want int64, pairs ...string) {
 		t.Helper()
 		c, err := FromEnv(WithContainerLimit(env(pairs...), container))
@@ -28,7 +29,8 @@ func TestR2790TheContainerSuppliesTheLimit(t *testing.T) {
 	f(4096, minMemoryBytes)
 }
 
-func TestR2791R2792OnlyWhatIsUnsetAndCannotFitIsLowered(t *testing.T) {
+// Covers R2791 and R2792.
+func TestOnlyWhatIsUnsetAndCannotFitIsLowered(t *testing.T) {
 	f := func(want string, pairs ...string) {
 		t.Helper()
 		c := mustRead(t, pairs...)
@@ -46,7 +48,8 @@ func TestR2791R2792OnlyWhatIsUnsetAndCannotFitIsLowered(t *testing.T) {
 	f("", limit+"32GiB", "SLUICE_PROFILE=large-node")
 }
 
-func TestR2794ASettingThatCannotFitIsKeptWithAWarning(t *testing.T) {
+// Covers R2794.
+func TestASettingThatCannotFitIsKeptWithAWarning(t *testing.T) {
 	for _, pair := range []string{
 		"GOMEMLIMIT=off", "GOMEMLIMIT=268435456", "AEP_BUFFER_BYTES=0", "AEP_BUFFER_BYTES=209715200",
 		"FIREHOSE_REPLAY_BYTES=134217728", "SLUICE_MAX_CONNS=100000",
@@ -63,7 +66,8 @@ func TestR2794ASettingThatCannotFitIsKeptWithAWarning(t *testing.T) {
 	}
 }
 
-func TestR2797LimitsOnARequestStay(t *testing.T) {
+// Covers R2797.
+func TestLimitsOnARequestStay(t *testing.T) {
 	plain, fitted := mustRead(t), mustRead(t, "SLUICE_MEMORY_LIMIT=16MiB")
 	for _, v := range Variables() {
 		if strings.Contains(v.Env, "MAX_") && plain.Value(v.Env) != fitted.Value(v.Env) {

@@ -7,7 +7,7 @@ import (
 )
 
 // Covers S54 and S55.
-func TestS54RegistrationSettings(t *testing.T) {
+func TestRegistrationSettings(t *testing.T) {
 	const token = "SYNC_REGISTRATION_TOKEN=hidden-0123456789"
 	c := mustRead(t, token)
 	if text := fmt.Sprint(c, c.Sync); c.Sync.Registration != "token" || strings.Contains(text, "hidden") {

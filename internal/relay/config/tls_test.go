@@ -16,7 +16,8 @@ const (
 	withDomain = "AEP_TOKEN=t SLUICE_ACME_DIRECTORY=https://127.0.0.1/dir SLUICE_DOMAIN=relay.test "
 )
 
-func TestR960BindDefaults(t *testing.T) {
+// Covers R960.
+func TestBindDefaults(t *testing.T) {
 	f := func(pairs, addrs string, exposed bool) {
 		t.Helper()
 		c := mustRead(t, strings.Fields(pairs)...)
@@ -38,7 +39,8 @@ func TestR960BindDefaults(t *testing.T) {
 	f(withFiles+"SLUICE_PROXY_PROTOCOL=TLS,plain SLUICE_TRUSTED_PROXIES=::1", "localhost:8787 localhost:8443", false)
 }
 
-func TestR960R964R968Refusals(t *testing.T) {
+// Covers R960, R964 and R968.
+func TestWrongTLSSettingsAreRefused(t *testing.T) {
 	f := func(pairs, name, text string) {
 		t.Helper()
 		_, err := FromEnv(env(strings.Fields(pairs)...))
@@ -74,14 +76,16 @@ func TestR960R964R968Refusals(t *testing.T) {
 	f(withFiles+"AEP_HOST=unix:/s SLUICE_PROXY_PROTOCOL=tls SLUICE_TRUSTED_PROXIES=unix", EnvProxyProtocol, "localhost:8443")
 }
 
-func TestR964DomainNames(t *testing.T) {
+// Covers R964.
+func TestDomainNames(t *testing.T) {
 	c := mustRead(t, append(strings.Fields(withDomain), "SLUICE_DOMAIN=B.test., a.test,b.test", "AEP_HOST=127.0.0.1")...)
 	if got := strings.Join(c.TLS.Domains, " "); got != "b.test a.test" || !strings.Contains(fmt.Sprint(c.Warnings), "cannot reach it") {
 		t.Errorf("names %q, warnings %q", got, c.Warnings)
 	}
 }
 
-func TestR961OnlySocketsNamedTLSCarryIt(t *testing.T) {
+// Covers R961.
+func TestOnlySocketsNamedTLSCarryIt(t *testing.T) {
 	tcp := func(addr string) net.Listener {
 		return boundAt{addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
 	}

@@ -31,7 +31,8 @@ func certified(t *testing.T) Machine {
 	return m
 }
 
-func TestR1520InitWithACertificate(t *testing.T) {
+// Covers R1520.
+func TestInitWithACertificate(t *testing.T) {
 	for host, url := range map[string]string{"Relay.sluice.test.": "https://relay.sluice.test", "::1": "https://[::1]"} {
 		m := certified(t)
 		hosts, err := ParseHosts(host)
@@ -112,7 +113,8 @@ func TestInitChecksTheCertificate(t *testing.T) {
 	}
 }
 
-func TestR1522AnACLIsNoReasonToFail(t *testing.T) {
+// Covers R1522.
+func TestAnACLIsNoReasonToFail(t *testing.T) {
 	m := certified(t)
 	fixture.NoError(t, os.WriteFile(m.path("/etc/group"), fmt.Appendf(nil, "sluice:x:%d:\n", testGroup()+1), 0o600))
 	fixture.NoError(t, os.Chmod(m.path("/etc/tls"), 0o755))
@@ -127,7 +129,8 @@ func TestR1522AnACLIsNoReasonToFail(t *testing.T) {
 	}
 }
 
-func TestR1521HiddenDirectoriesAreThoseOfTheUnit(t *testing.T) {
+// Covers R1521.
+func TestHiddenDirectoriesAreThoseOfTheUnit(t *testing.T) {
 	unit, err := os.ReadFile("../../../docs/deploy/sluice.service")
 	fixture.NoError(t, err)
 	for dir, setting := range hiddenDirs {

@@ -11,7 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
-func TestR1523LookAlikes(t *testing.T) {
+// Covers R1523.
+func TestLookAlikes(t *testing.T) {
 	f := func(first, second string, alike bool) {
 		t.Helper()
 		m := initialized(t)
@@ -100,7 +101,8 @@ func TestAShellExpandsTheWordToTheName(t *testing.T) {
 	}
 }
 
-func TestR1523NewFleet(t *testing.T) {
+// Covers R1523.
+func TestNewFleet(t *testing.T) {
 	m := initialized(t)
 	for i, c := range [][2]string{
 		{"blue", "the fleet blue is new"}, {"blue", ""}, {"bleu", "the fleet bleu is new; the others are blue"}, {"default", ""},
@@ -113,7 +115,8 @@ func TestR1523NewFleet(t *testing.T) {
 	}
 }
 
-func TestR1524PeopleIncludeGrantsWrittenByHand(t *testing.T) {
+// Covers R1524.
+func TestPeopleIncludeGrantsWrittenByHand(t *testing.T) {
 	var text string
 	for i, g := range []string{
 		`name = "zoe/adapter"; fleet = "red"; may = ["publish"]`,

@@ -105,7 +105,8 @@ func grants(t *testing.T, path string) (all []string) {
 	return all
 }
 
-func TestR1321InitWritesTheSettingsOfATeam(t *testing.T) {
+// Covers R1321.
+func TestInitWritesTheSettingsOfATeam(t *testing.T) {
 	m := installed(t)
 	s, err := m.Init(domains, Options{})
 	if err != nil || len(s.Wrote) != 3 || len(s.Warnings) > 0 || s.URL != "https://relay.sluice.test" {
@@ -129,7 +130,8 @@ func TestR1321InitWritesTheSettingsOfATeam(t *testing.T) {
 	}
 }
 
-func TestR1322InitOverwritesNothing(t *testing.T) {
+// Covers R1322.
+func TestInitOverwritesNothing(t *testing.T) {
 	m := installed(t, tokenFile, "the-operators-token\n", accessFile, "# mine\n", ownFile, "SLUICE_HISTORY='5GiB'\n")
 	want := contents(t, m)
 	for _, kept := range []int{2, 3} {
@@ -144,7 +146,8 @@ func TestR1322InitOverwritesNothing(t *testing.T) {
 	}
 }
 
-func TestR1322InitWritesNothingThatCannotStart(t *testing.T) {
+// Covers R1322.
+func TestInitWritesNothingThatCannotStart(t *testing.T) {
 	f := func(name, text, want string) {
 		t.Helper()
 		m := installed(t, name, text)
@@ -190,7 +193,8 @@ func TestARunningRelayFollowsInviteAndRevoke(t *testing.T) {
 	his.Event()
 }
 
-func TestR1324EditsKeepOwnerModeAndLink(t *testing.T) {
+// Covers R1324.
+func TestEditsKeepOwnerModeAndLink(t *testing.T) {
 	const target, comment = "/srv/grants.toml", "# ask Carol\n"
 	m := initialized(t, target, comment, ownFile, "SLUICE_ACCESS=/etc/sluice/link\n")
 	link, user := m.path("/etc/sluice/link"), os.Geteuid()
@@ -223,7 +227,8 @@ func TestR1324EditsKeepOwnerModeAndLink(t *testing.T) {
 	}
 }
 
-func TestR1324InvitesAtOnceAllCount(t *testing.T) {
+// Covers R1324.
+func TestInvitesAtOnceAllCount(t *testing.T) {
 	const people = 8
 	m := initialized(t)
 	var wg sync.WaitGroup
@@ -268,7 +273,8 @@ func TestAFailedEditChangesNothing(t *testing.T) {
 	}
 }
 
-func TestR1325RevokeTakesOneFleetOrAll(t *testing.T) {
+// Covers R1325.
+func TestRevokeTakesOneFleetOrAll(t *testing.T) {
 	m := initialized(t)
 	for _, fleet := range []string{"blue", "green", "red"} {
 		_, err := invite(m, "alice", fleet)

@@ -44,7 +44,8 @@ func mustLoad(t *testing.T) *Settings {
 	return s
 }
 
-func TestR1510BuiltInUnitIsThePackagedOne(t *testing.T) {
+// Covers R1510.
+func TestBuiltInUnitIsThePackagedOne(t *testing.T) {
 	shipped, builtIn := section{}, section{}
 	shipped.parse(deployed(t, "sluice.service"), "Service")
 	builtIn.parse(packagedUnit, "Service")
@@ -61,7 +62,8 @@ func TestR1510BuiltInUnitIsThePackagedOne(t *testing.T) {
 	}
 }
 
-func TestR1510LaterSettingsWin(t *testing.T) {
+// Covers R1510.
+func TestLaterSettingsWin(t *testing.T) {
 	machine(t,
 		"/usr/lib/systemd/system/sluice.service", deployed(t, "sluice.service"),
 		"/usr/lib/systemd/system/sluice.service.d/a.conf", "[Service]\nEnvironment=HIDDEN=1\n",
@@ -92,7 +94,8 @@ func TestLoadNamesWhatIsMissing(t *testing.T) {
 	f("not UTF-8", Dir+"/sluice.env", "A=\xff")
 }
 
-func TestR1510EnvironmentFileSyntax(t *testing.T) {
+// Covers R1510.
+func TestEnvironmentFileSyntax(t *testing.T) {
 	f := func(text string, doubts int, want ...string) {
 		t.Helper()
 		s := Settings{variables: map[string]string{}}
@@ -121,7 +124,8 @@ func TestSocketsAreThoseEnabled(t *testing.T) {
 	}
 }
 
-func TestR1511Sandbox(t *testing.T) {
+// Covers R1511.
+func TestSandboxLimitsWhatIsVisibleAndWritable(t *testing.T) {
 	machine(t, Dir+"/sluice.env", "", "/etc/systemd/system/sluice.service.d/a.conf", "[Service]\nReadWritePaths=-/srv/data")
 	s := mustLoad(t)
 	for file, want := range map[string]bool{"/etc/key": true, "/homes/key": true, "/home/a/key": false, "/root/key": false, "/tmp/key": false} {

@@ -15,7 +15,8 @@ func (w *timed) rekey(devices ...*Device) {
 
 // The phone is gone, and the laptop never syncs again: only the relay can pass
 // the deferred events on.
-func TestD25RekeyCarriesDeferredEvents(t *testing.T) {
+// Covers D25.
+func TestRekeyCarriesDeferredEvents(t *testing.T) {
 	w, _, laptop := poisoned(t, year)
 	newer := makeDevice(t, w.key, "newer", w.truth.is(Options{Transport: w, SchemaVersion: 2}))
 	join(t, newer, w.url)
@@ -33,7 +34,8 @@ func TestD25RekeyCarriesDeferredEvents(t *testing.T) {
 	hasNot(t, w.restored(), "z")
 }
 
-func TestD25RekeyCarriesDeferredAttachments(t *testing.T) {
+// Covers D25.
+func TestRekeyCarriesDeferredAttachments(t *testing.T) {
 	w := newTimed(t)
 	phone, skew := w.device("phone")
 	laptop, _ := w.device("laptop")

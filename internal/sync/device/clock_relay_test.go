@@ -15,7 +15,8 @@ func logOf(d *Device) *strings.Builder {
 	return &log
 }
 
-func TestD22aSlowRelayKeepsTheLaterEdit(t *testing.T) {
+// Covers D22a.
+func TestSlowRelayKeepsTheLaterEdit(t *testing.T) {
 	for _, behind := range []time.Duration{10 * time.Minute, 23 * time.Hour} {
 		w := newTimed(t)
 		w.relayAhead.Store(int64(-behind))
@@ -36,7 +37,8 @@ func TestD22aSlowRelayKeepsTheLaterEdit(t *testing.T) {
 	}
 }
 
-func TestD22aAnotherDeviceSupportsTheClock(t *testing.T) {
+// Covers D22a.
+func TestAnotherDeviceSupportsTheClock(t *testing.T) {
 	w := newTimed(t)
 	a, _ := w.device("a")
 	put(t, a, "x", "older")
@@ -63,7 +65,8 @@ func (w withTrueRelay) RoundTrip(req *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusServiceUnavailable, Body: http.NoBody}, nil
 }
 
-func TestD22aAnotherRelaySupportsTheClock(t *testing.T) {
+// Covers D22a.
+func TestAnotherRelaySupportsTheClock(t *testing.T) {
 	w := newTimed(t)
 	w.relayAhead.Store(int64(-year))
 	d := makeDevice(t, w.key, "a", Options{Transport: withTrueRelay{w}, Now: w.truth.now})
@@ -82,7 +85,8 @@ func TestD22aAnotherRelaySupportsTheClock(t *testing.T) {
 	}
 }
 
-func TestD22bLostEditIsNamed(t *testing.T) {
+// Covers D22.
+func TestbLostEditIsNamed(t *testing.T) {
 	w := newTimed(t)
 	w.relayAhead.Store(int64(-year))
 	a, _ := w.device("a")

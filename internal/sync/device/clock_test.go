@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-func TestD22UnsentEditsAreRestamped(t *testing.T) {
+// Covers D22.
+func TestUnsentEditsAreRestamped(t *testing.T) {
 	for name, later := range map[string]time.Duration{"clock corrected": 0, "clock still wrong": year} {
 		t.Run(name, func(t *testing.T) {
 			w := newTimed(t)
@@ -37,7 +38,8 @@ func TestD22UnsentEditsAreRestamped(t *testing.T) {
 	}
 }
 
-func TestD22FollowRestampsAfterAJump(t *testing.T) {
+// Covers D22.
+func TestFollowRestampsAfterAJump(t *testing.T) {
 	w := newTimed(t)
 	a, skewA := w.device("a")
 	b, _ := w.device("b")
@@ -50,7 +52,8 @@ func TestD22FollowRestampsAfterAJump(t *testing.T) {
 	}
 }
 
-func TestD22WrongRelayChangesNoStamp(t *testing.T) {
+// Covers D22.
+func TestWrongRelayChangesNoStamp(t *testing.T) {
 	for _, ahead := range []time.Duration{year, -year} {
 		w := newTimed(t)
 		a, _ := w.device("a")
@@ -65,7 +68,8 @@ func TestD22WrongRelayChangesNoStamp(t *testing.T) {
 	}
 }
 
-func TestD22ClockSetBackChangesNoStamp(t *testing.T) {
+// Covers D22.
+func TestClockSetBackChangesNoStamp(t *testing.T) {
 	w := newTimed(t)
 	a, skewA := w.device("a")
 	written := put(t, a, "x", "1")
@@ -77,7 +81,8 @@ func TestD22ClockSetBackChangesNoStamp(t *testing.T) {
 }
 
 // A device must not change the stamp of an event that a relay may have.
-func TestD23SentEventsAreReported(t *testing.T) {
+// Covers D23.
+func TestSentEventsAreReported(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	wantState(t, a, StateClockAhead)
 	wantState(t, b, StateDeferred)

@@ -7,7 +7,8 @@ import (
 )
 
 // Overwriting the database keeps its inode, as a snapshot or a cloned disk does.
-func TestD16RollbackLosesNoEdit(t *testing.T) {
+// Covers D16.
+func TestRollbackLosesNoEdit(t *testing.T) {
 	f := func(name string, edits, want map[string]string) {
 		t.Run(name, func(t *testing.T) {
 			in := newInstallations(t)

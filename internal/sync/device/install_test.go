@@ -74,7 +74,8 @@ func (in *installations) wantNotices(want int) {
 	}
 }
 
-func TestD15DevicesMayShareAName(t *testing.T) {
+// Covers D15.
+func TestDevicesMayShareAName(t *testing.T) {
 	for _, name := range []string{"laptop", strings.Repeat("n", 64)} {
 		in := newInstallations(t)
 		a, b := in.create(name), in.create(name)
@@ -86,7 +87,8 @@ func TestD15DevicesMayShareAName(t *testing.T) {
 	}
 }
 
-func TestD16CopyGetsANewIDAndMoveDoesNot(t *testing.T) {
+// Covers D16.
+func TestCopyGetsANewIDAndMoveDoesNot(t *testing.T) {
 	in := newInstallations(t)
 	d := in.create("laptop")
 	id := in.write(d, "unsent", "0")

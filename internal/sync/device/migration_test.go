@@ -64,7 +64,8 @@ func migrationKeepsEverything(t *testing.T, version string) {
 	has(t, later, "newer", "newer")
 }
 
-func TestD15MigrationSeparatesDevicesOfOneName(t *testing.T) {
+// Covers D15.
+func TestMigrationSeparatesDevicesOfOneName(t *testing.T) {
 	in := newInstallations(t)
 	a, b := in.open(in.version1()), in.open(in.version1())
 	if id := in.write(a, "a", "1"); id == in.write(b, "b", "2") {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-func TestD22PutWarnsOfEditsThatCanLose(t *testing.T) {
+// Covers D22.
+func TestPutWarnsOfEditsThatCanLose(t *testing.T) {
 	w := newTimed(t)
 	a, skewA := w.device("a")
 	b, _ := w.device("b")

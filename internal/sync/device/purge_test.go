@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-func TestD36PurgeKeepsDeferredEdits(t *testing.T) {
+// Covers D36.
+func TestPurgeKeepsDeferredEdits(t *testing.T) {
 	for _, pulledFirst := range []bool{true, false} {
 		w := newTimed(t)
 		older, _ := w.device("older")
@@ -31,7 +32,8 @@ func TestD36PurgeKeepsDeferredEdits(t *testing.T) {
 	}
 }
 
-func TestD36WrongClockPurgesNoRecentDelete(t *testing.T) {
+// Covers D36.
+func TestWrongClockPurgesNoRecentDelete(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	for _, name := range []string{"device ahead", "device ahead, no relay time", "relay ahead"} {
 		t.Run(name, func(t *testing.T) {

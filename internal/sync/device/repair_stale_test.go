@@ -3,7 +3,8 @@ package device
 import "testing"
 
 // Compaction hides the version that b holds from the device that repairs.
-func TestD23RepairRetractsCompactedVersions(t *testing.T) {
+// Covers D23.
+func TestRepairRetractsCompactedVersions(t *testing.T) {
 	w := newTimed(t)
 	a, skewA := w.device("a")
 	b, skewB := w.device("b")
@@ -21,7 +22,8 @@ func TestD23RepairRetractsCompactedVersions(t *testing.T) {
 }
 
 // a sends its retracted rows again, and compaction drops their replacements.
-func TestD23SecondRepairKeepsLaterEdits(t *testing.T) {
+// Covers D23.
+func TestSecondRepairKeepsLaterEdits(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	repair(t, b, 3)
 	put(t, b, "x", "later")
@@ -62,7 +64,8 @@ func overtaken(t *testing.T) (w *timed, author, witness, repairer *Device) {
 	return w, author, witness, repairer
 }
 
-func TestD24aSecondRepairKeepsTheNewestEdit(t *testing.T) {
+// Covers D24a.
+func TestSecondRepairKeepsTheNewestEdit(t *testing.T) {
 	for i, name := range []string{"author", "witness", "first repairer", "nobody", "author after a wipe"} {
 		t.Run(name, func(t *testing.T) {
 			w, a, b, c := overtaken(t)
@@ -88,7 +91,8 @@ func TestD24aSecondRepairKeepsTheNewestEdit(t *testing.T) {
 	}
 }
 
-func TestD24aEditAfterARepairIsRepaired(t *testing.T) {
+// Covers D24a.
+func TestEditAfterARepairIsRepaired(t *testing.T) {
 	w, a, b, c := overtaken(t)
 	w.sync(b, a)
 	put(t, a, "x", "answer") // a's HLC is still ahead

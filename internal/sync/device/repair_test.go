@@ -35,7 +35,8 @@ func (w *timed) healed(x string, devices ...*Device) {
 	}
 }
 
-func TestD23RepairByTheAuthor(t *testing.T) {
+// Covers D23.
+func TestRepairByTheAuthor(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	before := wantState(t, a, StateClockAhead).Installation
 	repair(t, a, 3)
@@ -49,7 +50,8 @@ func TestD23RepairByTheAuthor(t *testing.T) {
 	w.healed("later", a, b)
 }
 
-func TestD23RepairByAnotherDevice(t *testing.T) {
+// Covers D23.
+func TestRepairByAnotherDevice(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	repair(t, b, 3)
 	put(t, b, "x", "later")
@@ -60,7 +62,8 @@ func TestD23RepairByAnotherDevice(t *testing.T) {
 	w.healed("later", a, b)
 }
 
-func TestD23RepairAfterARekey(t *testing.T) {
+// Covers D23.
+func TestRepairAfterARekey(t *testing.T) {
 	w, _, b := poisoned(t, year)
 	w.rekey(b)
 	repair(t, b, 3)
@@ -68,7 +71,8 @@ func TestD23RepairAfterARekey(t *testing.T) {
 	w.healed("later", b)
 }
 
-func TestD23RepairIsRefused(t *testing.T) {
+// Covers D23.
+func TestRepairIsRefused(t *testing.T) {
 	w, a, _ := poisoned(t, year)
 	behind, skew := w.device("behind")
 	skew(-year)
@@ -87,7 +91,8 @@ func TestD23RepairIsRefused(t *testing.T) {
 	has(t, behind, "x", "before")
 }
 
-func TestD23InterruptedRepairIsCompleted(t *testing.T) {
+// Covers D23.
+func TestInterruptedRepairIsCompleted(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	stop := w.stop
 	w.onPurge.Store(&stop)
@@ -98,7 +103,8 @@ func TestD23InterruptedRepairIsCompleted(t *testing.T) {
 	w.healed("of a", a, b)
 }
 
-func TestD24EditDuringThePurgeSurvives(t *testing.T) {
+// Covers D24.
+func TestEditDuringThePurgeSurvives(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	edit := func() {
 		w.truth.advance(time.Second)
@@ -110,7 +116,8 @@ func TestD24EditDuringThePurgeSurvives(t *testing.T) {
 	w.healed("later", a, b)
 }
 
-func TestD24AppliedEventsAreReplaced(t *testing.T) {
+// Covers D24.
+func TestAppliedEventsAreReplaced(t *testing.T) {
 	w, a, b := poisoned(t, time.Hour)
 	repair(t, a, 3)
 	put(t, a, "x", "later")
@@ -121,7 +128,8 @@ func TestD24AppliedEventsAreReplaced(t *testing.T) {
 	w.healed("later", a, b)
 }
 
-func TestD24RestoredRelayIsScrubbed(t *testing.T) {
+// Covers D24.
+func TestRestoredRelayIsScrubbed(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	w.stop()
 	restore := w.save()
@@ -135,7 +143,8 @@ func TestD24RestoredRelayIsScrubbed(t *testing.T) {
 	w.healed("later", b)
 }
 
-func TestD24FollowDropsRetractedEvents(t *testing.T) {
+// Covers D24.
+func TestFollowDropsRetractedEvents(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	w.follow(a)
 	w.follow(b)
@@ -147,7 +156,8 @@ func TestD24FollowDropsRetractedEvents(t *testing.T) {
 	poll.Until(t, "the row arrives", holdsText(b, "x", "of a"))
 }
 
-func TestD23RepairKeepsAttachments(t *testing.T) {
+// Covers D23.
+func TestRepairKeepsAttachments(t *testing.T) {
 	w, a, b := poisoned(t, year)
 	data := bytesOf(1, 100)
 	m := attach(t, a, data)
@@ -157,7 +167,8 @@ func TestD23RepairKeepsAttachments(t *testing.T) {
 	wantBlob(t, w.restored(), m.BlobID, data)
 }
 
-func TestD24LaterRowsAreNotSentAgain(t *testing.T) {
+// Covers D24.
+func TestLaterRowsAreNotSentAgain(t *testing.T) {
 	w, a, _ := poisoned(t, year)
 	repair(t, a, 3)
 	putMany(t, a, 20)

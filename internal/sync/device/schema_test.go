@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-func TestD26OlderVersionDoesNotOverwrite(t *testing.T) {
+// Covers D26.
+func TestOlderVersionDoesNotOverwrite(t *testing.T) {
 	w := newTimed(t)
 	older, _ := w.device("older")
 	newer := makeDevice(t, w.key, "newer", w.truth.is(Options{Transport: w, SchemaVersion: 2}))
@@ -34,7 +35,8 @@ func TestD26OlderVersionDoesNotOverwrite(t *testing.T) {
 	hasNot(t, restored, "x")
 }
 
-func TestD26FollowSeesARaisedVersion(t *testing.T) {
+// Covers D26.
+func TestFollowSeesARaisedVersion(t *testing.T) {
 	w := newTimed(t)
 	older, _ := w.device("older")
 	newer := makeDevice(t, w.key, "newer", w.truth.is(Options{Transport: w, SchemaVersion: 2}))

@@ -147,7 +147,8 @@ func (n *badLine) pullAll(t *testing.T, r *remote) {
 	}
 }
 
-func TestD42PullOverBadLine(t *testing.T) {
+// Covers D42.
+func TestPullOverBadLine(t *testing.T) {
 	for _, events := range [][]string{filler(1000, 1<<10), filler(5, 200<<10)} {
 		for name, n := range badLines() {
 			n.events = events
@@ -161,7 +162,8 @@ func TestD42PullOverBadLine(t *testing.T) {
 	}
 }
 
-func TestD42PagesGrowAgain(t *testing.T) {
+// Covers D42.
+func TestPagesGrowAgain(t *testing.T) {
 	n := &badLine{rate: 1 << 20, cutBytes: 300 << 10, events: append(filler(3, 200<<10), filler(6000, 1)...)}
 	onLine(t, "small events after large ones", n, func(t *testing.T, n *badLine, _ *link, r *remote) {
 		n.pullAll(t, r)
@@ -171,7 +173,8 @@ func TestD42PagesGrowAgain(t *testing.T) {
 	})
 }
 
-func TestD42LongPollWithLargePage(t *testing.T) {
+// Covers D42.
+func TestLongPollWithLargePage(t *testing.T) {
 	onLine(t, "slow", &badLine{rate: 1 << 10, events: filler(3, 100<<10)}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
 		if p, _, err := r.wait(t.Context(), "", 1000, waitTime); err != nil || len(p.events) != 3 {
 			t.Errorf("%d events, %v", len(p.events), err)
@@ -179,7 +182,8 @@ func TestD42LongPollWithLargePage(t *testing.T) {
 	})
 }
 
-func TestD42TricklingRelayTimesOut(t *testing.T) {
+// Covers D42.
+func TestTricklingRelayTimesOut(t *testing.T) {
 	f := func(rate int, within time.Duration, want string) {
 		onLine(t, want, &badLine{rate: rate, events: filler(1, 8<<20)}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
 			began := time.Now()
@@ -194,7 +198,8 @@ func TestD42TricklingRelayTimesOut(t *testing.T) {
 }
 
 // Without a Content-Length, a cut looks like the end of the response.
-func TestD42TruncatedPageShrinks(t *testing.T) {
+// Covers D42.
+func TestTruncatedPageShrinks(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	by := d.author(t)
 	n := &badLine{events: []string{by.event(), by.event(), by.event(), by.event()}}
@@ -206,7 +211,8 @@ func TestD42TruncatedPageShrinks(t *testing.T) {
 	}
 }
 
-func TestD42SilentRelayTimesOut(t *testing.T) {
+// Covers D42.
+func TestSilentRelayTimesOut(t *testing.T) {
 	onLine(t, "push", &badLine{rate: 1, buffered: true}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
 		began := time.Now()
 		err := r.push(t.Context(), [][]byte{make([]byte, 1000)})
@@ -216,7 +222,8 @@ func TestD42SilentRelayTimesOut(t *testing.T) {
 	})
 }
 
-func TestD42PushOverBadLine(t *testing.T) {
+// Covers D42.
+func TestPushOverBadLine(t *testing.T) {
 	for name, n := range badLines() {
 		onLine(t, name, n, func(t *testing.T, n *badLine, l *link, _ *remote) {
 			sizes := []int{150 << 10, 10, 10, 150 << 10, 100 << 10, 10}
@@ -230,7 +237,8 @@ func TestD42PushOverBadLine(t *testing.T) {
 	}
 }
 
-func TestD42ChunksOverBadLine(t *testing.T) {
+// Covers D42.
+func TestChunksOverBadLine(t *testing.T) {
 	for _, upload := range []bool{true, false} {
 		for name, n := range badLines() {
 			onLine(t, fmt.Sprint(name, "/upload=", upload), n, func(t *testing.T, _ *badLine, _ *link, r *remote) {

@@ -87,13 +87,15 @@ func (n *deepLine) pushRows(t *testing.T, l *link, count int) {
 	}
 }
 
-func TestD43SlowPushIsSentOnce(t *testing.T) {
+// Covers D43.
+func TestSlowPushIsSentOnce(t *testing.T) {
 	for _, rate := range []int{1000, 10_000} {
 		onDeepLine(t, rate, func(t *testing.T, n *deepLine, l *link) { n.pushRows(t, l, 50) })
 	}
 }
 
-func TestD43PushesGrowAndTheSpeedIsForgotten(t *testing.T) {
+// Covers D43.
+func TestPushesGrowAndTheSpeedIsForgotten(t *testing.T) {
 	onDeepLine(t, 10<<20, func(t *testing.T, n *deepLine, l *link) {
 		if n.pushRows(t, l, 50); n.requests > 5 {
 			t.Errorf("%d pushes on a fast line", n.requests)
@@ -106,7 +108,8 @@ func TestD43PushesGrowAndTheSpeedIsForgotten(t *testing.T) {
 	})
 }
 
-func TestD43SlowFileIsSentOnce(t *testing.T) {
+// Covers D43.
+func TestSlowFileIsSentOnce(t *testing.T) {
 	for _, rate := range []int{1000, 10_000, 10 << 20} {
 		onDeepLine(t, rate, func(t *testing.T, n *deepLine, l *link) {
 			const size = 1_700_000

@@ -3,7 +3,8 @@ package device
 import "testing"
 
 // Compaction drops b's edit for a later one that b defers.
-func TestD41CompactedEventIsNotWithheld(t *testing.T) {
+// Covers D41.
+func TestCompactedEventIsNotWithheld(t *testing.T) {
 	w, _, b := poisoned(t, year)
 	put(t, b, "x", "of b")
 	l := b.newLink(relayOf(t, b), true, nil)

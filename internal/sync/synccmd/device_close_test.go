@@ -49,7 +49,8 @@ func wantData(t *testing.T, phrase, url, blob string) {
 	expect(t, dir, "", "fetch "+blob, exitOK, "^content$", "")
 }
 
-func TestD57RekeySaysWhereTheOldPhraseWorks(t *testing.T) {
+// Covers D57.
+func TestRekeySaysWhereTheOldPhraseWorks(t *testing.T) {
 	phone, laptop, blob, url, register := stolen(t)
 	_, open := syncRelay(t, t.TempDir())
 	mustDevice(t, laptop, "", "relay", "add", open)
@@ -72,7 +73,8 @@ func TestD57RekeySaysWhereTheOldPhraseWorks(t *testing.T) {
 	wantData(t, phrase, open, blob)
 }
 
-func TestD57AbandonedPhraseIsNotForgotten(t *testing.T) {
+// Covers D57.
+func TestAbandonedPhraseIsNotForgotten(t *testing.T) {
 	p, url := syncRelay(t, t.TempDir())
 	dir := restored(t, "one", url)
 	mustDevice(t, dir, "", "put", "notes", "a", `{}`, "--sync")
@@ -84,7 +86,8 @@ func TestD57AbandonedPhraseIsNotForgotten(t *testing.T) {
 	expect(t, dir, "", "relay remove "+url, exitOK, "", "phrase still works")
 }
 
-func TestD58RekeyClosesFirst(t *testing.T) {
+// Covers D58.
+func TestRekeyClosesFirst(t *testing.T) {
 	phone, laptop, blob, url, register := stolen(t)
 	phrase := expect(t, laptop, "", "rekey --close-first", exitFailed, newPhrase, "(?s)holds every file.*no longer works.*registration_refused")
 	expect(t, phone, "", "sync", exitFailed, "", "410")
@@ -94,7 +97,8 @@ func TestD58RekeyClosesFirst(t *testing.T) {
 	wantData(t, phrase, url, blob)
 }
 
-func TestD58LackingFilesAreNamedFirst(t *testing.T) {
+// Covers D58.
+func TestLackingFilesAreNamedFirst(t *testing.T) {
 	phone, laptop, blob, _, _ := stolen(t)
 	mustDevice(t, phone, "", "delete", "blob", blob, "--sync")
 	lacks := "(?s)lacks the file " + blob + ".*7 bytes"
@@ -108,7 +112,8 @@ func TestD58LackingFilesAreNamedFirst(t *testing.T) {
 	expect(t, phone, "", "sync", exitFailed, "", "410")
 }
 
-func TestD58DamagedCopyIsFetchedBeforeClosing(t *testing.T) {
+// Covers D58.
+func TestDamagedCopyIsFetchedBeforeClosing(t *testing.T) {
 	_, laptop, blob, _, _ := stolen(t)
 	mustDevice(t, laptop, "", "sync", "--blobs")
 	chunks, _ := filepath.Glob(filepath.Join(laptop, "chunks", strings.Repeat("?", 43)))
@@ -119,7 +124,8 @@ func TestD58DamagedCopyIsFetchedBeforeClosing(t *testing.T) {
 	expect(t, laptop, "", "fetch "+blob, exitOK, "^content$", "")
 }
 
-func TestD58CloseAsksForTheCurrentOwner(t *testing.T) {
+// Covers D58.
+func TestCloseAsksForTheCurrentOwner(t *testing.T) {
 	phone, laptop, blob, url, register := stolen(t)
 	for _, answer := range []string{"", "no\n"} {
 		expect(t, laptop, answer, "close", exitFailed, "^$", "not confirmed.*--yes")
@@ -136,14 +142,16 @@ func TestD58CloseAsksForTheCurrentOwner(t *testing.T) {
 	expect(t, restored(t, "alone"), "", "close --yes", exitFailed, "^$", "no relay")
 }
 
-func TestD58UnknownOwnerIsNotCalledClosed(t *testing.T) {
+// Covers D58.
+func TestUnknownOwnerIsNotCalledClosed(t *testing.T) {
 	_, url := syncRelay(t, t.TempDir())
 	dir := restored(t, "one", url)
 	expect(t, dir, "", "close --yes", exitOK, "^$", "does not know the phrase")
 	expect(t, dir, "", "rekey", exitOK, newPhrase, "does not know the old phrase")
 }
 
-func TestD58OtherRefusalsLeaveThePhraseWorking(t *testing.T) {
+// Covers D58.
+func TestOtherRefusalsLeaveThePhraseWorking(t *testing.T) {
 	for status, body := range map[int]string{401: "log in", 404: `{"error":"not_found"}`} {
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) }))
 		t.Cleanup(proxy.Close)
@@ -151,7 +159,8 @@ func TestD58OtherRefusalsLeaveThePhraseWorking(t *testing.T) {
 	}
 }
 
-func TestD59RekeyWithoutPullingKeepsDeletedData(t *testing.T) {
+// Covers D59.
+func TestRekeyWithoutPullingKeepsDeletedData(t *testing.T) {
 	phone, laptop, blob, url, register := stolen(t)
 	expect(t, restored(t, "empty", url), "", "rekey --no-pull", exitFailed, "^$", "never synced.*--force")
 	mustDevice(t, laptop, "", "sync", "--blobs")
@@ -161,7 +170,8 @@ func TestD59RekeyWithoutPullingKeepsDeletedData(t *testing.T) {
 	wantData(t, expect(t, laptop, "", "rekey --no-pull", exitOK, newPhrase, "no longer works"), url, blob)
 }
 
-func TestD59UnfinishedRekeyDoesNotPullEither(t *testing.T) {
+// Covers D59.
+func TestUnfinishedRekeyDoesNotPullEither(t *testing.T) {
 	_, laptop, blob, url, register := stolen(t)
 	phrase := expect(t, laptop, "", "rekey", exitFailed, newPhrase, "")
 	thief := filepath.Join(t.TempDir(), "thief")
@@ -173,7 +183,8 @@ func TestD59UnfinishedRekeyDoesNotPullEither(t *testing.T) {
 	wantData(t, expect(t, laptop, "", "rekey --no-pull", exitOK, newPhrase, ""), url, blob)
 }
 
-func TestD6PhraseIsShownAfterAsking(t *testing.T) {
+// Covers D6.
+func TestPhraseIsShownAfterAsking(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "one")
 	phrase := mustDevice(t, dir, "", "init")
 	for _, answer := range []string{"", "\n", "no\n", strings.Repeat("y", 1<<20)} {
@@ -184,7 +195,8 @@ func TestD6PhraseIsShownAfterAsking(t *testing.T) {
 	expect(t, dir, "", "phrase --yes", exitOK, "^"+phrase+"$", "^$")
 }
 
-func TestD50AttachTakesAChunkSize(t *testing.T) {
+// Covers D50.
+func TestAttachTakesAChunkSize(t *testing.T) {
 	_, url := syncRelay(t, t.TempDir(), "MAX_BLOB_BYTES=2048")
 	one, two := restored(t, "one", url), restored(t, "two", url)
 	content := strings.Repeat("0123456789", 500)

@@ -7,7 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
-func TestD16CopiedDeviceIsReportedOnce(t *testing.T) {
+// Covers D16.
+func TestCopiedDeviceIsReportedOnce(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(restored(t, "one"))); err != nil {
 		t.Fatal(err)

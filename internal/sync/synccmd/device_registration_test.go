@@ -8,7 +8,7 @@ import (
 )
 
 // Covers D56.
-func TestD56DeviceRegistersWithoutShowingToken(t *testing.T) {
+func TestDeviceRegistersWithoutShowingToken(t *testing.T) {
 	const token = "unshown-0123456789" // no word of a recovery phrase, which rekey prints
 	_, url := syncRelay(t, t.TempDir(), "SYNC_REGISTRATION_TOKEN="+token)
 	dir := restored(t, "laptop", url)

@@ -2,7 +2,8 @@ package syncserver
 
 import "testing"
 
-func TestS6ResponsesAreNotCached(t *testing.T) {
+// Covers S6.
+func TestResponsesAreNotCached(t *testing.T) {
 	r := newRig(t, func(*Config) {})
 	r.pushed(1, 0, event("1", "", "x"))
 	for path, status := range map[string]int{"/v1/events": 200, "/v1/status": 200, "/v1/usage": 200, "/health": 200, "/v1/none": 404} {

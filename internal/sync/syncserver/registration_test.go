@@ -26,7 +26,7 @@ var registering = map[string]func(r *rig, base, id string) *relaytest.Response{
 }
 
 // Covers S54.
-func TestS54RegistrationNeedsToken(t *testing.T) {
+func TestRegistrationNeedsToken(t *testing.T) {
 	const right = "/register/" + registrationToken
 	for name, send := range registering {
 		r := newRig(t, func(c *Config) {
@@ -47,7 +47,7 @@ func TestS54RegistrationNeedsToken(t *testing.T) {
 }
 
 // Covers S54.
-func TestS54NobodyRegisters(t *testing.T) {
+func TestNobodyRegisters(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Registration, c.RegistrationToken = RegisterNobody, registrationToken })
 	for name, send := range registering {
 		r.want(name, send(r, "/register/"+registrationToken, owner), 403, "registration_refused")
@@ -58,7 +58,7 @@ func TestS54NobodyRegisters(t *testing.T) {
 }
 
 // Covers S55.
-func TestS55LimitsPerAddress(t *testing.T) {
+func TestLimitsPerAddress(t *testing.T) {
 	f := func(change func(*Config), kind, stillAllowed, want string) {
 		t.Helper()
 		r := newRig(t, change)
@@ -79,7 +79,7 @@ func TestS55LimitsPerAddress(t *testing.T) {
 }
 
 // Covers S55.
-func TestS55UnfinishedUploadIsNotCounted(t *testing.T) {
+func TestUnfinishedUploadIsNotCounted(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.UploadsPerMinute, c.MaxBlobBytes = 1, 1 })
 	target := "/v1/blobs/" + syncwire.HashString(sha256.Sum256(nil)) + "?ownerId=" + owner
 	r.want("too large", r.do("PUT", target, tokenA, "ab"), 413, "blob_too_large")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-func TestS26OwnersShareOneCounter(t *testing.T) {
+// Covers S26.
+func TestOwnersShareOneCounter(t *testing.T) {
 	s := open(t)
 	push(t, s, alice, 1, 0, ev("1", ""))
 	push(t, s, bob, 1, 0, ev("1", ""))
@@ -15,7 +16,8 @@ func TestS26OwnersShareOneCounter(t *testing.T) {
 	}
 }
 
-func TestS39CompactionBetweenPagesLosesNothing(t *testing.T) {
+// Covers S39.
+func TestCompactionBetweenPagesLosesNothing(t *testing.T) {
 	newest := ev("3", "s")
 	for firstPage := 1; firstPage <= 3; firstPage++ {
 		s := open(t)
@@ -29,7 +31,8 @@ func TestS39CompactionBetweenPagesLosesNothing(t *testing.T) {
 	}
 }
 
-func TestS41CompactionKeepsChunks(t *testing.T) {
+// Covers S41.
+func TestCompactionKeepsChunks(t *testing.T) {
 	s := open(t)
 	_, err := s.PutBlob(alice, "h", []byte("chunk"))
 	wantErr(t, "upload", err, nil)

@@ -17,7 +17,8 @@ var (
 
 // Package certs refuses a public authority in a test binary. Tests, scripts and
 // examples also run the real program, which would place a real order.
-func TestR964NothingRunsWithTheDefaultAuthority(t *testing.T) {
+// Covers R964.
+func TestNothingRunsWithTheDefaultAuthority(t *testing.T) {
 	tree := os.DirFS(root(t))
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {

@@ -132,7 +132,8 @@ func TestUnitVerifies(t *testing.T) {
 	}
 }
 
-func TestR961SocketUnitIsNamedTLS(t *testing.T) {
+// Covers R961.
+func TestSocketUnitIsNamedTLS(t *testing.T) {
 	if got := settings(readDeploy(t, "sluice-tls.socket"), "FileDescriptorName"); !slices.Equal(got, []string{config.KindTLS}) {
 		t.Errorf("FileDescriptorName: %q", got)
 	}

@@ -49,7 +49,8 @@ func (r *rig) awaitLog(text string) {
 	(&fixture.Running{Relay: r.Relay}).AwaitLog(r.t, text)
 }
 
-func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
+// Covers R965, R966 and R967.
+func TestACMEObtainsAndReuses(t *testing.T) {
 	t.Parallel()
 	p, data := pebble.New(t), t.TempDir()
 	roots := p.Start(quarter)
@@ -99,7 +100,8 @@ func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
 	}
 }
 
-func TestR965ACMEWaitsForTheAuthority(t *testing.T) {
+// Covers R965.
+func TestACMEWaitsForTheAuthority(t *testing.T) {
 	t.Parallel()
 	p := pebble.New(t)
 	r := startWith(t, usingPebble(p, "a.sluice.test", t.TempDir()))
@@ -111,7 +113,8 @@ func TestR965ACMEWaitsForTheAuthority(t *testing.T) {
 	r.awaitServedBy(expecting(p.Start(quarter), "a.sluice.test"))
 }
 
-func TestR965ACMESaysWhyValidationFails(t *testing.T) {
+// Covers R965.
+func TestACMESaysWhyValidationFails(t *testing.T) {
 	t.Parallel()
 	p := pebble.New(t)
 	p.Start(quarter)
@@ -122,7 +125,8 @@ func TestR965ACMESaysWhyValidationFails(t *testing.T) {
 	}
 }
 
-func TestR965ACMERenewsWithoutADisconnect(t *testing.T) {
+// Covers R965.
+func TestACMERenewsWithoutADisconnect(t *testing.T) {
 	t.Parallel()
 	p := pebble.New(t)
 	roots := p.Start(9)
@@ -148,7 +152,8 @@ func TestR965ACMERenewsWithoutADisconnect(t *testing.T) {
 }
 
 // The relay's handshakes share a worker, which an order must never occupy.
-func TestR965SilentAuthorityBlocksNoHandshake(t *testing.T) {
+// Covers R965.
+func TestSilentAuthorityBlocksNoHandshake(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	fixture.NoError(t, err)
 	defer silent.Close()
@@ -168,7 +173,8 @@ func TestR965SilentAuthorityBlocksNoHandshake(t *testing.T) {
 	}
 }
 
-func TestR964DomainNeedsTheDataDirectory(t *testing.T) {
+// Covers R964.
+func TestDomainNeedsTheDataDirectory(t *testing.T) {
 	file, _ := issue(1).Write(t.TempDir())
 	cfg := fixture.Config(t, environment("SLUICE_DOMAIN=a.sluice.test", "SLUICE_ACME_DIRECTORY=https://"+relaytest.RefusingAddr(t),
 		"SLUICE_TLS_PORT=0", "AEP_TOKEN="+fixture.Token, "SLUICE_DATA="+file))

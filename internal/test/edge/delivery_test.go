@@ -39,7 +39,8 @@ func TestLaggingConsumersCatchUp(t *testing.T) {
 	}
 }
 
-func TestR427R428StalledConsumersAreDisconnected(t *testing.T) {
+// Covers R427 and R428.
+func TestStalledConsumersAreDisconnected(t *testing.T) {
 	t.Parallel()
 	const events = 3500 // more than the hard limit
 	r := start(t, smallBuffer, "AEP_BUFFER=100")
@@ -66,7 +67,8 @@ func TestR427R428StalledConsumersAreDisconnected(t *testing.T) {
 }
 
 // Without the pause, R49 would close a connection that pipelines this much.
-func TestR730PublisherIsPausedBehindAReplay(t *testing.T) {
+// Covers R730.
+func TestPublisherIsPausedBehindAReplay(t *testing.T) {
 	t.Parallel()
 	const replayed, posts, perPost = 500, 8, 100
 	r := start(t, smallBuffer)
@@ -101,7 +103,8 @@ func TestR730PublisherIsPausedBehindAReplay(t *testing.T) {
 }
 
 // With a history, a publisher outruns the disk.
-func TestR730R732SocketPublisherLosesNothing(t *testing.T) {
+// Covers R730 and R732.
+func TestSocketPublisherLosesNothing(t *testing.T) {
 	t.Parallel()
 	const events = 1500
 	r := start(t, "SLUICE_HISTORY=64MiB")
@@ -116,7 +119,8 @@ func TestR730R732SocketPublisherLosesNothing(t *testing.T) {
 	}
 }
 
-func TestR732R733HalfClose(t *testing.T) {
+// Covers R732 and R733.
+func TestHalfClose(t *testing.T) {
 	t.Parallel()
 	const events = 200
 	r := start(t, smallBuffer)
@@ -139,7 +143,8 @@ func TestR732R733HalfClose(t *testing.T) {
 	}
 }
 
-func TestR461R462ShutdownDeliversWhatIsQueued(t *testing.T) {
+// Covers R461 and R462.
+func TestShutdownDeliversWhatIsQueued(t *testing.T) {
 	t.Parallel()
 	const events = 100
 	r := start(t, smallBuffer, "SLUICE_DRAIN=100ms")
@@ -168,7 +173,8 @@ func TestR461R462ShutdownDeliversWhatIsQueued(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-func TestR720CompressionUnderTLS(t *testing.T) {
+// Covers R720.
+func TestCompressionUnderTLS(t *testing.T) {
 	const events = 50
 	r := start(t, "SLUICE_COMPRESS=on")
 	transport := &http.Transport{TLSClientConfig: trusting(), DisableCompression: true}

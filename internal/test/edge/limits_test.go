@@ -28,7 +28,8 @@ func (r *rig) awaitServed(l link) {
 	poll.Until(r.t, "room for a request", func() bool { return r.ask(l, r.Request("GET", "/healthz")).Status == 200 })
 }
 
-func TestR960ListenersShareTheConnectionCap(t *testing.T) {
+// Covers R960.
+func TestListenersShareTheConnectionCap(t *testing.T) {
 	r := start(t, "SLUICE_MAX_CONNS=2")
 	r.stream(link{plain: true}, "")
 	s := r.stream(link{}, "")
@@ -38,7 +39,8 @@ func TestR960ListenersShareTheConnectionCap(t *testing.T) {
 	r.awaitServed(link{})
 }
 
-func TestR969UnfinishedHandshakesCountForTheirAddress(t *testing.T) {
+// Covers R969.
+func TestUnfinishedHandshakesCountForTheirAddress(t *testing.T) {
 	r := start(t, "SLUICE_MAX_CONNS_PER_IP=2")
 	r.dial(link{})
 	partial := r.dial(link{})

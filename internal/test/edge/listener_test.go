@@ -20,7 +20,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func TestR960W39EverySurfaceOnBothListeners(t *testing.T) {
+// Covers R960 and W39.
+func TestEverySurfaceOnBothListeners(t *testing.T) {
 	env := withFiles(t.TempDir(), "SLUICE_SURFACES=aep,aepws,sync,firehose", "AEP_TOKEN="+fixture.Token, "AEPWS_TOKEN="+fixture.Token)
 	for name, value := range fixture.FirehoseEnv() {
 		if env[name] == "" {
@@ -53,7 +54,8 @@ func TestR960W39EverySurfaceOnBothListeners(t *testing.T) {
 	}
 }
 
-func TestR962SaysWhereItListens(t *testing.T) {
+// Covers R962.
+func TestSaysWhereItListens(t *testing.T) {
 	f := func(stdout, log string, settings ...string) {
 		t.Helper()
 		cfg := fixture.Config(t, withFiles(t.TempDir(), settings...))
@@ -99,7 +101,8 @@ func TestPlainHTTPOnTheTLSPort(t *testing.T) {
 	r.awaitMetric("sluice_tls_handshakes_total", "plain", 1)
 }
 
-func TestR963R969ReloadKeepsConnections(t *testing.T) {
+// Covers R963 and R969.
+func TestReloadKeepsConnections(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	r := startWith(t, withFiles(dir))
@@ -117,7 +120,8 @@ func TestR963R969ReloadKeepsConnections(t *testing.T) {
 	r.wantSeq(w.Text(), 0)
 }
 
-func TestR963SignalReloadsAndKeepsTheOldOnFailure(t *testing.T) {
+// Covers R963.
+func TestSignalReloadsAndKeepsTheOldOnFailure(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

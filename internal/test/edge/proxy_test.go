@@ -24,7 +24,8 @@ const (
 	refusals      = "sluice_proxy_protocol_refusals_total"
 )
 
-func TestR968LimitsFollowTheHeader(t *testing.T) {
+// Covers R968.
+func TestLimitsFollowTheHeader(t *testing.T) {
 	for version, header := range []func(byte) string{version1, version2} {
 		for _, plain := range []bool{true, false} {
 			t.Run(fmt.Sprintf("version %d, plain %v", version+1, plain), func(t *testing.T) {
@@ -44,14 +45,16 @@ func TestR968LimitsFollowTheHeader(t *testing.T) {
 	}
 }
 
-func TestR968RefusalAtTheCapFollowsTheHeader(t *testing.T) {
+// Covers R968.
+func TestRefusalAtTheCapFollowsTheHeader(t *testing.T) {
 	r := start(t, "SLUICE_PROXY_PROTOCOL=plain,tls", trustLoopback, "SLUICE_MAX_CONNS=1")
 	r.stream(link{header: version2(1)}, "")
 	r.wantRefused(link{header: version2(2)}, 503, "(SLUICE_MAX_CONNS)")
 	r.wantRefused(link{header: version1(2), plain: true}, 503, "(SLUICE_MAX_CONNS)")
 }
 
-func TestR968R969UntrustedPeerIsClosed(t *testing.T) {
+// Covers R968 and R969.
+func TestUntrustedPeerIsClosed(t *testing.T) {
 	r := start(t, "SLUICE_PROXY_PROTOCOL=plain,tls", "SLUICE_TRUSTED_PROXIES=192.0.2.200")
 	for _, addr := range []string{r.Addr, r.tlsAddr} {
 		// The reset may come during the dial, the write or the read.
@@ -62,7 +65,8 @@ func TestR968R969UntrustedPeerIsClosed(t *testing.T) {
 	r.awaitMetric(refusals, "untrusted", 2)
 }
 
-func TestR968HeaderIsNeverDetected(t *testing.T) {
+// Covers R968.
+func TestHeaderIsNeverDetected(t *testing.T) {
 	r := start(t, "SLUICE_PROXY_PROTOCOL=tls", trustLoopback)
 	if _, err := r.served(trusting()); err == nil {
 		t.Error("a handshake without a header succeeds")

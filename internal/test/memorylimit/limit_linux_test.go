@@ -18,7 +18,8 @@ const (
 	refusals    = `sluice_refusals_total{reason="memory"}`
 )
 
-func TestR2790R2794CheckReadsTheCgroupAndOnlyWarns(t *testing.T) {
+// Covers R2790 and R2794.
+func TestCheckReadsTheCgroupAndOnlyWarns(t *testing.T) {
 	args := inGroup(t, "serve", "--check", "--profile", "large-node", "--buffer-bytes", "1GiB", "--data", t.TempDir())
 	out, err := process.Command("sh", args, "GOMEMLIMIT=").CombinedOutput()
 	fixture.NoError(t, err)
@@ -29,7 +30,8 @@ func TestR2790R2794CheckReadsTheCgroupAndOnlyWarns(t *testing.T) {
 	}
 }
 
-func TestR2797TheLargestRequestsAreAccepted(t *testing.T) {
+// Covers R2797.
+func TestTheLargestRequestsAreAccepted(t *testing.T) {
 	slow.Only(t)
 	r := start(t)
 	if got := r.metric("sluice_memory_limit_bytes"); got != limitBytes {
@@ -62,7 +64,8 @@ func (r *relay) publish(publishers int, bytes int64, batchEvents int, tokenOf fu
 	return refused.Load()
 }
 
-func TestR2799AFlood(t *testing.T) {
+// Covers R2799.
+func TestAFlood(t *testing.T) {
 	slow.Only(t)
 	for _, history := range []string{"0", "1GiB"} {
 		t.Run("history="+history, func(t *testing.T) {
@@ -72,7 +75,8 @@ func TestR2799AFlood(t *testing.T) {
 	}
 }
 
-func TestR2793R2799AFloodOfManyFleets(t *testing.T) {
+// Covers R2793 and R2799.
+func TestAFloodOfManyFleets(t *testing.T) {
 	slow.Only(t)
 	const fleets = 40
 	tokenOf := func(n int) string { return tokenOfFleet(n % fleets) }
@@ -89,7 +93,8 @@ func TestR2793R2799AFloodOfManyFleets(t *testing.T) {
 	}
 }
 
-func TestR2796BuffersThatCannotFitAreTrimmedInAShortage(t *testing.T) {
+// Covers R2796.
+func TestBuffersThatCannotFitAreTrimmedInAShortage(t *testing.T) {
 	slow.Only(t)
 	r := start(t, "AEP_BUFFER_BYTES=1GiB")
 	r.publish(4, 2*limitBytes, 125, func(int) string { return token })
@@ -98,7 +103,8 @@ func TestR2796BuffersThatCannotFitAreTrimmedInAShortage(t *testing.T) {
 	}
 }
 
-func TestR2796R2799StalledReaders(t *testing.T) {
+// Covers R2796 and R2799.
+func TestStalledReaders(t *testing.T) {
 	slow.Only(t)
 	r := start(t)
 	open := func(target string) *relaytest.Stream {
@@ -137,7 +143,8 @@ func streamOf(session string) string {
 	return "/stream?filter=" + url.QueryEscape(fmt.Sprintf(`{"session":%q}`, session))
 }
 
-func TestR2795R2799AReconnectStorm(t *testing.T) {
+// Covers R2795 and R2799.
+func TestAReconnectStorm(t *testing.T) {
 	slow.Only(t)
 	const dialers, perDialer = 16, 250
 	r := start(t)

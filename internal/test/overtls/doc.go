@@ -7,9 +7,10 @@
 // Addr. One that builds a netloop.Server itself calls Listen and ServerAddr.
 // Without the switch, these change nothing.
 //
-// Still plain under the switch: TestR12Run, which is skipped because it is about
-// the plain listener's defaults; the relays of fixture.Launch, whose tests are
-// about the start; admin listeners; and connections to upstream hosts.
+// Still plain under the switch: TestRunAnnouncesItselfAndEndsRegularly, which
+// is skipped because it is about the plain listener's defaults; the relays of
+// fixture.Launch, whose tests are about the start; admin listeners; and
+// connections to upstream hosts.
 //
 // Thread rule: any goroutine that may use its testing.TB.
 package overtls

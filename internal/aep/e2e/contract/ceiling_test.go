@@ -118,8 +118,9 @@ func withCapture(t *testing.T, event, capture, data string) string {
 	return string(b)
 }
 
-// TestR241PublishedDownlevel runs the published cases over the wire (W8).
-func TestR241PublishedDownlevel(t *testing.T) {
+// TestPublishedDownlevel runs the published cases over the wire (W8).
+// Covers R241.
+func TestPublishedDownlevel(t *testing.T) {
 	t.Parallel()
 	var published struct {
 		Cases []struct {
@@ -155,8 +156,9 @@ func TestR241PublishedDownlevel(t *testing.T) {
 	checkLowered(t, cases)
 }
 
-// TestR242Levels is the table of R242. Also covers R196, R241, R243 and W8.
-func TestR242Levels(t *testing.T) {
+// TestCaptureLevelsAreLoweredToTheCeiling is the table of R242. Also covers R196,
+// R241, R243 and W8.
+func TestCaptureLevelsAreLoweredToTheCeiling(t *testing.T) {
 	t.Parallel()
 	result := map[string]map[string]string{ // ceiling -> event level -> result, "" is unchanged
 		"none":     {"none": "none", "": "none", "metadata": "none", "redacted": "none", "full": "none"},
@@ -192,8 +194,9 @@ func TestR242Levels(t *testing.T) {
 	checkLowered(t, cases)
 }
 
-// TestR245Payloads covers R244 to R253 and W10 on chosen payloads.
-func TestR245Payloads(t *testing.T) {
+// TestPayloadsAreReducedUnderACeiling covers R244 to R253 and W10 on chosen payloads.
+// Covers R245.
+func TestPayloadsAreReducedUnderACeiling(t *testing.T) {
 	t.Parallel()
 	var cases []lowered
 	add := func(rule, typ, subject, data, want string) {
@@ -235,10 +238,10 @@ func TestR245Payloads(t *testing.T) {
 	checkLowered(t, cases)
 }
 
-// TestR248NoPayloadSurvivesByShape throws odd shapes at every text-carrying
+// TestNoPayloadSurvivesByShape throws odd shapes at every text-carrying
 // member and looks for the text (R253: and for a relay that still lives).
-// Also covers W10.
-func TestR248NoPayloadSurvivesByShape(t *testing.T) {
+// Covers R248 and W10.
+func TestNoPayloadSurvivesByShape(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")

@@ -11,9 +11,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR142UnsequencedClasses: liveness and foreign events go out live, without
+// TestUnsequencedClasses: liveness and foreign events go out live, without
 // an id, and are neither held nor a claim (R142, R143, R272).
-func TestR142UnsequencedClasses(t *testing.T) {
+func TestUnsequencedClasses(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
@@ -71,9 +71,10 @@ func claimsOf(t *testing.T, f *fixture.Relay, w *fixture.Socket) []string {
 	return all
 }
 
-// TestR145Claims covers R145, R146 and R334: what makes and ends a claim, seen
-// through the roster, /connections and command routing. Also covers R391.
-func TestR145Claims(t *testing.T) {
+// TestWhatMakesAndEndsAClaim covers R145, R146 and R334: what makes and ends a
+// claim, seen through the roster, /connections and command routing. Also covers
+// R391.
+func TestWhatMakesAndEndsAClaim(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	sender := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
@@ -128,8 +129,9 @@ func TestR145Claims(t *testing.T) {
 	expect("R334: claimant reset", "two", "no-route")
 }
 
-// TestR146ClaimBound: a connection keeps 10,000 claims, the freshest (W35).
-func TestR146ClaimBound(t *testing.T) {
+// TestClaimBound: a connection keeps 10,000 claims, the freshest (W35).
+// Covers R146.
+func TestClaimBound(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	w := f.Socket(t, "")
@@ -152,8 +154,9 @@ func TestR146ClaimBound(t *testing.T) {
 	}
 }
 
-// TestR148OwnEventsComeBack: a connection sees its own events.
-func TestR148OwnEventsComeBack(t *testing.T) {
+// TestOwnEventsComeBack: a connection sees its own events.
+// Covers R148.
+func TestOwnEventsComeBack(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")

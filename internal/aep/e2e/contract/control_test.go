@@ -41,8 +41,9 @@ func wantRefusal(t *testing.T, w *fixture.Socket, command, code string) {
 	}
 }
 
-// TestR390NoToken: control does not flow without a token.
-func TestR390NoToken(t *testing.T) {
+// TestNoToken: control does not flow without a token.
+// Covers R390.
+func TestNoToken(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	target, sender := openTarget(t, f, "s", "{}"), f.Socket(t, "")
@@ -63,9 +64,10 @@ func TestR390NoToken(t *testing.T) {
 	}
 }
 
-// TestR391Routing is the table of section 14, with what each step fans out.
-// Also covers R141, R396 and R400.
-func TestR391Routing(t *testing.T) {
+// TestCommandsAreRoutedStepByStep is the table of section 14, with what each step
+// fans out.
+// Covers R391, R141, R396 and R400.
+func TestCommandsAreRoutedStepByStep(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	f.Post(t, relaytest.Event{Session: "history"}.JSON())
@@ -120,8 +122,9 @@ func TestR391Routing(t *testing.T) {
 	fixture.WantTexts(t, "R398: nothing of it is held", f.Held(t)[before:], nil)
 }
 
-// TestR395Accepts: what counts as a declaration (W6).
-func TestR395Accepts(t *testing.T) {
+// TestWhatDeclaresAcceptedCommands: what counts as a declaration (W6).
+// Covers R395.
+func TestWhatDeclaresAcceptedCommands(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	sender := f.Socket(t, "")
@@ -160,9 +163,10 @@ func TestR395Accepts(t *testing.T) {
 	}
 }
 
-// TestR397ExactText: the target gets the message as sent, white space and all;
+// TestExactText: the target gets the message as sent, white space and all;
 // audit copies are trimmed (R194) and under their ceiling (R241, R398).
-func TestR397ExactText(t *testing.T) {
+// Covers R397.
+func TestExactText(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	target := openTarget(t, f, "s", `{"control":{"accepts":["control.attention.respond"]}}`)
@@ -188,8 +192,9 @@ func TestR397ExactText(t *testing.T) {
 	}
 }
 
-// TestR400OwnCommands: a connection can be its own target, and any role sends.
-func TestR400OwnCommands(t *testing.T) {
+// TestOwnCommands: a connection can be its own target, and any role sends.
+// Covers R400.
+func TestOwnCommands(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	w := openTarget(t, f, "s", `{}`)
@@ -201,9 +206,10 @@ func TestR400OwnCommands(t *testing.T) {
 	fixture.WantTexts(t, "own command and its audit copy", w.Replayed(2), []string{command, command})
 }
 
-// TestR399TargetDouble drives the cooperating target through the relay: one
+// TestTargetDouble drives the cooperating target through the relay: one
 // decision for a command and its retry, acknowledged live on a stream.
-func TestR399TargetDouble(t *testing.T) {
+// Covers R399.
+func TestTargetDouble(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	target, err := relaytest.StartControlTarget(relaytest.TargetConfig{
@@ -253,9 +259,10 @@ func TestR399TargetDouble(t *testing.T) {
 	}
 }
 
-// TestR397StalledTarget: a target that takes nothing is disconnected for it,
+// TestStalledTarget: a target that takes nothing is disconnected for it,
 // and the sender learns of each command that it did not get (W19).
-func TestR397StalledTarget(t *testing.T) {
+// Covers R397.
+func TestStalledTarget(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	w := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})

@@ -13,7 +13,8 @@ import (
 
 // With real time a delay may end at any moment, so the tests of aepserver show
 // that events wait. This one shows that each arrives once and in order.
-func TestR1027R1028DelayedEventsArriveOnceInOrder(t *testing.T) {
+// Covers R1027 and R1028.
+func TestDelayedEventsArriveOnceInOrder(t *testing.T) {
 	f := fixture.Start(t, map[string]string{"SLUICE_MIN_DELAY": "10s"})
 	s, w := f.Stream(t, "delay=0", relaytest.StreamOptions{}), f.Socket(t, `{"type":"hello","versions":["0.1"]}`)
 	w.Subscribe(`{"type":"subscribe","id":"q"}`)
@@ -39,7 +40,8 @@ func TestR1027R1028DelayedEventsArriveOnceInOrder(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-func TestR1022R1026DelaysOfGrantsAndClaims(t *testing.T) {
+// Covers R1022 and R1026.
+func TestDelaysOfGrantsAndClaims(t *testing.T) {
 	f := fixture.StartIssuer(t, fixture.IssuerTable+"[[grant]]\nname = 'g'\nmay = ['observe']\ndelay = '2s'\nmin_delay = '500ms'\ntoken = 'listed-token-of-the-test'\n")
 	sign := func(delay, minDelay string) string {
 		token, err := f.Signer.Sign(signed.Claims{
@@ -61,7 +63,8 @@ func TestR1022R1026DelaysOfGrantsAndClaims(t *testing.T) {
 	}
 }
 
-func TestR1031OperatorSeesTheDelay(t *testing.T) {
+// Covers R1031.
+func TestOperatorSeesTheDelay(t *testing.T) {
 	f := fixture.Run(t, fixture.Config(t, map[string]string{"SLUICE_DELAY": "10s", "SLUICE_ADMIN": "127.0.0.1:0"}))
 	f.AwaitLog(t, "admin listener")
 	f.Stream(t, "", relaytest.StreamOptions{})

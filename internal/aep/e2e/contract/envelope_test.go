@@ -182,9 +182,9 @@ func wantInvalidEvent(t *testing.T, event, frame string) {
 	}
 }
 
-// TestR119PublishedVerdicts runs the published invalid cases on both bindings.
-// Also covers W25.
-func TestR119PublishedVerdicts(t *testing.T) {
+// TestPublishedVerdicts runs the published invalid cases on both bindings.
+// Covers R119 and W25.
+func TestPublishedVerdicts(t *testing.T) {
 	t.Parallel()
 	var published struct {
 		Cases []struct {
@@ -306,9 +306,9 @@ func bySession(t *testing.T, all []string) map[string][]string {
 	return out
 }
 
-// TestR194Fidelity covers R194, R195, W17: what comes in goes
+// TestEventsGoOutAsTheyCameIn covers R194, R195, W17: what comes in goes
 // out as the same text, on both bindings, live and replayed. Also covers R328.
-func TestR194Fidelity(t *testing.T) {
+func TestEventsGoOutAsTheyCameIn(t *testing.T) {
 	t.Parallel()
 	line := func(extra, data string) string {
 		return relaytest.Event{Session: "s", Extra: extra, Data: data}.JSON()
@@ -380,7 +380,7 @@ func TestR194Fidelity(t *testing.T) {
 	}
 }
 
-// normalSeqs spells the two odd sequence numbers of TestR194Fidelity plainly,
+// normalSeqs spells the two odd sequence numbers of TestEventsGoOutAsTheyCameIn plainly,
 // so that the model can sort them.
 func normalSeqs(all []string) []string {
 	var out []string
@@ -390,9 +390,10 @@ func normalSeqs(all []string) []string {
 	return out
 }
 
-// TestR194Golden sends the published golden events over a WebSocket that is its
-// own command target, and by HTTP without the commands. Also covers W17.
-func TestR194Golden(t *testing.T) {
+// TestGoldenEventsPassUnchanged sends the published golden events over a WebSocket
+// that is its own command target, and by HTTP without the commands. Covers R194 and
+// W17.
+func TestGoldenEventsPassUnchanged(t *testing.T) {
 	t.Parallel()
 	golden := strings.Split(strings.TrimSuffix(string(fixtureFile(t, "conformance/fixtures/golden/golden.jsonl")), "\n"), "\n")
 	if len(golden) != 64 {

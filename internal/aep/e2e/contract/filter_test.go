@@ -25,8 +25,8 @@ func filterRefused(t *testing.T, f *fixture.Relay, w *fixture.Socket, name, filt
 	}
 }
 
-// TestR210FilterValidity covers R210 to R217 on both bindings. Covers R211.
-func TestR210FilterValidity(t *testing.T) {
+// TestFilterValidity covers R210 to R217 on both bindings. Covers R211.
+func TestFilterValidity(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -67,8 +67,9 @@ func TestR210FilterValidity(t *testing.T) {
 	}
 }
 
-// TestR210PublishedFilters runs the published attr-match cases over the wire.
-func TestR210PublishedFilters(t *testing.T) {
+// TestPublishedFilters runs the published attr-match cases over the wire.
+// Covers R210.
+func TestPublishedFilters(t *testing.T) {
 	t.Parallel()
 	var cases struct {
 		Match []struct {
@@ -120,8 +121,9 @@ func TestR210PublishedFilters(t *testing.T) {
 	}
 }
 
-// TestR220Matching covers R220 to R225, replayed and live, on both bindings.
-func TestR220Matching(t *testing.T) {
+// TestFiltersMatchReplayedAndLiveEvents covers R220 to R225, replayed and live, on
+// both bindings.
+func TestFiltersMatchReplayedAndLiveEvents(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	events := map[string]string{}
@@ -214,8 +216,9 @@ func values(events map[string]string, ids []string) []string {
 	return out
 }
 
-// TestR240Ceiling: one of four names, or nothing (W9).
-func TestR240Ceiling(t *testing.T) {
+// TestCeilingIsOneOfFourNames: one of four names, or nothing (W9).
+// Covers R240.
+func TestCeilingIsOneOfFourNames(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")

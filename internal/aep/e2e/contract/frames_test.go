@@ -11,9 +11,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR333FrameRules covers R303, R333, W2: each broken rule
+// TestFrameRules covers R303, R333, W2: each broken rule
 // closes this connection with its code, and only this one.
-func TestR333FrameRules(t *testing.T) {
+func TestFrameRules(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": "1000"})
 	bystander := f.Socket(t, "")
@@ -100,8 +100,8 @@ func TestR333FrameRules(t *testing.T) {
 	f.AwaitHealth(t, "R334", func(h fixture.Health) bool { return h.Connections == 1 })
 }
 
-// TestR332PreHelloLimit: 64 KiB before hello. Also covers W26.
-func TestR332PreHelloLimit(t *testing.T) {
+// TestPreHelloLimit: 64 KiB before hello. Covers R332 and W26.
+func TestPreHelloLimit(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	hello := func(size int) string { return fixture.HelloBoth + strings.Repeat(" ", size-len(fixture.HelloBoth)) }
@@ -115,8 +115,9 @@ func TestR332PreHelloLimit(t *testing.T) {
 	}
 }
 
-// TestR332Limit: the larger of AEP_MAX_BODY and 1 MiB, exactly. Also covers W26.
-func TestR332Limit(t *testing.T) {
+// TestMessageLimitIsExact: the larger of AEP_MAX_BODY and 1 MiB, exactly. Covers
+// R332 and W26.
+func TestMessageLimitIsExact(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		env   string
@@ -140,8 +141,10 @@ func TestR332Limit(t *testing.T) {
 	}
 }
 
-// TestR303Fragments: fragments, pings between them, and characters across them.
-func TestR303Fragments(t *testing.T) {
+// TestFragmentedMessagesAreJoined: fragments, pings between them, and characters
+// across them.
+// Covers R303.
+func TestFragmentedMessagesAreJoined(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -171,8 +174,9 @@ func TestR303Fragments(t *testing.T) {
 	w.Frame("pong")
 }
 
-// TestR303Close: a close is answered with a close of the same code.
-func TestR303Close(t *testing.T) {
+// TestCloseIsAnsweredWithTheSameCode: a close is answered with a close of the same code.
+// Covers R303.
+func TestCloseIsAnsweredWithTheSameCode(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	for _, c := range []struct {
@@ -200,8 +204,9 @@ func TestR303Close(t *testing.T) {
 	f.AwaitHealth(t, "R334", func(h fixture.Health) bool { return h.Connections == 0 })
 }
 
-// TestR334GaugesFall: whatever way a connection ends, its state goes.
-func TestR334GaugesFall(t *testing.T) {
+// TestGaugesFall: whatever way a connection ends, its state goes.
+// Covers R334.
+func TestGaugesFall(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	for name, leave := range map[string]func(*fixture.Socket) error{

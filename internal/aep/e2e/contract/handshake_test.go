@@ -10,9 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR300Handshake covers R300 to R302: what is refused, with what, and in
-// which order.
-func TestR300Handshake(t *testing.T) {
+// TestBadHandshakesAreRefusedInOrder covers R300 to R302: what is refused, with
+// what, and in which order.
+func TestBadHandshakesAreRefusedInOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	const (
@@ -78,8 +78,9 @@ func TestR300Handshake(t *testing.T) {
 	}
 }
 
-// TestR302Subprotocols: the first offer comes back, and no unknown extension.
-func TestR302Subprotocols(t *testing.T) {
+// TestFirstSubprotocolIsEchoed: the first offer comes back, and no unknown extension.
+// Covers R302.
+func TestFirstSubprotocolIsEchoed(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	for _, c := range []struct {

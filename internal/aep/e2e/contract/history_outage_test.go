@@ -15,7 +15,7 @@ import (
 )
 
 // Covers R803 and R807.
-func TestR807SocketIsHeldBackWhileTheDatabaseIsLocked(t *testing.T) {
+func TestSocketIsHeldBackWhileTheDatabaseIsLocked(t *testing.T) {
 	t.Parallel()
 	env := historyEnv(t)
 	env["SLUICE_ADMIN"] = "127.0.0.1:0"

@@ -21,7 +21,7 @@ func historyEnv(t *testing.T) map[string]string {
 }
 
 // Covers R801 and R804.
-func TestR804RestartKeepsEventsDedupeFleetsAndBoot(t *testing.T) { checkRestart(t, historyEnv(t)) }
+func TestRestartKeepsEventsDedupeFleetsAndBoot(t *testing.T) { checkRestart(t, historyEnv(t)) }
 
 func checkRestart(t *testing.T, env map[string]string) {
 	const blueToken, redToken = "blue-0123456789abcdef0123456789abcdef", "red-0123456789abcdef0123456789abcdef"
@@ -54,7 +54,7 @@ func checkRestart(t *testing.T, env map[string]string) {
 }
 
 // Covers R801, R803 and R809.
-func TestR809RelaysOverlapOnOneDirectory(t *testing.T) { checkTwoRelays(t, historyEnv(t)) }
+func TestRelaysOverlapOnOneDirectory(t *testing.T) { checkTwoRelays(t, historyEnv(t)) }
 
 func checkTwoRelays(t *testing.T, env map[string]string) {
 	const each = 40
@@ -84,7 +84,8 @@ func checkTwoRelays(t *testing.T, env map[string]string) {
 	newer.Post(t, relaytest.Event{Session: "alone"}.JSON())
 }
 
-func TestR810UnknownFormatStopsTheRelay(t *testing.T) {
+// Covers R810.
+func TestUnknownFormatStopsTheRelay(t *testing.T) {
 	env := historyEnv(t)
 	env["SLUICE_SHUTDOWN_DELAY"] = "10m"
 	cfg := fixture.Config(t, env)
@@ -108,7 +109,8 @@ func TestR810UnknownFormatStopsTheRelay(t *testing.T) {
 }
 
 // The released program runs with the history off.
-func TestR810UpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
+// Covers R810.
+func TestUpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
 	env := historyEnv(t)
 	env["SLUICE_SURFACES"] = "aep,aepws"
 	published := 0
@@ -141,7 +143,8 @@ func TestR810UpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
 	}
 }
 
-func TestR858WarnsIfBuffersHoldLess(t *testing.T) {
+// Covers R858.
+func TestWarnsIfBuffersHoldLess(t *testing.T) {
 	for setting, want := range map[string]bool{
 		"SLUICE_HISTORY=1GiB": false, "AEP_BUFFER_BYTES=0": false, "AEP_BUFFER_BYTES=1MiB": true, "AEP_BUFFER=0": true, "AEP_BUFFER=10": true,
 	} {

@@ -42,8 +42,8 @@ func reads(t *testing.T, c *relaytest.Conn, method string) *relaytest.Response {
 	return r
 }
 
-// TestR47HeadSize covers R47, W31: heads up to 128 KiB, then 431.
-func TestR47HeadSize(t *testing.T) {
+// TestHeadSize covers R47, W31: heads up to 128 KiB, then 431.
+func TestHeadSize(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	long := func(n int) string { return strings.Repeat("x", n) }
@@ -76,8 +76,8 @@ func TestR47HeadSize(t *testing.T) {
 	}
 }
 
-// Also covers W31.
-func TestR47FullFromFitsInAQuery(t *testing.T) {
+// Covers R47 and W31.
+func TestFullFromFitsInAQuery(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	var from []string
@@ -89,7 +89,8 @@ func TestR47FullFromFitsInAQuery(t *testing.T) {
 	}
 }
 
-func TestR47SlowHeadIsCut(t *testing.T) {
+// Covers R47.
+func TestSlowHeadIsCut(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes 10 s")
@@ -111,7 +112,8 @@ func TestR47SlowHeadIsCut(t *testing.T) {
 	}
 }
 
-func TestR49PipelineOrder(t *testing.T) {
+// Covers R49.
+func TestPipelineOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	c := dialRaw(t, f, 0)
@@ -136,8 +138,9 @@ func TestR49PipelineOrder(t *testing.T) {
 	}
 }
 
-// TestR49PipelineSplit: two requests cut at each byte.
-func TestR49PipelineSplit(t *testing.T) {
+// TestPipelineSplit: two requests cut at each byte.
+// Covers R49.
+func TestPipelineSplit(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "10"})
 	e := relaytest.Event{Session: "s"}
@@ -169,7 +172,8 @@ func TestR49PipelineSplit(t *testing.T) {
 	two("one byte a write")
 }
 
-func TestR49BehindStreams(t *testing.T) {
+// Covers R49.
+func TestBehindStreams(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	f.Post(t, relaytest.Event{Session: "s"}.JSON())
@@ -199,7 +203,8 @@ func TestR49BehindStreams(t *testing.T) {
 	live.Event()
 }
 
-func TestR49PipelineBound(t *testing.T) {
+// Covers R49.
+func TestPipelineBound(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	f.Fill(t, "s", 6000, 1000)
@@ -320,8 +325,9 @@ func TestEqualLengthsAreTreatedAlike(t *testing.T) {
 	}
 }
 
-// TestW1StrangeTargets: whatever the target, the relay answers and lives.
-func TestW1StrangeTargets(t *testing.T) {
+// TestStrangeTargets: whatever the target, the relay answers and lives.
+// Covers W1.
+func TestStrangeTargets(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	for _, target := range []string{"//", "///", "/\\", "*", "http://", "http:///", "://x", "?", "/%", "/%zz", "/%00", "/..", "http://[::1/healthz", "x"} {

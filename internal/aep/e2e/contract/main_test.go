@@ -13,5 +13,5 @@ func TestMain(m *testing.M) { os.Exit(fixture.Main(m)) }
 // "make test-tls" runs all tests of this package over TLS. This one always does.
 func TestOverTLS(t *testing.T) {
 	overtls.Force(t)
-	TestR190Redelivery(t)
+	TestRepeatedEventIsLiveAgainButReplayedOnce(t)
 }

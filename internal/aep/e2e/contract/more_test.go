@@ -12,9 +12,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR140Commands: which types are commands, seen by what a POST of each
+// TestWhichTypesAreCommands: which types are commands, seen by what a POST of each
 // answers: a command has no sequence and is refused there, the others have one.
-func TestR140Commands(t *testing.T) {
+// Covers R140.
+func TestWhichTypesAreCommands(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	held := 0
@@ -44,9 +45,10 @@ func TestR140Commands(t *testing.T) {
 	}
 }
 
-// TestR141CommandsMakeNoClaim: neither a command that is routed nor one that is
+// TestCommandsMakeNoClaim: neither a command that is routed nor one that is
 // refused makes a claim, a session, or anything to replay.
-func TestR141CommandsMakeNoClaim(t *testing.T) {
+// Covers R141.
+func TestCommandsMakeNoClaim(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	target, sender := openTarget(t, f, "s", `{}`), f.Socket(t, "")
@@ -68,9 +70,10 @@ func TestR141CommandsMakeNoClaim(t *testing.T) {
 	}
 }
 
-// TestR147IdentityIsNotCompared: who a connection says it is has nothing to do
+// TestIdentityIsNotCompared: who a connection says it is has nothing to do
 // with the agent and source of its events.
-func TestR147IdentityIsNotCompared(t *testing.T) {
+// Covers R147.
+func TestIdentityIsNotCompared(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter","identity":{"agent":"me","instance":"i"}}`)
@@ -85,9 +88,10 @@ func TestR147IdentityIsNotCompared(t *testing.T) {
 	fixture.WantTexts(t, "claims", claimsOf(t, f, w), []string{"s"})
 }
 
-// TestR160SessionNames: one buffer for each name, whoever writes it and however
+// TestSessionNames: one buffer for each name, whoever writes it and however
 // it is escaped; names are compared code point for code point.
-func TestR160SessionNames(t *testing.T) {
+// Covers R160.
+func TestSessionNames(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	named := func(spelled string, seq int) string {
@@ -122,8 +126,9 @@ func TestR160SessionNames(t *testing.T) {
 	}
 }
 
-// TestR277AllWins: under from=all a cursor adds neither a marker nor events.
-func TestR277AllWins(t *testing.T) {
+// TestAllWins: under from=all a cursor adds neither a marker nor events.
+// Covers R277.
+func TestAllWins(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "2"})
 	for seq := range uint64(4) {
@@ -136,9 +141,10 @@ func TestR277AllWins(t *testing.T) {
 	fixture.WantTexts(t, "the cursor alone", fixture.Texts(f.Replay(t, "", "Last-Event-ID: s:3:2")), want[1:])
 }
 
-// TestR324ReplacedFilter: a filter that is replaced no longer counts against
+// TestReplacedFilter: a filter that is replaced no longer counts against
 // the 1 MiB of its connection (R320).
-func TestR324ReplacedFilter(t *testing.T) {
+// Covers R324.
+func TestReplacedFilter(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -155,9 +161,10 @@ func TestR324ReplacedFilter(t *testing.T) {
 	w.Subscribe(`{"type":"subscribe","id":"more","filter":{"id":"x"}}`)
 }
 
-// TestR305DotDecides: what has a dot in its type is an event, whatever the rest
+// TestDotDecides: what has a dot in its type is an event, whatever the rest
 // of it looks like.
-func TestR305DotDecides(t *testing.T) {
+// Covers R305.
+func TestDotDecides(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -180,9 +187,10 @@ func TestR305DotDecides(t *testing.T) {
 	}
 }
 
-// TestR402PlainTokenSendsCommands: with a plain token, in either form, any role may
+// TestPlainTokenSendsCommands: with a plain token, in either form, any role may
 // command; nothing else is asked.
-func TestR402PlainTokenSendsCommands(t *testing.T) {
+// Covers R402.
+func TestPlainTokenSendsCommands(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	target := openTarget(t, f, "s", `{"control":{"accepts":["control.pause"]}}`)
@@ -209,9 +217,10 @@ func TestR402PlainTokenSendsCommands(t *testing.T) {
 // other work. With the square of their length it would be hours.
 const refusalTime = time.Minute
 
-// TestR472RefusalCost: what is refused is refused in a time that grows with its
+// TestRefusalCost: what is refused is refused in a time that grows with its
 // length, not with its square: 4 MiB of the worst in far less than refusalTime.
-func TestR472RefusalCost(t *testing.T) {
+// Covers R472.
+func TestRefusalCost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves many megabytes")
 	}
@@ -293,9 +302,9 @@ func TestR472RefusalCost(t *testing.T) {
 	fixture.WantTexts(t, "held", f.Held(t), nil)
 }
 
-// TestR15AccessLog: a line for each request has its path and never its query,
-// in whatever form the target comes, nor a header. Also covers W33.
-func TestR15AccessLog(t *testing.T) {
+// TestAccessLog: a line for each request has its path and never its query,
+// in whatever form the target comes, nor a header. Covers R15 and W33.
+func TestAccessLog(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, map[string]string{"SLUICE_ACCESS_LOG": "on"})
 	q := "access_token=" + fixture.Token
@@ -328,9 +337,11 @@ func TestR15AccessLog(t *testing.T) {
 	}
 }
 
-// TestR460Hurry: the second signal skips what is left of the drain window, and
-// changes nothing else: who was not told is told now, and the end is orderly.
-func TestR460Hurry(t *testing.T) {
+// TestSecondSignalSkipsTheDrainWindow: the second signal skips what is left of the
+// drain window, and changes nothing else: who was not told is told now, and the end
+// is orderly.
+// Covers R460.
+func TestSecondSignalSkipsTheDrainWindow(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"SLUICE_DRAIN": "10m", "SLUICE_LOOPS": "1"})
 	w := f.Socket(t, "")

@@ -15,8 +15,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
-// TestR190Redelivery: live delivery is once per ingest, replay once per event.
-func TestR190Redelivery(t *testing.T) {
+// TestRepeatedEventIsLiveAgainButReplayedOnce: live delivery is once per ingest,
+// replay once per event.
+// Covers R190.
+func TestRepeatedEventIsLiveAgainButReplayedOnce(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
@@ -38,9 +40,9 @@ func TestR190Redelivery(t *testing.T) {
 	fixture.WantTexts(t, "no sixth copy", w.Barrier(), nil)
 }
 
-// TestR191TwoSubscriptions: one copy for each that matches, all in ingest order
+// TestTwoSubscriptions: one copy for each that matches, all in ingest order
 // (R191, R193).
-func TestR191TwoSubscriptions(t *testing.T) {
+func TestTwoSubscriptions(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -76,8 +78,9 @@ func TestR191TwoSubscriptions(t *testing.T) {
 	}
 }
 
-// TestR329Replies: a reply follows what was ingested before its request.
-func TestR329Replies(t *testing.T) {
+// TestReplyFollowsEarlierEvents: a reply follows what was ingested before its request.
+// Covers R329.
+func TestReplyFollowsEarlierEvents(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -214,17 +217,18 @@ func joinOver(t *testing.T, f *fixture.Relay, binding, query, frame string) func
 	}
 }
 
-// TestR192JoinRace: twelve consumers join while one session is written; each
+// TestJoinRace: twelve consumers join while one session is written; each
 // sees every position exactly once, replay first and then in ingest order.
-// Also covers R193.
-func TestR192JoinRace(t *testing.T) {
+// Covers R192 and R193.
+func TestJoinRace(t *testing.T) {
 	t.Parallel()
 	joinRace(t, 3000, 12, func(int) string { return "s" }, query("from", `[{"session":"s"}]`),
 		`{"type":"subscribe","id":"q","from":[{"session":"s","seq":-1}]}`)
 }
 
-// TestR192JoinRaceAll is the same with from=all over many sessions.
-func TestR192JoinRaceAll(t *testing.T) {
+// TestJoinRaceAll is the same with from=all over many sessions.
+// Covers R192.
+func TestJoinRaceAll(t *testing.T) {
 	t.Parallel()
 	joinRace(t, 3000, 12, func(i int) string { return fmt.Sprint("s", i%37) }, "from=all",
 		`{"type":"subscribe","id":"q","from":"all"}`)
@@ -296,10 +300,10 @@ func joined(got, order []int, name func(int) string) error {
 	return nil
 }
 
-// TestR192FirstLiveEvent: what is ingested after the opening block of a stream,
+// TestFirstLiveEvent: what is ingested after the opening block of a stream,
 // or after "subscribed", is delivered, whoever else is there and leaves.
-// Also covers R78.
-func TestR192FirstLiveEvent(t *testing.T) {
+// Covers R192 and R78.
+func TestFirstLiveEvent(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, query, frame string }{
 		{"no filter", "", `{"type":"subscribe","id":"q"}`},

@@ -81,9 +81,9 @@ func duplexOnly(line int) string {
 	return fmt.Sprintf(`{"error":"control-requires-duplex","line":%d}`, line)
 }
 
-// TestR70Precedence: the first failed check answers (R70, R72, W20).
+// TestFirstFailedCheckAnswersAPost: the first failed check answers (R70, R72, W20).
 // Also covers R48, R77 and W16.
-func TestR70Precedence(t *testing.T) {
+func TestFirstFailedCheckAnswersAPost(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, map[string]string{"AEP_MAX_BODY": "4000", "AEP_MAX_BATCH": "5"})
 	good := func() string { return relaytest.Event{Session: "s"}.JSON() }
@@ -120,8 +120,8 @@ func TestR70Precedence(t *testing.T) {
 	}
 }
 
-// Also covers R1341.
-func TestR70VersionAndType(t *testing.T) {
+// Covers R70 and R1341.
+func TestVersionAndType(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	body := relaytest.Event{Session: "s"}.JSON()
@@ -149,9 +149,9 @@ func TestR70VersionAndType(t *testing.T) {
 	}
 }
 
-// TestR75Bodies covers R73, R74, R75: what a body may hold.
+// TestWhatAPostedBodyMayHold covers R73, R74, R75: what a body may hold.
 // Also covers R100.
-func TestR75Bodies(t *testing.T) {
+func TestWhatAPostedBodyMayHold(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_BATCH": "3"})
 	j := []string{"AEP-Version: 0.1", "Content-Type: application/json"}
@@ -230,7 +230,8 @@ func (c postCase) skipIf(b bool) postCase {
 	return c
 }
 
-func TestR80Depth(t *testing.T) {
+// Covers R80.
+func TestNestingDepthIsBounded(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	j := []string{"AEP-Version: 0.1", "Content-Type: application/json"}
@@ -251,8 +252,8 @@ func TestR80Depth(t *testing.T) {
 	w.Refused("bad-json")
 }
 
-// TestR71AllOrNothing covers R71 and W15 on live subscribers and replay.
-func TestR71AllOrNothing(t *testing.T) {
+// TestAllOrNothing covers R71 and W15 on live subscribers and replay.
+func TestAllOrNothing(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": "100000"})
 	s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
@@ -293,8 +294,9 @@ func TestR71AllOrNothing(t *testing.T) {
 	}
 }
 
-// TestR76BodyLimit: octets are counted, and the refusal can be read.
-func TestR76BodyLimit(t *testing.T) {
+// TestBodyLimit: octets are counted, and the refusal can be read.
+// Covers R76.
+func TestBodyLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 2000
 	f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": fmt.Sprint(limit)})
@@ -343,9 +345,9 @@ func TestR76BodyLimit(t *testing.T) {
 	}
 }
 
-// TestW16CharacterAcrossReads: multi-byte characters cut anywhere stay whole.
-// Also covers R48.
-func TestW16CharacterAcrossReads(t *testing.T) {
+// TestCharacterAcrossReads: multi-byte characters cut anywhere stay whole.
+// Covers W16 and R48.
+func TestCharacterAcrossReads(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	e := relaytest.Event{Session: "sé😀", Data: `{"v":"äöü€😀"}`}.JSON()
@@ -366,8 +368,8 @@ func TestW16CharacterAcrossReads(t *testing.T) {
 	fixture.WantTexts(t, "replay", f.Held(t), []string{e})
 }
 
-// TestR78VisibleAt202 covers R78 and R79.
-func TestR78VisibleAt202(t *testing.T) {
+// TestVisibleAt202 covers R78 and R79.
+func TestVisibleAt202(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	s := f.Stream(t, "", relaytest.StreamOptions{})

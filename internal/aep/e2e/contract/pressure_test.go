@@ -80,10 +80,10 @@ func (fl *flood) publish(t *testing.T, n, size int) {
 	}
 }
 
-// TestR428StalledSocket: a reader with a 4 KiB receive buffer stalls under a
+// TestStalledSocket: a reader with a 4 KiB receive buffer stalls under a
 // flood and reads again: it has no hole, is told its positions, and closed with
 // 1013 (R422, R425, R428, R430, W23).
-func TestR428StalledSocket(t *testing.T) {
+func TestStalledSocket(t *testing.T) {
 	t.Parallel()
 	// A small send buffer, so that what it holds is read in good time.
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100", "SLUICE_SEND_BUFFER": "32768"})
@@ -121,8 +121,9 @@ func TestR428StalledSocket(t *testing.T) {
 	fl.publish(t, 1<<20, 4000)
 }
 
-// TestR428NeverReads: such a peer is reset at most 5 s later.
-func TestR428NeverReads(t *testing.T) {
+// TestNeverReads: such a peer is reset at most 5 s later.
+// Covers R428.
+func TestNeverReads(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100"})
 	stalled := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
@@ -137,9 +138,10 @@ func TestR428NeverReads(t *testing.T) {
 	}
 }
 
-// TestR427StalledStream: forgotten at once and reset; what came before the end
+// TestStalledStream: forgotten at once and reset; what came before the end
 // has no hole (W7).
-func TestR427StalledStream(t *testing.T) {
+// Covers R427.
+func TestStalledStream(t *testing.T) {
 	t.Parallel()
 	for _, http10 := range []bool{false, true} {
 		f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100"})
@@ -168,9 +170,9 @@ func TestR427StalledStream(t *testing.T) {
 	}
 }
 
-// TestR420Shedding: stalled and over SOFT, debug and info go, notice and above
-// stay, and the consumer is told how many (R420, R421, R424a).
-func TestR420Shedding(t *testing.T) {
+// TestStalledConsumerLosesLowSeverities: stalled and over SOFT, debug and info go,
+// notice and above stay, and the consumer is told how many (R420, R421, R424a).
+func TestStalledConsumerLosesLowSeverities(t *testing.T) {
 	t.Parallel()
 	for _, binding := range []string{"SSE", "WebSocket"} {
 		f := fixture.Start(t, nil)
@@ -248,9 +250,10 @@ func TestR420Shedding(t *testing.T) {
 	}
 }
 
-// TestR423Overtaken: when trimming overtakes a replay there is a marker at that
-// point, and no silent gap.
-func TestR423Overtaken(t *testing.T) {
+// TestOvertakenReplayGetsAMarker: when trimming overtakes a replay there is a
+// marker at that point, and no silent gap.
+// Covers R423.
+func TestOvertakenReplayGetsAMarker(t *testing.T) {
 	t.Parallel()
 	const held, more = 2000, 1700
 	for _, from := range []string{`[{"session":"s"}]`, "all"} {
@@ -317,9 +320,10 @@ func TestR423Overtaken(t *testing.T) {
 	}
 }
 
-// TestR426Memory: stalled readers cost a bounded amount, whatever the flood.
-// It runs alone, since it looks at the heap.
-func TestR426Memory(t *testing.T) {
+// TestStalledReadersCostBoundedMemory: stalled readers cost a bounded amount,
+// whatever the flood. It runs alone, since it looks at the heap.
+// Covers R426.
+func TestStalledReadersCostBoundedMemory(t *testing.T) {
 	slow.Only(t) // publishes 200 MB
 	heap := func() int {
 		runtime.GC()
@@ -354,9 +358,9 @@ func TestR426Memory(t *testing.T) {
 	}
 }
 
-// TestR470DescendingBatch: order costs no more than a search and a move.
-// Also covers W28.
-func TestR470DescendingBatch(t *testing.T) {
+// TestDescendingBatch: order costs no more than a search and a move.
+// Covers R470 and W28.
+func TestDescendingBatch(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	const n = 10_000

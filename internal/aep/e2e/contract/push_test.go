@@ -102,7 +102,8 @@ func TestDevicesOutliveARestartButNotTheirGrant(t *testing.T) {
 	}
 }
 
-func TestR2216OnlyTheRegisteringNodeSends(t *testing.T) {
+// Covers R2216.
+func TestOnlyTheRegisteringNodeSends(t *testing.T) {
 	t.Parallel()
 	nats, service := natstest.Start(t, 1), pushtest.Start(t)
 	var nodes [2]*fixture.Relay

@@ -73,9 +73,9 @@ func seqs(epoch uint64, from, to uint64) []at {
 	return all
 }
 
-// TestR166Exhaustion is the table of R166 with its neighbours (R163, R165,
+// TestWhenAReplayIsExhausted is the table of R166 with its neighbours (R163, R165,
 // R167, R168, W14).
-func TestR166Exhaustion(t *testing.T) {
+func TestWhenAReplayIsExhausted(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		name   string
@@ -148,8 +148,9 @@ func TestR166Exhaustion(t *testing.T) {
 	row{"R169 unknown session", `{"session":"t","epoch":1,"seq":0}`, "t:1:0", "1:1", nil}.check(t, fixture.Start(t, nil), "t")
 }
 
-// TestR167EmptyBuffer: with nothing held the marker names what comes next.
-func TestR167EmptyBuffer(t *testing.T) {
+// TestEmptyBuffer: with nothing held the marker names what comes next.
+// Covers R167.
+func TestEmptyBuffer(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "0"})
 	f.Post(t, at{2, 7}.event("s"), at{2, 8}.event("s"))
@@ -169,8 +170,10 @@ func TestR167EmptyBuffer(t *testing.T) {
 	}
 }
 
-// TestR161Dedupe: the pair (source, id), among held events of one session.
-func TestR161Dedupe(t *testing.T) {
+// TestDuplicatesShareSourceAndID: the pair (source, id), among held events of one
+// session.
+// Covers R161.
+func TestDuplicatesShareSourceAndID(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "3"})
 	e := func(session, source, id string, seq uint64) string {
@@ -191,8 +194,9 @@ func TestR161Dedupe(t *testing.T) {
 		[]string{e("s", "c", "2", 3), e("s", "c", "3", 4), e("s", "a", "1", 20)})
 }
 
-// TestR162EqualPositionsKeepArrivalOrder with inserts on both sides.
-func TestR162EqualPositionsKeepArrivalOrder(t *testing.T) {
+// TestEqualPositionsKeepArrivalOrder with inserts on both sides.
+// Covers R162.
+func TestEqualPositionsKeepArrivalOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	e := func(id string, seq uint64) string { return relaytest.Event{Session: "s", ID: id, Seq: seq}.JSON() }
@@ -201,8 +205,8 @@ func TestR162EqualPositionsKeepArrivalOrder(t *testing.T) {
 	fixture.WantTexts(t, "R165: strictly after", fixture.Texts(f.Replay(t, query("from", `[{"session":"s","seq":5}]`))), []string{e("c", 9)})
 }
 
-// TestR164DroppedSessions covers R164, R170 and R171. Also covers W14.
-func TestR164DroppedSessions(t *testing.T) {
+// TestDroppedSessions covers R164, R170 and R171. Also covers W14.
+func TestDroppedSessions(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
 	f.Post(t, at{1, 4}.event("a"), at{1, 9}.event("a"), at{1, 7}.event("a"), at{0, 0}.event("b"))
@@ -240,8 +244,9 @@ func TestR164DroppedSessions(t *testing.T) {
 	row{"R170 newest record", `{"session":"flood1","seq":2}`, "flood1:0:2", "0:4", nil}.check(t, f, "flood1")
 }
 
-// TestR172From covers R172, R173, W36 and the order of R275 on both bindings.
-func TestR172From(t *testing.T) {
+// TestReplayStartsFromTheGivenPositions covers R172, R173, W36 and the order of
+// R275 on both bindings.
+func TestReplayStartsFromTheGivenPositions(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_SESSIONS": "7", "AEP_MAX_FROM": "4"})
 	for _, s := range []string{"a", "b"} {
@@ -276,8 +281,9 @@ func TestR172From(t *testing.T) {
 	}
 }
 
-// TestR10MaxFromFollowsMaxSessions: the default is the effective other limit.
-func TestR10MaxFromFollowsMaxSessions(t *testing.T) {
+// TestMaxFromFollowsMaxSessions: the default is the effective other limit.
+// Covers R10.
+func TestMaxFromFollowsMaxSessions(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
 	if r := f.Get(t, "/stream?live=0&"+query("from", `[{"session":"a"},{"session":"b"}]`)); r.Status != 200 {
@@ -297,8 +303,8 @@ var badFrom = []string{
 	`{}`, `null`, `5`, `true`, `"s"`, `"ALL"`,
 }
 
-// Also covers R270 and W4.
-func TestR174BadFrom(t *testing.T) {
+// Covers R174, R270 and W4.
+func TestBadFrom(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	f.Post(t, relaytest.Event{Session: "s"}.JSON())
@@ -321,9 +327,9 @@ func TestR174BadFrom(t *testing.T) {
 	}
 }
 
-// TestR175BufferBytes: retention is bounded in bytes, oldest session first.
-// Also covers W27.
-func TestR175BufferBytes(t *testing.T) {
+// TestBufferBytes: retention is bounded in bytes, oldest session first.
+// Covers R175 and W27.
+func TestBufferBytes(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER_BYTES": "200000"})
 	f.Fill(t, "old", 100, 1000)

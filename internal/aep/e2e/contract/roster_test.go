@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR380Roster covers R380 to R383.
-func TestR380Roster(t *testing.T) {
+// TestRosterListsClaimedSessions covers R380 to R383.
+func TestRosterListsClaimedSessions(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	const control = `{"accepts": ["control.cancel"],"future":{"x":1.0,"big":12345678901234567890}}`
@@ -72,8 +72,9 @@ func TestR380Roster(t *testing.T) {
 	}
 }
 
-// TestR383ClaimsAreVisibleAtOnce: in the same write as the event.
-func TestR383ClaimsAreVisibleAtOnce(t *testing.T) {
+// TestClaimsAreVisibleAtOnce: in the same write as the event.
+// Covers R383.
+func TestClaimsAreVisibleAtOnce(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w, other := f.Socket(t, ""), f.Socket(t, "")
@@ -88,8 +89,9 @@ func TestR383ClaimsAreVisibleAtOnce(t *testing.T) {
 	}
 }
 
-// TestR381RosterBound: a reply over 1 MiB is refused (W35).
-func TestR381RosterBound(t *testing.T) {
+// TestRosterBound: a reply over 1 MiB is refused (W35).
+// Covers R381.
+func TestRosterBound(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	emits := `"` + strings.Repeat("e", 4000) + `"`

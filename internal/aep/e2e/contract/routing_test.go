@@ -9,9 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR31RouteTable covers R30 to R32, R35, R36 and R41: who is asked for a
+// TestRouteTable covers R30 to R32, R35, R36 and R41: who is asked for a
 // token, what is not found, and where the CORS header stands.
-func TestR31RouteTable(t *testing.T) {
+// Covers R31.
+func TestRouteTable(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	const (
@@ -99,7 +100,8 @@ func wantCORS(t *testing.T, name string, r *relaytest.Response, want bool) {
 	}
 }
 
-func TestR36Preflight(t *testing.T) {
+// Covers R36.
+func TestPreflightNeedsNoToken(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	for _, path := range []string{"/stream", "/connections", "/events", "/.well-known/aep"} {
@@ -134,8 +136,8 @@ func TestCORSOnRefusals(t *testing.T) {
 	wantCORS(t, "R270: 400", r, true)
 }
 
-// TestR40Authentication covers R33, R40, R41 and R43.
-func TestR40Authentication(t *testing.T) {
+// TestRoutesRequireTheToken covers R33, R40, R41 and R43.
+func TestRoutesRequireTheToken(t *testing.T) {
 	t.Parallel()
 	header := func(v string) []string { return []string{"Authorization: " + v} }
 	cases := []struct {
@@ -188,7 +190,8 @@ func TestR40Authentication(t *testing.T) {
 	}
 }
 
-func TestR40QueryTokenOnEveryRoute(t *testing.T) {
+// Covers R40.
+func TestQueryTokenOnEveryRoute(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	body := relaytest.Event{Session: "s"}.JSON()
@@ -237,8 +240,8 @@ func chunks(body string) string {
 	return b.String() + "0\r\n\r\n"
 }
 
-// TestR44UpgradeElsewhere covers R44 and W30.
-func TestR44UpgradeElsewhere(t *testing.T) {
+// TestUpgradeElsewhere covers R44 and W30.
+func TestUpgradeElsewhere(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	h2c := []string{"Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA"}
@@ -255,9 +258,9 @@ func TestR44UpgradeElsewhere(t *testing.T) {
 	}
 }
 
-// TestR38WebPageGuards: a relay without a token is closed to foreign pages.
-// Also covers W32.
-func TestR38WebPageGuards(t *testing.T) {
+// TestWebPageGuards: a relay without a token is closed to foreign pages.
+// Covers R38 and W32.
+func TestWebPageGuards(t *testing.T) {
 	t.Parallel()
 	loopback := fixture.Start(t, nil)
 	listed := fixture.Start(t, map[string]string{"AEP_ORIGINS": "https://dash.example,http://other.example:8080"})
@@ -350,7 +353,8 @@ func (g guardedRoute) request(f *fixture.Relay, host, origin string) string {
 	return g.method + " " + g.target + " HTTP/1.1\r\nHost: " + host + "\r\n" + fixture.Lines(headers) + "\r\n" + body
 }
 
-func TestR38LeavesTheRestAlone(t *testing.T) {
+// Covers R38.
+func TestLeavesTheRestAlone(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	for _, c := range []struct {
@@ -367,7 +371,8 @@ func TestR38LeavesTheRestAlone(t *testing.T) {
 	}
 }
 
-func TestR50Health(t *testing.T) {
+// Covers R50.
+func TestHealthNeedsNoToken(t *testing.T) {
 	t.Parallel()
 	token, open := fixture.StartWithToken(t, nil), fixture.Start(t, nil)
 	for _, headers := range [][]string{nil, {"Authorization: Bearer wrong"}} {
@@ -399,7 +404,8 @@ func TestR50Health(t *testing.T) {
 	}
 }
 
-func TestR52Connections(t *testing.T) {
+// Covers R52.
+func TestConnectionsAreListed(t *testing.T) {
 	t.Parallel()
 	for _, f := range []*fixture.Relay{fixture.StartWithToken(t, nil), fixture.Start(t, nil)} {
 		f.Dial(t, relaytest.WSOptions{}) // before hello: not listed
@@ -440,7 +446,8 @@ func TestR52Connections(t *testing.T) {
 	}
 }
 
-func TestR55Discovery(t *testing.T) {
+// Covers R55.
+func TestDiscoveryDescribesTheRelay(t *testing.T) {
 	t.Parallel()
 	for _, env := range []map[string]string{nil, {"AEP_TOKEN": fixture.Token, "AEP_BUFFER": "64"}} {
 		f := fixture.Start(t, env)
@@ -480,7 +487,8 @@ func bootOf(t *testing.T, f *fixture.Relay) string {
 	return doc.Capabilities.Experimental.Boot
 }
 
-func TestR55BootDiffersPerStart(t *testing.T) {
+// Covers R55.
+func TestBootDiffersPerStart(t *testing.T) {
 	t.Parallel()
 	if a, b := bootOf(t, fixture.Start(t, nil)), bootOf(t, fixture.Start(t, nil)); a == b {
 		t.Errorf("two relays have the boot id %q", a)

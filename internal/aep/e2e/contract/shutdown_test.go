@@ -101,9 +101,10 @@ func rounds(t *testing.T, test func(*testing.T)) {
 	}
 }
 
-// TestR461Streams: what is queued, that is all that was acknowledged before
-// the signal (R78), then the comment and a regular end.
-func TestR461Streams(t *testing.T) { rounds(t, endsStreams) }
+// TestShutdownFlushesAndEndsStreams: what is queued, that is all that was
+// acknowledged before the signal (R78), then the comment and a regular end.
+// Covers R461.
+func TestShutdownFlushesAndEndsStreams(t *testing.T) { rounds(t, endsStreams) }
 
 func endsStreams(t *testing.T) {
 	f := fixture.Start(t, nil)
@@ -126,8 +127,9 @@ func endsStreams(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestR461UnfinishedReplay: ends as a live stream does.
-func TestR461UnfinishedReplay(t *testing.T) {
+// TestUnfinishedReplay: ends as a live stream does.
+// Covers R461.
+func TestUnfinishedReplay(t *testing.T) {
 	t.Parallel()
 	// A small send buffer, so that what it holds is read in good time.
 	f := fixture.Start(t, map[string]string{"SLUICE_SEND_BUFFER": "32768"})
@@ -154,9 +156,10 @@ func TestR461UnfinishedReplay(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestR462Sockets: what is queued, closing with positions, Close 1001.
-// Also covers R430 and W23.
-func TestR462Sockets(t *testing.T) { rounds(t, endsSockets) }
+// TestShutdownFlushesAndClosesSockets: what is queued, closing with positions,
+// Close 1001.
+// Covers R462, R430 and W23.
+func TestShutdownFlushesAndClosesSockets(t *testing.T) { rounds(t, endsSockets) }
 
 func endsSockets(t *testing.T) {
 	f := fixture.Start(t, nil)
@@ -205,9 +208,10 @@ func endsSockets(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestW38StubbornPeers: peers that ignore Close, or read nothing, are cut, and
+// TestStubbornPeers: peers that ignore Close, or read nothing, are cut, and
 // the shutdown succeeds (R462).
-func TestW38StubbornPeers(t *testing.T) {
+// Covers W38.
+func TestStubbornPeers(t *testing.T) {
 	// Alone: the relay's own 2 s for each of two steps leave a second of R464's 5.
 	f := fixture.Start(t, nil)
 	deaf := f.Socket(t, "")
@@ -223,8 +227,9 @@ func TestW38StubbornPeers(t *testing.T) {
 	}
 }
 
-// TestR463InFlight: requests in flight finish, idle connections go.
-func TestR463InFlight(t *testing.T) { rounds(t, finishesRequests) }
+// TestInFlight: requests in flight finish, idle connections go.
+// Covers R463.
+func TestInFlight(t *testing.T) { rounds(t, finishesRequests) }
 
 func finishesRequests(t *testing.T) {
 	f := fixture.Start(t, nil)
@@ -256,10 +261,11 @@ func finishesRequests(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestR463BeforeStreams: what a request in flight brings still reaches the
+// TestBeforeStreams: what a request in flight brings still reaches the
 // streams, and one that comes to its end after them is not acknowledged: nobody
 // would ever get its events.
-func TestR463BeforeStreams(t *testing.T) { rounds(t, servesRequestsFirst) }
+// Covers R463.
+func TestBeforeStreams(t *testing.T) { rounds(t, servesRequestsFirst) }
 
 func servesRequestsFirst(t *testing.T) {
 	f := fixture.Start(t, nil)
@@ -290,8 +296,9 @@ func servesRequestsFirst(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestR463BeforeDrain: the same when peers are told over a window.
-func TestR463BeforeDrain(t *testing.T) {
+// TestBeforeDrain: the same when peers are told over a window.
+// Covers R463.
+func TestBeforeDrain(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"SLUICE_DRAIN": "500ms"})
 	s := f.Stream(t, "", relaytest.StreamOptions{})
@@ -307,9 +314,10 @@ func TestR463BeforeDrain(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestR464Limit: a request that is still coming 5 s after the signal makes the
-// shutdown fail; its connection is closed then.
-func TestR464Limit(t *testing.T) {
+// TestUnfinishedRequestFailsTheShutdown: a request that is still coming 5 s after
+// the signal makes the shutdown fail; its connection is closed then.
+// Covers R464.
+func TestUnfinishedRequestFailsTheShutdown(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes 5 s")
@@ -325,9 +333,10 @@ func TestR464Limit(t *testing.T) {
 	f.StopErr = nil // expected here
 }
 
-// TestR463SilentBody: a request whose body has stopped coming does not keep the
+// TestSilentBody: a request whose body has stopped coming does not keep the
 // shutdown from its end (W38).
-func TestR463SilentBody(t *testing.T) {
+// Covers R463.
+func TestSilentBody(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	c := openBody(t, f, lateSpaces)
@@ -353,9 +362,9 @@ func openBody(t *testing.T, f *fixture.Relay, spaces int) *relaytest.Conn {
 	return c
 }
 
-// TestR12Run: the line on stdout, and a regular end (R11, R12).
-// Also covers W29 and W32.
-func TestR12Run(t *testing.T) {
+// TestRunAnnouncesItselfAndEndsRegularly: the line on stdout, and a regular end
+// (R11, R12). Also covers W29 and W32.
+func TestRunAnnouncesItselfAndEndsRegularly(t *testing.T) {
 	if overtls.On(t) {
 		t.Skip("a TLS listener adds a line, and changes the default of the plain one")
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR306BeforeHello is the left column of the table of R306 (W3).
+// TestBeforeHello is the left column of the table of R306 (W3).
 // Also covers R307.
-func TestR306BeforeHello(t *testing.T) {
+func TestBeforeHello(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	notHello := []string{
@@ -56,8 +56,8 @@ func TestR306BeforeHello(t *testing.T) {
 	}
 }
 
-// TestR306AfterHello is the right column. Also covers R305 and R340.
-func TestR306AfterHello(t *testing.T) {
+// TestAfterHello is the right column. Covers R306, R305 and R340.
+func TestAfterHello(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -78,8 +78,9 @@ func TestR306AfterHello(t *testing.T) {
 	fixture.WantTexts(t, "the connection survives", w.Barrier(), nil)
 }
 
-// TestR306Binary: refused with a frame and a close, before and after hello.
-func TestR306Binary(t *testing.T) {
+// TestBinaryMessagesAreRefused: refused with a frame and a close, before and after hello.
+// Covers R306.
+func TestBinaryMessagesAreRefused(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	for _, greeted := range []bool{false, true} {
@@ -96,8 +97,9 @@ func TestR306Binary(t *testing.T) {
 	}
 }
 
-// TestR308HelloTimeout: no hello within 10 s.
-func TestR308HelloTimeout(t *testing.T) {
+// TestHelloTimeout: no hello within 10 s.
+// Covers R308.
+func TestHelloTimeout(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes 10 s")
@@ -112,8 +114,9 @@ func TestR308HelloTimeout(t *testing.T) {
 	}
 }
 
-// TestR309Pipelined: everything in one write, answers in order.
-func TestR309Pipelined(t *testing.T) {
+// TestPipelinedFramesAreAnsweredInOrder: everything in one write, answers in order.
+// Covers R309.
+func TestPipelinedFramesAreAnsweredInOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	e := relaytest.Event{Session: "s"}.JSON()
@@ -140,8 +143,8 @@ func TestR309Pipelined(t *testing.T) {
 	fixture.WantTexts(t, "and no more", w.Barrier(), nil)
 }
 
-// TestR311Hello covers R310 and R311: what a hello may say.
-func TestR311Hello(t *testing.T) {
+// TestWhatAHelloMaySay covers R310 and R311: what a hello may say.
+func TestWhatAHelloMaySay(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	for _, hello := range []string{
@@ -156,8 +159,8 @@ func TestR311Hello(t *testing.T) {
 	}
 }
 
-// TestR312HelloLimits: what is kept of a hello is bounded. Also covers W35.
-func TestR312HelloLimits(t *testing.T) {
+// TestHelloLimits: what is kept of a hello is bounded. Covers R312 and W35.
+func TestHelloLimits(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	hello := func(member string, size int) string {
@@ -174,8 +177,9 @@ func TestR312HelloLimits(t *testing.T) {
 	f.Socket(t, hello("other", 40_000))
 }
 
-// TestR330ClientPing: t comes back as spelled.
-func TestR330ClientPing(t *testing.T) {
+// TestClientPing: t comes back as spelled.
+// Covers R330.
+func TestClientPing(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -196,9 +200,10 @@ func TestR330ClientPing(t *testing.T) {
 	}
 }
 
-// TestR330RelayPing: the relay pings at 25 s, in both ways (R331), and a stream
+// TestRelayPing: the relay pings at 25 s, in both ways (R331), and a stream
 // gets its comment (R274).
-func TestR330RelayPing(t *testing.T) {
+// Covers R330.
+func TestRelayPing(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes 25 s")
@@ -235,9 +240,10 @@ func TestR330RelayPing(t *testing.T) {
 	}
 }
 
-// TestR14Garbage throws bytes of all kinds at the port; bystanders notice
+// TestGarbageDisturbsNoBystander throws bytes of all kinds at the port; bystanders notice
 // nothing.
-func TestR14Garbage(t *testing.T) {
+// Covers R14.
+func TestGarbageDisturbsNoBystander(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w, s := f.Socket(t, ""), f.Stream(t, "", relaytest.StreamOptions{})

@@ -13,8 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR270RefusalOrder: the first failed check answers, before any output.
-func TestR270RefusalOrder(t *testing.T) {
+// TestRefusalOrder: the first failed check answers, before any output.
+// Covers R270.
+func TestRefusalOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_FROM": "2"})
 	const three = `[{"session":"a"},{"session":"b"},null]`
@@ -42,9 +43,9 @@ func TestR270RefusalOrder(t *testing.T) {
 	}
 }
 
-// TestR271Opening covers R271, R274, W18: the head and the first
+// TestStreamOpensAtOnce covers R271, R274, W18: the head and the first
 // block come at once on an idle relay.
-func TestR271Opening(t *testing.T) {
+func TestStreamOpensAtOnce(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartWithToken(t, nil)
 	boot, retries := bootOf(t, f), map[int]bool{}
@@ -82,8 +83,9 @@ func TestR271Opening(t *testing.T) {
 	}
 }
 
-// TestR272Block is the exact text of one event's block.
-func TestR272Block(t *testing.T) {
+// TestEventBlockHasItsExactText is the exact text of one event's block.
+// Covers R272.
+func TestEventBlockHasItsExactText(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	s := f.Stream(t, "", relaytest.StreamOptions{})
@@ -119,9 +121,9 @@ func TestR272Block(t *testing.T) {
 	}
 }
 
-// TestR273ForgedLines covers R273, R274 and W11: a session name cannot write
+// TestForgedLines covers R273, R274 and W11: a session name cannot write
 // lines of its own.
-func TestR273ForgedLines(t *testing.T) {
+func TestForgedLines(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "1"})
 	s := f.Stream(t, "", relaytest.StreamOptions{})
@@ -144,9 +146,10 @@ func TestR273ForgedLines(t *testing.T) {
 	}
 }
 
-// TestR275Order: sessions in request order, each after its marker; the marker
-// does not depend on the filter.
-func TestR275Order(t *testing.T) {
+// TestStreamReplaysSessionsInRequestOrder: sessions in request order, each after
+// its marker; the marker does not depend on the filter.
+// Covers R275.
+func TestStreamReplaysSessionsInRequestOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "1"})
 	post := func(session string) string {
@@ -166,8 +169,8 @@ func TestR275Order(t *testing.T) {
 	fixture.WantTexts(t, "live after replay", got[:min(5, len(got))], []string{c, ": replay-exhausted b 0:9", b, ": replay-exhausted a 0:9", a})
 }
 
-// TestR276LastEventID covers R276 to R278, W22.
-func TestR276LastEventID(t *testing.T) {
+// TestLastEventID covers R276 to R278, W22.
+func TestLastEventID(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	e := func(session string, seq uint64) string {
@@ -223,8 +226,9 @@ func TestR276LastEventID(t *testing.T) {
 	}
 }
 
-// TestR279FilterSession: live=0 replays what the filter names.
-func TestR279FilterSession(t *testing.T) {
+// TestFilterSession: live=0 replays what the filter names.
+// Covers R279.
+func TestFilterSession(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "2"})
 	e := func(session string, seq uint64) string {
@@ -259,8 +263,9 @@ func TestR279FilterSession(t *testing.T) {
 	}
 }
 
-// TestR280NothingToReplay: the answer is complete all the same.
-func TestR280NothingToReplay(t *testing.T) {
+// TestNothingToReplay: the answer is complete all the same.
+// Covers R280.
+func TestNothingToReplay(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	for _, q := range []string{"", "from=all", "from=[]", query("from", `[{"session":"s"}]`)} {
@@ -276,8 +281,9 @@ func TestR280NothingToReplay(t *testing.T) {
 	}
 }
 
-// TestR281GaugeFalls: a reader that leaves is forgotten at once.
-func TestR281GaugeFalls(t *testing.T) {
+// TestGaugeFalls: a reader that leaves is forgotten at once.
+// Covers R281.
+func TestGaugeFalls(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	leave := []func(*fixture.Stream) error{
@@ -301,9 +307,9 @@ func TestR281GaugeFalls(t *testing.T) {
 	}
 }
 
-// TestR282CompleteReplay: a replay is complete whatever its size and however
+// TestCompleteReplay: a replay is complete whatever its size and however
 // slow its reader (R282, R423, W12).
-func TestR282CompleteReplay(t *testing.T) {
+func TestCompleteReplay(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves many megabytes")
 	}

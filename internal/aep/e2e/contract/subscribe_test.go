@@ -9,9 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// TestR321CheckOrder covers R320 and R321: the first failed check answers, and
+// TestCheckOrder covers R320 and R321: the first failed check answers, and
 // a refused subscribe changes nothing.
-func TestR321CheckOrder(t *testing.T) {
+func TestCheckOrder(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_MAX_FROM": "2"})
 	w := f.Socket(t, "")
@@ -54,8 +54,8 @@ func TestR321CheckOrder(t *testing.T) {
 	}
 }
 
-// TestR323Identity: what names a subscription. Also covers W21.
-func TestR323Identity(t *testing.T) {
+// TestWhatNamesASubscription: what names a subscription. Covers R323 and W21.
+func TestWhatNamesASubscription(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, "")
@@ -91,9 +91,10 @@ func TestR323Identity(t *testing.T) {
 	}
 }
 
-// TestR324Replacement: none of the old subscription's events follow the new
-// subscribed, also when the old one was replaying (W21).
-func TestR324Replacement(t *testing.T) {
+// TestReplacedSubscriptionSendsNothingMore: none of the old subscription's events
+// follow the new subscribed, also when the old one was replaying (W21).
+// Covers R324.
+func TestReplacedSubscriptionSendsNothingMore(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	f.Fill(t, "old", 3000, 1000)
@@ -124,8 +125,9 @@ func TestR324Replacement(t *testing.T) {
 	t.Logf("replacement took effect after %d of 3000 replayed events", replayed)
 }
 
-// TestR326UnsubscribeDuringReplay: the answer comes, and then nothing.
-func TestR326UnsubscribeDuringReplay(t *testing.T) {
+// TestUnsubscribeDuringReplay: the answer comes, and then nothing.
+// Covers R326.
+func TestUnsubscribeDuringReplay(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	f.Fill(t, "s", 3000, 1000)
@@ -148,9 +150,10 @@ func TestR326UnsubscribeDuringReplay(t *testing.T) {
 	}
 }
 
-// TestR327RepliesDuringReplay: a connection that replays to a slow reader still
+// TestRepliesDuringReplay: a connection that replays to a slow reader still
 // gets answers, between the replayed events (R329).
-func TestR327RepliesDuringReplay(t *testing.T) {
+// Covers R327.
+func TestRepliesDuringReplay(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	const total = 5000
@@ -180,9 +183,10 @@ func TestR327RepliesDuringReplay(t *testing.T) {
 	fixture.WantTexts(t, "answers during the replay", answers, []string{"pong", "roster", "subscribed"})
 }
 
-// TestR322Order: subscribed, then each session with its marker, then live;
-// several replays on one connection do not mix up (R327).
-func TestR322Order(t *testing.T) {
+// TestSubscriptionReplaysBeforeLiveEvents: subscribed, then each session with its
+// marker, then live; several replays on one connection do not mix up (R327).
+// Covers R322.
+func TestSubscriptionReplaysBeforeLiveEvents(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "2"})
 	for _, s := range []string{"a", "b"} {
@@ -219,9 +223,10 @@ func TestR322Order(t *testing.T) {
 	fixture.WantTexts(t, "7", seven[2:], []string{at{0, 5}.event("a"), at{0, 6}.event("a")})
 }
 
-// TestR325Limits: 256 subscriptions, filters of 64 KiB and 1 MiB in all.
-// Also covers R320 and R321.
-func TestR325Limits(t *testing.T) {
+// TestSubscriptionsAndFiltersAreBounded: 256 subscriptions, filters of 64 KiB and 1
+// MiB in all.
+// Covers R325, R320 and R321.
+func TestSubscriptionsAndFiltersAreBounded(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	w := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter"}`)

@@ -12,48 +12,48 @@ import (
 
 // Where each row of section 18 of the contract is tested.
 //
-//	W1   TestW1StrangeTargets, TestSmugglingIsRefused
-//	W2   TestR333FrameRules
-//	W3   TestR306BeforeHello, TestR306AfterHello
-//	W4   TestR174BadFrom
-//	W5   TestR245Payloads, TestW5OptionsOfNull
-//	W6   TestR395Accepts
-//	W7   TestR427StalledStream
-//	W8   TestR241PublishedDownlevel, TestR242Levels
-//	W9   TestR240Ceiling
-//	W10  TestR245Payloads, TestR248NoPayloadSurvivesByShape
-//	W11  TestR273ForgedLines
-//	W12  TestR282CompleteReplay
-//	W13  TestR166Exhaustion
-//	W14  TestR166Exhaustion, TestR164DroppedSessions
-//	W15  TestR71AllOrNothing
-//	W16  TestW16CharacterAcrossReads, TestR70Precedence
-//	W17  TestR194Fidelity, TestR194Golden
-//	W18  TestR271Opening
-//	W19  TestR397StalledTarget
-//	W20  TestR70Precedence, TestW20CommandsByPost
-//	W21  TestR324Replacement, TestR323Identity, TestR334GaugesFall
-//	W22  TestR276LastEventID
-//	W23  TestR428StalledSocket, TestR462Sockets
-//	W24  TestR308HelloTimeout, TestR330RelayPing, TestR428NeverReads
-//	W25  TestEnvelopeVerdicts, TestR119PublishedVerdicts
-//	W26  TestR76BodyLimit, TestR332Limit, TestR332PreHelloLimit
-//	W27  TestR175BufferBytes
-//	W28  TestR470DescendingBatch (costs; the rest are benchmarks of the engine)
-//	W29  TestR12Run (and package config for the variables)
-//	W30  TestR44UpgradeElsewhere, TestR300Handshake
-//	W31  TestR47HeadSize, TestR47FullFromFitsInAQuery
-//	W32  TestR38WebPageGuards, TestR12Run
+//	W1   TestStrangeTargets, TestSmugglingIsRefused
+//	W2   TestFrameRules
+//	W3   TestBeforeHello, TestAfterHello
+//	W4   TestBadFrom
+//	W5   TestPayloadsAreReducedUnderACeiling, TestOptionsOfNull
+//	W6   TestWhatDeclaresAcceptedCommands
+//	W7   TestStalledStream
+//	W8   TestPublishedDownlevel, TestCaptureLevelsAreLoweredToTheCeiling
+//	W9   TestCeilingIsOneOfFourNames
+//	W10  TestPayloadsAreReducedUnderACeiling, TestNoPayloadSurvivesByShape
+//	W11  TestForgedLines
+//	W12  TestCompleteReplay
+//	W13  TestWhenAReplayIsExhausted
+//	W14  TestWhenAReplayIsExhausted, TestDroppedSessions
+//	W15  TestAllOrNothing
+//	W16  TestCharacterAcrossReads, TestFirstFailedCheckAnswersAPost
+//	W17  TestEventsGoOutAsTheyCameIn, TestGoldenEventsPassUnchanged
+//	W18  TestStreamOpensAtOnce
+//	W19  TestStalledTarget
+//	W20  TestFirstFailedCheckAnswersAPost, TestCommandsByPost
+//	W21  TestReplacedSubscriptionSendsNothingMore, TestWhatNamesASubscription, TestGaugesFall
+//	W22  TestLastEventID
+//	W23  TestStalledSocket, TestShutdownFlushesAndClosesSockets
+//	W24  TestHelloTimeout, TestRelayPing, TestNeverReads
+//	W25  TestEnvelopeVerdicts, TestPublishedVerdicts
+//	W26  TestBodyLimit, TestMessageLimitIsExact, TestPreHelloLimit
+//	W27  TestBufferBytes
+//	W28  TestDescendingBatch (costs; the rest are benchmarks of the engine)
+//	W29  TestRunAnnouncesItselfAndEndsRegularly (and package config for the variables)
+//	W30  TestUpgradeElsewhere, TestBadHandshakesAreRefusedInOrder
+//	W31  TestHeadSize, TestFullFromFitsInAQuery
+//	W32  TestWebPageGuards, TestRunAnnouncesItselfAndEndsRegularly
 //	W33  TestNoSecretInTheLog (and the end of every test with a token)
 //	W34  package auth: it cannot be seen from outside
-//	W35  TestR146ClaimBound, TestR312HelloLimits, TestR381RosterBound
-//	W36  TestR172From
-//	W37  TestR70VersionAndType
-//	W38  TestW38StubbornPeers
+//	W35  TestClaimBound, TestHelloLimits, TestRosterBound
+//	W36  TestReplayStartsFromTheGivenPositions
+//	W37  TestVersionAndType
+//	W38  TestStubbornPeers
 
-// TestW5OptionsOfNull: odd payloads reach subscribers under a ceiling and those
-// without, and the post is a 202. Also covers R253.
-func TestW5OptionsOfNull(t *testing.T) {
+// TestOptionsOfNull: odd payloads reach subscribers under a ceiling and those
+// without, and the post is a 202. Covers W5 and R253.
+func TestOptionsOfNull(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, nil)
 	low, plain := f.Stream(t, "capture=metadata", relaytest.StreamOptions{}), f.Stream(t, "", relaytest.StreamOptions{})
@@ -69,8 +69,9 @@ func TestW5OptionsOfNull(t *testing.T) {
 	}
 }
 
-// TestW20CommandsByPost: refused whole, routed to nobody, shown to nobody.
-func TestW20CommandsByPost(t *testing.T) {
+// TestCommandsByPost: refused whole, routed to nobody, shown to nobody.
+// Covers W20.
+func TestCommandsByPost(t *testing.T) {
 	t.Parallel()
 	for _, f := range []*fixture.Relay{fixture.Start(t, nil), fixture.StartWithToken(t, nil)} {
 		target := openTarget(t, f, "s", `{}`)

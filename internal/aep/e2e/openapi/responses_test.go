@@ -41,7 +41,8 @@ func publish(events ...string) request {
 }
 
 // Real responses are as described, and each described response occurs.
-func TestR1351ResponsesAreAsDescribed(t *testing.T) {
+// Covers R1351.
+func TestResponsesAreAsDescribed(t *testing.T) {
 	seen := map[string]bool{}
 	start := func(env map[string]string) checker {
 		f := fixture.Start(t, env)

@@ -16,7 +16,8 @@ import (
 
 // The document has exactly the paths of the routing table, and the methods that
 // the relay answers there.
-func TestR1350DescribesEveryRoute(t *testing.T) {
+// Covers R1350.
+func TestDescribesEveryRoute(t *testing.T) {
 	f := fixture.Start(t, nil)
 	doc := load(t, f)
 	var paths []string
@@ -40,7 +41,8 @@ func TestR1350DescribesEveryRoute(t *testing.T) {
 	}
 }
 
-func TestR1350AnyPageReadsTheDocument(t *testing.T) {
+// Covers R1350.
+func TestAnyPageReadsTheDocument(t *testing.T) {
 	for _, env := range []map[string]string{nil, {"AEP_TOKEN": "secret"}} {
 		f := fixture.Start(t, env)
 		r := f.Do(t, "GET", f.Request("GET", "/openapi.json", "Origin: https://editor.example"))
@@ -50,7 +52,8 @@ func TestR1350AnyPageReadsTheDocument(t *testing.T) {
 	}
 }
 
-func TestR2770AnyPageImportsTheClient(t *testing.T) {
+// Covers R2770.
+func TestAnyPageImportsTheClient(t *testing.T) {
 	for _, env := range []map[string]string{{"SLUICE_BOARD": "off"}, {"AEP_TOKEN": "secret"}} {
 		f := fixture.Start(t, env)
 		r := f.Do(t, "GET", f.Request("GET", "/client.mjs", "Origin: https://dashboard.example"))
@@ -64,7 +67,8 @@ func TestR2770AnyPageImportsTheClient(t *testing.T) {
 	}
 }
 
-func TestR1352OtherSurfacesKeepThePath(t *testing.T) {
+// Covers R1352.
+func TestOtherSurfacesKeepThePath(t *testing.T) {
 	start := func(name string) *fixture.Relay {
 		env := map[string]string{"SLUICE_SURFACES": "aep,aepws,sync", name: "/openapi.json"}
 		if warnings := strings.Join(fixture.Config(t, env).Warnings, "\n"); !strings.Contains(warnings, "overlaps the route /openapi.json") {

@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-func TestS8SyncLogsNoQueryOrToken(t *testing.T) {
+// Covers S8.
+func TestSyncLogsNoQueryOrToken(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartAllSurfaces(t, "SLUICE_ACCESS_LOG", "on")
 	const right, wrong = "Authorization: Bearer hidden-right", "Authorization: Bearer hidden-wrong"
