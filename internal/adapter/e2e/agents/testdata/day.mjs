@@ -111,7 +111,10 @@ const call = (command, outcome) => page.locator(`.part > .entry.tool[data-outcom
 
 /** Returns the content of a call, such as ".output". @param {Locator} entry @param {string} content */
 async function unfold(entry, content) {
-	await tap(entry.locator("> details > summary"), () => entry.locator(content).isVisible());
+	const fold = entry.locator(`> [data-fold=${content.slice(1)}]`);
+	// The content follows a moment later, and another tap would fold it again.
+	await tap(fold.locator("> summary"), () => fold.evaluate((details) => details.hasAttribute("open")));
+	await entry.locator(content).waitFor();
 	return entry.locator(content);
 }
 
