@@ -19,10 +19,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-const receiptDir = "installed"
+const memoDir = "installed"
 
-// receipt records what uninstalling cannot tell from the settings file.
-type receipt struct {
+// memo records what uninstalling cannot tell from the settings file.
+type memo struct {
 	// Created counts the missing path elements: 1 for the file alone, 2 with its
 	// directory, and so on.
 	Created int               `json:"created"`
@@ -37,13 +37,13 @@ type receipt struct {
 type Change struct {
 	Notes []string // what the user should know once it is applied
 
-	before      file
-	after       string
-	installs    bool          // the file has entries of ours afterwards
-	byHand      func() string // what to do if the file cannot be written
-	record      func() error  // saves or drops the intent
-	receipt     receipt
-	receiptPath string
+	before   file
+	after    string
+	installs bool          // the file has entries of ours afterwards
+	byHand   func() string // what to do if the file cannot be written
+	record   func() error  // saves or drops the intent
+	memo     memo
+	memoPath string
 }
 
 // Install plans adding the hooks, or updating them.
@@ -68,7 +68,7 @@ func (t *Target) Uninstall(stateDir string) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.removeAll(e.entries)
 		c.after, c.byHand = e.unseeded(), removeByHand
-		c.record = func() error { return t.dropIntent(stateDir, c.receiptPath) }
+		c.record = func() error { return t.dropIntent(stateDir, c.memoPath) }
 		return err
 	})
 }
@@ -77,7 +77,7 @@ func (t *Target) Uninstall(stateDir string) (*Change, error) {
 // user's settings, which may include secrets.
 func (t *Target) byHand(endpoint Endpoint) string {
 	d, _ := parse("{}\n")
-	_ = editor{d, t, &receipt{Empty: map[string]string{}}}.install(endpoint) // nothing in an empty file conflicts
+	_ = editor{d, t, &memo{Empty: map[string]string{}}}.install(endpoint) // nothing in an empty file conflicts
 	return fmt.Sprintf("Merge this into %s, or into what generates it, in place of any earlier Sluice hooks:\n\n%s\n", t.Path, d.text)
 }
 
@@ -94,9 +94,9 @@ func (t *Target) plan(stateDir string, edit func(*Change, editor) error) (*Chang
 	}
 	c := t.newChange(stateDir, f)
 	if seed != "" {
-		c.receipt.Seed = seed
+		c.memo.Seed = seed
 	}
-	if err := edit(c, editor{d, t, &c.receipt}); err != nil {
+	if err := edit(c, editor{d, t, &c.memo}); err != nil {
 		return nil, unchanged(t.Path, err)
 	}
 	c.installs = t.hasEntries(c.after)
@@ -111,18 +111,18 @@ func unchanged(path string, err error) error {
 func (t *Target) newChange(stateDir string, f file) *Change {
 	c := &Change{
 		before: f, after: f.text,
-		receipt:     receipt{Created: f.missing, Empty: map[string]string{}},
-		receiptPath: t.receiptPath(stateDir, f),
+		memo:     memo{Created: f.missing, Empty: map[string]string{}},
+		memoPath: t.memoPath(stateDir, f),
 	}
-	if t.hasEntries(f.text) { // otherwise any receipt is stale
-		c.loadReceipt()
+	if t.hasEntries(f.text) { // otherwise any memo is stale
+		c.loadMemo()
 	}
-	c.receipt.Path = f.path
+	c.memo.Path = f.path
 	return c
 }
 
-func (t *Target) receiptPath(stateDir string, f file) string {
-	return filepath.Join(stateDir, receiptDir, fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path))))
+func (t *Target) memoPath(stateDir string, f file) string {
+	return filepath.Join(stateDir, memoDir, fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path))))
 }
 
 // hasEntries reports whether a file has our hooks or our telemetry settings.
@@ -135,11 +135,11 @@ func (t *Target) hasHooks(text string) bool {
 	return err == nil && len(editor{document: d, target: t}.entries()) > 0
 }
 
-// loadReceipt ignores a lost or damaged receipt, which costs only formatting.
-func (c *Change) loadReceipt() {
-	var r receipt
-	if text, err := os.ReadFile(c.receiptPath); err == nil && json.Unmarshal(text, &r) == nil && r.Empty != nil {
-		c.receipt = r
+// loadMemo ignores a lost or damaged memo, which costs only formatting.
+func (c *Change) loadMemo() {
+	var r memo
+	if text, err := os.ReadFile(c.memoPath); err == nil && json.Unmarshal(text, &r) == nil && r.Empty != nil {
+		c.memo = r
 	}
 }
 
@@ -201,24 +201,24 @@ func (c *Change) write() error {
 }
 
 func (c *Change) applyInstall() error {
-	if err := os.MkdirAll(filepath.Dir(c.receiptPath), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(c.memoPath), 0o700); err != nil {
 		return err
 	}
-	text, _ := json.Marshal(c.receipt) // only strings and integers
-	if err := client.WriteFile(c.receiptPath, text); err != nil {
+	text, _ := json.Marshal(c.memo) // only strings and integers
+	if err := client.WriteFile(c.memoPath, text); err != nil {
 		return err
 	}
 	return c.before.write(c.after)
 }
 
 func (c *Change) applyUninstall() (err error) {
-	if c.after == "" && c.receipt.Created > 0 {
-		err = c.before.remove(c.receipt.Created - 1)
+	if c.after == "" && c.memo.Created > 0 {
+		err = c.before.remove(c.memo.Created - 1)
 	} else {
 		err = c.before.write(c.after)
 	}
 	if err == nil {
-		_ = platform.Remove(c.receiptPath) // a stale receipt is ignored
+		_ = platform.Remove(c.memoPath) // a stale memo is ignored
 	}
 	return err
 }

@@ -20,7 +20,7 @@
 // tool's settings that turn hooks off.
 //
 // Removing an entry is the inverse of adding it. The file cannot tell whether
-// it, its directory or an empty "hooks" object existed before, so a receipt in
-// the adapter's state directory records that. The receipt holds no settings,
+// it, its directory or an empty "hooks" object existed before, so a memo in
+// the adapter's state directory records that. The memo holds no settings,
 // which may include secrets. Without it, uninstalling still removes all entries.
 package install

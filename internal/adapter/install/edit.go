@@ -14,8 +14,8 @@ import (
 // editor adds and removes a target's entries in a document.
 type editor struct {
 	*document
-	target  *Target
-	receipt *receipt
+	target *Target
+	memo   *memo
 }
 
 // entries returns our handlers, skipping anything of an unknown shape.
@@ -137,7 +137,7 @@ func (e editor) line(n node) int { return 1 + strings.Count(e.text[:n.first.Star
 // remember records an empty container that the user wrote.
 func (e editor) remember(n node) {
 	if bare(e.source(n)) {
-		e.receipt.Empty[n.path()] = e.source(n)
+		e.memo.Empty[n.path()] = e.source(n)
 	}
 }
 
@@ -161,7 +161,7 @@ func (e editor) prune(n node) error {
 		return e.prune(parent) // a matcher without hooks is invalid
 	}
 	rest := e.text[parent.value.StartOffset:n.first.StartOffset] + e.text[n.value.EndOffset:parent.value.EndOffset]
-	original, existed := e.receipt.Empty[parent.path()]
+	original, existed := e.memo.Empty[parent.path()]
 	switch {
 	case !bare(strings.Replace(rest, ",", "", 1)):
 		return e.remove(n)
@@ -176,7 +176,7 @@ func (e editor) prune(n node) error {
 // unseeded returns the text without an empty object that parseSettings added.
 func (e editor) unseeded() string {
 	if e.source(e.root) == "{}" {
-		return strings.TrimSuffix(e.text, e.receipt.Seed)
+		return strings.TrimSuffix(e.text, e.memo.Seed)
 	}
 	return e.text
 }

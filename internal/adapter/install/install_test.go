@@ -174,7 +174,7 @@ func TestRemovalKeepsALineCommentClosed(t *testing.T) {
 	r.want("{\"hooks\":{\"Stop\":[ // c\n1\n]}}")
 }
 
-func TestUninstallWithoutReceipt(t *testing.T) {
+func TestUninstallWithoutMemo(t *testing.T) {
 	r := newRig(t, "codex")
 	r.install()
 	r.state = t.TempDir()

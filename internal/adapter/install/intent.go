@@ -18,7 +18,7 @@ import (
 const intentDir = "intended"
 
 // intent records the hooks that an installation gave a file (R2024). Unlike the
-// receipt, it goes by the path that the tool reads, whatever that links to.
+// memo, it goes by the path that the tool reads, whatever that links to.
 type intent struct {
 	Tool    string   `json:"tool"`
 	Path    string   `json:"path"`
@@ -59,9 +59,9 @@ func (t *Target) saveIntent(stateDir string, labels []string) error {
 }
 
 // dropIntent records that the file is meant to have no hooks. While the file's
-// receipt stays, that takes an empty intent.
-func (t *Target) dropIntent(stateDir, receiptPath string) error {
-	if exists(receiptPath) {
+// memo stays, that takes an empty intent.
+func (t *Target) dropIntent(stateDir, memoPath string) error {
+	if exists(memoPath) {
 		return t.saveIntent(stateDir, nil)
 	}
 	if err := platform.Remove(t.intentPath(stateDir)); !errors.Is(err, fs.ErrNotExist) {
@@ -76,14 +76,14 @@ func readIntent(path string) (i intent, ok bool) {
 }
 
 // intended returns the hooks that f is meant to have. Version 1.0.0 and earlier
-// left only a receipt, which may also be that of a project's telemetry.
+// left only a memo, which may also be that of a project's telemetry.
 func (t *Target) intended(stateDir string, f file) []string {
 	if i, ok := readIntent(t.intentPath(stateDir)); ok {
 		return i.Hooks
 	}
-	receipts, _ := filepath.Glob(filepath.Join(stateDir, receiptDir, t.Tool.Name+"-*.json"))
-	mayBeTelemetry := !t.project && t.exporter != nil && t.exporter.userFile == t.Tool.Layout.UserFile && len(receipts) > 1
-	if !exists(t.receiptPath(stateDir, f)) || (mayBeTelemetry && !t.hasHooks(f.text)) {
+	memos, _ := filepath.Glob(filepath.Join(stateDir, memoDir, t.Tool.Name+"-*.json"))
+	mayBeTelemetry := !t.project && t.exporter != nil && t.exporter.userFile == t.Tool.Layout.UserFile && len(memos) > 1
+	if !exists(t.memoPath(stateDir, f)) || (mayBeTelemetry && !t.hasHooks(f.text)) {
 		return nil
 	}
 	return strings.Fields(releasedHooks[t.Tool.Name])

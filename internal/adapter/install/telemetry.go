@@ -41,8 +41,8 @@ type exporter struct {
 	installed func(text string) bool
 	// conflict returns the name of a setting that is the user's own, or "".
 	conflict func(text string) (string, error)
-	add      func(text string, r *receipt, e Export) (string, error)
-	remove   func(text string, r *receipt) (string, error)
+	add      func(text string, r *memo, e Export) (string, error)
+	remove   func(text string, r *memo) (string, error)
 }
 
 // exporterOf returns the editor of a format, or nil if there is none.
@@ -151,10 +151,10 @@ func (m *Telemetry) Install(stateDir string, hooks *Change, e Export) (*Change, 
 	x := m.user.exporter
 	return m.plan(stateDir, hooks, func(c *Change) (err error) {
 		c.byHand = func() string {
-			text, _ := x.add("", &receipt{Empty: map[string]string{}}, e) // nothing in an empty file conflicts
+			text, _ := x.add("", &memo{Empty: map[string]string{}}, e) // nothing in an empty file conflicts
 			return fmt.Sprintf("Merge this into %s, or into what generates it:\n\n%s\n", m.Path, text)
 		}
-		c.after, err = x.add(c.before.text, &c.receipt, e)
+		c.after, err = x.add(c.before.text, &c.memo, e)
 		return err
 	})
 }
@@ -166,7 +166,7 @@ func (m *Telemetry) Uninstall(stateDir string, hooks *Change) (*Change, error) {
 	return m.plan(stateDir, hooks, func(c *Change) (err error) {
 		c.byHand = removeByHand
 		if x.installed(c.after) {
-			c.after, err = x.remove(c.after, &c.receipt)
+			c.after, err = x.remove(c.after, &c.memo)
 		}
 		return err
 	})
@@ -181,9 +181,9 @@ func (m *Telemetry) plan(stateDir string, hooks *Change, edit func(*Change) erro
 	if f.path == hooks.before.path {
 		c.before.text = hooks.after
 		c.after = hooks.after
-		c.receipt = hooks.receipt
-	} else if c.receipt.Created > 0 && filepath.Dir(f.path) == filepath.Dir(hooks.before.path) {
-		c.receipt.Created = max(c.receipt.Created, hooks.receipt.Created) // the last file takes the directory along
+		c.memo = hooks.memo
+	} else if c.memo.Created > 0 && filepath.Dir(f.path) == filepath.Dir(hooks.before.path) {
+		c.memo.Created = max(c.memo.Created, hooks.memo.Created) // the last file takes the directory along
 	}
 	if err := edit(c); err != nil {
 		return nil, unchanged(m.Path, err)
@@ -196,10 +196,10 @@ func (m *Telemetry) plan(stateDir string, hooks *Change, edit func(*Change) erro
 func (m *Telemetry) OtherHooks(stateDir string) string {
 	own, _ := readFile(m.hooks.Path)
 	paths := []string{m.user.Path}
-	receipts, _ := os.ReadDir(filepath.Join(stateDir, receiptDir))
-	for _, entry := range receipts {
-		var r receipt
-		if text, err := os.ReadFile(filepath.Join(stateDir, receiptDir, entry.Name())); err == nil && json.Unmarshal(text, &r) == nil && r.Path != "" {
+	memos, _ := os.ReadDir(filepath.Join(stateDir, memoDir))
+	for _, entry := range memos {
+		var r memo
+		if text, err := os.ReadFile(filepath.Join(stateDir, memoDir, entry.Name())); err == nil && json.Unmarshal(text, &r) == nil && r.Path != "" {
 			paths = append(paths, r.Path)
 		}
 	}

@@ -109,12 +109,12 @@ func claudeConflict(text string) (string, error) {
 
 // claudeAdd adds the missing variables and updates the address and the key. Any
 // other that exists stays as it is.
-func claudeAdd(text string, r *receipt, export Export) (string, error) {
+func claudeAdd(text string, r *memo, export Export) (string, error) {
 	d, seed, err := parseSettings(text)
 	if err != nil {
 		return "", err
 	}
-	e, isUpdate := editor{document: d, receipt: r}, claudeInstalled(text)
+	e, isUpdate := editor{document: d, memo: r}, claudeInstalled(text)
 	if !isUpdate {
 		r.Kept = nil
 	}
@@ -142,12 +142,12 @@ func claudeAdd(text string, r *receipt, export Export) (string, error) {
 	return e.text, nil
 }
 
-func claudeRemove(text string, r *receipt) (string, error) {
+func claudeRemove(text string, r *memo) (string, error) {
 	d, _, err := parseSettings(text)
 	if err != nil {
 		return "", err
 	}
-	e := editor{document: d, receipt: r}
+	e := editor{document: d, memo: r}
 	err = e.removeAll(func() []node {
 		return slices.DeleteFunc(e.variables(), func(n node) bool { return !n.variable().isOurs() || slices.Contains(r.Kept, n.name) })
 	})

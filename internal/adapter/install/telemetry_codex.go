@@ -78,7 +78,7 @@ func codexConflict(text string) (string, error) {
 	return "", err
 }
 
-func codexAdd(text string, r *receipt, e Export) (string, error) {
+func codexAdd(text string, r *memo, e Export) (string, error) {
 	eol := newline(text)
 	table := strings.ReplaceAll(fmt.Sprintf(codexTable, e.url(), e.Key), "\n", eol)
 	switch {
@@ -101,7 +101,7 @@ func codexAdd(text string, r *receipt, e Export) (string, error) {
 	return text, nil
 }
 
-func codexRemove(text string, r *receipt) (string, error) {
+func codexRemove(text string, r *memo) (string, error) {
 	before, after, err := cutCodexTable(text)
 	if eol := newline(text); after == "" && r.Seed != "" {
 		before = strings.TrimSuffix(before, r.Seed)

@@ -11,7 +11,7 @@ func TestProxyWarning(t *testing.T) {
 	const proxy = "http://ada:password@proxy.example"
 	installed := map[string]string{}
 	for tool, x := range map[string]*exporter{"codex": codexExporter, "claude-code": claudeExporter} {
-		installed[tool], _ = x.add("", &receipt{Empty: map[string]string{}}, testExport)
+		installed[tool], _ = x.add("", &memo{Empty: map[string]string{}}, testExport)
 	}
 	warning := func(tool, settings, address, variables, dotenv string) string {
 		r := newTelemetryRig(t, tool, settings)

@@ -84,7 +84,7 @@ func FuzzTelemetryRoundTrip(f *testing.F) {
 			return
 		}
 		r := newTelemetryRig(t, tool, text)
-		if _, err := r.user.exporter.add(text, &receipt{Empty: map[string]string{}}, testExport); err != nil || r.Conflict() != "" {
+		if _, err := r.user.exporter.add(text, &memo{Empty: map[string]string{}}, testExport); err != nil || r.Conflict() != "" {
 			return
 		}
 		if diff := r.add(testExport).Diff(); !r.Installed() || r.Conflict() != "" || !r.add(testExport).Empty() || strings.Contains(diff, testExport.Key) {

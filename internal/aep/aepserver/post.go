@@ -104,8 +104,8 @@ type body struct {
 	command  fault
 	from     sender // for the log, once events are dropped
 
-	receipt history.Cursor // set by the store
-	lent    int64          // of account, until the store is done, even if the client leaves (R1832)
+	endCursor history.Cursor // set by the store
+	lent      int64          // of account, until the store is done, even if the client leaves (R1832)
 }
 
 // fault is the first line that breaks one check.
@@ -344,7 +344,7 @@ func (b *body) admit(x *serve.Exchange) {
 		b.lent = b.taken
 		b.taken = 0
 		b.line = nil
-		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Sender: b.grant, Receipt: &b.receipt})
+		b.s.store.Submit(store.Submission{Worker: b.w.Worker, Fleet: b.fleet, Events: b.events, From: b, Sender: b.grant, EndCursor: &b.endCursor})
 	}
 }
 
@@ -410,7 +410,7 @@ func (b *body) OnStored(ev *aep.Event, err error) {
 		// Streams may have missed the events, and no later replay has them.
 		unavailable(x, "shutting down")
 	case err == nil:
-		respond(x, 202, []http1.Field{{Name: cursorHeader, Value: b.receipt.String()}}, nil)
+		respond(x, 202, []http1.Field{{Name: cursorHeader, Value: b.endCursor.String()}}, nil)
 	case errors.Is(err, store.ErrInternal):
 		respond(x, 500, textCORSFields, []byte(err.Error()+"\n"))
 	case x.Alive():

@@ -177,8 +177,8 @@ func place(records []Record, previous, end Cursor) Cursor {
 			previous.Index, previous.Whole = r.position+1, i == last
 		}
 		r.After = previous
-		if r.Receipt != nil {
-			*r.Receipt = previous
+		if r.EndCursor != nil {
+			*r.EndCursor = previous
 		}
 	}
 	return previous

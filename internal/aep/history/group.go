@@ -92,9 +92,9 @@ type Record struct {
 	Waited  time.Duration
 	arrived time.Duration // when that was, since the journal was made
 	// After is the place that follows the record. The Journal sets it for its Sink
-	// and its Readers, and copies it to Receipt, if that is set in a submission.
-	After   Cursor
-	Receipt *Cursor
+	// and its Readers, and copies it to EndCursor, if that is set in a submission.
+	After     Cursor
+	EndCursor *Cursor
 }
 
 // Group is one row or message.

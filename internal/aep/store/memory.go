@@ -93,8 +93,8 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *Submission) (n int, full bool
 		if !m.s.ingestKeyed(sub.Fleet, e, run.keys[at], stamp) {
 			return n, true, nil
 		}
-		if sub.Receipt != nil && n == len(sub.Events)-1 {
-			*sub.Receipt = m.CursorOf(e)
+		if sub.EndCursor != nil && n == len(sub.Events)-1 {
+			*sub.EndCursor = m.CursorOf(e)
 		}
 	}
 	return n, false, nil

@@ -57,15 +57,15 @@ func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
 			Kind: kind, Stamp: stamp, Fleet: sub.Fleet.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev,
 		})
 	}
-	p.records[len(p.records)-1].Receipt = sub.Receipt
+	p.records[len(p.records)-1].EndCursor = sub.EndCursor
 	return p
 }
 
 // finish takes the journal's answer to the loop.
 func (p *pending) finish(err error) {
 	p.js.s.settle(p.sub.gate, p.sub.cost)
-	if receipt := p.sub.Receipt; err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
-		*receipt = p.js.Head()
+	if endCursor := p.sub.EndCursor; err == nil && endCursor != nil && endCursor.Kind == 0 { // the batch was trimmed before it was read
+		*endCursor = p.js.Head()
 	}
 	p.err = err
 	w, ahead := p.worker, p.sub.Ahead // the loop may take p back at once

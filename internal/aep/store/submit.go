@@ -22,8 +22,8 @@ type Submission struct {
 	MayWait bool
 	// Ahead marks the copy of a command, which need not wait for other events (R868).
 	Ahead bool
-	// receipt, if set, gets the place after the last event before OnStored succeeds.
-	Receipt *history.Cursor
+	// EndCursor, if set, gets the place after the last event before OnStored succeeds.
+	EndCursor *history.Cursor
 
 	gate *gate // nil unless it counts there
 	cost int
