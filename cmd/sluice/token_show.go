@@ -156,12 +156,12 @@ func claimDelay(claimed, inForce string) string {
 }
 
 func claimTime(t, now time.Time) string {
-	switch stamp, distance := t.UTC().Format(time.RFC3339), t.Sub(now).Abs().Round(time.Second); {
+	switch timestamp, distance := t.UTC().Format(time.RFC3339), t.Sub(now).Abs().Round(time.Second); {
 	case t.IsZero():
 		return ""
 	case t.After(now):
-		return fmt.Sprintf("%s (in %v)", stamp, distance)
+		return fmt.Sprintf("%s (in %v)", timestamp, distance)
 	default:
-		return fmt.Sprintf("%s (%v ago)", stamp, distance)
+		return fmt.Sprintf("%s (%v ago)", timestamp, distance)
 	}
 }

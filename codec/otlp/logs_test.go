@@ -171,8 +171,8 @@ func TestTimesOfLogRecords(t *testing.T) {
 		r.TimeUnixNano, r.ObservedTimeUnixNano = at, observed
 		return r
 	}
-	const stamp = "2027-01-15T08:00:00.002Z"
-	r := mapBoth(t, logs(nil, start(nanos(3), nanos(9), stamp), start(0, nanos(9), stamp), start(0, nanos(1), "soon")))
+	const timestamp = "2027-01-15T08:00:00.002Z"
+	r := mapBoth(t, logs(nil, start(nanos(3), nanos(9), timestamp), start(0, nanos(9), timestamp), start(0, nanos(1), "soon")))
 	wantEvents(t, r, func(e Event) string { return e.Time.Format("05.000") }, "00.001", "00.002", "00.003")
 
 	before := time.Now().Truncate(time.Second)

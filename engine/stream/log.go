@@ -18,10 +18,10 @@ var ErrOverrun = errors.New("stream: position is no longer held")
 // finds a different entry in its slot has been overrun.
 type Log struct {
 	// Immutable after construction.
-	slots    []atomic.Pointer[Entry]
-	stamps   []atomic.Uint32 // when each slot was filled; Entry has no room for it
-	mask     Pos
-	maxBytes int64
+	slots      []atomic.Pointer[Entry]
+	timestamps []atomic.Uint32 // when each slot was filled; Entry has no room for it
+	mask       Pos
+	maxBytes   int64
 
 	// Guarded by mu.
 	mu    sync.Mutex
@@ -41,7 +41,7 @@ type Log struct {
 // bytes. A single entry may exceed bytes.
 func NewLog(entries int, bytes int64) *Log {
 	n := 1 << bits.Len(uint(max(entries, 2)-1))
-	l := &Log{slots: make([]atomic.Pointer[Entry], n), stamps: make([]atomic.Uint32, n), mask: Pos(n - 1), maxBytes: bytes}
+	l := &Log{slots: make([]atomic.Pointer[Entry], n), timestamps: make([]atomic.Uint32, n), mask: Pos(n - 1), maxBytes: bytes}
 	l.blockEntries = Pos(min(max(n/minBlocks, 1), BlockEntries))
 	l.blocks = make([]blockSlot, Pos(n)/l.blockEntries+1) // both ends may lie within a block
 	l.next.Store(1)
@@ -52,7 +52,7 @@ func NewLog(entries int, bytes int64) *Log {
 // Append gives e the next position and publishes it. Any goroutine. An entry
 // is appended once.
 func (l *Log) Append(e *Entry) Pos {
-	now := stampNow()
+	now := timestampNow()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := Pos(l.next.Load())
@@ -63,7 +63,7 @@ func (l *Log) Append(e *Entry) Pos {
 	}
 	l.bytes += size
 	l.total.Add(size)
-	l.stamps[p&l.mask].Store(uint32(now))
+	l.timestamps[p&l.mask].Store(uint32(now))
 	l.slots[p&l.mask].Store(e)
 	l.next.Store(uint64(p) + 1)
 	return p

@@ -30,7 +30,7 @@ type Frame struct {
 	Pos   Pos    // dense
 	Kind  uint8  // below MaxKinds
 
-	published stamp
+	published timestamp
 }
 
 // Bounds is how much a ring holds when no stream needs more (F29). Both are
@@ -113,7 +113,7 @@ func (r *Ring) Publish(seq int64, kind uint8, frame []byte) (Pos, error) {
 	case len(frame) == 0:
 		return 0, ErrNoBytes
 	}
-	f := &Frame{Bytes: frame, Seq: seq, Kind: kind, published: stampNow()}
+	f := &Frame{Bytes: frame, Seq: seq, Kind: kind, published: timestampNow()}
 	size := int64(len(frame))
 	r.mu.Lock()
 	defer r.mu.Unlock()

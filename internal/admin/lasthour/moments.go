@@ -33,5 +33,5 @@ func (r *Recorder) Note(now time.Time, kind, text string) {
 		}
 		r.moments = slices.Delete(r.moments, drop, drop+1)
 	}
-	r.moments = append(r.moments, adminapi.Moment{Time: r.stampLocked(now), Kind: kind, Text: text})
+	r.moments = append(r.moments, adminapi.Moment{Time: r.timestampLocked(now), Kind: kind, Text: text})
 }

@@ -39,9 +39,9 @@ type Recorder struct {
 
 func mergedSlot(sample int) int { return liveSlots + sample/merged%mergedSlots }
 
-// stampLocked returns now in milliseconds. Stamps grow even if the clock is set
+// timestampLocked returns now in milliseconds. Timestamps grow even if the clock is set
 // back, so that readers can use them as cursors.
-func (r *Recorder) stampLocked(now time.Time) int64 {
+func (r *Recorder) timestampLocked(now time.Time) int64 {
 	r.newest = max(now.UnixMilli(), r.newest+1)
 	return r.newest
 }
@@ -52,7 +52,7 @@ func (r *Recorder) Add(now time.Time, points []report.Point) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	live, old := r.samples%liveSlots, mergedSlot(r.samples)
-	at := r.stampLocked(now)
+	at := r.timestampLocked(now)
 	r.times[live], r.times[old] = at, at
 	for i, p := range points {
 		if i == len(r.tracks) {

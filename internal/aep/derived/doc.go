@@ -194,7 +194,7 @@
 //   - Telling buffers, summaries and totals of a loss separately: each counts in another
 //     unit, and every caller had to know which of them its cause reaches.
 //   - Erasing a fleet by a reset: that would end the streams of all other fleets.
-//   - Telling an erased fleet's totals by their stamps: a node that has missed the marker adds
+//   - Telling an erased fleet's totals by their timed places: a node that has missed the marker adds
 //     new events to the old day, which then looks new.
 //   - A whole save for each erasure: a thousand of them would push others' events out of the stream.
 //   - New fields in the existing items: version 1.1.0 takes them for damage, so it could run

@@ -33,15 +33,15 @@ const anySource = ""
 type position struct {
 	key
 	at      point
-	stamp   uint64 // of the last event; newer is higher
+	recency uint64 // of the last event; newer is higher
 	unknown bool   // it was reported that the relay does not know the name
 }
 
 // positions is what a reader without a cursor resumes from. The zero value is
 // empty.
 type positions struct {
-	of    map[key]*position
-	stamp uint64
+	of      map[key]*position
+	recency uint64
 }
 
 // advance records an event, and reports whether that evicted other positions. It
@@ -63,17 +63,17 @@ func (ps *positions) advance(k key, at point) (evicted bool) {
 		p = &position{key: k, at: at}
 		ps.of[k] = p
 	}
-	ps.stamp++
+	ps.recency++
 	if p.at.compare(at) < 0 {
 		p.at = at
 	}
-	p.stamp, p.unknown = ps.stamp, false
+	p.recency, p.unknown = ps.recency, false
 	return evicted
 }
 
 // sorted returns the positions, most recently active first.
 func (ps *positions) sorted() []*position {
-	return slices.SortedFunc(maps.Values(ps.of), func(a, b *position) int { return cmp.Compare(b.stamp, a.stamp) })
+	return slices.SortedFunc(maps.Values(ps.of), func(a, b *position) int { return cmp.Compare(b.recency, a.recency) })
 }
 
 // named returns the positions of a name's sources.

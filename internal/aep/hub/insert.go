@@ -69,7 +69,7 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 // Spend makes an event's changes to the totals of usage.
 func (f *Fleet) Spend(w summary.Write, added summary.Added) {
 	if added.Usage != nil {
-		f.Usage.Add(usage.Stamp{Batch: w.Stored.Batch, Index: w.Stored.Index, Millis: w.Millis}, added.Usage)
+		f.Usage.Add(usage.TimedPlace{Batch: w.Stored.Batch, Index: w.Stored.Index, Millis: w.Millis}, added.Usage)
 	}
 }
 

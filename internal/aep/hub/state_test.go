@@ -61,7 +61,7 @@ func TestASocketAsksAndGetsCommandsWhileItsFleetIsHeld(t *testing.T) {
 	f := r.Hub.Find("blue")
 	f.Usage = usage.NewBooks(2, now).Of(f.Name)
 	for i := range uint64(12_000) {
-		f.Usage.Add(usage.Stamp{Millis: now.UnixMilli()}, &usage.Change{Spent: usage.Spending{Session: i + 1}})
+		f.Usage.Add(usage.TimedPlace{Millis: now.UnixMilli()}, &usage.Change{Spent: usage.Spending{Session: i + 1}})
 	}
 	r.Hub.Memory = memory.Plan{Limit: 8 << 20, Buffers: 1 << 20, Budget: 1 << 20}
 	r.Hub.FitMemory(false)

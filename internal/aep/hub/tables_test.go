@@ -198,7 +198,7 @@ func TestTheFleetWithMostTotalsWaitsUntilTheyExpire(t *testing.T) {
 	spend := func(f *Fleet, sessions uint64) {
 		for i := range sessions {
 			spent := usage.Spending{Session: i + 1, Millis: now.UnixMilli(), Amounts: usage.Amounts{Input: 1}}
-			f.Usage.Add(usage.Stamp{Millis: now.UnixMilli()}, &usage.Change{Spent: spent})
+			f.Usage.Add(usage.TimedPlace{Millis: now.UnixMilli()}, &usage.Change{Spent: spent})
 		}
 	}
 	modest, large := fleets[0], fleets[1]
@@ -235,7 +235,7 @@ func TestAHeldFleetKeepsHalfOfItsMarginForQuestions(t *testing.T) {
 	now := time.Now().UnixMilli()
 	spend := func(session int) {
 		spent := usage.Spending{Session: usage.SessionKey(strconv.Itoa(session)), Millis: now, Amounts: usage.Amounts{Input: 1}}
-		f.Usage.Add(usage.Stamp{Millis: now}, &usage.Change{Spent: spent})
+		f.Usage.Add(usage.TimedPlace{Millis: now}, &usage.Change{Spent: spent})
 	}
 	const tokens = `,"data":{"gen_ai.usage.input_tokens":1}`
 	known := eventWith(t, "0", aep.TypeUsage, tokens)

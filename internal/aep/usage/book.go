@@ -28,7 +28,7 @@ type Book struct {
 }
 
 // Add makes the change that one event causes, except on days that have counted it.
-func (b *Book) Add(at Stamp, change *Change) {
+func (b *Book) Add(at TimedPlace, change *Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var room [2]posting
@@ -42,13 +42,13 @@ func (b *Book) Add(at Stamp, change *Change) {
 	if spent := &change.Spent; DayOf(at.Millis) >= b.first {
 		p := posting{at: at, date: DayOf(at.Millis), names: spent.Names, slot: slotOf(spent.Millis, at.Millis)}
 		p.amounts = b.receipts.correct(at, spent)
-		// Even if its receipt has left nothing, the day must get the event's stamp. A receipt
+		// Even if its receipt has left nothing, the day must get the event's timed place. A receipt
 		// corrects an event only once, and the log may be read again.
 		if spent.Amounts != (Amounts{}) {
 			postings = append(postings, p)
 		}
 	}
-	// The first posting gives its day the event's stamp, so all are judged before any is applied.
+	// The first posting gives its day the event's timed place, so all are judged before any is applied.
 	postings = slices.DeleteFunc(postings, func(p posting) bool {
 		d := b.days[p.date]
 		return d != nil && d.written.covers(at)

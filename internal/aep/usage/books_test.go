@@ -13,9 +13,9 @@ import (
 
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 
-// stampAt is that of a batch which was stored some time after noon.
-func stampAt(batch uint64, after time.Duration) Stamp {
-	return Stamp{Batch: batch, Millis: noon.Add(after).UnixMilli()}
+// placeAt is that of a batch which was stored some time after noon.
+func placeAt(batch uint64, after time.Duration) TimedPlace {
+	return TimedPlace{Batch: batch, Millis: noon.Add(after).UnixMilli()}
 }
 
 func tokens(n int64, names Names) *Change {
@@ -24,7 +24,7 @@ func tokens(n int64, names Names) *Change {
 
 // spend adds a token that was stored some days after noon.
 func spend(b *Book, batch uint64, days int, names Names) {
-	b.Add(stampAt(batch, time.Duration(days)*24*time.Hour), tokens(1, names))
+	b.Add(placeAt(batch, time.Duration(days)*24*time.Hour), tokens(1, names))
 }
 
 // tokensBy lists the tokens of each key, in the order of the keys.
@@ -90,7 +90,7 @@ func TestUsageCountsWhenItHappened(t *testing.T) {
 		b := NewBooks(30, noon).Of("f")
 		change := tokens(1, Names{})
 		change.Spent.Millis = noon.Add(-ago).UnixMilli()
-		b.Add(stampAt(1, 0), change)
+		b.Add(placeAt(1, 0), change)
 		wantTokens(t, b, hourOf, want)
 	}
 	f(0, "01-31@12=1")
@@ -107,7 +107,7 @@ func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
 	for i, daysAgo := range []int{0, 2, 3} {
 		change := tokens(1, Names{})
 		change.Spent.Millis = noon.AddDate(0, 0, -daysAgo).UnixMilli()
-		b.Add(stampAt(uint64(i+1), 0), change)
+		b.Add(placeAt(uint64(i+1), 0), change)
 	}
 	var found []string
 	b.Each(0, DayOf(noon.UnixMilli())-1, func(t Total) { found = append(found, dayOf(t)) })
@@ -120,12 +120,12 @@ func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
 func TestAMoveKeepsTheHours(t *testing.T) {
 	b := NewBooks(9, noon).Of("f")
 	twin, adapter := Names{"twin"}, Names{"adapter"}
-	b.Add(stampAt(1, 0), tokens(5, twin)) // of another session
-	b.Add(stampAt(2, time.Hour), tokens(3, twin))
-	b.Add(stampAt(3, 2*time.Hour), tokens(4, twin))
+	b.Add(placeAt(1, 0), tokens(5, twin)) // of another session
+	b.Add(placeAt(2, time.Hour), tokens(3, twin))
+	b.Add(placeAt(3, 2*time.Hour), tokens(4, twin))
 	move := &Change{Moves: []Move{{Entry{DayOf(noon.UnixMilli()), twin, Amounts{Input: 7}}, adapter}}}
 	for range 2 { // the log is read again
-		b.Add(stampAt(4, 20*time.Hour), move)
+		b.Add(placeAt(4, 20*time.Hour), move)
 	}
 	wantTokens(t, b, func(t Total) string { return projectOf(t) + hourOf(t) }, "adapter01-31@13=3 adapter01-31@14=4 twin01-31@12=5")
 }
@@ -139,11 +139,11 @@ func TestALargeTeamHasExactRows(t *testing.T) {
 	}
 	const lines = 2000 * 10 * 5
 	for i := range lines {
-		s.Of("f").Add(stampAt(uint64(i+1), 0), tokens(int64(i+1), namesOf(i)))
+		s.Of("f").Add(placeAt(uint64(i+1), 0), tokens(int64(i+1), namesOf(i)))
 	}
 	s.Fit(noon)
 	saved.save(s)
-	s.Of("f").Add(stampAt(lines+1, time.Hour), tokens(1, Names{"other"}))
+	s.Of("f").Add(placeAt(lines+1, time.Hour), tokens(1, Names{"other"}))
 	if n := saved.save(s); n != 3 {
 		t.Errorf("one event changed %d items, want its page, the outline and the extent", n)
 	}
@@ -197,10 +197,10 @@ func TestOldHoursFoldIntoTheirDays(t *testing.T) {
 	b := s.Of("f")
 	late := tokens(4, Names{})
 	late.Spent.Millis = noon.Add(-13 * time.Hour).UnixMilli()
-	b.Add(stampAt(1, 0), tokens(1, Names{}))
-	b.Add(stampAt(2, time.Hour), late)
-	b.Add(stampAt(3, time.Hour), tokens(2, Names{}))
-	b.Add(stampAt(4, 24*time.Hour), tokens(8, Names{}))
+	b.Add(placeAt(1, 0), tokens(1, Names{}))
+	b.Add(placeAt(2, time.Hour), late)
+	b.Add(placeAt(3, time.Hour), tokens(2, Names{}))
+	b.Add(placeAt(4, 24*time.Hour), tokens(8, Names{}))
 	saved.save(s)
 	s.Fit(noon.AddDate(0, 0, hourlyDays-1))
 	wantTokens(t, b, hourOf, "01-30@23=4 01-31@12=1 01-31@13=2 02-01@12=8")
@@ -215,10 +215,10 @@ func TestTheFleetWithMostHoursFoldsItsOldest(t *testing.T) {
 	s := NewBooks(9, noon)
 	s.budget.extraCells = 3
 	for i, hour := range []time.Duration{0, 1, 2, 24, 25, 26} {
-		s.Of("busy").Add(stampAt(uint64(i+1), hour*time.Hour), tokens(1, Names{}))
+		s.Of("busy").Add(placeAt(uint64(i+1), hour*time.Hour), tokens(1, Names{}))
 	}
-	s.Of("calm").Add(stampAt(7, -24*time.Hour), tokens(1, Names{}))
-	s.Of("calm").Add(stampAt(8, -23*time.Hour), tokens(1, Names{}))
+	s.Of("calm").Add(placeAt(7, -24*time.Hour), tokens(1, Names{}))
+	s.Of("calm").Add(placeAt(8, -23*time.Hour), tokens(1, Names{}))
 	s.Fit(noon)
 	wantTokens(t, s.Of("busy"), hourOf, "01-31@-1=3 02-01@12=1 02-01@13=1 02-01@14=1")
 	wantTokens(t, s.Of("calm"), hourOf, "01-30@12=1 01-30@13=1")
@@ -229,9 +229,9 @@ func TestBeyondItsMemoryADayKeepsItsLargestLines(t *testing.T) {
 	s, saved := NewBooks(9, noon), shelf{}
 	const lines = 3 * maxOutlineLines
 	for i := range lines {
-		s.Of("f").Add(stampAt(uint64(i+1), 0), tokens(1, Names{fmt.Sprint(i % 100), fmt.Sprint(i / 100)}))
+		s.Of("f").Add(placeAt(uint64(i+1), 0), tokens(1, Names{fmt.Sprint(i % 100), fmt.Sprint(i / 100)}))
 	}
-	s.Of("f").Add(stampAt(lines+1, 0), tokens(1000, Names{"large"}))
+	s.Of("f").Add(placeAt(lines+1, 0), tokens(1000, Names{"large"}))
 	saved.save(s)
 	s.budget.bytes = 1
 	s.Fit(noon)
@@ -267,10 +267,10 @@ func TestZeroDaysEraseEverything(t *testing.T) {
 	s, saved := NewBooks(2, noon), shelf{}
 	change := tokens(1, Names{})
 	change.Spent.Session = 1
-	s.Of("f").Add(stampAt(1, 0), change)
+	s.Of("f").Add(placeAt(1, 0), change)
 	saved.save(s)
 	s, _ = saved.open(0)
-	s.Of("f").Add(stampAt(2, 0), change)
+	s.Of("f").Add(placeAt(2, 0), change)
 	if due, changed := s.TakeDue(), saved.save(s); !due || changed != 4 || len(saved) != 0 {
 		t.Errorf("due: %t; %d items changed, and %d are left", due, changed, len(saved))
 	}

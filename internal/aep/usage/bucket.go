@@ -85,7 +85,7 @@ func (s *Books) UseBucket(has bool) {
 	}
 	s.hasBucket = has
 	s.eachBookLocked(func(_ string, b *Book) {
-		b.recent = recentPostings{isKept: has, dropped: Stamp{Millis: time.Now().UnixMilli()}}
+		b.recent = recentPostings{isKept: has, dropped: TimedPlace{Millis: time.Now().UnixMilli()}}
 		for date, d := range b.days {
 			b.changedLocked(date, d)
 		}

@@ -32,8 +32,8 @@ func newClusterRig(t *testing.T) *clusterRig {
 	return &clusterRig{t: t, boot: "first", bucket: shelf{}, all: NewBooks(9, noon).Of("f")}
 }
 
-func (r *clusterRig) stampOf(batch uint64) Stamp {
-	return stampAt(batch, r.began+time.Duration(batch)*time.Millisecond)
+func (r *clusterRig) placeOf(batch uint64) TimedPlace {
+	return placeAt(batch, r.began+time.Duration(batch)*time.Millisecond)
 }
 
 func (r *clusterRig) last() uint64 { return uint64(len(r.changes)) }
@@ -43,7 +43,7 @@ func (r *clusterRig) publish(n int) {
 		change := tokens(int64(r.last()+1), Names{fmt.Sprint(r.last() % 3)})
 		change.Spent.Millis = noon.Add(-time.Duration(r.last()%4) * 10 * time.Hour).UnixMilli()
 		r.changes = append(r.changes, change)
-		r.all.Add(r.stampOf(r.last()), change)
+		r.all.Add(r.placeOf(r.last()), change)
 	}
 }
 
@@ -54,7 +54,7 @@ func (r *clusterRig) start(days int, trimmed uint64, checkpoint shelf) *node {
 	n.ChangeLog()
 	n.Load(checkpoint.items(), r.last())
 	n.LoadBucket(n.pull(), r.boot, r.last())
-	firstMillis := func() int64 { return r.stampOf(trimmed + 1).Millis }
+	firstMillis := func() int64 { return r.placeOf(trimmed + 1).Millis }
 	n.Begin(firstMillis)
 	n.NoteLoss("", trimmed, firstMillis)
 	n.Recounted()
@@ -65,7 +65,7 @@ func (r *clusterRig) start(days int, trimmed uint64, checkpoint shelf) *node {
 func (n *node) readTo(batch uint64) {
 	for n.read < batch {
 		n.read++
-		n.Of("f").Add(n.r.stampOf(n.read), n.r.changes[n.read-1])
+		n.Of("f").Add(n.r.placeOf(n.read), n.r.changes[n.read-1])
 	}
 }
 
@@ -91,8 +91,8 @@ func (n *node) pull() (p Pulled) {
 
 // sync returns how many items it has written.
 func (n *node) sync() (written int) {
-	now := n.r.stampOf(n.r.last()).Millis
-	read := Progress{Boot: n.r.boot, Batch: n.read, Millis: n.r.stampOf(n.read).Millis}
+	now := n.r.placeOf(n.r.last()).Millis
+	read := Progress{Boot: n.r.boot, Batch: n.read, Millis: n.r.placeOf(n.read).Millis}
 	n.Pull(n.pull(), read, time.UnixMilli(now))
 	err := n.Push(read, false, func(it history.Item) error {
 		written++
@@ -128,7 +128,7 @@ func (r *clusterRig) settle() {
 
 func exactly(t Total) string { return projectOf(t) + "/" + hourOf(t) }
 
-func (n *node) wantAll(since Stamp) {
+func (n *node) wantAll(since TimedPlace) {
 	n.r.t.Helper()
 	wantTokens(n.r.t, n.Of("f"), exactly, tokensBy(n.r.all, exactly))
 	if got := n.CompleteSince(n.Of("f")).UnixMilli(); got != since.Millis {
@@ -160,7 +160,7 @@ func TestEveryNodeGetsWhatOneHasCounted(t *testing.T) {
 				}
 			}
 			r.settle()
-			witness.wantAll(r.stampOf(1))
+			witness.wantAll(r.placeOf(1))
 			for _, n := range r.nodes {
 				wantTokens(t, n.Of("f"), exactly, tokensBy(r.all, exactly))
 			}
@@ -168,7 +168,7 @@ func TestEveryNodeGetsWhatOneHasCounted(t *testing.T) {
 			r.settle()
 			r.start(9, r.last(), nil)
 			for _, n := range r.nodes {
-				n.wantAll(r.stampOf(1))
+				n.wantAll(r.placeOf(1))
 			}
 		})
 	}
@@ -199,7 +199,7 @@ func TestAHoleThatNoNodeCanFillIsReported(t *testing.T) {
 	r.settle()
 	n := r.start(9, 6, nil)
 	wantTokens(t, n.Of("f"), func(Total) string { return "" }, "=12")
-	if got := n.CompleteSince(n.Of("f")).UnixMilli(); got != r.stampOf(6).Millis {
+	if got := n.CompleteSince(n.Of("f")).UnixMilli(); got != r.placeOf(6).Millis {
 		t.Errorf("complete since %d ms after noon", got-noon.UnixMilli())
 	}
 }
@@ -208,7 +208,7 @@ func TestAHoleThatNoNodeCanFillIsReported(t *testing.T) {
 func TestCountingGoesOnInANewLog(t *testing.T) {
 	r := newClusterRig(t)
 	r.publish(9)
-	since := r.stampOf(1)
+	since := r.placeOf(1)
 	n := r.start(9, 0, nil)
 	r.settle()
 	r.boot, r.began, r.changes = "second", time.Hour, nil
@@ -228,7 +228,7 @@ func TestRecentEventsOfTheOldLogCountOnce(t *testing.T) {
 	for _, noticesLate := range []bool{false, true} {
 		r := newClusterRig(t)
 		r.publish(9)
-		since := r.stampOf(1)
+		since := r.placeOf(1)
 		first, second := r.start(9, 0, nil), r.start(9, 0, nil)
 		r.settle()
 		r.boot, r.began, r.changes = "second", time.Second, nil

@@ -41,7 +41,7 @@ type Spending struct {
 
 // posting is one change to one day, after the receipts have corrected it.
 type posting struct {
-	at      Stamp
+	at      TimedPlace
 	date    Day // of the arrival
 	names   Names
 	amounts Amounts

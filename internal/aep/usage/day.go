@@ -16,8 +16,8 @@ const (
 
 // version says how much a copy of a day knows, so that two copies can be compared.
 type version struct {
-	written Stamp // the latest event that it has counted
-	weight  int64 // of all its amounts
+	written TimedPlace // the latest event that it has counted
+	weight  int64      // of all its amounts
 	// vague is the part of the weight that came from an outline, and so lacks its real
 	// time and perhaps its names.
 	vague  int64
@@ -36,7 +36,7 @@ type day struct {
 
 	open       *lineTable // nil unless the day is being written
 	extraCells int        // see lineTable
-	loaded     Stamp      // the events up to here came with a stored copy, not one by one
+	loaded     TimedPlace // the events up to here came with a stored copy, not one by one
 }
 
 // dayOfOutline returns the day that an outline describes.
@@ -156,7 +156,7 @@ func (d *day) add(names Names, c cell) Names {
 
 // post applies a posting, and replaces its names with ones that share no event's bytes.
 func (d *day) post(p *posting) {
-	d.written = Stamp{p.at.Batch, p.at.Index, max(p.at.Millis, d.written.Millis)}
+	d.written = TimedPlace{p.at.Batch, p.at.Index, max(p.at.Millis, d.written.Millis)}
 	d.weight = sum(d.weight, p.weight())
 	if p.to == nil {
 		p.names = d.add(p.names, cell{p.slot, p.amounts})
@@ -169,7 +169,7 @@ func (d *day) post(p *posting) {
 }
 
 // absorb adds what another copy has beyond this one, as far as their outlines tell. Both
-// then have the same weight and stamp.
+// then have the same weight and timed place.
 func (d *day) absorb(other *day) {
 	theirs, _ := unpackOutline(other.packedOutline())
 	ours := d.table().outline
@@ -198,7 +198,7 @@ func (d *day) absorb(other *day) {
 	d.written = other.written
 	d.loaded = other.written
 	d.outline = nil
-	clear(d.pages) // each has the stamp, which may have gone back
+	clear(d.pages) // each has the timed place, which may have gone back
 }
 
 // adjust changes a line by amounts of an unknown time. They are negative where the other

@@ -8,7 +8,7 @@
 //
 // A [Book] files an event under the UTC day of its arrival, and notes inside that day when it
 // happened: up to seven days earlier, by the hour. So late usage changes only today's data,
-// and every day covers one stretch of the log. A day has the [Stamp] of the last event that
+// and every day covers one stretch of the log. A day has the [TimedPlace] of the last event that
 // it has counted, so the log can be read again from anywhere.
 //
 // A day has a line for each combination of names, and a line has a cell for each time. Only a
@@ -33,7 +33,7 @@
 // that heavier than its own, and takes it. B's extent reaches past the hole, so A is complete
 // again. Had A written first, B would have found that copy lighter, and replaced it.
 //
-// Rejected: letting the later stamp win, as 1.1.0 does, spreads the hole to every node. Adding
+// Rejected: letting the later timed place win, as 1.1.0 does, spreads the hole to every node. Adding
 // up a share for each node, as a counter CRDT does, fails because all nodes count all events.
 //
 // # Files

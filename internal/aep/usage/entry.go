@@ -129,8 +129,8 @@ type Total struct {
 	Amounts
 }
 
-// Stamp says where and when an event was stored. Without a history, Batch is 0.
-type Stamp struct {
+// TimedPlace says where and when an event was stored. Without a history, Batch is 0.
+type TimedPlace struct {
 	Batch  uint64
 	Index  uint32
 	Millis int64
@@ -138,25 +138,25 @@ type Stamp struct {
 
 // covers reports whether an event is not later than s. The time decides too, because a
 // restored log can use a batch's number again.
-func (s Stamp) covers(event Stamp) bool {
+func (s TimedPlace) covers(event TimedPlace) bool {
 	inOrder := event.Batch < s.Batch || (event.Batch == s.Batch && event.Index <= s.Index)
 	return event.Batch != 0 && inOrder && event.Millis <= s.Millis
 }
 
-// compare orders the stamps of two copies of the same totals. The time comes first: in a
-// stamp of totals it never goes back, while a new log numbers its batches from 1 again.
-func (s Stamp) compare(other Stamp) int {
+// compare orders the timed places of two copies of the same totals. The time comes first: in a
+// timed place of totals it never goes back, while a new log numbers its batches from 1 again.
+func (s TimedPlace) compare(other TimedPlace) int {
 	return cmp.Or(cmp.Compare(s.Millis, other.Millis), cmp.Compare(s.Batch, other.Batch), cmp.Compare(s.Index, other.Index))
 }
 
-func later(a, b Stamp) Stamp {
+func later(a, b TimedPlace) TimedPlace {
 	if a.compare(b) < 0 {
 		return b
 	}
 	return a
 }
 
-func (s *Stamp) describe(c *fields.Codec) {
+func (s *TimedPlace) describe(c *fields.Codec) {
 	fields.Number(c, &s.Batch)
 	fields.Number(c, &s.Index)
 	fields.Number(c, &s.Millis)

@@ -10,8 +10,8 @@ import (
 // stored copy hides. readUpTo is the last batch that the book has been given.
 //
 // The heavier copy knows more, because counting only ever adds weight: a copy that is
-// lighter at the same place in the log has missed something. Stamps alone cannot tell that. A
-// node that restarts after a turnover of the stream has the latest stamp and the least weight.
+// lighter at the same place in the log has missed something. Timed places alone cannot tell that. A
+// node that restarts after a turnover of the stream has the latest timed place and the least weight.
 //
 // The heavier copy may be vague, though, as when version 1.1.0 has added to the outline.
 // The lighter one then stays, and absorbs only the difference.
@@ -75,7 +75,7 @@ const (
 type recentPostings struct {
 	isKept   bool // only with a bucket
 	postings []posting
-	dropped  Stamp // the latest that is gone
+	dropped  TimedPlace // the latest that is gone
 }
 
 func (r *recentPostings) add(p *posting) {
@@ -104,12 +104,12 @@ func (r *recentPostings) drop(n int) {
 	}
 }
 
-// reaches reports whether all postings after a stamp are there.
-func (r *recentPostings) reaches(s Stamp) bool { return r.isKept && s.compare(r.dropped) >= 0 }
+// reaches reports whether all postings after a timed place are there.
+func (r *recentPostings) reaches(s TimedPlace) bool { return r.isKept && s.compare(r.dropped) >= 0 }
 
-// after returns a day's postings that are later than a copy's stamp. Their batches cannot
+// after returns a day's postings that are later than a copy's timed place. Their batches cannot
 // tell that: those of a log that has been replaced may have the higher numbers.
-func (r *recentPostings) after(date Day, s Stamp) (postings []posting) {
+func (r *recentPostings) after(date Day, s TimedPlace) (postings []posting) {
 	for _, p := range r.postings {
 		if p.date == date && p.at.compare(s) > 0 {
 			postings = append(postings, p)

@@ -22,7 +22,7 @@ const (
 // outline is a day as version 1.1.0 stores it: without times, with few lines, and with
 // the name Other for its overflow. Its sum is exact.
 type outline struct {
-	written Stamp // the latest event that it has counted
+	written TimedPlace // the latest event that it has counted
 	names   [dimensions][]string
 	lines   []outlineLine
 }

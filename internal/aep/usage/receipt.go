@@ -20,7 +20,7 @@ const maxOpenRuns = 8
 // nothing, so a missing or outdated receipt does no harm.
 type receipt struct {
 	session uint64
-	written Stamp
+	written TimedPlace
 	weight  int64 // of the summary, after the latest event
 
 	counted extentOfEvents

@@ -37,7 +37,7 @@ func (r *sessionRig) report(seq, minutes, n int64, isTotal bool) {
 		Before: r.counted, After: r.counted + grown,
 	}}
 	for range 2 { // the log is read again
-		s.Of("f").Add(stampAt(r.batch, time.Hour), change)
+		s.Of("f").Add(placeAt(r.batch, time.Hour), change)
 	}
 	r.counted += grown
 	r.saved.save(s)
@@ -101,7 +101,7 @@ func TestReceiptsAreBounded(t *testing.T) {
 		for run := range uint64(2 * maxOpenRuns) {
 			change := tokens(1, Names{})
 			change.Spent.Session, change.Spent.Run = (i+1)*receiptPages, run+1
-			b.Add(Stamp{Batch: i + 1, Index: uint32(run), Millis: noon.UnixMilli()}, change)
+			b.Add(TimedPlace{Batch: i + 1, Index: uint32(run), Millis: noon.UnixMilli()}, change)
 		}
 	}
 	kept := b.receipts.pages[0].bySession

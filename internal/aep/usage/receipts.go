@@ -59,7 +59,7 @@ func (rs *receipts) page(number int) *receiptPage {
 }
 
 // correct returns the part of an event's spending that the totals do not have yet.
-func (rs *receipts) correct(at Stamp, s *Spending) Amounts {
+func (rs *receipts) correct(at TimedPlace, s *Spending) Amounts {
 	if s.Session == 0 {
 		return s.Amounts
 	}
@@ -72,7 +72,7 @@ func (rs *receipts) correct(at Stamp, s *Spending) Amounts {
 	case r.written.covers(at): // the log is being read again, and the day knows what it has
 		return s.Amounts
 	default:
-		r.written = Stamp{at.Batch, at.Index, max(at.Millis, r.written.Millis)}
+		r.written = TimedPlace{at.Batch, at.Index, max(at.Millis, r.written.Millis)}
 	}
 	p.changes++
 	return r.correct(s)
@@ -136,7 +136,7 @@ func (rs *receipts) merge(number int, data []byte, upTo uint64) (mayStay bool) {
 		return false
 	}
 	mayStay = true
-	stored := make(map[uint64]Stamp, len(list))
+	stored := make(map[uint64]TimedPlace, len(list))
 	for _, r := range list {
 		stored[r.session] = r.written
 		own := p.bySession[r.session]

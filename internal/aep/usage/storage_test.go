@@ -17,7 +17,7 @@ var (
 )
 
 // addAsVersion110 adds tokens to the stored outline alone.
-func (sh shelf) addAsVersion110(at Stamp, n int64, names Names) {
+func (sh shelf) addAsVersion110(at TimedPlace, n int64, names Names) {
 	o := newOpenOutline()
 	if data := sh[todayOutline]; data != nil {
 		stored, _ := unpackOutline(data)
@@ -44,7 +44,7 @@ func TestTheLogCanBeReadAgain(t *testing.T) {
 	}
 	s.Discard()
 	s.Load(saved.items(), 9)                             // what memory has is newer
-	b.Add(stampAt(1, 25*time.Hour), tokens(10, Names{})) // a restored log uses the number again
+	b.Add(placeAt(1, 25*time.Hour), tokens(10, Names{})) // a restored log uses the number again
 	wantTokens(t, b, dayOf, "2026-01-31=2 2026-02-01=12")
 }
 
@@ -82,10 +82,10 @@ func TestAnOlderExtentDoesNotReplaceTheOwn(t *testing.T) {
 // Covers R2317.
 func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
 	saved := shelf{}
-	saved.addAsVersion110(stampAt(1, 0), 1, Names{"other"})
+	saved.addAsVersion110(placeAt(1, 0), 1, Names{"other"})
 	original := saved[todayOutline]
 	s, _ := saved.open(9)
-	s.Of("f").Add(stampAt(1, 0), tokens(1, Names{"other"}))
+	s.Of("f").Add(placeAt(1, 0), tokens(1, Names{"other"}))
 	s.Fit(noon)
 	saved.save(s)
 	if !bytes.Equal(saved[todayOutline], original) || saved[todayPage] != nil {
@@ -94,12 +94,12 @@ func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
 
 	late := tokens(10, Names{"shop"})
 	late.Spent.Millis = noon.Add(-24 * time.Hour).UnixMilli()
-	s.Of("f").Add(stampAt(2, time.Hour), late)
+	s.Of("f").Add(placeAt(2, time.Hour), late)
 	saved.save(s)
-	saved.addAsVersion110(stampAt(3, 2*time.Hour), 100, Names{"shop"})
+	saved.addAsVersion110(placeAt(3, 2*time.Hour), 100, Names{"shop"})
 	for range 2 {
 		s, _ = saved.open(9)
-		s.Of("f").Add(stampAt(3, 2*time.Hour), tokens(100, Names{"shop"}))
+		s.Of("f").Add(placeAt(3, 2*time.Hour), tokens(100, Names{"shop"}))
 		saved.save(s)
 		wantTokens(t, s.Of("f"), func(t Total) string { return projectOf(t) + hourOf(t) }, "other01-31@-1=1 shop01-30@12=10 shop01-31@-1=100")
 	}
@@ -108,10 +108,10 @@ func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
 // Covers R2317.
 func TestAMoveByVersion110IsTakenOver(t *testing.T) {
 	s, saved := NewBooks(9, noon), shelf{}
-	s.Of("f").Add(stampAt(1, 0), tokens(5, Names{"twin"}))
+	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{"twin"}))
 	saved.save(s)
-	saved.addAsVersion110(stampAt(2, 0), -5, Names{"twin"})
-	saved.addAsVersion110(stampAt(2, 0), 5, Names{"adapter"})
+	saved.addAsVersion110(placeAt(2, 0), -5, Names{"twin"})
+	saved.addAsVersion110(placeAt(2, 0), 5, Names{"adapter"})
 	s, _ = saved.open(9)
 	wantTokens(t, s.Of("f"), projectOf, "adapter=5")
 }
@@ -119,15 +119,15 @@ func TestAMoveByVersion110IsTakenOver(t *testing.T) {
 // Covers R2305 and R2317.
 func TestAnOutlineThatKnowsLessCallsForARecount(t *testing.T) {
 	s, saved := NewBooks(9, noon), shelf{}
-	s.Of("f").Add(stampAt(1, 0), tokens(5, Names{}))
+	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{}))
 	saved.save(s)
 	delete(saved, todayOutline)
-	saved.addAsVersion110(stampAt(2, 0), 1, Names{})
+	saved.addAsVersion110(placeAt(2, 0), 1, Names{})
 	s, loaded := saved.open(9)
 	if !loaded.Behind {
 		t.Errorf("%+v", loaded)
 	}
-	s.Of("f").Add(stampAt(2, 0), tokens(1, Names{}))
+	s.Of("f").Add(placeAt(2, 0), tokens(1, Names{}))
 	wantTokens(t, s.Of("f"), hourOf, "01-31@12=6")
 }
 
@@ -170,7 +170,7 @@ func FuzzItems(f *testing.F) {
 	change := tokens(1, Names{"shop", "alice", "codex", "small", "USD"})
 	change.Spent.Session = 64
 	change.Spent.Run = 1
-	s.Of("f").Add(stampAt(1, 0), change)
+	s.Of("f").Add(placeAt(1, 0), change)
 	saved.save(s)
 	addSeed := func(it history.Item) error {
 		f.Add(it.Data[1 : len(it.Data)-crc32.Size])
@@ -193,7 +193,7 @@ func FuzzItems(f *testing.F) {
 			items := []history.Item{{ItemKey: key, Data: data}}
 			s.Load(items, 9)
 			s.LoadBucket(Pulled{Items: items}, "", 9)
-			s.Of("f").Add(Stamp{Millis: noon.UnixMilli()}, change)
+			s.Of("f").Add(TimedPlace{Millis: noon.UnixMilli()}, change)
 			s.Fit(noon.AddDate(1, 0, 0))
 			saved := shelf{}
 			saved.save(s)

@@ -33,7 +33,7 @@ func (b *blobRequest) apply(w *writer) (bool, error) {
 		body = []byte{} // an empty chunk is valid, but the column is NOT NULL
 	}
 	if err := w.db.Exec("INSERT INTO blobs (owner_id, hash, bytes, body, created_at) VALUES (?, ?, ?, ?, ?)",
-		b.auth.Owner, b.hash, size, body, w.stamp); err != nil {
+		b.auth.Owner, b.hash, size, body, w.timestamp); err != nil {
 		return false, err
 	}
 	b.stored = true

@@ -30,7 +30,7 @@ func (c *closeRequest) apply(w *writer) (bool, error) {
 	w.cur.total -= a.stored
 	w.pages += 2
 	return false, w.db.Exec(`UPDATE owners SET closed_at = ?, stored_bytes = 0,
-		event_count = 0, stream_count = 0, blob_count = 0 WHERE owner_id = ?`, w.stamp, c.auth.Owner)
+		event_count = 0, stream_count = 0, blob_count = 0 WHERE owner_id = ?`, w.timestamp, c.auth.Owner)
 }
 
 func (c *closeRequest) committed(w *writer) {

@@ -57,9 +57,9 @@ func (w *writer) admit(auth Auth) (account, error) {
 	}
 	w.cur.owners++
 	w.pages += 2
-	return account{hash: auth.Hash, created: w.stamp}, w.db.Exec(
+	return account{hash: auth.Hash, created: w.timestamp}, w.db.Exec(
 		"INSERT INTO owners (owner_id, auth_hash, created_at) VALUES (?, ?, ?)",
-		auth.Owner, auth.Hash, w.stamp)
+		auth.Owner, auth.Hash, w.timestamp)
 }
 
 // checkQuota returns an error if added bytes exceed the owner's or relay's

@@ -129,7 +129,7 @@ func (p *pushRequest) insert(w *writer, e *Event) (stored bool, err error) {
 	changed, err := w.db.Change(`INSERT INTO events
 		(seq, owner_id, event_id, stream_id, bytes, envelope, received_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (owner_id, event_id) DO NOTHING`,
-		n, p.Owner, e.ID, stream, len(e.Envelope), unsafeString(e.Envelope), w.stamp)
+		n, p.Owner, e.ID, stream, len(e.Envelope), unsafeString(e.Envelope), w.timestamp)
 	if err != nil || changed == 0 {
 		return false, err
 	}

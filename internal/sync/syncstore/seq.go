@@ -71,7 +71,7 @@ func (w *writer) next() (int64, error) {
 func (w *writer) take(n int64) error {
 	c := &w.cur
 	if c.epoch == 0 {
-		if err := w.db.Exec("INSERT INTO seq_epochs (start, last, opened_at) VALUES (?, ?, ?)", n, n, w.stamp); err != nil {
+		if err := w.db.Exec("INSERT INTO seq_epochs (start, last, opened_at) VALUES (?, ?, ?)", n, n, w.timestamp); err != nil {
 			return err
 		}
 		c.epoch = n

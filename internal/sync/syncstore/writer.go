@@ -45,8 +45,8 @@ type writer struct {
 	dataVersion int64
 	// suspect: the database has failed, and no probe has succeeded since.
 	suspect bool
-	// stamp is the time of the open transaction, in timeLayout (S9).
-	stamp string
+	// timestamp is the time of the open transaction, in timeLayout (S9).
+	timestamp string
 
 	// background holds the work that runs in slices, in turns.
 	background []request
@@ -155,7 +155,7 @@ func (w *writer) Begin() error {
 	}
 	w.cur = w.saved
 	w.pages = 0
-	w.stamp = isoTime(w.now())
+	w.timestamp = isoTime(w.now())
 	return err
 }
 

@@ -16,10 +16,10 @@ var ErrSeal = errors.New("faults: event was altered")
 
 // Event is what Unseal reads from a text.
 type Event struct {
-	Session  []byte // borrowed from the text
-	Seq      uint64
-	Severity []byte // borrowed from the text
-	Stamp    int64  // as given to Seal
+	Session   []byte // borrowed from the text
+	Seq       uint64
+	Severity  []byte // borrowed from the text
+	Timestamp int64  // as given to Seal
 }
 
 // Unseal checks every byte of a text that Seal has made and returns what it
@@ -40,17 +40,17 @@ func Unseal(text []byte) (Event, error) {
 	session, rest, ok1 := bytes.Cut(rest, []byte(sealSeq))
 	seqText, rest, ok2 := bytes.Cut(rest, []byte(sealID))
 	_, rest, ok3 := bytes.Cut(rest, []byte(sealLevel))
-	severity, rest, ok4 := bytes.Cut(rest, []byte(sealStamp))
-	stampText, _, ok5 := bytes.Cut(rest, []byte(sealPad))
+	severity, rest, ok4 := bytes.Cut(rest, []byte(sealTimestamp))
+	timestampText, _, ok5 := bytes.Cut(rest, []byte(sealPad))
 	if !ok || !ok1 || !ok2 || !ok3 || !ok4 || !ok5 {
 		return Event{}, broken(text)
 	}
 	seq, err := strconv.ParseUint(string(seqText), 10, 64)
-	stamp, err2 := strconv.ParseInt(string(stampText), 10, 64)
+	timestamp, err2 := strconv.ParseInt(string(timestampText), 10, 64)
 	if err := errors.Join(err, err2); err != nil {
 		return Event{}, fmt.Errorf("%w: %w", broken(text), err)
 	}
-	return Event{Session: session, Seq: seq, Severity: severity, Stamp: stamp}, nil
+	return Event{Session: session, Seq: seq, Severity: severity, Timestamp: timestamp}, nil
 }
 
 func broken(text []byte) error {

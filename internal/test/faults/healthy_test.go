@@ -26,7 +26,7 @@ type healthy struct {
 	pulse     *pulse
 
 	mu    sync.Mutex
-	delay []time.Duration // from stamp to delivery, of one consumer
+	delay []time.Duration // from timestamp to delivery, of one consumer
 }
 
 // startHealthy subscribes n consumers, streams and sockets by turns, and starts
@@ -34,7 +34,7 @@ type healthy struct {
 func startHealthy(tb testing.TB, addr, session string, n, rate int) *healthy {
 	tb.Helper()
 	h := &healthy{tb: tb, publisher: faults.NewPublisher(addr, session), rate: rate, pulse: startPulse()}
-	h.publisher.Stamp = func() int64 { return time.Now().UnixNano() }
+	h.publisher.Timestamp = func() int64 { return time.Now().UnixNano() }
 	for i := range n {
 		r := newReader(session)
 		if i == 0 {
@@ -56,7 +56,7 @@ func (h *healthy) time(text []byte) {
 		return // the view has told
 	}
 	h.mu.Lock()
-	h.delay = append(h.delay, time.Duration(time.Now().UnixNano()-e.Stamp))
+	h.delay = append(h.delay, time.Duration(time.Now().UnixNano()-e.Timestamp))
 	h.mu.Unlock()
 }
 

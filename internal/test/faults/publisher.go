@@ -20,8 +20,8 @@ type Publisher struct {
 	// padding.
 	Severity func(seq uint64) string
 	PadBytes func(seq uint64) int
-	// Stamp is called for each event. nil means 0.
-	Stamp func() int64
+	// Timestamp is called for each event. nil means 0.
+	Timestamp func() int64
 
 	addr  string
 	conn  *relaytest.Conn
@@ -81,8 +81,8 @@ func (p *Publisher) appendBody(dst []byte, n int) []byte {
 		if p.PadBytes != nil {
 			s.PadBytes = p.PadBytes(s.Seq)
 		}
-		if p.Stamp != nil {
-			s.Stamp = p.Stamp()
+		if p.Timestamp != nil {
+			s.Timestamp = p.Timestamp()
 		}
 		dst = append(Seal(dst, s), '\n')
 	}

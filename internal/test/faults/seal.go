@@ -11,14 +11,14 @@ import (
 // The text of a sealed event: members before the session are constant, and the
 // seal is the last member of data.
 const (
-	sealHead  = `{"aep":"0.1","type":"progress.status","time":"2026-07-03T10:00:00Z","source":"aep://test/faults","agent":"faults","session":"`
-	sealSeq   = `","seq":`
-	sealID    = `,"id":"`
-	sealLevel = `","severity":"`
-	sealStamp = `","data":{"t":`
-	sealPad   = `,"pad":"`
-	sealSum   = `","sum":"`
-	sealEnd   = `"}}`
+	sealHead      = `{"aep":"0.1","type":"progress.status","time":"2026-07-03T10:00:00Z","source":"aep://test/faults","agent":"faults","session":"`
+	sealSeq       = `","seq":`
+	sealID        = `,"id":"`
+	sealLevel     = `","severity":"`
+	sealTimestamp = `","data":{"t":`
+	sealPad       = `,"pad":"`
+	sealSum       = `","sum":"`
+	sealEnd       = `"}}`
 )
 
 // padding is the source of all padding. It is random so that mixed-up events do
@@ -36,11 +36,11 @@ const MaxPad = 512 << 10
 // Sealing describes an event to seal. Session and Severity hold only letters,
 // digits, dots and hyphens.
 type Sealing struct {
-	Session  string
-	Seq      uint64
-	Severity string
-	Stamp    int64 // anything, such as the time in ns
-	PadBytes int   // at most MaxPad
+	Session   string
+	Seq       uint64
+	Severity  string
+	Timestamp int64 // anything, such as the time in ns
+	PadBytes  int   // at most MaxPad
 }
 
 // Seal appends the text of an event to dst: a valid ordinary event on one line,
@@ -58,8 +58,8 @@ func Seal(dst []byte, s Sealing) []byte {
 	dst = strconv.AppendUint(dst, s.Seq, 10)
 	dst = append(dst, sealLevel...)
 	dst = append(dst, s.Severity...)
-	dst = append(dst, sealStamp...)
-	dst = strconv.AppendInt(dst, s.Stamp, 10)
+	dst = append(dst, sealTimestamp...)
+	dst = strconv.AppendInt(dst, s.Timestamp, 10)
 	dst = append(dst, sealPad...)
 	off := s.Seq
 	for _, c := range []byte(s.Session) {

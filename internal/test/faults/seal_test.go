@@ -14,13 +14,13 @@ import (
 func TestSealRoundTrip(t *testing.T) {
 	for _, s := range []faults.Sealing{
 		{Session: "a", Seq: 0, Severity: "debug"},
-		{Session: "fleet12", Seq: 1<<63 - 1, Severity: "notice", Stamp: -5, PadBytes: 1},
-		{Session: "x.y-z", Seq: 77, Severity: "critical", Stamp: 1, PadBytes: faults.MaxPad},
+		{Session: "fleet12", Seq: 1<<63 - 1, Severity: "notice", Timestamp: -5, PadBytes: 1},
+		{Session: "x.y-z", Seq: 77, Severity: "critical", Timestamp: 1, PadBytes: faults.MaxPad},
 		{Session: "x.y-z", Seq: 78, Severity: "info", PadBytes: faults.MaxPad + 1},
 	} {
 		text := faults.Seal([]byte("before"), s)[len("before"):]
 		e, err := faults.Unseal(text)
-		if err != nil || string(e.Session) != s.Session || e.Seq != s.Seq || string(e.Severity) != s.Severity || e.Stamp != s.Stamp {
+		if err != nil || string(e.Session) != s.Session || e.Seq != s.Seq || string(e.Severity) != s.Severity || e.Timestamp != s.Timestamp {
 			t.Errorf("%+v: got %+v, %v", s, e, err)
 		}
 		var members map[string]any

@@ -2,20 +2,20 @@ package stream
 
 import "time"
 
-// stamp is a monotonic time in microseconds. Four bytes fit the padding of a
+// timestamp is a monotonic time in microseconds. Four bytes fit the padding of a
 // Frame. Ages wrap after 71 minutes.
-type stamp uint32
+type timestamp uint32
 
-var stampOrigin = time.Now()
+var timestampOrigin = time.Now()
 
-func stampNow() stamp { return stamp(time.Since(stampOrigin) / time.Microsecond) }
+func timestampNow() timestamp { return timestamp(time.Since(timestampOrigin) / time.Microsecond) }
 
-func (s stamp) age() time.Duration { return time.Duration(stampNow()-s) * time.Microsecond }
+func (s timestamp) age() time.Duration { return time.Duration(timestampNow()-s) * time.Microsecond }
 
 // Age returns the time since the entry at p was appended, modulo 71 minutes. p
 // must be below Next. If the entry's slot was reused, the result is too low. Any
 // goroutine.
-func (l *Log) Age(p Pos) time.Duration { return stamp(l.stamps[p&l.mask].Load()).age() }
+func (l *Log) Age(p Pos) time.Duration { return timestamp(l.timestamps[p&l.mask].Load()).age() }
 
 // Age returns the time since the frame was published, modulo 71 minutes.
 func (f *Frame) Age() time.Duration { return f.published.age() }
