@@ -237,12 +237,12 @@ func (r *rig) eventsOf(session string) int {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	digest, found := table.Digest(session, new(aep.Filter))
+	description, found := table.Description(session, new(aep.Filter))
 	if !found {
 		r.t.Fatalf("%s has no summary", session)
 	}
 	var listed struct{ Events int }
-	members := digest.Text(nil, aep.CeilingAt(aep.LevelNone))
+	members := description.Text(nil, aep.CeilingAt(aep.LevelNone))
 	if err := json.Unmarshal(fmt.Appendf(nil, "{%s}", members), &listed); err != nil {
 		r.t.Fatal(err)
 	}

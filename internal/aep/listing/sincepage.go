@@ -39,8 +39,8 @@ type sincePage struct {
 // candidate is a session that may be on the page.
 type candidate struct {
 	listed
-	digest   summary.Digest // unless members is set
-	buffered *aep.Event     // its last event, or nil
+	description summary.Description // unless members is set
+	buffered    *aep.Event          // its last event, or nil
 }
 
 type storedPlace struct {
@@ -84,18 +84,18 @@ func (p *sincePage) consider(l listed) (err error) {
 	c := &candidate{listed: l}
 	if l.members == nil {
 		var ok bool
-		c.digest, ok = l.table().Digest(l.Name, p.Filter)
+		c.description, ok = l.table().Description(l.Name, p.Filter)
 		if !ok { // it may have left memory meanwhile
 			c.archived, err = p.store.TableOf(l.fleet, l.Name)
-			c.digest, ok = c.table().Digest(l.Name, p.Filter)
+			c.description, ok = c.table().Description(l.Name, p.Filter)
 		}
 		if !ok {
 			return err
 		}
-		if e := l.fleet.Buffers.Entry(l.Name, c.digest.Position); e != nil {
+		if e := l.fleet.Buffers.Entry(l.Name, c.description.Position); e != nil {
 			c.buffered = entry.EventOf(e)
 		} else {
-			p.stored[storedPlace{l.fleet.Name, l.Name, c.digest.Last}] = c
+			p.stored[storedPlace{l.fleet.Name, l.Name, c.description.Last}] = c
 		}
 	}
 	p.candidates = append(p.candidates, c)
@@ -104,7 +104,7 @@ func (p *sincePage) consider(l listed) (err error) {
 
 // readBatchOf describes the candidates whose last event is in the same batch as first's.
 func (p *sincePage) readBatchOf(ctx context.Context, first *candidate) error {
-	batch := first.digest.Last.Batch
+	batch := first.description.Last.Batch
 	if p.exhausted[batch] {
 		return nil
 	}
@@ -129,5 +129,5 @@ func (p *sincePage) describe(c *candidate, last *aep.Event) {
 	if last != nil && !p.Filter.Match(last) { // it may be older than the summary
 		last = nil
 	}
-	c.members = c.digest.Text(last, p.Ceiling)
+	c.members = c.description.Text(last, p.Ceiling)
 }

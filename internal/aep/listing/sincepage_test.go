@@ -32,8 +32,8 @@ func TestAPageReadsEachBatchOnce(t *testing.T) {
 	p := newSincePage(Query{Filter: new(aep.Filter), Count: 100}, batches, nil, nil)
 	for i := range 100 { // in turn from two batches, and from one that is gone
 		name, at := fmt.Sprint("s", i), history.Cursor{Batch: uint64(1 + i%3), Index: uint32(i)}
-		c := &candidate{digest: summary.Digest{Last: summary.PlaceOf(at)}}
-		p.candidates, p.stored[storedPlace{"blue", name, c.digest.Last}] = append(p.candidates, c), c
+		c := &candidate{description: summary.Description{Last: summary.PlaceOf(at)}}
+		p.candidates, p.stored[storedPlace{"blue", name, c.description.Last}] = append(p.candidates, c), c
 		if at.Batch < 3 {
 			text := relaytest.Event{Session: name, Type: "run.started"}.JSON()
 			batches.records[at.Batch] = append(batches.records[at.Batch], history.Record{Fleet: "blue", Session: name, Text: []byte(text), After: at})

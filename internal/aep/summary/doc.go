@@ -18,7 +18,7 @@
 // checkpoint and back (storage.go, format.go). Adding an event that a loaded summary
 // already has changes nothing. loss.go decides when a summary may be incomplete.
 //
-// A [Digest] is what a list shows, and a [Row] what a watch sends. While somebody
+// A [Description] is what a list shows, and a [Row] what a watch sends. While somebody
 // watches, whatever may change a row notes its session (changes.go). A list finds its
 // summaries through an index (index.go) of memory (matching.go) and of the archive (archiveindex.go).
 //

@@ -20,7 +20,7 @@ func TestRowNamesItsSessionAndItsLastRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, table := range []*Table{r.Table, restarted.Table} {
-			d, _ := table.Digest("s", new(aep.Filter))
+			d, _ := table.Description("s", new(aep.Filter))
 			text := "{" + string(d.Text(nil, ceiling)) + "}"
 			var got map[string]json.RawMessage
 			if err := json.Unmarshal([]byte(text), &got); err != nil || strings.Contains(text, "private") {

@@ -107,7 +107,7 @@ func (m *summary) contentAt(now int64) content {
 }
 
 // BeganBefore reports whether a session only reports, and has had an event below a
-// position. Its seq cannot show that (R1241). The condition of digest applies.
+// position. Its seq cannot show that (R1241). The condition of Description applies.
 func (t *Table) BeganBefore(name string, filter *aep.Filter, at stream.Sequence) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -274,8 +274,8 @@ func (t *Table) ExtentOf(name string) (x Extent, ok bool) {
 	return m.Extent.clone(), true
 }
 
-// Digest returns a session's summary if the filter matches all its events (R846).
-func (t *Table) Digest(name string, filter *aep.Filter) (d Digest, ok bool) {
+// Description returns a session's summary if the filter matches all its events (R846).
+func (t *Table) Description(name string, filter *aep.Filter) (d Description, ok bool) {
 	now := time.Now().UnixMilli()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -283,11 +283,11 @@ func (t *Table) Digest(name string, filter *aep.Filter) (d Digest, ok bool) {
 	if m == nil || !filter.MatchCommon(name, m.common) {
 		return d, false
 	}
-	d = Digest{name, m.events, m.highest(), m.last, m.contentAt(now)}
+	d = Description{name, m.events, m.highest(), m.last, m.contentAt(now)}
 	return d, true
 }
 
-// presence returns what appendPresence needs, on the same condition as digest.
+// presence returns what appendPresence needs, on the same condition as Description.
 func (t *Table) presence(name string, filter *aep.Filter) (c content, ok bool) {
 	now := time.Now().UnixMilli()
 	t.mu.Lock()

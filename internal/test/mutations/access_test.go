@@ -60,7 +60,7 @@ var accessMutations = map[string][]mutation{
 	"internal/aep/summary/table.go": {
 		{"filter of a stored summary", "«!filter.MatchCommon(name, m.common)» {\n\t\treturn d,", "false"},
 	},
-	"internal/aep/summary/digest.go": {
+	"internal/aep/summary/description.go": {
 		{"ceiling of listed events", "ev.HasData(), «ceiling»)", "aep.NoCeiling"},
 	},
 	"internal/aep/listing/lastevents.go": {

@@ -68,8 +68,8 @@ func (st *sessionState) content() content {
 	return c
 }
 
-// Digest is what the list shows of a session (R57), from its summary or its buffer.
-type Digest struct {
+// Description is what the list shows of a session (R57), from its summary or its buffer.
+type Description struct {
 	session  string
 	events   int
 	Position stream.Sequence
@@ -77,8 +77,8 @@ type Digest struct {
 	content
 }
 
-// digestOf folds a session's events, which are in order and not empty. owner may be "".
-func digestOf(events []*aep.Event, owner string) Digest {
+// descriptionOf folds a session's events, which are in order and not empty. owner may be "".
+func descriptionOf(events []*aep.Event, owner string) Description {
 	last := events[len(events)-1]
 	st := sessionState{activity: newActivity(last.Session())}
 	st.own(owner) // first, so that no event's person renames a question
@@ -95,7 +95,7 @@ func digestOf(events []*aep.Event, owner string) Digest {
 			st.learnHost(ev, true)
 		}
 	}
-	d := Digest{session: last.Session(), events: len(events), Position: PositionOf(last), content: st.content()}
+	d := Description{session: last.Session(), events: len(events), Position: PositionOf(last), content: st.content()}
 	d.agent = listedAgent(last)
 	return d
 }
@@ -105,15 +105,15 @@ func digestOf(events []*aep.Event, owner string) Digest {
 // the questions are the summary's if the reader may have it, because the buffer may
 // have lost what decides them (R844). cacheable says that only an event can change them.
 func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, cacheable bool) {
-	d, stored := t.Digest(name, filter)
+	d, stored := t.Description(name, filter)
 	switch {
 	case len(held) > 0:
 		last := held[len(held)-1]
 		if !stored {
-			d = digestOf(held, t.Ownership(name).Owner)
+			d = descriptionOf(held, t.Ownership(name).Owner)
 		} else if d.open == 0 && d.events < len(held) {
 			whole := d
-			d = digestOf(held, whole.owner)
+			d = descriptionOf(held, whole.owner)
 			d.facts, d.usage = whole.facts, whole.usage
 		}
 		d.agent = listedAgent(last)
@@ -144,7 +144,7 @@ func (t *Table) Listed(name string, members []byte, filter *aep.Filter, ceiling 
 }
 
 // lastQuestion returns nil if none is open, or if it is too large.
-func (d *Digest) lastQuestion() *aep.Event {
+func (d *Description) lastQuestion() *aep.Event {
 	if open := d.listedQuestions(); len(open) > 0 {
 		return open[len(open)-1]
 	}
@@ -153,7 +153,7 @@ func (d *Digest) lastQuestion() *aep.Event {
 
 // Text returns the JSON members that follow from the session's events. If last is
 // nil, the latest open question takes its place.
-func (d *Digest) Text(last *aep.Event, ceiling aep.Ceiling) []byte {
+func (d *Description) Text(last *aep.Event, ceiling aep.Ceiling) []byte {
 	b := jsontext.AppendQuoted([]byte(`"session":`), d.session)
 	b = jsontext.AppendQuoted(append(b, `,"agent":`...), d.agent)
 	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s`,
