@@ -57,7 +57,7 @@ func newExporter(s *Server) (*exporter, error) {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "sluice_admin_connections",
 			Help: "Open connections of the admin listener (at most 32).",
-		}, func() float64 { return float64(s.gate.open.Load()) }),
+		}, func() float64 { return float64(s.listener.open.Load()) }),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {

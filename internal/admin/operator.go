@@ -39,7 +39,7 @@ func (s *Server) operated(next operatorHandler) http.HandlerFunc {
 		switch {
 		case s.cfg.Auth.Enabled():
 			s.serveWithGrant(w, r, next)
-		case !isLoopback(s.gate.Addr()):
+		case !isLoopback(s.listener.Addr()):
 			writeText(w, http.StatusForbidden, textExposed)
 		case s.cfg.OtherSecrets:
 			writeText(w, http.StatusForbidden, textOtherSecrets)

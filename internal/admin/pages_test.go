@@ -289,7 +289,7 @@ func TestSnapshotsAtOnce(t *testing.T) {
 		answers = append(answers, f.begin("/consumers"))
 	}
 	eventually(t, "all are connected and the first asked", func() bool {
-		return f.server.gate.open.Load() == requests && now.Load() == snapshotCount
+		return f.server.listener.open.Load() == requests && now.Load() == snapshotCount
 	})
 	close(release)
 	for _, c := range answers {

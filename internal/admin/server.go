@@ -76,16 +76,16 @@ type Config struct {
 // methods may be called by any goroutine.
 type Server struct {
 	// Immutable after construction.
-	cfg     Config
-	timing  timing
-	gate    *gate
-	guard   *auth.Guard
-	http    *http.Server
-	base    context.Context    // of all requests
-	cancel  context.CancelFunc // ends requests under way
-	drained chan struct{}      // closed when all connections have ended
-	pages   map[string]page
-	metrics *exporter
+	cfg      Config
+	timing   timing
+	listener *boundedListener
+	guard    *auth.Guard
+	http     *http.Server
+	base     context.Context    // of all requests
+	cancel   context.CancelFunc // ends requests under way
+	drained  chan struct{}      // closed when all connections have ended
+	pages    map[string]page
+	metrics  *exporter
 
 	snapshots   chan struct{} // semaphore
 	apiRequests chan struct{} // semaphore
@@ -141,7 +141,7 @@ func newServer(cfg Config, limits timing, ln net.Listener) (*Server, error) {
 	s := &Server{
 		cfg:         cfg,
 		timing:      limits,
-		gate:        newGate(ln, maxConns),
+		listener:    newBoundedListener(ln, maxConns),
 		guard:       guard,
 		base:        base,
 		cancel:      cancel,
@@ -161,7 +161,7 @@ func newServer(cfg Config, limits timing, ln net.Listener) (*Server, error) {
 		WriteTimeout:                 limits.write,
 		IdleTimeout:                  limits.idle,
 		MaxHeaderBytes:               maxHeaderBytes,
-		ConnState:                    s.gate.connState,
+		ConnState:                    s.listener.connState,
 		BaseContext:                  func(net.Listener) context.Context { return base },
 		ErrorLog:                     slog.NewLogLogger(cfg.Log.Handler(), slog.LevelWarn),
 		DisableGeneralOptionsHandler: true, // it answers before any check
@@ -177,10 +177,10 @@ func isLoopback(addr net.Addr) bool {
 
 func (s *Server) serve() {
 	defer close(s.drained)
-	if err := s.http.Serve(s.gate); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
 		s.cfg.Log.Error("admin listener ended", "error", err)
 	}
-	s.gate.drain()
+	s.listener.drain()
 }
 
 // Addr returns the bound address as host:port, "" for a server that is off.
@@ -188,7 +188,7 @@ func (s *Server) Addr() string {
 	if s == nil {
 		return ""
 	}
-	return s.gate.Addr().String()
+	return s.listener.Addr().String()
 }
 
 // Close stops listening, gives requests half a second to finish, and closes the

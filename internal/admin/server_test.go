@@ -125,7 +125,7 @@ func TestConnectionCap(t *testing.T) {
 		t.Fatalf("connection %d was answered: %v", maxConns+1, err)
 	case <-time.After(100 * time.Millisecond):
 	}
-	if n := f.server.gate.open.Load(); n != maxConns {
+	if n := f.server.listener.open.Load(); n != maxConns {
 		t.Errorf("%d connections are open, want %d", n, maxConns)
 	}
 	_ = conns[0].Close()
@@ -152,7 +152,7 @@ func TestSlowClientsAreCut(t *testing.T) {
 	check("half a head", "GET /livez HTTP/1.1\r\nHost: loc")
 	check("idle after a request", "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	check("half a body", "POST /debug/pprof/symbol HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99\r\n\r\n0x1")
-	eventually(t, "all are over", func() bool { return f.server.gate.open.Load() == 0 })
+	eventually(t, "all are over", func() bool { return f.server.listener.open.Load() == 0 })
 }
 
 func TestLargeHeadIsRefused(t *testing.T) {
@@ -188,7 +188,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 				t.Errorf("%d connections: Close: %v, %v", conns, err, ctx.Err())
 			}
 		}
-		if n := s.gate.open.Load(); n != 0 {
+		if n := s.listener.open.Load(); n != 0 {
 			t.Errorf("%d connections: %d open after Close", conns, n)
 		}
 		if c, err := net.Dial("tcp", s.Addr()); err == nil {

@@ -36,5 +36,5 @@ func (s *Server) limited(next http.HandlerFunc) http.HandlerFunc {
 func (s *Server) mustClose(r *http.Request) bool {
 	path := r.URL.Path
 	viewer := strings.HasPrefix(path, apiPrefix) || strings.HasPrefix(path, assetsPrefix) || webui.Wanted(r)
-	return viewer && s.gate.open.Load() > maxKeptViewers
+	return viewer && s.listener.open.Load() > maxKeptViewers
 }

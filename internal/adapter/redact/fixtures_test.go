@@ -71,7 +71,7 @@ func TestFormGatingFixtures(t *testing.T) {
 	}
 	levels := map[string]aep.Level{"none": aep.LevelNone, "metadata": aep.LevelMetadata, "redacted": aep.LevelRedacted}
 	for _, c := range file.Cases {
-		g := gate{Event{Fields: c.Fields}, New(Options{}), levels[c.Ceiling]}
+		g := reducer{Event{Fields: c.Fields}, New(Options{}), levels[c.Ceiling]}
 		if got, want := encode(g.formValues(c.Values)), encode(c.Expect); string(got) != string(want) {
 			t.Errorf("%s: got %s, want %s", c.Name, got, want)
 		}

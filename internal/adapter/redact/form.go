@@ -19,7 +19,7 @@ type choice struct{ ID string }
 // formValues reduces the answers to a form (AEP-0006). Numbers, booleans and
 // offered choices are metadata; anything else is free text. Answers to fields
 // that the form does not have are dropped.
-func (g *gate) formValues(v any) map[string]any {
+func (g *reducer) formValues(v any) map[string]any {
 	out := map[string]any{}
 	var fields []field
 	if json.Unmarshal(encode(g.Fields), &fields) != nil {

@@ -22,7 +22,7 @@ type preview struct {
 
 // previews moves a form's previews into the labels of their choices (R3061). Each is
 // redacted apart from its label, so that neither can hide or displace the other.
-func (g *gate) previews(out map[string]any) {
+func (g *reducer) previews(out map[string]any) {
 	delete(out, "previews")
 	var all []preview
 	if json.Unmarshal(encode(g.Data["previews"]), &all) != nil {

@@ -20,7 +20,7 @@ const (
 
 // permission reduces the parts of a prompt separately, so that the description
 // can neither hide nor displace any of the command (REDACT-7).
-func (g *gate) permission(out map[string]any) {
+func (g *reducer) permission(out map[string]any) {
 	p := aep.ReadPrompt(g.Data)
 	if g.level == aep.LevelMetadata {
 		if p.DiffWithheld || p.Diff != "" {

@@ -12,21 +12,21 @@ import (
 // A fleet floods if its recent events are at least floodEvents, and floodFactor times the
 // average of the other fleets that publish (R1804).
 const (
-	floodEvents = 2 * gateEvents
+	floodEvents = 2 * valveEvents
 	floodFactor = 4
 )
 
 // floodDetector compares the fleets' recent events, and knows which of them flood. Its methods that
-// end in Locked need the gate's lock. Any goroutine.
+// end in Locked need the valve's lock. Any goroutine.
 type floodDetector struct {
 	// Atomic.
-	events, fleets atomic.Int64 // the sum of the gates' recent, and how many have any
+	events, fleets atomic.Int64 // the sum of the valves' recent, and how many have any
 	flooding       atomic.Pointer[[]entry.FleetKey]
 
-	mu sync.Mutex // held while flooding is replaced; taken after a gate's
+	mu sync.Mutex // held while flooding is replaced; taken after a valve's
 }
 
-func (d *floodDetector) addLocked(g *gate, events int) {
+func (d *floodDetector) addLocked(g *valve, events int) {
 	if g.recent == 0 {
 		d.fleets.Add(1)
 	}
@@ -34,8 +34,8 @@ func (d *floodDetector) addLocked(g *gate, events int) {
 	d.events.Add(int64(events))
 }
 
-// decayLocked halves a gate's recent events.
-func (d *floodDetector) decayLocked(g *gate) {
+// decayLocked halves a valve's recent events.
+func (d *floodDetector) decayLocked(g *valve) {
 	if g.recent == 1 {
 		d.fleets.Add(-1)
 	}
@@ -47,7 +47,7 @@ func (d *floodDetector) decayLocked(g *gate) {
 }
 
 // judgeLocked decides anew whether a fleet floods.
-func (d *floodDetector) judgeLocked(g *gate) {
+func (d *floodDetector) judgeLocked(g *valve) {
 	others := d.fleets.Load() - 1
 	floods := g.recent >= floodEvents && g.recent*others >= floodFactor*(d.events.Load()-g.recent)
 	if floods == g.floods {

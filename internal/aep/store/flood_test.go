@@ -10,19 +10,19 @@ func TestOnlyAFleetFarAboveTheOthersFloods(t *testing.T) {
 	f := func(seconds int, events []int, want ...int) {
 		t.Helper()
 		var d floodDetector
-		gates := make([]gate, len(events))
+		valves := make([]valve, len(events))
 		for i, n := range events {
-			d.addLocked(&gates[i], n)
+			d.addLocked(&valves[i], n)
 		}
 		var got []int
-		for i := range gates {
-			d.judgeLocked(&gates[i])
+		for i := range valves {
+			d.judgeLocked(&valves[i])
 		}
-		for i := range seconds * len(gates) {
-			d.decayLocked(&gates[i%len(gates)])
+		for i := range seconds * len(valves) {
+			d.decayLocked(&valves[i%len(valves)])
 		}
-		for i := range gates {
-			if gates[i].floods {
+		for i := range valves {
+			if valves[i].floods {
 				got = append(got, i)
 			}
 		}

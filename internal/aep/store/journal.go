@@ -21,7 +21,7 @@ func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
 	s.derived.UseJournal(j)
 	for _, w := range s.workers {
-		w.Set().PublishersWait = true // every fleet has a gate
+		w.Set().PublishersWait = true // every fleet has a valve
 	}
 	return &sink{ItemSource: s.derived, s: s, j: j, derived: s.derived}
 }
@@ -61,9 +61,9 @@ func (js journalStore) Submit(sub Submission) Progress {
 		err = js.j.Submit(p.records, p.done)
 	}
 	if err != nil {
-		// The gate has counted these events. Unless it learns that they will never reach the
+		// The valve has counted these events. Unless it learns that they will never reach the
 		// log, it keeps that much of the fleet's room closed for good.
-		js.s.settle(sub.gate, sub.cost)
+		js.s.settle(sub.valve, sub.cost)
 		p.err = err
 		p.report()
 		return Finished

@@ -63,7 +63,7 @@ func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
 
 // finish takes the journal's answer to the loop.
 func (p *pending) finish(err error) {
-	p.js.s.settle(p.sub.gate, p.sub.cost)
+	p.js.s.settle(p.sub.valve, p.sub.cost)
 	if endCursor := p.sub.EndCursor; err == nil && endCursor != nil && endCursor.Kind == 0 { // the batch was trimmed before it was read
 		*endCursor = p.js.Head()
 	}

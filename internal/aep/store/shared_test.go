@@ -78,7 +78,7 @@ func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 func TestAHeldFleetDoesNotWaitForACommit(t *testing.T) {
 	aeptest.WithSharedCommits(t, func(t *testing.T, r *aeptest.Rig) {
 		r.StartPost("red", aeptest.Routine(0))
-		const sockets = 100 // more than a gate admits
+		const sockets = 100 // more than a valve admits
 		for i := range uint64(sockets) {
 			r.JoinAs("blue").Say(aeptest.Routine(i))
 			if i == sockets/2 {

@@ -160,9 +160,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			// takes a record, or a client, to give a fleet its place.
 			f.TakePlace()
 			if r.Parsed == nil && !k.s.restoring.Load() {
-				// The record is another node's. It has passed none of our gates, but takes our
-				// loops' time, so the gates must know that this fleet publishes too.
-				k.s.gates.notePublisher(f)
+				// The record is another node's. It has passed none of our valves, but takes our
+				// loops' time, so the valves must know that this fleet publishes too.
+				k.s.valves.notePublisher(f)
 			}
 		}
 		if r.Kind == history.KindDelete {

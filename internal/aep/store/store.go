@@ -75,7 +75,7 @@ type Store struct {
 	sharesCommits bool
 
 	// Each has its own lock.
-	gates   gates
+	valves  valves
 	applied applied
 	times   times // without a history
 	lines   limit.Log
@@ -129,7 +129,7 @@ func (s *Store) Restoring() bool { return s.restoring.Load() }
 
 // Tick must be called every second.
 func (s *Store) Tick() {
-	s.tickGates()
+	s.tickValves()
 	s.derived.ExpireTotals(time.Now())
 	if !s.Durable() {
 		s.markTime()

@@ -25,8 +25,8 @@ type Submission struct {
 	// EndCursor, if set, gets the place after the last event before OnStored succeeds.
 	EndCursor *history.Cursor
 
-	gate *gate // nil unless it counts there
-	cost int
+	valve *valve // nil unless it counts there
+	cost  int
 }
 
 // Submitter is a request, a socket, an export or a command. It is not a function, because a

@@ -36,7 +36,7 @@ func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 		own := &Worker{Worker: w, ringAll: s.Ring, lowLatency: map[*serve.Peer]struct{}{}}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
-		w.Set().IsFlood = s.gates.detector.isFlood
+		w.Set().IsFlood = s.valves.detector.isFlood
 		s.workers = append(s.workers, own)
 		sets = append(sets, w.Set())
 	}

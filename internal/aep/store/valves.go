@@ -13,16 +13,16 @@ const (
 	// othersTicks is for how many seconds a fleet counts as publishing. An idle agent
 	// sends a heartbeat twice in that time, so its next question meets no backlog.
 	othersTicks = 60
-	// stallLimit is how long a batch may take before the gates open. From then on only
+	// stallLimit is how long a batch may take before the valves open. From then on only
 	// the journal's limits hold events back (R807, R868).
 	stallLimit = time.Second
 )
 
-// gates share the loops' time among the fleets that publish, and keep the queues of an
-// overloaded relay short. Without a history, a fleet that publishes alone passes no gate.
+// valves share the loops' time among the fleets that publish, and keep the queues of an
+// overloaded relay short. Without a history, a fleet that publishes alone passes no valve.
 // Nothing here reads a clock. Any goroutine.
-type gates struct {
-	byFleet sync.Map // *gate by *hub.Fleet
+type valves struct {
+	byFleet sync.Map // *valve by *hub.Fleet
 
 	// Atomic.
 	tick        atomic.Int64 // seconds since the start
@@ -32,14 +32,14 @@ type gates struct {
 	stalled     atomic.Bool
 	detector    floodDetector
 
-	mu sync.Mutex // taken before a gate's
+	mu sync.Mutex // taken before a valve's
 	// Guarded by mu.
-	holding map[*gate]struct{} // those at which something may wait
-	holds   atomic.Bool        // holding is not empty; read without mu
+	holding map[*valve]struct{} // those at which something may wait
+	holds   atomic.Bool         // holding is not empty; read without mu
 }
 
 // notePublisher notes that a fleet publishes, and reports whether others do too.
-func (gs *gates) notePublisher(f *hub.Fleet) (shared bool) {
+func (gs *valves) notePublisher(f *hub.Fleet) (shared bool) {
 	now := gs.tick.Load()
 	if latest := gs.latest.Load(); latest != f {
 		gs.latest.Store(f)
@@ -53,40 +53,40 @@ func (gs *gates) notePublisher(f *hub.Fleet) (shared bool) {
 	return now < gs.sharedUntil.Load()
 }
 
-func (gs *gates) of(f *hub.Fleet) *gate {
+func (gs *valves) of(f *hub.Fleet) *valve {
 	g, ok := gs.byFleet.Load(f)
 	if !ok {
-		g, _ = gs.byFleet.LoadOrStore(f, &gate{key: f.Key})
+		g, _ = gs.byFleet.LoadOrStore(f, &valve{key: f.Key})
 	}
-	return g.(*gate)
+	return g.(*valve)
 }
 
 // Submit stores the events in order, once their fleet has room (R1801), and tells their
 // submitter once. Loop only.
 func (s *Store) Submit(sub Submission) Progress {
-	shared := s.gates.notePublisher(sub.Fleet)
-	if (!shared && !s.Durable()) || s.gates.stalled.Load() {
+	shared := s.valves.notePublisher(sub.Fleet)
+	if (!shared && !s.Durable()) || s.valves.stalled.Load() {
 		return s.backend.Submit(sub)
 	}
-	g := s.gates.of(sub.Fleet)
-	sub.gate = g
+	g := s.valves.of(sub.Fleet)
+	sub.valve = g
 	sub.cost = costOf(sub.Events)
 	if sub.Worker.turn.take(&sub) {
 		return s.backend.Submit(sub)
 	}
 	g.mu.Lock()
 	if shared {
-		g.limit = gateEvents
-		s.gates.detector.addLocked(g, sub.cost)
+		g.limit = valveEvents
+		s.valves.detector.addLocked(g, sub.cost)
 	} else {
 		g.limit = aloneEvents
 		sub.cost = min(sub.cost, aloneRequest)
 	}
-	if shared && g.load+sub.cost > gateEvents/2 { // the first large request can be a flood
-		s.gates.detector.judgeLocked(g)
+	if shared && g.load+sub.cost > valveEvents/2 { // the first large request can be a flood
+		s.valves.detector.judgeLocked(g)
 	}
 	if shared && g.floods {
-		g.limit = floodGateEvents
+		g.limit = floodValveEvents
 	}
 	if g.busyLocked() {
 		s.catchUpLocked(g)
@@ -99,30 +99,30 @@ func (s *Store) Submit(sub Submission) Progress {
 	return s.hold(g, sub)
 }
 
-// hold has a submission wait at its gate. The budgets for input and for exports bound what waits.
-func (s *Store) hold(g *gate, sub Submission) Progress {
+// hold has a submission wait at its valve. The budgets for input and for exports bound what waits.
+func (s *Store) hold(g *valve, sub Submission) Progress {
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
 	sub.MayWait = false
 	s.Hurry(sub.Worker)
 	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
-	s.gates.mu.Lock()
+	s.valves.mu.Lock()
 	g.mu.Lock()
 	g.holdLocked(h)
 	g.mu.Unlock()
-	if s.gates.holding == nil {
-		s.gates.holding = map[*gate]struct{}{}
+	if s.valves.holding == nil {
+		s.valves.holding = map[*valve]struct{}{}
 	}
-	s.gates.holding[g] = struct{}{}
-	s.gates.holds.Store(true)
-	s.gates.mu.Unlock()
+	s.valves.holding[g] = struct{}{}
+	s.valves.holds.Store(true)
+	s.valves.mu.Unlock()
 	s.releaseHeld() // the loops may have caught up meanwhile
 	return Blocked
 }
 
-// catchUpLocked takes what the loops have matched off a gate's load. If it stays busy, the
+// catchUpLocked takes what the loops have matched off a valve's load. If it stays busy, the
 // loops that are behind are rung, because they may sleep with no match in what they have
 // not read.
-func (s *Store) catchUpLocked(g *gate) {
+func (s *Store) catchUpLocked(g *valve) {
 	if len(g.unmatched) == 0 {
 		return
 	}
@@ -153,10 +153,10 @@ func (s *Store) slowestReached() stream.Pos {
 	return slowest
 }
 
-// passedLocked returns the position before which events no longer count at a gate. They are
+// passedLocked returns the position before which events no longer count at a valve. They are
 // matched, and by no loop that is behind (R2711). For a flood, the batches that it has made due
 // are written too.
-func (s *Store) passedLocked(g *gate) stream.Pos {
+func (s *Store) passedLocked(g *valve) stream.Pos {
 	passed := s.slowestReached()
 	for _, w := range s.workers {
 		if at, behind := w.Set().BehindFrom(); behind {
@@ -169,9 +169,9 @@ func (s *Store) passedLocked(g *gate) stream.Pos {
 	return passed
 }
 
-// settle tells a submission's gate, if it has one, that its events are in the log or have
+// settle tells a submission's valve, if it has one, that its events are in the log or have
 // failed. Any goroutine.
-func (s *Store) settle(g *gate, cost int) {
+func (s *Store) settle(g *valve, cost int) {
 	if g == nil {
 		return
 	}
@@ -186,7 +186,7 @@ func (s *Store) settle(g *gate, cost int) {
 
 // releaseHeld has the submissions go on that now have room. Any goroutine.
 func (s *Store) releaseHeld() {
-	gs := &s.gates
+	gs := &s.valves
 	if !gs.holds.Load() {
 		return
 	}
@@ -213,7 +213,7 @@ func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
 	if h.extra > 0 {
-		h.Worker.turn = senderTurn{h.gate, h.Sender, h.extra}
+		h.Worker.turn = senderTurn{h.valve, h.Sender, h.extra}
 		defer s.endTurn(h)
 	}
 	if from, ok := h.From.(Pipeline); ok && progress == Queued {
@@ -225,25 +225,25 @@ func (s *Store) submitReleased(h *heldSubmission) {
 func (s *Store) endTurn(h *heldSubmission) {
 	left := h.Worker.turn.left
 	h.Worker.turn = senderTurn{}
-	h.gate.mu.Lock()
-	h.gate.endTurnLocked(h, left)
-	h.gate.mu.Unlock()
+	h.valve.mu.Lock()
+	h.valve.endTurnLocked(h, left)
+	h.valve.mu.Unlock()
 	if left > 0 {
 		s.releaseHeld()
 	}
 }
 
-// tickGates lets a second pass.
-func (s *Store) tickGates() {
-	s.gates.tick.Add(1)
-	s.gates.stalled.Store(s.stalledFor() >= stallLimit)
-	s.gates.byFleet.Range(func(fleet, value any) bool {
-		g := value.(*gate)
+// tickValves lets a second pass.
+func (s *Store) tickValves() {
+	s.valves.tick.Add(1)
+	s.valves.stalled.Store(s.stalledFor() >= stallLimit)
+	s.valves.byFleet.Range(func(fleet, value any) bool {
+		g := value.(*valve)
 		g.mu.Lock()
 		g.senders = nil
-		s.gates.detector.decayLocked(g)
+		s.valves.detector.decayLocked(g)
 		if fleet.(*hub.Fleet).Erased() && g.recent == 0 { // the detector no longer counts it
-			s.gates.byFleet.Delete(fleet)
+			s.valves.byFleet.Delete(fleet)
 		}
 		g.matchedLocked(s.passedLocked(g))
 		g.mu.Unlock()

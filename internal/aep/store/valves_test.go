@@ -12,7 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-const ruleGateEvents, ruleSpareEvents, ruleOthersSeconds = 64, 16, 60 // R1801, R1802
+const ruleValveEvents, ruleSpareEvents, ruleOthersSeconds = 64, 16, 60 // R1801, R1802
 
 const ruleAloneEvents, ruleTurnEvents = 2048, 32 // R2710
 
@@ -71,7 +71,7 @@ func TestAFloodKeepsFewEventsAheadOfAnotherFleet(t *testing.T) {
 		aeptest.WantInOrder(t, flood.Answers(), "pong")
 		frames := reader.Frames()
 		wantWhole(t, frames, "flood", 300)
-		if ahead := placeOf(frames, "other"); ahead != ruleGateEvents {
+		if ahead := placeOf(frames, "other"); ahead != ruleValveEvents {
 			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
 		wantHeldForEvents(r, "blue")
@@ -109,7 +109,7 @@ func TestAFloodGetsTwiceTheRoom(t *testing.T) {
 		question := r.StartPost("red", aeptest.StartOf("a", "other"))
 		release()
 		question.WantSoon(" 202 ")
-		if ahead := placeOf(reader.Frames(), "other"); ahead != 2*ruleGateEvents {
+		if ahead := placeOf(reader.Frames(), "other"); ahead != 2*ruleValveEvents {
 			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
 	})
@@ -126,7 +126,7 @@ func TestEventsCountUntilTheLoopHasMatchedThem(t *testing.T) {
 	}
 	before := r.Config.Events.Next()
 	flood.OnData([]byte(input))
-	if admitted := r.Config.Events.Next() - before; admitted != ruleGateEvents {
+	if admitted := r.Config.Events.Next() - before; admitted != ruleValveEvents {
 		t.Errorf("%d events were admitted before the loop's next turn", admitted)
 	}
 	r.Run()
@@ -148,7 +148,7 @@ func TestAFleetThatPublishesAloneGetsMoreRoom(t *testing.T) {
 	})
 }
 
-// withBusySockets has sockets of one fleet send more than its gate admits, while the log takes
+// withBusySockets has sockets of one fleet send more than its valve admits, while the log takes
 // nothing. It calls meanwhile, and returns what a reader gets in the end.
 func withBusySockets(t *testing.T, r *aeptest.Rig, log *historytest.Memory, meanwhile func()) []string {
 	const sockets, events = 8, 400
@@ -227,7 +227,7 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 		frames := reader.Frames()
 		wantWhole(t, frames, "flood0", 300)
 		wantWhole(t, frames, "flood1", 300)
-		if ahead := placeOf(frames, "colleague"); ahead > ruleGateEvents+ruleSpareEvents {
+		if ahead := placeOf(frames, "colleague"); ahead > ruleValveEvents+ruleSpareEvents {
 			t.Errorf("%d events were ahead of the colleague's", ahead)
 		}
 	})

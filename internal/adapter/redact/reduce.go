@@ -39,7 +39,7 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 	if level == aep.LevelNone {
 		return nil
 	}
-	g := gate{e, r, level}
+	g := reducer{e, r, level}
 	out := g.object(e.Data, "")
 	if name, ok := toolContent[e.Type]; ok {
 		g.addToolContent(out, name)
@@ -53,14 +53,14 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 	return out
 }
 
-// gate reduces one event.
-type gate struct {
+// reducer reduces one event.
+type reducer struct {
 	Event
 	redactor *Redactor
 	level    aep.Level
 }
 
-func (g *gate) addToolContent(out map[string]any, name string) {
+func (g *reducer) addToolContent(out map[string]any, name string) {
 	delete(out, name)
 	v := generic(g.Data[name])
 	if v == nil {
@@ -80,7 +80,7 @@ func (g *gate) addToolContent(out map[string]any, name string) {
 	}
 }
 
-func (g *gate) object(in map[string]any, prefix string) map[string]any {
+func (g *reducer) object(in map[string]any, prefix string) map[string]any {
 	out := map[string]any{}
 	for name, v := range in {
 		if kept := g.member(in, prefix+name, v); kept != nil {
@@ -91,7 +91,7 @@ func (g *gate) object(in map[string]any, prefix string) map[string]any {
 }
 
 // member returns what is sent for a member of parent, or nil for nothing.
-func (g *gate) member(parent map[string]any, path string, v any) any {
+func (g *reducer) member(parent map[string]any, path string, v any) any {
 	needs := g.levelOf(path)
 	text, isText := v.(string)
 	showsText := isText && g.level >= aep.LevelRedacted
@@ -125,14 +125,14 @@ func (g *gate) member(parent map[string]any, path string, v any) any {
 
 // textRules returns the Redactor for free text, which is nil at level full, and
 // how many bytes of a text are kept.
-func (g *gate) textRules() (r *Redactor, limit int) {
+func (g *reducer) textRules() (r *Redactor, limit int) {
 	if g.level == aep.LevelFull {
 		return nil, maxFullBytes
 	}
 	return g.redactor, maxTextBytes
 }
 
-func (g *gate) levelOf(path string) aep.Level {
+func (g *reducer) levelOf(path string) aep.Level {
 	level, listed := aep.FieldLevel(g.Type, path)
 	switch {
 	case slices.Contains(g.Redacted, path) && (!listed || level == aep.LevelMetadata):
@@ -147,7 +147,7 @@ func (g *gate) levelOf(path string) aep.Level {
 
 // structure copies a member of level metadata. Members inside it have levels
 // of their own.
-func (g *gate) structure(v any, path string) any {
+func (g *reducer) structure(v any, path string) any {
 	switch v := generic(v).(type) {
 	case map[string]any:
 		return g.object(v, path+".")
@@ -169,7 +169,7 @@ func (g *gate) structure(v any, path string) any {
 	}
 }
 
-func (g *gate) defaultPrompt() string {
+func (g *reducer) defaultPrompt() string {
 	kind, _ := g.Data["kind"].(string)
 	prompt := g.Agent + " requests " + cmp.Or(kind, "attention")
 	if g.Subject != "" {
