@@ -111,8 +111,8 @@ func (p place) referredBytes() int {
 func (below) referredBytes() int { return 0 }
 
 func (t trace) referredBytes() int {
-	n := len(t.session) + len(t.stray.agent)
-	if o := t.stray.origin; o != nil {
+	n := len(t.session) + len(t.standIn.agent)
+	if o := t.standIn.origin; o != nil {
 		n += int(unsafe.Sizeof(*o)) + len(o.service) + len(o.project) + len(o.host) + len(o.person)
 	}
 	return n

@@ -227,7 +227,7 @@ func (m *mapper) mapSpans() {
 			}
 		}
 	}
-	m.endStrays()
+	m.endStandIns()
 }
 
 // spanID names a span.

@@ -14,7 +14,7 @@ import (
 // outermost agent takes as its own and ends.
 type trace struct {
 	session string // the first that one of its spans names
-	stray   stray
+	standIn standIn
 
 	ended   int  // runs that were open
 	awaited bool // the open run has events
@@ -23,8 +23,8 @@ type trace struct {
 	requests bool // one has ended
 }
 
-// stray is the session that is named for a trace, while it has events and no end.
-type stray struct {
+// standIn is the session that is named for a trace, while it has events and no end.
+type standIn struct {
 	origin *origin // nil if there is none
 	agent  string
 	last   time.Time
@@ -174,23 +174,23 @@ func (m *mapper) joinSession(n newcomer) {
 		return
 	}
 	o.session = n.id.traceText()
-	if o.hasEvents() && !s.end.Before(t.stray.last) {
-		t.stray = stray{s.origin, s.agent, s.end}
+	if o.hasEvents() && !s.end.Before(t.standIn.last) {
+		t.standIn = standIn{s.origin, s.agent, s.end}
 	}
 }
 
-// endStrays ends the sessions that are named for a trace whose conversation is
+// endStandIns ends the sessions that are named for a trace whose conversation is
 // now known (R2332).
-func (m *mapper) endStrays() {
+func (m *mapper) endStandIns() {
 	for _, n := range m.order {
 		t := m.traceOf(n)
-		if t.stray.origin == nil || t.session == "" || t.session == n.id.traceText() {
+		if t.standIn.origin == nil || t.session == "" || t.session == n.id.traceText() {
 			continue
 		}
-		e := t.stray.origin.event(t.stray.agent, n.id.traceText())
+		e := t.standIn.origin.event(t.standIn.agent, n.id.traceText())
 		e.ID, e.Type = digest(sessionEnded, string(n.id.trace[:])), sessionEnded
-		e.Time, e.Data = t.stray.last, newObject().end()
+		e.Time, e.Data = t.standIn.last, newObject().end()
 		m.add(e)
-		t.stray = stray{}
+		t.standIn = standIn{}
 	}
 }
