@@ -21,8 +21,7 @@ const ruleNumber = `[RWBFSD][0-9]+a?`
 var (
 	ruleDefinition = regexp.MustCompile(`(?m)^[-|] \*\*(` + ruleNumber + `)\*\*`)
 	ruleInText     = regexp.MustCompile(`\b` + ruleNumber + `\b`)
-	ruleInName     = regexp.MustCompile(ruleNumber)
-	testName       = regexp.MustCompile(`^(?:Test|Fuzz)((?:` + ruleNumber + `)*)`)
+	testName       = regexp.MustCompile(`^(?:Test|Fuzz)`)
 )
 
 // citations lists the places that cite one rule.
@@ -60,9 +59,9 @@ func indexRules(tree fs.FS) (*ruleIndex, error) {
 	return index, walkGoFiles(tree, index.addFile)
 }
 
-// addFile records the citations in one Go file. A test cites a rule at the start
-// of its name, in its doc comment or in its body. The rest of a test file does
-// not count, because it could outlive the test.
+// addFile records the citations in one Go file. A test cites a rule in its doc
+// comment or in its body. The rest of a test file does not count, because it
+// could outlive the test.
 func (x *ruleIndex) addFile(file string, source []byte) error {
 	if within(file, "internal/test/arch") {
 		return nil // the numbers here are examples
@@ -86,9 +85,8 @@ func (x *ruleIndex) addFile(file string, source []byte) error {
 		if !ok || !testName.MatchString(test.Name.Name) {
 			continue
 		}
-		inName := ruleInName.ReplaceAllString(testName.FindStringSubmatch(test.Name.Name)[1], "$0 ")
 		body := source[test.Pos()-parsed.FileStart : test.End()-parsed.FileStart]
-		for c := range x.rulesIn(inName + test.Doc.Text() + string(body)) {
+		for c := range x.rulesIn(test.Doc.Text() + string(body)) {
 			c.tests = append(c.tests, place(test)+" "+test.Name.Name)
 		}
 	}
@@ -132,7 +130,7 @@ func TestEveryRuleHasATest(t *testing.T) {
 		}
 	}
 	if len(untested) > 0 {
-		t.Errorf("no test cites %v: put each number in the name or comment of the test that checks it", untested)
+		t.Errorf("no test cites %v: put each number in the comment of the test that checks it", untested)
 	}
 }
 
@@ -142,7 +140,8 @@ func TestIndexRules(t *testing.T) {
 		"a/a.go":              {Data: []byte("package a\n\n// R1, R1 again, R9 and CORE-2.\nvar S2 int\n")},
 		"a/a_test.go": {Data: []byte(`package a // R1
 func helper() {} // R1
-func TestR1aR12Name() {}
+// Covers R1a and R12.
+func TestComment() {}
 // S2, but not XR1.
 func FuzzUTF3() {}
 func TestBody() { run("F3") }
@@ -158,10 +157,10 @@ func TestBody() { run("F3") }
 	}
 	want := []string{
 		"R1{[a/a.go:3] []}",
-		"R1a{[] [a/a_test.go:3 TestR1aR12Name]}",
-		"R12{[] [a/a_test.go:3 TestR1aR12Name]}",
-		"S2{[] [a/a_test.go:5 FuzzUTF3]}",
-		"F3{[] [a/a_test.go:6 TestBody]}",
+		"R1a{[] [a/a_test.go:4 TestComment]}",
+		"R12{[] [a/a_test.go:4 TestComment]}",
+		"S2{[] [a/a_test.go:6 FuzzUTF3]}",
+		"F3{[] [a/a_test.go:7 TestBody]}",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
