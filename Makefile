@@ -187,9 +187,15 @@ CORES = $(shell getconf _NPROCESSORS_ONLN)
 at-least = $(shell [ $(CORES) -ge $(2) ] || echo $(1)=$(2))
 OVERLAP ?= $(call at-least,-p,5) $(call at-least,-parallel,4)
 
+# The sets of outside data that are not beside the checkout. Tests read this list
+# from their environment, so that Go's cache keeps no result from other data.
+OUTSIDE_MISSING = $(strip $(foreach set,$(shell cat internal/test/outside/sets.txt),$(if $(wildcard ../shared/$(set)),,$(set))))
+OUTSIDE_REPORT = $(if $(OUTSIDE_MISSING),Outside data is missing; tests that need it skip. Not in ../shared: $(OUTSIDE_MISSING),No outside data is missing.)
+
 .PHONY: test
 test: ## run the tests, except the slow ones
-	@$(GO) test $(OVERLAP) -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES))
+	@SLUICE_OUTSIDE_MISSING='$(OUTSIDE_MISSING)' $(GO) test $(OVERLAP) -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES)); \
+		status=$$?; echo '$(OUTSIDE_REPORT)'; exit $$status
 
 .PHONY: test-suites
 test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchmark suites

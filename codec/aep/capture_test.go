@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // TestResultLevel is the table of R242.
@@ -60,7 +62,7 @@ func TestCaptureFieldsEqualPublished(t *testing.T) {
 		Types      map[string]map[string]string
 		Exceptions map[string]map[string]string
 	}
-	if err := json.Unmarshal(fixture(t, "capture-fields.json"), &published); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/capture-fields.json"), &published); err != nil {
 		t.Fatal(err)
 	}
 	ruleNames := map[string]string{

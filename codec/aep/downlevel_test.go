@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 type downlevelVector struct{ rule, typ, members, data, want string }
@@ -129,7 +130,7 @@ func TestDownlevelPublishedFixture(t *testing.T) {
 			ExpectData    json.RawMessage `json:"expect_data"`
 		}
 	}
-	text := fixture(t, "conformance/fixtures/downlevel/cases.json")
+	text := outside.Read(t, "aep/conformance/fixtures/downlevel/cases.json")
 	if err := json.Unmarshal(text, &file); err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +202,7 @@ func TestDownlevelOneLine(t *testing.T) {
 // TestDownlevelGolden brings down every published event, at full, to both
 // levels. Covers R195 and R196.
 func TestDownlevelGolden(t *testing.T) {
-	golden := fixture(t, "conformance/fixtures/golden/golden.jsonl")
+	golden := outside.Read(t, "aep/conformance/fixtures/golden/golden.jsonl")
 	count := 0
 	for line := range bytes.Lines(golden) {
 		var event map[string]json.RawMessage

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // admitMembers admits an event with the given members and whatever else the
@@ -135,7 +137,7 @@ func TestFilterPublishedFixture(t *testing.T) {
 			Filter json.RawMessage
 		}
 	}
-	text := fixture(t, "conformance/fixtures/attr-match/cases.json")
+	text := outside.Read(t, "aep/conformance/fixtures/attr-match/cases.json")
 	if err := json.Unmarshal(text, &file); err != nil {
 		t.Fatal(err)
 	}

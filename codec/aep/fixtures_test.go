@@ -4,42 +4,17 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
-)
 
-// fixture reads a file of the protocol's published fixtures, which lie beside
-// the checkout.
-func fixture(t *testing.T, name string) []byte {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-		if dir == filepath.Dir(dir) {
-			t.Skip("no go.mod above the package")
-		}
-		dir = filepath.Dir(dir)
-	}
-	path := filepath.Join(dir, "..", "shared", "aep", filepath.FromSlash(name))
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Skipf("published fixtures are absent: %v", err)
-	}
-	return content
-}
+	"github.com/sluice-relay/sluice/internal/test/outside"
+)
 
 // TestGoldenEvents is R119: all 64 published events pass, each with its text
 // as it was.
 func TestGoldenEvents(t *testing.T) {
 	count := 0
-	for line := range bytes.Lines(fixture(t, "conformance/fixtures/golden/golden.jsonl")) {
+	for line := range bytes.Lines(outside.Read(t, "aep/conformance/fixtures/golden/golden.jsonl")) {
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 {
 			continue
@@ -77,10 +52,10 @@ func TestInvalidCases(t *testing.T) {
 			Events              int
 		}
 	}
-	if err := json.Unmarshal(fixture(t, "conformance/fixtures/invalid/cases.json"), &invalid); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/conformance/fixtures/invalid/cases.json"), &invalid); err != nil {
 		t.Fatal(err)
 	}
-	if err := json.Unmarshal(fixture(t, "relay-verdicts.json"), &verdicts); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/relay-verdicts.json"), &verdicts); err != nil {
 		t.Fatal(err)
 	}
 	if len(invalid.Cases) != 35 || len(verdicts.Cases) != 35 {
@@ -120,7 +95,7 @@ func TestCategories(t *testing.T) {
 		t.Errorf("%d categories, want 13", len(categories))
 	}
 	var registry struct{ Categories []struct{ Name string } }
-	if err := json.Unmarshal(fixture(t, "schemas/registry/categories.json"), &registry); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/schemas/registry/categories.json"), &registry); err != nil {
 		t.Fatal(err)
 	}
 	var want []string
@@ -144,7 +119,7 @@ func TestCoreNames(t *testing.T) {
 		}
 	}
 	var schema struct{ Properties map[string]json.RawMessage }
-	if err := json.Unmarshal(fixture(t, "schemas/aep-event.schema.json"), &schema); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/schemas/aep-event.schema.json"), &schema); err != nil {
 		t.Fatal(err)
 	}
 	want := slices.Sorted(maps.Keys(schema.Properties))

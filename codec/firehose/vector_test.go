@@ -8,30 +8,13 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // TestVectorsAreThePublishedOnes holds our copy to the contract's file.
 func TestVectorsAreThePublishedOnes(t *testing.T) {
-	root, err := filepath.Abs(".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil {
-			break
-		}
-		if root == filepath.Dir(root) {
-			t.Fatal("no go.mod above the package")
-		}
-		root = filepath.Dir(root)
-	}
-	want, err := os.ReadFile(filepath.Join(root, "..", "shared", "vectors", vectorName))
-	if errors.Is(err, os.ErrNotExist) {
-		t.Skip("no contract beside the repository")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := outside.Read(t, "vectors/"+vectorName)
 	got, err := os.ReadFile(filepath.Join("testdata", vectorName))
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the copy differs from the contract's vectors (%v)", err)

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -22,18 +21,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 )
-
-// sharedDir holds the specification and real exports, beside the checkout.
-const sharedDir = "../../../shared/"
-
-func shared(t testing.TB, name string) []byte {
-	t.Helper()
-	content, err := os.ReadFile(sharedDir + name)
-	if err != nil {
-		t.Skipf("the published fixtures and recorded exports are absent: %v", err)
-	}
-	return content
-}
 
 type kv = map[string]any
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/bytedance/sonic"
 	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // recordedBatch repeats the records of a real tool, up to the SDKs' default batch.
@@ -43,7 +45,7 @@ func recordedLogs(b *testing.B, file string) (records [][]byte) {
 			ScopeLogs []struct{ LogRecords []json.RawMessage }
 		}
 	}
-	for _, group := range decode[export](b, shared(b, "agents/payloads/otlp/"+file)).ResourceLogs {
+	for _, group := range decode[export](b, outside.Read(b, "agents/payloads/otlp/"+file)).ResourceLogs {
 		for _, scope := range group.ScopeLogs {
 			for _, record := range scope.LogRecords {
 				compact, _ := json.Marshal(record) // it was just decoded

@@ -12,6 +12,7 @@ import (
 	logspb "go.opentelemetry.io/proto/otlp/logs/v1"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // Covers R1203.
@@ -27,7 +28,7 @@ func TestLogRecordsMapAsThePublishedFixturesSay(t *testing.T) {
 		fixture := decode[struct {
 			Records map[string]record
 			Unknown record
-		}](t, shared(t, "aep/conformance/fixtures/mappings/"+agent+"-otel.json"))
+		}](t, outside.Read(t, "aep/conformance/fixtures/mappings/"+agent+"-otel.json"))
 		fixture.Records["unknown"] = fixture.Unknown
 		for name, c := range fixture.Records {
 			r := mapBoth(t, logs(c.Input.Resource, &logspb.LogRecord{TimeUnixNano: nanos(0), Attributes: attributes{}.with(c.Input.Attributes)}))
@@ -59,7 +60,7 @@ func TestRealExports(t *testing.T) {
 		"codex-0.177.3":       "session.started , usage 1200 80 0, tool.requested exec_command, tool.completed exec_command, usage 1200 80 0",
 	} {
 		for encoding, extension := range [...]string{Protobuf: "pb", JSON: "json"} {
-			r := mustMap(t, Logs, Encoding(encoding), shared(t, "agents/payloads/otlp/"+name+"-logs."+extension))
+			r := mustMap(t, Logs, Encoding(encoding), outside.Read(t, "agents/payloads/otlp/"+name+"-logs."+extension))
 			wantEvents(t, r, func(e Event) string {
 				if e.Type != aep.TypeUsage {
 					return e.Type + " " + e.Subject

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // checkEvents admits each event as the relay does and, if the specification is
@@ -44,17 +45,21 @@ func checkEvents(t *testing.T, r Result) {
 }
 
 var schemas = sync.OnceValue(func() map[string]*schema {
+	schemasDir, found := outside.Find("aep/schemas")
+	if !found {
+		return nil
+	}
 	all := map[string]*schema{}
 	for _, name := range []string{
 		"aep-event", sessionStarted, sessionEnded, runStarted, runFinished, runFailed, toolRequested, toolCompleted, toolFailed, toolDenied,
 	} {
-		dir := sharedDir + "aep/schemas/"
+		dir := schemasDir + "/"
 		if name != "aep-event" {
 			dir += "types/"
 		}
 		text, err := os.ReadFile(dir + name + ".schema.json")
 		if err != nil {
-			return nil
+			panic(err)
 		}
 		s := new(schema)
 		if err := json.Unmarshal(text, s); err != nil {

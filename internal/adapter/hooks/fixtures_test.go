@@ -1,18 +1,16 @@
 package hooks
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 func mappingFixture(t *testing.T, tool *Tool) payload {
 	t.Helper()
-	text, err := os.ReadFile(specDir + "conformance/fixtures/mappings/" + tool.Name + ".json")
-	if err != nil {
-		t.Skipf("published fixtures are absent: %v", err)
-	}
+	text := outside.Read(t, "aep/conformance/fixtures/mappings/"+tool.Name+".json")
 	return decode[payload](t, text)
 }
 

@@ -2,16 +2,13 @@ package hooks
 
 import (
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
-
-// specDir holds the published schemas and fixtures, beside the checkout.
-const specDir = "../../../../shared/aep/"
 
 // checkEvent validates the envelope and, if the schemas are present, the data
 // at each capture level.
@@ -32,13 +29,10 @@ func checkEvent(t *testing.T, d Draft) {
 	if err != nil {
 		t.Errorf("%v: %v", envelope, err)
 	}
-	if _, err := os.Stat(specDir); err != nil || strings.HasPrefix(d.Type, "x.") {
+	if _, found := outside.Find("aep/schemas"); !found || strings.HasPrefix(d.Type, "x.") {
 		return
 	}
-	text, err := os.ReadFile(specDir + "schemas/types/" + d.Type + ".schema.json")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := outside.Read(t, "aep/schemas/types/"+d.Type+".schema.json")
 	s := decode[*jsonSchema](t, text)
 	for _, level := range []string{"metadata", "redacted", "full"} {
 		if data := encode(published(d, level)); !s.accepts(decode[any](t, data)) {

@@ -2,20 +2,17 @@ package redact
 
 import (
 	"encoding/json"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 // readCases decodes a set of the published fixtures, which lie beside the checkout.
 func readCases(t *testing.T, set string, into any) {
 	t.Helper()
-	text, err := os.ReadFile("../../../../shared/aep/conformance/fixtures/" + set + "/cases.json")
-	if err != nil {
-		t.Skipf("published fixtures are absent: %v", err)
-	}
+	text := outside.Read(t, "aep/conformance/fixtures/"+set+"/cases.json")
 	if err := json.Unmarshal(text, into); err != nil {
 		t.Fatal(err)
 	}

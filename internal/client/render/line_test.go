@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -44,30 +46,6 @@ func at(lines []string, i int) string {
 	return "(none)"
 }
 
-// shared reads a file of the protocol's published data, which lies beside the
-// checkout.
-func shared(t *testing.T, name string) []byte {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-		if dir == filepath.Dir(dir) {
-			t.Skip("no go.mod above the package")
-		}
-		dir = filepath.Dir(dir)
-	}
-	content, err := os.ReadFile(filepath.Join(dir, "..", "shared", "aep", filepath.FromSlash(name)))
-	if err != nil {
-		t.Skipf("published data is absent: %v", err)
-	}
-	return content
-}
-
 // lines renders each line of a text.
 func lines(events []byte, o Options) []byte {
 	var out []byte
@@ -79,7 +57,7 @@ func lines(events []byte, o Options) []byte {
 
 // The published events, one for each registered type at least.
 func TestGoldenPublished(t *testing.T) {
-	golden(t, "published.txt", lines(shared(t, "conformance/fixtures/golden/golden.jsonl"), Options{}))
+	golden(t, "published.txt", lines(outside.Read(t, "aep/conformance/fixtures/golden/golden.jsonl"), Options{}))
 }
 
 // The project's own events: odd ones, vendor types, payloads of wrong shapes.
@@ -123,7 +101,7 @@ func TestTellersAreTheRegistry(t *testing.T) {
 			Schema *string
 		}
 	}
-	if err := json.Unmarshal(shared(t, "schemas/registry/types.json"), &registry); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/schemas/registry/types.json"), &registry); err != nil {
 		t.Fatal(err)
 	}
 	known := map[string]bool{}

@@ -26,7 +26,7 @@ var extraArrows = map[string][]string{
 }
 
 // testTools may be imported by the tests of any package.
-var testTools = []string{"internal/test/poll", "internal/test/slow", "internal/test/testcert"}
+var testTools = []string{"internal/test/outside", "internal/test/poll", "internal/test/slow", "internal/test/testcert"}
 
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
 // but the standard library besides.
@@ -34,6 +34,7 @@ var onlyOurs = map[string][]string{
 	"engine/postings":         {},
 	"engine/stream":           {"engine/postings"},
 	"engine/session":          {"engine/postings", "engine/stream"},
+	"internal/test/outside":   {},
 	"internal/test/poll":      {},
 	"internal/test/slow":      {},
 	"internal/test/testcert":  {},

@@ -8,31 +8,9 @@ import (
 	"regexp"
 	"slices"
 	"testing"
-)
 
-// schemasDir finds the registry's schemas next to the checkout. Without them
-// the tests are skipped.
-func schemasDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-		if dir == filepath.Dir(dir) {
-			t.Skip("no go.mod above the working directory")
-		}
-		dir = filepath.Dir(dir)
-	}
-	dir = filepath.Join(dir, "..", "shared", "aep", "schemas")
-	if _, err := os.Stat(dir); err != nil {
-		t.Skipf("the registry's schemas are not next to the checkout: %v", err)
-	}
-	return dir
-}
+	"github.com/sluice-relay/sluice/internal/test/outside"
+)
 
 func readJSON(t *testing.T, into any, path ...string) {
 	t.Helper()
@@ -48,7 +26,7 @@ func readJSON(t *testing.T, into any, path ...string) {
 // FLEET-2: envelopes and payloads are what the registry's schemas ask for, and no
 // member is above the level of its event.
 func TestEventsFitTheRegistry(t *testing.T) {
-	dir := schemasDir(t)
+	dir := outside.Path(t, "aep/schemas")
 	var envelope map[string]any
 	readJSON(t, &envelope, dir, "aep-event.schema.json")
 	var registry struct {

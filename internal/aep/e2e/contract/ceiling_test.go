@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -130,7 +131,7 @@ func TestPublishedDownlevel(t *testing.T) {
 			ExpectData    json.RawMessage `json:"expect_data"`
 		}
 	}
-	if err := json.Unmarshal(fixtureFile(t, "conformance/fixtures/downlevel/cases.json"), &published); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/conformance/fixtures/downlevel/cases.json"), &published); err != nil {
 		t.Fatal(err)
 	}
 	if len(published.Cases) != 18 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -200,7 +201,7 @@ func TestPublishedVerdicts(t *testing.T) {
 		}
 	}
 	for name, v := range map[string]any{"conformance/fixtures/invalid/cases.json": &published, "relay-verdicts.json": &verdicts} {
-		if err := json.Unmarshal(fixtureFile(t, name), v); err != nil {
+		if err := json.Unmarshal(outside.Read(t, "aep/"+name), v); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
@@ -395,7 +396,7 @@ func normalSeqs(all []string) []string {
 // W17.
 func TestGoldenEventsPassUnchanged(t *testing.T) {
 	t.Parallel()
-	golden := strings.Split(strings.TrimSuffix(string(fixtureFile(t, "conformance/fixtures/golden/golden.jsonl")), "\n"), "\n")
+	golden := strings.Split(strings.TrimSuffix(string(outside.Read(t, "aep/conformance/fixtures/golden/golden.jsonl")), "\n"), "\n")
 	if len(golden) != 64 {
 		t.Fatalf("%d golden events, want 64", len(golden))
 	}

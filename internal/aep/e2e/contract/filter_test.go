@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/outside"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -83,7 +84,7 @@ func TestPublishedFilters(t *testing.T) {
 			Filter json.RawMessage
 		}
 	}
-	if err := json.Unmarshal(fixtureFile(t, "conformance/fixtures/attr-match/cases.json"), &cases); err != nil {
+	if err := json.Unmarshal(outside.Read(t, "aep/conformance/fixtures/attr-match/cases.json"), &cases); err != nil {
 		t.Fatal(err)
 	}
 	if len(cases.Match) != 14 || len(cases.Invalid) != 10 {

@@ -2,8 +2,6 @@ package contract
 
 import (
 	"net/url"
-	"os"
-	"path/filepath"
 	"reflect"
 	"testing"
 
@@ -41,30 +39,6 @@ func query(pairs ...string) string {
 		v.Set(pairs[i], pairs[i+1])
 	}
 	return v.Encode()
-}
-
-// fixtureFile reads a file of the published fixtures, which lie next to the
-// checkout. Without them the test is skipped: the rule then has its own table.
-func fixtureFile(t *testing.T, name string) []byte {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-		if dir == filepath.Dir(dir) {
-			t.Skip("no go.mod above the working directory")
-		}
-		dir = filepath.Dir(dir)
-	}
-	b, err := os.ReadFile(filepath.Join(dir, "..", "shared", "aep", name))
-	if err != nil {
-		t.Skipf("published fixtures are not next to the checkout: %v", err)
-	}
-	return b
 }
 
 // sameJSON tells whether two texts are the same JSON value, numbers compared by

@@ -15,7 +15,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/outside"
 )
+
+// contractVectors names the vectors in the outside data.
+const contractVectors = "vectors/sync-relay.json"
 
 var update = flag.Bool("update", false, "seal the envelopes of testdata anew")
 
@@ -135,7 +140,7 @@ func TestSealedEnvelopes(t *testing.T) {
 
 // TestEventIDOrder: S37, what one stream keeps of the published sets of ids.
 func TestEventIDOrder(t *testing.T) {
-	text := shared(t)
+	text := outside.Read(t, contractVectors)
 	var v struct {
 		EventIDOrder struct {
 			Sets []struct {
@@ -176,45 +181,12 @@ func vectorFiles(t *testing.T) map[string][]byte {
 		t.Fatal(err)
 	}
 	files := map[string][]byte{"own": own}
-	if path := sharedPath(t); path != "" {
+	if path, found := outside.Find(contractVectors); found {
 		if files["contract"], err = os.ReadFile(path); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return files
-}
-
-// sharedPath finds the contract's vectors beside the repository, "" if they are
-// not there.
-func sharedPath(t *testing.T) string {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err != nil {
-			continue
-		}
-		path := filepath.Join(dir, "..", "shared", "vectors", "sync-relay.json")
-		if _, err := os.Stat(path); err == nil {
-			return path
-		}
-	}
-	return ""
-}
-
-func shared(t *testing.T) []byte {
-	t.Helper()
-	path := sharedPath(t)
-	if path == "" {
-		t.Skip("the contract's vectors are not beside the repository")
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return text
 }
 
 // sealAnew writes testdata/envelopes.json: headers that a relay could spell in
