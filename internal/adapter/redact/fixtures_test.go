@@ -68,8 +68,8 @@ func TestFormGatingFixtures(t *testing.T) {
 	}
 	levels := map[string]aep.Level{"none": aep.LevelNone, "metadata": aep.LevelMetadata, "redacted": aep.LevelRedacted}
 	for _, c := range file.Cases {
-		g := reducer{Event{Fields: c.Fields}, New(Options{}), levels[c.Ceiling]}
-		if got, want := encode(g.formValues(c.Values)), encode(c.Expect); string(got) != string(want) {
+		rd := reducer{Event{Fields: c.Fields}, New(Options{}), levels[c.Ceiling]}
+		if got, want := encode(rd.formValues(c.Values)), encode(c.Expect); string(got) != string(want) {
 			t.Errorf("%s: got %s, want %s", c.Name, got, want)
 		}
 	}

@@ -19,19 +19,19 @@ type choice struct{ ID string }
 // formValues reduces the answers to a form (AEP-0006). Numbers, booleans and
 // offered choices are metadata; anything else is free text. Answers to fields
 // that the form does not have are dropped.
-func (g *reducer) formValues(v any) map[string]any {
+func (rd *reducer) formValues(v any) map[string]any {
 	out := map[string]any{}
 	var fields []field
-	if json.Unmarshal(encode(g.Fields), &fields) != nil {
+	if json.Unmarshal(encode(rd.Fields), &fields) != nil {
 		return out
 	}
 	values, _ := generic(v).(map[string]any)
-	c := copier{g.redactor, maxRedactedBytes}
+	c := copier{rd.redactor, maxRedactedBytes}
 	for _, f := range fields {
 		switch value := generic(values[f.ID]); {
 		case f.isStructural(value):
 			out[f.ID] = value
-		case value != nil && g.level == aep.LevelRedacted:
+		case value != nil && rd.level == aep.LevelRedacted:
 			out[f.ID] = c.named(value, f.asksForCredential(), 0)
 		}
 	}

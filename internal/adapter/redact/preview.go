@@ -22,23 +22,23 @@ type preview struct {
 
 // previews moves a form's previews into the labels of their choices (R3061). Each is
 // redacted apart from its label, so that neither can hide or displace the other.
-func (g *reducer) previews(out map[string]any) {
+func (rd *reducer) previews(out map[string]any) {
 	delete(out, "previews")
 	var all []preview
-	if json.Unmarshal(encode(g.Data["previews"]), &all) != nil {
+	if json.Unmarshal(encode(rd.Data["previews"]), &all) != nil {
 		return
 	}
 	// They share the room equally. The short ones go first, and leave the rest to the others.
 	slices.SortStableFunc(all, func(a, b preview) int { return len(a.Text) - len(b.Text) })
 	room := min(maxDocumentBytes, maxQuestionBytes-jsonBytes(out)-len(all)*previewPlaceBytes)
-	r, _ := g.textRules()
+	r, _ := rd.textRules()
 	for i, p := range all {
 		members := objectAt(objectAt(out["fields"], p.Field)["choices"], p.Choice)
 		if members == nil { // the form is cut before it
 			continue
 		}
 		c := aep.ReadChoice(members)
-		if share := room / (len(all) - i); g.level >= aep.LevelRedacted && share >= minPreviewBytes {
+		if share := room / (len(all) - i); rd.level >= aep.LevelRedacted && share >= minPreviewBytes {
 			c.Preview, _ = fitJSON(r.text(p.Text, share, command), share)
 			room -= jsonBytes(c.Preview)
 		}

@@ -20,9 +20,9 @@ const (
 
 // permission reduces the parts of a prompt separately, so that the description
 // can neither hide nor displace any of the command (REDACT-7).
-func (g *reducer) permission(out map[string]any) {
-	p := aep.ReadPrompt(g.Data)
-	if g.level == aep.LevelMetadata {
+func (rd *reducer) permission(out map[string]any) {
+	p := aep.ReadPrompt(rd.Data)
+	if rd.level == aep.LevelMetadata {
 		if p.DiffWithheld || p.Diff != "" {
 			out["diff"] = map[string]any{"withheld": true}
 		}
@@ -32,7 +32,7 @@ func (g *reducer) permission(out map[string]any) {
 	if !placed {
 		p.Before, p.Command = "", p.Before
 	}
-	r, limit := g.textRules()
+	r, limit := rd.textRules()
 	var hidden []string
 	var cut bool
 	warning := incompleteWarning

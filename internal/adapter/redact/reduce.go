@@ -39,16 +39,16 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 	if level == aep.LevelNone {
 		return nil
 	}
-	g := reducer{e, r, level}
-	out := g.object(e.Data, "")
+	rd := reducer{e, r, level}
+	out := rd.object(e.Data, "")
 	if name, ok := toolContent[e.Type]; ok {
-		g.addToolContent(out, name)
+		rd.addToolContent(out, name)
 	}
 	if e.Type == "attention.requested" && (e.Data["kind"] == "permission" || e.Data["command"] != nil) {
-		g.permission(out)
+		rd.permission(out)
 	}
 	if e.Type == "attention.requested" && e.Data["previews"] != nil {
-		g.previews(out)
+		rd.previews(out)
 	}
 	return out
 }
@@ -60,9 +60,9 @@ type reducer struct {
 	level    aep.Level
 }
 
-func (g *reducer) addToolContent(out map[string]any, name string) {
+func (rd *reducer) addToolContent(out map[string]any, name string) {
 	delete(out, name)
-	v := generic(g.Data[name])
+	v := generic(rd.Data[name])
 	if v == nil {
 		return
 	}
@@ -72,18 +72,18 @@ func (g *reducer) addToolContent(out map[string]any, name string) {
 	if _, isText := v.(string); !isObject && (!isText || name != "result") {
 		v = map[string]any{"value": v}
 	}
-	switch g.level {
+	switch rd.level {
 	case aep.LevelRedacted:
-		out[name+"_redacted"] = g.redactor.value(v)
+		out[name+"_redacted"] = rd.redactor.value(v)
 	case aep.LevelFull:
 		out[name] = verbatim(v)
 	}
 }
 
-func (g *reducer) object(in map[string]any, prefix string) map[string]any {
+func (rd *reducer) object(in map[string]any, prefix string) map[string]any {
 	out := map[string]any{}
 	for name, v := range in {
-		if kept := g.member(in, prefix+name, v); kept != nil {
+		if kept := rd.member(in, prefix+name, v); kept != nil {
 			out[name] = kept
 		}
 	}
@@ -91,55 +91,55 @@ func (g *reducer) object(in map[string]any, prefix string) map[string]any {
 }
 
 // member returns what is sent for a member of parent, or nil for nothing.
-func (g *reducer) member(parent map[string]any, path string, v any) any {
-	needs := g.levelOf(path)
+func (rd *reducer) member(parent map[string]any, path string, v any) any {
+	needs := rd.levelOf(path)
 	text, isText := v.(string)
-	showsText := isText && g.level >= aep.LevelRedacted
-	isReply := (g.Type == "run.finished" && path == "summary") || (g.Type == aep.TypeReplied && path == "text")
+	showsText := isText && rd.level >= aep.LevelRedacted
+	isReply := (rd.Type == "run.finished" && path == "summary") || (rd.Type == aep.TypeReplied && path == "text")
 	switch {
 	case showsText && isReply:
-		r, limit := g.textRules()
+		r, limit := rd.textRules()
 		return r.reply(text, limit)
-	case showsText && g.Type == aep.TypeTitled && path == "title":
-		r, _ := g.textRules()
+	case showsText && rd.Type == aep.TypeTitled && path == "title":
+		r, _ := rd.textRules()
 		return r.title(text)
-	case g.level == aep.LevelFull:
+	case rd.level == aep.LevelFull:
 		return verbatim(v)
 	case needs == aep.LevelFull:
 		return nil
 	case needs == aep.LevelMetadata:
-		return g.structure(v, path)
+		return rd.structure(v, path)
 	case path == "answer.values":
-		return g.formValues(v)
-	case g.level == aep.LevelRedacted:
-		return g.redactor.value(v)
-	case g.Type != "attention.requested":
+		return rd.formValues(v)
+	case rd.level == aep.LevelRedacted:
+		return rd.redactor.value(v)
+	case rd.Type != "attention.requested":
 		return nil
 	case path == "prompt":
-		return cmp.Or(g.Placeholder, g.defaultPrompt())
+		return cmp.Or(rd.Placeholder, rd.defaultPrompt())
 	case strings.HasSuffix(path, "[].label"):
-		return g.structure(parent["id"], path)
+		return rd.structure(parent["id"], path)
 	}
 	return nil
 }
 
 // textRules returns the Redactor for free text, which is nil at level full, and
 // how many bytes of a text are kept.
-func (g *reducer) textRules() (r *Redactor, limit int) {
-	if g.level == aep.LevelFull {
+func (rd *reducer) textRules() (r *Redactor, limit int) {
+	if rd.level == aep.LevelFull {
 		return nil, maxFullBytes
 	}
-	return g.redactor, maxTextBytes
+	return rd.redactor, maxTextBytes
 }
 
-func (g *reducer) levelOf(path string) aep.Level {
-	level, listed := aep.FieldLevel(g.Type, path)
+func (rd *reducer) levelOf(path string) aep.Level {
+	level, listed := aep.FieldLevel(rd.Type, path)
 	switch {
-	case slices.Contains(g.Redacted, path) && (!listed || level == aep.LevelMetadata):
+	case slices.Contains(rd.Redacted, path) && (!listed || level == aep.LevelMetadata):
 		return aep.LevelRedacted
 	case listed:
 		return level
-	case slices.Contains(g.Metadata, path):
+	case slices.Contains(rd.Metadata, path):
 		return aep.LevelMetadata
 	}
 	return aep.LevelFull // a field that nobody has listed may hold anything (REDACT-1)
@@ -147,14 +147,14 @@ func (g *reducer) levelOf(path string) aep.Level {
 
 // structure copies a member of level metadata. Members inside it have levels
 // of their own.
-func (g *reducer) structure(v any, path string) any {
+func (rd *reducer) structure(v any, path string) any {
 	switch v := generic(v).(type) {
 	case map[string]any:
-		return g.object(v, path+".")
+		return rd.object(v, path+".")
 	case []any:
 		out := make([]any, len(v))
 		for i, element := range v {
-			out[i] = g.structure(element, path+"[]")
+			out[i] = rd.structure(element, path+"[]")
 		}
 		return out
 	case string:
@@ -163,17 +163,17 @@ func (g *reducer) structure(v any, path string) any {
 		if strings.HasSuffix(path, ".id") || strings.HasSuffix(path, "_id") {
 			return verbatim(v)
 		}
-		return g.redactor.code(v)
+		return rd.redactor.code(v)
 	default:
 		return v
 	}
 }
 
-func (g *reducer) defaultPrompt() string {
-	kind, _ := g.Data["kind"].(string)
-	prompt := g.Agent + " requests " + cmp.Or(kind, "attention")
-	if g.Subject != "" {
-		prompt += ": " + g.Subject
+func (rd *reducer) defaultPrompt() string {
+	kind, _ := rd.Data["kind"].(string)
+	prompt := rd.Agent + " requests " + cmp.Or(kind, "attention")
+	if rd.Subject != "" {
+		prompt += ": " + rd.Subject
 	}
 	return prompt
 }
