@@ -1,6 +1,6 @@
 # The benchmarks' targets. The Makefile includes this file, so run them from there.
 
-# "make bench CONSUMERS=100000" sizes the fleet. With ONLY, it runs scenarios of
+# "make bench CONSUMERS=100000" sizes the teams. With ONLY, it runs scenarios of
 # "make bench-suite" instead: "make bench ONLY=fanout-ws-10k-* ROUNDS=5".
 CONSUMERS ?=
 ONLY   ?=
@@ -19,11 +19,15 @@ bench-fleet: build peers
 	$(FLEET)
 
 .PHONY: bench-streams
-bench-streams: build peers ## measure only the streams of "make bench" (7 minutes)
+bench-streams: build peers ## measure only the streams of "make bench" (9 minutes)
 	$(FLEET) --only streams
 
+.PHONY: bench-variants
+bench-variants: build peers ## both loads of "make bench", and the relay without a delay and over SSE (20 minutes)
+	$(FLEET) --only usual,variants
+
 .PHONY: bench-fleet-all
-bench-fleet-all: build peers ## "make bench", and the forms in memory, Bun with compression and a flood
+bench-fleet-all: build peers ## "make bench-variants", and the forms in memory, Bun with compression and a flood
 	$(FLEET) --only '*'
 
 RETURN = bin/sluicebench return --peers '$(PEERS)' --out '$(BENCH_OUT)'

@@ -32,7 +32,8 @@ type share struct {
 	Form       Form
 	Addr, Cert string
 	Shape      Shape
-	Noisy      bool // one fleet is not measured, and clients neither compress nor ping
+	SigningKey []byte // if each consumer has a signed token
+	Noisy      bool   // one fleet is not measured, and clients neither compress nor ping
 	Index, Of  int
 }
 
@@ -91,27 +92,55 @@ func (s share) connect(ctx context.Context) (*load.Crowd, error) {
 		}
 		o.TLS = config
 	}
-	var members []load.Member
-	for i := s.Index; i < s.Shape.connections(); i += s.Of {
-		members = append(members, s.member(s.Shape.role(i)))
+	members, err := s.members()
+	if err != nil {
+		return nil, err
 	}
 	return load.NewCrowd(ctx, o, s.Shape.Agents, members)
+}
+
+// members returns the process's connections.
+func (s share) members() (members []load.Member, err error) {
+	var app issuer
+	if s.SigningKey != nil {
+		if err := app.useKey(s.SigningKey); err != nil {
+			return nil, err
+		}
+	}
+	for i := s.Index; i < s.Shape.connections(); i += s.Of {
+		r := s.Shape.role(i)
+		if s.SigningKey == nil || r.part == publishes {
+			members = append(members, s.member(r))
+			continue
+		}
+		token, err := app.signIn(name('t', r.team), name('u', i), "observe", r.filter())
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, s.memberWith(r, token))
+	}
+	return members, nil
 }
 
 // likeRealClients reports whether consumers offer compression and agents ping.
 func (s share) likeRealClients() bool { return s.Form == Deployed && !s.Noisy }
 
-// member returns a connection with its handshake.
+// member returns a connection with its team's token, if the form has any.
 func (s share) member(r role) load.Member {
-	m, token := s.Shape.member(r, s.Form.isDeployed()), ""
 	if s.Form.isDeployed() {
-		token = tokenOf(name('t', r.team))
+		return s.memberWith(r, tokenOf(name('t', r.team)))
 	}
+	return s.memberWith(r, "")
+}
+
+// memberWith returns a connection with its handshake.
+func (s share) memberWith(r role, token string) load.Member {
+	m := s.Shape.member(r, s.Form.isDeployed())
 	s.Form.server(s.Server).dialect.greet(&m, r, token)
 	if s.Noisy && r.team == noisyTeam {
 		m.Lanes = 0
 	}
-	if s.likeRealClients() && r.deflate != load.NoDeflate {
+	if s.likeRealClients() && m.Kind == load.WebSocket && r.deflate != load.NoDeflate {
 		m.Request = append(bytes.TrimSuffix(m.Request, []byte("\r\n")), deflateOffer+"\r\n"...)
 		m.Deflate = r.deflate
 		if m.Packed { // a count of messages says nothing about their events

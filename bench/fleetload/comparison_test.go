@@ -30,6 +30,8 @@ func TestTheReportLeadsWithNATSAndCentrifugo(t *testing.T) {
 	add(Deployed, centrifugoName, 0, 0, 0)
 	add(Streams, sluiceDelay, 20_000)
 	add(Streams, natsName, 25_000)
+	add(Streams, centrifugoName, 8000)
+	add(Streams, sluiceNoDelay, 10_000)
 	r.Comparison = r.standings()
 
 	var page strings.Builder
@@ -38,12 +40,15 @@ func TestTheReportLeadsWithNATSAndCentrifugo(t *testing.T) {
 	}
 	rest := page.String()
 	for _, want := range []string{ // in this order
-		"| The fleet | Sluice | on disk, synced | 5000 (4000 to 6000) | 50000 (40000 to 60000) |  | 3 |",
-		"| The fleet | NATS JetStream | on disk, not synced | 200 (200 to 200) | 2000 (2000 to 2000) | 25.00x (20.00x to 30.00x) | 2 |",
-		"| The fleet | Centrifugo | in memory | 0 (0 to 0) | 0 (0 to 0) |  | 3 |",
-		"| The fleet | Bun, as a bound | none | 4000 (4000 to 4000) |",
-		"| Streams | NATS JetStream | on disk, not synced | 25000 | 250000 | 0.80x | 1 |",
+		"| Teams | Sluice | on disk, synced | 5000 (4000 to 6000) | 50000 (40000 to 60000) |  |  | 3 |",
+		"| Teams | NATS JetStream | on disk, not synced | 200 (200 to 200) | 2000 (2000 to 2000) | 25.00x (20.00x to 30.00x) |  | 2 |",
+		"| Teams | Centrifugo | in memory | 0 (0 to 0) | 0 (0 to 0) |  |  | 3 |",
+		"| Teams | Bun, as a bound | none | 4000 (4000 to 4000) |",
+		"| Streams | Sluice | on disk, synced | 20000 | 200000 |  | 0.50x | 1 |",
+		"| Streams | Sluice, no delay | on disk, synced | 10000 | 100000 | 2.00x |  | 1 |",
+		"| Streams | NATS JetStream | on disk, not synced | 25000 | 250000 | 0.80x | 0.40x | 1 |",
 		"## Goals",
+		"| Streams | highest events/s | NATS or Centrifugo | 20000 | 25000 | 0.80x | at least 2.00x | 0 of 1 rounds |",
 		"| NATS JetStream | 1000 | | | | | | | 0 of 3; not tried in 3,",
 	} {
 		var found bool

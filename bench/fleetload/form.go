@@ -23,7 +23,7 @@ const (
 	Plain Form = "plain"
 	TLS   Form = "tls"
 	// Streams is deployed too, with another load: the agents of one fleet send text as
-	// they produce it, each to a few viewers. The other forms have the fleet's load.
+	// they produce it, each to a few viewers. The other forms have the teams' load.
 	Streams Form = "streams"
 )
 
@@ -34,7 +34,7 @@ const deployedHistoryBytes = 1 << 30
 var forms = []Form{Deployed, Streams, Plain, TLS}
 
 func (f Form) title() string {
-	return map[Form]string{Deployed: "Deployed", Plain: "In memory, plain", TLS: "In memory, TLS", Streams: "Streams"}[f]
+	return map[Form]string{Deployed: "Teams", Plain: "Teams in memory, plain", TLS: "Teams in memory, TLS", Streams: "Streams"}[f]
 }
 
 // isDeployed reports whether the relay has tokens and a synced history.
@@ -92,7 +92,8 @@ func (f Form) server(name string) *server {
 	return &all[slices.IndexFunc(all, func(s server) bool { return s.name == name })]
 }
 
-// environment returns a server's variables. For one with a history, it makes s.dir.
+// environment returns a server's variables. For one with a history, it makes s.dir,
+// and for one with signed tokens s.signingKey.
 func (s *stage) environment(shape Shape) (env []string, err error) {
 	o := s.options
 	_, keeps := s.server.dialect.(keeper)
@@ -122,10 +123,19 @@ func (s *stage) environment(shape Shape) (env []string, err error) {
 		"SLUICE_ACCESS=" + access,
 		"SLUICE_DATA=" + filepath.Join(s.dir, "data"),
 		fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20),
-		fmt.Sprint("SLUICE_DELAY=", s.form.delay()),
 		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
 	}
-	return append(env, o.Env...), os.WriteFile(access, accessFile(shape), 0o600)
+	if s.server.delayed {
+		env = append(env, fmt.Sprint("SLUICE_DELAY=", s.form.delay()))
+	}
+	var issuerTable []byte
+	if s.server.signsTokens {
+		s.signingKey, issuerTable, err = newIssuerKey(access)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return append(env, o.Env...), os.WriteFile(access, append(accessFile(shape), issuerTable...), 0o600)
 }
 
 // historyBytes is small enough for a noisy fleet to fill in seconds. A fleet's

@@ -29,26 +29,37 @@ func serverCores(p Point) float64 { return p.ServerCores }
 
 func megabytes(p Point) float64 { return p.BytesPerSecond / 1e6 }
 
-// goal bounds the ratio of the relay's figure to the better of its rivals'.
+// match is a relay and the servers that it is compared with.
+type match struct {
+	relay   string
+	rivals  []string
+	against string // names the rivals
+}
+
+// goal bounds the ratio of a relay's figure to the better of its rivals'.
 type goal struct {
 	form   Form
 	title  string
 	of     figure
 	format string
-	rivals []string
-	bound  float64
-	more   bool // is better
+	match
+	bound float64
+	more  bool // is better
 }
 
 var (
-	eitherBun = []string{bunDelay, bunDeflate}
+	eitherBun    = match{sluiceDelay, []string{bunDelay, bunDeflate}, "Bun"}
+	plainBun     = match{sluiceDelay, []string{bunDelay}, "Bun without compression"}
+	eitherBroker = match{sluiceDelay, []string{natsName, centrifugoName}, "NATS or Centrifugo"}
+	ownSockets   = match{sluiceSSE, []string{sluiceDelay}, "Sluice with WebSockets"}
 
 	goals = []goal{
-		{Deployed, "highest events/s", highestRate, "%.0f", eitherBun, 1.3, true},
+		{Deployed, "highest events/s", highestRate, "%.0f", eitherBun, 1.5, true},
+		{Deployed, "highest events/s over SSE", highestRate, "%.0f", ownSockets, 0.9, true},
 		{Deployed, "cores at 200 events/s", atRate(quietRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Deployed, "cores at 1,000 events/s", atRate(commonRate, serverCores), "%.3f", eitherBun, 1.15, false},
-		{Deployed, "MB/s at 1,000 events/s, against no compression", atRate(commonRate, megabytes), "%.1f", []string{bunDelay}, 0.6, false},
-		{Streams, "highest events/s", highestRate, "%.0f", eitherBun, 1, true},
+		{Deployed, "MB/s at 1,000 events/s", atRate(commonRate, megabytes), "%.1f", plainBun, 0.6, false},
+		{Streams, "highest events/s", highestRate, "%.0f", eitherBroker, 2, true},
 		{Streams, "cores at 5,000 events/s", atRate(lowStreamRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Streams, "cores at 15,000 events/s", atRate(highStreamRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Plain, "cores at 1,000 events/s", atRate(commonRate, serverCores), "%.3f", eitherBun, 1, false},
@@ -63,7 +74,7 @@ func (g goal) asGood(a, b float64) bool { return a == b || a > b == g.more }
 
 // compare returns both sides' figures and their ratio, for each round that has both.
 func (g goal) compare(r *Results) (own, rival, ratios spread) {
-	for _, c := range r.rounds(sluiceDelay, g.form) {
+	for _, c := range r.rounds(g.relay, g.form) {
 		best := 0.0
 		for _, other := range r.Curves {
 			isRival := other.Round == c.Round && other.Form == g.form && slices.Contains(g.rivals, other.Server)
@@ -82,8 +93,8 @@ func (g goal) compare(r *Results) (own, rival, ratios spread) {
 
 // writeGoals writes the goals that the run has figures for.
 func (r *Results) writeGoals(p *page) {
-	head := "\n## Goals\n\nThe relay against Bun in the same round, or the better Bun if two ran. Both have the same delay.\n\n" +
-		"| Form | Measure | Sluice | Bun | Ratio | Goal | Met in |\n|---|---|--:|--:|--:|---|---|\n"
+	head := "\n## Goals\n\nThe relay against another server in the same round, or the better of two. Bun has the same delay as the relay.\n\n" +
+		"| Load | Measure | Against | Sluice | The other | Ratio | Goal | Met in |\n|---|---|---|--:|--:|--:|---|---|\n"
 	for _, g := range goals {
 		own, rival, ratios := g.compare(r)
 		if len(ratios) == 0 {
@@ -98,8 +109,8 @@ func (r *Results) writeGoals(p *page) {
 		if g.more {
 			bound = "at least"
 		}
-		p.linef("%s| %s | %s | %s | %s | %s | %s %.2fx | %d of %d rounds |", head, g.form.title(), g.title,
-			own.text(g.format), rival.text(g.format), ratios.text("%.2fx"), bound, g.bound, met, len(r.rounds(sluiceDelay, g.form)))
+		p.linef("%s| %s | %s | %s | %s | %s | %s | %s %.2fx | %d of %d rounds |", head, g.form.title(), g.title, g.against,
+			own.text(g.format), rival.text(g.format), ratios.text("%.2fx"), bound, g.bound, met, len(r.rounds(g.relay, g.form)))
 		head = ""
 	}
 }

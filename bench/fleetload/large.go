@@ -57,7 +57,7 @@ func (l *Large) write(p *page) {
 		return
 	}
 	p.linef("\n## %d consumers\n", l.Shape.consumers())
-	p.linef("One step of the deployed form, with %d agents in %d teams: %d connections. That is as many as this machine's limits allow, up to %d consumers.",
+	p.linef("One step of the teams' load, with %d agents in %d teams: %d connections. That is as many as this machine's limits allow, up to %d consumers.",
 		l.Shape.Agents, l.Shape.Teams, l.Shape.connections(), maxLarge)
 	var rows []fixedRow
 	for _, c := range l.Curves {

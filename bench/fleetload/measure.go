@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// The fleet's CPU is compared at commonRate, and in the deployed form also at quietRate.
+	// The teams' CPU is compared at commonRate, and in the deployed form also at quietRate.
 	quietRate, commonRate = 200, 1000
 
 	// maxRepeats is how often a disturbed step is repeated.
@@ -40,6 +40,9 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 	}
 	if err := s.fixed(ctx, c, o.fixedStep(), c.withinReach(doubtful)); err != nil {
 		return err
+	}
+	if s.server.isVariant {
+		return nil
 	}
 	highest, _ := lastAt(c.Points, c.Highest)
 	return s.overload(ctx, c, highest)
@@ -131,7 +134,7 @@ func (s *stage) planned(round int) time.Duration {
 	o := s.options
 	likely, _ := s.fixedRates()
 	sum := o.warmUpLength() + time.Duration(len(likely))*o.fixedStep() + o.budget(round)
-	if s.form.isDeployed() {
+	if s.form.isDeployed() && !s.server.isVariant {
 		sum += time.Duration(overloadFactor * float64(o.longStep()))
 	}
 	return sum

@@ -79,7 +79,7 @@ func (r *Results) writeOverloads(p *page) {
 		overloadFactor, quietEvery, quietQuestions)
 	p.linef("The relay's goals are at least %v of its highest deliveries a second, and a p99 of at most %v for those questions.", shareGoal, quietGoal)
 	p.linef("An incomplete step misses the second goal. The client's lag is part of each latency.\n")
-	p.linef("| Form | Server | Offered events/s | Deliveries/s | Share of the highest | Met in | Questions, p99 in ms | Met in | Client lag, p99 | Incomplete |")
+	p.linef("| Load | Server | Offered events/s | Deliveries/s | Share of the highest | Met in | Questions, p99 in ms | Met in | Client lag, p99 | Incomplete |")
 	p.linef("|---|---|--:|--:|--:|---|--:|---|--:|---|")
 	_, _ = rows.WriteTo(p)
 }

@@ -15,8 +15,12 @@ import (
 	"github.com/sluice-relay/sluice/bench/report"
 )
 
-// floodLabel is the part that measures the first row of the Table.
-const floodLabel = "flood"
+const (
+	// floodLabel is the part that measures the first row of the Table.
+	floodLabel = "flood"
+	// usualLabel stands for the parts that run if none is selected.
+	usualLabel = "usual"
+)
 
 // Options configures a run.
 type Options struct {
@@ -41,9 +45,9 @@ type Options struct {
 	// that follows every search in a deployed form.
 	Overload bool
 
-	// Only selects parts: servers, forms, "large", "flood", or patterns (path.Match) of
-	// SERVER-FORM. None means both deployed forms without bun-deflate, and "large". For
-	// Neighbours it names rows, and none means all.
+	// Only selects parts: servers, forms, "usual", "variants", "large", "flood", or patterns
+	// (path.Match) of SERVER-FORM. None means "usual": both deployed forms without bun-deflate
+	// and the variants, and "large". For Neighbours it names rows, and none means all.
 	Only []string
 
 	Progress io.Writer
@@ -217,7 +221,7 @@ func (o *Options) usualRate() float64 {
 func (o *Options) check() error {
 	switch {
 	case o.Consumers < MinConsumers:
-		return fmt.Errorf("%w: a fleet needs at least %d consumers, not %d", ErrOptions, MinConsumers, o.Consumers)
+		return fmt.Errorf("%w: there must be at least %d consumers, not %d", ErrOptions, MinConsumers, o.Consumers)
 	case o.Step < 100*time.Millisecond || o.Step > time.Hour:
 		return fmt.Errorf("%w: a step must take 100ms to 1h, not %v", ErrOptions, o.Step)
 	case slices.ContainsFunc(o.Rates, func(r float64) bool { return !(r >= 1 && r*o.Step.Seconds() <= maxEvents) }):
@@ -234,6 +238,9 @@ func (o *Options) plan() (selected parts, err error) {
 	used := map[string]bool{}
 	wants := func(usual bool, names ...string) bool {
 		wanted := usual && len(o.Only) == 0
+		if usual {
+			names = append(names, usualLabel)
+		}
 		for _, pattern := range o.Only {
 			for _, name := range names {
 				if ok, _ := path.Match(pattern, name); ok {
@@ -246,7 +253,11 @@ func (o *Options) plan() (selected parts, err error) {
 	for _, form := range forms {
 		for _, contestant := range form.servers() {
 			s := &stage{options: o, server: &contestant, form: form}
-			if wants(form.isDeployed() && !s.server.onRequest, s.label(), s.server.name, string(form)) {
+			names := []string{s.label(), s.server.name, string(form)}
+			if s.server.isVariant {
+				names = append(names, variantsLabel)
+			}
+			if wants(form.isDeployed() && !s.server.onRequest, names...) {
 				selected.stages = append(selected.stages, s)
 			}
 		}
@@ -265,7 +276,7 @@ func (o *Options) plan() (selected parts, err error) {
 	}
 	for _, pattern := range o.Only {
 		if !used[pattern] {
-			return parts{}, fmt.Errorf("%w: no part matches %q: name deployed, streams, large, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
+			return parts{}, fmt.Errorf("%w: no part matches %q: name usual, variants, deployed, streams, large, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
 				ErrOptions, pattern, strings.Join(names, ", "))
 		}
 	}

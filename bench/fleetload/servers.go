@@ -10,8 +10,11 @@ import (
 	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
-// delay is how long the fleet's routine events may wait, where they do.
+// delay is how long the teams' routine events may wait, where they do.
 const delay = 250 * time.Millisecond
+
+// relayHistory is what a deployed relay keeps.
+const relayHistory = "on disk, synced"
 
 // server is one contestant. Immutable.
 type server struct {
@@ -24,8 +27,10 @@ type server struct {
 	dialect     dialect
 
 	// These are for the deployed forms.
-	history   string // what it keeps, in a few words
-	onRequest bool   // it runs only if Options.Only selects it
+	history     string // what it keeps, in a few words
+	onRequest   bool   // it runs only if Options.Only selects it
+	isVariant   bool   // of the relay; no overload follows its search
+	signsTokens bool   // each consumer has a signed token of her own
 }
 
 // The servers that the report compares.
@@ -40,6 +45,7 @@ const (
 // The servers' colours.
 const (
 	sluiceColor     = "#e5532d"
+	sluiceSSEColor  = "#db61a2"
 	bunColor        = "#2f81f7"
 	bunDeflateColor = "#bf8700"
 	natsColor       = "#1a9e77"
@@ -49,7 +55,7 @@ const (
 // memoryServers are the contestants in the forms Plain and TLS, in the order of the report.
 var memoryServers = []server{
 	delayedRelay(delay, 4*commonRate),
-	{name: "sluice", color: sluiceColor, title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
+	{name: sluiceNoDelay, color: sluiceColor, title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
 	delayedBun(delay, 4*commonRate),
 	{name: "bun", color: bunColor, title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},
 	{name: natsName, color: natsColor, title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
@@ -59,6 +65,8 @@ var memoryServers = []server{
 // deployedServers are the same for the form Deployed.
 var deployedServers = []server{
 	delayedRelay(delay, 4*commonRate),
+	followedRelay(),
+	undelayedRelay(2 * commonRate),
 	deployedNATS(jetStream{acked: true}, quietRate),
 	deployedCentrifugo(centrifugoHistory{teams: true}, quietRate),
 	delayedBun(delay, 4*commonRate),
@@ -67,7 +75,7 @@ var deployedServers = []server{
 
 func delayedRelay(delay time.Duration, firstRate float64) server {
 	return server{
-		name: sluiceDelay, color: sluiceColor, title: "Sluice, delay=" + delay.String(), history: "on disk, synced",
+		name: sluiceDelay, color: sluiceColor, title: "Sluice, delay=" + delay.String(), history: relayHistory,
 		program: report.TargetSluice, firstRate: firstRate, delayed: true, dialect: sluice{delay: delay},
 	}
 }
@@ -109,7 +117,7 @@ func serverNamed(name string) *server { return Plain.server(name) }
 
 func (s *server) isRelay() bool { return s.program == report.TargetSluice }
 
-// dialect is a server's protocol above WebSocket.
+// dialect is a server's protocol for agents and consumers.
 type dialect interface {
 	// greet fills in a member's handshake.
 	greet(m *load.Member, r role, token string)

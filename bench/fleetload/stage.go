@@ -43,10 +43,11 @@ type stage struct {
 	large   bool   // the options are those of Large
 
 	// Owned by the calling goroutine.
-	process scenario.Server
-	dir     string    // of a server with a history
-	clients []*client // none while closed
-	next    int       // the number of the next event
+	process    scenario.Server
+	dir        string    // of a server with a history
+	signingKey []byte    // of a server with signed tokens
+	clients    []*client // none while closed
+	next       int       // the number of the next event
 }
 
 // offer is what the agents publish in a step.
@@ -119,7 +120,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	for i := range o.Clients {
 		err := s.startClient(ctx, share{
 			Server: s.server.name, Form: s.form, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
-			Noisy: s.act != "", Index: i, Of: o.Clients,
+			SigningKey: s.signingKey, Noisy: s.act != "", Index: i, Of: o.Clients,
 		})
 		if err != nil {
 			return err

@@ -29,6 +29,7 @@ const (
 // streamServers are the contestants in the form Streams. No viewer offers compression.
 var streamServers = []server{
 	delayedRelay(streamDelay, firstStreamRate),
+	undelayedRelay(firstStreamRate),
 	deployedNATS(jetStream{}, firstStreamRate),
 	deployedCentrifugo(centrifugoHistory{}, firstStreamRate),
 	delayedBun(streamDelay, firstStreamRate, "BENCH_SESSIONS_ONLY=1"),

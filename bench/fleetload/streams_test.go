@@ -59,7 +59,7 @@ func TestStreamsAreRoutineEventsOf300Bytes(t *testing.T) {
 func TestStreamsHaveTheirOwnLimit(t *testing.T) {
 	late := Latency{P50: streamLimit, P99: streamLimit}
 	if p := (Point{form: Deployed, Routine: late}); !p.sustained() {
-		t.Errorf("the fleet fails at %v", streamLimit)
+		t.Errorf("teams fail at %v", streamLimit)
 	}
 	var c Curve
 	c.add(Point{form: Streams, Rate: firstStreamRate, Routine: late})
@@ -83,15 +83,14 @@ func TestGoalsOfStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| Streams | highest events/s | 45000 | 50000 | 0.90x | at least 1.00x | 0 of 1 rounds |",
-		"| Streams | cores at 5,000 events/s | 0.220 | 0.200 | 1.10x | at most 1.15x | 1 of 1 rounds |",
-		"| Streams | cores at 15,000 events/s | 0.600 | 0.500 | 1.20x | at most 1.15x | 0 of 1 rounds |",
+		"| Streams | cores at 5,000 events/s | Bun | 0.220 | 0.200 | 1.10x | at most 1.15x | 1 of 1 rounds |",
+		"| Streams | cores at 15,000 events/s | Bun | 0.600 | 0.500 | 1.20x | at most 1.15x | 0 of 1 rounds |",
 	} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("want %q:\n%s", want, &page)
 		}
 	}
-	if strings.Contains(page.String(), "The fleet's load") {
+	if strings.Contains(page.String(), "The teams' load") {
 		t.Errorf("describes a load that did not run:\n%s", &page)
 	}
 }

@@ -95,7 +95,7 @@ func (p *page) linef(format string, args ...any) { _, _ = fmt.Fprintf(p, format+
 // WriteMarkdown writes the report.
 func (r *Results) WriteMarkdown(out io.Writer) error {
 	var p page
-	p.linef("# A fleet\n\n%s. Client processes: %d, on the same cores. The run took %v.\n", r.Machine, r.Clients, r.Took)
+	p.linef("# Teams and streams\n\n%s. Client processes: %d, on the same cores. The run took %v.\n", r.Machine, r.Clients, r.Took)
 	p.linef("Figures are medians of the rounds, with their range in brackets. The servers alternate.")
 	p.linef("CPU is in cores. Memory is resident, and the relay's includes the events of earlier steps, which it keeps for replay.")
 	r.writeComparison(&p)
@@ -103,7 +103,7 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	r.writeOverloads(&p)
 	r.writeCaveats(&p)
 	if len(r.Flood.Rows) > 0 || slices.ContainsFunc(r.Curves, func(c *Curve) bool { return c.Form != Streams }) {
-		r.describeFleet(&p)
+		r.describeTeams(&p)
 	}
 	for _, f := range forms {
 		curves := r.shown(f)
@@ -137,10 +137,10 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	return err
 }
 
-// describeFleet writes the load of all forms but Streams.
-func (r *Results) describeFleet(p *page) {
+// describeTeams writes the load of all forms but Streams.
+func (r *Results) describeTeams(p *page) {
 	s := r.Shape
-	p.linef("\n## The fleet's load\n")
+	p.linef("\n## The teams' load\n")
 	p.linef("%d agents in %d teams publish single events. Of %d consumers, %d follow a session, %d a team, %d all questions and %d everything.",
 		s.Agents, s.Teams, s.consumers(), s.OfSession, s.OfTeam, s.OfQuestions, s.OfEverything)
 	p.linef("A rate is sustained if for %v nothing is lost, the p99 of routine events is under %v and that of questions under %v.",

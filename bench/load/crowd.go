@@ -12,9 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Member is one WebSocket connection of a Crowd.
+// Member is one connection of a Crowd.
 type Member struct {
-	// Request, After, Ready, Packed and Deflate are as in Class.
+	// Kind, Request, After, Ready, Packed and Deflate are as in Class. A chunk of an
+	// event stream counts as one event at most, as a WebSocket's message does.
+	Kind           Kind
 	Request, After []byte
 	Ready          string
 	Packed         bool
@@ -42,6 +44,7 @@ type seat struct {
 	due         int32 // deliveries of the script that have not arrived
 	lanes       uint8
 	group       uint8
+	kind        Kind
 	publishes   bool
 	copy        *bytes.Buffer
 }
@@ -87,8 +90,8 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 		if m.Group >= Groups {
 			return nil, fmt.Errorf("%w: member %d is in group %d", ErrLoad, i, m.Group)
 		}
-		classes[i] = Class{Name: "crowd", Count: 1, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed, Deflate: m.Deflate}
-		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, group: m.Group, publishes: m.Publishes, copy: m.Copy}
+		classes[i] = Class{Name: "crowd", Count: 1, Kind: m.Kind, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed, Deflate: m.Deflate}
+		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, group: m.Group, kind: m.Kind, publishes: m.Publishes, copy: m.Copy}
 		if m.Lanes != 0 {
 			w.seats[i].count = m.To - m.From
 			slots += m.To - m.From
@@ -108,6 +111,7 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 	// One turn takes every ready socket, so that its length is the client's lag.
 	c.events = make([]unix.EpollEvent, len(members)+1)
 	c.found.spacing = w.spacing
+	w.shape.anyLength = true
 	w.client, w.last = c, make([]int32, slots)
 	return w, nil
 }
@@ -151,7 +155,7 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 		s.copy.Write(b)
 	}
 	f.reset()
-	err := cn.parser.webSocket(b, &w.shape, f)
+	err := cn.parser.parse(s.kind, b, &w.shape, f)
 	if s.lanes != 0 {
 		t.Reads++
 		t.Bytes += int64(len(b))

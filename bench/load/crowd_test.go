@@ -5,6 +5,7 @@ package load
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -41,6 +42,28 @@ func TestCrowdChecksEachSourcesOrder(t *testing.T) {
 	f("of an earlier script", 3, Tally{Repeated: 1}, 9)
 	f("of another source, or never published", 3, Tally{Foreign: 2}, 13, 14)
 	f("of another lane", 2, Tally{Deliveries: 1, Foreign: 1}, 10, 12)
+}
+
+func TestCrowdChecksAnEventStreamHoweverItIsRead(t *testing.T) {
+	var wire []byte
+	for i, n := range []int{12, 11, 11, 10} { // 13 is lost
+		block := fmt.Sprintf("data: %s%*s\nid: c%d\n\n", payload(int(Mark(n))), i, "", n)
+		wire = fmt.Appendf(wire, "%x\r\n%s\r\n8\r\n: ping\n\n\r\n", len(block), block)
+	}
+	for size := 1; size <= len(wire); size++ {
+		s := crowdScript()
+		w := Crowd{
+			script: &s, tally: NewTally(), client: new(Client), shape: shape{anyLength: true},
+			seats: []seat{{count: 3, lanes: 3, due: 4, kind: SSE}}, last: make([]int32, 3),
+		}
+		var cn consumer
+		for read := range slices.Chunk(wire, size) {
+			w.take(&cn, 0, read)
+		}
+		if got := w.tally; got.Deliveries != 2 || got.Repeated != 1 || got.Disordered != 1 || got.Corrupt != 0 {
+			t.Fatalf("reads of %d: %+v", size, got)
+		}
+	}
 }
 
 func TestSteadyLeavesOutTheStartAndTheBacklog(t *testing.T) {

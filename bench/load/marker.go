@@ -62,6 +62,10 @@ func eightDigits(v uint64) (int64, bool) {
 type shape struct {
 	at         int // offset of the marker in a frame's payload
 	chunkBytes int // SSE: length of a chunk that is one whole event
+
+	// anyLength means that an SSE chunk of any length holds at most one event. It is
+	// not learned. If it is wrong, the other events count as lost.
+	anyLength bool
 }
 
 // find returns the event number in the complete message m. isEvent is false if

@@ -77,12 +77,12 @@ func hexDigit(c byte) int {
 }
 
 // chunk parses a complete chunk that starts at an event boundary. The fast path
-// treats it as one event if it ends an event and has the length and marker
-// offset of an earlier single-event chunk. Other chunks are parsed line by
-// line.
+// treats it as one event if it ends an event and has the marker offset of an
+// earlier single-event chunk, and also its length unless shape.anyLength is set.
+// Other chunks are parsed line by line.
 func (p *parser) chunk(body []byte, s *shape, out *found) {
 	n := len(body)
-	if n == s.chunkBytes && s.at+markerBytes <= n && body[n-1] == '\n' && body[n-2] == '\n' {
+	if (s.anyLength || n == s.chunkBytes) && s.at+markerBytes <= n && body[n-1] == '\n' && body[n-2] == '\n' {
 		if number, isEvent := numberAt(body[s.at : s.at+markerBytes]); isEvent {
 			out.message(number, true)
 			return

@@ -26,22 +26,26 @@ the server sustains, and then offers it 1.5 times as much. The servers alternate
 three rounds, which takes about 16 minutes. Writes fleet.md, fleet.json, fleet.svg and
 fleet-latency.svg to the --out directory, even if a part fails or the run is interrupted.
 
-A part is a server, SERVER-FORM, or one of these. The first three run by default.
+A part is a server, SERVER-FORM, or one of these. The default is usual.
 
-   deployed    2,000 agents in 20 teams publish single events to 10,000 consumers, with
-               TLS and a history. The p99 of routine events must stay under 1 s, and
+   usual       The next three, without the variants and bun-deflate.
+   deployed    Teams: 2,000 agents in 20 teams publish single events to 10,000 consumers,
+               with TLS and a history. The p99 of routine events must stay under 1 s, and
                that of questions under 100 ms.
    streams     500 agents send events of 300 bytes, each to two viewers, with TLS and a
                history. The p99 must stay under 250 ms.
    large       One step of deployed on the relay and Bun, with as many consumers as the
                limit of descriptors allows, up to 50,000.
+   variants    The deployed relay without a delay, under both loads, and with consumers that
+               follow as the public clients do: over SSE, with a cursor and a signed token.
    plain, tls  The load of deployed, in memory.
    flood       One fleet floods, as in "sluicebench neighbours --only sockets".
 
-The servers are sluice-delay, nats, centrifugo and bun-delay, and on request bun-deflate
-(only deployed), sluice and bun (only in memory). "make peers" installs the peers;
-missing ones are skipped.
+The servers are sluice-delay, nats, centrifugo and bun-delay, and on request sluice (no
+delay), sluice-sse and bun-deflate (only deployed), and bun (only in memory). "make peers"
+installs the peers; missing ones are skipped.
 
+   sluicebench fleet --only usual,variants
    sluicebench fleet --only streams
    sluicebench fleet --only sluice-delay-deployed,bun-delay-deployed
    sluicebench fleet --only sluice-delay-streams --rates 30000 --overload
@@ -51,7 +55,7 @@ missing ones are skipped.
 
 func (a *app) fleetCommand() *cli.Command {
 	var failed error
-	cmd := a.suite("fleet", "measure the relay and its peers under a fleet of agents", fleetHelp,
+	cmd := a.suite("fleet", "measure the relay and its peers under teams of agents, and under streams", fleetHelp,
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			var results *fleetload.Results
 			if results, failed = a.runFleet(ctx, cmd); results == nil {
@@ -62,7 +66,7 @@ func (a *app) fleetCommand() *cli.Command {
 		},
 		peersFlag(),
 		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `PARTS`"},
-		&cli.IntFlag{Name: "consumers", Value: fleetload.StandardConsumers, Usage: "scale the fleet to `N` consumers"},
+		&cli.IntFlag{Name: "consumers", Value: fleetload.StandardConsumers, Usage: "scale the teams to `N` consumers"},
 		&cli.IntFlag{Name: "clients", Usage: "`N` client processes", DefaultText: "half the cores"},
 		&cli.FloatSliceFlag{Name: flagRate, Aliases: []string{"rates"}, Usage: "measure these comma-separated `RATES`, in events a second, instead of searching; one round unless --rounds is given"},
 		&cli.BoolFlag{Name: flagOverload, Usage: "with --rates, take the last for the highest rate, and offer deployed servers 1.5 times as much"},
