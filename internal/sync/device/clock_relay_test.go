@@ -85,8 +85,8 @@ func TestAnotherRelaySupportsTheClock(t *testing.T) {
 	}
 }
 
-// Covers D22.
-func TestbLostEditIsNamed(t *testing.T) {
+// Covers D22b.
+func TestLostEditIsNamed(t *testing.T) {
 	w := newTimed(t)
 	w.relayAhead.Store(int64(-year))
 	a, _ := w.device("a")
