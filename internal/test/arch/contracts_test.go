@@ -16,7 +16,7 @@ import (
 )
 
 // ruleNumber matches the number of a rule on a page under docs/protocols.
-const ruleNumber = `[RWBFSD][0-9]+a?`
+const ruleNumber = `[RWBFSD][0-9]+[a-z]?`
 
 var (
 	ruleDefinition = regexp.MustCompile(`(?m)^[-|] \*\*(` + ruleNumber + `)\*\*`)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"unicode"
 )
 
 var update = flag.Bool("update", false, "rewrite the table in "+indexPage)
@@ -55,7 +56,7 @@ func contractsTable(tree fs.FS) (string, error) {
 		}
 		titles[page] = strings.TrimSuffix(title, ": the contract")
 		for _, m := range ruleDefinition.FindAllStringSubmatch(string(text), -1) {
-			number, err := strconv.Atoi(strings.TrimSuffix(m[1][1:], "a"))
+			number, err := strconv.Atoi(strings.TrimRightFunc(m[1][1:], unicode.IsLower))
 			if err != nil {
 				return "", fmt.Errorf("%s: %w", page, err)
 			}
