@@ -6,7 +6,7 @@
 // It never starts a server, never measures anything, and never decides what
 // is run: package bench/scenario does, and package bench/load counts.
 //
-//	r, err := report.ReadFile("bench/baseline/results.json")
+//	r, err := report.ReadFile("bench/out/results.json")
 //	report.WriteMarkdown(w, r) // machine, summary, one table a group, plots
 //	report.WriteHeadline(w, r) // only the summary
 //	report.WritePlots(dir, r)  // SVG files, named as the Markdown links them

@@ -94,13 +94,15 @@ func TestCommandLine(t *testing.T) {
 	f("run fanout-ws-1k", exitUsage, "", "takes no argument")
 	f("run --only nothing --relay "+os.Args[0]+" --rivals= --out "+t.TempDir(), exitUsage, "", "nothing to run")
 	f("run --relay /nonexistent --rivals= --out "+t.TempDir(), exitFailed, "", "no such file")
+	f("profile --only fleet-sse-deployed --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
+	f("profile --only return --relay "+os.Args[0]+" --out "+t.TempDir(), exitFailed, "", "context canceled")
 	f("profile --length 10ms", exitUsage, "", "less than 1s")
 	f("profile x", exitUsage, "", "takes no argument")
 	f("report", exitUsage, "", "takes FILE")
 	f("report /nonexistent", exitFailed, "", "no such file")
 	f("compare x", exitUsage, "", "takes OLD NEW")
 	f("compare /nonexistent /nonexistent", exitFailed, "", "no such file")
-	f("compare ../../bench/baseline/results.json ../../bench/baseline/results.json", 0, "fanout-ws-10k-one", "")
+	f("compare ../../bench/report/testdata/report.json ../../bench/report/testdata/report.json", 0, "fanout-ws-10k-one", "")
 
 	f("nothing", exitUsage, "", `unknown command "nothing"`)
 	f("comapre", exitUsage, "", `did you mean "compare"?`)
@@ -141,7 +143,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestProfiledPartsOfTheFleet(t *testing.T) {
-	for pattern, want := range map[string]int{"fleet-*": 6, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 0} {
+	for pattern, want := range map[string]int{"fleet-*": 9, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 0} {
 		if got := fleetParts([]string{pattern}); len(got) != want {
 			t.Errorf("%s: %v, want %d parts", pattern, got, want)
 		}
