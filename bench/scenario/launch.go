@@ -78,6 +78,9 @@ func (s Server) StartAgain(ctx context.Context) (pid int, err error) {
 	if err := r.spawn(r.args, r.env); err != nil {
 		return 0, err
 	}
+	if err := r.awaitAdmin(ctx); err != nil {
+		return r.pid(), err
+	}
 	return r.pid(), r.await(ctx, "tcp", r.addr)
 }
 

@@ -72,6 +72,9 @@ func start(ctx context.Context, o *Options, t target, secure bool, env []string)
 	if err := s.spawn(args, append(own, env...)); err != nil {
 		return nil, err
 	}
+	if err := s.awaitAdmin(ctx); err != nil {
+		return nil, err
+	}
 	if p, ok := t.(proxiedTarget); ok {
 		return s, p.startProxy(ctx, o, at, s)
 	}
@@ -96,6 +99,21 @@ func (s *server) await(ctx context.Context, network, addr string) error {
 		return fmt.Errorf("%w: %s", ErrUnavailable, s.process.Tail())
 	}
 	return err
+}
+
+// awaitAdmin waits for the admin listener, if the process was told to have it. A relay
+// may open it after its other ports.
+func (s *server) awaitAdmin(ctx context.Context) error {
+	var addr string
+	for _, variable := range s.env {
+		if value, ok := strings.CutPrefix(variable, "SLUICE_ADMIN="); ok {
+			addr = value
+		}
+	}
+	if addr != s.admin {
+		return nil
+	}
+	return s.await(ctx, "tcp", addr)
 }
 
 func (s *server) pid() int { return s.process.PID() }
