@@ -25,9 +25,17 @@ import (
 const flagLength = "length"
 
 const profileHelp = `Runs loads against the relay and records its CPU, heap, lock and wait profiles
-meanwhile, one file each, as LOAD.cpu.pprof and so on. The default is both loads of
-a deployed relay, fleet-delay-deployed and fleet-delay-streams. --only also takes fleet-plain,
-fleet-tls, fleet-delay-plain, fleet-delay-tls and the scenarios of "sluicebench list".
+meanwhile, one file each, as LOAD.cpu.pprof and so on. By default it runs these
+on a deployed relay, which takes about two minutes:
+
+   fleet-delay-deployed  teams, with consumers on WebSockets
+   fleet-sse-deployed    teams, with consumers that follow as the public clients do
+   fleet-delay-streams   streams
+   return                10,000 readers connect, stay away and come back, as in "sluicebench
+                         return". Both arrivals are recorded for 8 s, whatever --length is.
+
+--only also takes fleet-deployed and fleet-streams, which have no delay, fleet-plain, fleet-tls,
+fleet-delay-plain, fleet-delay-tls and the scenarios of "sluicebench list".
 
    sluicebench profile --out profiles/out
    sluicebench profile --only fanout-ws-10k-one --length 20s
@@ -39,7 +47,11 @@ const (
 	profiledStreamRate = 20_000
 )
 
-const streamsPart = "sluice-delay-streams"
+// returnLoad is the load of readers that come back.
+const returnLoad = "return"
+
+// profiledLoads are the default, and so make up the relay's profile for PGO.
+var profiledLoads = []string{"fleet-delay-deployed", "fleet-sse-deployed", "fleet-delay-streams", returnLoad}
 
 func (a *app) profileCommand() *cli.Command {
 	return &cli.Command{
@@ -48,7 +60,7 @@ func (a *app) profileCommand() *cli.Command {
 		Description: profileHelp,
 		Flags: []cli.Flag{
 			relayFlag(),
-			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"fleet-delay-deployed", "fleet-delay-streams"}, Usage: "run only loads that match `PATTERN`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagOnly, Value: profiledLoads, Usage: "run only loads that match `PATTERN`; may be repeated"},
 			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
 			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
@@ -82,15 +94,31 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		o.Only = []string{part}
 		o.Step = length
 		o.Rates = []float64{profiledRate}
-		if part == streamsPart {
+		if strings.HasSuffix(part, string(fleetload.Streams)) {
 			o.Rates = []float64{profiledStreamRate}
 		}
 		o.During = func(part, admin string) { r.record(fleetLoad(part), admin) }
 		_, err = a.playFleet(ctx, cmd, o)
 	}
+	if isSelected(returnLoad, cmd.StringSlice(flagOnly)) && (err == nil || errors.Is(err, scenario.ErrNothing)) {
+		err = a.profileReturn(ctx, cmd)
+	}
 	if errors.Is(err, scenario.ErrNothing) {
 		return cmdline.UsageError{Err: fmt.Errorf("%w: run sluicebench list to see the scenarios", err)}
 	}
+	return errors.Join(err, r.err)
+}
+
+// profileReturn records the relay while its readers connect, and while they come back.
+func (a *app) profileReturn(ctx context.Context, cmd *cli.Command) error {
+	r := recorder{dir: cmd.String(flagOut), length: returnProfileLength}
+	o := fleetload.StandardReturn.WithRounds(1)
+	o.Relay = cmd.String(flagRelay)
+	o.Env = cmd.StringSlice(flagEnv)
+	o.Servers = []string{report.TargetSluice}
+	o.Cases = []string{"away"}
+	o.During = r.record
+	err := o.Run(ctx, io.Discard, a.stderr)
 	return errors.Join(err, r.err)
 }
 
@@ -99,12 +127,17 @@ func fleetLoad(part string) string { return "fleet" + strings.TrimPrefix(part, r
 
 // fleetParts returns the parts of the fleet whose loads match a pattern.
 func fleetParts(patterns []string) []string {
-	parts := []string{"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls", "sluice-delay-deployed", streamsPart}
-	return slices.DeleteFunc(parts, func(part string) bool {
-		return !slices.ContainsFunc(patterns, func(pattern string) bool {
-			match, _ := path.Match(pattern, fleetLoad(part))
-			return match
-		})
+	parts := []string{
+		"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls",
+		"sluice-deployed", "sluice-delay-deployed", "sluice-sse-deployed", "sluice-streams", "sluice-delay-streams",
+	}
+	return slices.DeleteFunc(parts, func(part string) bool { return !isSelected(fleetLoad(part), patterns) })
+}
+
+func isSelected(load string, patterns []string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		match, _ := path.Match(pattern, load)
+		return match
 	})
 }
 
