@@ -19,7 +19,7 @@ bench-fleet: build peers
 	$(FLEET)
 
 .PHONY: bench-streams
-bench-streams: build peers ## measure only the streams of "make bench" (9 minutes)
+bench-streams: build peers ## measure only the streams, also without a delay (9 minutes)
 	$(FLEET) --only streams
 
 .PHONY: bench-variants

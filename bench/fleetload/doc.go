@@ -1,14 +1,17 @@
-// Package fleetload measures the relay and its peers under the load of a fleet:
+// Package fleetload measures the relay and its peers under the load "teams":
 // agents in teams that publish single events, each on its own WebSocket, and
 // consumers that follow a session, a team, all questions or everything.
 //
-// For each server, [Form] and round, [Run] connects the fleet once, measures fixed
+// For each server, [Form] and round, [Run] connects the clients once, measures fixed
 // rates, and searches for the highest rate at which routine events and questions
 // stay within their limits. A deployed server then gets an [Overload]. Last, Run
-// measures one step with a [Large] fleet, and on request the first row of the [Table].
+// measures one step at a [Large] size, and on request the first row of the [Table].
 // The report leads with each deployed server's [Standing].
 //
 // The form [Streams] has another load: agents that send text, each to two viewers.
+//
+// On request, Run adds variants of the deployed relay: one without a delay, and one
+// whose consumers follow over SSE with signed tokens, as the public clients do.
 //
 // [Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
 // disturbs the relay, and a probe in the calling process times what the others get.

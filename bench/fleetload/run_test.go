@@ -143,6 +143,15 @@ func TestTheStandardRunLeavesTimeToConnectWithin20Minutes(t *testing.T) {
 	}
 }
 
+func TestTheVariantsAddLessThanFourMinutes(t *testing.T) {
+	o := Standard
+	o.Only = []string{variantsLabel}
+	selected, err := o.plan()
+	if got := o.planned(selected); err != nil || got == 0 || got > 4*time.Minute {
+		t.Errorf("planned: %v, %v", got, err)
+	}
+}
+
 func TestOnlySelectsParts(t *testing.T) {
 	for only, want := range map[string]string{
 		"sluice":   "sluice-deployed sluice-streams sluice-plain sluice-tls",

@@ -73,7 +73,7 @@ func (m Serial) Run(ctx context.Context, o Options, out io.Writer) error {
 	shape := m.shape()
 	return sheet.WriteReport(out, "Steps that only one core can do", fmt.Sprintf(
 		"Values are CPU time per event, from %v of profile after a warm-up of %v; a sample is %v.\n\n"+
-			"In memory, %d agents publish %.0f events a second. Every filter of the fleet is held, by only %d consumers with a delay of %v.\n"+
+			"In memory, %d agents publish %.0f events a second. Every filter of the teams is held, by only %d consumers with a delay of %v.\n"+
 			"Different steps can run at the same time, so the longest sets the ceiling. It leaves out the cost of moving locks\n"+
 			"and counters between many cores.\n\n"+
 			"With %s, synced and full, %d fleets publish the same events as fast as the relay acknowledges them.\n"+

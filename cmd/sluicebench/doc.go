@@ -1,7 +1,7 @@
 // Command sluicebench benchmarks the relay against its rivals, and serves a
 // WebSocket echo for external conformance suites.
 //
-//	sluicebench fleet    measure the relay and its peers under a fleet of agents
+//	sluicebench fleet    measure the relay and its peers under teams of agents, and under streams
 //	sluicebench serial   measure the steps that only one core can do
 //	sluicebench board    measure viewers of the session list
 //	sluicebench neighbours  measure what one noisy fleet costs the others
