@@ -16,10 +16,11 @@ const maxHeaderLength = 10
 
 // draft is the scratch in which Scanner.Event collects an event.
 type draft struct {
-	event     Event // without body, attrs and index, which are made last
+	event     Event // without body and index, which are made last
 	index     *nameIndex
+	core      [coreSpans]span // valid where seen has the bit
 	attrs     []attr
-	tail      []byte // decoded strings, to follow the text
+	tail      []byte // what follows the text: decoded strings, and at last the table
 	compacted []byte
 	seen      uint32 // one bit for each core attribute
 	shift     uint32 // converts an offset in Scanner.text to one in Event.body
@@ -41,8 +42,7 @@ func (d *draft) shrink() {
 
 // Event validates the envelope of the scanned text (R100 to R118) and builds
 // the event. The error is an *EnvelopeError for the first violation. The
-// scanned text is not retained. It takes linear time and two allocations, or
-// three with extension attributes.
+// scanned text is not retained. It takes linear time and two allocations.
 func (s *Scanner) Event() (*Event, error) {
 	if !s.object {
 		return nil, refuse("R100", "an event must be a JSON object")
@@ -83,7 +83,8 @@ func (s *Scanner) begin() {
 // zeroing the memory and copying it.
 func (s *Scanner) build() *Event {
 	d := &s.draft
-	e, room := allocateEvent(len(d.attrs))
+	d.tail = d.appendTable(d.tail)
+	e := new(Event)
 	*e = d.event
 	length := s.end - s.start
 	var header [maxHeaderLength]byte
@@ -94,10 +95,6 @@ func (s *Scanner) build() *Event {
 	body.Write(d.tail)
 	e.body = body.String()
 	size := int(unsafe.Sizeof(*e)) + body.Cap()
-	if len(d.attrs) > 0 {
-		e.attrs = append(room, d.attrs...)
-		size += cap(e.attrs) * int(unsafe.Sizeof(attr{}))
-	}
 	if d.index != nil {
 		e.index, d.index = d.index, nil
 		size += int(unsafe.Sizeof(nameIndex{})) + 4*cap(e.index.slots)
@@ -125,26 +122,4 @@ func (s *Scanner) at(p span) []byte {
 		return s.draft.tail[p.offset-end:][:p.length]
 	}
 	return s.text[p.offset-s.draft.shift:][:p.length]
-}
-
-// allocateEvent returns a zero event, and empty room for its attributes. Most events have a
-// few, which then share the event's allocation. These sizes fill the allocator's classes.
-func allocateEvent(attrs int) (*Event, []attr) {
-	switch {
-	case attrs == 0:
-		return new(Event), nil
-	case attrs <= 4:
-		both := new(struct {
-			event Event
-			attrs [4]attr
-		})
-		return &both.event, both.attrs[:0]
-	case attrs <= 8:
-		both := new(struct {
-			event Event
-			attrs [8]attr
-		})
-		return &both.event, both.attrs[:0]
-	}
-	return new(Event), make([]attr, 0, attrs)
 }

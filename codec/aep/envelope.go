@@ -76,7 +76,7 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 	}
 	e, ok := &s.draft.event, len(value) > 0
 	if c < coreEpoch {
-		e.core[c] = p
+		s.draft.core[c] = p
 	}
 	switch c {
 	case coreSeq, coreEpoch:
@@ -159,30 +159,26 @@ func (s *Scanner) admitPosition(m *jsontext.Member, c core) *EnvelopeError {
 		return nil
 	}
 	e.epoch = n
-	e.core[c] = span{m.Value.Start + s.draft.shift, m.Value.End - m.Value.Start}
+	s.draft.core[c] = span{m.Value.Start + s.draft.shift, m.Value.End - m.Value.Start}
 	return nil
 }
 
 // admitExtension checks an extension attribute (R112, R114).
 func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *EnvelopeError {
 	d := &s.draft
-	a := attr{name: place.offset, nameLength: uint8(place.length)}
 	value := span{m.Value.Start + d.shift, m.Value.End - m.Value.Start}
 	ok := true
 	switch c := s.text[m.Value.Start]; c {
 	case '"':
-		a.kind = KindString
 		var raw []byte
 		raw, value = s.verbatim(m.Value.Start+1, m.Value.End-1)
 		if m.Value.Escaped {
 			_, value = d.unescape(raw)
 		}
-	case 't', 'f':
-		a.kind = KindBool
+	case 't', 'f': // the scanner has checked the rest
 	case '{', '[':
 		ok = false
 	default:
-		a.kind = KindInteger
 		if _, ok = parsePlain(s.raw(m)); !ok {
 			_, ok = ParseInteger(s.raw(m))
 		}
@@ -191,11 +187,10 @@ func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *E
 		return refuse("R112", "member "+quote(name)+
 			" is not a string, an integer or a boolean")
 	}
-	a.value, a.valueLength = value.offset, value.length
 	if !s.addName(name) {
 		return refuse("R114", "member "+quote(name)+" occurs twice")
 	}
-	d.attrs = append(d.attrs, a)
+	d.attrs = append(d.attrs, attr{place, value})
 	return nil
 }
 
@@ -228,8 +223,7 @@ func (s *Scanner) addName(name []byte) bool {
 }
 
 func (s *Scanner) attrName(i int) []byte {
-	a := &s.draft.attrs[i]
-	return s.at(span{a.name, uint32(a.nameLength)})
+	return s.at(s.draft.attrs[i].name)
 }
 
 func validName(name []byte) bool {

@@ -6,40 +6,28 @@ import "unsafe"
 // safe for concurrent use. Strings and slices returned by its methods share its
 // bytes and keep them alive. Methods do not allocate unless noted.
 //
-// Its memory is the struct, one allocation for body, and one for the extension
-// attributes if there are any. More than fewAttrs of those get an index.
+// Its memory is the struct, which fills one cache line, and one allocation for
+// body. More than fewAttrs extension attributes get an index.
 type Event struct {
-	// body is the WebSocket header, the text, and after it the decoded form of
-	// attributes that were written with escapes.
+	// body is the WebSocket header, the text, the decoded form of attributes that
+	// were written with escapes, and the table of spans.go.
 	body  string
-	attrs []attr
 	index *nameIndex
 	seq   int64
 	epoch int64
-	core  [coreSpans]span
 
 	textEnd   uint32 // of the text in body
+	tableAt   uint32 // where the table begins in body
 	sizeBytes uint32
 	dataAt    uint16 // where the payload begins in body; 0 if that does not fit
+	stored    uint16 // one bit for each core attribute in the table
+	spanBytes uint8  // of each span in the table
 	head      uint8  // length of the WebSocket header
 	severity  Severity
 	capture   Level
 	class     Class
 	hasSeq    bool
 	hasData   bool
-}
-
-// span is a range of Event.body. A core attribute has length zero if and only
-// if it is absent.
-type span struct{ offset, length uint32 }
-
-// attr locates an extension attribute in Event.body. The value is a decoded
-// string, or a number or boolean as written.
-type attr struct {
-	name, value uint32
-	valueLength uint32
-	nameLength  uint8
-	kind        Kind
 }
 
 // Text returns the event's JSON as received, without surrounding white space.
@@ -55,11 +43,6 @@ func (e *Event) Frame() []byte { return e.bytes()[:e.textEnd:e.textEnd] }
 
 func (e *Event) bytes() []byte {
 	return unsafe.Slice(unsafe.StringData(e.body), len(e.body))
-}
-
-func (e *Event) coreString(c core) string {
-	s := e.core[c]
-	return e.body[s.offset : s.offset+s.length]
 }
 
 // ID returns the attribute `id`, never empty.
@@ -92,7 +75,7 @@ func (e *Event) Seq() (int64, bool) { return e.seq, e.hasSeq }
 func (e *Event) Epoch() int64 { return e.epoch }
 
 // HasEpoch reports whether `epoch` is present.
-func (e *Event) HasEpoch() bool { return e.core[coreEpoch].length > 0 }
+func (e *Event) HasEpoch() bool { return e.stored&(1<<coreEpoch) != 0 }
 
 // Severity returns the severity, SeverityInfo when it is absent.
 func (e *Event) Severity() Severity { return e.severity }
@@ -146,7 +129,7 @@ func (e *Event) Attrs(yield func(name string, v Value) bool) {
 		!yield(coreNames[coreCapture], StringValue(e.capture.String())) {
 		return
 	}
-	for i := range e.attrs {
+	for i := range e.attrCount() {
 		if !yield(e.attrName(i), e.attrValue(i)) {
 			return
 		}
@@ -161,16 +144,6 @@ func (e *Event) epochValue() Value {
 	return Value{text: "0", kind: KindInteger}
 }
 
-func (e *Event) attrName(i int) string {
-	a := &e.attrs[i]
-	return e.body[a.name : a.name+uint32(a.nameLength)]
-}
-
-func (e *Event) attrValue(i int) Value {
-	a := &e.attrs[i]
-	return Value{text: e.body[a.value : a.value+a.valueLength], kind: a.kind}
-}
-
 func (e *Event) extension(name string) (Value, bool) {
 	if e.index != nil {
 		i, ok := e.index.find(hashName(name), func(i int) bool {
@@ -181,7 +154,7 @@ func (e *Event) extension(name string) (Value, bool) {
 		}
 		return e.attrValue(i), true
 	}
-	for i := range e.attrs {
+	for i := range e.attrCount() {
 		if e.attrName(i) == name {
 			return e.attrValue(i), true
 		}

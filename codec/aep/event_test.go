@@ -355,8 +355,8 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// TestEventAllocations holds the memory of an event: its bytes, and its struct with
-// its extension attributes.
+// TestEventAllocations holds the memory of an event: its struct, and its bytes with
+// the table of its attributes.
 func TestEventAllocations(t *testing.T) {
 	for text, want := range map[string]float64{plainEvent: 2, fullEvent: 2} {
 		var s Scanner
@@ -375,16 +375,34 @@ func TestEventAllocations(t *testing.T) {
 		if allocs > want {
 			t.Errorf("%v allocations, want %v", allocs, want)
 		}
-		if over := size - len(text); over > 350 {
+		if over := size - len(text); over > 250 {
 			t.Errorf("%d bytes besides a text of %d", over, len(text))
 		}
 	}
 }
 
-// TestEventSize keeps the struct in the allocator's class of 160 bytes, since
+// TestEventSize keeps the struct in the allocator's class of 64 bytes, since
 // millions of events are retained.
 func TestEventSize(t *testing.T) {
-	if size := unsafe.Sizeof(Event{}); size > 160 {
+	if size := unsafe.Sizeof(Event{}); size > 64 {
 		t.Errorf("%d bytes", size)
+	}
+}
+
+// The table has short spans up to 64 KiB of text and decoded strings, and long ones beyond.
+func TestAttributesAreFoundAtEverySize(t *testing.T) {
+	const escaped = `"acmeu":"\u0074rue","acmed":"true",`
+	withPayload := func(bytes int) string {
+		first := `{"data":{"a":"` + strings.Repeat("x", bytes) + `"},` + escaped
+		return first + strings.Replace(fullEvent[1:], `"data":{"a":1},`, "", 1)
+	}
+	want := attrsOf(mustAdmit(t, withPayload(0)))
+	if want["acmeu"] != "0 true" || want["acmed"] != "0 true" || want["acmet"] == "0 true" {
+		t.Fatalf("a string is taken for a boolean, or the reverse: %v", want)
+	}
+	for bytes := 1<<16 - 2*len(fullEvent); bytes < 1<<16+8; bytes++ {
+		if got := attrsOf(mustAdmit(t, withPayload(bytes))); !maps.Equal(got, want) {
+			t.Fatalf("after a payload of %d bytes: got %v, want %v", bytes, got, want)
+		}
 	}
 }

@@ -83,7 +83,7 @@ func (e *Event) AppendKeys(dst []uint64) []uint64 {
 	dst = append(dst, numberKey(coreKeys[coreEpoch], e.epoch),
 		severityKeys[e.severity], captureKeys[e.capture])
 	dst = appendPrefixKeys(dst, e.Type())
-	for i := range e.attrs {
+	for i := range e.attrCount() {
 		dst = append(dst, valueKey(nameKey(e.attrName(i)), e.attrValue(i)))
 	}
 	return dst
