@@ -49,9 +49,8 @@ func (s Sequence) Next() Sequence {
 // Form 0 is the base form, the one that an entry carries from the start.
 type Form uint8
 
-// MaxForms is the number of forms for which an entry with derived frames keeps a
-// slot. A protocol may use higher forms for what few readers ask for. Those are
-// shared too, but take memory only once they are built, and are searched for.
+// MaxForms divides a protocol's usual forms from those that few readers ask for.
+// An entry treats both alike: a form takes memory only once it is built.
 const MaxForms = 16
 
 // Event is what a protocol appends to a log. The engine sees no more of it.
@@ -116,11 +115,10 @@ type Entry struct {
 // derived holds the forms that were built for an entry while it is live.
 type derived struct {
 	mu     sync.Mutex
-	frames [MaxForms][]byte
 	listed []listedFrame
+	first  [2]listedFrame // room for listed: most entries are read in one form and its base
 }
 
-// listedFrame is a frame without a slot: it is encoded, or of a form from MaxForms on.
 type listedFrame struct {
 	variant
 	frame []byte
@@ -180,7 +178,9 @@ func (e *Entry) FrameBy(by Framer, f Form) []byte {
 // derive returns the entry's derived frames, or retired or withdrawn.
 func (e *Entry) derive() *derived {
 	if e.derived.Load() == nil {
-		e.derived.CompareAndSwap(nil, new(derived))
+		d := new(derived)
+		d.listed = d.first[:0]
+		e.derived.CompareAndSwap(nil, d)
 	}
 	return e.derived.Load()
 }
@@ -223,11 +223,7 @@ func (d *derived) frameLocked(e *Entry, by Framer, form, base Form) []byte {
 	if form == 0 {
 		return e.frame
 	}
-	if form < MaxForms {
-		if fr := d.frames[form]; fr != nil {
-			return fr
-		}
-	} else if fr, ok := d.findLocked(variant{form: form}); ok {
+	if fr, ok := d.findLocked(variant{form: form}); ok {
 		return fr
 	}
 	var from []byte
@@ -236,11 +232,7 @@ func (d *derived) frameLocked(e *Entry, by Framer, form, base Form) []byte {
 		from = d.frameLocked(e, nil, base, under)
 	}
 	fr := e.build(nil, by, form, from)
-	if form < MaxForms {
-		d.frames[form] = fr
-	} else {
-		d.listed = append(d.listed, listedFrame{variant{form: form}, fr})
-	}
+	d.listed = append(d.listed, listedFrame{variant{form: form}, fr})
 	return fr
 }
 

@@ -178,10 +178,8 @@ func TestDerivedFramesAreRetired(t *testing.T) {
 			}
 		}
 	}
-	for form, frame := range retired.frames {
-		if frame != nil {
-			t.Errorf("form %d is kept for all retired entries: %q", form, frame)
-		}
+	if len(retired.listed) > 0 {
+		t.Errorf("retired entries keep %d frames", len(retired.listed))
 	}
 }
 
@@ -212,10 +210,8 @@ func TestFrameWhileRetired(t *testing.T) {
 	}
 	close(entries)
 	wg.Wait()
-	for form, frame := range retired.frames {
-		if frame != nil {
-			t.Errorf("form %d is kept for all retired entries: %q", form, frame)
-		}
+	if len(retired.listed) > 0 {
+		t.Errorf("retired entries keep %d frames", len(retired.listed))
 	}
 }
 

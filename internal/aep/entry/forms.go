@@ -20,15 +20,14 @@ const (
 )
 
 // The cursor frame that follows an event on a socket is asked for as
-// FormWithTrailer. It resolves to FormTrailer, the only free slot of an entry.
+// FormWithTrailer. It resolves to FormTrailer, which no other form uses.
 const (
 	FormWithTrailer = stream.Form(len(Ceilings) * Wires)
 	FormTrailer     = stream.Form(stream.MaxForms - 1)
 )
 
-// withFleet is added to the form of a reader who is shown each event's fleet. Such forms
-// have no slots in an entry, so they cost the others nothing. It is a multiple of Wires,
-// so the remainder of any form is its wire format.
+// withFleet is added to the form of a reader who is shown each event's fleet. It is a multiple
+// of Wires, so the remainder of any form is its wire format.
 const withFleet = FormWithTrailer + Wires
 
 // The ceiling, or the resolved level, within a form.
