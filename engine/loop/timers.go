@@ -13,9 +13,15 @@ const (
 
 // alarm rings a loop when its wheel needs to advance. Owned by the loop.
 type alarm struct {
-	at    time.Time // zero when it is not set
-	timer Stopper   // nil before the first use
+	at    time.Time                // zero when it is not set
+	timer Stopper                  // nil before the first use
+	set   func(wait time.Duration) // if not nil, it replaces timer
 }
+
+// BindAlarm lets the reactor wake the loop for its timers, in place of the clock. set must
+// have Turn called after wait, and replaces its own earlier call. With nil, the clock does
+// that again from the next timer on. Loop only.
+func (l *Loop) BindAlarm(set func(wait time.Duration)) { l.alarm.set = set }
 
 // resetter is a Stopper that can be used again, as a time.Timer can.
 type resetter interface{ Reset(d time.Duration) bool }
@@ -66,6 +72,10 @@ func (l *Loop) setAlarm() {
 	}
 	a.at = due
 	wait := max(due.Sub(now), 0)
+	if a.set != nil {
+		a.set(wait)
+		return
+	}
 	if t, ok := a.timer.(resetter); ok {
 		t.Reset(wait)
 		return

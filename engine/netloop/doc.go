@@ -29,6 +29,7 @@
 //     from a second epoll set (EPOLLOUT, EPOLLONESHOT).
 //   - A socket pair in each event loop is its doorbell and nothing more; work
 //     waits in the loop's mailbox and in this package's lists.
+//   - A timerfd in each event loop wakes it for its timers.
 //
 // The net driver accepts in the same way. Its loop is a goroutine that works in
 // rounds: new connections, a share of input for each ready one, a turn, closes.

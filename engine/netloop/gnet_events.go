@@ -26,6 +26,8 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		return nil, c.open(g)
 	case *keeper:
 		c.opened, c.fd = true, g.Fd()
+	case *alarm:
+		c.fd = g.Fd()
 	}
 	return nil, gnet.None
 }
@@ -35,6 +37,7 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *conn:
 		action := c.traffic(g)
+		c.r.alarm.ringIfLate(c.r.meter.mark)
 		if c.r.turnIsOverdue() {
 			c.r.runBetweenReads()
 		}
@@ -42,6 +45,9 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	case *keeper:
 		_, _ = g.Discard(-1)
 		c.reactor.answerBell()
+	case *alarm:
+		_, _ = g.Discard(-1)
+		c.answer()
 	}
 	return gnet.None
 }
@@ -54,6 +60,8 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 		if !errors.Is(err, io.EOF) || !c.detach() {
 			c.end(err)
 		}
+	case *alarm:
+		c.reactor.loop.BindAlarm(nil) // the number may be reused (NETLOOP-2)
 	case *keeper:
 		for d := range c.reactor.detached {
 			d.closeDetached()
@@ -105,6 +113,11 @@ func (s *Server) registerKeepers() error {
 		s.bell.Unlock()
 	}
 	s.enablePausing()
+	for _, r := range s.reactors {
+		if err := r.bindAlarm(); err != nil {
+			s.log.Debug("a loop uses the runtime's timers, which cost more", "loop", r.loop.ID, "error", err)
+		}
+	}
 	return nil
 }
 

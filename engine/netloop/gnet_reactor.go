@@ -24,6 +24,7 @@ type reactorDriver struct {
 	current  *conn              // inside its OnOpen or OnTraffic
 	detached map[*conn]struct{} // half-closed, and unknown to gnet
 	pollFrom time.Duration      // meter.Busy at the first turn between reads since answerBell; else 0
+	alarm    alarm
 
 	// Atomic.
 	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause

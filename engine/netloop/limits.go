@@ -15,7 +15,8 @@ type Limits struct {
 	// Conns is the connection cap.
 	Conns int
 
-	slots int // limit on pending registrations, and on lingering sockets
+	slots     int  // limit on pending registrations, and on lingering sockets
+	hasAlarms bool // Reserve has one more descriptor for each loop
 }
 
 const (
@@ -43,6 +44,11 @@ func deriveLimits(limit uint64, open int, cfg *Config) (Limits, error) {
 		addrs, _ := cfg.addrs()
 		l.Reserve = open + cfg.Loops*loopDescriptors + 2*len(addrs) + ownDescriptors +
 			2*l.slots + other
+		// Alarms only save CPU time, so they give way to a MaxConns that needs their descriptors.
+		l.hasAlarms = n-l.Reserve-cfg.Loops >= max(cfg.MaxConns, 1)
+		if l.hasAlarms {
+			l.Reserve += cfg.Loops
+		}
 	}
 	l.Conns = n - l.Reserve
 	switch {

@@ -31,13 +31,13 @@ func TestDeriveLimits(t *testing.T) {
 		slots   int
 		err     error
 	}{
-		"small":        {limit: 64, open: 8, cfg: Config{Loops: 1}, reserve: 8 + 4 + 2 + 3 + 4 + 8, conns: 35, slots: 2},
-		"usual":        {limit: 1024, open: 10, cfg: Config{Loops: 2}, reserve: 10 + 8 + 2 + 3 + 64 + 128, conns: 809, slots: 32},
-		"large":        {limit: 1 << 20, open: 10, cfg: Config{Loops: 2}, reserve: 10 + 8 + 2 + 3 + 128 + 256, conns: 1<<20 - 407, slots: 64},
-		"huge":         {limit: 1_073_741_816, open: 10, cfg: Config{Loops: 2}, reserve: 407, conns: 1_073_741_816 - 407, slots: 64},
-		"unlimited":    {limit: ^uint64(0), open: 10, cfg: Config{Loops: 2}, reserve: 407, conns: 1<<31 - 1 - 407, slots: 64},
+		"small":        {limit: 64, open: 8, cfg: Config{Loops: 1}, reserve: 8 + 5 + 2 + 3 + 4 + 8, conns: 34, slots: 2},
+		"usual":        {limit: 1024, open: 10, cfg: Config{Loops: 2}, reserve: 10 + 10 + 2 + 3 + 64 + 128, conns: 807, slots: 32},
+		"large":        {limit: 1 << 20, open: 10, cfg: Config{Loops: 2}, reserve: 10 + 10 + 2 + 3 + 128 + 256, conns: 1<<20 - 409, slots: 64},
+		"huge":         {limit: 1_073_741_816, open: 10, cfg: Config{Loops: 2}, reserve: 409, conns: 1_073_741_816 - 409, slots: 64},
+		"unlimited":    {limit: ^uint64(0), open: 10, cfg: Config{Loops: 2}, reserve: 409, conns: 1<<31 - 1 - 409, slots: 64},
 		"own reserve":  {limit: 1024, open: 10, cfg: Config{Loops: 2, Reserve: 24}, reserve: 24, conns: 1000, slots: 32},
-		"own cap":      {limit: 1024, open: 10, cfg: Config{Loops: 2, MaxConns: 100}, reserve: 215, conns: 100, slots: 32},
+		"own cap":      {limit: 1024, open: 10, cfg: Config{Loops: 2, MaxConns: 100}, reserve: 217, conns: 100, slots: 32},
 		"cap":          {limit: 1024, open: 10, cfg: Config{Loops: 2, MaxConns: 810}, err: ErrMaxConns},
 		"nothing left": {limit: 24, open: 8, cfg: Config{Loops: 1}, err: ErrFewDescriptors},
 		"all reserved": {limit: 100, open: 8, cfg: Config{Loops: 1, Reserve: 100}, err: ErrFewDescriptors},
