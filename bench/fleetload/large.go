@@ -11,6 +11,10 @@ const (
 
 	// Its size is a multiple of largeStride, and at most maxLarge.
 	largeStride, maxLarge = 50, 50_000
+
+	// The relay keeps the last sixteenth of its connections, up to maxReserve, for the fleets
+	// that hold fewest (R3502). The teams are equal, so they cannot use those.
+	maxReserve = 1024
 )
 
 // largeServers leaves out NATS and Centrifugo, whose limit is below the step's rate.
@@ -26,7 +30,9 @@ type Large struct {
 // none does, it returns the smallest, whose step then names the limit.
 func (l limits) mostConsumers(bound, clients int) int {
 	for consumers := bound; consumers > MinConsumers; consumers -= largeStride {
-		if _, err := l.fit(shapeOf(consumers).connections(), clients); err == nil {
+		connections := shapeOf(consumers).connections()
+		reserve := min(connections/15, maxReserve)
+		if _, err := l.fit(connections+reserve, clients); err == nil {
 			return consumers
 		}
 	}
