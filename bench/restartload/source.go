@@ -30,7 +30,7 @@ var sparseEvents = []int64{2, 10, 100, 200, 1000}
 
 func sparseName(events int64) string { return fmt.Sprint("sparse-", events) }
 
-// sample is an event of the demo fleet.
+// sample is an event of the demo.
 type sample struct {
 	Session string
 	Time    time.Time
@@ -62,7 +62,7 @@ func (s *source) batch() ([]byte, error) {
 	for range batchEvents {
 		e, ok := s.fleet.Next()
 		if !ok {
-			return nil, errors.New("the demo fleet has no more events")
+			return nil, errors.New("the demo has no more events")
 		}
 		if !bytes.Contains(e.Text, []byte(`"seq":`)) { // live only
 			continue

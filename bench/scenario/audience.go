@@ -196,7 +196,7 @@ func (a *audience) deliver(events int) (received int, err error) {
 	for range events {
 		e, ok := a.events.Next()
 		if !ok {
-			return 0, errors.New("the demo fleet has no more events")
+			return 0, errors.New("the demo has no more events")
 		}
 		frames, texts = append(frames, message(string(e.Text))...), append(texts, e.Text)
 	}

@@ -50,7 +50,7 @@ func (c Compression) Run(ctx context.Context, launch harness.Launcher, out, prog
 	}
 	return sheet.WriteReport(out, "Compression", fmt.Sprintf(
 		"Three relays, one for each value of SLUICE_COMPRESS, take turns to deliver the same events of the\n"+
-			"demo fleet. One consumer decompresses and checks each event; the others count bytes. CPU ratios are\n"+
+			"demo. One consumer decompresses and checks each event; the others count bytes. CPU ratios are\n"+
 			"medians of %d rounds, with their range. Client and relays share the machine.", c.Rounds))
 }
 

@@ -37,7 +37,7 @@ func (c CursorCost) Run(ctx context.Context, launch harness.Launcher, out, progr
 	}
 	return sheet.WriteReport(out, "Cost of cursors", fmt.Sprintf(
 		"Three relays with a history take turns to deliver the same events of the\n"+
-			"demo fleet to %d consumers. The control is a second relay without cursors, and shows the noise.\n"+
+			"demo to %d consumers. The control is a second relay without cursors, and shows the noise.\n"+
 			"CPU ratios are medians of %d rounds, with their range. Client and relays share the machine.",
 		c.Consumers, c.Rounds))
 }

@@ -44,7 +44,7 @@ func (h HistoryCost) WithRounds(n int) HistoryCost {
 func (h HistoryCost) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) error {
 	sheet := &harness.Sheet{Progress: progress}
 	method := fmt.Sprintf("Medians of %d rounds, with their range; all processes share the machine.\n"+
-		"The full log is %s of the demo fleet's events in batches of three, in SQLite and in the page cache.",
+		"The full log is %s of the demo's events in batches of three, in SQLite and in the page cache.",
 		h.Rounds, units.FormatSize(h.Log.Bytes))
 	if !h.OnlyLog {
 		if err := h.writes(ctx, launch, sheet); err != nil {
@@ -121,7 +121,7 @@ func (h HistoryCost) alternate(measure func(side int) (float64, error)) (p pairF
 	return p, nil
 }
 
-// ingest uses the demo fleet, because a template's events pack unrealistically well.
+// ingest uses the demo, because a template's events pack unrealistically well.
 func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harness.Sheet) (err error) {
 	var sources [2]*fleet.Fleet
 	for side := range sources {
@@ -158,7 +158,7 @@ func (h HistoryCost) post(ctx context.Context, relay *harness.Relay, source *fle
 	for i := range len(bodies) * l.Lines {
 		e, ok := source.Next()
 		if !ok {
-			return 0, out, errors.New("the demo fleet has no more events")
+			return 0, out, errors.New("the demo has no more events")
 		}
 		bodies[i/l.Lines] = append(append(bodies[i/l.Lines], e.Text...), '\n')
 	}

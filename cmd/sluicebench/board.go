@@ -24,7 +24,7 @@ const (
 
 func (a *app) boardCommand() *cli.Command {
 	return a.suite("board", "measure viewers of the session list", boardHelp, a.runBoard,
-		&cli.IntFlag{Name: flagViewers, Value: fleetload.StandardBoard.Viewers, Usage: "connect `N` viewers of the whole fleet, and ten times as many in teams"},
+		&cli.IntFlag{Name: flagViewers, Value: fleetload.StandardBoard.Viewers, Usage: "connect `N` viewers of all rows, and ten times as many in teams"},
 		&cli.IntFlag{Name: flagQuestionEvery, Value: fleetload.StandardBoard.QuestionEvery, Usage: "let at most one in `N` events be a question; 1 keeps all of the demo's"},
 	)
 }

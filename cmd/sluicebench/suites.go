@@ -28,7 +28,7 @@ func (a *app) adminCommand() *cli.Command {
 		})
 }
 
-const compressHelp = `Delivers the demo fleet's events to groups of 2 to 3,000 consumers of /socket and
+const compressHelp = `Delivers the demo's events to groups of 2 to 3,000 consumers of /socket and
 /stream, with each value of SLUICE_COMPRESS. Compares bytes and CPU time per delivery,
 and idle memory. The report is written to compress.md in the --out directory.`
 
@@ -45,7 +45,7 @@ func (a *app) compressCommand() *cli.Command {
 	)
 }
 
-const cursorsHelp = `Delivers the demo fleet's events to 1,000 consumers of /socket and /stream, with
+const cursorsHelp = `Delivers the demo's events to 1,000 consumers of /socket and /stream, with
 and without cursors, and compares the CPU time per delivery. The report is written
 to cursors.md in the --out directory.`
 

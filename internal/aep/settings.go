@@ -141,7 +141,7 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Add("SLUICE_MIN_DELAY", "0", settings.Seconds(&m.MinDelay, 0, aep.MaxDelay),
 		"minimum delay of routine events for every subscriber; at most 10s")
 	s.Add("SLUICE_WATCH_TICK", aepserver.DefaultWatchTick.String(), settings.Seconds(&m.WatchTick, minWatchTick, maxWatchTick),
-		"how often watchers of sessions get the rows that have changed, from 10ms to 1m; questions never wait")
+		"how often watchers of sessions get the rows that have changed, from 10ms to 1m")
 	s.Add("SLUICE_BOARD", "on", settings.Enum(&m.Board, "on off", true, false),
 		"serve the board to browsers at /: on or off")
 	s.Add(push.EnvSwitch, "on", settings.Enum(&m.Push, "on off", true, false),

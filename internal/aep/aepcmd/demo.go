@@ -26,7 +26,7 @@ const (
 	flagDemoHTTP     = "http"
 )
 
-const demoHelp = `Publishes valid events from a fleet of simulated agents. Their sessions have
+const demoHelp = `Publishes valid events from simulated agents. Their sessions have
 runs, steps and tool calls, some slow and some failing. The agents report
 progress, ask questions, delegate to sub-agents, and occasionally fail or
 restart in a new epoch. Each belongs to a project, a host and a person, and
@@ -43,11 +43,11 @@ Watch the events in a third:
 
    sluice tail
 
-Watch only this fleet (demo prints its tag when it starts):
+Watch only these agents (demo prints their tag when it starts):
 
    sluice tail --filter '{"demofleet":"7f3a"}'
 
-If the relay and the fleet have a token, as they do with "sluice up", the agents
+If the relay and demo have a token, as they do with "sluice up", the agents
 obey commands. A few questions at a time then wait three minutes for your answer.
 Answer them on the board, or as the status line shows:
 
@@ -55,7 +55,7 @@ Answer them on the board, or as the status line shows:
    sluice demo
    sluice control pause --session coder-1.7f3a.1
 
-Run a larger, reproducible fleet for 30 seconds:
+Run more agents for 30 seconds, reproducibly:
 
    sluice demo --agents 50 --rate 500 --duration 30s --seed 1
 
@@ -63,14 +63,14 @@ The same seed produces the same events and IDs, so the relay and its
 subscribers treat a second run as duplicates.
 
 Each agent uses a WebSocket. With --http the agents use POST and receive no
-commands. If the relay is unreachable, the fleet waits for it. demo stops
+commands. If the relay is unreachable, the agents wait for it. demo stops
 after --duration or on SIGINT or SIGTERM; connected agents end their sessions
 first.
 
 demo reports how many events the relay has accepted, while it runs and on
 exit.
 
-Exit codes: 0 success; 1 the relay refused the fleet or accepted no event; 78
+Exit codes: 0 success; 1 the relay refused the agents or accepted no event; 78
 invalid command line or environment.`
 
 func (a *app) demoCommand() *cli.Command {

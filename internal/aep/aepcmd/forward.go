@@ -65,7 +65,7 @@ the call's arguments in data.context; --capture redacted removes them.
 
 With a token that reads several fleets, add --show-fleet. Each message then
 starts with the fleet, json has it as "sluicefleet", and equal IDs in two fleets
-are not duplicates. If the relay is too old for that, forward fails.
+are not duplicates.
 
 The first run sends what the relay stores from then on, or since --since.
 Later runs resume from the cursor in the state file, which passes an event once

@@ -73,8 +73,7 @@ With a grant of all fleets, archive each event with its fleet's name:
    sluice tail --show-fleet --state ~/.sluice-all --json >> all.ndjson
 
 --show-fleet starts each line with the fleet; in JSON it is "sluicefleet". Use
-it to read several fleets, or equal IDs in two of them count as duplicates. If
-the relay is too old to name fleets, tail prints nothing and fails.
+it to read several fleets, or equal IDs in two of them count as duplicates.
 
 After a disconnect, tail resumes from its cursor and gets every event that the
 relay still holds. Gaps are reported on standard error. It removes duplicates
@@ -86,8 +85,8 @@ A repeated flag matches any of its values; an event must match all the flags
 given. Alternatively, pass a JSON filter with --filter. --capture limits the
 level of detail: the relay removes content above that level.
 
---delay lets the relay send routine events in batches, which costs it less.
-Questions, commands, their acknowledgements and errors never wait.
+--delay lets the relay send routine events, such as progress, in batches, which
+costs it less.
 
 The state file holds the cursor, which then takes the place of --since. Use it
 with one relay and one tail at a time. It may start empty and may be a

@@ -1,4 +1,4 @@
-// Package demo plays a fleet of simulated agents (package fleet) against a relay
+// Package demo plays simulated agents (package fleet) against a relay
 // in real time. Package publish sends the events: over one WebSocket per agent,
 // which claims the agent's sessions and receives its commands, or over one HTTP
 // connection for all agents.
