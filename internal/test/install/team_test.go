@@ -316,7 +316,7 @@ func (s server) turnOnOwners() {
 func (s server) goBack(firstDist, dist string) {
 	s.publish("since-the-upgrade")
 	s.run(operator, `sudo sed -i '/^ *\(owners\|answers_for\) *=/d' /etc/sluice/access.toml`)
-	steps := manual.ExampleUnder(s.t, upgradePage, "Going back to 1.0.0", "sh").Text
+	steps := manual.ExampleUnder(s.t, upgradePage, "Go back", "sh").Text
 	follow := func(steps string) string {
 		s.download(firstDist)
 		contains(s.t, s.followSteps(operator, steps), "1 downgraded")
