@@ -72,8 +72,8 @@ its latency:
 
    sluice doctor --publish
 
-Each check prints one line: ok, warn, fail or skip. doctor changes nothing on
-the relay, and publishes nothing without --publish.
+Each check prints one line: ok, warn, fail or skip. The summary counts the skipped
+checks. doctor changes nothing on the relay, and publishes nothing without --publish.
 
 With --last-hour, doctor runs no checks. It prints what the operator's page
 shows, for a ticket: the last hour's series, notable moments and the tables.

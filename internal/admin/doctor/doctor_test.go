@@ -427,6 +427,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
+// Covers R1343.
 func TestReport(t *testing.T) {
 	t.Parallel()
 	c, err := client.New(startRelay(t), "")
@@ -437,7 +438,7 @@ func TestReport(t *testing.T) {
 	o := Options{Relay: c, Timeout: patience, slow: patience, Quick: true}
 	o.Each = func(f Finding) { lines.WriteString(f.Line(true)) }
 	report, err := Run(t.Context(), o)
-	if err != nil || report.Summary() != "all is well" {
+	if err != nil || !strings.HasPrefix(report.Summary(), "all is well, ") {
 		t.Errorf("%v, %q", err, report.Summary())
 	}
 	if n := strings.Count(lines.String(), "\x1b[32mok  \x1b[0m  "); n < 11 {
@@ -452,6 +453,10 @@ func TestReport(t *testing.T) {
 		report Report
 		want   string
 	}{
+		{Report{Findings: []Finding{{Verdict: OK}}}, "all is well"},
+		{Report{Findings: []Finding{{Verdict: OK}, {Verdict: Skip}}}, "all is well, 1 of 2 checks skipped"},
+		{Report{Findings: []Finding{{Verdict: Warn}, {Verdict: Skip}}, Warnings: 1}, "nothing failed, 1 warning, 1 of 2 checks skipped"},
+		{Report{Findings: []Finding{{Verdict: Fail}, {Verdict: Skip}}, Failures: 1}, "1 of 2 checks failed, 0 warnings, 1 of 2 checks skipped"},
 		{Report{Warnings: 1}, "nothing failed, 1 warning"},
 		{Report{Warnings: 2}, "nothing failed, 2 warnings"},
 		{Report{Findings: make([]Finding, 14), Failures: 1, Warnings: 2}, "1 of 14 checks failed, 2 warnings"},

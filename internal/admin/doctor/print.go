@@ -26,8 +26,22 @@ func (f Finding) Line(color bool) string {
 	return b.String()
 }
 
-// Summary returns the overall result.
+// Summary returns the overall result, and how many checks it does not cover (R1343).
 func (r Report) Summary() string {
+	skipped := 0
+	for _, f := range r.Findings {
+		if f.Verdict == Skip {
+			skipped++
+		}
+	}
+	if skipped == 0 {
+		return r.result()
+	}
+	return fmt.Sprintf("%s, %d of %d checks skipped", r.result(), skipped, len(r.Findings))
+}
+
+// result describes the checks that ran. Scripts may match its words.
+func (r Report) result() string {
 	warnings := fmt.Sprintf("%d warnings", r.Warnings)
 	if r.Warnings == 1 {
 		warnings = "1 warning"
