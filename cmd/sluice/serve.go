@@ -35,14 +35,15 @@ Publish many events in one request, one per line:
    curl http://127.0.0.1:8787/events -H 'AEP-Version: 0.1' \
      -H 'Content-Type: application/x-ndjson' --data-binary @events.ndjson
 
-With a token (commands to agents need one), and bound to every interface:
+With a token (commands to agents need one), and bound to every interface. Sync
+ignores that token and stores data for anybody, so serve only the aep surface:
 
-   AEP_TOKEN=secret sluice serve
+   AEP_TOKEN=secret SLUICE_SURFACES=aep sluice serve
    curl -N -H 'Authorization: Bearer secret' http://relay.example:8787/stream
 
 With TLS on port 8443, from files that are reloaded when they change:
 
-   AEP_TOKEN=secret sluice serve --tls-cert fullchain.pem --tls-key key.pem
+   AEP_TOKEN=secret SLUICE_SURFACES=aep sluice serve --tls-cert fullchain.pem --tls-key key.pem
 
 Instead of files, --domain gets certificates from Let's Encrypt and serves port 443.
 Setting it accepts the authority's terms of service. With TLS, the plain port binds
@@ -50,7 +51,7 @@ loopback by default. See docs/reference/tls.md for details.
 
 Behind a proxy on the same host, bind loopback only:
 
-   AEP_TOKEN=secret AEP_HOST=127.0.0.1 sluice serve
+   AEP_TOKEN=secret SLUICE_SURFACES=aep AEP_HOST=127.0.0.1 sluice serve
 
 Keep events across restarts, or share them between relays through NATS JetStream:
 

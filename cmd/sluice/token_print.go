@@ -15,10 +15,13 @@ import (
 const flagTokenPersonal = "personal"
 
 const tokenPrintHelp = `Prints the publishing token of your login, for an SDK or a program of your own.
-It may only publish. Nothing is sent to the relay:
+It may only publish. Nothing is sent to the relay. Give the program the relay's
+address too, because a client that has only a token connects to 127.0.0.1:
 
+   export SLUICE_URL=https://relay.example.com
    AEP_TOKEN=$(sluice token print) python3 agent.py
-   sluice token print --url https://relay.example.com
+
+SLUICE_URL or --url also chooses among your logins.
 
 An invitation in --token-file, AEP_TOKEN or AEP_TOKEN_FILE takes the login's place:
 
