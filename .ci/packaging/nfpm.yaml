@@ -24,7 +24,7 @@ contents:
     file_info: { mode: 0640 }
   - { src: docs/deploy/access.toml, dst: /etc/sluice/access.toml.example }
   - { src: LICENSE, dst: /usr/share/doc/sluice/copyright }
-  - { src: "{README.md,CHANGELOG.md,NOTICE,THIRD_PARTY_LICENSES}", dst: /usr/share/doc/sluice/ }
+  - { src: "{README.md,CHANGELOG.md,LICENSE,NOTICE,THIRD_PARTY_LICENSES}", dst: /usr/share/doc/sluice/ }
   - { src: docs, dst: /usr/share/doc/sluice/docs, type: tree }
 scripts:
   postinstall: packaging/postinstall
