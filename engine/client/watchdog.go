@@ -34,7 +34,7 @@ type watchdog struct {
 	mu        sync.Mutex
 	reading   time.Time // when the read began that is waiting, or zero
 	pinged    time.Time // of the oldest ping whose pong is due, or zero
-	jumped    time.Time // when the clock last did
+	jumped    time.Time // when the clock did, or zero once a read has ended since
 	doublings int
 }
 
@@ -50,8 +50,15 @@ func patienceFor(confirmed string, fallback time.Duration) time.Duration {
 
 func (w *watchdog) Read(p []byte) (int, error) {
 	w.set(&w.reading, time.Now())
-	defer w.set(&w.reading, time.Time{})
+	defer w.endRead()
 	return w.source.Read(p)
+}
+
+func (w *watchdog) endRead() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reading = time.Time{}
+	w.jumped = time.Time{}
 }
 
 func (w *watchdog) set(field *time.Time, t time.Time) {
@@ -87,8 +94,8 @@ func (w *watchdog) timeLeft(patience time.Duration) time.Duration {
 	switch {
 	case w.reading.IsZero():
 		return patience
-	case !w.jumped.Before(w.reading):
-		return probePatience - time.Since(w.jumped)
+	case !w.jumped.IsZero(): // the read may have begun before the jump, or after it
+		return probePatience - min(time.Since(w.jumped), time.Since(w.reading))
 	}
 	doubled := func(d time.Duration) time.Duration { return max(d, min(d<<w.doublings, longestPatience)) }
 	quiet := time.Since(w.reading)

@@ -1,37 +1,31 @@
 package client
 
 import (
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-func TestHowLongSilenceIsTolerated(t *testing.T) {
+// A caller may be busy while the clock jumps, and read only afterwards.
+func TestOnlyDataClearsTheDoubtAfterAJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := func(w *watchdog, heartbeat string, want time.Duration) {
-			t.Helper()
-			w.reading = time.Now()
-			w.awaitSilence(t.Context(), patienceFor(heartbeat, socketSilence), nil)
-			if got := time.Since(w.reading); got != want+lastChance {
-				t.Errorf("it waits %v, want %v", got, want+lastChance)
-			}
+		source, relay := io.Pipe()
+		defer relay.Close()
+		w := &watchdog{source: source}
+		leftInARead := func() time.Duration {
+			time.Sleep(time.Second)
+			go func() { _, _ = w.Read(make([]byte, 1)) }()
+			synctest.Wait()
+			return w.timeLeft(time.Minute)
 		}
-		f(&watchdog{}, "", time.Minute)
-		f(&watchdog{}, "5000", 12500*time.Millisecond)
-		f(&watchdog{jumped: time.Now()}, "", 3*time.Second)
-		for doublings, seconds := range []time.Duration{10, 20, 40, 60, 60} {
-			f(&watchdog{pinged: time.Now(), doublings: doublings}, "5000", seconds*time.Second)
+		w.set(&w.jumped, time.Now())
+		if left := leftInARead(); left != probePatience {
+			t.Errorf("before any data, the relay has %v, want %v", left, probePatience)
 		}
-	})
-}
-
-func FuzzANamedWaitIsBounded(f *testing.F) {
-	for _, text := range []string{"2", "-1", "99999999999999999999", "Fri, 31 Dec 9999 23:59:59 GMT", "Thu, 01 Jan 1970 00:00:00 GMT"} {
-		f.Add(text)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		if wait := retryAfter(text); wait < 0 || wait > longestNamedWait*3/2 {
-			t.Errorf("%q means %v", text, wait)
+		_, _ = relay.Write([]byte{1})
+		if left := leftInARead(); left != time.Minute {
+			t.Errorf("after data, the relay has %v, want a minute", left)
 		}
 	})
 }

@@ -146,6 +146,8 @@ func TestAClientChecksItsConnectionsAfterASleep(t *testing.T) {
 		g := team.startGateway()
 		alice := team.joinThrough(g, "alice", object{"heartbeat": 25_000})
 		alice.connectBoth()
+		alice.emit("s", "progress.status")
+		alice.do("flush", nil) // meanwhile, the client begins to wait for its stream
 		must(t, alice.process.Signal(syscall.SIGSTOP))
 		g.silence()
 		time.Sleep(7 * time.Second)
