@@ -129,7 +129,7 @@ bench/out/pebble-%/pebble:
 	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
 
 .PHONY: test-install
-test-install: $(NFPM) $(PEBBLE) ## install in every documented way and run a team's server (needs git; for the server root, systemd-nspawn, apt, sudo)
+test-install: $(NFPM) $(PEBBLE) ## install from the archives and packages, and run a team's server (needs git; for the server root, systemd-nspawn, apt, sudo)
 	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' SLUICE_PEBBLE='$(abspath $(PEBBLE))' \
 		$(GO) test -count=1 -v -timeout 30m -run '$(value RUN)' ./internal/test/install
 
@@ -197,9 +197,16 @@ test: ## run the tests, except the slow ones
 	@SLUICE_OUTSIDE_MISSING='$(OUTSIDE_MISSING)' $(GO) test $(OVERLAP) -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES)); \
 		status=$$?; echo '$(OUTSIDE_REPORT)'; exit $$status
 
+# CI leaves the benchmark suite to "make test-slow".
+SUITES ?= $(BENCH_SUITE) $(FAULT_SUITES)
+
+.PHONY: test-faults
+test-faults: ## run only the fault and WebSocket suites
+	@$(MAKE) --no-print-directory test-suites SUITES='$(FAULT_SUITES)'
+
 .PHONY: test-suites
 test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchmark suites
-	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(BENCH_SUITE) $(FAULT_SUITES)),$(PACKAGES))
+	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(SUITES)),$(PACKAGES))
 
 # The tag is in GOFLAGS so that it reaches the programs that tests build.
 PORTABLE_TESTS := engine/netloop engine/looptls engine/loopproxy internal/relay internal/test/edge %/e2e/contract internal/test/autobahn
@@ -260,7 +267,7 @@ NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/aep/us
 NO_RACE += internal/adapter/hooks internal/adapter/redact internal/client/render
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
-NO_RACE += internal/adapter/adaptercmd internal/aep/aepcmd
+NO_RACE += internal/adapter/adaptercmd internal/aep/aepcmd internal/aep/e2e/contract internal/aep/e2e/crowd
 # They are slow with the detector, and seldom change.
 NO_RACE += internal/sync/device% internal/sync/synccmd internal/sync/syncstore
 NO_RACE += internal/adapter/install internal/admin/doctor
@@ -273,6 +280,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 test-slow: ## run what CI has no time for; do this before a release (over 90 minutes on two cores)
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
+	$(MAKE) test-suites
 	$(MAKE) cross
 	$(MAKE) test-portable
 	$(MAKE) test-tls
@@ -284,6 +292,7 @@ test-slow: ## run what CI has no time for; do this before a release (over 90 min
 	$(MAKE) test-rivals
 	$(MAKE) bench-quick
 	$(MAKE) test-backup
+	SLUICE_SLOW=1 $(MAKE) test-install
 	SLUICE_SLOW=1 $(MAKE) test-deploy
 	$(MAKE) dist
 

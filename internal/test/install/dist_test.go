@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const release = "sluice_1.2.3_linux_" + runtime.GOARCH
@@ -83,6 +84,7 @@ func makeFirstDist(t *testing.T) string {
 }
 
 func TestDistWithoutATag(t *testing.T) {
+	slow.Only(t)
 	repo := taggedRepository(t)
 	sh(t, repo, "git tag -d v"+tagged)
 	dist := makeDist(t, repo, "022")

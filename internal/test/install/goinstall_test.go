@@ -3,9 +3,12 @@ package install
 import (
 	"path/filepath"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 func TestGoInstall(t *testing.T) {
+	slow.Only(t)
 	repo := taggedRepository(t)
 	// A scratch module cache keeps the made-up version out of the real one, which
 	// serves the dependencies as a file proxy.
