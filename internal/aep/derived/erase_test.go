@@ -82,3 +82,26 @@ func TestArchiveShrinksAlthoughTheLargestFleetIsClaimed(t *testing.T) {
 		}
 	})
 }
+
+// Covers R3542.
+func TestOtherFleetsDoNotPayForOneThatIsErasedWhileTheArchiveShrinks(t *testing.T) {
+	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
+		r.store(startOf("large"))
+		r.submit(history.Record{Fleet: "red", Session: "old", Text: []byte(startOf("old"))})
+		r.restart(t)
+		erase := func() { // as another relay on the file would, so this one learns of it later
+			marker := history.Pack([]history.Record{{Kind: history.KindErase, Fleet: "blue"}})
+			if _, err := r.file.Append(t.Context(), "marker", []history.Group{marker}); err != nil {
+				t.Error(err)
+			}
+		}
+		r.file.afterMeasuring.Store(&erase)
+		r.file.extraBytes.Store(256 << 20)
+		time.Sleep(3 * time.Minute)
+		r.restart(t)
+		r.wantListed()
+		if _, kept := r.hub.StoredFleet("red").Summaries.ExtentOf("old"); !kept {
+			t.Error("red has lost a summary, although the archive is nearly empty")
+		}
+	})
+}

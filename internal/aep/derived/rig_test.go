@@ -44,6 +44,8 @@ type countingFile struct {
 	getTime atomic.Int64
 	// afterPart runs once, after the next part is stored.
 	afterPart atomic.Pointer[func()]
+	// afterMeasuring runs once, when the size of the summaries has next been read.
+	afterMeasuring atomic.Pointer[func()]
 }
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
@@ -74,7 +76,12 @@ func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
 
 func (l *countingFile) SummaryBytes() (map[string]int64, error) {
 	sizes, err := l.Log.SummaryBytes()
-	sizes["blue"] += l.extraBytes.Load()
+	if sizes["blue"] > 0 {
+		sizes["blue"] += l.extraBytes.Load()
+	}
+	if f := l.afterMeasuring.Swap(nil); f != nil {
+		(*f)()
+	}
 	return sizes, err
 }
 

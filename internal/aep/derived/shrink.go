@@ -70,7 +70,7 @@ func (d *State) measure(archive history.Archive, limit int64) (*shrinking, error
 	sizes, err := archive.SummaryBytes()
 	s := &shrinking{limit: limit, excess: -limit}
 	for name, size := range sizes {
-		if d.hub.Find(name) == nil && !d.hub.ErasedAt(name).IsZero() { // its summaries are about to go
+		if d.hub.Find(name) == nil && !d.hub.ErasedAt(name).IsZero() { // it was erased just now
 			continue
 		}
 		s.excess += size
@@ -94,10 +94,17 @@ func (s *shrinking) count(archive history.Archive) error {
 	if slices.ContainsFunc(s.fleets, func(c *fleetCut) bool { return !c.walk.isDone() }) {
 		return nil
 	}
+	if err := s.deductGone(archive); err != nil {
+		return err
+	}
+	if s.excess <= 0 {
+		s.fleets = nil
+		return nil
+	}
 	fleets := summary.Holdings{}
 	for _, c := range s.fleets {
 		sum := c.people.Sum()
-		fleets[c.fleet.Name] = summary.Holding{Amount: c.bytes, Fixed: c.bytes - (sum.Amount - sum.Fixed)}
+		fleets[c.fleet.Name] = summary.Holding{Amount: c.bytes, Fixed: max(c.bytes-(sum.Amount-sum.Fixed), 0)}
 	}
 	level := fleets.Level(s.excess)
 	for _, c := range s.fleets {
@@ -105,6 +112,21 @@ func (s *shrinking) count(archive history.Archive) error {
 	}
 	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetCut) bool { return c.owed == 0 })
 	s.counted = true
+	return nil
+}
+
+// deductGone allows for summaries that have gone during the first walk, such as those of an
+// erased fleet. They would count as spared, so the other fleets would pay for them (R3542).
+func (s *shrinking) deductGone(archive history.Archive) error {
+	sizes, err := archive.SummaryBytes()
+	if err != nil {
+		return err
+	}
+	for _, c := range s.fleets {
+		gone := max(c.bytes-sizes[c.fleet.Name], 0)
+		c.bytes -= gone
+		s.excess -= gone
+	}
 	return nil
 }
 

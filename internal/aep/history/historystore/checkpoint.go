@@ -121,12 +121,18 @@ func (l *Log) HasSummary(fleet, from, before string) (found bool, err error) {
 func (l *Log) SummaryBytes() (map[string]int64, error) {
 	const query = "SELECT fleet, sum(size) FROM checkpoint INDEXED BY checkpoint_summaries WHERE kind = 4 GROUP BY fleet"
 	sizes := map[string]int64{}
-	err := l.db.Read(func(c *sqldb.Conn) error {
+	err := l.db.Snapshot(func(c *sqldb.Conn) error {
+		hidden, err := unpurged(c)
+		if err != nil {
+			return err
+		}
 		return c.Rows(query, nil, func(rows *sql.Rows) error {
 			var fleet string
 			var size int64
 			err := rows.Scan(&fleet, &size)
-			sizes[fleet] = size
+			if _, isHidden := hidden[fleet]; !isHidden {
+				sizes[fleet] = size
+			}
 			return err
 		})
 	})
