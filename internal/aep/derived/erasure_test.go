@@ -132,6 +132,27 @@ func TestTrimmingAnErasedFleetIsNoLoss(t *testing.T) {
 	})
 }
 
+// slowSource rests after each read, for longer than the test's events are kept.
+type slowSource struct{ history.Source }
+
+func (s slowSource) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	defer time.Sleep(12 * time.Minute)
+	return s.Source.Read(ctx, from, to, maxBytes)
+}
+
+// Covers R3542.
+func TestTrimmingAnErasedFleetDuringAnExportIsNoGap(t *testing.T) {
+	withFile(t, historystore.Config{MaxAge: 10 * time.Minute}, func(t *testing.T, r *rig) {
+		r.store(usageEvent(1, 100, "1"))
+		r.erase()
+		event := func(*history.Record) error { return errors.New("an erased event was exported") }
+		gap := func(why history.Gap, batch uint64) { t.Errorf("a gap at batch %d: %v", batch, why) }
+		if err := history.Export(t.Context(), slowSource{r.file}, history.Selection{}, event, gap); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // Covers R3544.
 func TestABackupKeepsAnUnfinishedErasure(t *testing.T) {
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {

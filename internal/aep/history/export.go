@@ -43,7 +43,7 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	// A marker follows what it hides, so the markers need a pass of their own.
 	deleted := map[sessionKey]Cursor{}
 	erased := Erasures{}
-	err = scan(ctx, log, state, nil, func(Gap, uint64) {}, func(r *Record) error {
+	err = scan(ctx, log, state, nil, nil, func(Gap, uint64) {}, func(r *Record) error {
 		if r.Kind == KindErase {
 			erased[r.Fleet] = FileErasure(r.After.Batch, r.After.Time)
 		}
@@ -55,7 +55,7 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	if err != nil {
 		return err
 	}
-	return scan(ctx, log, state, sel.Fleets, gap, func(r *Record) error {
+	return scan(ctx, log, state, sel.Fleets, erased, gap, func(r *Record) error {
 		isRemoved := erased.Hide(r) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}])
 		if r.Kind != KindEvent || !sel.hasSession(r) || !sel.hasTime(r.After.Time) || isRemoved {
 			return nil
@@ -65,8 +65,8 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 }
 
 // scan visits the placed records of a log in this state. A trim that overtakes it is a
-// gap if it concerns one of the fleets, or any if none is named.
-func scan(ctx context.Context, log Source, state State, fleets []string, gap func(Gap, uint64), visit func(*Record) error) error {
+// gap if it concerns one of the fleets, or any if none is named, and not only erased events.
+func scan(ctx context.Context, log Source, state State, fleets []string, erased Erasures, gap func(Gap, uint64), visit func(*Record) error) error {
 	var records []Record
 	for next := max(state.First, 1); next <= state.Last && ctx.Err() == nil; {
 		slice, err := readPastDamage(ctx, log, next, state.Last, state.First, exportBytes)
@@ -74,7 +74,7 @@ func scan(ctx context.Context, log Source, state State, fleets []string, gap fun
 			return err
 		}
 		hasHole := slice.Drops == nil || uint64(len(slice.Batches)) < slice.Next-next
-		if hasHole && slice.Drops.after(state.Drops).latestOf(slice.First, fleets, 0, nil) >= next {
+		if hasHole && slice.Drops.after(state.Drops).latestOf(slice.First, fleets, 0, erased) >= next {
 			gap(Trimmed, next)
 		}
 		for _, b := range slice.Batches {
