@@ -12,6 +12,7 @@ import (
 var compared = []struct{ name, title string }{
 	{sluiceDelay, "Sluice"},
 	{sluiceSSE, "Sluice, SSE"},
+	{sluiceGzip, "Sluice, SSE, gzip"},
 	{sluiceNoDelay, "Sluice, no delay"},
 	{natsName, "NATS JetStream"},
 	{centrifugoName, "Centrifugo"},
@@ -99,6 +100,9 @@ func (r *Results) writeComparison(p *page) {
 	p.linef("Sluice and Bun hold routine events back to save writes, which NATS and the free Centrifugo cannot.")
 	if r.hasStanding(sluiceSSE) {
 		p.linef(`In "Sluice, SSE", consumers follow as the public clients do: over SSE, with a cursor and a signed token each, and without compression.`)
+	}
+	if r.hasStanding(sluiceGzip) {
+		p.linef(`In "Sluice, SSE, gzip", three of four ask for compression, as they do on WebSockets.`)
 	}
 	if r.hasStanding(sluiceNoDelay) {
 		p.linef(`"Sluice, no delay" holds nothing back. A ratio is the rate of Sluice, with or without its delay, divided by the row's in the same round.`)

@@ -51,11 +51,13 @@ var (
 	eitherBun    = match{sluiceDelay, []string{bunDelay, bunDeflate}, "Bun"}
 	plainBun     = match{sluiceDelay, []string{bunDelay}, "Bun without compression"}
 	eitherBroker = match{sluiceDelay, []string{natsName, centrifugoName}, "NATS or Centrifugo"}
-	ownSockets   = match{sluiceSSE, []string{sluiceDelay}, "Sluice with WebSockets"}
+	plainStreams = match{sluiceSSE, []string{sluiceDelay}, "Sluice with WebSockets"}
+	gzipStreams  = match{sluiceGzip, []string{sluiceDelay}, "Sluice with WebSockets"}
 
 	goals = []goal{
 		{Deployed, "highest events/s", highestRate, "%.0f", eitherBun, 1.5, true},
-		{Deployed, "highest events/s over SSE", highestRate, "%.0f", ownSockets, 0.9, true},
+		{Deployed, "highest events/s over SSE", highestRate, "%.0f", plainStreams, 0.9, true},
+		{Deployed, "highest events/s over SSE with gzip", highestRate, "%.0f", gzipStreams, 0.9, true},
 		{Deployed, "cores at 200 events/s", atRate(quietRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Deployed, "cores at 1,000 events/s", atRate(commonRate, serverCores), "%.3f", eitherBun, 1.15, false},
 		{Deployed, "MB/s at 1,000 events/s", atRate(commonRate, megabytes), "%.1f", plainBun, 0.6, false},

@@ -155,11 +155,11 @@ func TestTheVariantsAddLessThanFourMinutes(t *testing.T) {
 func TestOnlySelectsParts(t *testing.T) {
 	for only, want := range map[string]string{
 		"sluice":   "sluice-deployed sluice-streams sluice-plain sluice-tls",
-		"variants": "sluice-sse-deployed sluice-deployed sluice-streams",
-		"usual,variants": "sluice-delay-deployed sluice-sse-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed " +
+		"variants": "sluice-sse-deployed sluice-gzip-deployed sluice-deployed sluice-streams",
+		"usual,variants": "sluice-delay-deployed sluice-sse-deployed sluice-gzip-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed " +
 			"sluice-delay-streams sluice-streams nats-streams centrifugo-streams bun-delay-streams sluice-delay-large bun-delay-large",
 		"bun*-tls,flood": "bun-delay-tls bun-tls flood",
-		"deployed":       "sluice-delay-deployed sluice-sse-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed bun-deflate-deployed",
+		"deployed":       "sluice-delay-deployed sluice-sse-deployed sluice-gzip-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed bun-deflate-deployed",
 		"": "sluice-delay-deployed nats-deployed centrifugo-deployed bun-delay-deployed " +
 			"sluice-delay-streams nats-streams centrifugo-streams bun-delay-streams sluice-delay-large bun-delay-large",
 		"streams":          "sluice-delay-streams sluice-streams nats-streams centrifugo-streams bun-delay-streams",

@@ -46,6 +46,7 @@ const (
 const (
 	sluiceColor     = "#e5532d"
 	sluiceSSEColor  = "#db61a2"
+	sluiceGzipColor = "#a8327a"
 	bunColor        = "#2f81f7"
 	bunDeflateColor = "#bf8700"
 	natsColor       = "#1a9e77"
@@ -66,6 +67,7 @@ var memoryServers = []server{
 var deployedServers = []server{
 	delayedRelay(delay, 4*commonRate),
 	followedRelay(),
+	gzipRelay(),
 	undelayedRelay(2 * commonRate),
 	deployedNATS(jetStream{acked: true}, quietRate),
 	deployedCentrifugo(centrifugoHistory{teams: true}, quietRate),

@@ -10,6 +10,7 @@ import (
 // The variants are the deployed relay as others run it. Each is compared with sluiceDelay.
 const (
 	sluiceSSE     = "sluice-sse"
+	sluiceGzip    = "sluice-gzip"
 	sluiceNoDelay = "sluice"
 
 	// variantsLabel is the part that measures them.
@@ -37,9 +38,19 @@ func followedRelay() server {
 	return s
 }
 
-// followRequest is what engine/client sends by default. It names no delay, so the
+// gzipRelay is followedRelay with the clients' option "compress".
+func gzipRelay() server {
+	s := followedRelay()
+	s.name = sluiceGzip
+	s.title += " with gzip"
+	s.color = sluiceGzipColor
+	s.dialect = followers{mayCompress: true}
+	return s
+}
+
+// followRequest is what engine/client sends. It names no delay, so the
 // relay's applies, and no filter, so the token's does.
-const followRequest = "GET /stream?cursor=now&heartbeat_ms=5000 HTTP/1.1\r\n" +
+const followRequest = "GET /stream?%scursor=now&heartbeat_ms=5000 HTTP/1.1\r\n" +
 	"Host: 127.0.0.1\r\n" +
 	"User-Agent: Go-http-client/1.1\r\n" +
 	"Accept: text/event-stream\r\n" +
@@ -47,7 +58,10 @@ const followRequest = "GET /stream?cursor=now&heartbeat_ms=5000 HTTP/1.1\r\n" +
 	"Authorization: Bearer %s\r\n\r\n"
 
 // followers is the relay's dialect with consumers that read over SSE, with a cursor.
-type followers struct{ sluice }
+type followers struct {
+	sluice
+	mayCompress bool // those ask for gzip that would offer compression on a WebSocket
+}
 
 func (f followers) greet(m *load.Member, r role, token string) {
 	if r.part == publishes {
@@ -55,6 +69,11 @@ func (f followers) greet(m *load.Member, r role, token string) {
 		return
 	}
 	m.Kind = load.SSE
-	m.Request = fmt.Appendf(nil, followRequest, token)
+	option := ""
+	if f.mayCompress && r.deflate != load.NoDeflate {
+		option = "compress=1&"
+		m.Deflate = load.CheckDeflated
+	}
+	m.Request = fmt.Appendf(nil, followRequest, option, token)
 	m.Ready = "\nid: " // the opening has one only with a cursor
 }

@@ -49,7 +49,7 @@ type Class struct {
 	// of NATS and Centrifugo do. An event counts as soon as its marker arrives.
 	Packed bool
 
-	// Deflate must be set if Request offers permessage-deflate. Only a Crowd
+	// Deflate must be set if Request offers permessage-deflate or gzip. Only a Crowd
 	// supports CountDeflated.
 	Deflate Deflate
 

@@ -14,7 +14,7 @@ import (
 
 // Member is one connection of a Crowd.
 type Member struct {
-	// Kind, Request, After, Ready, Packed and Deflate are as in Class. A chunk of an
+	// Kind, Request, After, Ready, Packed and Deflate are as in Class. A chunk of a plain
 	// event stream counts as one event at most, as a WebSocket's message does.
 	Kind           Kind
 	Request, After []byte

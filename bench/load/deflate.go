@@ -10,7 +10,7 @@ import (
 )
 
 // Deflate says what a consumer that offers permessage-deflate (RFC 7692) does with
-// compressed messages. Other messages are always checked.
+// compressed messages. Other messages are always checked, and so is an event stream in gzip.
 type Deflate uint8
 
 const (
@@ -28,11 +28,13 @@ const (
 	// maxInflated bounds a message, before and after inflation.
 	maxInflated = 1 << 20
 
-	// maxKnown bounds inflater.known.
+	// maxKnown bounds inflater.known and inflater.chunks.
 	maxKnown = 1024
 
-	// messageEnd is what RFC 7692, 7.2.1, removes, and then an empty final block.
-	messageEnd = "\x00\x00\xff\xff\x01\x00\x00\xff\xff"
+	finalBlock = "\x01\x00\x00\xff\xff" // an empty one
+
+	// messageEnd starts with what RFC 7692, 7.2.1, removes.
+	messageEnd = "\x00\x00\xff\xff" + finalBlock
 )
 
 var errInflate = errors.New("compressed message that is invalid or over 1 MiB (RFC 7692, 7.2.2)")
@@ -46,6 +48,10 @@ type deflated struct {
 
 // negotiate applies the server's answer to the consumer's offer.
 func (p *parser) negotiate(head []byte, d Deflate) {
+	if string(field(head, "content-encoding")) == "gzip" {
+		p.deflated = new(deflated)
+		return
+	}
 	answer := field(head, "sec-websocket-extensions")
 	if !bytes.Contains(answer, []byte("permessage-deflate")) {
 		return
@@ -94,6 +100,10 @@ type inflater struct {
 	// known has the texts of recent messages that stand alone, because many
 	// consumers get the same one.
 	known map[string][]byte
+
+	// chunks has the events' numbers in recent chunks of gzip, for the same reason.
+	chunks map[string][]int64
+	blocks []byte // a chunk and finalBlock
 }
 
 // inflate returns the text of d.message. It is borrowed until the next call.
@@ -102,17 +112,10 @@ func (z *inflater) inflate(d *deflated) ([]byte, error) {
 	if text, ok := z.known[string(d.message)]; ok && d.alone {
 		return text, nil
 	}
-	z.in.Reset(d.message)
-	if z.reader == nil {
-		z.reader, z.known = flate.NewReader(&z.in), map[string][]byte{}
+	text, err := z.run(d.message, d.window)
+	if err != nil {
+		return nil, err
 	}
-	_ = z.reader.(flate.Resetter).Reset(&z.in, d.window) // it cannot fail
-	z.text.Reset()
-	n, err := z.text.ReadFrom(io.LimitReader(z.reader, maxInflated+1))
-	if err != nil || n > maxInflated {
-		return nil, errInflate
-	}
-	text := z.text.Bytes()
 	if d.alone {
 		if len(z.known) == maxKnown {
 			clear(z.known)
@@ -125,4 +128,19 @@ func (z *inflater) inflate(d *deflated) ([]byte, error) {
 	}
 	d.window = append(d.window, text...)
 	return text, nil
+}
+
+// run inflates blocks that end with a final one. The text is borrowed until the next call.
+func (z *inflater) run(blocks, window []byte) ([]byte, error) {
+	z.in.Reset(blocks)
+	if z.reader == nil {
+		z.reader, z.known = flate.NewReader(&z.in), map[string][]byte{}
+	}
+	_ = z.reader.(flate.Resetter).Reset(&z.in, window) // it cannot fail
+	z.text.Reset()
+	n, err := z.text.ReadFrom(io.LimitReader(z.reader, maxInflated+1))
+	if err != nil || n > maxInflated {
+		return nil, errInflate
+	}
+	return z.text.Bytes(), nil
 }

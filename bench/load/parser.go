@@ -69,7 +69,7 @@ type parser struct {
 
 	deflate    Deflate   // WebSocket: as negotiated
 	compressed bool      // WebSocket: the current message is
-	deflated   *deflated // only with CheckDeflated
+	deflated   *deflated // only with CheckDeflated or gzip
 }
 
 // found is the result of parsing one read.

@@ -31,7 +31,11 @@ func (p *parser) sse(b []byte, s *shape, out *found) error {
 	for len(b) > 0 {
 		if p.stage == atHead && p.headLen == 0 && !p.inside && p.line == lineStart {
 			if body, rest := wholeChunk(b); body != nil {
-				p.chunk(body, s, out)
+				if p.deflated == nil {
+					p.chunk(body, s, out)
+				} else if err := out.gzipChunk(body); err != nil {
+					return err
+				}
 				b = rest
 				continue
 			}
@@ -123,7 +127,11 @@ func (p *parser) step(b []byte, out *found) ([]byte, error) {
 	if p.left != identity {
 		p.left -= uint64(n)
 	}
-	p.text(b[:n], out)
+	if p.deflated == nil {
+		p.text(b[:n], out)
+	} else if err := p.gzipPiece(b[:n], out); err != nil {
+		return nil, err
+	}
 	if p.left == 0 {
 		p.stage, p.headLen = atChunkEnd, 0
 	}

@@ -37,13 +37,14 @@ A part is a server, SERVER-FORM, or one of these. The default is usual.
    large       One step of deployed on the relay and Bun, with as many consumers as the
                limit of descriptors allows, up to 50,000.
    variants    The deployed relay without a delay, under both loads, and with consumers that
-               follow as the public clients do: over SSE, with a cursor and a signed token.
+               follow as the public clients do: over SSE, with a cursor and a signed token,
+               without gzip and with it.
    plain, tls  The load of deployed, in memory.
    flood       One fleet floods, as in "sluicebench neighbours --only sockets".
 
 The servers are sluice-delay, nats, centrifugo and bun-delay, and on request sluice (no
-delay), sluice-sse and bun-deflate (only deployed), and bun (only in memory). "make peers"
-installs the peers; missing ones are skipped.
+delay), sluice-sse, sluice-gzip and bun-deflate (only deployed), and bun (only in memory).
+"make peers" installs the peers; missing ones are skipped.
 
    sluicebench fleet --only usual,variants
    sluicebench fleet --only streams
