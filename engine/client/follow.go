@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"errors"
 	"io"
@@ -35,6 +36,9 @@ type FollowOptions struct {
 	// repeats. Use it with a token that reads several fleets. If the relay is too old
 	// for that, the error has [KindRefused] and the reason "unsupported".
 	ShowFleet bool
+	// Compress lets the relay compress events, which saves its time when many readers
+	// have the same filter. Their sizes on the network then depend on their content.
+	Compress bool
 }
 
 // Item is an event, or a gap at which events may be missing.
@@ -96,6 +100,9 @@ func (f *follower) run(caller context.Context, o FollowOptions) error {
 	}
 	if o.ShowFleet {
 		query.Set("show_fleet", "1")
+	}
+	if o.Compress {
+		query.Set("compress", "1")
 	}
 	ctx, cancel := f.client.untilClose(caller)
 	defer cancel(nil)
@@ -179,7 +186,7 @@ func (f *follower) stream(ctx context.Context, query url.Values) error {
 	}()
 	var retry time.Duration
 	isOpen := false
-	err = readBlocks(body, func(b block) error {
+	err = readStream(response.Header, body, func(b block) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -233,6 +240,18 @@ type block struct {
 	name, id string
 	data     []byte
 	retry    time.Duration
+}
+
+// readStream is readBlocks for a body that may be in gzip.
+func readStream(header http.Header, body io.Reader, handle func(block) error) error {
+	if header.Get("Content-Encoding") != "gzip" {
+		return readBlocks(body, handle)
+	}
+	text, err := gzip.NewReader(body)
+	if err != nil {
+		return err
+	}
+	return readBlocks(text, handle)
 }
 
 // readBlocks passes each complete block to handle, until either fails.

@@ -235,6 +235,11 @@ export interface FollowOptions {
 	 */
 	showFleet?: boolean;
 	/**
+	 * Lets the relay compress events, which saves its time when many readers have the same filter.
+	 * Their sizes on the network then depend on their content. For "websocket", the runtime decides.
+	 */
+	compress?: boolean;
+	/**
 	 * By default "sse". Use "websocket" in a page, where all tabs share six HTTP connections to a host.
 	 * An event's `cursor` is then the place before its batch, so a later `follow` from it repeats that batch.
 	 */

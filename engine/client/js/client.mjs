@@ -2106,12 +2106,13 @@ async function* blocksOf({ body, headers }, signal) {
 	}
 }
 
-/** @param {Json} subscription the members of a subscribe frame @param {number} heartbeat */
-function queryOf({ cursor, filter, delay, show_fleet: showFleet }, heartbeat) {
+/** @param {Json} subscription the members of a subscribe frame, and compress @param {number} heartbeat */
+function queryOf({ cursor, filter, delay, show_fleet: showFleet, compress }, heartbeat) {
 	const query = new URLSearchParams({ cursor, heartbeat_ms: String(heartbeat) });
 	if (filter !== undefined) query.set("filter", stringify(filter));
 	if (delay !== undefined) query.set("delay", delay);
 	if (showFleet) query.set("show_fleet", "1");
+	if (compress) query.set("compress", "1"); // fetch inflates
 	return query;
 }
 
@@ -2240,7 +2241,7 @@ async function* socketOf(relay, subscription, retry, signal) {
 }
 
 /** @param {Relay} relay @param {api.FollowOptions} options @param {AbortController} call @returns {AsyncGenerator<api.Item, void, void>} */
-async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet, transport = "sse" }, call) {
+async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet, compress, transport = "sse" }, call) {
 	demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
 	demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
 	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
@@ -2249,6 +2250,7 @@ async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet, trans
 		filter: filter && JSON.parse(stringify(filter)), // the caller may change its own
 		delay: delay === undefined ? undefined : `${Math.floor(delay)}ms`,
 		show_fleet: showFleet ? true : undefined,
+		compress: transport === "sse" ? compress : undefined, // a WebSocket negotiates that by itself
 	};
 	const retry = new Retry(relay);
 	const seen = new Recent(16_384);

@@ -62,6 +62,7 @@ type counter struct {
 func startCounter(t *testing.T, relay string) *counter {
 	c := new(counter)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: relay})
+	proxy.Transport = &http.Transport{DisableCompression: true, DisableKeepAlives: true} // or it would inflate
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		proxy.ServeHTTP(countingWriter{w, &c.received}, r)
 	}))

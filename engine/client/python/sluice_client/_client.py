@@ -184,6 +184,7 @@ class Client:
         cursor: str = "now",
         delay: float | None = None,
         show_fleet: bool = False,
+        compress: bool = False,
     ) -> AsyncGenerator[Item, None]:
         """Yields events and gaps after a cursor, which may be "now" or "start".
 
@@ -192,9 +193,12 @@ class Client:
         show_fleet sets each item's fleet, and keeps equal IDs in two fleets from
         counting as repeats. If the relay is too old for that, the error is
         "refused" with the reason "unsupported".
+        compress lets the relay compress events, which saves its time when many
+        readers have the same filter.
         """
         self._relay.require_open()
-        return Follower(self._relay, filter, cursor, delay, show_fleet).items()
+        follower = Follower(self._relay, filter, cursor, delay, show_fleet, compress)
+        return follower.items()
 
     async def close(self) -> None:
         """Ends replies and questions, flushes, and disconnects even if that fails."""

@@ -1,6 +1,7 @@
 """Follows events as a server-sent stream, which has a cursor for each (R2763)."""
 
 import math
+import zlib
 from collections import OrderedDict, deque
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import AsyncExitStack
@@ -22,6 +23,7 @@ from ._relay import (
 from ._waiting import ClockJumped, sleep_unless_clock_jumps
 
 _MAX_REMEMBERED = 16_384  # more than any publisher resends
+_INFLATE_BYTES = 64 << 10
 _SILENCE_SECONDS = 75  # unless it confirms a heartbeat, a relay pings every 25 s
 
 
@@ -64,6 +66,25 @@ class Blocks:
             raise SluiceError("refused", "the stream has a message of over 16 MiB")
 
 
+class _Inflated:
+    """The text of a body in gzip, in pieces of bounded size."""
+
+    def __init__(self, body: Body) -> None:
+        self._body = body
+        self._gzip = zlib.decompressobj(zlib.MAX_WBITS | 16)
+
+    async def read(self) -> bytes:
+        """Returns the next bytes, or none at the end."""
+        data = self._gzip.unconsumed_tail
+        while not (text := self._gzip.decompress(data, _INFLATE_BYTES)):
+            if self._gzip.eof:
+                break
+            data = await self._body.read()
+            if not data:
+                break
+        return text
+
+
 class _Stream:
     """The blocks of one response."""
 
@@ -73,6 +94,8 @@ class _Stream:
         self._relay = relay
         self._attempts = attempts
         self._body = body
+        is_gzip = body.headers.get("content-encoding") == "gzip"
+        self._text = _Inflated(body) if is_gzip else body
         self._blocks = Blocks()
         self._ready: deque[dict[bytes, bytes]] = deque()
 
@@ -89,7 +112,7 @@ class _Stream:
 
     async def take(self) -> dict[bytes, bytes]:
         while not self._ready:
-            data = await self._relay.listen(self._patience, self._body.read())
+            data = await self._relay.listen(self._patience, self._text.read())
             if not data:
                 raise ConnectionError("the stream has ended")
             self._ready.extend(self._blocks.feed(data))
@@ -110,6 +133,7 @@ class Follower:
         cursor: str,
         delay: float | None,
         show_fleet: bool,
+        compress: bool,
     ) -> None:
         require(isinstance(cursor, str), "the cursor must be a string")
         self._relay = relay
@@ -126,6 +150,8 @@ class Follower:
             self._query["delay"] = f"{round(delay * 1000)}ms"
         if show_fleet:
             self._query["show_fleet"] = "1"
+        if compress:
+            self._query["compress"] = "1"
 
     async def items(self) -> AsyncGenerator[Item, None]:
         relay = self._relay

@@ -342,10 +342,11 @@ class Client:
         cursor: str = "now",
         delay: float | None = None,
         show_fleet: bool = False,
+        compress: bool = False,
     ) -> Generator[Item, None, None]:
         """Yields events and gaps after a cursor, which may be "now" or "start"."""
         items = self._inner.follow(
-            filter, cursor=cursor, delay=delay, show_fleet=show_fleet
+            filter, cursor=cursor, delay=delay, show_fleet=show_fleet, compress=compress
         )
 
         def read() -> Generator[Item, None, None]:

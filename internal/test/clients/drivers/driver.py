@@ -30,6 +30,8 @@ from sluice_client import (
 
 Request = dict[str, Any]
 
+FOLLOW_OPTIONS = ("filter", "cursor", "delay", "show_fleet", "compress")
+
 output = threading.Lock()
 problems = count()
 closed = threading.Event()
@@ -232,7 +234,7 @@ class AsyncDriver:
             case "follow":
                 if self.items:
                     await self.items.aclose()
-                given = options(request, "filter", "cursor", "delay", "show_fleet")
+                given = options(request, *FOLLOW_OPTIONS)
                 self.items = self.client.follow(**given)
             case "memory":
                 return live_blocks()
@@ -322,7 +324,7 @@ class BlockingDriver:
             case "follow":
                 if self.items:
                     self.items.close()
-                given = options(request, "filter", "cursor", "delay", "show_fleet")
+                given = options(request, *FOLLOW_OPTIONS)
                 self.items = self.client.follow(**given)
             case "memory":
                 return live_blocks()

@@ -27,6 +27,7 @@ type request struct {
 	TokenFrom               string `json:"token_from"`
 	MaxPending              int    `json:"max_pending"`
 	ShowFleet               bool   `json:"show_fleet"`
+	Compress                bool
 	Epoch                   *int64
 	Source, As, Handle      string
 	Timeout, Heartbeat      time.Duration
@@ -284,7 +285,7 @@ func (d *driver) command(ctx context.Context, r request) (any, error) {
 
 func (d *driver) follow(r request) {
 	d.leave()
-	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, ShowFleet: r.ShowFleet, Delay: optional(r.Delay)}
+	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, ShowFleet: r.ShowFleet, Compress: r.Compress, Delay: optional(r.Delay)}
 	ctx, cancel := context.WithCancel(context.Background())
 	d.next, _ = iter.Pull2(d.client.Follow(ctx, o)) // stopping it would race with a waiting next
 	d.leave = cancel
