@@ -200,3 +200,20 @@ func TestFetchUnreachable(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// A replay in place of the pages would show a part of the session as the whole.
+func TestFetchDoesNotTakeABusyRelayForAnOldOne(t *testing.T) {
+	for _, status := range []int{408, 429, 500, 502, 503, 504} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/sessions/events" {
+				t.Errorf("after %d, it asks for %s", status, r.URL.Path)
+			}
+			w.WriteHeader(status)
+		}))
+		_, err := fetch(t, server.URL, "")
+		server.Close()
+		if busy, ok := errors.AsType[*client.Busy](err); !ok || busy.Status != status {
+			t.Errorf("%d: %v", status, err)
+		}
+	}
+}

@@ -71,11 +71,12 @@ func fetchPage(ctx context.Context, r *client.Relay, query url.Values, alive fun
 		return p, requestError(ctx, err)
 	}
 	defer answer.Body.Close()
-	switch {
-	case answer.StatusCode == http.StatusServiceUnavailable: // a replay would show a part as the whole
-		return p, client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
-	case answer.StatusCode != http.StatusOK:
-		return p, nil
+	if answer.StatusCode != http.StatusOK {
+		err := client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
+		if client.Refused(err) || answer.StatusCode == http.StatusNotImplemented {
+			return p, nil
+		}
+		return p, err // it may pass, and a replay would show a part as the whole
 	}
 	body, err := io.ReadAll(watchedReader{io.LimitReader(answer.Body, maxLineBytes), alive})
 	if err != nil {
