@@ -43,17 +43,17 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-// findAndDelete first looks for archived summaries, which the response counts too. A
+// findAndDelete first looks for cataloged summaries, which the response counts too. A
 // deletion does not fail for want of that answer.
 func (s *Surface) findAndDelete(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	x.Keep()
 	w := s.worker(x.Worker())
 	fleets := s.hub.FleetsOf(g)
-	mayBeArchived := func(f *hub.Fleet) bool { return f.Summaries.HasArchived() && !f.Knows(d.session) }
-	if slices.ContainsFunc(fleets, mayBeArchived) {
-		err := s.store.FindArchived(g.Fleet, fleets, d.session, func(archived []*hub.Fleet) {
+	mayBeCataloged := func(f *hub.Fleet) bool { return f.Summaries.HasCataloged() && !f.Knows(d.session) }
+	if slices.ContainsFunc(fleets, mayBeCataloged) {
+		err := s.store.FindCataloged(g.Fleet, fleets, d.session, func(cataloged []*hub.Fleet) {
 			w.OnLoop(func() {
-				d.members = s.whereHeld(g, d.fleet, d.session, archived)
+				d.members = s.whereHeld(g, d.fleet, d.session, cataloged)
 				s.deleteDurably(w, x, d)
 			})
 		})
@@ -125,9 +125,9 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 }
 
 // whereHeld returns the JSON members that say whether f knows a session, and
-// which of g's other fleets do. archived has the fleets whose archive holds it.
-func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string, archived []*hub.Fleet) string {
-	knows := func(f *hub.Fleet) bool { return f.Knows(name) || slices.Contains(archived, f) }
+// which of g's other fleets do. cataloged has the fleets whose catalog holds it.
+func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string, cataloged []*hub.Fleet) string {
+	knows := func(f *hub.Fleet) bool { return f.Knows(name) || slices.Contains(cataloged, f) }
 	var others []string
 	for _, other := range s.hub.FleetsOf(g) {
 		if other != f && knows(other) {

@@ -51,7 +51,7 @@ func TestDeletionStaysWithinTheGrant(t *testing.T) {
 	r.Reconnect("access_token=t-plain", "a:0:0").WantOutline("the other fleet's session", "b0")
 }
 
-func TestDeletionFindsAnArchivedSummary(t *testing.T) {
+func TestDeletionFindsACatalogedSummary(t *testing.T) {
 	aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.StartOf("ann", "s"))
 		r.Restart(t)

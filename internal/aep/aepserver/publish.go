@@ -55,7 +55,7 @@ func (k *socket) onEvent(msg []byte) {
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
 	}
-	// Admission needs the session's owner. If the summary is only in the archive, the
+	// Admission needs the session's owner. If the summary is only in the catalog, the
 	// session would pass for a new one, which anybody may take. A loop must not read the
 	// disk, so the message waits.
 	if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {

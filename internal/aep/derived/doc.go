@@ -94,7 +94,7 @@
 // # A cluster and its bucket
 //
 // Every node applies every event, so each has all of the state in memory, and there is no
-// archive. One node at a time writes the checkpoint, as a chain of messages in the stream.
+// catalog. One node at a time writes the checkpoint, as a chain of messages in the stream.
 // Retention treats those like events: a long pause, or a burst after the writer's death, can
 // take the whole chain. Summaries are then made again from what is left, and say what they
 // may lack. Totals of 400 days cannot be made again from a stream of a few days.
@@ -162,15 +162,15 @@
 // event means, and package history when to save. A [State] decides everything else:
 //
 //   - open.go: the one start, with or without a checkpoint. latest.go chooses the summaries
-//     that it loads from the archive.
+//     that it loads from the catalog.
 //   - state.go: what precedes and follows the records that the store's sink applies.
 //   - loss.go: the one way in which missing events are told, and whom each cause reaches.
 //   - checkpoint.go: the items to save, and loading them.
 //   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
 //   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
 //   - erasure.go: dropping erased fleets. bucketview.go: keeping them out of the bucket.
-//   - archive.go, archivequery.go: summaries for which memory has no room.
-//   - upkeep.go, shrink.go: erasing summaries for their age, or for the archive's size.
+//   - catalog.go, catalogquery.go: summaries for which memory has no room.
+//   - upkeep.go, shrink.go: erasing summaries for their age, or for the catalog's size.
 //
 // It knows no loop, socket or reader, and appends nothing to the live window.
 //
@@ -178,8 +178,8 @@
 //
 // The journal calls a State through the store's sink, one call at a time. Only Upkeep and
 // the two methods for the bucket may overlap those, and never Open. The store calls Recall and LoadOwner under the
-// lock with which it applies records. Any goroutine may call TableOf, ReadArchive and
-// ExpireTotals. They may read the archive or take long, so no loop calls them.
+// lock with which it applies records. Any goroutine may call TableOf, ReadCatalog and
+// ExpireTotals. They may read the catalog or take long, so no loop calls them.
 //
 // # Rejected designs
 //

@@ -46,7 +46,7 @@ func TestStoredSummariesAreBounded(t *testing.T) {
 	})
 }
 
-// overfill makes the archive one byte too large, and restarts once it has been shrunk.
+// overfill makes the catalog one byte too large, and restarts once it has been shrunk.
 func (r *rig) overfill(t *testing.T) {
 	sizes, err := r.file.SummaryBytes()
 	if err != nil {
@@ -58,7 +58,7 @@ func (r *rig) overfill(t *testing.T) {
 }
 
 // Covers R1862.
-func TestArchiveDropsThePersonWithMost(t *testing.T) {
+func TestCatalogDropsThePersonWithMost(t *testing.T) {
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
 		r.store(startOf("old"))
 		r.store(questionsOf("bob", 3, 60<<10)...)
@@ -69,7 +69,7 @@ func TestArchiveDropsThePersonWithMost(t *testing.T) {
 }
 
 // Covers R1862.
-func TestArchiveShrinksAlthoughTheLargestFleetIsClaimed(t *testing.T) {
+func TestCatalogShrinksAlthoughTheLargestFleetIsClaimed(t *testing.T) {
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
 		r.store(startOf("claimed"))
 		r.submit(history.Record{Fleet: "red", Session: "old", Text: []byte(startOf("old"))})
@@ -78,13 +78,13 @@ func TestArchiveShrinksAlthoughTheLargestFleetIsClaimed(t *testing.T) {
 		r.overfill(t)
 		r.wantListed("claimed:1")
 		if _, kept := r.hub.StoredFleet("red").Summaries.ExtentOf("old"); kept {
-			t.Error("the archive stays over its limit")
+			t.Error("the catalog stays over its limit")
 		}
 	})
 }
 
 // Covers R3542.
-func TestOtherFleetsDoNotPayForOneThatIsErasedWhileTheArchiveShrinks(t *testing.T) {
+func TestOtherFleetsDoNotPayForOneThatIsErasedWhileTheCatalogShrinks(t *testing.T) {
 	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
 		r.store(startOf("large"))
 		r.submit(history.Record{Fleet: "red", Session: "old", Text: []byte(startOf("old"))})
@@ -101,7 +101,7 @@ func TestOtherFleetsDoNotPayForOneThatIsErasedWhileTheArchiveShrinks(t *testing.
 		r.restart(t)
 		r.wantListed()
 		if _, kept := r.hub.StoredFleet("red").Summaries.ExtentOf("old"); !kept {
-			t.Error("red has lost a summary, although the archive is nearly empty")
+			t.Error("red has lost a summary, although the catalog is nearly empty")
 		}
 	})
 }

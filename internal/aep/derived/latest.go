@@ -9,21 +9,21 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// This file chooses the summaries that a start loads from the archive.
+// This file chooses the summaries that a start loads from the catalog.
 
 const (
 	// RememberedSessions times a fleet's session limit is how many evicted sessions its
 	// buffers are sure to remember, so that a replay can mark them.
 	RememberedSessions = 4
-	// archivePage is how many summaries one read of the archive returns.
-	archivePage = 256
+	// catalogPage is how many summaries one read of the catalog returns.
+	catalogPage = 256
 )
 
-// latestArchived returns the summaries of all fleets that may have a row or a buffer.
-func (d *State) latestArchived(archive history.Archive) (all []history.Item, _ error) {
+// latestCataloged returns the summaries of all fleets that may have a row or a buffer.
+func (d *State) latestCataloged(catalog history.Catalog) (all []history.Item, _ error) {
 	for _, f := range d.hub.All() {
 		for class := range uint8(history.Classes) {
-			items, err := d.latestOfClass(archive, f, class)
+			items, err := d.latestOfClass(catalog, f, class)
 			if err != nil {
 				return nil, err
 			}
@@ -35,16 +35,16 @@ func (d *State) latestArchived(archive history.Archive) (all []history.Item, _ e
 
 // latestOfClass returns the newest summaries of a class, and beyond those the ones to which
 // their people's shares may give a row (R1863).
-func (d *State) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
+func (d *State) latestOfClass(catalog history.Catalog, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
 	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
 	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())
 	counts := summary.Holdings{}
 	sizes := summary.Holdings{}
 	now := time.Now().UnixMilli()
-	counted := 0 // of taken; a small archive needs no counts
+	counted := 0 // of taken; a small catalog needs no counts
 	var bytes, mostRows, mostBytes int64
 	for before := afterAll; ; {
-		items, err := archive.Summaries(f.Name, class, before, archivePage)
+		items, err := catalog.Summaries(f.Name, class, before, catalogPage)
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +52,7 @@ func (d *State) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8
 			taken = append(taken, items...)
 			bytes += dataBytes(items)
 		} else if len(items) > 0 {
-			f.Summaries.NoteArchived()
+			f.Summaries.NoteCataloged()
 			if !summary.MayHaveRow(items[0], now) {
 				return taken, nil
 			}
@@ -67,7 +67,7 @@ func (d *State) latestOfClass(archive history.Archive, f *hub.Fleet, class uint8
 				}
 			}
 		}
-		if len(items) < archivePage {
+		if len(items) < catalogPage {
 			return taken, nil
 		}
 		before = items[len(items)-1].At

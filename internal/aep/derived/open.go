@@ -43,10 +43,10 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 			return nil, err
 		}
 	}
-	if start.Archive == nil {
+	if start.Catalog == nil {
 		return nil, nil
 	}
-	return d.loadArchived(ctx, start)
+	return d.loadCataloged(ctx, start)
 }
 
 // begin forgets the earlier read-back.
@@ -61,28 +61,28 @@ func (d *State) begin(start history.Start) {
 	d.upkeep = newUpkeep(time.Now())
 
 	var keeping summary.Keeping // only in memory
-	var archive *history.Archive
-	if start.Archive != nil {
-		keeping = summary.InArchive
-		archive = new(start.Archive) // a copy, or it would keep the start's items alive
+	var catalog *history.Catalog
+	if start.Catalog != nil {
+		keeping = summary.InCatalog
+		catalog = new(start.Catalog) // a copy, or it would keep the start's items alive
 	} else if start.Saves {
 		keeping = summary.InCheckpoints
 	}
-	d.archive.Store(archive)
+	d.catalog.Store(catalog)
 	d.hub.Summaries.SetHistoryBytes(cmp.Or(start.Log.MaxBytes, 1<<30))
 	d.hub.Summaries.Begin(keeping, start.Log.MaxAge)
 }
 
-// loadArchived loads only those of the archive's summaries that may have a row or a buffer,
-// so that a large archive does not slow the start (R1604).
-func (d *State) loadArchived(ctx context.Context, start history.Start) (*history.Salvage, error) {
-	summaries, err := d.latestArchived(start.Archive)
+// loadCataloged loads only those of the catalog's summaries that may have a row or a buffer,
+// so that a large catalog does not slow the start (R1604).
+func (d *State) loadCataloged(ctx context.Context, start history.Start) (*history.Salvage, error) {
+	summaries, err := d.latestCataloged(start.Catalog)
 	if err != nil {
 		return nil, err
 	}
 	// Another relay may have saved since start.Items was read. The totals must not be older
 	// than these summaries (USAGE-1), so they are read again after them.
-	items, err := start.Archive.Load(ctx)
+	items, err := start.Catalog.Load(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -217,12 +217,12 @@ func (r *rig) claim(session string) {
 func (r *rig) wantListed(want ...string) {
 	r.t.Helper()
 	f, all := r.hub.StoredFleet("blue"), new(aep.Filter)
-	archived, err := r.node.ReadArchive("blue", derived.ArchiveQuery{Fleet: f, Filter: all, Count: math.MaxInt})
-	if err != nil || archived.Damaged || archived.Cutoff != (summary.Place{}) {
-		r.t.Fatalf("the archive answers %+v, %v", archived, err)
+	cataloged, err := r.node.ReadCatalog("blue", derived.CatalogQuery{Fleet: f, Filter: all, Count: math.MaxInt})
+	if err != nil || cataloged.Damaged || cataloged.Cutoff != (summary.Place{}) {
+		r.t.Fatalf("the catalog answers %+v, %v", cataloged, err)
 	}
 	var writes []summary.LastWrite
-	for _, table := range []*summary.Table{f.Summaries, archived.Table} {
+	for _, table := range []*summary.Table{f.Summaries, cataloged.Table} {
 		if table != nil {
 			table.Each(all, false, func(w summary.LastWrite) { writes = append(writes, w) })
 		}

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// The archive's summaries get 1/archiveShare of the history's size beside it, and
-	// minArchiveBytes in any case. Their size is measured after an eighth of that was
+	// The catalog's summaries get 1/catalogShare of the history's size beside it, and
+	// minCatalogBytes in any case. Their size is measured after an eighth of that was
 	// saved, and every measureInterval.
-	archiveShare    = 4
-	minArchiveBytes = 256 << 20
+	catalogShare    = 4
+	minCatalogBytes = 256 << 20
 	measureInterval = time.Hour
 )
 
-// shrinking brings the archive back to its limit (R1611, R1862). The archive does not know
+// shrinking brings the catalog back to its limit (R1611, R1862). The catalog does not know
 // whose a summary is, so a first walk counts what everybody has, and a second one erases.
 type shrinking struct {
 	limit, excess int64
@@ -29,7 +29,7 @@ type shrinking struct {
 // fleetCut is a fleet's part of a shrinking.
 type fleetCut struct {
 	fleet  *hub.Fleet
-	walk   archiveWalk
+	walk   catalogWalk
 	bytes  int64
 	people summary.Holdings
 
@@ -39,21 +39,21 @@ type fleetCut struct {
 	common int64 // the part of owed that anybody's summaries may pay
 }
 
-// shrinkArchive does a round of shrinking, and reports whether it has erased a summary. If
-// none is under way, it begins one if it may and if the archive is over its limit.
-func (d *State) shrinkArchive(archive history.Archive, now time.Time, mayBegin bool) (erased bool, err error) {
-	u, limit := &d.upkeep, max(d.log.MaxBytes/archiveShare, minArchiveBytes)
+// shrinkCatalog does a round of shrinking, and reports whether it has erased a summary. If
+// none is under way, it begins one if it may and if the catalog is over its limit.
+func (d *State) shrinkCatalog(catalog history.Catalog, now time.Time, mayBegin bool) (erased bool, err error) {
+	u, limit := &d.upkeep, max(d.log.MaxBytes/catalogShare, minCatalogBytes)
 	if u.shrinking == nil && mayBegin && (now.After(u.measureAt) || u.savedBytes > limit/8) {
 		u.savedBytes, u.measureAt = 0, now.Add(measureInterval)
-		u.shrinking, err = d.measure(archive, limit)
+		u.shrinking, err = d.measure(catalog, limit)
 	}
 	s := u.shrinking
 	switch {
 	case s == nil:
 	case s.counted:
-		erased, err = s.erase(archive)
+		erased, err = s.erase(catalog)
 	default:
-		err = s.count(archive)
+		err = s.count(catalog)
 		d.warnOfCuts(s)
 	}
 	if erased || err != nil {
@@ -65,9 +65,9 @@ func (d *State) shrinkArchive(archive history.Archive, now time.Time, mayBegin b
 	return erased, err
 }
 
-// measure returns nil if the archive is within its limit.
-func (d *State) measure(archive history.Archive, limit int64) (*shrinking, error) {
-	sizes, err := archive.SummaryBytes()
+// measure returns nil if the catalog is within its limit.
+func (d *State) measure(catalog history.Catalog, limit int64) (*shrinking, error) {
+	sizes, err := catalog.SummaryBytes()
 	s := &shrinking{limit: limit, excess: -limit}
 	for name, size := range sizes {
 		if d.hub.Find(name) == nil && !d.hub.ErasedAt(name).IsZero() { // it was erased just now
@@ -75,7 +75,7 @@ func (d *State) measure(archive history.Archive, limit int64) (*shrinking, error
 		}
 		s.excess += size
 		s.fleets = append(s.fleets, &fleetCut{
-			fleet: d.hub.StoredFleet(name), walk: archiveWalk{fleet: name}, bytes: size, people: summary.Holdings{},
+			fleet: d.hub.StoredFleet(name), walk: catalogWalk{fleet: name}, bytes: size, people: summary.Holdings{},
 		})
 	}
 	if err != nil || s.excess <= 0 {
@@ -85,16 +85,16 @@ func (d *State) measure(archive history.Archive, limit int64) (*shrinking, error
 }
 
 // count does a round of the first walk. After the last, it decides who loses how much.
-func (s *shrinking) count(archive history.Archive) error {
+func (s *shrinking) count(catalog history.Catalog) error {
 	for _, c := range s.fleets {
-		if err := c.walk.round(archive, c.count); err != nil {
+		if err := c.walk.round(catalog, c.count); err != nil {
 			return err
 		}
 	}
 	if slices.ContainsFunc(s.fleets, func(c *fleetCut) bool { return !c.walk.isDone() }) {
 		return nil
 	}
-	if err := s.deductGone(archive); err != nil {
+	if err := s.deductGone(catalog); err != nil {
 		return err
 	}
 	if s.excess <= 0 {
@@ -117,8 +117,8 @@ func (s *shrinking) count(archive history.Archive) error {
 
 // deductGone allows for summaries that have gone during the first walk, such as those of an
 // erased fleet. They would count as spared, so the other fleets would pay for them (R3542).
-func (s *shrinking) deductGone(archive history.Archive) error {
-	sizes, err := archive.SummaryBytes()
+func (s *shrinking) deductGone(catalog history.Catalog) error {
+	sizes, err := catalog.SummaryBytes()
 	if err != nil {
 		return err
 	}
@@ -144,10 +144,10 @@ func (d *State) warnOfCuts(s *shrinking) {
 }
 
 // erase does a round of the second walk.
-func (s *shrinking) erase(archive history.Archive) (erased bool, err error) {
+func (s *shrinking) erase(catalog history.Catalog) (erased bool, err error) {
 	for _, c := range s.fleets {
 		owed := c.owed
-		err = c.walk.round(archive, c.erase)
+		err = c.walk.round(catalog, c.erase)
 		erased = erased || c.owed < owed
 		if err != nil {
 			return erased, err
@@ -168,7 +168,7 @@ func (c *fleetCut) count(it history.Item) bool {
 
 // owe prepares the second walk, in which the fleet loses some bytes.
 func (c *fleetCut) owe(bytes int64) {
-	c.walk = archiveWalk{fleet: c.fleet.Name}
+	c.walk = catalogWalk{fleet: c.fleet.Name}
 	c.owed, c.common = bytes, bytes
 	c.level = max(c.people.Level(bytes), summary.ModestBytes)
 	for _, h := range c.people {

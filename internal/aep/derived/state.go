@@ -22,7 +22,7 @@ type State struct {
 	journal *history.Journal // nil without a history
 
 	// Any goroutine.
-	archive atomic.Pointer[history.Archive] // nil unless the history has one
+	catalog atomic.Pointer[history.Catalog] // nil unless the history has one
 	lines   limit.Log
 
 	// bucketMu is held by Open and by a sync with the bucket, across their I/O.

@@ -65,7 +65,7 @@ func (d *State) addFleetsOf(items []history.Item) {
 // erases the session's events from the log, perhaps before this relay has counted them.
 func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	err := d.adoptErased(f, marker.After.Batch)
-	neverRead := d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasArchived()
+	neverRead := d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasCataloged()
 	if err != nil || neverRead {
 		d.Lose(Loss{Cause: ErasedUnread, Fleet: f.Name, Through: marker.After})
 	}
@@ -77,15 +77,15 @@ func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 // adoptErased takes the totals of another relay that has saved beyond a deletion. That one
 // may have erased the session's events before this one has read them.
 func (d *State) adoptErased(f *hub.Fleet, deletion uint64) error {
-	archive := d.archive.Load()
-	if archive == nil || deletion <= d.adopted[f.Name] {
+	catalog := d.catalog.Load()
+	if catalog == nil || deletion <= d.adopted[f.Name] {
 		return nil
 	}
-	mark, err := (*archive).Get(history.ItemKey{Kind: history.ItemMark})
+	mark, err := (*catalog).Get(history.ItemKey{Kind: history.ItemMark})
 	if err != nil || mark.At.Batch < deletion {
 		return err
 	}
-	if err := d.adoptTotals(*archive, f, 0); err != nil {
+	if err := d.adoptTotals(*catalog, f, 0); err != nil {
 		return err
 	}
 	d.adopted[f.Name] = mark.At.Batch
@@ -124,11 +124,11 @@ func (d *State) recount() error {
 // report counts once.
 //
 // The two halves of a pair leave memory separately. Suppose that job.otel has reported
-// 1,000 tokens and is now only in the archive, and the adapter's job then reports the same
+// 1,000 tokens and is now only in the catalog, and the adapter's job then reports the same
 // 1,000. Without the twin to compare with, the totals would say 2,000.
 func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
 	// Most sessions have no twin. Without this check, each of their events with usage would
-	// cost a query of the archive.
+	// cost a query of the catalog.
 	if !f.Summaries.MayLackPair(ev) {
 		return
 	}
@@ -138,11 +138,11 @@ func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
 		return exists
 	}
 	isStored := func(from, before string) bool {
-		archive := d.archive.Load()
-		if archive == nil {
+		catalog := d.catalog.Load()
+		if catalog == nil {
 			return false
 		}
-		found, err := (*archive).HasSummary(f.Name, from, before)
+		found, err := (*catalog).HasSummary(f.Name, from, before)
 		return found || err != nil // Recall deals with the error
 	}
 	f.Summaries.RecallPair(ev.Session(), recall, isStored)
@@ -151,14 +151,14 @@ func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
 // recallTotals precedes the loading of a summary. If another relay has saved that with
 // events that this one has yet to read, the totals need them from there too (USAGE-1).
 func (d *State) recallTotals(f *hub.Fleet, it history.Item) error {
-	archive, applied := d.archive.Load(), d.place
-	if archive == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
+	catalog, applied := d.catalog.Load(), d.place
+	if catalog == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
 		return nil
 	}
 	if d.mayHaveTwin(f, it.Name) { // its first event may have moved the twin's totals, on any day
-		return d.adoptTotals(*archive, f, 0)
+		return d.adoptTotals(*catalog, f, 0)
 	}
-	return d.adoptTotals(*archive, f, applied.Time)
+	return d.adoptTotals(*catalog, f, applied.Time)
 }
 
 func (d *State) mayHaveTwin(f *hub.Fleet, session string) bool {
@@ -172,9 +172,9 @@ func (d *State) mayHaveTwin(f *hub.Fleet, session string) bool {
 }
 
 // adoptTotals takes a fleet's saved receipts, and its days since a time in Unix milliseconds.
-func (d *State) adoptTotals(archive history.Archive, f *hub.Fleet, since int64) error {
+func (d *State) adoptTotals(catalog history.Catalog, f *hub.Fleet, since int64) error {
 	first, before := usage.NamesSince(since)
-	items, err := archive.Usage(f.Name, first, before)
+	items, err := catalog.Usage(f.Name, first, before)
 	if err != nil {
 		return err
 	}

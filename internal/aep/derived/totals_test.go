@@ -141,7 +141,7 @@ func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 		behind := rig{cfg: r.cfg}
 		behind.start(t)
 		fleet := behind.hub.StoredFleet("blue")
-		fleet.Summaries.NoteArchived()
+		fleet.Summaries.NoteCataloged()
 		r.store(aeptest.Typed(0, "session.started", `,"sluiceproject":"shop"`))
 		r.restart(t)
 		time.Sleep(15 * time.Second)

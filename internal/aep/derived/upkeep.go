@@ -17,12 +17,12 @@ const (
 	// upkeepInterval is the time between two passes. A pass takes as many rounds, one for
 	// each call of Upkeep, as it needs.
 	upkeepInterval = 30 * time.Second
-	// readsPerRound bounds the summaries that a round reads from the archive for one fleet.
-	readsPerRound = 32 * archivePage
+	// readsPerRound bounds the summaries that a round reads from the catalog for one fleet.
+	readsPerRound = 32 * catalogPage
 )
 
 // upkeep is the state of erasing summaries. A trim leaves them alone, so they need limits of
-// their own: an age, and the archive's size (R1610, R1611). Owned by the journal's saver.
+// their own: an age, and the catalog's size (R1610, R1611). Owned by the journal's saver.
 type upkeep struct {
 	returnBy, nextAt, measureAt time.Time
 	savedBytes                  int64 // since the last measurement
@@ -46,14 +46,14 @@ func (d *State) Upkeep() (due bool) {
 		due = d.beginExpiries(now.UnixMilli())
 	}
 	u.expiries = slices.DeleteFunc(u.expiries, func(e *expiry) bool {
-		erased, err := e.round(d.archive.Load(), now.UnixMilli())
+		erased, err := e.round(d.catalog.Load(), now.UnixMilli())
 		due = due || erased
 		errs = append(errs, err)
 		return err != nil || e.isDone()
 	})
-	if archive := d.archive.Load(); archive != nil {
-		mayBegin := !due && now.After(u.returnBy) // what this round has erased is still in the archive
-		erased, err := d.shrinkArchive(*archive, now, mayBegin)
+	if catalog := d.catalog.Load(); catalog != nil {
+		mayBegin := !due && now.After(u.returnBy) // what this round has erased is still in the catalog
+		erased, err := d.shrinkCatalog(*catalog, now, mayBegin)
 		due = due || erased
 		errs = append(errs, err)
 	}
@@ -69,7 +69,7 @@ func (d *State) beginExpiries(now int64) (changed bool) {
 		return false
 	}
 	for _, f := range d.hub.All() {
-		e := &expiry{fleet: f, before: now - d.log.MaxAge.Milliseconds(), walk: archiveWalk{fleet: f.Name}}
+		e := &expiry{fleet: f, before: now - d.log.MaxAge.Milliseconds(), walk: catalogWalk{fleet: f.Name}}
 		var kept bool
 		e.silent, kept = f.Summaries.Aging(e.before, now)
 		changed = changed || kept
@@ -84,13 +84,13 @@ type expiry struct {
 	fleet  *hub.Fleet
 	before int64    // in Unix milliseconds
 	silent []string // the sessions in memory that are left
-	walk   archiveWalk
+	walk   catalogWalk
 }
 
 func (e *expiry) isDone() bool { return len(e.silent) == 0 && e.walk.isDone() }
 
-// round does a bounded part of the work. archive may be nil.
-func (e *expiry) round(archive *history.Archive, now int64) (erased bool, err error) {
+// round does a bounded part of the work. catalog may be nil.
+func (e *expiry) round(catalog *history.Catalog, now int64) (erased bool, err error) {
 	table := e.fleet.Summaries
 	erase := func(stored history.Item) {
 		if !summary.IsKept(stored, now) {
@@ -100,20 +100,20 @@ func (e *expiry) round(archive *history.Archive, now int64) (erased bool, err er
 	}
 	for reads := 0; len(e.silent) > 0 && reads < readsPerRound; e.silent = e.silent[1:] {
 		stored := history.Item{ItemKey: history.ItemKey{Kind: history.ItemSummary, Fleet: e.fleet.Name, Name: e.silent[0]}}
-		if archive != nil {
+		if catalog != nil {
 			reads++
-			if stored, err = (*archive).Get(stored.ItemKey); err != nil {
+			if stored, err = (*catalog).Get(stored.ItemKey); err != nil {
 				return erased, err
 			}
 		}
 		erase(stored)
 	}
-	if archive == nil || !table.HasArchived() {
+	if catalog == nil || !table.HasCataloged() {
 		e.walk.class = history.Classes
 		return erased, nil
 	}
-	err = e.walk.round(*archive, func(it history.Item) bool {
-		if _, archived := table.Locate(it.Name); archived && it.Millis < e.before {
+	err = e.walk.round(*catalog, func(it history.Item) bool {
+		if _, cataloged := table.Locate(it.Name); cataloged && it.Millis < e.before {
 			erase(it)
 		}
 		return it.Millis < e.before
@@ -121,25 +121,25 @@ func (e *expiry) round(archive *history.Archive, now int64) (erased bool, err er
 	return erased, err
 }
 
-// archiveWalk goes through each class of a fleet's archived summaries from the oldest on.
+// catalogWalk goes through each class of a fleet's cataloged summaries from the oldest on.
 // Those with an open question come last.
-type archiveWalk struct {
+type catalogWalk struct {
 	fleet string
 	class uint8
 	after history.Cursor
 }
 
-func (w *archiveWalk) isDone() bool { return w.class == history.Classes }
+func (w *catalogWalk) isDone() bool { return w.class == history.Classes }
 
 // round goes on where the last one stopped. If visit returns false, the rest of the class
 // is skipped.
-func (w *archiveWalk) round(archive history.Archive, visit func(history.Item) bool) error {
-	for reads := 0; !w.isDone() && reads < readsPerRound; reads += archivePage {
-		items, err := archive.Oldest(w.fleet, w.class, w.after, archivePage)
+func (w *catalogWalk) round(catalog history.Catalog, visit func(history.Item) bool) error {
+	for reads := 0; !w.isDone() && reads < readsPerRound; reads += catalogPage {
+		items, err := catalog.Oldest(w.fleet, w.class, w.after, catalogPage)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(items, func(it history.Item) bool { return !visit(it) }) || len(items) < archivePage {
+		if slices.ContainsFunc(items, func(it history.Item) bool { return !visit(it) }) || len(items) < catalogPage {
 			w.class++
 			w.after = history.Cursor{}
 		} else {

@@ -2,11 +2,11 @@ package history
 
 // logAbilities is what a Log can do beyond its interface. A field is nil if the log lacks
 // that ability. Two combinations are deployed: both have checkpoints and versioned, SQLite
-// also has fleets and archive, and a cluster buckets and beating.
+// also has fleets and catalog, and a cluster buckets and beating.
 type logAbilities struct {
 	fleets      FleetLog
 	checkpoints Checkpoints
-	archive     Archive
+	catalog     Catalog
 	buckets     BucketLog
 	beating     BeatingLog
 	versioned   VersionedLog
@@ -15,7 +15,7 @@ type logAbilities struct {
 func abilitiesOf(log Log) (a logAbilities) {
 	a.fleets, _ = log.(FleetLog)
 	a.checkpoints, _ = log.(Checkpoints)
-	a.archive, _ = log.(Archive)
+	a.catalog, _ = log.(Catalog)
 	a.buckets, _ = log.(BucketLog)
 	a.beating, _ = log.(BeatingLog)
 	a.versioned, _ = log.(VersionedLog)

@@ -49,7 +49,7 @@ type Item struct {
 	// Data is opaque, and has its own checksum. nil removes the item. Shared, immutable.
 	Data []byte
 
-	// Only an [Archive] keeps these, to find summaries by them.
+	// Only a [Catalog] keeps these, to find summaries by them.
 	Class  uint8  // below Classes
 	At     Cursor // the latest write; only Batch and Index count
 	Millis int64  // its time
@@ -71,7 +71,7 @@ type Part struct {
 	Number, AsOf uint64
 	// Deleted is the last batch with a deletion marker since the previous save, or 0.
 	Deleted uint64
-	// CheckpointID names the checkpoint that the relay has loaded or begun. An Archive refuses
+	// CheckpointID names the checkpoint that the relay has loaded or begun. A Catalog refuses
 	// the part if another relay has begun a new one since.
 	CheckpointID uint64
 }
@@ -103,10 +103,10 @@ type Checkpoints interface {
 	Save(ctx context.Context, p Part) error
 }
 
-// Archive is Checkpoints whose summaries and segments are read when they are needed, so
+// Catalog is Checkpoints whose summaries and segments are read when they are needed, so
 // Load leaves them out. It changes items in place: a part shows at once. Its Log drops
 // no batch above the mark, but asks for a save first.
-type Archive interface {
+type Catalog interface {
 	Checkpoints
 	// Clear removes all items but those of usage, and begins a checkpoint with a new ID.
 	Clear(ctx context.Context, checkpointID uint64) error

@@ -65,9 +65,9 @@
 //     items. A save takes its mark between two batches, encodes the items after that, and
 //     stores the mark last. It may therefore be abandoned after any part.
 //   - HISTORY-4: no start finds a summary that is newer than the totals of usage, which could
-//     never catch up with it (USAGE-1). So the changed totals go into every part of an
-//     Archive's save, and elsewhere into the last.
-//   - HISTORY-5: an Archive drops no batch above its mark, because nothing else has what was
+//     never catch up with it (USAGE-1). So the changed totals go into every part of a
+//     Catalog's save, and elsewhere into the last.
+//   - HISTORY-5: a Catalog drops no batch above its mark, because nothing else has what was
 //     derived from it. It gives that up only if a save fails, stalls or needs the room, and
 //     then reports that it is overtaken (R2600 to R2604).
 //   - HISTORY-6: a start continues from a checkpoint only if the log still has every deletion

@@ -116,11 +116,11 @@ func (j *Journal) erasedSinceCut(fleet string) bool {
 	return !j.Erasures()[fleet].Is(j.saver.cutErasures[fleet])
 }
 
-// unsavedErasures returns the items with which a save begins. An archive has its erasures
+// unsavedErasures returns the items with which a save begins. A catalog has its erasures
 // from their markers. It needs the saver's lock.
 func (j *Journal) unsavedErasures(whole bool) []Item {
 	switch {
-	case j.log.archive != nil:
+	case j.log.catalog != nil:
 		return nil
 	case whole:
 		return j.saver.cutErasures.Items()

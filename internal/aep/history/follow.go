@@ -164,10 +164,10 @@ func (f *follower) passHole(h Hole) error {
 // isSavedAhead reports whether another relay has saved what it derived from a hole. If this
 // one went on without that, its next save would replace it with less (R2605).
 func (f *follower) isSavedAhead(h Hole) bool {
-	if f.log.archive == nil || !f.saves {
+	if f.log.catalog == nil || !f.saves {
 		return false
 	}
-	mark, err := f.log.archive.Get(markKey)
+	mark, err := f.log.catalog.Get(markKey)
 	return err == nil && mark.At.Batch >= h.From
 }
 

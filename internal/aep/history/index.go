@@ -16,7 +16,7 @@ import (
 const (
 	// segmentPairs is the size of a segment. The open one is searched linearly.
 	segmentPairs = 1 << 12
-	// maxPagedSegments is how many segments one search reads from the archive.
+	// maxPagedSegments is how many segments one search reads from the catalog.
 	maxPagedSegments = 16
 	// A span of the table of times ends after spanBatches or spanBytes, which is
 	// how much a reader may scan to find a time.
@@ -39,7 +39,7 @@ const (
 // session, which sessions are deleted, and where a time begins. The follower
 // builds it as it reads. Any goroutine.
 //
-// With an Archive, full segments are read from there. Otherwise, at its bound, it forgets
+// With a Catalog, full segments are read from there. Otherwise, at its bound, it forgets
 // the sessions of the oldest batches, which readers then scan.
 // A deletion is kept until its marker is trimmed, with all that it hides.
 type index struct {
@@ -59,8 +59,8 @@ type index struct {
 	erased   Erasures              // replaced, never changed; a reset keeps it
 	first    uint64                // no batch below it is held
 	unsaved  map[ItemKey]struct{}  // nil without checkpoints
-	archive  Archive               // or nil
-	recent   *segmentCache         // of the archive; a reset replaces it
+	catalog  Catalog               // or nil
+	recent   *segmentCache         // of the catalog; a reset replaces it
 }
 
 // segment lists which sessions the batches from base on hold.
@@ -84,7 +84,7 @@ type span struct {
 type sessionKey struct{ fleet, name string }
 
 // reset empties the index for a log in this state.
-func (x *index) reset(state State, saves bool, archive Archive) {
+func (x *index) reset(state State, saves bool, catalog Catalog) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.segments = nil
@@ -96,7 +96,7 @@ func (x *index) reset(state State, saves bool, archive Archive) {
 		maps.DeleteFunc(x.erased, func(_ string, e Erasure) bool { return e.Batch > state.Last })
 	}
 	x.unsaved = nil
-	x.archive = archive
+	x.catalog = catalog
 	x.recent = newSegmentCache(x.recentBytes)
 	if saves {
 		x.unsaved = map[ItemKey]struct{}{}
@@ -210,7 +210,7 @@ func (x *index) openSegmentLocked(batch uint64) *segment {
 		x.dropSegmentLocked()
 	}
 	for x.pairsLocked() > x.maxPairs-segmentPairs {
-		if x.archive == nil {
+		if x.catalog == nil {
 			x.dropSegmentLocked()
 			continue
 		}

@@ -15,7 +15,7 @@ func TestAFloodBehindAnOldBatchIsForgotten(t *testing.T) {
 	var x index
 	var l ledger
 	x.reset(state, false, nil)
-	x.maxPairs = 1 << 30 // as with an archive
+	x.maxPairs = 1 << 30 // as with a catalog
 	l.reset(state, nil)
 	records, text := []Record{{Fleet: "blue", Text: []byte("x")}}, make([]byte, 4000)
 	for i := range 100 {

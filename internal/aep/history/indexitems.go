@@ -75,7 +75,7 @@ func (x *index) segmentOfLocked(key ItemKey) *segment {
 	return nil
 }
 
-// saved notes that an item is stored. A full segment then leaves memory for the archive.
+// saved notes that an item is stored. A full segment then leaves memory for the catalog.
 func (x *index) saved(it Item) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -83,7 +83,7 @@ func (x *index) saved(it Item) {
 	if it.Kind == ItemDeletion {
 		now = x.deleted[sessionKey{it.Fleet, it.Name}]
 	} else if s := x.segmentOfLocked(it.ItemKey); s != nil && !s.paged {
-		if s.sealed && s.last == it.At.Batch && x.archive != nil {
+		if s.sealed && s.last == it.At.Batch && x.catalog != nil {
 			s.pairs, s.paged = nil, true
 		}
 		now.Batch = s.last
@@ -101,7 +101,7 @@ func (x *index) discard() {
 }
 
 // resume fills an empty index from a checkpoint. items has the segments, unless the
-// archive does.
+// catalog does.
 func (x *index) resume(m *mark, items []Item) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -111,8 +111,8 @@ func (x *index) resume(m *mark, items []Item) error {
 	for i := range x.segments {
 		x.segments[i].sealed, x.segments[i].paged = i < len(x.segments)-1, true
 	}
-	if n := len(x.segments); n > 0 && x.archive != nil {
-		open, err := x.archive.Get(segmentKey(x.segments[n-1].base))
+	if n := len(x.segments); n > 0 && x.catalog != nil {
+		open, err := x.catalog.Get(segmentKey(x.segments[n-1].base))
 		if err != nil {
 			return err
 		}
@@ -171,15 +171,15 @@ func (x *index) pagedSegments() *segmentCache {
 // them. Without them, a reader scans the segment's batches.
 func (x *index) page(s *segment) bool {
 	x.mu.RLock()
-	archive, recent := x.archive, x.recent
+	catalog, recent := x.catalog, x.recent
 	x.mu.RUnlock()
-	if !s.paged || archive == nil {
+	if !s.paged || catalog == nil {
 		return !s.paged
 	}
 	if recent.fill(s) {
 		return true
 	}
-	it, err := archive.Get(segmentKey(s.base))
+	it, err := catalog.Get(segmentKey(s.base))
 	if err != nil || s.fill(it.Data) != nil {
 		return false
 	}

@@ -17,7 +17,7 @@ var (
 	// ErrRejected means that a batch is not stored and that a repeat cannot help.
 	ErrRejected = errors.New("the history cannot store these events")
 	// ErrUnsaved means that a batch is not stored, because it needs the room of batches that
-	// no checkpoint covers. Repeat it after a save. An [Archive] says so only for a few seconds.
+	// no checkpoint covers. Repeat it after a save. A [Catalog] says so only for a few seconds.
 	ErrUnsaved = errors.New("the history waits for its checkpoint")
 	// ErrTooLarge is an ErrRejected for a batch that may fit if it is split.
 	ErrTooLarge = fmt.Errorf("%w at once", ErrRejected)

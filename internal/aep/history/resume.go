@@ -41,7 +41,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s.savedAt = time.Now()
 	s.retry = false
 	start.Saves = true
-	start.Archive = f.log.archive
+	start.Catalog = f.log.catalog
 	var err error
 	start.Items, err = store.Load(f.ctx)
 	if err == nil {
@@ -60,9 +60,9 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 
 	s.checkpointID, s.number = rand.Uint64(), 0
 	s.retry, f.unusable = true, err
-	// An archive that is only out of reach stays as it is. It may be the only copy, and the
+	// A catalog that is only out of reach stays as it is. It may be the only copy, and the
 	// next start may reach it.
-	if start.Archive == nil || (unusable && f.clear(start.Archive)) {
+	if start.Catalog == nil || (unusable && f.clear(start.Catalog)) {
 		s.store = store
 		return f.beginWithOldest(start)
 	}
@@ -70,8 +70,8 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 }
 
 // clear makes room for a new checkpoint, and reports whether it could.
-func (f *follower) clear(archive Archive) bool {
-	err := archive.Clear(f.ctx, f.saver.checkpointID)
+func (f *follower) clear(catalog Catalog) bool {
+	err := catalog.Clear(f.ctx, f.saver.checkpointID)
 	if err != nil {
 		f.cfg.Logger.Warn("cannot begin a checkpoint, so the next start reads the whole history too", "error", err)
 	}
@@ -106,7 +106,7 @@ func (f *follower) reset(start Start) {
 	f.saver.bytes.Store(0)
 	f.saver.deleted.Store(0)
 	f.saver.lacksErasure.Store(false)
-	f.index.reset(state, start.Saves, start.Archive)
+	f.index.reset(state, start.Saves, start.Catalog)
 	f.AddErasures(ErasuresIn(start.Items...))
 	f.cache.reset(state)
 	f.ledger.reset(state, nil)
@@ -195,7 +195,7 @@ func (f *follower) report(number uint64, parts [][]byte) {
 // on the same file does not begin another.
 func (f *follower) saveFirst() error {
 	f.saver.mu.Lock()
-	due := f.log.archive != nil && f.saver.store != nil && f.saver.retry
+	due := f.log.catalog != nil && f.saver.store != nil && f.saver.retry
 	f.saver.mu.Unlock()
 	if !due {
 		return nil

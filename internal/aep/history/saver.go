@@ -20,8 +20,8 @@ const (
 	saveShare = 8
 	// longestUnsaved bounds the wait on a quiet relay.
 	longestUnsaved = 10 * time.Minute
-	// A part ends after partItems or partBytes. It is encoded between two batches, and an
-	// archive writes it between two commits.
+	// A part ends after partItems or partBytes. It is encoded between two batches, and a
+	// catalog writes it between two commits.
 	partItems = 96
 	partBytes = 256 << 10
 	savePoll  = time.Second
@@ -173,7 +173,7 @@ func (j *Journal) saveIfDue(now bool) error {
 	s := &j.saver
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	archives := j.log.archive != nil
+	hasCatalog := j.log.catalog != nil
 	restoring := j.Stats().Restoring
 	if s.store == nil {
 		if !restoring {
@@ -181,7 +181,7 @@ func (j *Journal) saveIfDue(now bool) error {
 		}
 		return nil
 	}
-	if restoring && !archives {
+	if restoring && !hasCatalog {
 		return nil
 	}
 	if !restoring && j.deriver.Upkeep() {
@@ -219,7 +219,7 @@ func (j *Journal) saveIfDue(now bool) error {
 		j.releaseTrims()
 		j.countSave(&j.stats.SaveFailures)
 	}
-	if err != nil && !archives {
+	if err != nil && !hasCatalog {
 		j.discardLocked()
 	}
 	return err
@@ -227,8 +227,8 @@ func (j *Journal) saveIfDue(now bool) error {
 
 // releaseTrims keeps ingest and erasure from waiting for a save that fails (R2603).
 func (j *Journal) releaseTrims() {
-	if j.log.archive != nil {
-		j.log.archive.SaveFailed()
+	if j.log.catalog != nil {
+		j.log.catalog.SaveFailed()
 	}
 }
 
@@ -340,9 +340,9 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 		p.Items = append(p.Items, it)
 		bytes += len(it.Data)
 	}
-	// A start may find any part of an archive without the next one, so each needs totals
+	// A start may find any part of a catalog without the next one, so each needs totals
 	// that are as new as its summaries (HISTORY-4).
-	if j.log.archive != nil || len(keys) == 0 {
+	if j.log.catalog != nil || len(keys) == 0 {
 		totals := slices.DeleteFunc(j.deriver.UsageItems(p.Whole), func(it Item) bool { return j.erasedSinceCut(it.Fleet) })
 		p.Items = append(p.Items, totals...)
 	}
@@ -364,7 +364,7 @@ func (j *Journal) noteSaved(items []Item) {
 	}
 }
 
-// compare orders the keys of a save. Neighbours share a page of an archive. Totals come first:
+// compare orders the keys of a save. Neighbours share a page of a catalog. Totals come first:
 // if the save ends early, the next start does not give them the events that a summary has.
 func (k ItemKey) compare(other ItemKey) int {
 	if k.Kind.IsUsage() != other.Kind.IsUsage() {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// segmentCache holds the segments that were last read from the archive. Any goroutine.
+// segmentCache holds the segments that were last read from the catalog. Any goroutine.
 type segmentCache struct {
 	maxBytes int64 // immutable after construction; one segment is kept in any case
 

@@ -23,7 +23,7 @@ func shaped(t *testing.T, log history.Log) history.Log { return shapes[path.Base
 
 var (
 	_ history.FleetLog    = fileShape{}
-	_ history.Archive     = fileShape{}
+	_ history.Catalog     = fileShape{}
 	_ history.Checkpoints = clusterShape{}
 	_ history.BucketLog   = clusterShape{}
 	_ history.BeatingLog  = clusterShape{}

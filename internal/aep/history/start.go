@@ -4,14 +4,14 @@ package history
 type Start struct {
 	Log State
 	// Items is what the checkpoint has, even if it is of no use, because the items of
-	// usage outlast it. It lacks the summaries that an archive has.
+	// usage outlast it. It lacks the summaries that a catalog has.
 	Items []Item
 	// Bucket is nil unless the log has one.
 	Bucket Bucket
 	// Saves says that there will be checkpoints. If not, the fields below are nil.
 	Saves bool
-	// Archive is nil unless the log has one.
-	Archive Archive
+	// Catalog is nil unless the log has one.
+	Catalog Catalog
 	// Mark is nil unless the log continues the checkpoint.
 	Mark *StartMark
 	// Salvage is from the Open that has just failed, or nil. There is no Mark then.
@@ -25,7 +25,7 @@ type StartMark struct {
 }
 
 // Salvage is what a sink wants to keep of a damaged checkpoint. The sink cannot leave it in
-// its memory or in the archive, because both are emptied before the log is read again.
+// its memory or in the catalog, because both are emptied before the log is read again.
 type Salvage struct {
 	State []byte // the mark's
 	Items []Item // some may be damaged

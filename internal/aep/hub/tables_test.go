@@ -168,7 +168,7 @@ func TestSummariesOfAThousandFleetsKeepOwnersAndQuestions(t *testing.T) {
 // R1601, R3021
 func TestSummariesThatLeftMemoryUnsavedAskForASave(t *testing.T) {
 	h, fleets, _ := limitedHub(1<<20, 1000)
-	h.Summaries.Begin(summary.InArchive, 0)
+	h.Summaries.Begin(summary.InCatalog, 0)
 	for i := range 3 {
 		ev := eventWith(t, fmt.Sprint("s", i), "session.started", "")
 		for _, f := range fleets {

@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/aeptest"
 )
 
-const archivedUsers = 1500
+const catalogedUsers = 1500
 
 // storeUsers gives each user one session, and has the summaries saved.
 func storeUsers(t *testing.T, r *aeptest.FileRig, users int) {
@@ -23,10 +23,10 @@ func storeUsers(t *testing.T, r *aeptest.FileRig, users int) {
 	r.Restart(t)
 }
 
-// withArchivedUsers runs a test with summaries that are only in the file.
-func withArchivedUsers(t *testing.T, test func(*testing.T, *aeptest.FileRig)) {
+// withCatalogedUsers runs a test with summaries that are only in the file.
+func withCatalogedUsers(t *testing.T, test func(*testing.T, *aeptest.FileRig)) {
 	aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
-		storeUsers(t, r, archivedUsers)
+		storeUsers(t, r, catalogedUsers)
 		r.Hub.StoredFleet("blue").Summaries.TrimTo(0)
 		test(t, r)
 	})
@@ -47,17 +47,17 @@ func listOwn(r *aeptest.FileRig, user int) (read int64) {
 }
 
 // Covers R3240, R3241.
-func TestAListReadsOnlyItsOwnArchivedSummaries(t *testing.T) {
-	withArchivedUsers(t, func(t *testing.T, r *aeptest.FileRig) {
-		if read := listOwn(r, 0); read != archivedUsers+1 {
+func TestAListReadsOnlyItsOwnCatalogedSummaries(t *testing.T) {
+	withCatalogedUsers(t, func(t *testing.T, r *aeptest.FileRig) {
+		if read := listOwn(r, 0); read != catalogedUsers+1 {
 			t.Errorf("the first list has read %d summaries", read)
 		}
-		for user := 1; user < archivedUsers; user += 100 {
+		for user := 1; user < catalogedUsers; user += 100 {
 			if read := listOwn(r, user); read != 1 {
 				t.Errorf("user %d has read %d summaries", user, read)
 			}
 		}
-		for user, want := range map[int]bool{0: true, archivedUsers - 1: false, -1: false} {
+		for user, want := range map[int]bool{0: true, catalogedUsers - 1: false, -1: false} {
 			if list := getList(r.Rig, queryOfUser(user)); list.Omitted != want {
 				t.Errorf("user %d gets %+v", user, list)
 			}
@@ -66,7 +66,7 @@ func TestAListReadsOnlyItsOwnArchivedSummaries(t *testing.T) {
 }
 
 // Covers R3241.
-func TestAnArchiveThatBeginsAfterAListIsNeverScanned(t *testing.T) {
+func TestACatalogThatBeginsAfterAListIsNeverScanned(t *testing.T) {
 	aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
 		storeUsers(t, r, 50)
 		listOwn(r, 0)
@@ -79,12 +79,12 @@ func TestAnArchiveThatBeginsAfterAListIsNeverScanned(t *testing.T) {
 
 // Covers R3240, R3242.
 func TestListsGoOnWhereTheIndexHasNoRoom(t *testing.T) {
-	withArchivedUsers(t, func(t *testing.T, r *aeptest.FileRig) {
+	withCatalogedUsers(t, func(t *testing.T, r *aeptest.FileRig) {
 		const boundBytes = 80 << 10
 		r.Hub.Summaries.FitMemory(memory.Plan{Limit: 1 << 30, Budget: 4 * boundBytes})
 		listOwn(r, 0)
 		for _, fromEnd := range []int{1, 256, 257, 512, 513, 768, 769} {
-			if read := listOwn(r, archivedUsers-fromEnd); read <= 1 || read >= archivedUsers {
+			if read := listOwn(r, catalogedUsers-fromEnd); read <= 1 || read >= catalogedUsers {
 				t.Errorf("%d summaries were read, want those beyond the index", read)
 			}
 		}

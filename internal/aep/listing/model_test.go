@@ -15,7 +15,7 @@ import (
 // This file is a naive model of who sees which session (R846). It uses no filter, summary
 // or index of the relay, and asks it only which events its buffers hold.
 
-const modelSessions = 1400 // enough for full blocks in memory and in the archive
+const modelSessions = 1400 // enough for full blocks in memory and in the catalog
 
 type attributes map[string]any
 

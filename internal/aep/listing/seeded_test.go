@@ -199,7 +199,7 @@ func (c *comparison) check() {
 func TestListsAndWatchesAgreeWithANaiveFilterOnAFile(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, c *comparison) {
 		aeptest.WithFile(t, historystore.Config{}, func(t *testing.T, r *aeptest.FileRig) {
-			archive := func() {
+			catalog := func() {
 				table := r.Hub.StoredFleet("blue").Summaries
 				if dropped, _ := table.TrimTo(table.Bytes() / 3); dropped == 0 {
 					t.Fatal("nothing has left memory")
@@ -207,19 +207,19 @@ func TestListsAndWatchesAgreeWithANaiveFilterOnAFile(t *testing.T) {
 			}
 			c.join(r.Rig)
 			c.write(r.Rig, 30)
-			archive()
+			catalog()
 			c.check() // none is saved yet
 			c.write(r.Rig, 6)
-			archive()
+			catalog()
 			c.erase()
 			c.write(r.Rig, 2)
 			c.check() // the indexes have obsolete entries
 			r.Finish()
 			r.Restart(t)
 			c.join(r.Rig)
-			archive()
+			catalog()
 			c.write(r.Rig, 2)
-			c.check() // the archive's index comes from the file
+			c.check() // the catalog's index comes from the file
 		})
 	})
 }

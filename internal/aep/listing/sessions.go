@@ -22,7 +22,7 @@ import (
 type listed struct {
 	session.Info // Events is 0 unless the listing comes from a buffer
 	fleet        *hub.Fleet
-	archived     *summary.Table // has its summary, if the fleet's table does not
+	cataloged    *summary.Table // has its summary, if the fleet's table does not
 	members      []byte         // nil if no event matches
 	latest       stream.Pos     // of the matching events
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
@@ -31,7 +31,7 @@ type listed struct {
 
 func (l listed) place() summary.Place { return summary.PlaceOf(l.written) }
 
-func (l listed) table() *summary.Table { return cmp.Or(l.archived, l.fleet.Summaries) }
+func (l listed) table() *summary.Table { return cmp.Or(l.cataloged, l.fleet.Summaries) }
 
 // text adds what changes without an event.
 func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.RemoteClaims) []byte {
@@ -49,7 +49,7 @@ func (s *Queries) PlainSessions(ln *Lane, q Query) (body []byte) {
 		chosen, more = r.choose(r.bufferedSessions())
 		omitted = slices.ContainsFunc(q.Fleets, r.omitsInMemory)
 	})
-	omitted = omitted || s.omitsArchived(q)
+	omitted = omitted || s.omitsCataloged(q)
 	remote := s.claimsOn(q.Grant, chosen)
 	s.inSlices(ln, func(pause func()) {
 		p := plainPage(q, chosen, remote, pause)
@@ -216,11 +216,11 @@ func (r *lister) omitsInMemory(f *hub.Fleet) bool {
 	return false
 }
 
-// omitsArchived is omitsInMemory for the archive. The plain list must neither fail with the
+// omitsCataloged is omitsInMemory for the catalog. The plain list must neither fail with the
 // disk nor scan it each time, so in doubt the answer is true. It blocks.
-func (s *Queries) omitsArchived(q Query) bool {
+func (s *Queries) omitsCataloged(q Query) bool {
 	return slices.ContainsFunc(q.Fleets, func(f *hub.Fleet) bool {
-		found, err := s.store.ReadArchive(q.Grant.Fleet, derived.ArchiveQuery{Fleet: f, Filter: q.Filter, Unbuffered: true, IndexedOnly: true})
+		found, err := s.store.ReadCatalog(q.Grant.Fleet, derived.CatalogQuery{Fleet: f, Filter: q.Filter, Unbuffered: true, IndexedOnly: true})
 		return err != nil || found.Cutoff != summary.Place{} // with a Count of 0, the first match sets it
 	})
 }

@@ -26,13 +26,13 @@ func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error)
 		}
 	})
 	for _, f := range q.Fleets {
-		found, err := s.store.ReadArchive(q.Grant.Fleet, derived.ArchiveQuery{
+		found, err := s.store.ReadCatalog(q.Grant.Fleet, derived.CatalogQuery{
 			Fleet: f, Filter: q.Filter, Before: q.Resume.at, Millis: millis, From: list.cutoff, Count: q.Count,
 		})
 		if err != nil {
 			return nil, err
 		}
-		list.addArchived(f, found)
+		list.addCataloged(f, found)
 	}
 	p := newSincePage(q, s.store, s.claimsOn(q.Grant, list.sessions), list.sessions)
 	if err := s.store.InSteps(q.Grant.Fleet, p.step); err != nil {
@@ -64,8 +64,8 @@ func (list *sinceList) trim() {
 	}
 }
 
-// addArchived adds summaries from the archive. They replace what a buffer says.
-func (list *sinceList) addArchived(f *hub.Fleet, found derived.Archived) {
+// addCataloged adds summaries from the catalog. They replace what a buffer says.
+func (list *sinceList) addCataloged(f *hub.Fleet, found derived.Cataloged) {
 	if found.Table == nil {
 		return
 	}
@@ -79,7 +79,7 @@ func (list *sinceList) addArchived(f *hub.Fleet, found derived.Archived) {
 	})
 	found.Table.Each(new(aep.Filter), false, func(m summary.LastWrite) {
 		l := listedOf(f, m)
-		l.archived = found.Table
+		l.cataloged = found.Table
 		list.sessions = append(list.sessions, l)
 	})
 	list.trim()

@@ -86,7 +86,7 @@ func (p *sincePage) consider(l listed) (err error) {
 		var ok bool
 		c.description, ok = l.table().Description(l.Name, p.Filter)
 		if !ok { // it may have left memory meanwhile
-			c.archived, err = p.store.TableOf(l.fleet, l.Name)
+			c.cataloged, err = p.store.TableOf(l.fleet, l.Name)
 			c.description, ok = c.table().Description(l.Name, p.Filter)
 		}
 		if !ok {

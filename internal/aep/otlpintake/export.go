@@ -140,7 +140,7 @@ func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
 	return events, r
 }
 
-// loadOwners has the owners of the export's sessions read from the archive. It blocks.
+// loadOwners has the owners of the export's sessions read from the catalog. It blocks.
 func (e *Export) loadOwners() error {
 	var names []string
 	if e.Fleet.HasOwners() {

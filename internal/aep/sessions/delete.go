@@ -19,7 +19,7 @@ const noEraseRoute = "it cannot erase fleets (DELETE /fleets). That needs Sluice
 // Deletion is the relay's response to Delete or EraseFleet.
 type Deletion struct {
 	Fleet       string    `json:"fleet"`
-	Found       bool      `json:"found"`        // in the relay's memory or archive
+	Found       bool      `json:"found"`        // in the relay's memory or catalog
 	OtherFleets []string  `json:"other_fleets"` // they keep a session of the same name
 	History     string    `json:"history"`      // none, file or cluster
 	Expires     time.Time `json:"expires"`      // in a cluster with an age limit

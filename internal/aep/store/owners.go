@@ -11,7 +11,7 @@ import (
 const ownersPerTurn = 256
 
 // OwnersToLoad returns the names whose owners decide the admission of events, but may be only
-// in the archive (R1716). It is nearly always empty.
+// in the catalog (R1716). It is nearly always empty.
 func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	if !f.HasOwners() {
 		return nil
@@ -27,7 +27,7 @@ func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	return slices.Compact(names)
 }
 
-// LoadOwners reads the owners of some sessions from the archive, in the fleet's turn. It
+// LoadOwners reads the owners of some sessions from the catalog, in the fleet's turn. It
 // calls done on any goroutine, but not before it returns, and does not block.
 func (s *Store) LoadOwners(f *hub.Fleet, names []string, done func(error)) {
 	var step func()

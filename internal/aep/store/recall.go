@@ -13,7 +13,7 @@ import (
 // Recall has the summary of a newly claimed session brought back into memory, so that it
 // gets its row. It does not block.
 func (s *Store) Recall(f *hub.Fleet, session string) {
-	if unsaved, archived := f.Summaries.Locate(session); unsaved == nil && !archived {
+	if unsaved, cataloged := f.Summaries.Locate(session); unsaved == nil && !cataloged {
 		return
 	}
 	_ = s.inBackground(f.Name, func() {
@@ -31,18 +31,18 @@ func (s *Store) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
 	return s.derived.TableOf(f, session)
 }
 
-// ReadArchive is [derived.State.ReadArchive] in the turn of a fleet. It blocks.
-func (s *Store) ReadArchive(turn string, q derived.ArchiveQuery) (derived.Archived, error) {
-	return s.derived.ReadArchive(q, func(step func(context.Context) (bool, error)) error { return s.InSteps(turn, step) })
+// ReadCatalog is [derived.State.ReadCatalog] in the turn of a fleet. It blocks.
+func (s *Store) ReadCatalog(turn string, q derived.CatalogQuery) (derived.Cataloged, error) {
+	return s.derived.ReadCatalog(q, func(step func(context.Context) (bool, error)) error { return s.InSteps(turn, step) })
 }
 
-// FindArchived calls done with those of the fleets that have archived a session's summary.
+// FindCataloged calls done with those of the fleets that have cataloged a session's summary.
 // It looks in the background, in the turn of a fleet. If it fails, done is not called.
-func (s *Store) FindArchived(turn string, fleets []*hub.Fleet, session string, done func([]*hub.Fleet)) error {
+func (s *Store) FindCataloged(turn string, fleets []*hub.Fleet, session string, done func([]*hub.Fleet)) error {
 	return s.inBackground(turn, func() {
 		var found []*hub.Fleet
 		for _, f := range fleets {
-			if s.derived.IsArchived(f, session) {
+			if s.derived.IsCataloged(f, session) {
 				found = append(found, f)
 			}
 		}

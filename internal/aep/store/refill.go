@@ -94,7 +94,7 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	// A summary that is newer than upTo may have displaced nobody until then.
 	held := bounds.Sessions + sort.Search(len(writes), func(i int) bool { return writes[i].At.Batch <= upTo })
 	most := held + derived.RememberedSessions*bounds.Sessions
-	if len(writes) > most || f.Summaries.HasArchived() || forgotten > 0 {
+	if len(writes) > most || f.Summaries.HasCataloged() || forgotten > 0 {
 		r.forgotten[f] = summary.Place{Batch: forgotten, Index: math.MaxUint32}
 		if len(writes) > 0 {
 			r.forgotten[f] = later(r.forgotten[f], writes[min(len(writes)-1, most)].At)

@@ -20,7 +20,7 @@
 //
 // A [Description] is what a list shows, and a [Row] what a watch sends. While somebody
 // watches, whatever may change a row notes its session (changes.go). A list finds its
-// summaries through an index (index.go) of memory (matching.go) and of the archive (archiveindex.go).
+// summaries through an index (index.go) of memory (matching.go) and of the catalog (catalogindex.go).
 //
 // Thread rule: any goroutine, unless a method says otherwise. Each table has one
 // mutex, under which nothing else is locked.
@@ -35,8 +35,8 @@
 //     setting with which that was admitted. So nodes with different settings agree on them.
 //   - SUMMARY-4: a twin and its adapter's sessions report the same work, so each adds to the
 //     totals only what goes beyond the other half. Their rows stay apart.
-//   - SUMMARY-5: with an archive, a summary that leaves memory for lack of room can still be
-//     found: in the archive, or among those that wait to be saved. If too many wait, the table
+//   - SUMMARY-5: with a catalog, a summary that leaves memory for lack of room can still be
+//     found: in the catalog, or among those that wait to be saved. If too many wait, the table
 //     notes the loss, and the session's next summary is incomplete.
 //   - SUMMARY-6: the stored format gains no field, because version 1.1.0 would take that for
 //     damage. What is new goes where that version reads past it, as in repeats.go.

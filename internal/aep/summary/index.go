@@ -133,8 +133,8 @@ func (t *Table) IndexBytes() (bytes int64) {
 	if t.inMemory != nil {
 		bytes += t.inMemory.bytes
 	}
-	if t.inArchive != nil {
-		bytes += t.inArchive.bytes
+	if t.inCatalog != nil {
+		bytes += t.inCatalog.bytes
 	}
 	return bytes
 }
@@ -143,5 +143,5 @@ func (t *Table) IndexBytes() (bytes int64) {
 func (t *Table) DropIndexes() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.inMemory, t.inArchive = nil, nil
+	t.inMemory, t.inCatalog = nil, nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/pairing"
 )
 
-// maxLoadedOwners bounds what a table remembers of the archive's owners. It exceeds the
+// maxLoadedOwners bounds what a table remembers of the catalog's owners. It exceeds the
 // sessions of the largest request that the default settings allow.
 const maxLoadedOwners = 1 << 15
 
@@ -72,7 +72,7 @@ func OwnershipAmong(session string, lookup func(name string) Ownership) Ownershi
 	return Ownership{}
 }
 
-// Ownership returns that of a summary in memory, or of one that was loaded from the archive.
+// Ownership returns that of a summary in memory, or of one that was loaded from the catalog.
 func (t *Table) Ownership(name string) Ownership {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,11 +89,11 @@ func (t *Table) ownershipLocked(name string) Ownership {
 	return Ownership{}
 }
 
-// OwnersToLoad appends the names that must be looked up in the archive before a session's owner is known.
+// OwnersToLoad appends the names that must be looked up in the catalog before a session's owner is known.
 func (t *Table) OwnersToLoad(names []string, session string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.archived || t.byName[session] != nil {
+	if !t.cataloged || t.byName[session] != nil {
 		return names
 	}
 	for _, name := range OwnerSources(session) {
@@ -108,7 +108,7 @@ func (t *Table) OwnersToLoad(names []string, session string) []string {
 	return names
 }
 
-// NoteLoadedOwner remembers the ownership in an item of the archive, which has no Data if there is
+// NoteLoadedOwner remembers the ownership in an item of the catalog, which has no Data if there is
 // none. No event may be added between the reading and this call.
 func (t *Table) NoteLoadedOwner(name string, it history.Item) {
 	var found Ownership
@@ -124,7 +124,7 @@ func (t *Table) NoteLoadedOwner(name string, it history.Item) {
 	t.putLoadedLocked(strings.Clone(name), &loadedOwner{found, time.Now()})
 }
 
-// loadedOwner is what the archive has said of a session.
+// loadedOwner is what the catalog has said of a session.
 type loadedOwner struct {
 	Ownership
 	wanted time.Time // when an admission last relied on it
@@ -143,7 +143,7 @@ func (t *Table) LoadedOwnerBytes() int64 {
 	return t.loadedBytes
 }
 
-// UnloadOwners has owners looked up in the archive again. It keeps those on which an admission
+// UnloadOwners has owners looked up in the catalog again. It keeps those on which an admission
 // may still rely, since their sessions would pass for new ones. That a session does not exist
 // is safe to forget, once its request has had time to go on.
 func (t *Table) UnloadOwners(now time.Time) {

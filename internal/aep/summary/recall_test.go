@@ -7,11 +7,11 @@ import (
 
 // Covers R2302 and R2650.
 func TestRecallPairFindsTheOtherHalf(t *testing.T) {
-	f := func(session string, archived []string, want ...string) {
+	f := func(session string, cataloged []string, want ...string) {
 		t.Helper()
 		var got []string
 		recall := func(name string) bool {
-			exists := slices.Contains(archived, name)
+			exists := slices.Contains(cataloged, name)
 			if exists {
 				got = append(got, name)
 			}
@@ -19,7 +19,7 @@ func TestRecallPairFindsTheOtherHalf(t *testing.T) {
 		}
 		NewSet().NewTable("", nil).RecallPair(session, recall, func(_, _ string) bool { return true })
 		if !slices.Equal(got, want) {
-			t.Errorf("%s among %q recalls %q, want %q", session, archived, got, want)
+			t.Errorf("%s among %q recalls %q, want %q", session, cataloged, got, want)
 		}
 	}
 	f("job.3", []string{"job", "job.2", "job.otel"}, "job.otel", "job", "job.2")

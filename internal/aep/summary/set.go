@@ -71,7 +71,7 @@ func (s *Set) Begin(keeping Keeping, maxAge time.Duration) {
 
 func (s *Set) keeping() Keeping { return Keeping(s.keeps.Load()) }
 
-// Scratch returns a table outside t's budget, into which to load some of its archived
+// Scratch returns a table outside t's budget, into which to load some of its cataloged
 // summaries in order to read them.
 func (t *Table) Scratch() *Table {
 	set := NewSet()

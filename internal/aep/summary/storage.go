@@ -21,8 +21,8 @@ type Keeping uint32
 const (
 	// InCheckpoints saves what is in memory.
 	InCheckpoints Keeping = iota + 1
-	// InArchive also keeps the summaries for which memory has no room.
-	InArchive
+	// InCatalog also keeps the summaries for which memory has no room.
+	InCatalog
 )
 
 // The values of history.Item.Class. They are stored.
@@ -89,7 +89,7 @@ func (t *Table) eraseLocked(name string) {
 	if m := t.byName[name]; m != nil {
 		t.removeLocked(m)
 	} else {
-		t.noteUnarchivedLocked()
+		t.noteUncatalogedLocked()
 	}
 	delete(t.loadedOwners, name)
 	if t.set.keeping() != 0 {
@@ -104,9 +104,9 @@ func (t *Table) forgetLocked(name string, written Place, millis int64) {
 	t.eraseLocked(name)
 }
 
-// evictLocked makes room in memory. Without an archive, the summary is lost.
+// evictLocked makes room in memory. Without a catalog, the summary is lost.
 func (t *Table) evictLocked(m *summary) {
-	if t.set.keeping() != InArchive || (m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes)) {
+	if t.set.keeping() != InCatalog || (m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes)) {
 		t.forgetLocked(m.name, m.written, m.millis)
 		return
 	}
@@ -114,7 +114,7 @@ func (t *Table) evictLocked(m *summary) {
 		t.setUnsavedLocked(m.name, new(m.item()))
 	}
 	t.noteEvictedLocked(m)
-	t.archived = true
+	t.cataloged = true
 	pairOf(t.byName, m).split()
 	t.removeLocked(m)
 }
@@ -228,7 +228,7 @@ func (t *Table) load(s stored, unsaved bool) {
 	}
 	t.byName[m.name] = m
 	t.indexLocked(m)
-	t.noteUnarchivedLocked()
+	t.noteUncatalogedLocked()
 	if unsaved || t.unsaved[m.name] != nil { // or it was spilled
 		t.changedLocked(m)
 	}
@@ -240,27 +240,27 @@ func (t *Table) load(s stored, unsaved bool) {
 	t.resizeLocked(m, growth)
 }
 
-// NoteArchived says that the archive has summaries that were not loaded.
-func (t *Table) NoteArchived() {
+// NoteCataloged says that the catalog has summaries that were not loaded.
+func (t *Table) NoteCataloged() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.archived = true
-	t.inArchive = nil
+	t.cataloged = true
+	t.inCatalog = nil
 }
 
-// HasArchived reports whether some summaries may be only in the archive.
-func (t *Table) HasArchived() bool {
+// HasCataloged reports whether some summaries may be only in the catalog.
+func (t *Table) HasCataloged() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.archived
+	return t.cataloged
 }
 
 // Locate says where a summary is that is not in memory: in an item that is not saved yet,
-// or perhaps in the archive. If neither, the table has it or there is none.
-func (t *Table) Locate(name string) (unsaved *history.Item, archived bool) {
+// or perhaps in the catalog. If neither, the table has it or there is none.
+func (t *Table) Locate(name string) (unsaved *history.Item, cataloged bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.archived || t.byName[name] != nil {
+	if !t.cataloged || t.byName[name] != nil {
 		return nil, false
 	}
 	it := t.unsaved[name]

@@ -31,7 +31,7 @@ type Table struct {
 	bytes    int64
 	// The indexes are nil until a list needs them.
 	inMemory  *memoryIndex
-	inArchive *ArchiveIndex
+	inCatalog *CatalogIndex
 	searched  bool // a list with a filter has read the table
 	// The latest write to a summary that was dropped for room.
 	forgottenBatch  uint64
@@ -39,9 +39,9 @@ type Table struct {
 
 	// unsaved has what the next checkpoint must save: nil for a summary in memory, else the
 	// item of one that has left it.
-	unsaved  map[string]*history.Item
-	archived bool // some summaries may be only in the archive
-	// loadedOwners has the ownerships that were read from the archive, until their summaries change.
+	unsaved   map[string]*history.Item
+	cataloged bool // some summaries may be only in the catalog
+	// loadedOwners has the ownerships that were read from the catalog, until their summaries change.
 	loadedOwners map[string]*loadedOwner
 	loadedBytes  int64 // of all that was put into that map
 }
@@ -163,7 +163,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 			t.changedLocked(twin)
 		}
 	}
-	// With an archive, the caller has recalled the pair before a first event, and before one
+	// With a catalog, the caller has recalled the pair before a first event, and before one
 	// with usage. Noting that spares later events a query; see MayLackPair.
 	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{}
 	if added.IsNew {
@@ -249,10 +249,10 @@ func (t *Table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.discardLocked()
-	t.archived = false
+	t.cataloged = false
 	t.set.used.Add(-t.bytes)
 	clear(t.byName)
-	t.inMemory, t.inArchive = nil, nil
+	t.inMemory, t.inCatalog = nil, nil
 	clear(t.emitters)
 	t.loadedOwners, t.loadedBytes = nil, 0
 	clear(t.byPerson)

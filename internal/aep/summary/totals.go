@@ -23,12 +23,12 @@ const (
 
 // RecallPair names a session, and those with which it may share its totals. recall brings
 // a summary into memory, and reports whether there is one. isStored reports whether the
-// archive may have a name from one on and before another.
+// catalog may have a name from one on and before another.
 func (t *Table) RecallPair(session string, recall func(name string) (exists bool), isStored func(from, before string) bool) {
 	exists := recall(session)
 	base, reports := pairing.CutTwin(session)
 	if reports {
-		// Most have no other half, so a new one asks the archive only once. ID itself may be
+		// Most have no other half, so a new one asks the catalog only once. ID itself may be
 		// gone, so that question covers each ID.N: a colon follows the digits.
 		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
@@ -56,7 +56,7 @@ func (t *Table) holdsPart(base string) (found bool) {
 func (t *Table) MayLackPair(ev *aep.Event) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.archived {
+	if !t.cataloged {
 		return false
 	}
 	m := t.byName[ev.Session()]

@@ -32,8 +32,8 @@ func (t *Table) canSpareLocked(m *summary) bool {
 		return false
 	}
 	own := m.ownership()
-	isArchived := t.set.keeping() == InArchive && !m.unsaved
-	return isArchived || (own.Owner == "" && own.Holder == "")
+	isCataloged := t.set.keeping() == InCatalog && !m.unsaved
+	return isCataloged || (own.Owner == "" && own.Holder == "")
 }
 
 // HasQuestion reports whether a session has an open question.

@@ -155,7 +155,7 @@ func (s *Books) Load(items []history.Item, last uint64) (loaded Loaded) {
 	return loaded
 }
 
-// NamesSince returns, for history.Archive, the range of the names that the receipts have, and
+// NamesSince returns, for history.Catalog, the range of the names that the receipts have, and
 // the days from a time on. That is in Unix milliseconds.
 func NamesSince(millis int64) (first, before string) {
 	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"

@@ -46,7 +46,7 @@ const (
 	itemOverhead = 96
 )
 
-var _ history.Archive = (*Log)(nil)
+var _ history.Catalog = (*Log)(nil)
 
 // Load implements history.Checkpoints.
 func (l *Log) Load(ctx context.Context) ([]history.Item, error) {
@@ -62,7 +62,7 @@ func (l *Log) loadItems() ([]history.Item, error) {
 	return append(items, usageItems...), errors.Join(err, usageErr)
 }
 
-// Get implements history.Archive.
+// Get implements history.Catalog.
 func (l *Log) Get(key history.ItemKey) (history.Item, error) {
 	items, err := l.items(selectItems+"WHERE kind = ? AND fleet = ? AND name = ?", key.Kind, key.Fleet, key.Name)
 	if len(items) == 0 {
@@ -71,13 +71,13 @@ func (l *Log) Get(key history.ItemKey) (history.Item, error) {
 	return items[0], err
 }
 
-// Summaries implements history.Archive.
+// Summaries implements history.Catalog.
 func (l *Log) Summaries(fleet string, class uint8, before history.Cursor, limit int) ([]history.Item, error) {
 	const query = selectItems + summariesOf + "AND (batch, record) < (?, ?) ORDER BY batch DESC, record DESC LIMIT ?"
 	return l.items(query, fleet, class, int64(min(before.Batch, math.MaxInt64)), before.Index, limit)
 }
 
-// Oldest implements history.Archive.
+// Oldest implements history.Catalog.
 func (l *Log) Oldest(fleet string, class uint8, after history.Cursor, limit int) ([]history.Item, error) {
 	const query = selectItems + summariesOf + "AND (batch, record) > (?, ?) ORDER BY batch, record LIMIT ?"
 	return l.items(query, fleet, class, after.Batch, after.Index, limit)
@@ -108,7 +108,7 @@ func (l *Log) items(query string, args ...any) (items []history.Item, err error)
 	return withoutFleets(items, hidden), err
 }
 
-// HasSummary implements history.Archive.
+// HasSummary implements history.Catalog.
 func (l *Log) HasSummary(fleet, from, before string) (found bool, err error) {
 	const query = "SELECT EXISTS (SELECT 1 FROM checkpoint WHERE kind = ? AND fleet = ? AND name >= ? AND name < ?)"
 	err = l.db.Read(func(c *sqldb.Conn) error {
@@ -117,7 +117,7 @@ func (l *Log) HasSummary(fleet, from, before string) (found bool, err error) {
 	return found, err
 }
 
-// SummaryBytes implements history.Archive.
+// SummaryBytes implements history.Catalog.
 func (l *Log) SummaryBytes() (map[string]int64, error) {
 	const query = "SELECT fleet, sum(size) FROM checkpoint INDEXED BY checkpoint_summaries WHERE kind = 4 GROUP BY fleet"
 	sizes := map[string]int64{}
@@ -228,7 +228,7 @@ func putItem(c *sqldb.Conn, it history.Item) error {
 		it.Kind, it.Fleet, it.Name, it.Class, it.At.Batch, it.At.Index, it.Millis, len(it.Data), it.Data)
 }
 
-// Clear implements history.Archive. The mark goes first, so that nobody loads the rest.
+// Clear implements history.Catalog. The mark goes first, so that nobody loads the rest.
 func (l *Log) Clear(ctx context.Context, checkpointID uint64) error {
 	err := l.writeSized(ctx, 4*sqldb.PageBytes, func(c *sqldb.Conn, _ *totals) error {
 		return errors.Join(c.Script(createCheckpoint), c.Exec("DELETE FROM checkpoint WHERE kind = ?", history.ItemMark),

@@ -6,7 +6,7 @@
 // Several relays on one host may share the file: their writers take turns, and
 // their followers poll for the others' rows.
 //
-// A Log is also a history.Archive: the table checkpoint has one row for each item.
+// A Log is also a history.Catalog: the table checkpoint has one row for each item.
 //
 // File, Backup and Restore work on the file without a relay.
 //

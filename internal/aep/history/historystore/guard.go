@@ -142,7 +142,7 @@ func (l *Log) Overtaken() bool {
 	return l.guard.overtaken
 }
 
-// SaveFailed implements history.Archive.
+// SaveFailed implements history.Catalog.
 func (l *Log) SaveFailed() {
 	l.guard.setFailed(true)
 	l.wakeUpkeep()

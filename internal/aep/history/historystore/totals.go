@@ -22,7 +22,7 @@ const (
 	selectTotals = "SELECT 7, " + usageColumns + " FROM usage_totals WHERE true"
 )
 
-// Usage implements history.Archive.
+// Usage implements history.Catalog.
 func (l *Log) Usage(fleet, from, before string) ([]history.Item, error) {
 	return l.usageItems(" AND fleet = ?1 AND name >= ?2 AND name < ?3", fleet, from, before)
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// maxListedBytes bounds the archived summaries that one page of a list loads.
+// maxListedBytes bounds the cataloged summaries that one page of a list loads.
 const maxListedBytes = 16 << 20
 
-// ArchiveQuery asks for a fleet's summaries that are not in memory, the newest first.
-type ArchiveQuery struct {
+// CatalogQuery asks for a fleet's summaries that are not in memory, the newest first.
+type CatalogQuery struct {
 	Fleet  *hub.Fleet
 	Filter *aep.Filter
 	Before summary.Place // zero for the newest
@@ -27,8 +27,8 @@ type ArchiveQuery struct {
 	IndexedOnly bool // with a filter, stop with a Cutoff where the index has no more room
 }
 
-// Archived is the answer to an ArchiveQuery.
-type Archived struct {
+// Cataloged is the answer to a CatalogQuery.
+type Cataloged struct {
 	Table *summary.Table // a scratch table; nil if all summaries are in memory
 	// Unless Cutoff is zero, summaries that were written before it may be left.
 	Cutoff  summary.Place
@@ -38,42 +38,42 @@ type Archived struct {
 // Stepper calls step until that returns false or fails, and lets other work in between.
 type Stepper func(step func(context.Context) (more bool, err error)) error
 
-// ReadArchive answers a query in small steps. With a filter it reads only the candidates of
+// ReadCatalog answers a query in small steps. With a filter it reads only the candidates of
 // the fleet's index, as far as that can reach, and from there on every summary (R3241). It blocks.
-func (d *State) ReadArchive(q ArchiveQuery, inSteps Stepper) (Archived, error) {
-	archive, table := d.archive.Load(), q.Fleet.Summaries
-	if archive == nil || !table.HasArchived() {
-		return Archived{}, nil
+func (d *State) ReadCatalog(q CatalogQuery, inSteps Stepper) (Cataloged, error) {
+	catalog, table := d.catalog.Load(), q.Fleet.Summaries
+	if catalog == nil || !table.HasCataloged() {
+		return Cataloged{}, nil
 	}
 	q.Before = cmp.Or(q.Before, summary.PlaceOf(afterAll))
-	r := &archiveReader{ArchiveQuery: q, state: d, archive: *archive, before: q.Before, roomBytes: maxListedBytes}
+	r := &catalogReader{CatalogQuery: q, state: d, catalog: *catalog, before: q.Before, roomBytes: maxListedBytes}
 	r.found.Table = table.Scratch()
 	if q.Filter.Candidates() == nil {
 		r.beginScan()
 	} else {
-		r.index = table.ArchiveIndex()
+		r.index = table.CatalogIndex()
 	}
 	err := inSteps(r.step)
 	return r.found, err
 }
 
-// archiveReader is one query on its way from the newest summary to the oldest.
-type archiveReader struct {
-	ArchiveQuery
+// catalogReader is one query on its way from the newest summary to the oldest.
+type catalogReader struct {
+	CatalogQuery
 	state     *State
-	archive   history.Archive
-	found     Archived
+	catalog   history.Catalog
+	found     Cataloged
 	roomBytes int
 
-	index      *summary.ArchiveIndex
+	index      *summary.CatalogIndex
 	before     summary.Place       // where the next search or the scan begins
 	search     *summary.Search     // nil unless one is under way
 	candidates []summary.LastWrite // of the last search, still to read
 
-	lists []*archiveList // nil until it scans
+	lists []*catalogList // nil until it scans
 }
 
-func (r *archiveReader) step(context.Context) (more bool, err error) {
+func (r *catalogReader) step(context.Context) (more bool, err error) {
 	switch {
 	case r.lists != nil:
 		return r.scanNext()
@@ -87,17 +87,17 @@ func (r *archiveReader) step(context.Context) (more bool, err error) {
 }
 
 // goFurtherBack chooses how to find the summaries before r.before.
-func (r *archiveReader) goFurtherBack() (more bool, err error) {
+func (r *catalogReader) goFurtherBack() (more bool, err error) {
 	reach, hasRoom := r.index.Reach()
 	switch {
 	case reach.At.Compare(r.before) < 0:
-		r.search = r.index.Search(r.Filter, reach.At, r.before, archivePage)
+		r.search = r.index.Search(r.Filter, reach.At, r.before, catalogPage)
 		r.before = reach.At
 	case reach == summary.Reach{} || r.isTooOld(reach.At, reach.Millis):
 		return false, nil
 	case hasRoom:
-		err = r.index.Extend(archivePage, func(class uint8, before history.Cursor) ([]history.Item, error) {
-			return r.archive.Summaries(r.Fleet.Name, class, before, archivePage)
+		err = r.index.Extend(catalogPage, func(class uint8, before history.Cursor) ([]history.Item, error) {
+			return r.catalog.Summaries(r.Fleet.Name, class, before, catalogPage)
 		})
 	case r.IndexedOnly:
 		r.found.Cutoff = r.before
@@ -108,22 +108,22 @@ func (r *archiveReader) goFurtherBack() (more bool, err error) {
 	return true, err
 }
 
-func (r *archiveReader) isTooOld(at summary.Place, millis int64) bool {
+func (r *catalogReader) isTooOld(at summary.Place, millis int64) bool {
 	return millis < r.Millis || at.Compare(r.From) < 0
 }
 
-func (r *archiveReader) searchBlock() {
+func (r *catalogReader) searchBlock() {
 	if done := r.search.Step(); !done {
 		return
 	}
 	r.candidates = r.search.Found.Sorted()
 	r.search = nil
-	if len(r.candidates) == archivePage { // the range may have more
-		r.before = r.candidates[archivePage-1].At
+	if len(r.candidates) == catalogPage { // the range may have more
+		r.before = r.candidates[catalogPage-1].At
 	}
 }
 
-func (r *archiveReader) readCandidate() (more bool, err error) {
+func (r *catalogReader) readCandidate() (more bool, err error) {
 	c := r.candidates[0]
 	r.candidates = r.candidates[1:]
 	if r.isTooOld(c.At, c.Millis) {
@@ -137,30 +137,30 @@ func (r *archiveReader) readCandidate() (more bool, err error) {
 	return r.take(it, c.At), nil
 }
 
-func (r *archiveReader) beginScan() {
+func (r *catalogReader) beginScan() {
 	before := history.Cursor{Batch: r.before.Batch, Index: r.before.Index}
 	spilled := slices.DeleteFunc(r.Fleet.Summaries.Spilled(), func(it history.Item) bool { return !it.At.Before(before) })
 	slices.SortFunc(spilled, func(a, b history.Item) int { return summary.PlaceOf(b.At).Compare(summary.PlaceOf(a.At)) })
-	r.lists = []*archiveList{{items: spilled, last: true}}
+	r.lists = []*catalogList{{items: spilled, last: true}}
 	for class := range uint8(history.Classes) {
-		r.lists = append(r.lists, &archiveList{archive: r.archive, fleet: r.Fleet.Name, class: class, before: before})
+		r.lists = append(r.lists, &catalogList{catalog: r.catalog, fleet: r.Fleet.Name, class: class, before: before})
 	}
 }
 
-func (r *archiveReader) scanNext() (more bool, err error) {
+func (r *catalogReader) scanNext() (more bool, err error) {
 	it, from, err := nextNewest(r.lists)
 	at := summary.PlaceOf(it.At)
 	if err != nil || from == nil || r.isTooOld(at, it.Millis) {
 		return false, err
 	}
-	if _, archived := r.Fleet.Summaries.Locate(it.Name); !archived && from.archive != nil {
+	if _, cataloged := r.Fleet.Summaries.Locate(it.Name); !cataloged && from.catalog != nil {
 		return true, nil
 	}
 	return r.take(it, at), nil
 }
 
 // take adds a summary to the answer if it matches, and reports whether there is room for more.
-func (r *archiveReader) take(it history.Item, reached summary.Place) (more bool) {
+func (r *catalogReader) take(it history.Item, reached summary.Place) (more bool) {
 	table := r.found.Table
 	_, taken := table.LastWriteOf(it.Name, r.Filter)
 	if taken || (r.Unbuffered && r.Fleet.Buffers.HasEntries(it.Name)) {
@@ -183,9 +183,9 @@ func (r *archiveReader) take(it history.Item, reached summary.Place) (more bool)
 	return true
 }
 
-// archiveList reads a class of summaries, the newest first.
-type archiveList struct {
-	archive history.Archive
+// catalogList reads a class of summaries, the newest first.
+type catalogList struct {
+	catalog history.Catalog
 	fleet   string
 	class   uint8
 	before  history.Cursor
@@ -194,13 +194,13 @@ type archiveList struct {
 }
 
 // nextNewest takes the newest item of all lists, and returns its list, or nil at their end.
-func nextNewest(lists []*archiveList) (it history.Item, from *archiveList, err error) {
+func nextNewest(lists []*catalogList) (it history.Item, from *catalogList, err error) {
 	for _, l := range lists {
 		if len(l.items) == 0 && !l.last {
-			if l.items, err = l.archive.Summaries(l.fleet, l.class, l.before, archivePage); err != nil {
+			if l.items, err = l.catalog.Summaries(l.fleet, l.class, l.before, catalogPage); err != nil {
 				return it, nil, err
 			}
-			l.last = len(l.items) < archivePage
+			l.last = len(l.items) < catalogPage
 		}
 		if len(l.items) > 0 && (from == nil || from.items[0].At.Before(l.items[0].At)) {
 			from = l

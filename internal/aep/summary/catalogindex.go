@@ -9,16 +9,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 )
 
-// maxArchiveIndexBytes bounds one fleet's ArchiveIndex.
-const maxArchiveIndexBytes = 64 << 20
+// maxCatalogIndexBytes bounds one fleet's CatalogIndex.
+const maxCatalogIndexBytes = 64 << 20
 
-// ArchiveIndex has an entry for each summary that is not in memory, from the newest back to
+// CatalogIndex has an entry for each summary that is not in memory, from the newest back to
 // its Reach. Lists extend it as far as they need, and a summary that leaves memory adds
 // itself. Any goroutine, off the loops.
-type ArchiveIndex struct {
+type CatalogIndex struct {
 	table *Table // immutable
 
-	extending chanlock.Mutex // held across a read of the archive; taken before the table's mu
+	extending chanlock.Mutex // held across a read of the catalog; taken before the table's mu
 
 	// Guarded by the table's mu.
 	index
@@ -26,20 +26,20 @@ type ArchiveIndex struct {
 	reaches [history.Classes]Reach
 }
 
-// Reach is the earliest write that an ArchiveIndex covers. It is zero if that covers all.
+// Reach is the earliest write that a CatalogIndex covers. It is zero if that covers all.
 type Reach struct {
 	At     Place
 	Millis int64
 }
 
-// ArchiveIndex returns the table's index, which it begins if there is none.
-func (t *Table) ArchiveIndex() *ArchiveIndex {
+// CatalogIndex returns the table's index, which it begins if there is none.
+func (t *Table) CatalogIndex() *CatalogIndex {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.inArchive != nil {
-		return t.inArchive
+	if t.inCatalog != nil {
+		return t.inCatalog
 	}
-	x := &ArchiveIndex{table: t}
+	x := &CatalogIndex{table: t}
 	for class := range x.reaches {
 		x.reaches[class] = Reach{Place{Batch: math.MaxUint64}, math.MaxInt64}
 	}
@@ -48,46 +48,46 @@ func (t *Table) ArchiveIndex() *ArchiveIndex {
 			x.spilled = append(x.spilled, name)
 		}
 	}
-	t.inArchive = x
+	t.inCatalog = x
 	return x
 }
 
 // maxBytes is at most a quarter of the budget that all fleets' tables share.
-func (x *ArchiveIndex) maxBytes() int64 { return x.table.set.plan.Fit(4*maxArchiveIndexBytes) / 4 }
+func (x *CatalogIndex) maxBytes() int64 { return x.table.set.plan.Fit(4*maxCatalogIndexBytes) / 4 }
 
-// noteEvictedLocked follows a summary's move from memory to the archive.
+// noteEvictedLocked follows a summary's move from memory to the catalog.
 func (t *Table) noteEvictedLocked(m *summary) {
-	if t.searched && !t.archived {
+	if t.searched && !t.cataloged {
 		// This is the first, so an index that begins now covers all without reading the disk.
-		t.inArchive = &ArchiveIndex{table: t}
+		t.inCatalog = &CatalogIndex{table: t}
 	}
-	x := t.inArchive
+	x := t.inCatalog
 	if x == nil {
 		return
 	}
 	x.add(m.lastWrite(), m.common)
 	if x.bytes > x.maxBytes() {
-		t.inArchive = nil // the next list begins again with the newest
+		t.inCatalog = nil // the next list begins again with the newest
 	}
 }
 
-// noteUnarchivedLocked follows the erasure of a summary, or its return to memory.
-func (t *Table) noteUnarchivedLocked() {
-	if t.inArchive != nil && t.inArchive.noteObsolete() {
-		t.inArchive = nil
+// noteUncatalogedLocked follows the erasure of a summary, or its return to memory.
+func (t *Table) noteUncatalogedLocked() {
+	if t.inCatalog != nil && t.inCatalog.noteObsolete() {
+		t.inCatalog = nil
 	}
 }
 
 // Reach also reports whether there is room to extend the index. A quarter is left for
 // summaries that leave memory later.
-func (x *ArchiveIndex) Reach() (_ Reach, hasRoom bool) {
+func (x *CatalogIndex) Reach() (_ Reach, hasRoom bool) {
 	x.table.mu.Lock()
 	defer x.table.mu.Unlock()
 	return x.reaches[x.shortestLocked()], x.bytes < x.maxBytes()/4*3
 }
 
 // shortestLocked returns the class that reaches back least.
-func (x *ArchiveIndex) shortestLocked() (class uint8) {
+func (x *CatalogIndex) shortestLocked() (class uint8) {
 	for c, reach := range x.reaches {
 		if reach.At.Compare(x.reaches[class].At) > 0 {
 			class = uint8(c)
@@ -97,8 +97,8 @@ func (x *ArchiveIndex) shortestLocked() (class uint8) {
 }
 
 // Extend adds up to count summaries. read returns that many of a class, as
-// [history.Archive.Summaries] does. Extend blocks.
-func (x *ArchiveIndex) Extend(count int, read func(class uint8, before history.Cursor) ([]history.Item, error)) error {
+// [history.Catalog.Summaries] does. Extend blocks.
+func (x *CatalogIndex) Extend(count int, read func(class uint8, before history.Cursor) ([]history.Item, error)) error {
 	x.extending.Lock()
 	defer x.extending.Unlock()
 	t := x.table
@@ -126,7 +126,7 @@ func (x *ArchiveIndex) Extend(count int, read func(class uint8, before history.C
 		return err
 	}
 	for _, it := range items {
-		if _, archived := t.Locate(it.Name); archived {
+		if _, cataloged := t.Locate(it.Name); cataloged {
 			x.addItem(it)
 		}
 		reach = Reach{PlaceOf(it.At), it.Millis}
@@ -141,7 +141,7 @@ func (x *ArchiveIndex) Extend(count int, read func(class uint8, before history.C
 }
 
 // addItem makes a damaged summary everybody's candidate, so that lists still report it.
-func (x *ArchiveIndex) addItem(it history.Item) {
+func (x *CatalogIndex) addItem(it history.Item) {
 	var common aep.Common
 	if s, err := decode(it.Name, it.Data); err == nil {
 		common = s.common
@@ -151,12 +151,12 @@ func (x *ArchiveIndex) addItem(it history.Item) {
 	x.add(LastWrite{Session: it.Name, At: PlaceOf(it.At), Millis: it.Millis}, common)
 }
 
-// Search finds the newest entries of an ArchiveIndex that a filter may match. One goroutine
+// Search finds the newest entries of a CatalogIndex that a filter may match. One goroutine
 // at a time.
 type Search struct {
 	Found Newest
 
-	index        *ArchiveIndex
+	index        *CatalogIndex
 	filter       *aep.Filter
 	sets         [][]uint64
 	from, before Place
@@ -164,7 +164,7 @@ type Search struct {
 }
 
 // Search begins a search for count entries with from <= At < before.
-func (x *ArchiveIndex) Search(filter *aep.Filter, from, before Place, count int) *Search {
+func (x *CatalogIndex) Search(filter *aep.Filter, from, before Place, count int) *Search {
 	s := &Search{Found: Newest{Count: count}, index: x, filter: filter, sets: filter.Candidates(), from: from, before: before}
 	x.table.mu.Lock()
 	defer x.table.mu.Unlock()

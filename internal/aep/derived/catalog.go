@@ -12,19 +12,19 @@ import (
 // stored returns a session's summary if it is not in memory. Data is nil if there is none.
 // It blocks.
 func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
-	unsaved, archived := f.Summaries.Locate(session)
-	archive := d.archive.Load()
+	unsaved, cataloged := f.Summaries.Locate(session)
+	catalog := d.catalog.Load()
 	switch {
 	case unsaved != nil:
 		return *unsaved, nil
-	case !archived || archive == nil:
+	case !cataloged || catalog == nil:
 		return history.Item{}, nil
 	}
-	return (*archive).Get(history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: session})
+	return (*catalog).Get(history.ItemKey{Kind: history.ItemSummary, Fleet: f.Name, Name: session})
 }
 
-// IsArchived reports whether a session's summary has left memory and can be read. It blocks.
-func (d *State) IsArchived(f *hub.Fleet, session string) bool {
+// IsCataloged reports whether a session's summary has left memory and can be read. It blocks.
+func (d *State) IsCataloged(f *hub.Fleet, session string) bool {
 	it, err := d.stored(f, session)
 	return err == nil && it.Data != nil
 }
@@ -53,7 +53,7 @@ func (d *State) Recall(f *hub.Fleet, session string) {
 	}
 }
 
-// LoadOwner reads a session's owner from the archive. It takes a summary that cannot be read
+// LoadOwner reads a session's owner from the catalog. It takes a summary that cannot be read
 // for none, as Recall will. It blocks, and must not overlap the applying of a record.
 func (d *State) LoadOwner(f *hub.Fleet, session string) {
 	it, _ := d.stored(f, session)
