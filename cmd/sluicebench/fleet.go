@@ -138,7 +138,7 @@ func (a *app) applyFleetFlags(cmd *cli.Command, o *fleetload.Options) error {
 	return os.MkdirAll(cmd.String(flagOut), 0o755)
 }
 
-// playFleet runs the fleet with the common flags.
+// playFleet runs the loads with the common flags.
 func (a *app) playFleet(ctx context.Context, cmd *cli.Command, o fleetload.Options) (*fleetload.Results, error) {
 	if err := a.applyFleetFlags(cmd, &o); err != nil {
 		return nil, err

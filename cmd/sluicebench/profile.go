@@ -122,10 +122,10 @@ func (a *app) profileReturn(ctx context.Context, cmd *cli.Command) error {
 	return errors.Join(err, r.err)
 }
 
-// fleetLoad returns the name of the load that profiles a part of the fleet.
+// fleetLoad returns the name of the load that profiles a part of "sluicebench fleet".
 func fleetLoad(part string) string { return "fleet" + strings.TrimPrefix(part, report.TargetSluice) }
 
-// fleetParts returns the parts of the fleet whose loads match a pattern.
+// fleetParts returns the parts of "sluicebench fleet" whose loads match a pattern.
 func fleetParts(patterns []string) []string {
 	parts := []string{
 		"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls",
