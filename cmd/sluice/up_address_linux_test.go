@@ -43,7 +43,7 @@ func TestUpGivesAPhoneItsOwnToken(t *testing.T) {
 	for _, bad := range []string{"http://example.com", "example.com", "https://localhost", "https://"} {
 		l.expect("", "up --address "+bad, cmdline.ExitUsage, "--address")
 	}
-	l.start(nil, "up --port 0 --address "+address, upReady).stop()
+	l.start(nil, l.firstUp()+" --address "+address, upReady).stop()
 	up := l.start(nil, "up", upReady)
 	up.await("let your proxy pass " + address)
 	relay, err := url.Parse(up.url())

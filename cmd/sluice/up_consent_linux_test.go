@@ -57,7 +57,7 @@ func TestUpAsksOnceAndItsYesLapses(t *testing.T) {
 	l := newLaptop(t)
 	l.write(l.home+"/bin/claude", "#!/bin/sh\necho 2.1.358\n")
 	l.write(l.home+"/.codex/config.toml", "")
-	l.start(nil, "up --port 0 --yes", upReady).stop()
+	l.start(nil, l.firstUp()+" --yes", upReady).stop()
 	l.expectInEffect("metadata", false)
 
 	up := l.attend("\n\n", "up")

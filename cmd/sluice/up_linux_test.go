@@ -47,6 +47,10 @@ func (l *laptop) start(stdin io.Reader, line, until string, variables ...string)
 	return r
 }
 
+// firstUp is the command line of a run whose port later runs use again. With port 0, any
+// socket of the machine could take that in between.
+func (l *laptop) firstUp() string { return "up --port " + testrelay.FixedPort(l.t) }
+
 func (r *running) await(text string) {
 	r.t.Helper()
 	if !poll.Within(poll.Patience, func() bool { return strings.Contains(r.output.String(), text) }) {
@@ -90,7 +94,7 @@ func TestUpStopsGracefullyWithItsTerminal(t *testing.T) {
 // R1310, R1311, R1312, R1314
 func TestUpGoesOnWhereItWas(t *testing.T) {
 	l := newLaptop(t)
-	up := l.start(nil, "up --port 0", upReady, "SLUICE_SURFACES=sync", "SLUICE_HISTORY=0", "AEP_TOKEN=other")
+	up := l.start(nil, l.firstUp(), upReady, "SLUICE_SURFACES=sync", "SLUICE_HISTORY=0", "AEP_TOKEN=other")
 	url := up.url()
 	up.await("The board is at " + url + "/")
 	up.await("Found no coding agent")
@@ -165,7 +169,7 @@ func TestUpOffersTheAdapterOnceForEachTool(t *testing.T) {
 	l := newLaptop(t)
 	l.write(l.home+"/bin/claude", "#!/bin/sh\necho 2.1.358\n")
 	l.write(l.home+"/.codex/config.toml", "")
-	l.start(nil, "up --port 0", `Codex does not publish here. To change that, run "sluice adapter install codex"`).stop()
+	l.start(nil, l.firstUp(), `Codex does not publish here. To change that, run "sluice adapter install codex"`).stop()
 	l.start(cmdtest.TerminalWith(t, ""), "up", "Install the adapter for Claude Code?").stop()
 
 	l.start(cmdtest.TerminalWith(t, "y\nn\n"), "up", upReady, "AEP_TOKEN=other").stop()
