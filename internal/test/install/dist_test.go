@@ -68,17 +68,17 @@ func TestDist(t *testing.T) {
 	})
 }
 
-// makeFirstDist builds the release files of 1.0.0 with that commit's own packaging,
+// makeReleasedDist builds the files of a release with that commit's own packaging,
 // and returns their directory, or "" if this clone lacks the commit. The flags are
 // those of the tests, so most packages are already compiled.
-func makeFirstDist(t *testing.T) string {
+func makeReleasedDist(t *testing.T, commit string) string {
 	t.Helper()
-	if _, err := released.Find(released.V100); err != nil {
+	if _, err := released.Find(commit); err != nil {
 		return ""
 	}
-	tree := released.Tree(t, released.V100)
+	tree := released.Tree(t, commit)
 	sh(t, "../../..", `
-		make -C "$tree" dist NFPM="$SLUICE_NFPM" PLATFORMS=linux/`+runtime.GOARCH+` VERSION= COMMIT=`+released.V100+` \
+		make -C "$tree" dist NFPM="$SLUICE_NFPM" PLATFORMS=linux/`+runtime.GOARCH+` VERSION= COMMIT=`+commit+` \
 			PGO=off GOFLAGS="$GOFLAGS -gcflags=all=-dwarf=false"`, "tree="+tree)
 	return filepath.Join(tree, "dist")
 }
@@ -99,7 +99,9 @@ func TestDistWithoutATag(t *testing.T) {
 	})
 	t.Run("team", func(t *testing.T) {
 		needSystemd(t)
-		isolate(t, "TestTeamFromThePackage", distVariable+"="+dist, firstDistVariable+"="+makeFirstDist(t))
+		isolate(t, "TestTeamFromThePackage", distVariable+"="+dist,
+			firstDistVariable+"="+makeReleasedDist(t, released.V100),
+			previousDistVariable+"="+makeReleasedDist(t, released.V120))
 	})
 }
 

@@ -24,7 +24,11 @@ import (
 )
 
 // These name the directories of the packages. They are set only inside the namespaces.
-const distVariable, firstDistVariable = "SLUICE_TEAM_DIST", "SLUICE_TEAM_FIRST_DIST"
+const (
+	distVariable         = "SLUICE_TEAM_DIST"
+	firstDistVariable    = "SLUICE_TEAM_FIRST_DIST"
+	previousDistVariable = "SLUICE_TEAM_PREVIOUS_DIST"
+)
 
 const (
 	teamPage, installPage, upgradePage = "team.md", "reference/install.md", "reference/upgrading.md"
@@ -108,7 +112,24 @@ func TestTeamFromThePackage(t *testing.T) {
 		s.serves("before")
 		s.mistype()
 		s.turnOnOwners()
+		s.run(operator, `sudo sed -i '/^ *\(owners\|answers_for\) *=/d' /etc/sluice/access.toml`)
 		s.goBack(firstDist, dist)
+	})
+
+	t.Run("upgrade from 1.2.0 and back", func(t *testing.T) {
+		previousDist := os.Getenv(previousDistVariable)
+		if previousDist == "" {
+			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V120)
+		}
+		s := newServer(t, authority, previousDist)
+		s.follow(operator, teamPage, "Set up the server")
+		s.publish("before")
+		s.follow(operator, upgradePage, "Back up first")
+		s.download(dist)
+		contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
+		s.serves("before")
+		s.run(operator, "sudo sluice doctor --quick --service")
+		s.goBack(previousDist, dist)
 	})
 
 	t.Run("own certificate and a socket that is not enabled", func(t *testing.T) {
@@ -311,14 +332,13 @@ func (s server) turnOnOwners() {
 	s.serves()
 }
 
-// goBack returns to 1.0.0 twice: first with the events since the upgrade, and then
+// goBack returns to an older release twice: first with the events since the upgrade, and then
 // with the backup.
-func (s server) goBack(firstDist, dist string) {
+func (s server) goBack(olderDist, dist string) {
 	s.publish("since-the-upgrade")
-	s.run(operator, `sudo sed -i '/^ *\(owners\|answers_for\) *=/d' /etc/sluice/access.toml`)
 	steps := manual.ExampleUnder(s.t, upgradePage, "Go back", "sh").Text
 	follow := func(steps string) string {
-		s.download(firstDist)
+		s.download(olderDist)
 		contains(s.t, s.followSteps(operator, steps), "1 downgraded")
 		return s.serves("before")
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/released"
 )
 
-// releases are those with a history, which a7348f6 lacks.
+// releases are the first two with a history, which a7348f6 lacks, and the latest.
 var releases = []struct {
 	commit string
 	modern bool // it has cursors and rows, and takes OpenTelemetry
 }{
 	{"54ad8439411d7a6f892f9381b8e61a5ce77dba70", false},
 	{released.V100, true},
+	{released.V120, true},
 }
 
 // Covers R810 and R830.
@@ -62,6 +63,28 @@ func checkUpgradeAndRollback(t *testing.T, newWorld func(*testing.T) *world) {
 			}
 			w.stop(n)
 		})
+	}
+}
+
+// These are the steps of docs/reference/upgrading.md: one node at a time, forward and back.
+func TestARollingUpgradeInCluster(t *testing.T) {
+	t.Parallel()
+	w := newClusterWorld(t)
+	older := released.Program(t, released.V120)
+	nodes := []*node{w.start(older), w.start(older), w.start(older)}
+	for turn, next := range []string{current, current, current, older, older, older} {
+		i := turn % len(nodes)
+		w.catchUp()
+		cursor := nodes[i].replay(fleets[0], "&cursor=now", "").lastID
+		w.stop(nodes[i])
+		asker := w.waiting(fmt.Sprint("asker", turn))
+		w.advance(w.agent(fleets[1], "long"), 3, true)
+
+		nodes[i] = w.start(next)
+		w.checkRows()
+		for _, n := range nodes {
+			checkCursor(t, n.replay(fleets[0], "", cursor), asker)
+		}
 	}
 }
 
