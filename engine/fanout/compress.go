@@ -62,10 +62,10 @@ func (c *Coding) encodes(compress bool) bool {
 // nextUnit returns how many of recs form the next unit, and their size.
 func (c *Coding) nextUnit(recs []Record) (n, size int) {
 	n, size = 1, int(recs[0].size)
-	if c.Alone || recs[0].entry == nil {
+	if c.Alone || !recs[0].isCompressible() {
 		return n, size
 	}
-	for ; n < min(len(recs), unitFrames) && recs[n].entry != nil && size+int(recs[n].size) <= unitBytes; n++ {
+	for ; n < min(len(recs), unitFrames) && recs[n].isCompressible() && size+int(recs[n].size) <= unitBytes; n++ {
 		size += int(recs[n].size)
 	}
 	return n, size
@@ -134,7 +134,7 @@ func (s *Set) encode(b, plain *Batch, c *Coding, compress bool) {
 		recs := plain.recs[len(b.ends):]
 		n, size := c.nextUnit(recs)
 		end := plain.ends[len(b.ends)+n-1]
-		if text := plain.bytes[start:end]; compress && recs[0].entry != nil && size <= maxCompressed {
+		if text := plain.bytes[start:end]; compress && recs[0].isCompressible() && size <= maxCompressed {
 			s.appendCompressed(b, c, text, recs[:n])
 		} else {
 			b.appendStored(c, text, n)

@@ -46,6 +46,9 @@ type Step struct {
 	Live stream.Pos
 	// Cost is the work done, counted in entries, if that was more than one.
 	Cost int
+	// Loaded says that Frame is a single frame of a stored replay, which may be
+	// compressed as an entry's is.
+	Loaded bool
 }
 
 // frame returns the frame of a record.
@@ -152,7 +155,7 @@ func (m *Member) archiveStep() (more bool) {
 		case step.Entry != nil && t.sub.Selector.Match(step.Entry.Event):
 			m.appendEntry(b, step.Entry, t.sub, false)
 		case step.Frame != nil:
-			b.appendOwn(append(b.bytes, step.Frame...), Record{})
+			b.appendOwn(append(b.bytes, step.Frame...), Record{size: uint32(len(step.Frame)), loaded: step.Loaded})
 		}
 	}
 	if step.Live != 0 {

@@ -17,7 +17,10 @@ type Record struct {
 	size    uint32   // bytes of the frame
 	sub     uint16   // index in the group's subscription list
 	trailer bool     // see Cursor.Trailer
+	loaded  bool     // see Step.Loaded; there is no entry
 }
+
+func (r *Record) isCompressible() bool { return r.entry != nil || r.loaded }
 
 func (r *Record) key() groupPosKey { return groupPosKey{r.entry.Session, r.sub} }
 

@@ -126,6 +126,7 @@ func (p *journalPast) next(r *Reader) (step fanout.Step, resting bool) {
 		return fanout.Step{Wait: true}, false
 	case len(page.ends) > 0:
 		step.Frame = page.bytes[page.sent:page.ends[0]]
+		step.Loaded = true
 		page.sent = page.ends[0]
 		page.ends = page.ends[1:]
 		return step, false

@@ -197,14 +197,7 @@ func TestCompressionUnderTLS(t *testing.T) {
 	for seq := range events {
 		say(relaytest.Padded("s", uint64(seq), "notice", eventBytes).JSON())
 	}
-	for seq := 0; seq < events; {
-		_, text, err := w.Read(t.Context())
-		fixture.NoError(t, err)
-		if len(text) > eventBytes/2 { // not a frame
-			r.wantSeq(string(text), seq)
-			seq++
-		}
-	}
+	r.readPadded(t, w, events)
 	for _, way := range []string{"sent", "received"} {
 		if saved := r.metric("sluice_compression_saved_"+way+"_bytes_total", ""); saved < events*eventBytes/2 {
 			t.Errorf("the WebSocket saved %.0f bytes %s", saved, way)
@@ -222,6 +215,43 @@ func TestCompressionUnderTLS(t *testing.T) {
 		fixture.NoError(t, err)
 		if text, ok := strings.CutPrefix(line, "data: "); ok {
 			r.wantSeq(text, seq)
+			seq++
+		}
+	}
+}
+
+// Covers R710.
+func TestASocketsReplayFromTheHistoryIsCompressed(t *testing.T) {
+	const events = 50
+	for _, mode := range []websocket.CompressionMode{websocket.CompressionContextTakeover, websocket.CompressionNoContextTakeover} {
+		r := start(t, "SLUICE_COMPRESS=on", "SLUICE_HISTORY=16MiB", "SLUICE_DATA="+t.TempDir())
+		var batch []string // the rest of several batches would come from memory
+		for seq := range events {
+			batch = append(batch, relaytest.Padded("s", uint64(seq), "info", eventBytes).JSON())
+		}
+		r.Post(t, batch...)
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trusting()}}
+		w, _, err := websocket.Dial(t.Context(), "wss://"+r.tlsAddr+"/socket", &websocket.DialOptions{HTTPClient: client, CompressionMode: mode})
+		fixture.NoError(t, err)
+		defer w.CloseNow()
+		for _, text := range []string{fixture.HelloBoth, `{"type":"subscribe","id":"all","cursor":"start"}`} {
+			fixture.NoError(t, w.Write(t.Context(), websocket.MessageText, []byte(text)))
+		}
+		r.readPadded(t, w, events)
+		poll.Until(t, "saved bytes", func() bool {
+			return r.metric("sluice_compression_saved_sent_bytes_total", "") > events*eventBytes/2
+		})
+	}
+}
+
+// readPadded reads so many events of eventBytes, which must be in order.
+func (r *rig) readPadded(t *testing.T, w *websocket.Conn, events int) {
+	t.Helper()
+	for seq := 0; seq < events; {
+		_, text, err := w.Read(t.Context())
+		fixture.NoError(t, err)
+		if len(text) > eventBytes/2 { // not a frame
+			r.wantSeq(string(text), seq)
 			seq++
 		}
 	}
