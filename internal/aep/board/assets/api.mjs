@@ -106,7 +106,7 @@ export async function refusal() {
  */
 export async function sessionEvents({ session, fleet }, query) {
 	const path = `sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`;
-	return /** @type {{events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events)));
+	return /** @type {{boot: string, events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events)));
 }
 
 /** Reads a page of all the sessions that the relay remembers, the latest first (R842). @param {string} page */

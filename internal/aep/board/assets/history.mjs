@@ -7,7 +7,7 @@ import { repaint } from "./paint.mjs";
 import { isPiece } from "./pieces.mjs";
 import { waitAfter } from "./retry.mjs";
 import { hasNamesake } from "./rows.mjs";
-import { eventKey, placeKey } from "./wire.mjs";
+import { eventKey, onlyReports, placeKey } from "./wire.mjs";
 
 /** @import {AgentEvent, Place} from "./wire.mjs" */
 
@@ -24,6 +24,8 @@ import { eventKey, placeKey } from "./wire.mjs";
  * @property {boolean} [wantsLatest] the latest page has to be read
  * @property {boolean} [wantsEarlier] the page that next names has to be read
  * @property {{after?: AgentEvent}} [unread] where events may be missing until the latest page is read
+ * @property {string} [boot] the relay's, at the last read of the latest page
+ * @property {AgentEvent} [doubtAfter] the relay may have lost what followed this event; the next ones will tell
  * @property {AgentEvent[]} lostAfter the events that are followed by some that the relay no longer holds
  * @property {boolean} [full] earlier events do not fit
  * @property {boolean} [incomplete] earlier events are gone (R1241)
@@ -38,6 +40,7 @@ const maxPieces = 20_000;
 const piecesPageSize = 1000;
 const maxPiecesPages = 10;
 const maxLost = 20;
+const maxFirstSeq = 1; // a publisher may count from 0 or from 1
 const liveDelay = 150;
 
 /** @type {History | undefined} */
@@ -61,6 +64,7 @@ export function noteEvent(event) {
 	if (!past || event.session !== past.place.session || event.seq === undefined) return;
 	if (!hasNamesake(past.place)) add(past, [event]);
 	else load(); // only a request can name the fleet
+	markLoss(past);
 }
 
 /** Notes where the events that are known to be complete end. Each call makes a new note. @param {History} h */
@@ -114,26 +118,64 @@ async function readWanted(h) {
 async function readLatest(h) {
 	const { unread } = h;
 	const after = unread?.after;
-	const known = inOrder(h);
-	const knownCount = known.length;
-	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(pageSize) });
+	const known = [...inOrder(h)];
+	const { boot, events, next, incomplete } = await sessionEvents(h.place, { last: String(pageSize) });
 	const [first] = events;
 	const joinsUp = after && first && h.events.has(eventKey(first)) && byPosition(first, after) <= 0;
-	if (!joinsUp) {
-		if (next) for (const event of known.slice(0, knownCount)) remove(h, eventKey(event)); // or a gap would go unnoticed
-		else if (after && first && skips(after, first)) h.lostAfter = [...h.lostAfter, after].slice(-maxLost);
-		Object.assign(h, { next, incomplete, full: false });
+	if (next && !joinsUp) {
+		for (const event of known) remove(h, eventKey(event)); // or a gap would go unnoticed
+		h.doubtAfter = undefined;
+	} else if (after) {
+		// A relay drops its oldest events first. After a restart, it may hold only those that were resent.
+		const expected = boot === h.boot || next ? [after] : known;
+		if (!includesAll(events, expected)) h.doubtAfter ??= after;
 	}
+	if (!joinsUp) Object.assign(h, { next, incomplete, full: false });
+	h.boot = boot;
 	add(h, events);
 	// If events were missed during the request, the page is read again.
 	h.wantsLatest = h.unread !== unread;
 	h.unread = h.wantsLatest ? { after: events.at(-1) ?? after } : undefined;
+	markLoss(h);
 	if (!joinsUp && events.some(isPiece)) await readPastPieces(h, events);
+}
+
+/** @param {AgentEvent[]} events @param {AgentEvent[]} expected */
+function includesAll(events, expected) {
+	const keys = new Set(events.map(eventKey));
+	return expected.every((event) => keys.has(eventKey(event)));
+}
+
+/**
+ * Marks the first skip after doubtAfter, once later events have come (R3701).
+ * Other skips prove no loss, because filters and publishers also make them.
+ * @param {History} h
+ */
+function markLoss(h) {
+	const { doubtAfter } = h;
+	if (!doubtAfter || h.unread || onlyReports(h.place.session)) return;
+	let previous = doubtAfter;
+	for (const event of inOrder(h).filter((one) => byPosition(doubtAfter, one) < 0)) {
+		h.doubtAfter = undefined;
+		if (skips(previous, event)) {
+			h.lostAfter = [...h.lostAfter, previous].slice(-maxLost);
+			return;
+		}
+		previous = event;
+	}
+}
+
+/** Reports whether the earliest event that can be read seems not to be the session's first (R3810). @param {History} h */
+export function beginsLate(h) {
+	const [first] = inOrder(h);
+	const hasReadAll = h.boot !== undefined && !h.next;
+	if (!first || !hasReadAll || onlyReports(h.place.session)) return false;
+	return first.type !== "session.started" && (first.seq ?? 0) > maxFirstSeq;
 }
 
 /** Reports whether events lie between two positions. @param {AgentEvent} a @param {AgentEvent} b */
 function skips(a, b) {
-	const due = (a.epoch ?? 0) === (b.epoch ?? 0) ? (a.seq ?? 0) + 1 : 0;
+	const due = (a.epoch ?? 0) === (b.epoch ?? 0) ? (a.seq ?? 0) + 1 : maxFirstSeq;
 	return byPosition(a, b) < 0 && (b.seq ?? 0) > due;
 }
 

@@ -5,7 +5,7 @@ import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { foldOn, newFolding } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { keepingPlace } from "./following.mjs";
-import { inOrder, loadEarlier, retry } from "./history.mjs";
+import { beginsLate, inOrder, loadEarlier, retry } from "./history.mjs";
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
 import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
@@ -102,8 +102,10 @@ export function fateOf(past, id) {
 }
 
 /** @param {History} past */
-function noteOf({ full, incomplete, unread, events }) {
+function noteOf(past) {
+	const { full, incomplete, unread, events } = past;
 	if (full) return "For earlier events, run sluice timeline.";
+	if (beginsLate(past)) return "Earlier events may be missing.";
 	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
 	return unread ? "Loading…" : "The relay holds no events of this session.";
 }

@@ -1,7 +1,7 @@
 // Scenarios for reads that fail for a while.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
-import { until } from "./setup.mjs";
+import { tell, until } from "./setup.mjs";
 import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, problems } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
@@ -145,4 +145,77 @@ export async function lostEventsAreMarked() {
 	proxy.isDown = false;
 	await awaitText(page, "Step 49.");
 	await awaitText(page.locator(".reply:has-text('Before.') + .hole"), "The relay no longer holds them.");
+	await page.close();
+	assert.deepEqual({ beginnings: await notedBeginnings(), holes: await marksAfterOutages() }, {
+		beginnings: ["late"],
+		holes: {
+			sparse: [], live: ["Event 2."], inside: ["Event 3."], resent: ["Event 2."], whole: [], "clock.otel": [],
+		},
+	});
+}
+
+/** Publishes a reply at each position. @param {string} session @param {number[]} positions */
+async function publish(session, positions) {
+	const agent = await connect();
+	const members = { aep: "0.1", type: replied, time: new Date(), source: "aep://laptop/agent/coder", agent: "coder", capture: "redacted", session };
+	for (const seq of positions) agent.send({ ...members, id: `${session}-${seq}`, seq, data: { text: `Event ${seq}.` } });
+	await agent.flush();
+}
+
+/** Returns the sessions whose pages say that their beginning may be missing (R3810). */
+async function notedBeginnings() {
+	const { page } = await openBehindProxy("");
+	const noted = [];
+	for (const [session, seq] of Object.entries({ late: 300, zero: 0, one: 1, "late.otel": 400 })) {
+		await publish(session, [seq]);
+		await page.evaluate((name) => (location.hash = `session=${name}&fleet=blue`), session);
+		await awaitText(page, `Event ${seq}.`);
+		if (await page.locator("#timeline-note").textContent()) noted.push(session);
+	}
+	await page.close();
+	return noted;
+}
+
+/** A page holds the events 0 to 2 when it disconnects. It then reads some, and gets one more live. */
+const outages = {
+	sparse: { restarts: false, read: [10, 20], live: 30 },
+	live: { restarts: true, read: [], live: 21 },
+	inside: { restarts: true, read: [3, 21], live: 30 },
+	resent: { restarts: true, read: [2], live: 21 },
+	whole: { restarts: true, read: [0, 1, 2], live: 10 },
+	"clock.otel": { restarts: true, read: [1000], live: 2000 },
+};
+
+/** Restarts the relay, which has no history. */
+async function restart() {
+	const { socket } = await connect();
+	tell("kill");
+	await until(() => socket.readyState === socket.CLOSED);
+	tell("start");
+	await until(() => connect().catch(() => false));
+}
+
+/** Returns the texts that a mark follows, by outage. */
+async function marksAfterOutages() {
+	const { page, proxy } = await openBehindProxy("");
+	/** @type {Record<string, string[]>} */
+	const marked = {};
+	for (const [session, { restarts, read, live }] of Object.entries(outages)) {
+		await publish(session, [0, 1, 2]);
+		await page.evaluate((name) => (location.hash = `session=${name}&fleet=blue`), session);
+		await page.locator(`[data-key*="${session}-2"]`).waitFor();
+		proxy.isDown = true;
+		await proxy.cut();
+		await awaitConnection(page, "lost");
+		if (restarts) await restart();
+		await publish(session, read);
+		const reading = page.waitForEvent("requestfinished", (request) => request.url().includes("last=200"));
+		proxy.isDown = false;
+		await reading;
+		await awaitConnection(page, "live");
+		await publish(session, [live]);
+		for (const seq of [...read, live]) await awaitText(page, `Event ${seq}.`);
+		marked[session] = await page.locator(".reply:has(+ .hole) .said-text").allTextContents();
+	}
+	return marked;
 }
