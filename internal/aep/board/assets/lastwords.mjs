@@ -62,15 +62,29 @@ async function fetchWords({ row, event: asked }, lookup) {
 function wordsAbout(asked, events) {
 	const earlier = inSpokenOrder(events).filter(({ place }) => byPosition(place, asked) < 0).map(({ event }) => event);
 	const requests = new Set(events.filter(isRequest).map(({ id }) => id));
+	const askings = askingsOf(asked, events);
 	/** @param {AgentEvent} event */
 	function isOther(event) {
-		if (isRequest(event)) return event.id !== asked.cause;
+		if (isRequest(event)) return event.id !== askings[0].cause;
 		if (event.type.startsWith("tool.")) return !requests.has(event.cause ?? ""); // a call that reports only its end
-		const isSame = event.id === asked.id || (!!asked.cause && event.cause === asked.cause);
+		const isSame = askings.some(({ id, cause }) => event.id === id || (!!cause && event.cause === cause));
 		return event.type === "attention.requested" && !isSame;
 	}
 	const since = earlier.slice(earlier.findLastIndex(isOther) + 1);
 	return since.filter(isMessage).map(replyOf).findLast(Boolean);
+}
+
+/**
+ * Returns a question and the earlier ones that it repeats, oldest first.
+ * @param {AgentEvent} asked @param {AgentEvent[]} events oldest first
+ */
+function askingsOf(asked, events) {
+	const askings = [asked];
+	for (const event of events.toReversed()) {
+		const asksTheSame = event.type === asked.type && event.data?.prompt === asked.data?.prompt;
+		if (asksTheSame && event.id === askings[0].cause) askings.unshift(event);
+	}
+	return askings;
 }
 
 /** @param {AgentEvent} event */

@@ -51,6 +51,21 @@ const unrelated = {
 		s.emit("attention.resolved", { resolution: "answered" }, { subject: s.ask(permission("ls")) });
 		return ask(s);
 	},
+	askedAgainAfterAnotherCall(s) {
+		say(s, harmless);
+		const first = ask(s, call(s, removal));
+		call(s, "ls");
+		return ask(s, first);
+	},
+	followsUpAnotherQuestion(s) {
+		say(s, harmless);
+		return ask(s, s.ask(permission("ls")));
+	},
+	aNewCallAfterAQuestion(s) {
+		say(s, harmless);
+		const cause = ask(s, call(s, "ls"));
+		return ask(s, call(s, removal, { cause }));
+	},
 	withoutCause(s) {
 		say(s, harmless);
 		call(s, "ls");
@@ -89,6 +104,15 @@ const related = {
 		say(s, warning, own);
 		say(s, harmless, other);
 		return question;
+	},
+	askedAgain(s) {
+		say(s, warning);
+		const first = ask(s, call(s, removal));
+		return ask(s, ask(s, first));
+	},
+	askedAgainWithoutACall(s) {
+		say(s, warning);
+		return ask(s, ask(s));
 	},
 	otherCallsAreElsewhere(s) {
 		say(s, warning);
