@@ -1,6 +1,7 @@
 // The page's HTTP requests. Everything live comes over the socket instead. An
 // answer counts as the relay's only if it has the relay's form (R2170).
 
+import { parseMessage } from "./integers.mjs";
 import { errorOf, Temporary } from "./retry.mjs";
 import { token } from "./token.mjs";
 import { record, text } from "./wire.mjs";
@@ -25,7 +26,7 @@ class Refused extends Error {}
 /** @param {string} body */
 function parsed(body) {
 	try {
-		return record(JSON.parse(body));
+		return record(parseMessage(body));
 	} catch {
 		return {};
 	}

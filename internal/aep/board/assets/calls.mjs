@@ -133,6 +133,14 @@ function printed(result) {
 	return { output, isAll: isAll && names.length === 1 };
 }
 
+/** Returns an error's message, and all of the error if it has more. @param {unknown} error */
+function readError(error) {
+	if (typeof error === "string") return { message: error, whole: "" };
+	const message = text(record(error).message);
+	const isAll = isEmpty(error) || (message !== "" && Object.keys(record(error)).length === 1);
+	return { message, whole: isAll ? "" : asJSON(error) };
+}
+
 /** Returns what a call or a question unfolds to. @param {Entry} entry */
 export function contentsOf({ event, kind, end, outcome, asked = [] }) {
 	const prompts = (kind === "asked" ? [event] : asked.map((question) => question.event)).map(readPrompt);
@@ -144,11 +152,12 @@ export function contentsOf({ event, kind, end, outcome, asked = [] }) {
 	const plan = prompts.findLast((prompt) => prompt.isPlan)?.command || text(args.plan);
 	const onlyConfirms = outcome === "done" && (diff || plan);
 	const { output, isAll } = onlyConfirms ? { output: "", isAll: isEmpty(result) } : printed(result);
-	const error = text(record(end?.data?.error).message);
-	const whole = output.includes(error) ? output : [output, error].filter(Boolean).join("\n");
+	const error = readError(end?.data?.error);
+	const whole = output.includes(error.message) ? output : [output, error.message].filter(Boolean).join("\n");
 	return {
 		args: allArguments(args, diff, plan), diff, plan,
 		output: withoutColours(whole).replaceAll("\r\n", "\n").trimEnd(),
 		result: isAll ? "" : asJSON(result),
+		error: error.whole,
 	};
 }

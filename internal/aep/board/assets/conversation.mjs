@@ -101,12 +101,13 @@ function showEntry(item, entry, place, call) {
 	renderList(find(".inner", item), "entry", asked, (one) => eventKey(one.event), (inner, one) => updateEntry(inner, one, place, entry));
 	if (excerpt(command) !== command) offer(item, "Whole command", command, "command", reveal);
 	if (call) return;
-	const { args, diff, plan, output, result } = contentsOf(entry);
+	const { args, diff, plan, output, result, error } = contentsOf(entry);
 	offer(item, "Arguments", args, "arguments", showPlain);
 	offer(item, "Change", diff, "diff", showDiff);
 	offer(item, "Plan", plan, "plan", (body, text) => showPlan(body, text, "h3"));
 	offer(item, "Output", output === detail ? "" : output, "output", showPlain);
 	offer(item, "Whole result", result, "whole-result", showPlain);
+	offer(item, "Whole error", error, "whole-error", showPlain);
 }
 
 /** @param {HTMLElement} body @param {string} text */

@@ -90,7 +90,7 @@ const prose = (...values) => excerpt(...values).replace(/\s+/g, " ");
 function detailOf({ data = {} }) {
 	const error = record(data.error);
 	const values = [error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
-		data.text, data.title, data.label, data.reason, data.rule, data.phase, error.type];
+		data.text, data.title, data.label, data.reason, data.rule, data.phase, error.type, data.error];
 	return prose(withoutColours(values.map(text).find(Boolean) ?? ""));
 }
 

@@ -1,6 +1,7 @@
 // The page's one WebSocket. It notices silence, and reconnects with back-off.
 
 import { notePassage, refusal } from "./api.mjs";
+import { parseMessage } from "./integers.mjs";
 import { token } from "./token.mjs";
 
 /**
@@ -94,7 +95,7 @@ function open() {
 	socket.onmessage = ({ data }) => {
 		heardAt = performance.now();
 		if (isExpecting) listen(); // a timer for each of a thousand rows would cost more than the rows
-		listener.received(JSON.parse(data));
+		listener.received(parseMessage(data));
 	};
 	socket.onclose = async () => {
 		disconnect();

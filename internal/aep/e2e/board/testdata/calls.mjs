@@ -49,7 +49,39 @@ export async function aCallUnfoldsToAllThatItHas() {
 	assert.deepEqual(await unfold(page, "poll"), { line: "", Arguments: json(poll), Output: "Sent.", "Whole result": json(sent) });
 	assert.deepEqual(await unfold(page, "count"), { line: "7", Output: json({ type: "json", value: 0 }) });
 	assert.deepEqual(await unfold(page, "Bash"), { line: "ls", Output: "cart.go" });
+	await checkErrors(page, session);
 	await checkAccessible(page);
+	await checkLongIntegers();
+}
+
+/** @param {Page} page @param {Session} session */
+async function checkErrors(page, session) {
+	const error = { message: "Request failed", status: 402, body: { code: "expired" } };
+	call(session, "charge", {}, { error: "card\ndeclined" }, "tool.failed");
+	call(session, "post", {}, { error }, "tool.failed");
+	call(session, "validate", {}, { error: ["no name"] }, "tool.failed");
+	await page.locator("[data-outcome=failed]", { hasText: "validate" }).waitFor();
+	assert.deepEqual([await unfold(page, "charge"), await unfold(page, "post"), await unfold(page, "validate")], [
+		{ line: "", Output: "card\ndeclined" },
+		{ line: "", "Whole error": json(error) },
+		{ line: "", "Whole error": json(["no name"]) },
+	]);
+	await awaitText(page.locator("#entries .detail"), "card declined");
+}
+
+/** Covers R3811, for a call that is read and for one that comes live. */
+async function checkLongIntegers() {
+	const id = "1234567890123456789";
+	const agent = await connect();
+	agent.send = (message) => agent.socket.send(JSON.stringify(message).replaceAll(`"${id}"`, id));
+	const session = agent.start("s3");
+	call(session, "read", { id }, { result: id });
+	await agent.flush();
+	const page = await openBoard("token=secret-blue&session=s3");
+	assert.deepEqual(await unfold(page, "read"), { line: `{"id":${id}}`, Output: id });
+	call(session, "live", [id], { result: { id } });
+	await page.locator("[data-outcome=done]", { hasText: "live" }).waitFor();
+	assert.deepEqual(await unfold(page, "live"), { line: `[${id}]`, Output: `{\n  "id": ${id}\n}` });
 }
 
 export async function outputLosesOnlyItsColours() {
