@@ -161,8 +161,8 @@ func TestBoard(t *testing.T) {
 
 	run("aHoleIsMarkedAndFilled", access)               // R3700, R3701
 	run("everyReadIsRepeated", access)                  // R3700
-	run("lostEventsAreMarked", access, "AEP_BUFFER=20") // R3701
-	run("aCallUnfoldsToAllThatItHas", access)           // R3702
+	run("lostEventsAreMarked", access, "AEP_BUFFER=20") // R3701, R3810
+	run("aCallUnfoldsToAllThatItHas", access)           // R3702, R3811
 	run("outputLosesOnlyItsColours", access)            // R3703
 	run("aLongPageCostsNoMore", access)                 // R3704
 
