@@ -23,7 +23,7 @@ bench-streams: build peers ## measure only the streams, also without a delay (9 
 	$(FLEET) --only streams
 
 .PHONY: bench-variants
-bench-variants: build peers ## both loads of "make bench", and the relay without a delay and over SSE (20 minutes)
+bench-variants: build peers ## both loads of "make bench", and the relay without a delay and over SSE (22 minutes)
 	$(FLEET) --only usual,variants
 
 .PHONY: bench-fleet-all
