@@ -129,7 +129,7 @@ bench/out/pebble-%/pebble:
 	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
 
 .PHONY: test-install
-test-install: $(NFPM) $(PEBBLE) ## install from the archives and packages, and run a team's server (needs git; for the server root, systemd-nspawn, apt, sudo)
+test-install: $(NFPM) $(PEBBLE) ## install from the archives and packages; SLUICE_SLOW=1 also runs a team's server (needs git; for the server root, systemd-nspawn, apt, sudo)
 	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' SLUICE_PEBBLE='$(abspath $(PEBBLE))' \
 		$(GO) test -count=1 -v -timeout 30m -run '$(value RUN)' ./internal/test/install
 
