@@ -3,6 +3,7 @@
 package publishfaults
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -68,12 +69,13 @@ func TestNoEventIsLost(t *testing.T) {
 				var log []event
 				poll.Within(patience, func() bool {
 					log = r.log()
-					return p.count(log) >= eventCount
+					// The copy of an early event may follow the last new one.
+					return p.count(log) >= eventCount && (!f.drops || checkOrder(log, true) == nil)
 				})
 				if got := p.count(log); got != eventCount {
 					t.Fatalf("the log has %d of %d events", got, eventCount)
 				}
-				checkOrder(t, log, f.drops)
+				must(t, checkOrder(log, f.drops))
 				p.finish()
 			})
 		}
@@ -103,18 +105,19 @@ func (f fault) play(t *testing.T, r *relay, p publisher) {
 
 // checkOrder checks that each session counts from 0 without a gap. An event may be
 // repeated. It may come early only if the relay drops events, and must then come again.
-func checkOrder(t *testing.T, log []event, drops bool) {
+func checkOrder(log []event, drops bool) error {
 	next := map[string]int{}
 	for _, e := range log {
 		switch {
 		case e.Seq == next[e.Session]:
 			next[e.Session]++
 		case e.Seq > next[e.Session] && !drops:
-			t.Fatalf("session %s: event %d comes before %d", e.Session, e.Seq, next[e.Session])
+			return fmt.Errorf("session %s: event %d comes before %d", e.Session, e.Seq, next[e.Session])
 		}
 	}
 	early := slices.IndexFunc(log, func(e event) bool { return e.Seq >= next[e.Session] })
 	if early >= 0 {
-		t.Fatalf("no copy of %+v follows event %d of its session", log[early], next[log[early].Session])
+		return fmt.Errorf("no copy of %+v follows event %d of its session", log[early], next[log[early].Session])
 	}
+	return nil
 }
