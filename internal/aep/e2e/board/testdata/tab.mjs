@@ -105,11 +105,14 @@ export const hasFocus = (target) => target.evaluate((element) => element === doc
  */
 export async function tabTo(target) {
 	await until(() => target.isEnabled());
-	for (let presses = 0; !(await hasFocus(target)); presses++) {
+	// One reading for both, because the focus can move between two.
+	const outlineInFocus = () => target.evaluate((element) => element.matches(":focus") && getComputedStyle(element).outlineStyle);
+	let outline = await outlineInFocus();
+	for (let presses = 0; !outline; presses++) {
 		assert(presses < 100, `Tab does not reach ${target}`);
 		await target.page().keyboard.press("Tab");
+		outline = await outlineInFocus();
 	}
-	const outline = await target.evaluate((element) => getComputedStyle(element).outlineStyle);
 	assert.notEqual(outline, "none", `${target} does not show the focus`);
 }
 
@@ -119,7 +122,7 @@ export async function tabTo(target) {
  */
 export async function press(target, key = "Enter") {
 	await tabTo(target);
-	await target.page().keyboard.press(key);
+	await target.press(key);
 }
 
 /**
