@@ -33,7 +33,7 @@ type buffer struct {
 	lost stream.Pos
 
 	loss     loss       // see Buffers.NoteLoss
-	lastHole stream.Pos // of the latest entry that arrived after a hole, or 0
+	lastHole stream.Pos // of the latest entry that follows a hole, or 0
 
 	conflicts int // entries that reused a held key with other content
 

@@ -246,6 +246,9 @@ func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o O
 		s.lastHole = e.Pos()
 		b.NoteThinned(e.Pos())
 	}
+	if o.Buffered {
+		s.noteHoleAbove(e)
+	}
 	sh.noteLossLocked(s)
 	b.countLocked(before, s.size())
 	sh.refreshLocked(s)

@@ -106,3 +106,15 @@ func (s *buffer) holeBefore(p point) bool {
 	}
 	return previous.Next().Less(p.Sequence)
 }
+
+// noteHoleAbove follows the insertion of e. An entry below the floor takes the floor's
+// place before the next one, which may then have a hole that it had not when it arrived.
+func (s *buffer) noteHoleAbove(e *stream.Entry) {
+	if s.loss.since == 0 || !e.Less(s.floor) {
+		return
+	}
+	_, next := s.order.owed(s.order.above(pointOf(e)), e.Pos())
+	if next != nil && s.holeBefore(pointOf(next)) {
+		s.lastHole = max(s.lastHole, next.Pos())
+	}
+}

@@ -226,3 +226,21 @@ func TestTheIndexIsBoundedAndGivenBack(t *testing.T) {
 		}
 	})
 }
+
+// R3130: an entry below the floor makes a hole before one that had none when it arrived.
+func TestANarrowedMergeSeesAHoleThatALateEntryOpens(t *testing.T) {
+	u := newUsers(Config{EventsPerSession: 10, Sessions: 1})
+	u.NoteLoss(u.log.Next())
+	u.next[0] = 8
+	u.put(0, 1)
+	u.put(1, 1) // evicts session 0
+	from := u.log.Next()
+	u.put(0, 1)
+	u.next[0] = 5
+	u.put(0, 1)
+	for _, to := range []Interest{{}, {Entries: keysOf(2)}} {
+		if got := u.reader(2, from, to).finish(); !got.gaps["0"] {
+			t.Errorf("%+v: no gap", to)
+		}
+	}
+}
