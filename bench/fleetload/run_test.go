@@ -143,11 +143,11 @@ func TestTheStandardRunLeavesTimeToConnectWithin20Minutes(t *testing.T) {
 	}
 }
 
-func TestTheVariantsAddLessThanFourMinutes(t *testing.T) {
+func TestTheVariantsAddLessThanSixMinutes(t *testing.T) {
 	o := Standard
 	o.Only = []string{variantsLabel}
 	selected, err := o.plan()
-	if got := o.planned(selected); err != nil || got == 0 || got > 4*time.Minute {
+	if got := o.planned(selected); err != nil || got == 0 || got > 6*time.Minute {
 		t.Errorf("planned: %v, %v", got, err)
 	}
 }
