@@ -277,7 +277,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 	@$(WITH_NATS) CGO_ENABLED=1 $(GO) test $(RACE) -short -timeout $(TIMEOUT) $(call except,$(NO_RACE))
 
 .PHONY: test-slow
-test-slow: ## run what CI has no time for; do this before a release (over 90 minutes on two cores)
+test-slow: ## run what CI has no time for; do this before a release (over two hours on two cores)
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) test-suites
@@ -301,6 +301,7 @@ test-recipes: ## run the recipes of docs/reference/ask.md with the real framewor
 	SLUICE_SLOW=1 SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestAskRecipes$$' ./cmd/sluice
 
 .PHONY: test-mutations
+test-mutations: TIMEOUT = 30m
 test-mutations: ## drop each check of access, approval and totals in turn; a test must fail (needs Node 22 and Python, or micromamba)
 	.ci/node .ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
 
