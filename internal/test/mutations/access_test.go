@@ -116,9 +116,6 @@ var accessMutations = map[string][]mutation{
 		{"late request of a plain token", "«!g.IsPlain()»", "true"},
 		{"request to hold", "!t.Exists && «ev.IsExclusive()»", "true"},
 	},
-	"internal/auth/signed.go": {
-		{"issuer of a holder", "«token.Issuer», cmp.Or", `""`},
-	},
 	"internal/aep/summary/owner.go": {
 		{"owner of a resumed session", "«OwnerSources(session)»\n\tfor _, name := range sources", "[3]string{}"},
 	},
@@ -177,6 +174,14 @@ var accessMutations = map[string][]mutation{
 		{"view of a refresh", "«!k.grant.SameView(next)»", "false"},
 		{"person of a refresh", "«k.grant.Person() != next.Person()»", "false"},
 		{"rights of a refresh", "«k.grant.May&^auth.Operate != next.May&^auth.Operate»", "false"},
+	},
+}
+
+// tokenMutations need two issuers with one subject in one session, which the model seldom
+// draws. A test of package auth notices them.
+var tokenMutations = map[string][]mutation{
+	"internal/auth/signed.go": {
+		{"issuer of a holder", "«token.Issuer», cmp.Or", `""`},
 	},
 }
 

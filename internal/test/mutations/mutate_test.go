@@ -108,6 +108,7 @@ func buildMutant(t *testing.T, table map[string][]mutation, pkg string) string {
 
 func TestMutationsMatchTheCode(t *testing.T) {
 	mutatedSources(t, accessMutations)
+	mutatedSources(t, tokenMutations)
 	mutatedSources(t, scriptedMutations)
 	mutatedSources(t, modelMutations)
 	for _, trial := range slices.Concat(approvalTrials, derivedTrials) {
@@ -123,6 +124,9 @@ func TestMutationsMatchTheCode(t *testing.T) {
 func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	t.Run("model", func(t *testing.T) {
 		checkMutations(t, accessMutations, "internal/aep/e2e/access", violation+": ", "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=100", "-access.timeout=3s")
+	})
+	t.Run("tokens", func(t *testing.T) {
+		checkMutations(t, tokenMutations, "internal/auth", "--- FAIL: ", "-test.run=^TestHolderIsTheSubject")
 	})
 	t.Run("scripts", func(t *testing.T) {
 		checkMutations(t, scriptedMutations, "internal/aep/hub", "--- FAIL: ", "-test.run="+scriptedTests)
