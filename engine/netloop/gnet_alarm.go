@@ -34,6 +34,11 @@ func (r *reactor) bindAlarm() error {
 	}
 	defer closeDescriptor(timer)
 
+	// A seccomp profile may deny only this call. In set, it would be too late to fall back.
+	if err := unix.TimerfdSettime(timer, 0, &unix.ItimerSpec{}, nil); err != nil {
+		return os.NewSyscallError("timerfd_settime", err)
+	}
+
 	// gnet takes only sockets, but then reads whatever has the descriptor's number.
 	// TestTimersFireWithoutTheDoorbell fails if an upgrade breaks this.
 	nc, peer, err := socketPair()

@@ -3,8 +3,14 @@
 package netloop
 
 import (
+	"os"
+	"os/exec"
+	"runtime"
 	"testing"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/sluice-relay/sluice/engine/loop"
 )
@@ -33,6 +39,50 @@ func TestTimersFireWithoutTheDoorbell(t *testing.T) {
 	})
 	if got := recv(t, "the last timer", wakes); got >= timers/2 {
 		t.Errorf("the doorbell rang %d times for %d timers", got, timers)
+	}
+}
+
+func TestTimersFireUnderASeccompProfile(t *testing.T) {
+	const isChild = "SLUICE_TEST_SECCOMP"
+	calls := map[string]uint32{"create": unix.SYS_TIMERFD_CREATE, "settime": unix.SYS_TIMERFD_SETTIME}
+	for name, call := range calls {
+		t.Run(name, func(t *testing.T) {
+			if os.Getenv(isChild) == "" {
+				denyCall(t, call)
+				child := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+t.Name())
+				child.Env = append(os.Environ(), isChild+"=1")
+				if out, err := child.CombinedOutput(); err != nil {
+					t.Fatalf("%v\n%s", err, out)
+				}
+				return
+			}
+			l := serve(t, Config{Loops: 1}, echo).Loops()[0]
+			fired := make(chan bool, 1)
+			timer := loop.Timer{Fire: func() { fired <- true }}
+			for range 50 { // the first few may precede the alarm
+				onLoop(t, l, func() { l.Schedule(&timer, l.Now().Add(2*time.Millisecond)) })
+				recv(t, "the timer", fired)
+			}
+		})
+	}
+}
+
+// denyCall makes a system call fail in the test's goroutine and in the programs that it starts.
+func denyCall(t *testing.T, call uint32) {
+	runtime.LockOSThread() // never unlocked, so that no other goroutine gets the thread
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the call's number
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: call, Jf: 1},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
+	}
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		t.Skipf("cannot set a seccomp profile: %v", err)
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0, uintptr(unsafe.Pointer(&program)))
+	if errno != 0 {
+		t.Skipf("cannot set a seccomp profile: %v", errno)
 	}
 }
 
