@@ -41,7 +41,11 @@ func (m Serial) saturate(ctx context.Context, o Options, dir string) (p profiles
 	defer teams.Wait()
 	defer stop(nil)
 	for team := range shape.Teams {
-		teams.Go(func() { stop(flood(ctx, relay.Addr, shape, team)) })
+		events, err := newEvents(shape) // slow, so it must not count as warm-up
+		if err != nil {
+			return p, err
+		}
+		teams.Go(func() { stop(flood(ctx, relay.Addr, events, shape, team)) })
 	}
 	select {
 	case <-time.After(m.Length):
@@ -54,11 +58,7 @@ func (m Serial) saturate(ctx context.Context, o Options, dir string) (p profiles
 }
 
 // flood publishes the events of a team's agents on one socket until ctx ends.
-func flood(ctx context.Context, addr string, shape Shape, team int) error {
-	events, err := newEvents(shape)
-	if err != nil {
-		return err
-	}
+func flood(ctx context.Context, addr string, events *events, shape Shape, team int) error {
 	ws, err := relaytest.DialWS(addr, "/socket", relaytest.WSOptions{Token: tokenOf(name('t', team))})
 	if err != nil {
 		return err
