@@ -3,6 +3,7 @@ package aepserver
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -84,7 +85,9 @@ func (s *Surface) erase(name string, isForced bool) (body []byte, err error) {
 	if err == nil && s.cfg.FinishErasures != nil {
 		err = s.cfg.FinishErasures()
 	}
-	return fmt.Appendf(nil, `{"fleet":%q,"found":%t,%s}`, name, found, members), err
+	// Every node records this very time, so an access file that has it withholds nothing (R3920).
+	erased := s.hub.ErasedAt(name).UTC().Format(time.RFC3339Nano)
+	return fmt.Appendf(nil, `{"fleet":%q,"found":%t,"erased":%q,%s}`, name, found, erased, members), err
 }
 
 // holdsFleet blocks until this node has the events that any node has acknowledged.
