@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
@@ -19,6 +20,8 @@ type Access struct {
 	FleetDefaults FleetLimits            // for every fleet but DefaultFleet
 	Fleets        map[string]FleetLimits // overrides FleetDefaults
 	Issuers       []*signed.Issuer
+
+	erased map[string]time.Time // see Auth.ErasedNames
 
 	grants            []tokenGrant
 	clearTokens       bool     // the file has a token that is not hashed

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
@@ -59,6 +60,8 @@ func ParseAccess(path string, text []byte) (*Access, error) {
 		c.readIssuer(t, filepath.Dir(path))
 	}
 	signed.ReserveFleets(c.Issuers, DefaultFleet)
+	c.erased = readErased(root.table("fleet"), c.Issuers, time.Now())
+	signed.RevokeErased(c.Issuers, c.erased)
 	if named, most := len(c.namedFleets()), cmp.Or(c.MaxFleets, DefaultMaxFleets); named > most {
 		root.failAt("max_fleets", fmt.Errorf("%d fleets, including %q, are more than %d (max_fleets)", named, DefaultFleet, most))
 	}
@@ -84,13 +87,20 @@ func readFleets(t table) map[string]FleetLimits {
 		} else if !fleetName.MatchString(name) {
 			t.failAt(name, &FieldError{"fleet", errFleetName})
 		}
-		fleets[name] = readFleetLimits(t.table(name))
+		own := t.table(name)
+		limits := readFleetLimits(own, ErasedKey)
+		// A table that only records an erasure names no fleet, and so reserves no place (R3900).
+		if !slices.Equal(own.keys(), []string{ErasedKey}) {
+			fleets[name] = limits
+		}
 	}
 	return fleets
 }
 
-func readFleetLimits(t table) FleetLimits {
-	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second", "events_per_second", "max_connections", "owners")
+// readFleetLimits also accepts otherKeys, which the caller reads.
+func readFleetLimits(t table, otherKeys ...string) FleetLimits {
+	keys := []string{"buffer", "max_sessions", "buffer_bytes", "bytes_per_second", "events_per_second", "max_connections", "owners"}
+	t.only(append(keys, otherKeys...)...)
 	return FleetLimits{
 		BufferLimits: BufferLimits{
 			BufferEvents: t.number("buffer", 1, math.MaxInt32),

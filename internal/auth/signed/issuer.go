@@ -95,6 +95,7 @@ type Issuer struct {
 	namespaces namespaces
 	listed     subjects // those of spec, or the accounts of the listed namespaces
 	revoked    map[string]bool
+	erased     map[string]time.Time // shared by all tables; see RevokeErased
 	source     *source
 }
 
@@ -168,5 +169,5 @@ func sourceOf(tables []*Issuer, o origin) *source {
 }
 
 func (i *Issuer) revokes(c *Claims) bool {
-	return i.revoked[c.ID] || c.IssuedAt.Before(i.spec.RevokedBefore)
+	return i.revoked[c.ID] || c.IssuedAt.Before(i.spec.RevokedBefore) || i.predatesErasure(c)
 }
