@@ -86,6 +86,20 @@ func clipText(s string) string {
 	return strings.ToValidUTF8(s[:maxTextBytes], "") + "…"
 }
 
+// Redact leaves only the time of the examples that match. They still count. match must
+// not use the Tally.
+func (t *Tally) Redact(match func(Example) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.reasons {
+		for i, e := range r.Examples {
+			if match(e) {
+				r.Examples[i] = Example{At: e.At}
+			}
+		}
+	}
+}
+
 // Reasons returns a copy of the rows, in any order.
 func (t *Tally) Reasons() []Reason {
 	t.mu.Lock()

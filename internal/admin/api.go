@@ -25,6 +25,12 @@ type TableSource interface {
 	Tables() ([]report.Table, error)
 }
 
+// ErasingSource is a Source whose tables can lose a fleet's rows.
+type ErasingSource interface {
+	// ErasureVersion grows whenever the tables that were read earlier may show an erased fleet.
+	ErasureVersion() uint64
+}
+
 // PageSource is a Source that has plain-text pages of its own.
 type PageSource interface{ Pages() []report.Page }
 
@@ -83,6 +89,9 @@ func (s *Server) serveTables(source TableSource) operatorHandler {
 		if err != nil {
 			writeUnavailable(w, err)
 			return
+		}
+		if erasing, ok := source.(ErasingSource); ok {
+			s.tables.dropBefore(erasing.ErasureVersion())
 		}
 		var tables []adminapi.Table
 		for _, t := range list {

@@ -30,8 +30,9 @@ const (
 // relay's work does not grow with their number. The zero value is ready. Any
 // goroutine.
 type tableCache struct {
-	mu     sync.Mutex
-	fleets map[string]map[string]*cachedTable // by fleet and table ID
+	mu      sync.Mutex
+	fleets  map[string]map[string]*cachedTable // by fleet and table ID
+	version uint64                             // see ErasingSource
 }
 
 // cachedTable is guarded by the cache's mutex.
@@ -122,5 +123,17 @@ func (c *tableCache) forget(fleet string) {
 	defer c.mu.Unlock()
 	for _, e := range c.fleets[fleet] {
 		e.expires = time.Time{}
+	}
+}
+
+// dropBefore drops all tables if they are from before an erasure (R3946). Merely
+// expired, a slow table would still be shown while it is read again. A read in
+// progress fills an entry that no later viewer gets.
+func (c *tableCache) dropBefore(version uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if version > c.version {
+		c.version = version
+		c.fleets = nil
 	}
 }

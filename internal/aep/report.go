@@ -206,7 +206,8 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 	r.sampleCatchUp(s, loops.CatchUp)
 	backlog := loops.Worst.QueuedBytes
 	if _, ok := s.Rose("backlog", backlog, report.BacklogStep); ok {
-		s.Note("backlog", "The consumer %s has the largest backlog, %s (consumers behind: %d).", loops.Worst, report.Mebibytes(backlog), loops.Behind)
+		s.NoteFleet(loops.Worst.Fleet, "backlog", "The consumer %s has the largest backlog, %s (consumers behind: %d).",
+			loops.Worst, report.Mebibytes(backlog), loops.Behind)
 	}
 	for reason, total := range counters.Cuts {
 		s.NoteCuts(name, reason, total)
@@ -244,11 +245,12 @@ func (r *running) sampleBuffers(s *report.Sampler) {
 	from, ok := s.Rose("buffers", bytes, buffersStep)
 	if ok {
 		text := report.RiseText("Session buffers", from, bytes)
-		if top := r.TopSource(r.buffersFrom); top.Share > 0 {
+		top := r.TopSource(r.buffersFrom)
+		if top.Share > 0 && top.Fleet != "" { // a fleet that has just been erased has no name
 			text += fmt.Sprintf(" Agent %.60q of fleet %s wrote the most, about %.0f%%; its busiest session, %.100q, wrote %.0f%% (sessions held: %d).",
 				top.Agent, top.Fleet, 100*top.Share, top.Session, 100*top.SessionShare, sessions)
 		}
-		s.Note("memory", "%s", text)
+		s.NoteFleet(top.Fleet, "memory", "%s", text)
 	}
 	if ok || bytes == from {
 		r.buffersFrom = r.host.Events.Next()

@@ -32,6 +32,7 @@ func (r *Relay) eraseFleet(fleet string, at time.Time) {
 			e.steps = append(e.steps, s.EraseFleet(fleet, at))
 		}
 	}
+	e.steps = append(e.steps, r.monitor.EraseFleet(fleet)) // last, since its tables read the surfaces' files
 	r.erasures.add(fleet, e)
 }
 

@@ -34,7 +34,7 @@ type Recorder struct {
 	newest  int64 // time of the last sample or moment
 	times   [slots]int64
 	tracks  []track
-	moments []adminapi.Moment
+	moments []moment
 }
 
 func mergedSlot(sample int) int { return liveSlots + sample/merged%mergedSlots }
@@ -90,7 +90,7 @@ func (r *Recorder) Since(now time.Time, since int64) adminapi.Hour {
 	}
 	for _, m := range r.moments {
 		if m.Time > since {
-			h.Moments = append(h.Moments, m)
+			h.Moments = append(h.Moments, m.Moment)
 		}
 	}
 	return h

@@ -49,9 +49,9 @@ func TestCursorSurvivesAClockSetBack(t *testing.T) {
 
 func TestFloodOfMomentsKeepsOtherKinds(t *testing.T) {
 	var r Recorder
-	r.Note(second(0), "action", strings.Repeat("é", 1000))
+	r.Note(second(0), "", "action", strings.Repeat("é", 1000))
 	for n := range 1000 {
-		r.Note(second(n), "backlog", "")
+		r.Note(second(n), "", "backlog", "")
 	}
 	got := r.Since(second(1000), 0).Moments
 	if len(got) != maxMoments || got[0].Kind != "action" || got[1].Time != second(1001-maxMoments).UnixMilli() {

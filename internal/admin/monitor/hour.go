@@ -20,6 +20,7 @@ const maxLoopSeries = 64
 
 // Hour implements admin.HourSource. It waits for no loop.
 func (m *Monitor) Hour(since int64) adminapi.Hour {
+	m.redactErased(time.Now())
 	h := m.hour.Since(time.Now(), since)
 	h.Started = m.Started.UnixMilli()
 	slices.SortStableFunc(h.Series, func(a, b adminapi.Series) int { return plotRank(a) - plotRank(b) })
@@ -31,7 +32,10 @@ func plotRank(s adminapi.Series) int {
 }
 
 // Note records a notable moment. text must hold no secret or payload.
-func (m *Monitor) Note(kind, text string) { m.hour.Note(time.Now(), kind, text) }
+func (m *Monitor) Note(kind, text string) { m.noteFleet("", kind, text) }
+
+// noteFleet is Note for a text that names something of a fleet.
+func (m *Monitor) noteFleet(fleet, kind, text string) { m.hour.Note(time.Now(), fleet, kind, text) }
 
 // sampler records the last hour. It reads counters, never a disk, and visits all
 // connections only to explain a rise of their input. Owned by its goroutine.
@@ -47,7 +51,7 @@ type sampler struct {
 // StartSampling takes the first sample, and goes on until the relay has stopped.
 // Call it before the loops run.
 func (m *Monitor) StartSampling() {
-	s := &sampler{Sampler: report.NewSampler(m.Note), m: m}
+	s := &sampler{Sampler: report.NewSampler(m.noteFleet), m: m}
 	s.statm, _ = os.Open("/proc/self/statm") // processMemory has a fallback
 	for _, l := range m.loops {
 		s.probes = append(s.probes, &loopProbe{m: m, loop: l, answer: make(chan loopReading, 1)})
@@ -75,6 +79,7 @@ func (s *sampler) sample() {
 	}
 	s.sampleProcess()
 	s.m.hour.Add(time.Now(), s.Points)
+	s.m.redactErased(time.Now())
 }
 
 // sampleShared records what all surfaces share.

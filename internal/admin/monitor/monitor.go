@@ -21,6 +21,7 @@ var _ interface {
 	admin.Source
 	admin.ActionSource
 	admin.BoardSource
+	admin.ErasingSource
 	admin.HourSource
 	admin.PageSource
 	admin.TableSource
@@ -62,6 +63,7 @@ type Monitor struct {
 	// OverCap has the refused connections that no loop has seen.
 	OverCap serve.Tally
 	hour    lasthour.Recorder
+	erased  erasedFleets
 }
 
 // New returns a monitor. Call it after the surfaces are attached to the loops,
@@ -102,11 +104,12 @@ func (m *Monitor) Actions() []string {
 // Act implements admin.ActionSource. During a shutdown it only disconnects
 // consumers, because the stores are about to close.
 func (m *Monitor) Act(ctx context.Context, who admin.Operator, action, target string) (outcome string, err error) {
+	var fleet string // of which the outcome names something
 	switch act := m.actions[action]; {
 	case !m.Relay.Listening():
 		err = errStarting
 	case action == adminapi.Disconnect:
-		outcome, err = m.disconnect(ctx, who.Fleet, target)
+		outcome, fleet, err = m.disconnect(ctx, who.Fleet, target)
 	case m.Relay.Draining():
 		err = errors.New("the relay is shutting down")
 	case act == nil:
@@ -115,7 +118,7 @@ func (m *Monitor) Act(ctx context.Context, who admin.Operator, action, target st
 		outcome, err = act(ctx, target)
 	}
 	if err == nil {
-		m.Note("action", "Operator "+who.Name()+": "+outcome)
+		m.noteFleet(fleet, "action", "Operator "+who.Name()+": "+outcome)
 	}
 	return outcome, err
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
@@ -18,22 +18,30 @@ func (m *Monitor) Tables() ([]report.Table, error) {
 		return nil, errStarting
 	}
 	tables := []report.Table{{Head: consumerTable, Fill: m.fillConsumers, PerFleet: true}}
-	ended, refused := []*serve.Tally{}, []*serve.Tally{&m.OverCap}
-	for _, w := range m.Workers {
-		ended, refused = append(ended, w.Disconnects()), append(refused, w.Refusals())
-	}
-	var others []report.Table
+	ended, refused := m.tallies()
+	tables = append(tables, m.reasonTable("disconnects", "Disconnects", ended), m.reasonTable("refusals", "Refusals", refused))
 	for _, source := range m.Sources {
-		others = append(others, source.Tables...)
+		tables = append(tables, source.Tables...)
+	}
+	return tables, nil
+}
+
+// tallies returns all that count why peers have ended, and all that count refusals.
+func (m *Monitor) tallies() (ended, refused []*serve.Tally) {
+	refused = append(refused, &m.OverCap)
+	for _, w := range m.Workers {
+		ended = append(ended, w.Disconnects())
+		refused = append(refused, w.Refusals())
+	}
+	for _, source := range m.Sources {
 		if source.Refusals != nil {
 			refused = append(refused, source.Refusals)
 		}
 	}
-	tables = append(tables, reasonTable("disconnects", "Disconnects", ended), reasonTable("refusals", "Refusals", refused))
-	return append(tables, others...), nil
+	return ended, refused
 }
 
-func reasonTable(id, title string, tallies []*serve.Tally) report.Table {
+func (m *Monitor) reasonTable(id, title string, tallies []*serve.Tally) report.Table {
 	head := adminapi.Table{
 		ID: id, Title: title, Note: "Counted since the relay started.",
 		Columns: []adminapi.Column{
@@ -44,6 +52,7 @@ func reasonTable(id, title string, tallies []*serve.Tally) report.Table {
 		},
 	}
 	return report.Table{Head: head, Fill: func(_ context.Context, t *adminapi.Table, _ string) error {
+		m.redactErased(time.Now())
 		fillReasons(t, tallies)
 		return nil
 	}}
@@ -62,7 +71,7 @@ func fillReasons(t *adminapi.Table, tallies []*serve.Tally) {
 			lines = append(lines, exampleText(&reason.Examples[i]))
 		}
 		t.Rows = append(t.Rows, adminapi.Row{Key: reason.Name, Cells: []any{
-			reason.Name, reason.Count, report.TimeCell(reason.Examples[0].At), strings.Join(slices.Compact(lines), "\n"),
+			reason.Name, reason.Count, report.TimeCell(reason.Examples[0].At), report.JoinKnown("\n", slices.Compact(lines)...),
 		}})
 	}
 }

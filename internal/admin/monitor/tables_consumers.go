@@ -87,28 +87,28 @@ func (m *Monitor) consumerPrefix(loop int) string {
 	return fmt.Sprintf("%x-%d-", m.Started.UnixNano(), loop)
 }
 
-// disconnect ends a consumer of fleet ("" for any), and says whom.
-func (m *Monitor) disconnect(ctx context.Context, fleet, id string) (string, error) {
+// disconnect ends a consumer of fleet ("" for any), and says whom and of which fleet.
+func (m *Monitor) disconnect(ctx context.Context, fleet, id string) (outcome, itsFleet string, err error) {
 	for i := range m.loops {
 		rest, ok := strings.CutPrefix(id, m.consumerPrefix(i))
 		serial, err := strconv.ParseUint(rest, 10, 64)
 		if !ok || err != nil {
 			continue
 		}
-		ended, err := Gather(ctx, m.loops[i:i+1], func(w *serve.Worker) string {
+		ended, err := Gather(ctx, m.loops[i:i+1], func(w *serve.Worker) *serve.Listed {
 			if c, ok := w.Disconnect(serial, fleet); ok {
-				return listedText(&c)
+				return &c
 			}
-			return ""
+			return nil
 		})
 		if err != nil {
-			return "", err
+			return "", "", err
 		}
-		if ended[0] != "" {
-			return "Disconnected " + ended[0] + ".", nil
+		if c := ended[0]; c != nil {
+			return "Disconnected " + listedText(c) + ".", c.Fleet, nil
 		}
 	}
-	return "", report.RefusedError("That consumer is not connected.")
+	return "", "", report.RefusedError("That consumer is not connected.")
 }
 
 func listedKind(c *serve.Listed) string {

@@ -58,14 +58,14 @@ type Sampler struct {
 	Now    time.Time
 	Points []Point
 
-	note    func(kind, text string)
+	note    func(fleet, kind, text string)
 	elapsed time.Duration    // since the previous sample; 0 in the first
 	totals  map[string]int64 // counters at the previous sample
 	rises   map[string]*Rise // by series
 }
 
 // NewSampler returns a sampler that passes its moments to note.
-func NewSampler(note func(kind, text string)) *Sampler {
+func NewSampler(note func(fleet, kind, text string)) *Sampler {
 	return &Sampler{note: note, totals: map[string]int64{}, rises: map[string]*Rise{}}
 }
 
@@ -112,13 +112,19 @@ func (s *Sampler) Rose(id string, v, step int64) (from int64, ok bool) {
 }
 
 // Note records a notable moment. Its text must hold no secret or payload.
-func (s *Sampler) Note(kind, format string, args ...any) { s.note(kind, fmt.Sprintf(format, args...)) }
+// If it names anything of a fleet, use NoteFleet.
+func (s *Sampler) Note(kind, format string, args ...any) { s.NoteFleet("", kind, format, args...) }
+
+// NoteFleet is Note for a moment that goes when a fleet is erased (R3945).
+func (s *Sampler) NoteFleet(fleet, kind, format string, args ...any) {
+	s.note(fleet, kind, fmt.Sprintf(format, args...))
+}
 
 // Holder records memory that has a bound, and notes when it rises.
 func (s *Sampler) Holder(p Plot, name, label string, used, limit int64) {
 	s.Put(p, name, label, float64(used), limit)
 	if from, ok := s.Rose(p.ID+"."+name, used, HolderStep); ok {
-		s.note("memory", RiseText("Memory for the "+HolderName(p.Title, label), from, used))
+		s.Note("memory", "%s", RiseText("Memory for the "+HolderName(p.Title, label), from, used))
 	}
 }
 
@@ -151,7 +157,7 @@ func (s *Sampler) Lag(surface string, l *Load) {
 // NoteLag notes when the worst consumer falls many events behind.
 func (s *Sampler) NoteLag(surface string, l *Load) {
 	if _, ok := s.Rose("lag."+surface, l.LagEvents, lagStep); ok {
-		s.Note("backlog", "The %s consumer %s is %d events behind (consumers behind: %d).", surface, l.Worst, l.LagEvents, l.Behind)
+		s.NoteFleet(l.Worst.Fleet, "backlog", "The %s consumer %s is %d events behind (consumers behind: %d).", surface, l.Worst, l.LagEvents, l.Behind)
 	}
 }
 
