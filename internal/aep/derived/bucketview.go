@@ -19,6 +19,10 @@ type bucketView struct {
 	// What has been read, and not yet given to the totals.
 	unmerged map[history.ItemKey][]byte
 	whole    bool
+
+	// hasEvicted says that this node has removed totals that are still valid, and that its books
+	// will learn of that only from the next read.
+	hasEvicted bool
 }
 
 func newBucketView() bucketView {
@@ -42,11 +46,19 @@ func (v *bucketView) read(ctx context.Context, bucket history.Bucket) error {
 		*v = newBucketView()
 		v.whole = true
 	}
+	hasNewErasure := false
 	for _, it := range items {
 		v.note(it)
-		if it.Kind != history.ItemErasure {
+		if it.Kind == history.ItemErasure {
+			hasNewErasure = !whole
+		} else {
 			v.unmerged[it.ItemKey] = it.Data
 		}
+	}
+	// Its writer may have evicted totals, the extent first. Only a whole read tells the books
+	// that those have not expired, and must be written again.
+	if _, hasExtent := v.totals[extentKey]; hasNewErasure && !hasExtent {
+		bucket.Rewind()
 	}
 	return nil
 }
@@ -88,7 +100,7 @@ func (v *bucketView) take(known history.Erasures) usage.Pulled {
 // It removes those even if the bucket is full, since that makes room.
 func (v *bucketView) share(ctx context.Context, bucket history.Bucket, known history.Erasures) (err error) {
 	for fleet, e := range known.After(v.erasures) {
-		err = v.write(ctx, bucket, e.Item(fleet))
+		err = v.writeErasure(ctx, bucket, e.Item(fleet), known)
 		if err != nil {
 			break
 		}
@@ -101,8 +113,7 @@ func (v *bucketView) share(ctx context.Context, bucket history.Bucket, known his
 
 func (v *bucketView) removeErased(ctx context.Context, bucket history.Bucket, known history.Erasures) error {
 	for key := range v.totals {
-		e := known[key.Fleet]
-		if strings.HasPrefix(key.Name, prefixAfter(e)) || v.erasures[key.Fleet].Follows(e) {
+		if !v.isErased(key, known) {
 			continue
 		}
 		// If another node has changed the item, the next read tells whether it is gone.
@@ -111,4 +122,10 @@ func (v *bucketView) removeErased(ctx context.Context, bucket history.Bucket, kn
 		}
 	}
 	return nil
+}
+
+// isErased reports whether an item precedes one of the known erasures.
+func (v *bucketView) isErased(key history.ItemKey, known history.Erasures) bool {
+	e := known[key.Fleet]
+	return !strings.HasPrefix(key.Name, prefixAfter(e)) && !v.erasures[key.Fleet].Follows(e)
 }

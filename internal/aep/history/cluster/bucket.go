@@ -57,6 +57,7 @@ type bucket struct {
 	position   uint64                // the last Read has covered the stream up to this number
 	lastRead   *jetstream.StreamInfo // at its start; nil if the next Read is whole
 	maxValue   int32                 // the stream's max_msg_size then; 0 or less for none
+	room       int64                 // estimated bytes that totals may still take
 	writes     uint64
 	hasWritten bool          // since the last Read
 	sweptAt    time.Time     // by the server's clock

@@ -196,7 +196,7 @@ func TestBucketKeepsNothingOfReplacedItems(t *testing.T) {
 	a.awaitMessages(wanted)
 
 	// A node dies before it stores the head.
-	if _, err := a.bucket.prepare(t.Context(), item("z", noise(maxChunkBytes+100)), "DEAD-1"); err != nil {
+	if _, err := a.bucket.prepare(t.Context(), item("z", noise(maxChunkBytes+100)), "DEAD-1", message{}); err != nil {
 		t.Fatal(err)
 	}
 	b.expectItems(large)

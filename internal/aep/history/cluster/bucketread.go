@@ -35,6 +35,7 @@ func (b *bucket) Read(ctx context.Context) (items []history.Item, whole bool, er
 	b.lastRead = info
 	b.hasWritten = false
 	b.maxValue = info.Config.MaxMsgSize
+	b.room = roomForTotals(info)
 	b.sweepIfDue(ctx, info.TimeStamp, whole)
 	return items, whole, nil
 }

@@ -32,6 +32,12 @@ func (b *bucket) Write(ctx context.Context, it history.Item) error {
 	ctx, cancel := context.WithTimeout(ctx, longestWrite)
 	defer cancel()
 	err := b.write(ctx, it)
+	if it.Kind == history.ItemErasure && lacksRoom(err) {
+		err = b.writeInPlaceOfMarkers(ctx, it, err)
+	}
+	if isStorageFull(err) {
+		err = fmt.Errorf("%w: %w", history.ErrStorageFull, err)
+	}
 	if lacksRoom(err) {
 		err = fmt.Errorf("%w: %w", history.ErrBucketFull, err)
 	}
@@ -39,15 +45,6 @@ func (b *bucket) Write(ctx context.Context, it history.Item) error {
 		return fmt.Errorf("write to the key-value bucket %q: %w", b.name, err)
 	}
 	return nil
-}
-
-// lacksRoom reports whether NATS has refused a message at a limit of its stream, account or server.
-func lacksRoom(err error) bool {
-	code := errorCode(err)
-	if code == codeStoreFailed { // only the text tells a limit from a broken disk
-		return strings.Contains(err.Error(), "maximum bytes") || strings.Contains(err.Error(), "maximum messages")
-	}
-	return code == codeAccountFull || code == codeServerFull
 }
 
 func (b *bucket) write(ctx context.Context, it history.Item) error {
@@ -65,11 +62,14 @@ func (b *bucket) write(ctx context.Context, it history.Item) error {
 	b.writes++
 	b.hasWritten = true
 	id := b.writer + strconv.FormatUint(b.writes, 10)
-	head, err := b.prepare(ctx, it, id)
+	head, err := b.prepare(ctx, it, id, old)
 	if err != nil {
 		return err
 	}
 	number, err := b.commit(ctx, head, old.number)
+	if it.Data == nil && lacksRoom(err) {
+		return b.drop(ctx, it.ItemKey, old)
+	}
 	if errors.Is(err, history.ErrBehind) { // after any other error, the head may be stored
 		b.removeChunks(ctx, head.Header)
 	}
@@ -104,8 +104,8 @@ func (b *bucket) checkHead(ctx context.Context, key history.ItemKey) (message, e
 	return head, history.ErrBehind
 }
 
-// prepare returns an item's new head, and stores the chunks that it names.
-func (b *bucket) prepare(ctx context.Context, it history.Item, id string) (*nats.Msg, error) {
+// prepare returns the head that is to replace old, and stores the chunks that it names.
+func (b *bucket) prepare(ctx context.Context, it history.Item, id string, old message) (*nats.Msg, error) {
 	key := headKey(it.ItemKey)
 	if it.Data == nil {
 		head := b.newMarker(key, erasureAge)
@@ -119,6 +119,9 @@ func (b *bucket) prepare(ctx context.Context, it history.Item, id string) (*nats
 	size := b.chunkBytes(key)
 	if size <= 0 {
 		return nil, errors.New("max_payload or the stream's max_msg_size is too small")
+	}
+	if err := b.takeRoom(ctx, it.Kind, growth(key, len(packed), size, old)); err != nil {
+		return nil, err
 	}
 	if len(packed) <= size {
 		head.Data = packed

@@ -18,6 +18,8 @@ type MemoryBucket struct {
 	last       uint64 // the latest revision, which a restore does not take back
 	generation int    // counts restores
 	err        error
+	maxItems   int   // the most items that it takes, while full is set
+	full       error // see Fill
 }
 
 // value is a revision of an item. An erased one has no data.
@@ -68,6 +70,24 @@ func (m *MemoryBucket) Fail(err error) {
 	m.err = err
 }
 
+// Fill makes every Write that would exceed the present number of items return err, until it is
+// called with nil.
+func (m *MemoryBucket) Fill(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.full = err
+	m.maxItems = m.countLocked()
+}
+
+func (m *MemoryBucket) countLocked() (items int) {
+	for _, v := range m.values {
+		if v.data != nil {
+			items++
+		}
+	}
+	return items
+}
+
 // bucketHandle is one node's view of a MemoryBucket.
 type bucketHandle struct {
 	store      *MemoryBucket
@@ -112,6 +132,9 @@ func (h *bucketHandle) Write(ctx context.Context, it history.Item) error {
 	}
 	if it.Data == nil && stored.data == nil {
 		return nil
+	}
+	if m.full != nil && stored.data == nil && m.countLocked() >= m.maxItems {
+		return m.full
 	}
 	m.last++
 	m.values[it.ItemKey] = value{m.last, bytes.Clone(it.Data)}
