@@ -43,7 +43,8 @@ The checks aep, aepws, sync and firehose report what a client without a token
 reaches at this address; pass the public URL to see what outsiders see. With
 the admin listener, doctor also reports evicted sessions, dropped events and the
 expiry of the relay's own certificates. With that listener, or a token that may
-operate the whole relay, it reports each file or key set that fails to reload.
+operate the whole relay, it reports each file or key set that fails to reload,
+each withheld fleet, and a history.db that the relay does not use.
 
 Through the admin listener, it also warns of what slows the relay now: stalled
 readers, a held fleet, a busy loop, slow commits, a history much shorter than its

@@ -272,6 +272,15 @@ groups:
           summary: "New fleets are refused. Raise max_fleets in the access file."
           description: "sluice_fleets_refused_total: Requests refused because their fleet would exceed max_fleets."
 
+      - alert: SluiceFleetWithheld
+        expr: 'sluice_fleets_withheld > 0'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A fleet gets 503, because the relay has missed its erasure. Run sluice doctor."
+          description: "sluice_fleets_withheld: Fleets that get 503, because this node may hold data from before their name was erased."
+
       - alert: SluiceActiveSessionsEvicted
         expr: 'increase(sluice_sessions_returned_total[10m]) > 0'
         for: 0m

@@ -138,6 +138,10 @@ var alerts = []alert{
 	},
 	nearLimit("FleetsNearLimit", "sluice_fleets", "sluice_fleets_limit", "The relay has over 80% of its fleets. Raise max_fleets in the access file."),
 	rising("FleetsFull", critical, "sluice_fleets_refused_total", "New fleets are refused. Raise max_fleets in the access file."),
+	{
+		"FleetWithheld", critical, "2m", `sluice_fleets_withheld > 0`, "A fleet gets 503, because the relay has missed its erasure. Run sluice doctor.",
+		`sluice_fleets_withheld`, "0+0x19 1", "1+0x20",
+	},
 	rising("ActiveSessionsEvicted", warning, "sluice_sessions_returned_total", "Sessions are evicted while still in use."),
 	{
 		"CommitsSlow", warning, "10m", `rate(sluice_store_commit_seconds_total[5m]) / rate(sluice_store_commits_total[5m]) > 0.5`,

@@ -58,6 +58,8 @@ func (s *Snapshot) Metrics() report.Metrics {
 	for kind, failing := range s.ReloadFailing {
 		m.Gauge("sluice_reload_failing", "1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0.", failing, "kind", kind)
 	}
+	m.Gauge("sluice_fleets_withheld", "Fleets that get 503, because this node may hold data from before their name was erased.", len(s.Storage.Withheld))
+	m.Gauge("sluice_history_unused", "1 while the data directory has a history.db that this relay does not use, otherwise 0.", len(s.Storage.UnusedFiles) > 0)
 	for _, i := range s.Issuers {
 		m.Gauge("sluice_issuer_keys", "Signing keys of an issuer that the relay can use.", i.Keys, "issuer", i.Issuer)
 		m.Gauge("sluice_issuer_keys_failing", "1 if the latest attempt to fetch or read an issuer's keys failed, otherwise 0.", i.Err != nil, "issuer", i.Issuer)

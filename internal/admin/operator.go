@@ -52,7 +52,11 @@ func (s *Server) operated(next operatorHandler) http.HandlerFunc {
 
 // serveWithGrant calls next if the request's token may operate (R680).
 func (s *Server) serveWithGrant(w http.ResponseWriter, r *http.Request, next operatorHandler) {
-	switch g, err := s.authenticate(r); {
+	g, err := s.authenticate(r)
+	if err == nil {
+		err = s.cfg.Auth.Withheld(g.Fleet)
+	}
+	switch {
 	case errors.Is(err, auth.ErrBusy):
 		writeUnavailable(w, err)
 	case err != nil:

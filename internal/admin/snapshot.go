@@ -72,6 +72,7 @@ type Snapshot struct {
 
 	// ReloadFailing says for each kind of watched file whether it fails to load.
 	ReloadFailing map[string]bool
+	Storage       Storage
 
 	// Slowest lists the consumers with the largest backlogs, in any order. The
 	// source bounds the list; at most 100 are shown.

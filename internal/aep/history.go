@@ -51,6 +51,14 @@ func (r *running) restore(ctx context.Context) error {
 	return nil
 }
 
+// UnusedFile implements surface.Abandoner.
+func (m *Module) UnusedFile(served bool) string {
+	if served && m.Commits() {
+		return ""
+	}
+	return historystore.FileName
+}
+
 // readers returns how many reads for consumers run at once: on half of the cores.
 func (r *running) readers() int { return max(r.host.Cores/2, 1) }
 

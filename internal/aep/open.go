@@ -55,7 +55,7 @@ type running struct {
 // Open implements surface.Module.
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	r := m.attach(h)
-	hooks := surface.Hooks{Start: r.start, Busy: r.Busy, Trim: r.fitMemory}
+	hooks := surface.Hooks{Start: r.start, Busy: r.Busy, Trim: r.fitMemory, FindFleet: r.findFleet}
 	if m.Push {
 		r.push = push.New(r.Hub(), push.Config{Hosts: m.PushHosts, Roots: h.Roots, DataDir: h.DataDir})
 		hooks.EraseFleet = r.push.EraseFleet
@@ -75,6 +75,14 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 		}
 	}
 	return r, hooks, nil
+}
+
+// findFleet implements surface.Hooks.FindFleet.
+func (r *running) findFleet(fleet string, until time.Time) (place string, err error) {
+	if r.push != nil && r.push.HoldsFleet(fleet, until) {
+		return push.FileName, nil
+	}
+	return r.FindFleet(fleet, until)
 }
 
 // Off implements surface.Dormant. Dashboards expect these metrics of every relay.

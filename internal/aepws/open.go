@@ -63,7 +63,14 @@ func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, 
 		h.Log.Info("event log opened", "path", path, "events", s.Log.Events, "newest", s.Log.Newest)
 	}
 	r.Attach(h.Workers, h.Jobs)
-	return r, surface.Hooks{Refusals: r.Refusals, EraseFleet: r.eraseFleet}, nil
+	return r, surface.Hooks{Refusals: r.Refusals, EraseFleet: r.eraseFleet, FindFleet: r.findFleet}, nil
+}
+
+func (r *running) findFleet(fleet string, until time.Time) (place string, err error) {
+	if found, err := r.log.HoldsFleet(fleet, until); !found {
+		return "", err
+	}
+	return fileName, nil
 }
 
 func (r *running) eraseFleet(fleet string, at time.Time) (finish func() error) {

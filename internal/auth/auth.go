@@ -29,8 +29,9 @@ var ErrNoToken = errors.New("no token given: authentication cannot be turned off
 // and allows everything. Any goroutine; not to be copied.
 type Auth struct {
 	// Immutable once the relay serves.
-	open     *Grant          // openGrant, counted for its fleet; nil in the zero value
-	capacity func() Capacity // see SetCapacity
+	open        *Grant          // openGrant, counted for its fleet; nil in the zero value
+	capacity    func() Capacity // see SetCapacity
+	withholding *Withholding    // nil until StartWithholding
 
 	mu sync.Mutex
 	// Guarded by mu.

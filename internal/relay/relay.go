@@ -60,13 +60,16 @@ type Relay struct {
 	// Set by Run, before it shuts down.
 	admin *admin.Server
 
-	erasures erasures // has its own lock
+	// Each has its own lock.
+	erasures    erasures
+	withholding *auth.Withholding
 
 	// Atomic.
-	draining  atomic.Bool
-	closing   atomic.Bool // the shutdown delay is over
-	dropping  atomic.Bool // the drain time is nearly over
-	listening atomic.Bool
+	draining    atomic.Bool
+	closing     atomic.Bool // the shutdown delay is over
+	dropping    atomic.Bool // the drain time is nearly over
+	listening   atomic.Bool
+	unusedFiles atomic.Pointer[[]string]
 
 	failure   chan error // the first one that a surface reports
 	hurry     chan struct{}
@@ -99,7 +102,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 		cfg: cfg, log: log, budget: newInputBudget(cfg.Memory, surface.InputBytes), closeRate: closeRate,
 		served: make(chan struct{}), hurry: make(chan struct{}), failure: make(chan error, 1),
 	}
-	r.files = &watch.Watcher{Log: log, Reloaded: r.noteReload}
+	r.files = &watch.Watcher{Log: log, Reloaded: r.afterReload}
 	r.beating = sync.OnceValue(r.startBeat)
 	for _, warning := range cfg.Warnings {
 		log.Warn(warning)
@@ -114,11 +117,13 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 	if err != nil {
 		return nil, r.abandon(err)
 	}
+	r.findUnusedFiles()
 	r.makeRoutes()
 	r.memory = newMemoryWatch(r)
 	r.monitor = monitor.New(monitor.Config{
 		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: r.budget.LimitBytes(), MemoryUse: r.memory.status,
 		Responses: r.routes.responses, Sources: sources, Files: r.files, Doors: r.doors.stats, Drain: r.drainStatus,
+		Storage: r.storage,
 	})
 	r.memory.start()
 	return r, nil
@@ -139,6 +144,7 @@ func (r *Relay) makeHost(version string) error {
 	if err != nil {
 		return err
 	}
+	r.withholding = access.auth.StartWithholding()
 	events := stream.NewLog(windowEntries, c.WindowBytes())
 	r.host = surface.Host{
 		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
@@ -174,6 +180,7 @@ func (r *Relay) listen(ctx context.Context) error {
 			return r.abandon(err)
 		}
 	}
+	r.startWithholding()
 	if err := r.server.Listen(); err != nil {
 		return r.abandon(r.explainListen(err))
 	}
@@ -204,6 +211,7 @@ func (r *Relay) Start() (err error) {
 	go r.reclaim()
 	go r.watchCapacity()
 	go r.watchErasures()
+	go r.watchUnusedFiles()
 	if r.doors.acme != nil {
 		go r.runACME()
 	}

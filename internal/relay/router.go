@@ -118,6 +118,8 @@ func (r *Relay) serveOwn(x *serve.Exchange) {
 		r.serveAbout(x)
 	case isProbe(x.Head, "/readyz") && r.wantsReloads(x):
 		r.serveReloads(x)
+	case isProbe(x.Head, "/readyz") && r.wantsStorage(x):
+		r.serveStorage(x)
 	case isProbe(x.Head, "/readyz"):
 		r.serveReady(x)
 	default:

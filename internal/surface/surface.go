@@ -18,7 +18,7 @@ import (
 )
 
 // Module is a surface that is not running yet. It may also implement [Checker],
-// [Storer], [Needy], [Dormant] and [PathMasker].
+// [Storer], [Needy], [Abandoner], [Dormant] and [PathMasker].
 type Module interface {
 	// Name is the surface's name in SLUICE_SURFACES, metrics and logs.
 	Name() string
@@ -55,6 +55,13 @@ type Storer interface {
 type Committer interface {
 	// Commits reports whether its settings make it do so.
 	Commits() bool
+}
+
+// Abandoner is a Module whose settings may leave an earlier run's file unused.
+type Abandoner interface {
+	// UnusedFile returns that file's name in the data directory, or "". served reports
+	// whether the surface is enabled.
+	UnusedFile(served bool) string
 }
 
 // Dormant is a Module that has something to report even while it is not served.
@@ -158,6 +165,9 @@ type Hooks struct {
 	// EraseFleet stops serving what a fleet has stored up to a time, without blocking. finish
 	// removes that from the disk, and is called until it succeeds. A start repeats both.
 	EraseFleet func(fleet string, at time.Time) (finish func() error)
+	// FindFleet returns where the surface holds data that a fleet has stored up to a time, or ""
+	// (R3921). It blocks. Whoever takes in older data afterwards must tell auth.Auth.NoteData.
+	FindFleet func(fleet string, until time.Time) (place string, err error)
 	// About is a sentence for the page /about.
 	About string
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -186,6 +188,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"drain", d.checkDrain},
 		{"certificate", d.checkCertificates},
 		{"reloads", d.checkReloads},
+		{"storage", d.checkStorage},
 		{"history", d.ifAEP(d.checkHistory)},
 		{"evictions", d.ifAEP(d.checkEvictions)},
 		{"events", d.ifAEP(d.checkEvents)},
@@ -203,7 +206,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 // port refuses us: an overloaded relay does that, and its container has no token (R2828).
 var adminChecks = []string{
 	"admin", "readers", "catch-up", "fleets", "loops", "commits", "checkpoint", "memory",
-	"backlog", "drain", "certificate", "history", "evictions", "events",
+	"backlog", "drain", "certificate", "storage", "history", "evictions", "events",
 }
 
 // run makes one check and reports it.
@@ -342,6 +345,8 @@ func adviceBusy(reason string) string {
 		return "raise SLUICE_MAX_CONNS, or close unused connections"
 	case strings.Contains(reason, "too many open files"):
 		return adviceDescriptors
+	case strings.Contains(reason, auth.ErrWithheld.Error()):
+		return admin.WithheldAdvice
 	}
 	return adviceUnready
 }

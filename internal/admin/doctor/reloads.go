@@ -67,22 +67,27 @@ func (d *doctor) checkReloads(ctx context.Context) finding {
 
 // askReloads asks the relay itself, which also gives the causes (R1514).
 func (d *doctor) askReloads(ctx context.Context) (failing []admin.FailedReload, known bool) {
-	if d.Relay.Token == "" {
+	var list admin.Reloads
+	if !d.askAsOperator(ctx, admin.ReloadsQuery, &list) {
 		return nil, false
+	}
+	return list.Failing, list.Failing != nil
+}
+
+// askAsOperator decodes what /readyz tells an operator, and reports whether the relay gave that.
+func (d *doctor) askAsOperator(ctx context.Context, query string, answer any) bool {
+	if d.Relay.Token == "" {
+		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	request, err := d.Relay.Request(ctx, http.MethodGet, "/readyz", nil, nil)
 	if err != nil {
-		return nil, false
+		return false
 	}
-	request.URL.RawQuery = admin.ReloadsQuery
+	request.URL.RawQuery = query
 	a, err := d.do(request)
-	var list admin.Reloads
-	if err != nil || a.status != http.StatusOK || json.Unmarshal(a.body, &list) != nil {
-		return nil, false
-	}
-	return list.Failing, list.Failing != nil
+	return err == nil && a.status == http.StatusOK && json.Unmarshal(a.body, answer) == nil
 }
 
 // reloadsIn returns the failures that the metrics show.

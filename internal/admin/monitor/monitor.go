@@ -51,6 +51,7 @@ type Config struct {
 	Doors      func() admin.Doors
 	Drain      func() admin.Drain
 	MemoryUse  func() admin.Memory
+	Storage    func() admin.Storage
 }
 
 // Monitor implements the sources of package admin.

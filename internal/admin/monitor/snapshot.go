@@ -102,7 +102,8 @@ func (m *Monitor) base() *admin.Snapshot {
 			Open: netloop.OpenDescriptors(), Limit: limits.Descriptors, Reserve: limits.Reserve, Conns: limits.Conns,
 		},
 		AcceptOverflows: m.Server.Overflows().Count, Drain: m.Drain(), Recent: m.recent(), Memory: m.MemoryUse(),
-		Unsent: admin.NewHistogram(admin.UnsentBounds), Lag: admin.NewHistogram(admin.LagBounds),
+		Storage: m.Storage(),
+		Unsent:  admin.NewHistogram(admin.UnsentBounds), Lag: admin.NewHistogram(admin.LagBounds),
 	}
 	s.Surfaces.Refusals(map[string]int64{
 		"cap": refused.Cap, "descriptors": refused.Descriptors, "failed": refused.Failed,

@@ -78,6 +78,8 @@ With - as FILE, it reads standard input, gzipped or not. A backup that is not
 whole changes nothing.
 
 Events stored since the backup are lost, and sessions deleted since then return.
+So do fleets that were erased since; the command names them if it can still read
+the file that it replaces.
 The history gets a new boot ID, and consumers that resume are told of the gap.
 For a cluster, use "nats stream restore".`
 
@@ -260,6 +262,7 @@ func (a *app) backUp(ctx context.Context, cmd *cli.Command, path, backup string)
 }
 
 func (a *app) restore(ctx context.Context, cmd *cli.Command, path, backup string) (err error) {
+	erased, unreadable := historystore.ErasuresOf(path)
 	var boot string
 	if backup == "-" {
 		backup = "standard input"
@@ -273,6 +276,7 @@ func (a *app) restore(ctx context.Context, cmd *cli.Command, path, backup string
 		return err
 	}
 	_, err = fmt.Fprintf(a.Stdout, "Restored %s from %s. Its new boot ID is %s.\n", client.Clean(path), client.Clean(backup), boot)
+	a.reportLostErasures(path, erased, unreadable)
 	return err
 }
 

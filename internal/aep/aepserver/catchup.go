@@ -1,6 +1,7 @@
 package aepserver
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -48,6 +49,8 @@ func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 
 // Serve implements serve.Handler.
 func (p *parkedStream) Serve(x *serve.Exchange) {
+	// Catching up may have brought the events of the fleet's former owner.
+	p.err = cmp.Or(p.err, p.s.cfg.Auth.Withheld(p.grant.Fleet))
 	switch ended := p.s.cfg.Auth.Ended(p.grant, x.Now()); {
 	case ended != nil:
 		refuseToken(x, ended, true)

@@ -96,7 +96,7 @@ func (s *Surface) holdsFleet(name string) (bool, error) {
 	s.store.CatchUp(func(err error) { caughtUp <- err })
 	err := <-caughtUp
 	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
-	return isCounted || s.hub.Find(name) != nil, err
+	return isCounted || s.hub.Find(name) != nil || s.isWithheld(name), err
 }
 
 func answerErasure(x *serve.Exchange, body []byte, err error) {

@@ -17,6 +17,9 @@ import (
 func (k *socket) EndIfRevoked() {
 	why, err := k.s.accessEnded(k.grant, k.fleet, k.peer.Now())
 	if err == nil {
+		if k.s.isWithheld(k.grant.Fleet) {
+			k.closeWith(1013, reasonReset, serve.CloseTimeout, k.stopDelivery(reasonReset, auth.ErrWithheld.Error()))
+		}
 		return
 	}
 	k.s.cut(k.peer, "websocket", why)
@@ -29,6 +32,9 @@ func (k *socket) EndIfRevoked() {
 func (st *eventStream) EndIfRevoked() {
 	why, err := st.s.accessEnded(st.grant, st.fleet, st.peer.Now())
 	if err == nil {
+		if st.s.isWithheld(st.grant.Fleet) {
+			st.endWith(reasonReset)
+		}
 		return
 	}
 	st.s.cut(st.peer, "sse", why)
@@ -45,6 +51,12 @@ func (s *Surface) accessEnded(g *auth.Grant, f *hub.Fleet, now time.Time) (why s
 		return tokenFault(err), err
 	}
 	return "", nil
+}
+
+// isWithheld reports whether the node is known to hold data of a fleet's former owner. The
+// fleet's connections then end as for a reset, after which all clients try again (R3923).
+func (s *Surface) isWithheld(fleet string) bool {
+	return errors.Is(s.cfg.Auth.Withheld(fleet), auth.ErrWithheld)
 }
 
 // endWith drops queued events and ends the stream with a comment.

@@ -121,7 +121,7 @@ func (s *Surface) servePrivate(x *serve.Exchange, handle routeHandler, grant *au
 	}
 	switch h := x.Head; {
 	case errors.Is(err, auth.ErrBusy):
-		// The token could not be checked now. A 401 would make the client give it up.
+		// The token could not be checked now, or its fleet is withheld. A 401 would make the client give it up.
 		s.retryLater(x, 503, err.Error())
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).

@@ -179,6 +179,11 @@ func (s *Surface) ReadsHeld() func(fleet string) { return s.hub.HeldNoter(hub.He
 // before serving. The surface needs a journal too.
 func (s *Surface) Join(c control.Cluster) { s.router.Join(c) }
 
+// FindFleet implements surface.Hooks.FindFleet for the events and what is derived from them.
+func (s *Surface) FindFleet(fleet string, until time.Time) (place string, err error) {
+	return s.store.FindFleet(fleet, until)
+}
+
 // Tick must be called every second.
 func (s *Surface) Tick() { s.store.Tick() }
 

@@ -12,7 +12,7 @@ import (
 
 var errRepeatedToken = errors.New("the Authorization header or the access_token parameter is repeated with another token")
 
-// authenticate returns the grant of a request's token (R40).
+// authenticate returns the grant of a request's token (R40), unless its fleet is withheld (R3921).
 func (s *Surface) authenticate(x *serve.Exchange) (*auth.Grant, error) {
 	h := x.Head
 	header, ok := h.Authorization()
@@ -20,7 +20,14 @@ func (s *Surface) authenticate(x *serve.Exchange) (*auth.Grant, error) {
 		return nil, errRepeatedToken
 	}
 	token, _ := http1.QueryValue(h.RawQuery, "access_token")
-	return s.cfg.Auth.Authenticate(header, token, x.Now())
+	grant, err := s.cfg.Auth.Authenticate(header, token, x.Now())
+	if err == nil {
+		err = s.cfg.Auth.Withheld(grant.Fleet)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return grant, nil
 }
 
 // tokenFault returns the code by which clients tell why a token is not valid.

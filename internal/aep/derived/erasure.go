@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // ApplyErasures drops the fleets of whose erasure the journal has learned since the last call
@@ -21,6 +23,11 @@ func (d *State) ApplyErasures(disconnect func(*hub.Fleet)) {
 		d.hub.EraseFleet(name, time.UnixMilli(e.Millis), disconnect)
 		delete(d.dropped, name)
 		delete(d.adopted, name)
+	}
+	for name := range d.erased {
+		if _, isKept := known[name]; !isKept { // the file was copied back, and has the fleet again
+			d.hub.Auth.NoteErasure(name, time.Time{})
+		}
 	}
 	d.erased = known
 }
@@ -60,4 +67,26 @@ func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) 
 		return isUnknown
 	})
 	return incomplete
+}
+
+// HasSummaryUpTo reports whether a fleet has a summary that was last written up to a time in
+// Unix milliseconds. Any goroutine may call it. It blocks.
+func (d *State) HasSummaryUpTo(f *hub.Fleet, millis int64) (found bool, err error) {
+	// A summary moves from memory through the spilled items to the catalog. In that order, none is missed.
+	f.Summaries.Each(&aep.Filter{}, false, func(w summary.LastWrite) { found = found || w.Millis <= millis })
+	isOld := func(it history.Item) bool { return it.Millis <= millis }
+	if found || slices.ContainsFunc(f.Summaries.Spilled(), isOld) {
+		return true, nil
+	}
+	catalog := d.catalog.Load()
+	if catalog == nil {
+		return false, nil
+	}
+	for class := range uint8(history.Classes) {
+		oldest, err := (*catalog).Oldest(f.Name, class, history.Cursor{}, catalogPage)
+		if err != nil || slices.ContainsFunc(oldest, isOld) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }

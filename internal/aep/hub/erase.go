@@ -66,6 +66,25 @@ func (h *Hub) EraseFleet(name string, at time.Time, disconnect func(*Fleet)) {
 	for _, hook := range hooks {
 		hook(Erasure{Name: name, At: at, Fleet: f})
 	}
+	h.Auth.NoteErasure(name, at) // last, because a withheld fleet is served from here on
+}
+
+// FirstStored returns when the earliest event that the fleet has taken in was stored, in Unix
+// milliseconds, or 0. It knows nothing of what a checkpoint has brought.
+func (f *Fleet) FirstStored() int64 { return f.firstStored.Load() }
+
+// NoteStored precedes a run of events that were stored at a time. It reports whether they are
+// the earliest so far.
+func (f *Fleet) NoteStored(millis int64) bool {
+	for {
+		first := f.firstStored.Load()
+		if first != 0 && first <= millis {
+			return false
+		}
+		if f.firstStored.CompareAndSwap(first, millis) {
+			return true
+		}
+	}
 }
 
 // removeLocked undoes addLocked, and returns the fleet or nil.

@@ -42,6 +42,7 @@ type Fleet struct {
 	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
 	placed        atomic.Bool   // it counts towards max_fleets
 	erased        atomic.Bool
+	firstStored   atomic.Int64 // see FirstStored
 
 	// How far its state may still grow; see holdLargest.
 	totalsBound, summariesBound stateBound

@@ -105,4 +105,5 @@ func (f *Fleet) dropSessions() {
 	f.Buffers.Clear()
 	f.IDs.clear()
 	f.Summaries.Clear()
+	f.firstStored.Store(0)
 }

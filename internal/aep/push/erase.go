@@ -34,6 +34,17 @@ func (s *Service) EraseFleet(fleet string, at time.Time) (finish func() error) {
 	}
 }
 
+// HoldsFleet reports whether EraseFleet would remove a device whose token is still valid.
+func (s *Service) HoldsFleet(fleet string, until time.Time) bool {
+	for _, d := range s.devicesOf(fleet) {
+		h := s.holderOf(d)
+		if h.grant != nil && h.Grant.Fleet == fleet && h.Renewed.UnixMilli() <= until.UnixMilli() {
+			return true
+		}
+	}
+	return false
+}
+
 // sweep removes what killed saves have left, which may list erased devices. Once is enough,
 // and a start repeats every erasure.
 func (f *file) sweep() error {

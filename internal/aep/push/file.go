@@ -59,7 +59,7 @@ func (s *Service) load() {
 		s.hub.Log.Warn("cannot read the devices for notifications; until that succeeds, new ones will not outlive a restart", "error", err)
 		return
 	}
-	s.addStored(stored)
+	s.addStored(stored, false)
 }
 
 // loadAgain reports whether it has read a file that was unreadable (R3080).
@@ -75,7 +75,7 @@ func (s *Service) loadAgain() bool {
 		return false // load has warned
 	}
 	s.hub.Log.Info("the devices for notifications can be read again")
-	s.addStored(stored)
+	s.addStored(stored, true)
 	return true
 }
 
@@ -95,8 +95,9 @@ func (f *file) readLocked() (stored storedFile, err error) {
 	return stored, err
 }
 
-// addStored adds the file's devices to those in memory, which are newer.
-func (s *Service) addStored(stored storedFile) {
+// addStored adds the file's devices to those in memory, which are newer. isLate says that the
+// relay has already searched its data for fleets to withhold.
+func (s *Service) addStored(stored storedFile, isLate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ended = storedMemory(append(stored.Gone, s.ended...))
@@ -113,6 +114,9 @@ func (s *Service) addStored(stored storedFile) {
 			s.hub.Log.Warn("a stored device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
 			s.version++
 			continue
+		}
+		if isLate {
+			s.hub.Auth.NoteData(r.Grant.Fleet, FileName, r.Renewed)
 		}
 		d := newDevice(r, entry.Since)
 		d.told = storedMemory(entry.Told)

@@ -12,7 +12,7 @@ import (
 type holder struct {
 	*registration
 	grant     *auth.Grant // nil if the device has ended
-	unchecked bool        // the token's issuer has no keys yet
+	unchecked bool        // the token's issuer has no keys yet, or its fleet is withheld (R3921)
 }
 
 // holderOf removes a device whose token has ended (R2204).
@@ -32,6 +32,9 @@ func (s *Service) holderOf(d *device) holder {
 		s.hub.Log.Info("a device gets no more notifications", "reason", err, "grant", r.Grant.Name, "fleet", r.Grant.Fleet)
 	} else if r.Grant != nameOf(g) {
 		r = s.rename(d, r, nameOf(g))
+	}
+	if err == nil {
+		err = s.hub.Auth.Withheld(g.Fleet)
 	}
 	return holder{r, g, err != nil}
 }

@@ -74,6 +74,7 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *Submission) (n int, full bool
 	if sub.Fleet.Erased() {
 		return 0, false, ErrErased
 	}
+	m.beforeIngest(sub.Fleet)
 	var deadline time.Time
 	if len(sub.Events) > clockEvents {
 		deadline = l.Now().Add(loop.PassBudget)

@@ -40,6 +40,7 @@ type applied struct {
 // until Restored, or they would receive the read-back as live events.
 func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
+	k.s.hub.Auth.ForgetChecks()
 	k.endPeers(func(*auth.Grant, bool) bool { return true })
 	k.s.hub.DropSessions()
 	k.s.setBoot(state.Boot)
@@ -51,6 +52,7 @@ func (k *sink) Reset(state history.State) {
 
 // SyncBucket implements history.Deriver.
 func (k *sink) SyncBucket(ctx context.Context, bucket history.Bucket, urgent bool) error {
+	defer k.afterBucket()
 	return k.derived.SyncBucket(ctx, bucket, urgent)
 }
 
@@ -108,6 +110,7 @@ func (k *sink) Skipped(end history.Cursor) {
 func (k *sink) Restored() {
 	k.derived.Restored()
 	k.s.restoring.Store(false)
+	k.s.hub.Auth.ForgetChecks() // they have failed meanwhile, and are due now
 }
 
 // endPeers ends some streams and sockets, and waits for that.
@@ -142,7 +145,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
 	k.derived.BeforeBatch(records[0].After)
-	var f *hub.Fleet
+	var f, noted *hub.Fleet
 	for i := range records {
 		r := &records[i]
 		k.derived.BeforeRecord(r)
@@ -183,6 +186,10 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			continue
 		}
 		if r.Kind == history.KindEvent {
+			if noted != f { // a batch has one time
+				noted = f
+				k.beforeEvents(f, r.After.Time)
+			}
 			// If the session's summary has left memory, the event would begin a second one,
 			// and usage that the twin has reported would count again.
 			k.derived.RecallWithTwin(f, ev)

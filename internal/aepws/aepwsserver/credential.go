@@ -67,6 +67,9 @@ func (k *socket) prove(token string, in *input) bool {
 			err = k.s.tokens.Ended(g, k.conn.Now()) // a reload may have come between
 		}
 	}
+	if err == nil {
+		err = k.s.tokens.Withheld(g.Fleet)
+	}
 	switch unusable := checkUsable(g); {
 	case errors.Is(err, auth.ErrBusy):
 		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error()})
@@ -109,9 +112,11 @@ func credentialOf(p proof) credential {
 	return 0
 }
 
-// EndIfRevoked implements serve.RevocableHandler (B7, B69).
+// EndIfRevoked implements serve.RevocableHandler (B7, B69, R3923).
 func (k *socket) EndIfRevoked() {
 	if err := k.s.tokens.Ended(k.grant, k.conn.Now()); err != nil {
 		k.step(&input{kind: inRevoked, message: err.Error()})
+	} else if k.grant != nil && errors.Is(k.s.tokens.Withheld(k.grant.Fleet), auth.ErrWithheld) {
+		k.step(&input{kind: inInternalFault, message: auth.ErrWithheld.Error()}) // its client tries again
 	}
 }

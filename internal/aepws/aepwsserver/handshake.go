@@ -30,6 +30,9 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		return
 	}
 	grant, err := s.authenticate(h, x.Loop().Now())
+	if err == nil && grant != nil {
+		err = s.tokens.Withheld(grant.Fleet)
+	}
 	unusable := checkUsable(grant)
 	repeated := http1.RepeatedQuery(h.RawQuery, "access_token", "session_id")
 	switch {

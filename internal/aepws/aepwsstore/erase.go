@@ -38,8 +38,7 @@ func (l *Log) EraseFleet(fleet string, until time.Time) error {
 	if err := l.Refresh(); err != nil || l.opened.Load() == nil {
 		return err
 	}
-	prefix := tenantColumn(fleet, "")
-	args := []any{prefix, slices.Concat(prefix, []byte(fleetMark)), until.UnixMilli(), maxFoundRows}
+	args := fleetArgs(fleet, until, maxFoundRows)
 	if err := l.eraseRows(selectFleetEvents, args, (*writer).blank); err != nil {
 		return err
 	}
@@ -47,6 +46,25 @@ func (l *Log) EraseFleet(fleet string, until time.Time) error {
 		return err
 	}
 	return l.sweepWAL()
+}
+
+// HoldsFleet reports whether EraseFleet would find anything. It blocks.
+func (l *Log) HoldsFleet(fleet string, until time.Time) (bool, error) {
+	if err := l.Refresh(); err != nil || l.opened.Load() == nil {
+		return false, err
+	}
+	for _, query := range []string{selectFleetEvents, selectFleetDead} {
+		if numbers, err := l.findRows(query, fleetArgs(fleet, until, 1)); err != nil || len(numbers) > 0 {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// fleetArgs returns the arguments of ofFleet.
+func fleetArgs(fleet string, until time.Time, limit int) []any {
+	prefix := tenantColumn(fleet, "")
+	return []any{prefix, slices.Concat(prefix, []byte(fleetMark)), until.UnixMilli(), limit}
 }
 
 // sweepWAL removes the old pages of an erasure that was killed after its commit, for which no

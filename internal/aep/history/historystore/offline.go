@@ -175,6 +175,21 @@ func RestoreFrom(r io.Reader, path string) (boot string, err error) {
 	})
 }
 
+// ErasuresOf returns when each fleet was last erased from the log at path.
+func ErasuresOf(path string) (map[string]time.Time, error) {
+	f, err := OpenFile(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	all, err := erasuresAfter(f.c, 0)
+	times := map[string]time.Time{}
+	for fleet, e := range all {
+		times[fleet] = time.UnixMilli(e.Millis).UTC()
+	}
+	return times, err
+}
+
 // checkReceived reads all of a file, because no copy of its rows has shown that it is sound.
 func checkReceived(part string) error {
 	c, err := sqldb.Open(sqldb.Source(part, busyTimeout) + "&immutable=1")

@@ -1,0 +1,123 @@
+package erasing
+
+import (
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+)
+
+// link carries a node's connections to NATS. While it is locked, their bytes wait.
+type link struct {
+	sync.RWMutex
+	url string
+}
+
+func newLink(t *testing.T, nats string) *link {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	fixture.NoError(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	l := &link{url: "nats://" + listener.Addr().String()}
+	go func() {
+		for {
+			near, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", strings.TrimPrefix(nats, "nats://"))
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			go l.carry(near, far)
+			go l.carry(far, near)
+		}
+	}()
+	return l
+}
+
+func (l *link) carry(from, to net.Conn) {
+	defer to.Close()
+	for buf := make([]byte, 32<<10); ; {
+		n, err := from.Read(buf)
+		l.RLock()
+		_, _ = to.Write(buf[:n]) // the other direction notices a failure
+		l.RUnlock()
+		if err != nil {
+			return
+		}
+	}
+}
+
+// cut stops the link until heal is called.
+func (l *link) cut(t *testing.T) (heal func()) {
+	l.Lock()
+	heal = sync.OnceFunc(l.Unlock)
+	t.Cleanup(heal)
+	return heal
+}
+
+func startLinkedNodes(t *testing.T) (good, lonely *node, l *link) {
+	nats := natstest.Start(t, 1).URL()
+	l = newLink(t, nats)
+	good = newNode(t, withHistory, "SLUICE_CLUSTER="+nats).start(program)
+	lonely = newNode(t, withHistory, "SLUICE_CLUSTER="+l.url).start(program)
+	return good, lonely, l
+}
+
+// Covers R3920, R3921, R3924.
+func TestANodeThatIsCutOffWithholdsUntilItHasTheErasure(t *testing.T) {
+	t.Parallel()
+	good, lonely, l := startLinkedNodes(t)
+	lonely.publish("acme", formerMark)
+	lonely.fillOwnFiles("acme", formerMark)
+	heal := l.cut(t)
+	erased := good.eraseAt()
+	good.reloadErased(erased)
+	good.publish("acme", nextMark)
+	lonely.reloadErased(erased)
+	fixture.WantStatusText(t, "while it is cut off", lonely.do("acme", "GET /sessions", ""), 503, "name was erased")
+	lonely.awaitLog("a fleet is withheld, because")
+
+	heal()
+	poll.Until(t, "the next customer's sessions", func() bool {
+		list := string(lonely.do("acme", "GET /sessions", "").Body)
+		if strings.Contains(list, formerMark) {
+			t.Fatalf("the next owner got %s", list)
+		}
+		return strings.Contains(list, nextMark+"-session")
+	})
+	lonely.wantMarks("acme", nextMark)
+	lonely.awaitLog("a withheld fleet is served again")
+}
+
+// The node holds nothing when it checks, and gets the former customer's events afterwards.
+//
+// Covers R3922.
+func TestLateEventsDoNotReachTheNextOwner(t *testing.T) {
+	t.Parallel()
+	good, lonely, l := startLinkedNodes(t)
+	heal := l.cut(t)
+	good.publish("acme", formerMark)
+	lonely.reloadErased(good.eraseAt())
+	poll.Until(t, "the check", func() bool { return lonely.do("acme", "GET /.well-known/aep", "").Status == 200 })
+	stream := lonely.open("acme", "/stream")
+
+	heal()
+	for {
+		b, err := stream.Next(poll.Patience)
+		fixture.NoError(t, err)
+		if strings.Contains(b.Raw, formerMark) {
+			t.Fatalf("the next owner got %s", b.Raw)
+		}
+		if strings.Contains(b.Raw, ": history-reset") {
+			break
+		}
+	}
+	lonely.awaitServed()
+	lonely.wantMarks("acme")
+}
