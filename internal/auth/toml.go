@@ -15,9 +15,6 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// errSyntax replaces the parser's messages, which can quote the input.
-var errSyntax = errors.New("not valid TOML: check for a missing quote or bracket, or a repeated key or table")
-
 // document is a TOML file that is being read. It keeps the first error. Errors
 // quote neither values nor unknown keys, since either can be a misplaced token.
 type document struct {
@@ -39,7 +36,9 @@ func parseTOML(text []byte) table {
 	if err := toml.Unmarshal(text, &root.values); err != nil {
 		root.values, root.doc.err = nil, errSyntax
 		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
-			root.doc.line, _ = at.Position()
+			line, column := at.Position()
+			root.doc.line = line
+			root.doc.err = syntaxError(text, line, column)
 		}
 		return root
 	}
