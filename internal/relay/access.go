@@ -104,6 +104,7 @@ func (l *accessLoader) loadAccess(texts [][]byte, cause watch.Cause) (attrs []an
 	if cause == watch.Changed && endsInsideTable(texts[0], l.accessText) {
 		return nil, errTruncated
 	}
+	old := l.access
 	if attrs, err = l.apply(l.tokens, access); err != nil && l.refused != nil {
 		attrs, err = l.apply(l.refused, access)
 	}
@@ -112,6 +113,7 @@ func (l *accessLoader) loadAccess(texts [][]byte, cause watch.Cause) (attrs []an
 	}
 	l.accessText = texts[0]
 	l.warn(access.Doubts(l.cfg.AccessFile))
+	l.warn(access.Uncovered(l.cfg.AccessFile, old))
 	if cause == watch.Start {
 		l.log.Info("access file loaded", attrs...)
 	}

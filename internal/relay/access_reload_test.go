@@ -185,3 +185,12 @@ func TestReloadWarnsOfALabel(t *testing.T) {
 	r.write(r.cfg.TokenFile, "alice\nsecret-0123456789-q\n")
 	r.want("aq", "line 1 gives all rights", "tokens=2")
 }
+
+// Covers R3903.
+func TestReloadWarnsOfAnUncoveredPattern(t *testing.T) {
+	r := newLoaderRig(t)
+	r.swap(grantText("a") + "answers_for = ['ann', '*']\n")
+	r.want("ap", "changed=a")
+	r.swap(grantText("a") + "answers_for = ['*']\n")
+	r.want("ap", "changed=a", "was removed from answers_for")
+}

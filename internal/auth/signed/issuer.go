@@ -114,7 +114,7 @@ func NewIssuer(spec IssuerSpec, dir string) (*Issuer, error) {
 	}
 	i := &Issuer{spec: spec, skew: skew, serial: serials.Add(1), namespaces: newNamespaces(&spec), listed: spec.Subjects, revoked: map[string]bool{}}
 	for name := range i.namespaces.listed {
-		i.listed = append(i.listed, accountPrefix+name+":*")
+		i.listed = append(i.listed, accountsOf(name))
 	}
 	i.policy = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %q %q %q", spec.Audience, spec.Fleet, spec.May, spec.Claims, skew,
 		slices.Sorted(slices.Values(slices.Concat(spec.Subjects, spec.Namespaces))), spec.Fleets, spec.ScopePrefix))

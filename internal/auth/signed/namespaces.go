@@ -48,6 +48,9 @@ func (ns *namespaces) matches(name string) bool {
 	return name != "" && Covers(ns.patterns, name) && !ns.excepted[name] && !ns.reserved[name]
 }
 
+// accountsOf returns the entry of subjects for all service accounts of a namespace.
+func accountsOf(namespace string) string { return accountPrefix + namespace + ":*" }
+
 // namespaceOf returns "" unless sub is a service account.
 func namespaceOf(sub string) string {
 	rest, isAccount := strings.CutPrefix(sub, accountPrefix)

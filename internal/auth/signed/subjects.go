@@ -38,11 +38,17 @@ func (s subjects) covers(sub string) bool { return Covers(s, sub) }
 
 // Covers reports whether one of the patterns matches sub. Given another pattern, it
 // reports whether one matches all that the other does.
-func Covers(patterns []string, sub string) bool {
-	return slices.ContainsFunc(patterns, func(entry string) bool {
+func Covers(patterns []string, sub string) bool { return Covering(patterns, sub) != "" }
+
+// Covering returns the first of the patterns that [Covers] sub, or "".
+func Covering(patterns []string, sub string) string {
+	for _, entry := range patterns {
 		prefix, open := strings.CutSuffix(entry, "*")
-		return entry == sub || (open && strings.HasPrefix(sub, prefix))
-	})
+		if entry == sub || (open && strings.HasPrefix(sub, prefix)) {
+			return entry
+		}
+	}
+	return ""
 }
 
 func (s subjects) overlaps(other subjects) bool {
