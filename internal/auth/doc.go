@@ -12,6 +12,8 @@
 // ([ParseAccess]), or signed by one of that file's issuers (package signed).
 // [Auth.Load] replaces them at run time, but cannot turn authentication off.
 // [Auth.Verify] checks signatures in a pool of its own and remembers the results.
+// The file can say when a fleet's name was erased ([Auth.ErasedNames]), which revokes
+// that fleet's earlier signed tokens.
 //
 // A connection keeps its grant and registers with [Grant.Connect]. After a reload,
 // and when [Auth.ExpiryDue] says so, the relay has each connection ask

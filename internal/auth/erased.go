@@ -1,6 +1,9 @@
 package auth
 
 import (
+	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
@@ -28,6 +31,14 @@ func readErased(fleets table, issuers []*signed.Issuer, now time.Time) map[strin
 		}
 	}
 	return erased
+}
+
+// ErasedLines returns the lines of an access file which say that a fleet was erased at exactly this time.
+func ErasedLines(fleet string, at time.Time) string {
+	if strings.Contains(fleet, ".") { // TOML would read it as nested tables
+		fleet = strconv.Quote(fleet)
+	}
+	return fmt.Sprintf("[fleet.%s]\n%s = %s\n", fleet, ErasedKey, at.UTC().Format(time.RFC3339Nano))
 }
 
 // ErasedNames returns, for each name that the access file marks as erased, the time that

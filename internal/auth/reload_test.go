@@ -23,7 +23,11 @@ var (
 )
 
 func signClaims(members string) string {
-	text := base64URL([]byte(`{"alg":"EdDSA"}`)) + "." + base64URL([]byte(`{"iat":1700000000,"exp":9000000000,`+members+`}`))
+	return signPayload(`{"iat":1700000000,"exp":9000000000,` + members + `}`)
+}
+
+func signPayload(payload string) string {
+	text := base64URL([]byte(`{"alg":"EdDSA"}`)) + "." + base64URL([]byte(payload))
 	return text + "." + base64URL(ed25519.Sign(issuerKey, []byte(text)))
 }
 
@@ -107,7 +111,8 @@ func variedFiles() (files []string) {
 		"name='wall';may=['observe'];token_sha256='"+strings.Repeat("0", 64)+"'")
 	const everybody = grant + "fleet='blue';" + peopleTable + clusterTable + "namespaces=['b*'];"
 	const bounds = "buffer=1;max_sessions=1;buffer_bytes=1;bytes_per_second=1;events_per_second=1;max_connections=1;owners=true"
-	add("max_fleets=9;"+everybody, "", "[fleet_defaults];"+bounds, "[fleet.blue];"+bounds)
+	add("max_fleets=9;"+everybody, "", "[fleet_defaults];"+bounds, "[fleet.blue];"+bounds,
+		"[fleet.blue];erased=2020-01-01T00:00:00Z", "[fleet.blue];erased=2025-01-01T00:00:00Z", "[fleet.green];erased=2025-01-01T00:00:00Z")
 	return files
 }
 
@@ -163,7 +168,7 @@ func keepsGrant(g, next *Grant) bool {
 
 func TestVariedFilesUseEveryKey(t *testing.T) {
 	files := strings.Join(variedFiles(), ";")
-	for _, table := range []string{"", "[fleet_defaults]", "[[grant]]", "[[issuer]]"} {
+	for _, table := range []string{"", "[fleet_defaults]", "[fleet.blue]", "[[grant]]", "[[issuer]]"} {
 		_, err := ParseAccess("f", []byte(table+"\nunknown = 1"))
 		_, keys, found := strings.Cut(fmt.Sprint(err), "valid here: ")
 		for key := range strings.SplitSeq(keys, ", ") {

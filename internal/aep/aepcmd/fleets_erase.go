@@ -26,6 +26,10 @@ Revoke the fleet's access first: what it publishes afterwards starts a new fleet
 of the same name. The command needs a plain token, such as AEP_TOKEN; a grant is
 not enough. If it fails or is interrupted, run it again.
 
+Give the next customer a new name if you can. To reuse this one, first add the
+lines that the command prints on standard error to the access file; see
+docs/erasing.md for the order of the steps.
+
 Exit codes: 0 erased, now or earlier; 1 failed or declined, or the relay's
 history has no such fleet; 78 usage.`
 
@@ -75,5 +79,17 @@ func (a *app) runFleetsErase(ctx context.Context, cmd *cli.Command) error {
 		result = "The relay did not list a fleet " + fleet + " (see sluice fleets). Anything stored under that name is erased."
 	}
 	_, err = fmt.Fprintf(a.Stdout, "%s\n%s\nBackups keep what they hold.\n", result, d.Erasure())
+	fmt.Fprint(a.Stderr, reuseAdvice(fleet, d.Erased))
 	return err
+}
+
+// reuseAdvice says what the access file needs before an erased name is used again (R3902).
+// With a time, it is valid TOML, so that a script can save it as it is.
+func reuseAdvice(fleet string, erased time.Time) string {
+	if erased.IsZero() {
+		return "This relay is too old to say when it erased the fleet. Before you reuse the name, upgrade every node and erase it again.\n"
+	}
+	return "# Only if you will reuse this name, and only once every node is newer than 1.3.0,\n" +
+		"# add these lines to the access file before you admit the next customer:\n" +
+		auth.ErasedLines(fleet, erased)
 }
