@@ -36,7 +36,8 @@ func readImage(t *testing.T) image {
 
 // description is what a pod or a Compose service says of its container.
 type description struct {
-	name     string // unique on the host
+	name     string   // unique on the host
+	command  []string // one of the machine's programs, which stands in for another image; or nil
 	args     []string
 	env      []string // NAME=value; the later one wins
 	user     string   // UID:GID, or empty for the image's
@@ -77,7 +78,11 @@ func (h *host) start(d description) (*container, error) {
 		d.env,
 		[]string{chroot, "--userspec=" + cmp.Or(d.user, h.image.user), "--groups=" + d.group, root},
 	)
-	command := slices.Concat(enter, []string{h.image.program}, d.args)
+	program := d.command
+	if program == nil {
+		program = []string{h.image.program}
+	}
+	command := slices.Concat(enter, program, d.args)
 	p, err := process.Start(exec.Command(command[0], command[1:]...))
 	if err != nil {
 		return nil, err
@@ -106,6 +111,9 @@ func (h *host) makeRoot(root string, d description) error {
 		{source: "/dev/null", target: "/dev/null"},
 		{source: "/dev/urandom", target: "/dev/urandom"},
 	}
+	if d.command != nil {
+		mounts = append(mounts, machinePrograms()...)
+	}
 	for _, m := range append(mounts, d.mounts...) {
 		err := bind(m.source, root+m.target)
 		if err == nil && m.readOnly {
@@ -119,6 +127,16 @@ func (h *host) makeRoot(root string, d description) error {
 		return protect(root)
 	}
 	return nil
+}
+
+// machinePrograms returns the mounts that the machine's own programs need.
+func machinePrograms() (mounts []mount) {
+	for _, dir := range []string{"/bin", "/lib", "/lib64", "/usr"} {
+		if _, err := os.Stat(dir); err == nil {
+			mounts = append(mounts, mount{source: dir, target: dir, readOnly: true})
+		}
+	}
+	return mounts
 }
 
 // bind mounts a file or a directory at target, which it makes first.

@@ -68,7 +68,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"--service-cluster-ip-range=10.96.0.0/24")
 	poll.NoError(t, func() error { return c.call(http.MethodGet, "/readyz", nil, nil) })
 	startServer(t, "kube-controller-manager", "--kubeconfig="+c.kubeconfig, "--secure-port=0", "--leader-elect=false",
-		"--controllers=statefulset,serviceaccount,disruption,garbagecollector")
+		"--controllers=statefulset,serviceaccount,disruption,garbagecollector,namespace")
 	return c
 }
 

@@ -69,6 +69,7 @@ func TestEdgePage(t *testing.T) {
 	r.section("Archive all fleets")
 	r.RunScript("AEP_TOKEN=many-fleets-token-1500 sluice sessions")
 	r.checkRemoval()
+	r.checkReuse()
 
 	r.section("Size it")
 	r.wantOutput("kubectl -n sluice exec sluice-0 -- /sluice serve --print-config", "SLUICE_HISTORY_AGE=720h")
@@ -93,6 +94,7 @@ func TestEdgePage(t *testing.T) {
 
 	r.section("Run several nodes")
 	r.wantOutput(showProbe, `"httpGet":{"path":"/readyz","port":"admin"`)
+	r.checkOldHistoryIsDeleted(h)
 	r.checkNodesShareEvents()
 	if slow.On() {
 		r.checkRollingUpdate()
@@ -200,8 +202,10 @@ func (r *reader) addManyFleets() {
 }
 
 // checkRemoval checks that the page's steps lock a fleet's agents out, and erase only its events.
+// The namespace is both listed and matched by a pattern, which is the harder case.
 func (r *reader) checkRemoval() {
 	const asAgent = "export AEP_TOKEN=$(kubectl -n tenant-1 create token agent --audience sluice); "
+	r.RunScript(`sed -i 's/^namespaces = \[/&"tenant-1", /' common.toml; sh apply.sh`)
 	r.RunScript(asAgent + emit("leaving"))
 	r.Await("tenant-1 x.test.mark.leaving", r.Background...)
 	r.section("Remove a fleet")
@@ -210,6 +214,33 @@ func (r *reader) checkRemoval() {
 	if !strings.Contains(stored, "index-7") || strings.Contains(stored, "leaving") {
 		r.T.Errorf("the history after the erasure:\n%s", stored)
 	}
+}
+
+// checkReuse checks that a token for ten years does not outlast the page's steps.
+func (r *reader) checkReuse() {
+	const create = "kubectl -n tenant-1 create token agent --audience sluice"
+	r.RunScript(create + " --duration 87600h >former.token")
+	r.blocks[0].Text = strings.Replace(r.blocks[0].Text, "sleep 30", "true", 1) // issuer and relay share a clock here
+	r.section("Use the name again")
+	r.RunScript("kubectl create namespace tenant-1; kubectl -n tenant-1 create serviceaccount agent")
+	r.RunScript("until export AEP_TOKEN=$(" + create + ") && " + emit("next_customer") + "; do sleep 0.2; done")
+	r.wantOutput("! "+emit("former_customer")+" --token-file former.token", "token-revoked")
+}
+
+// checkOldHistoryIsDeleted checks that the page's steps save the single relay's events, and
+// remove only its history from the volume.
+func (r *reader) checkOldHistoryIsDeleted(h *host) {
+	volume := filepath.Join(h.dir, "volumes", metadata{Namespace: "sluice"}.path("persistentvolumeclaims/data-sluice-0"))
+	devices := filepath.Join(volume, "devices.json") // no browser has made one here
+	r.RunScript("rm backup.db; touch " + devices)
+	r.section("Delete the single relay's history")
+	r.RunScript("rm " + devices) // which fails if it is gone
+	for _, name := range strings.Fields(r.RunScript("ls -A " + volume)) {
+		if name != "history.db-lock" { // it holds no data
+			r.T.Errorf("the volume still has %s", name)
+		}
+	}
+	r.wantOutput("sluice history export --data backup.db", "index-7")
 }
 
 func (r *reader) checkNodesShareEvents() {

@@ -24,8 +24,8 @@ type pod struct {
 }
 
 type podContainer struct {
-	Args []string
-	Env  []struct {
+	Command, Args []string
+	Env           []struct {
 		Name, Value string
 		ValueFrom   *struct{ SecretKeyRef struct{ Name, Key string } }
 	}
@@ -81,7 +81,7 @@ func (p *pod) port(name string) int {
 // describe fills a pod's volumes, and returns its container's description.
 func (k *kubelet) describe(p *pod) (description, error) {
 	c := p.Spec.Containers[0]
-	d := description{name: p.Metadata.UID, args: c.Args, readOnly: c.SecurityContext.ReadOnlyRootFilesystem}
+	d := description{name: p.Metadata.UID, command: c.Command, args: c.Args, readOnly: c.SecurityContext.ReadOnlyRootFilesystem}
 	security := p.Spec.SecurityContext
 	if security.RunAsUser != 0 {
 		d.user = fmt.Sprint(security.RunAsUser, ":", security.RunAsGroup)
