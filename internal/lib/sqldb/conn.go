@@ -27,8 +27,9 @@ type Conn struct {
 	db    *sql.DB
 	conn  *sql.Conn
 	stmts map[string]*sql.Stmt
-	// afterBegin, if set, runs once Begin has the write lock. Its error ends the transaction.
-	afterBegin func() error
+	// afterBegin, if set, gets the result of BEGIN, and so has the write lock if that is nil.
+	// Its error ends the transaction.
+	afterBegin func(error) error
 }
 
 // Source returns a data source name for path, escaping special characters. The

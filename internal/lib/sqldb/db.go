@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"modernc.org/sqlite"
+
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
@@ -21,6 +23,12 @@ type Options struct {
 	Turnstile bool          // take turns with other processes' writers
 	ErrClosed error         // returned by reads after Close; required
 	Logger    *slog.Logger  // told of writes that the disk has failed
+	// OnLoss, if set, gets an ErrWritesLost that says what may be lost, each time that it stops
+	// a transaction. It runs on the writer's goroutine, and should have the process end.
+	OnLoss func(error)
+	// BeforeCut, if set, runs before OpenDB removes the lost end of a WAL whose commits were
+	// not synced. Its error stops that.
+	BeforeCut func() error
 
 	Readers             int    // read connections, default 1
 	ReaderCacheKiB      int    // default 4096
@@ -65,6 +73,19 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 		}
 	}
 	Create(o.Path, 0o644) // SQLite's own mode
+	d, err := openDB(o, prepare)
+	// Without these locks, the descriptor that the cut closes would release those of SQLite.
+	if readFailed(err) && sqlite.OFDLockingEnabled() && Size(o.Path+"-wal") > 0 {
+		isCut, cutErr := cutLostTail(o)
+		if isCut && cutErr == nil {
+			return openDB(o, prepare)
+		}
+		err = errors.Join(err, cutErr)
+	}
+	return d, err
+}
+
+func openDB(o Options, prepare func(*DB) error) (*DB, error) {
 	w, err := Open(Source(o.Path, o.Busy, "foreign_keys(ON)", "temp_store(MEMORY)",
 		fmt.Sprintf("cache_size(-%d)", cacheKiB(cmp.Or(o.WriterCacheKiB, 16384), writerCacheShare)),
 		"synchronous("+cmp.Or(o.Synchronous, "FULL")+")",
@@ -77,7 +98,7 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 	if o.Turnstile {
 		d.Turnstile = OpenTurnstile(o.Path)
 	}
-	w.afterBegin = d.repairLocked
+	w.afterBegin = d.afterBegin
 	if Size(o.Path+"-wal") > 0 {
 		err = d.repairInherited()
 	}
@@ -118,7 +139,7 @@ func (d *DB) Close() error {
 	close(d.closed)
 	var errs []error
 	if d.Repair() != nil && d.disk.db != nil {
-		errs = append(errs, d.keepWAL())
+		errs = append(errs, d.disk.keepWAL())
 	}
 	for range d.readers {
 		errs = append(errs, (<-d.idle).Close())
@@ -188,13 +209,16 @@ func (d *DB) Probe(s Schema, bytes int64, busy time.Duration) error {
 	c := d.Writer
 	var err error
 	if d.roomyPages != 0 { // the limits that Begin has set may be out of date
-		err = d.keepReserve()
+		err = d.checkLoss(d.keepReserve())
 	}
 	if err == nil {
 		err = c.setBusyTimeout(busy)
 	}
 	if err == nil {
 		err = d.Repair()
+	}
+	if err == nil {
+		err = d.testDisk()
 	}
 	if err == nil {
 		err = c.Exec("INSERT OR REPLACE INTO "+s.Meta+" (key, value) VALUES ('probe', randomblob(?))", bytes)

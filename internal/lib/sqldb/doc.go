@@ -26,4 +26,6 @@
 //     that a store that has filled its volume can still delete.
 //   - SQLDB-6: on Linux, after the disk has failed a write, a DB neither begins a
 //     transaction nor discards its WAL until all commits are on the disk (repair.go).
+//   - SQLDB-7: a repair writes only frames whose checksums are right. If one is lost, the DB
+//     copies nothing more to the database, and every transaction fails with ErrWritesLost (loss.go).
 package sqldb

@@ -17,6 +17,9 @@ var (
 	// ErrTakenAway: the database or its log was removed, replaced or cannot be
 	// reached at its path.
 	ErrTakenAway = errors.New("store: database was removed or replaced")
+	// ErrWritesLost: the disk has failed writes, and the kernel has dropped their data. Only
+	// closing the database in every process helps: it then opens with the commits before them.
+	ErrWritesLost = errors.New("the disk has lost writes that cannot be repeated")
 	// ErrInUse: another process has the database open.
 	ErrInUse = errors.New("store: another process has the database open")
 	// ErrNewerSchema: the database has tables that this program does not know.
@@ -53,6 +56,12 @@ func FromSQLite(err error) bool {
 func Corrupt(err error) bool {
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code()&0xff == sqlite3.SQLITE_CORRUPT
+}
+
+// readFailed reports whether err means that a read of a file has returned EIO.
+func readFailed(err error) bool {
+	e, ok := errors.AsType[*sqlite.Error](err)
+	return ok && e.Code() == sqlite3.SQLITE_IOERR_CORRUPTFS
 }
 
 // NotDatabase reports whether err means that the file is not a SQLite database.

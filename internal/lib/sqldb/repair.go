@@ -30,9 +30,17 @@ func init() {
 //
 // SQLite's errors cannot serve: it hides those of automatic checkpoints, and another process
 // may have met the failure. Linux reports it to each descriptor, so the watch has its own.
+//
+// A repair needs the WAL's frames, which the kernel may drop from its cache at any time. If it
+// has, SQLite's index of the WAL still lists them, and no transaction can succeed until the
+// last process has closed the database. That is a loss. Any other error of a repair, such as
+// a write that fails again, may pass.
 type diskWatch struct {
 	db, wal  *os.File // nil until open
 	suspect  bool     // the disk may lack what the cache shows
+	lost     error    // an ErrWritesLost; suspect stays true
+	untested bool     // see testDisk
+	syncing  bool     // within Synced
 	loggedAt time.Time
 }
 
@@ -75,14 +83,17 @@ func (d *DB) Repair() error {
 }
 
 // repairInherited treats the WAL of another process as suspect, because that process may have
-// been the only one to hear of a failure. Opening does not depend on the repair, which the
-// first transaction repeats if need be.
+// been the only one to hear of a failure. Opening fails only for a loss. After any other error,
+// the first transaction repeats the repair.
 func (d *DB) repairInherited() error {
 	d.disk.suspect = true
+	d.disk.untested = !d.opt.syncsCommits()
 	if err := d.Writer.setBusyTimeout(0); err != nil {
 		return err
 	}
-	_ = d.Repair()
+	if err := d.Repair(); errors.Is(err, ErrWritesLost) {
+		return fmt.Errorf("%w: stop all programs that have the database open, then start again", err)
+	}
 	return d.Writer.setBusyTimeout(d.opt.Busy)
 }
 
@@ -104,6 +115,14 @@ func (d *DB) noteDiskFailure(err error) {
 	d.disk.suspect = true
 }
 
+// afterBegin gets the result of the writer's BEGIN, and returns that of Begin.
+func (d *DB) afterBegin(err error) error {
+	if err == nil && d.disk.lost == nil {
+		err = d.repairLocked()
+	}
+	return d.checkLoss(err)
+}
+
 // repairLocked runs with SQLite's write lock, before the transaction's first write. Until that
 // write the WAL cannot restart, so it still has all that the database may lack.
 func (d *DB) repairLocked() error {
@@ -114,6 +133,9 @@ func (d *DB) repairLocked() error {
 	if err == nil && d.disk.db != nil {
 		err = d.rewrite()
 	}
+	if errors.Is(err, ErrWritesLost) {
+		return err
+	}
 	if errors.Is(err, syscall.ENOSPC) {
 		err = fmt.Errorf("%w: %w", ErrDiskFull, err)
 	}
@@ -123,14 +145,4 @@ func (d *DB) repairLocked() error {
 	}
 	d.disk.suspect = false
 	return nil
-}
-
-// keepWAL keeps the writer from removing or emptying the WAL when it closes, so that the next
-// start can repair the database.
-func (d *DB) keepWAL() error {
-	err := d.Writer.conn.Raw(func(driver any) error {
-		_, err := driver.(sqlite.FileControl).FileControlPersistWAL("main", 1)
-		return err
-	})
-	return errors.Join(err, d.Writer.Script("PRAGMA journal_size_limit = -1"))
 }

@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -16,7 +17,9 @@ import (
 // diskRig is a database that remembers which rows it has committed.
 type diskRig struct {
 	*thinvolume.Volume
-	t         *testing.T
+	t         testing.TB
+	noSync    bool
+	losses    []error // from OnLoss
 	db        *DB
 	log       bytes.Buffer
 	last      int
@@ -33,6 +36,10 @@ func (r *diskRig) must(err error) {
 func (r *diskRig) open(dir string) *DB {
 	o := Options{Path: filepath.Join(dir, "test.db"), Busy: time.Second, ErrClosed: io.ErrClosedPipe}
 	o.Logger = slog.New(slog.NewTextHandler(&r.log, nil))
+	o.OnLoss = func(err error) { r.losses = append(r.losses, err) }
+	if r.noSync {
+		o.Synchronous = "NORMAL"
+	}
 	d, err := OpenDB(o, func(d *DB) error {
 		return d.Writer.Script("PRAGMA journal_mode = WAL; CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, data)")
 	})
@@ -193,10 +200,21 @@ func TestAnOldWALBesideALinkIsNotRepeated(t *testing.T) {
 	r.verify(linkDir)
 }
 
-func FuzzLatestFrames(f *testing.F) {
-	f.Add(bytes.Repeat([]byte{1}, 128), uint8(3))
+type discardAt struct{}
+
+func (discardAt) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
+
+func FuzzRepeatFrames(f *testing.F) {
+	r := &diskRig{t: f}
+	r.db = r.open(f.TempDir())
+	wal, err := os.ReadFile(r.db.opt.Path + "-wal")
+	r.must(errors.Join(err, r.db.Close()))
+	f.Add(wal, uint8(2))
 	f.Fuzz(func(t *testing.T, wal []byte, frames uint8) {
-		latest, _ := latestFrames(bytes.NewReader(wal), walExtent{frames: int64(frames), pageBytes: 8})
+		latest, err := repeatFrames(discardAt{}, bytes.NewReader(wal), walExtent{frames: int64(frames), pageBytes: PageBytes})
+		if err != nil && !errors.Is(err, ErrWritesLost) {
+			t.Fatal(err)
+		}
 		for at, frame := range latest {
 			if at < 0 || frame >= int64(frames) {
 				t.Fatalf("frame %d of %d is for offset %d", frame, frames, at)

@@ -20,10 +20,15 @@ const (
 // volume that is nearly full, the transaction fails with ErrDiskFull rather than
 // grow the file into the reserve (SQLDB-5).
 func (d *DB) Begin() error {
-	if err := d.keepReserve(); err != nil {
+	if err := d.checkLoss(d.keepReserve()); err != nil {
 		return err
 	}
-	return d.Turnstile.Pass(d.Writer.Begin)
+	return d.Turnstile.Pass(func() error {
+		if err := d.testDisk(); err != nil {
+			return err
+		}
+		return d.Writer.Begin()
+	})
 }
 
 // Room returns how many bytes the transaction of the last Begin may write, so

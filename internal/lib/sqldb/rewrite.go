@@ -1,7 +1,6 @@
 package sqldb
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -15,6 +14,10 @@ import (
 const (
 	walHeaderBytes   = 32
 	frameHeaderBytes = 24
+
+	// A WAL's first word says in which byte order its checksums read the data.
+	littleEndianMagic = 0x377f0682
+	bigEndianMagic    = 0x377f0683
 )
 
 // walExtent describes the committed part of a WAL.
@@ -37,7 +40,13 @@ func (d *DB) rewrite() error {
 		return err
 	}
 	w := &d.disk
-	return cmp.Or(w.rewrite(e), w.wal.Sync(), w.db.Sync())
+	latest, err := repeatFrames(w.wal, platform.ZeroLost{File: w.wal}, e)
+	// The pages of the database come from the WAL, so that must be safe first. If this sync
+	// fails, the kernel may drop the frames again.
+	if err := cmp.Or(err, w.wal.Sync()); err != nil {
+		return err
+	}
+	return cmp.Or(w.repeatPages(latest, e), w.db.Sync())
 }
 
 // measureWAL opens a connection, because SQLite refuses the pragma within a transaction.
@@ -54,14 +63,8 @@ func (d *DB) measureWAL() (e walExtent, err error) {
 	return e, errors.Join(err, c.Row("PRAGMA page_size", nil, &e.pageBytes), c.Close())
 }
 
-func (w *diskWatch) rewrite(e walExtent) error {
-	latest, err := latestFrames(w.wal, e)
-	if err != nil {
-		return err
-	}
-	if err := platform.Rewrite(w.wal, e.offset(e.frames)); err != nil {
-		return err
-	}
+// repeatPages copies again what checkpoints have copied to the database.
+func (w *diskWatch) repeatPages(latest map[int64]int64, e walExtent) error {
 	size := Size(w.db.Name())
 	page := make([]byte, e.pageBytes)
 	for at, frame := range latest {
@@ -80,23 +83,77 @@ func (w *diskWatch) rewrite(e walExtent) error {
 	return nil
 }
 
-// latestFrames returns the last frame of each page, by the page's offset in the database.
-func latestFrames(wal io.ReaderAt, e walExtent) (map[int64]int64, error) {
-	var salt [8]byte // each frame repeats it
-	if _, err := wal.ReadAt(salt[:], 16); err != nil {
+// repeatFrames copies a WAL's header and committed frames, and returns the last frame of each
+// page, by the page's offset in the database.
+//
+// The kernel may have dropped what the disk has refused. A read then returns zeros or older
+// data, without an error. So only the very bytes whose checksum is right are written, and
+// any others mean ErrWritesLost.
+func repeatFrames(to io.WriterAt, from io.ReaderAt, e walExtent) (map[int64]int64, error) {
+	var sum walChecksum
+	// repeat copies the part at an offset. intact is the number of frames before it.
+	repeat := func(part []byte, at, intact int64, isSound func([]byte) bool) error {
+		_, err := from.ReadAt(part, at)
+		if errors.Is(err, io.EOF) || (err == nil && !isSound(part)) {
+			return fmt.Errorf("%w: the last %d of the %d pages in the write-ahead log are unusable", ErrWritesLost, e.frames-intact, e.frames)
+		}
+		if err == nil {
+			_, err = to.WriteAt(part, at)
+		}
+		return err
+	}
+	if err := repeat(make([]byte, walHeaderBytes), 0, 0, sum.begin); err != nil {
 		return nil, err
 	}
 	latest := map[int64]int64{}
-	var header [frameHeaderBytes]byte
+	data := make([]byte, frameHeaderBytes+e.pageBytes)
 	for frame := range e.frames {
-		if _, err := wal.ReadAt(header[:], e.offset(frame)); err != nil {
+		if err := repeat(data, e.offset(frame), frame, sum.next); err != nil {
 			return nil, err
 		}
-		page := int64(binary.BigEndian.Uint32(header[:]))
-		if page == 0 || !bytes.Equal(header[8:16], salt[:]) {
-			return nil, fmt.Errorf("frame %d of the write-ahead log is lost: restart all programs that use the database", frame+1)
-		}
+		page := int64(binary.BigEndian.Uint32(data))
 		latest[(page-1)*e.pageBytes] = frame
 	}
 	return latest, nil
+}
+
+// walChecksum follows the chain of checksums through a WAL, as SQLite does after a crash.
+type walChecksum struct {
+	order         binary.ByteOrder
+	salt          [8]byte // each frame repeats it
+	first, second uint32
+}
+
+// begin reports whether the WAL's header is sound.
+func (s *walChecksum) begin(header []byte) bool {
+	switch binary.BigEndian.Uint32(header) {
+	case littleEndianMagic:
+		s.order = binary.LittleEndian
+	case bigEndianMagic:
+		s.order = binary.BigEndian
+	default:
+		return false
+	}
+	s.salt = [8]byte(header[16:])
+	s.add(header[:24])
+	return s.matches(header[24:])
+}
+
+// next reports whether a frame is sound, and continues the previous one.
+func (s *walChecksum) next(frame []byte) bool {
+	s.add(frame[:8])
+	s.add(frame[frameHeaderBytes:])
+	hasPage := binary.BigEndian.Uint32(frame) != 0
+	return hasPage && [8]byte(frame[8:]) == s.salt && s.matches(frame[16:])
+}
+
+func (s *walChecksum) add(data []byte) {
+	for ; len(data) >= 8; data = data[8:] {
+		s.first += s.order.Uint32(data) + s.second
+		s.second += s.order.Uint32(data[4:]) + s.first
+	}
+}
+
+func (s *walChecksum) matches(stored []byte) bool {
+	return binary.BigEndian.Uint32(stored) == s.first && binary.BigEndian.Uint32(stored[4:]) == s.second
 }

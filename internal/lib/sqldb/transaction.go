@@ -17,10 +17,10 @@ func (c *Conn) Begin() error {
 		c.Rollback()
 		err = c.Exec("BEGIN IMMEDIATE")
 	}
-	if err != nil || c.afterBegin == nil {
+	if c.afterBegin == nil {
 		return err
 	}
-	if err = c.afterBegin(); err != nil {
+	if err = c.afterBegin(err); err != nil {
 		c.Rollback()
 	}
 	return err

@@ -42,12 +42,16 @@ func (c *Conn) EnableWAL() error {
 
 // Checkpoint copies the WAL into the database as far as readers allow, and
 // returns its length in pages. If it fails, the pages stay safely in the WAL.
+// While a repair is due, it does nothing and returns 0.
 func (d *DB) Checkpoint() (pages int64) {
 	pages, _ = d.checkpoint()
 	return pages
 }
 
 func (d *DB) checkpoint() (pages, moved int64) {
+	if d.needsRepair() {
+		return 0, 0 // SQLite would copy lost frames without checking them
+	}
 	var busy int64
 	_ = d.Writer.Row("PRAGMA wal_checkpoint(PASSIVE)", nil, &busy, &pages, &moved)
 	return pages, moved

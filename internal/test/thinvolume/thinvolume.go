@@ -48,6 +48,14 @@ func (v *Volume) Failing(f func()) {
 	v.run("rm", filler)
 }
 
+// Evict has the kernel write a file, and drop it from its cache even if that fails, as it
+// does when memory is short.
+func (v *Volume) Evict(path string) {
+	v.t.Helper()
+	_ = exec.Command("sync", path).Run() // fails within Failing
+	v.run("dd", "if="+path, "iflag=nocache", "count=0")
+}
+
 // AfterPowerCut returns a directory with what a power cut would leave of Dir now.
 func (v *Volume) AfterPowerCut() string {
 	disk := filepath.Join(v.t.TempDir(), "disk")
