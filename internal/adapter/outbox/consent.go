@@ -76,7 +76,7 @@ func reduceSegment(path string) error {
 	if err != nil {
 		return err
 	}
-	text, err := os.ReadFile(path)
+	text, err := readSegment(path)
 	if err != nil {
 		return err
 	}

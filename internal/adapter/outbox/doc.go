@@ -4,8 +4,9 @@
 // The log is a private directory of segments: numbered files that each hold JSON
 // lines of one session. Appending writes to a file without syncing it, so an
 // event survives the death of the process. Events that still wait for the relay
-// are synced in the background (sync.go). A segment gets no more lines after a
-// restart or a failed append, so a torn line can only be its last, and is ignored.
+// are synced in the background, and stay in memory until then (sync.go). A segment
+// gets no more lines after a restart or a failed append, so a torn line can only be
+// its last, and is ignored.
 //
 // The file state.json records how much of each segment the relay has
 // acknowledged, with the last cursor and boot id. It is saved in the background.

@@ -57,6 +57,10 @@ type segment struct {
 	// The offsets that follow the last usage event, and what state.json covers.
 	usageEnd, saved int64
 	synced          int64 // bytes known to be on the disk
+	// unsynced is a copy of the last bytes, until they are synced or acknowledged. After a
+	// failed write, the kernel may drop its own. Bytes are only appended, never changed.
+	unsynced []byte
+	suspect  bool // a sync has failed, and the bytes are not written again yet
 }
 
 func (g *segment) pending() int64 { return g.end.events - g.acked.events }
@@ -141,6 +145,7 @@ func (o *Outbox) writeLocked(s *session, line []byte) error {
 	}
 	o.keepLocked(keptIn(line, g.number, g.end.bytes, time.Now()))
 	s.active, g.end = g, g.end.after(line)
+	g.unsynced = append(g.unsynced, line...)
 	o.status.LogBytes += int64(len(line))
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const (
@@ -272,15 +273,19 @@ func (r *reader) next() (g *segment, from, to position) {
 
 // fill buffers a part of a segment, without its damaged lines.
 func (r *reader) fill(g *segment, from, to position) error {
+	r.o.mu.Lock()
+	unsyncedAt, unsynced := g.unsyncedAt(), g.unsynced
+	r.o.mu.Unlock()
 	f, err := os.Open(r.o.path(g.number))
 	if err != nil {
 		return err
 	}
 	text := make([]byte, to.bytes-from.bytes)
-	_, err = f.ReadAt(text, from.bytes)
+	_, err = platform.ZeroLost{File: f}.ReadAt(text, from.bytes)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+	mend(text, from.bytes, unsyncedAt, unsynced)
 	var ackPoints []ackPoint
 	damaged := to.events - from.events
 	for line := range bytes.Lines(wholeLines(text)) {

@@ -157,7 +157,7 @@ func (o *Outbox) load() error {
 // loadSegmentLocked adds a segment and returns its intact text.
 func (o *Outbox) loadSegmentLocked(number int64, written time.Time) ([]byte, error) {
 	o.state.Number, o.unsaved = max(o.state.Number, number), true
-	all, err := os.ReadFile(o.path(number))
+	all, err := readSegment(o.path(number))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -28,4 +29,74 @@ func TestWaitingEventsSurviveAFailedWriteAndAPowerCut(t *testing.T) {
 		r.awaitSent(200)
 		r.wantHeld(want)
 	})
+}
+
+// Covers R3975.
+func TestWaitingEventsSurviveAFailedWriteAndAnEviction(t *testing.T) {
+	for name, then := range map[string]func(*rig, *thinvolume.Volume){
+		"sent at once": func(*rig, *thinvolume.Volume) {},
+		"sent after a power cut": func(r *rig, v *thinvolume.Volume) {
+			r.reopen(func() { r.cfg.Dir = v.AfterPowerCut() })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			thinvolume.Run(t, func(v *thinvolume.Volume) {
+				r := newRig(t)
+				r.reopen(func() { r.cfg.Dir = v.Dir })
+				var want []string
+				v.Failing(func() {
+					want = r.progress("s", 100)
+					v.Evict(r.files()[0])
+					_ = r.syncSegments()
+					v.Evict(r.files()[0])
+				})
+				want = append(want, r.progress("s", 100)...)
+				then(r, v)
+				r.startRelay()
+				r.awaitSent(200)
+				r.wantHeld(want)
+			})
+		})
+	}
+}
+
+// Covers R3975.
+func TestALogWithLostBlocksOpensAndReportsThem(t *testing.T) {
+	thinvolume.Run(t, func(v *thinvolume.Volume) {
+		r := newRig(t)
+		r.reopen(func() { r.cfg.Dir = v.Dir })
+		want := r.progress("s", 1)
+		r.reopen(func() {
+			v.Failing(func() { // as a process that is killed before its next sync
+				f, err := os.OpenFile(r.files()[0], os.O_WRONLY|os.O_APPEND, 0)
+				r.must(err)
+				_, err = f.WriteString(strings.Repeat("x", 20<<10) + "\n")
+				r.must(errors.Join(err, f.Close()))
+				v.Evict(r.files()[0])
+			})
+		})
+		r.startRelay()
+		r.awaitSent(1)
+		r.wantHeld(want)
+		r.wantDropped(1, "damaged line")
+	})
+}
+
+// Covers R3975.
+func TestMendFillsHolesFromTheCopy(t *testing.T) {
+	for _, c := range []struct {
+		text       string
+		offset, at int64
+		want       string
+	}{
+		{"\x00\x00", 12, 10, "b\n"},
+		{"\x00\x00\x00\x00", 8, 10, "\x00\na\n"},
+		{"\x00\n", 2, 10, "\x00\n"},
+	} {
+		got := []byte(c.text)
+		mend(got, c.offset, c.at, []byte("a\nb\n"))
+		if string(got) != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
 }
