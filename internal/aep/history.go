@@ -69,7 +69,7 @@ func (r *running) openLog(ctx context.Context) (*historyParts, error) {
 	c, path := r.cfg.History, filepath.Join(r.host.DataDir, historystore.FileName)
 	store, err := historystore.Open(historystore.Config{
 		Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Readers: r.readers(), Logger: r.host.Log,
-		Squeezed: r.noteSqueezed,
+		Squeezed: r.noteSqueezed, OnLoss: r.host.Fail,
 	})
 	if err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, 
 	path := filepath.Join(h.DataDir, fileName)
 	r.log, err = aepwsstore.New(aepwsstore.Config{
 		Path: path, Logger: h.Log, OnStore: h.StoreOpened, QueueBytes: h.Memory.Fit(aepwsstore.DefaultQueueBytes),
-		MaxEvents: c.RetentionEvents, MaxAge: c.RetentionAge, MaxBytes: c.RetentionBytes,
+		MaxEvents: c.RetentionEvents, MaxAge: c.RetentionAge, MaxBytes: c.RetentionBytes, OnLoss: h.Fail,
 		Committed:         func(batch []aepwsstore.Stored) { r.Committed(batch) },
 		Skipped:           func(last int64) { r.Skipped(last) },
 		ForeignDeadLetter: func(d aepwsstore.DeadLetter) { r.ForeignDeadLetter(d) },

@@ -54,7 +54,9 @@ func (*Module) File() string { return fileName }
 func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, err error) {
 	c := m.Settings
 	r := &running{host: h, cfg: c, ring: stream.NewRing(stream.Bounds{Frames: c.ReplayFrames, Bytes: c.ReplayBytes})}
-	r.store, err = firehosestore.Open(firehosestore.Config{Path: filepath.Join(h.DataDir, fileName), Logger: h.Log, OnStore: h.StoreOpened})
+	r.store, err = firehosestore.Open(firehosestore.Config{
+		Path: filepath.Join(h.DataDir, fileName), Logger: h.Log, OnStore: h.StoreOpened, OnLoss: h.Fail,
+	})
 	if err != nil {
 		return nil, hooks, err
 	}

@@ -30,6 +30,7 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	sc := c.StoreConfig()
 	sc.Path, sc.Notify = filepath.Join(h.DataDir, m.File()), server.Notify
 	sc.Logger = h.Log
+	sc.OnLoss = h.Fail
 	store, err := syncstore.OpenLazily(sc, h.StoreOpened)
 	if err != nil {
 		return nil, surface.Hooks{}, err

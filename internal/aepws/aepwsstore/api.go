@@ -140,6 +140,8 @@ type Config struct {
 	Path string
 	// Logger, if set, is told of writes that the disk has failed.
 	Logger *slog.Logger
+	// OnLoss, if set, is told that nothing can be stored until a restart (sqldb.ErrWritesLost).
+	OnLoss func(error)
 	// The oldest events are evicted when MaxEvents, MaxAge or MaxBytes is exceeded
 	// (B62). Age counts from StoredAt, so an event stored while the clock was
 	// ahead delays the expiry of later ones. MaxBytes alone never evicts the

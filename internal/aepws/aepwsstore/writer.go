@@ -55,7 +55,7 @@ func (w *writer) open() error {
 	var n counters
 	d, err := sqldb.OpenDB(sqldb.Options{
 		Path: w.l.cfg.Path, Busy: w.l.cfg.BusyTimeout, MakeDir: true, Turnstile: true, Readers: readerCount, ErrClosed: ErrStopped,
-		Logger: w.l.cfg.Logger,
+		Logger: w.l.cfg.Logger, OnLoss: w.l.cfg.OnLoss,
 	}, func(d *sqldb.DB) error {
 		err := d.Turnstile.Pass(func() error { return prepare(d.Writer) })
 		if err == nil {

@@ -46,6 +46,8 @@ type Config struct {
 	Path string
 	// Logger, if set, is told of writes that the disk has failed.
 	Logger *slog.Logger
+	// OnLoss, if set, is told that nothing can be stored until a restart (sqldb.ErrWritesLost).
+	OnLoss func(error)
 	// OnStore, if set, is called once, when the database is opened: by Open if it
 	// exists, or before the first write. It must not call the store.
 	OnStore func()
@@ -133,6 +135,7 @@ func (s *Store) openLocked() (*sqldb.DB, error) {
 		return d, nil
 	}
 	o := sqldb.Options{Path: s.cfg.Path, Busy: s.cfg.BusyTimeout, MakeDir: true, ErrClosed: ErrStopped, Logger: s.cfg.Logger}
+	o.OnLoss = s.cfg.OnLoss
 	d, err := sqldb.OpenDB(o, func(d *sqldb.DB) error {
 		if err := prepare(d.Writer); err != nil {
 			return err

@@ -65,6 +65,8 @@ type Config struct {
 	Path string
 	// Logger, if set, is told of writes that the disk has failed.
 	Logger *slog.Logger
+	// OnLoss, if set, is told that nothing can be stored until a restart (sqldb.ErrWritesLost).
+	OnLoss func(error)
 	// OwnerBytes bounds the stored bytes of one owner.
 	OwnerBytes int64
 	// TotalBytes bounds the sum over all owners. It may be Unlimited.

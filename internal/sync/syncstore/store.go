@@ -116,7 +116,7 @@ func (s *Store) open() error {
 	var lastRun time.Time
 	db, err := sqldb.OpenDB(sqldb.Options{
 		Path: s.cfg.Path, Busy: s.cfg.BusyTimeout, Turnstile: true, ErrClosed: ErrStopped,
-		Readers: s.cfg.Readers, Synchronous: s.cfg.Synchronous, Logger: s.cfg.Logger,
+		Readers: s.cfg.Readers, Synchronous: s.cfg.Synchronous, Logger: s.cfg.Logger, OnLoss: s.cfg.OnLoss,
 	}, func(d *sqldb.DB) (err error) {
 		w, lastRun, err = s.prepare(d)
 		return err

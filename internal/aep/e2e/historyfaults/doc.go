@@ -1,8 +1,8 @@
 // Package historyfaults kills real relays and NATS servers under load, while
-// publishers, followers and agents move between the nodes through a proxy. It
-// has tests only.
+// publishers, followers and agents move between the nodes through a proxy. It also
+// has a disk lose a relay's writes. It has tests only.
 //
-// Invariants, with either log:
+// Invariants of the kills, with either log:
 //
 //   - HISTORYFAULTS-1: every event acknowledged by a 202 or a pong reaches every
 //     follower, and every node replays it after a restart (R803, R804).

@@ -28,4 +28,6 @@
 //     above the checkpoint's mark (guard.go), and the mark never goes back.
 //   - HISTORYSTORE-7: a file with an erasure has version 3. From the marker's commit on, no
 //     earlier item of its fleet is returned or saved (erasures.go).
+//   - HISTORYSTORE-8: after the disk has lost commits, nothing is stored until the marker of
+//     that loss is synced (loss.go).
 package historystore

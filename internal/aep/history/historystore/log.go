@@ -40,6 +40,8 @@ type Config struct {
 	Readers int
 	// Squeezed is told of a fleet that has lost events because it held most. It must not block.
 	Squeezed func(fleet string)
+	// OnLoss is told that nothing can be stored until a restart (loss.go). It must not block.
+	OnLoss func(error)
 
 	PollInterval   time.Duration                   // between looks for other relays' rows, default 50 ms
 	UpkeepInterval time.Duration                   // between rounds of background work, default 1 s
@@ -66,6 +68,7 @@ type Log struct {
 	closed     bool
 	attempt    attempt
 	committed  committedTotals
+	loss       loss
 	probeBytes int64     // the size of the latest append that failed
 	trimmedAt  time.Time // of the first trim since the WAL was emptied, or zero
 	warnedAt   time.Time // of a full disk
@@ -79,6 +82,9 @@ func Open(cfg Config) (*Log, error) {
 	if cfg.Squeezed == nil {
 		cfg.Squeezed = func(string) {}
 	}
+	if cfg.OnLoss == nil {
+		cfg.OnLoss = func(error) {}
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -91,7 +97,8 @@ func Open(cfg Config) (*Log, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.readMark()
-	_ = l.retain(ctx) // before the read-back; upkeep retries and logs a failure
+	_ = l.asWriter(ctx, func() error { return nil }) // marks a loss; every later write tries again
+	_ = l.retain(ctx)                                // before the read-back; upkeep retries and logs a failure
 	go l.upkeep(ctx)
 	return l, nil
 }
@@ -105,13 +112,16 @@ func (l *Log) openFile() (err error) {
 	o := sqldb.Options{
 		Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, FreeBytes: l.cfg.FreeBytes,
 		Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, WriterCacheKiB: writerCacheKiB, Logger: l.cfg.Logger,
+		OnLoss: l.noteLoss, BeforeCut: func() error { return writeNote(l.notePath()) },
 	}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"
 	}
 	l.db, err = sqldb.OpenDB(o, func(db *sqldb.DB) (err error) {
-		l.boot, err = prepare(db)
-		return err
+		if l.boot, err = prepare(db); err != nil {
+			return err
+		}
+		return l.findLoss()
 	})
 	return err
 }
@@ -176,7 +186,10 @@ func (l *Log) asWriter(ctx context.Context, f func() error) error {
 		l.failure.Store(&err)
 		return err
 	}
-	err := f()
+	err := l.markLoss()
+	if err == nil {
+		err = f()
+	}
 	if errors.Is(err, sqldb.ErrDiskFull) {
 		l.db.CheckpointPaused() // lets the next write reuse the WAL's space
 	}
