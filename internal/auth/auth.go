@@ -114,6 +114,7 @@ func (a *Auth) Load(tokens []string, access *Access) (Changes, error) {
 	set.expected = set.expectedFleets()
 	set.issuers = a.issuers().Replace(set.access.Issuers)
 	a.valid.Store(set)
+	a.forgetLiftedRates(set)
 	return changes, nil
 }
 

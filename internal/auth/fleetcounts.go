@@ -129,8 +129,7 @@ func (a *Auth) CountsOfFleet(fleet string) (FleetCounts, bool) {
 // connections count until they close. Loops must not call it.
 func (a *Auth) ForgetFleet(fleet string) {
 	a.fleets.remove(fleet)
-	a.usage.fleetBuckets.DeleteFunc(func(name string) bool { return name == fleet })
-	a.usage.buckets.DeleteFunc(func(h holder) bool { return h.fleet == fleet })
+	a.usage.rates.forgetFleet(fleet)
 
 	a.mu.Lock() // no reload may issue a grant meanwhile
 	defer a.mu.Unlock()

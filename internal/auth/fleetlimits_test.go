@@ -61,8 +61,8 @@ func TestFleetIsLimitedInEvents(t *testing.T) {
 	loadAccess(t, a, "fleet_defaults.events_per_second = 10")
 	f := func(g Grant, n, ordinary int, want time.Duration) {
 		t.Helper()
-		if wait, err := a.issue(g).AllowEvents(n, ordinary, now); wait != want || (err == nil) != (want == 0) {
-			t.Errorf("%d events of %s: wait %v, want %v: %v", n, g.Name, wait, want, err)
+		if wait := admitEvents(a.issue(g), n, ordinary, now); wait != want {
+			t.Errorf("%d events of %s: wait %v, want %v", n, g.Name, wait, want)
 		}
 	}
 	slow := Grant{Name: "slow", Fleet: "blue", EventsPerSecond: 5}

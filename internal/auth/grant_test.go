@@ -69,7 +69,7 @@ func TestGrantLimitsSurviveRotation(t *testing.T) {
 	a, now := New(), time.Now()
 	loadAccess(t, a, limited)
 	old := grantInURL(t, a, "s3cret")
-	if _, err := old.AllowEvents(20, 20, now); err != nil || old.Connect() != nil {
+	if admitEvents(old, 20, 20, now) != 0 || old.Connect() != nil {
 		t.Fatal("refused within the limits")
 	}
 	loadAccess(t, a, strings.Replace(limited, "s3cret", "next", 1)+limited+"fleet = 'other'")
@@ -82,8 +82,8 @@ func TestGrantLimitsSurviveRotation(t *testing.T) {
 	}
 	f := func(g *Grant, n int, after, want time.Duration) {
 		t.Helper()
-		if wait, err := g.AllowEvents(n, n, now.Add(after)); wait != want || (err == nil) != (want == 0) {
-			t.Errorf("%d events after %v: wait %v, %v, want %v", n, after, wait, err, want)
+		if wait := admitEvents(g, n, n, now.Add(after)); wait != want {
+			t.Errorf("%d events after %v: wait %v, want %v", n, after, wait, want)
 		}
 	}
 	f(next, 10, 0, time.Second)
@@ -96,7 +96,7 @@ func TestCountersAndBucketsAreBounded(t *testing.T) {
 	a, now := New(), time.Now()
 	for i := range limit.MaxBuckets + 1 {
 		g := a.issue(Grant{Name: strconv.Itoa(i), Fleet: "blue", EventsPerSecond: 1})
-		_, _ = g.AllowEvents(1, 1, now)
+		admitEvents(g, 1, 1, now)
 		g.Count(Published, 1)
 	}
 	loadAccess(t, a, wallGrant)
@@ -104,7 +104,7 @@ func TestCountersAndBucketsAreBounded(t *testing.T) {
 	if len(all) != MaxCountedNames+2 || all[0].Counts[Published] != limit.MaxBuckets+1-MaxCountedNames || all[len(all)-1].Name != "wall" {
 		t.Errorf("%d names, from %v to %v", len(all), all[0], all[len(all)-1])
 	}
-	if n := a.usage.buckets.Len(); n != limit.MaxBuckets {
+	if n := a.usage.rates.grantEvents.Len(); n != limit.MaxBuckets {
 		t.Errorf("%d buckets", n)
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // holder identifies the grants that share limits and counters, across reloads
@@ -29,9 +27,7 @@ func (t *tally[K]) add(key K, n int) {
 
 // usage tracks what grants and fleets are using.
 type usage struct {
-	// Of events. Each has its own lock, which only those with a limit take.
-	buckets      limit.Buckets[holder]
-	fleetBuckets limit.Buckets[string]
+	rates rates
 
 	mu sync.Mutex
 	// Guarded by mu.

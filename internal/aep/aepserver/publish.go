@@ -3,7 +3,6 @@ package aepserver
 import (
 	"cmp"
 	"errors"
-	"net/netip"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -63,7 +62,7 @@ func (k *socket) onEvent(msg []byte) {
 		k.s.store.LoadOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterLoading(err) }) })
 		return
 	}
-	d := k.admit(ev, k.peer.ClientAddr())
+	d := k.admit(ev)
 	switch {
 	case !isCommand:
 		k.publish(ev, d)
@@ -74,10 +73,10 @@ func (k *socket) onEvent(msg []byte) {
 	}
 }
 
-// admit charges ev to the client's address, unless that is zero, and to the grant.
-func (k *socket) admit(ev *aep.Event, client netip.Addr) hub.Denial {
-	now := k.peer.Now()
-	d := k.s.hub.AdmitOnSocket(k.grant, k.fleet, client, now, ev)
+// admit charges ev to the client's address, the grant and the fleet, or to none of them.
+func (k *socket) admit(ev *aep.Event) hub.Denial {
+	client, now := k.peer.ClientAddr(), k.peer.Now()
+	d := k.s.hub.AdmitOnSocket(k, k.grant, k.fleet, client, now, ev)
 	if d.Failed == hub.CheckRights { // unlike a request, a forbidden message counts against its address
 		return cmp.Or(k.s.hub.ChargeAddress(client, 1, now), d)
 	}
@@ -158,11 +157,7 @@ func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 			k.s.hub.CountDenial(d)
 			k.abandon(ev, d.Reason)
 		default:
-			var uncharged netip.Addr // an event that has passed its address's rate does not count again
-			if d.Failed == hub.CheckAddressRate {
-				uncharged = k.peer.ClientAddr()
-			}
-			again := k.admit(ev, uncharged)
+			again := k.admit(ev)
 			// If a rate still refuses the event, this calls throttle again, and the input
 			// stays held.
 			k.publish(ev, again)

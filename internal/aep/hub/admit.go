@@ -1,13 +1,11 @@
 package hub
 
 import (
-	"fmt"
 	"net/netip"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Check is a step of admission.
@@ -35,41 +33,52 @@ func (d Denial) IsRate() bool { return d.Failed == CheckAddressRate || d.Failed 
 // R646, R649). It takes them from the allowance of the client's address and of
 // the grant and its fleet. The caller counts and answers a denial. Any goroutine.
 func (h *Hub) Admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events ...*aep.Event) Denial {
-	return h.admit(g, f, client, now, events, false)
+	return h.admit(g, f, client, now, events, nil)
 }
 
 // AdmitOnSocket is Admit for an event whose wait would also hold up all later messages.
-func (h *Hub) AdmitOnSocket(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, ev *aep.Event) Denial {
-	return h.admit(g, f, client, now, []*aep.Event{ev}, true)
+// socket is a pointer that identifies the connection.
+func (h *Hub) AdmitOnSocket(socket any, g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, ev *aep.Event) Denial {
+	return h.admit(g, f, client, now, []*aep.Event{ev}, socket)
 }
 
-func (h *Hub) admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events []*aep.Event, onSocket bool) Denial {
+func (h *Hub) admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events []*aep.Event, socket any) Denial {
 	for line, ev := range events {
 		if reason := h.RightsRefusal(g, f, ev); reason != "" {
 			return Denial{Failed: CheckRights, Reason: reason, Line: line}
 		}
 	}
-	if d := h.ChargeAddress(client, len(events), now); d.Failed != 0 {
+	if d := f.checkState(events, socket != nil); d.Failed != 0 {
 		return d
 	}
-	if d := f.checkState(events, onSocket); d.Failed != 0 {
-		return d
+	if len(events) == 0 || (h.Rate == nil && !h.Auth.HasRate(g)) {
+		return Denial{}
 	}
-	var ordinary, bytes int
+	return h.chargeRates(g, client, now, events, socket)
+}
+
+// chargeRates takes events from every rate that limits them, or from none.
+func (h *Hub) chargeRates(g *auth.Grant, client netip.Addr, now time.Time, events []*aep.Event, socket any) Denial {
+	p := auth.Publication{Address: h.Rate.Charge(client, len(events), now), Events: len(events)}
+	p.Socket = socket
+	// The first event survives a retry, even if the client halves its batch (R2423).
+	p.Source, p.ID = events[0].Session(), events[0].ID()
+	p.Urgent = true
 	for _, ev := range events {
-		if ev.Class() == aep.ClassOrdinary {
-			ordinary++
-			bytes += len(ev.Text())
+		ordinary := ev.Class() == aep.ClassOrdinary
+		if ordinary { // what a history would store (R856)
+			p.Ordinary++
+			p.Bytes += len(ev.Text())
 		}
+		p.Urgent = p.Urgent && ordinary && ev.Awaited() // a question or an acknowledgement (R3955)
 	}
-	if wait, err := g.AllowEvents(len(events), ordinary, now); err != nil {
-		return Denial{Failed: CheckGrantRate, Reason: err.Error(), RetryAfter: wait}
+	switch over := h.Auth.Admit(g, &p, now); {
+	case over.ByAddress:
+		return Denial{Failed: CheckAddressRate, Reason: h.Rate.Reason(), RetryAfter: over.RetryAfter}
+	case over.RetryAfter > 0:
+		return Denial{Failed: CheckGrantRate, Reason: over.Reason, RetryAfter: over.RetryAfter}
 	}
-	d := h.chargeFleet(f, bytes, now)
-	if d.Failed != 0 {
-		g.RefundEvents(len(events), ordinary)
-	}
-	return d
+	return Denial{}
 }
 
 // CountPublished counts admitted events for g and its fleet.
@@ -79,22 +88,6 @@ func CountPublished(g *auth.Grant, events ...*aep.Event) {
 		bytes += len(ev.Text())
 	}
 	g.CountPublished(len(events), bytes)
-}
-
-// chargeFleet takes the bytes that a history would store from the fleet's
-// allowance (R856). Commands stay possible while a fleet floods.
-func (h *Hub) chargeFleet(f *Fleet, bytes int, now time.Time) Denial {
-	const burst = 2 * time.Second
-	rate := h.Auth.FleetLimits(f.Name).BytesPerSecond
-	if rate == 0 || bytes == 0 {
-		return Denial{}
-	}
-	cost := time.Duration(min(float64(bytes)/float64(rate)*float64(time.Second), 1<<60))
-	if ok, wait := f.written.Allow(struct{}{}, cost, burst, now); !ok {
-		reason := fmt.Sprintf("too many bytes for this fleet: the limit is %s per second (bytes_per_second)", units.FormatSize(rate))
-		return Denial{Failed: CheckGrantRate, Reason: reason, RetryAfter: wait}
-	}
-	return Denial{}
 }
 
 // RightsRefusal returns why g may not send ev, or "".

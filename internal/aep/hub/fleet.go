@@ -10,7 +10,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // Fleet is the state that one fleet shares with no other. It is created on first
@@ -33,7 +32,6 @@ type Fleet struct {
 	IDs     ReportedIDs
 	held    heldCounts
 	lines   retentionLines
-	written limit.Buckets[struct{}] // for bytes_per_second
 
 	// Atomic. A connection counts in the fleet that its grant publishes to.
 	Streams       atomic.Int64  // live SSE streams

@@ -1,6 +1,7 @@
 package aepwsserver
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -154,4 +155,35 @@ func TestAnEventThatTheFleetRefusesCostsItsGrantNothing(t *testing.T) {
 	w.tell(event("b"))
 	r.answered()
 	w.want("the grant's first event", "event.acknowledged b:2")
+}
+
+// Covers R3951 and R3955.
+func TestASocketThatRetriesGetsATurn(t *testing.T) {
+	r := grantRig(t, nil)
+	r.limitFleets(auth.FleetLimits{EventsPerSecond: 1}, auth.FleetLimits{})
+	ann, bob := r.openAs("s", "ann"), r.openAs("s", "bob")
+	passes := func(w *wire, message string) bool {
+		before := strings.Count(string(w.Received()), "event.acknowledged")
+		w.tell(message)
+		r.answered()
+		return strings.Count(string(w.Received()), "event.acknowledged") > before
+	}
+	sent := 0
+	takeAll := func() {
+		for sent++; passes(ann, event("a"+strconv.Itoa(sent))); {
+			sent++
+		}
+	}
+	takeAll()
+	for tries := 1; !passes(bob, event("b")); tries++ {
+		if tries == 5 {
+			t.Fatal("the other socket takes all of the rate")
+		}
+		r.pass(time.Second)
+		takeAll()
+	}
+	takeAll()
+	if !passes(ann, strings.Replace(event("ack"), "task.progress", "command.accepted", 1)) {
+		t.Error("the acknowledgement of a command is rejected")
+	}
 }

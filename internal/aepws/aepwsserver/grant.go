@@ -101,15 +101,22 @@ func (k *socket) mayPublish(e *aepws.Envelope) bool {
 		k.reject(missingRight(right))
 		return false
 	}
-	if err := k.s.events.Take(k.conn.ClientAddr(), k.conn.Now()); err != nil {
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error(), Reason: aepws.ReasonRateLimited})
-		return false
+	if k.s.events == nil && !k.s.tokens.HasRate(k.grant) {
+		return true
 	}
-	if _, err := k.grant.AllowEvents(1, ordinary, k.conn.Now()); err != nil {
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error(), Reason: aepws.ReasonRateLimited})
-		return false
+	now := k.conn.Now()
+	p := auth.Publication{Address: k.s.events.Charge(k.conn.ClientAddr(), now), Events: 1, Ordinary: ordinary}
+	p.Socket = k
+	p.Urgent = string(e.Type) == "command.accepted" || string(e.Type) == "command.rejected" // R3955
+	over := k.s.tokens.Admit(k.grant, &p, now)
+	if over.RetryAfter == 0 {
+		return true
 	}
-	return true
+	if over.ByAddress {
+		over.Reason = k.s.events.Reason()
+	}
+	k.reject(aepws.Error{Code: aepws.InternalError, Message: over.Reason, Reason: aepws.ReasonRateLimited})
+	return false
 }
 
 // account counts a completed publication for the grant, and logs a command.

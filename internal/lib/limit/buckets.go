@@ -17,10 +17,14 @@ const (
 // origin is the time from which Buckets.Allow measures.
 var origin = time.Now()
 
+func sinceOrigin(now time.Time) time.Duration {
+	return min(max(now.Sub(origin), -spanBound/2), spanBound)
+}
+
 // Buckets is a token bucket for each key. The zero value is ready to use. Any
 // goroutine.
 //
-// A bucket is one number: the time at which it is full again. Amounts are times
+// A bucket's level is one number: the time at which it is full again. Amounts are times
 // too, so each key can have its own rate: at r tokens per second, n tokens are
 // n/r seconds.
 type Buckets[K comparable] struct {
@@ -43,14 +47,26 @@ type bucket[K comparable] struct {
 	full       time.Duration // when it is full again
 	next, prev int32
 	key        K
+	sharing
+}
+
+// wait returns how long until the bucket holds cost. A cost above the capacity needs a
+// full bucket.
+func (b *bucket[K]) wait(cost, capacity, at time.Duration) time.Duration {
+	owed := max(b.full-at, 0)
+	return max(owed+min(cost, capacity)-capacity, 0)
+}
+
+// isIdle reports whether forgetting the bucket would change nothing.
+func (b *bucket[K]) isIdle(at time.Duration) bool {
+	return max(b.full, b.nextTurn[request], b.nextTurn[socket]) <= at
 }
 
 // Allow takes cost from k's bucket, which holds capacity, or takes nothing and
 // returns how long until the same call would succeed. A full bucket grants any
 // cost and goes into debt (LIMIT-4).
 func (t *Buckets[K]) Allow(k K, cost, capacity time.Duration, now time.Time) (ok bool, retryAfter time.Duration) {
-	at := min(max(now.Sub(origin), -spanBound/2), spanBound)
-	return t.allow(k, min(cost, spanBound), capacity, at, true)
+	return t.allow(k, min(cost, spanBound), capacity, sinceOrigin(now), true)
 }
 
 // allow is Allow on the caller's clock. It takes nothing unless take is set.
@@ -58,23 +74,20 @@ func (t *Buckets[K]) allow(k K, cost, capacity, at time.Duration, take bool) (ok
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := t.touchLocked(k, at)
-	owed := max(b.full-at, 0)
-	if owed > 0 && owed+cost > capacity {
-		// A cost above the capacity needs a full bucket.
-		return false, owed + min(cost, capacity) - capacity
+	if wait := b.wait(cost, capacity, at); wait > 0 {
+		return false, wait
 	}
 	if take {
-		b.full = at + owed + cost
+		b.full = max(b.full, at) + cost
 	}
 	return true, 0
 }
 
-// Refund gives back a cost that Allow has just taken.
-func (t *Buckets[K]) Refund(k K, cost time.Duration) {
+func (t *Buckets[K]) delete(k K) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if i, found := t.index[k]; found {
-		t.buckets[i].full -= min(cost, spanBound)
+		t.removeLocked(i)
 	}
 }
 
@@ -109,7 +122,7 @@ func (t *Buckets[K]) touchLocked(k K, at time.Duration) *bucket[K] {
 		t.evictLocked(at)
 		i = t.unusedLocked()
 		t.index[k] = i
-		t.buckets[i].key, t.buckets[i].full = k, at
+		t.buckets[i] = bucket[K]{key: k, full: at, sharing: sharing{seen: at, nextTurn: [kinds]time.Duration{at, at}, socketsUntil: at}}
 	}
 	first := t.buckets[0].next
 	t.buckets[i].next, t.buckets[i].prev = first, 0
@@ -125,7 +138,7 @@ func (t *Buckets[K]) evictLocked(at time.Duration) {
 	for range 2 {
 		oldest := t.buckets[0].prev
 		full := len(t.index) >= cmp.Or(t.most, MaxBuckets)
-		if oldest == 0 || (!full && t.buckets[oldest].full > at) {
+		if oldest == 0 || (!full && !t.buckets[oldest].isIdle(at)) {
 			return
 		}
 		t.removeLocked(oldest)

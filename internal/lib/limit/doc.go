@@ -1,12 +1,14 @@
 // Package limit enforces connection and event limits per client address, and
 // finds that address behind a proxy.
 //
-// It has six small types and does no I/O:
+// It does no I/O. Its main types are:
 //
 //   - [Addresses] counts what each address holds, against a cap.
-//   - [Buckets] is a token bucket for each key. Grants use it too.
+//   - [Buckets] is a token bucket for each key.
 //   - [Rate] is Buckets for addresses, all with one rate and burst.
 //   - [Quota] is a Rate of requests per second, minute or hour.
+//   - [Named] is Buckets for grants and fleets, whose rates can change.
+//   - [Turns] admits a message under several of those, and lets no sender starve.
 //   - [Proxies] finds the client's address in X-Forwarded-For, trusting only
 //     configured proxies.
 //   - [Log] limits the log lines that all clients together can cause.
@@ -25,14 +27,17 @@
 //   - LIMIT-3: entries of a Buckets or Rate <= 65,536. Refilled buckets are
 //     evicted first, which changes nothing, then the least recently used.
 //   - LIMIT-4: in any span t an address is granted at most max(burst, n) + t *
-//     rate events, n being its largest batch.
+//     rate events by Allow, n being its largest batch. Turns and urgent messages
+//     may borrow beyond that, but all that passes is paid for at the rate.
 //   - LIMIT-5: the client's address comes from a header only if the peer that
 //     sent it, and every address to the right of it, is trusted.
+//   - LIMIT-6: a Turns has at most 4,096 tickets of each kind in each of its rooms.
 //
 // A limit that is off is a nil pointer: its methods allow everything.
 //
-// Thread rule: any goroutine. A lock is held for one look-up in a table, never
-// across anything that may block, so loops may call all of it.
+// Thread rule: any goroutine. A lock is held for a few look-ups in tables, never
+// across anything that may block, so loops may call all of it. The lock of a room
+// of Turns comes before that of a Buckets.
 //
 // X-Forwarded-For has no standard. The caveats that RFC 7239 section 7.4 lists
 // for its successor apply here too.

@@ -2,7 +2,7 @@ package limit
 
 import "net/netip"
 
-// key identifies a client: an IPv4-mapped address, or an IPv6 /64 prefix. They
+// key identifies a bucket of a Named, or a client: an IPv4-mapped address, or an IPv6 /64 prefix. They
 // cannot collide, because only the prefix has a zero lower half.
 type key [16]byte
 

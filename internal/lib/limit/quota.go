@@ -47,6 +47,17 @@ func (q *Quota) Take(addr netip.Addr, now time.Time) error { return q.allow(addr
 // Check returns what Take would, but counts nothing.
 func (q *Quota) Check(addr netip.Addr, now time.Time) error { return q.allow(addr, now, false) }
 
+// Charge returns what one request costs an address, for [Turns.Admit].
+func (q *Quota) Charge(addr netip.Addr, now time.Time) Charge {
+	if q == nil {
+		return Charge{}
+	}
+	return q.rate.Charge(addr, 1, now)
+}
+
+// Reason returns what to tell a client that is refused.
+func (q *Quota) Reason() string { return q.reason }
+
 func (q *Quota) allow(addr netip.Addr, now time.Time, take bool) error {
 	if q == nil {
 		return nil

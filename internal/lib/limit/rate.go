@@ -15,7 +15,7 @@ const (
 	MaxBurst = 2 * MaxRate
 
 	// shardCount reduces lock contention between loops. Together the shards hold
-	// at most MaxBuckets, about 6 MiB (LIMIT-3).
+	// at most MaxBuckets, about 9 MiB (LIMIT-3).
 	shardCount   = 16
 	shardBuckets = MaxBuckets / shardCount
 )
@@ -85,9 +85,21 @@ func (r *Rate) allow(addr netip.Addr, n int, now time.Time, take bool) (ok bool,
 	if r == nil || n <= 0 || !addr.IsValid() {
 		return true, 0
 	}
+	c := r.Charge(addr, n, now)
+	return c.buckets.allow(c.key, c.cost, c.burst, c.at, take)
+}
+
+// Charge returns what n events cost an address, for [Turns.Admit].
+func (r *Rate) Charge(addr netip.Addr, n int, now time.Time) Charge {
+	if r == nil || n <= 0 || !addr.IsValid() {
+		return Charge{}
+	}
 	k := keyOf(addr)
-	at := min(max(now.Sub(r.start), 0), spanBound)
-	return r.shards[maphash.Bytes(r.seed, k[:])%shardCount].allow(k, r.cost(n), r.refill, at, take)
+	return Charge{
+		buckets: &r.shards[maphash.Bytes(r.seed, k[:])%shardCount], key: k, at: min(max(now.Sub(r.start), 0), spanBound),
+		units: float64(n), rate: float64(time.Second) / r.perEvent, allowance: urgentEvents,
+		cost: r.cost(n), burst: r.refill,
+	}
 }
 
 // Reason returns what to tell a client that Allow has refused.
