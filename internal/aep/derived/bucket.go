@@ -52,23 +52,13 @@ func (d *State) openBucket(ctx context.Context, bucket history.Bucket, log histo
 
 // ShareErasures returns once the bucket, if there is one, has all that the journal knows.
 // Any goroutine.
-func (d *State) ShareErasures(ctx context.Context) error {
+func (d *State) ShareErasures(ctx context.Context) (err error) {
 	bucket, known := d.journal.Bucket(), d.journal.Erasures()
 	if bucket == nil {
 		return nil
 	}
 	d.bucketMu.Lock()
 	defer d.bucketMu.Unlock()
-	err := d.shareErasuresLocked(ctx, bucket, known)
-	if errors.Is(err, history.ErrBucketFull) && len(d.view.unmerged) > 0 {
-		// Only totals that this node has merged may be evicted, and a sync merges them.
-		_ = d.syncOnce(ctx, bucket, false) // it may fail for the totals alone
-		err = d.shareErasuresLocked(ctx, bucket, known)
-	}
-	return err
-}
-
-func (d *State) shareErasuresLocked(ctx context.Context, bucket history.Bucket, known history.Erasures) (err error) {
 	// Each conflict means that another node has written one of them, so there may be that many.
 	for range maxSyncTries + len(known.After(d.view.erasures)) {
 		err = d.view.read(ctx, bucket)
@@ -137,9 +127,6 @@ func (d *State) pull(read usage.Progress) (known history.Erasures, merged bool) 
 // push writes what the bucket lacks. known has the erasures as of the merge before it.
 func (d *State) push(ctx context.Context, bucket history.Bucket, known history.Erasures, read usage.Progress, urgent bool) error {
 	shareErr := d.view.share(ctx, bucket, known)
-	if d.view.hasEvicted { // an extent would promise totals that the bucket no longer has
-		return history.ErrBehind
-	}
 	err := d.hub.Usage.Push(read, urgent, func(it history.Item) error {
 		e := known[it.Fleet]
 		if !d.journal.Erasures()[it.Fleet].Is(e) { // the item may be either fleet's

@@ -1,11 +1,9 @@
 package derived
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"strings"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
@@ -19,9 +17,8 @@ var extentKey = history.ItemKey{Kind: history.ItemTotals}
 
 // writeErasure writes an erasure, and in a full bucket makes room for it (R3941, R3942).
 //
-// The items of erased fleets go first. Valid totals are evicted only after that: the nodes
-// still have them, and the checkpoint keeps them until they fit again (R3041). A lost
-// erasure would bring a fleet back.
+// The items of erased fleets go first, then the extent. Other fleets' days and receipts never
+// do: once the nodes have stopped and the log has expired, the bucket has their only copy.
 func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, erasure history.Item, known history.Erasures) error {
 	err := v.write(ctx, bucket, erasure)
 	if !errors.Is(err, history.ErrBucketFull) {
@@ -29,43 +26,35 @@ func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, er
 	}
 	keys := v.removalOrder(known)
 	for _, key := range keys[:min(len(keys), maxRemovals)] {
-		if !v.isErased(key, known) {
-			if errors.Is(err, history.ErrStorageFull) { // other streams could take the room of all totals, bit by bit
+		if key == extentKey {
+			if errors.Is(err, history.ErrStorageFull) { // another stream could take its room
 				return err
 			}
-			v.hasEvicted = true
-			bucket.Rewind()
+			bucket.Rewind() // only a whole read tells the books to write it again
 		}
 		if err := v.write(ctx, bucket, history.Item{ItemKey: key}); err != nil {
 			return err
 		}
 		err = v.write(ctx, bucket, erasure)
 		if !errors.Is(err, history.ErrBucketFull) {
-			break
+			return err
 		}
 	}
-	return err
+	if errors.Is(err, history.ErrStorageFull) {
+		return err
+	}
+	return fmt.Errorf("%w; raise the bucket's max_bytes", err)
 }
 
 // removalOrder returns the items that may give way to an erasure, the least needed first.
-func (v *bucketView) removalOrder(known history.Erasures) []history.ItemKey {
-	var erased, extent, others []history.ItemKey
+func (v *bucketView) removalOrder(known history.Erasures) (keys []history.ItemKey) {
 	for key := range v.totals {
-		_, isUnmerged := v.unmerged[key] // this node could not write it again
-		switch {
-		case v.isErased(key, known):
-			erased = append(erased, key)
-		case key == extentKey: // it must not promise what is evicted after it
-			extent = append(extent, key)
-		case !isUnmerged:
-			others = append(others, key)
+		if v.isErased(key, known) {
+			keys = append(keys, key)
 		}
 	}
-	// Receipts must not be ahead of their days, and sort after them. Of the days, the log is
-	// most likely to have the events of the latest.
-	plainName := func(key history.ItemKey) string { return strings.TrimPrefix(key.Name, prefixAfter(known[key.Fleet])) }
-	slices.SortFunc(others, func(a, b history.ItemKey) int {
-		return cmp.Or(cmp.Compare(plainName(b), plainName(a)), cmp.Compare(a.Fleet, b.Fleet))
-	})
-	return slices.Concat(erased, extent, others)
+	if _, hasExtent := v.totals[extentKey]; hasExtent {
+		keys = append(keys, extentKey)
+	}
+	return keys
 }

@@ -3,6 +3,7 @@ package derived_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,31 +47,28 @@ func TestAnErasureTakesTheRoomOfItsOwnFleetFirst(t *testing.T) {
 }
 
 // Covers R3942.
-func TestEvictedTotalsReturnToTheBucket(t *testing.T) {
+func TestAnErasureNeverTakesTheRoomOfAnotherFleet(t *testing.T) {
 	withCluster(t, func(c memoryCluster, first *rig) {
-		second := c.join(c.log)
 		time.Sleep(time.Minute)
 		c.bucket.Fill(history.ErrBucketFull)
 		first.eraseFleet("green")
 		c.wantItems("blue", "blue", "green!") // a day and its receipts
-		first.eraseFleet("red")
-		first.eraseFleet("white")
-		time.Sleep(time.Minute)
-		c.wantItems("green!", "red!", "white!")
-		first.wantTokens(100)
+		if err := first.tryErase("red"); !errors.Is(err, history.ErrBucketFull) || !strings.Contains(err.Error(), "max_bytes") {
+			t.Errorf("error %v, want one that names the remedy", err)
+		}
+		time.Sleep(time.Minute) // the node tries again by itself
+		c.wantItems("blue", "blue", "green!")
 
-		_ = first.journal.Close(c.t.Context()) // it cannot save, so the other node must notice by itself
 		c.bucket.Fill(nil)
 		time.Sleep(time.Minute)
-		c.wantItems("", "blue", "blue", "green!", "red!", "white!")
-		second.wantTokens(100)
+		c.wantItems("", "blue", "blue", "green!", "red!")
 		c.log.Trim()
 		c.join(c.log).wantTokens(100)
 	})
 }
 
 // Covers R3942.
-func TestNoTotalsAreEvictedForAFullAccount(t *testing.T) {
+func TestTheExtentStaysInAFullAccount(t *testing.T) {
 	withCluster(t, func(c memoryCluster, first *rig) {
 		c.bucket.Fill(errors.Join(history.ErrBucketFull, history.ErrStorageFull))
 		if err := first.tryErase("red"); !errors.Is(err, history.ErrStorageFull) {

@@ -19,10 +19,6 @@ type bucketView struct {
 	// What has been read, and not yet given to the totals.
 	unmerged map[history.ItemKey][]byte
 	whole    bool
-
-	// hasEvicted says that this node has removed totals that are still valid, and that its books
-	// will learn of that only from the next read.
-	hasEvicted bool
 }
 
 func newBucketView() bucketView {
@@ -46,19 +42,11 @@ func (v *bucketView) read(ctx context.Context, bucket history.Bucket) error {
 		*v = newBucketView()
 		v.whole = true
 	}
-	hasNewErasure := false
 	for _, it := range items {
 		v.note(it)
-		if it.Kind == history.ItemErasure {
-			hasNewErasure = !whole
-		} else {
+		if it.Kind != history.ItemErasure {
 			v.unmerged[it.ItemKey] = it.Data
 		}
-	}
-	// Its writer may have evicted totals, the extent first. Only a whole read tells the books
-	// that those have not expired, and must be written again.
-	if _, hasExtent := v.totals[extentKey]; hasNewErasure && !hasExtent {
-		bucket.Rewind()
 	}
 	return nil
 }

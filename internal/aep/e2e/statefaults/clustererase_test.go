@@ -21,9 +21,8 @@ func TestFleetsAreErasedWhileTheBucketIsFullInCluster(t *testing.T) {
 	poll.Until(t, "the day, its receipt and the extent", func() bool { return len(s.bucketKeys()) == 3 })
 	resize(1)
 
-	// Neither has totals, so they need the room of another fleet's.
+	// It has no totals, so it needs the room of the extent.
 	n.do("plain", "DELETE", "/fleets?force=1&fleet=first", "text/plain", "")
-	n.do("plain", "DELETE", "/fleets?force=1&fleet=second", "text/plain", "")
 	s.expectTokens(n)
 
 	resize(1 << 20)
@@ -31,7 +30,7 @@ func TestFleetsAreErasedWhileTheBucketIsFullInCluster(t *testing.T) {
 	n = s.start(current)
 	s.resend(n, job)
 	s.expectTokens(n)
-	if keys := s.bucketKeys(); len(keys) != 5 {
-		t.Errorf("the bucket has %q, want its three items and both erasures", keys)
+	if keys := s.bucketKeys(); len(keys) != 4 {
+		t.Errorf("the bucket has %q, want its three items and the erasure", keys)
 	}
 }
