@@ -33,9 +33,9 @@ var serialSteps = []serialStep{
 	{title: "the journal's lock", history: true, methods: []string{
 		"internal/aep/history.(*Journal).submit", "internal/aep/history.(*Journal).HasRoom", "internal/aep/history.(*Journal).Flush",
 	}},
-	// The writer waits until the follower has applied its batch, so they are one step.
-	{title: "the history's writer and follower, which also do the first four", history: true, methods: []string{
-		"internal/aep/history.(*Journal).write", "internal/aep/history.(*follower).run",
+	{title: "the history's writer", history: true, methods: []string{"internal/aep/history.(*Journal).write"}},
+	{title: "the history's follower, which also does the first four", history: true, methods: []string{
+		"internal/aep/history.(*follower).run",
 	}},
 }
 

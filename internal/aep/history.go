@@ -33,7 +33,11 @@ func (r *running) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers(), ReadsHeld: r.ReadsHeld(), Memory: r.host.Memory})
+	liveEvents, liveBytes := r.host.Events.Capacity()
+	h.journal = history.New(history.Config{
+		Log: h.log, Logger: r.host.Log, Readers: r.readers(), ReadsHeld: r.ReadsHeld(), Memory: r.host.Memory,
+		LiveEvents: liveEvents, LiveBytes: liveBytes,
+	})
 	sink := r.UseJournal(h.journal)
 	if h.store != nil {
 		r.ShareCommits()

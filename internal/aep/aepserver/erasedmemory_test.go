@@ -31,7 +31,7 @@ func TestAnErasedFleetLeavesMemory(t *testing.T) {
 		erasing := r.Ask("DELETE /fleets?fleet=blue", "Authorization: Bearer t-plain")
 		r.Settle()
 		erasing.WantResponse(" 200 ")
-		r.StartPost("red", aeptest.StartOf("ann", "a")) // the valves remember the latest sender
+		r.StartPost("red", aeptest.StartOf("ann", "a")) // admission remembers the latest sender
 		r.Settle()
 		r.Finish()
 		for range 10 {

@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	// maxUnstoredBytes is how far one socket may be ahead of the history: about two
-	// batches, so that it cannot fill the journal's budget alone.
-	maxUnstoredBytes = 256 << 10
+	// maxUnstoredBytes is how far a socket may always be ahead of the history.
+	maxUnstoredBytes = store.MinAheadBytes
 	// throttleCheck is how often the backlog of a throttled socket is checked.
 	throttleCheck = 100 * time.Millisecond
 )
@@ -43,7 +42,7 @@ func (k *socket) onEvent(msg []byte) {
 	case isCommand && k.ending:
 		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down", Temporary: true})
 		return
-	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
+	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes && int(k.unstoredBytes) >= k.s.store.AheadBytes():
 		// A command must not overtake the socket's earlier events, which its answer would
 		// acknowledge (R803). And one socket must not fill the journal's budget alone.
 		k.hurryCommit()

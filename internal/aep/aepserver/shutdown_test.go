@@ -32,10 +32,10 @@ func TestEventsInFlightAtAShutdownAreStored(t *testing.T) {
 		grant       string
 		count, size int
 	}{
-		"a few":                      {"blue", 10, 0},
-		"more than the valve admits": {"blue", 300, 0},
-		"far ahead of the history":   {"blue", 8, 100_000},
-		"over the grant's rate":      {"slow", 3, 0},
+		"a few":                     {"blue", 10, 0},
+		"more than a window admits": {"blue", 1500, 0},
+		"far ahead of the history":  {"blue", 8, 100_000},
+		"over the grant's rate":     {"slow", 3, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {

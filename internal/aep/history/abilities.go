@@ -1,9 +1,10 @@
 package history
 
 // logAbilities is what a Log can do beyond its interface. A field is nil if the log lacks
-// that ability. Two combinations are deployed: both have checkpoints and versioned, SQLite
+// that ability. Two combinations are deployed: both have multi, checkpoints and versioned, SQLite
 // also has fleets and catalog, and a cluster buckets and beating.
 type logAbilities struct {
+	multi       MultiLog
 	fleets      FleetLog
 	checkpoints Checkpoints
 	catalog     Catalog
@@ -13,6 +14,7 @@ type logAbilities struct {
 }
 
 func abilitiesOf(log Log) (a logAbilities) {
+	a.multi, _ = log.(MultiLog)
 	a.fleets, _ = log.(FleetLog)
 	a.checkpoints, _ = log.(Checkpoints)
 	a.catalog, _ = log.(Catalog)

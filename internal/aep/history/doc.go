@@ -2,12 +2,12 @@
 //
 // A Log stores batches of packed groups in one order: SQLite for one node,
 // JetStream for a cluster. A Journal is the only writer and follower of a Log
-// in a process. It gathers submissions into batches, keeps one batch in flight,
+// in a process. It gathers submissions into commits, keeps one append in flight,
 // and hands every writer's records to a Sink in the log's order. A submission
 // is done when it is both stored and applied. A synced commit costs far more than an event,
 // so those of EnqueueShared wait for others.
 //
-// SQLite is a FleetLog (drops.go): a commit has one batch for each fleet, and a full log
+// SQLite is a FleetLog (drops.go): each fleet has batches of its own, and a full log
 // gets holes. Drops says whose they are, so that only those fleets see a loss.
 //
 // A Cursor names a place in the log. A Reader reads on from one, in jobs that the
@@ -28,19 +28,32 @@
 //
 // # The commit path
 //
-// An event changes goroutines four times:
+// A commit is one append: as many batches as are waiting, up to a limit that the sink can lower
+// (commit.go). So a slow
+// disk makes commits larger, and not events fewer. An event changes goroutines three times:
 //
 //  1. Its loop takes room in the budget, and queues it under mu (waiting.go). The signal
 //     wakeWriter, or the timer of a shared commit, hands it on.
-//  2. The writer takes the queue's front as the flight, under mu. It packs and appends that
-//     with no lock of the journal, and then waits (write.go).
-//  3. The follower gets the batch from the log, like any other node's. It knows its own by
-//     the id, and uses the flight's parsed records. Under sinkMu it places and indexes them,
-//     and calls Sink.Apply. Then it moves the head under mu, and wakes the writer (follow.go).
-//  4. The writer ends the flight and frees its budget under mu. With no lock, it calls the
-//     submitters back, and then CommitSink.Committed.
-//  5. The loops deliver the event, and answer its publisher. With SQLite they wake once for
-//     both. In a cluster step 3 wakes them too, because the append's answer may come late.
+//  2. The writer takes the queue's front as a commit, under mu. If the queue is longer than
+//     that, questions move forward first (questions.go). It packs and appends the commit with
+//     no lock of the journal (write.go).
+//  3. The follower gets each batch from the log, like any other node's. It knows its own by
+//     the id, and uses the commit's parsed records. Under sinkMu it places and indexes them,
+//     and calls Sink.Apply. Then it moves the head under mu (follow.go).
+//  4. After the last batch, the follower ends the commit and frees its budget. It calls the
+//     submitters back, and then CommitSink.Committed (finish.go). If the append's answer comes
+//     later, as it may in a cluster, the writer does that.
+//  5. The loops deliver the event, and answer its publisher. After a small commit to SQLite,
+//     they wake once for both. Otherwise step 3 wakes them too.
+//
+// The writer begins the next commit as soon as the follower has received the last, so two
+// cores share the work, and the disk's wait is not lost:
+//
+//	writer    | pack 1 | wait 1 | pack 2 | wait 2 | pack 3 | wait 3 |
+//	follower                    | apply 1     |   | apply 2     |
+//
+// It must not begin earlier. Until the follower has a commit, the log may turn out to have been
+// replaced, and the commit would have to be appended again behind its successor.
 //
 // The writer could apply its own batches, and save two hand-overs. But another node's batch may
 // precede them, and only the follower knows. This way own, foreign and replayed events have
@@ -48,9 +61,9 @@
 //
 // # Locks and invariants
 //
-// Thread rule: mu guards a Journal's queue and its batch in flight. The index, the ledger and the
-// cache each have a mutex that comes after it. Before it come the saver's lock and then sinkMu,
-// which are held across I/O. Four locks nest in step 3: sinkMu, the store's for applying
+// Thread rule: mu guards a Journal's queue and its commits. The index, the ledger and the
+// cache each have a mutex that comes after it. Before it come the saver's lock or finishMu, and then
+// sinkMu, which are held across I/O. Four locks nest in step 3: sinkMu, the store's for applying
 // records, a shard of the session buffers, and the live window's.
 //
 // Invariants:
@@ -72,6 +85,8 @@
 //     then reports that it is overtaken (R2600 to R2604).
 //   - HISTORY-6: a start continues from a checkpoint only if the log still has every deletion
 //     after its mark. Otherwise a deleted session could come back.
+//   - HISTORY-7: the submissions of one sender, and those of one session, are stored, applied and
+//     answered in their order. None passes a marker of its fleet.
 //
 // The contracts are docs/protocols/history.md, checkpoints.md, cursor.md and sharing.md.
 package history

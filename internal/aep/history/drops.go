@@ -3,24 +3,20 @@ package history
 import (
 	"context"
 	"maps"
+	"time"
 )
 
 // FleetLog is a Log that keeps each fleet's events in batches of their own, and drops
 // those of the fleet that holds most (R1810). Its numbers grow by one, so a number
 // without a batch is a hole.
 type FleetLog interface {
-	Log
-	// AppendEach is Append for several batches, in one commit.
-	AppendEach(ctx context.Context, batches []NewBatch) (last uint64, err error)
+	MultiLog
+	// AppendWork returns how much of the latest append's time was work, and not a wait for the
+	// disk or for another writer. It does not block.
+	AppendWork() time.Duration
 	// FollowPast is Follow, but calls hole for each run of dropped batches instead of
 	// failing with ErrLost.
 	FollowPast(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error, hole func(Hole) error) error
-}
-
-// NewBatch is one fleet's events, or deletion markers of any fleets, never both.
-type NewBatch struct {
-	ID, Fleet string
-	Parts     []Group
 }
 
 // Hole is a run of dropped batches.

@@ -104,9 +104,9 @@ func (f *follower) deliver(number uint64, parts [][]byte) error {
 		f.index.begin(number + 1 - uint64(min(len(parts), 1)))
 	}
 	f.report(number, parts)
-	own := f.ownBatch(parts)
+	own := f.receiveOwn(parts)
 	if own != nil {
-		f.applyOwn(number, parts, own.records)
+		f.applyOwn(number, parts, own)
 	} else if err := f.applyPacked(number, parts); errors.Is(err, ErrDamaged) {
 		f.skip(number, parts)
 	} else if err != nil {
@@ -119,20 +119,28 @@ func (f *follower) deliver(number uint64, parts [][]byte) error {
 	return nil
 }
 
-// ownBatch returns the batch in flight if the parts are its own.
-func (f *follower) ownBatch(parts [][]byte) *batch {
+// receiveOwn returns the batch of a commit in progress if the parts are its own, and lets
+// the writer go on.
+func (f *follower) receiveOwn(parts [][]byte) *batch {
 	if len(parts) == 0 {
 		return nil
 	}
 	h, err := readHeader(parts[0])
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err != nil || f.flight == nil || len(f.flight.stored) == 0 {
+	if err != nil || h.id.writer != f.writer {
 		return nil
 	}
-	stored := f.flight.stored
-	if i := h.id.serial - stored[0].id.serial; i < uint64(len(stored)) && stored[i].id == h.id && !stored[i].seen {
-		return stored[i]
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, c := range f.commits {
+		b := c.batchLocked(h.id)
+		if b == nil {
+			continue
+		}
+		b.received = true
+		if c.stored && !c.final {
+			f.wakeWriter.send()
+		}
+		return b
 	}
 	return nil
 }
@@ -237,21 +245,28 @@ func (f *follower) advance(number uint64, own *batch) {
 		f.stats.Restoring = !f.live
 		f.head = f.placed // only this goroutine changes placed
 		if own != nil {
-			own.seen = true
+			own.applied = true
 		}
 	})
 }
 
-// update runs change under mu and wakes the goroutines that may wait for it.
+// update runs change under mu, wakes the goroutines that may wait for it, and finishes the
+// commits that it completes.
 func (f *follower) update(change func()) {
 	f.mu.Lock()
-	defer f.mu.Unlock()
+	wasRestoring := f.stats.Restoring
 	change()
-	if f.flight != nil || len(f.queue) > 0 || f.closing {
+	awaitsFollower := len(f.commits) > 0 && !f.commits[len(f.commits)-1].final
+	if awaitsFollower || wasRestoring {
 		f.wakeWriter.send()
 	}
 	if len(f.asked)+len(f.barriers) > 0 {
 		f.wakeBarriers.send()
+	}
+	c, _ := f.outcomeLocked()
+	f.mu.Unlock()
+	if c != nil {
+		f.finishCommits()
 	}
 }
 

@@ -22,8 +22,8 @@ const (
 	defaultRetry       = 100 * time.Millisecond
 )
 
-// Errors of a Journal. Records that were in flight at ErrTimeout or ErrClosed
-// may still be stored, all or none.
+// Errors of a Journal. Records that were being committed at ErrTimeout, ErrReplaced or
+// ErrClosed may still be stored, all or none.
 var (
 	ErrFull    = errors.New("too much is waiting for the history")
 	ErrTimeout = errors.New("the history did not answer in time")
@@ -42,14 +42,18 @@ type Config struct {
 	ReadsHeld  func(fleet string)
 	Memory     memory.Plan // lowers the memory of the index and the cache
 	CacheBytes int64       // memory for what Readers share
+	// LiveEvents and LiveBytes are the size of the sink's live window, which bounds a commit.
+	// Without them, a commit has the bytes of one batch.
+	LiveEvents int
+	LiveBytes  int64
 }
 
 // Stats is a snapshot of a Journal's gauges and counters.
 type Stats struct {
 	Applied      uint64 // the last number that the sink has
 	WaitingBytes int64  // the part of the budget in use
-	Batches      int64  // batches that this journal completed
-	Records      int64  // records in those batches
+	Batches      int64  // commits that this journal completed
+	Records      int64  // records in those commits
 	AppendErrors int64
 	Timeouts     int64
 	Refused      int64 // calls that returned ErrFull
@@ -66,7 +70,7 @@ type Stats struct {
 	Overtaken    bool          // see Checkpoints.Overtaken
 	Restoring    bool
 	CommitTime   time.Duration // total duration of Batches
-	StalledFor   time.Duration // age of the batch in flight
+	StalledFor   time.Duration // age of the oldest commit in progress
 }
 
 // Journal batches submissions into a Log and follows the Log into a Sink. Its
@@ -84,6 +88,8 @@ type Journal struct {
 	stopped  chan struct{}
 
 	wakeWriter, wakeBarriers signal
+
+	finishMu chanlock.Mutex // keeps the commits' callbacks in order; taken before sinkMu
 
 	sinkMu chanlock.Mutex // serializes the calls of sink; taken before mu
 	sink   Sink
@@ -114,7 +120,8 @@ type Journal struct {
 	shared  *time.Timer // ends the wait of the queue's first submission
 	// sharedBytes is the size of the queue, while that is not due.
 	sharedBytes int
-	flight      *flight
+	commits     []*commit   // in progress, oldest first
+	wantedBytes int         // see LimitCommits
 	barriers    []*waiter   // wait for the next reading of the log's last number
 	asked       []*waiter   // wait for the current one
 	expiry      *time.Timer // nil unless armed
@@ -139,6 +146,7 @@ func New(cfg Config) *Journal {
 		wakeWriter:   make(signal, 1),
 		wakeBarriers: make(signal, 1),
 		stats:        Stats{Restoring: true},
+		wantedBytes:  maxCommitBytes,
 		budget:       share.NewBudget(cfg.BudgetBytes),
 	}
 	j.index.plan = cfg.Memory
@@ -197,7 +205,7 @@ func (j *Journal) abandon() {
 	for _, w := range j.waiters() {
 		j.release(w)
 	}
-	j.flight = nil
+	j.commits = nil
 	j.queue = nil
 	j.barriers = nil
 	j.asked = nil
@@ -210,11 +218,11 @@ func (j *Journal) abandon() {
 
 // waiters returns everything that waits, submissions in their order. It needs mu.
 func (j *Journal) waiters() []*waiter {
-	var inFlight []*waiter
-	if j.flight != nil {
-		inFlight = j.flight.waiters
+	var inCommits []*waiter
+	for _, c := range j.commits {
+		inCommits = append(inCommits, c.waiters...)
 	}
-	return slices.Concat(inFlight, j.queue, j.asked, j.barriers)
+	return slices.Concat(inCommits, j.queue, j.asked, j.barriers)
 }
 
 // Close refuses new submissions, appends the waiting ones and saves a checkpoint until
@@ -268,8 +276,8 @@ func (j *Journal) Stats() Stats {
 	stats.HasBucket = j.Bucket() != nil
 	stats.Reach = j.ledger.reach()
 	stats.WaitingBytes = j.budget.UsedBytes()
-	if j.flight != nil {
-		stats.StalledFor = time.Since(j.flight.time)
+	if len(j.commits) > 0 {
+		stats.StalledFor = time.Since(j.commits[0].began)
 	}
 	return stats
 }
@@ -315,7 +323,7 @@ func (j *Journal) sleep(d time.Duration) {
 	}
 }
 
-// TakeLongestCommit returns the duration of the slowest batch completed since
+// TakeLongestCommit returns the duration of the slowest commit completed since
 // its last call.
 func (j *Journal) TakeLongestCommit() (d time.Duration) {
 	j.mu.Lock()

@@ -41,7 +41,7 @@ func TestEnqueuedRecordsShareABatch(t *testing.T) {
 		n := start(t, log)
 		for _, word := range []string{"one", "two"} {
 			synctest.Wait()
-			n.call(func(done func(error)) error { return n.Enqueue(records(word), done) })
+			n.call(func(done func(error)) error { return n.Enqueue(history.Origin{}, records(word), done) })
 		}
 		n.Flush()
 		n.saw("[ ] one two")
@@ -116,7 +116,7 @@ func TestRequestsTimeOutButSocketsWait(t *testing.T) {
 		first := n.submit("in-flight")
 		socket := n.call(func(done func(error)) error {
 			defer n.Flush()
-			return n.Enqueue(records("socket"), done)
+			return n.Enqueue(history.Origin{}, records("socket"), done)
 		})
 		time.Sleep(5 * time.Second)
 		second := n.submit("queued")
@@ -156,7 +156,7 @@ func TestOneFleetGetsHalfOfTheBudget(t *testing.T) {
 			n.submit(strings.Repeat("x", 128<<10)).is(errWaiting)
 		}
 		n.submit("more").is(history.ErrFull)
-		if err := n.Enqueue(records("more"), nil); !errors.Is(err, history.ErrFull) || !n.HasRoom("other") {
+		if err := n.Enqueue(history.Origin{}, records("more"), nil); !errors.Is(err, history.ErrFull) || !n.HasRoom("other") {
 			t.Errorf("Enqueue = %v; room for another fleet: %v", err, n.HasRoom("other"))
 		}
 		release()

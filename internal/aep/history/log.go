@@ -47,6 +47,23 @@ type Log interface {
 	Close() error
 }
 
+// MultiLog is a Log whose commits can hold several batches.
+type MultiLog interface {
+	Log
+	// AppendEach is Append for several batches, which it stores all or none. If it returns
+	// ErrRejected, the journal tries again with fewer.
+	AppendEach(ctx context.Context, batches []NewBatch) (last uint64, err error)
+	// CommitBytes returns how many unpacked bytes a commit should have at most. It does not block.
+	CommitBytes() int64
+}
+
+// NewBatch is a batch that has no number yet. In a FleetLog, it has one fleet's events, or
+// deletion markers, never both.
+type NewBatch struct {
+	ID, Fleet string
+	Parts     []Group
+}
+
 // Batch is a stored batch under the number that Follow gives it.
 type Batch struct {
 	Number uint64
@@ -92,8 +109,9 @@ type State struct {
 // CommitSink is a Sink that tells others of a whole commit at once.
 type CommitSink interface {
 	Sink
-	// Committed follows the callbacks of each commit of this node. It may overlap other calls.
-	Committed()
+	// Committed follows the callbacks of each commit of this node. It may overlap other calls, but
+	// not itself. The report is zero if the commit has failed, or had nothing for the log.
+	Committed(CommitReport)
 }
 
 // Sink is the memory that a Journal keeps in step with its Log. Calls never

@@ -3,10 +3,12 @@ package history_test
 import (
 	"context"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
@@ -76,6 +78,9 @@ func (l fileShape) AppendEach(ctx context.Context, batches []history.NewBatch) (
 	return last, err
 }
 
+func (fileShape) CommitBytes() int64        { return math.MaxInt64 }
+func (fileShape) AppendWork() time.Duration { return 0 }
+
 func (l fileShape) FollowPast(ctx context.Context, from uint64, deliver func(uint64, [][]byte) error, _ func(history.Hole) error) error {
 	return l.Follow(ctx, from, deliver)
 }
@@ -128,4 +133,4 @@ func (stateless) Item(key history.ItemKey) history.Item                         
 func (stateless) Saved(history.Item)                                            {}
 func (stateless) Discard()                                                      {}
 func (stateless) Upkeep() bool                                                  { return false }
-func (stateless) Committed()                                                    {}
+func (stateless) Committed(history.CommitReport)                                {}

@@ -20,12 +20,17 @@ const sharedEnoughBytes = maxBatchBytes * 7 / 8
 
 // waiter is a submission or a barrier.
 type waiter struct {
-	records  []Record
-	bytes    int
-	account  *share.Account // of a submission's fleet
-	deadline time.Time      // zero for none
-	done     func(error)    // nil once it is taken to be called
+	Origin
+	records      []Record
+	bytes        int
+	durableBytes int            // without those of transient records
+	account      *share.Account // of a submission's fleet
+	deadline     time.Time      // zero for none
+	done         func(error)    // nil once it is taken to be called
 }
+
+func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind.IsMarker() }
+func (w *waiter) erases() bool  { return len(w.records) > 0 && w.records[0].Kind == KindErase }
 
 func (w *waiter) cost() int64 { return int64(w.bytes + len(w.records)*recordCost) }
 
@@ -58,24 +63,29 @@ func (c callbacks) run(err error) {
 // Submit appends the records of one fleet, all or none. The slice is transferred,
 // and the texts are shared. Unless it returns an error (ErrFull, ErrClosed), it calls done
 // once: with nil when the records are stored and applied, or with ErrTimeout,
-// ErrRejected or ErrClosed. Successes are reported in the order of submission.
+// ErrRejected, ErrReplaced or ErrClosed. A sender's and a session's submissions keep their order.
 func (j *Journal) Submit(records []Record, done func(error)) error {
+	return j.SubmitFrom(Origin{}, records, done)
+}
+
+// SubmitFrom is Submit for records that may hold a question.
+func (j *Journal) SubmitFrom(from Origin, records []Record, done func(error)) error {
 	defer j.Flush()
-	return j.submit(&waiter{records: records, deadline: time.Now().Add(j.cfg.Wait), done: done}, false)
+	return j.submit(&waiter{Origin: from, records: records, deadline: time.Now().Add(j.cfg.Wait), done: done}, false)
 }
 
 // Enqueue is Submit for a socket, whose events must have no holes: it never
 // times out. After ErrFull the caller must offer the same records again. The
 // caller must call Flush after the last records that it has at hand. It gets the slice back
 // when done is called with nil.
-func (j *Journal) Enqueue(records []Record, done func(error)) error {
-	return j.submit(&waiter{records: records, done: done}, false)
+func (j *Journal) Enqueue(from Origin, records []Record, done func(error)) error {
+	return j.submit(&waiter{Origin: from, records: records, done: done}, false)
 }
 
 // EnqueueShared is Enqueue for records that may wait for others, and needs no Flush. They
 // go with the next commit, which begins after SharedWait at the latest.
-func (j *Journal) EnqueueShared(records []Record, done func(error)) error {
-	return j.submit(&waiter{records: records, done: done}, true)
+func (j *Journal) EnqueueShared(from Origin, records []Record, done func(error)) error {
+	return j.submit(&waiter{Origin: from, records: records, done: done}, true)
 }
 
 // SubmitAhead is Submit for transient records that need not follow earlier
@@ -86,7 +96,7 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 	queue := j.state.CarriesTransient || j.stats.Restoring || j.closing
 	j.mu.Unlock()
 	if queue {
-		return j.Submit(records, done)
+		return j.SubmitFrom(Origin{Awaited: true}, records, done)
 	}
 	j.Flush()
 	go func() {
@@ -99,8 +109,12 @@ func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
 func (j *Journal) submit(w *waiter, mayWait bool) error {
 	arrived := time.Since(j.made)
 	for i := range w.records {
-		w.records[i].arrived = arrived
-		w.bytes += w.records[i].size()
+		r := &w.records[i]
+		r.arrived = arrived
+		w.bytes += r.size()
+		if r.Kind != KindTransient {
+			w.durableBytes += r.size()
+		}
 	}
 	w.account = j.budget.Account(w.fleet())
 	j.mu.Lock()
@@ -133,7 +147,7 @@ func (j *Journal) submit(w *waiter, mayWait bool) error {
 	return nil
 }
 
-// Flush starts a batch unless one is in flight. It does not wait. If Enqueue did
+// Flush starts a commit unless one is being written. It does not wait. If Enqueue did
 // this, a burst's first event would go alone, and cost every consumer a write.
 func (j *Journal) Flush() {
 	j.mu.Lock()
@@ -143,7 +157,8 @@ func (j *Journal) Flush() {
 
 func (j *Journal) flushLocked() {
 	j.due = true
-	if j.flight == nil && len(j.queue) > 0 {
+	isWriting := len(j.commits) > 0 && !j.commits[len(j.commits)-1].final
+	if !isWriting && len(j.queue) > 0 {
 		j.wakeWriter.send()
 	}
 }
@@ -165,8 +180,8 @@ func (j *Journal) expireIn(d time.Duration) {
 	}
 }
 
-// expire fails the waiters whose time is up. Those in flight keep their budget,
-// because their batch is repeated until its outcome is known.
+// expire fails the waiters whose time is up. Those in a commit keep their budget,
+// because that is repeated until its outcome is known.
 func (j *Journal) expire() {
 	j.mu.Lock()
 	j.expiry = nil

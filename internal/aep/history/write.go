@@ -2,121 +2,60 @@ package history
 
 import (
 	"errors"
+	"slices"
 	"time"
 )
-
-// These count unpacked bytes. A single submission may be larger.
-const (
-	// maxBatchBytes bounds a batch; typical events pack to about 64 KiB.
-	maxBatchBytes = 160 << 10
-	// maxCommitBytes bounds the batches that share a commit of a FleetLog.
-	maxCommitBytes = 640 << 10
-)
-
-// flight is the submissions of one commit.
-type flight struct {
-	time    time.Time
-	waiters []*waiter
-	before  Stats // when it was formed
-
-	// Guarded by the journal's lock.
-	stored []*batch // in the order of their serials
-}
-
-// seen reports whether the follower has applied it. It needs the journal's lock.
-func (f *flight) seen() bool { return len(f.stored) > 0 && f.stored[len(f.stored)-1].seen }
-
-// batch is a part of a flight that gets a number of its own.
-type batch struct {
-	id      batchID
-	records []Record
-	seen    bool // guarded by the journal's lock: the follower has met and applied it
-}
-
-// split returns the records of all submissions: in one slice, or in one for each fleet.
-func (f *flight) split(byFleet bool) [][]Record {
-	if len(f.waiters) == 1 {
-		return [][]Record{f.waiters[0].records}
-	}
-	places := map[string]int{}
-	var counts []int
-	total := 0
-	keyOf := func(w *waiter) string {
-		if byFleet {
-			return w.fleet()
-		}
-		return ""
-	}
-	for _, w := range f.waiters {
-		i, known := places[keyOf(w)]
-		if !known {
-			i = len(counts)
-			places[keyOf(w)] = i
-			counts = append(counts, 0)
-		}
-		counts[i] += len(w.records)
-		total += len(w.records)
-	}
-	lists, room := make([][]Record, len(counts)), make([]Record, total)
-	for i, n := range counts {
-		lists[i], room = room[:0:n], room[n:]
-	}
-	for _, w := range f.waiters {
-		i := places[keyOf(w)]
-		lists[i] = append(lists[i], w.records...)
-	}
-	return lists
-}
-
-// applyOwn is apply for records that were submitted here.
-func (j *Journal) applyOwn(number uint64, parts [][]byte, records []Record) {
-	now := time.Since(j.made)
-	local := j.log.isLocal() // a cluster's answer may come long after the batch
-	for i := range records {
-		records[i].Waited = now - records[i].arrived
-		records[i].InCommit = local
-	}
-	j.apply(number, parts, records)
-}
-
-func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind.IsMarker() }
-func (w *waiter) erases() bool  { return len(w.records) > 0 && w.records[0].Kind == KindErase }
 
 // writer is the goroutine that appends.
 type writer struct {
 	*Journal
-	packer     packer
-	serial     uint64
-	fleetBytes map[string]int // scratch
+	packer packer
+	serial uint64
+	probe  waitProbe
+	// smallUntil ends the time in which a commit has only the bytes of one batch.
+	smallUntil time.Time
 }
 
-// write appends one flight after another, and stops the journal once Close has
+// smallPeriod is how long commits stay small after the log has rejected a large one. Its
+// volume may be nearly full, or NATS may allow few messages in an atomic batch.
+const smallPeriod = time.Minute
+
+// errSplit says that a commit is not stored, and must be made again in smaller ones.
+var errSplit = errors.New("the commit is too large")
+
+// write appends one commit after another, and stops the journal once Close has
 // been called and nothing waits.
 func (j *Journal) write() {
 	defer j.stop(ErrClosed)
-	w := writer{Journal: j, fleetBytes: map[string]int{}}
-	for {
-		f := w.nextFlight()
-		if f == nil {
-			j.saveLast()
-			j.syncLast()
-			return
-		}
-		err := w.store(f)
+	w := writer{Journal: j}
+	for c := w.nextCommit(); c != nil; c = w.nextCommit() {
+		err := w.store(c)
 		if j.ctx.Err() != nil {
 			return
 		}
-		j.finish(f, err)
+		j.mu.Lock()
+		if errors.Is(err, errSplit) {
+			w.smallUntil = time.Now().Add(smallPeriod)
+			j.commits = j.commits[:len(j.commits)-1]
+			j.queue = slices.Concat(c.waiters, j.queue)
+			j.due = true
+		} else {
+			c.final, c.err = true, err
+		}
+		j.mu.Unlock()
+		j.finishCommits()
 	}
+	j.saveLast()
+	j.syncLast()
 }
 
-// nextFlight waits for submissions and puts them in flight. It returns nil when
+// nextCommit waits for submissions and takes them off the queue. It returns nil when
 // the journal stops.
-func (w *writer) nextFlight() *flight {
+func (w *writer) nextCommit() *commit {
 	for w.ctx.Err() == nil {
-		f, closed := w.takeFlight()
-		if f != nil || closed {
-			return f
+		c, closed := w.takeCommit()
+		if c != nil || closed {
+			return c
 		}
 		select {
 		case <-w.wakeWriter:
@@ -130,84 +69,122 @@ func (w *writer) nextFlight() *flight {
 	return nil
 }
 
-// takeFlight puts submissions in flight if any are due. closed says that none will be.
-func (w *writer) takeFlight() (f *flight, closed bool) {
+// takeCommit begins a commit if any submissions are due. closed says that none will be, and
+// that all submitters have been told.
+func (w *writer) takeCommit() (c *commit, closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.queue) == 0 {
-		return nil, w.closing
+		return nil, w.closing && len(w.commits) == 0
 	}
-	if w.stats.Restoring || (!w.due && !w.closing) {
+	if w.stats.Restoring || (!w.due && !w.closing) || len(w.commits) == maxCommits {
 		return nil, false
 	}
-	n := w.flightLengthLocked()
-	f = &flight{time: time.Now(), waiters: w.queue[:n:n], before: w.stats}
-	w.flight, w.queue = f, w.queue[n:]
-	w.shared.Stop()
-	return f, false
-}
-
-// flightLengthLocked returns how many of the queue's first submissions fit in one commit.
-func (w *writer) flightLengthLocked() int {
-	clear(w.fleetBytes)
-	var total int
-	for n, next := range w.queue {
-		total += next.bytes
-		fits := total <= maxBatchBytes
-		if w.log.fleets != nil && !w.queue[0].deletes() {
-			w.fleetBytes[next.fleet()] += next.bytes
-			fits = total <= maxCommitBytes && w.fleetBytes[next.fleet()] <= maxBatchBytes
-		}
-		mixes := w.log.fleets != nil && next.deletes() != w.queue[0].deletes() // see NewBatch
-		hasErasure := next.erases() || w.queue[0].erases()
-		if n > 0 && (!fits || mixes || hasErasure) {
-			return n
+	largest := w.limitLocked()
+	limit := commitSize{largest.records, min(largest.bytes, w.wantedBytes)}
+	if w.probe.isDue() {
+		limit = commitSize{}
+	}
+	n, size := w.lengthLocked(w.queue, limit)
+	if n < len(w.queue) {
+		// Questions may make a commit larger than is wanted, or one large request would shut them out.
+		front := promoteQuestions(w.queue, limit)
+		n, size = w.lengthLocked(w.queue, limit)
+		if n < front {
+			n, size = w.lengthLocked(w.queue[:front], largest)
 		}
 	}
-	return len(w.queue)
+	c = &commit{began: time.Now(), waiters: w.queue[:n:n], size: size, before: w.stats}
+	c.report.Fullness = size.fractionOf(largest)
+	w.commits = append(w.commits, c)
+	w.queue = w.queue[n:]
+	w.shared.Stop()
+	return c, false
 }
 
-// store packs and commits a flight.
-func (w *writer) store(f *flight) error {
-	lists := f.split(w.log.fleets != nil)
-	stored, packed := make([]*batch, 0, len(lists)), make([]NewBatch, 0, len(lists))
-	var unstored [][]Record
+// maxCommits are in progress at once: one is applied while the next is written.
+const maxCommits = 2
+
+// limitLocked returns how large the next commit may be.
+func (w *writer) limitLocked() commitSize {
+	if w.log.multi == nil || time.Now().Before(w.smallUntil) {
+		return commitSize{}
+	}
+	bytes := min(maxCommitBytes, w.cfg.LiveBytes/liveWindowShare, w.log.multi.CommitBytes())
+	if w.state.MaxBytes > 0 {
+		bytes = min(bytes, w.state.MaxBytes/logShare)
+	}
+	return commitSize{w.cfg.LiveEvents / liveWindowShare, int(bytes)}
+}
+
+// lengthLocked returns how many of a queue's first submissions fit in one commit.
+func (w *writer) lengthLocked(queue []*waiter, limit commitSize) (n int, size commitSize) {
+	first := queue[0]
+	for n, next := range queue {
+		larger := size
+		larger.add(next)
+		mixes := w.log.fleets != nil && next.deletes() != first.deletes() // see NewBatch
+		hasErasure := next.erases() || first.erases()
+		if n > 0 && (!larger.fits(limit) || mixes || hasErasure) {
+			return n, size
+		}
+		size = larger
+	}
+	return len(queue), size
+}
+
+// store packs and appends a commit. It returns when the next one may be appended.
+func (w *writer) store(c *commit) error {
 	state := w.State()
+	lists := c.arrange(w.log.fleets != nil, state)
+	batches, packed := make([]*batch, 0, len(lists)), make([]NewBatch, 0, len(lists))
 	for _, records := range lists {
 		id := batchID{w.writer, w.serial + 1}
-		parts := w.packer.packBatch(header{id, f.time}, records, state)
+		parts := w.packer.packBatch(header{id, c.began}, records, state)
 		if len(parts) == 0 {
-			unstored = append(unstored, records)
+			c.unstored = append(c.unstored, records)
 			continue
 		}
 		w.serial++
-		stored = append(stored, &batch{id: id, records: records})
+		batches = append(batches, &batch{id: id, records: records})
 		packed = append(packed, NewBatch{id.String(), records[0].Fleet, parts})
 	}
-	if len(stored) > 0 {
-		w.mu.Lock()
-		f.stored = stored
-		w.mu.Unlock()
-		if err := w.commit(f, packed); err != nil {
-			return err
+	if w.log.isLocal() { // a cluster's answer may come long after its batches
+		markLastBatches(batches, packed)
+	}
+	w.mu.Lock()
+	c.batches = batches
+	c.stored = len(batches) == 0
+	w.mu.Unlock()
+	if len(batches) == 0 {
+		return nil
+	}
+	return w.appendUntilKnown(c, packed)
+}
+
+// markLastBatches chooses the batches for which the loops wait until the commit's end. One
+// wake-up then serves all fleets of a small commit, and a question waits for few events.
+func markLastBatches(batches []*batch, packed []NewBatch) {
+	following := 0
+	for i := len(batches) - 1; i >= 0 && following < maxBatchBytes/2; i-- {
+		batches[i].holdsBack = true
+		for _, part := range packed[i].Parts {
+			following += part.UnpackedBytes
 		}
 	}
-	for _, records := range unstored {
-		w.applyOwn(0, nil, records) // the fleet's earlier batches are applied, so this keeps its order
-	}
-	return nil
 }
 
 func (w *writer) append(batches []NewBatch) (last uint64, err error) {
-	if w.log.fleets != nil {
-		return w.log.fleets.AppendEach(w.ctx, batches)
+	if w.log.multi != nil {
+		return w.log.multi.AppendEach(w.ctx, batches)
 	}
 	return w.cfg.Log.Append(w.ctx, batches[0].ID, batches[0].Parts)
 }
 
-// commit returns when the batches are stored and applied, or rejected, or the
-// journal stops.
-func (w *writer) commit(f *flight, batches []NewBatch) error {
+// appendUntilKnown returns when the follower has the batches, or the log has rejected them,
+// or the journal stops.
+func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
+	began := time.Now()
 	for failures := 0; ; {
 		resets := w.Stats().Resets
 		last, err := w.append(batches)
@@ -215,19 +192,24 @@ func (w *writer) commit(f *flight, batches []NewBatch) error {
 		case w.ctx.Err() != nil:
 			return ErrClosed
 		case err == nil:
-			if !w.awaitApplied(f, last, resets) {
+			w.noteStored(c, began, last, resets)
+			if !w.awaitFollower(c) {
 				continue
 			}
 		case errors.Is(err, ErrUnsaved):
 			w.awaitSave()
 			continue
-		case errors.Is(err, ErrTooLarge) && len(f.waiters) == 1:
-			w.noteFailure(f)
+		case errors.Is(err, ErrTooLarge) && len(c.waiters) == 1:
+			w.noteFailure(c)
 			return tooLargeAloneError{err}
+		case errors.Is(err, ErrRejected) && len(c.waiters) > 1 && c.size.bytes > maxBatchBytes:
+			return errSplit
 		case errors.Is(err, ErrRejected):
-			w.noteFailure(f)
+			w.noteFailure(c)
 			return err
-		case !w.noteFailure(f):
+		case w.noteFailure(c):
+			w.noteStored(c, began, 0, resets)
+		default:
 			failures++
 			if failures == 1 {
 				w.cfg.Logger.Warn("cannot append to the history; publishers wait", "error", err)
@@ -236,7 +218,7 @@ func (w *writer) commit(f *flight, batches []NewBatch) error {
 			continue
 		}
 		if failures > 0 {
-			w.cfg.Logger.Info("appending to the history again", "after", time.Since(f.time).Round(time.Millisecond))
+			w.cfg.Logger.Info("appending to the history again", "after", time.Since(c.began).Round(time.Millisecond))
 		}
 		return nil
 	}
@@ -255,48 +237,50 @@ func IsTooLargeAlone(err error) bool {
 }
 
 // noteFailure counts a failed append and reports whether it was stored anyway.
-func (j *Journal) noteFailure(f *flight) (stored bool) {
+func (j *Journal) noteFailure(c *commit) (stored bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.stats.AppendErrors++
-	return f.seen()
+	return c.batches[len(c.batches)-1].applied
 }
 
-// awaitApplied waits until the follower has met the batch or passed its number
-// (it may have expired). It returns false if a read-back came between and did
-// not contain the batch: the log that took it may be gone.
-func (j *Journal) awaitApplied(f *flight, last uint64, resets int64) (applied bool) {
-	// A number that was passed before the batch existed belongs to a new log,
-	// which the follower is about to notice.
-	sameLog := resets != f.before.Resets || last > f.before.Applied
+// noteStored records that the log has a commit, whose first append began at that time.
+func (w *writer) noteStored(c *commit, began time.Time, last uint64, resets int64) {
+	took := time.Since(began)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.log.fleets != nil {
+		c.report.Wait = took - w.log.fleets.AppendWork()
+	} else {
+		c.report.Wait = w.probe.waitOf(took, c.size)
+		c.report.LogWork = took - c.report.Wait
+	}
+	c.stored = true
+	c.last, c.resets = last, resets
+}
+
+// awaitFollower waits until the follower has the commit, so that the next one cannot come
+// before it. It returns false if a read-back came between and did not contain the commit:
+// the log that took it may be gone.
+func (j *Journal) awaitFollower(c *commit) (has bool) {
 	j.await(j.ctx, j.wakeWriter, func() bool {
-		reset := j.stats.Resets != resets
-		applied = f.seen() || (!reset && sameLog && j.stats.Applied >= last)
-		return !j.stats.Restoring && (applied || reset)
+		wasReset := j.stats.Resets != c.resets
+		has = c.isAppliedLocked(&j.stats) || (c.batches[0].received && !wasReset)
+		mustRepeat := wasReset && !has && !j.stats.Restoring
+		c.stored = !mustRepeat
+		return has || mustRepeat
 	})
-	return applied
+	return has
 }
 
-func (j *Journal) finish(f *flight, err error) {
+// LimitCommits keeps later commits to about so many bytes, but to no less than a batch. A
+// question waits for the commit in progress, so the sink can bound that wait.
+func (j *Journal) LimitCommits(bytes int) {
 	j.mu.Lock()
-	j.flight = nil
-	if err == nil {
-		took := time.Since(f.time)
-		j.stats.CommitTime += took
-		j.longest = max(j.longest, took)
-		j.stats.Batches++
-		for _, w := range f.waiters {
-			j.stats.Records += int64(len(w.records))
-		}
-	}
-	calls := takeCallbacks(f.waiters)
-	for _, w := range f.waiters {
-		j.release(w)
-	}
-	clear(f.waiters) // the queue still holds this array
-	j.mu.Unlock()
-	calls.run(err)
-	if j.commitSink != nil {
-		j.commitSink.Committed()
-	}
+	defer j.mu.Unlock()
+	// A last batch that is nearly empty can cost NATS a sync like a full one.
+	j.wantedBytes = bytes / maxBatchBytes * (maxBatchBytes - batchSlackBytes)
 }
+
+// batchSlackBytes is about what a full batch leaves unused, because its next event does not fit.
+const batchSlackBytes = 1 << 10

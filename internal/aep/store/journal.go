@@ -20,8 +20,9 @@ type journalStore struct {
 func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
 	s.derived.UseJournal(j)
+	s.admission.sizing.begin()
 	for _, w := range s.workers {
-		w.Set().PublishersWait = true // every fleet has a valve
+		w.Set().PublishersWait = true // every fleet has an admission window
 	}
 	return &sink{ItemSource: s.derived, s: s, j: j, derived: s.derived}
 }
@@ -46,24 +47,29 @@ func (js journalStore) CatchUp(done func(error)) {
 func (js journalStore) Submit(sub Submission) Progress {
 	p := sub.Worker.newPending(js, &sub)
 	waits := sub.MayWait && !js.s.IsShut()
+	from := history.Origin{Awaited: sub.isAwaited()}
+	if sub.Pipelined { // a request's connection has nothing else waiting
+		from.Sender = sub.Sender
+	}
 	var err error
 	switch {
 	case sub.Fleet.Erased():
 		err = ErrErased
 	case waits:
 		// Each commit costs a sync of the disk, so routine events share one (R1910).
-		err = js.j.EnqueueShared(p.records, p.done)
+		err = js.j.EnqueueShared(from, p.records, p.done)
 	case sub.Pipelined:
-		err = js.j.Enqueue(p.records, p.done)
+		err = js.j.Enqueue(from, p.records, p.done)
 	case sub.Ahead: // a full disk must not refuse a command, which is never stored (R868)
 		err = js.j.SubmitAhead(p.records, p.done)
 	default:
-		err = js.j.Submit(p.records, p.done)
+		err = js.j.SubmitFrom(from, p.records, p.done)
 	}
 	if err != nil {
-		// The valve has counted these events. Unless it learns that they will never reach the
+		// The window has counted these events. Unless it learns that they will never reach the
 		// log, it keeps that much of the fleet's room closed for good.
-		js.s.settle(sub.valve, sub.cost)
+		js.s.settle(sub.charge)
+		js.s.releaseHeld()
 		p.err = err
 		p.report()
 		return Finished

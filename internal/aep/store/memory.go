@@ -47,7 +47,8 @@ func (m memoryStore) Submit(sub Submission) Progress {
 		m.s.Ring()
 	}
 	if err != nil || n == len(sub.Events) {
-		m.s.settle(sub.valve, sub.cost)
+		m.s.settle(sub.charge)
+		m.s.releaseHeld()
 		sub.From.OnStored(sub.Events[0], err)
 		return Finished
 	}

@@ -63,14 +63,16 @@ func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
 
 // finish takes the journal's answer to the loop.
 func (p *pending) finish(err error) {
-	p.js.s.settle(p.sub.valve, p.sub.cost)
+	p.js.s.settle(p.sub.charge)
 	if endCursor := p.sub.EndCursor; err == nil && endCursor != nil && endCursor.Kind == 0 { // the batch was trimmed before it was read
 		*endCursor = p.js.Head()
 	}
 	p.err = err
-	w, ahead := p.worker, p.sub.Ahead // the loop may take p back at once
+	s, w := p.js.s, p.worker
+	ahead := p.sub.Ahead // the loop may take p back at once
 	w.addResult(p.result)
 	if err != nil || ahead { // otherwise sink.Committed follows
+		s.releaseHeld()
 		w.postResults()
 	}
 }

@@ -78,10 +78,11 @@ func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 func TestAHeldFleetDoesNotWaitForACommit(t *testing.T) {
 	aeptest.WithSharedCommits(t, func(t *testing.T, r *aeptest.Rig) {
 		r.StartPost("red", aeptest.Routine(0))
-		const sockets = 100 // more than a valve admits
+		r.Elapse(0)
+		sockets := int64(r.Store.Window(true) * 3 / 2)
 		for i := range uint64(sockets) {
 			r.JoinAs("blue").Say(aeptest.Routine(i))
-			if i == sockets/2 {
+			if int64(i) == sockets/2 {
 				wantHeldForEvents(r)
 			}
 		}

@@ -163,9 +163,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			// takes a record, or a client, to give a fleet its place.
 			f.TakePlace()
 			if r.Parsed == nil && !k.s.restoring.Load() {
-				// The record is another node's. It has passed none of our valves, but takes our
-				// loops' time, so the valves must know that this fleet publishes too.
-				k.s.valves.notePublisher(f)
+				// The record is another node's. It has passed none of our windows, but takes our
+				// loops' time, so admission must know that this fleet publishes too.
+				k.s.admission.notePublisher(f)
 			}
 		}
 		if r.Kind == history.KindDelete {
@@ -208,8 +208,14 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 
 // Committed implements history.CommitSink. A loop wakes once for a commit's events and
 // acknowledgements, however many fleets they belong to.
-func (k *sink) Committed() {
+func (k *sink) Committed(report history.CommitReport) {
+	if a := &k.s.admission; report.FleetRecords > 0 {
+		report = a.sizing.noteCommit(report)
+		a.bottleneck.noteCommit(report, a.holds.Load())
+		k.j.LimitCommits(a.sizing.commitBytes(a.isShared()))
+	}
 	k.s.Ring()
+	k.s.releaseHeld()
 	for _, w := range k.s.workers {
 		w.postResults()
 	}

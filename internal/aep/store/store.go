@@ -75,10 +75,10 @@ type Store struct {
 	sharesCommits bool
 
 	// Each has its own lock.
-	valves  valves
-	applied applied
-	times   times // without a history
-	lines   limit.Log
+	admission admission
+	applied   applied
+	times     times // without a history
+	lines     limit.Log
 
 	// Atomic.
 	boot       atomic.Pointer[bootID]
@@ -129,7 +129,7 @@ func (s *Store) Restoring() bool { return s.restoring.Load() }
 
 // Tick must be called every second.
 func (s *Store) Tick() {
-	s.tickValves()
+	s.tickAdmission()
 	s.derived.ExpireTotals(time.Now())
 	if !s.Durable() {
 		s.markTime()

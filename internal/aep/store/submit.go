@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -25,9 +27,11 @@ type Submission struct {
 	// EndCursor, if set, gets the place after the last event before OnStored succeeds.
 	EndCursor *history.Cursor
 
-	valve *valve // nil unless it counts there
-	cost  int
+	charge
 }
+
+// isAwaited reports whether an event is a question, a command or its acknowledgement.
+func (sub *Submission) isAwaited() bool { return slices.ContainsFunc(sub.Events, (*aep.Event).Awaited) }
 
 // Submitter is a request, a socket, an export or a command. It is not a function, because a
 // closure would cost an allocation for each event.

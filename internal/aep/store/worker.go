@@ -1,8 +1,10 @@
 package store
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -36,7 +38,8 @@ func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 		own := &Worker{Worker: w, ringAll: s.Ring, lowLatency: map[*serve.Peer]struct{}{}}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
-		w.Set().IsFlood = s.valves.detector.isFlood
+		w.Set().IsFlood = s.admission.detector.isNoisy
+		w.Loop().AddDrainer(own)
 		s.workers = append(s.workers, own)
 		sets = append(sets, w.Set())
 	}
@@ -51,7 +54,9 @@ type results struct {
 	queue  []func()
 	posted bool
 
-	spare []func() // an empty queue; owned by the loop
+	// Owned by the loop.
+	taken []func() // from queue
+	next  int      // the first of taken that has not run
 }
 
 // OnLoop runs f on w's loop. Any goroutine.
@@ -78,17 +83,46 @@ func (w *Worker) postResults() {
 }
 
 func (w *Worker) runResults() {
-	w.results.mu.Lock()
-	queue := w.results.queue
-	w.results.queue = w.results.spare
-	w.results.posted = false
-	w.results.mu.Unlock()
-	w.results.spare = nil // a result may read the loop's mail, and so get here again
-	for _, f := range queue {
+	r := &w.results
+	r.mu.Lock()
+	if len(r.taken) == 0 {
+		r.taken, r.queue = r.queue, r.taken
+	} else {
+		r.taken = append(slices.Delete(r.taken, 0, r.next), r.queue...)
+		r.next = 0
+		clear(r.queue)
+		r.queue = r.queue[:0]
+	}
+	r.posted = false
+	r.mu.Unlock()
+	w.Drain(time.Time{})
+}
+
+// resultsPerLook is how many results run between two readings of the clock.
+const resultsPerLook = 4
+
+// Drain implements loop.Drainer. It runs results for as long as a turn may take, and leaves the
+// others to the next. A commit can release the held input of thousands of events, and a
+// question must not wait until all of that is parsed. Results have a budget of their own,
+// because under load the fan-out uses up the turn's.
+func (w *Worker) Drain(time.Time) (more bool) {
+	r := &w.results
+	if len(r.taken) == 0 {
+		return false
+	}
+	deadline := w.Loop().Now().Add(loop.PassBudget)
+	for n := 1; r.next < len(r.taken); n++ { // a result may read the loop's mail, and so get here again
+		if n%resultsPerLook == 0 && w.Loop().Now().After(deadline) {
+			return true
+		}
+		f := r.taken[r.next]
+		r.taken[r.next] = nil
+		r.next++
 		w.Loop().Contain(f)
 	}
-	if cap(queue) <= maxSparePendings {
-		clear(queue)
-		w.results.spare = queue[:0]
+	r.taken, r.next = r.taken[:0], 0
+	if cap(r.taken) > maxSparePendings {
+		r.taken = nil
 	}
+	return false
 }

@@ -22,18 +22,27 @@ const (
 	partTimeout = 100 * time.Millisecond
 )
 
-// Append tries once to store the parts. The servers remember id for two minutes.
+// Append implements history.Log.
 func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uint64, error) {
-	if len(parts) == 0 {
-		return 0, fmt.Errorf("%w: a batch must have a part", history.ErrRejected)
-	}
-	if err := l.checkSize(parts); err != nil {
+	return l.AppendEach(ctx, []history.NewBatch{{ID: id, Parts: parts}})
+}
+
+// CommitBytes implements history.MultiLog. It leaves half of the messages of an atomic batch
+// to those that are not full.
+func (l *Log) CommitBytes() int64 { return l.maxPartBytes.Load() * maxParts / 2 }
+
+// AppendEach tries once to store the batches, as one atomic batch of NATS. Each message
+// describes only its own batch, so a reader cannot tell them from separate appends. The
+// servers remember the last batch's id for two minutes.
+func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint64, error) {
+	if err := l.checkSize(batches); err != nil {
 		return 0, err
 	}
 	if err := l.checkAlone(); err != nil {
 		return 0, err
 	}
-	messages, named := l.newBatch(parts)
+	id := batches[len(batches)-1].ID
+	messages, named := l.newCommit(batches)
 	messages[named].Header.Set(jetstream.MsgIDHeader, id)
 	ack, err := l.publish(ctx, messages...)
 	switch {
@@ -46,7 +55,7 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 		return 0, fmt.Errorf("append to the JetStream stream %q: %w", l.stream, err)
 	}
 	if ack.Duplicate {
-		return ack.Sequence + uint64(len(parts)-1-named), nil
+		return ack.Sequence + uint64(len(messages)-1-named), nil
 	}
 	return ack.Sequence, nil
 }
@@ -68,15 +77,22 @@ func (l *Log) locate(ctx context.Context, id string) (jetstream.PubAck, error) {
 	return ack, nil
 }
 
-// checkSize refuses a batch that has too many parts or would fill the stream. NATS would
+// checkSize refuses a commit that has too many parts or would fill the stream. NATS would
 // acknowledge the latter, and then trim all earlier batches and this one's head.
-func (l *Log) checkSize(parts []history.Group) error {
-	if len(parts) > maxParts {
-		return fmt.Errorf("%w: they need more than %d messages (max_payload of the NATS server)", history.ErrTooLarge, maxParts)
-	}
+func (l *Log) checkSize(batches []history.NewBatch) error {
+	var parts int
 	var size int64
-	for _, part := range parts {
-		size += int64(len(part.Data))
+	for _, b := range batches {
+		if len(b.Parts) == 0 {
+			return fmt.Errorf("%w: a batch must have a part", history.ErrRejected)
+		}
+		parts += len(b.Parts)
+		for _, part := range b.Parts {
+			size += int64(len(part.Data))
+		}
+	}
+	if parts > maxParts {
+		return fmt.Errorf("%w: they need more than %d messages (max_payload of the NATS server)", history.ErrTooLarge, maxParts)
 	}
 	if limit := l.maxBytes.Load() / 2; limit > 0 && size > limit {
 		return fmt.Errorf("%w: compressed, they are larger than %d bytes (half of SLUICE_HISTORY)", history.ErrTooLarge, limit)
@@ -84,27 +100,43 @@ func (l *Log) checkSize(parts []history.Group) error {
 	return nil
 }
 
-// newBatch returns a message for each part, and the index of the one to carry
+// newCommit returns a message for each part, and the index of the one to carry
 // the id. That is a durable one if possible, because a server that restarts
 // recovers the ids from its messages.
-func (l *Log) newBatch(parts []history.Group) (messages []*nats.Msg, named int) {
+func (l *Log) newCommit(batches []history.NewBatch) (messages []*nats.Msg, named int) {
+	for _, b := range batches {
+		messages = append(messages, l.newBatch(b.Parts)...)
+	}
+	for i, m := range messages {
+		if m.Header.Get(headerKind) == kindDurable {
+			named = i
+		}
+	}
+	if len(messages) == 1 {
+		return messages, 0
+	}
+	return atomically(messages...), named
+}
+
+// newBatch returns a message for each part of one batch.
+func (l *Log) newBatch(parts []history.Group) (messages []*nats.Msg) {
 	durable := 0
-	for i, part := range parts {
+	for _, part := range parts {
 		kind := kindTransient
 		if !part.Transient {
-			kind, named = kindDurable, i
+			kind = kindDurable
 			durable++
 		}
 		messages = append(messages, l.newMessage(kind, part.Data))
 	}
 	if len(messages) == 1 {
-		return messages, 0
+		return messages
 	}
 	for i, m := range messages {
 		m.Header.Set(headerRest, strconv.Itoa(len(messages)-1-i))
 		m.Header.Set(headerDurable, strconv.Itoa(durable))
 	}
-	return atomically(messages...), named
+	return messages
 }
 
 // atomically marks messages to be stored all or none.

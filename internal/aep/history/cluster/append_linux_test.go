@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // repeatHook calls refused before it returns a server's refusal of a repeated batch.
@@ -87,5 +88,35 @@ func TestServerThatRefusesBatchesIsRefused(t *testing.T) {
 	r.js = oldServer{r.js}
 	if err := r.join(t.Context()); !strings.Contains(fmt.Sprint(err), "2.12.1") || errors.Is(markUnavailable(err), ErrUnavailable) {
 		t.Errorf("join returned %v, want a refusal that names the version", err)
+	}
+}
+
+// Covers R802, R812. Readers, also those of 1.3.0, find the batches by the headers of each.
+func TestACommitOfSeveralBatchesIsStoredOnceAndReadApart(t *testing.T) {
+	t.Parallel()
+	for _, servers := range []int{1, 3} {
+		t.Run(fmt.Sprint(servers, " servers"), func(t *testing.T) {
+			r := openRig(t, testConfig(natstest.Start(t, servers)))
+			batches := []history.NewBatch{
+				{ID: "1", Parts: []history.Group{{Data: []byte("a")}}},
+				{ID: "2", Parts: []history.Group{{Data: []byte("~b"), Transient: true}, {Data: []byte("c")}}},
+				{ID: "3", Parts: []history.Group{{Data: []byte("~d"), Transient: true}}},
+			}
+			var first, again uint64
+			for _, last := range []*uint64{&first, &again} {
+				poll.NoError(t, func() (err error) {
+					*last, err = r.AppendEach(t.Context(), batches)
+					return err
+				})
+			}
+			if again != first {
+				t.Errorf("the repeat of the commit that ends at %d returned %d", first, again)
+			}
+			r.follow(0).expect("a", "~b c", "~d")
+			slice, err := r.Read(t.Context(), first-3, first, 1<<20)
+			if err != nil || len(slice.Batches) != 2 || slice.Batches[0].Number != first-3 || slice.Batches[1].Number != first-1 {
+				t.Errorf("Read returned %+v, %v", slice, err)
+			}
+		})
 	}
 }

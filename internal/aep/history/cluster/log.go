@@ -35,6 +35,8 @@ type Log struct {
 
 	reached  atomic.Uint64 // the last number that Follow delivered
 	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
+	// maxPartBytes is the limit on a message's data at the last call of State.
+	maxPartBytes atomic.Int64
 	// shown is the first identity that State has reported since Follow last
 	// returned. The next Follow holds the stream to it.
 	shown atomic.Pointer[identity]
@@ -50,7 +52,7 @@ type Log struct {
 }
 
 var (
-	_ history.Log          = (*Log)(nil)
+	_ history.MultiLog     = (*Log)(nil)
 	_ history.BeatingLog   = (*Log)(nil)
 	_ history.VersionedLog = (*Log)(nil)
 )
@@ -140,6 +142,7 @@ func (l *Log) State(ctx context.Context) (history.State, error) {
 	}
 	id := identify(info)
 	l.shown.CompareAndSwap(nil, &id)
+	l.maxPartBytes.Store(int64(l.partBytes(info)))
 	return history.State{
 		Boot: id.boot(), First: info.State.FirstSeq, Last: info.State.LastSeq,
 		MaxPartBytes: l.partBytes(info),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -61,6 +62,7 @@ func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (ui
 
 // AppendEach implements history.FleetLog.
 func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last uint64, err error) {
+	began := time.Now()
 	rows := make([]newRow, len(batches))
 	packed, deletes := 0, false
 	for i, b := range batches {
@@ -68,6 +70,7 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 		packed += len(rows[i].parts)
 		deletes = deletes || rows[i].holder == markersHolder
 	}
+	work := time.Since(began)
 	id := rows[len(rows)-1].storedID()
 	err = l.asWriter(ctx, func() error {
 		latest := &appended{superseded: make(chan struct{})}
@@ -84,8 +87,12 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 			for i, row := range rows {
 				latest.batches[i] = batch{t.last + 1 + uint64(i), row.groups}
 			}
-			return l.insert(c, t, rows)
+			inserting := time.Now()
+			err := l.insert(c, t, rows)
+			l.appendWork.Store(int64(work + time.Since(inserting)))
+			return err
 		})
+		l.room.Store(l.db.Room())
 		if errors.Is(err, history.ErrRejected) || errors.Is(err, history.ErrUnsaved) {
 			return err
 		}
@@ -108,6 +115,14 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 	}
 	return last, nil
 }
+
+// AppendWork implements history.FleetLog. It leaves out the writes to the WAL, which SQLite
+// makes together with the sync, and which take a twentieth of an event's time.
+func (l *Log) AppendWork() time.Duration { return time.Duration(l.appendWork.Load()) }
+
+// CommitBytes implements history.MultiLog. Near the end of the volume, a commit leaves most
+// of the room to the trims and saves that share the WAL.
+func (l *Log) CommitBytes() int64 { return l.room.Load() / 8 }
 
 // insert trims first, so that the rows reuse the freed pages and they are
 // written once, not zeroed now and filled later.

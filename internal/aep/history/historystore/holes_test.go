@@ -70,7 +70,7 @@ func TestACommitHasABatchForEachFleet(t *testing.T) {
 		r := history.Record{Fleet: word[:1], Session: word}
 		r.Kind = map[byte]history.Kind{'~': history.KindTransient, '-': history.KindDelete}[word[1]]
 		done.Add(1)
-		wantErr(t, j.Enqueue([]history.Record{r}, func(error) { done.Done() }), nil)
+		wantErr(t, j.Enqueue(history.Origin{}, []history.Record{r}, func(error) { done.Done() }), nil)
 	}
 	j.Flush()
 	done.Wait()

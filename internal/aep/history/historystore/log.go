@@ -63,6 +63,10 @@ type Log struct {
 	failure atomic.Pointer[error]
 	guard   guard
 
+	// Atomic, as of the latest append.
+	appendWork atomic.Int64 // nanoseconds
+	room       atomic.Int64 // see sqldb.DB.Room
+
 	// Guarded by writing, as is the write side of db.
 	writing    chanlock.Mutex
 	closed     bool
@@ -99,6 +103,7 @@ func Open(cfg Config) (*Log, error) {
 	l.readMark()
 	_ = l.asWriter(ctx, func() error { return nil }) // marks a loss; every later write tries again
 	_ = l.retain(ctx)                                // before the read-back; upkeep retries and logs a failure
+	l.room.Store(l.db.Room())
 	go l.upkeep(ctx)
 	return l, nil
 }

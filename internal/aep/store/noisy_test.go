@@ -6,23 +6,23 @@ import (
 )
 
 // Covers R1804.
-func TestOnlyAFleetFarAboveTheOthersFloods(t *testing.T) {
+func TestOnlyAFleetFarAboveTheOthersIsNoisy(t *testing.T) {
 	f := func(seconds int, events []int, want ...int) {
 		t.Helper()
-		var d floodDetector
-		valves := make([]valve, len(events))
+		var d noiseDetector
+		windows := make([]admissionWindow, len(events))
 		for i, n := range events {
-			d.addLocked(&valves[i], n)
+			d.addLocked(&windows[i], n)
 		}
 		var got []int
-		for i := range valves {
-			d.judgeLocked(&valves[i])
+		for i := range windows {
+			d.judgeLocked(&windows[i])
 		}
-		for i := range seconds * len(valves) {
-			d.decayLocked(&valves[i%len(valves)])
+		for i := range seconds * len(windows) {
+			d.decayLocked(&windows[i%len(windows)])
 		}
-		for i := range valves {
-			if valves[i].floods {
+		for i := range windows {
+			if windows[i].noisy {
 				got = append(got, i)
 			}
 		}

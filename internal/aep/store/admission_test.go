@@ -12,9 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-const ruleValveEvents, ruleSpareEvents, ruleOthersSeconds = 64, 16, 60 // R1801, R1802
-
-const ruleAloneEvents, ruleTurnEvents = 2048, 32 // R2710
+const leastWindow, reserveEvents, othersSeconds = 64, 16, 60
 
 // burst returns n events of a session.
 func burst(session string, n int) (events []string) {
@@ -60,18 +58,19 @@ func wantHeldForEvents(r *aeptest.Rig, want ...string) {
 }
 
 // Covers R1800, R1801.
-func TestAFloodKeepsFewEventsAheadOfAnotherFleet(t *testing.T) {
+func TestANoisyFleetKeepsFewEventsAheadOfAnotherFleet(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		window := r.Store.Window(true)
 		flood, release := r.JoinAs("blue"), log.Hold()
-		flood.Say(append(burst("flood", 300), `{"type":"ping"}`)...)
+		flood.Say(append(burst("flood", 3*window), `{"type":"ping"}`)...)
 		question := r.StartPost("red", aeptest.StartOf("a", "other"))
 		flood.WantSilence()
 		release()
 		question.WantSoon(" 202 ")
 		aeptest.WantInOrder(t, flood.Answers(), "pong")
 		frames := reader.Frames()
-		wantWhole(t, frames, "flood", 300)
-		if ahead := placeOf(frames, "other"); ahead != ruleValveEvents {
+		wantWhole(t, frames, "flood", 3*window)
+		if ahead := placeOf(frames, "other"); ahead != window {
 			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
 		wantHeldForEvents(r, "blue")
@@ -83,72 +82,57 @@ func TestAFleetHasOneLargeRequestAtATime(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
 		release := log.Hold()
 		posts := []*aeptest.Wire{
-			r.StartPost("blue", burst("a", 200)...), r.StartPost("blue", burst("b", 200)...),
-			r.StartPost("blue", burst("c", 200)...), r.StartPost("red", aeptest.StartOf("a", "other")),
+			r.StartPost("blue", burst("a", 400)...), r.StartPost("blue", burst("b", 400)...),
+			r.StartPost("blue", burst("c", 400)...), r.StartPost("red", aeptest.StartOf("a", "other")),
 		}
 		posts[1].Reset() // its events are stored all the same (R79)
 		release()
 		posts[2].WantSoon(" 202 ")
 		frames := reader.Frames()
 		got := []int{placeOf(frames, "a"), placeOf(frames, "other"), placeOf(frames, "b"), placeOf(frames, "c")}
-		if !slices.Equal(got, []int{0, 200, 201, 401}) {
+		if !slices.Equal(got, []int{0, 400, 401, 801}) {
 			t.Errorf("the requests begin at %v", got)
 		}
 	})
 }
 
-// Covers R1804.
-func TestAFloodGetsTwiceTheRoom(t *testing.T) {
-	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
-		flood := r.JoinAs("blue")
-		flood.Say(burst("before", 300)...)
-		r.Settle()
-		reader.Frames()
-		release := log.Hold()
-		flood.Say(burst("flood", 300)...)
-		question := r.StartPost("red", aeptest.StartOf("a", "other"))
-		release()
-		question.WantSoon(" 202 ")
-		if ahead := placeOf(reader.Frames(), "other"); ahead != 2*ruleValveEvents {
-			t.Errorf("%d events were ahead of the other fleet's", ahead)
-		}
-	})
-}
-
-// Covers R1801.
+// Covers R1801, R1804.
 func TestEventsCountUntilTheLoopHasMatchedThem(t *testing.T) {
 	r := aeptest.NewRightsRig(t)
 	aeptest.WantInOrder(t, r.AnswerToPost("red", aeptest.StartOf("a", "earlier")), " 202 ")
-	reader, flood := r.JoinAs("plain", `{"type":"subscribe"}`), r.JoinAs("blue")
-	var input string
-	for _, text := range burst("flood", 300) {
-		input += aeptest.ClientFrame(relaytest.OpText, text)
+	reader, publisher := r.JoinAs("plain", `{"type":"subscribe"}`), r.JoinAs("blue")
+	for i, window := range []int{leastWindow, 2 * leastWindow} { // the first burst makes the fleet noisy
+		var input string
+		session := fmt.Sprint("burst", i)
+		for _, text := range burst(session, 300) {
+			input += aeptest.ClientFrame(relaytest.OpText, text)
+		}
+		before := r.Config.Events.Next()
+		publisher.OnData([]byte(input))
+		if admitted := int(r.Config.Events.Next() - before); admitted != window {
+			t.Errorf("%d events were admitted before the loop's next turn, want %d", admitted, window)
+		}
+		r.Run()
+		wantWhole(t, reader.Frames(), session, 300)
 	}
-	before := r.Config.Events.Next()
-	flood.OnData([]byte(input))
-	if admitted := r.Config.Events.Next() - before; admitted != ruleValveEvents {
-		t.Errorf("%d events were admitted before the loop's next turn", admitted)
-	}
-	r.Run()
-	wantWhole(t, reader.Frames(), "flood", 300)
 }
 
 // Covers R1801.
 func TestAFleetThatPublishesAloneGetsMoreRoom(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
-		for range ruleOthersSeconds {
+		for range othersSeconds {
 			r.Surface.Tick()
 		}
-		release := log.Hold()
-		r.JoinAs("red").Say(burst("flood", 300)...)
+		count, release := 2*r.Store.Window(true), log.Hold()
+		r.JoinAs("red").Say(burst("flood", count)...)
 		release()
 		r.Settle()
-		wantWhole(t, reader.Frames(), "flood", 300)
+		wantWhole(t, reader.Frames(), "flood", count)
 		wantHeldForEvents(r)
 	})
 }
 
-// withBusySockets has sockets of one fleet send more than its valve admits, while the log takes
+// withBusySockets has sockets of one fleet send more than its window admits, while the log takes
 // nothing. It calls meanwhile, and returns what a reader gets in the end.
 func withBusySockets(t *testing.T, r *aeptest.Rig, log *historytest.Memory, meanwhile func()) []string {
 	const sockets, events = 8, 400
@@ -169,14 +153,15 @@ func withBusySockets(t *testing.T, r *aeptest.Rig, log *historytest.Memory, mean
 // Covers R1802, R2710.
 func TestAQuestionPassesTheBacklogOfAFleetThatPublishesAlone(t *testing.T) {
 	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
+		window := r.Store.Window(false)
 		frames := withBusySockets(t, r, log, func() {
-			for i := range 2 * ruleSpareEvents { // these are quiet too, and use up their places
+			for i := range window / 8 { // these are quiet, and use up their reserve
 				r.JoinAs("blue").Say(burst(fmt.Sprint("quiet", i), 1)...)
 			}
 			r.JoinAs("blue").Say(aeptest.OfSession("asks", aeptest.Typed(0, "attention.requested", "")))
 		})
-		if ahead := placeOf(frames, "asks"); ahead != ruleAloneEvents+ruleSpareEvents {
-			t.Errorf("%d events were ahead of the question", ahead)
+		if ahead := placeOf(frames, "asks"); ahead > window+window/16 {
+			t.Errorf("%d events were ahead of the question, with a window of %d", ahead, window)
 		}
 		wantHeldForEvents(r, "blue")
 	})
@@ -187,27 +172,9 @@ func TestAHeldSocketSendsSeveralEventsInItsTurn(t *testing.T) {
 	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		frames := withBusySockets(t, r, log, func() {})
 		firstHeld := slices.Index(frames, burst("busy7", 5)[4]) // four have passed as those of a quiet socket
-		turn := frames[firstHeld:][:ruleTurnEvents]
+		turn := frames[firstHeld:][:16]
 		if others := slices.IndexFunc(turn, func(f string) bool { return !strings.Contains(f, "busy7") }); others >= 0 {
 			t.Errorf("the socket's turn ended after %d events", others)
-		}
-	})
-}
-
-// Covers R2710.
-func TestLargeRequestsOfAFleetThatPublishesAloneOverlap(t *testing.T) {
-	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
-		release := log.Hold()
-		var posts []*aeptest.Wire
-		for range 4 {
-			posts = append(posts, r.StartPost("blue", burst("a", 1000)...))
-		}
-		wantHeldForEvents(r)
-		posts = append(posts, r.StartPost("blue", burst("a", 1000)...))
-		wantHeldForEvents(r, "blue")
-		release()
-		for _, post := range posts {
-			post.WantSoon(" 202 ")
 		}
 	})
 }
@@ -215,9 +182,14 @@ func TestLargeRequestsOfAFleetThatPublishesAloneOverlap(t *testing.T) {
 // Covers R1802.
 func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
+		window := r.Store.Window(true)
 		agent, release := r.SocketWith("t-blue", aeptest.HelloClaiming("a", "s")), log.Hold()
-		agent.Say(burst("flood0", 300)...)
+		agent.Say(burst("flood0", 2*window)...)
 		r.JoinAs("blue").Say(burst("flood1", 300)...)
+		asker := r.JoinAs("blue")
+		for seq := range 100 { // a loop of questions uses up their reserve
+			asker.Say(aeptest.OfSession("asks", aeptest.Typed(seq, "attention.requested", "")))
+		}
 		r.JoinAs("blue").Say(aeptest.PauseOf("a", "s"))
 		r.Settle()
 		aeptest.WantInOrder(t, agent.Answers(), "control.pause")
@@ -225,10 +197,10 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 		release()
 		r.Settle()
 		frames := reader.Frames()
-		wantWhole(t, frames, "flood0", 300)
+		wantWhole(t, frames, "flood0", 2*window)
 		wantWhole(t, frames, "flood1", 300)
-		if ahead := placeOf(frames, "colleague"); ahead > ruleValveEvents+ruleSpareEvents {
-			t.Errorf("%d events were ahead of the colleague's", ahead)
+		if ahead := placeOf(frames, "colleague"); ahead > window+2*max(window/16, reserveEvents) {
+			t.Errorf("%d events were ahead of the colleague's, with a window of %d", ahead, window)
 		}
 	})
 }
@@ -237,7 +209,7 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 func TestOnlyTheJournalRefusesAHeldRequest(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, _ *aeptest.Wire) {
 		defer log.Hold()()
-		r.JoinAs("blue").Say(burst("flood", 300)...)
+		r.JoinAs("blue").Say(burst("flood", 2*r.Store.Window(true))...)
 		held := r.StartPost("blue", burst("a", 10)...)
 		for range 10 {
 			r.Surface.Tick()

@@ -1,0 +1,97 @@
+package history
+
+import "slices"
+
+// maxQuestionsAhead is how many of one fleet's questions may pass other events for one commit.
+const maxQuestionsAhead = 16
+
+// Origin says where a submission comes from, so that a question can pass the events of others.
+// The zero value is that of routine events which only their sessions tie to earlier ones.
+type Origin struct {
+	// Sender is the connection, if its earlier submissions may still be waiting. It must be comparable.
+	Sender any
+	// Awaited says that a record is a question, a command or its acknowledgement.
+	Awaited bool
+}
+
+// splitOffQuestions divides one fleet's submissions. ahead has its first questions, and all
+// that must stay before them: the earlier submissions of the same sender or session, and in
+// turn those of theirs. Both lists keep their order. Nothing passes a marker.
+func splitOffQuestions(waiters []*waiter) (ahead, rest []*waiter) {
+	end, questions := 0, 0
+	for i, w := range waiters {
+		if w.deletes() || questions == maxQuestionsAhead {
+			break
+		}
+		if w.Awaited {
+			questions++
+			end = i + 1
+		}
+	}
+	if questions == 0 {
+		return nil, waiters
+	}
+
+	senders, sessions := map[any]bool{}, map[string]bool{}
+	inSessions := func(r Record) bool { return sessions[r.Session] }
+	rest = make([]*waiter, 0, len(waiters))
+	for _, w := range slices.Backward(waiters[:end]) {
+		if !w.Awaited && !senders[w.Sender] && !slices.ContainsFunc(w.records, inSessions) {
+			rest = append(rest, w)
+			continue
+		}
+		ahead = append(ahead, w)
+		if w.Sender != nil {
+			senders[w.Sender] = true
+		}
+		for i := range w.records {
+			sessions[w.records[i].Session] = true
+		}
+	}
+	slices.Reverse(ahead)
+	slices.Reverse(rest)
+	return ahead, append(rest, waiters[end:]...)
+}
+
+// promoteQuestions reorders a queue that is longer than a commit, so that the next commit has
+// each fleet's first questions. They get half of it, the fleets that need least first. The
+// oldest submission stays first, so that even the largest has its turn. It returns how many
+// submissions are now in front: that one, and those that have moved.
+func promoteQuestions(queue []*waiter, limit commitSize) (front int) {
+	if marker := slices.IndexFunc(queue, (*waiter).deletes); marker >= 0 {
+		queue = queue[:marker]
+	}
+	if len(queue) < 2 || !slices.ContainsFunc(queue[1:], func(w *waiter) bool { return w.Awaited }) {
+		return 1
+	}
+	queue = queue[1:]
+	parts := groupByFleet(queue)
+	for i, part := range parts {
+		ahead, _ := splitOffQuestions(part.waiters)
+		parts[i] = fleetPart{waiters: ahead}
+		for _, w := range ahead {
+			parts[i].size.add(w)
+		}
+	}
+	slices.SortStableFunc(parts, bySize)
+
+	var promoted []*waiter
+	var size commitSize
+	isPromoted := map[*waiter]bool{}
+	half := commitSize{limit.records / 2, limit.bytes / 2}
+	for _, part := range parts {
+		for _, w := range part.waiters {
+			larger := size
+			larger.add(w)
+			if !larger.fits(half) {
+				break
+			}
+			size = larger
+			promoted = append(promoted, w)
+			isPromoted[w] = true
+		}
+	}
+	rest := slices.DeleteFunc(slices.Clone(queue), func(w *waiter) bool { return isPromoted[w] })
+	copy(queue[copy(queue, promoted):], rest)
+	return 1 + len(promoted)
+}

@@ -1,0 +1,289 @@
+package store
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+const (
+	// othersTicks is for how many seconds a fleet counts as publishing. An idle agent
+	// sends a heartbeat twice in that time, so its next question meets no backlog.
+	othersTicks = 60
+	// stallLimit is how long a commit may take before the windows open. From then on only
+	// the journal's limits hold events back (R807, R868).
+	stallLimit = time.Second
+)
+
+// admission shares the loops' time among the fleets that publish, and keeps the queues of an
+// overloaded relay short. Each fleet has a window, whose size comes from [sizing]. Without a
+// history, a fleet that publishes alone needs none. Any goroutine.
+type admission struct {
+	byFleet sync.Map // *admissionWindow by *hub.Fleet
+
+	// Each has its own lock.
+	sizing     sizing
+	detector   noiseDetector
+	bottleneck bottleneckMeter
+
+	// Atomic.
+	tick        atomic.Int64 // seconds since the start
+	latest      atomic.Pointer[hub.Fleet]
+	latestTick  atomic.Int64 // when latest last published
+	sharedUntil atomic.Int64 // the tick until which several fleets count as publishing
+	stalled     atomic.Bool
+
+	mu sync.Mutex // taken before a window's
+	// Guarded by mu.
+	holding map[*admissionWindow]struct{} // those at which something may wait
+	holds   atomic.Bool                   // holding is not empty; read without mu
+}
+
+func (a *admission) notePublisher(f *hub.Fleet) {
+	now := a.tick.Load()
+	if latest := a.latest.Load(); latest != f {
+		a.latest.Store(f)
+		if until := a.latestTick.Load() + othersTicks; latest != nil && until > now {
+			a.sharedUntil.Store(now + othersTicks)
+		}
+	}
+	if a.latestTick.Load() != now {
+		a.latestTick.Store(now)
+	}
+}
+
+// isShared reports whether several fleets count as publishing.
+func (a *admission) isShared() bool { return a.tick.Load() < a.sharedUntil.Load() }
+
+func (a *admission) windowOf(f *hub.Fleet) *admissionWindow {
+	g, ok := a.byFleet.Load(f)
+	if !ok {
+		g, _ = a.byFleet.LoadOrStore(f, &admissionWindow{key: f.Key})
+	}
+	return g.(*admissionWindow)
+}
+
+// resizeLocked gives a window the size that is right now.
+func (a *admission) resizeLocked(g *admissionWindow) {
+	shared := a.isShared()
+	g.size = a.sizing.window(shared)
+	if shared && g.noisy {
+		// Its events count until they are written, and its batches give way. With the least
+		// window of the others, it got only a quarter of its rate alone.
+		g.size = max(g.size, 2*minWindow)
+	}
+}
+
+// Submit stores the events in order, once their fleet has room (R1801), and tells their
+// submitter once. Loop only.
+func (s *Store) Submit(sub Submission) Progress {
+	a := &s.admission
+	a.notePublisher(sub.Fleet)
+	shared := a.isShared()
+	if (!shared && !s.Durable()) || a.stalled.Load() {
+		return s.backend.Submit(sub)
+	}
+	g := a.windowOf(sub.Fleet)
+	sub.charge = charge{window: g, cost: costOfEvents(sub.Events)}
+	if sub.Worker.turn.take(&sub) {
+		return s.backend.Submit(sub)
+	}
+	g.mu.Lock()
+	if shared {
+		a.detector.addLocked(g, sub.cost)
+	}
+	if shared && g.load[inWindow]+sub.cost > minWindow/2 { // the first large request can be noisy
+		a.detector.judgeLocked(g)
+	}
+	a.resizeLocked(g)
+	if g.busyLocked() {
+		s.catchUpLocked(g)
+	}
+	admitted := g.admitLocked(&sub)
+	g.mu.Unlock()
+	if admitted {
+		return s.backend.Submit(sub)
+	}
+	return s.hold(g, sub)
+}
+
+// hold has a submission wait for room in its window. The budgets for input and for exports
+// bound what waits.
+func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
+	a := &s.admission
+	sub.Fleet.NoteHeld(hub.HeldForEvents)
+	sub.MayWait = false
+	s.Hurry(sub.Worker)
+	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
+	a.mu.Lock()
+	g.mu.Lock()
+	g.holdLocked(h)
+	g.mu.Unlock()
+	if a.holding == nil {
+		a.holding = map[*admissionWindow]struct{}{}
+	}
+	a.holding[g] = struct{}{}
+	a.holds.Store(true)
+	a.mu.Unlock()
+	s.releaseHeld() // the loops may have caught up meanwhile
+	return Blocked
+}
+
+// catchUpLocked takes what the loops have matched off a window's load. If it stays busy, the
+// loops that are behind are woken, because they may sleep with no match in what they have
+// not read.
+func (s *Store) catchUpLocked(g *admissionWindow) {
+	if len(g.unmatched) == 0 {
+		return
+	}
+	g.matchedLocked(s.passedLocked(g))
+	if len(g.unmatched) == 0 || !g.busyLocked() {
+		return
+	}
+	s.ringBehind(g.unmatched[len(g.unmatched)-1].before)
+}
+
+// ringBehind wakes the loops that have not matched the log below a position.
+func (s *Store) ringBehind(wanted stream.Pos) {
+	for _, w := range s.workers {
+		if at, _, follows := w.Set().Reached(); follows && at < wanted {
+			w.Loop().Ring()
+		}
+	}
+}
+
+// slowestReached returns the position before which every loop has matched the log.
+func (s *Store) slowestReached() stream.Pos {
+	slowest := s.hub.Events.Next()
+	for _, w := range s.workers {
+		if at, _, follows := w.Set().Reached(); follows {
+			slowest = min(slowest, at)
+		}
+	}
+	return slowest
+}
+
+// passedLocked returns the position before which events no longer count in a window. They are
+// matched, and by no loop that is behind (R2711). For a noisy fleet, the batches that it has made due
+// are written too.
+func (s *Store) passedLocked(g *admissionWindow) stream.Pos {
+	passed := s.slowestReached()
+	for _, w := range s.workers {
+		if at, behind := w.Set().BehindFrom(); behind {
+			passed = min(passed, at)
+		}
+		if at, unwritten := w.Set().FloodFrom(); g.noisy && unwritten {
+			passed = min(passed, at)
+		}
+	}
+	return passed
+}
+
+// settle tells a submission's window, if it has one, that its events are in the log or have
+// failed. The caller then calls releaseHeld. Any goroutine.
+func (s *Store) settle(c charge) {
+	if g := c.window; g != nil {
+		g.mu.Lock()
+		g.storedLocked(c, s.hub.Events.Next())
+		g.mu.Unlock()
+	}
+}
+
+// releaseHeld has the submissions go on that now have room. Any goroutine.
+func (s *Store) releaseHeld() {
+	a := &s.admission
+	if !a.holds.Load() {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock() // held while posting, so that a sender's requests keep their order
+	waitsForLoops := false
+	for g := range a.holding {
+		g.mu.Lock()
+		a.resizeLocked(g)
+		s.catchUpLocked(g)
+		released := g.releaseLocked(a.stalled.Load())
+		if g.waiting.Len() == 0 {
+			delete(a.holding, g)
+		} else if len(g.unmatched) > 0 {
+			waitsForLoops = true
+		}
+		g.mu.Unlock()
+		for _, h := range released {
+			h.Worker.OnLoop(func() { s.submitReleased(h) })
+		}
+	}
+	a.holds.Store(len(a.holding) > 0)
+	if s.Durable() {
+		a.sizing.noteLoops(waitsForLoops)
+	}
+}
+
+// submitReleased submits what has waited. A socket then handles its held input at once, which
+// may use the room of its turn.
+func (s *Store) submitReleased(h *heldSubmission) {
+	progress := s.backend.Submit(h.Submission)
+	h.Fleet.EndOpening(h.opened)
+	if h.extra > 0 {
+		h.Worker.turn = senderTurn{h.window, h.Sender, h.extra}
+		defer s.endTurn(h)
+	}
+	if from, ok := h.From.(Pipeline); ok && progress == Queued {
+		from.OnQueued()
+	}
+}
+
+// endTurn gives back the room that a released sender has not used.
+func (s *Store) endTurn(h *heldSubmission) {
+	left := h.Worker.turn.left
+	h.Worker.turn = senderTurn{}
+	h.window.mu.Lock()
+	h.window.endTurnLocked(h, left)
+	h.window.mu.Unlock()
+	if left > 0 {
+		s.releaseHeld()
+	}
+}
+
+// tickAdmission lets a second pass.
+func (s *Store) tickAdmission() {
+	s.admission.tick.Add(1)
+	s.admission.stalled.Store(s.stalledFor() >= stallLimit)
+	s.admission.bottleneck.endSecond(s.admission.stalled.Load())
+	s.admission.byFleet.Range(func(fleet, value any) bool {
+		g := value.(*admissionWindow)
+		g.mu.Lock()
+		g.senders = nil
+		s.admission.detector.decayLocked(g)
+		if fleet.(*hub.Fleet).Erased() && g.recent == 0 { // the detector no longer counts it
+			s.admission.byFleet.Delete(fleet)
+		}
+		g.matchedLocked(s.passedLocked(g))
+		g.mu.Unlock()
+		return true
+	})
+	s.releaseHeld() // a loop that has lost its last subscriber reports no progress
+}
+
+// Limits of how far one socket may be ahead of the history.
+const (
+	// MinAheadBytes is about two batches.
+	MinAheadBytes = 256 << 10
+	// maxAheadBytes keeps one socket from filling the journal's budget alone.
+	maxAheadBytes = 4 << 20
+	// aheadEventBytes is generous for one event.
+	aheadEventBytes = 512
+)
+
+// AheadBytes returns how far one socket may be ahead of the history (R807). On a fast disk,
+// and while the history stalls, that is the least. Otherwise a single socket can fill a window.
+func (s *Store) AheadBytes() int {
+	a := &s.admission
+	if a.stalled.Load() {
+		return MinAheadBytes
+	}
+	return min(max(a.sizing.window(true)*aheadEventBytes, MinAheadBytes), maxAheadBytes)
+}

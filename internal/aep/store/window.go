@@ -1,0 +1,190 @@
+package store
+
+import (
+	"sync"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+)
+
+const (
+	// eventBytes is the text that counts as one more event, so that a fleet gains nothing by
+	// sending fewer and larger ones.
+	eventBytes = 4 << 10
+	// A sender is quiet while it has sent at most quietEvents in this second.
+	quietEvents = 4
+	// Each reserve has room for minReserve events, or for that fraction of a large window.
+	minReserve = 16
+	// A released sender gets one part in windowTurns of the window. If it had to queue again
+	// for each event, a busy relay would get slower just when it is behind.
+	windowTurns = 64
+)
+
+// room is where admitted events count. Two small reserves let some pass a full window, so that
+// a question or a Stop never waits for its own fleet's backlog. With only one, a crowd of
+// quiet senders could shut out the questions, or a loop of questions a quiet Stop.
+type room uint8
+
+const (
+	inWindow       room = iota
+	quietReserve        // for any events of quiet senders
+	awaitedReserve      // for questions, commands and acknowledgements of any sender
+	rooms
+)
+
+// load counts events of the usual size in each room.
+type load [rooms]int
+
+// admissionWindow holds a fleet's submissions while too many of its events are admitted and not
+// yet matched by the loops. Any goroutine.
+type admissionWindow struct {
+	key entry.FleetKey // immutable
+
+	mu sync.Mutex // only noiseDetector.mu is locked under it
+	// Guarded by mu.
+	size      int            // bounds load[inWindow]; see sizing
+	load      load           // admitted, and not known to be matched
+	unmatched []storedEvents // the part of load that is in the log, oldest first
+	waiting   share.Queue[*heldSubmission]
+	recent    int64           // its events, halved each second
+	noisy     bool            // see noiseDetector
+	senders   map[any]*sender // of this second, while the window was busy
+}
+
+// storedEvents are matched once every loop has reached a position.
+type storedEvents struct {
+	before stream.Pos
+	load   load
+}
+
+// charge is what a submission has added to a window's load. The zero value is nothing.
+type charge struct {
+	window *admissionWindow
+	cost   int
+	room   room
+}
+
+type sender struct {
+	share.Flow
+	events int
+}
+
+// heldSubmission waits for room in a window.
+type heldSubmission struct {
+	Submission
+	opened []string // see hub.Fleet.BeginSessions
+	extra  int      // the room that its release has set aside for the sender's next events
+}
+
+// senderTurn is the room that a sender has left while its held input is handled. Owned by its loop.
+type senderTurn struct {
+	window *admissionWindow
+	sender any
+	left   int
+}
+
+// take uses the turn's room for a submission, and reports whether it could.
+func (t *senderTurn) take(sub *Submission) bool {
+	if t.left < sub.cost || t.sender != sub.Sender || t.window != sub.window {
+		return false
+	}
+	t.left -= sub.cost
+	return true
+}
+
+// costOf returns the load of so many events, whose texts have so many bytes together.
+func costOf(events, bytes int) int { return events + bytes/eventBytes }
+
+func costOfEvents(events []*aep.Event) int {
+	var bytes int
+	for _, ev := range events {
+		bytes += ev.SizeBytes()
+	}
+	return costOf(len(events), bytes)
+}
+
+// busyLocked reports whether the load is high enough to look at the loops and count senders.
+func (g *admissionWindow) busyLocked() bool { return g.load[inWindow] >= g.size/2 }
+
+func (g *admissionWindow) hasRoomLocked() bool { return g.load[inWindow] < g.size }
+
+// admitLocked adds a submission to the load if it need not wait.
+func (g *admissionWindow) admitLocked(sub *Submission) bool {
+	if !g.busyLocked() && g.waiting.Len() == 0 {
+		g.load[inWindow] += sub.cost
+		return true
+	}
+	from := g.senderLocked(sub.Sender)
+	from.events += sub.cost
+	fits := func(r room) bool { return g.load[r]+sub.cost <= max(g.size/minReserve, minReserve) }
+	switch {
+	case g.hasRoomLocked() && g.waiting.Len() == 0:
+		sub.room = inWindow
+	case fits(awaitedReserve) && sub.isAwaited():
+		sub.room = awaitedReserve
+	case fits(quietReserve) && from.events <= quietEvents:
+		sub.room = quietReserve
+	default:
+		return false
+	}
+	g.waiting.Charge(&from.Flow, int64(sub.cost))
+	g.load[sub.room] += sub.cost
+	return true
+}
+
+func (g *admissionWindow) senderLocked(key any) *sender {
+	if g.senders == nil {
+		g.senders = map[any]*sender{}
+	}
+	if g.senders[key] == nil {
+		g.senders[key] = new(sender)
+	}
+	return g.senders[key]
+}
+
+// holdLocked queues a submission that admitLocked has not taken. The sender that has sent
+// most goes last.
+func (g *admissionWindow) holdLocked(h *heldSubmission) {
+	g.waiting.Push(&g.senderLocked(h.Sender).Flow, int64(h.cost), h)
+}
+
+// storedLocked notes that admitted events are before a position of the log, or have failed.
+func (g *admissionWindow) storedLocked(c charge, before stream.Pos) {
+	if len(g.unmatched) == 0 || g.unmatched[len(g.unmatched)-1].before != before { // another commit
+		g.unmatched = append(g.unmatched, storedEvents{before: before})
+	}
+	g.unmatched[len(g.unmatched)-1].load[c.room] += c.cost
+}
+
+// matchedLocked takes off the load what is before a position.
+func (g *admissionWindow) matchedLocked(reached stream.Pos) {
+	done := 0
+	for done < len(g.unmatched) && g.unmatched[done].before <= reached {
+		for r, cost := range g.unmatched[done].load {
+			g.load[r] -= cost
+		}
+		done++
+	}
+	g.unmatched = g.unmatched[:copy(g.unmatched, g.unmatched[done:])]
+}
+
+// releaseLocked admits the submissions that now have room, or all of them.
+func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
+	for g.waiting.Len() > 0 && (all || g.hasRoomLocked()) {
+		h := g.waiting.Pop()
+		h.extra = max(g.size/windowTurns-h.cost, 0)
+		g.load[inWindow] += h.cost + h.extra
+		released = append(released, h)
+	}
+	return released
+}
+
+// endTurnLocked takes the unused part of h.extra off the load, and charges the rest to the sender.
+func (g *admissionWindow) endTurnLocked(h *heldSubmission, left int) {
+	g.load[inWindow] -= left
+	from := g.senderLocked(h.Sender)
+	from.events += h.extra - left
+	g.waiting.Charge(&from.Flow, int64(h.extra-left))
+}
