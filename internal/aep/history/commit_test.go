@@ -293,17 +293,19 @@ func TestTheWaitOfALogThatSyncsEachBatchDoesNotGrowWithTheCommit(t *testing.T) {
 		if err := n.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		small := 0
+		large, longest := 0, 0
 		for _, r := range n.reports {
 			if r.Wait != 5*time.Millisecond || r.LogWork != time.Duration(r.FleetRecords-1)*3*time.Millisecond {
 				t.Errorf("a report is %+v", r)
 			}
+			large++
 			if r.FleetRecords == 1 {
-				small++
+				large = 0
 			}
+			longest = max(longest, large)
 		}
-		if small != 2 {
-			t.Errorf("%d of %d commits are small, want the first and one probe", small, len(n.reports))
+		if longest != 16 {
+			t.Errorf("up to %d large commits follow each other", longest)
 		}
 	})
 }

@@ -215,11 +215,15 @@ func TestOneSocketCanFillTheWindowOfAFarLog(t *testing.T) {
 		w := r.JoinAs("blue")
 		w.Say(piece("s", 0))
 		r.Elapse(60 * time.Millisecond)
-		w.Say(burst("far", 3000)...)
-		r.Elapse(110 * time.Millisecond)
-		if got := r.Journal.Stats().Records; int(got)*len(piece("far", 0)) < store.MinAheadBytes*3/2 {
-			t.Errorf("two commits have stored %d events", got)
+		release := disk.Hold()
+		w.Say(burst("far", 5000)...)
+		r.Elapse(0)
+		wantHeldForEvents(r, "blue") // by its window, and not by the socket's own limit before that
+		if window := r.Store.Window(false); window*len(piece("far", 0)) < store.MinAheadBytes*3/2 {
+			t.Errorf("a window of %d events shows nothing", window)
 		}
+		release()
+		r.Settle()
 	})
 }
 
