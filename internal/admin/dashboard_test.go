@@ -77,6 +77,9 @@ var dashboardRows = []struct {
 	{"History and cluster", true, []plot{
 		{"Appends", "cps", []curve{{"batches", "sluice_history_batches_total"}, {"errors", "sluice_history_append_errors_total"}}},
 		{"Waiting", "s", []curve{{"append", "sluice_history_stalled_seconds"}, {"heartbeat", "sluice_cluster_silence_seconds"}}},
+		{"Commit wait", "s", []curve{{"", "sluice_history_commit_wait_seconds"}}},
+		{"Admission window", "short", []curve{{"", "sluice_admission_window_events"}}},
+		{"Bottleneck", "bool_yes_no", []curve{{"", "sluice_ingest_bottleneck"}}},
 		{"Checkpoint saves", "cps", []curve{{"complete", "sluice_checkpoint_saves_total"}, {"failed", "sluice_checkpoint_failures_total"}}},
 		{"Checkpoint overtaken", "bool_yes_no", []curve{{"", "sluice_checkpoint_overtaken"}}},
 		{"Nodes seen", "short", []curve{{"", "sluice_cluster_nodes"}}},

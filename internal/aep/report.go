@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 )
@@ -78,6 +79,7 @@ func (r *running) metrics(m *report.Metrics) {
 		HistoryMetrics(m, st, h.journal.State())
 		CacheMetrics(m, h.journal.CacheStats())
 		m.Commits("history", st.Batches, st.CommitTime)
+		IngestMetrics(m, r.IngestState(), r.logResource())
 	}
 	if nodes := r.nodes(); nodes != nil {
 		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
@@ -163,6 +165,23 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Gauge("sluice_history_limit_seconds", "Age limit of the history: SLUICE_HISTORY_AGE, or in a cluster that of the stream.", state.MaxAge)
 }
 
+// logResource returns what a commit of the history waits for.
+func (r *running) logResource() report.Resource {
+	if r.cfg.Cluster.Enabled() {
+		return report.NATS
+	}
+	return report.Disk
+}
+
+// IngestMetrics adds how long a commit waits for log, and what holds publishers back (R1806).
+func IngestMetrics(m *report.Metrics, st store.IngestState, log report.Resource) {
+	m.Gauge("sluice_history_commit_wait_seconds", "How long a commit waits for the disk or for NATS: the median of the latest 16.", st.CommitWait)
+	m.Gauge("sluice_admission_window_events", "Events that a fleet may have accepted and not yet matched before its publishers wait. It adapts to the commit's wait and the load.", st.Window)
+	const help = "1 if this resource held publishers back in the last second, otherwise 0: cpu, and disk or nats."
+	m.Gauge("sluice_ingest_bottleneck", help, st.Bottleneck == store.CPUBottleneck, "resource", report.CPU.ID)
+	m.Gauge("sluice_ingest_bottleneck", help, st.Bottleneck == store.LogBottleneck, "resource", log.ID)
+}
+
 // CacheMetrics adds the work of the consumers that read the history, and the cache that they share.
 func CacheMetrics(m *report.Metrics, st history.CacheStats) {
 	m.Gauge("sluice_history_cache_bytes", "Memory of the history's cached blocks and index segments. It returns to 0 when nobody reads the history.", st.Bytes)
@@ -224,7 +243,16 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 			Commits: uint64(stats.Batches), LongestCommit: max(h.journal.TakeLongestCommit(), stats.StalledFor),
 			QueuedBytes: stats.WaitingBytes, QueueLimit: history.DefaultBudgetBytes,
 		})
+		sampleIngest(s, r.IngestState(), r.logResource())
 	}
+}
+
+// sampleIngest records what IngestMetrics reports.
+func sampleIngest(s *report.Sampler, st store.IngestState, log report.Resource) {
+	s.Put(report.PlotCommitWait, log.ID, log.Label, st.CommitWait.Seconds(), 0)
+	s.Put(report.PlotAdmission, "window", "each fleet", float64(st.Window), 0)
+	s.Bottleneck(report.CPU, st.Bottleneck == store.CPUBottleneck)
+	s.Bottleneck(log, st.Bottleneck == store.LogBottleneck)
 }
 
 // sampleCatchUp records the readers that catch up, and notes when many do so at once.

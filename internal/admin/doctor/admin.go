@@ -153,7 +153,7 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 }
 
 // labelledMetrics are the prefixes of the labelled series that checks use.
-var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric, busyMetric, commitMetric, heldMetric, lagMetric}
+var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric, busyMetric, commitMetric, heldMetric, lagMetric, bottleneckMetric}
 
 // readMetrics returns the unlabelled samples, those of labelledMetrics with
 // their labels, and the sum of the panic counters.

@@ -105,7 +105,7 @@ func (d *doctor) checkFleets(context.Context) finding {
 		lasts := seconds(s.value) >= longHold
 		if holdAdvice[what] != "" && (refused || lasts) {
 			seen = append(seen, fmt.Sprintf("fleet %s has been held for %s for %.0f s", s.labels["fleet"], what, max(s.value, 1)))
-			advice = cmp.Or(advice, holdAdvice[what])
+			advice = cmp.Or(advice, d.adviceForHold(what))
 		}
 	}
 	if seen != nil {
@@ -142,6 +142,7 @@ func (d *doctor) checkCommits(context.Context) finding {
 	}
 	store, took := stores[0].labels["store"], seconds(stores[0].value)
 	seen := fmt.Sprintf("the slowest of the last %v took %v, in the %s store", admin.CommitWindow, took.Round(100*time.Microsecond), store)
+	seen += d.describeIngest()
 	_, clustered := d.metrics["sluice_cluster_nodes"]
 	switch {
 	case took < slowCommit:

@@ -193,13 +193,14 @@ func TestABusyLoopIsNamed(t *testing.T) {
 	p.await("loops", Warn, "loop 0", "more cores")
 }
 
-// Covers R2824.
+// Covers R1806 and R2824.
 func TestASlowCommitIsNamed(t *testing.T) {
 	p := startPatient(t, "SLUICE_HISTORY=64MiB")
 	unlock := testrelay.LockDatabase(t, p.database)
 	posted := make(chan error)
 	go func() { posted <- p.post(t.Context(), testToken, 1, 1) }()
 	p.await("commits", Warn, "in the history store", "SLUICE_DATA")
+	p.await("commits", Warn, "for the disk, and the disk limits the rate")
 	unlock()
 	<-posted
 }

@@ -30,11 +30,14 @@ var (
 	PlotBusy       = Plot{"busy", "Loop busy time", adminapi.Ratio}
 	PlotCommits    = Plot{"commits", "Store commits", adminapi.PerSecond}
 	PlotCommitTime = Plot{"commit_time", "Longest commit", adminapi.Seconds}
+	PlotCommitWait = Plot{"commit_wait", "Commit wait", adminapi.Seconds}
+	PlotAdmission  = Plot{"admission", "Admission window, in events", adminapi.Count}
+	PlotBottleneck = Plot{"bottleneck", "Bottleneck", adminapi.Count}
 
 	// Plots has the order in which they are shown.
 	Plots = []Plot{
 		PlotEvents, PlotDeliveries, PlotSent, PlotConns, PlotDelay, PlotLag, PlotBehind, PlotCatchUp, PlotCatchUpLag,
-		PlotProcess, PlotMemory, PlotQueues, PlotBusy, PlotCommits, PlotCommitTime,
+		PlotProcess, PlotMemory, PlotQueues, PlotBusy, PlotCommits, PlotCommitTime, PlotCommitWait, PlotAdmission, PlotBottleneck,
 	}
 )
 
@@ -146,6 +149,21 @@ func (s *Sampler) Store(name string, l StoreLoad) {
 	if l.QueueLimit > 0 {
 		s.Holder(PlotQueues, name, name, l.QueuedBytes, l.QueueLimit)
 	}
+}
+
+// Resource is something that can limit the rate of events. Its ID names it in metrics and series.
+type Resource struct{ ID, Label string }
+
+// The resources.
+var (
+	CPU  = Resource{"cpu", "CPU"}
+	Disk = Resource{"disk", "disk"}
+	NATS = Resource{"nats", "NATS"}
+)
+
+// Bottleneck records 1 if a resource holds publishers back, and otherwise 0.
+func (s *Sampler) Bottleneck(r Resource, limits bool) {
+	s.Put(PlotBottleneck, r.ID, r.Label, number(limits), 0)
 }
 
 // Lag records a surface's consumers that are behind.

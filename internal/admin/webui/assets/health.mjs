@@ -14,6 +14,7 @@ const headlines = [
 	{ title: "Consumers behind", ids: /^behind\./, sum: true, warnAt: 1 },
 	{ title: "Delivery time", detail: "longest", ids: /^delay\./, warnAt: 1 },
 	{ title: "Longest commit", ids: /^commit_time\./, warnAt: 1 },
+	{ title: "Commit wait", ids: /^commit_wait\./ },
 	{ title: "Busiest loop", ids: /^busy\./, warnAt: nearBound },
 	{ title: "Memory", ids: /^process\.resident$/ },
 ];
@@ -27,6 +28,18 @@ function boundName({ id, label }) {
 	return id.startsWith("queue.") ? `${label} queue` : label;
 }
 
+/**
+ * Names what holds publishers back. A busy relay is not a broken one, so this never warns.
+ * @param {Hour} hour
+ * @returns {Tile[]} empty for a relay without a history
+ */
+function bottleneckTiles(hour) {
+	const resources = hour.series.filter((s) => s.id.startsWith("bottleneck."));
+	if (resources.length === 0) return [];
+	const limit = resources.find((s) => latest(s) > 0);
+	return [{ title: "Bottleneck", value: limit?.label ?? "none", detail: limit ? "publishers wait" : "publishers do not wait", warn: false }];
+}
+
 /** @param {Viewer} viewer @param {Hour} hour */
 export function healthTiles(viewer, hour) {
 	const uptime = hour.started ? `started ${format(hour.started, "time")}` : "";
@@ -38,6 +51,7 @@ export function healthTiles(viewer, hour) {
 		const value = sum ? all.reduce((total, s) => total + latest(s), 0) : latest(all[0]);
 		tiles.push({ title, value: format(value, all[0].unit), detail: detail ?? (sum ? "all surfaces" : all[0].label), warn: value >= warnAt });
 	}
+	tiles.push(...bottleneckTiles(hour));
 	const [fullest] = hour.series.filter((s) => s.bound && s.unit !== "ratio").sort((a, b) => usage(b, -1) - usage(a, -1));
 	if (fullest) {
 		const share = usage(fullest, -1);

@@ -57,6 +57,18 @@ test("a stuck store raises a warning while the relay is still ready", () => {
 	assert.deepEqual(tiles.filter((tile) => tile.warn).map((tile) => tile.title), ["Longest commit"]);
 });
 
+test("the bottleneck is named, and raises no warning", () => {
+	/** @param {number} disk */
+	const shown = (disk) => {
+		const hour = hourOf([0], ["bottleneck.cpu", "bottleneck.disk"]);
+		hour.series[1].values = [disk];
+		const tile = healthTiles({ version: "", grant: "", fleet: "", not_ready: "" }, hour).find(({ title }) => title === "Bottleneck");
+		return [tile?.value, tile?.warn];
+	};
+	assert.deepEqual(shown(0), ["none", false]);
+	assert.deepEqual(shown(1), ["bottleneck.disk", false]);
+});
+
 test("values have units", () => {
 	assert.deepEqual([format(1536, "bytes"), format(0.0025, "seconds"), format(0, "time"), format(NaN, "1/s")], ["1.5 KiB", "2.5 ms", "–", "–"]);
 });
