@@ -66,8 +66,8 @@
 //	all, 126 to 130   adds them     add them
 //
 // Had the totals waited for the last part, they would be at 100, and nothing would ever give
-// them A's usage from 101 to 125. That is why every part has the days that have changed. In a
-// cluster, a save counts only once its last part is stored, so only that part has them.
+// them A's usage from 101 to 125. That is why every part has the changed days of its summaries'
+// fleets. In a cluster, a save counts only once its last part is stored, so only that part has them.
 //
 // Receipts, which keep a resend from counting after its summary is lost, also learn only from
 // summaries. They are too large to go into every part, so they come once, before the summaries.

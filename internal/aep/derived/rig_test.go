@@ -40,6 +40,8 @@ type countingFile struct {
 	extraBytes atomic.Int64
 	// cutsSaves makes it fail after the first part of each save.
 	cutsSaves atomic.Bool
+	// failsSaves makes every part fail.
+	failsSaves atomic.Bool
 	// getTime is how long each Get takes, as a time.Duration.
 	getTime atomic.Int64
 	// afterPart runs once, after the next part is stored.
@@ -49,7 +51,7 @@ type countingFile struct {
 }
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
-	if !p.First && l.cutsSaves.Load() {
+	if l.failsSaves.Load() || (!p.First && l.cutsSaves.Load()) {
 		return errors.New("killed")
 	}
 	for _, it := range p.Items {

@@ -24,6 +24,9 @@ func (d *State) UsageItems(whole bool) []history.Item {
 	return d.hub.Usage.Items(whole)
 }
 
+// FleetUsageItems implements history.ItemSource.
+func (d *State) FleetUsageItems(fleet string) []history.Item { return d.hub.Usage.FleetItems(fleet) }
+
 // openTotals loads the totals, whether or not the rest of the checkpoint is of use. It
 // reports whether the checkpoint lacks some that the log may have.
 //

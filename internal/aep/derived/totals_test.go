@@ -24,6 +24,27 @@ func TestTotalsSurviveAnUnfinishedSave(t *testing.T) {
 	})
 }
 
+// A part in the middle has only the totals of its own fleets. Covers R2304 and USAGE-1.
+func TestTotalsSurviveASaveThatEndsInTheMiddle(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+		spend := func(seq int) {
+			var events []string
+			for i := range 400 {
+				events = append(events, aeptest.OfSession(fmt.Sprint("s", i), usageEvent(seq, 10, "1")))
+			}
+			r.store(events...)
+		}
+		spend(0)
+		r.file.afterPart.Store(new(func() {
+			spend(1)
+			r.file.afterPart.Store(new(func() { r.file.failsSaves.Store(true) }))
+		}))
+		time.Sleep(11 * time.Minute)
+		r.restart(t)
+		r.wantTokens(8000)
+	})
+}
+
 // Covers R2302.
 func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 	withLittleMemory(t, func(t *testing.T, r *rig) {

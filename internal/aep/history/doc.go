@@ -78,8 +78,8 @@
 //     items. A save takes its mark between two batches, encodes the items after that, and
 //     stores the mark last. It may therefore be abandoned after any part.
 //   - HISTORY-4: no start finds a summary that is newer than the totals of usage, which could
-//     never catch up with it (USAGE-1). So the changed totals go into every part of a
-//     Catalog's save, and elsewhere into the last.
+//     never catch up with it (USAGE-1). So each part of a Catalog's save has the changed
+//     totals of its fleets, and the last part of any save has all.
 //   - HISTORY-5: a Catalog drops no batch above its mark, because nothing else has what was
 //     derived from it. It gives that up only if a save fails, stalls or needs the room, and
 //     then reports that it is overtaken (R2600 to R2604).

@@ -53,6 +53,8 @@ type ItemSource interface {
 	// UsageItems returns the items that outlast a checkpoint and have changed, or all of them.
 	// None is stored later than another item.
 	UsageItems(whole bool) []Item
+	// FleetUsageItems returns those of one fleet that have changed.
+	FleetUsageItems(fleet string) []Item
 	// Cut returns the state that has no item, and the keys of the items that have changed
 	// since they were saved, or of all.
 	Cut(whole bool) (state []byte, keys []ItemKey)
@@ -340,13 +342,31 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
 		p.Items = append(p.Items, it)
 		bytes += len(it.Data)
 	}
-	// A start may find any part of a catalog without the next one, so each needs totals
-	// that are as new as its summaries (HISTORY-4).
-	if j.log.catalog != nil || len(keys) == 0 {
-		totals := slices.DeleteFunc(j.deriver.UsageItems(p.Whole), func(it Item) bool { return j.erasedSinceCut(it.Fleet) })
-		p.Items = append(p.Items, totals...)
-	}
+	totals := j.totalsFor(p, len(keys) == 0)
+	p.Items = append(p.Items, slices.DeleteFunc(totals, func(it Item) bool { return j.erasedSinceCut(it.Fleet) })...)
 	return keys
+}
+
+// totalsFor returns the totals that go into a part. It needs sinkMu.
+//
+// A start may find any part of a catalog without the next one, so each needs totals that are as
+// new as its summaries (HISTORY-4). Those of their own fleets are enough. On a busy node every
+// fleet's totals change between two parts, and encoding them all took as long as applying the events.
+func (j *Journal) totalsFor(p *Part, isLast bool) (totals []Item) {
+	switch {
+	case j.log.catalog == nil && !isLast:
+		return nil
+	case isLast || p.First || p.Whole:
+		return j.deriver.UsageItems(p.Whole)
+	}
+	var fleets []string
+	for _, it := range p.Items {
+		if !it.Kind.ofIndex() && !slices.Contains(fleets, it.Fleet) {
+			fleets = append(fleets, it.Fleet)
+			totals = append(totals, j.deriver.FleetUsageItems(it.Fleet)...)
+		}
+	}
+	return totals
 }
 
 func (j *Journal) noteSaved(items []Item) {

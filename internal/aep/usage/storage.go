@@ -292,13 +292,7 @@ func (s *Books) Items(whole bool) (items []history.Item) {
 				b.unsaved[date] = struct{}{}
 			}
 		}
-		for date := range b.unsaved {
-			changed := b.changesLocked(fleet, date, !s.hasBucket || s.keepsPages)
-			if len(changed) == 0 {
-				delete(b.unsaved, date)
-			}
-			items = append(items, changed...)
-		}
+		items = append(items, s.unsavedLocked(fleet, b)...)
 	})
 	if s.AreKept() {
 		x := s.extentLocked()
@@ -306,6 +300,32 @@ func (s *Books) Items(whole bool) (items []history.Item) {
 	}
 	if s.stored {
 		return append(items, history.Item{ItemKey: extentKey})
+	}
+	return items
+}
+
+// FleetItems returns the changed outlines and pages of one fleet. It leaves out the extent,
+// which speaks for all fleets.
+func (s *Books) FleetItems(fleet string) []history.Item {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.byFleet[fleet]
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return s.unsavedLocked(fleet, b)
+}
+
+// unsavedLocked needs both locks.
+func (s *Books) unsavedLocked(fleet string, b *Book) (items []history.Item) {
+	for date := range b.unsaved {
+		changed := b.changesLocked(fleet, date, !s.hasBucket || s.keepsPages)
+		if len(changed) == 0 {
+			delete(b.unsaved, date)
+		}
+		items = append(items, changed...)
 	}
 	return items
 }

@@ -37,7 +37,7 @@ var derivedTrials = []trial{
 // in package derived still reach what it is meant to check.
 var modelMutations = map[string][]mutation{
 	"internal/aep/history/saver.go": {
-		{"totals with each part of a save", "«j.log.catalog != nil» || len(keys) == 0", "false"},
+		{"totals with each part of a save", "«j.log.catalog == nil» && !isLast", "true"},
 	},
 	"internal/aep/history/historystore/guard.go": {
 		{"trim behind the mark", "return «r.number > g.mark»", "false"},
