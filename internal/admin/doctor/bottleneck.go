@@ -18,7 +18,7 @@ type resource struct{ name, advice string }
 var resources = map[string]resource{
 	"cpu":  {"the CPU", "give the relay more cores"},
 	"disk": {"the disk", "move SLUICE_DATA to a faster disk"},
-	"nats": {"NATS", "give the NATS servers faster disks, or move them closer"},
+	"nats": {"NATS", "give the NATS servers faster disks and a shorter round trip"},
 }
 
 // bottleneck returns what has held publishers back in the last second, if anything has.
