@@ -128,7 +128,7 @@ const (
 	DefaultMaxBytes     = 1 << 30
 	DefaultQueueCount   = 8192
 	DefaultQueueBytes   = 64 << 20
-	DefaultGroupCount   = 256
+	DefaultGroupCount   = 2048
 	DefaultBusyTimeout  = 5 * time.Second
 	DefaultPollInterval = 100 * time.Millisecond
 )

@@ -8,8 +8,8 @@ import (
 
 // Limits of the write-ahead log (WAL). A page is 4 KiB.
 const (
-	// checkpointPages is the estimated growth after which a Writer runs a
-	// checkpoint, once it has sent its answers.
+	// checkpointPages is the estimated growth after which a Writer may run a
+	// checkpoint, once it has sent its answers. See checkpointDue.
 	checkpointPages = 1000
 	// AutoCheckpointPages is the length at which SQLite runs one inside a commit.
 	AutoCheckpointPages = 4000

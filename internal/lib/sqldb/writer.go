@@ -8,6 +8,13 @@ import (
 // groupBytes limits a group, because a failed one is written again.
 const groupBytes = 8 << 20
 
+// maxGroupTime limits how long a group grows, even after the disk has stalled.
+const maxGroupTime = 50 * time.Millisecond
+
+// checkpointSpacing is the time between checkpoints, in commits. A checkpoint
+// costs three syncs: of the WAL, the database and the restarted WAL's header.
+const checkpointSpacing = 30
+
 // Store is the part of a Writer's transactions that knows the tables. All calls
 // come from the writer's goroutine.
 type Store[R any] interface {
@@ -44,7 +51,8 @@ type Writer[R any] struct {
 	group        []applied[R]
 	db           *DB // of the last commit
 	lastCommit   time.Duration
-	walPages     int64 // estimated growth since the last checkpoint
+	walPages     int64     // estimated growth since the last checkpoint
+	checkpointed time.Time // when that ended
 
 	// Atomic. Only the goroutine raises them.
 	groups, requests, checkpoints       atomic.Uint64
@@ -80,12 +88,22 @@ func (w *Writer[R]) Run(s Store[R], await func(idle bool), background func()) {
 			w.runGroup(waiting)
 		}
 		background()
-		if w.walPages >= checkpointPages {
+		if w.checkpointDue() {
 			w.walPages = 0
 			w.checkpoints.Add(1)
 			w.db.BoundWAL()
+			w.checkpointed = time.Now()
 		}
 	}
+}
+
+// checkpointDue reports whether to run a checkpoint now. On a slow disk the WAL
+// may grow further first, so that checkpoints do not take most of the time.
+func (w *Writer[R]) checkpointDue() bool {
+	if w.walPages >= AutoCheckpointPages {
+		return true
+	}
+	return w.walPages >= checkpointPages && time.Since(w.checkpointed) >= checkpointSpacing*w.lastCommit
 }
 
 // runGroup runs queued requests, including new arrivals, in one transaction. If
@@ -131,11 +149,10 @@ func (w *Writer[R]) fillGroup() bool {
 }
 
 // groupTime returns how long a group may keep growing: three times the last
-// commit, between MinGroupTime and 10 ms. Answers then wait little longer than
-// the commit that they share. Single events gain the most from group commit;
-// large batches gain nothing.
+// commit, between MinGroupTime and maxGroupTime. A busy writer then spends
+// about a quarter of its time in commits, on a slow disk as on a fast one.
 func (w *Writer[R]) groupTime() time.Duration {
-	return max(min(3*w.lastCommit, 10*time.Millisecond), w.MinGroupTime)
+	return max(min(3*w.lastCommit, maxGroupTime), w.MinGroupTime)
 }
 
 // refuse fails up to count queued requests with err.

@@ -91,7 +91,7 @@ type Config struct {
 	// already in memory or in the spool, which the caller bounds.
 	QueueCount int
 	QueueBytes int64
-	// GroupCount limits the requests per transaction, default 256. Lower it only
+	// GroupCount limits the requests per transaction, default 1,024. Lower it only
 	// to measure the effect of group commit.
 	GroupCount int
 	// Notify, if set, is called on the writer's goroutine after a commit adds

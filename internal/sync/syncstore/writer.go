@@ -10,7 +10,7 @@ import (
 
 // The default of Config.GroupCount, and the limits of a slice (S38).
 const (
-	groupCount = 256
+	groupCount = 1024
 	sliceRows  = 2000
 	sliceTime  = 10 * time.Millisecond
 )
