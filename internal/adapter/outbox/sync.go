@@ -8,13 +8,19 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"sync"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
+// maxSyncs bounds the syncs in progress, each of which takes a thread and a descriptor. Each
+// session has its own file, so one at a time, a disk that syncs in 10 ms would cover only 100
+// sessions in a second.
+const maxSyncs = 32
+
 // syncSegments puts the events on the disk that no relay has yet. Left to the kernel, a
 // failed write would go unnoticed, and they would vanish from the file later (R3003).
-func (o *Outbox) syncSegments() (err error) {
+func (o *Outbox) syncSegments() error {
 	var due []*segment
 	o.mu.Lock()
 	for _, g := range o.segments {
@@ -26,10 +32,23 @@ func (o *Outbox) syncSegments() (err error) {
 		}
 	}
 	o.mu.Unlock()
-	for _, g := range due {
-		err = cmp.Or(err, o.syncSegment(g))
+	return syncAll(due, o.syncSegment)
+}
+
+// syncAll calls syncOne for all segments, maxSyncs at a time, and returns the first error.
+func syncAll(segments []*segment, syncOne func(*segment) error) error {
+	errs := make([]error, len(segments))
+	slots := make(chan struct{}, maxSyncs)
+	var wg sync.WaitGroup
+	for i, g := range segments {
+		slots <- struct{}{}
+		wg.Go(func() {
+			errs[i] = syncOne(g)
+			<-slots
+		})
 	}
-	return err
+	wg.Wait()
+	return cmp.Or(errs...)
 }
 
 func (o *Outbox) syncSegment(g *segment) error {

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/thinvolume"
@@ -28,6 +31,34 @@ func TestWaitingEventsSurviveAFailedWriteAndAPowerCut(t *testing.T) {
 		r.startRelay()
 		r.awaitSent(200)
 		r.wantHeld(want)
+	})
+}
+
+// Covers R3003.
+func TestSessionsShareTheWaitForASlowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const wait, rounds = 10 * time.Millisecond, 3
+		segments := make([]*segment, rounds*maxSyncs)
+		for i := range segments {
+			segments[i] = &segment{number: int64(i)}
+		}
+		failure := errors.New("input/output error")
+		var synced atomic.Int64
+		began := time.Now()
+		err := syncAll(segments, func(g *segment) error {
+			time.Sleep(wait)
+			synced.Add(1)
+			if g.number == 1 {
+				return failure
+			}
+			return nil
+		})
+		if !errors.Is(err, failure) {
+			t.Errorf("the error is %v, want %v", err, failure)
+		}
+		if n, took := synced.Load(), time.Since(began); n != rounds*maxSyncs || took != rounds*wait {
+			t.Errorf("%d syncs took %s, want %d in %s", n, took, len(segments), rounds*wait)
+		}
 	})
 }
 
