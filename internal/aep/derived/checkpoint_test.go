@@ -31,6 +31,59 @@ func TestASaveWritesOnlyWhatHasChanged(t *testing.T) {
 	})
 }
 
+// Covers R1601.
+func TestASlowDiskGetsASaveInFewerCommits(t *testing.T) {
+	t.Parallel()
+	const sessions = 1200
+	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
+		for i, c := range []struct {
+			wait  time.Duration
+			parts int64
+		}{
+			{10 * time.Millisecond, 4},
+			{time.Minute, 3}, // a stall does not make one part of all
+			{200 * time.Microsecond, 13},
+		} {
+			var events []string
+			for n := range sessions {
+				events = append(events, startOf(fmt.Sprint("round", i, "-", n)))
+			}
+			r.file.saveWait.Store(int64(c.wait))
+			r.file.parts.Store(0)
+			r.store(events...)
+			time.Sleep(11 * time.Minute)
+			if parts, saved := r.file.parts.Load(), r.file.saved.Swap(0); parts != c.parts || saved != sessions {
+				t.Errorf("with a wait of %s: %d summaries in %d parts, want %d in %d", c.wait, saved, parts, sessions, c.parts)
+			}
+		}
+	})
+}
+
+// Covers R1601.
+func TestPartsStaySmallWhileEventsArrive(t *testing.T) {
+	t.Parallel()
+	withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
+		var events []string
+		for n := range 380 {
+			events = append(events, startOf(fmt.Sprint("early", n)))
+		}
+		r.store(events...)
+		r.file.saveWait.Store(int64(10 * time.Millisecond))
+		r.file.parts.Store(0)
+		var publish func()
+		publish = func() {
+			r.store(startOf(fmt.Sprint("late", r.file.parts.Load())))
+			r.file.afterPart.Store(&publish)
+		}
+		r.file.afterPart.Store(&publish)
+		time.Sleep(11 * time.Minute)
+		r.file.afterPart.Store(nil)
+		if parts := r.file.parts.Load(); parts != 4 {
+			t.Errorf("the save had %d parts, want 4", parts)
+		}
+	})
+}
+
 // A deletion wakes the saver, which wants the lock that the sink holds while it waits for
 // the file. If the saver's wait stopped the simulated clock, this test would hang.
 func TestTimePassesWhileTheSinkWaitsForTheFile(t *testing.T) {

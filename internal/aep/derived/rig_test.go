@@ -44,6 +44,8 @@ type countingFile struct {
 	failsSaves atomic.Bool
 	// getTime is how long each Get takes, as a time.Duration.
 	getTime atomic.Int64
+	// parts counts the parts that are saved, and saveWait is how long each says that it waited.
+	parts, saveWait atomic.Int64
 	// afterPart runs once, after the next part is stored.
 	afterPart atomic.Pointer[func()]
 	// afterMeasuring runs once, when the size of the summaries has next been read.
@@ -63,12 +65,15 @@ func (l *countingFile) Save(ctx context.Context, p history.Part) error {
 			l.extraBytes.Store(0)
 		}
 	}
+	l.parts.Add(1)
 	err := l.Log.Save(ctx, p)
 	if f := l.afterPart.Swap(nil); f != nil {
 		(*f)()
 	}
 	return err
 }
+
+func (l *countingFile) SaveWait() time.Duration { return time.Duration(l.saveWait.Load()) }
 
 func (l *countingFile) Get(key history.ItemKey) (history.Item, error) {
 	l.lookups.Add(1)

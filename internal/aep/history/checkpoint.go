@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // Errors of [Checkpoints]. A checkpoint that cannot be read gives [ErrDamaged].
@@ -99,7 +100,7 @@ type Checkpoints interface {
 	// Overtaken reports whether retention has passed the checkpoint, so that a start would
 	// lack events, as of a few seconds ago. It does not block.
 	Overtaken() bool
-	// Save stores a part. Appends must not wait for more than a few milliseconds.
+	// Save stores a part. Appends must not wait for much longer than for a commit.
 	Save(ctx context.Context, p Part) error
 }
 
@@ -112,6 +113,9 @@ type Catalog interface {
 	Clear(ctx context.Context, checkpointID uint64) error
 	// SaveFailed lets retention and erasure go on without a save, until one is complete.
 	SaveFailed()
+	// SaveWait returns how long the latest part waited for the disk, or 0 if parts must
+	// stay small.
+	SaveWait() time.Duration
 	// Get returns an item, whose Data is nil if there is none.
 	Get(key ItemKey) (Item, error)
 	// Usage returns a fleet's items of usage with from <= Name < before, all as of one save.

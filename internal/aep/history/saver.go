@@ -20,11 +20,7 @@ const (
 	saveShare = 8
 	// longestUnsaved bounds the wait on a quiet relay.
 	longestUnsaved = 10 * time.Minute
-	// A part ends after partItems or partBytes. It is encoded between two batches, and a
-	// catalog writes it between two commits.
-	partItems = 96
-	partBytes = 256 << 10
-	savePoll  = time.Second
+	savePoll       = time.Second
 	// behindPause lets this relay catch up with another that shares the file.
 	behindPause = 100 * time.Millisecond
 )
@@ -299,8 +295,9 @@ func (j *Journal) saveLocked(whole bool) error {
 	keys = slices.Concat(keys, sinkKeys)
 	markItem := Item{ItemKey: markKey, At: Cursor{Batch: m.number}, Data: fields.Write(CheckpointVersion, m.describe)}
 
+	var size partSize
 	for p := (Part{First: true, Whole: whole, Number: m.number, Deleted: deleted, CheckpointID: s.checkpointID}); !p.Last; p.First = false {
-		keys = j.fillPart(&p, keys)
+		keys = j.fillPart(&p, keys, size)
 		items := p.Items
 		p.Last = len(keys) == 0
 		if p.Last {
@@ -318,6 +315,9 @@ func (j *Journal) saveLocked(whole bool) error {
 			return err
 		}
 		j.noteSaved(items)
+		if j.log.catalog != nil {
+			size.noteWait(j.log.catalog.SaveWait())
+		}
 	}
 	s.number, s.savedAt = m.number, time.Now()
 	s.savedErasures = s.cutErasures
@@ -325,11 +325,14 @@ func (j *Journal) saveLocked(whole bool) error {
 }
 
 // fillPart gives p the items of the first keys, and returns the other keys.
-func (j *Journal) fillPart(p *Part, keys []ItemKey) []ItemKey {
+func (j *Journal) fillPart(p *Part, keys []ItemKey, size partSize) []ItemKey {
 	j.sinkMu.Lock()
 	defer j.sinkMu.Unlock()
+	if p.AsOf != j.placed.Batch { // commits share the writer
+		size = partSize{}
+	}
 	p.Items, p.AsOf = nil, j.placed.Batch
-	for bytes := 0; len(keys) > 0 && len(p.Items) < partItems && bytes < partBytes; keys = keys[1:] {
+	for bytes := 0; len(keys) > 0 && size.hasRoom(len(p.Items), bytes); keys = keys[1:] {
 		if j.erasedSinceCut(keys[0].Fleet) {
 			continue
 		}

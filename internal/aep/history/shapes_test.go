@@ -99,6 +99,7 @@ func (l fileShape) Get(key history.ItemKey) (history.Item, error) {
 }
 
 func (fileShape) SaveFailed()                                  {}
+func (fileShape) SaveWait() time.Duration                      { return 0 }
 func (fileShape) Usage(_, _, _ string) ([]history.Item, error) { return nil, nil }
 func (fileShape) HasSummary(_, _, _ string) (bool, error)      { return false, nil }
 func (fileShape) SummaryBytes() (map[string]int64, error)      { return nil, nil }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -148,7 +149,9 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 	for _, it := range p.Items {
 		size += len(it.Data) + 2*(len(it.Fleet)+len(it.Name)) + itemOverhead
 	}
+	var written time.Time // only the commit follows
 	err := l.writeSized(ctx, size, func(c *sqldb.Conn, t *totals) error {
+		defer func() { written = time.Now() }()
 		if err := claimTurn(c, p); err != nil {
 			return err
 		}
@@ -179,8 +182,12 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 		}
 		return nil
 	})
-	if err != nil || !p.Last {
+	if err != nil {
 		return err
+	}
+	l.saveWait.Store(int64(time.Since(written)))
+	if !p.Last {
+		return nil
 	}
 	trimWaits := l.guard.wantsSave()
 	l.readMark()
@@ -189,6 +196,14 @@ func (l *Log) Save(ctx context.Context, p history.Part) error {
 		l.wakeUpkeep()
 	}
 	return nil
+}
+
+// SaveWait implements history.Catalog. Near the end of the volume, a larger part might not fit.
+func (l *Log) SaveWait() time.Duration {
+	if l.room.Load() != math.MaxInt64 {
+		return 0
+	}
+	return time.Duration(l.saveWait.Load())
 }
 
 // claimTurn refuses a part that could replace an item with an older value.

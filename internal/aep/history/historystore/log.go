@@ -67,6 +67,8 @@ type Log struct {
 	appendWork atomic.Int64 // nanoseconds
 	room       atomic.Int64 // see sqldb.DB.Room
 
+	saveWait atomic.Int64 // nanoseconds, of the latest part of a save
+
 	// Guarded by writing, as is the write side of db.
 	writing    chanlock.Mutex
 	closed     bool
