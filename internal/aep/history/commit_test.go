@@ -309,3 +309,13 @@ func TestTheWaitOfALogThatSyncsEachBatchDoesNotGrowWithTheCommit(t *testing.T) {
 		}
 	})
 }
+
+// Covers R802.
+func TestACommitThatMayBeStoredIsNotMadeAgain(t *testing.T) {
+	onDisk(t, func(t *testing.T, n *diskNode) {
+		n.disk.Fail(context.DeadlineExceeded, true)
+		n.disk.Fail(history.ErrRejected, false)
+		n.commits(backlog("a", 3)...)
+		n.saw("a0")
+	})
+}

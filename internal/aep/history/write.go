@@ -202,8 +202,8 @@ func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
 		case errors.Is(err, ErrTooLarge) && len(c.waiters) == 1:
 			w.noteFailure(c)
 			return tooLargeAloneError{err}
-		case errors.Is(err, ErrRejected) && len(c.waiters) > 1 && c.size.bytes > maxBatchBytes:
-			return errSplit
+		case errors.Is(err, ErrRejected) && failures == 0 && len(c.waiters) > 1 && c.size.bytes > maxBatchBytes:
+			return errSplit // not after an unknown outcome, or new batches could store the events twice
 		case errors.Is(err, ErrRejected):
 			w.noteFailure(c)
 			return err
@@ -267,7 +267,10 @@ func (j *Journal) awaitFollower(c *commit) (has bool) {
 		wasReset := j.stats.Resets != c.resets
 		has = c.isAppliedLocked(&j.stats) || (c.batches[0].received && !wasReset)
 		mustRepeat := wasReset && !has && !j.stats.Restoring
-		c.stored = !mustRepeat
+		if mustRepeat {
+			c.stored = false
+			c.batches[0].received = false
+		}
 		return has || mustRepeat
 	})
 	return has
