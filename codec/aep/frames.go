@@ -96,6 +96,12 @@ func AppendPongWithCursor(dst, tRaw, cursor []byte) []byte {
 	return append(dst, `"}`...)
 }
 
+// WithSlowed adds the member "slowed" to a pong, and may overwrite it. limit names the rate
+// that an event has waited for (R4030).
+func WithSlowed(pong []byte, limit string) []byte {
+	return append(appendStringMember(pong[:len(pong)-1], "slowed", limit), '}')
+}
+
 // AppendShed appends the frame which tells a consumer that count events were
 // not delivered to it (R424a).
 func AppendShed(dst []byte, count int64) []byte {

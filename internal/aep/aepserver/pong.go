@@ -22,6 +22,8 @@ type owedReplies struct {
 	// refusal follows the last pong, because a client may take it for the answer to
 	// what it sent after that ping. Input is held meanwhile, so there is only one.
 	refusal []byte
+	// slowed names the rate that an event has waited for since the last pong, if one has.
+	slowed string
 }
 
 type owedPong struct {
@@ -88,6 +90,19 @@ func (k *socket) sendOwed(storedBytes int32) {
 	}
 }
 
+// noteSlowed has the next pong name the rate that an event waits for (R4030). A client that
+// has asked for none of these extensions gets only the pongs of AEP.
+func (k *socket) noteSlowed(limit string) {
+	h := k.Greeting.Load()
+	if !h.Senders && !h.Cursor && h.Heartbeat == 0 {
+		return
+	}
+	if k.owed == nil {
+		k.owed = new(owedReplies)
+	}
+	k.owed.slowed = limit
+}
+
 // sendPong answers a ping. t is its member of that name as JSON, or empty.
 func (k *socket) sendPong(t []byte) {
 	if k.ending || k.s.sealed.Load() {
@@ -103,6 +118,10 @@ func (k *socket) sendPong(t []byte) {
 		pong = aep.AppendPongWithCursor(scratch[:0], t, k.s.store.Head().Append(cursor[:0]))
 	} else {
 		pong = aep.AppendPong(scratch[:0], t)
+	}
+	if k.owed != nil && k.owed.slowed != "" {
+		pong = aep.WithSlowed(pong, k.owed.slowed)
+		k.owed.slowed = ""
 	}
 	k.peer.Reply(entry.TextFrame(pong))
 	k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)

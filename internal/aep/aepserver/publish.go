@@ -134,6 +134,7 @@ func codeOf(d hub.Denial) string {
 // pong would acknowledge it. Waiting lets TCP slow the sender down instead.
 func (k *socket) throttle(ev *aep.Event, d hub.Denial) {
 	k.wait(forRate, nil)
+	k.noteSlowed(d.Reason)
 	if k.w.throttled == nil {
 		k.w.throttled = map[*socket]throttled{}
 	}

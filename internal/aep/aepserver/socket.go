@@ -56,7 +56,7 @@ type socket struct {
 	grant         *auth.Grant
 	subs          *subscription // newest first; usually just one
 	claimed       *claimed      // nil while it has claimed nothing
-	owed          *owedReplies  // nil until a ping has waited for events
+	owed          *owedReplies  // nil until a ping has waited for events, or an event for a rate
 	unstoredBytes int32         // of its events that are submitted but not stored
 	ending        bool          // the relay shuts down
 	waitsFor      waitReason
