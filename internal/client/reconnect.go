@@ -3,29 +3,13 @@ package client
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // Backoff chooses the waits between attempts. One goroutine uses it.
-type Backoff struct {
-	First, Longest time.Duration // see Jitter
-	tries          int
-}
-
-// Next returns the wait after one more failure. It is never shorter than asked,
-// and has a random part even then, so that clients do not return together.
-func (b *Backoff) Next(asked time.Duration) time.Duration {
-	d := Jitter(b.tries, b.First, b.Longest)
-	b.tries++
-	if asked = min(asked, MaxRetryAfter); asked > d {
-		d = asked + rand.N(min(asked, b.First)/2+1)
-	}
-	return d
-}
-
-// Reset returns to the shortest wait.
-func (b *Backoff) Reset() { b.tries = 0 }
+type Backoff = transport.Backoff
 
 // stable is how long a connection must last to reset the back-off.
 const stable = time.Minute

@@ -3,78 +3,20 @@ package client
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // Heartbeat is the interval that the commands ask a relay for.
 const Heartbeat = 5 * time.Second
 
-// Watchdog calls a function when a wait for the relay takes too long. Only the time
-// between Begin and End counts, so slow output does not. Any goroutine may use it.
-type Watchdog struct {
-	onSilence func()
+// Watchdog calls a function when a wait for the relay takes too long.
+type Watchdog = transport.Watchdog
 
-	mu       sync.Mutex // guards the fields below
-	timer    *time.Timer
-	limit    time.Duration
-	deadline time.Time // zero outside a wait
-	fired    bool
-}
-
-// NewWatchdog returns a watchdog that is not waiting. onSilence must not call its methods.
+// NewWatchdog is [transport.NewWatchdog].
 func NewWatchdog(limit time.Duration, onSilence func()) *Watchdog {
-	return &Watchdog{limit: limit, onSilence: onSilence}
-}
-
-// Begin starts a wait, or starts it over.
-func (w *Watchdog) Begin() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.armLocked(w.limit)
-}
-
-// End ends a wait, and reports whether this or an earlier one took too long.
-func (w *Watchdog) End() (silent bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.deadline = time.Time{}
-	if w.timer != nil {
-		w.timer.Stop()
-	}
-	return w.fired
-}
-
-// SetLimit starts the current wait over if the limit is a new one.
-func (w *Watchdog) SetLimit(limit time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if limit != w.limit && !w.deadline.IsZero() {
-		w.armLocked(limit)
-	}
-	w.limit = limit
-}
-
-func (w *Watchdog) armLocked(d time.Duration) {
-	w.deadline = time.Now().Add(d)
-	if w.timer == nil {
-		w.timer = time.AfterFunc(d, w.expire)
-	} else {
-		w.timer.Reset(d)
-	}
-}
-
-func (w *Watchdog) expire() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch late := time.Since(w.deadline); {
-	case w.deadline.IsZero(), late < 0: // the wait has just ended
-	case late > time.Second: // this process was suspended, and has yet to read its socket
-		w.armLocked(time.Second)
-	default:
-		w.fired = true
-		w.onSilence()
-	}
+	return transport.NewWatchdog(limit, onSilence)
 }
 
 // ErrClockJump is the cause with which a context of [Relay.UntilClockJump] ends.

@@ -9,27 +9,6 @@ import (
 	"time"
 )
 
-func TestWatchdogCountsOnlyWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := NewWatchdog(time.Minute, func() {})
-		w.Begin()
-		w.End()
-		w.SetLimit(time.Hour)
-		time.Sleep(2 * time.Hour)
-		w.Begin()
-		time.Sleep(time.Hour - time.Second)
-		if w.End() {
-			t.Error("it has fired early")
-		}
-		w.Begin()
-		w.SetLimit(time.Second)
-		time.Sleep(2 * time.Second)
-		if !w.End() {
-			t.Error("it has not fired")
-		}
-	})
-}
-
 // Covers R3322.
 func TestClockJumpEndsOnlyOurOwnBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -2,50 +2,21 @@ package client
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
-	"net/http"
-	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // MaxRetryAfter bounds how long a relay can ask a client to stay away.
-const MaxRetryAfter = 10 * time.Minute
+const MaxRetryAfter = transport.MaxRetryAfter
 
-// Jitter returns an exponential back-off: first for try 0, doubling up to
-// longest. The upper half is random, so that clients do not retry together.
-// first must not exceed a minute.
+// Jitter is [transport.Jitter].
 func Jitter(tries int, first, longest time.Duration) time.Duration {
-	d := min(first<<min(tries, 20), longest)
-	return d/2 + rand.N(d/2+1)
+	return transport.Jitter(tries, first, longest)
 }
 
-// Pause waits for d or until ctx ends, and returns ctx's error.
-func Pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+// Pause is [transport.Pause].
+func Pause(ctx context.Context, d time.Duration) error { return transport.Pause(ctx, d) }
 
-// RetryAfter parses a Retry-After value (RFC 9110, section 10.2.3): seconds, or
-// a date relative to now. It returns at most MaxRetryAfter, and 0 for an
-// invalid or empty value.
-func RetryAfter(value string, now time.Time) time.Duration {
-	seconds, err := strconv.ParseInt(value, 10, 64)
-	switch {
-	case errors.Is(err, strconv.ErrRange):
-		return MaxRetryAfter
-	case err == nil:
-		return time.Duration(min(max(seconds, 0), int64(MaxRetryAfter/time.Second))) * time.Second
-	}
-	at, err := http.ParseTime(value)
-	if err != nil {
-		return 0
-	}
-	return min(max(at.Sub(now), 0), MaxRetryAfter)
-}
+// RetryAfter is [transport.RetryAfter].
+func RetryAfter(value string, now time.Time) time.Duration { return transport.RetryAfter(value, now) }
