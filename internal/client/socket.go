@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const handshakeTimeout = 30 * time.Second
@@ -75,10 +77,20 @@ func (r *Relay) Dial(ctx context.Context, path string, query url.Values, advice 
 
 // DialSocket opens the AEP WebSocket.
 func (r *Relay) DialSocket(ctx context.Context) (*websocket.Conn, error) {
+	return r.Dial(ctx, "/socket", nil, r.socketAdvice())
+}
+
+// DialWire opens the AEP WebSocket on a wire, through which the caller then writes.
+func (r *Relay) DialWire(ctx context.Context, wire *transport.Wire) (*websocket.Conn, error) {
+	conn, _, err := Dial(ctx, r.URL("/socket", nil), wire.Options(r.DialOptions()), r.socketAdvice())
+	return conn, err
+}
+
+func (r *Relay) socketAdvice() Advice {
 	advice := r.AEPAdvice()
 	// Some relays answer 404 to a request for /socket without an upgrade.
 	advice[http.StatusNotFound] = "there is no relay at this address, or a proxy drops the Upgrade header"
-	return r.Dial(ctx, "/socket", nil, advice)
+	return advice
 }
 
 // ErrEnded is the end of a WebSocket without a close frame.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -106,7 +107,7 @@ func TestJitter(t *testing.T) {
 
 // Claims are bounded in number and bytes, the oldest goes first.
 func TestClaims(t *testing.T) {
-	c := newClaims()
+	c := new(claims)
 	c.add("a", []byte("first"))
 	c.add("b", []byte("second"))
 	c.add("a", []byte("third"))
@@ -118,13 +119,13 @@ func TestClaims(t *testing.T) {
 	for i := range 2 * maxClaims {
 		c.add(string(rune(0x4e00+i)), make([]byte, maxClaimText))
 	}
-	if len(c.of) != c.order.Len() || len(c.of) > maxClaims || c.bytes > maxClaimBytes || c.bytes != len(c.of)*maxClaimText {
-		t.Errorf("%d claims of %d bytes", len(c.of), c.bytes)
+	if c.last.Len() > maxClaims || c.bytes > maxClaimBytes || c.bytes != c.last.Len()*maxClaimText {
+		t.Errorf("%d claims of %d bytes", c.last.Len(), c.bytes)
 	}
 }
 
 func TestEvictedSessionsKeepTheirNamesUnlessTheyHaveEnded(t *testing.T) {
-	c := newClaims()
+	c := new(claims)
 	started := []byte(`{"type":"run.started"}`)
 	fill := func(count int, text []byte) {
 		for i := range count {
@@ -139,7 +140,7 @@ func TestEvictedSessionsKeepTheirNamesUnlessTheyHaveEnded(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	fill(10_000, started)
-	if got, want := len(c.evicted.all()), maxNamesBytes/len(`"一",`); got != want {
+	if got, want := len(c.evicted.all()), transport.MaxClaimBytes/len(`"一",`); got != want {
 		t.Errorf("%d names are kept, want %d", got, want)
 	}
 }

@@ -1,10 +1,11 @@
 package publish
 
 import (
-	"container/list"
-	"encoding/json"
+	"iter"
+	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const (
@@ -16,8 +17,6 @@ const (
 	maxClaimText = 64 << 10
 	// maxClaimBytes bounds these events together.
 	maxClaimBytes = 8 << 20
-	// maxNamesBytes bounds the names of evicted sessions, so that any relay takes the hello.
-	maxNamesBytes = 48 << 10
 )
 
 // claims keeps the last confirmed event of each session. A claim ends with its
@@ -27,21 +26,11 @@ const (
 // is evicted. The hello claims it by name instead, unless it has ended: a relay that has
 // dropped its buffer might take a resent event for a new one.
 type claims struct {
-	order *list.List // of *claim, the oldest first
-	of    map[string]*list.Element
+	last  transport.Sessions[[]byte]
 	bytes int
 
 	evicted claimNames
 	scanner aep.Scanner
-}
-
-type claim struct {
-	session string
-	text    []byte
-}
-
-func newClaims() *claims {
-	return &claims{order: list.New(), of: map[string]*list.Element{}, evicted: newClaimNames()}
 }
 
 // add keeps text, borrowed, as the last event of a session.
@@ -49,32 +38,25 @@ func (c *claims) add(session string, text []byte) {
 	if len(text) > maxClaimText {
 		return
 	}
-	e, known := c.of[session]
-	if !known {
+	held := c.last.Get(session)
+	if held == nil {
 		c.evicted.remove(session)
-		e = c.order.PushBack(&claim{session: session})
-		c.of[session] = e
 	}
-	held := e.Value.(*claim)
-	c.bytes += len(text) - len(held.text)
-	held.text = append(held.text[:0], text...)
-	c.order.MoveToBack(e)
-	for c.bytes > maxClaimBytes || c.order.Len() > maxClaims {
-		gone := c.order.Front().Value.(*claim)
-		c.remove(gone.session)
-		if !c.endsSession(gone.text) {
-			c.evicted.add(gone.session)
+	c.bytes += len(text) - len(held)
+	c.last.Touch(session, append(held[:0], text...))
+	for c.bytes > maxClaimBytes || c.last.Len() > maxClaims {
+		gone, text := c.last.Oldest()
+		c.remove(gone)
+		if !c.endsSession(text) {
+			c.evicted.add(gone)
 		}
 	}
 }
 
 func (c *claims) remove(session string) {
 	c.evicted.remove(session)
-	if e, known := c.of[session]; known {
-		c.bytes -= len(e.Value.(*claim).text)
-		delete(c.of, session)
-		c.order.Remove(e)
-	}
+	c.bytes -= len(c.last.Get(session))
+	c.last.Remove(session)
 }
 
 func (c *claims) endsSession(text []byte) bool {
@@ -86,18 +68,16 @@ func (c *claims) endsSession(text []byte) bool {
 }
 
 // latest returns the n most recently used sessions, oldest first.
-func (c *claims) latest(n int) (sessions []string) {
-	for e := c.order.Front(); e != nil; e = e.Next() {
-		sessions = append(sessions, e.Value.(*claim).session)
-	}
+func (c *claims) latest(n int) []string {
+	sessions := oldestFirst(c.last.Latest())
 	return sessions[max(len(sessions)-n, 0):]
 }
 
 // batch returns the events as a batch, the oldest first.
 func (c *claims) batch() *batch {
 	b := new(batch)
-	for e := c.order.Front(); e != nil; e = e.Next() {
-		text := e.Value.(*claim).text
+	for _, session := range oldestFirst(c.last.Latest()) {
+		text := c.last.Get(session)
 		b.lines = append(b.lines, line{start: len(b.body), end: len(b.body) + len(text)})
 		b.body = append(append(b.body, text...), '\n')
 	}
@@ -106,38 +86,31 @@ func (c *claims) batch() *batch {
 
 // claimNames keeps as many of the latest names as fit into a hello.
 type claimNames struct {
-	order list.List // of string, the oldest first
-	of    map[string]*list.Element
+	names transport.Sessions[struct{}]
 	bytes int
 }
 
-func newClaimNames() claimNames { return claimNames{of: map[string]*list.Element{}} }
-
 // add takes a name that n does not have.
 func (n *claimNames) add(session string) {
-	n.of[session] = n.order.PushBack(session)
-	n.bytes += bytesInHello(session)
-	for n.bytes > maxNamesBytes {
-		n.remove(n.order.Front().Value.(string))
+	n.names.Touch(session, struct{}{})
+	n.bytes += transport.BytesInHello(session)
+	for n.bytes > transport.MaxClaimBytes {
+		oldest, _ := n.names.Oldest()
+		n.remove(oldest)
 	}
 }
 
 func (n *claimNames) remove(session string) {
-	if e, known := n.of[session]; known {
-		n.order.Remove(e)
-		delete(n.of, session)
-		n.bytes -= bytesInHello(session)
+	if n.names.Has(session) {
+		n.names.Remove(session)
+		n.bytes -= transport.BytesInHello(session)
 	}
 }
 
-func (n *claimNames) all() (sessions []string) {
-	for e := n.order.Front(); e != nil; e = e.Next() {
-		sessions = append(sessions, e.Value.(string))
-	}
+func (n *claimNames) all() []string { return oldestFirst(n.names.Latest()) }
+
+func oldestFirst(latest iter.Seq[string]) []string {
+	sessions := slices.Collect(latest)
+	slices.Reverse(sessions)
 	return sessions
-}
-
-func bytesInHello(session string) int {
-	quoted, _ := json.Marshal(session) // a string cannot fail
-	return len(quoted) + len(",")
 }

@@ -21,9 +21,12 @@
 // order and replies keep that order (R309, R329). A ping after each batch
 // therefore acts as a barrier: its pong means that every earlier event was
 // accepted or refused, and the errors before the pong refer to those events.
-// Batches without a pong are resent on the next connection. A rate limit delays
-// the pong, so a batch is sent in parts. If the relay refuses a line at its rate
-// limit instead, sending goes back to that line (rate.go). A caller that keeps its
+// Batches without a pong are resent on the next connection. A rate limit or a slow
+// link delays the pong, so a batch is sent in the parts that a transport.Window takes.
+// If the relay refuses a line at its rate limit instead, sending goes back to that
+// line (rate.go).
+//
+// A caller that keeps its
 // events can also get each pong's cursor, and ask later whether the relay has lost
 // them (fate.go).
 //
@@ -35,7 +38,7 @@
 //   - PUBLISH-1: a batch is abandoned only with an error, and counts as
 //     accepted only after a 202, a 207 report or a pong.
 //   - PUBLISH-2: lines of one input are sent in the order read, and a bounded
-//     number of batches is held: two by HTTP, four by WebSocket.
+//     number of batches is held: two by HTTP, eleven by WebSocket.
 //   - PUBLISH-3: a refused line is reported once, and the rest of its batch is
 //     still sent.
 //   - PUBLISH-4: a line that is refused for a temporary reason counts as neither

@@ -3,6 +3,7 @@ package publish
 import (
 	"fmt"
 	"io"
+	"math"
 	"sync"
 	"time"
 
@@ -32,6 +33,7 @@ type batch struct {
 	lines   []line
 	refused []Refusal // lines refused locally
 	input   int64     // input bytes consumed
+	offset  int64     // bytes in the bodies of all earlier batches
 	begun   time.Time // when its first line was read
 
 	warning     string // for Options.Warning; usually empty
@@ -77,10 +79,12 @@ type feed struct {
 	ended   bool  // nothing more will come
 	stopped bool  // cancelled: open is discarded too
 	err     error // of the input
+	added   int64 // bytes in the bodies of all batches
+	allowed int64 // reading waits while so many are added
 }
 
 func newFeed(l limits) *feed {
-	f := &feed{limits: l, open: new(batch)}
+	f := &feed{limits: l, open: new(batch), allowed: math.MaxInt64}
 	f.changed.L = &f.mu
 	return f
 }
@@ -111,11 +115,15 @@ type feedSource struct {
 }
 
 func (s feedSource) Read(p []byte) (int, error) {
+	for !s.ended && s.added >= s.allowed {
+		s.changed.Wait()
+	}
 	if s.ended {
 		return 0, io.EOF
 	}
+	wanted := int(min(int64(s.limits.bytes), s.allowed-s.added))
 	s.mu.Unlock()
-	n, err := s.r.Read(p[:min(len(p), max(s.limits.bytes, minReadBytes), maxReadBytes)])
+	n, err := s.r.Read(p[:min(len(p), max(wanted, minReadBytes), maxReadBytes)])
 	s.mu.Lock()
 	s.open.input += int64(n)
 	return n, err
@@ -136,6 +144,7 @@ func (f *feed) addLocked(rec input.Record) bool {
 	b := f.open
 	if b.empty() {
 		b.begun = time.Now()
+		b.offset = f.added
 		f.changed.Broadcast()
 	}
 	if long {
@@ -148,6 +157,7 @@ func (f *feed) addLocked(rec input.Record) bool {
 	}
 	b.lines = append(b.lines, line{start: len(b.body), end: len(b.body) + len(text), number: rec.Line, element: rec.Element})
 	b.body = append(append(b.body, text...), '\n')
+	f.added += int64(len(text) + 1)
 	if len(b.lines) == f.limits.lines {
 		f.full = true
 		f.changed.Broadcast()
@@ -161,6 +171,14 @@ func (f *feed) crowdedLocked(n int, long bool) bool {
 	b := f.open
 	return len(b.lines)+len(b.refused) >= f.limits.lines ||
 		(!long && len(b.lines) > 0 && len(b.body)+n+1 > f.limits.bytes)
+}
+
+// allow lets the feed read until its batches have had so many bytes in all. Any goroutine.
+func (f *feed) allow(bytes int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.allowed = bytes
+	f.changed.Broadcast()
 }
 
 // end ends the input here: what was read is still handed out. Any goroutine.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // maxErrors bounds the error frames kept between two pongs. A relay sends one
@@ -16,7 +17,8 @@ const maxErrors = 2 * socketBatchLines
 
 // settled is a pong and the error frames that preceded it.
 type settled struct {
-	ping   uint64
+	ping   int64
+	at     time.Time
 	cursor string // "" if the pong has none
 	errors []*message
 }
@@ -26,7 +28,8 @@ type settled struct {
 type inbox struct {
 	conn  *socketConn
 	agent *Socket
-	ready chan struct{} // capacity 1
+	stall *transport.Watchdog // extended by each reply
+	ready chan struct{}       // capacity 1
 
 	// Owned by read.
 	scanner aep.Scanner
@@ -38,8 +41,8 @@ type inbox struct {
 	err     error      // ended the connection
 }
 
-func newInbox(c *socketConn, agent *Socket) *inbox {
-	return &inbox{conn: c, agent: agent, ready: make(chan struct{}, 1)}
+func newInbox(c *socketConn, agent *Socket, stall *transport.Watchdog) *inbox {
+	return &inbox{conn: c, agent: agent, stall: stall, ready: make(chan struct{}, 1)}
 }
 
 // read reads until the connection ends.
@@ -58,6 +61,7 @@ func (in *inbox) keep(m *message, err error) {
 	if err == nil && in.passOn(m) {
 		return
 	}
+	in.stall.Extend()
 	in.mu.Lock()
 	switch {
 	case err != nil:
@@ -65,8 +69,8 @@ func (in *inbox) keep(m *message, err error) {
 	case m.Type == "error" && len(in.errors) < maxErrors:
 		in.errors = append(in.errors, m)
 	case m.Type == "pong":
-		if n, err := strconv.ParseUint(string(m.T), 10, 64); err == nil {
-			in.settled = append(in.settled, settled{ping: n, cursor: stringOf(m.Cursor), errors: in.errors})
+		if n, err := strconv.ParseInt(string(m.T), 10, 64); err == nil {
+			in.settled = append(in.settled, settled{ping: n, at: time.Now(), cursor: stringOf(m.Cursor), errors: in.errors})
 			in.errors = nil
 		}
 	}

@@ -3,6 +3,8 @@ package publish
 import (
 	"slices"
 	"testing"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // Covers R1733.
@@ -14,7 +16,7 @@ func TestSenderCountsForTheNextMessageOnly(t *testing.T) {
 	f := func(messages []string, want ...string) {
 		t.Helper()
 		var got []string
-		in := newInbox(nil, &Socket{OnCommandFrom: func(_ []byte, sender string) { got = append(got, sender) }})
+		in := newInbox(nil, &Socket{OnCommandFrom: func(_ []byte, sender string) { got = append(got, sender) }}, transport.NewWatchdog(0, nil))
 		for _, text := range messages {
 			in.keep(parseMessage([]byte(text)), nil)
 		}
@@ -31,7 +33,7 @@ func TestSenderCountsForTheNextMessageOnly(t *testing.T) {
 
 // Covers R2543.
 func TestCommandCannotPassForAFrame(t *testing.T) {
-	in := newInbox(nil, &Socket{})
+	in := newInbox(nil, &Socket{}, transport.NewWatchdog(0, nil))
 	in.keep(parseMessage([]byte(`{"type":"control.pause","id":"c","Type":"pong","t":1}`)), nil)
 	if pongs, _ := in.take(); len(pongs) > 0 {
 		t.Errorf("a command has confirmed a batch: %+v", pongs)

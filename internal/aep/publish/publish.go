@@ -136,6 +136,9 @@ func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stat
 	}
 	f := newFeed(l)
 	f.checkTimes = o.Warning != nil
+	if o.Socket != nil && o.Socket.JustInTime {
+		f.allow(minReadBytes)
+	}
 	defer f.stop()
 	defer context.AfterFunc(ctx, f.stop)()
 	if o.Stop != nil {

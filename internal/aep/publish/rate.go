@@ -10,9 +10,6 @@ import (
 )
 
 const (
-	// slowFlight is how long a confirmation may take before flights shrink.
-	slowFlight = 2 * time.Second
-
 	// An error frame does not say how long to wait. The allowance grows meanwhile, by
 	// default for 2 s, so a pause that is too long costs little.
 	firstPause   = 50 * time.Millisecond
@@ -20,16 +17,6 @@ const (
 	// limitMemory is how long after a temporary refusal lines are sent one at a time.
 	limitMemory = time.Minute
 )
-
-// pace sizes the next flights by how long one took. A rate limit delays the pong,
-// so a whole batch might time out and be sent again for ever (R2422).
-func (s *stream) pace(lines int, took time.Duration) {
-	if took > slowFlight {
-		s.flightLines = max(lines/2, 1)
-	} else {
-		s.flightLines = max(s.flightLines, 2*lines)
-	}
-}
 
 // isTemporary reports whether to send again what an error frame refuses. A command's target may
 // stay in doubt for ever, and the lines after it must not wait for that.
@@ -84,8 +71,9 @@ func (l *rateLimit) pause(ctx context.Context) error {
 // after it. Lines that have overtaken are sent again too, so that the last copy of
 // each arrives in order.
 func (s *stream) goBack(rest flight, refusal *message) {
-	s.sent = append([]flight{rest}, s.sent...)
 	s.recall()
+	rest.again = true
+	s.queue = append([]flight{rest}, s.queue...)
 	s.limit.refusal = fmt.Errorf("the relay says %s", refusal.why())
 	if !s.limit.isRecent() {
 		s.o.Notice(fmt.Sprintf("%v; sending more slowly", s.limit.refusal))

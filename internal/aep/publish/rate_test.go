@@ -257,20 +257,3 @@ func TestRequestsShrinkToTheAllowance(t *testing.T) {
 		t.Errorf("%+v, %d accepted: %v", stats, len(accepted), err)
 	}
 }
-
-// R2422.
-func TestFlightsFitTheRate(t *testing.T) {
-	for _, perEvent := range []time.Duration{10 * time.Millisecond, time.Second, 10 * time.Second} {
-		s := stream{flightLines: 1}
-		var took time.Duration
-		for range 20 {
-			if took = time.Duration(s.flightLines) * perEvent; window*took > silence {
-				t.Fatalf("%v per event: a flight of %d lines times out", perEvent, s.flightLines)
-			}
-			s.pace(s.flightLines, took)
-		}
-		if took < slowFlight/2 {
-			t.Errorf("%v per event: flights stay at %d lines", perEvent, s.flightLines)
-		}
-	}
-}

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 
@@ -18,7 +17,7 @@ func (s *stream) leavesEnded(session string) bool {
 		s.ended.add(session)
 		return true
 	}
-	if s.ended.of[session] == nil {
+	if !s.ended.names.Has(session) {
 		return false
 	}
 	if typ := string(typ); strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage || typ == aep.TypeTitled {
@@ -33,7 +32,7 @@ func (s *stream) releases(l line) bool {
 	return l.ends && s.hello.Release && s.o.Socket.Release(l.session)
 }
 
-func (c *socketConn) release(ctx context.Context, session string) error {
+func releaseFrame(session string) []byte {
 	text, _ := json.Marshal(map[string]string{"type": aep.FrameRelease, "session": session}) // strings cannot fail
-	return c.write(ctx, text)
+	return text
 }

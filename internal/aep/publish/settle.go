@@ -1,8 +1,6 @@
 package publish
 
 import (
-	"time"
-
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -21,13 +19,15 @@ func (s *stream) settle(r settled) error {
 	if onCursor := s.o.Socket.OnCursor; onCursor != nil && r.cursor != "" {
 		onCursor(r.cursor)
 	}
-	for len(s.sent) > 0 && s.sent[0].ping <= r.ping {
-		f := s.sent[0]
-		s.sent = s.sent[1:]
+	for {
+		confirmed, ok := s.window.Confirm(r.ping, r.at)
+		if !ok {
+			break
+		}
+		f := confirmed.Cargo
 		s.outage.over()
-		s.pace(f.to-f.from, time.Since(f.at))
 		if s.isIdle() {
-			s.o.Patience.confirmed(time.Since(f.at))
+			s.o.Patience.confirmed(r.at.Sub(confirmed.Sent))
 		}
 		errs := s.match(f, r.errors)
 		r.errors = nil
@@ -140,6 +140,7 @@ func (s *stream) count(f flight, errs []lineError) error {
 // the batch's end, which a rate limit may put minutes away.
 func (s *stream) advance(f flight) {
 	s.tooLongCloses = 0
+	s.settledBytes = max(s.settledBytes, f.batch.offset+int64(f.batch.lines[f.to-1].end))
 	if f.to == len(f.batch.lines) {
 		s.finish(f.batch)
 	} else {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
@@ -18,8 +19,6 @@ import (
 const (
 	// helloTimeout bounds the handshake and the relay's hello.
 	helloTimeout = 15 * time.Second
-	// writeTimeout bounds the writing of one message.
-	writeTimeout = time.Minute
 	// maxMessageBytes bounds what the relay may send: an event of the contract's
 	// default AEP_MAX_BODY, and some room.
 	maxMessageBytes = 17 << 20
@@ -63,6 +62,12 @@ type Socket struct {
 	// Release, if set, reports whether to give up the claim on a session whose end is being
 	// sent. Only a relay that announces releases gets one.
 	Release func(session string) bool
+	// OnAdvance, if set, is called whenever the relay has received more of a long event, for
+	// which Options.Settled may be far away. It must not block, and is called like OnCommand.
+	OnAdvance func()
+	// JustInTime reads the input only when the connection has room for more, about a
+	// second ahead of the confirmations. So the input can still put urgent lines first.
+	JustInTime bool
 }
 
 // message holds the members of a relay's message that the client uses.
@@ -167,7 +172,7 @@ func newHello(role, agent, instance string, accepts []string) hello {
 type socketConn struct {
 	ws    *websocket.Conn
 	hello extensions
-	watch *client.Watchdog // times each read, unless it is nil
+	wire  *transport.Wire
 
 	retryMillis int64 // from a closing frame; owned by read
 	ponging     atomic.Bool
@@ -175,14 +180,18 @@ type socketConn struct {
 
 // dial opens a WebSocket and exchanges hellos. After ErrFinal, do not retry.
 func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	return dialWire(ctx, relay, h, transport.NewWire(func() {}), helloTimeout)
+}
+
+func dialWire(ctx context.Context, relay *client.Relay, h hello, wire *transport.Wire, timeout time.Duration) (*socketConn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	ws, err := relay.DialSocket(ctx)
+	ws, err := relay.DialWire(ctx, wire)
 	if err != nil {
 		return nil, attemptError(err)
 	}
 	ws.SetReadLimit(maxMessageBytes)
-	c := &socketConn{ws: ws}
+	c := &socketConn{ws: ws, wire: wire}
 	if err := c.greet(ctx, h); err != nil {
 		_ = ws.CloseNow()
 		return nil, client.WithAskedWait(err, c.retryMillis)
@@ -222,7 +231,7 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 // object has no type. Its text is the caller's.
 func (c *socketConn) read(ctx context.Context) (*message, error) {
 	for {
-		text, err := c.readText(ctx)
+		_, text, err := c.ws.Read(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -235,15 +244,6 @@ func (c *socketConn) read(ctx context.Context) (*message, error) {
 		}
 		c.pong(ctx, m.T)
 	}
-}
-
-func (c *socketConn) readText(ctx context.Context) ([]byte, error) {
-	if c.watch != nil {
-		c.watch.Begin()
-		defer c.watch.End()
-	}
-	_, text, err := c.ws.Read(ctx)
-	return text, err
 }
 
 // pong answers a ping, unless an earlier answer is still being written. It does not wait: while the
@@ -269,9 +269,7 @@ func appendPong(dst, t []byte) []byte {
 
 // write sends one message. Text is borrowed until return.
 func (c *socketConn) write(ctx context.Context, text []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	return c.ws.Write(ctx, websocket.MessageText, text)
+	return c.wire.Send(ctx, text)
 }
 
 // close performs the closing handshake.

@@ -4,22 +4,19 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
 	socketBatchLines = 1000
 	socketBatchBytes = 1 << 20
-	// window is how many batches may be under way: one is being sent while the
-	// pong of the other is due.
-	window = 2
 	// silence is how long the relay may send nothing but heartbeats while a pong is due.
 	silence = 30 * time.Second
 	// idlePing is the ping interval on an idle connection.
@@ -33,43 +30,41 @@ const (
 type flight struct {
 	batch *batch
 	span
-	ping  uint64
-	at    time.Time // when it was sent
-	again bool      // sent before
-	claim bool      // only renews claims; its events are not counted
+	again bool // sent before
+	claim bool // only renews claims; its events are not counted
 }
 
 // stream sends the input over a WebSocket, reconnecting as needed.
 type stream struct {
 	*sender
 	scanner aep.Scanner
-	claims  *claims
+	claims  claims
 	ended   claimNames // the latest sessions that have ended
 	hello   extensions // of the current connection
-	pings   uint64
 
 	batches <-chan *batch
 	input   error // of the feed; valid once batches is closed
 	drained bool  // batches is closed, or nothing more is wanted
 	ending  error // a local refusal, returned once earlier lines are confirmed
 
-	queue []flight // to be sent, the oldest first
-	sent  []flight // their pong is due, the oldest first
+	queue  []flight                 // to be sent, the oldest first
+	window transport.Window[flight] // those whose pong is due
+	texts  [][]byte                 // scratch for launch
+	// Positions in the bodies of all batches: where the settled lines end, and the batches taken.
+	settledBytes, takenBytes int64
 
 	// oneByOne sends one line at a time, to find the oversized line that made the
 	// relay close (R332). It lasts until the backlog is confirmed.
 	oneByOne      bool
 	tooLongCloses int // that the first unconfirmed line has caused
-	// flightLines bounds a flight; see pace.
-	flightLines int
-	limit       rateLimit
+	limit         rateLimit
 }
 
 func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)
-	st := &stream{sender: s, claims: newClaims(), ended: newClaimNames(), batches: batches, limit: newRateLimit(s.o.Timeout)}
+	st := &stream{sender: s, batches: batches, limit: newRateLimit(s.o.Timeout)}
 	go func() {
 		defer close(batches)
 		for {
@@ -135,10 +130,23 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 		experimental["senders"] = true
 	}
 	h.Capabilities["experimental"] = experimental
-	conn, err := dial(ctx, s.relay, h)
+	// The stall's limit applies once serve has set one.
+	var wire *transport.Wire
+	stall := transport.NewWatchdog(0, func() { go wire.Close() })
+	wire = transport.NewWire(func() {
+		stall.Extend()
+		if agent.OnAdvance != nil {
+			agent.OnAdvance()
+		}
+	})
+	conn, err := dialWire(ctx, s.relay, h, wire, s.o.Patience.hello.Limit(helloTimeout))
+	if errors.Is(err, context.DeadlineExceeded) {
+		s.o.Patience.hello.RunOut()
+	}
 	if err != nil {
 		return false, s.tolerate(err)
 	}
+	s.o.Patience.hello.Reset()
 	s.tolerance.Served()
 	s.hello = conn.hello
 	// These come before anything is sent. A token that may not publish would have each event
@@ -155,14 +163,16 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if agent.OnConnect != nil {
 		agent.OnConnect()
 	}
-	return s.serve(ctx, conn)
+	return s.serve(ctx, conn, stall)
 }
 
-// serve is the part of connection that follows the hellos.
-func (s *stream) serve(ctx context.Context, conn *socketConn) (done bool, err error) {
+// serve is the part of connection that follows the hellos. The wire's watchdog ends a
+// connection without any bytes, and stall one with nothing but heartbeats and commands.
+func (s *stream) serve(ctx context.Context, conn *socketConn, stall *transport.Watchdog) (done bool, err error) {
 	ctx, cancel := s.relay.UntilClockJump(ctx)
-	conn.watch = client.NewWatchdog(s.silenceLimit(), cancel)
-	in := newInbox(conn, s.o.Socket)
+	stall.Begin()
+	defer stall.End()
+	in := newInbox(conn, s.o.Socket, stall)
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -177,26 +187,30 @@ func (s *stream) serve(ctx context.Context, conn *socketConn) (done bool, err er
 		<-read
 		err = client.WithAskedWait(err, conn.retryMillis)
 	}()
-	// The relay's rate is not known yet. A whole batch might take longer than the wait for
-	// its pong, and start again with each reconnect. So begin with one line; see pace.
-	s.flightLines = 1
 	s.requeue()
+	// The relay's rate is not known yet, so the first flights have one line.
+	s.window = transport.NewWindow[flight](1)
 	done, err = s.drive(ctx, conn, in)
-	if !conn.watch.End() || done || isFinal(err) {
+	isSilent := conn.wire.Watchdog.Fired()
+	if (!isSilent && !stall.Fired()) || done || isFinal(err) {
 		return done, client.OrClockJump(ctx, err)
 	}
 	s.relay.HTTP.CloseIdleConnections() // they took the same path
-	if s.isIdle() {
-		return false, silenceError(s.silenceLimit())
+	err = silenceError(s.stallLimit())
+	if isSilent {
+		err = silenceError(s.silenceLimit())
 	}
-	return false, s.o.Patience.runOut()
+	if !s.isIdle() {
+		_ = s.o.Patience.runOut()
+	}
+	return false, err
 }
 
 func isFinal(err error) bool {
 	return errors.Is(err, ErrFinal) || errors.Is(err, ErrRefusedLine) || errors.Is(err, ErrGaveUp)
 }
 
-func (s *stream) isIdle() bool { return len(s.queue)+len(s.sent) == 0 }
+func (s *stream) isIdle() bool { return len(s.queue)+len(s.window.Flights) == 0 }
 
 // silenceLimit returns how long the relay may send nothing at all.
 func (s *stream) silenceLimit() time.Duration {
@@ -204,6 +218,14 @@ func (s *stream) silenceLimit() time.Duration {
 		return quickPing + firstPatience
 	}
 	return s.o.Patience.limit()
+}
+
+// stallLimit returns how long the relay may send no reply and receive no more of an event.
+func (s *stream) stallLimit() time.Duration {
+	if s.isIdle() {
+		return silence + idlePing
+	}
+	return s.o.Patience.confirmationLimit()
 }
 
 // pingInterval returns how often to ping on an idle connection.
@@ -230,11 +252,12 @@ func (s *stream) requeue() {
 // recall moves the flights under way to the front of the queue. Their pongs, and
 // the errors before those, are then ignored.
 func (s *stream) recall() {
-	for i := range s.sent {
-		s.sent[i].again = true
+	var again []flight
+	for _, sent := range s.window.Recall() {
+		sent.Cargo.again = true
+		again = append(again, sent.Cargo)
 	}
-	s.queue = append(s.sent, s.queue...)
-	s.sent = nil
+	s.queue = append(again, s.queue...)
 }
 
 // drive is the loop of a connection.
@@ -243,8 +266,11 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 	alarm := time.NewTicker(time.Second)
 	defer alarm.Stop()
 	for {
-		conn.watch.SetLimit(s.silenceLimit())
-		if len(s.queue) > 0 && len(s.sent) < s.window() {
+		conn.wire.Watchdog.SetLimit(s.silenceLimit())
+		in.stall.SetLimit(s.stallLimit())
+		s.window.Expire(time.Now())
+		s.allowInput()
+		if len(s.queue) > 0 && s.hasRoom() {
 			if err := s.limit.pause(ctx); err != nil {
 				return false, err
 			}
@@ -258,15 +284,12 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 			return true, nil
 		}
 		var more <-chan *batch
-		if !s.drained && len(s.queue) == 0 && len(s.sent) < s.window() {
+		if !s.drained && len(s.queue) == 0 && s.hasRoom() {
 			more = s.batches
 		}
 		select {
 		case b, open := <-more:
 			s.accept(b, open)
-			if len(s.sent) == 0 {
-				heard = time.Now() // nothing was owed
-			}
 		case <-in.ready:
 			heard = time.Now()
 			results, err := in.take()
@@ -279,10 +302,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 				return false, s.broken(in, err)
 			}
 		case <-alarm.C:
-			switch quiet := time.Since(heard); {
-			case idle && quiet > silence+idlePing, !idle && quiet > silence+s.o.Patience.grown:
-				return false, silenceError(quiet)
-			case idle && quiet > s.pingInterval():
+			if idle && time.Since(heard) > s.pingInterval() {
 				if err := conn.write(ctx, []byte(`{"type":"ping"}`)); err != nil {
 					return false, s.broken(in, err)
 				}
@@ -293,12 +313,23 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 	}
 }
 
-// window is how many flights may be under way.
-func (s *stream) window() int {
+// hasRoom reports whether another flight may be sent.
+func (s *stream) hasRoom() bool {
 	if s.oneByOne || s.limit.isRecent() {
-		return 1
+		return len(s.window.Flights) == 0
 	}
-	return window
+	return s.window.HasRoom()
+}
+
+// allowInput lets the feed read a little more than the window takes.
+func (s *stream) allowInput() {
+	if !s.o.Socket.JustInTime {
+		return
+	}
+	if s.isIdle() {
+		s.settledBytes = s.takenBytes // also the lines that were refused here
+	}
+	s.feed.allow(s.settledBytes + int64(s.window.Limit()) + minReadBytes)
 }
 
 // accept takes a batch of the input: lines that may not be sent are refused
@@ -309,6 +340,7 @@ func (s *stream) accept(b *batch, open bool) {
 		s.drained = true
 		return
 	}
+	s.takenBytes = max(s.takenBytes, b.offset+int64(len(b.body)))
 	s.screen(b)
 	if err := s.refuseUnsent(b); err != nil {
 		s.ending, s.drained = err, true
@@ -367,42 +399,35 @@ func (s *stream) inspect(text []byte) (session, reason string) {
 	return session, ""
 }
 
-// launch sends the first flight of the queue and its ping.
+// launch sends as many of the first lines of the queue as the window takes, and their ping.
 func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 	f := s.queue[0]
-	most := s.flightLines
 	if (s.oneByOne && !f.claim) || s.limit.isRecent() {
-		most = 1
+		f.to = f.from + 1
 	}
-	if f.to-f.from > most {
-		rest := f
-		rest.from += most
-		f.to = rest.from
-		s.queue[0] = rest
-	} else {
+	texts := s.texts[:0]
+	end := f.from
+	for ; end < f.to && !s.window.NeedsPing(); end++ {
+		text := f.batch.text(end)
+		s.window.Add(len(text))
+		texts = append(texts, text)
+		if l := f.batch.lines[end]; s.releases(l) {
+			texts = append(texts, releaseFrame(l.session))
+		}
+	}
+	f.to = end
+	s.queue[0].from = end
+	if end == s.queue[0].to {
 		s.queue = s.queue[1:]
 	}
-	s.pings++
-	f.ping, f.at = s.pings, time.Now()
-	s.sent = append(s.sent, f)
 	s.stats.Requests++
 	if f.again {
 		s.stats.Retries++
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	for i := f.from; i < f.to; i++ {
-		if err := conn.ws.Write(ctx, websocket.MessageText, f.batch.text(i)); err != nil {
-			return err
-		}
-		if l := f.batch.lines[i]; s.releases(l) {
-			if err := conn.release(ctx, l.session); err != nil {
-				return err
-			}
-		}
-	}
-	ping := strconv.AppendUint([]byte(`{"type":"ping","t":`), f.ping, 10)
-	return conn.write(ctx, append(ping, '}'))
+	s.texts = append(texts, s.window.Ping(time.Now(), f))
+	defer clear(s.texts)
+	conn.wire.SetWindow(s.window.Limit())
+	return conn.wire.Send(ctx, s.texts...)
 }
 
 // TooLong reports whether a connection failed because the relay found a line too
@@ -432,16 +457,17 @@ func (s *stream) broken(in *inbox, err error) error {
 		return err
 	}
 	s.oneByOne = true
-	if f := s.sent; len(f) == 1 && !f[0].claim && f[0].to-f[0].from == 1 {
+	if sent := s.window.Flights; len(sent) == 1 && !sent[0].Cargo.claim && sent[0].Events == 1 {
+		f := sent[0].Cargo
 		s.outage.backoff.Reset() // the relay is there
 		s.tooLongCloses++
 		if s.tooLongCloses < maxTooLongCloses {
 			return err
 		}
-		r := Refusal{Line: f[0].batch.lines[f[0].from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
+		r := Refusal{Line: f.batch.lines[f.from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
 		s.refuse(r)
-		s.sent = nil
-		s.advance(f[0])
+		s.window.Recall()
+		s.advance(f)
 		if err := s.strict(r); err != nil {
 			return err
 		}

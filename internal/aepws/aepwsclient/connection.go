@@ -11,6 +11,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -18,17 +19,19 @@ const (
 	// DefaultPath is the default of AEPWS_PATH.
 	DefaultPath = "/aep"
 
-	// openTimeout bounds the wait for session.ready, writeTimeout the writing of
-	// one message, closeTimeout the wait for the relay's close frame, which is
-	// due within a second (B41).
+	// openTimeout bounds the wait for session.ready, writeTimeout a write of which the
+	// relay receives nothing, closeTimeout the wait for the relay's close frame, which is
+	// due within a second of our own (B41).
 	openTimeout  = 30 * time.Second
 	writeTimeout = time.Minute
 	closeTimeout = 2 * time.Second
 	// heartbeat is the interval that the client requests (B36). If the relay sends
-	// no heartbeats, the client pings after this much silence.
+	// no heartbeats, the client pings as often.
 	heartbeat = 20 * time.Second
 	// missedBeats is how many intervals a relay may be silent (B37).
 	missedBeats = 3
+	// markBytes of messages are followed by a ping, whose pong shows that they have arrived.
+	markBytes = 8 << 10
 	// maxMessageBytes bounds one message of the relay.
 	maxMessageBytes = 64 << 20
 )
@@ -74,11 +77,12 @@ func (p Peer) withDefaults() Peer {
 }
 
 // connection is one WebSocket whose aepws session is ready. One goroutine uses
-// it; two more read and watch it.
+// it; two more read and ping it.
 type connection struct {
 	peer    *Peer
 	id      string // from session.ready
 	conn    *websocket.Conn
+	wire    *transport.Wire
 	box     *inbox
 	ids     *aepws.IDs
 	scanner aepws.Scanner
@@ -91,9 +95,11 @@ type connection struct {
 	stop   func() bool // unregisters the callback on the caller's context
 	wg     sync.WaitGroup
 	early  []message // followed session.ready in its batch
-	// steps is incremented before and after each read, and twice per ping. It is
-	// odd during a read, and constant only while nothing arrives.
-	steps atomic.Int64
+
+	// Each of these waits starts over when the relay has received more bytes.
+	writing, closing *transport.Watchdog
+	advanced         atomic.Pointer[time.Time] // when it last did
+	unmarked         int                       // bytes written since the last mark
 }
 
 // begin connects and opens the aepws session. The error is a client.Refusal, a
@@ -101,6 +107,9 @@ type connection struct {
 func (p *Peer) begin(ctx context.Context) (*connection, error) {
 	s := &connection{peer: p, box: newInbox(), ids: aepws.NewIDs()}
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	s.wire = transport.NewWire(s.advance)
+	s.writing = transport.NewWatchdog(writeTimeout, func() { s.cancel(errLate) })
+	s.closing = transport.NewWatchdog(p.close, func() { s.cancel(errLate) })
 	if err := s.dial(ctx); err != nil {
 		s.cancel(nil)
 		return nil, err
@@ -112,19 +121,15 @@ func (p *Peer) begin(ctx context.Context) (*connection, error) {
 		s.end()
 		return nil, err
 	}
-	s.wg.Go(func() { s.watch(beat) })
+	s.watch(beat)
 	return s, nil
 }
 
 // dial makes the connection (B1).
 func (s *connection) dial(ctx context.Context) error {
 	relay := s.peer.Relay.WithoutRedirects()
-	options := relay.DialOptions()
+	options := s.wire.Options(relay.DialOptions())
 	options.Subprotocols = []string{aepws.Subprotocol}
-	options.OnPingReceived = func(context.Context, []byte) bool {
-		s.steps.Add(2)
-		return true
-	}
 	conn, upgraded, err := client.Dial(ctx, relay.URL("", nil), options, advice)
 	switch {
 	case err == nil && conn.Subprotocol() != aepws.Subprotocol:

@@ -21,6 +21,7 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 		}
 		if len(p.queue)+len(p.out) == 0 {
 			p.oneAtATime = false
+			p.patience.Reset()
 			if p.drained {
 				return true, nil
 			}
@@ -53,13 +54,22 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 			}
 		case <-later:
 		case <-tick.C:
-			if len(p.out) > 0 && time.Since(p.heard) > p.o.ackWait {
+			if p.isStalled() {
+				p.patience.RunOut()
 				return false, errNoMark
 			}
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}
 	}
+}
+
+// isStalled reports whether lines are in flight, and the relay has neither answered nor received
+// any for too long. After a write that has blocked, answers may be waiting to be handled.
+func (p *publisher) isStalled() bool {
+	limit := p.patience.Limit(p.o.ackWait)
+	isQuiet := time.Since(p.heard) > limit && !p.s.hasAdvancedWithin(limit)
+	return len(p.out) > 0 && isQuiet && len(p.s.box.Ready) == 0
 }
 
 // room reports whether the window has room for a line of n bytes.

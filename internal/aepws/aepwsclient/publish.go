@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/input"
 )
@@ -26,7 +27,7 @@ const (
 	windowLines = 512
 	windowBytes = 4 << 20
 	// ackTimeout is how long to wait for the next acknowledgement while any is
-	// outstanding.
+	// outstanding, and the relay receives no more bytes.
 	ackTimeout = 30 * time.Second
 	// A line with a retryable rejection is sent lineTries times, over at least
 	// half a minute.
@@ -84,6 +85,8 @@ type publisher struct {
 	stats  PublishStats
 	link   *client.Reconnector
 	filler filler
+	// patience grows until all lines are answered.
+	patience transport.Patience
 
 	lines   <-chan line
 	drained bool  // the input has ended

@@ -2,11 +2,10 @@ package aepwsclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -38,9 +37,29 @@ func (s *connection) ask(kind string, payload any) (id string, err error) {
 
 // write sends one text message, borrowed until return (B10).
 func (s *connection) write(text []byte) error {
-	ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
-	defer cancel()
-	return s.conn.Write(ctx, websocket.MessageText, text)
+	s.writing.Begin()
+	defer s.writing.End()
+	if s.unmarked >= markBytes {
+		s.unmarked = 0
+		if err := s.wire.Mark(); err != nil {
+			return err
+		}
+	}
+	s.unmarked += len(text)
+	return s.wire.Send(s.ctx, text)
+}
+
+// advance notes that the relay has received more bytes.
+func (s *connection) advance() {
+	s.advanced.Store(new(time.Now()))
+	s.writing.Extend()
+	s.closing.Extend()
+}
+
+// hasAdvancedWithin reports whether the relay has received more bytes so recently.
+func (s *connection) hasAdvancedWithin(d time.Duration) bool {
+	at := s.advanced.Load()
+	return at != nil && time.Since(*at) <= d
 }
 
 // broken explains a failed write with the relay's last message, if there is
@@ -73,7 +92,8 @@ func (s *connection) startCloseTimer() { time.AfterFunc(s.peer.close, func() { s
 // closeGracefully closes the aepws session gracefully. It passes further messages to
 // the callback until the relay closes or the timeout expires (B41).
 func (s *connection) closeGracefully(handle func(message)) (orderly bool) {
-	s.startCloseTimer()
+	s.closing.Begin() // on a slow link, best_effort events may still be under way
+	defer s.closing.End()
 	if s.say("session.closed", closing{SessionID: s.id, Reason: "normal"}) != nil {
 		return false
 	}
@@ -102,16 +122,17 @@ func (s *connection) end() {
 func (s *connection) read() error {
 	var buf bytes.Buffer
 	for {
-		s.steps.Add(1)
 		kind, body, err := s.conn.Reader(s.ctx)
-		s.steps.Add(1)
 		if err == nil {
 			buf.Reset()
-			_, err = buf.ReadFrom(counted{body, &s.steps})
+			_, err = buf.ReadFrom(body)
 		}
 		if err != nil {
 			if cause := context.Cause(s.ctx); cause != nil {
 				return cause
+			}
+			if s.wire.Watchdog.Fired() {
+				return errSilent
 			}
 			return endOf(err)
 		}
@@ -128,51 +149,16 @@ func (s *connection) read() error {
 	}
 }
 
-// counted increments a counter before and after each read.
-type counted struct {
-	io.Reader
-	steps *atomic.Int64
-}
-
-// Read implements io.Reader.
-func (c counted) Read(p []byte) (int, error) {
-	c.steps.Add(1)
-	defer c.steps.Add(1)
-	return c.Reader.Read(p)
-}
-
-// watch closes the connection if the relay's pings and heartbeats stop (B37,
+// watch has the wire close the connection if the relay's pings and heartbeats stop (B37,
 // B39) or, without heartbeats, a ping goes unanswered. Time spent waiting for a
 // slow sink does not count.
 func (s *connection) watch(beat time.Duration) {
-	every := beat
+	s.wire.Watchdog.SetLimit(missedBeats * cmp.Or(beat, s.peer.heartbeat))
 	if beat == 0 {
-		every = s.peer.heartbeat
-	}
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	last, quiet := int64(-1), 0
-	for {
-		select {
-		case <-ticker.C:
-		case <-s.ctx.Done():
-			return
-		}
-		now := s.steps.Load()
-		if now%2 == 0 || now != last {
-			last, quiet = now, 0
-			continue
-		}
-		quiet++
-		silent := quiet >= missedBeats
-		if beat == 0 {
-			ctx, done := context.WithTimeout(s.ctx, every)
-			silent = s.conn.Ping(ctx) != nil && s.steps.Load() == now
-			done()
-		}
-		if silent && s.ctx.Err() == nil {
-			s.cancel(errSilent)
-			return
-		}
+		s.wg.Go(func() {
+			for client.Pause(s.ctx, s.peer.heartbeat) == nil {
+				s.wire.Probe()
+			}
+		})
 	}
 }

@@ -1,0 +1,159 @@
+package transport
+
+import (
+	"strconv"
+	"time"
+)
+
+const (
+	// MaxFlights is how many pings may be unanswered. Behind more, the relay stops reading.
+	MaxFlights = 8
+	// MaxBatch bounds the events of a flight. MaxFlights of them are fewer events than
+	// readers remember to drop repeats.
+	MaxBatch = 1024
+
+	// firstBytes may be in flight before anything is known about a connection.
+	firstBytes = 16 << 10
+	// queueTime is how long a question may have to wait behind what is in flight.
+	queueTime = time.Second
+	// longestRoundTrip bounds what is put down to distance and commits, not to a queue.
+	longestRoundTrip = 2 * time.Second
+	// flightsPerWindow is below MaxFlights, so that short flights do not leave the window unused.
+	flightsPerWindow = 6
+	// sampleTime is the resolution of the recent confirmations, which bounds their list.
+	sampleTime = 50 * time.Millisecond
+)
+
+// Flight is the events between two pings. T is what its publisher keeps about them.
+type Flight[T any] struct {
+	Ping          int64
+	Events, Bytes int
+	Sent          time.Time
+	Cargo         T
+}
+
+// Window holds the flights of one connection until their pongs come, and bounds them by
+// time: it takes as many bytes as were confirmed in the last second and round trip. So it
+// doubles with each round trip until the link is full, and then holds a second's worth (R4050).
+//
+// A publisher calls Add for each event while there is room, and Ping to end a flight.
+type Window[T any] struct {
+	// Flights await their pongs, the oldest first. Only their Cargo may be changed.
+	Flights []Flight[T]
+
+	next  Flight[T] // added, and without a ping so far
+	bytes int       // of Flights and next
+	pings int64
+
+	// A rate limit counts events, and delays the pong of a long flight beyond any timeout.
+	// So flights are bounded in events too, and start short (R2422).
+	batch int
+	// spare is added to the recent bytes, so that the window can open. It shrinks on
+	// a connection for which firstBytes are too many.
+	spare       int
+	roundTrip   time.Duration // the shortest seen
+	recent      []sample      // the oldest first
+	recentBytes int
+}
+
+// sample is the bytes that were confirmed at about one time.
+type sample struct {
+	at    time.Time
+	bytes int
+}
+
+// NewWindow returns the window of a new connection, whose first flights have up to batch events.
+func NewWindow[T any](batch int) Window[T] {
+	return Window[T]{batch: batch, spare: firstBytes, roundTrip: longestRoundTrip}
+}
+
+// Limit returns how many bytes may be in flight. The last event may exceed it.
+func (w *Window[T]) Limit() int { return w.spare + w.recentBytes }
+
+// Expire forgets the confirmations that are too old to count. Call it before a run of Adds.
+func (w *Window[T]) Expire(now time.Time) {
+	for len(w.recent) > 0 && now.Sub(w.recent[0].at) > w.horizon() {
+		w.recentBytes -= w.recent[0].bytes
+		w.recent = w.recent[1:]
+	}
+}
+
+func (w *Window[T]) horizon() time.Duration { return queueTime + w.roundTrip }
+
+// HasRoom reports whether another event may be written.
+func (w *Window[T]) HasRoom() bool {
+	return len(w.Flights) < MaxFlights && (w.bytes == 0 || w.bytes < w.Limit())
+}
+
+// Add counts an event that is being written.
+func (w *Window[T]) Add(bytes int) {
+	w.next.Events++
+	w.next.Bytes += bytes
+	w.bytes += bytes
+}
+
+// Unpinged returns the number of events since the last ping.
+func (w *Window[T]) Unpinged() int { return w.next.Events }
+
+// NeedsPing reports whether the events since the last ping are a whole flight.
+func (w *Window[T]) NeedsPing() bool {
+	isFull := w.next.Events >= w.batch || w.next.Bytes >= w.Limit()/flightsPerWindow || !w.HasRoom()
+	return w.next.Events > 0 && isFull
+}
+
+// Ping makes a flight of the events since the last ping, and returns the message that ends it.
+func (w *Window[T]) Ping(now time.Time, cargo T) []byte {
+	w.pings++
+	f := w.next
+	f.Ping = w.pings
+	f.Sent = now
+	f.Cargo = cargo
+	w.Flights = append(w.Flights, f)
+	w.next = Flight[T]{}
+	return append(strconv.AppendInt([]byte(`{"type":"ping","t":`), f.Ping, 10), '}')
+}
+
+// Confirm removes and returns the oldest flight, if it was written before the ping that
+// a pong answers.
+func (w *Window[T]) Confirm(ping int64, now time.Time) (f Flight[T], ok bool) {
+	if len(w.Flights) == 0 || w.Flights[0].Ping > ping || ping > w.pings {
+		return f, false
+	}
+	f = w.Flights[0]
+	w.Flights[0] = Flight[T]{}
+	w.Flights = w.Flights[1:]
+	w.bytes -= f.Bytes
+	if f.Events > 0 {
+		w.learn(f, now)
+	}
+	return f, true
+}
+
+func (w *Window[T]) learn(f Flight[T], now time.Time) {
+	took := now.Sub(f.Sent)
+	w.roundTrip = min(w.roundTrip, took)
+	switch {
+	case took > w.horizon()+queueTime:
+		w.batch = max(min(w.batch, f.Events)/2, 1)
+		w.spare /= 2
+	case took <= w.horizon():
+		w.batch = min(max(w.batch, 2*f.Events), MaxBatch)
+		w.spare = min(w.spare+f.Bytes, firstBytes)
+	}
+	if len(w.recent) == 0 || now.Sub(w.recent[len(w.recent)-1].at) >= sampleTime {
+		w.recent = append(w.recent, sample{at: now})
+	}
+	w.recent[len(w.recent)-1].bytes += f.Bytes
+	w.recentBytes += f.Bytes
+	w.Expire(now)
+}
+
+// Recall empties the window and returns its flights, to be sent again. Their pongs then
+// confirm nothing.
+func (w *Window[T]) Recall() []Flight[T] {
+	flights := w.Flights
+	w.Flights = nil
+	w.next = Flight[T]{}
+	w.bytes = 0
+	return flights
+}
