@@ -112,7 +112,7 @@ func (c *connection) keepAlive(ctx context.Context) {
 		return
 	}
 	for unanswered := 0; unanswered < maxUnanswered; {
-		seen := c.received.Load() // grows when the reader starts another message
+		seen := c.received.Load() // grows with each message, and within a large one
 		answered := c.busy.Load()
 		if !answered {
 			var err error

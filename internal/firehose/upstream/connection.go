@@ -17,8 +17,10 @@ import (
 // keptBytes limits the buffer capacity kept between messages.
 const keptBytes = 1 << 20
 
-// discardBytes is how much of an oversized message is discarded with one read.
-const discardBytes = 64 << 10
+// pieceBytes is the most that one read takes, and how much of a message counts as a sign
+// of life. A read returns only when its buffer is full, and no pong can arrive in the
+// middle of a frame.
+const pieceBytes = 16 << 10
 
 // connection is one connection to a host. The host's goroutine owns all but its
 // atomic fields.
@@ -40,7 +42,7 @@ type connection struct {
 
 	// Atomic.
 	busy     atomic.Bool    // the reader is processing a message
-	received atomic.Int64   // messages, and discarded pieces of one
+	received atomic.Int64   // messages, and pieces of a large one
 	silent   atomic.Bool    // closed by keepAlive
 	workers  sync.WaitGroup // the goroutines that end with the connection
 }
@@ -92,27 +94,30 @@ func (c *connection) read() (websocket.MessageType, error) {
 		c.message = nil
 	}
 	c.limited = io.LimitedReader{R: r, N: int64(c.m.cfg.MaxFrameBytes) + 1}
-	if c.message, err = appendAll(c.message[:0], &c.limited); err != nil || c.limited.N > 0 {
+	if c.message, err = c.appendAll(c.message[:0], &c.limited); err != nil || c.limited.N > 0 {
 		return kind, err
 	}
 	for {
-		switch _, err := r.Read(c.message[:min(len(c.message), discardBytes)]); {
+		switch _, err := r.Read(c.message[:min(len(c.message), pieceBytes)]); {
 		case errors.Is(err, io.EOF):
 			return kind, nil
 		case err != nil:
 			return kind, err
 		}
-		c.received.Add(1) // no pong can arrive in the middle of a frame
+		c.received.Add(1)
 	}
 }
 
 // appendAll reads r to its end. The caller must limit r.
-func appendAll(dst []byte, r io.Reader) ([]byte, error) {
+func (c *connection) appendAll(dst []byte, r io.Reader) ([]byte, error) {
 	for {
 		if len(dst) == cap(dst) {
 			dst = append(dst, 0)[:len(dst)]
 		}
-		n, err := r.Read(dst[len(dst):cap(dst)])
+		n, err := r.Read(dst[len(dst):min(len(dst)+pieceBytes, cap(dst))])
+		if len(dst)/pieceBytes != (len(dst)+n)/pieceBytes {
+			c.received.Add(1)
+		}
 		dst = dst[:len(dst)+n]
 		switch {
 		case errors.Is(err, io.EOF):

@@ -1,11 +1,14 @@
 package upstream
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
@@ -100,5 +103,21 @@ func TestAnsweredPing(t *testing.T) {
 	}
 	if h := r.of(o.name); !h.Connected {
 		t.Errorf("%+v", h)
+	}
+}
+
+// On a slow link, a frame can take longer than two pings. Its pieces show that the host is
+// alive, but single bytes do not. Covers R4005.
+func TestPiecesOfAFrameAreSignsOfLife(t *testing.T) {
+	const size = 5*pieceBytes + 100
+	for name, wrap := range map[string]func(io.Reader) io.Reader{
+		"full reads":   func(r io.Reader) io.Reader { return r },
+		"single bytes": iotest.OneByteReader,
+	} {
+		c := new(connection)
+		got, err := c.appendAll(make([]byte, 0, 2*size), wrap(bytes.NewReader(make([]byte, size))))
+		if signs := c.received.Load(); err != nil || len(got) != size || signs != 5 {
+			t.Errorf("%s: %d signs of life in %d bytes, %v", name, signs, len(got), err)
+		}
 	}
 }
