@@ -9,9 +9,10 @@ const stallChecks = 5
 
 // progress is what the last check saw of a lagging member's socket.
 type progress struct {
-	taken int64 // Output.TakenBytes
-	idle  int   // checks since taken last changed
-	ahead lookahead
+	taken   int64 // Output.TakenBytes
+	unacked int   // what the kernel held of that
+	idle    int   // checks since either changed
+	ahead   lookahead
 }
 
 // stalled reports whether the socket has taken nothing for Limits.StallAfter.
@@ -66,9 +67,9 @@ func (s *Set) runChecks(deadline time.Time) bool {
 	return true
 }
 
-// check records whether the socket has taken anything. It tries a write first:
-// the kernel reports writability only when a third of the send buffer is free,
-// which may take a slow reader longer than StallAfter.
+// check records whether the peer has taken anything. The kernel reports room,
+// and even accepts writes, only in large steps, which may take a slow reader
+// longer than StallAfter. So it tries a write, and asks what is acknowledged.
 func (m *Member) check() {
 	s := m.set
 	if m.behind() {
@@ -80,12 +81,22 @@ func (m *Member) check() {
 	}
 	p := s.watched.get(m)
 	p.idle++
-	if p.taken != m.out.taken || !m.behind() {
+	unacked := m.unackedBytes()
+	if p.taken != m.out.taken || unacked < p.unacked || !m.behind() {
 		p.taken, p.idle = m.out.taken, 0
 	}
+	p.unacked = unacked
 	s.watched.put(m, p)
 	// Skimming applies the limits. Later rounds follow as the log advances.
 	if m.paced && p.idle == stallChecks {
 		s.skims = append(s.skims, m)
 	}
+}
+
+// unackedBytes is loop.Transport.UnackedBytes, or 0 if the sink cannot tell.
+func (m *Member) unackedBytes() int {
+	if sink, ok := m.Sink().(interface{ UnackedBytes() int }); ok {
+		return sink.UnackedBytes()
+	}
+	return 0
 }

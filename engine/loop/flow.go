@@ -28,6 +28,21 @@ type HalfCloseHandler interface {
 	OnInputEnd() (keepOpen bool)
 }
 
+// WindowHolder is a Handler whose large TCP window counts for a holder, such as a
+// fleet, in a budget. A layer must pass it on with WindowHolderOf.
+type WindowHolder interface {
+	// WindowHolder returns the holder's name. It may be called from inside Write.
+	WindowHolder() string
+}
+
+// WindowHolderOf returns the holder that h names, or "".
+func WindowHolderOf(h Handler) string {
+	if named, ok := h.(WindowHolder); ok {
+		return named.WindowHolder()
+	}
+	return ""
+}
+
 // Socket is a Transport with every optional part. Handlers find those by type
 // assertion, so a layer such as TLS takes and provides a Socket, and the compiler
 // sees to it that none is lost.

@@ -30,8 +30,8 @@ type Transport interface {
 	// OnClose follows from the loop, not from inside Abort.
 	Abort()
 
-	// StreamBuffers sets the kernel's send buffer for a connection that will
-	// carry a stream (about 256 KiB), so that writability is reported in time.
+	// StreamBuffers bounds what waits in the kernel for a connection that will
+	// carry a stream, so that urgent frames and writability come in time.
 	StreamBuffers()
 
 	// RemoteAddr returns the peer's address, the zero value for Unix sockets.

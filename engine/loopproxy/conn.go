@@ -36,6 +36,9 @@ type opening struct {
 // RemoteAddr implements loop.Transport.
 func (c *conn) RemoteAddr() netip.AddrPort { return c.remote }
 
+// WindowHolder implements loop.WindowHolder.
+func (c *conn) WindowHolder() string { return loop.WindowHolderOf(c.h) }
+
 // OnData implements loop.Handler.
 func (c *conn) OnData(p []byte) {
 	if c.opening != nil {

@@ -148,3 +148,17 @@ func TestWrapFollowsTheSameRules(t *testing.T) {
 	f(balancer, "request", "")
 	f(stranger, header+"request", "")
 }
+
+func (*socket) WindowHolder() string { return "acme" }
+
+// Covers R4002.
+func TestWindowHolderIsPassedOn(t *testing.T) {
+	s := newRig().accept(balancer)
+	if got := loop.WindowHolderOf(s.conn); got != "" {
+		t.Errorf("before the header, the holder is %q", got)
+	}
+	s.conn.OnData([]byte(header))
+	if got := loop.WindowHolderOf(s.conn); got != "acme" {
+		t.Errorf("the holder is %q", got)
+	}
+}

@@ -158,6 +158,9 @@ func (c *conn) UnackedBytes() int {
 	return int(c.unackedPlain)
 }
 
+// WindowHolder implements loop.WindowHolder.
+func (c *conn) WindowHolder() string { return loop.WindowHolderOf(c.h) }
+
 // CloseWrite implements loop.Transport.
 func (c *conn) CloseWrite() {
 	switch {

@@ -182,3 +182,13 @@ func TestOptionalPartsPassThrough(t *testing.T) {
 		t.Error("still paused")
 	}
 }
+
+func (*app) WindowHolder() string { return "acme" }
+
+// Covers R4002.
+func TestWindowHolderIsPassedOn(t *testing.T) {
+	p, _ := newRig(t).connect(clientConfig())
+	if got := p.app.t.(*conn).WindowHolder(); got != "acme" {
+		t.Errorf("the holder is %q", got)
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+
+	"github.com/sluice-relay/sluice/engine/share"
 )
 
 // Errors that callers branch on.
@@ -60,10 +62,16 @@ type Config struct {
 	// connections. If 0, it is derived.
 	Reserve int
 
-	// SendBufferBytes is what StreamBuffers asks the kernel for, 16 KiB to
-	// 4 MiB, 0 for 256 KiB. The kernel caps it at net.core.wmem_max and doubles
-	// it for its bookkeeping (socket(7), SO_SNDBUF).
+	// SendBufferBytes is the fixed send buffer of a stream, 16 KiB to 4 MiB, 0
+	// for 256 KiB. The kernel caps it at net.core.wmem_max and doubles it for its
+	// bookkeeping (socket(7), SO_SNDBUF).
 	SendBufferBytes int
+	// TuneWindows lets the kernel size the window of a TCP stream on Linux and
+	// macOS, and bounds only what is unsent. Other streams keep the fixed buffer.
+	TuneWindows bool
+	// Windows, if set, bounds what all tuned windows take beyond the fixed buffer.
+	// A stream's handler names its holder; see loop.WindowHolder.
+	Windows *share.Budget
 
 	// Log receives messages for operators; nil selects slog.Default.
 	Log *slog.Logger
@@ -72,9 +80,8 @@ type Config struct {
 const (
 	maxLoops = 255 // the reactor's own bound on its loop index
 
-	// Bounds of SendBufferBytes. With autotuned buffers, which grow to 4 MiB,
-	// EPOLLOUT came 97 s late to a reader of 20 KB/s (measured). So streams have
-	// a fixed send buffer.
+	// Bounds of SendBufferBytes. With an unbounded buffer, which grows to 4 MiB,
+	// EPOLLOUT came 97 s late to a reader of 20 KB/s (measured).
 	minSendBuffer     = 16 << 10
 	defaultSendBuffer = 256 << 10
 	maxSendBuffer     = 4 << 20

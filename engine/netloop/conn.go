@@ -19,6 +19,8 @@ type conn struct {
 
 	// Owned by the loop; opened is also read by the collector once the
 	// registration is over.
+	creditKiB int16 // what may be written before the window is reviewed; see window.go
+
 	opened  bool
 	doomed  bool // to be closed; nothing is read or written any more
 	closed  bool // OnClose has begun; fd is no longer ours (NETLOOP-2)
@@ -43,14 +45,18 @@ const (
 )
 
 // Write implements loop.Transport: write(2), never the reactor's buffer.
-func (c *conn) Write(p []byte) (int, error) {
+func (c *conn) Write(p []byte) (n int, err error) {
 	if c.doomed || c.closed || c.shut {
 		return 0, ErrClosed
 	}
 	if len(p) == 0 {
 		return 0, nil
 	}
-	n, err := c.send(p)
+	if c.creditKiB == unmetered {
+		n, err = c.send(p)
+	} else {
+		n, err = c.sendMetered(p)
+	}
 	c.r.meter.SentBytes += int64(n)
 	if err != nil {
 		c.fail(err)
@@ -73,13 +79,6 @@ func (c *conn) UnackedBytes() int {
 		return 0
 	}
 	return unackedBytes(c.fd)
-}
-
-// StreamBuffers implements loop.Transport.
-func (c *conn) StreamBuffers() {
-	if !c.closed {
-		setSendBuffer(c.fd, c.r.srv.cfg.SendBufferBytes)
-	}
 }
 
 // CloseWrite implements loop.Transport.
@@ -199,6 +198,7 @@ func (c *conn) end(err error) {
 	c.closed = true
 	s := c.r.srv
 	c.unwatch()
+	c.closeWindow()
 	why := c.r.reasons[c]
 	delete(c.r.reasons, c)
 	if err == nil && why == nil {

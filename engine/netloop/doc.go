@@ -45,6 +45,10 @@
 // leaving its epoll set. If the set is not found at the start, they keep reading.
 // The net driver just does not read.
 //
+// Send buffers: a stream has a fixed one, or the kernel sizes its window and
+// only what is unsent is bounded. window.go has the design, and the budget for
+// large windows.
+//
 // Doors: a listener can have layers, such as TLS, between its sockets and their
 // handlers. A listener without layers pays nothing for them.
 //

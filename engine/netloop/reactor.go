@@ -21,9 +21,10 @@ type reactor struct {
 	rungAt   time.Duration // meter.Busy when a read first found the loop rung; else 0
 	waking   []*conn       // taken from writable, being handled
 	wakingAt int
-	doomed   []*conn         // to be closed, each at most once
-	reasons  map[*conn]error // errors for OnClose; none for an orderly close
-	scratch  []byte          // for input that nobody reads
+	doomed   []*conn           // to be closed, each at most once
+	reasons  map[*conn]error   // errors for OnClose; none for an orderly close
+	windows  map[*conn]*window // of the streams that have outgrown the fixed buffer
+	scratch  []byte            // for input that nobody reads
 
 	// Guarded by mu.
 	mu       sync.Mutex

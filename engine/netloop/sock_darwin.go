@@ -15,6 +15,13 @@ func unackedBytes(fd int) int {
 	return n
 }
 
+// limitUnsent makes a socket unwritable while so many bytes are unsent, and reports
+// whether it could. It fails for a Unix socket, which has no window. Unlike Linux, macOS
+// may still accept a write then, up to the buffer that it has chosen.
+func limitUnsent(fd, bytes int) bool {
+	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) == nil
+}
+
 // setAckTimeout breaks the connection when retransmissions stay unacknowledged
 // for d, or for the system's default if d is 0.
 func setAckTimeout(fd int, d time.Duration) {

@@ -37,6 +37,26 @@ func unackedBytes(fd int) int {
 	return n
 }
 
+// limitUnsent makes writes fall short once so many bytes are unsent, and reports
+// whether it could. It fails for a Unix socket, which has no window.
+func limitUnsent(fd, bytes int) bool {
+	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) == nil
+}
+
+// releaseSendBuffer undoes setSendBuffer, and reports whether it could. It needs
+// Linux 5.14.
+func releaseSendBuffer(fd int) bool {
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, 0) == nil
+}
+
+// sendMemory returns the memory of the send queue, with the kernel's bookkeeping.
+func sendMemory(fd int) int {
+	if info, known := memoryInfo(fd); known {
+		return int(info[unix.SK_MEMINFO_WMEM_QUEUED])
+	}
+	return unackedBytes(fd)
+}
+
 // setKeepAlive enables keep-alive with the defaults of package net.
 func setKeepAlive(fd int) {
 	const seconds, probes = 15, 9
@@ -71,13 +91,18 @@ func acceptQueue(fd int) (length, limit int) {
 }
 
 // socketDrops returns how many packets the kernel has dropped for a socket. The
-// counter wraps around. It needs Linux 4.12.
+// counter wraps around.
 func socketDrops(fd int) (drops uint32, known bool) {
-	var info [unix.SK_MEMINFO_VARS]uint32
+	info, known := memoryInfo(fd)
+	return info[unix.SK_MEMINFO_DROPS], known
+}
+
+// memoryInfo returns a socket's counters of memory. It needs Linux 4.12.
+func memoryInfo(fd int) (info [unix.SK_MEMINFO_VARS]uint32, known bool) {
 	size := uint32(unsafe.Sizeof(info))
 	_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
 		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
-	return info[unix.SK_MEMINFO_DROPS], errno == 0
+	return info, errno == 0
 }
 
 // usableDescriptors returns how much of a descriptor limit the kernel honors.

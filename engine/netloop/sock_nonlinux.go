@@ -32,3 +32,9 @@ func listenConfig() net.ListenConfig { return net.ListenConfig{} }
 func acceptQueue(int) (length, limit int) { return 0, 0 }
 
 func socketDrops(int) (drops uint32, known bool) { return 0, false }
+
+// releaseSendBuffer reports false: setSendBuffer cannot be undone.
+func releaseSendBuffer(int) bool { return false }
+
+// sendMemory returns the memory of the send queue.
+func sendMemory(fd int) int { return unackedBytes(fd) }

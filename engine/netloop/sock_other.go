@@ -7,6 +7,9 @@ import "time"
 // unackedBytes returns 0, which means unknown.
 func unackedBytes(int) int { return 0 }
 
+// limitUnsent reports false, so that streams get a fixed buffer.
+func limitUnsent(int, int) bool { return false }
+
 // setAckTimeout leaves a vanished peer to keep-alive and the system's timeouts.
 func setAckTimeout(int, time.Duration) {}
 

@@ -25,6 +25,14 @@ type HolderHandler interface {
 	Holder() string
 }
 
+// WindowHolder implements loop.WindowHolder: a stream's window counts for its fleet.
+func (c *Conn) WindowHolder() string {
+	if c.peer == nil {
+		return ""
+	}
+	return c.peer.identity().Fleet
+}
+
 // Budget returns the budget for input. Any goroutine.
 func (w *Worker) Budget() *Budget { return w.cfg.Budget }
 

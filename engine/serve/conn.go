@@ -63,6 +63,9 @@ func (o *connSink) WantWritable() {
 	(*Conn)(o).watchStall()
 }
 
+// UnackedBytes lets fanout see the progress of a slow reader.
+func (o *connSink) UnackedBytes() int { return o.tr.UnackedBytes() }
+
 func (c *Conn) link() {
 	w := c.w
 	c.opened = w.instantAt(w.loop.Now())
@@ -112,6 +115,7 @@ func (c *Conn) OnData(p []byte) {
 	case c.phase == phaseHTTP:
 		c.feedHTTP(p)
 	case c.phase == phaseSocket:
+		c.socket.countInput(len(p))
 		c.feedSocket(p)
 	case c.phase == phaseStream:
 		// Requests may follow a finite replay. Input after a live stream is ignored
@@ -232,7 +236,7 @@ func (c *Conn) closeAfterFlush() {
 		c.finish()
 		return
 	}
-	c.watchProgress().flushedAt = c.takenBytes()
+	c.watchProgress().flushedAt = c.progress()
 	c.shortenDeadline(dueClose, FlushTimeout)
 }
 

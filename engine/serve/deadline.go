@@ -136,10 +136,10 @@ func (c *Conn) onCloseTimeout() {
 			return
 		}
 		if c.owes != nil {
-			taken := c.takenBytes()
+			progress := c.progress()
 			waitsForLoans := len(c.owes.loans) > 0 && !c.w.stopping
-			if taken != c.owes.flushedAt || waitsForLoans {
-				c.owes.flushedAt = taken
+			if progress != c.owes.flushedAt || waitsForLoans {
+				c.owes.flushedAt = progress
 				c.setDeadline(dueClose, FlushTimeout)
 				return
 			}
@@ -157,7 +157,7 @@ type progress struct {
 	taken     int64 // bytes written as of the last check
 	unacked   int   // bytes unacknowledged at the last check
 	at        time.Time
-	flushedAt int64 // bytes written when the flush timeout last started
+	flushedAt int64 // Conn.progress when the flush timeout last started
 
 	loans []loan // in output order
 }

@@ -14,7 +14,7 @@ func TestSizes(t *testing.T) {
 	}{
 		{"Conn", unsafe.Sizeof(Conn{}), 208},
 		{"Peer, its member included", unsafe.Sizeof(Peer{}), 192},
-		{"socket", unsafe.Sizeof(socket{}), 48},
+		{"socket", unsafe.Sizeof(socket{}), 64},
 	} {
 		if c.got > c.most {
 			t.Errorf("%s has %d bytes, at most %d", c.name, c.got, c.most)

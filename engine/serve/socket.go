@@ -29,6 +29,9 @@ type socket struct {
 	input      *unread         // nil when all input was handled
 	pongs      *pongs          // nil when none is owed
 	heardAt    instant
+	backlog    backlogSample
+	inputBytes uint32       // see Peer.WasBusy
+	wasBusy    bool         // likewise
 	whole      bool         // messages come in one frame each
 	mode       deflate.Mode // of the output
 	deflate    bool         // the peer may send compressed messages
@@ -64,16 +67,6 @@ func (p *Peer) SetLimit(bytes int64) {
 			s.reader.Limit = bytes
 		}
 	}
-}
-
-// LastHeard returns when input last arrived, including held input, rounded up
-// to loop.WheelTick. A peer counts as heard while reading is paused. WebSocket
-// only.
-func (p *Peer) LastHeard() time.Time {
-	if p.c.paused() {
-		return p.Now()
-	}
-	return p.c.w.timeOf(p.c.socket.heardAt)
 }
 
 // takeHeld removes and returns the held input.

@@ -62,6 +62,8 @@ func (r *Relay) makeLoops() error {
 		Loops:           loops,
 		MaxConns:        r.cfg.MaxConns,
 		SendBufferBytes: r.cfg.SendBufferBytes,
+		TuneWindows:     !r.cfg.OwnSendBuffer,
+		Windows:         r.newWindowBudget(),
 		Log:             r.log,
 	}, loop.SystemClock{}, r.accept)
 	if err != nil {

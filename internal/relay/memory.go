@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/memory"
@@ -93,5 +94,15 @@ func (w *memoryWatch) trim(short bool) (trimmed bool) {
 func newInputBudget(plan memory.Plan, wantedBytes int64) *serve.Budget {
 	b := serve.NewBudget(plan.Fit(wantedBytes))
 	b.Overdraft = b.LimitBytes() < wantedBytes
+	return b
+}
+
+// newWindowBudget returns the budget for large TCP windows, or nil without a limit (R4002).
+func (r *Relay) newWindowBudget() *share.Budget {
+	if !r.cfg.Memory.Limited() {
+		return nil
+	}
+	b := share.NewBudget(r.cfg.Memory.Budget)
+	b.Undivided = r.host.Auth.HasOneFleet
 	return b
 }

@@ -53,18 +53,19 @@ func serverEnd(t *testing.T, client string) int {
 
 // TestProfileInForce: a started relay uses what its profile gives, and what the
 // environment says instead of it. The Go runtime's share is tested in a
-// process of its own, by cmd/sluice.
+// process of its own, by cmd/sluice. Only the operator's own send buffer is
+// fixed. Covers R4000 and R4001.
 func TestProfileInForce(t *testing.T) {
 	t.Parallel()
-	f := func(sendBuffer, maxBody int, env map[string]string) {
+	f := func(level, option, want, maxBody int, env map[string]string) {
 		t.Helper()
 		r := fixture.Start(t, env)
 		s := r.Stream(t, "", relaytest.StreamOptions{})
 		end := serverEnd(t, s.LocalAddr())
-		got, err := syscall.GetsockoptInt(end, syscall.SOL_SOCKET, syscall.SO_SNDBUF)
+		got, err := syscall.GetsockoptInt(end, level, option)
 		_ = syscall.Close(end)
-		if err != nil || got != 2*sendBuffer { // the kernel doubles it (socket(7))
-			t.Errorf("%v: send buffer %d, %v, want twice %d", env, got, err, sendBuffer)
+		if err != nil || got != want {
+			t.Errorf("%v: option %d is %d, %v, want %d", env, option, got, err, want)
 		}
 		for over, status := range map[int]int{0: 100, 1: 413} {
 			head := fmt.Sprintf("POST /events HTTP/1.1\r\nHost: localhost\r\nAEP-Version: 0.1\r\nContent-Type: application/json\r\n"+
@@ -84,6 +85,8 @@ func TestProfileInForce(t *testing.T) {
 		}
 		_ = s.Close()
 	}
-	f(65_536, 4<<20, map[string]string{config.EnvProfile: "edge"})
-	f(32_768, 8, map[string]string{config.EnvProfile: "edge", "SLUICE_SEND_BUFFER": "32768", "AEP_MAX_BODY": "8"})
+	const unsentLimit = 25 // TCP_NOTSENT_LOWAT
+	f(syscall.IPPROTO_TCP, unsentLimit, 32_768, 4<<20, map[string]string{config.EnvProfile: "edge"})
+	// The kernel doubles a send buffer (socket(7)).
+	f(syscall.SOL_SOCKET, syscall.SO_SNDBUF, 2*32_768, 8, map[string]string{config.EnvProfile: "edge", "SLUICE_SEND_BUFFER": "32768", "AEP_MAX_BODY": "8"})
 }

@@ -66,12 +66,12 @@ type sub struct {
 	replay   *replay
 	dropped  int64 // skipped events to report in the next delivery (B60)
 
-	// taken is how many bytes the socket had taken at takenAt, when it last made
-	// progress. stalled is set once it has made none for stallTime, and stays set
-	// until the subscription is sent something.
-	taken   int64
-	takenAt time.Duration
-	stalled bool
+	// progress is Peer.Progress at progressAt, when the peer last took bytes. stalled
+	// is set once it has taken none for stallTime, and stays set until the
+	// subscription is sent something.
+	progress   int64
+	progressAt time.Duration
+	stalled    bool
 
 	lastID     string // the last event sent, or the initial cursor
 	lastNumber int64
@@ -95,7 +95,7 @@ const (
 	// sweepInterval is how often subscriptions that are behind are checked for an
 	// evicted next event (B60).
 	sweepInterval = 250 * time.Millisecond
-	// stallTime is how long a socket must take nothing before best_effort events
+	// stallTime is how long a peer must take nothing before best_effort events
 	// are dropped for it (B60).
 	stallTime = 3 * time.Second
 	// readRetry is the delay before retrying a read when the job pool is full.
@@ -233,16 +233,22 @@ func (f *feed) tick(now time.Time) {
 	}
 }
 
-// checkStall marks a subscription whose socket has stopped taking bytes.
+// checkStall marks a subscription whose peer has stopped taking bytes. It asks the
+// kernel only while the answer can change something.
 func (f *feed) checkStall(s *sub) {
-	if !s.peer.Owes() || s.peer.TakenBytes() != s.taken {
-		f.noteProgress(s)
-	} else if f.now()-s.takenAt >= stallTime {
-		s.stalled = true
+	switch {
+	case !s.peer.Owes():
+		s.progressAt = f.now()
+	case s.stalled:
+	default:
+		if progress := s.peer.Progress(); progress != s.progress {
+			s.progress, s.progressAt = progress, f.now()
+		}
+		s.stalled = f.now()-s.progressAt >= stallTime
 	}
 }
 
-func (f *feed) noteProgress(s *sub) { s.taken, s.takenAt = s.peer.TakenBytes(), f.now() }
+func (f *feed) noteProgress(s *sub) { s.progress, s.progressAt = s.peer.Progress(), f.now() }
 
 // serveReady serves each ready socket once, and reports whether work remains.
 func (f *feed) serveReady(deadline time.Time) (more bool) {

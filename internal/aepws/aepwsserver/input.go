@@ -76,6 +76,7 @@ type input struct {
 	fault        messageFault
 	wrongVersion bool // version is there and not "0.1" (B31)
 	hasHeartbeat bool
+	presumed     bool   // of inPong: none has come, but a transfer may be delaying it
 	closeCode    uint16 // as received
 
 	session    string // empty: the client names none

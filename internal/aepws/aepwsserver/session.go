@@ -108,7 +108,7 @@ func (s *session) stepLive(in *input, do []action) []action {
 	case inRegistered:
 		return s.registered(in, do)
 	case inPong:
-		s.pong()
+		s.pong(in.presumed)
 	case inTick:
 		return s.tick(do)
 	case inPeerClose:

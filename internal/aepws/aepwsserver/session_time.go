@@ -7,11 +7,17 @@ import (
 )
 
 // pong extends the deadline (B37). The timer needs no reset: it fires by the
-// next Ping, which precedes the new deadline.
-func (s *session) pong() {
-	if s.state == stateReady && s.heartbeat > 0 {
-		s.pongBy = s.now + pongIntervals*s.heartbeat
+// next Ping, which precedes the new deadline. A presumed Pong counts from the start
+// of the last interval, since the peer may have died right after that.
+func (s *session) pong(presumed bool) {
+	if s.state != stateReady || s.heartbeat <= 0 {
+		return
 	}
+	heardAt := s.now
+	if presumed {
+		heardAt -= s.heartbeat
+	}
+	s.pongBy = max(s.pongBy, heardAt+pongIntervals*s.heartbeat)
 }
 
 // tick handles expired deadlines and resets the timer. An early or spurious

@@ -201,6 +201,9 @@ func (k *socket) OnTimer() {
 	if k.conn.WasPaused() || k.holding {
 		k.step(&input{kind: inPong}) // the held input may contain one
 	}
+	if k.conn.WasBusy(k.machine.heartbeat) {
+		k.step(&input{kind: inPong, presumed: true})
+	}
 	k.step(&input{kind: inTick})
 }
 

@@ -97,9 +97,11 @@ type Config struct {
 	Drain time.Duration
 	// Loops is the number of event loops; 0 derives it from the cores.
 	Loops int
-	// SendBufferBytes is the kernel's send buffer of a connection that carries
-	// a stream, 16 KiB to 4 MiB.
+	// SendBufferBytes is the fixed send buffer of a stream, 16 KiB to 4 MiB. All
+	// streams get it if OwnSendBuffer says that the operator has set it. Otherwise
+	// only those do whose window the kernel cannot or may not size (R4000, R4001).
 	SendBufferBytes int
+	OwnSendBuffer   bool
 
 	// GCPercent is GOGC: at least 1, or GCOff. MemoryLimitBytes is GOMEMLIMIT: at
 	// least 1, or NoMemoryLimit. The Go runtime has already applied values from

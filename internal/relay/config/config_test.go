@@ -143,7 +143,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 	want := flat{
 		Config: Config{
 			Port: 0, Host: "relay.lan", Origins: []string{"https://dash.example", "http://host:8080"},
-			BufferEvents: 1, MaxSessions: 2, BufferBytes: 6, WantedBufferBytes: 6, OwnBufferBytes: true, OwnSoftLimit: true,
+			BufferEvents: 1, MaxSessions: 2, BufferBytes: 6, WantedBufferBytes: 6, OwnBufferBytes: true, OwnSoftLimit: true, OwnSendBuffer: true,
 			MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
 			AccessFile:    "/run/access",
 			MaxConnsPerIP: 6, Drain: 12 * time.Second,
@@ -425,6 +425,7 @@ func FuzzFromEnv(f *testing.F) {
 		// Where a value came from is not printed.
 		again.Named, again.DataSet = c.Named, c.DataSet
 		again.OwnSoftLimit, again.OwnBufferBytes = c.OwnSoftLimit, c.OwnBufferBytes
+		again.OwnSendBuffer = c.OwnSendBuffer
 		if err == nil {
 			again.Modules[2].(*sync.Module).RegistrationUnset = true
 		}

@@ -40,6 +40,7 @@ func (c *Config) fitMemory(s *settings.Set) {
 	c.WantedBufferBytes = c.BufferBytes
 	c.OwnSoftLimit = s.Explicit(EnvMemoryLimit)
 	c.OwnBufferBytes = s.Explicit(EnvBufferBytes)
+	c.OwnSendBuffer = s.Explicit(envSendBuffer)
 	var soft int64
 	if c.OwnSoftLimit && c.MemoryLimitBytes != NoMemoryLimit {
 		soft = c.MemoryLimitBytes

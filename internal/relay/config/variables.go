@@ -99,7 +99,7 @@ func (c *Config) declare(s *settings.Set) {
 	s.Add("SLUICE_COMPRESS", "auto", settings.Enum(&c.Compress, "auto on off", fanout.CompressAuto, fanout.CompressOn, fanout.CompressOff),
 		"compress events for consumers that accept it: auto (where many get the same events), on or off")
 	s.Add(envSendBuffer, "256KiB", settings.Size(&c.SendBufferBytes, minSendBuffer, maxSendBuffer),
-		"size of the kernel's send buffer for each stream, 16KiB to 4MiB")
+		"fixed send buffer for each stream, 16KiB to 4MiB; unless you set it, the kernel sizes TCP windows")
 	s.Add("SLUICE_LOG_FORMAT", "text", settings.Choice(&c.LogFormat, "text", "json"),
 		"format of the log on stderr: text or json")
 	s.Add("SLUICE_LOG_LEVEL", "info", settings.Enum(&c.LogLevel, "info debug warn error", slog.LevelInfo, slog.LevelDebug, slog.LevelWarn, slog.LevelError),
