@@ -18,7 +18,7 @@ export interface Options {
 	agent?: string;
 	/** A handler for each type of command that this client's sessions accept. */
 	commands?: Record<string, Handler>;
-	/** Gets each outage and each refused event. By default they go to `console.warn`. It may be asynchronous: nothing waits for it, and its failure is logged. */
+	/** Gets each outage, each refused event, and `slowed`. By default they go to `console.warn`. It may be asynchronous: nothing waits for it, and its failure is logged. */
 	onProblem?: (error: SluiceError) => void;
 	/** The most bytes of events that the relay has not confirmed. By default 8 MiB. */
 	maxPending?: number;
@@ -262,6 +262,7 @@ export type ErrorKind =
 	| "rejected" // by the agent
 	| "unanswered" // the command may have been applied
 	| "timeout" // nobody answered the question
+	| "slowed" // only for onProblem: events are being confirmed, but late
 	| "cancelled"; // the question was stopped or withdrawn, or the reply aborted
 
 export class SluiceError extends Error {

@@ -368,6 +368,134 @@ function expiryOf(token) {
 	}
 }
 
+// ---- Proxies (R4100 to R4102)
+
+/** Reports whether a list in the form of NO_PROXY names an address. @param {string} list @param {string} host @param {number} port */
+function isExempt(list, host, port) {
+	const { BlockList, isIP } = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:net");
+	return list.toLowerCase().split(/[\s,]+/).some((item) => {
+		const [, network, bits] = /^(.+)\/(\d+)$/.exec(item) ?? [];
+		const version = isIP(host);
+		if (version > 0 && isIP(network) === version && Number(bits) <= (version === 4 ? 32 : 128)) {
+			const family = version === 4 ? "ipv4" : "ipv6";
+			const subnet = new BlockList();
+			subnet.addSubnet(network, Number(bits), family);
+			return subnet.check(host, family);
+		}
+		const name = item.replace(/^\*?\.|[[\]]/g, "");
+		return item === "*" || [host, `${host}:${port}`].some((own) => name !== "" && `.${own}`.endsWith(`.${name}`));
+	});
+}
+
+/** Returns a URL's host and port as a socket takes them. @param {URL} url */
+const endpointOf = ({ hostname, port, protocol }) => ({ host: hostname.replace(/[[\]]/g, ""), port: Number(port) || (protocol === "https:" ? 443 : 80) });
+
+/** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
+class Detour {
+	#node = /** @type {NodeJS.Process} */ (runtime);
+	#patience = 2000;
+	/** @type {Promise<Json> | undefined} kept until something fails */
+	#choice;
+	/** @type {unknown} */
+	#dispatcher;
+	isUsed = false;
+
+	/** @param {string} address the relay's */
+	static find(address) {
+		if (!runtime || isLoopback(address)) return undefined;
+		const { env } = runtime;
+		const relay = new URL(address);
+		const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
+		const { host, port } = endpointOf(relay);
+		if (!given || isExempt(env.no_proxy || env.NO_PROXY || "", host, port)) return undefined;
+		// Unescaped, these characters would turn a part of the password into the host.
+		const escaped = given.trim().replace(/^(\w+:\/\/)?(.*@)?/, (_, scheme = "http://", login = "") => scheme + login.replace(/[/\\?#]/g, encodeURIComponent));
+		return /^https?:/i.test(escaped) && URL.canParse(escaped) ? new Detour(new URL(escaped), relay) : undefined;
+	}
+
+	/** @param {URL} proxy @param {URL} relay */
+	constructor(proxy, relay) {
+		this.proxy = proxy;
+		this.relay = relay;
+		this.name = `${proxy.hostname}:${endpointOf(proxy).port}`;
+	}
+
+	/** Returns the options that choose the way of a request or a socket. @param {"fetch" | "socket"} use @returns {Promise<Json>} */
+	async route(use) {
+		const isBun = "Bun" in globalThis;
+		this.isUsed ||= isBun && use === "fetch"; // Bun's fetch obeys the variables by itself
+		if (isBun && use === "fetch") return {};
+		this.#choice ??= this.#choose(isBun);
+		return this.#choice;
+	}
+
+	forget() {
+		this.#choice = undefined;
+	}
+
+	/** @param {boolean} isBun */
+	async #choose(isBun) {
+		this.isUsed = false;
+		// Node's dispatcher is an Agent unless the program, or NODE_USE_ENV_PROXY, has chosen a way of its own.
+		void globalThis.Response; // loads it
+		const Agent = /** @type {any} */ (globalThis)[Symbol.for("undici.globalDispatcher.1")]?.constructor;
+		if (!isBun && Agent?.name !== "Agent") {
+			this.isUsed = Agent?.name === "EnvHttpProxyAgent";
+			return {};
+		}
+		if (await this.#opensDirectly()) return {};
+		this.isUsed = true;
+		if (isBun) return { proxy: this.proxy.href };
+		this.#dispatcher ??= new Agent({
+			connect: (/** @type {unknown} */ _, /** @type {Function} */ done) => void this.#tunnel().then((socket) => done(null, socket), (error) => done(error, null)),
+		});
+		return { dispatcher: this.#dispatcher };
+	}
+
+	/** @returns {Promise<boolean>} */
+	#opensDirectly() {
+		const result = deferred();
+		const socket = this.#node.getBuiltinModule("node:net").connect(endpointOf(this.relay));
+		socket.on("connect", () => result.resolve(true)).on("error", () => result.resolve(false));
+		const deadline = new Deadline(this.#patience, () => {
+			this.#patience = Math.min(2 * this.#patience, 8000); // the direct way may only be slow
+			result.resolve(false);
+		});
+		return result.promise.finally(() => deadline.clear()).finally(() => socket.destroy());
+	}
+
+	/** Opens a connection to the relay with CONNECT, for Node. */
+	async #tunnel() {
+		const { proxy, relay } = this;
+		const { unescape } = this.#node.getBuiltinModule("node:querystring");
+		const { host, port } = endpointOf(relay);
+		const path = `${relay.hostname}:${port}`;
+		const login = Buffer.from(`${unescape(proxy.username)}:${unescape(proxy.password)}`).toString("base64");
+		const headers = { Host: path, ...(proxy.username && { "Proxy-Authorization": `Basic ${login}` }) };
+		const serverName = (/** @type {string} */ name) => (this.#node.getBuiltinModule("node:net").isIP(name) ? "" : name);
+		const own = endpointOf(proxy);
+		const { request } = proxy.protocol === "https:" ? this.#node.getBuiltinModule("node:https") : this.#node.getBuiltinModule("node:http");
+		const options = { ...own, servername: serverName(own.host), method: "CONNECT", path, headers, agent: false, timeout: 10_000 };
+		const opened = deferred();
+		const asking = request(options).on("error", opened.reject).on("connect", (...both) => opened.resolve(both));
+		asking.on("timeout", () => asking.destroy(new Error("the proxy does not answer"))).on("socket", (socket) => socket.unref()).end();
+		const [{ statusCode }, socket] = await opened.promise;
+		if (statusCode !== 200) {
+			socket.destroy();
+			throw Object.assign(new Error("no tunnel"), { code: `the proxy answers ${statusCode}` });
+		}
+		socket.setTimeout(0).setNoDelay().ref();
+		if (relay.protocol === "http:") return socket;
+
+		const secured = deferred();
+		const secure = this.#node.getBuiltinModule("node:tls").connect({ socket, host, servername: serverName(host), ALPNProtocols: ["http/1.1"] }, secured.resolve);
+		const deadline = new Deadline(10_000, () => secure.destroy(new Error("the TLS handshake takes too long")));
+		secure.on("error", secured.reject);
+		await secured.promise.finally(() => deadline.clear());
+		return secure;
+	}
+}
+
 // ---- Connections (R2757)
 
 /** A response other than a success. Retry decides whether it is final. */
@@ -405,6 +533,9 @@ const boundedWait = (ms) => Math.min(Math.max(Number(ms) || 0, 0), 30_000);
 /** Returns how long a connection may be silent, or 0 unless the relay has confirmed a heartbeat (R3340). @param {unknown} heartbeat */
 const patienceFor = (heartbeat) => 2.5 * boundedWait(heartbeat);
 
+/** Returns the milliseconds that a message may take while its progress cannot be seen: 64 kbit/s. @param {number} bytes */
+const slowestTime = (bytes) => bytes / 8;
+
 /** A token is refused or unusable. That is final only for a fixed one. */
 class Denial extends Error {
 	/** @param {string} message */
@@ -419,6 +550,8 @@ class Disconnect extends Error {
 	closeCode = 0;
 	/** The client has given up waiting for a pong. */
 	lacksPong = false;
+	/** The client has given up a socket that had worked. A long message may have been under way. */
+	wasSilent = false;
 
 	/** @param {string} message @param {number} wait how long the server has asked the client to stay away */
 	constructor(message, wait = 0) {
@@ -462,8 +595,7 @@ class Relay {
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
 		this.timeout = timeout;
 		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
-		// Bun would send even a request for loopback to HTTP_PROXY, with its token.
-		this.route = isLoopback(this.url) ? { proxy: false } : {};
+		this.detour = Detour.find(this.url);
 		/** @param {api.SluiceError} error */
 		this.report = (error) => void Promise.resolve(error).then(onProblem).catch((failure) => {
 			console.warn(`sluice: onProblem failed for "${error.message}":`, failure);
@@ -484,25 +616,53 @@ class Relay {
 		}
 	}
 
+	/** Returns the options that choose the way to the relay. @param {"fetch" | "socket"} use @returns {Promise<Json>} */
+	async route(use) {
+		// Bun would send even a request for loopback to HTTP_PROXY, with its token.
+		return isLoopback(this.url) ? { proxy: false } : (this.detour?.route(use) ?? {});
+	}
+
+	/** Returns the start of a message about an outage. */
+	unreachable() {
+		return `cannot reach the relay at ${this.url}${this.detour?.isUsed ? ` through the proxy ${this.detour.name}` : ""}`;
+	}
+
 	/** Returns a successful response. @param {string} path @param {string} token @param {AbortSignal} signal */
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
-		const response = await fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...this.route });
-		if (!response.ok) throw new HTTPError(response, await response.text());
+		const fetching = fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...await this.route("fetch") });
+		const response = await within(fetching, 10_000, signal, "the request");
+		if (!response.ok) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
 		return response;
 	}
 
-	/** Returns the text of a short response. @param {string} path @param {string} token @param {AbortSignal} signal */
-	read(path, token, signal) {
-		return withChild(signal, (child) => {
-			const text = this.get(path, token, child).then((response) => response.text());
-			return within(text, 10_000, child, "the request");
+	/**
+	 * Returns the text of a response, for as long as its bytes keep coming (R4096).
+	 * @param {string} path @param {string} token @param {AbortSignal} signal @param {(length: number) => void} [onProgress]
+	 */
+	read(path, token, signal, onProgress) {
+		return withChild(signal, async (child) => {
+			const { body } = await this.get(path, token, child);
+			const reader = body?.getReader();
+			const decoder = new TextDecoder();
+			let text = "";
+			while (reader) {
+				const { value, done } = await within(reader.read(), 10_000, child, "a pause in the response");
+				text += decoder.decode(value, { stream: !done });
+				if (done) break;
+				if (text.length > 64 * MiB) throw new Error("the response is over 64 MiB");
+				onProgress?.(text.length);
+			}
+			return text;
 		});
 	}
 }
 
-/** Opens a WebSocket. After hangUp, it cannot keep the process alive (R3344). @param {Relay} relay @param {string} token */
-function dial(relay, token) {
+/**
+ * Opens a WebSocket. After hangUp, it cannot keep the process alive (R3344). Only Node tells the bytes received.
+ * @param {Relay} relay @param {string} token @param {Json} route @returns {{socket: WebSocket, hangUp: () => void, received?: () => number | undefined}}
+ */
+function dial(relay, token, route) {
 	demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, or Bun");
 	const url = `${relay.url.replace("http", "ws")}/socket`;
 	if (!runtime) {
@@ -514,12 +674,14 @@ function dial(relay, token) {
 	// TCP connection only on a diagnostics channel, where a header tells ours from the others.
 	const id = newID();
 	const headers = { "X-Request-Id": id, ...(token && { Authorization: `Bearer ${token}` }) };
-	const socket = new WebSocket(url, /** @type {any} */ ({ headers, ...relay.route }));
-	let terminate = () => /** @type {any} */ (socket).terminate?.();
+	const socket = new WebSocket(url, /** @type {any} */ ({ headers, ...route }));
+	/** @type {import("node:net").Socket | undefined} */
+	let tcp;
+	const terminate = () => (tcp ? tcp.destroy?.() : /** @type {any} */ (socket).terminate?.());
 	/** @param {any} request */
 	const identify = (request) => {
 		const isShared = request.socket?.alpnProtocol === "h2";
-		if (String(request.headers).includes(id) && !isShared) terminate = () => request.socket?.destroy?.();
+		if (String(request.headers).includes(id) && !isShared) tcp = request.socket;
 	};
 	const requests = runtime.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
 	if (!("terminate" in socket)) requests.subscribe(identify);
@@ -528,7 +690,7 @@ function dial(relay, token) {
 		socket.close(1000);
 		later(1000, terminate).unref?.();
 	};
-	return { socket, hangUp };
+	return { socket, hangUp, received: () => tcp?.bytesRead };
 }
 
 /** One WebSocket. It greets the relay, answers its pings, and notices silence (R3340 to R3342). */
@@ -541,17 +703,35 @@ class Connection {
 	#pings = [];
 	#isOpen = false;
 	#isGreeted = false;
+	#awaitsCommand = false;
+	#received = 0; // bytes
+	#greetedAt = 0;
+	#beatAt = 0;
+	/** In milliseconds, as the hellos have taken. */
+	roundTrip = 0;
 
-	/** @param {Relay} relay @param {string} token @param {"publish" | "control" | "observe"} right @param {number} stretch multiplies the time limits */
-	constructor(relay, token, right, stretch = 1) {
+	/**
+	 * @param {Relay} relay @param {TokenUse} use @param {"publish" | "control" | "observe"} right @param {AbortSignal} signal
+	 * @param {number} stretch multiplies the time limits
+	 */
+	static async open(relay, use, right, signal, stretch = 1) {
+		const route = await relay.route("socket");
+		const token = await relay.token(use, signal);
+		signal.throwIfAborted();
+		return new Connection(relay, token, right, dial(relay, token, route), stretch);
+	}
+
+	/** @param {Relay} relay @param {string} token @param {string} right @param {ReturnType<typeof dial>} link @param {number} stretch */
+	constructor(relay, token, right, link, stretch) {
 		this.relay = relay;
 		this.token = token;
 		this.right = right;
 		this.stretch = stretch;
-		this.link = dial(relay, token);
+		this.link = link;
 		this.#watchdog = new Deadline(this.#patience, () => {
 			const silence = new Disconnect("the connection is silent");
 			silence.lacksPong = this.#pings.includes("caller");
+			silence.wasSilent = this.#isGreeted;
 			this.#end.reject(silence);
 		});
 	}
@@ -582,9 +762,11 @@ class Connection {
 		};
 		const forgetAbort = onAbort(signal, () => this.#end.reject(signal.reason));
 		const forgetWake = onWake(() => this.#check());
+		const meter = setInterval(() => this.#noteBytes(), 500);
 		const result = await this.#end.promise.finally(() => {
 			forgetAbort();
 			forgetWake();
+			clearInterval(meter);
 			this.#watchdog.clear();
 			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
 			hangUp();
@@ -620,8 +802,24 @@ class Connection {
 	}
 
 	#limit() {
+		if (this.#awaitsCommand && this.#received === 0) return slowestTime(MiB);
 		const patience = this.#pings.length > 0 ? Math.min(this.#patience, 10_000) : this.#patience;
-		return Math.min(patience * this.stretch, 60_000);
+		return Math.min(patience * this.stretch, this.right === "observe" ? 600_000 : 60_000);
+	}
+
+	/** A WebSocket shows only whole messages, but a part of one is no silence either (R4095). */
+	#noteBytes(hasMessage = false) {
+		const received = this.link.received?.() ?? 0;
+		const hasGrown = this.#isGreeted && received > this.#received;
+		this.#received = received;
+		if (hasGrown || hasMessage) this.#watchdog.reset(this.#limit());
+	}
+
+	/** A heartbeat that comes on time shows that no long message holds a reader up any more. */
+	#noteHeartbeat() {
+		const intervals = 2.5 * (performance.now() - this.#beatAt) / this.#patience;
+		this.#beatAt = performance.now();
+		if (this.right === "observe" && intervals > 0.5 && intervals < 1.5) this.stretch = 1;
 	}
 
 	/** @param {Json} capabilities */
@@ -630,6 +828,7 @@ class Connection {
 		const role = this.right === "publish" ? "emitter" : "consumer";
 		const experimental = { ...capabilities.experimental, heartbeat_ms: heartbeat };
 		this.#isOpen = true;
+		this.#greetedAt = performance.now();
 		this.send(JSON.stringify({ type: "hello", versions: ["0.1"], role, identity: { agent, instance }, capabilities: { ...capabilities, experimental } }));
 	}
 
@@ -637,9 +836,11 @@ class Connection {
 	#hear(message) {
 		if (!this.#isGreeted) this.#checkHello(message);
 		if (message.type === "ping") this.send(JSON.stringify({ type: "pong", t: message.t }));
+		if (message.type === "ping") this.#noteHeartbeat();
 		if (message.type === "closing") this.#disconnect.wait = boundedWait(message.retry_ms);
 		const waiter = message.type === "pong" ? this.#pings.shift() : undefined;
-		this.#watchdog.reset(this.#limit());
+		this.#awaitsCommand = message.type === "sender"; // its command is the next message
+		this.#noteBytes(true);
 		return waiter !== "check";
 	}
 
@@ -649,6 +850,8 @@ class Connection {
 		const { may, heartbeat_ms: heartbeat } = capabilities?.experimental ?? {};
 		if (Array.isArray(may) && !may.includes(this.right)) throw new Denial(`the token lacks the right "${this.right}"`, "unauthorized");
 		this.#isGreeted = true;
+		this.#beatAt = performance.now();
+		this.roundTrip = this.#beatAt - this.#greetedAt;
 		this.#patience = patienceFor(heartbeat) || 60_000; // an older relay pings every 25 s
 		this.relay.hasAnswered = true;
 	}
@@ -683,6 +886,8 @@ class Retry {
 	denial;
 	/** Of the latest failure, if nothing has succeeded since. */
 	cause = "";
+	/** Multiplies the time limits of a reader's next socket (R4095). */
+	stretch = 1;
 
 	/** @param {Relay} relay @param {(error: SluiceError) => void} [onRevoked] Without it, tokens that are refused for the timeout are final. */
 	constructor(relay, onRevoked) {
@@ -707,6 +912,7 @@ class Retry {
 		signal.throwIfAborted();
 		if (error instanceof SluiceError) throw error;
 		this.cause = describe(error);
+		this.#relay.detour?.forget();
 		const failure = error instanceof HTTPError ? this.#judge(error) : error;
 		if (failure instanceof Denial) this.#noteDenial(failure);
 		else this.denial = undefined;
@@ -727,8 +933,9 @@ class Retry {
 		if (status >= 500 || status === 408 || status === 429) return undefined;
 		if (this.#relay.hasAnswered && !isRelays) return undefined; // a proxy has lost the relay
 		if (status === 401 || status === 403) return new Denial(message, code);
-		if (status < 400) throw new SluiceError("unreachable", `cannot reach the relay at ${this.#relay.url}: ${message}`);
-		throw new SluiceError("refused", message, status === 400 ? "invalid-filter" : code);
+		if (status < 400) throw new SluiceError("unreachable", `${this.#relay.unreachable()}: ${message}`);
+		const isProxys = !isRelays && this.#relay.detour?.isUsed;
+		throw new SluiceError("refused", isProxys ? `${this.#relay.unreachable()}: ${message}` : message, status === 400 ? "invalid-filter" : code);
 	}
 
 	/** @param {Denial} denial */
@@ -755,11 +962,11 @@ class Retry {
 	/** Returns the error for a call that cannot wait any longer. */
 	failure(suffix = "") {
 		if (this.denial) return new SluiceError("unauthorized", this.cause + suffix, this.denial.code);
-		return new SluiceError("unreachable", `cannot reach the relay at ${this.#relay.url}: ${this.cause || "it does not answer"}${suffix}`);
+		return new SluiceError("unreachable", `${this.#relay.unreachable()}: ${this.cause || "it does not answer"}${suffix}`);
 	}
 }
 
-// ---- Publishing (R2754 to R2756)
+// ---- Publishing (R2754 to R2756, R4090 to R4094)
 
 /**
  * @typedef {object} Entry The text of an event or a release, and its place in the queue.
@@ -767,30 +974,103 @@ class Retry {
  * @property {string} type
  * @property {string} text
  * @property {number} size
+ * @property {unknown} session
+ * @property {boolean} goesAhead a person or a command waits for it (R4090)
+ * @property {number} ticket counts the entries in the order in which they were queued
+ * @property {number} queuedAt
  * @property {boolean} [isQueued]
- * @property {boolean} [isUrgent] somebody waits for its confirmation
  * @property {number} [oversized] how often a socket was closed with 1009 while it alone was under way
  * @property {(refusal?: SluiceError) => void} [settled]
  */
 
 /** @param {Json} event @returns {Entry} */
 function entryOf(event, text = stringify(event)) {
-	const { id, type } = event;
+	const { id, type, session } = event;
 	demand(isName(id) && isName(type) && type.includes("."), "an event needs an id, and a type with a dot");
 	demand(!isCommand(type), `${type} is a command: send it with command()`);
 	const size = Math.max(bytesOf(text), 256);
 	demand(size <= MiB, `the event ${type} has ${size} bytes, and the limit is 1 MiB`);
-	return { id, type, text, size };
+	const goesAhead = /^(attention\.(requested|answered|resolved|timeout)|control\.(accepted|rejected))$/.test(type);
+	return { id, type, text, size, session, goesAhead, ticket: 0, queuedAt: 0 };
 }
 
 /** @param {string} session @returns {Entry} */
-function releaseOf(session) {
+function releaseOf(session, goesAhead = false) {
 	const text = JSON.stringify({ type: "release", session });
-	return { id: "", type: "release", text, size: text.length };
+	return { id: "", type: "release", text, size: text.length, session, goesAhead, ticket: 0, queuedAt: 0 };
 }
 
 /** @param {Entry} entry */
 const isEvent = ({ type }) => type !== "release";
+
+/**
+ * Returns entries in the order in which to write them (R4090). One that goes ahead takes its session's earlier entries along.
+ * The fewer bytes those are, the sooner it goes, so that no question waits for the backlog of another.
+ * @param {Entry[]} entries
+ */
+function prioritized(entries) {
+	/** @type {Map<unknown, {bytes: number, before: Entry[]}>} by session */
+	const backlogs = new Map();
+	/** @type {Map<Entry, number>} */
+	const ranks = new Map();
+	/** @type {Entry[]} */
+	const freeReleases = [];
+	let overtaking = 0;
+	for (const entry of entries) {
+		const backlog = backlogs.get(entry.session) ?? { bytes: 0, before: [] };
+		backlogs.set(entry.session, backlog);
+		if (!isEvent(entry) && backlog.bytes === 0) freeReleases.push(entry);
+		backlog.bytes += entry.size;
+		backlog.before.push(entry);
+		if (!entry.goesAhead) continue;
+		overtaking++;
+		for (const each of backlog.before.splice(0)) ranks.set(each, backlog.bytes);
+	}
+	// A session that goes ahead may need the claim that a release frees (R3354).
+	for (const release of freeReleases.slice(0, overtaking)) ranks.set(release, 0);
+	const ahead = [...ranks].sort(([, a], [, b]) => a - b).map(([entry]) => entry);
+	return ahead.concat(entries.filter((entry) => !ranks.has(entry)));
+}
+
+const firstWindowBytes = 16 << 10;
+
+/**
+ * Bounds the bytes in flight by what a connection has lately confirmed in a second and a round trip (R4091).
+ * Older confirmations fade. While the link has room, each round trip nearly doubles the window.
+ */
+class SendWindow {
+	bytes = firstWindowBytes;
+	#span;
+	#updatedAt = performance.now();
+
+	/** @param {number} roundTrip */
+	constructor(roundTrip) {
+		this.#span = 1000 + Math.min(roundTrip, 2000);
+	}
+
+	#fade() {
+		const now = performance.now();
+		this.bytes *= Math.exp((this.#updatedAt - now) / this.#span);
+		this.#updatedAt = now;
+	}
+
+	/** @param {number} bytes @param {number} sentAt */
+	confirm(bytes, sentAt) {
+		// The bytes count as spread over the time that they took, or one large event would open the window for many seconds.
+		const spans = Math.max(performance.now() - Math.max(sentAt, this.#updatedAt), 1) / this.#span;
+		this.#fade();
+		this.bytes += bytes * (1 - Math.exp(-spans)) / spans;
+	}
+
+	/** A client without a backlog has confirmed little because it had little to send. */
+	refill() {
+		this.#fade();
+		this.bytes = Math.max(this.bytes, firstWindowBytes);
+	}
+}
+
+/** The relay holds a socket's input behind more than eight unanswered pings, and a check needs one. */
+const maxFlights = 7;
 
 /** The refusals that one flush fails with. */
 class Refusals {
@@ -810,14 +1090,18 @@ class Refusals {
 	}
 }
 
-/** @typedef {{last: Entry, refusals?: Refusals, done: ReturnType<typeof deferred>, deadline: Deadline}} Flush A call that waits. */
+/** @typedef {{last: number, refusals?: Refusals, done: ReturnType<typeof deferred>}} Flush A call that waits for the tickets up to last. */
 
 /** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a flight. */
 class Outbox {
-	/** @type {Entry[]} */
+	/** @type {Entry[]} in the order of writing */
 	queue = [];
 	#bytes = 0;
-	#batch = 8;
+	#tickets = 0;
+	#hurried = 0; // somebody waits for the tickets up to this one
+	#isSorted = true;
+	#progressAt = 0; // when an entry was last settled
+	#slowedAt = -Infinity; // when that was last reported
 	#limitedUntil = 0;
 	/** @type {Entry | undefined} the last that was under way at a close with 1009 */
 	#lastSuspect;
@@ -836,8 +1120,14 @@ class Outbox {
 	#connection;
 	#written = 0; // entries at the start of the queue
 	#unpinged = 0; // the last of those
-	/** @type {{count: number, at: number}[]} count is 0 for a flight that will be sent again */
+	#writtenBytes = 0;
+	#unpingedBytes = 0;
+	/** @type {{count: number, bytes: number, at: number}[]} count is 0 for a flight that will be sent again */
 	#flights = [];
+	#owesPing = false;
+	#window = new SendWindow(0);
+	#attachedAt = 0;
+	#namedLimit = "";
 	/** @type {Map<string, Json>} the error frames since the last pong, by cause */
 	#errors = new Map();
 	/** @type {Timer} */
@@ -865,8 +1155,7 @@ class Outbox {
 
 	/** Waits until the queued events are settled. Their refusals are left to the next flush. */
 	async drain() {
-		const last = this.queue.at(-1);
-		if (last) await this.#waitFor(last);
+		if (this.queue.length > 0) await this.#waitFor(this.#tickets);
 	}
 
 	/** @param {{size: number, type: string}} entry */
@@ -881,8 +1170,12 @@ class Outbox {
 
 	/** @param {Entry} entry */
 	add(entry) {
+		if (this.queue.length === 0) this.#window.refill();
 		entry.isQueued = true;
+		entry.ticket = ++this.#tickets;
+		entry.queuedAt = performance.now();
 		this.#bytes += entry.size;
+		this.#isSorted &&= !entry.goesAhead;
 		this.queue.push(entry);
 		this.#write();
 	}
@@ -894,7 +1187,10 @@ class Outbox {
 			this.#bytes += entry.size;
 		}
 		this.queue = again.concat(this.queue);
+		this.#isSorted = false;
 		this.#connection = connection;
+		this.#window = new SendWindow(connection.roundTrip);
+		this.#attachedAt = performance.now();
 		this.retry.denial = undefined;
 		if (this.queue.length === 0) this.#ping(); // only a pong ends the outage
 		this.#write();
@@ -908,10 +1204,19 @@ class Outbox {
 		clearTimeout(this.#pause);
 		this.#pause = undefined;
 		this.#connection = undefined;
-		this.#written = 0;
-		this.#unpinged = 0;
+		this.#rewind();
 		this.#flights = [];
+		this.#namedLimit = "";
 		this.#errors.clear();
+	}
+
+	#rewind() {
+		this.#written = 0;
+		this.#writtenBytes = 0;
+		this.#unpinged = 0;
+		this.#unpingedBytes = 0;
+		this.#owesPing = false;
+		this.#isSorted = false;
 	}
 
 	/** A proxy does not say which message was too large, so those under way are sent again one by one. */
@@ -929,27 +1234,49 @@ class Outbox {
 		if (!this.#connection || this.#pause) return;
 		// After a temporary refusal, only a single event under way keeps the order (R2421).
 		const isLimited = performance.now() < this.#limitedUntil || this.#lastSuspect?.isQueued;
-		while (this.#written < this.queue.length && this.#flights.length < (isLimited ? 1 : 4)) {
+		const hasRoom = () => (isLimited ? this.#flights.length + this.#unpinged === 0 : this.#writtenBytes === 0 || this.#writtenBytes < this.#window.bytes);
+		const flightBytes = Math.min(this.#window.bytes / (maxFlights - 1), MiB / 2);
+		while (this.#written < this.queue.length && hasRoom()) {
+			this.#sort();
 			const entry = this.queue[this.#written];
+			// A large event must not hold up the confirmation of those before it.
+			if (entry.size > flightBytes) this.#endFlight();
 			if (isEvent(entry) || this.canRelease) this.#connection.send(entry.text);
 			this.#written++;
+			this.#writtenBytes += entry.size;
 			this.#unpinged++;
-			if (isLimited || entry.isUrgent || this.#unpinged >= this.#batch) this.#ping();
-			else if (this.#unpinged === 1) this.#lazyPing = later(100, () => this.#ping());
+			this.#unpingedBytes += entry.size;
+			this.#owesPing ||= isLimited || entry.type === "attention.requested" || entry.ticket <= this.#hurried;
+			if (this.#unpingedBytes >= flightBytes) this.#endFlight();
+			else if (this.#unpinged === 1) this.#lazyPing = later(100, () => this.#endFlight());
 		}
+		if (this.#owesPing || this.#written < this.queue.length) this.#endFlight();
+	}
+
+	#sort() {
+		if (this.#isSorted) return;
+		this.#isSorted = true;
+		if (this.#written < this.queue.length - 1) this.queue = this.queue.concat(prioritized(this.queue.splice(this.#written)));
+	}
+
+	/** Sends the ping for what is written, now or after the next pong. */
+	#endFlight() {
+		this.#owesPing = this.#unpinged > 0;
+		if (this.#owesPing && this.#flights.length < maxFlights) this.#ping();
 	}
 
 	#ping() {
 		clearTimeout(this.#lazyPing);
 		this.#connection?.ping();
-		this.#flights.push({ count: this.#unpinged, at: performance.now() });
+		this.#flights.push({ count: this.#unpinged, bytes: this.#unpingedBytes, at: performance.now() });
 		this.#unpinged = 0;
+		this.#unpingedBytes = 0;
+		this.#owesPing = false;
 	}
 
 	#hurry() {
-		const last = this.queue.at(-1);
-		if (last) last.isUrgent = true;
-		if (this.#unpinged > 0) this.#ping();
+		this.#hurried = this.#tickets;
+		this.#endFlight();
 	}
 
 	/** @param {Json} frame */
@@ -960,13 +1287,14 @@ class Outbox {
 		else this.relay.report(new SluiceError(code === "unauthorized" ? code : "refused", `the relay says: ${detail}`, code));
 	}
 
-	notePong() {
-		const { count, at } = this.#flights.shift() ?? { count: 0, at: performance.now() };
+	/** @param {Json} frame */
+	notePong({ slowed }) {
+		const { count, bytes, at } = this.#flights.shift() ?? { count: 0, bytes: 0, at: performance.now() };
 		const errors = this.#errors;
 		this.#errors = new Map();
-		// A rate limit delays the pong, and a flight must not outlast the watchdog (R2422).
-		if (performance.now() - at > 2000) this.#batch = Math.ceil(this.#batch / 2);
-		else if (count >= this.#batch) this.#batch = Math.min(2 * this.#batch, 1024);
+		if (isName(slowed)) this.#namedLimit = slowed.slice(0, 500);
+		this.#window.confirm(bytes, at);
+		if (this.#written === this.queue.length) this.#window.refill();
 
 		const postponed = this.queue.slice(0, count).findIndex(({ id }) => isTemporary(errors.get(id) ?? {}));
 		this.#settle(postponed < 0 ? count : postponed, errors);
@@ -974,26 +1302,44 @@ class Outbox {
 		if (this.queue.length === 0) {
 			this.retry.succeeded();
 			this.stretch = 1;
+			this.#namedLimit = "";
 			this.#connection?.endStretch();
 		}
+		if (this.#owesPing) this.#endFlight();
 		this.#write();
+	}
+
+	/** Tells the program that its events get through, but late (R4094). An outage has its own report. @param {Entry} entry just settled */
+	#noteWait(entry) {
+		const now = this.#progressAt;
+		const waited = now - Math.max(entry.queuedAt, this.#attachedAt);
+		if (waited <= 5000 || now - this.#slowedAt < 60_000) return;
+		this.#slowedAt = now;
+		const cause = this.#namedLimit || "the link or the relay takes them more slowly than they come";
+		this.relay.report(new SluiceError("slowed", `events wait ${Math.round(waited / 1000)} s for the relay's confirmation: ${cause}`));
 	}
 
 	/** Removes the first entries, as confirmed or refused. @param {number} count @param {Map<string, Json>} errors by ID */
 	#settle(count, errors) {
 		if (count === 0) return;
 		this.#written -= count;
+		this.#progressAt = performance.now();
 		this.retry.succeeded();
 		for (const entry of this.queue.splice(0, count)) {
 			const error = errors.get(entry.id);
-			const refusal = error && this.#refuse(`the event ${entry.type} (${entry.id})`, error);
+			const refusal = error && this.#refuse(`the event ${entry.type} (${entry.id})`, error, entry);
 			entry.isQueued = false;
 			this.#bytes -= entry.size;
+			this.#writtenBytes -= entry.size;
+			if (!refusal) this.#noteWait(entry);
 			entry.settled?.(refusal);
 		}
-		for (const { last, done, deadline } of this.#flushes) {
-			if (last.isQueued) deadline.reset(this.relay.timeout);
-			else done.resolve();
+		if (this.#flushes.size === 0) return;
+		const oldest = this.queue.reduce((least, { ticket }) => Math.min(least, ticket), Infinity);
+		for (const flush of this.#flushes) {
+			if (flush.last >= oldest) continue;
+			this.#flushes.delete(flush);
+			flush.done.resolve();
 		}
 	}
 
@@ -1001,7 +1347,8 @@ class Outbox {
 	#goBack(cause) {
 		if (this.#unpinged > 0) this.#ping();
 		for (const flight of this.#flights) flight.count = 0;
-		this.#written = 0;
+		this.#rewind();
+		this.#namedLimit = cause;
 		this.#limitedUntil = performance.now() + 60_000;
 		this.retry.cause = cause;
 		this.#pause = later(this.retry.nextDelay(), () => {
@@ -1010,11 +1357,10 @@ class Outbox {
 		});
 	}
 
-	/** @param {string} what @param {Json} frame */
-	#refuse(what, { code, detail = code }) {
+	/** @param {string} what @param {Json} frame @param {Entry | undefined} entry by default the first that it can be */
+	#refuse(what, { code, detail = code }, entry = this.queue[0]) {
 		const refusal = new SluiceError("refused", `the relay refuses ${what}: ${detail}`, code);
-		// Entries settle in order, so a flush whose last one is still queued waits for this one.
-		const waiting = [...this.#flushes].filter(({ last, refusals }) => last.isQueued && refusals);
+		const waiting = [...this.#flushes].filter(({ last, refusals }) => refusals && last >= (entry?.ticket ?? Infinity));
 		for (const { refusals } of waiting) refusals?.add(refusal);
 		if (waiting.length === 0) this.#unheard.add(refusal);
 		this.relay.report(refusal);
@@ -1027,20 +1373,40 @@ class Outbox {
 		return this.#flushes.size > 0;
 	}
 
-	/** @param {Entry | undefined} last the entry to wait for */
-	async flush(last) {
+	/** @param {(entry: Entry) => boolean} [counts] chooses the entries to wait for, with all that were queued before them */
+	async flush(counts = () => true) {
 		if (this.failure) throw this.failure;
 		const refusals = this.#unheard;
 		this.#unheard = new Refusals();
-		if (last) await this.#waitFor(last, refusals);
+		const last = this.queue.reduce((most, entry) => (counts(entry) ? Math.max(most, entry.ticket) : most), 0);
+		if (last > 0) await this.#waitFor(last, refusals);
 		refusals.throwIfAny();
 	}
 
-	/** @param {Entry} last @param {Refusals} [refusals] */
+	/**
+	 * Runs giveUp once nothing has been confirmed for the timeout (R4092). No WebSocket shows how much of a message has arrived,
+	 * so the oldest flight of a live connection also gets the time that the slowest link would need.
+	 * @param {() => void} giveUp @param {() => void} [meanwhile] runs about once a second while the wait outlasts the timeout
+	 */
+	whenStalled(giveUp, meanwhile) {
+		const startedAt = performance.now();
+		const deadline = new Deadline(this.relay.timeout, () => {
+			const [flight] = this.#flights;
+			const quietFrom = Math.max(startedAt, this.#progressAt);
+			const flightFrom = Math.min(Math.max(flight?.at ?? 0, this.#progressAt), quietFrom + this.relay.timeout);
+			const left = Math.max(quietFrom + this.relay.timeout, flightFrom + slowestTime(flight?.bytes ?? 0)) - performance.now();
+			if (left <= 0) return giveUp();
+			deadline.reset(Math.min(left, 1000));
+			meanwhile?.();
+		});
+		return deadline;
+	}
+
+	/** @param {number} last a ticket @param {Refusals} [refusals] */
 	async #waitFor(last, refusals) {
 		const done = deferred();
-		const giveUp = () => done.reject(this.retry.failure(`; ${this.queue.filter(isEvent).length} events are not confirmed`));
-		const flush = { last, refusals, done, deadline: new Deadline(this.relay.timeout, giveUp) };
+		const deadline = this.whenStalled(() => done.reject(this.retry.failure(`; ${this.queue.filter(isEvent).length} events are not confirmed`)));
+		const flush = { last, refusals, done };
 		this.#flushes.add(flush);
 		this.#hurry();
 		try {
@@ -1049,7 +1415,7 @@ class Outbox {
 			if (refusals) this.#unheard.add(refusals.first, refusals.count);
 			throw error;
 		} finally {
-			flush.deadline.clear();
+			deadline.clear();
 			this.#flushes.delete(flush);
 		}
 	}
@@ -1177,7 +1543,6 @@ class Session {
 		if (!borrowed && this.epoch === undefined) sessions.number(this);
 		const entry = this.#draft("attention.requested", question.data, { ...question.origin, severity: "notice", capture: question.capture }, borrowed);
 		this.publisher.admit(entry);
-		entry.isUrgent = true;
 		sessions.reopen(this);
 		return question.open(this.#commit(entry, borrowed), options.signal);
 	}
@@ -1357,7 +1722,7 @@ class Sessions {
 		}
 		this.publisher.add(entry);
 		// A late event claims again. Only a successor that has published may keep that claim.
-		if (!this.get(session.name)?.hasClaim) this.publisher.add(releaseOf(session.name));
+		if (!this.get(session.name)?.hasClaim) this.publisher.add(releaseOf(session.name, entry.goesAhead));
 	}
 
 	/** @param {Entry} entry an event that another emitter has numbered @param {Json} event */
@@ -1466,12 +1831,15 @@ class Question {
 
 	/** @param {Entry} entry the queued question @param {AbortSignal} [signal] */
 	open(entry, signal) {
-		const { outbox, relay, sessions } = this.session.publisher;
+		const { outbox, sessions } = this.session.publisher;
 		this.entry = entry;
 		this.session.questions.set(entry.id, this);
 		sessions.file(this.session);
-		// A question that nobody could see does not time out.
-		this.#confirmation = new Deadline(relay.timeout, () => this.dismiss(outbox.retry.failure("; the question was withdrawn")));
+		// A question does not time out in an outage, where nobody could see it. Behind its session's backlog it does.
+		this.#confirmation = outbox.whenStalled(() => this.dismiss(outbox.retry.failure("; the question was withdrawn")), () => {
+			const hasExpired = performance.now() - this.#askedAt >= this.timeout;
+			if (hasExpired && outbox.retry.cause === "") this.#expire();
+		});
 		let isListed = false; // then it needs an outcome, also if a later copy is refused
 		entry.settled = (refusal) => {
 			this.#confirmation?.clear();
@@ -1828,13 +2196,12 @@ class Publisher {
 
 	/** @param {AbortSignal} signal */
 	async #connect(signal) {
-		const token = await this.relay.token("adapter_token", signal);
+		const connection = await Connection.open(this.relay, "adapter_token", "publish", signal, this.outbox.stretch);
 		const accepts = [...new Set([respondType, cancelType, ...this.handlers.keys()])];
 		const capabilities = { control: { accepts }, experimental: { senders: true, sessions: this.sessions.claims() } };
-		const connection = new Connection(this.relay, token, "publish", this.outbox.stretch);
 		await connection.converse(capabilities, signal, (message, text) => {
 			if (message.type === "hello") this.#resume(connection, message.capabilities?.experimental ?? {}, signal);
-			if (message.type === "pong") this.outbox.notePong();
+			if (message.type === "pong") this.outbox.notePong(message);
 			if (message.type === "error") this.outbox.noteError(message);
 			if (message.type?.includes(".")) this.#receive(message, text);
 			this.#previous = message;
@@ -1947,7 +2314,7 @@ class Publisher {
 		for (const session of this.sessions.allOpen()) session.withdraw("the client is closed");
 		await sleep(0); // a handler that has told its program to end is acknowledged first
 		try {
-			await this.outbox.flush(this.outbox.queue.findLast(isEvent)); // the end of the socket releases too
+			await this.outbox.flush(isEvent); // the end of the socket releases too
 		} finally {
 			this.#link?.abort(new SluiceError("usage", "the client is closed"));
 		}
@@ -2002,7 +2369,7 @@ class Order {
 			if (question?.data) event.data = await retry.run(signal, () => bindAnswer(relay, event.data, question, signal));
 			const text = JSON.stringify(event);
 			return await retry.run(signal, async () => {
-				const connection = new Connection(relay, await relay.token("token", signal), "control");
+				const connection = await Connection.open(relay, "token", "control", signal);
 				return connection.converse({}, signal, (message) => this.#receive(message, connection, text)).finally(() => clearTimeout(this.#timer));
 			});
 		} catch (error) {
@@ -2129,8 +2496,7 @@ async function* streamOf(relay, subscription, retry, signal) {
 	onAbort(request.signal, forgetWake); // a caller that has stopped asking never reaches the finally
 	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
 	try {
-		const opening = relay.get(`/stream?${query}`, await relay.token("token", signal), request.signal, "text/event-stream");
-		const response = await within(opening, 10_000, signal, "opening the stream");
+		const response = await relay.get(`/stream?${query}`, await relay.token("token", signal), request.signal, "text/event-stream");
 		const { headers } = response;
 		if (!headers.get("Content-Type")?.startsWith("text/event-stream")) throw new Error("the server answers with a page that is not the relay's");
 		const lacksFleets = query.has("show_fleet") && headers.get("Sluice-Show-Fleet") !== "1";
@@ -2227,7 +2593,7 @@ class Inbox {
  * @param {Relay} relay @param {Json} subscription @param {Retry} retry @param {AbortSignal} signal
  */
 async function* socketOf(relay, subscription, retry, signal) {
-	const connection = new Connection(relay, await relay.token("token", signal), "observe");
+	const connection = await Connection.open(relay, "token", "observe", signal, retry.stretch);
 	const inbox = new Inbox(connection, subscription);
 	const conversation = connection.converse({}, signal, (message, text) => inbox.receive(message, text));
 	const ending = conversation.catch((error) => error).finally(() => inbox.end());
@@ -2236,6 +2602,7 @@ async function* socketOf(relay, subscription, retry, signal) {
 		yield block;
 	}
 	const why = await ending;
+	retry.stretch = Math.min(connection.stretch * (why instanceof Disconnect && why.wasSilent ? 2 : 1), 256);
 	if (why instanceof Disconnect && inbox.isClosing) await retry.pause(why.wait, signal);
 	else if (why !== "full") throw why;
 }
@@ -2394,8 +2761,13 @@ function readSessions(relay, query, call) {
 	const { signal } = call;
 	const retry = new Retry(relay);
 	const deadline = new Deadline(relay.timeout, () => call.abort(retry.failure()));
+	let furthest = 0; // what a retry reads again is no progress
+	const noteProgress = (/** @type {number} */ length) => {
+		if (length > furthest) deadline.reset(relay.timeout);
+		furthest = Math.max(furthest, length);
+	};
 	return retry.run(signal, async () => {
-		const text = await relay.read(`/sessions?${query}`, await relay.token("token", signal), signal);
+		const text = await relay.read(`/sessions?${query}`, await relay.token("token", signal), signal, noteProgress);
 		const page = parse(text);
 		if (!Array.isArray(page?.sessions) || !isName(page.cursor)) throw new Error("the server answers with a page that is not the relay's");
 		relay.hasAnswered = true;
@@ -2443,7 +2815,7 @@ export function connect(options = {}) {
 		async flush() {
 			checkOpen();
 			publisher.sendAllWaitingText();
-			await publisher.outbox.flush(publisher.outbox.queue.at(-1));
+			await publisher.outbox.flush();
 		},
 		async command(session, type, data, commandOptions = {}) {
 			checkOpen();

@@ -47,3 +47,8 @@ func TestAClientKeepsAsManySessionsAsItCanClaim(t *testing.T) {
 func TestRepliesAtTheirLimits(t *testing.T) {
 	runNode(t, "testdata/replies.mjs")
 }
+
+// Covers R4090, R4091, R4092, R4094.
+func TestTheWindowOnASimulatedClock(t *testing.T) {
+	runNode(t, "testdata/window.mjs")
+}

@@ -34,6 +34,9 @@
 // {"handled":...} when its handler starts. The handler obeys the command's data: it
 // waits for sleep, fails with the message fail, or emits an event of the type emit.
 //
+// Three kinds of path can stand between a client and its relay: a gateway has faults, a
+// link is slow or far, and a proxy takes CONNECT.
+//
 // Thread rule: a test's team and drivers belong to its goroutine.
 //
 // Specification: docs/protocols/clients.md.

@@ -58,7 +58,7 @@ func (s *setup) initialize() error {
 		return err
 	}
 	ca := testcert.NewCA()
-	ca.Issue(time.Now().AddDate(0, 1, 0), "127.0.0.1").Write(s.root)
+	ca.Issue(time.Now().AddDate(0, 1, 0), "127.0.0.1", elsewhere).Write(s.root)
 	if err := os.WriteFile(s.caFile, ca.PEM, 0o600); err != nil {
 		return err
 	}

@@ -1,0 +1,119 @@
+// The order and the amount of what a publisher writes, against a relay that answers only when told to.
+
+import assert from "node:assert/strict";
+import { setImmediate as turn } from "node:timers/promises";
+import { connect } from "../client.mjs";
+
+/** @type {HeldSocket} */
+let socket;
+
+class HeldSocket {
+	onopen = () => {};
+	/** @type {((message: {data: string}) => void) | undefined} */
+	onmessage;
+	/** @type {any[]} the events and releases */
+	sent = [];
+	/** @type {number[]} for each unanswered ping, how many were sent before it */
+	pings = [];
+	confirmed = 0;
+
+	constructor() {
+		socket = this;
+		queueMicrotask(() => setImmediate(() => this.onopen()));
+	}
+
+	/** @param {string} text */
+	send(text) {
+		const message = JSON.parse(text);
+		if (message.type === "hello") queueMicrotask(() => this.say({ type: "hello", capabilities: { experimental: { may: ["publish"], release: true } } }));
+		else if (message.type === "ping") this.pings.push(this.sent.length);
+		else this.sent.push(message);
+		assert.ok(this.pings.length < 8);
+	}
+
+	/** @param {object} frame */
+	say(frame) {
+		this.onmessage?.({ data: JSON.stringify(frame) });
+	}
+
+	pong() {
+		this.confirmed = this.pings.shift() ?? assert.fail("no ping waits");
+		this.say({ type: "pong" });
+	}
+
+	close() {}
+}
+
+Object.assign(globalThis, { WebSocket: HeldSocket });
+let now = 0;
+performance.now = () => now;
+
+const kB = { text: "x".repeat(750) }; // with its envelope
+
+/** Returns a client whose first window is full of a backlog. @param {import("../client.mjs").Options} [options] */
+async function backlogged(options, count = 500) {
+	const client = connect({ url: "http://127.0.0.1:1", token: "t", ...options });
+	client.session("idle").emit("session.started");
+	for (let i = 0; i < count; i++) client.session("bulk").emit("x.acme.step.logged", kB);
+	await turn();
+	await turn();
+	return client;
+}
+
+/** @param {import("../client.mjs").Client} client */
+async function finish(client) {
+	let isClosed = false;
+	void client.close().then(() => (isClosed = true));
+	while (!isClosed) {
+		if (socket.pings.length > 0) socket.pong();
+		await turn();
+	}
+}
+
+{ // The shorter backlog goes first, behind a release that frees a claim. A flush waits for what was passed.
+	const client = await backlogged();
+	const first = socket.sent.length;
+	assert.ok(first >= 12 && first <= 20, `${first} events at first`);
+	client.session("idle").release();
+	for (let i = 0; i < 2; i++) client.session("long").emit("progress.status");
+	for (const name of ["long", "short"]) client.session(name).ask("Deploy?").catch(() => {});
+	let isFlushed = false;
+	void client.flush().then(() => (isFlushed = true));
+	while (socket.confirmed < first + 6) socket.pong();
+	const order = socket.sent.slice(first, first + 6).map(({ session, type }) => `${session} ${type}`);
+	assert.deepEqual(order, [
+		"idle release", "short attention.requested", "long progress.status", "long progress.status", "long attention.requested", "bulk x.acme.step.logged",
+	]);
+	await turn();
+	assert.ok(!isFlushed);
+	await finish(client);
+	assert.ok(isFlushed);
+}
+
+// The window settles near one second's worth, below its first size too.
+for (const perSecond of [2, 60]) {
+	/** @type {number[]} */
+	const reports = [];
+	const client = await backlogged({ onProblem: () => reports.push(now) }, 100 * perSecond + 100);
+	const start = now;
+	while (now - start < 90_000) {
+		now += 1000 * (socket.pings[0] - socket.confirmed) / perSecond;
+		socket.pong();
+		await turn();
+	}
+	const seconds = (socket.sent.length - socket.confirmed) / perSecond;
+	assert.ok(seconds >= 0.5 && seconds <= 2, `${seconds} s are in flight at ${perSecond} a second`);
+	assert.equal(reports.length, 2);
+	assert.ok(reports[0] - start > 5000 && reports[1] - reports[0] >= 60_000);
+	await finish(client);
+}
+
+{ // A question behind its own session's backlog still expires.
+	const client = await backlogged({ timeout: 1, onProblem() {} });
+	const asking = client.session("bulk").ask("Deploy?", { timeout: 1000 });
+	now += 2000;
+	socket.pong();
+	await assert.rejects(asking, { kind: "timeout" });
+	await finish(client);
+}
+console.log("passed");
