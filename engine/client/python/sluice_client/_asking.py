@@ -5,9 +5,9 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from ._backlog import Entry
 from ._errors import SluiceError
 from ._events import Event, encode, string
-from ._outbox import Entry
 from ._question import Answer, Question
 from ._waiting import Signal
 
@@ -38,12 +38,18 @@ class Asking:
 
     async def wait(self, timeout: float) -> Answer:
         outbox = self._sessions.outbox
+        expires_at = self._asked_at + timeout
+
+        def is_past_the_queue() -> bool:
+            # Behind a backlog that advances, a question expires. In an outage it does not.
+            has_expired = outbox.progress.at >= expires_at
+            return has_expired or self._outcome is not None or not self._entry.queued
+
         try:
-            # A question that nobody could see does not time out.
-            if not await outbox.until(self._is_settled, self._asked_at):
+            if not await outbox.until(is_past_the_queue, self._asked_at):
                 self.dismiss(outbox.outage())
             if self._outcome is None:
-                await self._closed.wait(self._asked_at + timeout - time.monotonic())
+                await self._closed.wait(expires_at - time.monotonic())
         except BaseException:
             self.dismiss(SluiceError("cancelled", "the question was withdrawn"))
             raise
@@ -100,9 +106,6 @@ class Asking:
             del self._sessions.asking[self.session.name]
         self._sessions.outbox.let_go(self._entry)
         self._closed.notify()
-
-    def _is_settled(self) -> bool:
-        return self._outcome is not None or not self._entry.queued
 
     def _age_ms(self) -> int:
         return round((time.monotonic() - self._asked_at) * 1000)

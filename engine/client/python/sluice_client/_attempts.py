@@ -113,5 +113,7 @@ class Attempts:
         return error
 
     def _unreachable(self, cause: str) -> SluiceError:
-        message = f"cannot reach the relay at {self._relay.access.url}: {cause}"
+        proxy = self._relay.dialer.through
+        way = f" through {proxy}" if proxy else ""
+        message = f"cannot reach the relay at {self._relay.access.url}{way}: {cause}"
         return SluiceError("unreachable", message)

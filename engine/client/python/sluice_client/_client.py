@@ -2,17 +2,27 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncGenerator, Callable, Mapping
 from datetime import datetime
 from typing import Any, final
 
 from ._access import Access, Token
 from ._attributes import Attributes, check_attributes
+from ._backlog import URGENT_TYPES
 from ._command import Delivery
 from ._errors import Reporter, SluiceError, require
-from ._events import Event, decode, encode, is_command, new_event, new_id, source_of
+from ._events import (
+    Event,
+    decode,
+    encode,
+    is_command,
+    new_event,
+    new_id,
+    source_of,
+    string,
+)
 from ._follow import Follower, Item
+from ._home import Home
 from ._inbox import Handler, Inbox
 from ._listing import SessionList, list_sessions
 from ._outbox import Outbox
@@ -46,6 +56,9 @@ def connect(
     call waits for; by default they are logged. It may be a coroutine function,
     which runs as a task that the client does not wait for.
 
+    If no direct connection opens, the client uses HTTPS_PROXY or HTTP_PROXY, except
+    for loopback and for the hosts in NO_PROXY.
+
     max_pending bounds the bytes that the relay has not confirmed. A call fails after
     timeout seconds without progress. The relay sends a sign of life every heartbeat
     seconds, from 1 to 25, and the client reconnects after missing two.
@@ -64,16 +77,20 @@ def connect(
 
 @final
 class Client:
-    """A link to a relay, for one event loop. Get it from connect, and close it."""
+    """A link to a relay. Get it from connect, and close it.
+
+    It publishes on one event loop at a time, and goes on in a later asyncio.run. Once
+    it has published, a child of fork must connect again to publish.
+    """
 
     def __init__(
         self, relay: Relay, commands: Mapping[str, Handler], max_pending: int
     ) -> None:
         self._relay = relay
-        self._outbox = Outbox(relay, max_pending, self._start_publishing)
+        self._home = Home(self._publish, self._change_loop)
+        self._outbox = Outbox(relay, max_pending, self._home)
         self._sessions = Sessions(relay, self._outbox)
         self._inbox = Inbox(self._sessions, commands)
-        self._publisher: asyncio.Task[None] | None = None
 
     async def __aenter__(self) -> Client:
         return self
@@ -133,7 +150,8 @@ class Client:
         id = members.get("id")
         require(isinstance(id, str) and id, "an event is a JSON object with an id")
         check_type(members.get("type"))
-        await self._outbox.make_room(len(text))
+        is_urgent = members["type"] in URGENT_TYPES
+        await self._outbox.make_room(string(members, "session"), len(text), is_urgent)
         self._sessions.add_finished(members, text)
 
     async def flush(self) -> None:
@@ -143,6 +161,7 @@ class Client:
         raised. If the relay is unreachable, the events stay queued.
         """
         self._relay.require_open()
+        self._home.enter()
         self._sessions.writers.send_all_text()
         await self._outbox.flush()
 
@@ -215,6 +234,10 @@ class Client:
         sessions = self._sessions
         if sessions.is_closing:
             return
+        if self._home.is_inherited():  # its queue and its sockets are the parent's
+            self._relay.closed = True
+            return
+        self._home.enter()
         sessions.is_closing = True
         try:
             sessions.withdraw_all(SluiceError("cancelled", "the client is closing"))
@@ -227,22 +250,22 @@ class Client:
                 await self._outbox.flush(patience)
         finally:
             self._outbox.fail(SluiceError("usage", "the client is closed"))
-            if self._publisher:
-                self._publisher.cancel()
+            self._home.cancel()
             await self._relay.close()
-            if self._publisher:
-                await asyncio.wait([self._publisher])
+            await self._home.join()
 
-    def _start_publishing(self) -> None:
-        if self._publisher is None:
-            work = publish(
-                self._relay,
-                self._outbox,
-                self._capabilities,
-                self._inbox.receive,
-                self._sessions.withdraw_all,
-            )
-            self._publisher = asyncio.create_task(work)
+    async def _publish(self) -> None:
+        await publish(
+            self._relay,
+            self._outbox,
+            self._capabilities,
+            self._inbox.receive,
+            self._sessions.withdraw_all,
+        )
+
+    def _change_loop(self) -> None:
+        self._outbox.change_loop()
+        self._sessions.writers.send_all_text()  # its timers have ended with their loop
 
     def _capabilities(self) -> Event:
         return {

@@ -104,11 +104,16 @@ class Delivery:
         request["from"] = [{"session": session}]  # finds what a lost socket missed
         await socket.send(encode(request))
         send_at = math.inf
+        copy_end = 0  # among the bytes written to the socket
         while not self._acknowledgement:
+            if time.monotonic() >= send_at and socket.taken() < copy_end:
+                # On a slow link, another copy would only queue up behind the last.
+                send_at = time.monotonic() + _RETRY_SECONDS
             if time.monotonic() >= send_at:
                 self._copies += 1
                 send_at = time.monotonic() + self._timeout / 4
                 await socket.send(encode(self._event))
+                copy_end = socket.written
             message = await self._receive(socket, send_at)
             type = message.get("type")
             is_ours = message.get("cause") == id
@@ -130,13 +135,14 @@ class Delivery:
                 self._acknowledgement = self._acknowledgement or self._doubt
 
     async def _receive(self, socket: Socket, until: float) -> Event:
-        """Returns the next message, or an empty one once it is time to send."""
+        """Returns the next message, or an empty one if it is time to look again."""
         silent_at = socket.heard_at + socket.patience
         wait = max(min(until, silent_at) - time.monotonic(), 0)
         try:
             return decode(await self._relay.listen(wait, socket.receive()))
         except TimeoutError:
-            if silent_at <= until:
+            # A part of a large message may have arrived meanwhile.
+            if socket.heard_at + socket.patience <= min(until, silent_at):
                 raise
             return {}
 

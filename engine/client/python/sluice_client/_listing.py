@@ -10,6 +10,7 @@ from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import Event, decode, encode, string
 from ._relay import MAX_MESSAGE_BYTES, Relay, StatusError
+from ._waiting import Progress
 
 _MAX_PAGES = 10  # each has up to 1,000 sessions and 8 MiB (R60)
 
@@ -42,9 +43,10 @@ async def list_sessions(
     incomplete = False
     for _ in range(_MAX_PAGES):
         attempts = Attempts(relay)
-        reading = _read_page(relay, attempts, "/sessions?" + urlencode(query))
+        progress = Progress()
+        reading = _read_page(relay, attempts, progress, "/sessions?" + urlencode(query))
         try:
-            page = await relay.within(relay.timeout, reading)
+            page = await relay.while_advancing(progress, reading)
         except TimeoutError:
             raise attempts.error() from None
         sessions += page["sessions"]
@@ -55,11 +57,13 @@ async def list_sessions(
     return SessionList(sessions, page["cursor"], incomplete=True)
 
 
-async def _read_page(relay: Relay, attempts: Attempts, target: str) -> Event:
+async def _read_page(
+    relay: Relay, attempts: Attempts, progress: Progress, target: str
+) -> Event:
     while True:
         try:
             async with relay.get(target, "application/json") as body:
-                page = decode(await body.read_all(MAX_MESSAGE_BYTES))
+                page = decode(await body.read_all(MAX_MESSAGE_BYTES, progress))
             if not isinstance(page.get("sessions"), list) or not string(page, "cursor"):
                 raise ConnectionError("its answer is not a list of sessions")
         except StatusError as error:

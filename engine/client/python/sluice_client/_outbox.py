@@ -3,34 +3,22 @@
 import asyncio
 import math
 import time
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._attempts import Attempts
+from ._backlog import URGENT_TYPES, Backlog, Entry
 from ._errors import Report, SluiceError, require
 from ._events import encode
+from ._home import Home
 from ._relay import Relay
-from ._waiting import Signal
+from ._waiting import Progress, Signal
 
 RELEASE = "release"
 _MAX_EVENT_BYTES = 1 << 20  # what every relay takes on a socket (R332)
 _MIN_EVENT_BYTES = 256  # stands for the cost of an entry
-_RESERVE_BYTES = 1 << 20  # for acknowledgements and the outcomes of questions
-
-
-@dataclass(eq=False, slots=True)
-class Entry:
-    """A queued event, or the release of a session."""
-
-    number: int
-    id: str
-    type: str
-    text: bytes
-    queued: bool = True
-    claims: bool = False  # its session was not claimed before
-    is_repeated: bool = False  # a question that the relay has confirmed before
-    too_large: int = 0  # closes with 1009 while it alone was in flight
+_RESERVE_BYTES = 1 << 20  # for acknowledgements, questions and their outcomes
 
 
 @dataclass(eq=False)
@@ -47,14 +35,16 @@ class _Refusals:
 
 
 class Outbox:
-    """A bounded queue. The events in written precede those in unwritten."""
+    """A bounded queue. In each session, the written events precede the unwritten."""
 
-    def __init__(self, relay: Relay, max_bytes: int, start: Callable[[], None]) -> None:
-        self.unwritten: deque[Entry] = deque()
+    def __init__(self, relay: Relay, max_bytes: int, home: Home) -> None:
+        self.unwritten = Backlog()
         self.written: deque[Entry] = deque()  # on the current connection
         # Open questions, which each connection repeats, and whom to tell of a refusal.
         self.held: dict[Entry, Report] = {}
+        self.home = home
         self.attempts = Attempts(relay)
+        self.progress = Progress()  # of the next confirmation
         self.writable = Signal()  # the writer has something to do
         self.asked = Signal()  # held has grown
         self.waiting = 0  # callers that wait for a confirmation
@@ -65,11 +55,11 @@ class Outbox:
 
         self._relay = relay
         self._max_bytes = max_bytes
-        self._start = start
         self._bytes = 0
         self._added = 0  # the number of the last entry
-        self._settled = 0  # entries up to this number are confirmed or refused
-        self._progress_at = 0.0
+        # The entries that were never confirmed or refused, the oldest first.
+        self._pending: OrderedDict[Entry, None] = OrderedDict()
+        self._in_line: dict[str, int] = {}  # callers that wait for room, by session
         self._changed = Signal()
         self._turn = asyncio.Lock()  # keeps the callers that wait for room in order
         self._releases = 0  # among the entries
@@ -88,17 +78,26 @@ class Outbox:
         events = "1 event is" if len(self) == 1 else f"{len(self)} events are"
         return f"{events} not confirmed"
 
-    async def make_room(self, size: int) -> None:
+    def oldest(self) -> Entry | None:
+        """Returns the entry that has waited longest for its confirmation."""
+        return next(iter(self._pending), None)
+
+    def may_pass_a_release(self) -> bool:
+        return self._releases > 0 and bool(self.unwritten.urgent)
+
+    async def make_room(self, session: str, size: int, is_urgent: bool = False) -> None:
         """Returns when an event fits. Call add before the next await."""
         require(not self.is_sealed, "the client is closed")
         limit = self.max_event_bytes
-        require(size <= limit, f"the event has {size} bytes, and the limit is {limit}")
+        if size > limit:
+            message = f"the event has {size} bytes, and the limit is {limit}"
+            raise SluiceError("usage", message)
+        self.home.enter()
         room = max(self._max_bytes - max(size, _MIN_EVENT_BYTES), 0)
-        since = time.monotonic()
-        async with self._turn:
-            if self._added % 256 == 255:  # a loop of emits must not starve the socket
-                await asyncio.sleep(0)
-            fits = await self.until(lambda: self._bytes <= room, since)
+        # A question does not wait for other sessions, and leaves half of the reserve.
+        may_pass = is_urgent and session not in self._in_line
+        fits = may_pass and self._bytes <= room + _RESERVE_BYTES // 2
+        fits = fits or await self._wait_in_line(session, room)
         self.check()
         if not fits:
             cause = self.outage()
@@ -106,21 +105,44 @@ class Outbox:
                 "full", f"the queue is full: {self.unconfirmed()}; {cause}"
             )
 
+    async def _wait_in_line(self, session: str, room: int) -> bool:
+        """Reports whether the queue has shrunk to room bytes, after all earlier calls."""
+        since = time.monotonic()
+        self._in_line[session] = self._in_line.get(session, 0) + 1
+        try:
+            async with self._turn:
+                if self._added % 256 == 255:  # many emits must not starve the socket
+                    await asyncio.sleep(0)
+                if self._bytes <= room:
+                    return True
+                return await self.until(lambda: self._bytes <= room, since)
+        finally:
+            if others := self._in_line.pop(session) - 1:
+                self._in_line[session] = others
+
     def has_reserve(self) -> bool:
         return self._bytes < self._max_bytes + _RESERVE_BYTES
 
-    def add(self, id: str, type: str, text: bytes) -> Entry:
+    def add(self, session: str, id: str, type: str, text: bytes) -> Entry:
+        self.home.start()
         self._added += 1
-        entry = Entry(self._added, id, type, text)
+        # A late acknowledgement claims its session, so the release must stay with it.
+        follows_urgent = type == RELEASE and session in self.unwritten.urgent
+        is_urgent = follows_urgent or type in URGENT_TYPES
+        entry = Entry(self._added, session, id, type, text, is_urgent, time.monotonic())
         self._bytes += max(len(text), _MIN_EVENT_BYTES)
+        self._pending[entry] = None
         self.unwritten.append(entry)
-        self._start()
         self.writable.notify()
         return entry
 
     def add_release(self, session: str) -> None:
+        self.add(session, "", RELEASE, encode({"type": RELEASE, "session": session}))
         self._releases += 1
-        self.add("", RELEASE, encode({"type": RELEASE, "session": session}))
+
+    def change_loop(self) -> None:
+        """Prepares for another event loop, after all tasks of the last have ended."""
+        self._turn = asyncio.Lock()
 
     def hold(self, entry: Entry, on_refusal: Report) -> None:
         """Repeats a question on each connection."""
@@ -134,8 +156,8 @@ class Outbox:
 
     def rewind(self) -> None:
         """Makes the events that were written, but not confirmed, due again."""
-        self.unwritten.extendleft(reversed(self.written))
-        self.written.clear()
+        while self.written:
+            self.unwritten.put_back(self.written.pop())
 
     def repeat_questions(self) -> None:
         """Puts the open questions first, because the relay may have lost them."""
@@ -144,7 +166,7 @@ class Outbox:
                 entry.queued = True
                 entry.is_repeated = True
                 self._bytes += max(len(entry.text), _MIN_EVENT_BYTES)
-                self.unwritten.appendleft(entry)
+                self.unwritten.put_back(entry)
 
     def settle(self) -> Entry:
         """Removes the oldest written event."""
@@ -154,20 +176,25 @@ class Outbox:
             self._releases -= 1
         self.obstacle = ""
         self._bytes -= max(len(entry.text), _MIN_EVENT_BYTES)
-        self._settled = max(self._settled, entry.number)
-        self._progress_at = time.monotonic()
+        self._pending.pop(entry, None)
+        self.progress.complete()
         self._changed.notify()
         return entry
 
     def refused(self, error: SluiceError, entry: Entry | None = None) -> None:
         """Fails each flush that waits for an event, or else the next (R3361)."""
-        number = entry.number if entry else self._settled + 1
+        number = entry.number if entry else self._first_pending()
         waiting = [flush for flush in self._flushes if number <= flush.last]
         for flush in waiting or [self._next_flush]:
             flush.add(error)
         self._relay.report(error)
         if entry is not None and entry in self.held:
             self.held[entry](error)
+
+    def _first_pending(self) -> int:
+        """Returns the number below which all entries are confirmed or refused."""
+        oldest = self.oldest()
+        return oldest.number if oldest else self._added + 1
 
     def fail(self, error: SluiceError) -> None:
         """Fails all waiting and later calls."""
@@ -184,11 +211,11 @@ class Outbox:
     async def until(
         self, done: Callable[[], bool], since: float, patience: float | None = None
     ) -> bool:
-        """Waits for done, and gives up if the relay confirms nothing for too long."""
+        """Waits for done, and gives up if the queue does not advance for too long."""
         patience = patience or self._relay.timeout
         while not done():
             self.check()
-            left = max(since, self._progress_at) + patience - time.monotonic()
+            left = max(since, self.progress.at) + patience - time.monotonic()
             if left <= 0:
                 return False
             self.waiting += 1
@@ -219,7 +246,7 @@ class Outbox:
     ) -> None:
         def done() -> bool:
             # Closing the socket releases all sessions anyway.
-            return self._settled >= flush.last or (self.is_sealed and not self)
+            return self._first_pending() > flush.last or (self.is_sealed and not self)
 
         since = time.monotonic()
         async with self._turn:  # includes the events that wait for room

@@ -10,12 +10,13 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from websockets.exceptions import ConnectionClosed
 from websockets.frames import CloseCode
 
 from ._access import expiry_of
+from ._backlog import Entry
 from ._errors import Report, SluiceError, describe
 from ._events import Event, decode, encode, string
 from ._outbox import RELEASE, Outbox
@@ -28,16 +29,21 @@ from ._relay import (
     is_temporary,
     seconds_in,
 )
-from ._waiting import Backoff, ClockJumped, watch
+from ._waiting import Backoff, ClockJumped, Signal, watch
+from ._window import Window
 
-_MAX_FLIGHTS = 4
+_MAX_FLIGHTS = 7  # and a probe: the relay holds input behind more than eight pings
 _MAX_BATCH = 1024
+_WRITE_BYTES = 32 << 10  # a system call costs more than a small event does
 _SLOW_PONG_SECONDS = 2
 _PING_DELAY_SECONDS = 0.1
 _CAREFUL_SECONDS = 60
 _PONG_SECONDS = 10
 _PROBE_SECONDS = 3  # for the pong after a jump of the clock
 _PROBE = 0  # that ping's number, which no flight has
+_SAMPLE_SECONDS = 0.25  # between two looks at the bytes that the peer has taken
+_SLOWED_SECONDS = 5
+_SLOWED_REPEAT_SECONDS = 60
 _MAX_TOO_LARGE = 3
 _CLAIMS_PER_REPEAT = 2500  # far below the claims that a socket keeps (R146)
 
@@ -54,7 +60,7 @@ async def publish(
     """Connects again and again, until a failure is final or the task is cancelled."""
     pace = _Pace()
     try:
-        while True:
+        while not outbox.home.is_inherited():
             try:
                 token = await relay.token(publishing=True)
                 opening = relay.socket(token, "emitter", capabilities(), "publish")
@@ -71,7 +77,8 @@ async def publish(
             relay.report(error)
         outbox.fail(error)
     except asyncio.CancelledError:
-        if outbox and not relay.closed:  # the event loop is ending
+        is_ours = not relay.closed and not outbox.home.is_inherited()
+        if outbox and is_ours:  # the event loop is ending
             loss = f"the client was not closed; {outbox.unconfirmed()}"
             relay.report(SluiceError("usage", loss))
         raise
@@ -89,12 +96,17 @@ class _Pace:
         self.last_suspect = 0
         # A relay that holds a socket back is silent too, so each silence doubles this.
         self.patience_factor = 1
+        self.slowed_at = -math.inf  # the last report
 
 
-class _Flight(NamedTuple):
-    ping: int
-    events: int
-    sent_at: float
+@dataclass(slots=True)
+class _Flight:
+    start: int  # its place among the bytes written to the socket
+    written_at: float  # of its first event
+    events: int = 0
+    size: int = 0  # bytes
+    ping: int = 0
+    pinged_at: float = math.inf
 
 
 class _Connection:
@@ -108,12 +120,17 @@ class _Connection:
         self._socket = socket
         self._pace = pace
         self._frames: dict[str, Event] = {}  # to send; the latest of each type
-        self._flights: deque[_Flight] = deque()
+        self._window = Window(socket.round_trip)
+        self._flights: deque[_Flight] = deque()  # that wait for their pong
+        self._unpinged: _Flight | None = None  # the events since the last ping
+        self._flight_began = Signal()
         self._errors: dict[str, Event] = {}  # since the last pong, by their cause
+        self._offset = 0  # of the next message, among the bytes written to the socket
         self._pings = 0
         self._batch = 8  # small at first, so that a rate limit still shows progress
-        self._unpinged = 0  # events written since the last ping
-        self._ping_at = math.inf
+        self._opened_at = time.monotonic()
+        self._advanced_at = 0.0  # when the peer last took a part of the oldest flight
+        self._limit = ""  # that the relay has named since the queue was last empty
         self._probed_at = math.inf
         self._claims = 0  # since the open questions were repeated
 
@@ -122,6 +139,7 @@ class _Connection:
         self._outbox.rewind()
         self._outbox.repeat_questions()
         tasks = [asyncio.create_task(self._write())]
+        tasks.append(asyncio.create_task(self._watch_bytes()))
         if self._relay.access.renews:
             tasks.append(asyncio.create_task(self._renew(token)))
         if self._socket.rights is None:  # only a relay with tokens names rights
@@ -160,18 +178,40 @@ class _Connection:
 
     def _silent_at(self) -> float:
         """Returns when the connection counts as dead, unless something arrives."""
-        heard_at = self._socket.heard_at
+        heard_at = max(self._socket.heard_at, self._advanced_at)
         factor = self._pace.patience_factor
         if self._probed_at < math.inf:
             return max(heard_at, self._probed_at) + min(
                 _PROBE_SECONDS * factor, SILENCE_SECONDS
             )
         # A ping that is due counts as sent: a dead socket may block the writer.
-        pinged_at = self._flights[0].sent_at if self._flights else self._ping_at
+        pinged_at = self._flights[0].pinged_at if self._flights else self._ping_at()
         return min(
             heard_at + min(self._socket.patience * factor, SILENCE_SECONDS),
             max(heard_at, pinged_at) + _PONG_SECONDS * factor,
         )
+
+    def _ping_at(self) -> float:
+        """Returns when the events since the last ping get theirs at the latest."""
+        flight = self._unpinged
+        return flight.written_at + _PING_DELAY_SECONDS if flight else math.inf
+
+    async def _watch_bytes(self) -> None:
+        """Notes the progress of a flight that takes long to reach the peer."""
+        taken = 0
+        while True:
+            if not self._outbox.written:
+                await self._flight_began.wait()
+            await asyncio.sleep(_SAMPLE_SECONDS)
+            flight = self._flights[0] if self._flights else self._unpinged
+            before, taken = taken, max(taken, self._socket.taken())
+            # Bytes outside the flight, such as the answers to heartbeats, do not count.
+            if (
+                flight
+                and max(before, flight.start) < taken < flight.start + flight.size
+            ):
+                self._advanced_at = time.monotonic()
+                self._outbox.progress.reach(taken - flight.start)
 
     def _note_too_large(self) -> None:
         """Gives up an event that has caused the close 1009 again and again (R3364)."""
@@ -193,48 +233,90 @@ class _Connection:
 
     async def _write(self) -> None:
         with suppress(ConnectionClosed):  # the reader finds out why
-            while True:
-                step = self._next_step()
-                if isinstance(step, bytes):
-                    await self._socket.send(step)
-                elif step > 0:
-                    await self._outbox.writable.wait(step)
+            while not self._outbox.home.is_inherited():
+                messages, wait = self._next_messages()
+                if messages:
+                    await self._socket.send(*messages)
+                elif wait > 0:
+                    await self._outbox.writable.wait(wait)
+
+    def _next_messages(self) -> tuple[list[bytes], float]:
+        """Returns the messages for one write, or else how long to wait for any."""
+        messages: list[bytes] = []
+        end = self._offset + _WRITE_BYTES
+        while self._offset < end:
+            step = self._next_step()
+            if not isinstance(step, bytes):
+                return messages, step
+            messages.append(step)
+            self._offset += len(step)
+        return messages, 0
 
     def _next_step(self) -> bytes | float:
         """Returns the next message, or how long to wait for one."""
         outbox = self._outbox
         now = time.monotonic()
-        queue = outbox.written or outbox.unwritten
-        is_suspect = queue and queue[0].number <= self._pace.last_suspect
-        careful = is_suspect or now < self._pace.careful_until
         if self._frames:
             return encode(self._frames.popitem()[1])
         if now < self._pace.resume_at:
             return self._pace.resume_at - now
+        if self._claims >= _CLAIMS_PER_REPEAT:
+            self._protect_questions()
+        entry = outbox.unwritten.peek()
+        careful = now < self._pace.careful_until or self._has_suspect(entry)
         if len(self._flights) >= (1 if careful else _MAX_FLIGHTS):
             return math.inf
-        is_full = self._unpinged >= (1 if careful else self._batch)
-        is_awaited = outbox.waiting and self._unpinged and not outbox.unwritten
-        if is_full or is_awaited or now >= self._ping_at:
-            self._pings += 1
-            self._flights.append(_Flight(self._pings, self._unpinged, now))
-            self._unpinged = 0
-            self._ping_at = math.inf
-            return encode({"type": "ping", "t": self._pings})
-        if not outbox.unwritten:
-            return self._ping_at - now
-        entry = outbox.unwritten.popleft()
-        outbox.written.append(entry)
-        self._unpinged += 1
-        self._ping_at = min(self._ping_at, now + _PING_DELAY_SECONDS)
-        if self._socket.can_release:
-            return entry.text
-        # An older relay keeps all claims, and would push out that of a waiting session.
-        self._claims += entry.claims and entry not in outbox.held
-        if self._claims >= _CLAIMS_PER_REPEAT:
+        if flight := self._unpinged:
+            is_full = flight.events >= (1 if careful else self._batch)
+            is_full = is_full or self._window.needs_ping(flight.size)
+            is_awaited = entry is None and outbox.waiting > 0
+            if is_full or is_awaited or now >= self._ping_at():
+                return self._ping(flight, now)
+        else:
+            self._window.update(now)
+        if entry is None or not self._window.has_room():
+            return self._ping_at() - now
+        self._take(entry, now)
+        is_known = entry.type != RELEASE or self._socket.can_release
+        return entry.text if is_known else 0
+
+    def _has_suspect(self, next: Entry | None) -> bool:
+        """Reports whether an event that may have caused a close with 1009 is due."""
+        written, last = self._outbox.written, self._pace.last_suspect
+        if written and written[0].number <= last:
+            return True
+        return next is not None and next.number <= last
+
+    def _protect_questions(self) -> None:
+        """Repeats the questions before the relay could push out their claims (R146).
+
+        An older relay keeps all claims. Any relay has one too many if a session passes
+        the release that has made room for it.
+        """
+        if not self._socket.can_release or self._outbox.may_pass_a_release():
             self._claims = 0
-            outbox.repeat_questions()
-        return 0 if entry.type == RELEASE else entry.text
+            self._outbox.repeat_questions()
+
+    def _take(self, entry: Entry, now: float) -> None:
+        """Moves an entry from the backlog into the current flight."""
+        outbox = self._outbox
+        outbox.unwritten.take(entry)
+        outbox.written.append(entry)
+        if self._unpinged is None:
+            self._unpinged = _Flight(self._offset, now)
+            self._flight_began.notify()
+        self._unpinged.events += 1
+        self._unpinged.size += len(entry.text)
+        self._window.in_flight += len(entry.text)
+        self._claims += entry.claims and entry not in outbox.held
+
+    def _ping(self, flight: _Flight, now: float) -> bytes:
+        self._pings += 1
+        flight.ping = self._pings
+        flight.pinged_at = now
+        self._flights.append(flight)
+        self._unpinged = None
+        return encode({"type": "ping", "t": flight.ping})
 
     def _send_frame(self, frame: Event) -> None:
         self._frames[frame["type"]] = frame
@@ -288,6 +370,7 @@ class _Connection:
             elif type == "pong" and message.get("t") == _PROBE:
                 self._probed_at = math.inf
             elif type == "pong":
+                self._limit = string(message, "slowed")[:500] or self._limit
                 self._confirm(message.get("t"))
             elif type == "error":
                 self._note(message)
@@ -326,12 +409,33 @@ class _Connection:
                 refusal = SluiceError("refused", message, string(error, "code"))
                 outbox.refused(refusal, entry)
         self._pace.backoff.reset()
+        now = time.monotonic()
+        self._window.confirm(flight.size, flight.written_at, now)
+        self._report_slowness(now)
         if not outbox:
             self._pace.patience_factor = 1
-        if time.monotonic() - flight.sent_at > _SLOW_PONG_SECONDS:
+            self._limit = ""
+        if now - flight.pinged_at > _SLOW_PONG_SECONDS:
             self._batch = max(self._batch // 2, 1)
         elif flight.events >= self._batch:
             self._batch = min(self._batch * 2, _MAX_BATCH)
+
+    def _report_slowness(self, now: float) -> None:
+        """Tells on_problem if events are confirmed, but only after a long wait."""
+        oldest = self._outbox.oldest()
+        if oldest is None or now < self._pace.slowed_at + _SLOWED_REPEAT_SECONDS:
+            return
+        # The wait during an outage has had its own report.
+        if now - max(oldest.queued_at, self._opened_at) <= _SLOWED_SECONDS:
+            return
+        self._pace.slowed_at = now
+        message = (
+            f"events are confirmed slowly: {self._outbox.unconfirmed()}, "
+            f"and the oldest has waited for {now - oldest.queued_at:.0f} s"
+        )
+        if self._limit:
+            message += f"; the relay names its limit: {self._limit}"
+        self._relay.report(SluiceError("slowed", message))
 
     def _start_over(self, refusal: Event) -> None:
         self._outbox.obstacle = f"it takes no events for now: {explain(refusal)}"
@@ -340,7 +444,7 @@ class _Connection:
             self._relay.report(self._outbox.outage())
         self._outbox.rewind()
         self._flights.clear()
-        self._unpinged = 0
-        self._ping_at = math.inf
+        self._unpinged = None
+        self._window.in_flight = 0
         self._pace.resume_at = time.monotonic() + self._pace.backoff.next()
         self._pace.careful_until = time.monotonic() + _CAREFUL_SECONDS

@@ -1,27 +1,31 @@
 """Requests and WebSockets to the relay."""
 
 import asyncio
+import os
 import re
 import time
 from collections.abc import AsyncIterator, Awaitable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
 from email.utils import mktime_tz, parsedate_tz
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 from urllib.parse import urlsplit
 
-from websockets.asyncio.client import ClientConnection, connect
+from websockets.asyncio.client import connect
 from websockets.exceptions import InvalidStatus
 
 from ._access import Access
+from ._dialer import Dialer
 from ._errors import Report, SluiceError, require
 from ._events import HOST, Event, child, decode, encode, string
-from ._waiting import ClockJumped, watch
+from ._waiting import ClockJumped, Progress, watch
+from ._wire import Wire
 
 T = TypeVar("T")
 
 MAX_MESSAGE_BYTES = 16 << 20
 SILENCE_SECONDS = 60  # unless it confirms a heartbeat, a relay pings every 25 s
-_OPENING_SECONDS = 10
+_OPENING_SECONDS = 10  # for each step of a handshake, at first
+_MAX_OPENING_SECONDS = 40
 _READ_BYTES = 64 << 10
 
 
@@ -76,20 +80,32 @@ class TokenError(Exception):
 class Socket:
     """A WebSocket, and what the relay's hello has said."""
 
-    def __init__(self, connection: ClientConnection, hello: Event) -> None:
+    def __init__(self, connection: Wire, hello: Event, round_trip: float) -> None:
         features = child(child(hello, "capabilities"), "experimental")
         self.rights = features.get("may")
         self.can_release = features.get("release") is True
         self.patience = patience_for(features.get("heartbeat_ms"))
-        self.heard_at = time.monotonic()
+        self.round_trip = round_trip  # seconds
+        self.written = 0  # bytes of messages
         self._connection = connection
+        connection.heard_at = time.monotonic()
 
-    async def send(self, text: bytes) -> None:
-        await self._connection.send(text, text=True)
+    @property
+    def heard_at(self) -> float:
+        """When the last message, or a part of one, has arrived."""
+        return self._connection.heard_at
+
+    def taken(self) -> int:
+        """Returns about how many of the written bytes the peer has taken."""
+        return self.written - self._connection.unsent_bytes()
+
+    async def send(self, *texts: bytes) -> None:
+        self.written += sum(map(len, texts))
+        await self._connection.send_all(texts)
 
     async def receive(self) -> str | bytes:
         text = await self._connection.recv()
-        self.heard_at = time.monotonic()
+        self._connection.heard_at = time.monotonic()
         return text
 
 
@@ -130,13 +146,15 @@ class Body:
         """Makes the current or the next read raise an error."""
         self._reader.set_exception(error)
 
-    async def read_all(self, limit: int) -> bytes:
+    async def read_all(self, limit: int, progress: Progress | None = None) -> bytes:
         text = bytearray()
         length = self.headers.get("content-length", "")
         if length.isdecimal():  # a proxy may leave the connection open
             limit = int(min(float(length), limit))
         while len(text) < limit and (data := await self.read()):
             text += data
+            if progress:
+                progress.reach(len(text))
         return bytes(text)
 
 
@@ -152,12 +170,14 @@ class Relay:
         report: Report,
     ) -> None:
         self.access = access
+        self.dialer = Dialer(access.url)
         self.agent = agent
         self.timeout = timeout
         self.heartbeat_ms = round(min(max(heartbeat, 1), 25) * 1000)
         self.report = report
         self.has_worked = False  # so the address is a relay's
         self.closed = False
+        self._opening_seconds = _OPENING_SECONDS
         self._waits: set[asyncio.Future[Any]] = set()
         self._requests: set[asyncio.StreamWriter] = set()
 
@@ -188,6 +208,27 @@ class Relay:
         with self.running(work) as task:
             await asyncio.wait([task], timeout=seconds)
             return self._result_of(task, seconds)
+
+    async def while_advancing(self, progress: Progress, work: Awaitable[T]) -> T:
+        """Is like within for the client's timeout, counted from the last progress."""
+        with self.running(work) as task:
+            while not task.done():
+                left = progress.at + self.timeout - time.monotonic()
+                if left <= 0:
+                    break
+                await asyncio.wait([task], timeout=left)
+            return self._result_of(task, self.timeout)
+
+    async def _handshake(self, step: Awaitable[T]) -> T:
+        """Awaits a step that shows no progress, more patiently after each timeout."""
+        try:
+            return await self.within(self._opening_seconds, step)
+        except TimeoutError:
+            self._become_patient()
+            raise
+
+    def _become_patient(self) -> None:
+        self._opening_seconds = min(self._opening_seconds * 2, _MAX_OPENING_SECONDS)
 
     async def listen(self, seconds: float, read: Awaitable[T]) -> T:
         """Is like within, for a read from a connection. It may raise ClockJumped."""
@@ -247,54 +288,72 @@ class Relay:
         lines += [f"Accept: {accept}", "Connection: close"]
         if token := await self.token():
             lines.append(f"Authorization: Bearer {token}")
-        tls = self.access.tls
-        port = url.port or (443 if tls else 80)
-        dial = asyncio.open_connection(url.hostname, port, ssl=tls)
-        reader, writer = await self.within(_OPENING_SECONDS, dial)
+        reader, writer = await self._open_stream()
         self._requests.add(writer)
         try:
             writer.write("\r\n".join([*lines, "", ""]).encode())
-            yield await self.within(_OPENING_SECONDS, _read_head(reader))
+            body = await self._handshake(_read_head(reader))
+            self._opening_seconds = _OPENING_SECONDS
+            yield body
         finally:
             self._requests.discard(writer)
             writer.transport.abort()
+
+    async def _open_stream(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        tcp = await self.dialer.dial()
+        tls = self.access.tls
+        name = self.dialer.host if tls else None
+        return await self._handshake(
+            asyncio.open_connection(sock=tcp, ssl=tls, server_hostname=name)
+        )
+
+    async def _open_websocket(self, token: str) -> Wire:
+        tcp = await self.dialer.dial()
+        opening = _ConnectWithoutRedirects(
+            self.access.url.replace("http", "ws", 1) + "/socket",
+            additional_headers={"Authorization": f"Bearer {token}"} if token else {},
+            sock=tcp,
+            ssl=self.access.tls,
+            proxy=None,
+            compression=None,
+            open_timeout=self._opening_seconds,
+            ping_interval=None,  # a paused socket answers late (R730)
+            max_size=MAX_MESSAGE_BYTES,
+            create_connection=Wire,
+        )
+        try:
+            return cast(Wire, await opening)
+        except (TimeoutError, asyncio.TimeoutError):  # two classes in Python 3.10
+            self._become_patient()
+            raise
+        except InvalidStatus as error:
+            response = error.response
+            headers = {k.lower(): v for k, v in response.headers.raw_items()}
+            body = bytes(response.body or b"")
+            raise StatusError(response.status_code, headers, body) from None
 
     @asynccontextmanager
     async def socket(
         self, token: str, role: str, capabilities: Event, right: str
     ) -> AsyncIterator[Socket]:
         """Yields a WebSocket after both hellos, if the token has the right."""
-        try:
-            connection = await _ConnectWithoutRedirects(
-                self.access.url.replace("http", "ws", 1) + "/socket",
-                additional_headers={"Authorization": f"Bearer {token}"}
-                if token
-                else {},
-                ssl=self.access.tls,
-                proxy=None,
-                compression=None,
-                open_timeout=_OPENING_SECONDS,
-                ping_interval=None,  # a paused socket answers late (R730)
-                max_size=MAX_MESSAGE_BYTES,
-            )
-        except InvalidStatus as error:
-            response = error.response
-            headers = {k.lower(): v for k, v in response.headers.raw_items()}
-            body = bytes(response.body or b"")
-            raise StatusError(response.status_code, headers, body) from None
+        connection = await self._open_websocket(token)
+        process = os.getpid()
         try:
             features = capabilities.setdefault("experimental", {})
             features["heartbeat_ms"] = self.heartbeat_ms
             hello: Event = {"type": "hello", "versions": ["0.1"], "role": role}
             hello["identity"] = {"agent": self.agent, "instance": HOST}
+            sent_at = time.monotonic()
             await connection.send(
                 encode({**hello, "capabilities": capabilities}), text=True
             )
-            reply = decode(await self.within(_OPENING_SECONDS, connection.recv()))
+            reply = decode(await self._handshake(connection.recv()))
             if reply.get("type") != "hello":
                 raise ConnectionError(f"the relay refuses the hello: {explain(reply)}")
             self.has_worked = True
-            socket = Socket(connection, reply)
+            self._opening_seconds = _OPENING_SECONDS
+            socket = Socket(connection, reply, time.monotonic() - sent_at)
             if isinstance(socket.rights, list) and right not in socket.rights:
                 raise TokenError(f"the token lacks the right {right}")
             yield socket
@@ -302,11 +361,16 @@ class Relay:
             connection.transport.abort()  # nobody would answer a close frame
             raise
         finally:
-            # A relay that does not read would hold up the closing handshake.
-            timer = asyncio.get_running_loop().call_later(1, connection.transport.abort)
-            with suppress(OSError):
-                await connection.close()
-            timer.cancel()
+            if os.getpid() == process:  # a child of fork leaves it to its parent
+                await _close(connection)
+
+
+async def _close(connection: Wire) -> None:
+    # A relay that does not read would hold up the closing handshake.
+    timer = asyncio.get_running_loop().call_later(1, connection.transport.abort)
+    with suppress(OSError):
+        await connection.close()
+    timer.cancel()
 
 
 async def _read_head(reader: asyncio.StreamReader) -> Body:

@@ -33,6 +33,7 @@ class Reply:
 class _Reading:
     reply: Reply
     next: int = 0  # the index of the piece that continues the text
+    half: str = ""  # of a surrogate pair, with which the last piece has ended
 
     def length(self) -> int:
         reply = self.reply
@@ -46,11 +47,14 @@ class _Reading:
         if index != self.next or not isinstance(text, str) or len(known) >= _MAX_LENGTH:
             return self.mark_gap()
         self.next += 1
+        text = self.half + text
+        self.half = text[-1] if "\ud800" <= text[-1:] <= "\udbff" else ""
+        text = _well_formed(text.removesuffix(self.half))
         self.reply = replace(self.reply, text=known + text, gap=False)
         return [replace(self.reply, added=text)]
 
     def add_whole(self, data: Event) -> list[Reply]:
-        known, text = self.reply.text, string(data, "text")
+        known, text = self.reply.text, _well_formed(string(data, "text"))
         continues = isinstance(data.get("text"), str) and text.startswith(known)
         is_whole = continues and data.get("incomplete") is not True
         has_all_pieces = 0 < self.next == data.get("pieces")
@@ -69,6 +73,11 @@ class _Reading:
             return []
         self.reply = replace(self.reply, gap=True)
         return [self.reply]
+
+
+def _well_formed(text: str) -> str:
+    """Joins the halves of surrogate pairs. A half alone becomes U+FFFD."""
+    return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
 
 
 class Replies:

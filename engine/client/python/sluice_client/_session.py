@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from ._asking import Asking
 from ._attributes import Attributes, check_agreement
+from ._backlog import Entry
 from ._errors import SluiceError, require
 from ._events import Event, encode, is_command, new_event, new_id, source_of
-from ._outbox import Entry
 from ._question import Answer, Question
 from ._writer import ReplyWriter
 
@@ -62,7 +62,7 @@ class Session:
         check_type(type)
         event = self._new_event(type, data, attributes)
         text = encode(event)
-        await self._sessions.outbox.make_room(len(text) + _POSITION_BYTES)
+        await self._sessions.outbox.make_room(self._name, len(text) + _POSITION_BYTES)
         self._has_emitted = self._epoch is not None
         if not self._is_released and not type.startswith("control."):
             self._sessions.resume(self)
@@ -90,6 +90,7 @@ class Session:
         self._sessions.relay.require_open()
         require(not self._sessions.outbox.is_sealed, "the client is closed")
         require(not self._is_released, "the session was released")
+        self._sessions.outbox.home.check_process()
         return ReplyWriter(self, id or new_id(), join, attributes)
 
     async def release(self) -> None:
@@ -100,6 +101,7 @@ class Session:
         """
         self._is_released = True
         if not self._sessions.outbox.failure:
+            self._sessions.outbox.home.enter()
             self._sessions.withdraw(self, "the session was released")
             self._sessions.release(self)
 
@@ -141,7 +143,8 @@ class Session:
                 attributes[name] = value
         event = self._new_event("attention.requested", question.data, attributes)
         encoded = encode(event)
-        await sessions.outbox.make_room(len(encoded) + _POSITION_BYTES)
+        size = len(encoded) + _POSITION_BYTES
+        await sessions.outbox.make_room(self._name, size, is_urgent=True)
         if sessions.is_closing:
             raise SluiceError("cancelled", "the client is closing")
         has_room = len(sessions.questions(self._name)) < _MAX_QUESTIONS

@@ -6,9 +6,10 @@ from dataclasses import dataclass
 
 from ._asking import Asking
 from ._attributes import Attributes, check_agreement
+from ._backlog import Entry
 from ._errors import SluiceError, require
 from ._events import Event, encode, string
-from ._outbox import Entry, Outbox
+from ._outbox import Outbox
 from ._relay import Relay
 from ._session import Session
 from ._writer import Writers
@@ -122,7 +123,7 @@ class Sessions:
             self._open.move_to_end(name)
         else:
             self._make_room()  # for the moment in which the event holds a claim
-        entry = self.outbox.add(id, type, text)
+        entry = self.outbox.add(name, id, type, text)
         if record and record.is_claimed:
             return entry
         entry.claims = True
@@ -139,7 +140,7 @@ class Sessions:
         self.writers.send_text(name)
         self.note_run_end(event)
         if not name or not isinstance(seq, int) or not isinstance(epoch, int):
-            self.outbox.add(event["id"], type, text)  # it claims nothing
+            self.outbox.add(name, event["id"], type, text)  # it claims nothing
             return
         if name in self._released and type.startswith("control."):
             self.add(name, event["id"], type, text)  # a late acknowledgement (R3352)

@@ -40,6 +40,25 @@ def _wake(waiter: asyncio.Future[None]) -> None:
         waiter.set_result(None)
 
 
+class Progress:
+    """When a transfer last advanced. A retry must get further than all before it."""
+
+    def __init__(self) -> None:
+        self.at = time.monotonic()
+        self._furthest = 0
+
+    def reach(self, size: int) -> None:
+        """Notes how many bytes the current attempt has moved."""
+        if size > self._furthest:
+            self._furthest = size
+            self.at = time.monotonic()
+
+    def complete(self) -> None:
+        """Notes the end of one transfer. The next counts its bytes from 0."""
+        self._furthest = 0
+        self.at = time.monotonic()
+
+
 class ClockJumped(Exception):
     """The machine has probably slept, so its connections may be dead."""
 

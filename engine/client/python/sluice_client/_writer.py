@@ -81,7 +81,8 @@ class ReplyWriter:
         require(isinstance(text, str), "a piece must be a string")
         self._require_open()
         size = len(self._waiting) + len(text.encode(errors="replace"))
-        await self._outbox.make_room(min(size, self._outbox.max_event_bytes))
+        size = min(size, self._outbox.max_event_bytes)
+        await self._outbox.make_room(self._session.name, size)
         self._require_open()
         self._session._sessions.resume(self._session)
         self._append(self._decoder.decode(text.encode("utf-16-le", "surrogatepass")))
@@ -134,9 +135,11 @@ class ReplyWriter:
     async def _finish(self, aborted: bool) -> None:
         # A text only moves into the queue, so a full one need not delay its end. But
         # nothing else would bound the replies without any.
+        if self._is_open:
+            self._outbox.home.enter()
         if self._is_open and self._pieces == 0:
             try:
-                await self._outbox.make_room(0)
+                await self._outbox.make_room(self._session.name, 0)
             except BaseException:
                 self._close(aborted=True)
                 raise

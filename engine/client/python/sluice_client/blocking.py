@@ -7,6 +7,9 @@ It runs the client of sluice_client, which describes each call, on a thread of
 its own. Handlers and a token function run on further threads, and may block.
 on_problem must neither block nor call the client, but it may be a coroutine function.
 
+The thread starts with the first call. So a client that was only connected before
+a fork works in each child, and one that was used fails there with "usage".
+
 Close the client. If the program exits first, it tries for 5 seconds to deliver
 what is left, but by then Python may refuse to open a connection.
 """
@@ -98,33 +101,44 @@ async def _on_thread(function: Callable[[], _T]) -> _T:
 
 
 class _Loop:
-    """An event loop on a thread of its own."""
+    """An event loop on a thread of its own, which the first work starts."""
 
     def __init__(self) -> None:
         self.is_stopped = False
-        self.process = os.getpid()  # a child of fork lacks the thread
+        self._process = 0  # of the first work
         self._lock = threading.RLock()  # no work arrives after the stop
-        started: Future[asyncio.AbstractEventLoop] = Future()
         self._stop = asyncio.Event()
+        self._thread: threading.Thread | None = None
+        self._started: Future[asyncio.AbstractEventLoop] = Future()
 
-        async def serve() -> None:
-            started.set_result(asyncio.get_running_loop())
-            await self._stop.wait()
-
-        self._thread = threading.Thread(
-            target=asyncio.run, args=[serve()], name="sluice_client", daemon=True
-        )
-        self._thread.start()
-        self._loop = started.result()
+    def is_inherited(self) -> bool:
+        """Reports whether the thread runs in a parent of this process."""
+        return self._process not in (0, os.getpid())
 
     def start(self, work: Callable[[], Awaitable[_T]]) -> Future[_T]:
         async def run() -> _T:
             return await work()
 
-        require(self.process == os.getpid(), "connect again after a fork")
+        message = "the client was used in the parent: connect again after a fork"
+        require(not self.is_inherited(), message)
+        self._process = os.getpid()  # first, because a child may inherit the lock held
         with self._lock:
             require(not self.is_stopped, "the client is closed")
-            return asyncio.run_coroutine_threadsafe(run(), self._loop)
+            loop = self._running_loop()
+            return asyncio.run_coroutine_threadsafe(run(), loop)
+
+    def _running_loop(self) -> asyncio.AbstractEventLoop:
+        async def serve() -> None:
+            self._started.set_result(asyncio.get_running_loop())
+            await self._stop.wait()
+
+        if self._thread is None:
+            thread = threading.Thread(
+                target=lambda: asyncio.run(serve()), name="sluice_client", daemon=True
+            )
+            thread.start()
+            self._thread = thread
+        return self._started.result()
 
     def call(self, work: Callable[[], Awaitable[_T]]) -> _T:
         elsewhere = threading.current_thread() is not self._thread
@@ -137,11 +151,19 @@ class _Loop:
         finally:
             result.cancel()  # after KeyboardInterrupt, this withdraws a question
 
+    def stop_if_unused(self) -> bool:
+        """Reports whether there was no work, and then accepts none."""
+        with self._lock:
+            if self._thread is None:
+                self.is_stopped = True
+            return self._thread is None
+
     def stop(self) -> None:
         with self._lock:
             self.is_stopped = True
-            self._loop.call_soon_threadsafe(self._stop.set)
-        self._thread.join(1)  # a name lookup cannot be interrupted
+            self._started.result().call_soon_threadsafe(self._stop.set)
+        if self._thread:
+            self._thread.join(1)  # a name lookup cannot be interrupted
 
 
 @final
@@ -345,6 +367,7 @@ class Client:
         compress: bool = False,
     ) -> Generator[Item, None, None]:
         """Yields events and gaps after a cursor, which may be "now" or "start"."""
+        require(not self._loop.is_stopped, "the client is closed")
         items = self._inner.follow(
             filter, cursor=cursor, delay=delay, show_fleet=show_fleet, compress=compress
         )
@@ -371,11 +394,13 @@ class Client:
         self._close(self._inner._close_quickly)
 
     def _close(self, close: Callable[[], Awaitable[None]]) -> None:
-        if self._loop.process != os.getpid():
+        if self._loop.is_inherited():
             return
         if not self._closing.acquire(blocking=False):
             return
         atexit.unregister(self._close_quickly)
+        if self._loop.stop_if_unused():
+            return
         try:
             self._loop.call(close)
         finally:

@@ -57,30 +57,20 @@ with connect() as client:
 from sluice_client.blocking import connect
 connect().session({self.name!r}).emit("session.started")
 """)
-        self.assertEqual(program.communicate()[1], "")
+        # On a busy machine, asyncio's debug mode warns of slow steps.
+        lines = program.communicate()[1].splitlines()
+        self.assertEqual([s for s in lines if not s.startswith("Executing <")], [])
         self.assertEqual(next(types_of(self.client, self.name)), "session.started")
 
     def test_a_handler_that_closes_its_client_is_acknowledged(self) -> None:
         threads = set(threading.enumerate())
         agent = blocking.connect(commands={"control.cancel": lambda _: agent.close()})
-        (thread,) = set(threading.enumerate()) - threads
         agent.session(self.name).emit("session.started")
+        (thread,) = set(threading.enumerate()) - threads
         agent.flush()
         reply = self.client.command(self.name, "control.cancel")
         self.assertEqual(reply["type"], "control.accepted")
         thread.join()
-
-    def test_a_forked_child_gets_an_error_and_can_exit(self) -> None:
-        program = python("""
-import os
-from sluice_client.blocking import connect
-client = connect()
-if os.fork() == 0:
-    client.flush()
-else:
-    os.wait()
-""")
-        self.assertTrue(program.communicate()[1].endswith("after a fork\n"))
 
     def test_a_denial_is_false(self) -> None:
         def deny() -> None:

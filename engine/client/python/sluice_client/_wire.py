@@ -1,0 +1,65 @@
+"""A WebSocket as bytes, which may advance while no whole message does."""
+
+import socket
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+
+from websockets.asyncio.client import ClientConnection
+from websockets.protocol import State
+
+if sys.platform == "linux":
+    import fcntl
+    import termios
+
+_MAX_CONTROL_FRAME_BYTES = 127  # from a server (RFC 6455, section 5.5)
+_SO_NWRITE = 0x1024  # getsockopt(2) of macOS
+
+
+class Wire(ClientConnection):
+    """A connection that knows when it last received data, and what is unsent."""
+
+    heard_at = 0.0
+
+    def data_received(self, data: bytes) -> None:
+        # A gateway's own pings say nothing about the relay.
+        if len(data) > _MAX_CONTROL_FRAME_BYTES:
+            self.heard_at = time.monotonic()
+        super().data_received(data)
+
+    async def send_all(self, texts: Sequence[bytes]) -> None:
+        """Sends text messages with at most two writes."""
+        if len(texts) > 1 and self.state is State.OPEN:
+            for text in texts[:-1]:
+                self.protocol.send_text(text)
+            self.transport.write(b"".join(self.protocol.data_to_send()))
+        await self.send(
+            texts[-1], text=True
+        )  # this waits for room, and reports a close
+
+    def unsent_bytes(self) -> int:
+        """Returns how many written bytes the peer has not taken, as far as is known."""
+        if self.transport.is_closing():
+            return sys.maxsize  # the buffers are gone, but their bytes have not arrived
+        unsent: int = self.transport.get_write_buffer_size()
+        # TLS passes a whole message on to the transport below it, which has no public
+        # name. With another event loop, only the end of a large message is seen.
+        tls = getattr(self.transport, "_ssl_protocol", None)
+        if below := getattr(tls, "_transport", None):
+            unsent += below.get_write_buffer_size()
+        with suppress(OSError, ValueError):  # the socket has just been closed
+            if connection := self.transport.get_extra_info("socket"):
+                unsent += _unacknowledged_bytes(connection)
+        return unsent
+
+
+def _unacknowledged_bytes(connection: socket.socket) -> int:
+    """Asks the kernel, whose buffer can hold many seconds of a slow link."""
+    count = 0
+    if sys.platform == "linux":  # SIOCOUTQ in tcp(7)
+        answer = fcntl.ioctl(connection.fileno(), termios.TIOCOUTQ, bytes(4))
+        count = int.from_bytes(answer, sys.byteorder)
+    elif sys.platform == "darwin":
+        count = connection.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
+    return count

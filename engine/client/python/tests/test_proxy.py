@@ -1,0 +1,162 @@
+"""Tests proxies. They need SLUICE_URL and AEP_TOKEN.
+
+No name is looked up: only the tests' own proxy knows relay.invalid.
+"""
+
+import asyncio
+import base64
+import os
+import socket
+import unittest
+from contextlib import suppress
+from typing import Any
+from unittest.mock import patch
+from urllib.parse import urlsplit
+
+from test_parsing import mutations
+
+from sluice_client import Client, SluiceError, connect
+from sluice_client._dialer import Proxy, _await_tunnel, parse_proxy, proxy_for
+
+
+def setUpModule() -> None:
+    # The default address may be a relay that somebody is using.
+    if not os.environ.get("SLUICE_URL"):
+        raise RuntimeError("set SLUICE_URL to a relay that these tests may publish to")
+
+
+class Variables(unittest.TestCase):
+    def test_exceptions(self) -> None:
+        for host, exceptions, is_direct in [
+            ("relay.invalid", "", False),
+            ("relay.invalid", "a.invalid,*", True),
+            ("relay.invalid", "a.invalid, RELAY.invalid", True),
+            ("relay.invalid", ".invalid", True),
+            ("relay.invalid", "*.invalid", True),
+            ("relay.invalid", "lay.invalid,.,", False),
+            ("relay.invalid", "relay.invalid:443", True),
+            ("relay.invalid", "relay.invalid:80", False),
+            ("192.0.2.7", "192.0.2.0/24", True),
+            ("192.0.2.7", "192.0.2.8,2001:db8::/32", False),
+            ("2001:db8::1", "[2001:db8::1]:443", True),
+            ("localhost", "", True),
+            ("app.localhost", "", True),
+            ("127.0.0.2", "", True),
+            ("::1", "", True),
+        ]:
+            variables = {"HTTPS_PROXY": "proxy.invalid:3128", "NO_PROXY": exceptions}
+            with self.subTest(host=host, exceptions=exceptions):
+                with patch.dict(os.environ, variables, clear=True):
+                    proxy = proxy_for("https", host, 443)
+                    self.assertIsNone(proxy_for("http", host, 80))
+                self.assertEqual(proxy is None, is_direct)
+
+    def test_a_password_is_never_taken_for_the_address(self) -> None:
+        proxy = parse_proxy("http://ann:123/4#%41@@proxy.invalid:3128/")
+        self.assertEqual(proxy, Proxy("http", "proxy.invalid", 3128, b"ann:123/4#A@"))
+        self.assertNotIn("123", f"{proxy} {proxy!r}")
+
+    def test_damaged_variables_raise_nothing(self) -> None:
+        texts = mutations(b"http://ann:secret@[2001:db8::1]:3128")
+        for text, exceptions in zip(texts, mutations(b"[::2]:80,.a,192.0.2.0/24")):
+            variables = {"https": os.fsdecode(text), "no": os.fsdecode(exceptions)}
+            with patch("sluice_client._dialer.getproxies_environment", variables.copy):
+                proxy = proxy_for("https", "relay.invalid", 443)
+            if b"secret@" in text:
+                self.assertNotIn("secret", str(proxy))
+
+
+async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with suppress(OSError):
+        while data := await reader.read(1 << 16):
+            writer.write(data)
+    writer.close()
+
+
+class Tunnels(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        self.relay = urlsplit(os.environ["SLUICE_URL"])
+        self.requests: list[bytes] = []
+        server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
+        self.addCleanup(server.close)
+        self.address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        self.direct = "unknown"
+        lookup = patch.object(asyncio.get_running_loop(), "getaddrinfo", self.look_up)
+        lookup.start()
+        self.addCleanup(lookup.stop)
+
+    async def look_up(self, host: str, port: int, **options: Any) -> list[Any]:
+        if self.direct == "silent":
+            await asyncio.Event().wait()
+        if self.direct == "unknown":
+            raise socket.gaierror(f"{host} is unknown")
+        return socket.getaddrinfo(self.relay.hostname, port, **options)
+
+    async def serve(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        head = await reader.readuntil(b"\r\n\r\n")
+        self.requests.append(head)
+        if base64.b64encode(b"ann:secret") not in head:
+            writer.write(b"HTTP/1.1 407 wrong is wrong\r\n\r\n")
+            writer.close()
+            return
+        back, on = await asyncio.open_connection(self.relay.hostname, self.relay.port)
+        writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
+        with suppress(asyncio.CancelledError):  # the test has ended
+            await asyncio.gather(copy(reader, on), copy(back, writer))
+
+    def connect(self, password: str, **options: Any) -> Client:
+        variables = {"http_proxy": f"http://ann:{password}@{self.address}"}
+        with patch.dict(os.environ, variables, no_proxy=""):
+            return connect(f"http://relay.invalid:{self.relay.port}", **options)
+
+    async def use_everything(self) -> None:
+        commands = {"control.pause": lambda _: None}
+        async with self.connect("secret", commands=commands) as client:
+            session = client.session()
+            id = await session.emit("session.started")
+            await client.flush()
+            items = client.follow({"session": session.name}, cursor="start")
+            event = (await anext(items)).event
+            await items.aclose()
+            self.assertEqual(event and event["id"], id)
+            await client.command(session.name, "control.pause")
+
+    async def test_an_unknown_name_goes_through_the_proxy(self) -> None:
+        await self.use_everything()
+        self.assertEqual(len(self.requests), 3)
+        line = f"CONNECT relay.invalid:{self.relay.port} HTTP/1.1\r\n"
+        self.assertTrue(self.requests[0].startswith(line.encode()))
+
+    async def test_a_silent_direct_way_goes_through_the_proxy(self) -> None:
+        self.direct = "silent"
+        with patch("sluice_client._dialer._HEAD_START_SECONDS", 0):
+            await self.use_everything()
+        self.assertEqual(len(self.requests), 3)
+
+    async def test_a_direct_way_is_preferred(self) -> None:
+        self.direct = "open"
+        with patch("sluice_client._dialer._HEAD_START_SECONDS", 60):
+            await self.use_everything()
+        self.assertEqual(self.requests, [])
+
+    async def test_an_error_names_the_proxy_but_not_its_password(self) -> None:
+        problems: asyncio.Queue[SluiceError] = asyncio.Queue()
+        async with self.connect("wrong", on_problem=problems.put_nowait) as client:
+            listing = asyncio.create_task(client.sessions())
+            problem = await problems.get()
+            listing.cancel()
+        self.assertEqual(problem.kind, "unreachable")
+        self.assertIn(f"the proxy {self.address}: it answered 407", str(problem))
+        self.assertNotIn("wrong", str(problem))
+
+    async def test_a_damaged_answer_is_a_connection_error(self) -> None:
+        for answer in mutations(b"HTTP/1.1 200 OK\r\nVia: proxy\r\n\r\n"):
+            ours, theirs = socket.socketpair()
+            with theirs:
+                theirs.sendall(answer)
+            with ours, suppress(ConnectionError):
+                ours.setblocking(False)
+                await _await_tunnel(ours)
+                self.assertRegex(answer, rb"^HTTP/1\.[01] 2")
