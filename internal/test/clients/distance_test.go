@@ -16,8 +16,6 @@ import (
 // pending names the clients that do not keep the rules for slow links and proxies yet.
 var pending = map[string]bool{
 	"go": true,
-
-	"asyncio": true, "blocking": true,
 }
 
 func forEachReadyClient(t *testing.T, test func(t *testing.T, team *team)) {
