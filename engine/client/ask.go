@@ -60,7 +60,8 @@ type question struct {
 
 // Ask publishes a question and waits for the first valid answer, also over a restart
 // of the relay. It rejects an answer to another text than this one, and one that it
-// did not offer. A denial is an Answer, not an error.
+// did not offer. A denial is an Answer, not an error. The question goes ahead of the
+// queued events of other sessions.
 //
 // It fails with [KindTimeout] if nobody answers. It withdraws the question and fails
 // with [KindCancelled] if ctx ends, its run or session ends or is stopped, the session is
@@ -74,28 +75,14 @@ func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	if err := q.publish(ctx); err != nil {
 		return Answer{}, err
 	}
-	// A question that nobody could see yet does not time out.
-	confirmed, deadline := q.confirmed, time.After(c.options.Timeout)
-	for waiting := true; waiting; {
-		select {
-		case <-confirmed:
-			confirmed = nil
-			deadline = time.After(q.Timeout - time.Since(q.asked))
-		case <-deadline:
-			waiting = false
-		case <-ctx.Done():
-			waiting = false
-		case <-q.done:
-			waiting = false
-		}
-	}
+	isUnreachable := q.wait(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.questions[q.id] == nil:
 	case ctx.Err() != nil:
 		q.resolveLocked("dismissed", nil, Answer{}, cancelled(ctx))
-	case confirmed != nil:
+	case isUnreachable:
 		q.resolveLocked("dismissed", nil, Answer{}, c.relay.explain(c.outage))
 	default:
 		q.endLocked(Answer{}, failure(KindTimeout, "", "nobody answered within %v", q.Timeout))
@@ -103,6 +90,38 @@ func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 			Attributes{"severity": "warning", "subject": q.id, "capture": "metadata"}.with("run", q.Run), nil)
 	}
 	return q.answer, q.err
+}
+
+// wait returns when the question has ended or expired, ctx has ended, or the relay is unreachable.
+// A question that nobody could see yet expires only after [Options.Timeout].
+func (q *question) wait(ctx context.Context) (isUnreachable bool) {
+	c := q.session.client
+	confirmed, begun := q.confirmed, time.Now()
+	deadline := time.NewTimer(c.options.Timeout)
+	defer deadline.Stop()
+	for {
+		select {
+		case <-confirmed:
+			confirmed = nil
+			deadline.Reset(q.Timeout - time.Since(q.asked))
+		case <-deadline.C:
+			c.mu.Lock()
+			patience := c.patienceLeftLocked(begun)
+			c.mu.Unlock()
+			life := q.Timeout - time.Since(q.asked)
+			switch {
+			case confirmed != nil && patience <= 0:
+				return true
+			case confirmed == nil, life <= 0:
+				return false
+			}
+			deadline.Reset(min(patience, life))
+		case <-ctx.Done():
+			return false
+		case <-q.done:
+			return false
+		}
+	}
 }
 
 func (s *Session) newQuestion(asked Question) (q *question, err error) {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const (
@@ -77,19 +79,16 @@ func waitOf(number string, unit time.Duration) time.Duration {
 
 // retryAfter reads that header. All clients get the same, so it adds a random part.
 func retryAfter(header string) time.Duration {
-	wait := waitOf(header, time.Second)
-	if date, err := http.ParseTime(header); err == nil {
-		wait = min(max(time.Until(date), 0), longestNamedWait)
-	}
+	wait := min(transport.RetryAfter(header, time.Now()), longestNamedWait)
 	return wait + rand.N(wait/2+1)
 }
 
 // attempts decides whether and when a connection is tried again (R2757).
 type attempts struct {
 	relay       *relay
-	wait        time.Duration // 0 until an attempt has failed
-	deniedSince time.Time     // zero unless the last attempt failed for its token
-	isNews      bool          // the last failure began an outage, or a run of such denials
+	backoff     transport.Backoff
+	deniedSince time.Time // zero unless the last attempt failed for its token
+	isNews      bool      // the last failure began an outage, or a run of such denials
 	worked      bool
 }
 
@@ -100,7 +99,7 @@ func (a *attempts) succeeded() {
 
 // final counts a failure. It returns the error to give up with, or nil if err may pass.
 func (a *attempts) final(err error) error {
-	a.isNews = a.wait == 0
+	a.isNews = a.backoff.Tries() == 0
 	if denial := a.relay.denial(err); denial != nil {
 		if a.relay.renew == nil {
 			return denial
@@ -125,7 +124,7 @@ func (a *attempts) final(err error) error {
 	case s < 400:
 		return failure(KindUnreachable, "", "%s redirects to %.200q, and no redirect is followed: %v", a.relay.URL, e.target, e)
 	}
-	return failure(KindRefused, e.code, "the relay at %s refuses: %v", a.relay.URL, e)
+	return failure(KindRefused, e.code, "the relay at %s refuses: %v", a.relay.route(), e)
 }
 
 // isLockedOut reports whether the token has been refused for too long to be in rotation.
@@ -135,8 +134,9 @@ func (a *attempts) isLockedOut() bool {
 
 // next returns how long to wait after a failure.
 func (a *attempts) next() time.Duration {
-	a.wait = min(max(2*a.wait, firstWait), longestWait)
-	return a.wait/2 + rand.N(a.wait/2)
+	a.backoff.First = firstWait
+	a.backoff.Longest = longestWait
+	return a.backoff.Next(0)
 }
 
 // pause waits until the next attempt is due. A jump of the clock ends the back-off,
@@ -165,7 +165,7 @@ func (r *relay) denial(err error) *Error {
 		return e
 	}
 	if e := r.verdict(err); e != nil && (e.status == http.StatusUnauthorized || e.status == http.StatusForbidden) {
-		return failure(KindUnauthorized, e.code, "the relay at %s wants another token: %v", r.URL, e)
+		return failure(KindUnauthorized, e.code, "the relay at %s wants another token: %v", r.route(), e)
 	}
 	return nil
 }
@@ -175,17 +175,10 @@ func (r *relay) explain(cause error) error {
 	if denial := r.denial(cause); denial != nil {
 		return denial
 	}
-	return failure(KindUnreachable, "", "cannot reach the relay at %s: %v", r.URL, cmp.Or(cause, errSilent))
+	return failure(KindUnreachable, "", "cannot reach the relay at %s: %v", r.route(), cmp.Or(cause, errSilent))
 }
 
 var errSilent = errors.New("it does not answer")
 
 // sleep reports whether d has passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func sleep(ctx context.Context, d time.Duration) bool { return transport.Pause(ctx, d) == nil }

@@ -1,63 +1,28 @@
 package client
 
 import (
-	"container/list"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
-const (
-	// maxSessions is how many claims the relay keeps for a connection (R146).
-	maxSessions = 10_000
-	// maxClaimBytes leaves room for the rest of a hello of 64 KiB (R332).
-	maxClaimBytes = 48 << 10
-)
+// maxSessions is how many claims the relay keeps for a connection (R146).
+const maxSessions = 10_000
 
 // sessions holds the latest session of each name, in one of two lists. They have
 // separate bounds, so that short sessions cannot push out a long one.
 type sessions struct {
-	open           sessionList
-	closed         sessionList // released, ended, or pushed out of open
-	forgottenEpoch int64       // the highest that came from the clock and has left closed
+	open           transport.Sessions[*Session]
+	closed         transport.Sessions[*Session] // released, ended, or pushed out of open
+	forgottenEpoch int64                        // the highest that came from the clock and has left closed
 }
-
-// sessionList finds sessions by name, and keeps them in the order of their last use.
-type sessionList struct {
-	byName map[string]*list.Element
-	order  list.List // of *Session, the most recently used first
-}
-
-func (l *sessionList) get(name string) *Session {
-	if e := l.byName[name]; e != nil {
-		return e.Value.(*Session)
-	}
-	return nil
-}
-
-// touch adds a session, or makes it the most recently used.
-func (l *sessionList) touch(s *Session) {
-	if e := l.byName[s.name]; e != nil {
-		l.order.MoveToFront(e)
-		return
-	}
-	if l.byName == nil {
-		l.byName = map[string]*list.Element{}
-	}
-	l.byName[s.name] = l.order.PushFront(s)
-}
-
-func (l *sessionList) remove(s *Session) {
-	l.order.Remove(l.byName[s.name])
-	delete(l.byName, s.name)
-}
-
-func (l *sessionList) oldest() *Session { return l.order.Back().Value.(*Session) }
 
 // latestLocked returns nil for a name that the client does not know.
 func (c *Client) latestLocked(name string) *Session {
-	if s := c.open.get(name); s != nil {
+	if s := c.open.Get(name); s != nil {
 		return s
 	}
-	return c.closed.get(name)
+	return c.closed.Get(name)
 }
 
 // Release ends the session's open replies and questions and gives up its claim, so that
@@ -82,7 +47,7 @@ func (s *Session) releasedError() error {
 	return usage("session %.100q was released: Client.Session begins its next turn", s.name)
 }
 
-func (s *Session) isOpenLocked() bool { return s.client.open.get(s.name) == s }
+func (s *Session) isOpenLocked() bool { return s.client.open.Get(s.name) == s }
 
 // openLocked makes the session the latest of its name, and the most recently used.
 func (s *Session) openLocked() {
@@ -90,12 +55,12 @@ func (s *Session) openLocked() {
 	if !s.isOpenLocked() {
 		if previous := c.latestLocked(s.name); previous != nil {
 			previous.closeLocked()
-			c.closed.remove(previous)
+			c.closed.Remove(previous.name)
 			s.passed = max(s.passed, previous.passed)
 		}
 		c.spareClaimLocked()
 	}
-	c.open.touch(s)
+	c.open.Touch(s.name, s)
 }
 
 // closeLocked gives up the claim of an open session, and does nothing to another.
@@ -104,15 +69,15 @@ func (s *Session) closeLocked() {
 	if !s.isOpenLocked() {
 		return
 	}
-	c.open.remove(s)
-	c.closed.touch(s)
+	c.open.Remove(s.name)
+	c.closed.Touch(s.name, s)
 	if s.claimed {
 		s.claimed = false
 		c.releaseLocked(s.name)
 	}
-	if c.closed.order.Len() > maxSessions {
-		old := c.closed.oldest()
-		c.closed.remove(old)
+	if c.closed.Len() > maxSessions {
+		_, old := c.closed.Oldest()
+		c.closed.Remove(old.name)
 		if old.byClock {
 			c.forgottenEpoch = max(c.forgottenEpoch, old.next.epoch)
 		}
@@ -122,9 +87,9 @@ func (s *Session) closeLocked() {
 // spareClaimLocked makes room for one more claim. Left to itself, the relay would drop
 // the quietest session, which is often one that waits for an answer.
 func (c *Client) spareClaimLocked() {
-	for c.open.order.Len() >= max(maxSessions, len(c.asking)+1) {
-		if old := c.open.oldest(); len(c.asking[old.name]) > 0 {
-			c.open.touch(old)
+	for c.open.Len() >= max(maxSessions, len(c.asking)+1) {
+		if _, old := c.open.Oldest(); len(c.asking[old.name]) > 0 {
+			c.open.Touch(old.name, old)
 		} else {
 			old.closeLocked()
 		}
@@ -135,8 +100,9 @@ func (c *Client) spareClaimLocked() {
 // one is followed by another release (LINK-5).
 func (s *Session) queueLocked(p pending) {
 	c := s.client
+	p.session = s.name
 	p.claims = !s.claimed
-	current := c.open.get(s.name)
+	current := c.open.Get(s.name)
 	switch current {
 	case s:
 		s.claimed = true
@@ -153,31 +119,27 @@ func (s *Session) queueLocked(p pending) {
 // question's outcome brings the release.
 func (c *Client) releaseLocked(name string) {
 	if len(c.asking[name]) == 0 {
-		c.pushLocked(pending{text: encode(object{"type": typeRelease, "session": name}), typ: typeRelease})
+		c.pushLocked(pending{text: encode(object{"type": typeRelease, "session": name}), typ: typeRelease, session: name})
 	}
 }
 
 // claimsLocked returns the sessions that a new connection takes over. Those with
 // an open question claim themselves too, since it is sent again.
 func (c *Client) claimsLocked() []string {
-	names, size := []string{}, 0
-	for e := c.open.order.Front(); e != nil; e = e.Next() {
-		if s := e.Value.(*Session); s.claimed && !s.ended {
-			size += len(encode(s.name)) + 1
-			if size > maxClaimBytes {
-				break
+	return transport.FitHello(func(yield func(string) bool) {
+		for name := range c.open.Latest() {
+			if s := c.open.Get(name); s.claimed && !s.ended && !yield(name) {
+				return
 			}
-			names = append(names, s.name)
 		}
-	}
-	return names
+	})
 }
 
 // awaitClockLocked releases the mutex for a millisecond if the name's next epoch would
 // otherwise be ahead of the clock. Another worker's next turn could then sort before it.
 func (c *Client) awaitClockLocked(name string) {
 	last := c.latestLocked(name)
-	if last != nil && !c.open.get(name).isInUseLocked() && last.passed == time.Now().UnixMilli() {
+	if last != nil && !c.open.Get(name).isInUseLocked() && last.passed == time.Now().UnixMilli() {
 		c.mu.Unlock()
 		time.Sleep(time.Millisecond)
 		c.mu.Lock()

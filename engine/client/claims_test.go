@@ -71,7 +71,7 @@ func TestTheRelayNeverHasToDropAClaim(t *testing.T) {
 			t.Fatalf("%d claims after %s", len(claims), p.text)
 		}
 	}
-	if claims["late"] || len(claims) != c.open.order.Len() {
-		t.Errorf("%d claims for %d open sessions", len(claims), c.open.order.Len())
+	if claims["late"] || len(claims) != c.open.Len() {
+		t.Errorf("%d claims for %d open sessions", len(claims), c.open.Len())
 	}
 }

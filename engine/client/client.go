@@ -31,13 +31,14 @@ type Options struct {
 	// error rejects the command. The context ends with Close.
 	Commands map[string]func(context.Context, Command) error
 	// OnProblem gets what no call is waiting for: the start of an outage, a refused
-	// event, or a handler's panic. It runs on a goroutine of its own, one call at a
-	// time, so it may block. Its panic is logged. The default is slog.Warn.
+	// event, a backlog behind a slow link or a rate limit, or a handler's panic. It runs
+	// on a goroutine of its own, one call at a time, so it may block. Its panic is logged.
+	// The default is slog.Warn.
 	OnProblem func(error)
 	// MaxPending bounds the bytes of unconfirmed events. The default is 8 MiB.
 	MaxPending int
-	// Timeout is how long a call waits for a relay that makes no progress. The
-	// default is 30 s.
+	// Timeout is how long a call waits for a relay that makes no progress: that confirms
+	// no event, and receives or sends no more of a long one. The default is 30 s.
 	Timeout time.Duration
 	// Heartbeat is how often the relay shows that an idle connection is alive. After
 	// two and a half intervals of silence, the client reconnects. The default is 5 s,
@@ -102,7 +103,7 @@ func Connect(o Options) (*Client, error) {
 	c := &Client{
 		options: o, relay: r, host: cmp.Or(host, "localhost"), idPrefix: rand.Text()[:16] + "-",
 		wake: make(chan struct{}, 1), inbox: make(chan job, maxWaitingCommands),
-		queue:     queue{changed: make(chan struct{}), flushes: map[*refusals]int64{}},
+		queue:     queue{changed: make(chan struct{}), flushes: map[*waiter]struct{}{}},
 		questions: map[string]*question{}, asking: map[string][]*question{},
 		writers: map[string][]*ReplyWriter{}, joining: map[string][]*ReplyWriter{},
 		problems: &problems{callback: o.OnProblem}, acks: memory[*[]byte]{limit: maxRememberedCommands},

@@ -109,7 +109,7 @@ func (d *delivery) attempt(ctx context.Context) (Event, error) {
 		extensions := object{"heartbeat_ms": d.options.Heartbeat.Milliseconds()}
 		return object{"role": "consumer", "identity": d.identity(), "capabilities": object{"experimental": extensions}}
 	}
-	s, err := d.Client.relay.dial(ctx, hello, "control", "observe")
+	s, err := d.Client.relay.dial(ctx, hello, func() {}, "control", "observe")
 	if err != nil {
 		return Event{}, err
 	}

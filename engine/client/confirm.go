@@ -18,63 +18,61 @@ func (l *link) noteError(frame value) (problems []error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.refused) < maxFlights*maxBatch+len(l.questions) { // one for each event under way
+	if len(l.refused) < maxWaitingProblems+len(l.questions) { // one for each event under way
 		l.refused = append(l.refused, frame)
 	}
 	return nil
 }
 
 // confirm settles the flight that a pong ends. An error ends the connection.
-func (l *link) confirm(ping int64) (problems []error, err error) {
+func (l *link) confirm(pong value) (problems []error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.wakeLink()
 	refused := l.refused
 	l.refused = nil
-	if len(l.flights) == 0 || l.flights[0].ping != ping {
+	now := time.Now()
+	l.slowdown.noteLimit(pong.text("slowed"), now)
+	ping := integerOf(pong.get("t"))
+	if len(l.window.Flights) == 0 || l.window.Flights[0].Ping != ping {
 		return nil, nil // of a flight that goBackLocked has given up
 	}
-	f := l.flights[0]
-	l.flights = l.flights[1:]
+	f, _ := l.window.Confirm(ping, now)
 	l.connections.succeeded()
 	next := 0 // refusals come in the order of their events
 	for _, frame := range refused {
 		id := frame.text("cause")
-		p := pending{id: id, typ: "event"}
-		index := l.settled
-		if i := slices.IndexFunc(l.events[next:f.count], func(p pending) bool { return p.id == id && !p.isRelease() }); i >= 0 {
+		p := pending{id: id, typ: "event", index: l.settled}
+		if i := slices.IndexFunc(l.events[next:f.Events], func(p pending) bool { return p.id == id && !p.isRelease() }); i >= 0 {
 			if passes(frame) {
 				l.goBackLocked(next+i, frame)
 				return problems, nil
 			}
 			p = l.events[next+i]
-			index += int64(next + i)
 			next += i + 1
 		} else if q := l.questions[id]; q != nil && q.isConfirmed() { // it was sent again
 			if passes(frame) {
 				return problems, fmt.Errorf("the relay says %s", explain(frame))
 			}
 			p.question = q
-			index = l.endLocked() // no flush waits for it
-		} else if f.count == 0 {
+			p.index = l.endLocked() // no flush waits for it
+		} else if f.Events == 0 {
 			continue // of an event that will be sent again
 		}
-		problems = append(problems, l.refuseLocked(p, index, frame.text("code"), explain(frame)))
+		problems = append(problems, l.refuseLocked(p, frame.text("code"), explain(frame)))
 	}
-	l.written -= f.count
-	l.settleLocked(f.count)
+	l.written -= f.Events
+	l.settleLocked(f.Events)
 	if len(l.events) == 0 {
-		l.doublings = 0
+		l.patience.Reset()
 	}
 	l.watchLocked()
-	if f.count > 0 {
+	if f.Events > 0 {
 		l.outage = nil
 		l.resends.succeeded()
-	}
-	if time.Since(f.sent) > quickPong {
-		l.batch = max(l.batch/2, 1)
-	} else if f.count >= l.batch {
-		l.batch = min(2*l.batch, maxBatch)
+		l.restarts = 0
+		l.isWithinEvent = false
+		problems = l.appendSlowedLocked(problems, now)
 	}
 	return problems, nil
 }
@@ -84,8 +82,11 @@ func (l *link) confirm(ping int64) (problems []error, err error) {
 func (l *link) goBackLocked(taken int, frame value) {
 	l.settleLocked(taken)
 	l.outage = fmt.Errorf("the relay says %s", explain(frame))
-	l.progress = progress{batch: 1, mayAsk: l.mayAsk, first: l.first}
-	l.first = append(l.first, l.pingLocked())
+	l.window.Recall()
+	l.written = 0
+	l.suspects = nil
+	l.hasUrgent = true
+	l.first = append(l.first, l.pingLocked(nil))
 	l.pausedUntil = time.Now().Add(l.resends.next())
 	l.carefulUntil = time.Now().Add(caution)
 }
@@ -97,7 +98,7 @@ const maxOversizeCloses = 3
 // the entries ever queued.
 type oversize struct {
 	end      int64 // entries before this go one at a time
-	suspect  int64 // the last entry that was alone in flight at such a close
+	suspect  int64 // the index of the last entry that was alone in flight at such a close
 	closes   int   // how often it was
 	isRecent bool  // the last connection ended so, and an open question may be the cause
 }
@@ -105,12 +106,11 @@ type oversize struct {
 // appendSuspectLocked resends the next confirmed question once nothing else is in flight.
 // It reports whether the queue has to wait.
 func (l *link) appendSuspectLocked(texts [][]byte) (_ [][]byte, isResending bool) {
-	for len(l.suspects) > 0 && len(l.flights) == 0 {
+	for len(l.suspects) > 0 && len(l.window.Flights) == 0 {
 		q := l.suspects[0]
 		l.suspects = l.suspects[1:]
 		if q.isConfirmed() && l.questions[q.id] != nil {
-			texts = append(texts, q.text, l.pingLocked())
-			l.flights[0].suspect = q
+			texts = append(texts, q.text, l.pingLocked(q))
 		}
 	}
 	return texts, len(l.suspects) > 0 || l.suspectLocked() != nil
@@ -118,10 +118,10 @@ func (l *link) appendSuspectLocked(texts [][]byte) (_ [][]byte, isResending bool
 
 // suspectLocked returns the question that is alone in flight, or nil.
 func (l *link) suspectLocked() *question {
-	if len(l.flights) == 0 {
+	if len(l.window.Flights) == 0 {
 		return nil
 	}
-	return l.flights[0].suspect
+	return l.window.Flights[0].Cargo
 }
 
 // noteTooLargeLocked counts a close with 1009, and returns the refusal of an event that
@@ -133,17 +133,17 @@ func (l *link) noteTooLargeLocked() (refusal error) {
 		return l.blameQuestionLocked(q)
 	}
 	o.end = max(o.end, l.settled+int64(l.written))
-	if l.written != 1 || len(l.flights) != 1 || l.flights[0].count != 1 {
+	if l.written != 1 || len(l.window.Flights) != 1 || l.window.Flights[0].Events != 1 {
 		return nil
 	}
-	if o.suspect != l.settled {
-		o.suspect, o.closes = l.settled, 0
+	if index := l.events[0].index; o.suspect != index {
+		o.suspect, o.closes = index, 0
 	}
 	o.closes++
 	if o.closes < maxOversizeCloses {
 		return nil
 	}
-	refusal = l.refuseTooLargeLocked(l.events[0], l.settled)
+	refusal = l.refuseTooLargeLocked(l.events[0])
 	l.settleLocked(1)
 	return refusal
 }
@@ -155,12 +155,12 @@ func (l *link) blameQuestionLocked(q *question) (refusal error) {
 	if q.oversizeCloses < maxOversizeCloses || l.questions[q.id] == nil {
 		return nil
 	}
-	refusal = l.refuseTooLargeLocked(pending{text: q.text, id: q.id, typ: "attention.requested"}, l.endLocked())
+	refusal = l.refuseTooLargeLocked(pending{text: q.text, id: q.id, typ: "attention.requested", index: l.endLocked()})
 	q.resolveLocked("dismissed", nil, Answer{}, refusal)
 	return refusal
 }
 
-func (l *link) refuseTooLargeLocked(p pending, index int64) error {
+func (l *link) refuseTooLargeLocked(p pending) error {
 	why := fmt.Sprintf("its %d bytes are too large for the relay or a proxy, which closes with 1009", len(p.text))
-	return l.refuseLocked(p, index, "limit-exceeded", why)
+	return l.refuseLocked(p, "limit-exceeded", why)
 }

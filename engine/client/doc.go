@@ -12,7 +12,7 @@
 // metadata. The queue is in memory: to keep events, call [Client.Close] or
 // [Client.Flush] before the program exits.
 //
-// The package imports only the standard library and coder/websocket.
+// The package imports only the standard library, coder/websocket and the packages below it.
 //
 // Thread rule: any goroutine may use a Client, a Session or a ReplyWriter. One mutex
 // guards all their state, and is never held during I/O or a callback.
@@ -30,6 +30,7 @@
 //   - LINK-5: once the queue is confirmed, the socket claims only the names that have
 //     an open session or an open question.
 //   - LINK-6: a session's waiting text enters the queue before its next event.
+//   - LINK-7: only entries that the connection has not written change their places.
 //
 // The contract is docs/protocols/clients.md.
 package client

@@ -18,6 +18,7 @@ const (
 	KindUnanswered   = "unanswered"   // the command may have been applied
 	KindTimeout      = "timeout"      // nobody has answered the question
 	KindCancelled    = "cancelled"    // by the context, by Close or by a person
+	KindSlowed       = "slowed"       // only for OnProblem: events are confirmed, but have to wait
 )
 
 // Error is the type of all errors of this package. Its message has no token and

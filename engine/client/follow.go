@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const (
@@ -169,21 +171,15 @@ func (r *relay) filterRefusal(err error) error {
 func (f *follower) stream(ctx context.Context, query url.Values) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	late := time.AfterFunc(f.relay.timeout+dialTimeout, func() { cancel(errSilent) })
 	response, err := f.relay.get(ctx, "/stream", query, "text/event-stream")
-	late.Stop()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body := &watchdog{source: response.Body}
 	patience := patienceFor(response.Header.Get("Sluice-Heartbeat-Ms"), streamSilence)
-	go func() {
-		// A stream cannot ping, so a new one is the only check.
-		if body.awaitSilence(ctx, patience, func() { cancel(errJump) }) {
-			cancel(errSilent)
-		}
-	}()
+	body := transport.NewWatchdog(patience, func() { cancel(errSilent) }).Reader(response.Body)
+	// A stream cannot ping, so a new one is the only check.
+	go watchClock(ctx, func() { cancel(errJump) })
 	var retry time.Duration
 	isOpen := false
 	err = readStream(response.Header, body, func(b block) error {

@@ -5,22 +5,20 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const (
-	// A rate limit delays a pong, so a batch starts small and grows while pongs are
-	// quick. A large one could time out and be resent for ever (R2755).
+	// firstBatch is how many events a connection's first flights have (R2755).
 	firstBatch = 8
-	maxBatch   = 1024
-	quickPong  = 2 * time.Second
-	// maxFlights batches are fewer events than readers remember to drop repeats.
-	maxFlights = 4
+	// maxRestarts is how many connections may begin a long event again and call that progress.
+	maxRestarts = 3
 	// lazyPing is how long a partial batch waits for more, while no call waits for it.
 	lazyPing = 100 * time.Millisecond
 	// caution is how long events go one at a time after a passing refusal. Only that
@@ -42,36 +40,29 @@ type link struct {
 	connections attempts
 
 	// Guarded by Client.mu.
-	socket       *socket // of the latest connection
-	doublings    int     // of the patience with a silent relay
-	newClaims    int     // since the questions were last resent
+	socket       *socket            // of the latest connection
+	patience     transport.Patience // with a silent relay
+	restarts     int                // connections that have ended within a long event, since one was confirmed
+	slowdown     slowdown
+	newClaims    int // since the questions were last resent
 	oversize     oversize
 	resends      attempts // after passing refusals
 	pausedUntil  time.Time
 	carefulUntil time.Time
-	pings        int64
 	progress
 }
 
 // progress is how far one connection has got with the queue.
 type progress struct {
-	batch    int
-	mayAsk   bool        // checkRouting has nothing more to find out
-	first    [][]byte    // messages to write before the queue's
-	suspects []*question // to resend one at a time, before the queue
-	flights  []flight    // the oldest first
-	written  int         // events of the queue
-	unpinged int         // the last of those, which are in no flight yet
-	begun    time.Time   // when the first of those was written
-	refused  []value     // error frames since the last pong
-}
-
-// flight is a batch whose pong is due.
-type flight struct {
-	ping    int64
-	count   int
-	sent    time.Time
-	suspect *question // resent alone, or nil
+	window        transport.Window[*question] // a flight's question is one that is resent alone
+	connected     time.Time
+	mayAsk        bool        // checkRouting has nothing more to find out
+	first         [][]byte    // messages to write before the queue's
+	suspects      []*question // to resend one at a time, before the queue
+	written       int         // events of the queue
+	begun         time.Time   // when the first event without a ping was written
+	refused       []value     // error frames since the last pong
+	isWithinEvent bool        // a part of an event has arrived since the last confirmation
 }
 
 // startLocked starts the goroutines of the link and of the handlers.
@@ -118,10 +109,13 @@ func (l *link) noteOutage(err error) (refusal error) {
 	switch {
 	case l.connections.isLockedOut():
 		dismissLocked(l.questionsLocked(), nil, l.relay.explain(err))
-	case errors.Is(err, errSilent) && len(l.flights) > 0:
-		l.doublings = min(l.doublings+1, maxDoublings)
+	case errors.Is(err, errSilent) && len(l.window.Flights) > 0:
+		l.patience.RunOut()
 	case websocket.CloseStatus(err) == websocket.StatusMessageTooBig:
 		refusal = l.noteTooLargeLocked()
+	}
+	if l.isWithinEvent {
+		l.restarts++
 	}
 	l.progress = progress{}
 	return refusal
@@ -129,14 +123,15 @@ func (l *link) noteOutage(err error) (refusal error) {
 
 // connection returns why one connection has ended.
 func (l *link) connection(ctx context.Context) error {
-	s, err := l.relay.dial(ctx, l.hello, "publish")
+	s, err := l.relay.dial(ctx, l.hello, l.advance, "publish")
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	l.socket = s
 	l.outage = nil
-	l.progress = progress{batch: firstBatch, mayAsk: s.hasGrant}
+	l.progress = progress{window: transport.NewWindow[*question](firstBatch), connected: time.Now(), mayAsk: s.hasGrant}
+	l.hasUrgent = true
 	// A relay without a history has lost the questions.
 	if l.oversize.isRecent {
 		l.oversize.isRecent = false
@@ -145,7 +140,7 @@ func (l *link) connection(ctx context.Context) error {
 	} else {
 		l.first = l.appendQuestionsLocked(nil)
 	}
-	l.first = append(l.first, l.pingLocked())
+	l.first = append(l.first, l.pingLocked(nil))
 	l.mu.Unlock()
 
 	stop := context.AfterFunc(ctx, s.close)
@@ -159,6 +154,16 @@ func (l *link) connection(ctx context.Context) error {
 	s.abandon()
 	running.Wait()
 	return err
+}
+
+// advance notes that the relay has received more of a long event.
+func (l *link) advance() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isWithinEvent = true
+	if l.restarts < maxRestarts {
+		l.advanced = time.Now()
+	}
 }
 
 // appendQuestionsLocked appends the open questions that have left the queue.
@@ -223,30 +228,33 @@ func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
 		return texts, due
 	}
 	now := time.Now()
-	batch, flights := l.batch, maxFlights
-	if now.Before(l.carefulUntil) || l.settled < l.oversize.end {
-		batch, flights = 1, 1
-	}
+	w := &l.window
+	w.Expire(now)
+	l.socket.wire.SetWindow(w.Limit())
+	oneByOne := now.Before(l.carefulUntil) || l.settled < l.oversize.end
 	switch {
-	case len(l.flights) >= flights, l.mustCheckRoutingLocked():
+	case len(w.Flights) >= transport.MaxFlights, oneByOne && len(w.Flights) > 0, l.mustCheckRoutingLocked():
 		return texts, due
 	case now.Before(l.pausedUntil):
 		return texts, l.pausedUntil
-	case l.unpinged == 0:
+	case w.Unpinged() == 0:
 		l.begun = now
 	}
-	for l.written < len(l.events) && l.unpinged < batch {
-		texts = l.appendEntryLocked(texts, l.events[l.written])
+	l.prioritizeLocked(l.written)
+	isWhole := func() bool { return w.NeedsPing() || (oneByOne && w.Unpinged() > 0) }
+	for l.written < len(l.events) && w.HasRoom() && !isWhole() {
+		p := l.events[l.written]
+		texts = l.appendEntryLocked(texts, p)
+		w.Add(len(p.text))
 		l.written++
-		l.unpinged++
 	}
-	if l.unpinged == 0 {
+	if w.Unpinged() == 0 {
 		return texts, due
 	}
 	due = l.begun.Add(lazyPing)
-	isAwaited := l.settled+int64(l.written-l.unpinged) < l.awaited
-	if l.unpinged >= batch || isAwaited || !now.Before(due) {
-		texts = append(texts, l.pingLocked())
+	isAwaited := l.settled+int64(l.written-w.Unpinged()) < l.awaited
+	if isWhole() || isAwaited || !now.Before(due) {
+		texts = append(texts, l.pingLocked(nil))
 	}
 	return texts, due
 }
@@ -271,19 +279,19 @@ func (l *link) appendEntryLocked(texts [][]byte, p pending) [][]byte {
 // watchLocked tells the watchdog whether a pong is due.
 func (l *link) watchLocked() {
 	var pinged time.Time
-	if len(l.flights) > 0 {
-		pinged = l.flights[0].sent
+	if len(l.window.Flights) > 0 {
+		pinged = l.window.Flights[0].Sent
 	}
-	l.socket.wire.watchdog.expect(pinged, l.doublings)
+	watchdog := l.socket.wire.Watchdog
+	watchdog.SetLimit(l.patience.Limit(l.socket.patience))
+	watchdog.Expect(pinged, l.patience.Limit(pongPatience))
 }
 
 // pingLocked returns a ping that makes a flight of the events since the last one.
-func (l *link) pingLocked() []byte {
-	l.pings++
-	l.flights = append(l.flights, flight{ping: l.pings, count: l.unpinged, sent: time.Now()})
-	l.unpinged = 0
+func (l *link) pingLocked(suspect *question) []byte {
+	ping := l.window.Ping(time.Now(), suspect)
 	l.watchLocked()
-	return []byte(`{"type":"ping","t":` + strconv.FormatInt(l.pings, 10) + "}")
+	return ping
 }
 
 // refresh replaces a signed token when half of its remaining life has passed (R2758).
@@ -324,7 +332,7 @@ func (l *link) read(s *socket) error {
 		case typ == "ping":
 			l.writeFirst([]byte(`{"type":"pong"}`))
 		case typ == "pong" && integerOf(m.get("t")) != 0: // 0 is that of socket.probe
-			problems, err = l.confirm(integerOf(m.get("t")))
+			problems, err = l.confirm(m)
 		case typ == "error":
 			problems = l.noteError(m)
 		case strings.Contains(typ, "."):

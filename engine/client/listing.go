@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/url"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // maxPages bounds a list. A page has up to 1,000 sessions and 8 MiB (R60).
@@ -34,8 +36,8 @@ type sessionsPage struct {
 	Next, Outdated string
 }
 
-// Sessions lists up to 10,000 sessions with their open runs and questions. It retries
-// each request for [Options.Timeout].
+// Sessions lists up to 10,000 sessions with their open runs and questions. It gives up
+// after [Options.Timeout] in which no more of the list has come.
 func (c *Client) Sessions(ctx context.Context, o SessionsOptions) (SessionList, error) {
 	if o.Since.IsZero() {
 		o.Since = time.Unix(0, 0) // only a list with since has pages and a cursor
@@ -65,12 +67,13 @@ func (c *Client) Sessions(ctx context.Context, o SessionsOptions) (SessionList, 
 func (c *Client) awaitPage(caller context.Context, query url.Values) (*sessionsPage, error) {
 	ctx, cancel := c.untilClose(caller)
 	defer cancel(nil)
-	late := time.AfterFunc(c.options.Timeout, func() { cancel(errSilent) })
-	defer late.Stop()
+	progress := &download{watchdog: transport.NewWatchdog(c.options.Timeout, func() { cancel(errSilent) })}
+	progress.watchdog.Begin()
+	defer progress.watchdog.End()
 	tries := attempts{relay: c.relay}
 	var outage error
 	for c.life.Err() == nil {
-		page, err := c.relay.readPage(ctx, query)
+		page, err := c.relay.readPage(ctx, query, progress)
 		if err == nil {
 			tries.succeeded()
 			return page, nil
@@ -93,16 +96,34 @@ func (c *Client) awaitPage(caller context.Context, query url.Values) (*sessionsP
 	return nil, c.relay.explain(outage)
 }
 
-func (r *relay) readPage(ctx context.Context, query url.Values) (*sessionsPage, error) {
+func (r *relay) readPage(ctx context.Context, query url.Values, progress *download) (*sessionsPage, error) {
 	response, err := r.get(ctx, "/sessions", query, "application/json")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
+	progress.bytes = 0
+	body := io.TeeReader(response.Body, progress)
 	var page sessionsPage
-	err = json.NewDecoder(io.LimitReader(response.Body, maxMessageBytes)).Decode(&page)
+	err = json.NewDecoder(io.LimitReader(body, maxMessageBytes)).Decode(&page)
 	if err != nil || page.Cursor == "" {
 		return nil, cmp.Or(err, errors.New("its answer is not a list of sessions"))
 	}
 	return &page, nil
+}
+
+// download extends a wait whenever an attempt gets further than all before it. So a
+// response that always breaks off cannot keep a call waiting.
+type download struct {
+	watchdog        *transport.Watchdog
+	bytes, furthest int
+}
+
+func (d *download) Write(p []byte) (int, error) {
+	d.bytes += len(p)
+	if d.bytes > d.furthest {
+		d.furthest = d.bytes
+		d.watchdog.Extend()
+	}
+	return len(p), nil
 }

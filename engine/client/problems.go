@@ -5,10 +5,12 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // maxWaitingProblems is enough for the refusal of all events under way.
-const maxWaitingProblems = maxFlights * maxBatch
+const maxWaitingProblems = transport.MaxFlights * transport.MaxBatch
 
 // problems calls Options.OnProblem, in order, without making the reporter wait.
 type problems struct {

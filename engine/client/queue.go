@@ -13,15 +13,17 @@ const minEventBytes = 256
 // queue holds the events and releases that no pong has confirmed (R2754).
 type queue struct {
 	events     []pending
-	releases   int                 // among events; each follows an event or an open session, which bounds them
-	bytes      int                 // of the others
-	settled    int64               // how many events have left
-	awaited    int64               // a call waits until so many have left
-	changed    chan struct{}       // closed and replaced when events leave, or final is set
-	flushes    map[*refusals]int64 // each waiting flush, and the end of its events
-	unreported refusals            // that no flush was waiting for
-	outage     error               // why the last attempt failed; nil after a pong
-	final      error               // why there will be no other attempt
+	releases   int           // among events; each follows an event or an open session, which bounds them
+	bytes      int           // of the others
+	settled    int64         // how many events have left
+	awaited    int64         // a call waits until so many have left
+	changed    chan struct{} // closed and replaced when events leave, or final is set
+	flushes    map[*waiter]struct{}
+	advanced   time.Time // when events last left, or more of a long one arrived
+	hasUrgent  bool      // an entry may have to go ahead of others
+	unreported refusals  // that no flush was waiting for
+	outage     error     // why the last attempt failed; nil after a pong
+	final      error     // why there will be no other attempt
 }
 
 type pending struct {
@@ -29,6 +31,16 @@ type pending struct {
 	id, typ  string
 	question *question // nil for other events
 	claims   bool      // it may add a claim at the relay
+	session  string    // may be empty
+	index    int64     // how many entries were queued before it
+	queued   time.Time
+}
+
+// waiter is a waiting flush. Its two ends differ once later entries have gone ahead of its own.
+type waiter struct {
+	refusals
+	endIndex int64 // its entries are those with a lower index
+	end      int64 // they are confirmed when so many have left
 }
 
 func (p pending) isRelease() bool { return p.typ == typeRelease }
@@ -65,7 +77,7 @@ func (c *Client) Send(ctx context.Context, event any) error {
 	if endsRun(e.Type) {
 		c.endRunLocked(e.Session, e.Run)
 	}
-	p := pending{text: text, id: e.ID, typ: e.Type}
+	p := pending{text: text, id: e.ID, typ: e.Type, session: e.Session}
 	if e.Session == "" || e.Type == "attention.routed" { // which makes no claim (R143)
 		c.pushLocked(p)
 	} else {
@@ -78,7 +90,7 @@ func (c *Client) Send(ctx context.Context, event any) error {
 // It fails with [KindRefused] if the relay refuses one of those events. A refusal that
 // no Flush was waiting for fails the next one.
 //
-// After [Options.Timeout] without a confirmation it fails with [KindUnreachable], or
+// After [Options.Timeout] without progress it fails with [KindUnreachable], or
 // with [KindUnauthorized] if the token is the cause. The events then stay queued, and a
 // later Flush can succeed.
 func (c *Client) Flush(ctx context.Context) error {
@@ -98,17 +110,17 @@ func (c *Client) flush(ctx context.Context) error {
 	for c.life.Err() != nil && end > c.settled && c.events[end-c.settled-1].isRelease() {
 		end-- // disconnecting releases too
 	}
-	refused := c.unreported
+	w := &waiter{refusals: c.unreported, endIndex: c.endLocked(), end: end}
 	c.unreported = refusals{}
-	c.flushes[&refused] = end
-	defer delete(c.flushes, &refused)
-	for c.settled < end || c.final != nil {
+	c.flushes[w] = struct{}{}
+	defer delete(c.flushes, w)
+	for c.settled < w.end || c.final != nil {
 		if err := c.progressLocked(ctx, KindUnreachable); err != nil {
-			c.unreported.add(refused)
+			c.unreported.add(w.refusals)
 			return err
 		}
 	}
-	return refused.err()
+	return w.err()
 }
 
 // refusals is what a flush has to report.
@@ -132,14 +144,13 @@ func (r *refusals) err() error {
 	return failure(KindRefused, r.first.Reason, "%s (and %d more)", r.first.message, r.count-1)
 }
 
-// refuseLocked fails the calls that wait for an event, and returns their error. Index is
-// how many entries were queued before it.
-func (c *Client) refuseLocked(p pending, index int64, code, why string) error {
+// refuseLocked fails the calls that wait for an event, and returns their error.
+func (c *Client) refuseLocked(p pending, code, why string) error {
 	refusal := failure(KindRefused, code, "the relay refuses %.100s %.100q: %s", p.typ, p.id, why)
 	isAwaited := false
-	for refused, end := range c.flushes {
-		if index < end && c.settled < end {
-			refused.add(refusals{refusal, 1})
+	for w := range c.flushes {
+		if p.index < w.endIndex && c.settled < w.end {
+			w.add(refusals{refusal, 1})
 			isAwaited = true
 		}
 	}
@@ -175,17 +186,21 @@ func (c *Client) roomLocked(ctx context.Context, size int) error {
 	}
 }
 
-// progressLocked releases the mutex until an event has left the queue. If none
-// does within the timeout, its error has the given kind.
+// progressLocked releases the mutex until an event has left the queue. After the
+// timeout without progress, its error has the given kind.
 func (c *Client) progressLocked(ctx context.Context, kind string) error {
-	if c.final == nil {
+	for begun := time.Now(); c.final == nil && ctx.Err() == nil; {
+		left := c.patienceLeftLocked(begun)
+		if left <= 0 {
+			break
+		}
 		c.awaitLocked()
 		changed, before := c.changed, c.settled
 		c.mu.Unlock()
 		select {
 		case <-changed:
 		case <-ctx.Done():
-		case <-time.After(c.options.Timeout):
+		case <-time.After(left):
 		}
 		c.mu.Lock()
 		if c.settled > before {
@@ -209,7 +224,12 @@ func (c *Client) progressLocked(ctx context.Context, kind string) error {
 		return failure(denial.Kind, denial.Reason, "%s: %s", unconfirmed, denial.message)
 	}
 	return failure(kind, "", "%s: no progress for %v with the relay at %s: %v",
-		unconfirmed, c.options.Timeout, c.relay.URL, cmp.Or(c.outage, errSilent))
+		unconfirmed, c.options.Timeout, c.relay.route(), cmp.Or(c.outage, errSilent))
+}
+
+// patienceLeftLocked returns how much longer a call that began at a time waits without progress.
+func (c *Client) patienceLeftLocked(begun time.Time) time.Duration {
+	return c.options.Timeout - min(time.Since(begun), time.Since(c.advanced))
 }
 
 // awaitLocked asks the link to have the queued events confirmed without delay.
@@ -219,6 +239,9 @@ func (c *Client) awaitLocked() {
 }
 
 func (c *Client) pushLocked(p pending) {
+	p.index = c.endLocked()
+	p.queued = time.Now()
+	c.hasUrgent = c.hasUrgent || p.isUrgent()
 	c.events = append(c.events, p)
 	if p.isRelease() {
 		c.releases++
@@ -249,6 +272,7 @@ func (c *Client) settleLocked(count int) {
 	clear(c.events[:count])
 	c.events = c.events[count:]
 	c.settled += int64(count)
+	c.advanced = time.Now()
 	c.broadcastLocked()
 }
 

@@ -6,15 +6,19 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
-// dialTimeout bounds the opening of a stream or a socket.
+// dialTimeout bounds a TCP handshake, and at first the whole opening of a request or a socket.
 const dialTimeout = 10 * time.Second
 
 // relay is a relay's address and the way to its tokens.
@@ -24,6 +28,10 @@ type relay struct {
 	renew     func(context.Context) (string, error) // nil if the tokens are fixed
 	timeout   time.Duration
 	transport *http.Transport // used without an http.Client, so no redirect is followed
+
+	// Guarded by mu.
+	mu       sync.Mutex
+	patience transport.Patience // with an opening
 
 	// Atomic.
 	reached atomic.Bool // a connection has worked, so the address is right
@@ -73,11 +81,43 @@ func chooseRelay(o Options) (r *relay, err error) {
 	roots, err := loadRoots(cmp.Or(os.Getenv("SLUICE_CA_FILE"), r.CAFile))
 	r.transport = &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots},
-		TLSHandshakeTimeout: dialTimeout, ResponseHeaderTimeout: dialTimeout,
+		DialContext:        (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		DisableKeepAlives:  true, // nothing is left open after a call
 		DisableCompression: true, // a compressing proxy would delay a stream
 	}
 	return r, err
+}
+
+// route returns the relay's address for an error, with the host and port of its proxy if it has one.
+func (r *relay) route() string {
+	address, _ := url.Parse(r.URL) // it is normal
+	proxy, _ := r.transport.Proxy(&http.Request{URL: address})
+	if proxy == nil {
+		return r.URL
+	}
+	port := cmp.Or(proxy.Port(), map[string]string{"http": "80", "https": "443"}[proxy.Scheme], "1080")
+	return r.URL + " through the proxy at " + net.JoinHostPort(proxy.Hostname(), port)
+}
+
+// limitOpening calls cancel unless opened is called in time, which returns the attempt's error.
+// The progress of a handshake cannot be seen, so the next one then gets twice as long.
+func (r *relay) limitOpening(cancel func()) (opened func(error) error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	begun := time.Now()
+	late := time.AfterFunc(r.patience.Limit(dialTimeout), cancel)
+	return func(err error) error {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		switch isLate := !late.Stop(); {
+		case isLate && err != nil:
+			r.patience.RunOut()
+			return errSilent
+		case err == nil && time.Since(begun) < dialTimeout:
+			r.patience.Reset()
+		}
+		return err
+	}
 }
 
 // rereading returns a source of tokens that keeps the last one while its file is
@@ -164,11 +204,14 @@ func headerWith(token string) http.Header {
 }
 
 // get returns a 200 of the given media type. The caller closes its body.
-func (r *relay) get(ctx context.Context, path string, query url.Values, mediaType string) (*http.Response, error) {
+func (r *relay) get(ctx context.Context, path string, query url.Values, mediaType string) (_ *http.Response, err error) {
 	token, err := r.token(ctx, false)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithCancel(ctx) // the body needs it, so it ends with the caller's
+	opened := r.limitOpening(cancel)
+	defer func() { err = opened(err) }()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL+path+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, usage("%w", err)

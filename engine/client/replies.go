@@ -1,9 +1,12 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"container/list"
 	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
 )
 
 const (
@@ -40,7 +43,8 @@ type reading struct {
 	replyKey
 	run                string
 	text               strings.Builder
-	next               int64 // the index of the piece that continues text
+	next               int64    // the index of the piece that continues text
+	half               []uint16 // the high surrogate that has ended the last piece, or nil
 	done, aborted, gap bool
 }
 
@@ -124,9 +128,25 @@ func (m *reading) addPiece(data value) {
 	isNext := index != nil && integerOf(index) == m.next
 	m.gap = !isNext || !text.isString() || m.text.Len() >= maxReplyBytes
 	if !m.gap {
-		m.text.Write(text.unquote())
+		m.appendText(text)
 		m.next++
 	}
+}
+
+// appendText appends a JSON string. A publisher that counts in UTF-16 may cut an emoji in two, so
+// a first half waits for the next piece.
+func (m *reading) appendText(text value) {
+	if m.half == nil && !bytes.Contains(text, []byte(`\u`)) {
+		m.text.Write(text.unquote())
+		return
+	}
+	units := append(m.half, codeUnits(text)...)
+	m.half = nil
+	if last := len(units) - 1; last >= 0 && units[last]&0xfc00 == 0xd800 {
+		m.half = []uint16{units[last]}
+		units = units[:last]
+	}
+	m.text.WriteString(string(utf16.Decode(units)))
 }
 
 func (m *reading) addWhole(data value) {
@@ -136,6 +156,9 @@ func (m *reading) addWhole(data value) {
 	}
 	isWhole := continues && data.get("text").isString() && string(data.get("incomplete")) != "true"
 	hasAllPieces := m.next > 0 && m.next == integerOf(data.get("pieces"))
+	if m.half != nil && !isWhole && hasAllPieces && (!continues || rest == "") {
+		m.text.WriteRune(utf8.RuneError)
+	}
 	m.gap = !isWhole && !hasAllPieces
 	m.done = true
 	m.aborted = string(data.get("aborted")) == "true"

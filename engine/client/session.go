@@ -87,7 +87,7 @@ func (c *Client) OpenSession(name string, o SessionOptions) (*Session, error) {
 	if o.Epoch == nil {
 		c.awaitClockLocked(name)
 	}
-	s := c.open.get(name)
+	s := c.open.Get(name)
 	if s.isInUseLocked() {
 		if (o.Epoch != nil && *o.Epoch != s.next.epoch) || (o.Source != "" && o.Source != s.source) {
 			return nil, usage("session %.100q is open with the epoch %d and the source %.200q: release it first", name, s.next.epoch, s.source)

@@ -1,19 +1,18 @@
 package client
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 // socketSilence is how long a relay may say nothing if it has confirmed no heartbeat.
@@ -26,29 +25,31 @@ type socket struct {
 	// Immutable after dial.
 	ws         *websocket.Conn
 	token      string
-	wire       *cork
+	wire       *transport.Wire
 	patience   time.Duration
 	canRelease bool
-	hasGrant   bool            // so the relay has tokens
-	life       context.Context // its cause is errSilent if the watchdog has ended it
-	end        context.CancelCauseFunc
+	hasGrant   bool // so the relay has tokens
+	life       context.Context
+	end        context.CancelFunc
 
 	// Owned by the reader.
 	retry time.Duration // the wait that the relay's closing has named
 }
 
-// dial connects and sends hello. The token must have the rights.
-func (r *relay) dial(ctx context.Context, hello func() object, rights ...string) (s *socket, err error) {
-	s = &socket{wire: &cork{transport: r.transport}}
+// dial connects and sends hello. The token must have the rights. For onAdvance, see [transport.NewWire].
+func (r *relay) dial(ctx context.Context, hello func() object, onAdvance func(), rights ...string) (s *socket, err error) {
+	s = &socket{wire: transport.NewWire(onAdvance)}
 	if s.token, err = r.token(ctx, rights[0] == "publish"); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	opened := r.limitOpening(cancel)
+	defer func() { err = opened(err) }()
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	ws, response, err := websocket.Dial(ctx, r.URL+"/socket", &websocket.DialOptions{
-		HTTPClient: &http.Client{Transport: s.wire, CheckRedirect: noRedirect}, HTTPHeader: headerWith(s.token),
-	})
+	ws, response, err := websocket.Dial(ctx, r.URL+"/socket", s.wire.Options(&websocket.DialOptions{
+		HTTPClient: &http.Client{Transport: r.transport, CheckRedirect: noRedirect}, HTTPHeader: headerWith(s.token),
+	}))
 	if errors.Is(err, websocket.ErrBadStatus) {
 		return nil, statusErrorOf(response)
 	}
@@ -56,20 +57,21 @@ func (r *relay) dial(ctx context.Context, hello func() object, rights ...string)
 		return nil, err
 	}
 	s.ws = ws
-	s.life, s.end = context.WithCancelCause(context.Background())
+	s.life, s.end = context.WithCancel(context.Background())
 	ws.SetReadLimit(maxMessageBytes)
 	if err := s.greet(ctx, hello(), rights); err != nil {
 		s.abandon()
 		return nil, err
 	}
-	go s.watch()
+	s.wire.Watchdog.SetLimit(s.patience)
+	go watchClock(s.life, s.probe)
 	return s, nil
 }
 
 func (s *socket) greet(ctx context.Context, hello object, rights []string) error {
 	hello["type"] = "hello"
 	hello["versions"] = []string{"0.1"}
-	if err := s.ws.Write(ctx, websocket.MessageText, encode(hello)); err != nil {
+	if err := s.wire.Send(ctx, encode(hello)); err != nil {
 		return err
 	}
 	reply, err := s.read(ctx)
@@ -102,7 +104,7 @@ func (s *socket) greet(ctx context.Context, hello object, rights []string) error
 func (s *socket) read(ctx context.Context) (value, error) {
 	_, text, err := s.ws.Read(ctx)
 	if err != nil {
-		if errors.Is(context.Cause(s.life), errSilent) {
+		if s.wire.Watchdog.Fired() {
 			err = errSilent
 		}
 		return nil, &retryError{err, s.retry}
@@ -114,38 +116,27 @@ func (s *socket) read(ctx context.Context) (value, error) {
 	return m, nil
 }
 
-// watch closes the socket when it falls silent.
-func (s *socket) watch() {
-	if s.wire.watchdog.awaitSilence(s.life, s.patience, func() { go s.probe() }) {
-		s.end(errSilent)
-		s.abandon()
-	}
-}
-
 // probe asks for a sign of life. It leaves a failure to the reader.
-func (s *socket) probe() { _ = s.write([]byte(`{"type":"ping","t":0}`)) }
+func (s *socket) probe() {
+	s.wire.Watchdog.Doubt(probePatience)
+	go func() { _ = s.write([]byte(`{"type":"ping","t":0}`)) }()
+}
 
 // write sends messages together. It blocks until the socket takes them or closes,
 // as it does when a read fails.
 func (s *socket) write(texts ...[]byte) error {
-	_ = s.wire.hold(true) // an error repeats below
-	for _, text := range texts {
-		if err := s.ws.Write(context.Background(), websocket.MessageText, text); err != nil {
-			return err
-		}
-	}
-	return s.wire.hold(false)
+	return s.wire.Send(context.Background(), texts...)
 }
 
 func (s *socket) abandon() {
-	s.end(nil)
+	s.end()
 	_ = s.ws.CloseNow()
 }
 
 // close ends the connection in order, unless the relay takes too long.
 func (s *socket) close() {
-	s.end(nil)
-	late := time.AfterFunc(time.Second, func() { _ = s.wire.Close() })
+	s.end()
+	late := time.AfterFunc(time.Second, s.wire.Close)
 	defer late.Stop()
 	_ = s.ws.Close(websocket.StatusNormalClosure, "")
 }
@@ -169,53 +160,4 @@ func isTemporary(frame value, guess bool) bool {
 		return string(member) == "true"
 	}
 	return guess
-}
-
-// cork lies under a WebSocket and joins its writes. The library makes a system
-// call for each message, which costs more than all else in publishing an event.
-type cork struct {
-	// Immutable after the upgrade.
-	transport *http.Transport
-	watchdog  *watchdog
-	io.Closer
-
-	// Guarded by mu.
-	mu     sync.Mutex
-	buffer *bufio.Writer
-	held   bool
-}
-
-// RoundTrip puts the cork in place of the upgraded connection.
-func (c *cork) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := c.transport.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	if conn, upgraded := response.Body.(io.ReadWriteCloser); upgraded {
-		c.Closer = conn
-		c.watchdog = &watchdog{source: conn}
-		c.buffer = bufio.NewWriterSize(conn, 64<<10)
-		response.Body = c
-	}
-	return response, nil
-}
-
-func (c *cork) Read(p []byte) (int, error) { return c.watchdog.Read(p) }
-
-func (c *cork) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n, err := c.buffer.Write(p)
-	if err != nil || c.held {
-		return n, err
-	}
-	return n, c.buffer.Flush()
-}
-
-// hold sends what is buffered, and decides whether later writes wait.
-func (c *cork) hold(held bool) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.held = held
-	return c.buffer.Flush()
 }

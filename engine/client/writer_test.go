@@ -76,3 +76,29 @@ func TestWritersAndRepliesAreBounded(t *testing.T) {
 		t.Errorf("got %+v and %+v among %d", kept, forgotten, len(r.byKey))
 	}
 }
+
+func TestRepliesJoinTheHalvesOfAnEmoji(t *testing.T) {
+	f := func(whole, want string, pieces ...string) {
+		t.Helper()
+		var r Replies
+		var added string
+		var last Reply
+		add := func(typ, data string) {
+			for _, last = range r.Add(Item{Event: &Event{Type: typ, Subject: "m", Data: []byte(data)}}) {
+				added += last.Added
+			}
+		}
+		for i, piece := range pieces {
+			add(typeDelta, `{"index":`+strconv.Itoa(i)+`,"text":"`+piece+`"}`)
+		}
+		add(typeReplied, `{"pieces":`+strconv.Itoa(len(pieces))+whole+`}`)
+		if last.Text != want || added != want || last.Gap || !last.Done {
+			t.Errorf("%q: %+v after %q", pieces, last, added)
+		}
+	}
+	f(`,"text":"Up 🚀 now"`, "Up 🚀 now", `Up \ud83d`, `\ude80 now`)
+	f(`,"text":"🚀🚀"`, "🚀🚀", `\uD83D`, ``, `\uDE80\uD83D`, `\uDE80`)
+	f(``, "a\uFFFDb", `a\ud83d`, `b`)
+	f(``, "a\uFFFD", `a\ud83d`)
+	f(`,"text":"a\ud83d"`, "a\uFFFD", `a\ud83d`)
+}
