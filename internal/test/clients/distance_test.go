@@ -13,20 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
-// pending names the clients that do not keep the rules for slow links and proxies yet.
-var pending = map[string]bool{
-	"go": true,
-}
-
-func forEachReadyClient(t *testing.T, test func(t *testing.T, team *team)) {
-	forEachClient(t, func(t *testing.T, team *team) {
-		if pending[team.client] {
-			t.Skip("this client does not keep the rule yet")
-		}
-		test(t, team)
-	})
-}
-
 // shortTimeout is a client's timeout, in milliseconds, that the slow transfers outlast.
 const shortTimeout = 4000
 
@@ -71,7 +57,7 @@ func (d *driver) problemsOf(kind string) []failure {
 // Covers R4090, R4091.
 func TestAQuestionAndAnAcknowledgementPassABacklog(t *testing.T) {
 	const backlog = 1500
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		l := team.startLink(slowRate, 0)
 		alice := team.joinOver(l, "alice", object{"commands": []string{"control.pause"}})
@@ -102,7 +88,7 @@ func TestAQuestionAndAnAcknowledgementPassABacklog(t *testing.T) {
 // Covers R4092, R4094.
 func TestCallsWaitWhileASlowLinkConfirmsEvents(t *testing.T) {
 	backlog := slow.Size(130, 700)
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		l := team.startLink(slowRate, 0)
 		alice := team.joinOver(l, "alice", object{"timeout": shortTimeout})
@@ -122,7 +108,7 @@ func TestCallsWaitWhileASlowLinkConfirmsEvents(t *testing.T) {
 // Covers R4092, R4094.
 func TestAClientNamesTheLimitThatSlowsIt(t *testing.T) {
 	const backlog = 350
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start("SLUICE_INGEST_RATE=50", "SLUICE_INGEST_BURST=10")
 		alice := team.joinOver(team.startLink(fastRate, 0), "alice", object{"timeout": shortTimeout})
 		alice.emitNoise("s", backlog, 10)
@@ -138,7 +124,7 @@ func TestAClientNamesTheLimitThatSlowsIt(t *testing.T) {
 // Covers R4093.
 func TestOneEventMayTakeLongerThanTheTimeout(t *testing.T) {
 	size := slow.Size(480_000, 1_000_000)
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		l := team.startLink(slowRate, 0)
 		alice := team.joinOver(l, "alice", object{"timeout": shortTimeout})
@@ -151,7 +137,7 @@ func TestOneEventMayTakeLongerThanTheTimeout(t *testing.T) {
 // Only the way to the relay is blocked, so its heartbeats still arrive.
 // Covers R4092.
 func TestAHeartbeatIsNotProgress(t *testing.T) {
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		l := team.startLink(fastRate, 0)
 		alice := team.joinOver(l, "alice", object{"timeout": 2000, "heartbeat": 1000})
@@ -169,7 +155,7 @@ func TestAHeartbeatIsNotProgress(t *testing.T) {
 // Covers R4091.
 func TestTheWindowGrowsOnAFarLink(t *testing.T) {
 	const backlog = 1000
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		l := team.startLink(fastRate, 150*time.Millisecond)
 		alice := team.joinOver(l, "alice", nil)
@@ -188,7 +174,7 @@ func TestTheWindowGrowsOnAFarLink(t *testing.T) {
 // Covers R4095.
 func TestAReaderGetsPastALargeEventOnASlowLink(t *testing.T) {
 	size := slow.Size(230_000, 950_000)
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start("SLUICE_COMPRESS=off")
 		team.fill("s", 1, size)
 		reader := team.joinOver(team.startLink(slowRate, 0), "bob", object{"heartbeat": slow.Size(1000, 5000)})
@@ -205,7 +191,7 @@ func TestAReaderGetsPastALargeEventOnASlowLink(t *testing.T) {
 func TestAListOfSessionsMayTakeLongerThanTheTimeout(t *testing.T) {
 	slow.Only(t)
 	const count = 500
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start("SLUICE_COMPRESS=off")
 		l := team.startLink(fastRate, 0)
 		alice := team.joinOver(l, "alice", object{"timeout": shortTimeout})

@@ -68,7 +68,7 @@ func (m *team) joinBehind(p *proxy, port, password, exceptions string, options o
 
 // Covers R4100.
 func TestAClientReachesTheRelayThroughAProxy(t *testing.T) {
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		alice := team.joinBehind(team.startProxy(), testrelay.FixedPort(t), proxyPassword, "other.example", nil)
 		alice.openEcho()
@@ -79,7 +79,7 @@ func TestAClientReachesTheRelayThroughAProxy(t *testing.T) {
 
 // Covers R4100.
 func TestNoProxyExemptsTheRelay(t *testing.T) {
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		p := team.startProxy()
 		alice := team.joinBehind(p, testrelay.FixedPort(t), proxyPassword, "other.example,"+elsewhere, nil)
 		alice.emit("s", "session.started")
@@ -92,7 +92,7 @@ func TestNoProxyExemptsTheRelay(t *testing.T) {
 
 // Covers R4101.
 func TestAProxyIsTheFirstChoiceOnlyInGo(t *testing.T) {
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
 		p := team.startProxy()
 		alice := team.joinBehind(p, team.url[strings.LastIndex(team.url, ":")+1:], proxyPassword, "", nil)
@@ -107,7 +107,7 @@ func TestAProxyIsTheFirstChoiceOnlyInGo(t *testing.T) {
 // Covers R4102.
 func TestAnErrorNamesTheProxyWithoutItsPassword(t *testing.T) {
 	const wrong = "not-the-password"
-	forEachReadyClient(t, func(t *testing.T, team *team) {
+	forEachClient(t, func(t *testing.T, team *team) {
 		p := team.startProxy()
 		alice := team.joinBehind(p, testrelay.FixedPort(t), wrong, "", object{"timeout": 1000})
 		alice.emit("s", "session.started")
