@@ -36,12 +36,17 @@ func (r *Relay) StreamRequest(ctx context.Context, query url.Values) (*http.Requ
 }
 
 // StreamBody returns the text of a stream. It reads nothing before the first
-// Read, so the caller's timeout also covers the gzip header.
+// Read, so the caller's timeout also covers the gzip header. It reports the bytes
+// of events as progress of the request's context.
 func StreamBody(resp *http.Response) io.Reader {
-	if resp.Header.Get("Content-Encoding") != "gzip" {
-		return resp.Body
+	var text io.Reader = resp.Body
+	if resp.Header.Get("Content-Encoding") == "gzip" {
+		text = &gzipBody{body: resp.Body}
 	}
-	return &gzipBody{body: resp.Body}
+	if report := progressOf(resp.Request.Context()); report != nil {
+		return &observedStream{text: text, report: report}
+	}
+	return text
 }
 
 type gzipBody struct {

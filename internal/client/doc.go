@@ -3,6 +3,8 @@
 //
 //   - Relay says where a relay is and makes requests. Dial opens a WebSocket,
 //     through a forward proxy with CONNECT. No redirect takes the token elsewhere.
+//   - WithSilenceTimeout bounds a transfer by the time in which it makes no progress,
+//     so a slow link is not taken for a dead one. Relay.Do and Observe report progress.
 //   - LoadRoots adds a private certificate authority to the system's.
 //   - AnswerError sorts an unexpected answer into Busy, which is retried, and
 //     Refusal, which is final. Both carry the relay's reason.

@@ -33,8 +33,8 @@ type Relay struct {
 	// Saved is set if Token is a saved login's or an invitation's, which must go to
 	// no other address. Invited tells the two apart.
 	Saved, Invited bool
-	// HTTP has no overall timeout, because streams do not end. Other requests use
-	// a context.
+	// HTTP has no timeout once it is connected. Send requests with [Relay.Do], or give
+	// them a context that has one.
 	HTTP *http.Client
 	// Roots are the authorities that HTTP trusts, nil for the system's.
 	Roots *x509.CertPool
@@ -86,11 +86,10 @@ func New(address, token string) (*Relay, error) {
 	r.Base = u
 	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
 	r.HTTP = &http.Client{CheckRedirect: checkRedirect, Transport: TunnelWebSockets(&http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
-		TLSHandshakeTimeout:   10 * time.Second,
-		ResponseHeaderTimeout: 30 * time.Second,
-		MaxIdleConnsPerHost:   4,
-		DisableCompression:    true, // a compressing proxy would delay a stream
+		Proxy:               http.ProxyFromEnvironment,
+		TLSHandshakeTimeout: 10 * time.Second,
+		MaxIdleConnsPerHost: 4,
+		DisableCompression:  true, // a compressing proxy would delay a stream
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if r.socket != "" {
 				return dialer.DialContext(ctx, "unix", r.socket)

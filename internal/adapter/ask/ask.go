@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// firstContact is how long the relay has to take the question. A wrong address must
+	// firstContact is how long the relay may take no part of the question. A wrong address must
 	// not cost a job the whole timeout.
 	firstContact = 30 * time.Second
 	// lastWords is how long it has to take the outcome.
@@ -86,7 +86,9 @@ func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) 
 
 // await serves the question until it is closed, and reports whether the relay can be told.
 func (a *asker) await(ctx context.Context, timeout time.Duration, session string) (tell bool) {
-	deadline, contact := time.After(timeout), time.After(min(firstContact, timeout+lastWords))
+	deadline, lastContact := time.After(timeout), time.Now().Add(timeout+lastWords)
+	awaitContact := func() <-chan time.Time { return time.After(min(firstContact, time.Until(lastContact))) }
+	contact := awaitContact()
 	for !a.closed {
 		expired := deadline
 		if contact != nil { // a question that nobody could see does not time out
@@ -100,7 +102,11 @@ func (a *asker) await(ctx context.Context, timeout time.Duration, session string
 				a.link.send(a.opening...)
 			}
 		case <-a.link.progress:
-			if contact != nil && a.link.settled.Load() >= int64(len(a.opening)) {
+			switch {
+			case contact == nil:
+			case a.link.settled.Load() < int64(len(a.opening)):
+				contact = awaitContact()
+			default:
 				contact = nil
 				a.Notice(fmt.Sprintf("waiting up to %v for an answer in session %s", timeout, session))
 			}

@@ -32,7 +32,7 @@ type link struct {
 	events      chan []byte
 	commands    chan command
 	reconnected chan struct{} // the relay may have lost what it had confirmed
-	progress    chan struct{} // settled has grown
+	progress    chan struct{} // settled has grown, or a part of a long event has arrived
 	done        chan struct{} // closed once err is set
 	cancel      context.CancelFunc
 
@@ -66,6 +66,7 @@ func openLink(relay *client.Relay, host string, notice func(string)) *link {
 		Socket: &publish.Socket{
 			Agent: hooks.InquiryAgent, Instance: host, Accepts: hooks.InquiryCommands(),
 			OnCommandFrom: func(text []byte, sender string) { offer(l.commands, command{bytes.Clone(text), sender}) },
+			OnAdvance:     func() { offer(l.progress, struct{}{}) },
 			OnConnect: func() {
 				if l.connected.Swap(true) {
 					offer(l.reconnected, struct{}{})

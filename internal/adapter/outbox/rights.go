@@ -10,23 +10,24 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
+// rightsTimeout bounds each step of asking for rights, which takes four round trips.
 const rightsTimeout = 2 * time.Second
 
 // Accepted reports whether the relay accepts its token now.
 func Accepted(ctx context.Context, relay *client.Relay) bool {
-	ctx, cancel := context.WithTimeout(ctx, rightsTimeout)
+	ctx, cancel := client.WithSilenceTimeout(ctx, rightsTimeout, context.DeadlineExceeded)
 	defer cancel()
-	_, err := publish.Rights(ctx, relay)
+	_, err := publish.Rights(ctx, relay.Observed())
 	return err == nil
 }
 
 // TokenWarning asks the relay for its token's rights, and returns a warning unless
 // they are exactly "publish". It returns "" if the relay does not tell.
 func TokenWarning(ctx context.Context, relay *client.Relay) string {
-	ctx, cancel := context.WithTimeout(ctx, rightsTimeout)
+	ctx, cancel := client.WithSilenceTimeout(ctx, rightsTimeout, context.DeadlineExceeded)
 	defer cancel()
 	const advice = ` An agent can read it in the adapter's settings. Install again with --token-file and a token that may only "publish".`
-	switch rights, err := publish.Rights(ctx, relay); {
+	switch rights, err := publish.Rights(ctx, relay.Observed()); {
 	case err != nil:
 		return ""
 	case rights == nil:

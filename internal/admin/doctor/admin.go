@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -145,7 +147,8 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}).RoundTrip(request)
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}
+	response, err := client.Observe(transport).RoundTrip(request)
 	if err != nil {
 		return nil, reason(err)
 	}

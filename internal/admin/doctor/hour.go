@@ -75,7 +75,7 @@ func openOperatorAPI(ctx context.Context, o Options, path string, into any) (ope
 }
 
 func (o operatorAPI) get(ctx context.Context, path string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	ctx, cancel := client.WithSilenceTimeout(ctx, o.timeout, context.DeadlineExceeded)
 	defer cancel()
 	address := o.base + path
 	response, err := getAdmin(ctx, address, o.token, o.roots)

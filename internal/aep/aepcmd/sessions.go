@@ -243,8 +243,9 @@ func (a *app) fetchCurrent(ctx context.Context, cmd *cli.Command, limit int, tim
 	return sessions.FetchCurrent(ctx, relay, limit)
 }
 
+// withResponseTimeout bounds the silence of requests. A long response may take longer.
 func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
+	return client.WithSilenceTimeout(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
 }
 
 // offerSessions lists the most recent sessions on standard error and returns

@@ -65,13 +65,13 @@ type offers struct{ cursors, heartbeat bool }
 
 // discover sets f.offers. Each attempt asks, because the relay may have been replaced.
 func (f *follower) discover(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, f.o.Silence)
+	ctx, cancel := client.WithSilenceTimeout(ctx, f.o.Silence, context.DeadlineExceeded)
 	defer cancel()
 	req, err := f.o.Relay.Request(ctx, http.MethodGet, "/.well-known/aep", nil, nil)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	resp, err := f.o.Relay.HTTP.Do(req)
+	resp, err := f.o.Relay.Do(req)
 	if err != nil {
 		return client.WithoutURL(err)
 	}

@@ -50,7 +50,9 @@ type frame struct {
 func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c, err := f.o.Relay.DialSocket(ctx)
+	watch := client.NewWatchdog(f.o.Silence, cancel)
+	// One read of a compressed message may wait for 32 KiB, so the connection's own bytes count.
+	c, err := f.o.Relay.Observed().DialSocket(client.OnProgress(ctx, func(int) { watch.Extend() }))
 	if err != nil {
 		return err
 	}
@@ -61,7 +63,7 @@ func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 			return err
 		}
 	}
-	s := socketReader{conn: c, watch: client.NewWatchdog(f.o.Silence, cancel), req: r, emit: emit, o: &f.o}
+	s := socketReader{conn: c, watch: watch, req: r, emit: emit, o: &f.o}
 	for {
 		switch err := s.next(ctx); {
 		case errors.Is(err, websocket.ErrMessageTooBig):

@@ -50,11 +50,12 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	// With Cache-Control: no-cache too, the relay would take this for a browser
 	// and answer with an empty stream in place of a refusal.
 	req.Header.Set("Accept", "text/event-stream")
-	resp, err := f.o.Relay.HTTP.Do(req)
+	resp, err := f.o.Relay.Do(req)
 	if err != nil {
 		return client.WithoutURL(err)
 	}
-	defer func() { _ = resp.Body.Close() }()
+	body := resp.Body
+	defer func() { _ = body.Close() }()
 	if resp.StatusCode != http.StatusOK {
 		return f.refused(resp, len(r.from))
 	}
@@ -70,6 +71,8 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 		return err
 	}
 	w := client.NewWatchdog(f.o.silenceFor(resp.Header.Get(aep.HeartbeatHeader)), cancel)
+	// One read of the text may wait for 32 KiB of gzip, so each read of the response counts.
+	resp.Body = io.NopCloser(w.Reader(body))
 	return f.readStream(client.StreamBody(resp), r, w, emit)
 }
 

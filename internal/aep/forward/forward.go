@@ -149,14 +149,18 @@ func (s *sender) sendLocked(e *render.Event, text []byte) error {
 // deliver returns the result of the last attempt, or the context's error.
 func (s *sender) deliver(e *render.Event, text []byte) (result, error) {
 	backoff := client.Backoff{First: time.Second, Longest: time.Minute}
+	timeouts := 0
 	for start, logged := s.now(), ""; ; {
 		if err := s.pause(s.ctx, max(s.next.Sub(s.now()), 0)); err != nil {
 			return result{}, err
 		}
 		s.next = s.now().Add(s.Interval)
-		r := s.Webhook.post(s.ctx, e, text)
+		r := s.Webhook.post(s.ctx, e, text, timeouts)
 		if r.outcome != temporary {
 			return r, nil
+		}
+		if r.timedOut {
+			timeouts++
 		}
 		s.next = s.now().Add(max(s.Interval, backoff.Next(r.retryAfter)))
 		switch {

@@ -106,7 +106,7 @@ func TestReplies(t *testing.T) {
 			_, _ = io.WriteString(w, body)
 		})
 		r.Webhook.Format, r.Webhook.url.RawQuery = format, "sig=a%2Fb%2Bcd"
-		if got := r.Webhook.post(t.Context(), asks("?"), []byte("{}")); got.outcome != want || !strings.HasSuffix(got.reason, reason) {
+		if got := r.Webhook.post(t.Context(), asks("?"), []byte("{}"), 0); got.outcome != want || !strings.HasSuffix(got.reason, reason) {
 			t.Errorf("%s, %d %s: %+v", format, status, body, got)
 		}
 	}

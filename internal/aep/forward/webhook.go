@@ -20,7 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-// attemptTimeout bounds one request, including its answer.
+// attemptTimeout is how long an upload may make no progress, and then how long its answer may take.
 const attemptTimeout = 30 * time.Second
 
 // Webhook is a destination. It is immutable.
@@ -114,22 +114,30 @@ type result struct {
 	outcome    outcome
 	reason     string // safe to log
 	doubtful   bool   // accepted, but the answer looks like a failure
+	timedOut   bool
 	retryAfter time.Duration
 }
 
-// post makes one attempt to deliver e, whose JSON is text.
-func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result {
+// post makes one attempt to deliver e, whose JSON is text. timeouts is how many earlier ones have timed out.
+func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte, timeouts int) result {
 	w, err := w.current()
 	if err != nil {
 		return result{outcome: temporary, reason: err.Error()}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("timeout after %v (fixed limit)", attemptTimeout))
+	header := http.Header{"User-Agent": {"sluice"}, "Idempotency-Key": {keyOf(e, e.ID)}}
+	body := formatAt(w.Format, w.url)(header, e, text, w.board.link(e))
+	timeout := max(attemptTimeout, client.UploadTime(len(body), timeouts))
+	errSilent := fmt.Errorf("timeout after %v (fixed limit)", timeout.Round(time.Second))
+	ctx, cancel := client.WithSilenceTimeout(ctx, timeout, errSilent)
 	defer cancel()
-	resp, err := w.roundTrip(ctx, e, text)
+	resp, err := w.roundTrip(ctx, header, body)
 	if err != nil {
-		return result{outcome: temporary, reason: "no answer from the webhook: " + w.conceal(client.WithoutURL(err).Error())}
+		reason := "no answer from the webhook: " + w.conceal(client.WithoutURL(err).Error())
+		return result{outcome: temporary, reason: reason, timedOut: context.Cause(ctx) == errSilent}
 	}
 	defer func() { _ = resp.Body.Close() }()
+	// The status stands without the body, which a webhook could trickle for days.
+	defer time.AfterFunc(attemptTimeout, cancel).Stop()
 	reason := fmt.Sprintf("the webhook answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	outcome, said := outcomeOf(resp.StatusCode), readReply(w.Format, client.ReadAnswer(resp))
 	if outcome == accepted && said.failed {
@@ -142,12 +150,12 @@ func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result
 	if said.reason != "" && (outcome != accepted || doubtful) {
 		reason += " (" + w.conceal(said.reason) + ")"
 	}
-	return result{outcome, reason, doubtful, client.RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
+	retryAfter := client.RetryAfter(resp.Header.Get("Retry-After"), time.Now())
+	return result{outcome: outcome, reason: reason, doubtful: doubtful, retryAfter: retryAfter}
 }
 
-func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (*http.Response, error) {
-	h := http.Header{"User-Agent": {"sluice"}, "Idempotency-Key": {keyOf(e, e.ID)}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(formatAt(w.Format, w.url)(h, e, text, w.board.link(e))))
+func (w *Webhook) roundTrip(ctx context.Context, h http.Header, body []byte) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +166,7 @@ func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
 	}
-	return w.transport.RoundTrip(req)
+	return client.Observe(w.transport).RoundTrip(req)
 }
 
 // conceal removes the webhook's secrets from text, which may quote any part of the

@@ -27,7 +27,7 @@ func TestWebhookFollowsItsFile(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		r, got := hook.post(t.Context(), &render.Event{}, []byte("{}")), ""
+		r, got := hook.post(t.Context(), &render.Event{}, []byte("{}"), 0), ""
 		if len(paths) > 0 {
 			got = <-paths
 		}

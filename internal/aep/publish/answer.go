@@ -16,6 +16,7 @@ const (
 	refused                 // one line was refused, so none was accepted (R71)
 	unclear                 // an unspecified line was refused
 	tooMuch                 // too many lines or bytes
+	tooSlow                 // no response came in time, so fewer lines are tried
 	reported                // every line was accepted except the listed failures
 )
 

@@ -12,8 +12,6 @@ const (
 	firstPatience = 10 * time.Second
 	// quickPing is the ping interval on an idle connection that gets no short heartbeat.
 	quickPing = 4 * time.Second
-	// slowByte is how long a slow link, of 4 kB/s, takes for a byte.
-	slowByte = time.Second / 4000
 )
 
 // Patience is how long the relay may be silent while it owes a confirmation (R3321). A relay that
@@ -33,15 +31,6 @@ func (p *Patience) confirmationLimit() time.Duration {
 		return silence
 	}
 	return silence + p.limit()
-}
-
-// limitFor returns the limit for a request of that many bytes. The kernel or a tunnel may take
-// a whole body at once, so a slow upload looks like silence. A resend gets time for that.
-func (p *Patience) limitFor(size int) time.Duration {
-	if !p.reply.HasGrown() {
-		return p.limit()
-	}
-	return max(p.limit(), time.Duration(size)*slowByte)
 }
 
 // runOut doubles the limit, and returns the attempt's error.

@@ -13,13 +13,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// attemptTimeout bounds one request. A batch that is sent at 40 kB/s still
-// gets through.
-const attemptTimeout = 2 * time.Minute
-
 // maxOverRate is how often a request may exceed a rate limit before it is halved. A
 // large request needs the whole allowance, which never builds up while others use it.
 const maxOverRate = 2
+
+var errNoProgress = errors.New("the request makes no progress")
 
 // span is the lines [from, to) of a batch.
 type span struct{ from, to int }
@@ -31,6 +29,9 @@ type poster struct {
 	// The relay's limits per request; 0 if unknown.
 	maxLines int
 	maxBytes int64
+
+	size     requestSize
+	timeouts int // attempts since the last response that have ended in silence
 }
 
 // byPost sends the input by HTTP.
@@ -85,6 +86,8 @@ func (p *poster) send(ctx context.Context, b *batch) error {
 				return err
 			}
 			w.from += n
+		case a.verdict == tooSlow:
+			p.stats.Retries++ // the next request, which is smaller
 		case n > 1 && a.verdict != refused:
 			most = n / 2
 		default:
@@ -107,7 +110,7 @@ func (p *poster) send(ctx context.Context, b *batch) error {
 
 // fit returns how many lines of s go into one request, at least one.
 func (p *poster) fit(b *batch, s span) int {
-	n := s.to - s.from
+	n := p.size.fit(b, s)
 	if p.maxLines > 0 {
 		n = min(n, p.maxLines)
 	}
@@ -149,6 +152,9 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 		if limited >= maxOverRate && n > 1 {
 			return answer{verdict: tooMuch}, nil
 		}
+		if n > 1 && len(body) > p.size.limit() {
+			return answer{verdict: tooSlow}, nil
+		}
 	}
 }
 
@@ -168,29 +174,38 @@ func (p *poster) learn(a answer) {
 	}
 }
 
-// attempt is post, but gives up on a connection that seems dead.
+// attempt is post, but gives up on a connection that seems dead. It adjusts the size of later requests.
 func (p *poster) attempt(ctx context.Context, body []byte, n int) (answer, error) {
-	ctx, cancel := p.relay.UntilClockJump(ctx)
+	ctx, stop := p.relay.UntilClockJump(ctx)
+	defer stop()
+	patience := p.o.Patience.limit()
+	ctx, cancel := client.WithSilenceTimeout(ctx, max(patience, client.UploadTime(len(body), p.timeouts)), errNoProgress)
 	defer cancel()
 	begun := time.Now()
-	watch := client.NewWatchdog(p.o.Patience.limitFor(len(body)), cancel)
-	watch.Begin()
-	a, err := p.post(ctx, body, n, watch.Begin)
-	if watch.End() && err != nil {
+	a, err := p.post(ctx, body, n)
+	took := time.Since(begun)
+	if err == nil {
+		p.timeouts = 0
+		p.o.Patience.confirmed(took)
+		if a.verdict == taken || a.verdict == reported { // a refusal may come before the whole body is sent
+			p.size.grow(len(body), took)
+		}
+		return a, nil
+	}
+	if took >= patience { // a proxy may have given up, too
+		p.size.shrink(len(body))
+	}
+	if context.Cause(ctx) == errNoProgress {
+		p.timeouts++
 		p.relay.HTTP.CloseIdleConnections() // they took the same path
 		return a, p.o.Patience.runOut()
-	}
-	if err == nil {
-		p.o.Patience.confirmed(time.Since(begun))
 	}
 	return a, p.tolerate(err)
 }
 
-// post makes one request, and calls onSend for each part that it sends. Body is borrowed until return.
-func (p *poster) post(ctx context.Context, body []byte, n int, onSend func()) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	lent := &loan{bytes: body, onRead: onSend}
+// post makes one request. Body is borrowed until return.
+func (p *poster) post(ctx context.Context, body []byte, n int) (answer, error) {
+	lent := &loan{bytes: body}
 	defer lent.end()
 	req, err := p.relay.Request(ctx, http.MethodPost, "/events", nil, lent.reader())
 	if err != nil {
@@ -199,7 +214,7 @@ func (p *poster) post(ctx context.Context, body []byte, n int, onSend func()) (a
 	req.ContentLength = int64(len(body))
 	req.GetBody = func() (io.ReadCloser, error) { return lent.reader(), nil }
 	req.Header.Set("Content-Type", "application/x-ndjson")
-	res, err := p.relay.HTTP.Do(req)
+	res, err := p.relay.Observed().HTTP.Do(req)
 	if err != nil {
 		return answer{}, attemptError(err)
 	}
@@ -215,8 +230,6 @@ func (p *poster) post(ctx context.Context, body []byte, n int, onSend func()) (a
 // loan is a request body that can be revoked. Package http may keep reading a
 // body after Do returns, for example after an early response.
 type loan struct {
-	onRead func() // may be nil
-
 	mu    sync.Mutex
 	bytes []byte // nil once it is ended
 }
@@ -240,9 +253,6 @@ func (r *loanReader) Read(p []byte) (int, error) {
 	defer r.loan.mu.Unlock()
 	if r.loan.bytes == nil {
 		return 0, io.ErrClosedPipe
-	}
-	if r.loan.onRead != nil {
-		r.loan.onRead()
 	}
 	n := copy(p, r.loan.bytes[r.offset:])
 	r.offset += n

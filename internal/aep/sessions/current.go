@@ -23,7 +23,7 @@ const (
 	maxSearched = 100_000
 	// rowAge is how long an open session keeps its row (R1101).
 	rowAge = "24h"
-	// streamTimeout is the wait for a snapshot or the roster, which a proxy may hold back.
+	// streamTimeout is how long a snapshot or the roster may stall. A proxy may hold them back.
 	streamTimeout = 10 * time.Second
 	// maxNamesBytes keeps a query within half of what common proxies accept.
 	maxNamesBytes = 4 << 10
@@ -131,9 +131,9 @@ func (c *collector) moveToFront(first []Session) {
 
 // addClaims adds the connected sessions that have no row.
 func (c *collector) addClaims(ctx context.Context) error {
-	rosterCtx, cancel := context.WithTimeout(ctx, streamTimeout)
+	rosterCtx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
 	defer cancel()
-	roster, err := publish.Roster(rosterCtx, c.relay)
+	roster, err := publish.Roster(rosterCtx, c.relay.Observed())
 	if err != nil {
 		return c.searchClaims(ctx, err)
 	}
@@ -197,7 +197,7 @@ func (c *collector) searchClaims(ctx context.Context, rosterErr error) error {
 // fetchRows returns the rows of the sessions whose events all match a filter, which may be "".
 // If it cannot watch, it lists the open sessions that are young enough for a row.
 func fetchRows(ctx context.Context, r *client.Relay, filter string) ([]Session, error) {
-	watchCtx, cancel := context.WithTimeout(ctx, streamTimeout)
+	watchCtx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
 	defer cancel()
 	var first firstSnapshot
 	w := watch{relay: r, events: filter, watcher: &first, silence: maxSilence}

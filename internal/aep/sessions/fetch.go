@@ -108,7 +108,7 @@ func askUpTo(ctx context.Context, r *client.Relay, method, path string, query ur
 	if err != nil {
 		return nil, err
 	}
-	resp, err := r.HTTP.Do(req)
+	resp, err := r.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the relay at %s: %w", r, client.WithoutURL(err))
 	}

@@ -78,7 +78,7 @@ func replay(ctx context.Context, r *client.Relay, query url.Values, take func(te
 	if err != nil {
 		return err
 	}
-	resp, err := r.HTTP.Do(req)
+	resp, err := r.Do(req)
 	if err != nil {
 		return client.WithoutURL(err)
 	}

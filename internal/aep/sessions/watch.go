@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -111,7 +112,7 @@ func (w watch) attempt(ctx context.Context, connected func()) error {
 		return err
 	}
 	req.Header.Set("Accept", "text/event-stream")
-	resp, err := w.relay.HTTP.Do(req)
+	resp, err := w.relay.Do(req)
 	if err != nil {
 		return client.WithoutURL(err)
 	}
@@ -125,18 +126,23 @@ func (w watch) attempt(ctx context.Context, connected func()) error {
 		return &client.Refusal{Text: fmt.Sprintf("%s did not answer with an event stream: is this a Sluice relay?", w.relay)}
 	}
 	connected()
-	return w.read(resp.Body, func() { cancel(errSilent) })
+	return w.read(ctx, resp.Body, func() { cancel(errSilent) })
 }
 
 // read passes on the frames of a stream. It calls giveUp if a read takes too
 // long; time spent on the watcher's output does not count.
-func (w watch) read(body io.Reader, giveUp func()) error {
+func (w watch) read(ctx context.Context, body io.Reader, giveUp func()) error {
 	decoder, buf := sse.Decoder{MaxLineBytes: maxListBytes, MaxEventBytes: maxListBytes}, make([]byte, 64<<10)
+	take := func(item sse.Item) error { return w.take(ctx, item) }
 	for {
 		timer := time.AfterFunc(w.silence, giveUp)
 		n, err := body.Read(buf)
 		timer.Stop()
-		if err := decoder.Feed(buf[:n], w.take); err != nil {
+		// A heartbeat comes whole, so a read that ends within a frame has a part of a row.
+		if n > 0 && !bytes.HasSuffix(buf[:n], []byte("\n\n")) {
+			client.ReportProgress(ctx, 0)
+		}
+		if err := decoder.Feed(buf[:n], take); err != nil {
 			return err
 		}
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -147,7 +153,7 @@ func (w watch) read(body io.Reader, giveUp func()) error {
 	}
 }
 
-func (w watch) take(item sse.Item) error {
+func (w watch) take(ctx context.Context, item sse.Item) error {
 	if item.Kind != sse.KindEvent {
 		return nil
 	}
@@ -156,6 +162,7 @@ func (w watch) take(item sse.Item) error {
 		return fmt.Errorf("the relay has sent an invalid frame: %w", err)
 	}
 	if ok {
+		client.ReportProgress(ctx, len(item.Data))
 		if err := w.watcher.Frame(f); err != nil {
 			return client.SinkError{Err: err}
 		}

@@ -78,7 +78,7 @@ func findBoard(ctx context.Context, r *client.Relay) error {
 	if err != nil {
 		return err
 	}
-	resp, err := r.WithoutRedirects().HTTP.Do(req)
+	resp, err := r.WithoutRedirects().Do(req)
 	if err != nil {
 		return client.WithoutURL(err)
 	}

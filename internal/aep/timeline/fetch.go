@@ -39,20 +39,17 @@ var (
 // Fetch adds all of the session's events that a relay holds. Events added before an
 // error are kept.
 func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	watch := time.AfterFunc(b.silence, func() { cancel(ErrSilent) })
-	defer watch.Stop()
-	alive := func() { watch.Reset(b.silence) }
-	if paged, err := b.fetchPages(ctx, r, "", alive); paged {
+	ctx, cancel := client.WithSilenceTimeout(ctx, b.silence, ErrSilent)
+	defer cancel()
+	if paged, err := b.fetchPages(ctx, r, ""); paged {
 		return err
 	}
-	return b.replay(ctx, r, alive)
+	return b.replay(ctx, r)
 }
 
 // replay reads from a relay without cursors, with a finite GET /stream from the
 // earliest event (R165, R168, R279).
-func (b *Builder) replay(ctx context.Context, r *client.Relay, alive func()) error {
+func (b *Builder) replay(ctx context.Context, r *client.Relay) error {
 	session, err := json.Marshal(b.session)
 	if err != nil {
 		return err
@@ -66,7 +63,7 @@ func (b *Builder) replay(ctx context.Context, r *client.Relay, alive func()) err
 	if err != nil {
 		return err
 	}
-	answer, err := r.HTTP.Do(req)
+	answer, err := r.Do(req)
 	if err != nil {
 		return requestError(ctx, err)
 	}
@@ -74,7 +71,7 @@ func (b *Builder) replay(ctx context.Context, r *client.Relay, alive func()) err
 	if answer.StatusCode != http.StatusOK {
 		return client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
 	}
-	if err := b.stream(watchedReader{client.StreamBody(answer), alive}); err != nil {
+	if err := b.stream(client.StreamBody(answer)); err != nil {
 		return requestError(ctx, err)
 	}
 	return nil

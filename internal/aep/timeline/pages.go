@@ -24,14 +24,14 @@ type page struct {
 
 // fetchPages adds all pages of the session in one fleet or, as a replay does, for
 // "" in every fleet that the token sees. It reports whether the relay has pages.
-func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string, alive func()) (paged bool, err error) {
+func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string) (paged bool, err error) {
 	query := url.Values{"session": {b.session}, "last": {pageEvents}}
 	if fleet != "" {
 		query.Set("fleet", fleet)
 	}
 	var others []string
 	for {
-		p, err := fetchPage(ctx, r, query, alive)
+		p, err := fetchPage(ctx, r, query)
 		switch {
 		case err != nil:
 			return true, err
@@ -54,19 +54,19 @@ func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string,
 	}
 	for _, other := range others {
 		if other != "" && err == nil {
-			_, err = b.fetchPages(ctx, r, other, alive)
+			_, err = b.fetchPages(ctx, r, other)
 		}
 	}
 	return true, err
 }
 
 // fetchPage returns the zero page if the relay does not serve the route.
-func fetchPage(ctx context.Context, r *client.Relay, query url.Values, alive func()) (p page, err error) {
+func fetchPage(ctx context.Context, r *client.Relay, query url.Values) (p page, err error) {
 	req, err := r.Request(ctx, http.MethodGet, "/sessions/events", query, nil)
 	if err != nil {
 		return p, err
 	}
-	answer, err := r.HTTP.Do(req)
+	answer, err := r.Do(req)
 	if err != nil {
 		return p, requestError(ctx, err)
 	}
@@ -78,7 +78,7 @@ func fetchPage(ctx context.Context, r *client.Relay, query url.Values, alive fun
 		}
 		return p, err // it may pass, and a replay would show a part as the whole
 	}
-	body, err := io.ReadAll(watchedReader{io.LimitReader(answer.Body, maxLineBytes), alive})
+	body, err := io.ReadAll(io.LimitReader(answer.Body, maxLineBytes))
 	if err != nil {
 		return p, fmt.Errorf("reading the relay's response: %w", requestError(ctx, err))
 	}
@@ -86,15 +86,4 @@ func fetchPage(ctx context.Context, r *client.Relay, query url.Values, alive fun
 		return page{}, nil
 	}
 	return p, nil
-}
-
-// watchedReader calls alive after each read.
-type watchedReader struct {
-	io.Reader
-	alive func()
-}
-
-func (w watchedReader) Read(p []byte) (int, error) {
-	defer w.alive()
-	return w.Reader.Read(p)
 }

@@ -19,8 +19,7 @@ import (
 const (
 	publishPath = "/firehose/publish"
 
-	// publishTimeout bounds one request. A frame that is sent at 50 kB/s still
-	// gets through.
+	// publishTimeout is how long a request may make no progress.
 	publishTimeout = 2 * time.Minute
 	// A frame is tried publishTries times, over more than half a minute.
 	publishTries = 12
@@ -181,7 +180,7 @@ func undelivered(err error) bool {
 // post makes one request and returns the number that the frame got.
 func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
 	// Finish the request even if ctx ends, or its outcome would be unknown.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishTimeout)
+	ctx, cancel := client.WithSilenceTimeout(context.WithoutCancel(ctx), publishTimeout, context.DeadlineExceeded)
 	defer cancel()
 	relay := p.o.Relay
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, relay.URL(publishPath, nil), bytes.NewReader(bytes.Clone(frame)))
@@ -190,7 +189,7 @@ func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
 	}
 	req.Header = relay.Header()
 	req.Header.Set("Content-Type", "application/vnd.ipld.dag-cbor")
-	resp, err := relay.HTTP.Do(req)
+	resp, err := relay.Do(req)
 	if err != nil {
 		return 0, fmt.Errorf("no answer from the relay: %w", client.WithoutURL(err))
 	}

@@ -66,9 +66,6 @@ func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error)
 			return nil, err
 		}
 		relay.Trust(d.o.Roots)
-		if t, ok := relay.HTTP.Transport.(*http.Transport); ok {
-			t.ResponseHeaderTimeout = 0 // it would run while an upload is still in the kernel's buffer
-		}
 		p = &peer{relay: relay, chunkTurn: make(chan struct{}, 1), http: &http.Client{
 			Transport: relay.HTTP.Transport,
 			// The token must not follow a redirect to another host.

@@ -132,19 +132,19 @@ func (r *remote) exchange(ctx context.Context, q request, closeAfter bool) ([]by
 	defer cancel(nil)
 	w := newWatchdog(q.timeout, cancel)
 	defer w.timer.Stop()
-	req, err := r.newRequest(ctx, q, w)
+	req, err := r.newRequest(client.OnProgress(ctx, w.count), q)
 	if err != nil {
 		return nil, client.WithoutURL(err)
 	}
 	req.Close = closeAfter
-	resp, err := r.http.Do(req)
+	observed := *r.http
+	observed.Transport = client.Observe(r.http.Transport)
+	resp, err := observed.Do(req)
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), client.WithoutURL(err))
 	}
-	body := resp.Body
-	defer func() { _ = body.Close() }()
+	defer func() { _ = resp.Body.Close() }()
 	w.responded()
-	resp.Body = w.watch(body)
 	switch resp.StatusCode {
 	case http.StatusOK:
 		return readBounded(resp, q.maxBytes)
@@ -154,8 +154,8 @@ func (r *remote) exchange(ctx context.Context, q request, closeAfter bool) ([]by
 	return nil, r.refusal(resp, q.path)
 }
 
-// newRequest returns q as a request of the owner whose upload w watches.
-func (r *remote) newRequest(ctx context.Context, q request, w *watchdog) (*http.Request, error) {
+// newRequest returns q as a request of the owner.
+func (r *remote) newRequest(ctx context.Context, q request) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, q.method, r.relay.URL(q.path, q.query), nil)
 	if err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (r *remote) newRequest(ctx context.Context, q request, w *watchdog) (*http.
 	if len(q.body) > 0 {
 		req.Header.Set("Content-Type", "application/json")
 		req.ContentLength = int64(len(q.body))
-		req.GetBody = func() (io.ReadCloser, error) { return w.watch(bytes.NewReader(q.body)), nil }
+		req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(q.body)), nil }
 		req.Body, err = req.GetBody()
 	}
 	return req, err

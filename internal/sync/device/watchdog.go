@@ -3,7 +3,6 @@ package device
 import (
 	"context"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 )
@@ -16,7 +15,7 @@ const (
 	// maxRequestTime ends a request that makes just enough progress for ever.
 	maxRequestTime = time.Hour
 	// minUploadRate is the assumed speed, in bytes a second, of an upload that
-	// sits in the buffers of the kernel or a proxy, where its progress is hidden.
+	// sits in the buffers of a proxy, or of the kernel on Windows, where its progress is hidden.
 	minUploadRate = 512
 )
 
@@ -61,17 +60,13 @@ func (w *watchdog) responded() {
 	w.timer.Reset(w.timeout)
 }
 
-// Write counts p as progress.
-func (w *watchdog) Write(p []byte) (int, error) {
+// count takes the progress of a request.
+func (w *watchdog) count(bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.bytes += len(p)
+	w.bytes += bytes
 	if w.bytes >= progressBytes {
 		w.bytes = 0
 		w.timer.Reset(w.timeout)
 	}
-	return len(p), nil
 }
-
-// watch returns a body that counts what is read from r as progress.
-func (w *watchdog) watch(r io.Reader) io.ReadCloser { return io.NopCloser(io.TeeReader(r, w)) }

@@ -130,10 +130,7 @@ func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err er
 	if err != nil {
 		return r, err
 	}
-	if t, ok := relay.HTTP.Transport.(*http.Transport); ok {
-		t.ResponseHeaderTimeout = 0 // the response follows the compaction; ctx bounds the wait
-	}
-	answer, err := relay.HTTP.Do(req)
+	answer, err := relay.HTTP.Do(req) // the response follows the compaction; ctx bounds the wait
 	if err != nil {
 		return r, fmt.Errorf("%s: %w; if the relay is stopped, use --%s", relay, client.WithoutURL(err), flagSyncOffline)
 	}

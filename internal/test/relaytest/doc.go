@@ -12,6 +12,7 @@
 //   - ControlTarget: the cooperating target of AEP commands, which claims a
 //     session, declares what it accepts, dedupes on (source, id) and repeats
 //     its recorded acknowledgement on a retry.
+//   - ServeSlowly: a slow link in memory, for a test of a client's timeouts.
 //
 // It never imports a server package of this module, so that a fault cannot
 // hide by being on both sides, and never imports testing: clients return
