@@ -23,12 +23,16 @@ const (
 	wordsLag = 150 * time.Millisecond
 )
 
+// minBacklog is how many unacknowledged events suggest that the link is full. Tests lower it.
+var minBacklog int64 = 16
+
 // hold is a hook that waits for an answer.
 type hold struct {
 	// immutable after construction
 	reply   chan []byte   // receives once; nil leaves the decision to the tool
 	mayWait time.Duration // of the hook's origin
 	offline bool          // the relay was unreachable when the hook came
+	unasked bool          // the relay was not asked for its settings
 
 	// owned by the worker's run
 	question string
@@ -65,14 +69,17 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 			return nil, nil
 		}
 	}
-	connected, answerable := w.probe(ctx)
+	// A request for the relay's settings would queue behind a backlog, and the question behind
+	// that request. So it is left to await.
+	backlog := w.box.Status().Pending >= minBacklog
+	connected, answerable := w.probe(ctx, !backlog)
 	if !answerable {
 		// The question is still published, so that readers see the session wait. But holding
 		// the hook would only delay the tool.
 		return nil, w.submit(origin, payload, nil)
 	}
 	// The reply has a buffer, so the worker never waits for a hook that has hung up.
-	h := &hold{reply: make(chan []byte, 1), mayWait: origin.MayWait, offline: !connected}
+	h := &hold{reply: make(chan []byte, 1), mayWait: origin.MayWait, offline: !connected, unasked: backlog}
 	if err := w.submit(origin, payload, h); err != nil {
 		return nil, err
 	}
@@ -100,7 +107,7 @@ func (w *worker) await(ctx context.Context, h *hold) []byte {
 		}
 	}
 	outage := 0 // checks in a row without a connection
-	if h.offline {
+	if h.offline || h.unasked {
 		outage = 1
 	}
 	for tick := time.Tick(outageCheck); ; {
@@ -116,7 +123,7 @@ func (w *worker) await(ctx context.Context, h *hold) []byte {
 				}
 			case outage > 0: // the relay is back, perhaps with other settings
 				outage = 0
-				if _, answerable := w.probe(ctx); !answerable {
+				if _, answerable := w.probe(ctx, true); !answerable {
 					w.post(letGo)
 				}
 			}
@@ -134,12 +141,12 @@ func (w *worker) await(ctx context.Context, h *hold) []byte {
 // probe reports whether the relay is connected, and whether the known settings
 // allow answers. It waits briefly for the first connection attempt, because a
 // question may be a tool's first hook.
-func (w *worker) probe(ctx context.Context) (connected, answerable bool) {
+func (w *worker) probe(ctx context.Context, askRelay bool) (connected, answerable bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	connected = w.box.AwaitConnection(ctx)
-	if !connected {
-		cancel() // the relay cannot be asked for its settings
+	if !connected || !askRelay {
+		cancel() // only the adapter's own settings count
 	}
 	return connected, w.server.whyUnanswerable(ctx) == ""
 }
@@ -165,7 +172,7 @@ func RefusesCommands(ctx context.Context, relay *client.Relay) bool {
 	if err != nil {
 		return false
 	}
-	resp, err := relay.WithoutRedirects().HTTP.Do(req)
+	resp, err := relay.WithoutRedirects().Do(req)
 	if err != nil {
 		return false
 	}

@@ -183,6 +183,16 @@ func TestWaitEndsIfTheRelayReturnsWithoutAToken(t *testing.T) {
 	wantNoDecision(t, reply)
 }
 
+// Covers R4070.
+func TestQuestionBehindABacklogGoesBeforeTheRelayIsAsked(t *testing.T) {
+	shorten(t, &outageCheck)
+	old := minBacklog
+	minBacklog = 0
+	t.Cleanup(func() { minBacklog = old })
+	_, reply := newRig(t).withRelay("").start().ask(t.Context())
+	wantNoDecision(t, reply)
+}
+
 func TestQuestionIsNotHeldWithoutAToken(t *testing.T) {
 	for token, warning := range map[string]string{"": "adapter has no token", testToken: "relay has no token"} {
 		r := newRig(t).withRelay("")

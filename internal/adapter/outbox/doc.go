@@ -17,6 +17,10 @@
 // says that the cursor is lost, the whole log is sent again. Without a cursor, a
 // new boot id, or none, has that effect.
 //
+// Package publish sends in the order in which it reads, so it gets only about a second's
+// worth of events at a time (reader.go). The rest waits in the log, where a session with a
+// question can pass the others (priority.go).
+//
 // Open questions, and the events that end a question, a run, a pause or a session,
 // also stay in kept.json, which outlives the segments (kept.go). Each connection
 // resends the questions, and the endings follow a lost cursor.
@@ -37,4 +41,6 @@
 //     the loss of an unacknowledged event is counted and logged.
 //   - OUTBOX-4: the id of each of the latest maxUsage usage events is in state.json or
 //     in its segment, so the one write that logs a request also marks it as logged.
+//   - OUTBOX-5: a session's events are sent in order: those that only kept.json has, then
+//     its segments from the oldest.
 package outbox

@@ -78,10 +78,16 @@ func keptOf(line []byte) (k keptEvent, ok bool) {
 	return k, true
 }
 
-// mayBeKept saves parsing most lines. It relies on the compact JSON of encode.
+// mayBeKept saves parsing most lines.
 func mayBeKept(line []byte) bool {
+	return hasType(line, "attention.", "run.", "progress.status", sessionEnded)
+}
+
+// hasType reports whether a line's type begins with one of the prefixes. It relies on the
+// compact JSON of encode.
+func hasType(line []byte, prefixes ...string) bool {
 	_, typ, _ := bytes.Cut(line, []byte(`"type":"`))
-	return slices.ContainsFunc([]string{"attention.", "run.", "progress.status", sessionEnded}, func(prefix string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool {
 		return bytes.HasPrefix(typ, []byte(prefix))
 	})
 }
@@ -144,7 +150,7 @@ func (o *Outbox) sweepKeptLocked(now time.Time) {
 
 // resendLocked returns the open questions (R1650) and, if they are owed, the endings
 // (R1651), apart from those that reading the log will send.
-func (o *Outbox) resendLocked() (texts [][]byte) {
+func (o *Outbox) resendLocked() (due []keptEvent) {
 	acked := map[int64]int64{}
 	for _, g := range o.segments {
 		acked[g.number] = g.acked.bytes
@@ -158,10 +164,10 @@ func (o *Outbox) resendLocked() (texts [][]byte) {
 			wanted = o.sessionLocked(k.Session).open
 		}
 		if wanted {
-			texts = append(texts, k.Text)
+			due = append(due, k)
 		}
 	}
-	return texts
+	return due
 }
 
 // saveKept writes kept.json if it is out of date.

@@ -54,6 +54,9 @@ type segment struct {
 	session *session // immutable
 
 	acked, read, end position
+	// The offsets that follow the last urgent event, and the last one that somebody may be
+	// waiting for now. See priority.go.
+	urgentEnd, awaitedEnd int64
 	// The offsets that follow the last usage event, and what state.json covers.
 	usageEnd, saved int64
 	synced          int64 // bytes known to be on the disk
@@ -145,6 +148,10 @@ func (o *Outbox) writeLocked(s *session, line []byte) error {
 	}
 	o.keepLocked(keptIn(line, g.number, g.end.bytes, time.Now()))
 	s.active, g.end = g, g.end.after(line)
+	if isUrgent(line) {
+		g.urgentEnd = g.end.bytes
+		g.awaitedEnd = g.end.bytes
+	}
 	g.unsynced = append(g.unsynced, line...)
 	o.status.LogBytes += int64(len(line))
 	return nil

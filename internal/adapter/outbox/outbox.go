@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
@@ -77,6 +78,8 @@ type Outbox struct {
 	status   Status // without Sessions and Pending
 	closed   bool
 	reader   *reader // of the latest connection
+
+	probePatience transport.Patience // grows until an event of the log is acknowledged
 
 	kept        []keptEvent // oldest first
 	keptUnsaved bool        // kept.json is out of date

@@ -18,7 +18,7 @@ func TestProbeReplacesASilentConnection(t *testing.T) {
 	r.awaitSent(1)
 	r.Probe("s")
 	poll.Until(t, "the end of the probe", func() (over bool) {
-		r.update(func() { over = r.reader.awaited.segment == nil })
+		r.update(func() { over = r.reader.probe.segment == nil })
 		return over
 	})
 

@@ -1,20 +1,15 @@
 package outbox
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const (
@@ -59,6 +54,7 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector, patienc
 			Agent: o.cfg.Agent, Instance: o.cfg.Instance, Accepts: o.cfg.Accepts,
 			OnCommandFrom: o.cfg.OnCommand, OnUnauthorized: o.unauthorized,
 			Claims: o.claims, Release: o.isClosed, OnHello: r.start,
+			JustInTime: true, OnAdvance: func() { o.update(r.advanceProbeLocked) },
 			OnCursor: func(cursor string) { o.update(func() { o.state.Cursor, o.unsaved = cursor, true }) },
 			OnConnect: func() {
 				retry.Connected()
@@ -83,6 +79,7 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector, patienc
 		Settled: func(line int64) { o.update(func() { r.settleLocked(line) }) },
 	})
 	cancel(err)
+	o.update(r.endProbeLocked)
 	return context.Cause(ctx)
 }
 
@@ -123,34 +120,6 @@ func (o *Outbox) isClosed(name string) bool {
 	return s == nil || !s.open
 }
 
-// reader is the endless input of one call of publish.Run: the kept events that
-// are due, the unacknowledged events, then new ones as they are appended.
-type reader struct {
-	// Immutable after construction.
-	o      *Outbox
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-
-	// Owned by Read.
-	buffer bytes.Buffer
-	lines  int64
-
-	// Guarded by o.mu.
-	started   bool       // the relay's hello has arrived
-	ackPoints []ackPoint // bounded by the batches that package publish holds
-	settled   int64
-	awaited   ackPoint // see Probe
-	resend    [][]byte // kept events that Read has yet to take
-	resent    int64    // how many of the first lines are kept events
-}
-
-// ackPoint says how much of a segment is acknowledged once a line is settled.
-type ackPoint struct {
-	line    int64
-	segment *segment
-	end     position
-}
-
 // start decides where reading begins, given the relay's hello (R875).
 func (r *reader) start(boot string, cursors bool) error {
 	o := r.o
@@ -176,9 +145,9 @@ func (r *reader) start(boot string, cursors bool) error {
 		o.state.Cursor = ""
 	}
 	o.state.OwesEndings = o.state.OwesEndings || lost
+	o.markQuestionsLocked()
 	r.resend = o.resendLocked()
-	r.resent = int64(len(r.resend))
-	if r.resent == 0 {
+	if len(r.resend) == 0 {
 		o.state.OwesEndings = false
 	}
 	r.started = true
@@ -215,107 +184,4 @@ func (o *Outbox) lost(ctx context.Context, boot string, cursors bool) (bool, err
 	}
 	o.unanswered = 0
 	return lost, nil
-}
-
-// Read blocks until there are events to send or the attempt ends.
-func (r *reader) Read(p []byte) (int, error) {
-	for r.buffer.Len() == 0 {
-		if r.fillKept() {
-			break
-		}
-		g, from, to := r.next()
-		if g == nil {
-			return 0, r.ctx.Err()
-		}
-		switch err := r.fill(g, from, to); {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, io.EOF):
-			r.o.update(func() { r.o.removeLocked(g, fmt.Errorf("a file of the event log was deleted or truncated: %w", err)) })
-		case err != nil:
-			r.cancel(fmt.Errorf("cannot read the event log: %w", err))
-		}
-	}
-	return r.buffer.Read(p)
-}
-
-// fillKept waits for the relay's hello, buffers the kept events that are due, and
-// reports whether there were any.
-func (r *reader) fillKept() bool {
-	r.o.mu.Lock()
-	defer r.o.mu.Unlock()
-	for !r.started && r.ctx.Err() == nil {
-		r.o.changed.Wait()
-	}
-	for _, text := range r.resend {
-		r.buffer.Write(text)
-		r.buffer.WriteByte('\n')
-		r.lines++
-	}
-	r.resend = nil
-	return r.buffer.Len() > 0
-}
-
-// next waits for unread events and takes those of the oldest segment, which
-// keeps each session in order. It returns nil when the attempt ends.
-func (r *reader) next() (g *segment, from, to position) {
-	r.o.mu.Lock()
-	defer r.o.mu.Unlock()
-	for r.ctx.Err() == nil {
-		for _, g := range r.o.segments {
-			if g.read != g.end {
-				from, g.read = g.read, g.end
-				return g, from, g.end
-			}
-		}
-		r.o.changed.Wait()
-	}
-	return nil, from, to
-}
-
-// fill buffers a part of a segment, without its damaged lines.
-func (r *reader) fill(g *segment, from, to position) error {
-	r.o.mu.Lock()
-	unsyncedAt, unsynced := g.unsyncedAt(), g.unsynced
-	r.o.mu.Unlock()
-	f, err := os.Open(r.o.path(g.number))
-	if err != nil {
-		return err
-	}
-	text := make([]byte, to.bytes-from.bytes)
-	_, err = platform.ZeroLost{File: f}.ReadAt(text, from.bytes)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	mend(text, from.bytes, unsyncedAt, unsynced)
-	var ackPoints []ackPoint
-	damaged := to.events - from.events
-	for line := range bytes.Lines(wholeLines(text)) {
-		from = from.after(line)
-		if isEventLine(line) {
-			r.buffer.Write(line)
-			r.lines++
-			damaged--
-			ackPoints = append(ackPoints, ackPoint{r.lines, g, from})
-		}
-	}
-	r.o.update(func() {
-		r.ackPoints = append(r.ackPoints, ackPoints...)
-		if damaged > 0 {
-			r.o.dropLocked(g.session.name, damaged, errDamaged)
-			r.ackPoints = append(r.ackPoints, ackPoint{r.lines, g, to})
-			r.settleLocked(r.settled)
-		}
-	})
-	return nil
-}
-
-// settleLocked acknowledges the events up to a line (OUTBOX-2).
-func (r *reader) settleLocked(line int64) {
-	r.settled, r.o.unsaved = line, true
-	if r.ctx.Err() == nil && line >= r.resent {
-		r.o.state.OwesEndings = false
-	}
-	for r.ctx.Err() == nil && len(r.ackPoints) > 0 && r.ackPoints[0].line <= line {
-		r.ackPoints[0].segment.acked = r.ackPoints[0].end
-		r.ackPoints = r.ackPoints[1:]
-	}
 }

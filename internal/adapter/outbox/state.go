@@ -177,6 +177,7 @@ func (o *Outbox) loadSegmentLocked(number int64, written time.Time) ([]byte, err
 	}
 	acked := wholeLines(text[:min(max(o.state.Acked[number], 0), int64(len(text)))])
 	g := &segment{number: number, session: s, acked: position{}.after(acked), end: position{}.after(text)}
+	g.urgentEnd = urgentEnd(text)
 	o.addLocked(g)
 	o.recoverUsageLocked(g, text)
 	return text, nil
