@@ -1256,7 +1256,11 @@ class Outbox {
 	#sort() {
 		if (this.#isSorted) return;
 		this.#isSorted = true;
-		if (this.#written < this.queue.length - 1) this.queue = this.queue.concat(prioritized(this.queue.splice(this.#written)));
+		// A question that passed too many sessions would become the quietest claim, which a relay at its limit drops (R3354).
+		const passed = new Set();
+		let start = this.queue.length;
+		while (start > this.#written && passed.size < claimsPerRepeat) passed.add(this.queue[--start].session);
+		if (passed.size > 1) this.queue = this.queue.concat(prioritized(this.queue.splice(start)));
 	}
 
 	/** Sends the ping for what is written, now or after the next pong. */
@@ -1600,6 +1604,8 @@ class Session {
 
 /** The relay keeps as many claims for a socket (R146). */
 const maxSessions = 10_000;
+/** A question's claim must outlast twice as many newer ones: those that it passes, and those until it is repeated. */
+const claimsPerRepeat = 4000;
 
 /** Returns the clock's milliseconds, or the next epoch if the clock is behind. @param {number} last */
 function epochAfter(last) {
@@ -1740,7 +1746,7 @@ class Sessions {
 	#countClaim() {
 		const { outbox } = this.publisher;
 		this.#newClaims++;
-		if (outbox.canRelease || this.#newClaims % 4000 !== 0) return;
+		if (outbox.canRelease || this.#newClaims % claimsPerRepeat !== 0) return;
 		for (const { entry } of this.questions()) {
 			if (outbox.hasReserve()) outbox.add({ ...entry, settled: undefined });
 		}

@@ -19,7 +19,7 @@ class HeldSocket {
 
 	constructor() {
 		socket = this;
-		queueMicrotask(() => setImmediate(() => this.onopen()));
+		setImmediate(() => this.onopen());
 	}
 
 	/** @param {string} text */
@@ -44,9 +44,29 @@ class HeldSocket {
 	close() {}
 }
 
-Object.assign(globalThis, { WebSocket: HeldSocket });
 let now = 0;
+/** @type {Set<{due: number, action: () => void}>} */
+const timers = new Set();
 performance.now = () => now;
+Object.assign(globalThis, {
+	WebSocket: HeldSocket,
+	setInterval: () => 0,
+	clearInterval() {},
+	clearTimeout: (/** @type {any} */ timer) => timers.delete(timer),
+	setTimeout(/** @type {() => void} */ action, /** @type {number} */ ms) {
+		const timer = { due: now + ms, action };
+		timers.add(timer);
+		return timer;
+	},
+});
+
+/** @param {number} ms */
+function advance(ms) {
+	now += ms;
+	for (const timer of timers) {
+		if (timer.due <= now && timers.delete(timer)) timer.action();
+	}
+}
 
 const kB = { text: "x".repeat(750) }; // with its envelope
 
@@ -65,6 +85,7 @@ async function finish(client) {
 	let isClosed = false;
 	void client.close().then(() => (isClosed = true));
 	while (!isClosed) {
+		advance(1);
 		if (socket.pings.length > 0) socket.pong();
 		await turn();
 	}
@@ -90,6 +111,15 @@ async function finish(client) {
 	assert.ok(isFlushed);
 }
 
+{ // A question passes only so many sessions that it keeps its claim.
+	const client = await backlogged({}, 20);
+	for (let i = 0; i < 5000; i++) client.session(`s${i}`).emit("session.started");
+	client.session("asker").ask("Deploy?").catch(() => {});
+	await finish(client);
+	const passed = socket.sent.slice(socket.sent.findIndex(({ type }) => type === "attention.requested"));
+	assert.equal(new Set(passed.map(({ session }) => session)).size, 4000);
+}
+
 // The window settles near one second's worth, below its first size too.
 for (const perSecond of [2, 60]) {
 	/** @type {number[]} */
@@ -97,7 +127,7 @@ for (const perSecond of [2, 60]) {
 	const client = await backlogged({ onProblem: () => reports.push(now) }, 100 * perSecond + 100);
 	const start = now;
 	while (now - start < 90_000) {
-		now += 1000 * (socket.pings[0] - socket.confirmed) / perSecond;
+		advance(1000 * (socket.pings[0] - socket.confirmed) / perSecond);
 		socket.pong();
 		await turn();
 	}
@@ -109,10 +139,12 @@ for (const perSecond of [2, 60]) {
 }
 
 { // A question behind its own session's backlog still expires.
-	const client = await backlogged({ timeout: 1, onProblem() {} });
+	const client = await backlogged({ timeout: 500, onProblem() {} });
 	const asking = client.session("bulk").ask("Deploy?", { timeout: 1000 });
-	now += 2000;
-	socket.pong();
+	for (let i = 0; i < 10; i++) {
+		advance(200);
+		socket.pong();
+	}
 	await assert.rejects(asking, { kind: "timeout" });
 	await finish(client);
 }
