@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
 import { connect } from "../client.mjs";
 
-/** @type {HeldSocket} */
-let socket;
+let socket = /** @type {HeldSocket} */ ({}); // the latest
 
 class HeldSocket {
 	onopen = () => {};
