@@ -48,7 +48,7 @@ func TestRepliesAtTheirLimits(t *testing.T) {
 	runNode(t, "testdata/replies.mjs")
 }
 
-// Covers R4090, R4091, R4092, R4094.
+// Covers R4090, R4091, R4092, R4094, R4095.
 func TestTheWindowOnASimulatedClock(t *testing.T) {
 	runNode(t, "testdata/window.mjs")
 }

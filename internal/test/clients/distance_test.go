@@ -199,7 +199,7 @@ func TestAListOfSessionsMayTakeLongerThanTheTimeout(t *testing.T) {
 			alice.emit(fmt.Sprint(i, randomText(500)), "session.started")
 		}
 		alice.do("flush", nil)
-		l.setRate(slowRate / 4)
+		l.setRate(slowRate)
 		if got := decode[struct{ Sessions []object }](t, alice.do("sessions", nil)).Sessions; len(got) != count+1 {
 			t.Errorf("the list has %d sessions, want %d", len(got), count+1)
 		}

@@ -15,6 +15,7 @@ class HeldSocket {
 	/** @type {number[]} for each unanswered ping, how many were sent before it */
 	pings = [];
 	confirmed = 0;
+	isClosed = false;
 
 	constructor() {
 		socket = this;
@@ -24,7 +25,7 @@ class HeldSocket {
 	/** @param {string} text */
 	send(text) {
 		const message = JSON.parse(text);
-		if (message.type === "hello") queueMicrotask(() => this.say({ type: "hello", capabilities: { experimental: { may: ["publish"], release: true } } }));
+		if (message.type === "hello") queueMicrotask(() => this.say({ type: "hello", capabilities: { experimental: { may: ["publish", "observe"], release: true, heartbeat_ms: 1000 } } }));
 		else if (message.type === "ping") this.pings.push(this.sent.length);
 		else this.sent.push(message);
 		assert.ok(this.pings.length < 8);
@@ -40,7 +41,9 @@ class HeldSocket {
 		this.say({ type: "pong" });
 	}
 
-	close() {}
+	close() {
+		this.isClosed = true;
+	}
 }
 
 let now = 0;
@@ -145,6 +148,42 @@ for (const perSecond of [2, 60]) {
 		socket.pong();
 	}
 	await assert.rejects(asking, { kind: "timeout" });
+	await finish(client);
+}
+
+/** Returns the seconds of silence after which the client gives its socket up, once it has opened the next. */
+async function patience() {
+	const silent = socket;
+	const start = now;
+	const wait = async (/** @type {() => boolean} */ isDone) => {
+		for (; !isDone(); await turn()) advance(100);
+	};
+	await wait(() => silent.isClosed);
+	const seconds = Math.floor((now - start) / 1000);
+	await wait(() => socket !== silent);
+	await turn();
+	return seconds;
+}
+
+{ // An announced command may take long, on a socket that shows only whole messages.
+	const client = await backlogged({ onProblem() {} }, 0);
+	advance(100);
+	socket.pong();
+	socket.say({ type: "sender", id: "c1" });
+	assert.equal(await patience(), 131);
+	assert.equal(await patience(), 2);
+	await finish(client);
+}
+
+{ // A reader gets more patient with each silence, until a heartbeat comes on time.
+	const client = connect({ url: "http://127.0.0.1:1", token: "t", timeout: 600_000, onProblem() {} });
+	void client.follow({ transport: "websocket" }).next();
+	await turn();
+	await turn();
+	assert.deepEqual([await patience(), await patience(), await patience()], [2, 5, 10]);
+	advance(1000);
+	socket.say({ type: "ping" });
+	assert.equal(await patience(), 2);
 	await finish(client);
 }
 console.log("passed");
