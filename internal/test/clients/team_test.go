@@ -198,9 +198,13 @@ func (p *peer) say(text string) {
 // until returns the first message that matches.
 func (p *peer) until(matches func(event) bool) event {
 	p.t.Helper()
+	deadline := time.Now().Add(poll.Patience)
 	for {
 		m, err := p.ws.Next(poll.Patience)
 		must(p.t, err)
+		if time.Now().After(deadline) { // heartbeats keep Next from failing
+			p.t.Fatalf("no matching message within %v", poll.Patience)
+		}
 		if m.Opcode != relaytest.OpText {
 			continue
 		}
