@@ -39,7 +39,8 @@ func ReportProgress(ctx context.Context, bytes int) {
 }
 
 // WithSilenceTimeout is like [context.WithTimeoutCause], but the time starts over whenever
-// a transfer of the context advances.
+// a transfer of the context advances. It does not bound a loop of retries, because a response
+// with an error is progress too.
 func WithSilenceTimeout(ctx context.Context, timeout time.Duration, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	watch := transport.NewWatchdog(timeout, func() { cancel(cause) })

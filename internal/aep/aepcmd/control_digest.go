@@ -31,7 +31,7 @@ func sendUnseen(ctx context.Context, relay *client.Relay, o publish.Order) (publ
 	if o.Type != publish.TypeRespond {
 		return publish.Command(ctx, relay, o)
 	}
-	lookup, cancel := client.WithSilenceTimeout(ctx, o.Window, context.DeadlineExceeded)
+	lookup, cancel := context.WithTimeout(ctx, o.Window)
 	defer cancel()
 	reading := sessions.Reading{ID: o.Subject}
 	err := reading.Fetch(lookup, relay, o.Session)
