@@ -146,9 +146,10 @@ func (s *Set) encode(b, plain *Batch, c *Coding, compress bool) {
 	b.trailers = plain.trailers
 }
 
-// windowBytes is the size of one step of catch-up.
+// windowBytes is the size of one step of catch-up. It is small if it has to be compressed,
+// or if a mirror waits for its turn behind it.
 func (m *Member) windowBytes() int {
-	if m.coding().pays(1) {
+	if m.coding().pays(1) || m.mirror == mirrorAhead {
 		return min(m.set.limits.WindowBytes, unitBytes)
 	}
 	return m.set.limits.WindowBytes

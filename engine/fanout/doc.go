@@ -41,6 +41,7 @@
 // A Mirror follows a state: a snapshot, sent in pages that equal mirrors share, and
 // then the entries that change it. If its member falls behind, it lapses, and starts
 // again from a new snapshot. Its batches are larger, and are written after events.
+// Behind a backlog of events it reads the log by itself, and so passes them (ahead.go).
 // A Table makes snapshots with postings, so that mirrors that all differ stay cheap.
 //
 // An Output is a sequence of whole frames: replies, urgent frames and the last
@@ -93,8 +94,8 @@
 //   - FANOUT-2 (CORE-4): a set checks the clock every LookWrites writes, every
 //     few hundred selectors and after each compressed unit; a catch-up checks it
 //     after each window. Rounds over the members that are behind copy no list.
-//   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item and one
-//     window; SoftBytes of other frames; one cursor per session in a Resume;
+//   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item, one window
+//     and one page; SoftBytes of other frames; one cursor per session in a Resume;
 //     2,048 positions, of which it reports 1,024; and 256 ended subscriptions
 //     that wait for their last events. Queueing a frame takes constant time.
 //   - FANOUT-4 (CORE-7): an event that may not be shed is delivered, or the
@@ -109,6 +110,7 @@
 //     window behind.
 //   - FANOUT-7: a mirror's queued entries are dropped before its member is shed,
 //     paced or cut, and those in the log never keep a blocked member from skimming.
+//     Its frames may pass events, but never each other.
 //   - FANOUT-8: a member that keeps more than OrdinaryBytes is charged to its owner's
 //     account until it ends. Equal lists of subscriptions are charged once.
 //   - FANOUT-9: each distance of members in CatchUp, the checks for stalls and skimming

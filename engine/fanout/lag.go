@@ -102,6 +102,7 @@ func (m *Member) Writable() {
 			m.out.tr.WantWritable()
 			return
 		}
+		m.giveMirrorTurn()
 		m.sendLagBatch()
 	}
 }
@@ -149,8 +150,8 @@ func (m *Member) upToDate() {
 	}
 	m.dropLag()
 	m.meterReplies()
-	if m.mirror == mirrorLapsed && m.state == stateLive {
-		m.renewMirror()
+	if m.mirror >= mirrorAhead && m.state == stateLive {
+		m.restoreMirror()
 	}
 	m.proceed()
 }

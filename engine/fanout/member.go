@@ -223,6 +223,8 @@ type lag struct {
 	shed     int64
 	reported int64 // how many of shed the peer knows about
 	dropped  map[groupPosKey]shedAt
+
+	eventBytes int64 // that were queued beside a mirror that follows; see eventsPileUp
 }
 
 // shedAt records a subscription's position in a session before shedding began,

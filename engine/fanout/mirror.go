@@ -13,6 +13,7 @@ import (
 //
 // The member's other subscriptions stay live while it loads the snapshot. The
 // mirror then reads the log by itself up to its end, and becomes one of them.
+// If events pile up, it goes back to reading by itself, and passes them (ahead.go).
 // Its entries are neither Sequenced nor Droppable. Owned by the loop.
 type Mirror struct {
 	Selector    Selector // applies to the snapshot and to the log
@@ -28,9 +29,11 @@ type Mirror struct {
 	// the member can take a new snapshot. It must not call the member.
 	Lapsed func()
 
-	sub   Sub
-	at    int   // in Snapshot[0]
-	bytes int64 // of the snapshot so far
+	sub       Sub   // in Member.subs
+	reader    Sub   // for what it reads by itself, while sub may select nothing
+	at        int   // in Snapshot[0]
+	bytes     int64 // of the snapshot so far
+	lateBytes int64 // of the changes that it has read by itself since it last reached the log's end
 }
 
 type mirrorState uint8
@@ -40,7 +43,8 @@ const (
 	mirrorBegins              // Begin waits for earlier replies
 	mirrorLoads               // it sends the snapshot, and reads the log by itself
 	mirrorFollows             // it is in Member.subs
-	mirrorLapsed              // it is still there, but selects nothing
+	mirrorAhead               // it is still there, but selects nothing; it reads the log by itself
+	mirrorLapsed              // it is still there, but selects and reads nothing
 )
 
 // StartMirror starts mi in place of the member's earlier mirror.
@@ -50,6 +54,7 @@ func (m *Member) StartMirror(mi *Mirror) {
 	}
 	m.StopMirror(nil)
 	mi.sub = Sub{Selector: mi.Selector, Form: mi.Form, DelayMillis: mi.DelayMillis, mirrors: true}
+	mi.reader = mi.sub
 	m.set.mirrors[m], m.mirror = mi, mirrorBegins
 	m.proceed()
 }
@@ -88,27 +93,24 @@ func (m *Member) renewMirror() {
 }
 
 // loading reports whether the mirror can send a part of its snapshot now.
-func (m *Member) loading() bool {
+func (m *Member) loading() bool { return m.hasToLoad() && !m.behind() }
+
+// hasToLoad is loading, whatever else the member has to send.
+func (m *Member) hasToLoad() bool {
 	return (m.mirror == mirrorLoads || (m.mirror == mirrorBegins && m.replies.count() == 0)) &&
-		!m.behind() && !m.out.dead && !m.finishing()
+		!m.out.dead && !m.finishing()
 }
 
 // load advances the mirror until the socket is full, it follows the log, or the
 // deadline passes. Unless d is far, it also stops after one page of a longer snapshot.
 func (m *Member) load(d distance, deadline time.Time) {
 	for mi := m.set.mirrors[m]; m.loading(); {
-		switch {
-		case m.mirror == mirrorBegins:
-			m.mirror = mirrorLoads
-			m.out.Send(mi.Begin)
+		begins := m.mirror == mirrorBegins
+		if m.stepMirror(mi) {
+			m.follow(mi)
+		}
+		if begins {
 			continue
-		case len(mi.Snapshot) > 0:
-			m.sendPage(mi)
-		case mi.End != nil:
-			m.out.Send(mi.End)
-			mi.Snapshot, mi.End = nil, nil
-		default:
-			m.readChanges(mi)
 		}
 		if (d != distanceFar && len(mi.Snapshot) > 0) || !m.set.lp.Now().Before(deadline) {
 			m.proceed()
@@ -117,12 +119,31 @@ func (m *Member) load(d distance, deadline time.Time) {
 	}
 }
 
-// readChanges sends a page of what has changed since the snapshot. At the end of
-// the log, the mirror becomes a subscription.
-func (m *Member) readChanges(mi *Mirror) {
+// stepMirror sends the next frame or page of a mirror that reads by itself. It reports
+// whether the mirror has reached the end of the log.
+func (m *Member) stepMirror(mi *Mirror) (arrived bool) {
+	switch {
+	case m.mirror == mirrorBegins:
+		m.mirror = mirrorLoads
+		m.out.Send(mi.Begin)
+	case len(mi.Snapshot) > 0:
+		m.sendPage(mi)
+	case mi.End != nil:
+		m.out.Send(mi.End)
+		mi.Snapshot, mi.End = nil, nil
+	default:
+		return m.readChanges(mi)
+	}
+	return false
+}
+
+// readChanges sends a page of what has changed since mi.Next, and reports whether that was
+// all. The mirror gives up if the log has overtaken it. One that has gone ahead has no queue
+// for queueable to measure, so it also gives up once a snapshot would have been shorter.
+func (m *Member) readChanges(mi *Mirror) (arrived bool) {
 	h, b := m.set.activate(), m.fill()
 	overtaken := false
-	k := m.set.seek(true, &mi.sub)
+	k := m.set.seek(true, &mi.reader)
 	for mi.Next < h && !k.spent() && len(b.bytes) < m.set.pageBytes() {
 		e, err := m.set.log.At(mi.Next)
 		if overtaken = err != nil; overtaken {
@@ -130,20 +151,32 @@ func (m *Member) readChanges(mi *Mirror) {
 		}
 		selected := mi.Selector.Match(e.Event)
 		if selected {
-			m.appendEntry(b, e, &mi.sub, true)
+			m.appendEntry(b, e, &mi.reader, true)
 		}
 		mi.Next = k.after(mi.Next, h, selected)
 	}
+	mi.lateBytes += int64(len(b.bytes))
 	m.write(b)
-	switch {
-	case overtaken:
-		m.renewMirror()
-	case mi.Next == h:
-		m.beginChange(h)
-		mi.sub.from, mi.sub.until = h, never
-		m.subs, m.mirror = append(slices.Clip(m.subs), &mi.sub), mirrorFollows
-		m.proceed()
+	if mi.Next == h {
+		mi.lateBytes = 0
+		return true
 	}
+	wentAhead := mi.sub.from == never
+	needsSnapshot := overtaken || (wentAhead && mi.lateBytes > max(m.set.limits.SoftBytes, mi.bytes))
+	if needsSnapshot && m.mirror == mirrorAhead {
+		m.lapse()
+	} else if needsSnapshot {
+		m.renewMirror()
+	}
+	return false
+}
+
+// follow makes a subscription of a mirror that has reached the end of the log.
+func (m *Member) follow(mi *Mirror) {
+	m.beginChange(mi.Next)
+	mi.sub.from, mi.sub.until = mi.Next, never
+	m.subs, m.mirror = append(slices.Clip(m.subs), &mi.sub), mirrorFollows
+	m.proceed()
 }
 
 // lapse stops the mirror's delivery. The member keeps its group and its list of
@@ -154,9 +187,12 @@ func (m *Member) lapse() {
 }
 
 // queueable returns what a lagging member with a mirror may queue of b. The
-// mirror lapses before any limit would apply to events, or when a snapshot has
-// become shorter than the queue.
+// mirror goes ahead once events pile up. Otherwise it lapses before any limit would apply
+// to events, or when a snapshot has become shorter than the queue.
 func (m *Member) queueable(b *Batch) *Batch {
+	if m.mirror == mirrorFollows && m.eventsPileUp(b) {
+		m.goAhead(b.recs[0].entry.Pos())
+	}
 	if m.mirror == mirrorFollows {
 		lim := &m.set.limits
 		room := lim.SoftBytes

@@ -110,6 +110,9 @@ func (m *Member) feed(d distance, deadline time.Time) {
 		if !m.feedStep() {
 			return
 		}
+		if m.mirror != mirrorNone && m.behind() {
+			m.passCatchUp()
+		}
 		// One that has arrived joins now. By its next turn the cursor would have moved again.
 		arrived := m.cursor == m.set.cursor && m.tasks == nil && m.replies.count() == 0
 		if m.distance() > d || (!m.set.lp.Now().Before(deadline) && !arrived) {
@@ -166,9 +169,8 @@ func (m *Member) feedStep() (more bool) {
 		// The member has read entries that the set has yet to match. Wait for the set.
 		m.park()
 		return false
-	case m.mirror == mirrorLapsed:
-		// A mirror that has fallen behind gets a new snapshot in place of what it has missed.
-		m.renewMirror()
+	case m.mirror >= mirrorAhead:
+		m.restoreMirror()
 	default:
 		m.state, m.paced = stateLive, false
 		m.set.catching.remove(m)

@@ -96,7 +96,7 @@ func (m *Member) pageOf(mi *Mirror) *page {
 
 // build fills the page until it is full or has taken a step's work. It may stay empty.
 func (p *page) build(s *Set, mi *Mirror, c *Coding) {
-	b, k := new(Batch), s.seek(true, &mi.sub)
+	b, k := new(Batch), s.seek(true, &mi.reader)
 	p.next = mi.at
 	for p.next < len(mi.Snapshot[0].Entries) && len(b.bytes) < s.pageBytes() && !k.spent() {
 		p.next = k.readSnapshot(b, mi, p.next)
