@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// Covers R4032.
 func TestModules(t *testing.T) {
 	if exec.Command("node", "-e", "[].toReversed()").Run() != nil {
 		t.Skip("Node 20 or later is not installed")
@@ -15,7 +16,9 @@ func TestModules(t *testing.T) {
 	if err := errors.Join(page().Write(dir+"/assets"), os.CopyFS(dir+"/testdata", os.DirFS("testdata"))); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("node", dir+"/testdata/modules.mjs").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	for _, script := range []string{"modules.mjs", "transfer.mjs"} {
+		if out, err := exec.Command("node", dir+"/testdata/"+script).CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", script, err, out)
+		}
 	}
 }

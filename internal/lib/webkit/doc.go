@@ -1,6 +1,7 @@
 // Package webkit holds what the board and the operator's page share: colours,
 // type and buttons (base.css), the modules that format values, update the
-// document and read a pasted token, the icon, and the content security policy.
+// document, send requests and read a pasted token, the icon, and the content
+// security policy.
 //
 // [Load] puts the shared files beside a page's own, so a module imports
 // "./dom.mjs" although that file lives here. The type check finds it through

@@ -1,6 +1,8 @@
 // The client of the admin API. The types mirror package adminapi, whose empty
 // lists may arrive as null.
 
+import { transfer } from "./transfer.mjs";
+
 /**
  * @typedef {{version: string, grant: string, fleet: string, not_ready: string, board?: string}} Viewer
  * @typedef {{id: string, plot: string, label: string, unit: string, bound?: number, values: number[]}} Series
@@ -15,8 +17,8 @@
  */
 
 const tokenKey = "sluice-token";
-const readTimeout = 5000;
-const actionTimeout = 600_000; // compaction can take minutes
+const readSilence = 5000;
+const actionSilence = 600_000; // compaction can take minutes
 
 export let token = "";
 try {
@@ -53,15 +55,14 @@ export class Failure extends Error {
  */
 export async function request(path, body) {
 	try {
-		const response = await fetch(`api/${path}`, {
+		const { response, body: content } = await transfer(`api/${path}`, {
 			method: body ? "POST" : "GET",
 			headers: { ...(token && { Authorization: `Bearer ${token}` }), ...(body && { "Content-Type": "application/json" }) },
 			body: JSON.stringify(body),
-			signal: AbortSignal.timeout(body ? actionTimeout : readTimeout),
-		});
-		if (response.ok) return await response.json();
+		}, body ? actionSilence : readSilence);
+		if (response.ok) return JSON.parse(content);
 		const plain = response.headers.get("Content-Type")?.startsWith("text/plain"); // a proxy sends HTML
-		const text = plain ? (await response.text()).trim().slice(0, 500) : "";
+		const text = plain ? content.trim().slice(0, 500) : "";
 		throw new Failure(response.status, text || `The server answered with HTTP ${response.status}.`);
 	} catch (error) {
 		if (error instanceof Failure) throw error;

@@ -4,11 +4,12 @@
 import { parseMessage } from "./integers.mjs";
 import { errorOf, Temporary } from "./retry.mjs";
 import { token } from "./token.mjs";
+import { transfer } from "./transfer.mjs";
 import { record, text } from "./wire.mjs";
 
 /** @import {AgentEvent, Place, Row, Totals} from "./wire.mjs" */
 
-const timeout = 10_000;
+const silence = 10_000;
 const tokenFaults = ["unauthorized", "token-expired", "token-revoked"]; // R640
 const signInStatuses = [401, 403, 407, 511];
 
@@ -35,8 +36,7 @@ function parsed(body) {
 /** Sends a GET, and reads its answer to the end. The relay redirects none of them. @param {string} path */
 async function request(path) {
 	try {
-		const response = await fetch(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(timeout) });
-		return { response, body: await response.text() };
+		return await transfer(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual" }, silence);
 	} catch {
 		throw new Temporary("the relay cannot be reached");
 	}
@@ -71,11 +71,11 @@ export class Declined extends Error {}
  */
 export async function submit(method, path, body, bearer) {
 	const headers = { Authorization: `Bearer ${bearer}`, "Content-Type": "application/json" };
-	const signal = AbortSignal.timeout(2 * timeout); // a test waits for the push service
+	const wait = 2 * silence; // a test waits for the push service
 	// Under the page's own policy, no-referrer, some browsers would send "Origin: null".
-	const response = await fetch(path, { method, headers, body: JSON.stringify(body), redirect: "manual", referrerPolicy: "same-origin", signal }).catch(() => undefined);
-	if (!response) throw new Error("the relay cannot be reached");
-	const content = await response.text();
+	const received = await transfer(path, { method, headers, body: JSON.stringify(body), redirect: "manual", referrerPolicy: "same-origin" }, wait).catch(() => undefined);
+	if (!received) throw new Error("the relay cannot be reached");
+	const { response, body: content } = received;
 	const answer = parsed(content);
 	if (response.ok && (response.status === 204 || content.startsWith("{"))) return answer;
 	if (response.ok || response.type === "opaqueredirect") throw new Error("a proxy answered in the relay’s place");

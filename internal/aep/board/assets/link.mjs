@@ -8,6 +8,7 @@ import { token } from "./token.mjs";
  * @typedef {object} Listener
  * @property {() => void} opened
  * @property {(message: {type: string}) => void} received
+ * @property {() => () => void} overdue The connection seems dead, but is kept. The result is called if it was not.
  * @property {(reason: string) => void} lost
  * @property {(reason: string) => void} refused The link stops until connect is called again.
  */
@@ -15,7 +16,13 @@ import { token } from "./token.mjs";
 // In milliseconds. A dead network closes no socket, so the page asks.
 const pingAfter = 2500;
 const pongWithin = 3500;
-const openWithin = 10_000;
+const firstOpenWithin = 10_000;
+const longestOpenWithin = 40_000;
+// A socket shows only whole messages, so a large event on a slow link looks like silence.
+// After giving up on one connection, the page keeps the next ones for longer (R4033).
+const firstGrace = 20_000;
+const longestGrace = 80_000; // the relay closes a socket after 90 s without a message
+const graceLasts = 300_000;
 const firstRetry = 400;
 const longestRetry = 8000;
 
@@ -25,7 +32,12 @@ let listener;
 let socket;
 let watchdog = 0;
 let heardAt = 0;
-let isExpecting = false; // the watchdog drops the connection unless a message comes
+let isExpecting = false; // the watchdog acts unless a message comes
+let openWithin = firstOpenWithin;
+let grace = 0;
+let graceEndsAt = 0;
+/** @type {(() => void) | undefined} is set while the connection is overdue */
+let recover;
 let retry = 0;
 let failures = 0;
 let attempt = 0; // tells an outdated request from the current one
@@ -64,6 +76,7 @@ export function disconnect() {
 	clearTimeout(watchdog);
 	clearTimeout(retry);
 	retry = 0;
+	recover = undefined;
 	if (!socket) return;
 	socket.onopen = socket.onmessage = socket.onclose = null;
 	socket.close();
@@ -86,7 +99,10 @@ function open() {
 	url.protocol = url.protocol.replace("http", "ws");
 	if (token) url.searchParams.set("access_token", token); // a browser cannot set a header here
 	socket = new WebSocket(url);
-	expectWithin(openWithin);
+	expectWithin(openWithin, () => {
+		openWithin = Math.min(2 * openWithin, longestOpenWithin);
+		drop();
+	});
 	socket.onopen = () => {
 		notePassage();
 		send({ type: "hello", versions: ["0.1"], role: "consumer", identity: { agent: "board" } });
@@ -94,7 +110,7 @@ function open() {
 	};
 	socket.onmessage = ({ data }) => {
 		heardAt = performance.now();
-		if (isExpecting) listen(); // a timer for each of a thousand rows would cost more than the rows
+		if (isExpecting) answered(); // a timer for each of a thousand rows would cost more than the rows
 		listener.received(parseMessage(data));
 	};
 	socket.onclose = async () => {
@@ -102,6 +118,15 @@ function open() {
 		listener.lost("");
 		if (!token || await isAdmitted()) drop();
 	};
+}
+
+/** Takes note of the message that the watchdog has waited for. */
+function answered() {
+	openWithin = firstOpenWithin;
+	if (recover) graceEndsAt = heardAt + graceLasts;
+	recover?.();
+	recover = undefined;
+	listen();
 }
 
 /** Pings once the relay has been quiet for pingAfter. */
@@ -116,20 +141,35 @@ function listen() {
 function ping() {
 	if (isExpecting) return;
 	send({ type: "ping" });
-	expectWithin(pongWithin);
+	expectWithin(pongWithin, overdue);
 }
 
-/** @param {number} time */
-function expectWithin(time) {
+function overdue() {
+	if (performance.now() >= graceEndsAt) grace = 0;
+	if (!grace) return giveUp();
+	expectWithin(grace, giveUp);
+	recover = listener.overdue();
+}
+
+function giveUp() {
+	grace = Math.min(2 * grace || firstGrace, longestGrace);
+	graceEndsAt = performance.now() + graceLasts;
+	drop();
+}
+
+/** @param {number} time @param {() => void} otherwise */
+function expectWithin(time, otherwise) {
 	clearTimeout(watchdog);
 	isExpecting = true;
-	watchdog = window.setTimeout(drop, time);
+	watchdog = window.setTimeout(otherwise, time);
 }
 
 // A phone that wakes up or changes its network should not wait for a timer.
 function wake() {
 	if (document.hidden) return;
+	grace = 0;
 	if (retry) void connect(listener);
+	else if (recover) drop();
 	else if (socket) ping();
 }
 addEventListener("online", wake);

@@ -75,6 +75,16 @@ function received(message) {
 	for (const note of [noteEffect, noteEnding, noteEvent]) note(/** @type {AgentEvent} */ (message));
 }
 
+/** Shows the connection as lost, and returns what takes that back. */
+function overdue() {
+	const { live, outdated } = relay;
+	markLost("");
+	return () => {
+		Object.assign(relay, { live, outdated });
+		repaint();
+	};
+}
+
 /** @param {Refusal} refusal */
 function failed(refusal) {
 	const reason = refusal.detail ?? refusal.code;
@@ -103,7 +113,7 @@ function start() {
 	if (relay.loaded) return location.reload();
 	showAccount();
 	repaint();
-	void connect({ opened, received, lost: markLost, refused });
+	void connect({ opened, received, overdue, lost: markLost, refused });
 }
 
 /** Takes a token from the address. A bad one signs nobody out. @returns {"new" | "bad" | "none"} */

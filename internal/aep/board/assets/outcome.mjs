@@ -50,7 +50,10 @@ function closed(question) {
 	const isUnapplied = !mine && provesUnapplied(ending, question.event.agent);
 	if (question.attempts.some(isInDoubt) && !isUnapplied) return { tone: "warn", text: `Your answer may have been applied. ${words}` };
 	if (!question.attempts.length) return { tone: "plain", text: words };
-	return { tone: "warn", text: resolved || ending["attention.timeout"] ? `Your answer was not applied. ${words}` : `${words} The agent has not said how it ended.` };
+	if (resolved || ending["attention.timeout"]) return { tone: "warn", text: `Your answer was not applied. ${words}` };
+	// A row may be far ahead of its session's events (R4031).
+	if (question.lookup !== "done") return { tone: "pending", text: `${words} Finding out how it ended…` };
+	return { tone: "warn", text: `${words} The agent has not said how it ended.` };
 }
 
 /** @type {Outcome} */

@@ -29,7 +29,7 @@ import { count } from "./words.mjs";
  * @property {boolean} [replaced] its row lists such a text in its place
  * @property {Command[]} attempts this page's latest answers
  * @property {Ending} [ending] what a request has found, if live events could be another fleet's
- * @property {boolean} [lookedUp] its ending has been requested
+ * @property {"reading" | "done"} [lookup] of its ending, once that has been requested
  */
 
 /** @typedef {Partial<Record<string, AgentEvent>>} Ending The events that end a question, by type. */
@@ -155,13 +155,15 @@ async function fetchText(question) {
 
 /** Reads an ending that the page has missed, or could not tell from another fleet's. @param {Question} question */
 async function fetchEnding(question) {
-	if (question.lookedUp) return;
-	question.lookedUp = true;
+	if (question.lookup) return;
+	question.lookup = "reading";
 	for (const event of (await matching(question, { subject: question.event.id })).events) {
 		noteEffect(event);
 		if (question.ending) question.ending[event.type] = event;
 		else noteEnding(event);
 	}
+	question.lookup = "done";
+	repaint();
 }
 
 /** Finds no events if the request fails for good. The card then says what it lacks. @param {Question} question @param {object} filter */

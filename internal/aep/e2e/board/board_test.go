@@ -166,6 +166,9 @@ func TestBoard(t *testing.T) {
 	run("outputLosesOnlyItsColours", access)            // R3703
 	run("aLongPageCostsNoMore", access)                 // R3704
 
+	run("aLargeEventIsWaitedFor", access) // R4033
+	run("aRowIsAheadOfItsEvents", access) // R4031, R4034
+
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)

@@ -16,12 +16,13 @@ import * as pieces from "./pieces.mjs";
 import * as reported from "./reported.mjs";
 import * as runs from "./runs.mjs";
 import { scenario, tell } from "./setup.mjs";
+import * as slow from "./slow.mjs";
 import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...trust, ...usage };
+const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...slow, ...trust, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
