@@ -113,8 +113,5 @@ func FuzzDigestOf(f *testing.F) {
 		if valid := json.Valid(data); valid != (err == nil) || valid != (len(digest) == 2*sha256.Size) {
 			t.Fatalf("%q: %q, %v", data, digest, err)
 		}
-		if err == nil && !json.Valid(respellNumbers(data)) {
-			t.Fatalf("%q became %q", data, respellNumbers(data))
-		}
 	})
 }

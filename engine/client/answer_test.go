@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/digest"
 )
 
 // R2761
@@ -24,7 +26,7 @@ func FuzzOnlyAnAnswerToTheQuestionAllows(f *testing.F) {
 			return
 		}
 		command := value(`{"data":` + string(v) + "}")
-		if form, _ := canonical(command, maxDepth); form == nil {
+		if digest.Canonical(command) == nil {
 			return
 		}
 		a, err := q.answerIn(command)

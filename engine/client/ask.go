@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/digest"
 )
 
 const (
@@ -153,10 +155,10 @@ func (s *Session) newQuestion(asked Question) (q *question, err error) {
 		labels = []string{"Allow", "Deny"}
 	}
 	data := q.data(q.Prompt, labels)
-	q.digest = digest(data)
+	q.digest, _ = digest.Of(data)
 	// A reader whose ceiling hides content gets this prompt from the relay in place of ours,
 	// so its answer has this digest (R249, R250).
-	q.lowered = digest(q.data(s.client.options.Agent+" requests "+q.kind, q.Options))
+	q.lowered, _ = digest.Of(q.data(s.client.options.Agent+" requests "+q.kind, q.Options))
 	attributes := Attributes{"severity": "notice", "capture": q.Capture}.with("run", q.Run).with("step", q.Step).with("cause", q.Cause)
 	q.text, err = s.draft(q.id, "attention.requested", data, attributes)
 	return q, err

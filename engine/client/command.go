@@ -10,6 +10,8 @@ import (
 	"maps"
 	"net/url"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/digest"
 )
 
 const (
@@ -192,7 +194,8 @@ func (d *delivery) compose(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			proof["sluicedigests"] = []string{digest(shown)}
+			sum, _ := digest.Of(shown)
+			proof["sluicedigests"] = []string{sum}
 			data = fmt.Appendf(nil, "{%s,%s}", inside(data), inside(encode(proof)))
 		case data.text("answer", "option") != "deny":
 			return usage("the question has no data, so it can only be denied")

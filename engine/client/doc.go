@@ -12,7 +12,8 @@
 // metadata. The queue is in memory: to keep events, call [Client.Close] or
 // [Client.Flush] before the program exits.
 //
-// The package imports only the standard library, coder/websocket and the packages below it.
+// The package imports only the standard library, coder/websocket, codec/digest and the
+// packages below it, and so nothing of the relay.
 //
 // Thread rule: any goroutine may use a Client, a Session or a ReplyWriter. One mutex
 // guards all their state, and is never held during I/O or a callback.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"runtime/debug"
 	"slices"
+
+	"github.com/sluice-relay/sluice/codec/digest"
 )
 
 const (
@@ -34,7 +36,7 @@ type job struct {
 // (R2759). A command that it drops is retried by its sender.
 func (c *Client) receive(command Command) {
 	e := &command.Event
-	form, _ := canonical(e.Raw, maxDepth)
+	form := digest.Canonical(e.Raw)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes-reserveBytes > c.options.MaxPending || e.ID == "" || len(e.ID) > maxCommandIDBytes || e.Session == "" {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/digest"
 )
 
 const (
@@ -140,7 +142,7 @@ func (m *reading) appendText(text value) {
 		m.text.Write(text.unquote())
 		return
 	}
-	units := append(m.half, codeUnits(text)...)
+	units := append(m.half, digest.CodeUnits(text)...)
 	m.half = nil
 	if last := len(units) - 1; last >= 0 && units[last]&0xfc00 == 0xd800 {
 		m.half = []uint16{units[last]}

@@ -23,6 +23,7 @@ var extraArrows = map[string][]string{
 	// The HTTP connection machine needs the wire packages of its transport.
 	"engine/serve":     {"codec/http1", "codec/wsframe", "codec/sse", "codec/deflate"},
 	"engine/loopproxy": {"codec/proxyproto"},
+	"engine/client":    {"codec/digest"},
 }
 
 // testTools may be imported by the tests of any package.
@@ -31,6 +32,8 @@ var testTools = []string{"internal/test/outside", "internal/test/poll", "interna
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
 // but the standard library besides.
 var onlyOurs = map[string][]string{
+	"codec/digest":            {},
+	"engine/client/logins":    {},
 	"engine/postings":         {},
 	"engine/stream":           {"engine/postings"},
 	"engine/session":          {"engine/postings", "engine/stream"},

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,7 +36,7 @@ var clientMutations = map[string][]struct {
 		{goClient + "answer.go", checksDigests, mutation{"lowered digest", "«level < slices.Index(levels, q.Capture)»", "true"}},
 		{goClient + "answer.go", checksDigests, mutation{"no digests", "«len(digests) == 0»", "false"}},
 		{goClient + "answer.go", checksDigests, mutation{"only a denial with any digest", `«a.Option != "deny"» ||`, "false"}},
-		{goClient + "command.go", sendsDigests, mutation{"digest that is sent", "«[]string{digest(shown)}»", "nil"}},
+		{goClient + "command.go", sendsDigests, mutation{"digest that is sent", "«[]string{sum}»", "[]string{sum}[:0]"}},
 		{goClient + "answer.go", checksSenders, mutation{"sender", "«!slices.Contains(q.From, command.By)»", "false"}},
 		{goClient + "link.go", checksSenders, mutation{"type of the frame before", `«previous.text("type") == "sender"»`, "true"}},
 		{goClient + "link.go", checksSenders, mutation{"id of the frame before", `«previous.text("id") == command.Event.ID»`, "true"}},
@@ -111,7 +112,7 @@ func checkClients(t *testing.T) {
 // copyClients returns a module with only the clients and their drivers.
 func copyClients(t *testing.T) string {
 	tree := t.TempDir()
-	for _, dir := range []string{goClient, clientSuite + "/drivers"} {
+	for _, dir := range []string{goClient, "codec/digest", clientSuite + "/drivers"} {
 		check(t, os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(root, dir))))
 	}
 	for _, file := range []string{"go.mod", "go.sum"} {

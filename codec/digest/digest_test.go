@@ -1,4 +1,4 @@
-package client
+package digest
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 func TestCanonicalForm(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
-		if got, _ := canonical([]byte(text), maxDepth); string(got) != want {
+		if got := Canonical([]byte(text)); string(got) != want {
 			t.Errorf("%.80s: got %.80s, want %.80s", text, got, want)
 		}
 	}
@@ -33,15 +33,11 @@ func FuzzCanonicalFormKeepsTheMeaning(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		v := parseObject(text)
-		if v == nil {
-			return
-		}
-		form, _ := canonical(v, maxDepth)
+		form := Canonical(text)
 		if form == nil {
 			return
 		}
-		if again, _ := canonical(form, maxDepth); !bytes.Equal(again, form) {
+		if again := Canonical(form); !bytes.Equal(again, form) {
 			t.Fatalf("%s becomes %s", form, again)
 		}
 		// Package json fails on a number out of range, and merges names with lone surrogates.
