@@ -1,39 +1,30 @@
 package client
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"io"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/logins"
 )
 
 const (
-	defaultAddress   = "http://127.0.0.1:8787"
-	invitationPrefix = "sluice_invitation_"
-	maxFileBytes     = 4 << 20
+	defaultAddress = "http://127.0.0.1:8787"
+	maxFileBytes   = 4 << 20
 )
 
 // login is a saved login (R1300), an invitation (R1320), or a lone token in both roles.
-type login struct {
-	URL          string `json:"url"`
-	Token        string `json:"token"`
-	AdapterToken string `json:"adapter_token"`
-	CAFile       string `json:"ca_file"`
-	Up           bool   `json:"up"`
-}
+type login = logins.Login
 
 // normalAddress returns the one spelling of an address, and whether a saved token
 // may go there (R1303). Its errors quote nothing, because it may hold a secret.
 func normalAddress(address string) (normal string, secure bool, err error) {
-	if hasInvitation(address) {
+	if logins.HasInvitation(address) {
 		return "", false, usage("the address is an invitation: pass it as the token")
 	}
 	if !strings.Contains(address, "://") && !strings.HasPrefix(address, "unix:") {
@@ -43,30 +34,24 @@ func normalAddress(address string) (normal string, secure bool, err error) {
 	if err != nil || u.Hostname() == "" || u.User != nil || strings.ContainsAny(address, "?#") {
 		return "", false, usage("the address must be like https://relay.example.com, without user, query or fragment")
 	}
-	defaultPort, known := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
-	if !known {
+	if !logins.IsWeb(u) {
 		return "", false, usage("the address must start with http:// or https://")
 	}
-	u.Host = strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
-	secure = u.Scheme == "https" || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
-	return strings.TrimRight(u.String(), "/"), secure, nil
+	return logins.Spell(u), logins.IsSecure(u), nil
 }
 
 // loginOf returns the login that a token or an invitation stands for. Address is
 // empty or normal, and an invitation must be for it (R1536).
 func loginOf(token, address string) (login, error) {
-	if !hasInvitation(token) {
+	if !logins.HasInvitation(token) {
 		token = strings.TrimSpace(token)
 		if !isToken(token) {
 			return login{}, usage("a token must be visible ASCII without spaces")
 		}
 		return login{URL: address, Token: token, AdapterToken: token}, nil
 	}
-	for _, encoded := range strings.Split(onlyBase64URL(token), invitationPrefix)[1:] {
-		// Only the object's end tells where the words after an invitation begin.
-		decoded, _ := base64.RawURLEncoding.DecodeString(encoded) // only a spare last character fails
-		var l login
-		if json.NewDecoder(bytes.NewReader(decoded)).Decode(&l) != nil || !isToken(l.Token) || !isToken(l.AdapterToken) {
+	for l := range logins.Invitations(token) {
+		if !isToken(l.Token) || !isToken(l.AdapterToken) {
 			continue
 		}
 		own, secure, _ := normalAddress(l.URL)
@@ -76,25 +61,14 @@ func loginOf(token, address string) (login, error) {
 		case address != "" && address != own:
 			return login{}, usage("the invitation is for %s, not for %s; nothing was sent", own, address)
 		}
-		return login{URL: own, Token: l.Token, AdapterToken: l.AdapterToken}, nil
+		l.URL = own
+		return l, nil
 	}
 	return login{}, usage("the invitation is incomplete or damaged; copy the whole line")
 }
 
 func isToken(s string) bool {
 	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
-}
-
-func hasInvitation(text string) bool { return strings.Contains(onlyBase64URL(text), invitationPrefix) }
-
-// onlyBase64URL removes what mail and chat add when they wrap or quote an invitation.
-func onlyBase64URL(text string) string {
-	return strings.Map(func(r rune) rune {
-		if strings.ContainsRune("-_0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", r) {
-			return r
-		}
-		return -1
-	}, text)
 }
 
 // savedLogin returns the login for a normal address, or the default login if the
@@ -107,7 +81,7 @@ func savedLogin(address string) (login, error) {
 			state = os.Getenv("LOCALAPPDATA")
 		}
 	}
-	path := filepath.Join(state, "sluice", "logins.json")
+	path := logins.Path(state)
 	if _, err := os.Stat(path); err != nil || !filepath.IsAbs(state) {
 		return login{}, nil // a service may have no home, or may not enter it
 	}
@@ -115,23 +89,20 @@ func savedLogin(address string) (login, error) {
 	if err != nil {
 		return login{}, err
 	}
-	var file struct {
-		Version int     `json:"version"`
-		Logins  []login `json:"logins"`
+	saved, err := logins.Parse(text)
+	if err != nil {
+		return login{}, usage("%s: %w", path, err)
 	}
-	if json.Unmarshal(text, &file) != nil || file.Version != 1 {
-		return login{}, usage("%s is not a file of logins of version 1", path)
-	}
-	var found login
-	for _, l := range file.Logins {
-		if normal, secure, _ := normalAddress(l.URL); !secure || normal != l.URL {
-			return login{}, usage(`%s has an address that "sluice login" does not save`, path)
-		}
-		if address == "" || address == l.URL {
-			found = cmp.Or(found, l)
+	for _, l := range saved {
+		switch {
+		case address != "" && address != l.URL:
+		case strings.HasPrefix(l.URL, "unix:"):
+			return login{}, usage("the default login in %s is for a Unix socket, which this client cannot use", path)
+		default:
+			return l, nil
 		}
 	}
-	return found, nil
+	return login{}, nil
 }
 
 // readTokenFile returns a file's first token, or all its text if it is a message
@@ -150,7 +121,7 @@ func readTokenFile(path string) (string, error) {
 	if len(lines) == 0 {
 		return "", nil
 	}
-	if text := strings.Join(lines, "\n"); hasInvitation(text) {
+	if text := strings.Join(lines, "\n"); logins.HasInvitation(text) {
 		return text, nil
 	}
 	return lines[0], nil

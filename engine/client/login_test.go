@@ -2,12 +2,17 @@ package client
 
 import (
 	"encoding/base64"
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/engine/client/logins"
 )
 
 func invitationTo(address string) string {
-	return invitationPrefix + base64.RawURLEncoding.EncodeToString(encode(object{"url": address, "token": "own", "adapter_token": "adapter"}))
+	return logins.InvitationPrefix + base64.RawURLEncoding.EncodeToString(encode(object{"url": address, "token": "own", "adapter_token": "adapter"}))
 }
 
 // R1303
@@ -41,15 +46,31 @@ func FuzzInvitationStaysAtItsAddress(f *testing.F) {
 		address, _, _ = normalAddress(address)
 		l, err := loginOf(token, address)
 		if err != nil {
-			if strings.Contains(err.Error(), invitationPrefix) {
+			if strings.Contains(err.Error(), logins.InvitationPrefix) {
 				t.Errorf("the error quotes an invitation: %v", err)
 			}
 			return
 		}
 		_, secure, _ := normalAddress(l.URL)
 		isElsewhere := address != "" && l.URL != address
-		if isElsewhere || (hasInvitation(token) && !secure) || !isToken(l.Token) || !isToken(l.AdapterToken) {
+		if isElsewhere || (logins.HasInvitation(token) && !secure) || !isToken(l.Token) || !isToken(l.AdapterToken) {
 			t.Errorf("%+v goes to %q", l, address)
 		}
 	})
+}
+
+func TestALoginForAUnixSocketLeavesTheOthersUsable(t *testing.T) {
+	state := t.TempDir()
+	t.Setenv("XDG_STATE_HOME", state)
+	const text = `{"version":1,"logins":[{"url":"unix:/run/s","token":"a"},{"url":"https://relay.example","token":"b"}]}`
+	path := logins.Path(state)
+	if err := errors.Join(os.Mkdir(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if l, err := savedLogin("https://relay.example"); err != nil || l.Token != "b" {
+		t.Errorf("%+v, %v", l, err)
+	}
+	if l, err := savedLogin(""); err == nil {
+		t.Errorf("the default login is %+v", l)
+	}
 }

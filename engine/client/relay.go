@@ -170,8 +170,8 @@ func (r *relay) token(ctx context.Context, publishing bool) (token string, err e
 			return "", failure(KindUnauthorized, "", "%s", err.(*Error).message)
 		}
 	}
-	if publishing && !l.Up {
-		return l.AdapterToken, nil
+	if publishing {
+		return l.PublishingToken(), nil
 	}
 	return l.Token, nil
 }

@@ -9,14 +9,15 @@ import (
 	"net/url"
 	"strings"
 	"unicode"
+
+	"github.com/sluice-relay/sluice/engine/client/logins"
 )
 
 // MaxInvitationBytes bounds an invitation's text. It fits in the 1,024 bytes that
 // a terminal on macOS takes as one line.
 const MaxInvitationBytes = 1000
 
-// invitationPrefix names the format, for people and for secret scanners.
-const invitationPrefix = "sluice_invitation_"
+const invitationPrefix = logins.InvitationPrefix
 
 // Errors of [ParseInvitation]. They never contain the text.
 var (
@@ -50,13 +51,13 @@ func (i Invitation) Encode() string {
 // ParseInvitation returns the first whole invitation in a text. It ignores the text
 // around it, and what mail and chat put inside when they wrap, quote or escape it.
 func ParseInvitation(text string) (Invitation, error) {
-	_, rest, found := strings.Cut(onlyBase64URL(text), invitationPrefix)
-	if !found {
+	if !HasInvitation(text) {
 		return Invitation{}, NameEncoding([]byte(text), ErrNotInvitation)
 	}
-	for encoded := range strings.SplitSeq(rest, invitationPrefix) {
-		i, whole := decodeInvitation(encoded)
-		if !whole {
+	isToken := func(token string) bool { return checkToken(token) == nil && !HasInvitation(token) }
+	for l := range logins.Invitations(text) {
+		i := Invitation{URL: l.URL, Token: l.Token, AdapterToken: l.AdapterToken}
+		if !isToken(i.Token) || !isToken(i.AdapterToken) || CheckRelayURL(i.URL) != nil {
 			continue
 		}
 		if len(i.Encode()) > MaxInvitationBytes {
@@ -67,44 +68,18 @@ func ParseInvitation(text string) (Invitation, error) {
 	return Invitation{}, ErrInvitationDamaged
 }
 
-// decodeInvitation reads the JSON object at the start of a text in base64url. Only
-// the object's end tells where the following words begin.
-func decodeInvitation(encoded string) (i Invitation, whole bool) {
-	decoded, _ := base64.RawURLEncoding.DecodeString(encoded) // only a spare last character fails
-	if json.NewDecoder(bytes.NewReader(decoded)).Decode(&i) != nil {
-		return i, false
-	}
-	isToken := func(token string) bool { return token != "" && checkToken(token) == nil && !HasInvitation(token) }
-	return i, isToken(i.Token) && isToken(i.AdapterToken) && CheckRelayURL(i.URL) == nil
-}
-
 // HasInvitation reports whether a text holds an invitation, even a damaged one.
-func HasInvitation(text string) bool { return strings.Contains(onlyBase64URL(text), invitationPrefix) }
+func HasInvitation(text string) bool { return logins.HasInvitation(text) }
 
 // HideInvitations returns a message without the secret part of any invitation in it.
 func HideInvitations(message string) string {
 	parts := strings.Split(message, invitationPrefix)
 	for n := 1; n < len(parts); n++ {
-		if rest := strings.TrimLeftFunc(parts[n], isBase64URL); rest != parts[n] {
+		if rest := strings.TrimLeftFunc(parts[n], logins.IsBase64URL); rest != parts[n] {
 			parts[n] = "..." + rest
 		}
 	}
 	return strings.Join(parts, invitationPrefix)
-}
-
-func onlyBase64URL(text string) string {
-	return strings.Map(func(r rune) rune {
-		if isBase64URL(r) {
-			return r
-		}
-		return -1
-	}, text)
-}
-
-func isBase64URL(r rune) bool {
-	isDigit := '0' <= r && r <= '9'
-	isLetter := ('A' <= r && r <= 'Z') || ('a' <= r && r <= 'z')
-	return isDigit || isLetter || r == '-' || r == '_'
 }
 
 // CheckRelayURL returns an error unless address can stand in an invitation.

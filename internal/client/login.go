@@ -2,20 +2,17 @@ package client
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/logins"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const (
-	loginsVersion  = 1
 	maxLogins      = 100
 	maxLoginsBytes = 1 << 20
 	// loginsLockWait is how long a change waits for that of another process.
@@ -23,26 +20,10 @@ const (
 )
 
 // Login is what is saved about one relay (R1300).
-type Login struct {
-	URL          string `json:"url"` // as LoginAddress returns it
-	Token        string `json:"token"`
-	AdapterToken string `json:"adapter_token"`
-	CAFile       string `json:"ca_file,omitempty"` // absolute
-	Up           bool   `json:"up,omitempty"`      // saved by "sluice up"
-
-	// PhoneURL is the address of "sluice up --address", and PhoneToken may observe
-	// and control there (R2143).
-	PhoneURL   string `json:"phone_url,omitempty"`
-	PhoneToken string `json:"phone_token,omitempty"`
-}
+type Login = logins.Login
 
 // Logins are the saved logins. The first is the default.
 type Logins []Login
-
-type loginsFile struct {
-	Version int    `json:"version"`
-	Logins  Logins `json:"logins"`
-}
 
 // LoginAddress returns the one spelling of an address under which its login is
 // kept. It refuses an address that a saved token must not go to (R1303).
@@ -51,12 +32,13 @@ func LoginAddress(address string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defaultPort := map[string]string{"http": ":80", "https": ":443"}[r.Base.Scheme]
-	r.Base.Host = strings.TrimSuffix(strings.ToLower(r.Base.Host), defaultPort)
-	if r.Base.Scheme != "https" && !r.Local() {
-		return "", fmt.Errorf("%s would send the tokens unencrypted: use the relay's https address", r)
+	switch {
+	case r.socket != "":
+		return r.String(), nil
+	case !logins.IsSecure(r.Base):
+		return "", fmt.Errorf("%s would send the tokens unencrypted: use the relay's https address", logins.Spell(r.Base))
 	}
-	return r.String(), nil
+	return logins.Spell(r.Base), nil
 }
 
 // Find returns the index of the login for an address, or of the default login if
@@ -71,30 +53,14 @@ func (l Logins) Find(address string) int {
 
 // LoadLogins returns the logins in a file. A path that leads to no file has none,
 // also for a service that may not enter its home directory.
-func LoadLogins(path string) (logins Logins, err error) {
+func LoadLogins(path string) (saved Logins, err error) {
 	if _, missing := os.Stat(path); missing == nil {
 		err = ReadFile(path, maxLoginsBytes, func(text []byte) error {
-			logins, err = parseLogins(text)
+			saved, err = logins.Parse(text)
 			return err
 		})
 	}
-	return logins, err
-}
-
-func parseLogins(text []byte) (Logins, error) {
-	var file loginsFile
-	if json.Unmarshal(text, &file) != nil { // the error may quote a token
-		return nil, errors.New("not a file of logins")
-	}
-	if file.Version != loginsVersion {
-		return nil, fmt.Errorf("has version %d, and this program reads version %d", file.Version, loginsVersion)
-	}
-	for i, login := range file.Logins {
-		if address, err := LoginAddress(login.URL); err != nil || address != login.URL {
-			return nil, fmt.Errorf(`login %d has an address that "sluice login" does not save`, i+1)
-		}
-	}
-	return file.Logins, nil
+	return saved, err
 }
 
 // ChangeLogins replaces the logins in a file with what change returns. Changes by
@@ -108,17 +74,17 @@ func ChangeLogins(path string, change func(Logins) (Logins, error)) error {
 		return err
 	}
 	defer unlock()
-	logins, err := LoadLogins(path)
+	saved, err := LoadLogins(path)
 	if err != nil {
 		return err
 	}
-	if logins, err = change(logins); err != nil {
+	if saved, err = change(saved); err != nil {
 		return err
 	}
-	if len(logins) > maxLogins {
+	if len(saved) > maxLogins {
 		return fmt.Errorf(`at most %d logins can be saved (fixed limit): forget one with "sluice logout URL"`, maxLogins)
 	}
-	return WritePrivateJSON(path, loginsFile{loginsVersion, append(Logins{}, logins...)})
+	return WritePrivateJSON(path, logins.File{Version: logins.Version, Logins: append(Logins{}, saved...)})
 }
 
 // WithSavedToken returns the same relay with a login's token. It follows no
@@ -133,7 +99,7 @@ func (r *Relay) WithSavedToken(token string) *Relay {
 func (r *Relay) WithLogin(login Login) *Relay {
 	relay := r.WithSavedToken(login.Token)
 	if !login.Up {
-		relay.publisher = r.WithSavedToken(login.AdapterToken)
+		relay.publisher = r.WithSavedToken(login.PublishingToken())
 		relay.publisher.publishes = true
 	}
 	return relay

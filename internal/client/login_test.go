@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/sluice-relay/sluice/engine/client/logins"
 )
 
 // R1300, R1303
@@ -48,9 +50,9 @@ func FuzzParseLogins(f *testing.F) {
 	f.Add(`{"version":1,"logins":[{"url":"https://a","token":"t"},{"url":"http://[::1]:1"}]}`)
 	f.Add(`{"version":1,"logins":[{"url":"http://a","token":"t"}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		logins, _ := parseLogins([]byte(text))
-		for _, login := range logins {
-			if r, err := New(login.URL, ""); err != nil || r.Base.Scheme != "https" && !r.Local() || logins.Find(login.URL) < 0 {
+		saved, _ := logins.Parse([]byte(text))
+		for _, login := range saved {
+			if r, err := New(login.URL, ""); err != nil || r.Base.Scheme != "https" && !r.Local() || Logins(saved).Find(login.URL) < 0 {
 				t.Errorf("%q is accepted", login.URL)
 			}
 		}
