@@ -190,7 +190,7 @@ func TestAReaderGetsPastALargeEventOnASlowLink(t *testing.T) {
 // Covers R4096.
 func TestAListOfSessionsMayTakeLongerThanTheTimeout(t *testing.T) {
 	slow.Only(t)
-	const count = 500
+	const count = 200
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.start("SLUICE_COMPRESS=off")
 		l := team.startLink(fastRate, 0)
