@@ -257,7 +257,7 @@ func (f *follower) update(change func()) {
 	wasRestoring := f.stats.Restoring
 	change()
 	awaitsFollower := len(f.commits) > 0 && !f.commits[len(f.commits)-1].final
-	if awaitsFollower || wasRestoring {
+	if awaitsFollower || wasRestoring || f.closing { // at a stop, it waits for its last heartbeat
 		f.wakeWriter.send()
 	}
 	if len(f.asked)+len(f.barriers) > 0 {
