@@ -29,8 +29,8 @@
 // # The commit path
 //
 // A commit is one append: as many batches as are waiting, up to a limit that the sink can lower
-// (commit.go). So a slow
-// disk makes commits larger, and not events fewer. An event changes goroutines three times:
+// (commit.go). So a slow disk makes commits larger, and hardly lowers the rate. An event
+// changes goroutines three times:
 //
 //  1. Its loop takes room in the budget, and queues it under mu (waiting.go). The signal
 //     wakeWriter, or the timer of a shared commit, hands it on.

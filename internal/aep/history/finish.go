@@ -19,7 +19,8 @@ func (j *Journal) finishCommits() {
 		}
 		if err == nil {
 			for _, records := range c.unstored {
-				j.applyOwn(0, nil, &batch{records: records, holdsBack: j.log.isLocal()}) // the fleet's earlier batches are applied, so this keeps its order
+				// The fleet's earlier batches are applied, so this keeps its order.
+				j.applyOwn(0, nil, &batch{records: records, holdsBack: j.log.isLocal()})
 			}
 		}
 		if j.ctx.Err() != nil { // the sink may have stopped halfway

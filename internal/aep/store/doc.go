@@ -8,8 +8,7 @@
 // Ingest waits for loops that are half a window behind, but never for a consumer
 // (R425; ingest.go). With a history, or while several fleets publish, each fleet has an
 // admission window, which keeps its backlog short (admission.go). sizing.go explains its size.
-// A socket's routine event may wait to
-// share a commit (shared.go).
+// A socket's routine event may wait to share a commit (shared.go).
 //
 // A subscription with a cursor has a [Reader], which reads the backend's past until its
 // place is in the live window: the history in jobs (past_journal.go), or the buffers

@@ -39,7 +39,7 @@ const (
 // small. But a window of n events allows only n events in the time of two commits: an event
 // waits for the commit in progress, and then for its own. So a slow disk needs a large one. No
 // fixed count suits two disks, nor two loads: an event costs 10 us with one subscriber, and
-// a hundred times that with 2,000. The window is therefore sized in time:
+// ten times that with 200. The window is therefore sized in time:
 //
 //	window = 2 × speed × (sharedWork + wait)
 //
@@ -69,8 +69,6 @@ const (
 //
 // Rejected: a window that follows a commit's whole duration. That includes the work, which
 // grows with the window, so the window feeds on itself.
-// Also rejected: a third commit in the window. It added a little to the rate on a fast disk,
-// and a third to the questions' wait.
 //
 // Any goroutine.
 type sizing struct {
@@ -78,8 +76,8 @@ type sizing struct {
 	// Guarded by mu.
 	recent              []history.CommitReport // oldest first; Work includes the wait for the loops
 	loopsSince          time.Time              // from which a held fleet has waited for the loops, or zero
-	commitBytesPerEvent float64                // what all fleets put into a commit for each event of the busiest
 	loopsWork           time.Duration          // such waiting since the last commit
+	commitBytesPerEvent float64                // what all fleets put into a commit for each event of the busiest
 
 	// Atomic. Zero before the first commit.
 	shared, alone atomic.Int64
