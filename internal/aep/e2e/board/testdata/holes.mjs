@@ -209,7 +209,7 @@ async function marksAfterOutages() {
 		await awaitConnection(page, "lost");
 		if (restarts) await restart();
 		await publish(session, read);
-		const reading = page.waitForEvent("requestfinished", (request) => request.url().includes("last=200"));
+		const reading = page.waitForResponse((response) => response.url().includes("last=200") && response.ok());
 		proxy.isDown = false;
 		await reading;
 		await awaitConnection(page, "live");
