@@ -230,3 +230,12 @@ func FuzzDescriptionCannotChangeTheCommand(f *testing.F) {
 		}
 	})
 }
+
+func TestAnAttachedPasswordThatLooksLikeAFlagsNameIsHidden(t *testing.T) {
+	const password = "6NYQX74ARIBP7PW7IFLLFI5HTF"
+	for _, command := range []string{"mysql -p" + password + " shop1234", "sshpass -p" + password + " shop1234"} {
+		if got := ask(command, "", aep.LevelRedacted).String(); strings.Contains(got, password) {
+			t.Errorf("the question is %q", got)
+		}
+	}
+}

@@ -60,7 +60,7 @@ func findArguments(found []match, s string) []match {
 	hidden, afterSetter := 0, 0
 	hide := func(m match, ok bool) bool {
 		if ok {
-			found, hidden = append(found, m), m.end
+			found, hidden = append(found, m), max(hidden, m.end)
 		}
 		return ok
 	}
@@ -79,8 +79,14 @@ func findArguments(found []match, s string) []match {
 		if i := nextArgument(s, w.end()); level != never && i >= 0 {
 			hide(findValue(s, i, level, ""))
 		}
+		// A secret in the word itself, as in -pxPW7y, can make the word look like a flag for the next one.
+		hidesNext := hidden > w.start
 		for i, p := range programs {
-			if active[i] && w.start >= hidden && hide(p.find(s, w)) && p.once {
+			if !active[i] || (w.start < hidden && !hidesNext) {
+				continue
+			}
+			m, ok := p.find(s, w)
+			if hide(m, ok && (!hidesNext || m.start < w.end())) && p.once {
 				active[i] = false
 			}
 		}
