@@ -2,7 +2,6 @@ package otlpintake
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -52,20 +51,23 @@ type Origin struct {
 	Dropped func(*Refusal)
 }
 
-// Export is one export on its way into the store. It implements store.Submitter.
+// Export is one export on its way into the store.
 type Export struct {
 	// Immutable after construction.
 	Origin
 	intake *Intake
 
-	// Owned by the loop, but by prepare while that runs.
-	pieces [][]byte
-	held   int64 // of the budget for exports
-	batch  *otlp.Batch
-	traces *turn // from mapping until the batch is remembered
-	turn   *turn // of its sessions
-	counts Counts
-	reason string // why the first record was rejected
+	// Owned by the loop, but by its goroutine while that runs, and then by its group.
+	pieces  [][]byte
+	held    int64 // of the budget for exports
+	batch   *otlp.Batch
+	traces  *turn        // from mapping until the batch is remembered
+	turn    *turn        // of its sessions
+	mapped  []otlp.Event // until they are numbered
+	events  []*aep.Event // from admission until they are submitted
+	refusal *Refusal     // of this export alone, within its group
+	counts  Counts
+	reason  string // why the first record was rejected
 }
 
 // NewExport returns an export without a body. It holds nothing until it starts.
@@ -93,51 +95,43 @@ func (e *Export) Start(bytes int64) *Refusal {
 }
 
 // run prepares the export's events on a goroutine of its own, and has the loop submit
-// them.
+// them, unless an earlier export takes it into its group.
 func (e *Export) run() {
-	var events []*aep.Event
-	refusal := &Refusal{Status: 500, Reason: store.ErrInternal.Error()} // after a panic
-	defer e.Worker.OnLoop(func() { e.submit(events, refusal) })
+	g := &group{exports: []*Export{e}}
+	g.failure = &Refusal{Status: 500, Reason: store.ErrInternal.Error()} // after a panic
+	taken := false
+	defer func() {
+		if !taken {
+			e.Worker.OnLoop(g.submit)
+		}
+	}()
 	defer e.Worker.Loop().Recover()
-	events, refusal = e.prepare()
+	if r := e.prepare(); r != nil || len(e.mapped) == 0 {
+		g.failure = r
+		return
+	}
+	sessions := make([]string, len(e.mapped))
+	for i := range e.mapped {
+		sessions[i] = e.mapped[i].Session
+	}
+	e.turn = &turn{export: e}
+	taken = e.intake.of(e.Fleet).sessions.await(e.turn, sessions)
+	if !taken {
+		g.failure = g.prepare()
+	}
 }
 
-// prepare returns the events that are new, numbered and admitted. It blocks.
-func (e *Export) prepare() (events []*aep.Event, r *Refusal) {
+// prepare decodes and maps the export. It blocks.
+func (e *Export) prepare() (r *Refusal) {
 	e.decoders().Do(e.Fleet.Name, func(slot *share.Turn) { r = e.decode(slot) })
 	if r != nil {
-		return nil, r
+		return r
 	}
 	own := e.intake.of(e.Fleet)
-	e.traces = own.traces.await(e.batch.Traces())
-	var mapped []otlp.Event
-	e.intake.Compute(e.Fleet, func(slot *share.Turn) { mapped, r = e.mapBatch(slot, &own.memory) })
-	if r != nil || len(mapped) == 0 {
-		return nil, r
-	}
-	sessions := make([]string, len(mapped))
-	for i := range mapped {
-		sessions[i] = mapped[i].Session
-	}
-	e.turn = own.sessions.await(sessions)
-	caughtUp := make(chan error, 1)
-	e.intake.store.CatchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
-	if err := <-caughtUp; err != nil {
-		return nil, Unavailable(err.Error())
-	}
-	if e.intake.store.Restoring() {
-		return nil, Unavailable(store.RestoringReason)
-	}
-	if err := e.loadOwners(); err != nil {
-		return nil, Unavailable(err.Error())
-	}
-	e.intake.Compute(e.Fleet, func(slot *share.Turn) {
-		events, r = e.number(slot, mapped)
-		if r == nil {
-			r = e.admit(slot, events)
-		}
-	})
-	return events, r
+	e.traces = &turn{export: e}
+	own.traces.await(e.traces, e.batch.Traces())
+	e.intake.Compute(e.Fleet, func(slot *share.Turn) { e.mapped, r = e.mapBatch(slot, &own.memory) })
+	return r
 }
 
 // loadOwners has the owners of the export's sessions read from the catalog. It blocks.
@@ -201,9 +195,16 @@ func (e *Export) join(slot *share.Turn) []byte {
 
 type recordID struct{ session, id string }
 
+// numbering is what events that are not stored yet will add to their fleet.
+type numbering struct {
+	highest map[string]int64 // seq, by session
+	ids     map[recordID]bool
+}
+
 // number leaves out the events whose ids are held or that the grant does not allow, and
-// gives the others their seq (R1225, R1226). It needs the sessions' turn.
-func (e *Export) number(slot *share.Turn, mapped []otlp.Event) ([]*aep.Event, *Refusal) {
+// gives the others their seq (R1225, R1226). It needs the sessions' turn, and continues
+// from the earlier exports of its group.
+func (e *Export) number(slot *share.Turn, earlier numbering) ([]*aep.Event, numbering, *Refusal) {
 	var (
 		scanner   aep.Scanner
 		text      []byte
@@ -214,19 +215,19 @@ func (e *Export) number(slot *share.Turn, mapped []otlp.Event) ([]*aep.Event, *R
 		numbered  = map[recordID]bool{}
 		rejected  = map[recordID]bool{} // has all records that are not duplicates
 	)
-	for i := range mapped {
+	for i := range e.mapped {
 		slot.Yield()
-		m := &mapped[i]
+		m := &e.mapped[i]
 		name := m.Session + aep.ReportedSuffix
 		key, record := recordID{name, m.ID}, recordID{name, cmp.Or(m.Cause, m.ID)} // a span's start is the cause of its end
-		if numbered[key] || e.Fleet.HoldsReported(name, m.Source, m.ID) {
+		if numbered[key] || earlier.ids[key] || e.Fleet.HoldsReported(name, m.Source, m.ID) {
 			continue
 		}
 		if m.Inherits && e.Fleet.HeldElsewhere(name, m.ID) {
 			continue
 		}
 		if _, ok := highest[name]; !ok {
-			highest[name] = e.Fleet.HighestSeq(name)
+			highest[name] = max(e.Fleet.HighestSeq(name), earlier.highest[name])
 		}
 		if !m.HasRecord() && highest[name] == 0 {
 			continue // the session that it ends was deleted, or never allowed
@@ -247,14 +248,15 @@ func (e *Export) number(slot *share.Turn, mapped []otlp.Event) ([]*aep.Event, *R
 		}
 	}
 	e.counts.recount(rejected)
+	own := numbering{highest: highest, ids: numbered}
 	if forbidden == nil {
-		return events, nil
+		return events, own, nil
 	}
 	if len(events) == 0 && e.counts.Duplicate == 0 {
-		return nil, forbidden
+		return nil, numbering{}, forbidden
 	}
 	e.Dropped(forbidden)
-	return events, nil
+	return events, own, nil
 }
 
 // recount divides the mapped records: those with an entry are rejected or stay mapped, and
@@ -288,40 +290,6 @@ func (e *Export) admit(slot *share.Turn, events []*aep.Event) *Refusal {
 	return r
 }
 
-// submit hands the result of prepare to the store. Loop only.
-func (e *Export) submit(events []*aep.Event, r *Refusal) {
-	switch {
-	case r != nil:
-		e.finish(r)
-	case len(events) == 0:
-		e.finish(nil)
-	case e.intake.store.IsShut():
-		e.finish(Unavailable("shutting down"))
-	default:
-		hub.CountPublished(e.Grant, events...)
-		// As a socket's events, these do not time out: the turn must last until the
-		// outcome is known.
-		e.intake.store.Submit(store.Submission{Worker: e.Worker, Fleet: e.Fleet, Events: events, From: e, Sender: e.Grant, Pipelined: true})
-	}
-}
-
-// OnStored implements store.Submitter.
-func (e *Export) OnStored(ev *aep.Event, err error) {
-	switch status := 503; {
-	case err == nil && e.intake.store.IsShut() && !e.intake.store.Durable():
-		e.finish(Unavailable("shutting down")) // streams may have missed the events
-	case err == nil:
-		e.finish(nil)
-	default:
-		if errors.Is(err, history.ErrTooLarge) {
-			status = 413
-		} else if errors.Is(err, store.ErrInternal) {
-			status = 500
-		}
-		e.finish(&Refusal{Status: status, Reason: err.Error(), Event: ev})
-	}
-}
-
 // finish releases what the export holds, counts it and answers. Loop only.
 func (e *Export) finish(r *Refusal) {
 	own := e.intake.of(e.Fleet)
@@ -336,6 +304,8 @@ func (e *Export) finish(r *Refusal) {
 		own.traces.end(traces)
 	}
 	e.batch = nil
+	e.mapped = nil
+	e.events = nil
 	e.release()
 	if r == nil {
 		e.intake.count(e.counts)
