@@ -11,6 +11,13 @@ const groupBytes = 8 << 20
 // maxGroupTime limits how long a group grows, even after the disk has stalled.
 const maxGroupTime = 50 * time.Millisecond
 
+// The limits of a group's wait for returning clients. Timers are too coarse for a
+// shorter one, and a stall of the disk must not cause a longer one.
+const (
+	minReturnWait = time.Millisecond
+	maxReturnWait = 20 * time.Millisecond
+)
+
 // checkpointSpacing is the time between checkpoints, in commits. A checkpoint
 // costs three syncs: of the WAL, the database and the restarted WAL's header.
 const checkpointSpacing = 30
@@ -47,12 +54,15 @@ type Writer[R any] struct {
 	// Owned by the goroutine.
 	MaxGroup     int           // requests in one transaction
 	MinGroupTime time.Duration // see groupTime
+	AwaitReturns bool          // see expectReturns
 	store        Store[R]
 	group        []applied[R]
 	db           *DB // of the last commit
 	lastCommit   time.Duration
 	walPages     int64     // estimated growth since the last checkpoint
 	checkpointed time.Time // when that ended
+	expected     int       // requests that the next group waits for
+	expectedBy   time.Time // until when it does
 
 	// Atomic. Only the goroutine raises them.
 	groups, requests, checkpoints       atomic.Uint64
@@ -118,6 +128,8 @@ func (w *Writer[R]) runGroup(waiting int) {
 	committed := w.fillGroup() && w.commitGroup(len(w.group)) == nil
 	if !committed {
 		w.store.Rollback()
+	} else if w.AwaitReturns {
+		w.expectReturns()
 	}
 	for i, a := range w.group {
 		w.group[i] = applied[R]{}
@@ -137,6 +149,9 @@ func (w *Writer[R]) fillGroup() bool {
 	for size := int64(0); ; {
 		r, bytes, ok := w.take()
 		if !ok {
+			if w.awaitReturn() {
+				continue
+			}
 			return true
 		}
 		o := w.store.Apply(r)
@@ -146,6 +161,39 @@ func (w *Writer[R]) fillGroup() bool {
 			return !o.Spoiled
 		}
 	}
+}
+
+// expectReturns has the next group wait briefly for the clients that are about to
+// be answered, besides those that are queued.
+//
+// Clients that wait for each answer otherwise split into two halves: one half's
+// next requests arrive just after the other half's commit has begun, so every
+// request waits for two commits. Waiting for half a commit at most costs less than
+// that, and a lone client never waits.
+func (w *Writer[R]) expectReturns() {
+	waiting, _ := w.State()
+	w.expected = 0
+	if wait := min(w.lastCommit/2, maxReturnWait); wait >= minReturnWait {
+		w.expected = len(w.group) + waiting
+		w.expectedBy = time.Now().Add(wait)
+	}
+}
+
+// awaitReturn sleeps if the open group still expects a request. It reports whether
+// to look at the queue again.
+func (w *Writer[R]) awaitReturn() bool {
+	if len(w.group) >= w.expected {
+		return false
+	}
+	left := time.Until(w.expectedBy)
+	if _, stopped := w.State(); stopped || left <= 0 {
+		return false
+	}
+	select {
+	case <-w.Ready():
+	case <-time.After(left):
+	}
+	return true
 }
 
 // groupTime returns how long a group may keep growing: three times the last

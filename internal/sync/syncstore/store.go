@@ -62,6 +62,7 @@ func OpenLazily(cfg Config, onOpen func()) (*Store, error) {
 		cfg: cfg, onOpen: onOpen, stop: make(chan struct{}),
 		writes: sqldb.NewWriter(sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), cfg.GroupCount),
 	}
+	s.writes.AwaitReturns = true // a device waits for the answer to each push
 	switch _, err := os.Stat(cfg.Path); {
 	case errors.Is(err, fs.ErrNotExist):
 		return s, nil
