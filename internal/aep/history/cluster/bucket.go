@@ -82,14 +82,16 @@ func (l *Log) openBucket(ctx context.Context) (*bucket, error) {
 		log: l, name: l.cfg.Name + bucketSuffix, writer: l.nodes.id + "-",
 		known: map[history.ItemKey]revision{}, orphanAge: defaultOrphanAge,
 	}
+	var needed []permission
 	for _, subject := range []string{b.route(b.subject(">")), b.api("STREAM.INFO"), b.api("DIRECT.GET"), b.api("STREAM.MSG.GET"), b.api("STREAM.CREATE")} {
-		denied, err := b.denies(subject)
-		if err != nil {
-			return nil, err
-		}
-		if denied {
-			b.denied = append(b.denied, subject)
-		}
+		needed = append(needed, permission{verb: publishTo, subject: subject})
+	}
+	denied, err := l.findDenied(needed)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range denied {
+		b.denied = append(b.denied, p.subject)
 	}
 	b.mayCreate.Store(!slices.Contains(b.denied, b.api("STREAM.CREATE")))
 	if !b.mayUse() {
@@ -101,10 +103,6 @@ func (l *Log) openBucket(ctx context.Context) (*bucket, error) {
 	return b, nil
 }
 
-func (b *bucket) denies(subject string) (bool, error) {
-	return b.log.denies(true, strings.ReplaceAll(subject, ">", "probe"))
-}
-
 // mayUse reports whether the NATS user may read and write a bucket that exists.
 func (b *bucket) mayUse() bool {
 	return len(b.denied) == 0 || (len(b.denied) == 1 && !b.mayCreate.Load())
@@ -113,10 +111,9 @@ func (b *bucket) mayUse() bool {
 // recheckPermissions tries the denied subjects, up to the first that is still denied.
 func (b *bucket) recheckPermissions() {
 	for len(b.denied) > 0 {
-		before := b.log.nc.LastError()
-		denied, err := b.denies(b.denied[0])
+		reported, err := b.log.try(permission{verb: publishTo, subject: b.denied[0]})
 		// The connection is in use, so another error may have replaced a refusal.
-		if denied || err != nil || !errors.Is(b.log.nc.LastError(), before) {
+		if reported != nil || err != nil {
 			return
 		}
 		b.denied = b.denied[1:]

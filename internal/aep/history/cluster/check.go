@@ -3,81 +3,16 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
 // minMessages is the lowest limit on messages that keeps an acknowledged batch: as
 // with bytes, the largest may fill half of the stream.
 const minMessages = 2 * maxParts
-
-// checkPermissions tries each subject that a node uses, because NATS drops a
-// forbidden request in silence (R866). It refuses only what no node starts without.
-func (l *Log) checkPermissions() error {
-	const publish, subscribe = "publish to", "subscribe to"
-	var missing []string
-	refuse := false
-	for _, need := range []struct {
-		verb, subject string
-		vital         bool
-	}{
-		{publish, l.subject(), true},
-		{publish, l.api("STREAM.INFO"), true},
-		{subscribe, nats.InboxPrefix + ">", true},
-		{subscribe, l.liveSubject(), false},
-		{publish, l.api("DIRECT.GET"), false},
-		{publish, l.api("STREAM.MSG.GET"), false},
-		{publish, l.api("STREAM.CREATE"), false},
-		{publish, l.api("STREAM.UPDATE"), false},
-		{publish, l.prefix + ".node.*", false},
-		{subscribe, l.prefix + ".node.*", false},
-		{publish, l.prefix + ".leave", false},
-		{subscribe, l.prefix + ".leave", false},
-		{publish, nats.InboxPrefix + ">", false},
-	} {
-		denied, err := l.denies(need.verb == publish, strings.NewReplacer("*", "probe", ">", rand.Text()).Replace(need.subject))
-		if err != nil {
-			return err
-		}
-		if denied {
-			missing, refuse = append(missing, need.verb+" "+need.subject), refuse || need.vital
-		}
-	}
-	if refuse {
-		return fmt.Errorf("the NATS user lacks permission to %s", strings.Join(missing, ", "))
-	}
-	if missing != nil {
-		l.cfg.Logger.Warn("the NATS user lacks permissions, so delivery, commands or recovery may be slow or fail", "missing", strings.Join(missing, ", "))
-	}
-	return nil
-}
-
-// denies reports whether the server refuses a subject. Its refusal precedes the
-// answer to a flush.
-func (l *Log) denies(publish bool, subject string) (denied bool, err error) {
-	before := l.nc.LastError()
-	if publish {
-		err = l.nc.PublishMsg(newProbe(subject))
-	} else if sub, failed := l.nc.SubscribeSync(subject); failed == nil {
-		err = sub.Unsubscribe()
-	} else {
-		err = failed
-	}
-	if err == nil {
-		err = l.nc.FlushTimeout(requestTimeout)
-	}
-	if err != nil {
-		return false, fmt.Errorf("%w: %w", ErrUnavailable, err)
-	}
-	after := l.nc.LastError()
-	return errors.Is(after, nats.ErrPermissionViolation) && !errors.Is(after, before), nil
-}
 
 // checkBatches stores this node's first anchor, in a batch with an id (R862). The
 // version of the connected server would not say what the stream's leader accepts.

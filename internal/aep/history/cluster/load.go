@@ -11,8 +11,12 @@ import (
 )
 
 const (
-	// searchBytes is the size of one request in the search for a checkpoint.
+	// searchBytes is the size of the first requests in the search for a checkpoint.
 	searchBytes = 128 << 10
+	// The search begins with the last searchNumbers of the stream. After a stop, the save ends
+	// there. Each further range is searchGrowth times as long.
+	searchNumbers = 16
+	searchGrowth  = 4
 	// maxEarlierSaves bounds the search for an intact save behind a damaged one.
 	maxEarlierSaves = 8
 )
@@ -39,7 +43,7 @@ func (l *Log) Load(ctx context.Context) ([]history.Item, error) {
 // end is the earliest piece that could be read.
 func (l *Log) loadUpTo(ctx context.Context, first, last uint64) (_ []history.Item, end piece, _ error) {
 	s := search{Log: l, first: max(first, 1), last: last}
-	if err := s.visit(ctx, s.first, last); err != nil {
+	if err := s.run(ctx); err != nil {
 		return nil, end, l.readError(err)
 	}
 	if s.best.number == 0 {
@@ -62,6 +66,24 @@ type search struct {
 	last   uint64 // no later message counts
 	best   piece
 	damage error
+
+	readBytes    int
+	requestBytes int
+}
+
+// run searches ever longer ranges, from the end of the stream backwards. A request may be
+// as large as all that the earlier ranges held, so a long search takes few round trips.
+func (s *search) run(ctx context.Context) error {
+	count := uint64(searchNumbers)
+	for to := s.last; to >= s.first && to > s.best.Number; count *= searchGrowth {
+		from := to - min(count-1, to-s.first)
+		s.requestBytes = min(max(s.readBytes, searchBytes), maxFetchBytes)
+		if err := s.visit(ctx, from, to); err != nil {
+			return err
+		}
+		to = from - 1
+	}
+	return nil
 }
 
 // visit searches a range of numbers. NATS reads only forwards, and most numbers of a
@@ -71,12 +93,15 @@ func (s *search) visit(ctx context.Context, from, to uint64) error {
 	if from > to {
 		return nil
 	}
-	messages, err := s.fetch(ctx, from, int(min(to-from+1, maxFetchMessages)), searchBytes)
+	messages, err := s.fetch(ctx, from, int(min(to-from+1, maxFetchMessages)), s.requestBytes)
 	if err != nil || len(messages) == 0 {
 		return err
 	}
 	for _, m := range messages {
 		s.consider(m)
+		if m.number <= to {
+			s.readBytes += len(m.data)
+		}
 	}
 	last := messages[len(messages)-1].number
 	if last >= to {
