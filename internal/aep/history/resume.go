@@ -193,12 +193,29 @@ func (f *follower) report(number uint64, parts [][]byte) {
 
 // saveFirst gives a new checkpoint its mark before the relay serves, so that a second relay
 // on the same file does not begin another.
+//
+// It looks for the mark before it takes the saver's lock. After a kill, the recovered events
+// often make a save due, and the start would wait for each of that save's commits.
 func (f *follower) saveFirst() error {
+	if f.log.catalog == nil || f.hasMark() {
+		return nil
+	}
 	f.saver.mu.Lock()
-	due := f.log.catalog != nil && f.saver.store != nil && f.saver.retry
+	due := f.saver.store != nil && f.saver.retry
 	f.saver.mu.Unlock()
 	if !due {
 		return nil
 	}
 	return f.saveIfDue(true)
+}
+
+// hasMark reports whether the catalog has a mark of the checkpoint that this relay has loaded
+// or begun. Only the follower changes the checkpoint's id, so it needs no lock to read it.
+func (f *follower) hasMark() bool {
+	item, err := f.log.catalog.Get(markKey)
+	if err != nil {
+		return false
+	}
+	m, err := readMark(Start{Items: []Item{item}})
+	return err == nil && m.checkpointID == f.saver.checkpointID
 }
