@@ -30,18 +30,19 @@ type oldRow struct {
 	storedAt int64
 }
 
-// selectRows returns a query's rows while take agrees.
+// selectRows returns a query's rows while take agrees. With errEnough, take accepts a last row.
 func selectRows(c *sqldb.Conn, query string, args []any, take func(oldRow) (bool, error)) (taken []oldRow, err error) {
 	err = c.Rows(query, args, func(rows *sql.Rows) error {
 		var r oldRow
 		if err := rows.Scan(&r.number, &r.id, &r.size.bytes, &r.size.packed, &r.storedAt); err != nil {
 			return err
 		}
-		if ok, err := take(r); err != nil || !ok {
+		ok, err := take(r)
+		if !ok {
 			return cmp.Or(err, errEnough)
 		}
 		taken = append(taken, r)
-		return nil
+		return err
 	})
 	if errors.Is(err, errEnough) {
 		err = nil
@@ -159,9 +160,11 @@ func oldestOf(c *sqldb.Conn, h holder, end uint64, atLeast int64) ([]oldRow, err
 		}
 		args := []any{max(uint64(run), h.dropped.Batch+1), min(uint64(run)+runRows, end), h.name}
 		rows, err := selectRows(c, query, args, func(r oldRow) (bool, error) {
-			due := left > 0
 			left -= r.size.bytes
-			return due, nil
+			if left <= 0 { // finding one more row would read past those of all other holders
+				return true, errEnough
+			}
+			return true, nil
 		})
 		if err != nil || len(rows) > 0 {
 			return rows, err
