@@ -34,9 +34,9 @@ var serialSteps = []serialStep{
 		"internal/aep/history.(*Journal).submit", "internal/aep/history.(*Journal).HasRoom", "internal/aep/history.(*Journal).Flush",
 	}},
 	{title: "the history's writer", history: true, methods: []string{"internal/aep/history.(*Journal).write"}},
-	// The follower waits while a part of a save is encoded, so they are one step.
-	{title: "the history's follower, which also does the first four, and encoding a save", history: true, methods: []string{
-		"internal/aep/history.(*follower).run", "internal/aep/history.(*Journal).fillPart",
+	// The follower waits for what a save does between two batches, so they are one step.
+	{title: "the history's follower, which also does the first four", history: true, methods: []string{
+		"internal/aep/history.(*follower).run", "internal/aep/history.(*Journal).betweenBatches",
 	}},
 }
 

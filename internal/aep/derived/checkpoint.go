@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file turns the state into the items of a checkpoint, and back. Nothing in it
-// overlaps an insert.
+// This file turns the state into the items of a checkpoint, and back. Only Item may
+// overlap an insert; see history.ItemSource.
 
 // describe passes the state that has no item. clocks has that of each fleet's ids.
 func (d *State) describe(c *fields.Codec, clocks map[*hub.Fleet]uint64) {
@@ -66,10 +66,11 @@ func runOf(key history.ItemKey) uint64 {
 
 // Item implements history.ItemSource.
 func (d *State) Item(key history.ItemKey) (it history.Item) {
-	switch f := d.hub.Find(key.Fleet); key.Kind {
-	case history.ItemTotals:
+	switch f := d.hub.Find(key.Fleet); {
+	case key.Kind == history.ItemTotals:
 		it = d.receiptItem(key)
-	case history.ItemIDs:
+	case f == nil: // it has just been erased, and the journal will drop the item
+	case key.Kind == history.ItemIDs:
 		it = f.IDs.Item(runOf(key))
 	default:
 		it = f.Summaries.Item(key.Name)

@@ -16,13 +16,15 @@ import (
 // This file keeps the totals of usage in step with the history (R2304 to R2306). Apart
 // from Lose and the bucket's files, nothing else in this package calls package usage.
 
-// UsageItems implements history.ItemSource.
-func (d *State) UsageItems(whole bool) []history.Item {
+// SettleUsage implements history.ItemSource.
+func (d *State) SettleUsage() {
 	// The journal counts a batch as applied a moment after the hub has it. A save in between
 	// lets retention take the batch, which the totals would then report as lost.
 	d.hub.Usage.Advance(max(d.journal.Stats().Applied, d.place.Batch))
-	return d.hub.Usage.Items(whole)
 }
+
+// UsageItems implements history.ItemSource.
+func (d *State) UsageItems(whole bool) []history.Item { return d.hub.Usage.Items(whole) }
 
 // FleetUsageItems implements history.ItemSource.
 func (d *State) FleetUsageItems(fleet string) []history.Item { return d.hub.Usage.FleetItems(fleet) }

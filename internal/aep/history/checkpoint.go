@@ -67,9 +67,9 @@ type Part struct {
 	Last  bool   // it ends the save, and has the mark
 	Whole bool   // the save has all items, not only those that have changed
 
-	// Number is the mark's: the save covers the log up to this batch. Items may be newer,
-	// but none reflects a batch above AsOf.
-	Number, AsOf uint64
+	// Number is the mark's: the save covers the log up to this batch. Items may be newer:
+	// each reflects at least the batches up to From, and none a batch above AsOf.
+	Number, From, AsOf uint64
 	// Deleted is the last batch with a deletion marker since the previous save, or 0.
 	Deleted uint64
 	// CheckpointID names the checkpoint that the relay has loaded or begun. A Catalog refuses

@@ -19,7 +19,7 @@
 // there (saver.go), and a start reads only the batches that follow (resume.go). The sink
 // gets all that it needs for that in one [Start].
 //
-// A save does not stop the journal, so an item may be newer than the checkpoint's mark.
+// A save does not stop the journal (encode.go), so an item may be newer than the checkpoint's mark.
 // Whoever loads an item must therefore cut it back, or skip what it already has. Package
 // derived has the design, with examples.
 //

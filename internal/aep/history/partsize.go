@@ -3,8 +3,8 @@ package history
 import "time"
 
 const (
-	// On a fast disk, a part of a save ends after partItems or partBytes. It is encoded between
-	// two batches, and a catalog writes it between two commits.
+	// On a fast disk, a part of a save ends after partItems or partBytes. A catalog writes it
+	// between two commits.
 	partItems = 96
 	partBytes = 256 << 10
 	// partWork is about the time in which such a part is encoded and written.

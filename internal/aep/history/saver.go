@@ -28,7 +28,7 @@ const (
 var errKnowsLess = errors.New("another relay has saved a checkpoint with events that this one has never read")
 
 // Deriver is a Sink whose state a Journal keeps in checkpoints, if its Log can store them.
-// Only Upkeep and SyncBucket may overlap another call.
+// Upkeep and SyncBucket may overlap any other call, and ItemSource says what may overlap Apply.
 type Deriver interface {
 	Sink
 	ItemSource
@@ -44,8 +44,11 @@ type Deriver interface {
 	SyncBucket(ctx context.Context, bucket Bucket, urgent bool) error
 }
 
-// ItemSource is the part of a Deriver that a save reads.
+// ItemSource is the part of a Deriver that a save reads. UsageItems and FleetUsageItems may
+// overlap Apply, and so may Item for a summary or for totals.
 type ItemSource interface {
+	// SettleUsage precedes UsageItems, between two batches.
+	SettleUsage()
 	// UsageItems returns the items that outlast a checkpoint and have changed, or all of them.
 	// None is stored later than another item.
 	UsageItems(whole bool) []Item
@@ -314,7 +317,7 @@ func (j *Journal) saveLocked(whole bool) error {
 			s.deleted.CompareAndSwap(0, deleted)
 			return err
 		}
-		j.noteSaved(items)
+		j.betweenBatches(func() { j.noteSaved(items) })
 		if j.log.catalog != nil {
 			size.noteWait(j.log.catalog.SaveWait())
 		}
@@ -324,57 +327,8 @@ func (j *Journal) saveLocked(whole bool) error {
 	return nil
 }
 
-// fillPart gives p the items of the first keys, and returns the other keys.
-func (j *Journal) fillPart(p *Part, keys []ItemKey, size partSize) []ItemKey {
-	j.sinkMu.Lock()
-	defer j.sinkMu.Unlock()
-	if p.AsOf != j.placed.Batch { // commits share the writer
-		size = partSize{}
-	}
-	p.Items, p.AsOf = nil, j.placed.Batch
-	for bytes := 0; len(keys) > 0 && size.hasRoom(len(p.Items), bytes); keys = keys[1:] {
-		if j.erasedSinceCut(keys[0].Fleet) {
-			continue
-		}
-		var it Item
-		if keys[0].Kind.ofIndex() {
-			it = j.index.item(keys[0])
-		} else {
-			it = j.deriver.Item(keys[0])
-		}
-		p.Items = append(p.Items, it)
-		bytes += len(it.Data)
-	}
-	totals := j.totalsFor(p, len(keys) == 0)
-	p.Items = append(p.Items, slices.DeleteFunc(totals, func(it Item) bool { return j.erasedSinceCut(it.Fleet) })...)
-	return keys
-}
-
-// totalsFor returns the totals that go into a part. It needs sinkMu.
-//
-// A start may find any part of a catalog without the next one, so each needs totals that are as
-// new as its summaries (HISTORY-4). Those of their own fleets are enough. On a busy node every
-// fleet's totals change between two parts, and encoding them all took as long as applying the events.
-func (j *Journal) totalsFor(p *Part, isLast bool) (totals []Item) {
-	switch {
-	case j.log.catalog == nil && !isLast:
-		return nil
-	case isLast || p.First || p.Whole:
-		return j.deriver.UsageItems(p.Whole)
-	}
-	var fleets []string
-	for _, it := range p.Items {
-		if !it.Kind.ofIndex() && !slices.Contains(fleets, it.Fleet) {
-			fleets = append(fleets, it.Fleet)
-			totals = append(totals, j.deriver.FleetUsageItems(it.Fleet)...)
-		}
-	}
-	return totals
-}
-
+// noteSaved runs between two batches.
 func (j *Journal) noteSaved(items []Item) {
-	j.sinkMu.Lock()
-	defer j.sinkMu.Unlock()
 	for _, it := range items {
 		if j.erasedSinceCut(it.Fleet) {
 			continue

@@ -128,6 +128,7 @@ type stateless struct{}
 
 func (stateless) Open(context.Context, history.Start) (*history.Salvage, error) { return nil, nil }
 func (stateless) SyncBucket(context.Context, history.Bucket, bool) error        { return nil }
+func (stateless) SettleUsage()                                                  {}
 func (stateless) FleetUsageItems(string) []history.Item                         { return nil }
 func (stateless) UsageItems(bool) []history.Item                                { return nil }
 func (stateless) Cut(bool) ([]byte, []history.ItemKey)                          { return nil, nil }

@@ -53,6 +53,13 @@ func (s *Books) Of(fleet string) *Book {
 	return s.ofLocked(fleet)
 }
 
+// find returns a fleet's book, or nil.
+func (s *Books) find(fleet string) *Book {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byFleet[fleet]
+}
+
 func (s *Books) ofLocked(fleet string) *Book {
 	b := s.byFleet[fleet]
 	if b == nil {

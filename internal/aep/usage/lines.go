@@ -138,7 +138,10 @@ func (t *lineTable) take(i int, wanted Amounts) (taken []cell) {
 // page returns the lines of a page, with only the names that they use.
 func (t *lineTable) page(number int) (p page) {
 	local := map[uint32]uint32{}
-	for i, l := range t.lines[number*pageLines : min((number+1)*pageLines, len(t.lines))] {
+	lines := t.lines[number*pageLines : min((number+1)*pageLines, len(t.lines))]
+	p.keys = make([]lineKey, 0, len(lines))
+	p.cells = make([]pageCell, 0, len(lines))
+	for i, l := range lines {
 		for dimension, id := range l.key {
 			if _, known := local[id]; !known {
 				local[id] = uint32(len(p.names))

@@ -385,7 +385,10 @@ func (s *Books) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 // ReceiptItem returns the item for one of the ReceiptKeys.
 func (s *Books) ReceiptItem(key history.ItemKey) history.Item {
 	_, number, _ := parsePageKey(key)
-	b := s.Of(key.Fleet)
+	b := s.find(key.Fleet)
+	if b == nil { // it has just been erased
+		return history.Item{ItemKey: key}
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := b.receipts.page(number)

@@ -36,7 +36,7 @@ var derivedTrials = []trial{
 // modelMutations each break one promise of derived state. They show that the steps of the model
 // in package derived still reach what it is meant to check.
 var modelMutations = map[string][]mutation{
-	"internal/aep/history/saver.go": {
+	"internal/aep/history/encode.go": {
 		{"totals with each part of a save", "«j.log.catalog == nil» && !isLast", "true"},
 	},
 	"internal/aep/history/historystore/guard.go": {

@@ -218,7 +218,7 @@ func claimTurn(c *sqldb.Conn, p history.Part) error {
 		return err
 	case uint64(checkpointID) != p.CheckpointID:
 		return history.ErrSuperseded
-	case uint64(asOf) > p.AsOf:
+	case uint64(asOf) > p.From:
 		return history.ErrBehind
 	}
 	if p.Last {

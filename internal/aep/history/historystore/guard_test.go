@@ -16,7 +16,7 @@ import (
 // lastPart returns the end of a save that covers the batches up to a number.
 func lastPart(number, asOf uint64, items ...history.Item) history.Part {
 	mark := history.Item{ItemKey: history.ItemKey{Kind: history.ItemMark}, At: history.Cursor{Batch: number}, Data: []byte("mark")}
-	return history.Part{Items: append(items, mark), First: true, Last: true, Number: number, AsOf: asOf}
+	return history.Part{Items: append(items, mark), First: true, Last: true, Number: number, From: asOf, AsOf: asOf}
 }
 
 func saveAll(t *testing.T, l *Log, items ...history.Item) error {
@@ -115,6 +115,16 @@ func TestAnotherRelaysSaveReleasesATrim(t *testing.T) {
 
 	// This save began before the other one. Its mark would be below dropped rows.
 	wantErr(t, l.Save(t.Context(), lastPart(4, 11)), history.ErrBehind)
+}
+
+// A summary that was encoded at batch 2 must not replace one that another relay has saved at 3.
+func TestAPartIsBehindIfItsFirstItemIs(t *testing.T) {
+	l := limited(t, testConfig(t), 8000)
+	write(t, l, "ggg")
+	withCheckpoint(t, l)
+	write(t, l, "g")
+	wantErr(t, l.Save(t.Context(), history.Part{From: 2, AsOf: 4}), history.ErrBehind)
+	wantErr(t, l.Save(t.Context(), history.Part{From: 3, AsOf: 4}), nil)
 }
 
 // Covers R2603 and R2604.
