@@ -127,7 +127,7 @@ type fleetPart struct {
 func groupByFleet(waiters []*waiter) (parts []fleetPart) {
 	places := map[string]int{}
 	for len(waiters) > 0 {
-		fleet := waiters[0].fleet()
+		fleet := waiters[0].fleet
 		i, known := places[fleet]
 		if !known {
 			i = len(parts)
@@ -136,7 +136,7 @@ func groupByFleet(waiters []*waiter) (parts []fleetPart) {
 		}
 		// A socket's events come in runs, which saves most lookups.
 		run := 0
-		for run < len(waiters) && waiters[run].fleet() == fleet {
+		for run < len(waiters) && waiters[run].fleet == fleet {
 			parts[i].size.add(waiters[run])
 			run++
 		}
@@ -192,7 +192,7 @@ func cutIntoBatches(waiters []*waiter, count int, byFleet, carriesTransient bool
 			size = w.bytes
 		}
 		isFull := bytes > 0 && size > 0 && bytes+size > maxBatchBytes
-		isOtherFleet := byFleet && i > 0 && w.fleet() != waiters[i-1].fleet()
+		isOtherFleet := byFleet && i > 0 && w.fleet != waiters[i-1].fleet
 		if isFull || isOtherFleet {
 			batches = append(batches, slices.Clip(room))
 			room, bytes = room[len(room):], 0

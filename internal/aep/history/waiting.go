@@ -21,6 +21,11 @@ const sharedEnoughBytes = maxBatchBytes * 7 / 8
 // waiter is a submission or a barrier.
 type waiter struct {
 	Origin
+	// Those of the first record. The writer scans the whole queue for them before each commit,
+	// and would miss the processor's cache for each record.
+	kind  Kind
+	fleet string
+
 	records      []Record
 	bytes        int
 	durableBytes int            // without those of transient records
@@ -29,17 +34,10 @@ type waiter struct {
 	done         func(error)    // nil once it is taken to be called
 }
 
-func (w *waiter) deletes() bool { return len(w.records) > 0 && w.records[0].Kind.IsMarker() }
-func (w *waiter) erases() bool  { return len(w.records) > 0 && w.records[0].Kind == KindErase }
+func (w *waiter) deletes() bool { return w.kind.IsMarker() }
+func (w *waiter) erases() bool  { return w.kind == KindErase }
 
 func (w *waiter) cost() int64 { return int64(w.bytes + len(w.records)*recordCost) }
-
-func (w *waiter) fleet() string {
-	if len(w.records) == 0 {
-		return ""
-	}
-	return w.records[0].Fleet
-}
 
 // callbacks are taken under the journal's lock and run outside it.
 type callbacks []func(error)
@@ -116,7 +114,10 @@ func (j *Journal) submit(w *waiter, mayWait bool) error {
 			w.durableBytes += r.size()
 		}
 	}
-	w.account = j.budget.Account(w.fleet())
+	if len(w.records) > 0 {
+		w.kind, w.fleet = w.records[0].Kind, w.records[0].Fleet
+	}
+	w.account = j.budget.Account(w.fleet)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closing {
