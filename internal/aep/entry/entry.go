@@ -1,7 +1,6 @@
 package entry
 
 import (
-	"math"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -96,24 +95,6 @@ func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// StoredEntry is entry for an event with a place in the history, which arrived
-// that long ago.
-func (k FleetKey) StoredEntry(ev *aep.Event, after history.Cursor, waited time.Duration) *stream.Entry {
-	both := new(struct { // one allocation
-		entry stream.Entry
-		event storedEvent
-	})
-	both.event = storedEvent{
-		fleetEvent: fleetEvent{(*logged)(ev), k},
-		batch:      after.Batch, millis: after.Time, index: after.Index, check: after.Check, log: after.Log, kind: after.Kind, whole: after.Whole,
-		waitedMillis: uint16(min((waited + time.Millisecond - 1).Milliseconds(), math.MaxUint16)),
-	}
-	e := initEntry(&both.entry, ev)
-	e.Event = &both.event
-	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
-	return e
-}
-
 // AppendKeys implements stream.Event. Each key appears twice: as it is, for
 // readers of all fleets, and combined with the fleet's key.
 func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
@@ -155,8 +136,11 @@ func IsStored(e *stream.Entry) bool {
 }
 
 func ParseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
-	if ev, ok := r.Parsed.(*aep.Event); ok {
-		return ev, nil
+	switch parsed := r.Parsed.(type) {
+	case *aep.Event:
+		return parsed, nil
+	case *Prepared:
+		return parsed.event, nil
 	}
 	if err := sc.Scan(r.Text); err != nil {
 		return nil, err

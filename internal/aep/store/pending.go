@@ -4,10 +4,11 @@ import (
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// maxSparePendings is about the events of two full commits. They take 400 KB.
+// maxSparePendings is about the events of two full commits. They take 450 KB.
 const maxSparePendings = 1024
 
 // pending is a submission on its way through the journal. Those of single events are used
@@ -23,7 +24,8 @@ type pending struct {
 	sub     Submission // without Events, which are borrowed
 	first   *aep.Event
 	records []history.Record
-	opened  []string // see hub.Fleet.BeginSessions
+	events  []entry.Prepared // of the records
+	opened  []string         // see hub.Fleet.BeginSessions
 	err     error
 }
 
@@ -48,13 +50,15 @@ func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
 
 	stamp := sub.Fleet.CurrentStamp()
 	p.records = slices.Grow(p.records, len(sub.Events))
-	for _, ev := range sub.Events {
+	p.events = slices.Grow(p.events, len(sub.Events))[:len(sub.Events)]
+	for i, ev := range sub.Events {
+		p.events[i] = sub.Fleet.Key.Prepare(ev)
 		kind := history.KindEvent
 		if ev.Class() != aep.ClassOrdinary {
 			kind = history.KindTransient // heartbeats and commands matter only live (R805)
 		}
 		p.records = append(p.records, history.Record{
-			Kind: kind, Stamp: stamp, Fleet: sub.Fleet.Name, Session: ev.Session(), Text: ev.Text(), Parsed: ev,
+			Kind: kind, Stamp: stamp, Fleet: sub.Fleet.Name, Session: ev.Session(), Text: ev.Text(), Parsed: &p.events[i],
 		})
 	}
 	p.records[len(p.records)-1].EndCursor = sub.EndCursor
@@ -89,7 +93,8 @@ func (p *pending) report() {
 	w := p.worker
 	if p.err == nil && p.sub.Pipelined && len(p.records) == 1 && len(w.pendings) < maxSparePendings {
 		clear(p.records)
-		*p = pending{worker: w, done: p.done, result: p.result, records: p.records[:0]}
+		clear(p.events)
+		*p = pending{worker: w, done: p.done, result: p.result, records: p.records[:0], events: p.events[:0]}
 		w.pendings = append(w.pendings, p)
 	}
 }

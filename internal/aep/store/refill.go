@@ -144,7 +144,7 @@ func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
 		r.noteLoss()
 		return 0
 	}
-	e := f.Key.StoredEntry(ev, record.After, 0)
+	e, _ := f.Key.StoredEntry(ev, record)
 	r.found = append(r.found, refilled{f, e, summary.PlaceOf(record.After)})
 	return int64(e.SizeBytes)
 }

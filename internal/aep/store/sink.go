@@ -194,10 +194,10 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			// and usage that the twin has reported would count again.
 			k.derived.RecallWithTwin(f, ev)
 		}
-		e := f.Key.StoredEntry(ev, r.After, r.Waited)
+		e, key := f.Key.StoredEntry(ev, r)
 		// The stamp is the record's, not that of today's settings. Otherwise a restart with
 		// owners turned on would believe an owner's name that a publisher wrote itself.
-		for !k.s.ingestKeyed(f, e, entry.DedupeKey(ev), r.Stamp) {
+		for !k.s.ingestKeyed(f, e, key, r.Stamp) {
 			if !k.awaitRoom(ctx) {
 				return
 			}

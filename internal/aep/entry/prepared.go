@@ -1,0 +1,54 @@
+package entry
+
+import (
+	"math"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// Prepared is an event on its way into the history, with all that can be made before its place
+// is known. Any loop can do that work, while only one goroutine applies the history. It travels
+// in history.Record.Parsed.
+type Prepared struct {
+	event *aep.Event
+	fleet FleetKey
+	key   session.Key
+	entry *stream.Entry // nil once it is taken
+}
+
+// Prepare returns the Prepared of one of the fleet's events.
+func (k FleetKey) Prepare(ev *aep.Event) Prepared {
+	both := new(struct { // one allocation
+		entry stream.Entry
+		event storedEvent
+	})
+	both.event.fleetEvent = fleetEvent{(*logged)(ev), k}
+	e := initEntry(&both.entry, ev)
+	e.Event = &both.event
+	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
+	return Prepared{event: ev, fleet: k, key: DedupeKey(ev), entry: e}
+}
+
+// StoredEntry returns a new entry for a record of the history, and its DedupeKey. ev is the
+// record's event.
+func (k FleetKey) StoredEntry(ev *aep.Event, r *history.Record) (*stream.Entry, session.Key) {
+	p, ok := r.Parsed.(*Prepared)
+	if !ok || p.entry == nil || p.fleet != k { // the name may have a new fleet since an erasure
+		own := k.Prepare(ev)
+		p = &own
+	}
+	e := p.entry
+	p.entry = nil
+	e.Event.(*storedEvent).place(r.After, r.Waited)
+	return e, p.key
+}
+
+func (e *storedEvent) place(after history.Cursor, waited time.Duration) {
+	e.batch, e.index, e.millis = after.Batch, after.Index, after.Time
+	e.check, e.log, e.kind, e.whole = after.Check, after.Log, after.Kind, after.Whole
+	e.waitedMillis = uint16(min((waited + time.Millisecond - 1).Milliseconds(), math.MaxUint16))
+}
