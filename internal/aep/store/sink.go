@@ -168,6 +168,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 				k.s.admission.notePublisher(f)
 			}
 		}
+		if i%summary.PrefetchRecords == 0 && len(records) > 1 {
+			f.Summaries.Prefetch(records[i:])
+		}
 		if r.Kind == history.KindDelete {
 			k.derived.BeforeDeletion(f, r)
 			k.s.hub.DropSession(f, r.Session, summary.PlaceOf(r.After))

@@ -33,6 +33,8 @@ type Table struct {
 	inMemory  *memoryIndex
 	inCatalog *CatalogIndex
 	searched  bool // a list with a filter has read the table
+	// prefetched keeps the compiler from dropping the reads of Prefetch.
+	prefetched int64
 	// The latest write to a summary that was dropped for room.
 	forgottenBatch  uint64
 	forgottenMillis int64
