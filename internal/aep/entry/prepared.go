@@ -48,7 +48,12 @@ func (k FleetKey) StoredEntry(ev *aep.Event, r *history.Record) (*stream.Entry, 
 }
 
 func (e *storedEvent) place(after history.Cursor, waited time.Duration) {
-	e.batch, e.index, e.millis = after.Batch, after.Index, after.Time
-	e.check, e.log, e.kind, e.whole = after.Check, after.Log, after.Kind, after.Whole
+	e.batch = after.Batch
+	e.index = after.Index
+	e.millis = after.Time
+	e.check = after.Check
+	e.log = after.Log
+	e.kind = after.Kind
+	e.whole = after.Whole
 	e.waitedMillis = uint16(min((waited + time.Millisecond - 1).Milliseconds(), math.MaxUint16))
 }
