@@ -5,10 +5,15 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 )
 
-// gatherNumbers bounds the batches that Gather holds at once.
-const gatherNumbers = 64
+const (
+	// gatherNumbers bounds the batches of one read. Gather holds less than twice as many at once.
+	gatherNumbers = 64
+	// maxGatherReads bounds the reads that Gather has in progress.
+	maxGatherReads = 16
+)
 
 // Ranges returns the last range of batches, up to a number, that may hold a session's
 // events. high is 0 if there is none.
@@ -36,6 +41,9 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 		w.dropped = j.index.dropped(w.Fleet)
 		byKey[sessionKey{w.Fleet, w.Session}] = w
 	}
+	// A quiet session's events lie far apart, and in a cluster each read takes a round trip. So
+	// several reads go at once. Their number doubles until one turns out to be unwanted.
+	reads := 1
 	for first := max(j.First(), 1); ; {
 		wants = slices.DeleteFunc(wants, func(w *Want) bool { return w.high < first || w.high <= w.dropped })
 		if len(wants) == 0 {
@@ -43,12 +51,16 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 		}
 		low, leads := j.index.leadsFor(wants)
 		for len(leads) > 0 {
-			var from, to uint64
-			if from, to, leads = lastRun(leads); to == 0 {
-				break
-			}
-			if err := j.gatherRun(ctx, from, to, byKey, damaged); err != nil {
-				return err
+			var runs []batchRun
+			runs, leads = lastRuns(leads, reads)
+			j.readRuns(ctx, runs)
+			reads = min(2*reads, maxGatherReads)
+			for _, r := range runs {
+				if !slices.ContainsFunc(r.leads, lead.isWanted) {
+					reads = 1
+				} else if err := j.gatherRun(r, byKey, damaged); err != nil {
+					return err
+				}
 			}
 		}
 		for _, w := range wants {
@@ -65,11 +77,38 @@ type lead struct {
 	wants  []*Want
 }
 
+func (l lead) isWanted() bool {
+	return slices.ContainsFunc(l.wants, func(w *Want) bool { return w.high != 0 })
+}
+
+// batchRun is a range of batches that share a read.
+type batchRun struct {
+	from, to uint64
+	leads    []lead
+	// Set by readRuns.
+	batches []Batch
+	err     error
+}
+
+// lastRuns takes up to count runs, the last first.
+func lastRuns(leads []lead, count int) (runs []batchRun, _ []lead) {
+	for numbers := uint64(0); len(runs) < count && numbers < gatherNumbers; {
+		from, to, rest := lastRun(leads)
+		if to == 0 {
+			return runs, nil
+		}
+		runs = append(runs, batchRun{from: from, to: to, leads: leads[len(rest):]})
+		numbers += to - from + 1
+		leads = rest
+	}
+	return runs, leads
+}
+
 // lastRun takes the last batches that are still wanted, and close enough to share a read.
 // to is 0 if there are none.
 func lastRun(leads []lead) (from, to uint64, rest []lead) {
 	for i, l := range slices.Backward(leads) {
-		if !slices.ContainsFunc(l.wants, func(w *Want) bool { return w.high != 0 }) {
+		if !l.isWanted() {
 			if to != 0 && from-l.number > 2 {
 				return from, to, leads[:i]
 			}
@@ -83,20 +122,31 @@ func lastRun(leads []lead) (from, to uint64, rest []lead) {
 	return from, to, nil
 }
 
-// gatherRun visits the batches from one number to another, the last first.
-func (j *Journal) gatherRun(ctx context.Context, from, to uint64, wants map[sessionKey]*Want, damaged func()) error {
-	var batches []Batch
-	for from <= to {
-		slice, err := j.read(ctx, from, to, 1<<20)
-		if err != nil {
-			return err
-		}
-		batches = append(batches, slice.Batches...)
-		from = slice.Next
+// readRuns reads all runs at the same time.
+func (j *Journal) readRuns(ctx context.Context, runs []batchRun) {
+	var reading sync.WaitGroup
+	for i := range runs {
+		r := &runs[i]
+		reading.Go(func() {
+			for from := r.from; from <= r.to && r.err == nil; {
+				var slice Slice
+				slice, r.err = j.read(ctx, from, r.to, 1<<20)
+				r.batches = append(r.batches, slice.Batches...)
+				from = slice.Next
+			}
+		})
+	}
+	reading.Wait()
+}
+
+// gatherRun visits the batches of a run, the last first.
+func (j *Journal) gatherRun(run batchRun, wants map[sessionKey]*Want, damaged func()) error {
+	if run.err != nil {
+		return run.err
 	}
 	log := Cursor{Log: j.placed.Log}
 	var u unpacker
-	for _, b := range slices.Backward(batches) {
+	for _, b := range slices.Backward(run.batches) {
 		records, err := u.unpack(b.Parts)
 		if errors.Is(err, ErrDamaged) {
 			j.countDamage(b.Number, b.Parts)
