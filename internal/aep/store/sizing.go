@@ -16,7 +16,8 @@ const (
 	// disk that takes no time.
 	sharedWork = 2 * time.Millisecond
 	// aloneWork replaces it for a fleet that publishes alone. Only its own questions wait, and
-	// longer runs of events share more writes.
+	// longer runs of events share more writes. 15 ms raised the highest rate a little, but made
+	// those questions up to three times as slow.
 	aloneWork = 10 * time.Millisecond
 )
 
