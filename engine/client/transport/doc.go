@@ -14,7 +14,8 @@
 //
 // A [Window] lets a publisher write about a second's worth of events, in flights that
 // each end with a ping. The relay takes messages in order, so a pong confirms the
-// flight before its ping. The rest of the queue can still be reordered.
+// flight before its ping. The rest of the queue can still be reordered. A protocol
+// with its own acknowledgements uses only the window's limit.
 //
 // A [Wire] cuts a long message into fragments with WebSocket pings between them. Their
 // pongs show that bytes arrive, even through a tunnel that takes a megabyte at once.

@@ -129,6 +129,12 @@ func (w *Window[T]) Confirm(ping int64, now time.Time) (f Flight[T], ok bool) {
 	return f, true
 }
 
+// Record counts events that were confirmed without a ping. It is for a publisher whose
+// protocol has its own acknowledgements, and which keeps what is in flight within Limit.
+func (w *Window[T]) Record(events, bytes int, sent, now time.Time) {
+	w.learn(Flight[T]{Events: events, Bytes: bytes, Sent: sent}, now)
+}
+
 func (w *Window[T]) learn(f Flight[T], now time.Time) {
 	took := now.Sub(f.Sent)
 	w.roundTrip = min(w.roundTrip, took)
