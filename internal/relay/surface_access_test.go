@@ -38,7 +38,7 @@ func TestGrantsOpenNoSyncOrFirehoseRoute(t *testing.T) {
 			want("POST", "/register/"+grant+"/v1/events", fixture.PushBody, 403)
 			for _, path := range []string{
 				"/v1/admin/compact", "/register/0123456789abcdef/v1/admin/compact", "/admin/firehose/host", "/admin/firehose/account",
-				"/firehose/publish", "/firehose/synced", "/firehose/reset", "/firehose/listening",
+				"/firehose/publish", "/firehose/batch", "/firehose/synced", "/firehose/reset", "/firehose/listening",
 			} {
 				want("POST", path, "{}", status)
 			}

@@ -14,11 +14,12 @@
 // malformed frame is reported and skipped; one truncated by a disconnect is
 // fetched again.
 //
-// A publish is retried only if the relay cannot have accepted it: after 503,
-// 429 or a failure to connect.
+// Publish has one request in flight, and the frames that arrive meanwhile share
+// the next. A frame is sent again only if the relay cannot have accepted it: after
+// 503, 429, a failure to connect, or the refusal of a whole batch.
 //
 // Memory is bounded for a frame and its copy, the inbox (client.InboxBytes plus
-// one frame), a response body and the notices about bad frames.
+// one frame), the backlog of Publish, a response body and the notices about bad frames.
 //
 // Thread rule: Follow and Publish call the Sink and callbacks only from the
 // caller's goroutine. Follow's goroutines exit before it returns; Publish's

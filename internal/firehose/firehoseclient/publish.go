@@ -1,39 +1,32 @@
 package firehoseclient
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
-	publishPath = "/firehose/publish"
-
-	// publishTimeout is how long a request may make no progress.
-	publishTimeout = 2 * time.Minute
 	// A frame is tried publishTries times, over more than half a minute.
 	publishTries = 12
 	firstWait    = 100 * time.Millisecond
 	maxWait      = 10 * time.Second
 	// maxAsked bounds what a Retry-After adds to that.
 	maxAsked = time.Minute
+	// singlyFor is how long frames are sent one by one after a relay has refused a batch.
+	// It may have been upgraded by then.
+	singlyFor = time.Minute
 )
-
-// publishAdvice says what statuses of a publish mean (F52).
-var publishAdvice = client.Advice{
-	http.StatusUnauthorized: "the publish token is missing or wrong",
-	http.StatusNotFound:     "publishing is not enabled: start the relay with a publish token (FIREHOSE_PUBLISH_TOKEN)",
-}
 
 // PublishOptions say where frames go. Immutable while Publish runs.
 type PublishOptions struct {
@@ -69,148 +62,159 @@ func Check(in Frames) error {
 	}
 }
 
-// read is the result of one call of Next.
-type read struct {
-	frame []byte
-	place Place
-	err   error
-}
-
-// Publish posts frames one by one until one is rejected or ctx ends. A request
-// in flight is completed. An error is an InputError with the frame's location,
-// and may wrap a *client.Refusal.
+// Publish posts frames in order until one is rejected or ctx ends. A request
+// in flight is completed. An error is an InputError with the location of the first
+// frame that is not known to be published, and may wrap a *client.Refusal.
 func Publish(ctx context.Context, in Frames, o PublishOptions) (PublishStats, error) {
 	if o.pause == nil {
 		o.pause = client.Pause
 	}
 	o.Relay = o.Relay.WithoutRedirects()
-	p := &publisher{o: o}
+	p := &publisher{o: o, backlog: newBacklog(), window: transport.NewWindow[struct{}](1), maxBytes: firehose.MaxBatchBytes}
+	p.resetTries()
 
-	// Reading can block indefinitely, so it has its own goroutine. It reads a
-	// frame only after the previous one was accepted.
-	want, frames := make(chan struct{}), make(chan read)
+	// Reading can block indefinitely, so it has its own goroutine.
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() {
-		for {
-			select {
-			case <-want:
-			case <-reading.Done():
-				return
-			}
-			var r read
-			r.frame, r.place, r.err = in.Next()
-			select {
-			case frames <- r:
-			case <-reading.Done():
-				return
-			}
-		}
-	}()
+	go p.backlog.fill(reading, in)
 	for {
-		select {
-		case want <- struct{}{}:
-		case <-ctx.Done():
-			return p.stats, ctx.Err()
+		batch, err := p.backlog.await(ctx, p.batchBytes())
+		if errors.Is(err, io.EOF) {
+			return p.stats, nil
 		}
-		select {
-		case r := <-frames:
-			switch {
-			case errors.Is(r.err, io.EOF):
-				return p.stats, nil
-			case r.err != nil:
-				return p.stats, r.err
-			}
-			if err := p.deliver(ctx, r); err != nil {
-				return p.stats, err
-			}
-		case <-ctx.Done():
-			return p.stats, ctx.Err()
+		if err == nil {
+			err = p.deliver(ctx, batch)
+		}
+		if err != nil {
+			return p.stats, err
 		}
 	}
 }
 
 // publisher is one run of Publish. One goroutine uses it.
+//
+// It has one request in flight. A second one could be taken although a frame of the
+// first is refused, which would leave a gap in the order.
 type publisher struct {
-	o     PublishOptions
-	stats PublishStats
+	o       PublishOptions
+	stats   PublishStats
+	backlog *backlog
+
+	window      transport.Window[struct{}] // fits a batch to the link
+	maxBytes    int                        // of a batch; a proxy may take less than the relay
+	singlyUntil time.Time
+
+	// Of the backlog's first frame.
+	tries   int // that have failed
+	backoff client.Backoff
 }
 
-// deliver posts a frame until it is taken or refused.
-func (p *publisher) deliver(ctx context.Context, r read) error {
-	backoff := client.Backoff{First: firstWait, Longest: maxWait}
-	for try := 0; ; try++ {
-		seq, err := p.post(ctx, r.frame)
-		if err == nil {
-			if try > 0 {
-				p.o.Notice("the relay is accepting frames again")
-			}
-			p.stats.Frames++
-			p.stats.Bytes += int64(len(r.frame))
-			p.stats.Last = cmp.Or(seq, p.stats.Last)
-			return p.o.Published(seq)
-		}
-		busy, isBusy := errors.AsType[*client.Busy](err)
-		again := isBusy && (busy.Status == http.StatusServiceUnavailable || busy.Status == http.StatusTooManyRequests)
-		if !again && !undelivered(err) {
-			if !client.Refused(err) {
-				err = fmt.Errorf("%w: the frame may or may not have been published", err)
-			}
-			return &InputError{Place: r.place, Err: err}
-		}
-		if try+1 == publishTries {
-			return &InputError{Place: r.place, Err: fmt.Errorf("gave up after %d tries: %w", publishTries, err)}
-		}
-		if try == 0 {
-			p.o.Notice(client.Clean(err.Error()) + "; trying again")
-		}
-		p.stats.Retries++
-		if err := p.o.pause(ctx, backoff.Next(min(client.AskedWait(err), maxAsked))); err != nil {
+func (p *publisher) resetTries() {
+	p.tries = 0
+	p.backoff = client.Backoff{First: firstWait, Longest: maxWait}
+}
+
+// batchBytes returns the limit of the next request; 0 for a single frame.
+func (p *publisher) batchBytes() int {
+	// A relay that is short of memory may have room for a frame, but not for a batch.
+	if p.tries > 1 || time.Now().Before(p.singlyUntil) {
+		return 0
+	}
+	p.window.Expire(time.Now())
+	return min(p.window.Limit(), p.maxBytes)
+}
+
+// deliver makes one request. It returns nil if the frames that were not taken may be sent again.
+func (p *publisher) deliver(ctx context.Context, batch []pending) error {
+	sent := time.Now()
+	seqs, failure := p.send(ctx, batch)
+	if taken := len(seqs); taken > 0 {
+		p.window.Record(taken, sizeOf(batch[:taken]), sent, time.Now())
+		if err := p.report(batch[:taken], seqs); err != nil {
 			return err
 		}
 	}
+	if failure == nil {
+		return nil
+	}
+	return p.awaitRetry(ctx, batch[len(seqs):], failure)
+}
+
+// send returns the numbers of the first frames, which the relay took, and why it did not
+// take the next. If it refuses batches as such there is neither, and the next request is smaller.
+func (p *publisher) send(ctx context.Context, batch []pending) ([]int64, error) {
+	if len(batch) == 1 {
+		seq, err := p.post(ctx, batch[0].frame)
+		if err != nil {
+			return nil, err
+		}
+		return []int64{seq}, nil
+	}
+	answer, err := p.postBatch(ctx, batch)
+	if err == nil {
+		return answer.Seqs, answer.refusal()
+	}
+	refusal, isRefusal := errors.AsType[*client.Refusal](err)
+	switch {
+	case !isRefusal || refusal.Status < http.StatusMultipleChoices:
+		return nil, err
+	case refusal.Status == http.StatusRequestEntityTooLarge:
+		p.maxBytes = sizeOf(batch) / 2
+	default:
+		// A relay of 1.3.0 has no such route, or a proxy does not pass it on. Any
+		// other cause, such as a wrong token, also fails the single frame.
+		p.singlyUntil = time.Now().Add(singlyFor)
+	}
+	return nil, nil
+}
+
+// report counts the frames that the relay took, and passes on their numbers.
+func (p *publisher) report(taken []pending, seqs []int64) error {
+	if p.tries > 0 {
+		p.o.Notice("the relay is accepting frames again")
+	}
+	p.resetTries()
+	p.backlog.drop(len(taken))
+	p.stats.Frames += int64(len(taken))
+	p.stats.Bytes += int64(sizeOf(taken))
+	p.stats.Last = cmp.Or(slices.Max(seqs), p.stats.Last)
+	for _, seq := range seqs {
+		if err := p.o.Published(seq); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitRetry pauses after a failure. It returns an error unless the relay cannot have
+// taken the rest of the batch, and may do so later.
+func (p *publisher) awaitRetry(ctx context.Context, rest []pending, err error) error {
+	place := rest[0].place
+	busy, isBusy := errors.AsType[*client.Busy](err)
+	again := isBusy && (busy.Status == http.StatusServiceUnavailable || busy.Status == http.StatusTooManyRequests)
+	switch {
+	case again, undelivered(err):
+	case client.Refused(err):
+		return &InputError{Place: place, Err: err}
+	case len(rest) == 1:
+		return &InputError{Place: place, Err: fmt.Errorf("%w: the frame may or may not have been published", err)}
+	default:
+		last := rest[len(rest)-1].place
+		return &InputError{Place: place, Err: fmt.Errorf("%w: the frames from here through %v may or may not have been published", err, last)}
+	}
+	p.tries++
+	if p.tries == publishTries {
+		return &InputError{Place: place, Err: fmt.Errorf("gave up after %d tries: %w", publishTries, err)}
+	}
+	if p.tries == 1 {
+		p.o.Notice(client.Clean(err.Error()) + "; trying again")
+	}
+	p.stats.Retries++
+	return p.o.pause(ctx, p.backoff.Next(min(client.AskedWait(err), maxAsked)))
 }
 
 // undelivered reports whether err is a failure to connect.
 func undelivered(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "dial"
-}
-
-// post makes one request and returns the number that the frame got.
-func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
-	// Finish the request even if ctx ends, or its outcome would be unknown.
-	ctx, cancel := client.WithSilenceTimeout(context.WithoutCancel(ctx), publishTimeout, context.DeadlineExceeded)
-	defer cancel()
-	relay := p.o.Relay
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, relay.URL(publishPath, nil), bytes.NewReader(bytes.Clone(frame)))
-	if err != nil {
-		return 0, err
-	}
-	req.Header = relay.Header()
-	req.Header.Set("Content-Type", "application/vnd.ipld.dag-cbor")
-	resp, err := relay.Do(req)
-	if err != nil {
-		return 0, fmt.Errorf("no answer from the relay: %w", client.WithoutURL(err))
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusAccepted {
-		return 0, client.AnswerError(resp, client.ReadAnswer(resp), publishAdvice)
-	}
-	var answer struct {
-		Seq  int64  `json:"seq"`
-		Held *int64 `json:"held"`
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, client.MaxAnswerBytes))
-	if err != nil {
-		return 0, fmt.Errorf("the relay's answer: %w", err)
-	}
-	err = json.Unmarshal(body, &answer)
-	if err == nil && resp.StatusCode == http.StatusAccepted && answer.Held != nil {
-		return 0, nil
-	}
-	if err != nil || answer.Seq < 1 || answer.Seq > firehose.MaxSeq {
-		return 0, &client.Refusal{Status: resp.StatusCode, Text: "the response has no sequence number; check that the URL points to a Sluice relay"}
-	}
-	return answer.Seq, nil
 }

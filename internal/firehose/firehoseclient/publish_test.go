@@ -19,7 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// taker is a relay that takes frames as a test wants.
+// taker is a relay without the route for batches, which takes frames as a test wants.
 type taker struct {
 	*httptest.Server
 	asked atomic.Int64
@@ -34,6 +34,10 @@ func startTaker(tb testing.TB, answer func(n int64, w http.ResponseWriter) bool)
 	s := &taker{}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		frame, err := io.ReadAll(r.Body)
+		if r.URL.Path == batchPath {
+			refuse(w, 404, "NotFound", "no such route")
+			return
+		}
 		if r.Method != http.MethodPost || r.URL.Path != publishPath || r.Header.Get("Authorization") != "Bearer t" ||
 			r.Header.Get("Content-Type") != "application/vnd.ipld.dag-cbor" || err != nil {
 			tb.Errorf("F52: %s %s %v, %v", r.Method, r.URL, r.Header, err)
@@ -76,8 +80,8 @@ func (p *published) options(tb testing.TB, url string) PublishOptions {
 	}
 }
 
-// F52: each frame is a request of its own, in order and byte for byte, and its
-// number is told.
+// F52, R4292: without batches, each frame is a request of its own, in order and byte
+// for byte, and its number is told.
 func TestPublish(t *testing.T) {
 	list, joined := allFrames(t)
 	s := startTaker(t, nil)

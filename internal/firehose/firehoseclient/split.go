@@ -22,7 +22,7 @@ var (
 	// frames.
 	ErrTooLong = errors.New("frame is longer than " + strconv.Itoa(firehose.MaxFrameBytes) + " bytes (fixed limit)")
 	// ErrNotFrame means that a header or body is not a map (F9, F14).
-	ErrNotFrame = errors.New("not a frame: header and body must be maps")
+	ErrNotFrame = firehose.ErrNotFrame
 )
 
 // Place is a frame's location in its input.
@@ -105,7 +105,7 @@ func (s *Splitter) frame() (int, error) {
 	for {
 		b := s.buf[s.start:]
 		if len(b) > 0 {
-			n, err := frameLength(&s.scan, b)
+			n, err := firehose.FrameLength(&s.scan, b)
 			switch {
 			case err == nil && n > firehose.MaxFrameBytes:
 				return 0, ErrTooLong
@@ -149,26 +149,6 @@ func (s *Splitter) fill() {
 		}
 	}
 	s.end = io.ErrNoProgress
-}
-
-// frameLength returns the length of b's first frame. The error is
-// dagcbor.ErrTruncated if the frame is incomplete; any other means it is
-// invalid.
-func frameLength(scan *dagcbor.Scanner, b []byte) (int, error) {
-	body, err := mapEnd(scan, b, 0)
-	if err != nil {
-		return 0, err
-	}
-	return mapEnd(scan, b, body)
-}
-
-// mapEnd returns where the map at b[at:] ends.
-func mapEnd(scan *dagcbor.Scanner, b []byte, at int) (int, error) {
-	if at < len(b) && dagcbor.MajorOf(b[at:]) != dagcbor.Map {
-		return 0, ErrNotFrame
-	}
-	end, _, err := scan.Value(b, at)
-	return end, err
 }
 
 // Lines reads one hexadecimal frame per line and skips empty lines. It buffers
@@ -226,7 +206,7 @@ func (l *Lines) next() ([]byte, error) {
 			return nil, errors.New("not hexadecimal: " + client.Clean(err.Error()))
 		}
 		frame := line[:n]
-		end, err := frameLength(&l.scan, frame)
+		end, err := firehose.FrameLength(&l.scan, frame)
 		switch {
 		case errors.Is(err, dagcbor.ErrTruncated):
 			return nil, ErrCut

@@ -98,7 +98,7 @@ func long(tb testing.TB, n int) []byte {
 	frame := append([]byte("\xa1\x61t\x61x\xa1\x61b\x5a"), byte((n-13)>>24), byte((n-13)>>16), byte((n-13)>>8), byte(n-13))
 	frame = append(frame, make([]byte, n-len(frame))...)
 	var s dagcbor.Scanner
-	if end, err := frameLength(&s, frame); err != nil || end != n {
+	if end, err := firehose.FrameLength(&s, frame); err != nil || end != n {
 		tb.Fatalf("%d, %v", end, err)
 	}
 	return frame

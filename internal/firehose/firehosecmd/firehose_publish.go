@@ -47,11 +47,12 @@ is published. The command stops at the first frame that the relay refuses, and p
 its position and the relay's error on standard error. All earlier frames are
 published, and no later ones.
 
-If the relay is unreachable or busy (503, 429), the command retries 12 times. It
-does not retry if the connection drops before the response, because the relay may
-have accepted the frame.
+Frames that are read while a request is in flight share the next request; no frame
+waits for others. If the relay is unreachable or busy (503, 429), the command retries
+12 times. It does not retry if the connection drops before the response, because the
+relay may have accepted frames of that request. The error names the first and the last.
 
-The first SIGINT or SIGTERM stops a file after the current frame; standard input
+The first SIGINT or SIGTERM stops a file after the current request; standard input
 is read for up to 5 s more. A second one stops at once. ` + cmdline.InterruptedHelp + `
 
 Exit status: 0 everything was published, 1 failure, 78 usage error.`

@@ -20,6 +20,8 @@ func (s *Surface) produce(x *serve.Exchange, path string) {
 	switch path {
 	case publishPath:
 		s.publish(x, position)
+	case batchPath:
+		s.publishBatch(x, position)
 	case syncedPath:
 		s.control(x, func() error { return s.parts.Producer.Synced(position) })
 	case resetPath:

@@ -6,7 +6,7 @@
 //
 // Marks stores the reserved numbers; a stream.Ring holds the frames.
 //
-// A frame passes through publish.go, remote.go (which holds it until /firehose/synced,
+// A frame passes through publish.go or batch.go, remote.go (which holds it until /firehose/synced,
 // unless it comes from an upstream), release.go and feed.go. Consumers have no queues: a
 // Pin for each loop holds frames, up to twice the ring's bounds. A join sets position and
 // pin under the ring's lock, before the 101 is written.

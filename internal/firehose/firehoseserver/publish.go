@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // frameType is the content type of a frame to publish (F52).
@@ -17,61 +16,77 @@ const frameType = "application/vnd.ipld.dag-cbor"
 
 // publish handles the request head of POST /firehose/publish (F52).
 func (s *Surface) publish(x *serve.Exchange, position uint64) {
+	client := x.ClientAddr()
+	s.receive(x, s.cfg.MaxFrameBytes, s.frameTooBig, func(message []byte) func(*serve.Exchange) {
+		seq, err := s.publishMessage(message, position)
+		switch {
+		case err != nil:
+			return func(x *serve.Exchange) { s.refuseWith(x, s.explain(err, client, x.Now())) }
+		case seq == 0:
+			progress := s.progress()
+			return func(x *serve.Exchange) { s.answer(x, 202, progress) }
+		}
+		return func(x *serve.Exchange) { s.answer(x, 200, append(strconv.AppendInt([]byte(`{"seq":`), seq, 10), '}')) }
+	})
+}
+
+// publishJob publishes a complete body off the loop, and returns how to answer.
+type publishJob func(body []byte) (answer func(*serve.Exchange))
+
+// receive charges the rate limit for one frame, and reads a body of up to maxBytes for job.
+func (s *Surface) receive(x *serve.Exchange, maxBytes int, tooBig refusal, job publishJob) {
 	if err := s.frames.Take(x.ClientAddr(), x.Now()); err != nil {
-		s.refuse(x, refusedRate, 429, "RateLimitExceeded", err.Error(), retryField)
+		s.refuseWith(x, s.explain(err, x.ClientAddr(), x.Now()))
 		return
 	}
 	h := x.Head
 	switch contentType := h.Header("Content-Type"); {
 	case len(contentType) > 0 && !bytes.EqualFold(contentType, []byte(frameType)):
 		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the content type must be "+frameType)
-	case h.ContentLength > int64(s.cfg.MaxFrameBytes):
-		s.refuseTooBig(x)
+	case h.ContentLength > int64(maxBytes):
+		s.refuseWith(x, tooBig)
 	default:
 		x.Keep()
-		x.ReadBody(&publishBody{s: s, w: x.Worker(), position: position})
+		x.ReadBody(&publishBody{s: s, w: x.Worker(), maxBytes: maxBytes, tooBig: tooBig, job: job})
 	}
 }
 
-// publishBody receives one frame (F52). It implements serve.Body. Owned by the
-// loop; the complete frame is transferred to a job.
+// publishBody receives a frame or a batch. It implements serve.Body. Owned by the
+// loop; the complete body is transferred to a job.
 type publishBody struct {
 	s        *Surface
 	w        *serve.Worker
-	position uint64 // in the producer's log
-	frame    []byte
+	maxBytes int
+	tooBig   refusal
+	job      publishJob
+	data     []byte
 	taken    int64 // bytes charged to the budget
 }
 
 // Data implements serve.Body.
 func (b *publishBody) Data(x *serve.Exchange, p []byte) {
 	switch {
-	case len(b.frame)+len(p) > b.s.cfg.MaxFrameBytes:
-		b.s.refuseTooBig(x)
+	case len(b.data)+len(p) > b.maxBytes:
+		b.s.refuseWith(x, b.tooBig)
 	case !x.TakeBudget(int64(len(p))):
 		b.s.refuse(x, refusedPublish, 503, "NotListening", b.w.BudgetReason(), retryField)
 	default:
 		b.taken += int64(len(p))
-		b.frame = append(b.frame, p...)
+		b.data = append(b.data, p...)
 	}
 }
 
 // End implements serve.Body. Publishing may wait for a reservation, so it runs
-// in a job. The frame counts against the budget even if the client disconnects.
+// in a job. The body counts against the budget even if the client disconnects.
 func (b *publishBody) End(x *serve.Exchange) {
 	s := b.s
 	w := b.w
-	message := b.frame
+	message := b.data
 	taken := b.taken
 	b.taken = 0
 	err := x.Go(func() func(*serve.Exchange) {
 		defer w.GiveBudget(taken)
-		seq, err := s.publishMessage(message, b.position)
-		if err == nil && seq == 0 {
-			progress := s.progress()
-			return func(x *serve.Exchange) { s.answer(x, 202, progress) }
-		}
-		return func(x *serve.Exchange) { s.answerPublished(x, seq, err) }
+		return b.job(message)
 	})
 	if err != nil {
 		w.GiveBudget(taken)
@@ -82,7 +97,7 @@ func (b *publishBody) End(x *serve.Exchange) {
 // Done implements serve.Body.
 func (b *publishBody) Done() {
 	b.w.GiveBudget(b.taken)
-	b.taken, b.frame = 0, nil
+	b.taken, b.data = 0, nil
 }
 
 var errFrame = errors.New("firehose: this frame cannot be published")
@@ -132,44 +147,4 @@ func needsBlocks(f *firehose.Frame) bool {
 		return err != nil || !c.TooBig
 	}
 	return f.Kind() == KindCommit || f.Kind() == KindSync
-}
-
-func (s *Surface) answerPublished(x *serve.Exchange, seq int64, err error) {
-	switch {
-	case err == nil:
-		s.answer(x, 200, append(strconv.AppendInt([]byte(`{"seq":`), seq, 10), '}'))
-	case errors.Is(err, errFrame):
-		if skipped, ok := s.refusals.Allow(x.Now()); ok {
-			s.parts.Log.Warn("firehose frame refused", "client", x.ClientAddr(), "error", err, "lines_left_out", skipped)
-		}
-		s.refuse(x, refusedFrame, 400, "InvalidRequest", err.Error())
-	case errors.Is(err, ErrFrameTooBig):
-		s.refuseTooBig(x)
-	default:
-		s.refuseUnavailable(x, err)
-	}
-}
-
-func (s *Surface) refuseTooBig(x *serve.Exchange) {
-	s.refuse(x, refusedFrame, 413, "FrameTooBig",
-		fmt.Sprintf("frame is larger than %d bytes (FIREHOSE_MAX_FRAME_BYTES); use #sync", s.cfg.MaxFrameBytes))
-}
-
-// refuseUnavailable answers 503 and says why (F28, F40, F46). Errors of the
-// store name files, so only the log has them.
-func (s *Surface) refuseUnavailable(x *serve.Exchange, err error) {
-	why := "the firehose's store has failed; see the relay's log"
-	switch {
-	case errors.Is(err, ErrHeldFull):
-		why = err.Error()
-	case errors.Is(err, stream.ErrBootFull):
-		why = fmt.Sprintf("frames published before listening are larger than %d bytes (fixed limit); restart the relay and announce with #sync", stream.MaxBootBytes)
-	case errors.Is(err, ErrPhase), errors.Is(err, ErrStopped):
-		why = s.whyClosed()
-	default:
-		if skipped, ok := s.failures.Allow(x.Now()); ok {
-			s.parts.Log.Error("firehose request failed", "error", err, "lines_left_out", skipped)
-		}
-	}
-	s.refuse(x, refusedPublish, 503, "NotListening", why, retryField)
 }

@@ -23,6 +23,7 @@ const (
 	healthPath    = "/xrpc/_health"
 	statusPath    = "/xrpc/com.atproto.sync.getRepoStatus"
 	publishPath   = "/firehose/publish"
+	batchPath     = "/firehose/batch"
 	syncedPath    = "/firehose/synced"
 	resetPath     = "/firehose/reset"
 	listeningPath = "/firehose/listening"
@@ -65,6 +66,7 @@ var routes = map[string]route{
 	healthPath:    {serve: public((*Surface).health)},
 	statusPath:    {exists: func(p *Parts) bool { return p.Upstream != nil }, serve: public((*Surface).repoStatus)},
 	publishPath:   producerRoute,
+	batchPath:     producerRoute,
 	syncedPath:    producerRoute,
 	resetPath:     producerRoute,
 	listeningPath: producerRoute,

@@ -41,6 +41,8 @@ type Surface struct {
 	run    uint64        // random: shows a producer that the relay has restarted
 	frames *limit.Quota  // published frames per client address
 
+	frameTooBig refusal
+
 	// Rate limits of log lines, each with its own lock.
 	refusals, failures, irregular limit.Log
 
@@ -98,6 +100,8 @@ func NewSurface(cfg Settings, parts Parts) *Surface {
 		cfg: cfg, parts: parts, run: rand.Uint64(), tolerated: map[string]int64{},
 		frames: limit.NewQuota(cfg.FramesPerSecond, limit.PerSecond, "frames", "FIREHOSE_FRAMES_PER_SECOND", time.Now()),
 		fields: []http1.Field{{Name: "Server", Value: cfg.ServerField()}},
+
+		frameTooBig: frameTooBig(cfg.MaxFrameBytes),
 	}
 }
 

@@ -220,7 +220,7 @@ func TestFirehoseHTTPRules(t *testing.T) {
 		return b.String()
 	}
 	const wrong = "Authorization: Bearer wrong"
-	for _, path := range []string{publishRoute, "/firehose/synced?position=1", "/firehose/reset?position=1", "/firehose/listening"} {
+	for _, path := range []string{publishRoute, batchRoute, "/firehose/synced?position=1", "/firehose/reset?position=1", "/firehose/listening"} {
 		want(401, "token", "POST", path, "")
 		want(401, "token", "POST", path, "", fixture.PublishAuth, wrong)
 		want(401, "token", "POST", path, "", wrong, fixture.PublishAuth)
