@@ -56,6 +56,8 @@ type Peer struct {
 	SessionID string
 	Tenant    string // of the session, "" for none (B46)
 
+	answers int // that may be due at one time
+
 	// Tests override the wait between attempts and the timeouts above.
 	pause                           func(context.Context, time.Duration) error
 	open, close, heartbeat, minBeat time.Duration
@@ -105,7 +107,7 @@ type connection struct {
 // begin connects and opens the aepws session. The error is a client.Refusal, a
 // client.Busy or a network error.
 func (p *Peer) begin(ctx context.Context) (*connection, error) {
-	s := &connection{peer: p, box: newInbox(), ids: aepws.NewIDs()}
+	s := &connection{peer: p, box: newInbox(p.answers), ids: aepws.NewIDs()}
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	s.wire = transport.NewWire(s.advance)
 	s.writing = transport.NewWatchdog(writeTimeout, func() { s.cancel(errLate) })

@@ -16,6 +16,8 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 	tick := time.NewTicker(min(p.o.ackWait/4, time.Second))
 	defer tick.Stop()
 	for {
+		p.window.Expire(time.Now())
+		p.s.wire.SetWindow(p.window.Limit())
 		if err := p.sendQueued(); err != nil {
 			return false, p.s.broken(err)
 		}
@@ -80,7 +82,7 @@ func (p *publisher) room(n int) bool {
 	case p.oneAtATime:
 		return false
 	}
-	return len(p.out) < windowLines && p.bytes+n <= windowBytes
+	return p.bytes < p.window.Limit() && len(p.out) < windowLines && p.bytes+n <= windowBytes
 }
 
 // sendQueued sends as many queued lines as are allowed.
@@ -88,7 +90,7 @@ func (p *publisher) sendQueued() error {
 	for len(p.queue) > 0 {
 		f := p.queue[0]
 		crowded := (f.needsAck || p.oneAtATime) && !p.room(len(f.text))
-		if crowded || p.inFlightIndex(f.id) >= 0 || time.Now().Before(p.later) {
+		if crowded || p.ids[f.id] || time.Now().Before(p.later) {
 			return nil
 		}
 		p.queue = p.queue[1:]
@@ -96,17 +98,18 @@ func (p *publisher) sendQueued() error {
 			p.refuse(f, fmt.Sprintf("longer than the %d bytes that the relay takes (AEPWS_MAX_MESSAGE_BYTES)", limit))
 			continue
 		}
-		if f.sent {
+		if !f.sent.IsZero() {
 			p.stats.Retries++
 		} else {
 			p.stats.Bytes += int64(len(f.text))
 		}
-		f.sent = true
+		f.sent = time.Now()
 		if f.needsAck {
 			if len(p.out) == 0 {
 				p.heard = time.Now()
 			}
 			p.out, p.bytes = append(p.out, f), p.bytes+len(f.text)
+			p.ids[f.id] = true
 		} else {
 			p.stats.BestEffort++
 			p.unsure++
@@ -151,15 +154,23 @@ func (p *publisher) accept(l line, open bool) {
 	p.queue = append(p.queue, &flight{line: l.Line, id: id, text: text, needsAck: needsAck})
 }
 
-// inFlightIndex returns the index in p.out of the line with this id, or -1.
+// inFlightIndex returns the index in p.out of the line with this id, or -1. Answers come
+// nearly in order, so the search is short.
 func (p *publisher) inFlightIndex(id string) int {
+	if !p.ids[id] {
+		return -1
+	}
 	return slices.IndexFunc(p.out, func(f *flight) bool { return f.id == id })
 }
 
 // settle removes a line from those in flight.
 func (p *publisher) settle(at int) *flight {
 	f := p.out[at]
-	p.out = slices.Delete(p.out, at, at+1)
+	// Move the few lines before it, not the thousands behind it.
+	copy(p.out[1:], p.out[:at])
+	p.out[0] = nil
+	p.out = p.out[1:]
+	delete(p.ids, f.id)
 	p.bytes -= len(f.text)
 	p.heard = time.Now()
 	p.link.Reset()
@@ -186,7 +197,8 @@ func (p *publisher) handle(m message) error {
 			return nil // it names nothing
 		}
 		if at := p.inFlightIndex(string(ack.EventID)); at >= 0 {
-			p.settle(at)
+			f := p.settle(at)
+			p.window.Record(1, len(f.text), f.sent, time.Now())
 			p.stats.Acknowledged++
 		}
 		return nil
@@ -229,6 +241,6 @@ func (p *publisher) rejected(a *answer) {
 		p.refuse(f, reason)
 		return
 	}
-	p.queue = append(p.queue, f)
-	p.sort()
+	place, _ := slices.BinarySearchFunc(p.queue, f, byLine)
+	p.queue = slices.Insert(p.queue, place, f)
 }

@@ -6,8 +6,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// maxWaiting is how many messages the inbox holds.
-const maxWaiting = 4096
+const (
+	// maxWaiting is how many messages the inbox holds.
+	maxWaiting = 4096
+	// answerBytes is enough for an answer that repeats the longest identifiers.
+	answerBytes = 2560
+)
 
 type message struct {
 	text   []byte
@@ -15,10 +19,22 @@ type message struct {
 }
 
 // inbox holds messages that own their text.
-type inbox struct{ *client.Inbox[[]message] }
+type inbox struct {
+	*client.Inbox[[]message]
+	freeBytes int // of each message; they do not count against client.InboxBytes
+}
 
-func newInbox() *inbox { return &inbox{client.NewInbox[[]message](maxWaiting)} }
+// newInbox returns an inbox that also has room for so many answers. A publisher takes none
+// while its write blocks, and the relay stops reading while its answers are not read. With
+// less room than a window's answers need, each would wait for the other.
+func newInbox(answers int) *inbox {
+	b := &inbox{Inbox: client.NewInbox[[]message](maxWaiting + answers)}
+	if answers > 0 {
+		b.freeBytes = answerBytes
+	}
+	return b
+}
 
 func (b *inbox) put(ctx context.Context, m message) error {
-	return b.Put(ctx, len(m.text), func(list *[]message) { *list = append(*list, m) })
+	return b.Put(ctx, max(len(m.text)-b.freeBytes, 0), func(list *[]message) { *list = append(*list, m) })
 }

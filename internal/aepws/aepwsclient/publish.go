@@ -22,10 +22,10 @@ const (
 	// DefaultSource is the source of lines without one.
 	DefaultSource = "sluice-agent-emit"
 
-	// The window of unacknowledged lines. The last line may exceed the byte limit.
-	// A relay commits hundreds of events at a time.
-	windowLines = 512
-	windowBytes = 4 << 20
+	// A transport.Window bounds the unacknowledged lines by time, and these bound their
+	// memory. One line alone may exceed the byte limit.
+	windowLines = 16384
+	windowBytes = 16 << 20
 	// ackTimeout is how long to wait for the next acknowledgement while any is
 	// outstanding, and the relay receives no more bytes.
 	ackTimeout = 30 * time.Second
@@ -74,9 +74,9 @@ type flight struct {
 	line     int64
 	id       string
 	text     []byte
-	needsAck bool // the relay acknowledges it (B55)
-	sent     bool // at least once
-	tries    int  // retryable rejections so far
+	needsAck bool      // the relay acknowledges it (B55)
+	sent     time.Time // the last time; zero if never
+	tries    int       // retryable rejections so far
 }
 
 // publisher is one run of Publish. One goroutine uses it.
@@ -92,18 +92,20 @@ type publisher struct {
 	drained bool  // the input has ended
 	input   error // of the input
 
-	queue []*flight // to be sent, the oldest first
-	out   []*flight // sent, without an answer, the oldest first
-	bytes int       // of out
-	later time.Time // do not send before this time
+	queue []*flight       // to be sent, the oldest first
+	out   []*flight       // sent, without an answer, the oldest first
+	bytes int             // of out
+	ids   map[string]bool // of out
+	later time.Time       // do not send before this time
 	// oneAtATime sends one line at a time, to find the one that exceeds the relay's
 	// limit (B14). It lasts until the lines that were in flight are resolved.
 	oneAtATime bool
 
 	// Per connection.
 	s      *connection
-	heard  time.Time // time of the last reply, or when none was outstanding
-	unsure int64     // best_effort lines sent
+	window transport.Window[struct{}] // its Limit applies to out
+	heard  time.Time                  // time of the last reply, or when none was outstanding
+	unsure int64                      // best_effort lines sent
 	recent map[string]int64
 	order  []string // ids in recent, the oldest first
 }
@@ -116,6 +118,7 @@ type publisher struct {
 // Read, that goroutine lives until the Read returns.
 func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, error) {
 	o.Peer = o.withDefaults()
+	o.answers = windowLines
 	o.Source = cmp.Or(o.Source, DefaultSource)
 	o.ackWait = cmp.Or(o.ackWait, ackTimeout)
 	reading, cancel := context.WithCancel(ctx)
@@ -204,6 +207,7 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 		p.o.Notice(Notice{Kind: Connected})
 	}
 	p.s = s
+	p.window = transport.NewWindow[struct{}](1)
 	p.heard = time.Now()
 	p.unsure = 0
 	p.recent, p.order = map[string]int64{}, nil
@@ -231,14 +235,12 @@ func (p *publisher) requeue() {
 		p.o.Notice(Notice{Kind: Again, Count: int64(n)})
 	}
 	p.queue = append(p.out, p.queue...)
-	p.sort()
+	slices.SortFunc(p.queue, byLine)
 	p.out, p.bytes = nil, 0
+	p.ids = map[string]bool{}
 }
 
-// sort restores the input order of the queue.
-func (p *publisher) sort() {
-	slices.SortFunc(p.queue, func(a, b *flight) int { return cmp.Compare(a.line, b.line) })
-}
+func byLine(a, b *flight) int { return cmp.Compare(a.line, b.line) }
 
 // tooBig looks for the line that made the relay close the connection. If only
 // one was in flight it is the culprit, unless a best_effort line preceded it.

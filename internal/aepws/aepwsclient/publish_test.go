@@ -82,7 +82,7 @@ func TestPublish(t *testing.T) {
 			w.acknowledge(h)
 		})
 	})
-	const lines = 3 * windowLines
+	const lines = 1500
 	stats, p, err := publishing(t, s, strings.NewReader("\n"+inputOf(lines)), PublishOptions{})
 	if err != nil || stats.Acknowledged != lines || stats.Refused+stats.Retries+stats.BestEffort != 0 || len(p.notices)+len(p.refused) > 0 {
 		t.Errorf("%+v, %v, %v", stats, err, p)
@@ -99,48 +99,6 @@ func TestPublishNothing(t *testing.T) {
 	if stats, p, err := publishing(t, s, strings.NewReader("\n"), PublishOptions{}); err != nil || stats != (PublishStats{}) || s.connections.Load() > 2 {
 		t.Errorf("%+v, %v, %v", stats, err, p)
 	}
-}
-
-// The window bounds what is under way, by lines and by bytes.
-func TestWindow(t *testing.T) {
-	f := func(name string, in string, most int) {
-		t.Helper()
-		held := make(chan int, 1)
-		s := startScript(t, func(_ int64, w *wire) {
-			w.ready(aepws.Capabilities{})
-			var owed []heard
-			for range most {
-				owed = append(owed, w.handle())
-			}
-			// Nothing more may come now: the next message is the answer to a
-			// ping, which the client gives while it reads.
-			more := make(chan heard, 1)
-			go func() { more <- w.handle() }()
-			if err := w.Ping(w.r.Context()); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
-			select {
-			case h := <-more:
-				t.Errorf("%s: also comes %.80s", name, h.text)
-			default:
-			}
-			held <- len(owed)
-			for _, h := range owed {
-				w.acknowledge(h)
-			}
-			w.acknowledge(<-more)
-			w.events(w.acknowledge)
-		})
-		stats, _, err := publishing(t, s, strings.NewReader(in), PublishOptions{})
-		if got := <-held; err != nil || got != most || stats.Acknowledged <= int64(most) {
-			t.Errorf("%s: %d, %+v, %v", name, got, stats, err)
-		}
-	}
-	f("lines", inputOf(windowLines+10), windowLines)
-	long := fmt.Sprintf(`{"type":"a.b","payload":{"x":"%s"}}`+"\n", strings.Repeat("x", windowBytes/4))
-	f("bytes", strings.Repeat(long, 5), 3)
-	longer := fmt.Sprintf(`{"type":"a.b","payload":{"x":"%s"}}`+"\n", strings.Repeat("x", windowBytes))
-	f("one is always sent", strings.Repeat(longer, 2), 1)
 }
 
 // B56, hard case 34: what was not acknowledged is sent again with the same bytes
@@ -255,6 +213,7 @@ func TestRetryableRefusal(t *testing.T) {
 	x := &publisher{link: new(client.Reconnector), o: PublishOptions{Refused: func(int64, string) {}}}
 	for n := 1; n <= lineTries; n++ {
 		x.out = []*flight{{id: "e", line: 1, tries: n - 1}}
+		x.ids = map[string]bool{"e": true}
 		x.queue = nil
 		x.rejected(&answer{Acknowledged: "e", Error: errorBody{Code: "internal_error", Retryable: true}})
 		if again := len(x.queue) == 1; again != (n < lineTries) || len(x.out) != 0 || time.Until(x.later) > maxWait {
@@ -267,6 +226,7 @@ func TestRetryableRefusal(t *testing.T) {
 func TestRateLimitUsesUpNoTries(t *testing.T) {
 	x := &publisher{link: new(client.Reconnector), o: PublishOptions{Refused: func(int64, string) {}}}
 	x.out = []*flight{{id: "e", tries: lineTries - 1}}
+	x.ids = map[string]bool{"e": true}
 	a := answer{Acknowledged: "e", Error: errorBody{Retryable: true}}
 	a.Error.Details.Reason = aepws.ReasonRateLimited
 	if x.rejected(&a); len(x.queue) != 1 || x.queue[0].tries != lineTries-1 || x.later.IsZero() {

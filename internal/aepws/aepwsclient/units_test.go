@@ -61,7 +61,7 @@ func TestMembers(t *testing.T) {
 func TestInboxBounds(t *testing.T) {
 	f := func(size, most int) {
 		t.Helper()
-		b := newInbox()
+		b := newInbox(0)
 		ctx, cancel := context.WithCancel(t.Context())
 		for range most {
 			if err := b.put(ctx, message{text: make([]byte, size)}); err != nil {

@@ -23,7 +23,7 @@ const aepwsEmitHelp = `Publishes the events of a file, or of standard input:
 An event must have a type and a payload. Other missing members are filled in: the
 version, an id, the time, the source (--source) and the delivery mode (--mode).
 
-The relay acknowledges an event once it is on disk. A few hundred events may be
+The relay acknowledges an event once it is on disk. About a second's worth may be
 unacknowledged at a time; after a disconnect they are resent with the same ids, and
 the relay ignores duplicates. Sending a file twice is also safe if its events have
 ids and the relay still holds them. A best_effort event is sent once and is not
