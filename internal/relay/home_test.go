@@ -17,8 +17,8 @@ func TestHomePageIsForBrowsersOnly(t *testing.T) {
 		surfaces, access, home string
 		others                 int
 	}{
-		{fixture.Start(t, nil), "aep", "no token is set", "board/base.css", 404},
-		{fixture.StartAllSurfaces(t), "aep, aepws, sync, firehose", "its token", "board/base.css", 401},
+		{fixture.Start(t, nil), "aep", "no token is set", "/base.css", 404},
+		{fixture.StartAllSurfaces(t), "aep, aepws, sync, firehose", "its token", "/base.css", 401},
 		{fixture.Start(t, map[string]string{"SLUICE_BOARD": "off"}), "aep", "no token is set", "turned off here", 404},
 		{fixture.Start(t, map[string]string{"SLUICE_SURFACES": "sync"}), "sync", "which is off", "running and ready", 404},
 	} {

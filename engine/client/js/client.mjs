@@ -208,6 +208,7 @@ function keyOf({ source, id }) {
 }
 
 // ---- Digests
+// The relay also serves this section by itself, with encoder, isObject and hex. It may use nothing else.
 
 /** Returns the SHA-256 of the canonical form (R1730). @type {typeof api.digest} */
 export const digest = (data) => hex(sha256(encoder.encode(canonical(data))));

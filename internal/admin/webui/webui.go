@@ -2,7 +2,9 @@ package webui
 
 import (
 	"embed"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -12,35 +14,38 @@ import (
 //go:embed index.html assets
 var files embed.FS
 
-const assetsPrefix = "/assets/"
-
-var page = sync.OnceValue(func() *webkit.Page { return webkit.Load(files) })
+var (
+	page = sync.OnceValue(func() *webkit.Page { return webkit.Load(files) })
+	site = sync.OnceValue(func() *webkit.Site { return webkit.NewSite(page(), "assets") })
+)
 
 // Wanted reports whether a request for "/" asks for HTML, as browsers do.
 func Wanted(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
-// Paths returns the URL paths of the files that the page loads.
-func Paths() (paths []string) {
-	for name := range page().Assets {
-		paths = append(paths, assetsPrefix+name)
-	}
-	return paths
-}
+// Paths returns the URL paths of the page's files, with and without the hash.
+func Paths() []string { return slices.Collect(maps.Keys(site().Files)) }
 
 // Serve answers a request for "/" or for one of [Paths].
 func Serve(w http.ResponseWriter, r *http.Request) {
-	f, ok := page().Assets[strings.TrimPrefix(r.URL.Path, assetsPrefix)]
+	h := w.Header()
+	f := site().Files[r.URL.Path]
 	if r.URL.Path == "/" {
-		f = page().Index
-	} else if !ok {
+		f = site().Index
+	} else if f == nil {
 		http.NotFound(w, r)
 		return
 	}
-	h := w.Header()
-	h.Set("Content-Type", f.ContentType)
+	status, fields, body := f.Answer([]byte(r.Header.Get("Accept-Encoding")), []byte(r.Header.Get("If-None-Match")))
+	for _, field := range fields {
+		h.Set(field.Name, field.Value)
+	}
+	if f == site().Index {
+		h.Add("Vary", "Accept")
+	}
 	h.Set("Content-Security-Policy", webkit.Policy)
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	_, _ = w.Write(f.Body) // fails only if the client is gone
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // fails only for a 304, or if the client is gone
 }

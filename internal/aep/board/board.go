@@ -1,9 +1,7 @@
 package board
 
 import (
-	"crypto/sha256"
 	"embed"
-	"fmt"
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -15,92 +13,76 @@ import (
 //go:embed index.html assets
 var files embed.FS
 
-const prefix = "/board/"
+const dir = "board"
 
 // Route names all of the page's files in the routing table and in metrics.
-const Route = prefix + "{file}"
+const Route = "/" + dir + "/{file}"
 
 var routeName = []byte(Route)
 
 // Page returns the board's files.
 var Page = sync.OnceValue(func() *webkit.Page {
 	p := webkit.Load(files)
-	// A copy below the prefix, because a proxy may pass only that.
-	p.Assets["client.mjs"] = webkit.File{ContentType: p.Assets["main.mjs"].ContentType, Body: []byte(js.Module())}
+	script := p.Assets["main.mjs"].ContentType
+	p.Assets["digest.mjs"] = webkit.File{ContentType: script, Body: digestModule(js.Module())}
+	// The page does not load it, but others may: a proxy may pass only /board/.
+	p.Assets["client.mjs"] = webkit.File{ContentType: script, Body: []byte(js.Module())}
 	return p
 })
 
+// Site returns the board's files at their addresses.
+var Site = sync.OnceValue(func() *webkit.Site { return webkit.NewSite(Page(), dir) })
+
+var (
+	securityFields = []http1.Field{
+		{Name: "Content-Security-Policy", Value: webkit.Policy},
+		{Name: "X-Frame-Options", Value: "DENY"},
+		{Name: "Cross-Origin-Opener-Policy", Value: "same-origin"},
+		{Name: "Cross-Origin-Resource-Policy", Value: "same-origin"},
+		{Name: "Referrer-Policy", Value: "no-referrer"},
+	}
+	missingFields = []http1.Field{{Name: "Cache-Control", Value: "no-store"}}
+)
+
 // Board serves the page.
 type Board struct {
-	index  *file
-	assets map[string]*file // by URL path
+	site *webkit.Site
 }
 
 // New returns a Board.
-func New() *Board {
-	b := &Board{index: newFile(Page().Index), assets: map[string]*file{}}
-	b.index.fields = append(b.index.fields, http1.Field{Name: "Vary", Value: "Accept"})
-	for name, f := range Page().Assets {
-		b.assets[prefix+name] = newFile(f)
-	}
-	return b
-}
+func New() *Board { return &Board{Site()} }
 
-// Resolve implements surface.Hooks.Resolve. It claims only the files that exist,
-// so the rest of /board/ is free for other surfaces.
+// Resolve implements surface.Hooks.Resolve. It claims only the files that exist
+// and those of other versions, so the rest of /board/ is free for other surfaces.
 func (b *Board) Resolve(path []byte) []byte {
-	if b.assets[string(path)] == nil {
+	if b.site.Files[string(path)] == nil && !b.site.IsHashed(path) {
 		return nil
 	}
 	return routeName
 }
 
 // Serve implements surface.Hooks.Home.
-func (b *Board) Serve(x *serve.Exchange) { b.index.serve(x) }
+func (b *Board) Serve(x *serve.Exchange) { respond(x, b.site.Index, true) }
 
-// ServeAsset answers a GET or HEAD of one of the page's files, and reports
+// ServeAsset answers a GET or HEAD of a path that Resolve claims, and reports
 // whether the request was one.
 func (b *Board) ServeAsset(x *serve.Exchange) bool {
-	if x.Head.RouteMethod() != "GET" {
+	if x.Head.RouteMethod() != "GET" || b.Resolve(x.Head.Path) == nil {
 		return false
 	}
-	f := b.assets[string(x.Head.Path)]
-	if f != nil {
-		f.serve(x)
+	if r := b.site.Files[string(x.Head.Path)]; r != nil {
+		respond(x, r, false)
+	} else {
+		x.Respond(&http1.Response{Status: 404, Fields: missingFields, KeepAlive: true})
 	}
-	return f != nil
+	return true
 }
 
-// file is a prepared response.
-type file struct {
-	body   []byte
-	etag   string
-	fields []http1.Field
-}
-
-// newFile derives the validator from the content, so that it is the same on
-// every node and changes with exactly those releases that change the file.
-func newFile(f webkit.File) *file {
-	sum := sha256.Sum256(f.Body)
-	etag := fmt.Sprintf(`"%x"`, sum[:12])
-	return &file{f.Body, etag, []http1.Field{
-		{Name: "Content-Type", Value: f.ContentType},
-		{Name: "ETag", Value: etag},
-		{Name: "Cache-Control", Value: "no-cache"},
-		{Name: "Content-Security-Policy", Value: webkit.Policy},
-		{Name: "X-Frame-Options", Value: "DENY"},
-		{Name: "X-Content-Type-Options", Value: "nosniff"},
-		{Name: "Cross-Origin-Opener-Policy", Value: "same-origin"},
-		{Name: "Cross-Origin-Resource-Policy", Value: "same-origin"},
-		{Name: "Referrer-Policy", Value: "no-referrer"},
-	}}
-}
-
-func (f *file) serve(x *serve.Exchange) {
-	status := 200
-	// A proxy that compresses makes the validator weak.
-	if h := x.Head; h.Lists("If-None-Match", f.etag) || h.Lists("If-None-Match", "W/"+f.etag) {
-		status = 304
+func respond(x *serve.Exchange, r *webkit.Resource, variesByAccept bool) {
+	status, fields, body := r.Answer(x.Head.Header("Accept-Encoding"), x.Head.Values("If-None-Match")...)
+	fields = append(fields, securityFields...)
+	if variesByAccept {
+		fields = append(fields, http1.Field{Name: "Vary", Value: "Accept"})
 	}
-	x.Respond(&http1.Response{Status: status, Fields: f.fields, Body: f.body, KeepAlive: true})
+	x.Respond(&http1.Response{Status: status, Fields: fields, Body: body, KeepAlive: true})
 }

@@ -6,8 +6,8 @@
 // that it shares with the operator's page, and says how the scripts are written.
 // All URLs in the page are relative, so that it works behind a proxy's prefix.
 //
-// The page takes a question's digest from the JavaScript client. It keeps its own
-// socket, because it needs watches, and the ceiling and outcome of each answer.
+// The page takes a question's digest from the JavaScript client (digest.go). It keeps
+// its own socket, because it needs watches, and the ceiling and outcome of each answer.
 //
 // The page derives a session's shown state, its twin, the order of reported events
 // and a question's digest, as packages sessions, timeline and aep do. Tests run both
@@ -17,8 +17,8 @@
 // has long run no module as a service worker. The PNG icons are icon.svg's waves in
 // white, within the middle that a home screen's mask leaves.
 //
-// A browser revalidates every file on every load (R1141). File names carry no
-// version, so any fixed lifetime would mix the modules of two releases.
+// A browser keeps the files under a hash of their content, as package webkit explains.
+// The worker and the manifest keep their plain addresses, which are their identity.
 //
 // Thread rule: a Board is immutable; any loop may call it.
 package board

@@ -10,6 +10,12 @@
 // The scripts are plain modules with JSDoc types, so the browser runs the files
 // as committed and a build needs only Go. "make check-js" checks the types.
 //
+// A [Site] serves a page in few round trips. The document is revalidated on each load,
+// and names every other file under one hash of them all. A browser keeps those for good,
+// and can never mix two versions. The document also preloads each module, so that none
+// waits for the one that imports it. A node has only its own version's files, so
+// assets/load.js reloads a page whose requests have reached another.
+//
 // The oldest browsers in docs/board.md follow from the newest features in use: subgrid
 // (Chrome), :has (Firefox) and the unit lh (Safari). Styles of scroll bars and of
 // selection, which older ones ignore, do not count.
@@ -17,5 +23,5 @@
 // Client text reaches a document only as text nodes. [Policy] enforces this with
 // Trusted Types, and allows nothing inline or foreign.
 //
-// Thread rule: a Page is immutable; any goroutine may use it.
+// Thread rule: a Page, a Site and a Resource are immutable; any goroutine may use them.
 package webkit

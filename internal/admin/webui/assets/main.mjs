@@ -106,6 +106,7 @@ async function poll() {
 	timer = window.setTimeout(poll, Math.max(pollInterval - (performance.now() - began), pollInterval / 4));
 }
 
+document.documentElement.dataset.started = ""; // for load.js
 find("#token-form").onsubmit = (event) => {
 	event.preventDefault();
 	const given = readCredential(tokenInput.value);

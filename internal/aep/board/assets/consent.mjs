@@ -1,7 +1,7 @@
 // Decides what a card says about who asks, what it offers, and what an answer carries.
 // Anybody who may publish into a session can repeat a question or rename the session.
 
-import { digest } from "./client.mjs";
+import { digest } from "./digest.mjs";
 import { nameOf } from "./names.mjs";
 import { readChoices } from "./prompt.mjs";
 import { record, text } from "./wire.mjs";

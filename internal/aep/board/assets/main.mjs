@@ -141,6 +141,7 @@ function heardWorker({ data }) {
 	else location.reload(); // another tab has signed in since
 }
 
+document.documentElement.dataset.started = ""; // for load.js
 onPaint(drawPage);
 if (navigator.serviceWorker) navigator.serviceWorker.onmessage = heardWorker;
 onSignIn(start);

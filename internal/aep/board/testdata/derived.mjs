@@ -1,7 +1,7 @@
 // Prints what the board derives from each case in derived.json, for derived_test.go.
 
 import { readFileSync } from "node:fs";
-import { digest } from "../assets/client.mjs";
+import { digest } from "../assets/digest.mjs";
 import { beginSnapshot, endSnapshot, putRow, stateOf } from "../assets/rows.mjs";
 import { listed } from "../assets/twins.mjs";
 

@@ -169,6 +169,10 @@ func TestBoard(t *testing.T) {
 	run("aLargeEventIsWaitedFor", access) // R4033
 	run("aRowIsAheadOfItsEvents", access) // R4031, R4034
 
+	run("filesAreKeptUntilAnUpgrade", access)  // R4220, R4222
+	run("aRollingUpgradeMixesNothing", access) // R4221, R4223
+	run("reloadsBackOff", access)              // R4223
+
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)

@@ -19,10 +19,11 @@ import { scenario, tell } from "./setup.mjs";
 import * as slow from "./slow.mjs";
 import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
+import * as upgrade from "./upgrade.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...slow, ...trust, ...usage };
+const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
