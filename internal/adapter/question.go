@@ -2,11 +2,13 @@ package adapter
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/codexlink"
@@ -148,19 +150,34 @@ func (w *worker) probe(ctx context.Context, askRelay bool) (connected, answerabl
 	if !connected || !askRelay {
 		cancel() // only the adapter's own settings count
 	}
-	return connected, w.server.whyUnanswerable(ctx) == ""
+	takesCommands := cmp.Or(w.takesCommands.Load(), new(atomic.Bool))
+	return connected, w.server.whyUnanswerable(ctx, takesCommands) == ""
 }
 
-// whyUnanswerable returns the setting that prevents answers, or "".
-func (s *server) whyUnanswerable(ctx context.Context) string {
+// onRights starts over on what is known of the relay, which may have restarted with other
+// settings. Each connection has its own flag, so that a late response cannot set the next one's.
+func (w *worker) onRights(rights []string) {
+	takesCommands := new(atomic.Bool)
+	takesCommands.Store(rights != nil) // a relay with grants has tokens
+	w.takesCommands.Store(takesCommands)
+}
+
+// whyUnanswerable returns the setting that prevents answers, or "". It asks the relay unless
+// takesCommands is set, and sets that to spare the next question the request (R4254).
+func (s *server) whyUnanswerable(ctx context.Context, takesCommands *atomic.Bool) string {
 	switch {
 	case s.cfg.QuestionTimeout == 0 && s.presence() != Away:
 		return "--question-timeout is 0"
 	case s.cfg.Token == "":
 		return `the adapter has no token; install again with --token-file and a token that may "publish"`
-	case RefusesCommands(ctx, s.relay):
+	case takesCommands.Load():
+		return ""
+	}
+	refuses, isFinal := askIfRefusesCommands(ctx, s.relay)
+	if refuses {
 		return "the relay has no token; restart it with AEP_TOKEN"
 	}
+	takesCommands.Store(isFinal)
 	return ""
 }
 
@@ -168,18 +185,27 @@ func (s *server) whyUnanswerable(ctx context.Context) string {
 // a relay accepts any connection, and its hello does not differ. Release 1.0.0
 // ignores the limit.
 func RefusesCommands(ctx context.Context, relay *client.Relay) bool {
+	refuses, _ := askIfRefusesCommands(ctx, relay)
+	return refuses
+}
+
+// askIfRefusesCommands also reports whether asking again would give the same result.
+func askIfRefusesCommands(ctx context.Context, relay *client.Relay) (refuses, isFinal bool) {
 	req, err := relay.Request(ctx, http.MethodGet, "/connections", url.Values{"limit": {"0"}}, nil)
 	if err != nil {
-		return false
+		return false, false
 	}
 	resp, err := relay.WithoutRedirects().Do(req)
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return false, client.Refused(client.AnswerError(resp, client.ReadAnswer(resp), nil))
+	}
 	var page struct{ Relay struct{ Control *bool } }
 	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&page)
-	return err == nil && page.Relay.Control != nil && !*page.Relay.Control
+	return err == nil && page.Relay.Control != nil && !*page.Relay.Control, err == nil
 }
 
 // onCommand queues a command from the relay. text is borrowed until return.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/netip"
+	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/adapter/outbox"
@@ -76,7 +77,7 @@ func (s *server) status(ctx context.Context) Status {
 func (s *server) warnings(ctx context.Context) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if why := s.whyUnanswerable(ctx); why != "" {
+	if why := s.whyUnanswerable(ctx, new(atomic.Bool)); why != "" {
 		warnings = append(warnings, "questions can be answered only in the tool: "+why)
 	}
 	if want, _ := netip.ParseAddrPort(s.cfg.Listen); want.Port() != 0 && want.String() != s.self.Address {

@@ -51,6 +51,7 @@ type worker struct {
 	// atomic
 	queuedBytes, hookCount, ignoredCount, heldCount atomic.Int64
 	usage                                           atomic.Pointer[hooks.UsageCounts] // see noteUsage
+	takesCommands                                   atomic.Pointer[atomic.Bool]       // see onRights
 }
 
 // startWorker opens a tool's outbox and starts the goroutine that maps its hooks.
@@ -88,7 +89,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	source, host := Source(tool.Name)
 	w.box, err = outbox.Open(outbox.Config{
 		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source, Instance: host,
-		Accepts: tool.Accepts(options), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, Log: w.log,
+		Accepts: tool.Accepts(options), OnCommand: w.onCommand, OnQuestionRefused: w.onQuestionRefused, OnRights: w.onRights, Log: w.log,
 		// The user's yes to sending content was for one relay. It must not follow the log to
 		// another.
 		BindContent: s.cfg.contentByConsent(),

@@ -60,15 +60,16 @@ type asker struct {
 // question and returns ErrInterrupted. ErrTimeout means that the relay took the
 // question, but no answer came within q.Timeout, which must be positive.
 func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) {
+	// Other askers on this machine must not make a dead one count as heard (R2256).
+	source, host := adapter.Source(hooks.InquiryAgent + "/" + outbox.NewID())
+	a := &asker{Config: cfg, source: source, link: openLink(cfg.Relay, host, cfg.Notice)}
+	defer a.link.abandon()
+	// The link connects meanwhile, but publishes nothing that nobody could answer (R4253).
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if adapter.RefusesCommands(probe, cfg.Relay) {
 		return hooks.Verdict{}, errNoCommands
 	}
-	// Other askers on this machine must not make a dead one count as heard (R2256).
-	source, host := adapter.Source(hooks.InquiryAgent + "/" + outbox.NewID())
-	a := &asker{Config: cfg, source: source, link: openLink(cfg.Relay, host, cfg.Notice)}
-	defer a.link.abandon()
 	a.Names.Capture, a.Names.AttentionCapture = "redacted", "redacted"
 
 	inquiry, drafts := hooks.NewInquiry(q, hooks.Options{NewID: outbox.NewID, Owner: cfg.Names.Owner}, time.Now())

@@ -38,7 +38,10 @@ type Config struct {
 	// OnQuestionRefused, if set, gets the id of each open question that the token
 	// may not publish, as in another owner's session. It must not block.
 	OnQuestionRefused func(id string)
-	Log               *slog.Logger // may be nil
+	// OnRights, if set, is called before each new connection counts as connected. It gets the
+	// token's rights, nil unless the token has a grant. It must not block.
+	OnRights func(rights []string)
+	Log      *slog.Logger // may be nil
 }
 
 // Status is the state of an Outbox. Sent, Refused and Dropped count events since

@@ -53,7 +53,7 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector, patienc
 		Socket: &publish.Socket{
 			Agent: o.cfg.Agent, Instance: o.cfg.Instance, Accepts: o.cfg.Accepts,
 			OnCommandFrom: o.cfg.OnCommand, OnUnauthorized: o.unauthorized,
-			Claims: o.claims, Release: o.isClosed, OnHello: r.start,
+			Claims: o.claims, Release: o.isClosed, OnRights: o.cfg.OnRights, OnHello: r.start,
 			JustInTime: true, OnAdvance: func() { o.update(r.advanceProbeLocked) },
 			OnCursor: func(cursor string) { o.update(func() { o.state.Cursor, o.unsaved = cursor, true }) },
 			OnConnect: func() {

@@ -190,12 +190,17 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 		return err
 	}
 	o, err := orderOf(cmd, typ)
-	send := publish.Command
 	switch {
 	case err != nil:
 		return orderUsage(cmd, err)
 	case cmd.IsSet(orderFilter):
 		return a.controlEach(ctx, cmd, relay, o)
+	case typ == publish.TypeRespond, cancelsOpenRun(cmd, o): // these read before they send
+		ctx = withSpare(ctx, relay, &o)
+		defer o.Spare.Close()
+	}
+	send := publish.Command
+	switch {
 	case cancelsOpenRun(cmd, o):
 		o, err = a.withOpenRun(ctx, cmd, o)
 	case typ == publish.TypeRespond && o.Subject == "":
@@ -241,6 +246,13 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 		return fmt.Errorf("control: %w", err)
 	}
 	return a.reportOrder(cmd, o, r)
+}
+
+// withSpare opens o.Spare, so that it is ready when the command's target has been looked up (R4251).
+// The caller must close it. A lookup under the returned context does so if it needs the room.
+func withSpare(ctx context.Context, relay *client.Relay, o *publish.Order) context.Context {
+	o.Spare = publish.OpenSpare(ctx, relay, o.Agent)
+	return client.WithRelease(ctx, o.Spare.Close)
 }
 
 func (a *app) printReclaimHint() { fmt.Fprintf(a.Stderr, "sluice control: %s\n", reclaimHint) }

@@ -43,6 +43,8 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 	}
 	r, err := sendUnseen(ctx, relay, first)
 	if errors.Is(err, publish.ErrUnclaimed) {
+		ctx := withSpare(ctx, relay, &o) // for the second attempt
+		defer o.Spare.Close()
 		switch s, findErr := a.findTarget(ctx, cmd, o.Session); {
 		case errors.Is(findErr, errNoSession), findErr == nil && s.Name == o.Session && s.Ended():
 		case findErr != nil:
@@ -119,6 +121,14 @@ func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order
 // It returns what it has shown, and the answer is bound to that. Reading the question again
 // at the time of sending could approve a text that the user has never seen.
 func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.Order) (_ publish.Order, shown sessions.Reading, err error) {
+	// Only the session's row says whether this is needed, and by then it would take a new connection.
+	owners := client.Start(ctx, func(ctx context.Context) (sessions.AnswersFor, error) { return a.fetchAnswersFor(ctx, cmd) })
+	defer owners.Stop()
+	spare := o.Spare
+	ctx = client.WithRelease(ctx, func() {
+		spare.Close()
+		_, _ = owners.Wait() // its stream ends with the first frame
+	})
 	s, err := a.findTarget(ctx, cmd, o.Session)
 	switch {
 	case errors.Is(err, errNoSession), err == nil && s.OpenQuestions == 0:
@@ -126,8 +136,15 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	case err != nil:
 		return o, shown, err
 	}
+	if s.Owner == "" {
+		owners.Stop()
+	}
+	mine, err := owners.Wait()
+	if s.Owner != "" && client.MakeRoom(ctx, err) {
+		mine = a.answersFor(ctx, cmd, s)
+	}
 	// The relay would refuse the answer. Say so before the user reads and types.
-	if !a.answersFor(ctx, cmd, s).Covers(s) {
+	if !mine.Covers(s) {
 		return o, shown, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+
 			"(answers_for in its grant); you can still cancel or pause it", s.Name, s.Owner)
 	}
@@ -209,9 +226,14 @@ func (a *app) answersFor(ctx context.Context, cmd *cli.Command, list ...sessions
 	if !slices.ContainsFunc(list, func(s sessions.Session) bool { return s.Owner != "" && s.OpenQuestions > 0 }) {
 		return nil
 	}
+	mine, _ := a.fetchAnswersFor(ctx, cmd) // the relay decides in any case
+	return mine
+}
+
+func (a *app) fetchAnswersFor(ctx context.Context, cmd *cli.Command) (sessions.AnswersFor, error) {
 	relay, err := a.Relay(cmd)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	ctx, cancel := withResponseTimeout(ctx, sessionsTimeout)
 	defer cancel()

@@ -145,15 +145,32 @@ func (a *app) acceptInvitation(ctx context.Context, cmd *cli.Command, address st
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	for _, token := range []string{login.Token, login.AdapterToken} {
-		if err := tryInvitedToken(ctx, relay.WithSavedToken(token)); err != nil {
-			return client.Login{}, fmt.Errorf("login to %s: %w", address, err)
-		}
+	if err := tryInvitedTokens(ctx, relay, login); err != nil {
+		return client.Login{}, fmt.Errorf("login to %s: %w", address, err)
 	}
 	if file := a.CAFile(cmd); file != "" {
 		login.CAFile, err = filepath.Abs(file)
 	}
 	return login, err
+}
+
+// tryInvitedTokens tries both tokens at the same time. The error is that of the person's token, if any.
+func tryInvitedTokens(ctx context.Context, relay *client.Relay, login client.Login) error {
+	person, adapter := relay.WithSavedToken(login.Token), relay.WithSavedToken(login.AdapterToken)
+	second := client.Start(ctx, func(ctx context.Context) ([]string, error) { return publish.Rights(ctx, adapter) })
+	defer second.Stop()
+	err := tryInvitedToken(ctx, person)
+	if client.MakeRoom(ctx, err) {
+		_, _ = second.Wait() // it is read below
+		err = tryInvitedToken(ctx, person)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := second.Wait(); err != nil {
+		return tryInvitedToken(ctx, adapter) // the invitation may be new
+	}
+	return nil
 }
 
 // tryInvitedToken returns nil if the relay accepts r's token.

@@ -11,9 +11,13 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
+
+// likelyIDBytes is the length of a ULID. A name that long is seldom a prefix or a project.
+const likelyIDBytes = 26
 
 // errNoSession marks a name that fits no session, or a list that cannot be had.
 var errNoSession = errors.New("no session")
@@ -46,9 +50,17 @@ func (a *app) findTarget(ctx context.Context, cmd *cli.Command, name string) (se
 
 // listFor lists the sessions whose ID is name, or all if there are none.
 func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessions.List, error) {
+	listAll := func(ctx context.Context) (sessions.List, error) {
+		return a.fetchCurrent(ctx, cmd, sessions.NoLimit, sessionsTimeout)
+	}
+	if len(name) < likelyIDBytes { // the list may well be needed, so it starts now
+		all := client.Start(ctx, listAll)
+		defer all.Stop()
+		listAll = func(context.Context) (sessions.List, error) { return all.Wait() }
+	}
 	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: name, Since: sessions.SinceEver, Limit: offeredSessions}, offerTimeout)
 	if err == nil && len(list.Sessions) == 0 {
-		list, err = a.fetchCurrent(ctx, cmd, sessions.NoLimit, sessionsTimeout)
+		list, err = listAll(ctx)
 	}
 	if err != nil {
 		return list, fmt.Errorf("%w can be looked up: %w", errNoSession, err)

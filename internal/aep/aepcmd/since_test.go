@@ -23,7 +23,7 @@ func withFlags(t *testing.T, flags []cli.Flag, read func(*cli.Command), args ...
 }
 
 func TestWhatEachCommandTakesForAnAgeOrATime(t *testing.T) {
-	a := &app{&cmdline.Env{}}
+	a := &app{Env: &cmdline.Env{}}
 	f := func(text string, wantOthers, wantForward bool) {
 		t.Helper()
 		withFlags(t, a.tailCommand().Flags, func(cmd *cli.Command) {

@@ -99,6 +99,8 @@ type Order struct {
 	Wait time.Duration
 	// Reconnect is how long an agent that is not connected gets to come back.
 	Reconnect time.Duration
+	// Spare, if set and still open, is the first connection.
+	Spare *Spare
 
 	// Message gets the text of each message about the command. Decided gets the
 	// decision once, before the wait for completion. Notice gets sentences about
@@ -217,10 +219,12 @@ type command struct {
 // connection continues the command on a new connection. done reports whether
 // the result is final.
 func (c *command) connection(ctx context.Context) (done bool, err error) {
-	conn, err := dial(ctx, c.relay, newHello("consumer", c.order.Agent, "", nil))
+	t := &commandConn{command: c}
+	conn, err := c.connect(ctx, t.firstSubscriptions())
 	if err != nil {
 		return false, err
 	}
+	t.conn = conn
 	ctx, cancel := context.WithCancel(ctx)
 	messages := make(chan *message)
 	broken := make(chan error, 1)
@@ -245,10 +249,6 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 		conn.abandon()
 		<-read
 	}()
-	t := &commandConn{command: c, conn: conn}
-	if err := t.begin(ctx); err != nil {
-		return false, err
-	}
 	t.again = time.NewTicker(max(c.order.Window/resends, 10*time.Millisecond))
 	defer t.again.Stop()
 	alarm := time.NewTicker(idlePing)
@@ -314,23 +314,22 @@ type subscribeFrame struct {
 	Delay  string         `json:"delay"`
 }
 
-// begin subscribes to events caused by the command, with a full replay.
-func (t *commandConn) begin(ctx context.Context) error {
+// firstSubscriptions returns the frames that begin a connection. The last subscribes to events
+// caused by the command, with a full replay.
+func (t *commandConn) firstSubscriptions() (frames [][]byte) {
 	if !t.sent || t.ack != nil {
-		if err := t.awaitEnd(ctx); err != nil {
-			return err
-		}
+		frames = t.endSubscription()
 	}
-	return t.subscribe(ctx, subscribeFrame{
+	return append(frames, subscribeFrame{
 		ID:     ackSub,
 		Filter: map[string]any{"session": t.order.Session, "cause": t.order.ID},
 		From:   []any{map[string]any{"session": t.order.Session}},
-	})
+	}.text())
 }
 
-// awaitEnd subscribes to events that may complete the command, starting at the
-// acknowledgement if there is one.
-func (t *commandConn) awaitEnd(ctx context.Context) error {
+// endSubscription returns the frame, if one is still needed, that subscribes to events that may
+// complete the command. It starts at the acknowledgement if there is one.
+func (t *commandConn) endSubscription() [][]byte {
 	types := t.order.endTypes()
 	if t.ends || t.order.Wait <= 0 || len(types) == 0 {
 		return nil
@@ -344,16 +343,13 @@ func (t *commandConn) awaitEnd(ctx context.Context) error {
 		}
 		f.From = []any{at}
 	}
-	return t.subscribe(ctx, f)
+	return [][]byte{f.text()}
 }
 
-func (t *commandConn) subscribe(ctx context.Context, f subscribeFrame) error {
+func (f subscribeFrame) text() []byte {
 	f.Type, f.Delay = "subscribe", "0"
-	text, err := json.Marshal(f)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrFinal, err)
-	}
-	return t.conn.write(ctx, text)
+	text, _ := json.Marshal(f) // it has only strings, and numbers that were decoded from JSON
+	return text
 }
 
 func (t *commandConn) send(ctx context.Context) error {
@@ -455,5 +451,8 @@ func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, 
 	}
 	t.window.Reset(t.order.Wait)
 	t.outage.timeout = t.order.Wait
-	return false, t.awaitEnd(ctx)
+	if frames := t.endSubscription(); frames != nil {
+		return false, t.conn.wire.Send(ctx, frames...)
+	}
+	return false, nil
 }

@@ -17,14 +17,13 @@ type RosterEntry struct{ Session, Agent string }
 
 // Roster returns the claims that the relay's token may see, on all nodes (R380).
 func Roster(ctx context.Context, relay *client.Relay) ([]RosterEntry, error) {
-	conn, err := dial(ctx, relay, newHello("consumer", "", "", nil))
+	h := newHello("consumer", "", "", nil)
+	h.next = [][]byte{[]byte(`{"type":"roster","id":"claims"}`)}
+	conn, err := dial(ctx, relay, h)
 	if err != nil {
 		return nil, err
 	}
-	defer conn.close()
-	if err := conn.write(ctx, []byte(`{"type":"roster","id":"claims"}`)); err != nil {
-		return nil, err
-	}
+	defer conn.abandon() // a closing handshake would take a round trip
 	for {
 		switch m, err := conn.read(ctx); {
 		case err != nil:

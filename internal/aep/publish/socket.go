@@ -44,6 +44,8 @@ type Socket struct {
 	OnUnauthorized func(id string)
 	// OnConnect, if set, is called after each exchange of hellos.
 	OnConnect func()
+	// OnRights, if set, is called before OnHello with what [Rights] would return.
+	OnRights func(rights []string)
 	// OnHello, if set, is called before anything is sent on a connection, and its
 	// error ends that connection. It gets the relay's boot id, or "" if it has none,
 	// and whether the relay has cursors.
@@ -150,6 +152,8 @@ type hello struct {
 	Role         string            `json:"role"`
 	Identity     map[string]string `json:"identity,omitempty"`
 	Capabilities map[string]any    `json:"capabilities,omitempty"`
+
+	next [][]byte // frames that follow it without waiting for the relay's hello
 }
 
 // newHello returns the hello for a role. A nil accepts is omitted.
@@ -206,7 +210,7 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 	if err != nil {
 		return err
 	}
-	if err := c.write(ctx, text); err != nil {
+	if err := c.wire.Send(ctx, append([][]byte{text}, h.next...)...); err != nil {
 		return err
 	}
 	for {

@@ -153,6 +153,9 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	// refused for good, and the caller may have to go back to events that the relay has
 	// lost.
 	err = s.checkRights(conn.hello)
+	if err == nil && agent.OnRights != nil {
+		agent.OnRights(conn.hello.May)
+	}
 	if err == nil && agent.OnHello != nil {
 		err = agent.OnHello(conn.hello.Boot, conn.hello.Cursor)
 	}

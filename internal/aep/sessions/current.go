@@ -41,7 +41,12 @@ func (s Session) key() key { return key{s.Fleet, s.Name} }
 //
 // No single request has them all. The plain list ends with the buffers, a session that has
 // been quiet for a day has a claim but no row, and a list with since has all that ever were.
+// So three requests run at the same time (R4250).
 func FetchCurrent(ctx context.Context, r *client.Relay, limit int) (List, error) {
+	snapshot := client.Start(ctx, func(ctx context.Context) ([]Session, error) { return fetchSnapshot(ctx, r, "") })
+	defer snapshot.Stop()
+	claims := client.Start(ctx, func(ctx context.Context) ([]publish.RosterEntry, error) { return fetchRoster(ctx, r) })
+	defer claims.Stop()
 	list, err := Fetch(ctx, r, Query{Limit: min(limit, MaxLimit)})
 	if err != nil || (list.More && len(list.Sessions) == limit) {
 		return list, err
@@ -50,7 +55,25 @@ func FetchCurrent(ctx context.Context, r *client.Relay, limit int) (List, error)
 	for _, s := range list.Sessions {
 		c.put(s)
 	}
-	list.Missed = cmp.Or(c.addRows(ctx), c.addClaims(ctx))
+	rows, rowsErr := snapshot.Wait()
+	roster, rosterErr := claims.Wait()
+	if client.MakeRoom(ctx, rowsErr) {
+		rows, rowsErr = fetchSnapshot(ctx, r, "")
+	}
+	if client.MakeRoom(ctx, rosterErr) {
+		roster, rosterErr = fetchRoster(ctx, r)
+	}
+	if rowsErr != nil {
+		rows, rowsErr = searchRows(ctx, r, "")
+	}
+	c.addRows(ctx, rows)
+	var claimsErr error
+	if rosterErr == nil {
+		claimsErr = c.addClaims(ctx, roster)
+	} else {
+		claimsErr = c.searchClaims(ctx, rosterErr)
+	}
+	list.Missed = cmp.Or(rowsErr, claimsErr)
 	list.Sessions = c.sessions
 	list.More = false // what the plain list has left out is either added or long gone
 	return list.Select(nil, limit), nil
@@ -85,8 +108,7 @@ func (c *collector) add(s Session) bool {
 
 // addRows adds the sessions that the board shows. A row has no last event and no place in
 // the order, so it is then replaced by the session's summary.
-func (c *collector) addRows(ctx context.Context) error {
-	rows, rowsErr := fetchRows(ctx, c.relay, "")
+func (c *collector) addRows(ctx context.Context, rows []Session) {
 	bare := map[key]bool{}
 	for _, s := range rows {
 		if c.add(s) {
@@ -94,7 +116,7 @@ func (c *collector) addRows(ctx context.Context) error {
 		}
 	}
 	if len(bare) == 0 {
-		return rowsErr
+		return
 	}
 	replace := func(summaries []Session) {
 		for _, s := range summaries {
@@ -115,7 +137,6 @@ func (c *collector) addRows(ctx context.Context) error {
 	earlier, _ := fetchNamed(ctx, c.relay, names)
 	replace(earlier.Sessions)
 	c.moveToFront(latest.Sessions)
-	return rowsErr
 }
 
 // moveToFront puts the given sessions first, in their order, as far as c has them.
@@ -129,14 +150,14 @@ func (c *collector) moveToFront(first []Session) {
 	}
 }
 
-// addClaims adds the connected sessions that have no row.
-func (c *collector) addClaims(ctx context.Context) error {
-	rosterCtx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
+func fetchRoster(ctx context.Context, r *client.Relay) ([]publish.RosterEntry, error) {
+	ctx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
 	defer cancel()
-	roster, err := publish.Roster(rosterCtx, c.relay.Observed())
-	if err != nil {
-		return c.searchClaims(ctx, err)
-	}
+	return publish.Roster(ctx, r.Observed())
+}
+
+// addClaims adds the connected sessions that have no row.
+func (c *collector) addClaims(ctx context.Context, roster []publish.RosterEntry) error {
 	unlisted := map[string]string{} // agents by session
 	for _, claim := range roster {
 		unlisted[claim.Session] = claim.Agent
@@ -195,20 +216,32 @@ func (c *collector) searchClaims(ctx context.Context, rosterErr error) error {
 }
 
 // fetchRows returns the rows of the sessions whose events all match a filter, which may be "".
-// If it cannot watch, it lists the open sessions that are young enough for a row.
 func fetchRows(ctx context.Context, r *client.Relay, filter string) ([]Session, error) {
-	watchCtx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
+	rows, err := fetchSnapshot(ctx, r, filter)
+	if err != nil {
+		return searchRows(ctx, r, filter)
+	}
+	return rows, nil
+}
+
+// fetchSnapshot returns the first snapshot of a watch.
+func fetchSnapshot(ctx context.Context, r *client.Relay, filter string) (rows []Session, err error) {
+	ctx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
 	defer cancel()
 	var first firstSnapshot
 	w := watch{relay: r, events: filter, watcher: &first, silence: maxSilence}
-	_ = w.attempt(watchCtx, func() {}) // it never returns nil
-	if first.rows != nil {
-		var rows []Session
-		for _, s := range first.Rows() {
-			rows = append(rows, *s)
-		}
-		return rows, nil
+	err = w.attempt(ctx, func() {}) // it never returns nil
+	if first.rows == nil {
+		return nil, err
 	}
+	for _, s := range first.Rows() {
+		rows = append(rows, *s)
+	}
+	return rows, nil
+}
+
+// searchRows stands in for a snapshot. It lists the open sessions that are young enough for a row.
+func searchRows(ctx context.Context, r *client.Relay, filter string) ([]Session, error) {
 	list, err := Fetch(ctx, r, Query{Filter: filter, Since: rowAge, Limit: maxSearched})
 	if list.More {
 		err = errTooManyToSearch

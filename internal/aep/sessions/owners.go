@@ -22,12 +22,14 @@ func (a AnswersFor) Covers(s Session) bool {
 }
 
 // FetchAnswersFor reads the patterns of the relay's token from the first frame of a
-// watch. It returns nil if that fails, because the relay decides in any case.
-func FetchAnswersFor(ctx context.Context, r *client.Relay) AnswersFor {
+// watch. They are nil if that fails.
+func FetchAnswersFor(ctx context.Context, r *client.Relay) (AnswersFor, error) {
 	var first firstFrame
 	w := watch{relay: r, filter: Filter{"state": {"waiting"}}, watcher: &first, silence: maxSilence}
-	_ = w.attempt(ctx, func() {})
-	return first.answersFor
+	if err := w.attempt(ctx, func() {}); !errors.Is(err, errEnough) {
+		return nil, err
+	}
+	return first.answersFor, nil
 }
 
 // firstFrame is a Watcher that ends its watch at once.

@@ -73,6 +73,14 @@ func questionFilter(session string) string {
 // replay passes on the events of a finite stream, with its duplicates. take borrows
 // the text until it returns.
 func replay(ctx context.Context, r *client.Relay, query url.Values, take func(text []byte)) error {
+	err := replayOnce(ctx, r, query, take)
+	if client.MakeRoom(ctx, err) {
+		return replayOnce(ctx, r, query, take)
+	}
+	return err
+}
+
+func replayOnce(ctx context.Context, r *client.Relay, query url.Values, take func(text []byte)) error {
 	query.Set("live", "0")
 	req, err := r.StreamRequest(ctx, query)
 	if err != nil {

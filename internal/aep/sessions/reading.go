@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"net/url"
 	"slices"
 	"time"
 
@@ -81,25 +82,55 @@ func (q *Reading) FetchBuffered(ctx context.Context, r *client.Relay, session st
 func (q *Reading) Fetch(ctx context.Context, r *client.Relay, session string) error {
 	// No place has all texts. The row outlasts trims, but has only open questions. The
 	// buffer outlasts the history's trims, but leaves out a repeated source and ID.
-	places := []func() error{
-		func() error { return q.fetchRow(ctx, r, session) },
-		func() error { return q.FetchBuffered(ctx, r, session) },
-		func() error { return replay(ctx, r, inLog(session), q.add) },
+	fromReplay := func(query url.Values) textSource {
+		return func(awaitTurn func()) error {
+			return replay(ctx, r, query, func(text []byte) {
+				awaitTurn()
+				q.add(text)
+			})
+		}
+	}
+	sources := []textSource{
+		func(func()) error { return q.fetchRow(ctx, r, session) }, // nothing comes before it
+		fromReplay(inBuffer(session)),
+		fromReplay(inLog(session)),
 	}
 	for {
+		var failed []textSource
 		var failure error
-		places = slices.DeleteFunc(places, func(read func() error) bool {
-			err := read()
-			if err == nil || client.Refused(err) {
-				return true
+		for i, err := range readTogether(sources) {
+			if err != nil && !client.Refused(err) {
+				failed = append(failed, sources[i])
+				failure = cmp.Or(failure, err)
 			}
-			failure = cmp.Or(failure, err)
-			return false
-		})
+		}
 		if failure == nil || client.Pause(ctx, lookupInterval) != nil {
 			return failure
 		}
+		sources = failed
 	}
+}
+
+// textSource reads the texts in one place. It calls awaitTurn before it changes the Reading.
+type textSource func(awaitTurn func()) error
+
+// readTogether sends all requests at once, and returns the error of each. The first text decides
+// the digest, so a source gets its turn when all earlier ones have returned.
+func readTogether(sources []textSource) []error {
+	errs := make([]error, len(sources))
+	awaitAll := func() {}
+	for i, read := range sources {
+		awaitTurn := awaitAll
+		done := make(chan struct{})
+		awaitAll = func() { <-done }
+		go func() {
+			defer close(done)
+			errs[i] = read(awaitTurn)
+			awaitTurn()
+		}()
+	}
+	awaitAll()
+	return errs
 }
 
 func (q *Reading) fetchRow(ctx context.Context, r *client.Relay, session string) error {

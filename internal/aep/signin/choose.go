@@ -102,7 +102,7 @@ func rights(ctx context.Context, r *client.Relay, token string) (Choice, error) 
 	if err != nil {
 		return Choice{}, err
 	}
-	defer func() { _ = conn.Close(websocket.StatusNormalClosure, "") }()
+	defer func() { _ = conn.CloseNow() }() // a closing handshake would take a round trip
 	if err := conn.Write(ctx, websocket.MessageText, []byte(`{"type":"hello","versions":["0.1"],"role":"consumer"}`)); err != nil {
 		return Choice{}, client.SocketError(err)
 	}

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// Covers R4253.
+func TestAskConnectsWhileItProbes(t *testing.T) {
+	relay := cmdtest.Serve(t)
+	gate := relaytest.StartGate(t, relay.Addr, 2)
+	o := sluice.Run(t, nil, nil, "ask", "--url", gate.URL, "--timeout", "1s", "Deploy?")
+	if o.Code != cmdline.ExitFailed || !strings.Contains(o.Stderr, "the relay has no token") {
+		t.Errorf("%+v", o)
+	}
+	if got := gate.Requests(); got != "/connections /socket" {
+		t.Errorf("requests %q", got)
+	}
+	list, err := relaytest.Get(relay.Addr, "/sessions", time.Minute)
+	fixture.NoError(t, err)
+	if !strings.Contains(string(list.Body), `"sessions":[]`) {
+		t.Errorf("something was published: %s", list.Body)
+	}
+}
