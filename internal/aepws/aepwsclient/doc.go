@@ -20,8 +20,8 @@
 // (B55).
 //
 // Memory is bounded for a message, the inbox (client.InboxBytes plus one
-// message), an input line, the window of unacknowledged lines with their answers,
-// and a response body.
+// message), a group of input lines, the window of unacknowledged lines with their
+// answers, and a response body.
 //
 // Thread rule: Follow and Publish call the Sink and callbacks only from the
 // caller's goroutine. Their own goroutines exit before they return, except the

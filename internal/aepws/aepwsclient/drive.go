@@ -40,8 +40,8 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 			later = time.After(wait)
 		}
 		select {
-		case l, open := <-lines:
-			p.accept(l, open)
+		case group, open := <-lines:
+			p.acceptGroup(group, open)
 		case <-stop:
 			p.drained = true
 		case <-p.s.box.Ready:
@@ -87,12 +87,26 @@ func (p *publisher) room(n int) bool {
 
 // sendQueued sends as many queued lines as are allowed.
 func (p *publisher) sendQueued() error {
-	for len(p.queue) > 0 {
+	for {
+		texts := p.launch()
+		if len(texts) == 0 {
+			return nil
+		}
+		if err := p.s.write(texts...); err != nil {
+			return err
+		}
+	}
+}
+
+// launch takes the lines of the next write from the queue, and counts them as sent.
+func (p *publisher) launch() (texts [][]byte) {
+	for size := 0; len(p.queue) > 0 && size < markBytes; {
 		f := p.queue[0]
 		crowded := (f.needsAck || p.oneAtATime) && !p.room(len(f.text))
 		if crowded || p.ids[f.id] || time.Now().Before(p.later) {
-			return nil
+			break
 		}
+		p.queue[0] = nil
 		p.queue = p.queue[1:]
 		if limit := p.s.maxBytes; limit > 0 && int64(len(f.text)) > limit {
 			p.refuse(f, fmt.Sprintf("longer than the %d bytes that the relay takes (AEPWS_MAX_MESSAGE_BYTES)", limit))
@@ -115,11 +129,10 @@ func (p *publisher) sendQueued() error {
 			p.unsure++
 			p.remember(f)
 		}
-		if err := p.s.write(f.text); err != nil {
-			return err
-		}
+		texts = append(texts, f.text)
+		size += len(f.text)
 	}
-	return nil
+	return texts
 }
 
 // remember records the line number of a best_effort event, in case it is
@@ -133,12 +146,19 @@ func (p *publisher) remember(f *flight) {
 	p.recent[f.id] = f.line
 }
 
-// accept takes a line of the input.
-func (p *publisher) accept(l line, open bool) {
-	switch {
-	case !open:
+// acceptGroup takes what was received from p.lines.
+func (p *publisher) acceptGroup(group []line, open bool) {
+	if !open {
 		p.drained = true
-		return
+	}
+	for _, l := range group {
+		p.accept(l)
+	}
+}
+
+// accept takes a line of the input.
+func (p *publisher) accept(l line) {
+	switch {
 	case l.err != nil:
 		p.drained, p.input = true, l.err
 		return

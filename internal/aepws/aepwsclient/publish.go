@@ -1,7 +1,6 @@
 package aepwsclient
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,7 +14,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 const (
@@ -88,7 +86,7 @@ type publisher struct {
 	// patience grows until all lines are answered.
 	patience transport.Patience
 
-	lines   <-chan line
+	lines   <-chan []line
 	drained bool  // the input has ended
 	input   error // of the input
 
@@ -123,7 +121,7 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 	o.ackWait = cmp.Or(o.ackWait, ackTimeout)
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
-	lines := make(chan line)
+	lines := make(chan []line)
 	go readLines(reading, r, lines)
 	p := &publisher{o: o, lines: lines}
 	p.link = client.NewReconnector(o.pause, func(k Kind, reason string) { o.Notice(Notice{Kind: k, Text: reason}) })
@@ -152,8 +150,8 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 func (p *publisher) await(ctx context.Context) bool {
 	for len(p.queue)+len(p.out) == 0 && !p.drained {
 		select {
-		case l, open := <-p.lines:
-			p.accept(l, open)
+		case group, open := <-p.lines:
+			p.acceptGroup(group, open)
 		case <-p.o.Stop:
 			p.drained = true
 		case <-ctx.Done():
@@ -172,27 +170,6 @@ func (p *publisher) result(ctx context.Context) error {
 		return nil
 	}
 	return ctx.Err()
-}
-
-// readLines sends r's lines to the channel until r or ctx ends.
-func readLines(ctx context.Context, r io.Reader, lines chan<- line) {
-	defer close(lines)
-	in := input.NewReader(r, maxLineBytes)
-	for {
-		rec, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			return
-		}
-		rec.Text, rec.Raw = bytes.Clone(rec.Text), nil
-		select {
-		case lines <- line{rec, err}:
-		case <-ctx.Done():
-			return
-		}
-		if err != nil {
-			return
-		}
-	}
 }
 
 // connection publishes over one connection. done reports that nothing remains

@@ -2,6 +2,7 @@ package aepwsclient
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -99,6 +101,26 @@ func TestAWindowOfAnswersFitsTheInbox(t *testing.T) {
 			if err := b.put(t.Context(), answer); err != nil { // or the bubble reports a deadlock
 				t.Fatal(err)
 			}
+		}
+	})
+}
+
+// Lines that are there together share a write, and none waits for the rest of a later one.
+func TestLinesShareAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		defer func() { _ = w.Close() }()
+		groups := make(chan []line)
+		go readLines(t.Context(), r, groups)
+		go func() { _, _ = io.WriteString(w, inputOf(groupLines+20)+`{"type":`) }()
+		if n := len(<-groups); n != groupLines {
+			t.Fatalf("the first group has %d lines", n)
+		}
+		p := &publisher{s: &connection{}, ids: map[string]bool{}, filler: filler{source: "test", ids: aepws.NewIDs()}}
+		p.window = transport.NewWindow[struct{}](1)
+		p.acceptGroup(<-groups, true)
+		if n := len(p.launch()); n != 20 {
+			t.Errorf("%d lines in the write", n)
 		}
 	})
 }

@@ -35,8 +35,8 @@ func (s *connection) ask(kind string, payload any) (id string, err error) {
 	return id, s.write(text)
 }
 
-// write sends one text message, borrowed until return (B10).
-func (s *connection) write(text []byte) error {
+// write sends text messages, borrowed until return (B10).
+func (s *connection) write(texts ...[]byte) error {
 	s.writing.Begin()
 	defer s.writing.End()
 	if s.unmarked >= markBytes {
@@ -45,8 +45,10 @@ func (s *connection) write(text []byte) error {
 			return err
 		}
 	}
-	s.unmarked += len(text)
-	return s.wire.Send(s.ctx, text)
+	for _, text := range texts {
+		s.unmarked += len(text)
+	}
+	return s.wire.Send(s.ctx, texts...)
 }
 
 // advance notes that the relay has received more bytes.
