@@ -15,6 +15,8 @@ const (
 	hashBytes   = 8
 	entryModule = "main.mjs"
 	loader      = "load.js"
+	// spareTries is how many times the spare loader is requested at once. Each request may reach another node.
+	spareTries = 8
 )
 
 var (
@@ -75,11 +77,10 @@ func (p *Page) document(dir, hash string) []byte {
 		fmt.Fprintf(&preloads, "\t<link rel=\"modulepreload\" href=\"%s%s\">\n", hashed, name)
 	}
 	script := fmt.Sprintf(`<script src="%s%s"></script>`, hashed, loader)
-	frame := fmt.Sprintf(`<iframe id="spare-loader" hidden srcdoc="<meta http-equiv=refresh content=3><script src=%s%s></script>"></iframe>`, plain, loader)
 	edits := []string{
 		"</title>", "</title>\n\t" + script,
 		"</head>", preloads.String() + "</head>",
-		"</body>", "\t" + frame + "\n</body>",
+		"</body>", "\t" + spareLoader(plain+loader) + "\n</body>",
 	}
 	for name := range p.Assets {
 		if !slices.Contains(keepsAddress, path.Ext(name)) {
@@ -87,6 +88,17 @@ func (p *Page) document(dir, hash string) []byte {
 		}
 	}
 	return []byte(strings.NewReplacer(edits...).Replace(string(p.Index.Body)))
+}
+
+// spareLoader returns markup that the page's own loader removes. If that has
+// failed, it fetches the spare, and tells the user what to do should that fail too.
+func spareLoader(address string) string {
+	frame := "<meta http-equiv=refresh content=3>"
+	for try := range spareTries {
+		frame += fmt.Sprintf("<script src='%s?%d'></script>", address, try)
+	}
+	const notice = "Some of this page’s files have not arrived. If it does not start, reload it."
+	return fmt.Sprintf(`<aside id="spare-loader" class="card">%s<iframe hidden srcdoc="%s"></iframe></aside>`, notice, frame)
 }
 
 // imported returns the modules that main.mjs needs, directly or not.

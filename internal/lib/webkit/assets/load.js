@@ -3,10 +3,11 @@
 //
 // That can happen to this script too, so a page has it twice. The copy under the hash runs in
 // the page, and removes the frame of the spare copy. The spare has an address that every
-// version serves, and its frame refreshes itself without a script until it arrives. A refresh
-// of the page itself would not do, because no script can reliably cancel one.
+// version serves, and its frame asks for it several times. In Chromium the frame also refreshes
+// itself until the spare arrives. A refresh of the page itself would not do, because no script
+// can be sure to cancel one.
 //
-// The spare may come from another version than the page. So the frame's ID, #status,
+// The spare may come from another version than the page. So #spare-loader, #status,
 // data-started and the storage key must not change.
 
 (() => {
@@ -19,6 +20,7 @@
 	const isSpare = page !== window;
 	const key = `sluice-reloads:${page.location.pathname}`;
 	const removeSpare = () => page.document.getElementById("spare-loader")?.remove();
+	const addressOf = (/** @type {Element} */ element) => element.getAttribute("href") ?? element.getAttribute("src") ?? "";
 
 	/** Returns undefined if the browser refuses. @template T @param {() => T} use */
 	function attempt(use) {
@@ -29,10 +31,13 @@
 		}
 	}
 
+	/** Leaves out what an extension or a proxy has added, which may never load. @param {string} selector */
+	const ownFiles = (selector) => [...page.document.querySelectorAll(selector)].filter((element) => /\/[0-9a-f]{16}\/[^/]+$/.test(addressOf(element)));
+
 	/** A page's main.mjs sets data-started, and runs only once all its imports have arrived. */
 	function isWhole() {
-		const styles = /** @type {NodeListOf<HTMLLinkElement>} */ (page.document.querySelectorAll("link[rel=stylesheet]"));
-		return "started" in page.document.documentElement.dataset && [...styles].every((link) => attempt(() => link.sheet?.cssRules.length));
+		const styles = /** @type {HTMLLinkElement[]} */ (ownFiles("link[rel=stylesheet]"));
+		return "started" in page.document.documentElement.dataset && styles.every((link) => attempt(() => link.sheet?.cssRules.length));
 	}
 
 	/** Reports whether a file has arrived, and so is in the cache. @param {string} url */
@@ -48,8 +53,7 @@
 
 	/** Asks for the missing files for as long as some node has them. Reloads alone would take many turns to collect them. */
 	async function fillCache() {
-		const elements = document.querySelectorAll("link[rel=stylesheet], link[rel=modulepreload], script[type=module]");
-		let missing = [...elements].map((element) => element.getAttribute("href") ?? element.getAttribute("src") ?? "");
+		let missing = ownFiles("link[rel=stylesheet], link[rel=modulepreload], script[type=module]").map(addressOf);
 		let misses = 0;
 		while (missing.length > 0 && misses < maxMisses) {
 			const arrived = await Promise.all(missing.map(arrives));
@@ -64,17 +68,19 @@
 			return removeSpare();
 		}
 		page.document.getElementById("status")?.replaceChildren("Loading failed. Retrying…");
-		if (!isSpare) await fillCache(); // the frame's refresh would interrupt it
+		if (!isSpare) await fillCache(); // a refresh that outlives stop() would interrupt it
 		const reloads = attempt(() => Number(sessionStorage.getItem(key)) || 0) ?? Infinity;
 		const wait = Math.min(firstWait * 2 ** reloads, longestWait) * (0.5 + Math.random() / 2);
-		// The wait counts from the page's start, so that it outlasts the frame's refreshes.
+		// The wait counts from the page's start, so that it outlasts such a refresh.
 		setTimeout(() => {
 			attempt(() => sessionStorage.setItem(key, String(reloads + 1)));
 			page.location.reload();
 		}, wait - page.performance.now());
 	}
 
-	if (!isSpare) {
+	if (isSpare) {
+		window.stop(); // ends the frame's other requests, and its refresh
+	} else {
 		// The frame goes as soon as it is parsed, before it sends a request.
 		const observer = new MutationObserver(removeSpare);
 		observer.observe(document, { childList: true, subtree: true });

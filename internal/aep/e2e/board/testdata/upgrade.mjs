@@ -52,7 +52,8 @@ async function visit(url, profile) {
 /** Waits until the board runs with all its styles, and returns the versions of its modules. @param {import("playwright-core").Page} page */
 async function versionsIn(page) {
 	const isSettled = () => document.readyState === "complete" && document.body.dataset.view === "sign-in" && sessionStorage.length === 0 &&
-		!document.querySelector("iframe") && [...document.querySelectorAll("link")].every(({ rel, sheet }) => rel !== "stylesheet" || sheet?.cssRules.length);
+		!document.body.textContent?.includes("Loading failed") &&
+		!document.querySelector("iframe") && [...document.querySelectorAll("link")].every(({ id, rel, sheet }) => id === "added" || rel !== "stylesheet" || sheet?.cssRules.length);
 	await until(() => page.evaluate(isSettled).catch(() => false)); // a reload ends an evaluation
 	return page.evaluate("[...versions]");
 }
@@ -74,6 +75,8 @@ export async function filesAreKeptUntilAnUpgrade() {
 	assert.deepEqual(await versionsIn(first), ["old"]);
 	assert.equal(modules(), named, "a request has waited for a module");
 
+	// A later visit asks only for the page, even if an extension adds a style sheet that fails.
+	await profile.addInitScript(`addEventListener("DOMContentLoaded", () => document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", id: "added", href: "data:text/css," })));`);
 	balancer.requests = [];
 	assert.deepEqual(await versionsIn(await visit(balancer.url, profile)), ["old"]);
 	assert.deepEqual(balancer.requests, [""]);
@@ -106,9 +109,9 @@ export async function aRollingUpgradeMixesNothing() {
 	page = await visitWith((path) => (path.endsWith("/card.css") && loads() === 1 ? "old" : "new"));
 	assert.deepEqual(await versionsIn(page), ["new"]);
 
-	// Both copies of the loader fail too, until the spare's second try.
-	const spares = () => balancer.requests.filter((path) => path === "board/load.js").length;
-	page = await visitWith((path) => (path === "" || spares() > 1 ? "new" : "unhashed"));
+	// Both copies of the loader fail too, until the spare's frame has refreshed itself.
+	const refreshed = () => balancer.requests.filter((path) => path === "board/load.js?0").length > 1;
+	page = await visitWith((path) => (path === "" || refreshed() ? "new" : "unhashed"));
 	assert.deepEqual(await versionsIn(page), ["new"]);
 }
 
