@@ -17,11 +17,17 @@ func (f *follower) read(ctx context.Context, r *request) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
+	d := f.early
+	f.early = nil
 	p := startPump(ctx, &wg, func(emit emitter) error {
-		if r.live && f.o.Socket {
-			return f.socket(ctx, r, emit)
+		if !r.live || !f.o.Socket {
+			d.close() // a replay may outlast the relay's wait for a hello, and needs the token's connection
+			return f.stream(ctx, r, emit)
 		}
-		return f.stream(ctx, r, emit)
+		if d == nil {
+			d = startDialing(ctx, f.o.Relay)
+		}
+		return f.socket(ctx, d, r, emit)
 	})
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()

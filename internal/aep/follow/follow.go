@@ -26,6 +26,7 @@ type follower struct {
 
 	offers    offers
 	tolerance client.Tolerance
+	early     *dialing // the first attempt's socket, until a request takes it
 
 	cursor string  // where to resume; "" before the first one
 	start  request // that took the cursor from which Options.From goes on live
@@ -124,10 +125,17 @@ func (f *follower) end() error {
 
 // run connects until there is nothing more to do.
 func (f *follower) run(ctx context.Context) error {
+	// The first handshake overlaps the discovery (R4256). Later ones wait for it, which spares a
+	// relay that is coming back the sockets of all its readers.
+	if f.o.Socket && !f.o.Once {
+		f.early = startDialing(ctx, f.o.Relay)
+	}
 	again := false // the last attempt found a restarted relay
 	for tries := 0; ; {
 		awake, stop := f.o.Relay.UntilClockJump(ctx)
 		err := client.OrClockJump(awake, f.attempt(awake))
+		f.early.close()
+		f.early = nil
 		stop()
 		broken := client.SinkFailed(err)
 		switch {

@@ -2,6 +2,7 @@ package follow
 
 import (
 	"compress/gzip"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -55,7 +56,9 @@ func TestCompressedEventCrossesASlowLink(t *testing.T) {
 			defer stop()
 			read := f.stream
 			if socket {
-				read = f.socket
+				read = func(ctx context.Context, r *request, emit emitter) error {
+					return f.socket(ctx, startDialing(ctx, f.o.Relay), r, emit)
+				}
 			}
 			errArrived := errors.New("arrived")
 			err := read(t.Context(), &request{live: true}, func(b *batch) error {

@@ -47,16 +47,15 @@ type frame struct {
 }
 
 // socket reads a WebSocket until it ends, and never returns nil.
-func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
+func (f *follower) socket(ctx context.Context, d *dialing, r *request, emit emitter) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch := client.NewWatchdog(f.o.Silence, cancel)
-	// One read of a compressed message may wait for 32 KiB, so the connection's own bytes count.
-	c, err := f.o.Relay.Observed().DialSocket(client.OnProgress(ctx, func(int) { watch.Extend() }))
+	defer d.close()
+	c, err := d.wait(ctx, watch)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.CloseNow() }() // no closing handshake is needed
 	c.SetReadLimit(int64(f.o.MaxEventBytes))
 	for _, text := range [][]byte{f.hello(), f.subscribe(r)} {
 		if err := say(ctx, c, text); err != nil {

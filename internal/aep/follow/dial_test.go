@@ -1,0 +1,22 @@
+package follow
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+// Covers R4256.
+func TestFirstSocketOpensDuringDiscovery(t *testing.T) {
+	relay := testrelay.SpawnKilled(t)
+	mustPublish(t, relay.Addr, round(1, 0)...)
+	gate := relaytest.StartGate(t, relay.Addr, 2)
+	c := newCollector()
+	r := startFollow(t, Options{Relay: at(t, strings.TrimPrefix(gate.URL, "http://")), Socket: true, All: true}, c)
+	c.awaitEvents(t, 1)
+	if err := r.end(t); err != nil || gate.Requests() != "/.well-known/aep /socket" {
+		t.Errorf("error %v, requests %q", err, gate.Requests())
+	}
+}
