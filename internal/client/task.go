@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 )
 
 // Task is a step that runs while its caller does something else, so that their round trips
@@ -41,6 +42,9 @@ func (t *Task[T]) Stop() {
 	<-t.done
 }
 
+// closeLag is how long the relay gets to notice a closed connection. Another loop may read the next request.
+const closeLag = 200 * time.Millisecond
+
 // releaseKey is the context key of a func().
 type releaseKey struct{}
 
@@ -51,7 +55,8 @@ func WithRelease(ctx context.Context, release func()) context.Context {
 }
 
 // MakeRoom reports whether a step is worth repeating because the steps beside it may have
-// used up the token's max_connections. If so, it first calls the function of [WithRelease].
+// used up the token's max_connections. If so, it first calls the function of [WithRelease],
+// and waits briefly.
 func MakeRoom(ctx context.Context, err error) bool {
 	busy, ok := errors.AsType[*Busy](err)
 	if !ok || busy.Status != http.StatusTooManyRequests {
@@ -60,5 +65,5 @@ func MakeRoom(ctx context.Context, err error) bool {
 	if release, ok := ctx.Value(releaseKey{}).(func()); ok {
 		release()
 	}
-	return true
+	return Pause(ctx, closeLag) == nil
 }

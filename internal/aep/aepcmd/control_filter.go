@@ -42,6 +42,8 @@ func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.R
 	if _, err := aep.ParseFilter([]byte(cmd.String(orderFilter))); err != nil {
 		return orderUsage(cmd, fmt.Errorf(`--%s must be a JSON filter such as '{"sluiceproject":"shop"}': %w`, orderFilter, err))
 	}
+	ctx = withSpare(ctx, relay, &o) // for whichever command is ready first
+	defer o.Spare.Close()
 	listCtx, cancel := withResponseTimeout(ctx, sessionsTimeout)
 	defer cancel()
 	list, err := sessions.FetchMatching(listCtx, relay, cmd.String(orderFilter))

@@ -160,8 +160,7 @@ func tryInvitedTokens(ctx context.Context, relay *client.Relay, login client.Log
 	second := client.Start(ctx, func(ctx context.Context) ([]string, error) { return publish.Rights(ctx, adapter) })
 	defer second.Stop()
 	err := tryInvitedToken(ctx, person)
-	if client.MakeRoom(ctx, err) {
-		_, _ = second.Wait() // it is read below
+	if client.MakeRoom(client.WithRelease(ctx, second.Stop), err) {
 		err = tryInvitedToken(ctx, person)
 	}
 	if err != nil {

@@ -55,6 +55,7 @@ func TestIndependentRequestsOverlap(t *testing.T) {
 		{"sessions", "\nab1 ", 3, "/sessions /sessions?watch /socket"},
 		{"control cancel --session " + id, "^accepted", 2, "/sessions /socket"},
 		{"control cancel --session blog", "^accepted", 5, "/sessions /sessions /sessions?watch /socket /socket"},
+		{`control pause --yes --filter {"session":"cd1"}`, "accepted", 4, "/sessions /sessions /sessions?watch /socket /socket"},
 		{"control respond --option allow --yes --session " + id, "^accepted", 3, "/sessions /sessions?watch /socket /stream"},
 		{"control respond --option allow --attention e1005 --session " + id, "^accepted", 4, "/sessions /socket /stream /stream"},
 	} {

@@ -218,6 +218,9 @@ func (c *collector) searchClaims(ctx context.Context, rosterErr error) error {
 // fetchRows returns the rows of the sessions whose events all match a filter, which may be "".
 func fetchRows(ctx context.Context, r *client.Relay, filter string) ([]Session, error) {
 	rows, err := fetchSnapshot(ctx, r, filter)
+	if client.MakeRoom(ctx, err) {
+		rows, err = fetchSnapshot(ctx, r, filter)
+	}
 	if err != nil {
 		return searchRows(ctx, r, filter)
 	}
