@@ -48,11 +48,19 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 		return q, false
 	}
 	q = listing.Query{Grant: g, Fleets: s.hub.FleetsOf(g), Count: count, Resume: resume}
+	size, _ := http1.QueryValue(x.Head.RawQuery, "bytes")
+	q.Bytes = parseBytes(size)
 	q.Filter, q.Ceiling = hub.Narrow(g, filter, ceiling)
 	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
 		q.Fleets = slices.DeleteFunc(slices.Clone(q.Fleets), func(f *hub.Fleet) bool { return f.Name != name })
 	}
 	return q, true
+}
+
+// parseBytes reads the parameter bytes. It returns 0 for a value that has no effect (R4240).
+func parseBytes(text string) int {
+	n, _ := strconv.Atoi(text) // 0 if it is no number, and the largest int if it is too large
+	return max(n, 0)
 }
 
 // sessions implements GET /sessions. Without since, it lists the sessions that have a

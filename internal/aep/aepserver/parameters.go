@@ -25,9 +25,9 @@ var parametersOf = map[string][]string{
 	"/connections":     {"limit", "page"},
 	"/fleets":          nil,
 	"/cursor":          {"cursor"},
-	"/sessions":        {"filter", "capture", "fleet", "limit", "since", "page", "watch", "check"},
+	"/sessions":        {"filter", "capture", "fleet", "limit", "since", "page", "watch", "check", "bytes"},
 	watchRoute:         append([]string{"watch", "filter", "capture", "delay", "compress", aep.Heartbeat}, aep.RowAttributes[:]...),
-	"/sessions/events": {"session", "last", "filter", "capture", "fleet", "page"},
+	"/sessions/events": {"session", "last", "filter", "capture", "fleet", "page", "bytes"},
 	"/usage":           append([]string{"fleet"}, breakdown.Parameters...),
 }
 
@@ -57,6 +57,8 @@ func ignoredParameters(h *http1.Head) string {
 			faults = appendOnce(faults, name+" is ignored: it must be 0 or 1")
 		case isKnown && name == aep.Heartbeat && value != "" && aep.ParseHeartbeat(value) == 0:
 			faults = appendOnce(faults, name+" is ignored: it must be a number of milliseconds")
+		case isKnown && name == "bytes" && value != "" && parseBytes(value) == 0:
+			faults = appendOnce(faults, name+" is ignored: it must be a whole number above 0")
 		}
 	}
 	if len(unknown) > 0 {

@@ -55,7 +55,7 @@ func TestAnIgnoredParameterLeavesTheResultAlone(t *testing.T) {
 // Covers R2404.
 func TestOtherRoutesLogIgnoredParameters(t *testing.T) {
 	for _, target := range []string{
-		"/sessions?state=waiting&limit=x", "/sessions?watch=true&limit=x", "/sessions/events?limit=5",
+		"/sessions?state=waiting&limit=x", "/sessions?watch=true&limit=x", "/sessions/events?limit=5", "/sessions/events?bytes=1kB",
 		"/usage?project=a&by=x", "/connections?session=a&limit=0", "/cursor?id=a", "/socket?filter=a",
 	} {
 		r := aeptest.NewRig(t, 1<<20)

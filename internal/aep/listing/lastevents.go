@@ -117,7 +117,7 @@ func (k eventKey) compare(o eventKey) int {
 }
 
 // eventPage keeps the highest of the events that it is given, in any order, within
-// the query's count and maxQueryBytes.
+// the query's count and size.
 type eventPage struct {
 	Query
 	upTo history.Cursor // later events are left to the stream
@@ -159,7 +159,7 @@ func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
 	} else {
 		p.events = slices.Insert(p.events, i, e)
 	}
-	for n := len(p.events); n > p.Count || (n > 1 && p.size > maxQueryBytes); n-- {
+	for n := len(p.events); n > p.Count || (n > 1 && p.size > byteLimit(p.Bytes)); n-- {
 		out := p.events[n-1]
 		p.events, p.size = slices.Delete(p.events, n-1, n), p.size-len(out.text)
 		p.more = true

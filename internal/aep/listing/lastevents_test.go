@@ -59,6 +59,46 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 	}
 }
 
+// Covers R4240.
+func TestPagesStopAtTheSizeAskedFor(t *testing.T) {
+	aeptest.WithPaging(t, func(t *testing.T, r aeptest.PagingRig) {
+		for seq, size := range []int{0, 0, 50_000, 4000, 4000, 4000, 0, 50_000} {
+			r.Append(aeptest.Typed(seq, "progress.status", `,"data":{"phase":"`+strings.Repeat("x", size)+`"}`))
+			if seq == 3 {
+				r.Evict()
+			}
+		}
+		var pages [][]int
+		for p := (aeptest.AnswerPage{More: true}); p.More; {
+			p = r.Page("/sessions/events?session=s&bytes=10000&page=" + p.Next)
+			var page []int
+			for _, e := range p.Events {
+				page = append(page, e.Seq)
+			}
+			pages = append(pages, page)
+		}
+		if got, want := fmt.Sprint(pages), "[[7] [4 5 6] [3] [2] [0 1]]"; got != want {
+			t.Errorf("got the pages %s, want %s", got, want)
+		}
+		for _, size := range []string{"", "0", "-1", "1kB", "99999999999999999999"} {
+			if p := r.Page("/sessions/events?session=s&bytes=" + size); len(p.Events) != 8 {
+				t.Errorf("bytes=%s gives %d events, want all", size, len(p.Events))
+			}
+		}
+
+		r.Append(aeptest.StartOf("b", "other"))
+		const list = "/sessions?since=1999-01-01T00:00:00Z"
+		all := r.Page(list).Sessions
+		var p aeptest.AnswerPage
+		for i := range all {
+			p = r.Page(list + "&bytes=1&page=" + p.Next)
+			if !slices.Equal(p.Sessions, all[i:i+1]) || p.More != (i < len(all)-1) {
+				t.Fatalf("page %d of %+v is %+v", i, all, p)
+			}
+		}
+	})
+}
+
 // crowdOutSummary fills the memory for summaries until that of session s is dropped.
 func crowdOutSummary(r aeptest.PagingRig) {
 	table, at := r.Hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.Store.Head())

@@ -83,7 +83,16 @@ type Query struct {
 	Filter  *aep.Filter
 	Ceiling aep.Ceiling
 	Count   int
+	Bytes   int       // at which a page stops, if it is from 1 to maxQueryBytes
 	Resume  PageToken // zero for the first page
+}
+
+// byteLimit returns the size at which a page stops, given the one that was asked for (R4240).
+func byteLimit(asked int) int {
+	if asked < 1 {
+		return maxQueryBytes
+	}
+	return min(asked, maxQueryBytes)
 }
 
 // fleetText returns the JSON member that names f, or "" for the default fleet.
@@ -115,9 +124,10 @@ func (s *Queries) held(buf []*stream.Entry, f *hub.Fleet, name string, filter *a
 	return slices.DeleteFunc(entries, func(e *stream.Entry) bool { return !filter.Match(entry.EventOf(e)) })
 }
 
-// page collects the elements of a JSON array, within a count and maxQueryBytes.
+// page collects the elements of a JSON array, within a count and a size.
 type page struct {
 	limit, size int
+	askedBytes  int // as Query.Bytes
 	items       [][]byte
 	more        bool // an element did not fit
 }
@@ -125,7 +135,7 @@ type page struct {
 // add reports whether item fits. The first one always does.
 func (p *page) add(item []byte) bool {
 	p.size += len(item)
-	tooLarge := len(p.items) > 0 && p.size > maxQueryBytes
+	tooLarge := len(p.items) > 0 && p.size > byteLimit(p.askedBytes)
 	p.more = len(p.items) == p.limit || tooLarge
 	if !p.more {
 		p.items = append(p.items, item)

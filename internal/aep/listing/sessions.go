@@ -176,7 +176,7 @@ func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 		}
 		return list[i].members != nil
 	}
-	p := page{limit: r.Count}
+	p := page{limit: r.Count, askedBytes: r.Bytes}
 	for i := range r.byTurns(list, matches) {
 		if !p.add(list[i].members) {
 			break
@@ -190,7 +190,7 @@ func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 // plainPage takes as many of the chosen sessions as fit with their claims, and puts them
 // back into the list's order.
 func plainPage(q Query, chosen []listed, remote control.RemoteClaims, pause func()) page {
-	p, texts := page{limit: q.Count}, map[int][]byte{}
+	p, texts := page{limit: q.Count, askedBytes: q.Bytes}, map[int][]byte{}
 	for _, l := range chosen {
 		pause()
 		text := l.text(q.Filter, q.Ceiling, remote)

@@ -50,7 +50,7 @@ type storedPlace struct {
 
 func newSincePage(q Query, store batchReader, remote control.RemoteClaims, list []listed) *sincePage {
 	return &sincePage{
-		Query: q, page: page{limit: q.Count}, store: store, remote: remote, list: list,
+		Query: q, page: page{limit: q.Count, askedBytes: q.Bytes}, store: store, remote: remote, list: list,
 		stored: map[storedPlace]*candidate{}, exhausted: map[uint64]bool{},
 	}
 }

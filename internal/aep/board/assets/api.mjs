@@ -9,7 +9,12 @@ import { record, text } from "./wire.mjs";
 
 /** @import {AgentEvent, Place, Row, Totals} from "./wire.mjs" */
 
+/** @typedef {{bytes: number}} Pace How large the next page of a list may be. Each answer sets it (R4241). */
+
 const silence = 10_000;
+const firstPageBytes = 48_000; // 0.8 s at 0.5 Mbit/s
+const pageTime = 2000; // about as long as a page may keep the link busy
+const fastBytes = 250_000; // in pageTime, at 1 Mbit/s
 const tokenFaults = ["unauthorized", "token-expired", "token-revoked"]; // R640
 const signInStatuses = [401, 403, 407, 511];
 
@@ -20,6 +25,12 @@ export let isIntercepted = false;
 export function notePassage() {
 	isIntercepted = false;
 }
+
+/** Starts small, because the link may have changed since the last list. @returns {Pace} */
+export const newPace = () => ({ bytes: firstPageBytes });
+
+/** Reports whether the link has room for what the user has not asked for yet. @param {Pace} pace */
+export const isFast = ({ bytes }) => bytes >= fastBytes;
 
 /** The relay's refusal of the token, or of the page's origin. */
 class Refused extends Error {}
@@ -44,13 +55,15 @@ async function request(path) {
 
 /**
  * Returns the relay's answer, or throws.
- * @param {string} path @param {(answer: Record<string, unknown>) => boolean} isExpected
+ * @param {string} path @param {(answer: Record<string, unknown>) => boolean} isExpected @param {Pace} [pace] limits the answer's size
  */
-async function get(path, isExpected) {
-	const { response, body } = await request(path).catch((error) => {
+async function get(path, isExpected, pace) {
+	const began = performance.now();
+	const { response, body } = await request(pace ? `${path}&bytes=${pace.bytes}` : path).catch((error) => {
 		isIntercepted = false;
 		throw error;
 	});
+	const elapsed = Math.max(performance.now() - began, 1);
 	const answer = parsed(body);
 	const wantsSignIn = signInStatuses.includes(response.status);
 	const byGuard = response.status === 403 && body.includes("AEP_ORIGINS"); // R38
@@ -59,6 +72,7 @@ async function get(path, isExpected) {
 	if (isIntercepted) throw new Error("a proxy answered in the relay’s place");
 	if (refused) throw new Refused(refused);
 	if (!response.ok) throw errorOf(response);
+	if (pace) pace.bytes = Math.max(firstPageBytes, Math.round((body.length * pageTime) / elapsed));
 	return answer;
 }
 
@@ -103,17 +117,17 @@ export async function refusal() {
 
 /**
  * Reads a page of a session's events, oldest first (R59, R841).
- * @param {Place} place @param {Record<string, string>} query
+ * @param {Place} place @param {Record<string, string>} query @param {Pace} [pace]
  */
-export async function sessionEvents({ session, fleet }, query) {
+export async function sessionEvents({ session, fleet }, query, pace) {
 	const path = `sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`;
-	return /** @type {{boot: string, events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events)));
+	return /** @type {{boot: string, events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events), pace));
 }
 
-/** Reads a page of all the sessions that the relay remembers, the latest first (R842). @param {string} page */
-export async function sessionPage(page) {
+/** Reads a page of all the sessions that the relay remembers, the latest first (R842). @param {string} page @param {Pace} pace */
+export async function sessionPage(page, pace) {
 	const path = `sessions?${new URLSearchParams({ since: "3650d", limit: "500", ...(page && { page }) })}`;
-	return /** @type {{sessions: (Row & {last_event?: AgentEvent | null})[], next?: string, incomplete?: boolean}} */ (await get(path, ({ sessions }) => Array.isArray(sessions)));
+	return /** @type {{sessions: (Row & {last_event?: AgentEvent | null})[], next?: string, incomplete?: boolean}} */ (await get(path, ({ sessions }) => Array.isArray(sessions), pace));
 }
 
 /**

@@ -1,7 +1,7 @@
 // The sessions that no longer have a row, by day (R2871). They are read from the
 // relay's history, a page at a time, until enough of them match the search.
 
-import { sessionPage } from "./api.mjs";
+import { newPace, sessionPage } from "./api.mjs";
 import { find, setText } from "./dom.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { waitAfter } from "./retry.mjs";
@@ -10,12 +10,14 @@ import { listed } from "./twins.mjs";
 import { placeKey } from "./wire.mjs";
 import { number } from "./words.mjs";
 
+/** @import {Pace} from "./api.mjs" */
 /** @import {Row} from "./wire.mjs" */
 
 /**
  * @typedef {object} Reading
  * @property {Map<string, Row>} found by placeKey, the latest first
  * @property {string} [next] names the next page: empty for the first, and missing after the last
+ * @property {Pace} pace
  * @property {number} wanted how many sessions to show
  * @property {boolean} [isLoading]
  * @property {boolean} [incomplete]
@@ -37,7 +39,7 @@ let reading;
 async function readOn(into) {
 	into.isLoading = true;
 	try {
-		const { sessions, next, incomplete } = await sessionPage(into.next ?? "");
+		const { sessions, next, incomplete } = await sessionPage(into.next ?? "", into.pace);
 		for (const { last_event: last, ...row } of sessions) {
 			if (!rows.has(placeKey(row))) into.found.set(placeKey(row), { ...row, since: row.since ?? last?.time ?? "", questions: undefined });
 		}
@@ -73,7 +75,7 @@ export function earlierDays(matches, isSearching) {
 	find("#past").hidden = !isShown;
 	find("#past-toggle").hidden = isSearching;
 	setText(find("#past-toggle"), isEarlierOpen ? "Hide earlier sessions" : "Show earlier sessions");
-	reading = isShown ? reading ?? { found: new Map(), next: "", wanted: step, failures: 0, dueAt: 0 } : undefined;
+	reading = isShown ? reading ?? { found: new Map(), next: "", pace: newPace(), wanted: step, failures: 0, dueAt: 0 } : undefined;
 	if (!reading) return days;
 
 	const found = [...listed(reading.found)].filter(([key, row]) => !rows.has(key) && matches(row)).map(([, row]) => row);

@@ -1,13 +1,20 @@
 // Keeps a session's page at its end as it grows, unless the reader has scrolled up.
-// Then it keeps what she reads in its place (R2834).
+// Then it keeps what she reads in its place (R2834), and reads earlier events as she nears the top (R4242).
 
+import { element as newElement } from "./content.mjs";
 import { children, find } from "./dom.mjs";
+import { loadEarlier, past } from "./history.mjs";
 import { paintNow } from "./paint.mjs";
+import { isOnScreen } from "./steady.mjs";
 
 const slack = 80; // pixels; a phone's toolbar takes less as it comes and goes
+const screensAhead = 2;
 
 const end = find("footer");
 const latest = find("#latest");
+const earlier = find("#earlier");
+/** Leads to the session's facts, which earlier events push away from a reader who scrolls towards them. */
+const toFacts = find("#session-bar").appendChild(newElement("button", "plain", ["Details"]));
 let isCalledToEnd = false;
 
 /** @param {Element} element */
@@ -15,8 +22,25 @@ const topOf = (element) => element.getBoundingClientRect().top;
 
 const isAtEnd = () => topOf(end) < innerHeight + slack;
 
-function offerLatest() {
+/** Reports whether the focus is among the session's facts, and on the screen. */
+function isAtFacts() {
+	const focused = document.activeElement;
+	return focused !== null && find("#session > .card").contains(focused) && isOnScreen(focused);
+}
+
+/** Reports whether the keyboard is on a control above the entries, with "Show earlier" in sight. */
+function isTabbingAtTop() {
+	const focused = document.activeElement;
+	if (!focused?.matches(":focus-visible:not([tabindex='-1'])") || !isOnScreen(earlier)) return false;
+	return (focused.compareDocumentPosition(find("#entries")) & Node.DOCUMENT_POSITION_FOLLOWING) !== 0;
+}
+
+function noteScroll() {
 	latest.hidden = isAtEnd();
+	if (earlier.hidden || find("#timeline").hidden || past?.failure) return;
+	// Earlier events would push the focus off the screen.
+	if (isAtFacts() || isTabbingAtTop()) return;
+	if (topOf(earlier) > -screensAhead * innerHeight) loadEarlier();
 }
 
 /** @param {Element[]} elements @param {number} y in the window */
@@ -32,7 +56,7 @@ function anchorAt(y) {
 /** Changes the entries without moving those on the screen. Safari does not see to that itself. @param {() => void} change */
 export function keepingPlace(change) {
 	// Several, because an earlier page may merge the first entry into another.
-	const anchors = [0.3, 0.6, 0.9].flatMap((share) => anchorAt(innerHeight * share) ?? []);
+	const anchors = isAtFacts() ? [] : [0.3, 0.6, 0.9].flatMap((share) => anchorAt(innerHeight * share) ?? []);
 	const tops = anchors.map(topOf);
 	change();
 	const kept = anchors.findIndex((anchor) => anchor.isConnected);
@@ -54,11 +78,16 @@ export function noteEnd() {
 			const card = children(find("#questions")).find((one) => isJump || !known.has(one));
 			if (card && topOf(card) < find("#session-bar").getBoundingClientRect().bottom) card.scrollIntoView();
 		}
-		offerLatest();
+		toFacts.hidden = earlier.hidden;
+		noteScroll();
 	};
 }
 
-addEventListener("scroll", offerLatest, { passive: true });
+addEventListener("scroll", noteScroll, { passive: true });
+toFacts.onclick = () => {
+	find("#session-more summary").focus({ preventScroll: true });
+	scrollTo(0, 0);
+};
 latest.onclick = () => {
 	isCalledToEnd = true;
 	find("#timeline-end").focus({ preventScroll: true });

@@ -1,7 +1,8 @@
 // The events of the session on show. It subscribes first and then reads the
-// latest page, so that nothing falls between the two.
+// latest page, so that nothing falls between the two. Pages are limited in bytes,
+// so that the newest events show soon on a slow link (R4241).
 
-import { sessionEvents } from "./api.mjs";
+import { isFast, newPace, sessionEvents } from "./api.mjs";
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { isPiece } from "./pieces.mjs";
@@ -9,6 +10,7 @@ import { waitAfter } from "./retry.mjs";
 import { hasNamesake } from "./rows.mjs";
 import { eventKey, onlyReports, placeKey } from "./wire.mjs";
 
+/** @import {Pace} from "./api.mjs" */
 /** @import {AgentEvent, Place} from "./wire.mjs" */
 
 /** @typedef {{reason: string, isTemporary: boolean, count: number}} Failure */
@@ -20,7 +22,9 @@ import { eventKey, onlyReports, placeKey } from "./wire.mjs";
  * @property {AgentEvent[]} [sorted] the same, oldest first. It grows at its end; any other change replaces it.
  * @property {number} laterPieces how many of them are pieces that continue a reply
  * @property {string} [next] names the page before the earliest event
+ * @property {Pace} pace
  * @property {boolean} loading
+ * @property {boolean} [isBridging] the latest events are held, and those between unread.after and them are being read
  * @property {boolean} [wantsLatest] the latest page has to be read
  * @property {boolean} [wantsEarlier] the page that next names has to be read
  * @property {{after?: AgentEvent}} [unread] where events may be missing until the latest page is read
@@ -38,7 +42,8 @@ const pageSize = 200;
 const maxEvents = 5000;
 const maxPieces = 20_000;
 const piecesPageSize = 1000;
-const maxPiecesPages = 10;
+const maxFill = 10_000; // events
+const maxBridgePages = 16;
 const maxLost = 20;
 const maxFirstSeq = 1; // a publisher may count from 0 or from 1
 const liveDelay = 150;
@@ -50,7 +55,7 @@ export let past;
 export function follow(place) {
 	if ((place && placeKey(place)) === (past && placeKey(past.place))) return;
 	clearTimeout(past?.timer);
-	past = place && { place, events: new Map(), laterPieces: 0, loading: false, lostAfter: [] };
+	past = place && { place, events: new Map(), laterPieces: 0, pace: newPace(), loading: false, lostAfter: [] };
 	subscribe();
 }
 
@@ -85,7 +90,11 @@ export function loadEarlier() {
 	if (!past || past.loading) return;
 	past.wantsEarlier = true;
 	void readWanted(past);
+	repaint(liveDelay);
 }
+
+/** Reports whether a slow link has left the latest page short. @param {History} h */
+export const isShort = (h) => h.next !== undefined && h.events.size < pageSize;
 
 /** Repeats the read that has failed. */
 export function retry() {
@@ -111,6 +120,7 @@ async function readWanted(h) {
 		if (h.failure.isTemporary && h === past) h.timer = window.setTimeout(retry, wait);
 	}
 	h.loading = false;
+	h.isBridging = false;
 	repaint();
 }
 
@@ -119,7 +129,7 @@ async function readLatest(h) {
 	const { unread } = h;
 	const after = unread?.after;
 	const known = [...inOrder(h)];
-	const { boot, events, next, incomplete } = await sessionEvents(h.place, { last: String(pageSize) });
+	const { boot, events, next, incomplete } = await readBackTo(h, after);
 	const [first] = events;
 	const joinsUp = after && first && h.events.has(eventKey(first)) && byPosition(first, after) <= 0;
 	if (next && !joinsUp) {
@@ -137,7 +147,28 @@ async function readLatest(h) {
 	h.wantsLatest = h.unread !== unread;
 	h.unread = h.wantsLatest ? { after: events.at(-1) ?? after } : undefined;
 	markLoss(h);
-	if (!joinsUp && events.some(isPiece)) await readPastPieces(h, events);
+	if (!joinsUp) await fillPage(h, events);
+}
+
+/**
+ * Returns the latest page. If its size has cut it off above an event, it reads on towards that event,
+ * so that a few large events do not cost the reader all that precedes them (R4243).
+ * @param {History} h @param {AgentEvent | undefined} after
+ */
+async function readBackTo(h, after) {
+	h.pace = newPace();
+	let page = await sessionEvents(h.place, { last: String(pageSize) }, h.pace);
+	for (let pages = 1; pages < maxBridgePages && h === past; pages++) {
+		const { boot, events, next } = page;
+		const isCutOff = after && next && events.length > 0 && events.length < pageSize && byPosition(after, events[0]) < 0;
+		if (!isCutOff) break;
+		h.isBridging = true;
+		add(h, events);
+		const earlier = await sessionEvents(h.place, { last: String(pageSize - events.length), page: next }, h.pace);
+		page = { ...earlier, boot, events: [...earlier.events, ...events] };
+	}
+	h.isBridging = false;
+	return page;
 }
 
 /** @param {AgentEvent[]} events @param {AgentEvent[]} expected */
@@ -183,25 +214,34 @@ function skips(a, b) {
 async function readEarlier(h) {
 	const events = h.next ? await readNext(h, pageSize) : [];
 	h.wantsEarlier = false;
-	if (events.some(isPiece)) await readPastPieces(h, events);
+	await fillPage(h, events);
 }
 
 /** Reads the page that next names. @param {History} h @param {number} size */
 async function readNext(h, size) {
 	h.wantsEarlier = true;
-	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(size), page: h.next ?? "" });
+	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(size), page: h.next ?? "" }, h.pace);
 	Object.assign(h, { next, incomplete, wantsEarlier: false });
 	add(h, events);
 	return events;
 }
 
-/** Reads earlier pages until the events that are not pieces would fill one (R3422). @param {History} h @param {AgentEvent[]} first */
-async function readPastPieces(h, first) {
-	let others = first.filter((event) => !isPiece(event)).length;
-	for (let pages = 0; pages < maxPiecesPages && others < pageSize; pages++) {
-		if (!h.next || h.full || h !== past) return;
-		const events = await readNext(h, piecesPageSize);
-		others += events.filter((event) => !isPiece(event)).length;
+/**
+ * Reads earlier pages until the events that are not pieces would fill one (R3422).
+ * On a slow link, it only goes back to the start of a reply that is being written.
+ * @param {History} h @param {AgentEvent[]} first
+ */
+async function fillPage(h, first) {
+	const countOthers = (/** @type {AgentEvent[]} */ events) => events.filter((event) => !isPiece(event)).length;
+	let others = countOthers(first);
+	let read = first.length;
+	while (others < pageSize && read < first.length + maxFill && h.next && !h.full && h === past) {
+		if (others > 0 && !isFast(h.pace)) return;
+		const hasPieces = read > others;
+		const events = await readNext(h, hasPieces ? piecesPageSize : pageSize - others);
+		if (events.length === 0) return;
+		others += countOthers(events);
+		read += events.length;
 	}
 }
 

@@ -16,8 +16,8 @@ const marks = new Map();
 /** @param {Failure} failure */
 export const failureText = ({ reason, isTemporary }) => `The events could not be read: ${reason}.${isTemporary ? " Trying again…" : ""}`;
 
-/** Returns the event after which a failed read has left a hole. Any other failure is at the top. @param {History} past */
-export const unreadAfter = ({ failure, unread }) => failure && unread?.after;
+/** Returns the event after which a failed or unfinished read has left a hole. Any other failure is at the top. @param {History} past */
+export const unreadAfter = ({ failure, isBridging, unread }) => (failure || isBridging ? unread?.after : undefined);
 
 function newMark() {
 	const button = element("button", "plain", ["Try again"]);
@@ -41,7 +41,8 @@ export function showHoles(past, entries) {
 		marks.set(after, mark);
 		const failure = after === unread ? past.failure : undefined;
 		const [words, button] = mark.querySelectorAll("span, button");
-		setText(words, `Events may be missing here. ${failure ? failureText(failure) : "The relay no longer holds them."}`);
+		const state = after === unread ? "Loading…" : "The relay no longer holds them.";
+		setText(words, `Events may be missing here. ${failure ? failureText(failure) : state}`);
 		button.toggleAttribute("hidden", !failure || failure.isTemporary);
 		const last = entries.findLast(({ event }) => byPosition(event, after) <= 0);
 		placeItem(find("#entries"), mark, last && itemOf(last));

@@ -27,6 +27,9 @@ const maxTries = 3; // a temporary failure does not count
 const retryAfter = 5000;
 const eventsRead = 8; // a subagent's run may have ended after its parent's
 
+/** The size of a lookup's first read, which mostly has what it needs (R4244). */
+export const glanceBytes = 24_000;
+
 /** @type {Map<string, Lookup>} by runKey or pauseKey */
 const lookups = new Map();
 let requests = 0;
@@ -49,8 +52,11 @@ export function failureOf(row, cause = reasonWords(row.last_run?.reason)) {
 export const accountOf = (row) => lookUp(runKey(row), async () => {
 	const outcome = row.last_run?.outcome;
 	const type = [`run.${outcome}`, ...(outcome === "finished" ? replyTypes : [])];
-	const { events } = await sessionEvents(row, { filter: JSON.stringify({ type }), last: String(eventsRead) });
-	return read(row, events);
+	const query = { filter: JSON.stringify({ type }), last: String(eventsRead) };
+	const { events, next } = await sessionEvents(row, { ...query, bytes: String(glanceBytes) });
+	const account = read(row, events);
+	const mayBeFurtherUp = account.lack && next && events.length < eventsRead;
+	return mayBeFurtherUp ? read(row, (await sessionEvents(row, query)).events) : account;
 });
 
 /** @param {Row} row */

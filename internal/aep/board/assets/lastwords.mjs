@@ -4,20 +4,22 @@ import { sessionEvents } from "./api.mjs";
 import { element } from "./content.mjs";
 import { find } from "./dom.mjs";
 import { byPosition } from "./history.mjs";
-import { advance } from "./lastrun.mjs";
+import { advance, glanceBytes } from "./lastrun.mjs";
 import { showReply } from "./reply.mjs";
 import { now } from "./rows.mjs";
 import { unsettle } from "./steady.mjs";
+import { keyOf } from "./wire.mjs";
 import { replyOf, replyTypes } from "./words.mjs";
 
 /** @import {Lookup} from "./lastrun.mjs" */
 /** @import {Question} from "./questions.mjs" */
-/** @import {AgentEvent} from "./wire.mjs" */
+/** @import {AgentEvent, Row} from "./wire.mjs" */
 
 const minPause = 1000;
 const lateWithin = 60_000;
 const eventsRead = 24; // other calls may follow the question
-const typesRead = [...replyTypes, "tool.*", "attention.requested"];
+const spokenTypes = [...replyTypes, "attention.requested"];
+const typesRead = [...spokenTypes, "tool.*"];
 
 /** @type {WeakMap<Question, Lookup>} */
 const lookups = new WeakMap();
@@ -48,11 +50,28 @@ function markUnread(card, isUnread) {
 
 /** @param {Question} question @param {Lookup} lookup */
 async function fetchWords({ row, event: asked }, lookup) {
-	const { events } = await sessionEvents(row, { filter: JSON.stringify({ type: typesRead, run: asked.run }), last: String(eventsRead) });
+	const wordsIn = (/** @type {AgentEvent[]} */ events) => wordsAbout(asked, events.filter((event) => event.source === asked.source));
+	const { events, next } = await sessionEvents(row, { ...latestOf(asked, typesRead, eventsRead), bytes: String(glanceBytes) });
+	let reply = wordsIn(events);
+	if (!reply && next && events.length < eventsRead) reply = wordsIn(await readWithoutOutputs(row, asked));
 	// Claude Code may deliver the words seconds after the question about a call.
 	const waited = Math.abs(now() - Date.parse(asked.time));
 	if (asked.cause && waited < lateWithin) Object.assign(lookup, { tries: 0, dueAt: performance.now() + Math.max(waited, minPause) });
-	return { reply: wordsAbout(asked, events.filter((event) => event.source === asked.source)) };
+	return { reply };
+}
+
+/** Returns the query for the latest events of a question's run. @param {AgentEvent} asked @param {string[]} type @param {number} count */
+const latestOf = ({ run }, type, count) => ({ filter: JSON.stringify({ type, run }), last: String(count) });
+
+/** Reads the latest events of a question's run. Of the calls, which may be large, only the attributes count (R4244). @param {Row} row @param {AgentEvent} asked */
+async function readWithoutOutputs(row, asked) {
+	const { events: outline } = await sessionEvents(row, { ...latestOf(asked, typesRead, eventsRead), capture: "none" });
+	if (!outline.some(isMessage)) return outline;
+	const count = outline.filter(({ type }) => spokenTypes.includes(type)).length;
+	const { events: spoken } = await sessionEvents(row, latestOf(asked, spokenTypes, count));
+	const keyAt = (/** @type {AgentEvent} */ { source, id, epoch = 0, seq }) => keyOf(source, id, `${epoch}:${seq}`);
+	const whole = new Map(spoken.map((event) => [keyAt(event), event]));
+	return outline.map((event) => whole.get(keyAt(event)) ?? event);
 }
 
 /**

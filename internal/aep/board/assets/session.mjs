@@ -5,7 +5,7 @@ import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { foldOn, newFolding } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { keepingPlace } from "./following.mjs";
-import { beginsLate, inOrder, loadEarlier, retry } from "./history.mjs";
+import { beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs";
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
 import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
@@ -96,6 +96,7 @@ function nameFrom(place, events) {
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
 export function fateOf(past, id) {
 	const asked = entries.flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
+	if (!asked && isShort(past) && !past.failure) loadEarlier();
 	if ((past.loading || past.unread) && !asked) return "";
 	if (asked?.tone === "open") return "The linked question is further up, in the conversation.";
 	return `The linked question is no longer open.${asked?.how ? ` ${asked.how}.` : ""}`;
@@ -105,6 +106,7 @@ export function fateOf(past, id) {
 function noteOf(past) {
 	const { full, incomplete, unread, events } = past;
 	if (full) return "For earlier events, run sluice timeline.";
+	if (past.wantsEarlier) return "Loading…";
 	if (beginsLate(past)) return "Earlier events may be missing.";
 	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
 	return unread ? "Loading…" : "The relay holds no events of this session.";

@@ -173,6 +173,9 @@ func TestBoard(t *testing.T) {
 	run("aRollingUpgradeMixesNothing", access) // R4221, R4223
 	run("reloadsBackOff", access)              // R4223
 
+	run("aLongSessionComesInPages", access) // R4241, R4242, R4243
+	run("cardsReadLittle", access)          // R4244
+
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { addScreen, writePictures } from "./picture.mjs";
 import { tell, until } from "./setup.mjs";
-import { awaitText, awaitTitle, button, checkAccessible, describeTabs, newProfile, problems } from "./tab.mjs";
+import { awaitText, awaitTitle, button, checkAccessible, describeTabs, newProfile, problems, scrollBackTo } from "./tab.mjs";
 
 /** @import {Locator} from "./tab.mjs" */
 
@@ -192,9 +192,7 @@ async function replyAndLikeQuestions() {
 async function sessionPages() {
 	await visit("shop");
 	await awaitText(page.locator("#entries"), "Anything else?");
-	const earlier = button(page, "Show earlier");
-	if (await earlier.isVisible()) await earlier.tap();
-	await awaitText(page.locator("#entries"), instruction);
+	await scrollBackTo(page, instruction);
 	assert.doesNotMatch(await page.locator("#entries").innerText(), /Your operator|task-notification/);
 	assert(await button(page, "Stop").isHidden(), "an idle session offers Stop");
 	await leaveSession();

@@ -151,15 +151,15 @@ export async function conversationIsFollowed() {
 	assert(await isAtEnd());
 
 	// Neither later nor earlier events move what she reads, also where the browser does not help.
-	await page.evaluate(() => {
+	const top = await page.evaluate(() => {
 		document.body.style.overflowAnchor = "none";
-		document.querySelector(".part > :nth-child(2)")?.setAttribute("id", "read");
+		const read = document.querySelector(".part > :nth-child(2)");
+		read?.setAttribute("id", "read");
 		scrollTo(0, 0);
+		return read?.getBoundingClientRect().top ?? NaN;
 	});
-	const top = await topOf("#read");
 	await work(10);
 	await lastCall();
-	await button(page, "Show earlier").click();
 	await awaitText(page, "step 1;");
 	assert(Math.abs((await topOf("#read")) - top) <= 1);
 	await button(page, "Latest").click();

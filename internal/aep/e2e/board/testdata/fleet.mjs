@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { connect, permission } from "./agent.mjs";
 import { tell, until } from "./setup.mjs";
-import { awaitConnection, awaitText, button, card, checkAccessible, openBoard, press, row, stopClock, type } from "./tab.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, openBoard, press, row, scrollBackTo, stopClock, type } from "./tab.mjs";
 
 export async function twoHundredAgents() {
 	const agent = await connect();
@@ -85,10 +85,7 @@ export async function timelineGoesBack() {
 
 	const timeline = page.getByRole("region", { name: "Conversation" });
 	const tools = async () => [...(await timeline.innerText()).matchAll(/Tool(\d+)x/g)].map((match) => Number(match[1]));
-	for (let shown; (shown = (await tools()).length) < 251; ) {
-		await press(button(page, "Show earlier"));
-		await until(async () => (await tools()).length > shown);
-	}
+	await scrollBackTo(page, "Session started");
 	assert.deepEqual(await tools(), Array.from({ length: 251 }, (_, n) => n));
 	for (const text of ["explorer", "make clean"]) await awaitText(timeline, text);
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { tell, until } from "./setup.mjs";
-import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, problems } from "./tab.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, problems, scrollBackTo } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -77,7 +77,7 @@ export async function aHoleIsMarkedAndFilled() {
 	for (let n = 0; n < 210; n++) say(`Later ${n}.`);
 	await awaitText(page, "Later 209.");
 	proxy.status = 0;
-	await button(mark, "Try again").click();
+	await button(mark, "Try again").dispatchEvent("click"); // scrolling there would read earlier events
 	await mark.waitFor({ state: "detached" });
 	assert.equal(await page.getByText("All is well.").count(), 0);
 
@@ -90,13 +90,13 @@ export async function aHoleIsMarkedAndFilled() {
 		return long;
 	});
 	Object.assign(proxy, { status: 429, retryAfter: "100" });
-	await button(page, "Show earlier").click();
+	await page.evaluate(() => scrollTo(0, 0));
 	await awaitText(page.locator("#timeline-note"), "status 429. Trying again…");
 	await until(() => delays.evaluate((all) => all.length >= 3));
 	assert(await delays.evaluate((all) => new Set(all).size === all.length), "the waits are not random");
 	proxy.status = 0;
-	await awaitText(page, "Missed.");
-	assert.equal(await page.locator("#timeline-note").textContent(), "");
+	await scrollBackTo(page, "Missed.");
+	await until(async () => (await page.locator("#timeline-note").textContent()) === "");
 	excuseRefusals();
 }
 

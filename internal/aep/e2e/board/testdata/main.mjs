@@ -12,6 +12,7 @@ import * as inbox from "./inbox.mjs";
 import * as lastwords from "./lastwords.mjs";
 import * as mine from "./mine.mjs";
 import * as notify from "./notify.mjs";
+import * as paging from "./paging.mjs";
 import * as pieces from "./pieces.mjs";
 import * as reported from "./reported.mjs";
 import * as runs from "./runs.mjs";
@@ -23,7 +24,7 @@ import * as upgrade from "./upgrade.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage };
+const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, openBoard } from "./tab.mjs";
+import { awaitText, openBoard, scrollBackTo } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -27,7 +27,7 @@ export async function aStreamedReplyIsOneEntry() {
 	/** @param {string} state */
 	const check = async (state) => {
 		await awaitReply(page, text, state);
-		await awaitText(page, "Session started");
+		await scrollBackTo(page, "Session started");
 		assert.deepEqual(await page.locator("#entries .what").allInnerTexts(), ["Session started", "Run started", "Prompt", "Agent"]);
 	};
 	/** Waits for the page after each batch, because a relay may drop the pieces of a slow reader. @param {number} batches */

@@ -93,6 +93,13 @@ export const button = (scope, name) => scope.getByRole("button", { name, exact: 
 /** @type {(scope: Page | Locator, text: string | RegExp) => Promise<void>} */
 export const awaitText = (scope, text) => scope.getByText(text).filter({ visible: true }).first().waitFor();
 
+/** Scrolls up a session's page until it has a text. @type {(page: Page, text: string) => Promise<void>} */
+export const scrollBackTo = (page, text) => until(() => page.evaluate((wanted) => {
+	const isThere = document.querySelector("#entries")?.textContent?.includes(wanted);
+	if (!isThere) scrollTo(0, 0);
+	return isThere;
+}, text));
+
 /** @type {(page: Page, count: number) => Promise<void>} */
 export const awaitTitle = (page, count) => until(async () => Number(/\d+/.exec(await page.title()) ?? 0) === count);
 
