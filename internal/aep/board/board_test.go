@@ -73,4 +73,3 @@ func TestTheBoardsOwnOriginPassesTheGuard(t *testing.T) {
 	f(map[string]string{"AEP_ORIGINS": "https://relay.example"}, "https://relay.example", "127.0.0.1:8787", 101)
 	f(nil, "https://relay.example", "relay.example", 403)
 }
-
