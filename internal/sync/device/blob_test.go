@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -139,7 +140,7 @@ func TestAttachUnsized(t *testing.T) {
 	f(chunk+1, ErrBlobSize)
 }
 
-// Neither attaching nor fetching needs more memory than a few chunks. Covers D52.
+// Neither attaching nor fetching needs more memory than a pool of chunks. Covers D52.
 func TestBlobMemory(t *testing.T) {
 	h := newHouse(t)
 	key := newKey(t)
@@ -166,7 +167,7 @@ func TestBlobMemory(t *testing.T) {
 	if err := b.FetchFile(t.Context(), m.BlobID, filepath.Join(t.TempDir(), "out"), watch); err != nil {
 		t.Fatal(err)
 	}
-	if grown := most.Load() - before; grown > size/4 {
+	if grown := most.Load() - before; grown > 14<<20 { // a full pool, and its copies in the relay and the door
 		t.Errorf("%d MiB of heap for %d MiB", grown>>20, size>>20)
 	} else {
 		t.Logf("%d KiB of heap", grown>>10)
@@ -198,8 +199,10 @@ func TestFetchResumes(t *testing.T) {
 	data := bytesOf(4, 20*chunk-7)
 	m := attach(t, a, data)
 	syncAll(t, a, b)
-	cut := cutAt(8, func(r *http.Request) bool {
+	cut := cutAt(t, 8, func(r *http.Request) bool {
 		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/v1/blobs/")
+	}, func() int {
+		return len(slices.DeleteFunc(slices.Clone(m.Chunks), func(c synccrypt.Chunk) bool { return !b.chunks().holds(c) }))
 	})
 	h.set(nil, func(r *http.Response) error {
 		if cut(r.Request) {

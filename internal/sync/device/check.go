@@ -57,8 +57,10 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 			return s, err
 		}
 	}
+	l.unpulled.Store(0)
 	if rel.Cursor == "" || l.forgot {
 		l.expected = a.Events
+		l.unpulled.Store(a.Events)
 	}
 	return s, l.keep(a, rel, r)
 }

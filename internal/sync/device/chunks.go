@@ -77,7 +77,7 @@ func (c chunkStore) holdsAll(m *synccrypt.Manifest) bool {
 	return true
 }
 
-// get reads and verifies a chunk, reusing buf if the largest chunk fits. The
+// get reads and verifies a chunk, reusing buf if it fits. The
 // error is errNoChunk, errChunkDamaged or the file system's.
 func (c chunkStore) get(buf []byte, hash string) ([]byte, error) {
 	if !validHash(hash) {
@@ -91,10 +91,13 @@ func (c chunkStore) get(buf []byte, hash string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // only read from
-	if cap(buf) < maxSealedBytes+1 {
-		buf = make([]byte, maxSealedBytes+1)
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
 	}
-	n, err := io.ReadFull(f, buf[:maxSealedBytes+1])
+	size := int(min(info.Size(), maxSealedBytes)) + 1
+	buf = slices.Grow(buf[:0], size)
+	n, err := io.ReadFull(f, buf[:size])
 	switch {
 	case err == nil:
 		return nil, errChunkDamaged // longer than any chunk

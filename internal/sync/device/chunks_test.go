@@ -105,22 +105,22 @@ func TestSweep(t *testing.T) {
 func TestInParallel(t *testing.T) {
 	var running, most, calls atomic.Int64
 	met := make(chan struct{})
-	err := inParallel(t.Context(), 100, func(_ context.Context, i int, _ *[]byte) error {
+	err := inParallel(t.Context(), 100, func(_ context.Context, i int) error {
 		n := running.Add(1)
 		for was := most.Load(); n > was && !most.CompareAndSwap(was, n); was = most.Load() {
 		}
-		if calls.Add(1) == chunkWorkers {
+		if calls.Add(1) == poolPlaces {
 			close(met)
 		}
 		<-met // so that all of them are there at once
 		running.Add(-1)
 		return nil
 	})
-	if err != nil || calls.Load() != 100 || most.Load() != chunkWorkers {
+	if err != nil || calls.Load() != 100 || most.Load() != poolPlaces {
 		t.Errorf("%d calls, %d at once, %v", calls.Load(), most.Load(), err)
 	}
 	calls.Store(0)
-	err = inParallel(t.Context(), 100, func(ctx context.Context, i int, _ *[]byte) error {
+	err = inParallel(t.Context(), 100, func(ctx context.Context, i int) error {
 		calls.Add(1)
 		if i == 2 {
 			return errCut
@@ -128,12 +128,12 @@ func TestInParallel(t *testing.T) {
 		<-ctx.Done() // the error ends the others
 		return ctx.Err()
 	})
-	if !errors.Is(err, errCut) || calls.Load() > 2*chunkWorkers {
+	if !errors.Is(err, errCut) || calls.Load() > 2*poolPlaces {
 		t.Errorf("%d calls, %v", calls.Load(), err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := inParallel(ctx, 3, func(context.Context, int, *[]byte) error { return nil }); !errors.Is(err, context.Canceled) {
+	if err := inParallel(ctx, 3, func(context.Context, int) error { return nil }); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
 	if err := inParallel(t.Context(), 0, nil); err != nil {

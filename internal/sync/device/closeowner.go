@@ -204,7 +204,7 @@ func (d *Device) closeEverywhere(ctx context.Context, id *synccrypt.Identity, ol
 	for i, relay := range relays {
 		results[i] = Closing{relay.Name(), devicestore.PhraseWorks}
 	}
-	err = inParallel(ctx, len(relays), func(ctx context.Context, i int, _ *[]byte) error {
+	err = inParallel(ctx, len(relays), func(ctx context.Context, i int) error {
 		state, err := d.closeAt(ctx, relays[i].URL, id)
 		switch {
 		case err != nil:

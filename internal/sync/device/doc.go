@@ -24,6 +24,10 @@
 // before use, and an event counts as delivered only when a pull returns it. A
 // request ends when it makes no progress, and later ones shrink (D42).
 //
+// On a far line, requests overlap: the chunks of all files share a pool (pool.go),
+// and several pushes (flight.go) and pages (pager.go) are in transit. How many
+// follows the time that they take (window.go) and the relay's limits (crowd.go).
+//
 // A blob is a manifest, stored as a row of the table "blob", and sealed chunks
 // named by their hashes (D50, D51). Every device that holds chunks uploads them.
 // A relay without room for chunks still gets the rows, but Sync fails (D47).
@@ -36,8 +40,9 @@
 //
 // Thread rule: any goroutine may use a Device. Sync runs one goroutine per relay,
 // up to eight at once; Follow runs up to four per relay and three more. A large
-// page is decrypted on all cores, and four goroutines transfer chunks. All have
-// ended when the call returns.
+// page is decrypted on all cores. Each chunk in a pool, each push in transit and
+// each early page has a goroutine, as has the pull during a push. All have ended
+// when the call returns.
 //
 // Invariants:
 //
@@ -53,7 +58,8 @@
 //   - DEVICE-5: a relay is re-seeded only after it has lost the owner: at most
 //     once per Sync, and in Follow only after a pause.
 //   - DEVICE-6: a page is at most maxPageBytes and any other response at most
-//     maxAnswerBytes. A drain holds two pages at a time.
+//     maxAnswerBytes. A drain holds two pages at a time, and up to maxBatches
+//     early ones of maxEarlyBytes.
 //   - DEVICE-7: errors, logs and status contain no secret.
 //   - DEVICE-8: the credential matches the database's owner, or the next Open
 //     makes it match. Credentials change only under the directory's lock.

@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -113,25 +114,29 @@ func (d *Device) fetchMissing(ctx context.Context, progress func(Progress)) erro
 	const told = 5
 	var failed []error
 	missed := 0
-	err := d.eachManifest(func(_ devicestore.Row, m *synccrypt.Manifest) error {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if d.chunks().holdsAll(m) {
+	note := func(err error) error {
+		if err == nil || ctx.Err() != nil {
 			return nil
 		}
+		missed++
+		if missed <= told {
+			failed = append(failed, err)
+		}
+		return nil
+	}
+	progress = oneAtATime(progress)
+	p := newPool(ctx)
+	err := d.eachManifest(func(_ devicestore.Row, m *synccrypt.Manifest) error {
+		if ctx.Err() != nil || d.chunks().holdsAll(m) {
+			return ctx.Err()
+		}
 		f, err := d.fetcherOf(m)
-		if err == nil {
-			err = f.download(ctx, progress)
-		}
 		if err != nil {
-			missed++
-			if missed <= told {
-				failed = append(failed, err)
-			}
+			return p.add(0, 0, nil, func(error) error { return note(err) })
 		}
-		return ctx.Err()
+		return f.addTo(p, progress, note)
 	})
+	err = cmp.Or(err, p.close())
 	if missed > told {
 		failed = append(failed, fmt.Errorf("and %d more attachments", missed-told))
 	}
@@ -194,26 +199,43 @@ func (d *Device) fetcherOf(m *synccrypt.Manifest) (*fetcher, error) {
 
 // download fetches the chunks that are not stored locally.
 func (f *fetcher) download(ctx context.Context, progress func(Progress)) error {
-	chunks := f.d.chunks()
+	p := newPool(ctx)
+	_ = f.addTo(p, progress, func(err error) error { return err }) // close returns it
+	return p.close()
+}
+
+// addTo adds the download to a pool, as pool.add does.
+func (f *fetcher) addTo(p *pool, progress func(Progress), done func(error) error) error {
 	tell := progressCounter(progress, "fetch", f.m.ByteSize)
-	var done, came atomic.Int64
+	var here atomic.Int64
+	var came atomic.Bool
 	telling := make(chan struct{}, 1) // one at a time
-	err := inParallel(ctx, len(f.m.Chunks), func(ctx context.Context, i int, buf *[]byte) error {
-		if !chunks.holds(f.m.Chunks[i]) {
-			if _, err := f.get(ctx, i, nil); err != nil {
+	places := 1
+	if f.m.ByteSize > synccrypt.ChunkBytes/2 && f.m.ChunkSize > synccrypt.ChunkBytes/2 {
+		places = 2 // it is in memory twice while it is verified
+	}
+	return p.add(len(f.m.Chunks), places, func(ctx context.Context, i int) error {
+		if !f.d.chunks().holds(f.m.Chunks[i]) {
+			if _, err := f.get(ctx, i); err != nil {
 				return err
 			}
-			came.Add(1)
+			came.Store(true)
 		}
 		telling <- struct{}{}
-		tell(done.Add(f.m.Chunks[i].PlaintextSize))
+		tell(here.Add(f.m.Chunks[i].PlaintextSize))
 		<-telling
 		return nil
+	}, func(err error) error {
+		if came.Load() {
+			err = f.keep(err)
+		}
+		return done(err)
 	})
-	if came.Load() == 0 {
-		return err
-	}
-	if err := errors.Join(err, chunks.flush()); err != nil {
+}
+
+// keep makes the downloaded chunks durable. err is the result of the download.
+func (f *fetcher) keep(err error) error {
+	if err := errors.Join(err, f.d.chunks().flush()); err != nil {
 		return err
 	}
 	if len(f.sources) > 1 && f.m.OwnerID == f.d.OwnerID() {
@@ -224,19 +246,18 @@ func (f *fetcher) download(ctx context.Context, progress func(Progress)) error {
 }
 
 // get downloads a chunk from the first relay with a valid copy, stores it, and
-// returns its plaintext in plain's buffer.
-func (f *fetcher) get(ctx context.Context, i int, plain []byte) ([]byte, error) {
+// returns it sealed.
+func (f *fetcher) get(ctx context.Context, i int) ([]byte, error) {
 	chunk := f.m.Chunks[i]
 	var failed []error
 	for _, s := range f.sources {
 		if s.gone.Load() {
 			continue
 		}
-		sealed, err := s.r.getBlob(ctx, chunk.Hash)
+		sealed, err := s.r.getBlob(ctx, chunk.Hash, chunk.Size)
 		if err == nil {
-			var opened []byte
-			if opened, err = f.open(plain, sealed, i); err == nil {
-				return opened, f.d.chunks().put(chunk.Hash, sealed)
+			if _, err = f.open(nil, sealed, i); err == nil {
+				return sealed, f.d.chunks().put(chunk.Hash, sealed)
 			}
 		}
 		if ctx.Err() != nil {
@@ -303,12 +324,13 @@ func (f *fetcher) stream(ctx context.Context, w io.Writer) error {
 			return err
 		}
 		var err error
-		if sealed, err = f.d.chunks().get(sealed, chunk.Hash); err == nil {
-			if plain, err = f.open(plain, sealed, i); err != nil {
-				return &ChunkError{Blob: f.m.BlobID, Index: i, Hash: chunk.Hash, Err: err}
+		if sealed, err = f.d.chunks().get(sealed, chunk.Hash); err != nil {
+			if sealed, err = f.get(ctx, i); err != nil {
+				return err
 			}
-		} else if plain, err = f.get(ctx, i, plain); err != nil {
-			return err
+		}
+		if plain, err = f.open(plain, sealed, i); err != nil {
+			return &ChunkError{Blob: f.m.BlobID, Index: i, Hash: chunk.Hash, Err: err}
 		}
 		whole.Write(plain)
 		if _, err := w.Write(plain); err != nil {

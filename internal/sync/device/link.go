@@ -2,6 +2,7 @@ package device
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
@@ -20,6 +21,12 @@ type link struct {
 	// sealed is called after sealing intents that other links may have to push;
 	// never nil.
 	sealed func()
+	// pushedPart is called when a batch is acknowledged and more are owed; never nil.
+	pushedPart func()
+
+	// unpulled estimates the events that a pull has still to return, so that no page
+	// is requested early from beyond the last. The links of pushAndPull share it.
+	unpulled *atomic.Int64
 
 	report   RelayReport
 	expected int64 // events in a full pull, according to the relay; 0 if unknown
@@ -51,7 +58,7 @@ func (d *Device) newLink(rel devicestore.Relay, explicit bool, progress func(Pro
 	}
 	return &link{
 		d: d, relay: rel.ID, url: rel.Name(), explicit: explicit, progress: progress, sealed: func() {},
-		report: RelayReport{Relay: rel.Name()},
+		pushedPart: func() {}, unpulled: new(atomic.Int64), report: RelayReport{Relay: rel.Name()},
 	}
 }
 
@@ -87,7 +94,8 @@ func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	if paused && !atOnce {
 		return nil
 	}
-	l.unsentFiles, err = delivery{l.d, r, rel}.all(ctx, l.progress)
+	v := &delivery{d: l.d, r: r, relay: rel, progress: l.progress}
+	l.unsentFiles, err = v.all(ctx)
 	if err != nil {
 		return err
 	}

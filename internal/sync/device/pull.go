@@ -86,8 +86,10 @@ func (l *link) openPage(r *remote, after string, p page) fetched {
 // one. It stops at an empty page, an error, or the end of ctx.
 func (l *link) fetch(ctx context.Context, r *remote, after string, out chan<- fetched) {
 	defer close(out)
+	pages := pager{r: r, limit: l.d.o.PullEvents, unpulled: l.unpulled}
+	defer pages.drop()
 	for {
-		p, err := r.pull(ctx, after, l.d.o.PullEvents)
+		p, err := pages.pull(ctx, after)
 		f := fetched{after: after, err: err}
 		if err == nil {
 			f = l.openPage(r, after, p)

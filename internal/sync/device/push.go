@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -8,7 +9,8 @@ import (
 )
 
 const (
-	// maxPushBytes bounds a push. A larger envelope is sent alone.
+	// maxPushBytes bounds a push, and all that are in transit together. A larger
+	// envelope is sent alone.
 	maxPushBytes = 4 << 20
 	// sealRun is how many intents are sealed in a transaction.
 	sealRun = 1000
@@ -22,22 +24,28 @@ const (
 // sealAll turns pending intents into envelopes (D30), and returns how many. It
 // needs no relay.
 func (d *Device) sealAll() (sealed int, err error) {
+	for {
+		n, err := d.sealSome()
+		sealed += n
+		if err != nil || n < sealRun {
+			return sealed, err
+		}
+	}
+}
+
+// sealSome is sealAll for the oldest sealRun intents.
+func (d *Device) sealSome() (sealed int, err error) {
 	id, err := d.identity()
 	if err != nil {
 		return 0, local(err)
 	}
-	for {
-		n, err := d.store.Seal(id.OwnerID, sealRun, func(row devicestore.Row) ([]byte, error) {
-			return d.seal(id, row)
-		})
-		sealed += n
-		if errors.Is(err, devicestore.ErrOwnerChanged) {
-			return sealed, nil // another process has just re-keyed: batch seals what it sends
-		}
-		if err != nil || n < sealRun {
-			return sealed, local(err)
-		}
+	sealed, err = d.store.Seal(id.OwnerID, sealRun, func(row devicestore.Row) ([]byte, error) {
+		return d.seal(id, row)
+	})
+	if errors.Is(err, devicestore.ErrOwnerChanged) {
+		return sealed, nil // another process has just re-keyed: batch seals what it sends
 	}
+	return sealed, local(err)
 }
 
 // push sends everything that the relay is owed (D31). Deletions go first and
@@ -70,56 +78,64 @@ func (l *link) push(ctx context.Context) error {
 // pushPass sends or skips each event that s selects.
 func (l *link) pushPass(ctx context.Context, s *pushing) error {
 	for {
-		if sealed, err := l.d.sealAll(); err != nil {
-			return err
-		} else if sealed > 0 {
-			l.sealed()
+		moved, err := l.pushNext(ctx, s)
+		switch {
+		case err != nil, moved:
+		case len(s.flights) == 0:
+			return nil
+		default:
+			err = l.land(s)
 		}
-		rel, r, err := l.open()
 		if err != nil {
-			return err
-		}
-		count, bytes := s.window(r)
-		owed, err := l.d.store.Owed(l.relay, s.Selection, count, bytes)
-		if err != nil || len(owed) == 0 {
-			return local(err)
-		}
-		if ok, err := l.release(ctx, r, owed); err != nil {
-			return err
-		} else if !ok {
-			continue
-		}
-		if err := l.pushBatch(ctx, rel, r, owed, s); err != nil {
-			return err
+			_, storeErr := l.landRest(s)
+			return cmp.Or(storeErr, err)
 		}
 	}
 }
 
-// pushBatch sends the first events of owed, and prepares s for the next batch.
-func (l *link) pushBatch(ctx context.Context, rel devicestore.Relay, r *remote, owed []devicestore.Pending, s *pushing) error {
-	events, envelopes, err := l.batch(r, owed, s)
+// pushNext starts the next batch. moved is false if there is none, or if it must
+// wait for a push in transit.
+func (l *link) pushNext(ctx context.Context, s *pushing) (moved bool, err error) {
+	seal := l.d.sealAll
+	if l.explicit {
+		seal = l.d.sealSome // the rest while this batch is in transit
+	}
+	if sealed, err := seal(); err != nil {
+		return false, err
+	} else if sealed > 0 {
+		l.sealed()
+	}
+	rel, r, err := l.open()
 	if err != nil {
-		return local(err)
+		return false, err
 	}
-	if len(events) == 0 { // all were skipped
-		s.passed(owed[len(owed)-1].ID)
-		return nil
+	from := s.Selection
+	if len(s.flights) > 0 {
+		last := s.last
+		if !s.hasRoom(r, totalBytes(last.envelopes)) { // the next is probably as large
+			return false, nil
+		}
+		from.After = last.events[len(last.events)-1].ID
 	}
-	if err := r.push(ctx, envelopes); err != nil {
-		return l.narrow(err, s, events, envelopes)
+	count, bytes := s.window(r)
+	owed, err := l.d.store.Owed(l.relay, from, count, bytes)
+	if err != nil || len(owed) == 0 {
+		return false, local(err)
 	}
-	ids := make([]string, len(events))
-	for i := range events {
-		ids[i] = events[i].ID
+	if ok, err := l.release(ctx, r, owed); err != nil || !ok {
+		return true, err
 	}
-	if err := l.d.store.Acknowledge(l.relay, rel.Generation, ids); err != nil {
-		return local(err)
+	events, envelopes, err := l.batch(r, owed, s)
+	switch {
+	case err != nil:
+		return false, local(err)
+	case len(events) > 0:
+		return s.start(ctx, &flight{rel: rel, r: r, events: events, envelopes: envelopes}), nil
+	case len(s.flights) > 0:
+		return false, nil
 	}
-	s.passed(ids[len(ids)-1])
-	s.count = min(2*s.count, s.limit)
-	l.report.Pushed += int64(len(ids))
-	l.tell("push", l.report.Pushed, l.report.Pushed+rel.Owed-int64(len(ids)))
-	return nil
+	s.passed(owed[len(owed)-1].ID) // all were skipped
+	return true, nil
 }
 
 // compact deletes the streams of purged rows at the relay (D36).

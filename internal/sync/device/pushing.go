@@ -19,6 +19,12 @@ type pushing struct {
 	count, bytes          int // of the next batch
 	limit                 int // of events in any batch
 
+	flights []*flight    // the pushes in transit
+	last    *flight      // the last that was started
+	landed  chan *flight // gets each when it ends
+	depth   int          // how many of them the line has room for
+	failed  bool         // one of them failed
+
 	skipped int    // events that were refused
 	refused unsent // why the first of them were
 	ceiling int    // events of this size or more are skipped untried; 0 for none
@@ -26,7 +32,7 @@ type pushing struct {
 
 // newPushing applies the relay's learned limits.
 func (l *link) newPushing(from devicestore.Selection) *pushing {
-	s := &pushing{Selection: from, count: l.d.o.PushEvents, bytes: maxPushBytes}
+	s := &pushing{Selection: from, count: l.d.o.PushEvents, bytes: maxPushBytes, landed: make(chan *flight, maxBatches)}
 	if l.d.o.Now().Before(l.learned.until) {
 		s.count, s.bytes = min(s.count, l.learned.count), min(s.bytes, l.learned.bytes)
 	}
@@ -80,7 +86,7 @@ func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (events 
 			e, err = l.d.seal(r.id, p.Row())
 			if errors.Is(err, synccrypt.ErrTooLarge) {
 				// Another program wrote a row that is too large for us to seal.
-				if len(events) > 0 {
+				if len(events) > 0 || len(s.flights) > 0 {
 					break // it is skipped once it comes first
 				}
 				s.skip(owed[i:i+1], local(err))
@@ -113,10 +119,7 @@ func (l *link) narrow(cause error, s *pushing, events []devicestore.Pending, env
 	if !ok {
 		return cause
 	}
-	size := 0
-	for _, e := range envelopes {
-		size += len(e)
-	}
+	size := totalBytes(envelopes)
 	switch {
 	case r.Code == "too_many_events" && several:
 		s.count = len(events) / 2

@@ -24,7 +24,8 @@ type Refusal struct {
 	// Target is where a redirect leads, printable and without secrets; otherwise "".
 	Target string
 
-	owner string // the owner of the request
+	owner  string // the owner of the request
+	closed bool   // the response ended its connection
 }
 
 func (r *Refusal) Error() string {

@@ -44,6 +44,8 @@ type peer struct {
 	cautious              atomic.Int64 // how many of cautiousRequests are left, if above 0
 	pullEvents, pushBytes batchSize
 	uplink                uplink
+	uploads, downloads    window
+	crowd                 crowd
 }
 
 // remote is an HTTP client for one relay and one owner. Immutable. Its errors
@@ -66,11 +68,14 @@ func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error)
 			return nil, err
 		}
 		relay.Trust(d.o.Roots)
+		relay.HTTP.Transport.(*http.Transport).MaxIdleConnsPerHost = maxTransfers + keptConnections
 		p = &peer{relay: relay, chunkTurn: make(chan struct{}, 1), http: &http.Client{
 			Transport: relay.HTTP.Transport,
 			// The token must not follow a redirect to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}}
+		p.uploads.firstBytes = firstUploadWindow
+		p.downloads.firstBytes = firstDownloadWindow
 		if d.o.Transport != nil {
 			p.http.Transport = d.o.Transport
 		}
@@ -110,6 +115,7 @@ func readBounded(resp *http.Response, limit int) ([]byte, error) {
 func (r *remote) refusal(resp *http.Response, path string) *Refusal {
 	f := &Refusal{
 		Status: resp.StatusCode, RetryAfter: client.RetryAfter(resp.Header.Get("Retry-After"), r.now()), owner: r.id.OwnerID,
+		closed: resp.Close,
 	}
 	if to, err := resp.Location(); err == nil && resp.StatusCode/100 == 3 {
 		// Without the route and the query, it is an address to add (D48).
@@ -231,7 +237,7 @@ func (p *peer) pushLimit(n int) int { return min(p.pushBytes.limit(n), p.uplink.
 
 // sendPush sends the body of a push of count events, and adjusts pushBytes.
 func (r *remote) sendPush(ctx context.Context, body []byte, count int) ([]byte, error) {
-	q := request{"POST", "/v1/events", nil, body, shortTime + uploadTime(len(body)), maxAnswerBytes}
+	q := request{method: "POST", path: "/v1/events", body: body, timeout: shortTime + uploadTime(len(body)), maxBytes: maxAnswerBytes}
 	if count > 1 {
 		q.timeout = min(q.timeout, longTime) // a smaller push is better than a longer wait
 	}
@@ -257,7 +263,8 @@ func attemptsFor(count int) int {
 func (r *remote) pull(ctx context.Context, after string, limit int) (page, error) {
 	for ; ; limit /= 2 {
 		limit = r.pullEvents.limit(limit)
-		p, _, err := r.page(ctx, shortTime, "/v1/events", after, limit, r.owner())
+		q := request{path: "/v1/events", query: r.owner(), timeout: shortTime, maxBytes: maxPageBytes}
+		p, _, err := r.page(ctx, q, after, limit)
 		if limit <= 1 || !interrupted(err) {
 			return p, err
 		}
@@ -269,16 +276,18 @@ func (r *remote) pull(ctx context.Context, after string, limit int) (page, error
 func (r *remote) wait(ctx context.Context, after string, limit int, timeout time.Duration) (p page, came bool, err error) {
 	query := r.owner()
 	query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
-	return r.page(ctx, timeout+waitSlack, "/v1/events/wait", after, limit, query)
+	q := request{path: "/v1/events/wait", query: query, timeout: timeout + waitSlack, maxBytes: maxPageBytes}
+	return r.page(ctx, q, after, limit)
 }
 
-// page asks for one page, and adjusts pullEvents.
-func (r *remote) page(ctx context.Context, timeout time.Duration, path, after string, limit int, query url.Values) (page, bool, error) {
-	query.Set("limit", strconv.Itoa(limit))
+// page completes q to ask for one page, and adjusts pullEvents.
+func (r *remote) page(ctx context.Context, q request, after string, limit int) (page, bool, error) {
+	q.method = http.MethodGet
+	q.query.Set("limit", strconv.Itoa(limit))
 	if after != "" {
-		query.Set("after", after)
+		q.query.Set("after", after)
 	}
-	body, err := r.send(ctx, request{"GET", path, query, nil, timeout, maxPageBytes}, attemptsFor(limit))
+	body, err := r.send(ctx, q, attemptsFor(limit))
 	var p page
 	if err == nil && body != nil {
 		if p, err = splitPage(body); err != nil && eventsIn(body) > 1 {

@@ -13,10 +13,25 @@ const reasonBadChunk = "bad_chunk"
 
 func blobPath(hash string) string { return "/v1/blobs/" + hash }
 
+// callChunk is call for a request that moves size bytes of a chunk, and waits for
+// room in its direction's window. A HEAD counts as an upload, so that it waits
+// behind none on the line.
+func (r *remote) callChunk(ctx context.Context, method, hash string, body []byte, size int) ([]byte, error) {
+	q := request{
+		method: method, path: blobPath(hash), query: r.owner(), body: body,
+		timeout: shortTime + uploadTime(len(body)), maxBytes: maxAnswerBytes, window: &r.uploads, size: size,
+	}
+	if method == http.MethodGet {
+		q.window = &r.downloads
+		q.maxBytes = maxSealedBytes
+	}
+	return r.send(ctx, q, maxAttempts)
+}
+
 // headBlob reports whether the relay has a chunk (S45). An unknown owner has
 // none.
 func (r *remote) headBlob(ctx context.Context, hash string) (bool, error) {
-	answer, err := r.call(ctx, shortTime, http.MethodHead, blobPath(hash), r.owner(), nil, maxAnswerBytes)
+	answer, err := r.callChunk(ctx, http.MethodHead, hash, nil, 0)
 	if _, absent := refused(err, http.StatusNotFound); absent {
 		return false, nil
 	}
@@ -25,17 +40,17 @@ func (r *remote) headBlob(ctx context.Context, hash string) (bool, error) {
 
 // putBlob stores a chunk at the relay. The bytes are borrowed until return.
 func (r *remote) putBlob(ctx context.Context, hash string, sealed []byte) error {
-	answer, err := r.call(ctx, shortTime, http.MethodPut, blobPath(hash), r.owner(), sealed, maxAnswerBytes)
+	answer, err := r.callChunk(ctx, http.MethodPut, hash, sealed, len(sealed))
 	if err == nil && answer == nil {
 		return &Refusal{Status: http.StatusNoContent} // only a 200 confirms the chunk
 	}
 	return err
 }
 
-// getBlob downloads a chunk without verifying it. An oversized response is a
-// bad_chunk *fault.
-func (r *remote) getBlob(ctx context.Context, hash string) ([]byte, error) {
-	sealed, err := r.call(ctx, shortTime, http.MethodGet, blobPath(hash), r.owner(), nil, maxSealedBytes)
+// getBlob downloads a chunk of about size bytes without verifying it. An oversized
+// response is a bad_chunk *fault.
+func (r *remote) getBlob(ctx context.Context, hash string, size int64) ([]byte, error) {
+	sealed, err := r.callChunk(ctx, http.MethodGet, hash, nil, int(min(size, maxSealedBytes)))
 	if f, ok := errors.AsType[*fault](err); ok {
 		return nil, &fault{reasonBadChunk, f.detail}
 	}

@@ -32,9 +32,9 @@ func (d *Device) findCopy(ctx context.Context, want *synccrypt.Manifest, o Attac
 
 // available reports whether every chunk is intact here or listed by a relay.
 func (f *fetcher) available(ctx context.Context) bool {
-	return inParallel(ctx, len(f.m.Chunks), func(ctx context.Context, i int, buf *[]byte) (err error) {
+	return inParallel(ctx, len(f.m.Chunks), func(ctx context.Context, i int) error {
 		hash := f.m.Chunks[i].Hash
-		*buf, err = f.d.chunks().get(*buf, hash)
+		_, err := f.d.chunks().get(nil, hash)
 		if err != nil && slices.ContainsFunc(f.sources, func(s *source) bool { return s.has(ctx, hash) }) {
 			return nil
 		}

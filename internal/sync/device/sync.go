@@ -193,7 +193,7 @@ func (l *link) round(ctx context.Context) (more bool, err error) {
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}
-	pushErr := l.settle(ctx, true, l.push(ctx))
+	pushErr := l.settle(ctx, true, l.pushAndPull(ctx))
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +22,7 @@ const (
 	cautiousRequests = 32
 	// maxAttempts bounds the attempts of a call. Each connection that was in use
 	// during the first one may fail once more.
-	maxAttempts = chunkWorkers + 3
+	maxAttempts = maxTransfers + 3
 	// slowRefusal is the time after which a 408 or 5xx counts as a timeout at
 	// the relay or its proxy.
 	slowRefusal = 10 * time.Second
@@ -38,6 +37,9 @@ type request struct {
 	// last visible progress of the upload.
 	timeout  time.Duration
 	maxBytes int // of the response body
+	// window admits a request for size bytes of a chunk; nil for other requests.
+	window *window
+	size   int
 }
 
 // interruptedError is the failure of a request that had a connection and was cut
@@ -60,14 +62,15 @@ func interrupted(err error) bool {
 // 200 up to limit bytes, nil for a 204. The relay has timeout to begin its
 // response, in addition to the time that the upload may take.
 func (r *remote) call(ctx context.Context, timeout time.Duration, method, path string, query url.Values, body []byte, limit int) ([]byte, error) {
-	return r.send(ctx, request{method, path, query, body, timeout + uploadTime(len(body)), limit}, maxAttempts)
+	q := request{method: method, path: path, query: query, body: body, timeout: timeout + uploadTime(len(body)), maxBytes: limit}
+	return r.send(ctx, q, maxAttempts)
 }
 
 // send makes a request, and repeats it while a new connection may help. With an
 // error it returns the part of the response body that arrived.
 func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte, err error) {
 	for range attempts {
-		body, err = r.attempt(ctx, q)
+		body, err = r.attemptInCrowd(ctx, q)
 		cut, ok := errors.AsType[*interruptedError](err)
 		if !ok {
 			break
@@ -81,6 +84,30 @@ func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte
 	return body, err
 }
 
+// attemptInCrowd makes a request, and repeats it with fewer beside it while the
+// relay may have refused it for their number (R4271).
+func (r *remote) attemptInCrowd(ctx context.Context, q request) ([]byte, error) {
+	for retries := 0; ; retries++ {
+		var body []byte
+		var shared bool
+		err := q.window.run(ctx, q.size, func() (err error) {
+			leave := r.crowd.enter(r.http.CloseIdleConnections)
+			body, err = r.attempt(ctx, q)
+			shared = leave()
+			return err
+		})
+		pause, crowded := refusedConnection(err)
+		if !crowded || !shared || retries == crowdedRetries {
+			return body, err
+		}
+		r.uploads.narrow()
+		r.downloads.narrow()
+		if err := client.Pause(ctx, pause); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // attempt makes a request once, and marks its error if it was interrupted.
 func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	cautious := r.cautious.Add(-1) >= 0
@@ -92,17 +119,27 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 			return nil, context.Cause(ctx)
 		}
 	}
-	var connected, reused atomic.Bool
+	var connected, greeted, reused atomic.Bool
+	var sent atomic.Pointer[time.Time]
 	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
 		connected.Store(true)
 		reused.Store(c.Reused)
+		sent.Store(new(time.Now()))
 	}}
+	// Handshakes that compete for a slow line may time out.
+	trace.TLSHandshakeStart = func() { greeted.Store(q.isChunk()) }
+	trace.GotFirstResponseByte = func() {
+		if at := sent.Load(); at != nil && len(q.body) == 0 {
+			r.uploads.measured(time.Since(*at))
+			r.downloads.measured(time.Since(*at))
+		}
+	}
 	began := time.Now()
 	body, err := r.exchange(httptrace.WithClientTrace(ctx, trace), q, cautious)
 	if err == nil {
 		r.uplink.record(len(q.body), time.Since(began))
 	}
-	if err == nil || ctx.Err() != nil || !connected.Load() {
+	if err == nil || ctx.Err() != nil || (!connected.Load() && !greeted.Load()) {
 		return body, err
 	}
 	if answered(err) && !timedOut(err, time.Since(began)) {
@@ -111,10 +148,8 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	return body, &interruptedError{err, reused.Load() || (!cautious && q.isChunk())}
 }
 
-// isChunk reports whether the request uploads or downloads a chunk.
-func (q request) isChunk() bool {
-	return q.method != http.MethodHead && strings.HasPrefix(q.path, blobPath(""))
-}
+// isChunk reports whether the request looks up, uploads or downloads a chunk.
+func (q request) isChunk() bool { return q.window != nil }
 
 // timedOut reports whether err is the answer of a relay or proxy that gave up on
 // a slow transfer.

@@ -242,11 +242,11 @@ func TestChunksOverBadLine(t *testing.T) {
 	for _, upload := range []bool{true, false} {
 		for name, n := range badLines() {
 			onLine(t, fmt.Sprint(name, "/upload=", upload), n, func(t *testing.T, _ *badLine, _ *link, r *remote) {
-				err := inParallel(t.Context(), 2*chunkWorkers, func(ctx context.Context, _ int, _ *[]byte) error {
+				err := inParallel(t.Context(), 2*poolPlaces, func(ctx context.Context, _ int) error {
 					if upload {
 						return r.putBlob(ctx, "hash", make([]byte, maxSealedBytes))
 					}
-					_, err := r.getBlob(ctx, "hash")
+					_, err := r.getBlob(ctx, "hash", maxSealedBytes)
 					return err
 				})
 				if err != nil {

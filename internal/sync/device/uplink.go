@@ -13,8 +13,8 @@ const (
 	// well below the timeout of a request that waits behind them.
 	uploadTarget = shortTime / 2
 	// uploadGrowth bounds each step, because a throttled line may let a first
-	// burst through at full speed. It lets one chunk grow to chunkWorkers.
-	uploadGrowth = chunkWorkers
+	// burst through at full speed.
+	uploadGrowth = 4
 	// speedLifetime is how long a measurement applies: the network may change.
 	speedLifetime = time.Minute
 )

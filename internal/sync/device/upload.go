@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -19,77 +21,135 @@ import (
 // owedBlobs is how many queued blobs are read at a time.
 const owedBlobs = 500
 
-// chunkGroup is how many chunks are looked up at a relay before they are uploaded.
-const chunkGroup = 64
-
 // pausedPrefix plus a relay's id names the file through which processes share
 // its upload back-off.
 const pausedPrefix = "blobs-paused-"
 
-// delivery uploads blobs to one relay. Immutable.
+// delivery uploads blobs to one relay, once.
 type delivery struct {
-	d     *Device
-	r     *remote
-	relay devicestore.Relay
+	// Immutable after construction.
+	d        *Device
+	r        *remote
+	relay    devicestore.Relay
+	progress func(Progress) // counts blobs
+
+	// Owned by the pool's calls of done.
+	skipped   unsent
+	delivered int64
+
+	// Atomic.
+	noRoom atomic.Int64 // files that found none
 }
 
 // all uploads the locally stored chunks of the blobs that the relay is owed
 // (D52). It skips chunks that the relay has, so an interrupted upload resumes.
-// progress counts blobs. refusal names the blobs that got a 413 or are damaged
-// here. They hold up no others, which may be smaller or have smaller chunks.
-func (v delivery) all(ctx context.Context, progress func(Progress)) (refusal, err error) {
-	var skipped unsent
-	var delivered, noRoom int64
-	for after := ""; noRoom < maxStuck; {
-		owed, err := v.d.store.BlobsOwed(v.relay.ID, after, owedBlobs)
-		if err != nil {
-			return nil, local(err)
-		}
-		for i := 0; i < len(owed) && noRoom < maxStuck; i++ {
-			after = owed[i]
-			err := v.deliver(ctx, owed[i])
-			if f, ok := refused(err, http.StatusRequestEntityTooLarge); ok {
-				skipped.add(fmt.Sprintf("file %q", owed[i]), f)
-				if f.noRoom() {
-					noRoom++
-				}
-				continue
-			}
-			if errors.Is(err, errChunkDamaged) {
-				skipped.add(fmt.Sprintf("file %q", owed[i]), fmt.Errorf("this device's copy is damaged, so attach it again: %w", err))
-				continue
-			}
-			if err != nil {
-				return nil, err
-			}
-			delivered++
-			progress(Progress{Relay: v.relay.Name(), Phase: "blobs", Done: delivered, Total: max(v.relay.Blobs, delivered)})
-		}
-		if len(owed) < owedBlobs {
-			break
-		}
+// refusal names the blobs that got a 413 or are damaged here. They hold up no
+// others, which may be smaller or have smaller chunks.
+func (v *delivery) all(ctx context.Context) (refusal, err error) {
+	p := newPool(ctx)
+	err = v.addAll(p)
+	if err := cmp.Or(p.close(), err); err != nil {
+		return nil, err
 	}
-	return skipped.err(v.relay.Blobs-delivered, "files"), nil
+	return v.skipped.err(v.relay.Blobs-v.delivered, "files"), nil
 }
 
-// deliver uploads one blob and removes it from the queue.
-func (v delivery) deliver(ctx context.Context, blob string) error {
-	d := v.d
-	m, err := d.manifest(blob)
+// addAll adds the queued blobs to a pool, until maxStuck have found no room.
+func (v *delivery) addAll(p *pool) error {
+	used := v.relay.UsedBytes
+	for after := ""; ; {
+		owed, err := v.d.store.BlobsOwed(v.relay.ID, after, owedBlobs)
+		if err != nil {
+			return local(err)
+		}
+		for _, after = range owed {
+			m, err := v.manifest(after)
+			if err != nil {
+				return err
+			}
+			for _, chunk := range m.Chunks {
+				used += chunk.Size
+			}
+			if v.noRoom.Load() > 0 || (v.relay.QuotaBytes > 0 && used > v.relay.QuotaBytes) {
+				p.wait() // files that share the last room might all stay incomplete
+			}
+			if v.noRoom.Load() >= maxStuck {
+				return nil
+			}
+			if err := v.add(p, m); err != nil {
+				return err
+			}
+		}
+		if len(owed) < owedBlobs {
+			return nil
+		}
+	}
+}
+
+// manifest returns a blob's manifest, without chunks if there is nothing to upload.
+func (v *delivery) manifest(blob string) (*synccrypt.Manifest, error) {
+	m, err := v.d.manifest(blob)
 	var wrong *manifestError
 	switch {
 	case errors.Is(err, ErrNoBlob), errors.As(err, &wrong):
-		// There is nothing to upload.
 	case err != nil:
-		return local(err)
+		return nil, local(err)
 	case m.OwnerID != v.r.id.OwnerID:
 		// It is sealed for an earlier owner. finishRekey reseals and queues it, on a
 		// device that holds it.
 	default:
-		if err := errors.Join(v.chunks(ctx, m), d.discardIfOutdated(m)); err != nil {
+		return m, nil
+	}
+	return &synccrypt.Manifest{BlobID: blob}, nil
+}
+
+// add uploads one blob in a pool.
+func (v *delivery) add(p *pool, m *synccrypt.Manifest) error {
+	return p.add(len(m.Chunks), 1, func(ctx context.Context, i int) error {
+		if !v.d.chunks().holds(m.Chunks[i]) {
+			return nil // a device that holds it uploads it
+		}
+		if there, err := v.r.headBlob(ctx, m.Chunks[i].Hash); there || err != nil {
 			return err
 		}
+		return v.put(ctx, m, i)
+	}, func(err error) error {
+		if len(m.Chunks) > 0 {
+			err = errors.Join(err, v.d.discardIfOutdated(m))
+		}
+		return v.done(m.BlobID, err)
+	})
+}
+
+// done takes the result of a blob's upload, and returns an error that ends all
+// uploads.
+func (v *delivery) done(blob string, err error) error {
+	name := fmt.Sprintf("file %q", blob)
+	if f, ok := refused(err, http.StatusRequestEntityTooLarge); ok {
+		v.skipped.add(name, f)
+		if f.noRoom() {
+			v.noRoom.Add(1)
+		}
+		return nil
 	}
+	if errors.Is(err, errChunkDamaged) {
+		v.skipped.add(name, fmt.Errorf("this device's copy is damaged, so attach it again: %w", err))
+		return nil
+	}
+	if err == nil {
+		err = v.dequeue(blob)
+	}
+	if err != nil {
+		return err
+	}
+	v.delivered++
+	v.progress(Progress{Relay: v.relay.Name(), Phase: "blobs", Done: v.delivered, Total: max(v.relay.Blobs, v.delivered)})
+	return nil
+}
+
+// dequeue records that the relay has a blob.
+func (v *delivery) dequeue(blob string) error {
+	d := v.d
 	// If the relay was re-seeded meanwhile, it may have lost this upload.
 	now, err := d.store.Relay(v.relay.ID)
 	if err != nil || now.Generation != v.relay.Generation {
@@ -107,56 +167,11 @@ func (d *Device) discardIfOutdated(m *synccrypt.Manifest) error {
 	return local(d.store.Discard(m))
 }
 
-// chunks uploads the local chunks that the relay lacks. It asks for a group of
-// them before it uploads any, so that no HEAD waits behind an upload.
-func (v delivery) chunks(ctx context.Context, m *synccrypt.Manifest) error {
-	for first := 0; first < len(m.Chunks); first += chunkGroup {
-		wanted, err := v.wanted(ctx, m.Chunks[first:min(first+chunkGroup, len(m.Chunks))])
-		if err != nil {
-			return err
-		}
-		for len(wanted) > 0 {
-			// On a slow line, parallel uploads only delay each other (D43).
-			n := len(wanted)
-			if int64(v.r.uplink.limit()) < chunkWorkers*m.ChunkSize {
-				n = 1
-			}
-			err := inParallel(ctx, n, func(ctx context.Context, i int, buf *[]byte) error {
-				return v.put(ctx, m, first+wanted[i], buf)
-			})
-			if err != nil {
-				return err
-			}
-			wanted = wanted[n:]
-		}
-	}
-	return nil
-}
-
-// wanted returns the indexes of the chunks that the relay lacks and this device
-// holds. A device that holds the others uploads them.
-func (v delivery) wanted(ctx context.Context, chunks []synccrypt.Chunk) ([]int, error) {
-	var indexes []int
-	skip := make([]bool, len(chunks))
-	err := inParallel(ctx, len(chunks), func(ctx context.Context, i int, _ *[]byte) (err error) {
-		if skip[i] = !v.d.chunks().holds(chunks[i]); !skip[i] {
-			skip[i], err = v.r.headBlob(ctx, chunks[i].Hash)
-		}
-		return err
-	})
-	for i := range chunks {
-		if !skip[i] {
-			indexes = append(indexes, i)
-		}
-	}
-	return indexes, err
-}
-
 // put uploads one chunk, unless the local copy is gone. A damaged copy is an
 // error, because the relay lacks the chunk and no other device may have it.
-func (v delivery) put(ctx context.Context, m *synccrypt.Manifest, index int, buf *[]byte) error {
+func (v *delivery) put(ctx context.Context, m *synccrypt.Manifest, index int) error {
 	hash := m.Chunks[index].Hash
-	sealed, err := v.d.chunks().get(*buf, hash)
+	sealed, err := v.d.chunks().get(nil, hash)
 	if errors.Is(err, errChunkDamaged) {
 		return err
 	}
@@ -167,7 +182,6 @@ func (v delivery) put(ctx context.Context, m *synccrypt.Manifest, index int, buf
 	if err != nil {
 		return local(err)
 	}
-	*buf = sealed[:0]
 	return v.r.putBlob(ctx, hash, sealed)
 }
 

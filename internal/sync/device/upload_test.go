@@ -9,28 +9,26 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 // cutAt tells which requests of a kind are to be cut: all after the first few.
-// It answers only when each worker has one of these, so that all before them
-// are through, and none is on its way.
-func cutAt(few int64, kind func(*http.Request) bool) func(*http.Request) bool {
+// It answers only once the first few are through, as through reports.
+func cutAt(t *testing.T, few int64, kind func(*http.Request) bool, through func() int) func(*http.Request) bool {
 	var asked atomic.Int64
-	all := make(chan struct{})
 	return func(r *http.Request) bool {
-		if !kind(r) {
+		if !kind(r) || asked.Add(1) <= few {
 			return false
 		}
-		n := asked.Add(1)
-		if n == few+chunkWorkers {
-			close(all)
+		for deadline := time.Now().Add(patience); through() < int(few); time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Error("the requests before the cut do not end")
+				break
+			}
 		}
-		if n > few {
-			<-all
-		}
-		return n > few
+		return true
 	}
 }
 
@@ -41,13 +39,19 @@ func TestDeliveryResumes(t *testing.T) {
 	a, b := newTestDevice(t, key, "a", h), newTestDevice(t, key, "b", h)
 	data := bytesOf(3, 20*chunk)
 	m := attach(t, a, data)
-	cut := cutAt(8, func(r *http.Request) bool { return r.Method == http.MethodPut })
+	var before atomic.Int64
+	cut := cutAt(t, 8, func(r *http.Request) bool { return r.Method == http.MethodPut }, func() int { return int(before.Load()) })
 	h.set(func(_ http.ResponseWriter, r *http.Request) bool {
 		if cut(r) {
 			panic(http.ErrAbortHandler)
 		}
 		return false
-	}, nil)
+	}, func(r *http.Response) error {
+		if r.Request.Method == http.MethodPut {
+			before.Add(1)
+		}
+		return nil
+	})
 	if _, err := a.Sync(t.Context(), SyncOptions{}); err == nil {
 		t.Fatal("the cut is not told")
 	}

@@ -1,0 +1,66 @@
+package device
+
+import (
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	// crowdedRetries bounds how often a request is repeated because the relay had
+	// no connection for it, and crowdedPause is the longest Retry-After to wait for.
+	crowdedRetries = 6
+	crowdedPause   = 5 * time.Second
+	// If more than keptConnections were in use at once, the idle ones are closed
+	// spareTime later. Other clients at this address may need them.
+	keptConnections = 4
+	spareTime       = 2 * time.Second
+)
+
+// crowd counts the concurrent requests to a relay, each of which has a connection
+// (R4271). Any goroutine may use it.
+type crowd struct {
+	mu sync.Mutex
+	// Guarded by mu.
+	running int
+	joined  int         // requests that began while another ran
+	spare   *time.Timer // closes the idle connections; nil until it is needed
+}
+
+// enter counts a request until leave is called, which reports whether it ran
+// beside another.
+func (c *crowd) enter(closeIdle func()) (leave func() (shared bool)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.joined
+	if c.running > 0 {
+		c.joined++
+	}
+	c.running++
+	return func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.running > keptConnections {
+			if c.spare == nil {
+				c.spare = time.AfterFunc(spareTime, closeIdle)
+			}
+			c.spare.Reset(spareTime)
+		}
+		c.running--
+		return c.joined != before
+	}
+}
+
+// refusedConnection reports whether err is a brief refusal that also ended its
+// connection, as at a limit on connections, and returns how long to wait.
+func refusedConnection(err error) (pause time.Duration, ok bool) {
+	f, ok := errors.AsType[*Refusal](err)
+	if !ok || !f.closed || f.RetryAfter > crowdedPause {
+		return 0, false
+	}
+	if f.Status != http.StatusTooManyRequests && f.Status != http.StatusServiceUnavailable {
+		return 0, false
+	}
+	return max(f.RetryAfter, minTarget), true
+}
