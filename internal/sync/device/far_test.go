@@ -22,10 +22,11 @@ const farTrip = 150 * time.Millisecond
 
 // farRelay is a relay at the end of a long line, in simulated time.
 type farRelay struct {
-	rate        int // bytes a second in each direction
-	connections int // concurrent requests that it takes; 0 for any number
-	refusePush  int // the number of a push that has too many events; 0 for none
-	gapEvery    int // it skips a number after so many events; 0 for never
+	rate        int           // bytes a second in each direction
+	connections int           // concurrent requests that it takes; 0 for any number
+	refusePush  int           // the number of a push that has too many events; 0 for none
+	gapEvery    int           // it skips a number after so many events; 0 for never
+	putEvery    time.Duration // it refuses a chunk that comes sooner after the last it took
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -37,6 +38,7 @@ type farRelay struct {
 	running, most int           // requests
 	pushes        int
 	refused       int
+	lastPut       time.Time
 	pulledAt      int // events stored at the first pull that returned any
 }
 
@@ -64,6 +66,16 @@ func (n *farRelay) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.StatusCode, resp.Close = http.StatusTooManyRequests, true
 		resp.Header.Set("Retry-After", "1")
 		return resp, nil
+	}
+	if req.Method == http.MethodPut {
+		if time.Since(n.lastPut) < n.putEvery {
+			n.refused++
+			n.mu.Unlock()
+			resp.StatusCode = http.StatusServiceUnavailable
+			resp.Header.Set("Retry-After", "60")
+			return resp, nil
+		}
+		n.lastPut = time.Now()
 	}
 	n.running++
 	n.most = max(n.most, n.running)
@@ -229,6 +241,34 @@ func TestLimitOnConnectionsIsObeyed(t *testing.T) {
 		if n.refused > maxTransfers {
 			t.Errorf("%d requests were refused at a limit of %d", n.refused, connections)
 		}
+	}
+}
+
+// A refusal must not cancel the one upload that the rate allows. Covers R4276.
+func TestEachSyncUnderARateLimitMakesProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files = 5
+		n := &farRelay{rate: 12 << 20, putEvery: time.Minute, chunks: map[string][]byte{}}
+		d := makeDevice(t, owner(t), "a", Options{Transport: n})
+		writeFiles(files, 100)(t, d)
+		join(t, d, "http://relay.test")
+		var err error
+		for range files {
+			_, err = d.Sync(t.Context(), SyncOptions{})
+			time.Sleep(n.putEvery)
+		}
+		if err != nil || len(n.chunks) != files {
+			t.Errorf("%d of %d files arrived: %v", len(n.chunks), files, err)
+		}
+	})
+}
+
+// With fewer chunks in transit, each lost packet leaves the line idle. Covers R4270.
+func TestPhonesLineKeepsSeveralChunksInTransit(t *testing.T) {
+	w := &window{bytes: 4 * chunk, used: 4 * chunk, transfers: firstTransfers, roundTrip: 120 * time.Millisecond}
+	w.resize(chunk, 1800*time.Millisecond) // four chunks at 5 Mbit/s
+	if w.bytes < 4*chunk {
+		t.Errorf("the window shrank to %d bytes", w.bytes)
 	}
 }
 

@@ -13,10 +13,10 @@ const reasonBadChunk = "bad_chunk"
 
 func blobPath(hash string) string { return "/v1/blobs/" + hash }
 
-// callChunk is call for a request that moves size bytes of a chunk, and waits for
+// chunkRequest returns a request that moves size bytes of a chunk, and waits for
 // room in its direction's window. A HEAD counts as an upload, so that it waits
 // behind none on the line.
-func (r *remote) callChunk(ctx context.Context, method, hash string, body []byte, size int) ([]byte, error) {
+func (r *remote) chunkRequest(method, hash string, body []byte, size int) request {
 	q := request{
 		method: method, path: blobPath(hash), query: r.owner(), body: body,
 		timeout: shortTime + uploadTime(len(body)), maxBytes: maxAnswerBytes, window: &r.uploads, size: size,
@@ -25,13 +25,13 @@ func (r *remote) callChunk(ctx context.Context, method, hash string, body []byte
 		q.window = &r.downloads
 		q.maxBytes = maxSealedBytes
 	}
-	return r.send(ctx, q, maxAttempts)
+	return q
 }
 
 // headBlob reports whether the relay has a chunk (S45). An unknown owner has
 // none.
 func (r *remote) headBlob(ctx context.Context, hash string) (bool, error) {
-	answer, err := r.callChunk(ctx, http.MethodHead, hash, nil, 0)
+	answer, err := r.send(ctx, r.chunkRequest(http.MethodHead, hash, nil, 0), maxAttempts)
 	if _, absent := refused(err, http.StatusNotFound); absent {
 		return false, nil
 	}
@@ -39,8 +39,12 @@ func (r *remote) headBlob(ctx context.Context, hash string) (bool, error) {
 }
 
 // putBlob stores a chunk at the relay. The bytes are borrowed until return.
-func (r *remote) putBlob(ctx context.Context, hash string, sealed []byte) error {
-	answer, err := r.callChunk(ctx, http.MethodPut, hash, sealed, len(sealed))
+// Once they are being sent, only transit cancels the request: the relay may have
+// counted it against a rate, and refused another for that reason (R4276).
+func (r *remote) putBlob(ctx, transit context.Context, hash string, sealed []byte) error {
+	q := r.chunkRequest(http.MethodPut, hash, sealed, len(sealed))
+	q.transit = transit
+	answer, err := r.send(ctx, q, maxAttempts)
 	if err == nil && answer == nil {
 		return &Refusal{Status: http.StatusNoContent} // only a 200 confirms the chunk
 	}
@@ -50,7 +54,7 @@ func (r *remote) putBlob(ctx context.Context, hash string, sealed []byte) error 
 // getBlob downloads a chunk of about size bytes without verifying it. An oversized
 // response is a bad_chunk *fault.
 func (r *remote) getBlob(ctx context.Context, hash string, size int64) ([]byte, error) {
-	sealed, err := r.callChunk(ctx, http.MethodGet, hash, nil, int(min(size, maxSealedBytes)))
+	sealed, err := r.send(ctx, r.chunkRequest(http.MethodGet, hash, nil, int(min(size, maxSealedBytes))), maxAttempts)
 	if f, ok := errors.AsType[*fault](err); ok {
 		return nil, &fault{reasonBadChunk, f.detail}
 	}

@@ -40,6 +40,8 @@ type request struct {
 	// window admits a request for size bytes of a chunk; nil for other requests.
 	window *window
 	size   int
+	// transit, if set, replaces the call's context once the request is being sent.
+	transit context.Context
 }
 
 // interruptedError is the failure of a request that had a connection and was cut
@@ -119,6 +121,9 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 			return nil, context.Cause(ctx)
 		}
 	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	var connected, greeted, reused atomic.Bool
 	var sent atomic.Pointer[time.Time]
 	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
@@ -135,7 +140,7 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 		}
 	}
 	began := time.Now()
-	body, err := r.exchange(httptrace.WithClientTrace(ctx, trace), q, cautious)
+	body, err := r.exchange(httptrace.WithClientTrace(cmp.Or(q.transit, ctx), trace), q, cautious)
 	if err == nil {
 		r.uplink.record(len(q.body), time.Since(began))
 	}

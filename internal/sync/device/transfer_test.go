@@ -244,7 +244,7 @@ func TestChunksOverBadLine(t *testing.T) {
 			onLine(t, fmt.Sprint(name, "/upload=", upload), n, func(t *testing.T, _ *badLine, _ *link, r *remote) {
 				err := inParallel(t.Context(), 2*poolPlaces, func(ctx context.Context, _ int) error {
 					if upload {
-						return r.putBlob(ctx, "hash", make([]byte, maxSealedBytes))
+						return r.putBlob(ctx, ctx, "hash", make([]byte, maxSealedBytes))
 					}
 					_, err := r.getBlob(ctx, "hash", maxSealedBytes)
 					return err

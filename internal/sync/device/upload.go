@@ -47,7 +47,7 @@ type delivery struct {
 // others, which may be smaller or have smaller chunks.
 func (v *delivery) all(ctx context.Context) (refusal, err error) {
 	p := newPool(ctx)
-	err = v.addAll(p)
+	err = v.addAll(ctx, p)
 	if err := cmp.Or(p.close(), err); err != nil {
 		return nil, err
 	}
@@ -55,8 +55,8 @@ func (v *delivery) all(ctx context.Context) (refusal, err error) {
 }
 
 // addAll adds the queued blobs to a pool, until maxStuck have found no room.
-func (v *delivery) addAll(p *pool) error {
-	used := v.relay.UsedBytes
+func (v *delivery) addAll(ctx context.Context, p *pool) error {
+	room := &room{r: v.r}
 	for after := ""; ; {
 		owed, err := v.d.store.BlobsOwed(v.relay.ID, after, owedBlobs)
 		if err != nil {
@@ -67,16 +67,13 @@ func (v *delivery) addAll(p *pool) error {
 			if err != nil {
 				return err
 			}
-			for _, chunk := range m.Chunks {
-				used += chunk.Size
-			}
-			if v.noRoom.Load() > 0 || (v.relay.QuotaBytes > 0 && used > v.relay.QuotaBytes) {
-				p.wait() // files that share the last room might all stay incomplete
+			if !room.shares(p, m) || v.noRoom.Load() > 0 {
+				p.wait()
 			}
 			if v.noRoom.Load() >= maxStuck {
 				return nil
 			}
-			if err := v.add(p, m); err != nil {
+			if err := v.add(ctx, p, m); err != nil {
 				return err
 			}
 		}
@@ -103,8 +100,8 @@ func (v *delivery) manifest(blob string) (*synccrypt.Manifest, error) {
 	return &synccrypt.Manifest{BlobID: blob}, nil
 }
 
-// add uploads one blob in a pool.
-func (v *delivery) add(p *pool, m *synccrypt.Manifest) error {
+// add uploads one blob in a pool. For transit, see putBlob.
+func (v *delivery) add(transit context.Context, p *pool, m *synccrypt.Manifest) error {
 	return p.add(len(m.Chunks), 1, func(ctx context.Context, i int) error {
 		if !v.d.chunks().holds(m.Chunks[i]) {
 			return nil // a device that holds it uploads it
@@ -112,7 +109,7 @@ func (v *delivery) add(p *pool, m *synccrypt.Manifest) error {
 		if there, err := v.r.headBlob(ctx, m.Chunks[i].Hash); there || err != nil {
 			return err
 		}
-		return v.put(ctx, m, i)
+		return v.put(ctx, transit, m, i)
 	}, func(err error) error {
 		if len(m.Chunks) > 0 {
 			err = errors.Join(err, v.d.discardIfOutdated(m))
@@ -169,7 +166,7 @@ func (d *Device) discardIfOutdated(m *synccrypt.Manifest) error {
 
 // put uploads one chunk, unless the local copy is gone. A damaged copy is an
 // error, because the relay lacks the chunk and no other device may have it.
-func (v *delivery) put(ctx context.Context, m *synccrypt.Manifest, index int) error {
+func (v *delivery) put(ctx, transit context.Context, m *synccrypt.Manifest, index int) error {
 	hash := m.Chunks[index].Hash
 	sealed, err := v.d.chunks().get(nil, hash)
 	if errors.Is(err, errChunkDamaged) {
@@ -182,7 +179,7 @@ func (v *delivery) put(ctx context.Context, m *synccrypt.Manifest, index int) er
 	if err != nil {
 		return local(err)
 	}
-	return v.r.putBlob(ctx, hash, sealed)
+	return v.r.putBlob(ctx, transit, hash, sealed)
 }
 
 // blobLane returns the back-off of a relay's blobs, as pauseBlobs left it.

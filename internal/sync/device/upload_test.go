@@ -162,6 +162,29 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 	f("blob_too_large", "MAX_BLOB_BYTES=1000")
 }
 
+// Files that share the last room must not all stay incomplete. Covers R4275.
+func TestFilesThatFitAreCompleted(t *testing.T) {
+	for _, synced := range []bool{false, true} {
+		h := newHouse(t, fmt.Sprintf("MAX_OWNER_BYTES=%d", 7*chunk))
+		d := newTestDevice(t, newKey(t), "", h)
+		if synced {
+			putRow(t, d, "t", "1", `{}`)
+			syncAll(t, d)
+		}
+		const files, fit = 10, 2
+		for range files {
+			attach(t, d, bytesOf(12, 3*chunk))
+		}
+		// Without the check of a Sync, as when following.
+		if err := d.newLink(soleRelay(t, d), false, nil).blobs(t.Context(), true); err != nil {
+			t.Fatal(err)
+		}
+		if owed := soleRelay(t, d).Blobs; owed != files-fit {
+			t.Errorf("synced before: %v: %d files are complete, want %d", synced, files-owed, fit)
+		}
+	}
+}
+
 func TestOneBlobTooLarge(t *testing.T) {
 	h := newHouse(t, "MAX_BLOB_BYTES=1000")
 	d := newTestDevice(t, newKey(t), "", h)

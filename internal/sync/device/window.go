@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/synccrypt"
 )
 
 const (
@@ -25,6 +27,9 @@ const (
 	// A new connection needs seven for its handshakes and a chunk's slow start.
 	targetTrips = 8
 	minTarget   = 500 * time.Millisecond
+	// chunkTime is added to the target of a full chunk, and a share of it for a
+	// smaller one. A lossy line of a few Mbit/s is full only with several in transit.
+	chunkTime = time.Second
 )
 
 // window limits the requests for chunks that are in transit in one direction
@@ -140,7 +145,7 @@ func (w *window) leave(t *turn) {
 func (w *window) resize(size int, took time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	target := w.targetLocked()
+	target := w.targetLocked() + chunkTime*time.Duration(size)/synccrypt.ChunkBytes
 	inTime := int(float64(size) * min(float64(target)/float64(max(took, 1)), uploadGrowth))
 	first := w.probing
 	w.probing = first && size == 0
