@@ -167,7 +167,7 @@ func TestBlobMemory(t *testing.T) {
 	if err := b.FetchFile(t.Context(), m.BlobID, filepath.Join(t.TempDir(), "out"), watch); err != nil {
 		t.Fatal(err)
 	}
-	if grown := most.Load() - before; grown > 14<<20 { // a full pool, and its copies in the relay and the door
+	if grown := most.Load() - before; grown > 20<<20 { // 16 chunks: twice here, twice in the relay, once in the door
 		t.Errorf("%d MiB of heap for %d MiB", grown>>20, size>>20)
 	} else {
 		t.Logf("%d KiB of heap", grown>>10)
