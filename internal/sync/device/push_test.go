@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,7 +42,8 @@ func TestBatches(t *testing.T) {
 	if err := puller.link.push(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if fmt.Sprint(sizes) != "[40 40 20]" || len(ids) != 100 {
+	slices.Sort(sizes) // pushes may overtake each other
+	if fmt.Sprint(sizes) != "[20 40 40]" || len(ids) != 100 {
 		t.Errorf("batches %v of %d events", sizes, len(ids))
 	}
 	if rel := relayOf(t, d); rel.Owed != 0 || rel.Unseen != 100 || !rel.Acked {

@@ -21,6 +21,8 @@ type script struct {
 	*httptest.Server
 	tb testing.TB
 
+	pushing sync.Mutex // held while a push is answered, so that tests need no lock
+
 	mu sync.Mutex
 	// Guarded by mu.
 	answers map[string]func(w http.ResponseWriter, r *http.Request, body []byte)
@@ -62,6 +64,10 @@ func (s *script) serve(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	if answer == nil {
 		answer = say(404, `{"error":"not_found","message":""}`)
+	}
+	if name == "push" {
+		s.pushing.Lock()
+		defer s.pushing.Unlock()
 	}
 	answer(w, r, body)
 }
