@@ -1,4 +1,4 @@
-# Every target needs Go and make. "make help-all" says which need more.
+# Every target but dist-clients needs Go. "make help-all" says which need more.
 # CI calls these targets and nothing else.
 
 GO       ?= go
@@ -14,7 +14,7 @@ TIMEOUT  ?= 10m
 GO_NEEDED := $(shell awk -F '[ .]' '$$1 == "go" { print $$3 }' go.mod)
 GO_FOUND  := $(shell { $(GO) env GOVERSION || (cd / && $(GO) env GOVERSION); } 2>/dev/null)
 GO_RECENT := $(shell echo '$(GO_FOUND)' | awk -F . '$$2 + 0 >= $(GO_NEEDED) { print "yes" }')
-ifneq ($(filter-out help help-all clean,$(MAKECMDGOALS)),)
+ifneq ($(filter-out help help-all clean dist-clients,$(MAKECMDGOALS)),)
 ifneq ($(GO_RECENT),yes)
 $(error Sluice needs Go 1.$(GO_NEEDED) or later, but "$(GO)" is $(or $(GO_FOUND),not installed). Get it from https://go.dev/dl/)
 endif
@@ -32,7 +32,7 @@ SLUICE_KILLS ?= 100
 # from tests and from "make sluice".
 NO_DWARF := -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS := -trimpath -buildvcs=false -pgo=off -vet=off $(NO_DWARF) $(shell $(GO) env GOFLAGS)
+export GOFLAGS := -trimpath -buildvcs=false -pgo=off -vet=off $(NO_DWARF) $(if $(GO_FOUND),$(shell $(GO) env GOFLAGS))
 
 # Tests put Unix sockets in temporary directories. On macOS the default one
 # takes half of the 103 bytes that such a path may have.
@@ -120,6 +120,11 @@ $(NFPM):
 dist: $(NFPM) ## build archives, .deb, .rpm, container root and the clients' packages in dist/ (needs GNU tar; zip for Windows)
 	@GO='$(GO)' PGO='$(PGO)' VERSION='$(VERSION)' STAMP='$(STAMP)' PLATFORMS='$(PLATFORMS)' \
 		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' .ci/packaging/dist
+
+.PHONY: dist-clients
+dist-clients: ## build only the JavaScript and Python clients' packages in dist/, in seconds and without Go
+	@version=$$(VERSION='$(VERSION)' .ci/packaging/version) && .ci/packaging/clients "$$version" dist
+	@ls dist/sluice*client-*
 
 # Pebble, a certificate authority for tests, is built once, outside go.mod.
 PEBBLE_VERSION := v2.10.3
