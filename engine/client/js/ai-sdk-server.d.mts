@@ -1,0 +1,69 @@
+// The server's half of a chat with Vercel's AI SDK. It is tested with version 7 of `ai`, and imports only its types.
+// All durations are in milliseconds.
+import type { UIMessage, UIMessageChunk } from "ai";
+import type { Answer, AskOptions, Options, Session, SessionOptions } from "./client.mjs";
+
+/** The token must be able to publish and observe. All workers need the same `agent`. */
+export interface ChatsOptions<M extends UIMessage = UIMessage> extends Omit<Options, "commands"> {
+	/**
+	 * Loads a chat's transcript, or `[]` for a new chat, and saves what `change` returns for it. If `change` throws, it saves nothing and throws too.
+	 * Do both in one transaction, so that a worker that has lost its run cannot overwrite a later turn. `change` may be called again for a retry.
+	 */
+	update: (session: string, change: (messages: M[]) => M[]) => unknown;
+	/** Publishes the text of each prompt, so that the board shows a conversation. By default the relay gets no prompt. */
+	publishPrompts?: boolean;
+	/** Reports whether an attachment may have this URL, which the SDK or the model's provider will fetch. By default only `data:` URLs are accepted. */
+	allowURL?: (url: URL) => boolean;
+	/** How soon a reply counts as interrupted if its worker is silent while the relay answers. By default 30 s. Give the page the same. */
+	interruptAfter?: number;
+}
+
+export interface Post {
+	/** The chat's session. Derive it from the signed-in user, because the browser chooses a chat's ID. */
+	session: string;
+	/** For all of the session's events, such as the one that the user's token filters by. */
+	attributes?: SessionOptions["attributes"];
+	/** The request's parsed JSON. A string is a prompt's text, as the copied transport of 1.3.0 posts it. Limit its size yourself. */
+	body: unknown;
+}
+
+/** One run of a chat. Its functions need no `this`. */
+export interface Turn<M extends UIMessage = UIMessage> {
+	/** The server's transcript, with what it has accepted from the post. */
+	messages: M[];
+	/** Aborts on Stop, at the end of `close`'s wait, and when this worker has lost the run. Give it to the model and the tools. */
+	signal: AbortSignal;
+	/**
+	 * Asks as `Session.ask` does, in this run. With `toolCallId`, the board shows the question with that call.
+	 * It rejects, whatever the answer was, if this worker has lost the run.
+	 */
+	ask: (prompt: string, options?: Omit<AskOptions, "run" | "cause" | "signal"> & { toolCallId?: string }) => Promise<Answer>;
+	/** Publishes the tokens of one request to the model. Pass it to `streamText` as `onStepEnd`, or call it with a `cost` of your own. */
+	reportUsage: (step: Usage) => void;
+	/** For events of your own. Give them the attribute `run`. */
+	emit: Session["emit"];
+	run: string;
+}
+
+export interface Usage {
+	usage: { inputTokens?: number; outputTokens?: number };
+	response?: { modelId?: string };
+	/** The relay has no price list. */
+	cost?: { total: number; currency: string };
+}
+
+/** Returns the reply, such as from `toUIMessageStream`. Give that an `onError`: tabs get what it returns, and never the text of what this function or its stream throws. */
+export type Generate<M extends UIMessage = UIMessage> = (turn: Turn<M>) => ReadableStream<UIMessageChunk> | PromiseLike<ReadableStream<UIMessageChunk>>;
+
+/** Runs the replies of one worker, and saves their transcripts. */
+export class Chats<M extends UIMessage = UIMessage> {
+	constructor(options: ChatsOptions<M>);
+	/**
+	 * Takes a post, and starts a reply that goes on in the background. Send the response to the page:
+	 * 200 with `{run}`, 400 for a bad post, 409 if the chat is replying or waits for no such result, or 503 after `close` or without a relay.
+	 * It resolves once other workers can see the run. So to rule out two prompts at once, hold a lock on the chat during this call alone.
+	 */
+	start(post: Post, generate: Generate<M>): Promise<Response>;
+	/** Call it on SIGTERM. It refuses further posts, lets replies finish for `wait`, by default 20 s, saves and ends the rest, and disconnects. */
+	close(options?: { wait?: number }): Promise<void>;
+}
