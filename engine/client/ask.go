@@ -25,6 +25,8 @@ type Question struct {
 	Options []string // up to 16 answers to choose from
 	Text    bool     // ask for free text instead
 	From    []string // the only grants that may answer; empty for all
+	// Addressed publishes From as data.for, so that the board offers the answers only to them.
+	Addressed bool
 	// Capture is the question's level: "metadata", "redacted" or "full", the default.
 	// Nothing is redacted. A reader with a lower ceiling does not see the prompt.
 	Capture string
@@ -139,6 +141,8 @@ func (s *Session) newQuestion(asked Question) (q *question, err error) {
 		return nil, usage("a question has up to %d options, which are distinct and not empty", maxOptions)
 	case slices.Contains(asked.From, ""), slices.Contains(asked.From, "*"):
 		return nil, usage("From needs exact names; leave it empty to let anybody answer")
+	case asked.Addressed && len(asked.From) == 0:
+		return nil, usage("an addressed question needs names in From")
 	case !slices.Contains(levels[1:], asked.Capture):
 		return nil, usage("a question's capture is metadata, redacted or full, not %q", asked.Capture)
 	case !s.client.relay.hasToken():
@@ -173,6 +177,9 @@ func (q *question) data(prompt string, labels []string) []byte {
 	}
 	if options != nil {
 		data["options"] = options
+	}
+	if q.Addressed {
+		data["for"] = q.From
 	}
 	return encode(data)
 }

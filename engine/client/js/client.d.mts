@@ -179,6 +179,8 @@ export interface AskOptions {
 	text?: boolean;
 	/** The only grants that may answer. */
 	from?: string[];
+	/** Publishes the names of `from` as `data.for`, so that the board offers the answers only to them. */
+	addressed?: boolean;
 	/** By default "full", because the client redacts nothing. */
 	capture?: Exclude<Level, "none">;
 	/** The end of this run withdraws the question, and a Stop of another run spares it. */

@@ -1814,12 +1814,13 @@ class Question {
 	entry = /** @type {Entry} */ ({});
 
 	/** @param {Session} session @param {string} prompt @param {api.AskOptions} options */
-	constructor(session, prompt, { options = [], text = false, from = [], capture = "full", timeout = 3_600_000, run, step, cause }) {
+	constructor(session, prompt, { options = [], text = false, from = [], addressed = false, capture = "full", timeout = 3_600_000, run, step, cause }) {
 		demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
 		demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
 		demand(options.length <= 16, "a question can have at most 16 options");
 		demand(!text || options.length === 0, "a question takes either options or text");
 		demand(Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*")), "from must list exact names");
+		demand(!addressed || from.length > 0, "an addressed question needs names in from");
 		demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
 		demand(isPositive(timeout) && timeout < 2 ** 31, "timeout must be a positive number of milliseconds, up to 24 days");
 		demand([run, step, cause].every((id) => id === undefined || isID(id)), "run, step and cause must be texts of 1 to 1,024 bytes");
@@ -1831,7 +1832,7 @@ class Question {
 		this.capture = capture;
 		this.timeout = timeout;
 		this.data = {
-			kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices,
+			kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices, for: addressed ? this.from : undefined,
 			respond_via: ["control"], expires_at: new Date(Date.now() + timeout).toISOString().replace(/\.\d+/, ""),
 		};
 	}

@@ -3,6 +3,7 @@ package clients
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -224,6 +225,36 @@ func TestOthersNeitherAnswerNorDisturbAQuestion(t *testing.T) {
 		wantRejection(t, "a claimed name", claimed, "unauthorized", "not-asked")
 		team.dial(machine.people["carol"].Token, "s").respond(question, `{"answer":{"option":"allow"}}`)
 		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "carol"})
+	})
+}
+
+// Covers R4360.
+func TestAQuestionSaysWhomItIsForOnlyIfAddressed(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", nil)
+		names := []string{"carol", "zoë"}
+		alice.begin("ask", object{"session": "nobody", "prompt": prompt, "addressed": true}).fails("usage")
+		_, plain := team.ask(alice, "plain", object{"from": names})
+		if _, isNamed := decode[object](t, plain.Data)["for"]; isNamed {
+			t.Errorf("a question that is not addressed is %s", plain.text)
+		}
+
+		for _, ceiling := range []string{"full", "metadata"} {
+			asking, question := team.ask(alice, ceiling, object{"from": names, "addressed": true})
+			if got := decode[struct{ For []string }](t, question.Data).For; !slices.Equal(got, names) {
+				t.Errorf("the question is for %q, want %q", got, names)
+			}
+			digest, lowered := digests(t, question)
+			forged, forgedLowered := digests(t, decode[event](t, []byte(strings.Replace(question.text, `"carol"`, `"bob"`, 1))))
+			if ceiling == "metadata" {
+				digest, forged = lowered, forgedLowered
+			}
+			carol := team.dial(machine.people["carol"].Token, ceiling)
+			wantRejection(t, "the digest of other names", carol.respond(question, allow(forged, ceiling)), "invalid", "question-differs")
+			carol.respond(question, allow(digest, ceiling))
+			asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "carol"})
+		}
 	})
 }
 

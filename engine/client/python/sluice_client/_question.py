@@ -52,6 +52,7 @@ class Question:
         options: Sequence[str],
         text: bool,
         people: Sequence[str],
+        addressed: bool,
         capture: str,
         timeout: float,
     ) -> None:
@@ -62,6 +63,7 @@ class Question:
         require(len(options) <= _MAX_OPTIONS, f"more than {_MAX_OPTIONS} options")
         require(_are_names(people), "from_ must be a list of names")
         require("*" not in "".join(people), "from_ takes names, not patterns")
+        require(people or not addressed, "an addressed question needs names in from_")
         require(capture in _LEVELS[1:], "capture must be metadata, redacted or full")
         require(0 < timeout < 1e9, "timeout must be a positive, finite time")
         self.capture = capture
@@ -77,6 +79,8 @@ class Question:
         if labels := self._labels.items():
             self.data["options"] = [{"id": id, "label": label} for id, label in labels]
             lowered["options"] = [{"id": id, "label": id} for id, _ in labels]
+        if addressed:
+            self.data["for"] = list(people)
         self.data["respond_via"] = ["control"]
         self.data["expires_at"] = timestamp(timeout + 1, "seconds")  # not too early
         self._digest = digest(decode(encode(self.data)))

@@ -112,6 +112,7 @@ class Session:
         options: Sequence[str] = (),
         text: bool = False,
         from_: Sequence[str] = (),
+        addressed: bool = False,
         capture: str = "full",
         timeout: float = 3600,
         run: str = "",
@@ -120,9 +121,10 @@ class Session:
     ) -> Answer:
         """Asks a person for permission, for one of the options, or for text.
 
-        from_ names the only grants that may answer. A reader whose ceiling is
-        below capture does not see the prompt. Cancelling withdraws the question,
-        and so does the end of its run. A Stop of another run does not.
+        from_ names the only grants that may answer. addressed publishes those names
+        as data.for, so that the board offers the answers only to them. A reader whose
+        ceiling is below capture does not see the prompt. Cancelling withdraws the
+        question, and so does the end of its run. A Stop of another run does not.
         """
         sessions = self._sessions
         sessions.relay.require_open()
@@ -132,6 +134,7 @@ class Session:
             options=options,
             text=text,
             people=from_,
+            addressed=addressed,
             capture=capture,
             timeout=timeout,
         )

@@ -100,9 +100,8 @@ def session_options(request: Request) -> dict[str, Any]:
 
 
 def ask_options(request: Request) -> dict[str, Any]:
-    return options(
-        request, "options", "text", "from", "capture", "timeout", "run", "step", "cause"
-    )
+    names = ("options", "text", "from", "addressed", "capture", "timeout")
+    return options(request, *names, "run", "step", "cause")
 
 
 def command_options(request: Request) -> dict[str, Any]:

@@ -33,6 +33,7 @@ type request struct {
 	Timeout, Heartbeat      time.Duration
 	Delay, Join             *time.Duration
 	Commands, Options, From []string
+	Addressed               bool
 	Session, Type, ID       string
 	Prompt, Capture, Cursor string
 	Shared, Text            bool
@@ -126,7 +127,7 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "ask":
 		a, err := d.session(r).Ask(ctx, client.Question{
 			Prompt: r.Prompt, Options: r.Options, Text: r.Text, From: r.From, Capture: r.Capture, Timeout: r.Timeout,
-			Run: r.Run, Step: r.Step, Cause: r.Cause,
+			Addressed: r.Addressed, Run: r.Run, Step: r.Step, Cause: r.Cause,
 		})
 		return object{"allowed": a.Allowed, "option": a.Option, "text": a.Text, "by": a.By}, err
 	case "abort":
