@@ -4,7 +4,7 @@ import type { UIMessage, UIMessageChunk } from "ai";
 import type { Answer, AskOptions, Options, Session, SessionOptions } from "./client.mjs";
 
 /** The token must be able to publish and observe. All workers need the same `agent`. */
-export interface ChatsOptions<M extends UIMessage = UIMessage> extends Omit<Options, "commands"> {
+export interface ChatsOptions<M extends UIMessage = UIMessage> extends Omit<Options, "commands" | "onProblem"> {
 	/**
 	 * Loads a chat's transcript, or `[]` for a new chat, and saves what `change` returns for it. If `change` throws, it saves nothing and throws too.
 	 * Do both in one transaction, so that a worker that has lost its run cannot overwrite a later turn. `change` may be called again for a retry.
@@ -14,8 +14,10 @@ export interface ChatsOptions<M extends UIMessage = UIMessage> extends Omit<Opti
 	publishPrompts?: boolean;
 	/** Reports whether an attachment may have this URL, which the SDK or the model's provider will fetch. By default only `data:` URLs are accepted. */
 	allowURL?: (url: URL) => boolean;
-	/** How soon a reply counts as interrupted if its worker is silent while the relay answers. By default 30 s. Give the page the same. */
+	/** How soon a reply counts as interrupted if its worker is silent while the relay answers. By default 30 s, and at least 2 s. Give the page the same. */
 	interruptAfter?: number;
+	/** Gets the client's problems, and what a reply or a save has thrown. By default they go to `console.error`. */
+	onProblem?: (error: unknown) => void;
 }
 
 export interface Post {

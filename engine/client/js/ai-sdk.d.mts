@@ -9,7 +9,7 @@ export interface TransportOptions<M extends UIMessage = UIMessage> extends Omit<
 	sluice: Client;
 	/** The name that your server gives the chat's session. */
 	session: string;
-	/** How soon a reply counts as interrupted if its worker is silent while the relay answers. By default 30 s. Give the server the same. */
+	/** How soon a reply counts as interrupted if its worker is silent while the relay answers. By default 30 s, and at least 2 s. Give the server the same. */
 	interruptAfter?: number;
 }
 

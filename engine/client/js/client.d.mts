@@ -132,8 +132,16 @@ export interface ListedSession {
 	session: string;
 	agent: string;
 	state: "active" | "waiting" | "idle" | "ended";
-	/** The open run. */
+	/** The open run. It stays open if its worker dies. */
 	run?: string;
+	/** How the latest run ended, while none is open. */
+	last_run?: { outcome: "finished" | "failed" | "cancelled"; reason?: string; epoch?: number; seq?: number; time?: string };
+	/** The place of the last event. It changes whenever the session goes on. */
+	position?: { session: string; epoch?: number; seq: number };
+	/** The event at `position`. If the relay no longer has it, the latest open question or null. One over 16 KiB has no `data`. */
+	last_event?: Event | null;
+	/** Whether a client claims the session. That can stay true for 90 s after its machine has vanished. */
+	connected?: boolean;
 	/** The latest open questions, which `command` takes as `question`. */
 	questions?: Event[];
 	open_questions?: number;

@@ -1,0 +1,107 @@
+// The page's half of a chat with the AI SDK. ai-sdk.d.mts documents the API, and docs/protocols/chat.md is the contract.
+import { streamOf } from "./ai-sdk/reading.mjs";
+import { post, runOf } from "./ai-sdk/request.mjs";
+import { abortable } from "./ai-sdk/signals.mjs";
+import { beatOf } from "./ai-sdk/silence.mjs";
+import { Tab } from "./ai-sdk/tab.mjs";
+import { Watch } from "./ai-sdk/watch.mjs";
+import { demand, interruptedText, lookUp } from "./ai-sdk/wire.mjs";
+
+/** @import { ChatTransport } from "ai" */
+/** @import * as api from "./ai-sdk.mjs" */
+/** @import { Event } from "./client.mjs" */
+
+/** @implements {api.SluiceTransport<any>} */
+export class SluiceTransport {
+	/** @readonly */
+	resumeStreamIsReplay = true;
+	#options;
+	#tab;
+	/** @type {Promise<string | undefined> | string | undefined} the run of the reply that this tab shows */
+	#shown;
+	/** @type {AbortSignal | undefined} of the latest watch */
+	#watching;
+
+	/** @param {api.TransportOptions<any>} options */
+	constructor(options) {
+		demand(typeof options?.sluice?.follow === "function", "sluice must be a client from connect");
+		demand(typeof options.session === "string" && options.session !== "", "session must be the name of the chat's session");
+		this.#options = options;
+		this.#tab = new Tab(options.sluice, options.session, beatOf(options.interruptAfter));
+	}
+
+	/** @param {api.WatchOptions} options */
+	async watch(options) {
+		demand(typeof options?.onChange === "function", "onChange must be a function that loads the transcript");
+		this.#watching = options.signal;
+		await new Watch(this.#tab, options).perform();
+	}
+
+	async stop() {
+		const { sluice, session, readings } = this.#tab;
+		const run = await this.#shown;
+		if (run === undefined || readings.some((reading) => reading.run === run && reading.isWhole)) return;
+		try {
+			await sluice.command(session, "control.cancel", { scope: "run" }, { attributes: { run } });
+		} catch (error) {
+			const isOpen = await lookUp(sluice, session).then(({ row }) => row?.run === run, () => true);
+			if (isOpen && run !== this.#tab.interrupted) throw error;
+		}
+	}
+
+	/** @param {Event} question @param {string} option */
+	async answer(question, option) {
+		const { sluice, session } = this.#tab;
+		await sluice.command(session, "control.attention.respond", { answer: { option } }, { question });
+	}
+
+	/** @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request */
+	async sendMessages(request) {
+		const hasResults = request.messages.at(-1)?.role === "assistant";
+		const reading = this.#tab.addReading(true, request.abortSignal);
+		// An abort does not cancel the post: the run might start all the same, and Stop needs its name.
+		const posting = this.#post(request);
+		this.#shown = posting.then(({ run }) => run, () => undefined);
+		try {
+			const { run, cursor } = await abortable(posting, reading.signal);
+			return reading.open(run, cursor, hasResults);
+		} catch (error) {
+			reading.close();
+			// Each tab runs the page's tools, and another one was faster. This finish keeps the SDK from posting again.
+			if (hasResults && /** @type {{statusCode?: number}} */ (error)?.statusCode === 409) return streamOf({ type: "finish", finishReason: "interrupted" });
+			throw error;
+		}
+	}
+
+	/** @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request */
+	async #post(request) {
+		const { sluice, session } = this.#tab;
+		// Take the cursor first: the reply may begin before the server responds.
+		const { cursor } = await lookUp(sluice, session, { signal: request.abortSignal });
+		return { cursor, run: await runOf(await post(this.#options, request)) };
+	}
+
+	/** @param {Parameters<ChatTransport<any>["reconnectToStream"]>[0]} request */
+	async reconnectToStream({ abortSignal }) {
+		const tab = this.#tab;
+		const row = await this.#lookUpWhenIdle(abortSignal);
+		if (this.#watching?.aborted) return null; // an onChange has outlived its watch
+		// The SDK forgets its error if there is nothing to resume.
+		if (row?.run && row.run === tab.interrupted) return streamOf({ type: "error", errorText: interruptedText });
+		if (row?.last_run?.outcome === "failed" && tab.errorText !== undefined) return streamOf({ type: "error", errorText: tab.errorText });
+		if (!row?.run) return null;
+		this.#shown = row.run;
+		return tab.addReading(false, abortSignal).open(row.run, "start", false);
+	}
+
+	/** A resume must not read the reply that this tab is reading already. @param {AbortSignal} [signal] */
+	async #lookUpWhenIdle(signal) {
+		const tab = this.#tab;
+		for (;;) {
+			await abortable(tab.idle(), signal);
+			const { posts } = tab;
+			const { row } = await lookUp(tab.sluice, tab.session, { signal });
+			if (tab.posts === posts) return row;
+		}
+	}
+}

@@ -1,0 +1,27 @@
+// Turns a saved message back into chunks. A tab that resumes starts from an empty message, so a run that continues one repeats it first (R4316).
+import { isCall, toolNameOf } from "./draft.mjs";
+
+/** @import { Json } from "./wire.mjs" */
+
+/** @param {Json} message whose calls have all ended @returns {Json[]} */
+export function chunksOf({ parts }) {
+	return parts.flatMap((/** @type {Json} */ part, /** @type {number} */ index) => {
+		const { type, text, citations, providerMetadata } = part;
+		if (type === "step-start") return [{ type: "start-step" }];
+		if (isCall(part)) return chunksOfCall(part);
+		if (type !== "text" && type !== "reasoning") return [part];
+		const id = part.id ?? `earlier-${index}`;
+		return [{ type: `${type}-start`, id }, { type: `${type}-delta`, id, delta: text }, { type: `${type}-end`, id, citations, providerMetadata }];
+	});
+}
+
+/** The input comes as a delta, because a tool-input-available would make each tab run the tool again. @param {Json} part */
+function chunksOfCall(part) {
+	const { toolCallId, title, toolMetadata, providerExecuted } = part;
+	const call = { toolCallId, toolName: toolNameOf(part), dynamic: part.type === "dynamic-tool" || undefined, title, toolMetadata, providerExecuted };
+	return [
+		{ type: "tool-input-start", ...call, providerMetadata: part.callProviderMetadata },
+		{ type: "tool-input-delta", toolCallId, inputTextDelta: JSON.stringify(part.input ?? {}) },
+		{ type: `tool-${part.state}`, toolCallId, output: part.output, errorText: part.errorText, providerMetadata: part.resultProviderMetadata },
+	];
+}

@@ -1,0 +1,246 @@
+// One reply on its worker: it reads the model's chunks, saves them, publishes them, and ends the run.
+//
+// The transcript, not the relay, says whose turn it is. A worker that is cut off from the relay may still reach
+// the database, so each save first checks that no later turn has begun (R4333).
+import { SluiceError } from "../client.mjs";
+import { Draft } from "./draft.mjs";
+import { Encoder, fragmentsOf } from "./encoder.mjs";
+import { chunksOf } from "./replay.mjs";
+import { abortable, backOff, Serial } from "./signals.mjs";
+import { aliveType, failedText, interruptedText } from "./wire.mjs";
+
+/** @import { Client, Session } from "../client.mjs" */
+/** @import { ChatsOptions, Generate, Turn, Usage } from "../ai-sdk-server.mjs" */
+/** @import { Accepted } from "./post.mjs" */
+/** @import { Json } from "./wire.mjs" */
+/** @typedef {{sluice: Client, beat: number, update: ChatsOptions<any>["update"], report: (error: unknown) => void}} Worker */
+/** @typedef {"stopped" | "interrupted" | "lost"} Cause */
+
+/** How long an aborted stream may go on. A tool may be about to return, and its result should be saved. */
+const windDownTime = 2000;
+const saveAttempts = 3;
+const unsavedText = "The reply could not be saved.";
+/** A call is saved too, so that it leaves a trace if the worker dies while the tool runs. */
+const savedAfter = /^(finish-step|reset-step|tool-input-available|tool-output-\w+)$/;
+/** The SDK runs a step's tools only after these. After any other, an open call may be one of the server's. */
+const orderlyFinishes = [undefined, "stop", "tool-calls"];
+
+/** Returns the data of a run.failed. @param {string} message */
+export function failureOf(message) {
+	return { reason: "error", error: { type: message === interruptedText ? "interrupted" : undefined, message } };
+}
+
+/** Returns as much of a text as surely fits into an event. @param {string} text */
+export function headOf(text) {
+	const [head = ""] = fragmentsOf(text);
+	return head;
+}
+
+export class Run {
+	#worker;
+	#session;
+	#accepted;
+	#draft;
+	#encoder;
+	#saves = new Serial();
+	/** The application's signal. */
+	#turn = new AbortController();
+	/** Ends the reading of the stream. */
+	#reading = new AbortController();
+	/** Ends the wait for room in the client's queue. */
+	#publishing = new AbortController();
+	/** @type {Cause | undefined} */
+	#cause;
+	/** @type {string | undefined} */
+	#errorText;
+	/** @type {string | undefined} */
+	#finishReason;
+	#isEndedByOther = false;
+	/** @type {ReturnType<typeof setTimeout> | undefined} */
+	#windDown;
+
+	/** @param {Worker} worker @param {Session} session @param {string} id @param {Accepted} accepted */
+	constructor(worker, session, id, accepted) {
+		this.id = id;
+		this.#worker = worker;
+		this.#session = session;
+		this.#accepted = accepted;
+		this.#draft = new Draft(accepted.reply);
+		this.#encoder = new Encoder(worker.sluice, session, id, this.#publishing.signal);
+	}
+
+	/** Writes the whole reply, and releases the session. It never rejects. @param {Generate<any>} generate */
+	async perform(generate) {
+		const heartbeat = setInterval(() => this.#beat(), this.#worker.beat);
+		try {
+			await this.#begin();
+			await this.#read(generate);
+		} catch (error) {
+			if (!this.#cause) this.#fail(error, failedText);
+		}
+		await this.#end().catch((error) => this.#isLost() || this.#worker.report(error));
+		this.#turn.abort();
+		clearInterval(heartbeat);
+		clearTimeout(this.#windDown);
+		this.#encoder.close();
+		this.#session.release(); // any worker may take the next turn
+	}
+
+	/** @param {Cause} cause */
+	abort(cause) {
+		if (cause === "lost" || !this.#cause) this.#cause = cause;
+		this.#turn.abort();
+		if (cause === "lost") this.#giveUp();
+		else this.#windDown ??= setTimeout(() => this.#giveUp(), windDownTime);
+	}
+
+	/** Notes that another worker has published this run's end. */
+	noteEnded() {
+		this.#isEndedByOther = true;
+		this.abort("lost");
+	}
+
+	/** Saves the reply so far, and aborts the run if it turns out to be lost. The next save makes up for one that fails. */
+	async checkpoint() {
+		await this.#save(() => this.#draft.cutOff()).catch((error) => this.#isLost() || this.#worker.report(error));
+	}
+
+	#giveUp() {
+		this.#reading.abort();
+		// A stopped run still needs its end, however long the relay is away.
+		if (this.#cause !== "stopped") this.#publishing.abort();
+	}
+
+	/** @param {unknown} error only for the server's log @param {string} errorText */
+	#fail(error, errorText) {
+		this.#worker.report(error);
+		this.#errorText ??= errorText;
+	}
+
+	#beat() {
+		try {
+			this.#session.emit(aliveType, undefined, { run: this.id, severity: "debug" });
+		} catch {
+			// The queue is full, and its events will show as well that the worker is alive.
+		}
+	}
+
+	async #begin() {
+		const { reply, results } = this.#accepted;
+		await this.#encoder.add({ type: "start", messageId: reply.id, messageMetadata: reply.metadata });
+		for (const chunk of chunksOf(reply)) await this.#encoder.repeat(chunk);
+		this.#encoder.calls.adopt(reply.parts);
+		for (const chunk of results) await this.#encoder.add(chunk);
+	}
+
+	/** @param {Generate<any>} generate */
+	async #read(generate) {
+		const { signal } = this.#reading;
+		this.#turn.signal.throwIfAborted();
+		const reader = (await abortable(generate(this.#makeTurn()), signal)).getReader();
+		try {
+			for (;;) {
+				const { done, value } = await abortable(reader.read(), signal);
+				if (done) return;
+				await this.#add(JSON.parse(JSON.stringify(value))); // the transcript gets what the tabs get
+			}
+		} finally {
+			reader.cancel().catch(() => {}); // its failure is the one that read has thrown
+		}
+	}
+
+	/** @param {Json} chunk */
+	async #add(chunk) {
+		if (chunk.type === "error") this.#errorText ??= headOf(chunk.errorText);
+		if (chunk.type === "abort") this.#cause ??= "stopped";
+		// Both are published at the end. An abort's reason is the text of an error that onError has not seen.
+		if (chunk.type === "error" || chunk.type === "abort") return;
+		if (chunk.type === "start") chunk.messageId = this.#draft.message.id;
+		if (chunk.type === "finish") this.#finishReason = chunk.finishReason;
+		this.#draft.add(chunk);
+		if (savedAfter.test(chunk.type) && !chunk.preliminary) await this.checkpoint();
+		if (!this.#isLost()) await this.#encoder.add(chunk);
+	}
+
+	async #end() {
+		const isOrderly = !this.#cause && this.#errorText === undefined && orderlyFinishes.includes(this.#finishReason);
+		await this.#saveLast(() => isOrderly ? new Draft(this.#draft.message).message : this.#draft.cutOff());
+		if (this.#isEndedByOther) return;
+		const encoder = this.#encoder;
+		const isInterrupted = this.#cause === "interrupted" || this.#cause === "lost";
+		const errorText = isInterrupted ? interruptedText : this.#errorText;
+		const endings = isOrderly && errorText === undefined ? [] : this.#draft.endings();
+		await encoder.abortTexts();
+		for (const chunk of endings) await encoder.add(chunk);
+		if (errorText !== undefined) {
+			await encoder.add({ type: "error", errorText });
+			return encoder.end("run.failed", failureOf(errorText));
+		}
+		if (!this.#cause) return encoder.end("run.finished", {});
+		await encoder.add({ type: "abort" });
+		// Or sendAutomaticallyWhen would take the calls that have just been ended for results to post.
+		await encoder.add({ type: "finish", finishReason: "interrupted" });
+		return encoder.end("run.cancelled", {});
+	}
+
+	/** @param {() => Json} snapshot */
+	async #saveLast(snapshot) {
+		for (let attempt = 1; !this.#isLost(); attempt++) {
+			try {
+				return await this.#save(snapshot);
+			} catch (error) {
+				if (this.#isLost()) return;
+				if (attempt === saveAttempts) return this.#fail(error, unsavedText);
+				await backOff(attempt);
+			}
+		}
+	}
+
+	#isLost() {
+		return this.#cause === "lost";
+	}
+
+	/** Replaces the reply in the transcript, or throws if it is gone, or a later prompt follows it. @param {() => Json} snapshot */
+	#save(snapshot) {
+		return this.#saves.run(async () => {
+			const message = snapshot();
+			await this.#worker.update(this.#session.name, (messages) => {
+				const index = messages.findLastIndex(({ id, role }) => id === message.id || role === "user");
+				if (messages[index]?.id !== message.id || messages[index].role !== "assistant") this.abort("lost");
+				if (this.#isLost()) throw new SluiceError("cancelled", "this worker has lost the run");
+				return messages.with(index, message);
+			});
+		});
+	}
+
+	/** @returns {Turn<any>} */
+	#makeTurn() {
+		const session = this.#session;
+		return {
+			messages: JSON.parse(JSON.stringify(this.#accepted.messages)),
+			signal: this.#turn.signal,
+			run: this.id,
+			emit: session.emit,
+			ask: (prompt, options) => this.#ask(prompt, options),
+			reportUsage: (step) => this.#reportUsage(step),
+		};
+	}
+
+	/** @type {Turn["ask"]} */
+	async #ask(prompt, { toolCallId, ...options } = {}) {
+		const { signal } = this.#turn;
+		const cause = toolCallId === undefined ? undefined : await this.#encoder.calls.causeOf(toolCallId, signal);
+		const answer = await this.#session.ask(prompt, { ...options, run: this.id, cause, signal });
+		// A worker that was frozen or cut off may get an answer before it hears that its run has ended (R4334).
+		signal.throwIfAborted();
+		await this.#save(() => this.#draft.cutOff());
+		signal.throwIfAborted();
+		return answer;
+	}
+
+	/** @param {Usage} step */
+	#reportUsage({ usage, response, cost }) {
+		const data = { "gen_ai.usage.input_tokens": usage.inputTokens, "gen_ai.usage.output_tokens": usage.outputTokens, "gen_ai.response.model": response?.modelId, cost };
+		this.#encoder.emit("x.sluice.usage.reported", data, { capture: "metadata" }).catch(this.#worker.report);
+	}
+}

@@ -1,0 +1,179 @@
+// Keeps a tab current: it follows the chat's runs and questions, and has the page reload its transcript (R4350, R4351).
+import { abortable, backOff, childOf } from "./signals.mjs";
+import { Silence } from "./silence.mjs";
+import { aliveType, isClosed, lookUp, runEnds } from "./wire.mjs";
+
+/** @import { WatchOptions } from "../ai-sdk.mjs" */
+/** @import { Event } from "../client.mjs" */
+/** @import { Tab } from "./tab.mjs" */
+
+const questionEnds = ["attention.answered", "attention.resolved", "attention.timeout"];
+/** As many as a client can ask in one session. */
+const maxQuestions = 32;
+
+export class Watch {
+	#tab;
+	#options;
+	#life;
+	/** @type {string | undefined} the open run */
+	#run;
+	/** @type {Event[]} */
+	#questions = [];
+	/** @type {string | undefined} the IDs of the questions that the page has */
+	#shown;
+	/** @type {{silence: Silence, life: AbortController} | undefined} */
+	#guard;
+	#isBehind = false;
+	#isRefreshing = false;
+	#failures = 0;
+
+	/** @param {Tab} tab @param {WatchOptions} options */
+	constructor(tab, options) {
+		this.#tab = tab;
+		this.#options = options;
+		this.#life = childOf(options.signal);
+	}
+
+	async perform() {
+		const tab = this.#tab;
+		const { signal } = this.#life;
+		if (signal.aborted) return;
+		const show = () => this.#showQuestions();
+		tab.onInterrupt.add(show);
+		// At once, because React's next effect may begin a reading in the same task.
+		signal.addEventListener("abort", () => tab.readings.forEach((reading) => reading.close()));
+		this.#refresh(); // the transcript does not need the relay
+		try {
+			while (await this.#followOrWait(signal));
+		} catch (error) {
+			if (!signal.aborted) throw error;
+		} finally {
+			tab.onInterrupt.delete(show);
+			this.#life.abort();
+		}
+	}
+
+	/** Reports whether to go on. @param {AbortSignal} signal */
+	async #followOrWait(signal) {
+		try {
+			return await this.#followUntilGap(signal);
+		} catch (error) {
+			if (signal.aborted || isClosed(error)) return false;
+			this.#report(error);
+			await backOff(++this.#failures, signal);
+			return true;
+		}
+	}
+
+	/** Returns false if the client is closed. @param {AbortSignal} signal */
+	async #followUntilGap(signal) {
+		const tab = this.#tab;
+		const { row, cursor } = await lookUp(tab.sluice, tab.session, { signal });
+		this.#questions = row?.questions ?? [];
+		this.#setRun(row?.run);
+		this.#showQuestions();
+		this.#refresh(); // a run may have ended since the transcript was loaded
+		for await (const { event } of tab.follow({ type: ["run.*", "attention.*", aliveType] }, cursor, signal)) {
+			this.#failures = 0;
+			if (!event) return true;
+			this.#add(event);
+			this.#showQuestions();
+		}
+		return false;
+	}
+
+	/** @param {Event} event */
+	#add(event) {
+		const { type, run, id, subject } = event;
+		if (type === "attention.requested" && !this.#questions.some((question) => question.id === id)) this.#questions = [...this.#questions, event].slice(-maxQuestions);
+		if (questionEnds.includes(type)) this.#questions = this.#questions.filter((question) => question.id !== subject);
+		if (type === "run.started") {
+			this.#setRun(run);
+			void this.#refreshUnlessOwn(run);
+		} else if (run === undefined || run !== this.#run) {
+			// It is from a worker that has lost its run.
+		} else if (runEnds.includes(type)) {
+			this.#setRun(undefined);
+			this.#tab.noteEnd(event);
+			void this.#refreshUnlessRead(run);
+		} else if (type === aliveType && run === this.#tab.interrupted) {
+			// The worker is back, and nobody has ended its run (R4331).
+			this.#tab.interrupted = undefined;
+			this.#setRun(run);
+			this.#refresh();
+		} else {
+			this.#guard?.silence.hear();
+		}
+	}
+
+	/** @param {string | undefined} run */
+	#setRun(run) {
+		this.#run = run;
+		this.#guard?.life.abort();
+		this.#guard = undefined;
+		if (run === undefined) return;
+		const life = childOf(this.#life.signal);
+		this.#guard = { life, silence: new Silence(this.#tab, run, life.signal, () => this.#tab.interrupt(run)) };
+	}
+
+	#showQuestions() {
+		const isLive = this.#run !== undefined && this.#run !== this.#tab.interrupted;
+		const questions = this.#questions.filter(({ run }) => isLive && run === this.#run);
+		const ids = JSON.stringify(questions.map(({ id }) => id));
+		if (ids === this.#shown || this.#life.signal.aborted) return;
+		this.#shown = ids;
+		try {
+			this.#options.onQuestions?.(questions);
+		} catch (error) {
+			this.#report(error);
+		}
+	}
+
+	/** A run's start may arrive before the response that names it. @param {string | undefined} run */
+	async #refreshUnlessOwn(run) {
+		await this.#tab.idle();
+		if (!this.#tab.readings.some((reading) => reading.isOwn && reading.run === run)) this.#refresh();
+	}
+
+	/** @param {string} run which has ended */
+	async #refreshUnlessRead(run) {
+		await this.#tab.idle();
+		const reading = this.#tab.readings.findLast((each) => each.run === run);
+		await reading?.done;
+		if (!reading?.isWhole) this.#refresh();
+	}
+
+	/** Has onChange called, one call at a time. */
+	#refresh() {
+		this.#isBehind = true;
+		if (!this.#isRefreshing) this.#catchUp().catch(() => {}); // the watch has ended
+	}
+
+	async #catchUp() {
+		const tab = this.#tab;
+		const { signal } = this.#life;
+		this.#isRefreshing = true;
+		for (let failures = 0; this.#isBehind;) {
+			// The transcript would replace the prompt that the page is posting.
+			await abortable(tab.idle(), signal);
+			const { posts } = tab;
+			this.#isBehind = false;
+			try {
+				await this.#options.onChange();
+				failures = 0;
+				this.#isBehind ||= tab.posts !== posts;
+			} catch (error) {
+				signal.throwIfAborted();
+				this.#report(error);
+				this.#isBehind = true;
+				await backOff(++failures, signal);
+			}
+		}
+		this.#isRefreshing = false;
+	}
+
+	/** @param {unknown} error */
+	#report(error) {
+		Promise.resolve(error).then(this.#options.onProblem ?? console.warn).catch(console.warn);
+	}
+}

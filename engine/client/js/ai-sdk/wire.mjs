@@ -1,0 +1,40 @@
+// What both halves agree on. Numbers such as R4310 are rules of docs/protocols/chat.md.
+import { SluiceError } from "../client.mjs";
+
+/** @import { Client, Event } from "../client.mjs" */
+/** @typedef {Record<string, any>} Json An object that has not been checked. */
+
+/** Its data is one of the SDK's chunks. The transport of 1.3.0 hands these to the SDK, and ignores the other types. */
+export const chunkType = "x.chat.message.chunk";
+/** Its data is the chunk that starts or ends a text. */
+export const boundaryType = "x.chat.message.boundary";
+/** Its data is a part of the JSON of a chunk that is too large for one event. */
+export const fragmentType = "x.chat.message.fragment";
+export const aliveType = "x.chat.run.alive";
+export const runEnds = ["run.finished", "run.cancelled", "run.failed"];
+
+export const failedText = "The reply has failed.";
+export const interruptedText = "The reply was interrupted.";
+
+/** Returns what a tab shows for a run.failed. @param {Event} event @returns {string} */
+export function errorTextOf({ data }) {
+	const message = data?.error?.message;
+	return typeof message === "string" ? message : failedText;
+}
+
+/** @param {unknown} condition @param {string} message @returns {asserts condition} */
+export function demand(condition, message) {
+	if (!condition) throw new SluiceError("usage", message);
+}
+
+/** Reports whether a call has failed because its client is closed. @param {unknown} error */
+export function isClosed(error) {
+	const kind = /** @type {Partial<SluiceError> | undefined} */ (error)?.kind; // the client may be another copy of the module
+	return kind === "cancelled" || kind === "usage";
+}
+
+/** Returns a session's row, if it has one, and the cursor for later events. @param {Client} sluice @param {string} session @param {{since?: string, signal?: AbortSignal}} [options] */
+export async function lookUp(sluice, session, options) {
+	const { sessions, cursor } = await sluice.sessions({ ...options, filter: { session } });
+	return { row: sessions.find((row) => row.session === session), cursor };
+}
