@@ -24,6 +24,7 @@ const (
 	flagDemoDuration = "duration"
 	flagDemoSeed     = "seed"
 	flagDemoHTTP     = "http"
+	flagDemoPlain    = "plain-names"
 )
 
 const demoHelp = `Publishes valid events from simulated agents. Their sessions have
@@ -32,7 +33,8 @@ progress, ask questions, delegate to sub-agents, and occasionally fail or
 restart in a new epoch. Each belongs to a project, a host and a person, and
 reports tokens and cost. All these names begin with "demo-", so the made-up cost
 has its own rows in "sluice usage" and on the board. It does count in the totals
-of the day and of the token's fleet.
+of the day and of the token's fleet. On a relay that has no real agents, use
+--plain-names to leave the prefix out.
 
 Run these in two terminals:
 
@@ -88,6 +90,7 @@ func (a *app) demoCommand() *cli.Command {
 			&cmdline.DurationFlag{Name: flagDemoDuration, Usage: "stop after this `DURATION`", DefaultText: "until interrupted"},
 			&cli.Uint64Flag{Name: flagDemoSeed, Usage: "`NUMBER` that seeds the simulation", DefaultText: "random"},
 			&cli.BoolFlag{Name: flagDemoHTTP, Usage: "send by POST instead of WebSockets"},
+			&cli.BoolFlag{Name: flagDemoPlain, Usage: `do not begin names with "demo-"`},
 		),
 		Action: a.runDemo,
 	}
@@ -118,6 +121,7 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 		Fleet:    fleet.Config{Seed: seed, Agents: cmd.Int(flagDemoAgents), Rate: cmd.Float(flagDemoRate)},
 		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.Stderr,
 	}
+	o.Fleet.PlainNames = cmd.Bool(flagDemoPlain)
 	if !cmd.IsSet(flagDemoRate) {
 		o.Fleet.Rate = max(5, float64(o.Fleet.Agents)/2)
 	}

@@ -22,6 +22,13 @@ func TestDemo(t *testing.T) {
 	env := []string{at, "AEP_TOKEN=" + cmdtest.Secret}
 	f("one second", env, cmdline.ExitOK, ", 0 sessions open", "--agents", "4", "--rate", "200", "--seed", "5", "--duration", "1s")
 	f("by POST", env, cmdline.ExitOK, `{"demofleet":"0005"}`, "--http", "--rate", "200", "--seed", "5", "--duration", "1s")
+	f("plain names", env, cmdline.ExitOK, ", 0 sessions open", "--plain-names", "--rate", "200", "--seed", "6", "--duration", "1s")
+	for agent, tag := range map[string]string{"demo-coder-1": "0005", "coder-1": "0006"} {
+		o := sluice.Run(t, nil, env, "sessions", "--json", "--state", "ended", "--agent", agent)
+		if !strings.Contains(o.Stdout, `"session":"coder-1.`+tag) {
+			t.Errorf("%s has no session in the fleet %s:\n%s%s", agent, tag, o.Stdout, o.Stderr)
+		}
+	}
 	f("no token", []string{at}, cmdline.ExitFailed, "it wants a token: set AEP_TOKEN or --token-file", "--duration", "5s")
 	f("wrong token", []string{at, "AEP_TOKEN=wrong"}, cmdline.ExitFailed, "it wants another token: set", "--duration", "5s")
 	const nobody = "the relay accepted no event: cannot reach the relay: connection refused"

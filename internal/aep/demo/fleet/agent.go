@@ -89,7 +89,7 @@ func newAgent(f *Fleet, index int) *agent {
 	p := &profiles[index%len(profiles)]
 	a := &agent{
 		fleet: f, index: index, profile: p,
-		name: fmt.Sprintf("%s%s-%d", namePrefix, p.name, index/len(profiles)+1),
+		name: fmt.Sprintf("%s%s-%d", f.prefix, p.name, index/len(profiles)+1),
 		told: index / len(profiles),
 		rng:  rand.New(rand.NewPCG(f.cfg.Seed, uint64(index))),
 		acks: map[string][]byte{},
@@ -98,10 +98,10 @@ func newAgent(f *Fleet, index int) *agent {
 	team := index / 2 % min(len(projects), 3+f.cfg.Agents/25)
 	a.project = &projects[team]
 	person := (team + index/len(projects)%2*len(projects)) % len(people)
-	a.person = namePrefix + people[person]
-	host := fmt.Sprint(namePrefix, "pc", 1+person)
+	a.person = f.prefix + people[person]
+	host := fmt.Sprint(f.prefix, "pc", 1+person)
 	if p.onServer {
-		host = fmt.Sprint(namePrefix, "ci", 1+index/len(profiles)%8)
+		host = fmt.Sprint(f.prefix, "ci", 1+index/len(profiles)%8)
 	}
 	a.source = "aep://" + host + "/agent/" + a.name
 	a.level = []level{levelRedacted, levelFull, levelRedacted, levelRedacted, levelFull, levelMetadata}[index%6]
@@ -170,7 +170,7 @@ func (a *agent) refill() {
 // newScope names a session. It is open once its first event is made.
 func (a *agent) newScope() *scope {
 	a.names++
-	s := &scope{name: fmt.Sprintf("%s.%s.%d", strings.TrimPrefix(a.name, namePrefix), a.fleet.tag, a.names)}
+	s := &scope{name: fmt.Sprintf("%s.%s.%d", strings.TrimPrefix(a.name, a.fleet.prefix), a.fleet.tag, a.names)}
 	if a.past = append(a.past, s); len(a.past) > pastSessions {
 		first := 0
 		if a.past[0] == a.main {

@@ -1,6 +1,7 @@
 package fleet
 
-// namePrefix begins every name by which cost is grouped (FLEET-6).
+// namePrefix begins every name by which cost is grouped, unless
+// Config.PlainNames is set (FLEET-6).
 const namePrefix = "demo-"
 
 // profile is a kind of agent.

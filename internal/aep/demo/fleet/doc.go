@@ -22,7 +22,8 @@
 //   - FLEET-5: what is kept is bounded for each agent: the plan is one run
 //     long, and pastSessions, ackCount and urgentCount are the other bounds.
 //   - FLEET-6: every project, person, agent, host and model begins with "demo-",
-//     so that simulated cost never adds to a real name's.
+//     so that simulated cost never adds to a real name's. Config.PlainNames
+//     turns that off.
 //   - FLEET-7: a session tells one story, in order. Chance adds only what fits
 //     any story, such as a timeout or a crash. A refusal, a failed run or a
 //     cancellation ends the story.

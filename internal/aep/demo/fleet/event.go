@@ -84,7 +84,7 @@ func (a *agent) envelope(typ string, m more) *envelope {
 		Type: typ, Subject: m.subject,
 		Time:   a.fleet.base.Add(a.now).UTC().Format("2006-01-02T15:04:05.000Z07:00"),
 		Source: a.source, Agent: a.name, Cause: m.cause, Severity: m.severity,
-		Capture: a.level.String(), Fleet: a.fleet.tag, Project: namePrefix + a.project.name, Person: a.person, Data: m.data,
+		Capture: a.level.String(), Fleet: a.fleet.tag, Project: a.fleet.prefix + a.project.name, Person: a.person, Data: m.data,
 		By: a.sender(m.cause), Reason: m.reason,
 	}
 	if m.data == nil {

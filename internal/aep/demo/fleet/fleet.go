@@ -36,6 +36,9 @@ type Config struct {
 	// then wait for the user. Otherwise agents announce that answers
 	// arrive by other means, and most answers are simulated.
 	Control bool
+	// PlainNames leaves "demo-" out of all names. It suits a relay that has no
+	// real agents, whose cost could be mixed with the simulated cost.
+	PlainNames bool
 }
 
 // Validate returns ErrConfig if the fleet would be out of bounds.
@@ -86,6 +89,7 @@ type Fleet struct {
 	cfg    Config
 	hash   uint32 // of the seed: in all ids, so that fleets differ
 	tag    string // of the seed: in all sessions and events
+	prefix string // of the names by which cost is grouped
 	scale  float64
 	base   time.Time // Start, plus what was skipped
 	now    time.Duration
@@ -115,6 +119,9 @@ func New(cfg Config) (*Fleet, error) {
 func newFleet(cfg Config, scale float64) *Fleet {
 	f := &Fleet{cfg: cfg, scale: scale, base: cfg.Start, hash: uint32(cfg.Seed ^ cfg.Seed>>32)}
 	f.tag = fmt.Sprintf("%04x", uint16(f.hash^f.hash>>16))
+	if !cfg.PlainNames {
+		f.prefix = namePrefix
+	}
 	for i := range cfg.Agents {
 		a := newAgent(f, i)
 		f.agents = append(f.agents, a)

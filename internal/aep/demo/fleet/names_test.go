@@ -30,3 +30,15 @@ func TestCostIsReportedUnderDemoNames(t *testing.T) {
 		}
 	}
 }
+
+// FLEET-6.
+func TestPlainNamesLackOnlyThePrefix(t *testing.T) {
+	marked := newTestFleet(t, Config{Seed: 1, Agents: 150, Rate: 50})
+	plain := newTestFleet(t, Config{Seed: 1, Agents: 150, Rate: 50, PlainNames: true})
+	for range 2000 {
+		want := strings.ReplaceAll(string(next(t, marked).Text), "demo-", "")
+		if got := string(next(t, plain).Text); got != want {
+			t.Fatalf("got  %s\nwant %s", got, want)
+		}
+	}
+}

@@ -19,7 +19,7 @@ func (a *agent) planSession() {
 
 func (a *agent) startSession(s *scope, label, cause string, parent payload) []byte {
 	s.open, s.began = true, a.now
-	d := data("client", payload{"name": "sluice-demo", "version": "1"}).with("gen_ai.request.model", namePrefix+a.profile.model)
+	d := data("client", payload{"name": "sluice-demo", "version": "1"}).with("gen_ai.request.model", a.fleet.prefix+a.profile.model)
 	if parent != nil {
 		d.with("parent", parent)
 	}
