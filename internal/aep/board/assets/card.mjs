@@ -10,6 +10,7 @@ import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { readFields, readValues, showFields } from "./form.mjs";
 import { visible } from "./format.mjs";
 import { showLastWords } from "./lastwords.mjs";
+import { nameOf } from "./names.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
 import { announce, paintNow } from "./paint.mjs";
 import { declines, readChoices, readPrompt, widerAllows } from "./prompt.mjs";
@@ -42,15 +43,13 @@ const control = (selector, card) => /** @type {HTMLInputElement} */ (find(select
 
 /** @param {HTMLElement} card @param {Question} question @param {boolean} mayFold */
 export function showCard(card, question, mayFold) {
-	const { row, event, heading: { title, task, who } } = question;
+	const { row, event, heading: { title } } = question;
 	const from = built.get(card);
 	const hasNewConflict = !question.closedAt && !from?.conflict && inConflict(question);
 	if (from?.event !== event || hasNewConflict) build(card, question);
 	showLastWords(card, question);
 	card.ariaLabel = visible(`Question from ${title}`);
-	setText(find("h3 a", card), title);
-	setText(find(".who", card), joined(fleetName(row.fleet), who));
-	setText(find(".task", card), task);
+	showNames(card, question, !mayFold);
 	const waited = age(event.time);
 	const left = question.closedAt ? 0 : deadlineOf(question) - now();
 	const isUrgent = left > 0 && left < Infinity;
@@ -85,6 +84,22 @@ export function showCard(card, question, mayFold) {
 }
 
 /**
+ * Says where a question comes from. On its session's page, a card leaves out the names that the page has (R4382).
+ * @param {HTMLElement} card @param {Question} question @param {boolean} isOnItsPage
+ */
+function showNames(card, { row, event, heading: { title, task, who } }, isOnItsPage) {
+	const asker = joined(fleetName(row.fleet), who);
+	const isRepeat = isOnItsPage && (task || title) === nameOf(row) && (!task || title === row.project);
+	const link = find("h3 a", card);
+	setText(link, isRepeat ? asker || "Question" : title);
+	setText(find(".task", card), isRepeat ? "" : task);
+	setText(find(".who", card), isRepeat ? "" : asker);
+	const address = addressOf(row, event.id);
+	if (isOnItsPage) link.removeAttribute("href");
+	else if (link.getAttribute("href") !== address) link.setAttribute("href", address);
+}
+
+/**
  * Prepares a card to be folded (R2868), and says how its wait could be longer (R2869).
  * @param {HTMLElement} card @param {Question} question @param {boolean} isPlan
  */
@@ -114,7 +129,6 @@ function build(card, question) {
 	built.set(card, { event, conflict });
 	if (conflict) card.dataset.step = "answer"; // takes back a second step
 	card.dataset.question = event.id;
-	find("h3 a", card).setAttribute("href", addressOf(question.row, event.id));
 	showPrompt(card, event, prompt);
 	showLimits(card, question, prompt.isPlan);
 	find(".disputed", card).hidden = !conflict;

@@ -1,7 +1,7 @@
 // Shows a question's plan, diff and labels. All of them reach the page as text nodes.
 
 import { readBlocks, readCodeSpans, readSpans, readTable } from "./markdown.mjs";
-import { spelledOut } from "./reveal.mjs";
+import { keepingHyphens, spelledOut } from "./reveal.mjs";
 
 /** @import {Block, Span} from "./markdown.mjs" */
 
@@ -17,7 +17,7 @@ export function element(tag, className, content = []) {
 
 /** @param {Span[]} spans */
 export function marked(spans, show = spelledOut) {
-	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", show(text)));
+	return spans.map(({ text, isCode, isStrong }) => element(isCode ? "code" : "span", isStrong ? "strong" : "", isCode ? [keepingHyphens(text, show)] : show(text)));
 }
 
 /** Returns a block as a table, if it is one. @param {Block} block */

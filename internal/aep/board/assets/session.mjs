@@ -9,6 +9,7 @@ import { beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs"
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
 import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
+import { markRepeats } from "./repeats.mjs";
 import { foldReported } from "./reported.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
@@ -35,6 +36,7 @@ export function showSession(past) {
 	const row = listed().get(placeKey(past.place)) ?? rows.get(placeKey(past.place));
 	keepingPlace(() => {
 		showConversation(past);
+		markRepeats(folding, past.place);
 		showHeading(past, row);
 	});
 	showSteering(row, entries);

@@ -126,7 +126,7 @@ func TestBoard(t *testing.T) {
 	run("aSilentReconnectIsNamedAsACause", access) // R2461
 	run("staleQuestionsAreSetApart", access)
 	run("textStaysText", access)
-	run("cardsShowWhatIsAsked", access)         // R2150, R2151, R2152, R2153, R2154, R2157
+	run("cardsShowWhatIsAsked", access)         // R2150, R2151, R2152, R2153, R2154, R2157, R4381
 	run("choicesShowTheirPreviews", access)     // R3063
 	run("answersInARowNeedNoScrolling", access) // R2155, R2156
 	run("answersAreBound", access)              // R2505, R2507
@@ -144,7 +144,7 @@ func TestBoard(t *testing.T) {
 	run("runsEndInTheInbox", access)
 	run("clearAllEmptiesALargeInbox", access, "SLUICE_HISTORY=1GiB")
 	run("clearAllTakesStoppedRuns", access)
-	run("rowsNameTheirPerson", access)
+	run("rowsNameTheirPerson", access) // R4383
 	run("wordsBelongToTheirCall", access)
 	run("aClientsQuestionHasItsRun", access)
 	run("proxyIsNotTheRelay", access)
@@ -152,7 +152,7 @@ func TestBoard(t *testing.T) {
 	run("sessionIsAConversation", access)                         // R2830, R2831, R2833, R2837
 	run("callsHaveTrueOutcomes", access)                          // R2832, R2839
 	run("conversationIsFollowed", access, "SLUICE_HISTORY=64MiB") // R2834, R2835
-	run("cardShowsLastWords", access)                             // R2836, R2838
+	run("cardShowsLastWords", access)                             // R2836, R2838, R4380, R4382
 	run("aStreamedReplyIsOneEntry", access)                       // R3422
 	run("aStreamedReplySaysWhatItLacks", access)                  // R3421
 	run("sessionsThatOnlyReport", access)

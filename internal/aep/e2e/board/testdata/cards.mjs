@@ -1,6 +1,7 @@
 // Scenarios for what a card shows, and for many answers in a row.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
+import { checkCommandWraps, checkQuestionLeads } from "./looks.mjs";
 import { until } from "./setup.mjs";
 import { awaitText, button, card, checkAccessible, openBoard, press, stopClock, type } from "./tab.mjs";
 
@@ -61,6 +62,14 @@ export async function cardsShowWhatIsAsked() {
 	assert.equal(await card(page, tag).locator(".primary:visible").innerText(), "Allow");
 	assert.equal(await page.locator("#questions :is(img, script, .plan a)").count(), 0);
 	await checkAccessible(page);
+
+	// Each word has another length, so that some hyphen comes at the end of a line.
+	const words = Array.from({ length: 12 }, (_, i) => `${"x".repeat(i + 20)} -mtime --dry-run`);
+	const hyphenated = `find ${words.join(" ")} ${"a-".repeat(60)}z ${"abc-".repeat(40)}z ${"y".repeat(90)}`;
+	const wrapped = session.ask(permission(hyphenated));
+	await checkCommandWraps(card(page, wrapped).locator(".command"), hyphenated);
+	await checkQuestionLeads(card(page, wrapped));
+	session.emit("attention.resolved", { resolution: "dismissed" }, { subject: wrapped });
 
 	/** @param {string} question @param {object} answer @param {string} outcome */
 	async function expectAnswer(question, answer, outcome) {
@@ -174,6 +183,7 @@ export async function choicesShowTheirPreviews() {
 		assert.equal(await preview.textContent(), `${mockUp}\\u202e`);
 		assert(await preview.evaluate((element) => element.getBoundingClientRect().right <= innerWidth), "the preview is wider than the screen");
 	}
+	await checkQuestionLeads(card(page, shown), "legend .name");
 	assert(await card(page, inTerminal).getByRole("radio").first().isDisabled());
 	await awaitText(card(page, withheld), /The previews are not shown.*--capture redacted/);
 	await awaitText(card(page, lowered), "Its preview is not shown.");

@@ -1,6 +1,7 @@
 // Scenarios for a session's page, and for the agent's words on a card.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
+import { checkQuestionLeads } from "./looks.mjs";
 import { until } from "./setup.mjs";
 import { awaitText, button, card, checkAccessible, openBoard } from "./tab.mjs";
 
@@ -206,5 +207,24 @@ export async function cardShowsLastWords() {
 	assert.equal(await card(page, cleaning).locator(".last-words").count(), 0);
 	late.emit(replied, { text: warning, before: clean.id });
 	await awaitText(card(page, cleaning), warning);
+	await checkQuestionLeads(card(page, reset));
 	await checkAccessible(page);
+
+	/** @param {string} text */
+	const timesShown = async (text) => (await page.locator("main").innerText()).split(text).length - 1;
+	await card(page, reset).getByRole("link").click();
+	await awaitText(page.locator("#entries"), "Said afterwards.");
+	for (const text of ["s1", "shop", warning, "git checkout ."]) assert.equal(await timesShown(text), 1, text);
+	assert.equal((await page.locator("#inbox > .title").boundingBox())?.height, 1, "the page says Inbox twice");
+	await checkAccessible(page);
+
+	// A card keeps the name that its session had, and a closed question returns to the conversation.
+	prompt.emit("x.sluice.session.titled", { title: "Harmless" });
+	await awaitText(card(page, reset), "s1");
+	prompt.emit("attention.resolved", { resolution: "dismissed" }, { subject: reset });
+	await awaitText(page.locator("#entries"), "git checkout .");
+
+	await page.evaluate(() => (location.hash = "session=s3"));
+	await page.locator("#entries .asked", { hasText: "Which branch?" }).waitFor();
+	assert.equal(await timesShown("Which branch?"), 1);
 }

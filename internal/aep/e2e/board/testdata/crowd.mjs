@@ -97,4 +97,20 @@ export async function rowsNameTheirPerson() {
 		assert.equal(await heightOf(row(page, "nobody")), await heightOf(row(page, "s0")), `a row without a person is out of line at ${width} px`);
 		await checkAccessible(page);
 	}
+
+	// The title's column is no wider than the longest title.
+	const spare = await row(page, "s0").locator(".name").evaluate((name) => {
+		const text = document.createRange();
+		text.selectNodeContents(name);
+		return name.clientWidth - text.getBoundingClientRect().width;
+	});
+	assert(spare < 2, `the title has ${spare} px to spare`);
+
+	agent.start("over").emit("session.ended");
+	await awaitText(row(page, "over"), "Ended");
+	/** @param {string} session @param {string} part */
+	const colourOf = (session, part) => row(page, session).locator(part).evaluate((element) => getComputedStyle(element).color);
+	assert.equal(await colourOf("over", ".name"), await colourOf("s0", ".who"));
+	assert.notEqual(await colourOf("over", ".name"), await colourOf("s0", ".name"));
+	await checkAccessible(page);
 }

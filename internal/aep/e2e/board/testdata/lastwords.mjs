@@ -156,7 +156,8 @@ export async function aClientsQuestionHasItsRun() {
 	const page = await openBoard();
 	await awaitText(page.locator("#questions"), warning);
 	await page.evaluate(() => (location.hash = "session=s1&fleet=blue"));
-	await awaitText(page.locator("#entries [data-outcome=waiting]"), "Pay 120 EUR?");
+	await page.locator("#entries [data-outcome=waiting]", { hasText: "Pay 120 EUR?" }).waitFor();
+	assert.equal(await page.locator("main").getByText("Pay 120 EUR?").filter({ visible: true }).count(), 1);
 	await checkAccessible(page);
 	await page.getByRole("button", { name: "Allow", exact: true }).click();
 	assert.equal((await asking).allowed, true);

@@ -16,7 +16,7 @@ export async function answersAreBound() {
 	const session = agent.start("s1");
 	const id = session.ask(permission("rm -rf data"));
 	const page = await openBoard("token=secret-blue&session=s1");
-	await awaitText(page.locator("#entries"), "rm -rf data");
+	await page.locator("#entries", { hasText: "rm -rf data" }).waitFor();
 	await button(card(page, id), "Allow").hover();
 
 	// Another text under the same ID gets its own card, and the first one loses its buttons.

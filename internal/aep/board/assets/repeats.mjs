@@ -1,0 +1,34 @@
+// Keeps a session's page from showing an open question twice: in the conversation, and on the card below it (R4382).
+
+import { inConflict } from "./consent.mjs";
+import { itemOf } from "./conversation.mjs";
+import { children, find } from "./dom.mjs";
+import { questions } from "./questions.mjs";
+import { eventKey, keyOf, placeKey } from "./wire.mjs";
+
+/** @import {Folding} from "./entries.mjs" */
+/** @import {Place} from "./wire.mjs" */
+
+/** @type {HTMLElement[]} */
+let marked = [];
+
+/** Marks the entries whose text a card shows. The style sheet hides that text. @param {Folding} folding @param {Place} place */
+export function markRepeats({ started, calls }, place) {
+	/** @type {HTMLElement[]} */
+	const repeats = [];
+	for (const question of questions.values()) {
+		const { row, event, closedAt } = question;
+		// The texts of a conflict stay in the conversation, where they can be compared.
+		if (closedAt || inConflict(question) || placeKey(row) !== placeKey(place)) continue;
+		const asked = started.get(keyOf("question", event.id));
+		if (asked?.tone !== "open" || asked.event.data?.prompt !== event.data?.prompt) continue;
+		const call = calls.get(event.id);
+		const item = itemOf(call ?? asked);
+		if (!item) continue;
+		// A call's own command stays in sight if the question names another.
+		if (!call || call.command === asked.command) repeats.push(item);
+		if (call) repeats.push(...children(find(".inner", item)).filter(({ dataset }) => dataset.key === eventKey(asked.event)));
+	}
+	for (const item of [...marked, ...repeats]) item.toggleAttribute("data-on-card", repeats.includes(item));
+	marked = repeats;
+}
