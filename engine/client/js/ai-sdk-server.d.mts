@@ -33,7 +33,7 @@ export interface Post {
 export interface Turn<M extends UIMessage = UIMessage> {
 	/** The server's transcript, with what it has accepted from the post. */
 	messages: M[];
-	/** Aborts on Stop, at the end of `close`'s wait, and when this worker has lost the run. Give it to the model and the tools. */
+	/** Aborts on Stop, at the end of `close`'s wait, when this worker has lost the run, and after the stream's end. Give it to the model and the tools. */
 	signal: AbortSignal;
 	/**
 	 * Asks as `Session.ask` does, in this run. With `toolCallId`, the board shows the question with that call.
@@ -62,7 +62,7 @@ export class Chats<M extends UIMessage = UIMessage> {
 	constructor(options: ChatsOptions<M>);
 	/**
 	 * Takes a post, and starts a reply that goes on in the background. Send the response to the page:
-	 * 200 with `{run}`, 400 for a bad post, 409 if the chat is replying or waits for no such result, or 503 after `close` or without a relay.
+	 * 200 with `{run}`, 400 for a bad post, 409 if the chat is replying or waits for no such result, or 503 after `close` or without a relay. It rejects if `update` fails.
 	 * It resolves once other workers can see the run. So to rule out two prompts at once, hold a lock on the chat during this call alone.
 	 */
 	start(post: Post, generate: Generate<M>): Promise<Response>;

@@ -8,7 +8,7 @@ import { connect, SluiceError } from "./client.mjs";
 
 /** @import * as api from "./ai-sdk-server.mjs" */
 /** @import { Accepted, Posted } from "./ai-sdk/post.mjs" */
-/** @import { Command, ListedSession, Session } from "./client.mjs" */
+/** @import { Client, Command, ListedSession, Session } from "./client.mjs" */
 /** @typedef {{run?: Run, done?: Promise<unknown>}} Slot A chat that this worker is serving. It has no run while its post is checked. */
 
 const busyText = "This chat is still replying.";
@@ -93,9 +93,7 @@ export class Chats {
 		const { sluice, beat } = this.#worker;
 		const { row, cursor, isBusy } = await checkBusy(sluice, name, beat, this.#closing.signal).catch((error) => this.#unavailable(error));
 		if (isBusy) throw new Refusal(409, busyText);
-		// The previous worker's clock may be ahead of this one's.
-		const lastEpoch = row?.position?.epoch ?? 0;
-		const session = sluice.session(name, { attributes, epoch: lastEpoch >= Date.now() ? lastEpoch + 1 : undefined });
+		const session = openSession(sluice, name, attributes, row?.position?.epoch ?? 0);
 		try {
 			const id = crypto.randomUUID();
 			const accepted = await this.#savePost(name, posted, id);
@@ -185,6 +183,19 @@ export class Chats {
 		}
 		this.#isListening = false; // the next post tries again
 	}
+}
+
+/**
+ * Opens a session above its last epoch, which comes from the clock of a worker that may be ahead of this one.
+ * @param {Client} sluice @param {string} name @param {api.Post["attributes"]} attributes @param {number} lastEpoch
+ */
+function openSession(sluice, name, attributes, lastEpoch) {
+	try {
+		if (lastEpoch >= Date.now()) return sluice.session(name, { attributes, epoch: lastEpoch + 1 });
+	} catch {
+		// This client has used that epoch for a post that it refused, so its own choice is high enough.
+	}
+	return sluice.session(name, { attributes });
 }
 
 /** @param {Session} session @param {ListedSession} row */

@@ -61,7 +61,8 @@ export class SluiceTransport {
 		const reading = this.#tab.addReading(true, request.abortSignal);
 		// An abort does not cancel the post: the run might start all the same, and Stop needs its name.
 		const posting = this.#post(request);
-		this.#shown = posting.then(({ run }) => run, () => undefined);
+		const previous = this.#shown;
+		this.#shown = posting.then(({ run }) => run, () => previous);
 		try {
 			const { run, cursor } = await abortable(posting, reading.signal);
 			return reading.open(run, cursor, hasResults);

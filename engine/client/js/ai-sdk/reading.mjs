@@ -5,6 +5,7 @@ import { Silence } from "./silence.mjs";
 import { interruptedText, isClosed, lookUp, runEnds } from "./wire.mjs";
 
 /** @import { UIMessageChunk } from "ai" */
+/** @import { SluiceError } from "../client.mjs" */
 /** @import { Tab } from "./tab.mjs" */
 /** @import { Json } from "./wire.mjs" */
 
@@ -101,6 +102,7 @@ export class Reading {
 			} catch (error) {
 				signal.throwIfAborted();
 				if (isClosed(error)) return;
+				if (/** @type {SluiceError} */ (error).kind === "usage") throw error;
 				await backOff(failures, signal);
 			}
 		}

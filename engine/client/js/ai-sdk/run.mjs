@@ -55,6 +55,7 @@ export class Run {
 	#errorText;
 	/** @type {string | undefined} */
 	#finishReason;
+	#isEnding = false;
 	#isEndedByOther = false;
 	/** @type {ReturnType<typeof setTimeout> | undefined} */
 	#windDown;
@@ -79,7 +80,6 @@ export class Run {
 			if (!this.#cause) this.#fail(error, failedText);
 		}
 		await this.#end().catch((error) => this.#isLost() || this.#worker.report(error));
-		this.#turn.abort();
 		clearInterval(heartbeat);
 		clearTimeout(this.#windDown);
 		this.#encoder.close();
@@ -102,6 +102,7 @@ export class Run {
 
 	/** Saves the reply so far, and aborts the run if it turns out to be lost. The next save makes up for one that fails. */
 	async checkpoint() {
+		if (this.#isEnding) return;
 		await this.#save(() => this.#draft.cutOff()).catch((error) => this.#isLost() || this.#worker.report(error));
 	}
 
@@ -151,7 +152,8 @@ export class Run {
 
 	/** @param {Json} chunk */
 	async #add(chunk) {
-		if (chunk.type === "error") this.#errorText ??= headOf(chunk.errorText);
+		// A model may report its abort as an error.
+		if (chunk.type === "error" && !this.#cause) this.#errorText ??= headOf(chunk.errorText);
 		if (chunk.type === "abort") this.#cause ??= "stopped";
 		// Both are published at the end. An abort's reason is the text of an error that onError has not seen.
 		if (chunk.type === "error" || chunk.type === "abort") return;
@@ -163,6 +165,9 @@ export class Run {
 	}
 
 	async #end() {
+		// No save may follow the last, which alone can leave calls open.
+		this.#isEnding = true;
+		this.#turn.abort();
 		const isOrderly = !this.#cause && this.#errorText === undefined && orderlyFinishes.includes(this.#finishReason);
 		await this.#saveLast(() => isOrderly ? new Draft(this.#draft.message).message : this.#draft.cutOff());
 		if (this.#isEndedByOther) return;

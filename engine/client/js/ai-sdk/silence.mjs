@@ -22,7 +22,7 @@ export function beatOf(interruptAfter = 30_000) {
 
 /** @param {Client} sluice @param {string} session @param {number} beat @param {AbortSignal} [signal] */
 async function isOverdue(sluice, session, beat, signal) {
-	const { row } = await lookUp(sluice, session, { since: `${Math.floor(overdueBeats * beat / 1000)}s`, signal });
+	const { row } = await lookUp(sluice, session, { since: `${Math.round(overdueBeats * beat)}ms`, signal });
 	return !row;
 }
 

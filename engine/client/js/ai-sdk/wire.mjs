@@ -29,8 +29,7 @@ export function demand(condition, message) {
 
 /** Reports whether a call has failed because its client is closed. @param {unknown} error */
 export function isClosed(error) {
-	const kind = /** @type {Partial<SluiceError> | undefined} */ (error)?.kind; // the client may be another copy of the module
-	return kind === "cancelled" || kind === "usage";
+	return error instanceof Error && error.message === "the client is closed"; // the client may be another copy of the module
 }
 
 /** Returns a session's row, if it has one, and the cursor for later events. @param {Client} sluice @param {string} session @param {{since?: string, signal?: AbortSignal}} [options] */

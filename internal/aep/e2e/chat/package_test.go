@@ -1,0 +1,76 @@
+package chat
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+const packageGrants = `
+[[grant]]
+name = "server"
+token = "token-of-the-server"
+may = ["publish", "observe"]
+
+[[grant]]
+name = "alice"
+token = "token-of-alice"
+may = ["observe", "control"]
+filter = { chatuser = "alice" }
+`
+
+// Covers R4310, R4311, R4312, R4313, R4314, R4315, R4316, R4317.
+func TestThePackageTakesOnlyWhatAUserMayPost(t *testing.T) {
+	runPackageCases(t, "package_posts.mjs")
+}
+
+// Covers R4340, R4341, R4342, R4343, R4344, R4345, R4346, R4352, R4354.
+func TestThePackageCarriesEveryChunk(t *testing.T) {
+	runPackageCases(t, "package_chunks.mjs")
+}
+
+// Covers R4320, R4321, R4322, R4325, R4326, R4327, R4350, R4351, R4353.
+func TestThePackageSavesStopsAndResumes(t *testing.T) {
+	runPackageCases(t, "package_runs.mjs")
+}
+
+// Covers R4330, R4331, R4332, R4333, R4334, R4351.
+func TestThePackageOutlastsWorkersAndRelays(t *testing.T) {
+	runPackageCases(t, "package_outages.mjs")
+}
+
+// runPackageCases runs the cases of one script in Node, against the packed
+// client, the real SDK and a relay that the script can restart.
+// SLUICE_CASE selects cases by a part of their names.
+func runPackageCases(t *testing.T, cases string) {
+	t.Parallel()
+	modules := packages.Modules(t)
+	root, err := filepath.Abs(manual.Path(t, ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := []string{
+		testrelay.Access(t, packageGrants), "SLUICE_SURFACES=aep", "SLUICE_HISTORY=1GiB",
+		"SLUICE_DATA=" + t.TempDir(), "AEP_PORT=" + testrelay.FixedPort(t),
+	}
+	relay := testrelay.SpawnKilled(t, settings...)
+	argument := map[string]string{"root": root, "relay": relay.Addr, "cases": cases, "only": os.Getenv("SLUICE_CASE")}
+	script := nodetest.Run(t, modules, argument, "package_main.mjs", "package_rig.mjs", "package_old_transport.mjs", cases)
+
+	var line string
+	for script.Next(&line); line != "done"; script.Next(&line) {
+		switch line {
+		case "kill":
+			relay.Kill()
+		case "start":
+			relay = testrelay.SpawnKilled(t, settings...)
+		default:
+			t.Error(line)
+		}
+	}
+	testrelay.CheckLog(t, relay)
+}

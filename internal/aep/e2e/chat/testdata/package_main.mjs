@@ -1,0 +1,22 @@
+// Unpacks the client's package here, so that the cases import it by its name, and runs them. It prints each failure.
+import { execFileSync, spawnSync } from "node:child_process";
+
+const { root, cases, only } = JSON.parse(process.argv[2]);
+if (typeof WebSocket !== "function") { // Node 20
+	const { status } = spawnSync(process.execPath, ["--experimental-websocket", "--no-warnings", ...process.argv.slice(1)], { stdio: "inherit" });
+	process.exit(status);
+}
+execFileSync(`${root}/.ci/packaging/npm`, ["0.0.1", "."]);
+execFileSync("tar", ["-xzf", "sluice-relay-client-0.0.1.tgz", "--strip-components=1"]);
+
+/** @param {[string, () => Promise<void>]} entry */
+async function run([name, test]) {
+	if (!name.includes(only)) return;
+	const timeout = new Promise((_, reject) => setTimeout(reject, 55_000, new Error("timed out")));
+	await Promise.race([test(), timeout]).catch((error) => console.log(JSON.stringify(`${name}: ${error.stack}`)));
+}
+
+const { together, alone = {} } = await import(`./${cases}`);
+await Promise.all(Object.entries(together).map(run));
+for (const entry of Object.entries(alone)) await run(entry);
+process.stdout.write('"done"\n', () => process.exit());
