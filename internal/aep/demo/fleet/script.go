@@ -38,6 +38,7 @@ func (a *agent) planRun() {
 	s := a.main
 	t := s.turns[0]
 	trigger := "user"
+	prompt := t.prompt
 	if s.resume {
 		trigger = "resume"
 		s.resume = false
@@ -45,8 +46,9 @@ func (a *agent) planRun() {
 		a.add(2, func() []byte {
 			return a.emit(s, "message.user.submitted", more{data: a.text(payload{}, "text", t.prompt)})
 		})
+		prompt = "" // the board would show it twice
 	}
-	a.add(1, func() []byte { return a.startRun(s, trigger, t.prompt, "") })
+	a.add(1, func() []byte { return a.startRun(s, trigger, prompt, "") })
 	if s.runs == 0 && a.level >= levelRedacted {
 		a.add(0.1, func() []byte { return a.emit(s, aep.TypeTitled, more{data: a.text(payload{}, "title", s.story.title)}) })
 	}
@@ -86,7 +88,11 @@ func (a *agent) startRun(s *scope, trigger, prompt, cause string) []byte {
 	s.trace = a.digest()
 	s.input = 0
 	s.output = 0
-	b := a.emit(s, "run.started", more{cause: cause, trace: true, data: a.text(data("trigger", trigger), "prompt", prompt)})
+	d := data("trigger", trigger)
+	if prompt != "" {
+		d = a.text(d, "prompt", prompt)
+	}
+	b := a.emit(s, "run.started", more{cause: cause, trace: true, data: d})
 	s.runID = s.last
 	return b
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -158,4 +159,28 @@ func TestReplyUsesTheAnswer(t *testing.T) {
 	}
 	f(0, `{"option":"us"}`, "North America")
 	f(2, `{"text":"Shorter now"}`, "“Shorter now”")
+}
+
+func TestARunDoesNotRepeatItsSubmittedPrompt(t *testing.T) {
+	f := newTestFleet(t, Config{Seed: 1, Agents: 6, Rate: 50})
+	submitted := map[string]any{} // by session
+	for range 2000 {
+		var e struct {
+			Type, Session string
+			Data          map[string]any
+		}
+		if err := json.Unmarshal(next(t, f).Text, &e); err != nil {
+			t.Fatal(err)
+		}
+		prompt := e.Data["prompt"]
+		switch {
+		case e.Type == "message.user.submitted":
+			submitted[e.Session] = e.Data["text"]
+		case e.Data["trigger"] == "user" && prompt != nil && prompt == submitted[e.Session]:
+			t.Fatalf("%s has the prompt %q twice", e.Session, prompt)
+		}
+	}
+	if len(submitted) == 0 {
+		t.Error("no prompt was submitted")
+	}
 }
