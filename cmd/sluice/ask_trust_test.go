@@ -102,6 +102,23 @@ func TestAskForNamedPeople(t *testing.T) {
 	a.exits(t, 3, "Stopped by ada")
 }
 
+// Covers R4365.
+func TestAskNamesItsPeopleOnlyIfAddressed(t *testing.T) {
+	w := newAskWorld(t, blueGrant("ci", `may = ["publish"]`))
+	if o := run(t, w.as(grantToken("ci")), "ask", "--addressed", "Deploy?"); o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "needs --for") {
+		t.Errorf("without names: %+v", o)
+	}
+	for flag, want := range map[string]string{"--addressed": "[grace@example.com ada]", "--addressed=false": "<nil>"} {
+		a := w.askAs("ci", "--for", "grace@example.com,ada", flag, "Deploy?")
+		row := w.question()
+		if got := fmt.Sprint(row.Questions[0].Data["for"]); got != want {
+			t.Errorf("%s: data.for is %s, want %s", flag, got, want)
+		}
+		w.respond(row, 0, "--option", "allow")
+		a.exits(t, 0, "Allowed by ada")
+	}
+}
+
 // R2548
 func TestAskRefusesInputInWhichItCannotFindSecrets(t *testing.T) {
 	w := newAskWorld(t, "")

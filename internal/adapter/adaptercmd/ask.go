@@ -98,6 +98,7 @@ func (a *app) askCommand() *cli.Command {
 			&cli.BoolFlag{Name: "text", Usage: "take free text as the answer"},
 			&cli.StringFlag{Name: "label", Usage: "name the session `TEXT`, and show that before the question", DefaultText: "the git branch"},
 			&cli.StringSliceFlag{Name: "for", Usage: "take an answer only from `NAME,...`; may be repeated"},
+			&cli.BoolFlag{Name: "addressed", Usage: "publish the names of --for, so that the board offers the answers only to them"},
 			&cmdline.DurationFlag{Name: "timeout", Usage: "wait this `DURATION` for an answer", Value: defaultAskTimeout},
 			&cli.BoolFlag{Name: "json", Usage: "print the answer as a JSON object"},
 			&cli.StringFlag{Name: "project-name", Usage: "the project's `NAME`, or none", DefaultText: "the repository's folder"},
@@ -145,7 +146,7 @@ func (a *app) runAsk(ctx context.Context, cmd *cli.Command) error {
 
 // askQuery returns the question of a command line.
 func (a *app) askQuery(cmd *cli.Command) (q hooks.Query, err error) {
-	q = hooks.Query{FreeText: cmd.Bool("text"), Label: cmd.String("label"), Timeout: cmd.Duration("timeout")}
+	q = hooks.Query{FreeText: cmd.Bool("text"), Label: cmd.String("label"), Addressed: cmd.Bool("addressed"), Timeout: cmd.Duration("timeout")}
 	question, command := cmd.Args().First(), cmd.String("command")
 	inputs := []string{question, command, cmd.String(cmdline.FlagTokenFile)}
 	switch first := slices.Index(inputs, "-"); {
@@ -153,6 +154,8 @@ func (a *app) askQuery(cmd *cli.Command) (q hooks.Query, err error) {
 		return q, errors.New(`give one question, in quotes: sluice ask "Deploy?"`)
 	case q.FreeText && cmd.IsSet("option"):
 		return q, errors.New("give --option or --text, not both: the board shows buttons or a text box")
+	case q.Addressed && !cmd.IsSet("for"):
+		return q, errors.New("--addressed needs --for")
 	case q.Timeout <= 0:
 		return q, errors.New("--timeout must be more than 0")
 	case len(q.Label) > maxAskLabelBytes:

@@ -174,6 +174,10 @@ func (a *asker) command(c command) {
 func (a *asker) publish(drafts []hooks.Draft) (texts [][]byte) {
 	for _, d := range drafts {
 		event, _ := a.Names.EventOf(d, hooks.InquiryAgent, a.Redactor, time.Now()) // only titles are left out
+		if data, ok := event.Data.(map[string]any); ok && d.Data["for"] != nil {
+			// Redacted as an email address, a name would hide the answers from its own bearer.
+			data["for"] = d.Data["for"]
+		}
 		event.Extra[aep.AttrExclusive] = true
 		event.Extra["seq"] = a.seq
 		a.seq++

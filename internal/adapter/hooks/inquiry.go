@@ -28,6 +28,7 @@ type Query struct {
 	FreeText   bool
 	Label, Dir string   // of the session
 	For        []string // the only grants that may answer; empty for all
+	Addressed  bool     // the question names them
 	Timeout    time.Duration
 }
 
@@ -87,6 +88,9 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 	data := object{"kind": kind, "prompt": q.Prompt}
 	if len(choices) > 0 {
 		data["options"] = choices
+	}
+	if q.Addressed {
+		data["for"] = q.For
 	}
 	in.question = c.ask(&question{decide: decide, refusal: OptionDeny, people: q.For}, "", data).ID
 	return in, c.result.Events

@@ -48,7 +48,13 @@ type inbox struct {
 
 type storedEvent struct {
 	*aep.Event
-	at time.Time
+	at         time.Time
+	addressees []string // of a question, once it has left the inbox
+}
+
+// isFor reports whether an event names nobody, or g. A plain token has no name to look for (R4362).
+func (e storedEvent) isFor(g *auth.Grant) bool {
+	return len(e.addressees) == 0 || g.IsPlain() || slices.Contains(e.addressees, g.Name)
 }
 
 // news is a question or the end of a run. It retains no event. Immutable.
@@ -74,7 +80,7 @@ type notice struct {
 
 // note implements hub.NewsFunc.
 func (s *Service) note(f *hub.Fleet, ev *aep.Event, millis int64) {
-	e := storedEvent{ev, time.UnixMilli(millis)}
+	e := storedEvent{Event: ev, at: time.UnixMilli(millis)}
 	maxAge := maxRunAge
 	if ev.Type() == questionType {
 		maxAge = maxQuestionAge
@@ -127,6 +133,11 @@ func (s *Service) distribute(f *hub.Fleet) {
 		if len(events) == 0 {
 			return
 		}
+		for i, e := range events {
+			if e.Type() == questionType {
+				events[i].addressees = e.Addressees()
+			}
+		}
 		made := make([]*news, len(events))
 		for _, d := range s.devicesOf(f.Name) {
 			s.offer(d, f, events, made)
@@ -160,7 +171,7 @@ func (s *Service) offer(d *device, f *hub.Fleet, events []storedEvent, made []*n
 	now := time.Now()
 	for i, e := range events {
 		isEarlier := e.at.Add(clockSlack).Before(d.since)
-		if isEarlier || !h.wants(e.Type()) || (g.Filter != nil && !g.Filter.Match(e.Event)) {
+		if isEarlier || !h.wants(e.Type()) || !e.isFor(g) || (g.Filter != nil && !g.Filter.Match(e.Event)) {
 			continue
 		}
 		if made[i] == nil {

@@ -65,6 +65,29 @@ func TestHostileNamesFitAndHideCommands(t *testing.T) {
 	})
 }
 
+// Covers R4362.
+func TestAnAddressedQuestionIsAnnouncedToItsPeople(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ann, bob, plain := w.device("ann"), w.device("bob"), w.device("plain")
+		f := func(names string, toBob ...string) {
+			q := question("s")
+			q.Data = `{"kind":"permission","for":` + names + `}`
+			q = w.emit(q)
+			pass(long)
+			w.want(ann, asks)
+			w.want(plain, asks)
+			w.want(bob, toBob...)
+			w.close(q)
+		}
+		f(`["ann"]`)
+		f(`[7, "Bob", ["bob"], "\u0061nn"]`)
+		f(`["bob", "ann"]`, asks)
+		for _, nobody := range []string{`[]`, `["", 7, null]`, `"ann"`, `{"ann":true}`, `null`} {
+			f(nobody, asks)
+		}
+	})
+}
+
 // Covers R2206.
 func TestTheGrantDecides(t *testing.T) {
 	inWorld(t, func(w *world) {
