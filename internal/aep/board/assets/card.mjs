@@ -14,9 +14,9 @@ import { nameOf } from "./names.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
 import { announce, paintNow } from "./paint.mjs";
 import { declines, readChoices, readPrompt, widerAllows } from "./prompt.mjs";
-import { deadlineOf } from "./questions.mjs";
+import { awaitsOthers, deadlineOf } from "./questions.mjs";
 import { reveal } from "./reveal.mjs";
-import { isForOthers, now, relay } from "./rows.mjs";
+import { now, relay } from "./rows.mjs";
 import { steadily, unsettle } from "./steady.mjs";
 import { followAnswer } from "./unconfirmed.mjs";
 import { list, record, text } from "./wire.mjs";
@@ -56,7 +56,7 @@ export function showCard(card, question, mayFold) {
 	const when = isUrgent ? `${span(left)} left` : waited && `${waited} ago`;
 	setText(find("time", card), question.closedAt ? "Closed" : joined(question.stale && (row.heard || question.superseded ? "Stale" : "Offline"), when));
 	card.classList.toggle("urgent", isUrgent);
-	const isFolded = mayFold && !card.dataset.unfolded && (isForOthers(row) || card.classList.contains("long"));
+	const isFolded = mayFold && !card.dataset.unfolded && (awaitsOthers(question) || card.classList.contains("long"));
 	card.classList.toggle("folded", isFolded);
 
 	const outcome = outcomeOf(question);
@@ -72,7 +72,7 @@ export function showCard(card, question, mayFold) {
 	card.classList.toggle("closed", question.closedAt > 0);
 	card.classList.toggle("stale", question.stale === true);
 	find(".superseded", card).hidden = !question.superseded;
-	card.classList.toggle("others", isForOthers(row));
+	card.classList.toggle("others", awaitsOthers(question));
 	// Only a card that has had buttons keeps their room.
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");
@@ -103,11 +103,12 @@ function showNames(card, { row, event, heading: { title, task, who } }, isOnItsP
  * Prepares a card to be folded (R2868), and says how its wait could be longer (R2869).
  * @param {HTMLElement} card @param {Question} question @param {boolean} isPlan
  */
-function showLimits(card, { row, event: { data = {}, time } }, isPlan) {
+function showLimits(card, question, isPlan) {
+	const { data = {}, time } = question.event;
 	const prompt = text(data.prompt);
 	card.classList.toggle("long", prompt.length > maxLength || prompt.split("\n").length > maxLines);
 	const unfold = find(".unfold", card);
-	setText(unfold, isForOthers(row) ? "Show" : `Show the whole ${isPlan ? "plan" : "question"}`);
+	setText(unfold, awaitsOthers(question) ? "Show" : `Show the whole ${isPlan ? "plan" : "question"}`);
 	unfold.onclick = () => {
 		card.dataset.unfolded = "true";
 		card.focus({ preventScroll: true });
@@ -117,7 +118,7 @@ function showLimits(card, { row, event: { data = {}, time } }, isPlan) {
 	const longer = typeof data.away_ms === "number" ? data.away_ms : 0;
 	const wait = Date.parse(text(data.expires_at)) - Date.parse(time);
 	// If the wait is nearly that long, away has been run since the question was asked.
-	find(".away", card).hidden = !(wait < longer / 2) || isForOthers(row);
+	find(".away", card).hidden = !(wait < longer / 2) || awaitsOthers(question);
 	setText(find(".away span", card), span(longer));
 }
 

@@ -45,6 +45,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Map<string | undefined, Entry>} calls by the ID of their request, and of each of their questions
  * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
+ * @property {boolean} showsDebug
  * @property {boolean} [isPaused]
  * @property {AgentEvent} [previous] the latest event
  * @property {Set<Entry>} changed by the events that are being added
@@ -53,6 +54,8 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
 const names = new Map([["control.rejected", "Command refused"], ["error.raised", "Error"]]);
 // Bookkeeping that tells a reader nothing, and notices of what the page shows anyway.
 const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.(usage\b|session\.titled$))/;
+// A chat's chunks are for its own page. Some have a title or a text, which says nothing without the others.
+const chunkType = "x.chat.message.chunk";
 const notices = ["permission_prompt", "idle_prompt"];
 const phases = ["paused", "resumed", "stopped"];
 
@@ -98,6 +101,9 @@ function detailOf({ data = {} }) {
 const phaseOf = ({ type, subject, data }) => (type === "progress.status" ? text(data?.phase) || text(subject) : "");
 
 /** @param {AgentEvent} event */
+const isSkipped = (event) => skipped.test(event.type) || notices.includes(phaseOf(event));
+
+/** @param {AgentEvent} event */
 function took({ data }) {
 	const ms = data?.duration_ms;
 	if (typeof ms !== "number") return "";
@@ -134,6 +140,14 @@ function entryOf(event) {
 	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
 	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail, said, how: joined(actorOf(event), took(event)), tone: isBad ? "bad" : undefined }, ""];
+}
+
+/** Reports whether an event is a debug event of which an entry would show only the type (R4363). @param {AgentEvent} event */
+export function isDebugOnly(event) {
+	if (event.severity !== "debug" || isPiece(event) || isSkipped(event) || phases.includes(phaseOf(event))) return false;
+	if (event.type === chunkType) return true;
+	const [{ kind, detail, said, how, tone }] = entryOf(event);
+	return kind === "note" && !endingTypes.includes(event.type) && !(detail || said || how || tone);
 }
 
 /** Puts the outcome of a call or a subagent into words. @param {Entry} entry */
@@ -264,7 +278,7 @@ function addEvent(folding, event) {
 		touch(folding, drafts.get(messageKey(event))?.entry);
 		return;
 	}
-	if (skipped.test(event.type) || notices.includes(phaseOf(event))) return;
+	if (isSkipped(event) || (!folding.showsDebug && isDebugOnly(event))) return;
 	const asked = endingTypes.includes(event.type) && started.get(keyOf("question", event.subject));
 	if (asked) {
 		settle(asked, event);
@@ -280,8 +294,8 @@ function addEvent(folding, event) {
 	touch(folding, entry);
 }
 
-/** @returns {Folding} */
-export const newFolding = () => ({ entries: [], started: new Map(), calls: new Map(), drafts: new Map(), changed: new Set() });
+/** @param {boolean} showsDebug @returns {Folding} */
+export const newFolding = (showsDebug) => ({ showsDebug, entries: [], started: new Map(), calls: new Map(), drafts: new Map(), changed: new Set() });
 
 /** Adds the next events, and returns the entries that they may have changed. @param {Folding} folding @param {AgentEvent[]} events oldest first */
 export function foldOn(folding, events) {
@@ -291,9 +305,9 @@ export function foldOn(folding, events) {
 	return folding.changed;
 }
 
-/** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
-export function fold(events) {
-	const folding = newFolding();
+/** @param {AgentEvent[]} events oldest first @param {boolean} showsDebug @returns {Entry[]} oldest first */
+export function fold(events, showsDebug) {
+	const folding = newFolding(showsDebug);
 	foldOn(folding, events);
 	return folding.entries;
 }

@@ -3,7 +3,7 @@
 
 import { element as newElement } from "./content.mjs";
 import { children, find } from "./dom.mjs";
-import { loadEarlier, past } from "./history.mjs";
+import { hasReadEnough, loadEarlier, past } from "./history.mjs";
 import { paintNow } from "./paint.mjs";
 import { isOnScreen } from "./steady.mjs";
 
@@ -37,7 +37,7 @@ function isTabbingAtTop() {
 
 function noteScroll() {
 	latest.hidden = isAtEnd();
-	if (earlier.hidden || find("#timeline").hidden || past?.failure) return;
+	if (earlier.hidden || find("#timeline").hidden || !past || past.failure || hasReadEnough(past)) return;
 	// Earlier events would push the focus off the screen.
 	if (isAtFacts() || isTabbingAtTop()) return;
 	if (topOf(earlier) > -screensAhead * innerHeight) loadEarlier();

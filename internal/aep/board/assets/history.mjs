@@ -3,6 +3,7 @@
 // so that the newest events show soon on a slow link (R4241).
 
 import { isFast, newPace, sessionEvents } from "./api.mjs";
+import { isDebugOnly } from "./entries.mjs";
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { isPiece } from "./pieces.mjs";
@@ -21,6 +22,9 @@ import { eventKey, onlyReports, placeKey } from "./wire.mjs";
  * @property {Map<string, AgentEvent>} events
  * @property {AgentEvent[]} [sorted] the same, oldest first. It grows at its end; any other change replaces it.
  * @property {number} laterPieces how many of them are pieces that continue a reply
+ * @property {number} debugEvents how many of them are hidden unless the reader asks for them
+ * @property {boolean} [hasDroppedDebug] earlier ones of those did not fit
+ * @property {number} fillerRead how many pieces and debug events earlier pages have had since the reader last asked for one
  * @property {string} [next] names the page before the earliest event
  * @property {Pace} pace
  * @property {boolean} loading
@@ -41,7 +45,8 @@ export const subscription = "session";
 const pageSize = 200;
 const maxEvents = 5000;
 const maxPieces = 20_000;
-const piecesPageSize = 1000;
+const maxDebugEvents = 5000;
+const fillerPageSize = 1000;
 const maxFill = 10_000; // events
 const maxBridgePages = 16;
 const maxLost = 20;
@@ -55,7 +60,7 @@ export let past;
 export function follow(place) {
 	if ((place && placeKey(place)) === (past && placeKey(past.place))) return;
 	clearTimeout(past?.timer);
-	past = place && { place, events: new Map(), laterPieces: 0, pace: newPace(), loading: false, lostAfter: [] };
+	past = place && { place, events: new Map(), laterPieces: 0, debugEvents: 0, fillerRead: 0, pace: newPace(), loading: false, lostAfter: [] };
 	subscribe();
 }
 
@@ -92,6 +97,15 @@ export function loadEarlier() {
 	void readWanted(past);
 	repaint(liveDelay);
 }
+
+/** Is loadEarlier for the reader's own request. */
+export function askForEarlier() {
+	if (past) past.fillerRead = 0;
+	loadEarlier();
+}
+
+/** Reports whether only the reader should start another read. Filler takes no room, so a page of it always seems to need more (R4364). @param {History} h */
+export const hasReadEnough = (h) => h.fillerRead >= maxFill;
 
 /** Reports whether a slow link has left the latest page short. @param {History} h */
 export const isShort = (h) => h.next !== undefined && h.events.size < pageSize;
@@ -200,7 +214,7 @@ function markLoss(h) {
 export function beginsLate(h) {
 	const [first] = inOrder(h);
 	const hasReadAll = h.boot !== undefined && !h.next;
-	if (!first || !hasReadAll || onlyReports(h.place.session)) return false;
+	if (!first || !hasReadAll || h.hasDroppedDebug || onlyReports(h.place.session)) return false;
 	return first.type !== "session.started" && (first.seq ?? 0) > maxFirstSeq;
 }
 
@@ -222,38 +236,56 @@ async function readNext(h, size) {
 	h.wantsEarlier = true;
 	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(size), page: h.next ?? "" }, h.pace);
 	Object.assign(h, { next, incomplete, wantsEarlier: false });
+	h.fillerRead += events.filter(isFiller).length;
 	add(h, events);
 	return events;
 }
 
 /**
- * Reads earlier pages until the events that are not pieces would fill one (R3422).
+ * Reads earlier pages until the events that are not filler would fill one (R3422, R4364).
  * On a slow link, it only goes back to the start of a reply that is being written.
  * @param {History} h @param {AgentEvent[]} first
  */
 async function fillPage(h, first) {
-	const countOthers = (/** @type {AgentEvent[]} */ events) => events.filter((event) => !isPiece(event)).length;
+	const countOthers = (/** @type {AgentEvent[]} */ events) => events.filter((event) => !isFiller(event)).length;
 	let others = countOthers(first);
 	let read = first.length;
 	while (others < pageSize && read < first.length + maxFill && h.next && !h.full && h === past) {
 		if (others > 0 && !isFast(h.pace)) return;
-		const hasPieces = read > others;
-		const events = await readNext(h, hasPieces ? piecesPageSize : pageSize - others);
+		const hasFiller = read > others;
+		const events = await readNext(h, hasFiller ? fillerPageSize : pageSize - others);
 		if (events.length === 0) return;
 		others += countOthers(events);
 		read += events.length;
 	}
 }
 
+/** Reports whether an event usually adds no entry to the page. @param {AgentEvent} event */
+const isFiller = (event) => isPiece(event) || isDebugOnly(event);
+
 /** A reply's first piece counts as an ordinary event, because it holds the reply's place. @param {AgentEvent} event */
 const isLaterPiece = (event) => isPiece(event) && event.data?.index !== 0;
+
+/** Keeps the counts of the events that have limits of their own. @param {History} h @param {AgentEvent} event @param {1 | -1} change */
+function tally(h, event, change) {
+	if (isLaterPiece(event)) h.laterPieces += change;
+	else if (isDebugOnly(event)) h.debugEvents += change;
+}
+
+/** @param {History} h */
+const countOrdinary = (h) => h.events.size - h.laterPieces - h.debugEvents;
+
+/** @param {History} h @param {(event: AgentEvent) => boolean} isOfKind @param {number} excess */
+function removeOldest(h, isOfKind, excess) {
+	for (const event of inOrder(h).filter(isOfKind).slice(0, excess + fillerPageSize)) remove(h, eventKey(event));
+}
 
 /** @param {History} h @param {string} key */
 function remove(h, key) {
 	const event = h.events.get(key);
-	if (event && isLaterPiece(event)) h.laterPieces--;
+	if (event) tally(h, event, -1);
 	h.events.delete(key);
-	if (event && h.lostAfter.includes(event) && !isLaterPiece(event)) h.lostAfter = h.lostAfter.filter((one) => one !== event);
+	if (event && h.lostAfter.includes(event) && !isLaterPiece(event) && !isDebugOnly(event)) h.lostAfter = h.lostAfter.filter((one) => one !== event);
 	h.sorted = undefined;
 }
 
@@ -263,20 +295,21 @@ function add(h, events) {
 		const key = eventKey(event);
 		const known = h.events.get(key);
 		if (known && known.capture === event.capture) continue;
-		if (known && isLaterPiece(known)) h.laterPieces--;
+		if (known) tally(h, known, -1);
 		h.events.set(key, event);
-		if (isLaterPiece(event)) h.laterPieces++;
+		tally(h, event, 1);
 		const last = h.sorted?.at(-1);
 		if (!known && last && byPosition(last, event) <= 0) h.sorted?.push(event);
 		else h.sorted = undefined;
 	}
-	if (h.laterPieces > maxPieces) {
-		const oldest = inOrder(h).filter(isLaterPiece).slice(0, h.laterPieces - maxPieces + piecesPageSize);
-		for (const event of oldest) remove(h, eventKey(event));
+	if (h.laterPieces > maxPieces) removeOldest(h, isLaterPiece, h.laterPieces - maxPieces);
+	if (h.debugEvents > maxDebugEvents) {
+		removeOldest(h, isDebugOnly, h.debugEvents - maxDebugEvents);
+		h.hasDroppedDebug = true;
 	}
-	if (h.events.size - h.laterPieces > maxEvents) {
+	if (countOrdinary(h) > maxEvents) {
 		for (const event of inOrder(h)) {
-			if (h.events.size - h.laterPieces <= maxEvents - pageSize) break;
+			if (countOrdinary(h) <= maxEvents - pageSize) break;
 			remove(h, eventKey(event));
 		}
 		h.full = true;

@@ -7,8 +7,8 @@ import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow, repaint } from "./paint.mjs";
-import { deadlineOf, questions, unlisted } from "./questions.mjs";
-import { awaited, awaitedHere, isForOthers, rows } from "./rows.mjs";
+import { awaitedHere, awaitsOthers, deadlineOf, questions, unlisted } from "./questions.mjs";
+import { awaited, rows } from "./rows.mjs";
 import { isAtRest, isHeld, isInReach, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
 import { count, joined, number } from "./words.mjs";
@@ -47,7 +47,7 @@ function staysFor(question) {
 }
 
 /** @param {Question} question */
-const rank = ({ stale, row }) => (stale ? 2 : Number(isForOthers(row)));
+const rank = (question) => (question.stale ? 2 : Number(awaitsOthers(question)));
 
 /** Reports whether a card has shown its outcome for long enough to be read. @param {Question} question */
 function wasReadable(question) {

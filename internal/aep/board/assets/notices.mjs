@@ -2,8 +2,8 @@
 // cannot do that, because each push must show something.
 
 import { ownDevice } from "./device.mjs";
-import { unlisted } from "./questions.mjs";
-import { awaitedHere, relay, rows } from "./rows.mjs";
+import { awaitedHere, unlisted } from "./questions.mjs";
+import { relay, rows } from "./rows.mjs";
 import { closeNotifications } from "./subscription.mjs";
 import { text } from "./wire.mjs";
 

@@ -1,10 +1,11 @@
 // Says what has become of a question, and of this page's answer to it.
 
+import { addresseesText } from "./addressees.mjs";
 import { isInDoubt } from "./commands.mjs";
 import { inConflict } from "./consent.mjs";
 import { chosen, describeEnding } from "./ending.mjs";
 import { takesCommand } from "./prompt.mjs";
-import { endingOf } from "./questions.mjs";
+import { awaitsOthers, endingOf, isAddressedToOthers } from "./questions.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
 
 /** @import {Ending, Question} from "./questions.mjs" */
@@ -45,7 +46,7 @@ function closed(question) {
 		return { tone: "good", text: `Your answer has taken effect${option && `: ${option}`}.` };
 	}
 	if (mine && !resolved && !ending["attention.timeout"]) return accepted;
-	const mayAnswer = relay.mayControl && !isForOthers(question.row);
+	const mayAnswer = relay.mayControl && !awaitsOthers(question);
 	if (isAnswered && !mine && mayAnswer) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
 	const isUnapplied = !mine && provesUnapplied(ending, question.event.agent);
 	if (question.attempts.some(isInDoubt) && !isUnapplied) return { tone: "warn", text: `Your answer may have been applied. ${words}` };
@@ -70,6 +71,8 @@ function obstacle(question) {
 	const machine = row.host || "The agent’s machine";
 	const doubt = codingTools.has(row.agent) ? "" : mayBeUnclaimed;
 	if (stale) return `${machine} is offline. Its agent may still wait for this answer.${doubt}`;
+	const names = isAddressedToOthers(question) || (!relay.mayControl && !inConflict(question)) ? addresseesText(event) : "";
+	if (names) return `Waiting for ${names}.`;
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";

@@ -1,13 +1,14 @@
 // The questions of the inbox, in the order in which the page first saw them.
 // Rows say whether a question is open. Events say how it ended.
 
+import { namesOnlyOthers } from "./addressees.mjs";
 import { sessionEvents } from "./api.mjs";
 import { noteEffect } from "./commands.mjs";
-import { differ, headingOf } from "./consent.mjs";
+import { differ, headingOf, inConflict } from "./consent.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { persistently } from "./retry.mjs";
-import { ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
+import { awaited, ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
 import { eventKey, keyOf, placeKey, remember, text } from "./wire.mjs";
 import { count } from "./words.mjs";
 
@@ -59,6 +60,25 @@ export function deadlineOf({ event }) {
 	return deadline - now() < expiresSoon ? deadline : Infinity;
 }
 
+/** Reports whether a question is addressed to other people. In a conflict, the names may be the forged part. @param {Question} question */
+export const isAddressedToOthers = (question) => namesOnlyOthers(question.event) && !inConflict(question);
+
+/** Reports whether a question is for others, by its session's owner or by its own names (R1755, R4361). @param {Question} question */
+export const awaitsOthers = (question) => isForOthers(question.row) || isAddressedToOthers(question);
+
+/** Returns how many of a row's questions wait for this token's holder. @param {Row | undefined} row */
+function awaitedIn(row) {
+	if (!row || isForOthers(row)) return 0;
+	const others = (row.questions ?? []).filter((event) => {
+		const question = event && questions.get(questionKey(row, event));
+		return question && !row.stale?.includes(event.id) && isAddressedToOthers(question);
+	});
+	return Math.max(awaited(row) - others.length, 0);
+}
+
+/** Returns how many questions wait for this token's holder. @param {(Row | undefined)[]} sessions */
+export const awaitedHere = (sessions) => sessions.reduce((sum, row) => sum + awaitedIn(row), 0);
+
 /** Takes any event, and keeps it if it ends a question. @param {AgentEvent} event */
 export function noteEnding(event) {
 	if (!endingTypes.includes(event.type)) return;
@@ -87,7 +107,7 @@ export function syncQuestions() {
 		questions.set(question.key, question);
 		if (!question.event.data) void fetchText(question);
 	}
-	const news = fresh.filter(({ stale, row }) => !stale && !isForOthers(row));
+	const news = fresh.filter((question) => !question.stale && !awaitsOthers(question));
 	if (news.length > 1) announce(count(news.length, "new question"));
 	else if (news.length) announce(`New question from ${news[0].heading.title}: ${readPrompt(news[0].event).ask.slice(0, 200)}`);
 }

@@ -74,9 +74,6 @@ export function isForOthers(row) {
 /** Reports whether a session is that of the person who is signed in. @param {Row} row */
 export const isMine = (row) => relay.name !== "" && (row.owner ?? row.person) === relay.name;
 
-/** Returns how many questions wait for this token's holder. @param {(Row | undefined)[]} sessions */
-export const awaitedHere = (sessions) => sessions.reduce((sum, row) => sum + (isForOthers(row) ? 0 : awaited(row)), 0);
-
 /** The tools that the adapter connects, by their rows' agent. */
 export const codingTools = new Map([
 	["claude-code", "Claude Code"], ["codex", "Codex"], ["gemini-cli", "Gemini CLI"], ["qwen-code", "Qwen Code"], ["vscode", "VS Code"], ["opencode", "OpenCode"],

@@ -5,10 +5,11 @@ import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { foldOn, newFolding } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { keepingPlace } from "./following.mjs";
-import { beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs";
+import { askForEarlier, beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs";
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
 import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
+import { paintNow } from "./paint.mjs";
 import { markRepeats } from "./repeats.mjs";
 import { foldReported } from "./reported.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
@@ -16,7 +17,7 @@ import { showSteering } from "./steer.mjs";
 import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
 import { onlyReports, placeKey, text } from "./wire.mjs";
-import { age, excerpt } from "./words.mjs";
+import { age, count, excerpt } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
 /** @import {History} from "./history.mjs" */
@@ -24,10 +25,12 @@ import { age, excerpt } from "./words.mjs";
 
 const longFact = 24; // characters that no longer fit two lines of a column
 
+const debugSwitch = /** @type {HTMLInputElement} */ (find("#debug input"));
+
 /** @type {AgentEvent[] | undefined} */
 let drawn;
 let drawnCount = 0;
-let folding = newFolding();
+let folding = newFolding(false);
 /** @type {Entry[]} */
 let entries = [];
 
@@ -56,14 +59,14 @@ function showEvents(past) {
 	const events = inOrder(past);
 	if (events === drawn && events.length === drawnCount) return;
 	if (onlyReports(past.place.session)) {
-		entries = foldReported(events);
+		entries = foldReported(events, debugSwitch.checked);
 		showEntries(find("#entries"), entries, past.place);
 	} else if (events === drawn) {
-		const count = entries.length;
+		const before = entries.length;
 		const changed = foldOn(folding, events.slice(drawnCount));
-		showChanges(find("#entries"), entries, entries.length - count, changed, past.place);
+		showChanges(find("#entries"), entries, entries.length - before, changed, past.place);
 	} else {
-		folding = newFolding();
+		folding = newFolding(debugSwitch.checked);
 		foldOn(folding, events);
 		entries = folding.entries;
 		showEntries(find("#entries"), entries, past.place);
@@ -76,6 +79,8 @@ function showEvents(past) {
 function showConversation(past) {
 	showEvents(past);
 	showHoles(past, entries);
+	find("#debug").hidden = past.debugEvents === 0;
+	setText(find("#debug span"), `Show ${past.hasDroppedDebug ? "the latest " : ""}${count(past.debugEvents, "debug event")}`);
 	const failure = unreadAfter(past) ? undefined : past.failure;
 	setText(find("#timeline-note"), failure ? failureText(failure) : noteOf(past));
 
@@ -84,7 +89,7 @@ function showConversation(past) {
 	if (!isOffered && document.activeElement === earlier) find("#timeline-title").focus({ preventScroll: true });
 	earlier.hidden = !isOffered;
 	setText(earlier, failure ? "Try again" : "Show earlier");
-	earlier.onclick = failure ? retry : loadEarlier;
+	earlier.onclick = failure ? retry : askForEarlier;
 }
 
 /** Names a session that has no row. @param {Place} place @param {AgentEvent[]} events */
@@ -109,6 +114,7 @@ function noteOf(past) {
 	const { full, incomplete, unread, events } = past;
 	if (full) return "For earlier events, run sluice timeline.";
 	if (past.wantsEarlier) return "Loading…";
+	if (entries.length === 0 && past.debugEvents > 0) return "The events that have been read are debug events.";
 	if (beginsLate(past)) return "Earlier events may be missing.";
 	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
 	return unread ? "Loading…" : "The relay holds no events of this session.";
@@ -133,3 +139,8 @@ function showFacts(place, row) {
 		linkTo(find("a", element), place, links[name]);
 	});
 }
+
+debugSwitch.onchange = () => {
+	drawn = undefined;
+	paintNow();
+};

@@ -4,6 +4,7 @@ import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
 import { repaint } from "./paint.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
+import { aimStop, isLateStop } from "./stopguard.mjs";
 import { placeKey, text } from "./wire.mjs";
 
 /** @import {Command} from "./commands.mjs" */
@@ -65,7 +66,8 @@ export function showSteering(row, entries) {
 	// The adapter cannot end a coding tool's session (R2168).
 	const mayEnd = !!row && row.state !== "idle" && !codingTools.has(row.agent);
 	const mayStop = accepted.includes("control.cancel") && (!!run || mayEnd);
-	if (!mayStop) offer("#ending", false);
+	aimStop(key, run);
+	if (!mayStop || run) offer("#ending", false);
 	offer("#pause", accepted.includes(toggle));
 	offer("#stop", mayStop);
 	offer("#say", say !== undefined);
@@ -85,7 +87,8 @@ export function showSteering(row, entries) {
 	};
 	find("#pause").onclick = () => command(toggle);
 	find("#end").onclick = () => command("control.cancel", { data: { scope: "session" } });
-	find("#stop").onclick = () => {
+	find("#stop").onclick = (click) => {
+		if (isLateStop(click)) return;
 		if (run) return command("control.cancel", { run, data: { scope: "run" } });
 		offer("#ending", true);
 		find("#end-cancel").focus();

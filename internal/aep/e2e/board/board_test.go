@@ -176,6 +176,11 @@ func TestBoard(t *testing.T) {
 	run("aLongSessionComesInPages", access) // R4241, R4242, R4243
 	run("cardsReadLittle", access)          // R4244
 
+	run("questionsNameTheirPeople", access, plain)                        // R4361
+	run("debugEventsAreHidden", access)                                   // R4363
+	run("debugEventsAreReadWithinBounds", access, "SLUICE_HISTORY=64MiB") // R4364
+	run("stopSparesTheNextRun", access)                                   // R4366
+
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import * as access from "./access.mjs";
 import * as calls from "./calls.mjs";
 import * as cards from "./cards.mjs";
+import * as chat from "./chat.mjs";
 import * as conversation from "./conversation.mjs";
 import * as crowd from "./crowd.mjs";
 import * as demo from "./demo.mjs";
@@ -24,7 +25,7 @@ import * as upgrade from "./upgrade.mjs";
 import * as usage from "./usage.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage };
+const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

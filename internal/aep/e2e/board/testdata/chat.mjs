@@ -1,0 +1,153 @@
+// Scenarios for what chats bring to the board: addressed questions, debug events, and runs in quick succession.
+import assert from "node:assert/strict";
+import { connect, permission } from "./agent.mjs";
+import { until } from "./setup.mjs";
+import { awaitText, awaitTitle, button, card, checkAccessible, openBoard, press, stopClock } from "./tab.mjs";
+
+const chunk = "x.chat.message.chunk";
+const debug = { severity: "debug" };
+
+export async function questionsNameTheirPeople() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const ask = (/** @type {unknown} */ names) => session.ask({ ...permission("refund"), for: names });
+	const theirs = ask(["ada", "Blue"]);
+	const hostile = ask([7, null, "", "<b>x</b>\u202e", "y".repeat(900), ...Array.from({ length: 1000 }, (_, i) => `n${i}`)]);
+	const open = [["ada", "blue"], "ada", [], [7, { name: "ada" }]].map(ask);
+	await agent.flush();
+
+	const page = await openBoard("token=secret-blue");
+	await awaitText(card(page, theirs), "Waiting for ada or Blue.");
+	await awaitText(card(page, hostile), /^Waiting for <b>x<\/b>\\u202e, y{64}…, n0 or 999 others\.$/i);
+	await awaitText(page, "4 open questions · 2 for others");
+	await awaitTitle(page, 4);
+	const order = await page.locator("[data-question]").evaluateAll((cards) => cards.map((one) => one.getAttribute("data-question")));
+	assert.deepEqual(order, [...open, theirs, hostile]);
+	for (const id of open) await button(card(page, id), "Allow").waitFor();
+
+	// A session's page folds nothing, and still has no answer for the mouse or the keyboard.
+	await page.evaluate(() => (location.hash = "session=s1&fleet=blue"));
+	await button(page, "Stop").waitFor();
+	assert.equal(await card(page, theirs).getByRole("button").count(), 0);
+	assert.equal(await card(page, theirs).locator(".options button:enabled, .reason input:enabled").count(), 0);
+
+	// The names may be the forged part of a conflict.
+	session.emit("attention.requested", { ...permission("refund"), for: ["blue"] }, { id: theirs });
+	await awaitTitle(page, 5);
+	assert.deepEqual(await card(page, theirs).getByRole("button").allInnerTexts(), ["Deny"]);
+	await press(button(card(page, theirs), "Deny"));
+	assert.deepEqual((await agent.nextCommand()).data, { answer: { option: "deny" } });
+
+	const nameless = await openBoard("token=secret-all");
+	await button(card(nameless, hostile), "Allow").waitFor();
+	await awaitTitle(nameless, 6);
+}
+
+export async function debugEventsAreHidden() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	session.emit("message.user.submitted", { text: "Where is my order?" });
+	session.emit("progress.status", { message: "Looking it up" }, debug);
+	session.emit("x.acme.cache.warmed");
+	session.emit("x.acme.cache.probed", { hits: 1 }, debug);
+	for (let i = 0; i < 450; i++) session.emit(chunk, { type: "source-url", title: "Terms" }, debug);
+	await agent.flush();
+	const page = await openBoard("token=secret-blue&session=s1");
+	const names = () => page.locator("#entries .what").allTextContents();
+	const conversation = ["Session started", "Run started", "Prompt", "Status", "Cache warmed"];
+	await page.getByRole("switch", { name: "Show 451 debug events" }).waitFor();
+	assert.deepEqual(await names(), conversation);
+	await checkAccessible(page);
+	session.emit(chunk, { type: "finish" }, debug);
+	const toggle = page.getByRole("switch", { name: "Show 452 debug events" });
+	await toggle.check();
+	assert.deepEqual(await names(), [...conversation, "Cache probed", ...Array(451).fill("Message chunk")]);
+	await toggle.uncheck();
+	assert.deepEqual(await names(), conversation);
+}
+
+export async function debugEventsAreReadWithinBounds() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	session.emit("message.user.submitted", { text: "Think hard." });
+	for (let i = 0; i < 11_500; i++) session.emit(chunk, undefined, debug);
+	await agent.flush();
+	const page = await openBoard("token=secret-blue&session=s1");
+	await awaitText(page, "The events that have been read are debug events.");
+	let reads = 0;
+	page.on("request", (request) => (reads += Number(request.url().includes("sessions/events"))));
+	agent.start("s2").ask(permission("ls"));
+	await awaitTitle(page, 1); // a redraw, which would have read on
+	assert.equal(reads, 0);
+	await page.getByRole("switch", { name: /^Show the latest [45],\d{3} debug events$/ }).waitFor();
+	await button(page, "Show earlier").click();
+	await awaitText(page, "Think hard.");
+}
+
+export async function stopSparesTheNextRun() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const page = await openBoard("token=secret-blue&session=s1", { hasOwnClock: true });
+	const stop = page.locator("#stop");
+	/** Starts the next run, and lets the page's time pass until it shows that. @param {string} ended @param {string} run */
+	const next = async (ended, run) => {
+		session.emit("run.cancelled", undefined, { run: ended });
+		session.emit("run.started", undefined, { run });
+		await until(async () => {
+			await page.clock.runFor(20);
+			return (await stop.getAttribute("aria-disabled")) === "true";
+		});
+	};
+	/** Checks the commands since the last check. A Pause marks their end. @param {string[]} want */
+	const wantStopped = async (want) => {
+		await page.locator("#pause").dispatchEvent("click");
+		const runs = [];
+		for (let command = await agent.nextCommand(); command.type === "control.cancel"; command = await agent.nextCommand()) runs.push(command.run);
+		assert.deepEqual(runs, want);
+	};
+	await awaitText(page, "Run started");
+	await stopClock(page);
+	await page.clock.runFor(20);
+
+	// A double click, however slow.
+	await stop.hover();
+	await page.mouse.down();
+	await page.mouse.up();
+	await next("r1", "r2");
+	await page.clock.runFor(700);
+	await page.mouse.down({ clickCount: 2 });
+	await page.mouse.up({ clickCount: 2 });
+	await wantStopped(["r1"]);
+
+	// A click just after the change, and a press from before it.
+	await next("r2", "r3");
+	await stop.click({ force: true });
+	await page.clock.runFor(700);
+	await page.mouse.down();
+	await next("r3", "r4");
+	await page.clock.runFor(700);
+	await page.mouse.up();
+	await wantStopped([]);
+
+	// A key that is held, and then a Stop that is meant.
+	await stop.focus();
+	await page.keyboard.down("Enter");
+	await next("r4", "r5");
+	await page.clock.runFor(700);
+	await page.keyboard.down("Enter");
+	await page.keyboard.up("Enter");
+	await wantStopped(["r4"]);
+	await page.keyboard.press("Enter");
+	await wantStopped(["r5"]);
+	await page.clock.resume();
+
+	// The offer to end the session lapses when a run starts.
+	const other = agent.start("s2", { run: undefined });
+	await agent.flush();
+	await page.evaluate(() => (location.hash = "session=s2&fleet=blue"));
+	await until(async () => (await page.locator("#session-id").textContent()) === "s2" && stop.isVisible());
+	await stop.click();
+	await button(page, "End session").waitFor();
+	other.emit("run.started", undefined, { run: "r1" });
+	await button(page, "End session").waitFor({ state: "hidden" });
+}
