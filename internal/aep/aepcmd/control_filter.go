@@ -65,6 +65,7 @@ func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.R
 
 // sendToAll shows the targets, asks the user, and reports what becomes of each command.
 func (a *app) sendToAll(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order, targets []sessions.Session) error {
+	runs := a.runsToCancel(ctx, cmd, o, targets)
 	a.showSessions(targets...)
 	switch {
 	case cmd.Bool(orderYes):
@@ -85,7 +86,7 @@ func (a *app) sendToAll(ctx context.Context, cmd *cli.Command, relay *client.Rel
 		order.Notice = func(string) {} // the report has the last reason
 		go func() {
 			defer free()
-			reports[i] <- a.sendOne(ctx, cmd, relay, order, s)
+			reports[i] <- a.sendOne(ctx, cmd, relay, order, s, runs[i])
 		}()
 	}
 	var codes []int
@@ -108,12 +109,36 @@ func (a *app) sendToAll(ctx context.Context, cmd *cli.Command, relay *client.Rel
 	return nil
 }
 
+// runLookup returns what runToCancel has chosen for a session.
+type runLookup func(context.Context) (string, error)
+
+// runsToCancel returns a lookup for each target. If the user will be asked, it makes them now,
+// because a later one could find a run that has started while she was reading (R4367).
+func (a *app) runsToCancel(ctx context.Context, cmd *cli.Command, o publish.Order, targets []sessions.Session) []runLookup {
+	willAsk := !cmd.Bool(orderYes) && cmdline.CanAsk(cmd)
+	runs, slots := make([]runLookup, len(targets)), make(chan struct{}, parallelOrders)
+	var early sync.WaitGroup
+	for i, s := range targets {
+		runs[i] = func(ctx context.Context) (string, error) { return a.runToCancel(ctx, cmd, s) }
+		if willAsk && cancelsOpenRun(cmd, o) {
+			slots <- struct{}{}
+			early.Go(func() {
+				run, err := runs[i](ctx)
+				runs[i] = func(context.Context) (string, error) { return run, err }
+				<-slots
+			})
+		}
+	}
+	early.Wait()
+	return runs
+}
+
 // sendOne sends o to a session.
-func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order, s sessions.Session) orderReport {
+func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order, s sessions.Session, run runLookup) orderReport {
 	idle := orderReport{Session: s.Name, Result: "skipped", Reason: "no run is open"}
 	if cancelsOpenRun(cmd, o) {
 		var err error
-		if o.Run, err = a.runToCancel(ctx, cmd, s); err != nil {
+		if o.Run, err = run(ctx); err != nil {
 			return orderReport{Session: s.Name, Result: "failed", Reason: err.Error(), code: cmdline.ExitFailed}
 		} else if o.Run == "" {
 			return idle

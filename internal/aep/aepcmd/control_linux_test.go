@@ -1,6 +1,8 @@
 package aepcmd
 
 import (
+	"bufio"
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -32,4 +34,35 @@ func TestControlAsksOnATerminal(t *testing.T) {
 	f("", "respond --session ab2", cmdline.ExitFailed, `--values\. Or choose \[decline\]: .*nothing was sent`)
 	f("decline", "respond --session ab2", cmdline.ExitOK, "")
 	s.got("ab2", 1, `{"answer":{"option":"decline"},"sluicedigests":["`)
+}
+
+// Covers R4367.
+func TestCancelSparesARunThatStartsWhileItAsks(t *testing.T) {
+	s := newSteering(t)
+	s.emit("cd1", "delegation.subagent.started", `"subject":"child"`)
+	s.emit("cd1", "run.finished", `"run":"r-cd1"`)
+	keyboard, tty := cmdtest.Terminal(t)
+	cmd, _ := cmdtest.Command(t, s.env, "control", "cancel", "--filter", `{"session":["ab1","cd1"]}`)
+	cmd.Stdin, cmd.Stderr = tty, nil
+	stderr, err := cmd.StderrPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if shown, err := bufio.NewReader(stderr).ReadString('?'); !strings.HasSuffix(shown, "to 2 sessions?") {
+		t.Fatalf("it shows %q: %v", shown, err)
+	}
+	for _, session := range []string{"ab1", "cd1"} {
+		s.emit(session, "run.started", `"run":"next"`)
+	}
+	if _, err := keyboard.WriteString("y\n"); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	s.got("ab1", 1, `"run":"r-ab1"`)
+	s.got("cd1", 1, `"run":"r-cd1"`)
 }
