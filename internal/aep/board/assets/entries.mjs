@@ -55,7 +55,7 @@ const names = new Map([["control.rejected", "Command refused"], ["error.raised",
 // Bookkeeping that tells a reader nothing, and notices of what the page shows anyway.
 const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.(usage\b|session\.titled$))/;
 // A chat's chunks are for its own page. Some have a title or a text, which says nothing without the others.
-const chunkType = "x.chat.message.chunk";
+const chunkPrefix = "x.chat.message.";
 const notices = ["permission_prompt", "idle_prompt"];
 const phases = ["paused", "resumed", "stopped"];
 
@@ -145,7 +145,7 @@ function entryOf(event) {
 /** Reports whether an event is a debug event of which an entry would show only the type (R4363). @param {AgentEvent} event */
 export function isDebugOnly(event) {
 	if (event.severity !== "debug" || isPiece(event) || isSkipped(event) || phases.includes(phaseOf(event))) return false;
-	if (event.type === chunkType) return true;
+	if (event.type.startsWith(chunkPrefix)) return true;
 	const [{ kind, detail, said, how, tone }] = entryOf(event);
 	return kind === "note" && !endingTypes.includes(event.type) && !(detail || said || how || tone);
 }
@@ -305,8 +305,8 @@ export function foldOn(folding, events) {
 	return folding.changed;
 }
 
-/** @param {AgentEvent[]} events oldest first @param {boolean} showsDebug @returns {Entry[]} oldest first */
-export function fold(events, showsDebug) {
+/** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
+export function fold(events, showsDebug = false) {
 	const folding = newFolding(showsDebug);
 	foldOn(folding, events);
 	return folding.entries;
