@@ -57,8 +57,8 @@ function atStart(entry) {
 	return entry.kind === "tool" && event.type !== "tool.requested" && start ? { ...entry, event: { ...event, time: start } } : entry;
 }
 
-/** Is fold for such a session. @param {AgentEvent[]} events @param {boolean} showsDebug @returns {Entry[]} oldest first */
-export function foldReported(events, showsDebug) {
+/** Is fold for such a session. @param {AgentEvent[]} events @returns {Entry[]} oldest first */
+export function foldReported(events, showsDebug = false) {
 	const sorted = events.toSorted(byTime);
 	const used = sorted.filter(({ type }) => type === usageType).map((event) => requests([event]));
 	const all = [...used, ...fold(measured(sorted), showsDebug).map(atStart)].sort((a, b) => byTime(a.event, b.event));
