@@ -13,6 +13,8 @@ const patientBeats = 7;
 const overdueBeats = 6;
 /** The relay may have just restarted. By default this is longer than the 5 s between a client's attempts to reconnect. */
 const graceBeats = 2;
+/** If the relay has the run's end, the tab's stream is only late. The wait is bounded, because the session may have been deleted and begun again. */
+const lateStreamTime = 30_000;
 
 /** Returns the time between heartbeats. @param {number} [interruptAfter] */
 export function beatOf(interruptAfter = 30_000) {
@@ -90,8 +92,10 @@ export class Silence {
 			const { row } = await lookUp(this.#sluice, this.#session, { signal: request.signal });
 			const position = row?.run === this.#run ? positionOf(row) : "";
 			if (position === this.#count?.position) return performance.now() >= this.#count.deadline;
-			const isOld = !this.#hasSeenOutage && await isOverdue(this.#sluice, this.#session, this.#beat, request.signal);
-			this.#count = { position, deadline: performance.now() + (isOld ? graceBeats : patientBeats) * this.#beat };
+			const hasEnded = row?.run !== this.#run && Boolean(row?.run ?? row?.last_run);
+			const isOld = !hasEnded && !this.#hasSeenOutage && await isOverdue(this.#sluice, this.#session, this.#beat, request.signal);
+			const patience = (isOld ? graceBeats : patientBeats) * this.#beat;
+			this.#count = { position, deadline: performance.now() + (hasEnded ? Math.max(patience, lateStreamTime) : patience) };
 		} catch (error) {
 			if (isClosed(error)) throw error;
 			this.#hasSeenOutage = true;

@@ -105,6 +105,20 @@ export const together = {
 		await until(() => tabs[0].lines()[1] === "Paid.");
 	},
 
+	async "a reply that has ended is not interrupted by a stream that is slow to reconnect"() {
+		const app = new App({}, interruptAfter);
+		const sluice = {
+			...app.sluice,
+			async *follow(/** @type {object} */ options) {
+				await sleep(1.5 * interruptAfter);
+				yield* app.sluice.follow(options);
+			},
+		};
+		const { chat, lines } = await app.tab({ watch: false, transport: { sluice } });
+		await chat.sendMessage({ text: "go" });
+		assert.deepEqual([chat.error, lines()], [undefined, ["go", "re: go"]]);
+	},
+
 	async "an answer does not reach the tool if a later turn is in the transcript"() {
 		const { app, tabs, state, question } = await startRefund(30_000);
 		app.saved.push({ id: "later", role: "user", parts: [{ type: "text", text: "later" }] });
@@ -142,8 +156,8 @@ export const alone = {
 	async "a relay that is down for longer than the limit interrupts nothing"() {
 		const limit = isSlow ? 30_000 : interruptAfter;
 		const { app, tabsWay, tabs, question } = await startRefund(limit);
-		let errors = 0;
-		const timer = setInterval(() => { errors += tabs.filter(({ chat }) => chat.error).length; }, 10);
+		const errors = new Set();
+		const timer = setInterval(() => tabs.forEach(({ chat }) => chat.error && errors.add(chat.error.message)), 10);
 		console.log('"kill"');
 		await sleep(1.1 * limit);
 		if (!isSlow) tabsWay.set("cut"); // a short limit is less than the worker may take to reconnect
@@ -153,6 +167,6 @@ export const alone = {
 		await tabs[1].transport.answer(question, "allow");
 		await until(() => tabs.every((tab) => tab.lines()[1] === "Paid." && tab.chat.status === "ready"));
 		clearInterval(timer);
-		assert.equal(errors, 0);
+		assert.deepEqual([...errors], []);
 	},
 };
