@@ -1,5 +1,5 @@
 // Stand-ins for what your product already has: a login, a database, payments and a model. Replace all four.
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { simulateReadableStream } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { basicAuth } from "hono/basic-auth";
@@ -11,7 +11,7 @@ import { csrf } from "hono/csrf";
  * Admits alice and bob with the password "demo". It refuses large posts, and those from other sites.
  * @type {import("hono").MiddlewareHandler<{Variables: {user: string}}>}
  */
-export const signIn = every(csrf(), bodyLimit({ maxSize: 64 * 1024 }), basicAuth({
+export const signIn = every(csrf(), bodyLimit({ maxSize: 4 * 1024 * 1024 }), basicAuth({
 	verifyUser: (user, password) => ["alice", "bob"].includes(user) && password === "demo",
 	onAuthSuccess: (c, user) => c.set("user", user),
 }));
@@ -25,12 +25,21 @@ export function load(session) {
 	return existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : [];
 }
 
-/** @param {string} session @param {import("ai").UIMessage[]} messages */
-export function save(session, messages) {
+/**
+ * Files have no transactions. With a database, lock the chat's row from the load to the save.
+ * @param {string} session @param {(messages: import("ai").UIMessage[]) => import("ai").UIMessage[]} change
+ */
+export function update(session, change) {
+	const messages = change(load(session));
 	const draft = `transcripts/${process.pid}.tmp`; // another server must not read half a file
 	mkdirSync("transcripts", { recursive: true });
 	writeFileSync(draft, JSON.stringify(messages));
 	renameSync(draft, fileOf(session));
+}
+
+/** @param {string} session */
+export function remove(session) {
+	rmSync(fileOf(session), { force: true });
 }
 
 /** @param {string} user @param {number} euros */
@@ -39,28 +48,30 @@ export function pay(user, euros) {
 	return `Refunded ${euros} euros.`;
 }
 
-/** Calls the tool if you say "refund". Otherwise it slowly repeats your words, or the tool's result. */
+/** Calls a tool if you say "refund" or "time zone". Otherwise it slowly repeats your words and your files' types, or a tool's result. */
 export const model = new MockLanguageModelV4({
 	async doStream({ prompt, abortSignal }) {
-		const last = /** @type {{text?: string, output?: {value: string}}} */ (prompt.at(-1)?.content.at(-1));
-		const text = last.text ?? last.output?.value ?? "";
-		const chunks = text === "refund" ? callRefund() : say(text);
+		const parts = /** @type {{text?: string, mediaType?: string, output?: {value: string}}[]} */ (prompt.at(-1)?.content);
+		const chunks = respondTo(parts.map((part) => part.text ?? part.mediaType ?? part.output?.value).join(" "));
 		const stream = simulateReadableStream({ chunks, chunkDelayInMs: 50 });
 		return { stream: stream.pipeThrough(new TransformStream(), { signal: abortSignal }) };
 	},
 });
 
-function callRefund() {
-	return [{ type: "tool-call", toolCallId: crypto.randomUUID(), toolName: "refund", input: '{"euros":5}' }, finish("tool-calls")];
-}
-
 /** @param {string} text @returns {object[]} */
-function say(text) {
+function respondTo(text) {
+	if (text === "refund") return call("refund", { euros: 5 });
+	if (text === "time zone") return call("timeZone", {});
 	const words = text.split(/(?= )/).map((delta) => ({ type: "text-delta", id: "text", delta }));
-	return [{ type: "text-start", id: "text" }, ...words, { type: "text-end", id: "text" }, finish("stop")];
+	return [{ type: "text-start", id: "text" }, ...words, { type: "text-end", id: "text" }, finish("stop", words.length)];
 }
 
-/** @param {string} reason */
-function finish(reason) {
-	return { type: "finish", finishReason: { unified: reason }, usage: { inputTokens: {}, outputTokens: {} } };
+/** @param {string} toolName @param {object} input */
+function call(toolName, input) {
+	return [{ type: "tool-call", toolCallId: crypto.randomUUID(), toolName, input: JSON.stringify(input) }, finish("tool-calls", 1)];
+}
+
+/** @param {string} reason @param {number} total Its tokens, in and out. */
+function finish(reason, total) {
+	return { type: "finish", finishReason: { unified: reason }, usage: { inputTokens: { total }, outputTokens: { total } } };
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/manual"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -25,7 +26,10 @@ func TestMain(m *testing.M) {
 // packages are the browser's driver, followed by those that the manual installs.
 var packages = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
-	Names: []string{"playwright-core@1.65.1", "ai@7.0.173", "zod@4.6.7", "hono@4.13.19", "@hono/node-server@2.1.9", "jose@6.2.18", "esbuild@0.28.2"},
+	Names: []string{
+		"playwright-core@1.65.1", "ai@7.0.173", "@ai-sdk/react@4.0.177", "react@19.3.1", "react-dom@19.3.1",
+		"zod@4.6.7", "hono@4.13.19", "@hono/node-server@2.1.9", "jose@6.2.18", "esbuild@0.28.2",
+	},
 }
 
 func TestTheManualInstallsTheTestedVersions(t *testing.T) {
@@ -35,13 +39,20 @@ func TestTheManualInstallsTheTestedVersions(t *testing.T) {
 	}
 }
 
-func TestTheApplicationIsUnder100Lines(t *testing.T) {
-	lines := 0
-	for _, name := range []string{"server.mjs", "page.js", "public/index.html"} {
-		lines += strings.Count(manual.Page(t, "examples/chat/"+name), "\n")
+func TestTheManualQuotesTheExample(t *testing.T) {
+	quotations := regexp.MustCompile("(?s)<!-- example: skip quoted from (\\S+) -->\n```\\w+\n(.*?)```").FindAllStringSubmatch(manual.Page(t, "chat.md"), -1)
+	if len(quotations) == 0 {
+		t.Fatal("docs/chat.md quotes nothing")
 	}
-	if lines >= 100 {
-		t.Errorf("the application has %d lines", lines)
+	for _, quotation := range quotations {
+		name, code := quotation[1], quotation[2]
+		// The manual leaves out the lines that only give types.
+		file := regexp.MustCompile(`(?m)^/\*\* @param .*\n`).ReplaceAllString(manual.Page(t, "examples/chat/"+name), "")
+		for paragraph := range strings.SplitSeq(code, "\n\n") {
+			if !strings.Contains(file, paragraph) {
+				t.Errorf("%s lacks this code of docs/chat.md:\n%s", name, paragraph)
+			}
+		}
 	}
 }
 
@@ -54,10 +65,10 @@ func TestChatInChromium(t *testing.T) {
 	key, access := signingKey(t)
 	settings := []string{access, "SLUICE_SURFACES=aep", "SLUICE_HISTORY=1GiB", "SLUICE_DATA=" + t.TempDir(), "AEP_PORT=" + testrelay.FixedPort(t)}
 	relay := testrelay.SpawnKilled(t, settings...)
-	script := nodetest.Run(t, modules, map[string]string{
+	script := nodetest.Run(t, modules, map[string]any{
 		"root": root, "key": key, "relay": "http://" + relay.Addr, "devtools": nodetest.OpenBrowser(t),
-		"bundle": regexp.MustCompile(`esbuild page\.js .*`).FindString(manual.Page(t, "chat.md")),
-	}, "main.mjs", "site.mjs", "paced.mjs")
+		"bundle": regexp.MustCompile(`esbuild page\.jsx .*`).FindString(manual.Page(t, "chat.md")), "slow": slow.On(),
+	}, "main.mjs", "controls.mjs", "faults.mjs", "messages.mjs", "user.mjs", "site.mjs", "paced.mjs")
 
 	var line string
 	for script.Next(&line); line != "passed"; script.Next(&line) {

@@ -1,24 +1,30 @@
 // Runs the example's server. Its model pauses before each word "…" until the parent sends a message,
 // so a test can act in the middle of a reply however slow the machine is.
 import { once } from "node:events";
+import { readSync } from "node:fs";
 
 const { model } = await import(`${process.cwd()}/stand-ins.mjs`);
 const doStream = model.doStream;
 let permits = 0;
-process.on("message", () => permits++);
+const pauses = new Set([" …"]);
+process.on("message", (/** @type {"proceed" | "freeze" | {pauseAt: string}} */ message) => {
+	if (message === "proceed") permits++;
+	else if (message === "freeze") readSync(0, Buffer.alloc(1)); // unlike SIGSTOP, this ends if the parent dies
+	else pauses.add(message.pauseAt);
+});
 process.on("disconnect", () => process.exit());
 
 model.doStream = async (/** @type {{abortSignal: AbortSignal}} */ options) => {
 	const { stream } = await doStream(options);
-	const pauses = new TransformStream({
+	const paced = new TransformStream({
 		async transform(chunk, controller) {
-			if (chunk.delta === " …") {
-				if (permits === 0) await once(process, "message", { signal: options.abortSignal });
+			if (pauses.has(chunk.delta)) {
+				while (permits === 0) await once(process, "message", { signal: options.abortSignal });
 				permits--;
 			}
 			controller.enqueue(chunk);
 		},
 	});
-	return { stream: stream.pipeThrough(pauses) };
+	return { stream: stream.pipeThrough(paced) };
 };
 await import(`${process.cwd()}/server.mjs`);

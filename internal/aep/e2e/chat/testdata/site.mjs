@@ -1,4 +1,4 @@
-// Deploys the example: two servers behind a load balancer, and a network to the relay that can fall silent.
+// Deploys the example: two workers behind a load balancer, and a network to the relay that can fall silent.
 import { execSync, fork } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
@@ -6,18 +6,32 @@ import http from "node:http";
 import net from "node:net";
 import { createInterface } from "node:readline";
 
+/** Names the next step, or tells the Go test what to do with the relay. @param {string} line */
+export const say = (line) => console.log(JSON.stringify(line));
+
 /** @param {net.Server} server */
 async function listen(server) {
 	await once(server.listen(0, "127.0.0.1"), "listening");
 	return `http://127.0.0.1:${/** @type {net.AddressInfo} */ (server.address()).port}`;
 }
 
-/** @param {{root: string, key: string, bundle: string}} options */
-export function install({ root, key, bundle }) {
-	fs.cpSync(`${root}/docs/examples/chat`, "app", { recursive: true });
-	fs.cpSync(`${root}/engine/client/js`, "app/node_modules/@sluice-relay/client", { recursive: true });
-	fs.writeFileSync("app/sluice.key", key);
-	execSync(`../node_modules/.bin/${bundle}`, { cwd: "app", stdio: "pipe" });
+/**
+ * Installs the example with the client's archive, and builds its page.
+ * @param {{root: string, key: string, bundle: string}} options @param {string} dir
+ * @param {[file: string, before: string, after: string][]} edits
+ */
+export function install({ root, key, bundle }, dir, edits = []) {
+	const client = `${dir}/node_modules/@sluice-relay/client`;
+	fs.cpSync(`${root}/docs/examples/chat`, dir, { recursive: true });
+	fs.mkdirSync(client, { recursive: true });
+	execSync(`"${root}/.ci/packaging/npm" 0.0.0 . && tar -xzf sluice-relay-client-0.0.0.tgz --strip-components=1 -C ${client}`);
+	fs.writeFileSync(`${dir}/sluice.key`, key);
+	for (const [file, before, after] of edits) {
+		const text = fs.readFileSync(`${dir}/${file}`, "utf8");
+		if (!text.includes(before)) throw new Error(`${file} lacks ${before}`);
+		fs.writeFileSync(`${dir}/${file}`, text.replace(before, after));
+	}
+	execSync(`../node_modules/.bin/${bundle}`, { cwd: dir, stdio: "pipe" });
 }
 
 /** @param {string} relay */
@@ -41,41 +55,95 @@ export async function startNetwork(relay) {
 	return { url, silence };
 }
 
-/** @param {string} relay @param {string[]} payments Gets what the server prints after its address. */
-async function startServer(relay, payments) {
-	const child = fork("../paced.mjs", { cwd: "app", env: { SLUICE_URL: relay, PORT: "0" }, silent: true });
-	if (!child.stdout || !child.stderr) throw new Error("the server has no pipes");
-	createInterface(child.stderr).on("line", (line) => console.log(JSON.stringify(`server: ${line}`)));
+/** @typedef {Awaited<ReturnType<typeof startWorker>>} Worker */
+
+/** @param {string} dir @param {string} relay @param {string[]} payments Gets what the worker prints after its address. */
+async function startWorker(dir, relay, payments) {
+	const child = fork("../paced.mjs", { cwd: dir, env: { SLUICE_URL: relay, PORT: "0" }, silent: true });
+	if (!child.stdout || !child.stderr) throw new Error("the worker has no pipes");
+	const exited = once(child, "exit");
+	createInterface(child.stderr).on("line", (line) => /^\S/.test(line) && say(`worker: ${line}`));
 	const lines = createInterface(child.stdout);
 	const [url] = await once(lines, "line");
 	lines.on("line", (line) => payments.push(line));
-	return { url, child };
+	return { url, child, exited };
 }
 
-/** Each prompt goes to the server that did not take the one before. @param {string} relay */
-export async function startSite(relay) {
+/** The load balancer. Each prompt goes to a worker that did not take the one before, if there is one. */
+export class Site {
+	url = "";
+	/** While this is set, every request gets the status 502. */
+	isDown = false;
+	/** The number of requests that got it. */
+	failures = 0;
 	/** @type {string[]} */
-	const payments = [];
-	let [current, other] = await Promise.all([startServer(relay, payments), startServer(relay, payments)]);
-	const url = await listen(http.createServer((request, response) => {
+	payments = [];
+	/** @type {Worker[]} The first gets the next request, and the last has the latest reply. */
+	#workers = [];
+	#dir;
+	#relay;
+
+	/** @param {string} dir Where the example is installed. @param {string} relay */
+	constructor(dir, relay) {
+		this.#dir = dir;
+		this.#relay = relay;
+	}
+
+	async start() {
+		await Promise.all([this.addWorker(), this.addWorker()]);
+		this.url = await listen(http.createServer((request, response) => this.#forward(request, response)));
+		return this;
+	}
+
+	async addWorker() {
+		const worker = await startWorker(this.#dir, this.#relay, this.payments);
+		this.#workers.unshift(worker);
+	}
+
+	/** Lets the latest reply pass one pause. */
+	proceed() {
+		this.#workers.at(-1)?.child.send("proceed");
+	}
+
+	/** Makes the latest reply pause before another word too. @param {string} word */
+	pauseAt(word) {
+		this.#workers.at(-1)?.child.send({ pauseAt: word });
+	}
+
+	/** A worker's own address, which works while the site is down. */
+	get nextWorker() {
+		return this.#workers[0].url;
+	}
+
+	/** Takes the worker of the latest reply out of service, and sends it a signal. @param {NodeJS.Signals} signal */
+	remove(signal) {
+		const worker = /** @type {Worker} */ (this.#workers.pop());
+		worker.child.kill(signal);
+		return worker;
+	}
+
+	/** Like `remove`, but the worker only stands still until `thaw`. Its sockets stay open, as when a machine vanishes. */
+	freeze() {
+		const worker = /** @type {Worker} */ (this.#workers.pop());
+		worker.child.send("freeze");
+		return { ...worker, thaw: () => worker.child.stdin?.write("\n") };
+	}
+
+	/** @param {http.IncomingMessage} request @param {http.ServerResponse} response */
+	#forward(request, response) {
 		const { method, headers } = request;
-		const forwarded = http.request(other.url + request.url, { method, headers, agent: false }, (answer) => {
-			if (method === "POST" && answer.statusCode === 200) [current, other] = [other, current];
+		const [worker] = this.#workers;
+		if (this.isDown || !worker) {
+			this.failures++;
+			response.writeHead(502).end("Bad Gateway");
+			return;
+		}
+		const forwarded = http.request(worker.url + request.url, { method, headers, agent: false }, (answer) => {
+			if (method === "POST" && answer.statusCode === 200) this.#workers = [...this.#workers.filter((other) => other !== worker), worker];
 			response.writeHead(answer.statusCode ?? 502, answer.headers);
 			answer.pipe(response);
 		});
 		forwarded.on("error", () => response.destroy());
 		request.pipe(forwarded);
-	}));
-	return {
-		url,
-		payments,
-		/** Lets the latest reply pass one pause. */
-		proceed: () => current.child.send("proceed"),
-		/** Kills the server of the latest reply. */
-		crash() {
-			current.child.kill("SIGKILL");
-			current = other;
-		},
-	};
+	}
 }

@@ -1,0 +1,72 @@
+import { useChat } from "@ai-sdk/react";
+import { connect } from "@sluice-relay/client";
+import { SluiceTransport } from "@sluice-relay/client/ai-sdk";
+import { lastAssistantMessageIsCompleteWithToolCalls } from "ai";
+import { StrictMode, useEffect, useMemo, useState, useSyncExternalStore } from "react";
+import { createRoot } from "react-dom/client";
+import { Composer, Message, Question } from "./views.jsx";
+
+/** @import { Event } from "@sluice-relay/client" */
+
+/** @param {string} path */
+async function get(path) {
+	const response = await fetch(path);
+	if (!response.ok) throw new Error(`${path} has the status ${response.status}`);
+	return response;
+}
+
+const { url, prefix } = await (await get("/me")).json();
+const sluice = connect({ url, token: async () => (await get("/token")).text() });
+
+/** @param {{id: string}} props */
+function Chat({ id }) {
+	const api = `/chats/${id}`;
+	const transport = useMemo(() => new SluiceTransport({ sluice, session: prefix + id, api }), [id, api]);
+	const [questions, setQuestions] = useState(/** @type {Event[]} */ ([]));
+	const { messages, setMessages, sendMessage, regenerate, resumeStream, addToolOutput, status, error } = useChat({
+		transport,
+		resume: true,
+		sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
+		onToolCall({ toolCall: { toolName, toolCallId } }) {
+			if (toolName !== "timeZone") return;
+			addToolOutput({ tool: toolName, toolCallId, output: Intl.DateTimeFormat().resolvedOptions().timeZone });
+		},
+	});
+
+	useEffect(() => {
+		const watching = new AbortController();
+		transport.watch({
+			signal: watching.signal,
+			async onChange() {
+				setMessages(await (await get(api)).json());
+				resumeStream();
+			},
+			onQuestions: setQuestions,
+		});
+		return () => watching.abort();
+	}, [transport, api, setMessages, resumeStream]);
+
+	const isBusy = status === "submitted" || status === "streaming";
+	return <main>
+		{messages.map((message) => <Message key={message.id} {...{ message, isBusy, sendMessage, regenerate }} />)}
+		{questions.map((question) => <Question key={question.id} question={question} answer={(option) => transport.answer(question, option)} />)}
+		{error && <p role="alert">{error.message}</p>}
+		<Composer isBusy={isBusy} send={sendMessage} stop={() => transport.stop()} />
+	</main>;
+}
+
+/** @param {() => void} notify */
+function onNavigation(notify) {
+	addEventListener("hashchange", notify);
+	return () => removeEventListener("hashchange", notify);
+}
+
+function App() {
+	const id = useSyncExternalStore(onNavigation, () => /^#([\w-]{1,64})$/.exec(location.hash)?.[1] ?? "first");
+	return <>
+		<nav>{["first", "second", "third"].map((name) => <a key={name} href={`#${name}`} aria-current={name === id}>{name}</a>)}</nav>
+		<Chat key={id} id={id} />
+	</>;
+}
+
+createRoot(/** @type {HTMLElement} */ (document.getElementById("root"))).render(<StrictMode><App /></StrictMode>);

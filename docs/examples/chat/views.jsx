@@ -1,0 +1,70 @@
+// What the chat looks like. Nothing here talks to the relay.
+import { getToolName, isToolUIPart } from "ai";
+import { useState } from "react";
+
+/** @import { UseChatHelpers } from "@ai-sdk/react" */
+/** @import { Event } from "@sluice-relay/client" */
+/** @import { UIMessage } from "ai" */
+/** @typedef {UseChatHelpers<UIMessage>} Chat */
+
+/** @param {{message: UIMessage, isBusy: boolean} & Pick<Chat, "sendMessage" | "regenerate">} props */
+export function Message({ message: { id, role, parts }, isBusy, sendMessage, regenerate }) {
+	function edit() {
+		const text = prompt("Edit your message", parts.find((part) => part.type === "text")?.text);
+		if (text) sendMessage({ text, files: parts.filter((part) => part.type === "file"), messageId: id });
+	}
+	return <article className={role}>
+		{parts.map((part, index) => <Part key={index} part={part} />)}
+		{role === "user"
+			? <button disabled={isBusy} onClick={edit}>Edit</button>
+			: <button disabled={isBusy} onClick={() => regenerate({ messageId: id })}>Regenerate</button>}
+	</article>;
+}
+
+/** @param {{part: UIMessage["parts"][number]}} props */
+function Part({ part }) {
+	if (part.type === "text") return <p>{part.text}</p>;
+	if (part.type === "file") return <p className="note">[{part.filename ?? part.mediaType}]</p>;
+	if (!isToolUIPart(part)) return null;
+	const outcome = part.state === "output-available" ? "done" : part.state === "output-error" ? "failed" : "working";
+	return <p className="note">[{getToolName(part)}: {outcome}]</p>;
+}
+
+/** @param {{question: Event, answer: (option: string) => Promise<void>}} props */
+export function Question({ question, answer }) {
+	return <section>
+		<strong>{String(question.data?.prompt)}</strong>
+		<Command run={() => answer("allow")}>Allow</Command>
+		<Command run={() => answer("deny")}>Deny</Command>
+	</section>;
+}
+
+/** @param {{isBusy: boolean, send: Chat["sendMessage"], stop: () => Promise<void>}} props */
+export function Composer({ isBusy, send, stop }) {
+	/** @param {import("react").SyntheticEvent<HTMLFormElement>} event */
+	function submit(event) {
+		event.preventDefault();
+		if (isBusy) return;
+		const form = event.currentTarget;
+		send({ text: form.prompt.value, files: form.attachment.files });
+		form.reset();
+	}
+	return <form onSubmit={submit}>
+		<input name="prompt" aria-label="Message" autoComplete="off" required />
+		{isBusy ? <Command run={stop}>Stop</Command> : <button>Send</button>}
+		<input name="attachment" aria-label="Attachment" type="file" />
+	</form>;
+}
+
+/** A button that shows why its command has failed. @param {{run: () => Promise<void>, children: string}} props */
+function Command({ run, children }) {
+	const [problem, setProblem] = useState("");
+	function click() {
+		setProblem("");
+		run().catch((error) => setProblem(error.message));
+	}
+	return <>
+		<button type="button" onClick={click}>{children}</button>
+		{problem && <span role="alert">{problem}</span>}
+	</>;
+}

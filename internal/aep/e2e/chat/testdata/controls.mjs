@@ -1,0 +1,128 @@
+// Stop and approvals, from any tab and from nobody else.
+import assert from "node:assert/strict";
+import { say } from "./site.mjs";
+import { button, Chat, eventually, options } from "./user.mjs";
+
+/** @import { User } from "./user.mjs" */
+
+const asking = /** @type {const} */ (["[refund: working]", "Refund 5 euros?"]);
+
+/** @param {User} alice */
+export async function stop(alice) {
+	const chat = new Chat(alice, "stop");
+	const first = await chat.open();
+
+	say("the other worker refuses a prompt during a reply");
+	await chat.send(first, "Stop me here … too late");
+	await chat.streams("Stop me here");
+	assert.equal(await chat.post("again"), 409);
+
+	say("a double click on Stop in a second tab ends the reply, and not the next one");
+	const second = await chat.open();
+	await chat.streams("Stop me here");
+	await button(second, "Stop").evaluate((/** @type {HTMLElement} */ element) => {
+		element.click();
+		element.click();
+	});
+	await chat.ends("cancelled", "Stop me here");
+	await chat.send(second, "The next … reply");
+	await chat.streams("The next");
+	alice.site.proceed();
+	await chat.ends("finished", "The next … reply");
+
+	say("a Stop that arrives late spares the next reply");
+	await chat.tabs.pop()?.close();
+	const slow = await openSlowTab(chat);
+	await chat.send(first, "One … ends");
+	await chat.streams("One");
+	await button(slow.tab, "Stop").click();
+	await eventually(() => slow.held.length > 0, true);
+	alice.site.proceed();
+	await chat.ends("finished", "One … ends");
+	await chat.send(first, "Two … goes on");
+	await chat.streams("Two");
+	// Her own client delivers it, because the tab closes its socket when it has waited long enough.
+	const [{ type, data, run }] = slow.held;
+	await assert.rejects(alice.client.command(chat.session, type, data, { attributes: { run } }), /that run has ended/);
+	alice.site.proceed();
+	await chat.ends("finished", "Two … goes on");
+	await chat.isSaved();
+	await chat.close();
+}
+
+/** Opens a tab whose Stop stays in the network, and returns the commands that are held there. @param {Chat} chat */
+async function openSlowTab(chat) {
+	/** @type {import("@sluice-relay/client").Event[]} */
+	const held = [];
+	const tab = await chat.open((page) => page.routeWebSocket(/./, (near) => {
+		const far = near.connectToServer();
+		near.onMessage((message) => {
+			const frame = JSON.parse(String(message));
+			if (frame.type === "control.cancel") held.push(frame);
+			else far.send(message);
+		});
+	}));
+	return { tab, held };
+}
+
+/** @param {User} alice @param {User} bob */
+export async function approve(alice, bob) {
+	const chat = new Chat(alice, "order-7");
+	const { tabs } = chat;
+	await chat.open();
+	await chat.open();
+
+	say("Deny and Stop both prevent a refund");
+	await chat.send(tabs[1], "refund");
+	await button(tabs[0], "Deny").click();
+	await chat.ends("finished", "[refund: done] The refund was denied.");
+	const events = await chat.events("tool.*", "attention.requested");
+	const [call, asked] = events;
+	assert.deepEqual(events.map(({ type, run, cause }) => [type, run, cause]), [
+		["tool.requested", call.run, undefined], ["attention.requested", call.run, call.id], ["tool.completed", call.run, call.id],
+	]);
+	assert.deepEqual(asked.data?.for, ["alice"]);
+	await chat.send(tabs[0], "refund");
+	await chat.streams(...asking);
+	await button(tabs[1], "Stop").click();
+	await chat.ends("cancelled", "[refund: failed]");
+
+	say("seven tabs find the open question");
+	await chat.send(tabs[0], "refund");
+	await chat.streams(...asking);
+	while (tabs.length < 7) await chat.open();
+	await chat.streams(...asking);
+
+	await keepsOut(bob, chat);
+	assert.deepEqual(alice.site.payments, []);
+
+	say("an approval works from the seventh tab");
+	await button(tabs[6], "Allow").click();
+	await chat.ends("finished", "[refund: done] Refunded 5 euros.");
+	await eventually(() => alice.site.payments, ["paid 5 euros to alice"]);
+	await chat.isSaved();
+	await chat.close();
+}
+
+/** @param {User} bob @param {Chat} hers It has an open question. */
+async function keepsOut(bob, hers) {
+	say("a second user who posts her chat's ID gets a chat of his own");
+	const his = new Chat(bob, hers.id);
+	await his.send(await his.open(), "Hello");
+	await his.ends("finished", "Hello");
+	await his.close();
+
+	say("his token sees and commands nothing of hers");
+	assert.deepEqual((await bob.client.sessions({})).sessions.map((listed) => listed.session), [his.session]);
+	const stream = await fetch(`${options.relay}/stream?cursor=start&live=0`, { headers: { authorization: `Bearer ${bob.token}` } });
+	const visible = await stream.text();
+	assert.match(visible, /Hello/);
+	assert.doesNotMatch(visible, /alice/);
+	const question = (await hers.listed()).questions?.[0];
+	assert.ok(question);
+	const attempts = [{}, { chatuser: "bob" }, { chatuser: "alice" }].flatMap((attributes) => [
+		bob.client.command(hers.session, "control.cancel", { scope: "run" }, { attributes }),
+		bob.client.command(hers.session, "control.attention.respond", { answer: { option: "allow" } }, { attributes, question }),
+	]);
+	await Promise.all(attempts.map((attempt) => assert.rejects(attempt, { kind: "refused" })));
+}
