@@ -96,6 +96,7 @@ export async function deadWorker(alice) {
 	const replacing = site.addWorker();
 	await chat.shows("assistant: [refund: failed]", interrupted, "Send");
 	say(`that took ${Math.round(performance.now() - since)} ms`);
+	assert.equal((await chat.listed()).connected, true);
 	await replacing;
 	chat.lines.push("assistant: [refund: failed]");
 	await chat.send(second, "Once more");
@@ -104,7 +105,7 @@ export async function deadWorker(alice) {
 	say("the worker comes back, and overwrites no later turn");
 	frozen.thaw();
 	frozen.child.kill("SIGTERM");
-	await frozen.exited;
+	assert.deepEqual(await frozen.exited, [0, null]);
 	await chat.isSaved();
 	assert.deepEqual(site.payments, []);
 

@@ -1,7 +1,7 @@
 // Runs the example's server. Its model pauses before each word "…" until the parent sends a message,
 // so a test can act in the middle of a reply however slow the machine is.
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readSync } from "node:fs";
 
 const { model } = await import(`${process.cwd()}/stand-ins.mjs`);
 const doStream = model.doStream;
@@ -9,10 +9,15 @@ let permits = 0;
 const pauses = new Set([" …"]);
 process.on("message", (/** @type {"proceed" | "freeze" | {pauseAt: string}} */ message) => {
 	if (message === "proceed") permits++;
-	else if (message === "freeze") readSync(0, Buffer.alloc(1)); // unlike SIGSTOP, this ends if the parent dies
+	else if (message === "freeze") freeze();
 	else pauses.add(message.pauseAt);
 });
 process.on("disconnect", () => process.exit());
+
+/** Blocks until the parent writes a line. Unlike SIGSTOP, this also ends if the parent dies. */
+function freeze() {
+	spawnSync("/bin/sh", ["-c", "read line"], { stdio: ["inherit", "ignore", "ignore"] });
+}
 
 model.doStream = async (/** @type {{abortSignal: AbortSignal}} */ options) => {
 	const { stream } = await doStream(options);
