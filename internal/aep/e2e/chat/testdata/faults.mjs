@@ -1,5 +1,7 @@
 // Deploys, dead workers, and outages of the network, the site and the relay.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import net from "node:net";
 import { say } from "./site.mjs";
 import { button, Chat, eventually, options, shown } from "./user.mjs";
 
@@ -7,8 +9,11 @@ import { button, Chat, eventually, options, shown } from "./user.mjs";
 
 const interrupted = "The reply was interrupted.";
 
-/** @param {string} url */
-const isUp = (url) => fetch(url).then(() => true, () => false);
+/** Reports whether a server takes new connections. `fetch` would use an old one, which outlasts the listener. @param {string} url */
+function isUp(url) {
+	const socket = net.connect(Number(new URL(url).port), "127.0.0.1");
+	return once(socket, "connect").then(() => true, () => false).finally(() => socket.destroy());
+}
 
 /** @param {User} alice @param {{silence: () => () => void}} network */
 export async function silentNetwork(alice, network) {
@@ -133,7 +138,7 @@ export async function relayOutage(alice) {
 	await chat.send(first, "Before … while the relay is down … and the end.");
 	await chat.streams("Before");
 	say("kill");
-	await eventually(() => isUp(`${options.relay}/healthz`), false);
+	await eventually(() => isUp(options.relay), false);
 	alice.site.proceed();
 	const second = await chat.open();
 	await eventually(async () => (await shown(second))[0], chat.lines[0]);
