@@ -55,7 +55,7 @@ func TestAQuestionFindsItsPerson(t *testing.T) {
 	f.visit(board + "#token=secret-alice")
 	f.click(`//button[@id="bell" and not(@hidden)]`)
 	f.awaitText("Notify this device")
-	f.click(`//*[@role="switch"]`)
+	f.click(`//input[@id="notify-on"]`)
 	f.awaitText("Notifications are on.")
 	f.call("WebDriver:CloseWindow", object{}, nil)
 	f.call("WebDriver:SwitchToWindow", object{"handle": first}, nil)
