@@ -291,7 +291,7 @@ test-slow: ## run what CI has no time for; do this before a release (over two ho
 	$(MAKE) test-tls
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
-	SLUICE_SLOW=1 $(MAKE) test-own-clients TIMEOUT=30m
+	SLUICE_SLOW=1 $(MAKE) test-clients TIMEOUT=30m
 	$(MAKE) test-recipes
 	$(MAKE) test-mutations
 	$(MAKE) test-rivals

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -142,7 +143,6 @@ func TestBoard(t *testing.T) {
 	run("aLaptopSleeps", access)                                   // R2872, R2873
 	run("sessionIsSteered", access)
 	run("runsEndInTheInbox", access)
-	run("clearAllEmptiesALargeInbox", access, "SLUICE_HISTORY=1GiB")
 	run("clearAllTakesStoppedRuns", access)
 	run("rowsNameTheirPerson", access) // R4383
 	run("wordsBelongToTheirCall", access)
@@ -156,7 +156,6 @@ func TestBoard(t *testing.T) {
 	run("aStreamedReplyIsOneEntry", access)                       // R3422
 	run("aStreamedReplySaysWhatItLacks", access)                  // R3421
 	run("sessionsThatOnlyReport", access)
-	run("twoHundredAgents", access)
 	run("demoTellsAStory", access)
 
 	run("aHoleIsMarkedAndFilled", access)               // R3700, R3701
@@ -164,22 +163,27 @@ func TestBoard(t *testing.T) {
 	run("lostEventsAreMarked", access, "AEP_BUFFER=20") // R3701, R3810
 	run("aCallUnfoldsToAllThatItHas", access)           // R3702, R3811
 	run("outputLosesOnlyItsColours", access)            // R3703
-	run("aLongPageCostsNoMore", access)                 // R3704
 
 	run("aLargeEventIsWaitedFor", access) // R4033
 	run("aRowIsAheadOfItsEvents", access) // R4031, R4034
 
 	run("filesAreKeptUntilAnUpgrade", access)  // R4220, R4222
 	run("aRollingUpgradeMixesNothing", access) // R4221, R4223
-	run("reloadsBackOff", access)              // R4223
 
 	run("aLongSessionComesInPages", access) // R4241, R4242, R4243
 	run("cardsReadLittle", access)          // R4244
 
-	run("questionsNameTheirPeople", access, plain)                        // R4361
-	run("debugEventsAreHidden", access)                                   // R4363
-	run("debugEventsAreReadWithinBounds", access, "SLUICE_HISTORY=64MiB") // R4364
-	run("stopSparesTheNextRun", access)                                   // R4366
+	run("questionsNameTheirPeople", access, plain) // R4361
+	run("debugEventsAreHidden", access)            // R4363
+	run("stopSparesTheNextRun", access)            // R4366
+
+	if slow.On() { // these need many events or long waits
+		run("clearAllEmptiesALargeInbox", access, "SLUICE_HISTORY=1GiB")
+		run("aLongPageCostsNoMore", access)                                   // R3704
+		run("reloadsBackOff", access)                                         // R4223
+		run("debugEventsAreReadWithinBounds", access, "SLUICE_HISTORY=64MiB") // R4364
+		run("twoHundredAgents", access)
+	}
 
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
