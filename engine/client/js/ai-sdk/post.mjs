@@ -80,7 +80,12 @@ export function accept(posted, transcript, run, allowURL) {
 
 /** @param {Json} part @param {(url: URL) => boolean} [allowURL] */
 function checkURL(part, allowURL) {
-	if (part.type !== "file" || part.url.startsWith("data:")) return part;
+	if (part.type !== "file") return part;
+	if (part.url.startsWith("data:")) {
+		// The SDK throws on such a URL, so every later reply of the chat would fail.
+		check(part.url.includes(","), "An attachment's data URL has no comma before its content.");
+		return part;
+	}
 	const url = URL.canParse(part.url) ? new URL(part.url) : undefined;
 	// Only true counts: the promise of an asynchronous function would allow everything.
 	check(url && allowURL?.(new URL(url)) === true, "An attachment has a URL that this server does not allow.");

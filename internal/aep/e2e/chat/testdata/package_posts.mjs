@@ -69,7 +69,7 @@ export const together = {
 		for (const body of [
 			null, 5, {}, { messages: [] }, { messages: [null] }, { messages: [{ ...user("u", "x"), role: "system" }] }, { messages: [user("", "x")] },
 			{ messages: [user(before[1].id, "in place of the model's")] }, withParts(), withParts(null), withParts({ type: "text", text: {} }), withParts(result("c")),
-			attach("https://files.example/a.png"), attach(" data:,a"), attach("file:///a.png"),
+			attach("https://files.example/a.png"), attach(" data:,a"), attach("data:no-comma"), attach("file:///a.png"),
 			assistant(result("c", { state: "approval-responded", approval: { id: "p", approved: true } })),
 		]) assert.equal(await app.finish(body), 400, JSON.stringify(body));
 		assert.equal(await app.finish(assistant({ type: "text", text: "the model's words" }, null, result("c"))), 409);
