@@ -51,9 +51,14 @@ export function Composer({ isBusy, send, stop }) {
 	}
 	return <form onSubmit={submit}>
 		<input name="prompt" aria-label="Message" autoComplete="off" required />
-		{isBusy ? <Command run={stop}>Stop</Command> : <button>Send</button>}
+		{isBusy ? <Command run={stop}>Stop</Command> : <button onClick={ignoreSecondClick}>Send</button>}
 		<input name="attachment" aria-label="Attachment" type="file" />
 	</form>;
+}
+
+/** Send takes the place of Stop, so a double click on Stop would send the draft. @param {import("react").MouseEvent} event */
+function ignoreSecondClick(event) {
+	if (event.detail > 1) event.preventDefault();
 }
 
 /** A button that shows why its command has failed. @param {{run: () => Promise<void>, children: string}} props */

@@ -30,6 +30,13 @@ export async function stop(alice) {
 	alice.site.proceed();
 	await chat.ends("finished", "The next … reply");
 
+	say("the second click of a double click does not send a draft");
+	await second.getByLabel("Message").fill("A draft");
+	await button(second, "Send").hover();
+	await second.mouse.down({ clickCount: 2 });
+	await second.mouse.up({ clickCount: 2 });
+	assert.equal(await second.getByLabel("Message").inputValue(), "A draft");
+
 	say("a Stop that arrives late spares the next reply");
 	await chat.tabs.pop()?.close();
 	const slow = await openSlowTab(chat);
