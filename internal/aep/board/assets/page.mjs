@@ -119,7 +119,7 @@ function offlineText() {
 function showNoQuestions() {
 	const open = awaitedHere([...rows.values()]);
 	const offline = offlineText();
-	const none = offline || (find("#runs").hidden ? "Nobody is waiting for you." : "No open questions.");
+	const none = offline || (find("#runs").hidden ? "Nobody is waiting for you." : "No questions for you.");
 	find("#inbox-clear").classList.toggle("offline", offline !== "");
 	const clear = open ? `${count(open, "question")} in the inbox.` : none;
 	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");
