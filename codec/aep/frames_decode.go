@@ -156,7 +156,7 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	}
 	var experimental experimentalWire
 	if decodeObject(capabilities.Experimental, &experimental) == nil {
-		h.Sessions = claimedSessions(experimental.Sessions)
+		h.Sessions = namesIn(experimental.Sessions, stringOf)
 		h.Cursor = string(experimental.Cursor) == "true"
 		h.Senders = string(experimental.Senders) == "true"
 		h.Heartbeat = ParseHeartbeat(string(experimental.Heartbeat))
@@ -186,16 +186,17 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	return nil
 }
 
-func claimedSessions(list []byte) (sessions []string) {
+// namesIn returns the strings of a JSON array that are not empty. decode is stringOf or viewedString.
+func namesIn(list []byte, decode func([]byte) string) (names []string) {
 	if kindOf(list) != '[' {
 		return nil
 	}
 	for e := jsontext.ElementsOf(list); e.Next(); {
-		if name := stringOf(e.Value); name != "" {
-			sessions = append(sessions, name)
+		if name := decode(e.Value); name != "" {
+			names = append(names, name)
 		}
 	}
-	return sessions
+	return names
 }
 
 // Subscribe holds the members of a subscribe frame as raw JSON, nil if absent.

@@ -89,17 +89,8 @@ func (e *Event) AnswersByControl() bool {
 
 // Addressees returns the names in a question's data.for, or nil if it names nobody. It
 // skips elements that are empty or not strings. The names may share the event's memory.
-func (e *Event) Addressees() (names []string) {
-	list := firstMember(e.fromData(), "for")
-	if kindOf(list) != '[' {
-		return nil
-	}
-	for elements := jsontext.ElementsOf(list); elements.Next(); {
-		if name := viewedString(elements.Value); name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
+func (e *Event) Addressees() []string {
+	return namesIn(firstMember(e.fromData(), "for"), viewedString)
 }
 
 // fromData returns text that begins with the payload, or nil. More may follow it.
