@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/derived"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -33,6 +34,7 @@ type refilling struct {
 type refilled struct {
 	fleet *hub.Fleet
 	entry *stream.Entry
+	key   session.Key
 	at    summary.Place
 }
 
@@ -59,7 +61,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 		if at, ok := r.forgotten[next.fleet]; ok && at.Compare(next.at) < 0 {
 			r.noteForgotten(next.fleet)
 		}
-		for !k.s.rebuffer(next.fleet, next.entry) {
+		for !k.s.rebuffer(next.fleet, next.entry, next.key) {
 			if !k.awaitRoom(ctx) {
 				return ctx.Err()
 			}
@@ -144,14 +146,13 @@ func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
 		r.noteLoss()
 		return 0
 	}
-	e, _ := f.Key.StoredEntry(ev, record)
-	r.found = append(r.found, refilled{f, e, summary.PlaceOf(record.After)})
+	e, key := f.Key.StoredEntry(ev, record)
+	r.found = append(r.found, refilled{f, e, key, summary.PlaceOf(record.After)})
 	return int64(e.SizeBytes)
 }
 
 // rebuffer is Ingest for an event that the summaries and the ids already have.
-func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry) bool {
-	key := entry.DedupeKey(entry.EventOf(e))
+func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 	// Two nodes may have stored the same record of an export, under two positions (R1229).
 	if summary.OriginOf(e.Session).CountsByID() && f.Buffers.Holds(e.Session, key) {
 		return true
