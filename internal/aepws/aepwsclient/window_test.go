@@ -84,10 +84,12 @@ func TestTheWindowBoundsMemory(t *testing.T) {
 	if !p.room(100) || p.room(101) {
 		t.Error("the bytes are not bounded")
 	}
-	if p.out = append(p.out, nil); p.room(1) {
+	p.out = append(p.out, nil)
+	if p.room(1) {
 		t.Error("the lines are not bounded")
 	}
-	if p.out = nil; !p.room(2 * windowBytes) {
+	p.out = nil
+	if !p.room(2 * windowBytes) {
 		t.Error("an empty window has no room for a long line")
 	}
 }

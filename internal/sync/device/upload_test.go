@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // cutAt tells which requests of a kind are to be cut: all after the first few.
@@ -22,11 +22,8 @@ func cutAt(t *testing.T, few int64, kind func(*http.Request) bool, through func(
 		if !kind(r) || asked.Add(1) <= few {
 			return false
 		}
-		for deadline := time.Now().Add(patience); through() < int(few); time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Error("the requests before the cut do not end")
-				break
-			}
+		if !poll.Within(patience, func() bool { return through() >= int(few) }) {
+			t.Error("the requests before the cut do not end")
 		}
 		return true
 	}
