@@ -163,8 +163,8 @@ cross: ## check that sluice compiles and links for macOS, Windows and Linux on A
 # the order given, and one of these at the end would leave the cores idle.
 LONGEST := internal/aep/e2e/contract cmd/sluice internal/test/deploy internal/sync/device \
 	internal/admin/doctor internal/aep/aepcmd internal/sync/synccmd internal/aep/aepserver \
-	internal/test/clients internal/admin internal/relay internal/aep/publish internal/aep/demo \
-	internal/aep/follow internal/sync/syncstore internal/aep/history/historystore \
+	internal/test/clients internal/admin internal/relay internal/aep/aepclient/publish internal/aep/aepclient/demo \
+	internal/aep/aepclient/follow internal/sync/syncstore internal/aep/history/historystore \
 	internal/firehose/e2e/contract internal/test/edge internal/sync/e2e/model \
 	internal/adapter/e2e/approval internal/adapter/adaptercmd engine/netloop
 longest-first = $(foreach p,$(LONGEST),$(filter ./$(p),$(1))) $(filter-out $(addprefix ./,$(LONGEST)),$(1))
@@ -268,7 +268,7 @@ race: ## run the tests with the race detector (needs a C compiler)
 # "make race-short" covers every package but these. "make race" covers all.
 NO_RACE := $(NEED_TOOLS) $(BENCH_SUITE)
 # They only compute, on their caller's goroutine.
-NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/aep/usage/breakdown internal/test/arch
+NO_RACE += codec/% internal/aep/aepclient/demo/fleet internal/aep/aepclient/timeline internal/aep/usage/breakdown internal/test/arch
 NO_RACE += internal/adapter/hooks internal/adapter/redact internal/client/render
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy

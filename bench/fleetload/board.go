@@ -15,8 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/report"
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
 // Board measures viewers of the session list, and compares them with viewers that

@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 )
 
 // demoPlayer plays one demo for each team, in turns. Unlike events, it keeps each

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/codec/wsframe"
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 	relayclient "github.com/sluice-relay/sluice/internal/client"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/wsframe"
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
 func TestBoardReportsEachAudience(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 )
 
 // The kinds of events.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
-	"github.com/sluice-relay/sluice/internal/aep/timeline"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/test/manual"
 	"github.com/sluice-relay/sluice/internal/test/poll"

@@ -3,8 +3,8 @@ package aepcmd
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/aep/publish"
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
 // Covers R1240.

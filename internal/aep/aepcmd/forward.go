@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/aep/follow"
-	"github.com/sluice-relay/sluice/internal/aep/forward"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/follow"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/forward"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/units"

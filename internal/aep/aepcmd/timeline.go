@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/aep/timeline"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
-	"github.com/sluice-relay/sluice/internal/aep/timeline"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 

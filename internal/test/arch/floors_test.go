@@ -24,9 +24,9 @@ var surfaces = []string{"aep", "aepws", "sync", "firehose"}
 var surfaceUsers = map[string][]string{
 	"internal/relay/config":       expand("internal/{aep,aepws,sync,firehose}"),
 	"cmd/sluice":                  commands,
-	"internal/adapter/ask":        {"internal/aep/publish"},
-	"internal/adapter/outbox":     {"internal/aep/publish"},
-	"internal/adapter/adaptercmd": {"internal/aep/publish"},
+	"internal/adapter/ask":        {"internal/aep/aepclient/publish"},
+	"internal/adapter/outbox":     {"internal/aep/aepclient/publish"},
+	"internal/adapter/adaptercmd": {"internal/aep/aepclient/publish"},
 }
 
 // entryOf returns the entry of internal that holds a package, or "".

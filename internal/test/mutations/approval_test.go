@@ -34,11 +34,11 @@ var approvalTrials = []trial{
 	{"internal/adapter", "^TestCommandCannotTake", map[string][]mutation{
 		"internal/adapter/acks.go": {{"exact names of a retry", "«exactjson.Unmarshal»(", looseUnmarshal}},
 	}},
-	{"internal/aep/publish", "^TestCommandCannotPass", map[string][]mutation{
-		"internal/aep/publish/socket.go": {{"exact names of a frame", "«exactjson.Unmarshal»(", looseUnmarshal}},
+	{"internal/aep/aepclient/publish", "^TestCommandCannotPass", map[string][]mutation{
+		"internal/aep/aepclient/publish/socket.go": {{"exact names of a frame", "«exactjson.Unmarshal»(", looseUnmarshal}},
 	}},
-	{"internal/aep/demo/fleet", "^TestOnlyAClearAnswer", map[string][]mutation{
-		"internal/aep/demo/fleet/command.go": {
+	{"internal/aep/aepclient/demo/fleet", "^TestOnlyAClearAnswer", map[string][]mutation{
+		"internal/aep/aepclient/demo/fleet/command.go": {
 			{"ceiling of an answer to the demo", "Digests, «c.Data.Ceiling»)", "nil"},
 			{"repeated names in the demo", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
 			{"refusal in the demo", "«!q.isDeniedBy(c.Data.Answer)»", "true"},
@@ -55,8 +55,8 @@ var approvalTrials = []trial{
 			{"mark of a new name", "«st.names() == before»", "st.names() == before || true"},
 		},
 	}},
-	{"internal/aep/sessions", "^Test(OnlyAPlainDenial|ARelayThatStates)", map[string][]mutation{
-		"internal/aep/sessions/answer.go": {
+	{"internal/aep/aepclient/sessions", "^Test(OnlyAPlainDenial|ARelayThatStates)", map[string][]mutation{
+		"internal/aep/aepclient/sessions/answer.go": {
 			{"option of a denial", "«option != optionDeny» &&", "false"},
 			{"members of a denial", `«name != "option"» &&`, "false"},
 			{"members beside a denial", "«len(members) != 1»", "false"},
@@ -64,16 +64,16 @@ var approvalTrials = []trial{
 		},
 	}},
 	{"internal/aep/aepcmd", "^Test(AConflict|AForgedEnding|RenamingASession|AnAnswerStates|ADenialOfAForged|AnAnswerWithoutAText)", map[string][]mutation{
-		"internal/aep/sessions/answer.go": {
+		"internal/aep/aepclient/sessions/answer.go": {
 			{"only a denial in a conflict", "if «q.Conflict» {", "false"},
 			{"ceiling that control states", `«q.Ceiling != ""» &&`, "false"},
 			{"new names above a question", "«s.isRenamed(q)» ||", "false"},
 		},
-		"internal/aep/sessions/reading.go": {
+		"internal/aep/aepclient/sessions/reading.go": {
 			{"conflict that a row reports", "«slices.Contains(s.Conflicts, q.ID)»", "false"},
 			{"conflict that control finds", "«q.wording != aep.WordingOfRepeat(text, q.first)»", "false"},
 		},
-		"internal/aep/sessions/table.go": {
+		"internal/aep/aepclient/sessions/table.go": {
 			{"warning of a conflict", "«s.inConflict(q)»", "false"},
 		},
 		"internal/aep/aepcmd/control_digest.go": {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
 	"github.com/sluice-relay/sluice/internal/test/otlptest"

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"net/url"
 
-	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
 // watch is a client's view of the rows. They arrive late and may skip states, so the

@@ -4,8 +4,8 @@ import (
 	"io"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/aep/demo"
-	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 

@@ -157,7 +157,7 @@ func TestRecentIsBounded(t *testing.T) {
 
 // R100 to R118: the vectors of the codec, one a line, and the report of them.
 func TestGoldenEnvelope(t *testing.T) {
-	content, err := os.ReadFile("../../../codec/aep/testdata/envelope.txt")
+	content, err := os.ReadFile("../../../../codec/aep/testdata/envelope.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

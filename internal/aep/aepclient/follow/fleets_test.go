@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	publisher "github.com/sluice-relay/sluice/internal/aep/publish"
+	publisher "github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )

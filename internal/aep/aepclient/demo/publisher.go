@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
-	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
