@@ -87,7 +87,7 @@ bench/out/nats-%/nats-server:
 
 .PHONY: cluster
 cluster: sluice $(NATS) ## run three NATS servers, three relays, a proxy and the demo until Ctrl-C
-	@$(GO) build -o bin/localcluster ./internal/test/localcluster
+	@$(GO) build -o bin/localcluster ./internal/testrig/localcluster
 	@exec bin/localcluster '$(CURDIR)/bin/sluice' '$(abspath $(NATS))'
 
 .PHONY: sluice
@@ -194,7 +194,7 @@ OVERLAP ?= $(call at-least,-p,5) $(call at-least,-parallel,4)
 
 # The sets of outside data that are not beside the checkout. Tests read this list
 # from their environment, so that Go's cache keeps no result from other data.
-OUTSIDE_MISSING = $(strip $(foreach set,$(shell cat internal/test/outside/sets.txt),$(if $(wildcard ../shared/$(set)),,$(set))))
+OUTSIDE_MISSING = $(strip $(foreach set,$(shell cat internal/testrig/outside/sets.txt),$(if $(wildcard ../shared/$(set)),,$(set))))
 OUTSIDE_REPORT = $(if $(OUTSIDE_MISSING),Outside data is missing; tests that need it skip. Not in ../shared: $(OUTSIDE_MISSING),No outside data is missing.)
 
 .PHONY: test
@@ -221,7 +221,7 @@ test-portable: ## run the contract tests with the socket driver of macOS; vet al
 	GOFLAGS='$(GOFLAGS) -tags=portable' $(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(PORTABLE_TESTS)),$(PACKAGES))
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMIZED_ALL) $(filter-out $(addprefix ./,$(BENCH_SUITE)),$(PACKAGES))
 
-# The harnesses of these packages obey SLUICE_TEST_TLS; see internal/test/overtls.
+# The harnesses of these packages obey SLUICE_TEST_TLS; see internal/testrig/overtls.
 TLS_TESTS := %/e2e/contract %/e2e/faults internal/sync/e2e/model internal/sync/syncserver \
 	internal/firehose/firehoseserver internal/test/autobahn
 
@@ -232,7 +232,7 @@ test-tls: $(NATS) ## run the contract tests, the WebSocket cases and the live ch
 
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
 CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
-	$(shell grep -rl --include='*_test.go' --exclude-dir=containers '/internal/test/natstest"' ./bench ./cmd ./internal))))
+	$(shell grep -rl --include='*_test.go' --exclude-dir=containers '/internal/testrig/natstest"' ./bench ./cmd ./internal))))
 
 .PHONY: test-cluster
 test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
@@ -415,7 +415,7 @@ test-own-clients: bun ## run one suite against the clients for Go, JavaScript an
 .PHONY: test-clients
 test-clients: test-own-clients $(NATS) ## run our clients, public ones and a browser against the relay (needs Node, npm, Python, Chromium, Firefox, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop ./internal/auth/e2e/interop
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/testrig/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop ./internal/auth/e2e/interop
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \

@@ -67,14 +67,14 @@ bench-history: build $(NATS)
 	bin/sluicebench history --nats '$(NATS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 	$(MAKE) bench-restart
 
-# The base is version 1.0.0, where internal/test/released keeps it. Neither relay has
+# The base is version 1.0.0, where internal/testrig/released keeps it. Neither relay has
 # profile-guided optimization. RESTART_FLAGS='--size 64MiB --large-size 640MiB' is quicker.
 RESTART_BASE ?= bench/out/released/922439a348828f6214ba34997b828f9922d2e58f-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
 RESTART_FLAGS ?=
 
 .PHONY: bench-restart
 bench-restart: ## measure starting on histories of 1 and 10 GiB, the last part of bench-history
-	test -x '$(RESTART_BASE)' || $(GO) test -count=1 -v -run TestProgramBuilds ./internal/test/released
+	test -x '$(RESTART_BASE)' || $(GO) test -count=1 -v -run TestProgramBuilds ./internal/testrig/released
 	$(GO) build -pgo=off -o bin/sluice-plain ./cmd/sluice
 	$(GO) build -o bin/sluicebench ./cmd/sluicebench
 	bin/sluicebench restart --relay bin/sluice-plain --base '$(RESTART_BASE)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(RESTART_FLAGS)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 // Program says how to start the child processes.

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // asFloor and asSource make this test binary one of the children; the value is

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const (

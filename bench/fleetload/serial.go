@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // Serial measures the CPU time of an event in the steps that only one core can do

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 // metricTimeout allows for 10,000 connections to open on a busy machine.

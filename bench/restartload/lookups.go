@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/internal/lib/units"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // heldSamples returns the samples that the running relay has not trimmed: at least one.

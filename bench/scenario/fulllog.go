@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/units"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // FullLog measures starting on a full SQLite log, and reading from it.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // asServer makes the test binary a server that ends with the exit code that the

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestMain(m *testing.M) {

@@ -12,8 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin/doctor"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
-	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 func TestDoctor(t *testing.T) {

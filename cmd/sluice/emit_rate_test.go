@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 var emitRateFlag = flag.Int("emit.events", 0, "events of TestEmitRate; 0 skips it")

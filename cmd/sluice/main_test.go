@@ -23,8 +23,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
-	"github.com/sluice-relay/sluice/internal/test/testcert"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/testcert"
 )
 
 func TestMain(m *testing.M) { cmdtest.Main(m, main) }

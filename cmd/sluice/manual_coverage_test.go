@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
 )
 
 // Every fenced block of the manual is run, names its test, or says why it cannot
@@ -19,7 +19,7 @@ func TestManualCoversEveryExample(t *testing.T) {
 		page := manual.Page(t, name)
 		for _, e := range manual.Examples(page) {
 			if !isCovered(page, e, tests) {
-				t.Errorf("docs/%s:%d: no test covers this block (mode %q, argument %q): see internal/test/manual", name, e.Line, e.Mode, e.Argument)
+				t.Errorf("docs/%s:%d: no test covers this block (mode %q, argument %q): see internal/testrig/manual", name, e.Line, e.Mode, e.Argument)
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
 )
 
 const repository = "../.."

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // Every hook of a coding agent starts the program, so our packages prepare little
@@ -21,7 +21,7 @@ func TestStartAllocatesLittle(t *testing.T) {
 	line := regexp.MustCompile(`(?m)^init github.com/sluice-relay/(\S+) .* (\d+) bytes`)
 	total := 0
 	for _, match := range line.FindAllStringSubmatch(stderr.String(), -1) {
-		if !strings.Contains(match[1], "internal/test/") {
+		if !strings.Contains(match[1], "internal/testrig/") {
 			n, _ := strconv.Atoi(match[2])
 			total += n
 		}

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // tunnelTo returns the address of a forward proxy that connects every name to server.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/echo"
+	"github.com/sluice-relay/sluice/internal/testrig/echo"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // asProgram makes the test binary run the program instead of the tests.

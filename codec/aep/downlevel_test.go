@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 type downlevelVector struct{ rule, typ, members, data, want string }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // admitMembers admits an event with the given members and whatever else the

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // TestGoldenEvents is R119: all 64 published events pass, each with its text

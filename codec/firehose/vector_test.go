@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // TestVectorsAreThePublishedOnes holds our copy to the contract's file.

@@ -10,7 +10,7 @@ import (
 	"github.com/bytedance/sonic"
 	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
 
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // recordedBatch repeats the records of a real tool, up to the SDKs' default batch.

@@ -12,7 +12,7 @@ import (
 	logspb "go.opentelemetry.io/proto/otlp/logs/v1"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // Covers R1203.

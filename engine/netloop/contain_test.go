@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // R14: a panic closes its connection and is counted; the loop and the others

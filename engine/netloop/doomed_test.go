@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // Many connections that fail in one turn are all closed (the list of the

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // patience bounds every wait of the tests; nothing waits for it when all is

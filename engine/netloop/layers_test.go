@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/loopproxy"
 	"github.com/sluice-relay/sluice/engine/looptls"
-	"github.com/sluice-relay/sluice/internal/test/testcert"
+	"github.com/sluice-relay/sluice/internal/testrig/testcert"
 )
 
 // The real layers work on the sockets of either driver: more data than the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 func (p *peer) pause(on bool) { p.Transport.(loop.Pauser).PauseReads(on) }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 func TestConfigErrors(t *testing.T) {

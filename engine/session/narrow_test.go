@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // userEvent has one key, its user.

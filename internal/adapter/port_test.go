@@ -5,7 +5,7 @@ package adapter
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // R2041, R2042

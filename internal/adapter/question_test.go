@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestQuestionIsAnsweredOnce(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func (r *rig) order(command string) {

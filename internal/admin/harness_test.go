@@ -21,7 +21,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // patience bounds what has to come. It is used up only when a test fails.

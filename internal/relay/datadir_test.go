@@ -12,7 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // unusableDataDirs returns paths at which nothing can be stored.

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // awaitRecorded waits until each of wanted is the ID of a series that has left

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/otlp"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 func postExport(t *testing.T, f *fixture.Relay, path, contentType, body string, headers ...string) *relaytest.Response {

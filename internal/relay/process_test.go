@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // Covers R17.

@@ -12,7 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // toy is a whole surface: one route, one setting and one metric.

@@ -3,7 +3,7 @@ package adaptercmd
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
 )
 
 // openCodeSession calls the plugin's hooks as OpenCode does.

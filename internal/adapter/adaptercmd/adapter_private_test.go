@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
-	"github.com/sluice-relay/sluice/internal/test/manual"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // R2041, R2042

@@ -12,8 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/test/manual"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 var codexCalls = flag.Int("codex-calls", 8, "tool calls in the simulated Codex session; each starts two processes")

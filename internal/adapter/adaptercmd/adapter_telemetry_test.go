@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func TestTelemetryComesOnRequestAndGoesWithTheLastHooks(t *testing.T) {

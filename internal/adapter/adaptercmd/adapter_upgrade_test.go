@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
-	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
 )
 
 const stateDir = ".local/state/sluice/adapter"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/aepcmd"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // sluice also has the commands that show a session and answer its questions.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // checkEvent validates the envelope and, if the schemas are present, the data

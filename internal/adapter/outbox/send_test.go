@@ -8,8 +8,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func TestNewBootGetsOpenSessionsOfAnIdleAgent(t *testing.T) {

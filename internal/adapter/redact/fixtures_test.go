@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/outside"
+	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
 // readCases decodes a set of the published fixtures, which lie beside the checkout.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/testcert"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testcert"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // Covers R970.

@@ -3,7 +3,7 @@ package doctor
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestNarrowGrants(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const testToken = "t0ken-SECRET123"

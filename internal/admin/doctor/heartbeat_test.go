@@ -16,7 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // fakeRelay is as much of a relay as the heartbeat needs. It pings, or cuts, that

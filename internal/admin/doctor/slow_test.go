@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/slow"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // patient is a real relay that requires a token.

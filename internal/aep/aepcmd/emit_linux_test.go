@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // On a terminal emit says that it waits, and one Ctrl-D ends the input.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // onTerminal returns what a command prints on a terminal.

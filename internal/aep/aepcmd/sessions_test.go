@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func TestSessionsAreListedAndOffered(t *testing.T) {

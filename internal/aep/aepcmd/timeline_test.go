@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // The exit status and the output of sluice timeline.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/validate"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // The exit status and the report of sluice validate.

@@ -3,7 +3,7 @@ package aepserver_test
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 // Covers R3201.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 const cancelText = `{"aep":"0.1","id":"c1","type":"control.cancel","time":"2026-07-03T10:00:00Z",` +

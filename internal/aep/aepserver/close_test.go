@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // TestStalledSocket: a socket whose kernel takes no byte for 90 s is told

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // Covers R831 and R832.

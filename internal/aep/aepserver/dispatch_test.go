@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 // Covers R403.

@@ -6,8 +6,8 @@ import (
 	"time"
 	"weak"
 
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // Whatever table still has the fleet as a key or a value fails this test.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // stalledInputs each leave some kilobytes of the fleet red unfinished.

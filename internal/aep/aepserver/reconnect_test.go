@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/listing"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 // Covers R3306.

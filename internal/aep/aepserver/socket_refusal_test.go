@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/lib/limit"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // A publisher may never read its error frames, so the operator is told too.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/board"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 const browser = "Accept: text/html,application/xhtml+xml,*/*;q=0.8"

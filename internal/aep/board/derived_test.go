@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // derivedCases is testdata/derived.json. It has what both the commands, in Go, and

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/board"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 // Covers R2151 and R2837.

@@ -3,7 +3,7 @@ package derived_test
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 // storeIndexSampling is the number of batches after which the index is measured again.

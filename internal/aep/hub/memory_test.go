@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 // wideFilter returns a filter of n agents that only filters with the same mark equal.

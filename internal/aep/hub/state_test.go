@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/lib/memory"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 var openQuestion = aeptest.OfSession("asks", aeptest.Typed(2, "attention.requested", `,"data":{"kind":"input","prompt":"Go on?"}`))

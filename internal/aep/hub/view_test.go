@@ -8,8 +8,8 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func fromQuery(session string, seq int) string {

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/pushtest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/pushtest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // wantTopics publishes a question and a failed run in each round. It checks that all arrive

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/pushtest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/pushtest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const (

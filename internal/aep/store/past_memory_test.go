@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // R3130: each way back through the buffers uses their index, and gives each user her events.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/store"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 // Covers R276.

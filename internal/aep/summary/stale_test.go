@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
 const heartbeatOfX = `{"aep":"0.1","id":"h","type":"agent.heartbeat","time":"t","source":"x","agent":"a"}`

@@ -11,7 +11,7 @@ import (
 
 	codec "github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/engine/simloop"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // modelSub is what a test knows of one subscription.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // refused reads an answer that has to be an error as all are (B3, B4).

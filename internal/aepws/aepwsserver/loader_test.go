@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // fromSource is the filter of one user who has the events up to a number.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // B55, B56, B61, B63, cases 19, 34, 35 and 39: what a publisher is told, and

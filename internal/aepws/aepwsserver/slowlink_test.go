@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // The kernel has no room for a long time, but the peer keeps taking what it holds.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/wsframe"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // B31 to B35, cases 6 to 8: how a session is opened, over the wire.

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/smalldisk"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/smalldisk"
 )
 
 // copyDatabase copies a database with the first bytes of its log, all if cut is

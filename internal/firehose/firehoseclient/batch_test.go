@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const farRoundTrip = 150 * time.Millisecond

@@ -3,7 +3,7 @@ package firehosecmd
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 var sluice = cmdtest.With(Commands)

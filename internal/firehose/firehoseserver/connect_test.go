@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // F3, F19 to F24, cases 1 to 8: what a cursor meets, over the wire.

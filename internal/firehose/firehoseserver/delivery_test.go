@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // only returns the one consumer of loop 0 that is behind.

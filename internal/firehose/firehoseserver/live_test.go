@@ -11,8 +11,8 @@ import (
 	"time"
 
 	codec "github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // F19 to F21, F30, F35, F36, case 12: consumers that connect with random cursors

@@ -9,8 +9,8 @@ import (
 
 	codec "github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // modelFrame is a published frame as the model knows it.

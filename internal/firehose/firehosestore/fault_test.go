@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/firehose/state"
-	"github.com/sluice-relay/sluice/internal/test/smalldisk"
+	"github.com/sluice-relay/sluice/internal/testrig/smalldisk"
 )
 
 // killPath names the database of the child process of TestKill.

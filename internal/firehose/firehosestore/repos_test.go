@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // many makes rows of DIDs that lie all over the key space, from number first.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/firehose/state"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // F55: pauses double from 1 s to 60 s. Those of an added host then grow to 10

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/firehose/state"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // F63: state is noted each half interval and written half an interval later,

@@ -16,7 +16,7 @@ import (
 	ring "github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // marks is the record of the numbers in memory.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/thinvolume"
+	"github.com/sluice-relay/sluice/internal/testrig/thinvolume"
 )
 
 // Covers R3970 and R3974. The sizes vary, because the cache may keep the last block that is on

@@ -11,7 +11,7 @@ import (
 
 	"modernc.org/sqlite"
 
-	"github.com/sluice-relay/sluice/internal/test/thinvolume"
+	"github.com/sluice-relay/sluice/internal/testrig/thinvolume"
 )
 
 func (r *diskRig) walPath() string { return r.db.opt.Path + "-wal" }

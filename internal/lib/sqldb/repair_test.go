@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/thinvolume"
+	"github.com/sluice-relay/sluice/internal/testrig/thinvolume"
 )
 
 // diskRig is a database that remembers which rows it has committed.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/watch"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testcert"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/testcert"
 )
 
 var ca = testcert.NewCA()

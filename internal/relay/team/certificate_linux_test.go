@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/testcert"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/testcert"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // Covers D22.

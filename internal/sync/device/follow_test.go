@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // followed is one Follow in a goroutine of its own.

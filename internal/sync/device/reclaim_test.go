@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // sharedFile is a file that device a attached and synced. b has its manifest.

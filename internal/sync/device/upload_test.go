@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // cutAt tells which requests of a kind are to be cut: all after the first few.

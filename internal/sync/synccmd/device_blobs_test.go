@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 func TestAttachJSONHasBothSpellings(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // A phrase of the locked vectors, and a key: nobody's.

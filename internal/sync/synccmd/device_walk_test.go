@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
 )
 
 // The commands of docs/other-protocols/sync-device.md run in order against a real relay, which

@@ -12,8 +12,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
-	"github.com/sluice-relay/sluice/internal/test/manual"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // The continuous backup of docs/other-protocols/sync-backup.md survives the loss of the disk,

@@ -17,7 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 )
 
 // runSync runs "sluice sync" with variables and returns what it leaves.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // TestDeleteBlobs: S53.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 func hashOf(body string) string { return syncwire.HashString(sha256.Sum256([]byte(body))) }

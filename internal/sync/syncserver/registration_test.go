@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const registrationToken = "0123456789abcdef"

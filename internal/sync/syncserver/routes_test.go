@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // TestRoutes: S1 to S4 and hard cases 37 to 39. Covers S3.

@@ -11,8 +11,8 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // waiting opens a connection that waits, as long as one may, and returns it once

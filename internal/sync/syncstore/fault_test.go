@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // scripted is a request that runs a test's code on the writer.

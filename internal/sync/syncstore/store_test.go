@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // fakeClock is a clock that a test moves. Any goroutine.

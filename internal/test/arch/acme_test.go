@@ -61,5 +61,5 @@ func TestNothingRunsWithTheDefaultAuthority(t *testing.T) {
 func runsRelays(name string) bool {
 	folder, _, _ := strings.Cut(name, "/")
 	return name == "Makefile" || folder == ".ci" || folder == "bench" ||
-		strings.HasPrefix(name, "internal/test/") || strings.HasPrefix(name, "docs/examples/")
+		withinAny(name, testFolders) || strings.HasPrefix(name, "docs/examples/")
 }

@@ -34,7 +34,7 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("stream has no library", "engine/stream", "golang.org/x/sys/unix", "standard library and [engine/postings] only")
 	f("session knows stream", "engine/session", "engine/stream", "")
 	f("session knows no other", "engine/session", "engine/loop", "standard library and [engine/postings engine/stream] only")
-	f("relaytest is apart", "internal/test/relaytest", "codec/wsframe", "standard library and [internal/test/poll] only")
+	f("relaytest is apart", "internal/testrig/relaytest", "codec/wsframe", "standard library and [internal/testrig/poll] only")
 
 	f("fanout and net", "engine/fanout", "net", "never reaches net")
 	f("fanout and netip", "engine/fanout", "net/netip", "")
@@ -65,7 +65,7 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("list and server", "internal/relay/config", "internal/sync/syncserver", "only through package surface")
 	f("main and store", "cmd/sluice", "internal/sync/syncstore", "only through package surface")
 	f("server and client", "internal/aep/aepserver", "internal/client/render", "a protocol never imports internal/client")
-	f("test support", "internal/relay", "internal/test/poll", "only tests and benchmarks")
+	f("test support", "internal/relay", "internal/testrig/poll", "only tests and benchmarks")
 	f("end-to-end support", "internal/sync/device", "internal/sync/e2e/testdevice", "only tests and benchmarks")
 	f("within a protocol", "internal/aep/aepserver/wire", "internal/aep/aepserver", "")
 	f("protocol and net", "internal/aep/aepserver", "net", "a protocol never imports net")

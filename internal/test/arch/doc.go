@@ -17,7 +17,7 @@
 //   - Names: no test's name begins with a rule's number, which belongs in a comment.
 //   - doc.go: every package has one, with a package comment. Its invariants are
 //     named PACKAGE-n, so that they cannot be mistaken for rules.
-//   - Plain Go: outside tests and internal/test, no side effect stands before the
+//   - Plain Go: outside tests and their rigs, no side effect stands before the
 //     condition of an if or a switch, && inside || has parentheses, and no
 //     statement makes three assignments. plain_test.go has examples.
 //

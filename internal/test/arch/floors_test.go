@@ -8,13 +8,16 @@ import (
 	"testing"
 )
 
-// floors has the entries of internal, except test. An entry may import itself
+// floors has the entries of internal, except testFolders. An entry may import itself
 // and the floors below its own.
 var floors = map[string]int{
 	"relay": 6, "adapter": 6,
 	"aep": 5, "aepws": 5, "sync": 5, "firehose": 5, "admin": 5,
 	"client": 4, "surface": 3, "auth": 2, "lib": 1,
 }
+
+// testFolders hold the suites that span surfaces, and the rigs that all tests share.
+var testFolders = []string{"internal/test", "internal/testrig"}
 
 // surfaces are the entries that hold a surface.
 var surfaces = []string{"aep", "aepws", "sync", "firehose"}
@@ -39,8 +42,8 @@ func entryOf(name string) string {
 
 // servesTests reports whether a package exists only for tests or benchmarks.
 func servesTests(name string) bool {
-	return withinAny(name, []string{"internal/test", "bench", "cmd/sluicebench"}) || strings.Contains(name+"/", "/e2e/") ||
-		strings.HasSuffix(name, "/historytest")
+	return withinAny(name, testFolders) || withinAny(name, []string{"bench", "cmd/sluicebench"}) ||
+		strings.Contains(name+"/", "/e2e/") || strings.HasSuffix(name, "/historytest")
 }
 
 // checkFloors holds the imports within internal to their direction.
@@ -67,7 +70,7 @@ func checkTestOnly(name, imported string, _ bool) string {
 
 func TestInternalHasOnlyItsFloors(t *testing.T) {
 	for _, name := range load(t).names() {
-		if entry := entryOf(name); entry != "" && entry != "test" && floors[entry] == 0 {
+		if entry := entryOf(name); entry != "" && !withinAny(name, testFolders) && floors[entry] == 0 {
 			t.Errorf("%s is in none of %v", name, slices.Sorted(maps.Keys(floors)))
 		}
 	}

@@ -43,7 +43,7 @@ func TestCodeIsPlain(t *testing.T) {
 
 // mustBePlain reports whether a Go file is neither a test nor test support.
 func mustBePlain(file string) bool {
-	return !strings.HasSuffix(file, "_test.go") && !within(file, "internal/test")
+	return !strings.HasSuffix(file, "_test.go") && !withinAny(file, testFolders)
 }
 
 // checkPlain returns a complaint, with its file and line, for each place where
@@ -209,12 +209,12 @@ func TestPlainCheckerRefusesDenseCode(t *testing.T) {
 
 func TestPlainCheckerLeavesOutOnlyTests(t *testing.T) {
 	for file, want := range map[string]bool{
-		"cmd/sluice/main.go":          true,
-		"engine/fanout/doc.go":        true,
-		"bench/doc.go":                true,
-		"internal/testament/a.go":     true,
-		"engine/fanout/drain_test.go": false,
-		"internal/test/slow/slow.go":  false,
+		"cmd/sluice/main.go":            true,
+		"engine/fanout/doc.go":          true,
+		"bench/doc.go":                  true,
+		"internal/testament/a.go":       true,
+		"engine/fanout/drain_test.go":   false,
+		"internal/testrig/slow/slow.go": false,
 	} {
 		if got := mustBePlain(file); got != want {
 			t.Errorf("mustBePlain(%q) = %v, want %v", file, got, want)

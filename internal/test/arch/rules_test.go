@@ -27,21 +27,21 @@ var extraArrows = map[string][]string{
 }
 
 // testTools may be imported by the tests of any package.
-var testTools = []string{"internal/test/outside", "internal/test/poll", "internal/test/slow", "internal/test/testcert"}
+var testTools = []string{"internal/testrig/outside", "internal/testrig/poll", "internal/testrig/slow", "internal/testrig/testcert"}
 
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
 // but the standard library besides.
 var onlyOurs = map[string][]string{
-	"codec/digest":            {},
-	"engine/client/logins":    {},
-	"engine/postings":         {},
-	"engine/stream":           {"engine/postings"},
-	"engine/session":          {"engine/postings", "engine/stream"},
-	"internal/test/outside":   {},
-	"internal/test/poll":      {},
-	"internal/test/slow":      {},
-	"internal/test/testcert":  {},
-	"internal/test/relaytest": {"internal/test/poll"}, // or a fault could hide by being on both sides
+	"codec/digest":               {},
+	"engine/client/logins":       {},
+	"engine/postings":            {},
+	"engine/stream":              {"engine/postings"},
+	"engine/session":             {"engine/postings", "engine/stream"},
+	"internal/testrig/outside":   {},
+	"internal/testrig/poll":      {},
+	"internal/testrig/slow":      {},
+	"internal/testrig/testcert":  {},
+	"internal/testrig/relaytest": {"internal/testrig/poll"}, // or a fault could hide by being on both sides
 }
 
 // never lists what a package may not even reach through others of ours.
@@ -94,7 +94,7 @@ var homes = func() map[string]home {
 		"golang.org/x/crypto/acme":              {code: []string{"internal/relay/certs"}},
 		"github.com/oklog/ulid/v2":              {code: []string{"codec/aepws"}},
 		"github.com/fxamacker/cbor/v2":          {code: []string{"codec/dagcbor"}, tests: []string{"codec/firehose"}},
-		"github.com/urfave/cli/v3":              {code: append([]string{"cmd/sluice", "cmd/sluicebench", "internal/client/cmdline", "internal/test/cmdtest"}, commands...)},
+		"github.com/urfave/cli/v3":              {code: append([]string{"cmd/sluice", "cmd/sluicebench", "internal/client/cmdline", "internal/testrig/cmdtest"}, commands...)},
 		"github.com/prometheus/client_golang":   {code: []string{"internal/admin"}},
 		"github.com/coder/websocket":            {code: []string{"bench/scenario", "bench/fleetload", "engine/client", "internal/client", "internal/adapter/codexlink", "internal/aep/aepclient/follow", "internal/aep/aepclient/signin", "internal/aep/aepclient/publish", "internal/aepws/aepwsclient", "internal/firehose/firehoseclient", "internal/aep/aepclient/demo", "internal/admin/doctor", "internal/firehose/upstream"}, tests: []string{"engine/serve", "internal/test/clients", "internal/test/deploy", "internal/test/edge", "internal/aep/e2e/historyfaults", "internal/aep/e2e/board", "internal/aep/e2e/contract"}},
 		"github.com/fatih/color":                {code: []string{"internal/client", "internal/aep/aepclient/timeline", "internal/aep/aepclient/sessions", "internal/admin/doctor", "cmd/sluice"}},

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/testrig/overtls"
 )
 
 const (

@@ -6,7 +6,7 @@
 //	5 fragmentation  6 UTF-8              7 closing          9 limits
 //	10 automatic fragmentation
 //
-// It has tests only. They run over real sockets against internal/test/echo, which is
+// It has tests only. They run over real sockets against internal/testrig/echo, which is
 // built from the same parts as the relay. The client shares no code with the
 // server and rejects anything that a server must not send. The cases are our
 // own and go beyond the suite: each is also sent byte by byte, and verdicts are

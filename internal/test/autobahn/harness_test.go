@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/netloop"
-	"github.com/sluice-relay/sluice/internal/test/echo"
-	"github.com/sluice-relay/sluice/internal/test/overtls"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/echo"
+	"github.com/sluice-relay/sluice/internal/testrig/overtls"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // addr is where the server listens that all cases run against.

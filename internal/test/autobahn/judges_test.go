@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/testrig/overtls"
 )
 
 // envSuite names the command of the public suite, wstest of the Python package

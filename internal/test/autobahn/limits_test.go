@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/echo"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/echo"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // limit is the largest message that the server takes.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // answerCase is an answer to a question, and what its asker makes of it.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // R2753

@@ -11,8 +11,8 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 // neverMillis is a timeout that is longer than any test waits.

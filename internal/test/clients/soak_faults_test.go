@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // stepsPerTurn counts the calls of step: before the start, the question, the command and the end.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/slow"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 var soakSeeds = testrelay.SeedFlag("soak.seed")

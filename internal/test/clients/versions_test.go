@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/testrig/released"
 )
 
 // The drivers of 1.2.0 are programs that use all of that version's API. They run

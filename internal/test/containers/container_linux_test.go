@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/manual"
-	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 // image is what the Dockerfile's last stage sets.

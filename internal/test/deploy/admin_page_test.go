@@ -6,8 +6,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // Each scenario of testdata/admin.mjs gets its own relay. All of them also fail

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 var haproxyTCP = proxyKind{name: "haproxy", snippet: "haproxy-tcp.cfg", configure: func(t *testing.T, p *proxy, snippet string) (string, []string) {

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/natstest"
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/roundrobin"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/roundrobin"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // cursorPage has no code for resuming. Its last line reports to the test.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 // The dashboards of two fleets cannot see, publish to, trim or command each

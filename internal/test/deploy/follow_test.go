@@ -10,8 +10,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/follow"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // A reader that follows through a proxy misses nothing and sees nothing twice,

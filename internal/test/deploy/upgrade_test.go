@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/follow"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 var socketPaths = []string{"/socket", "/aep", "/xrpc/com.atproto.sync.subscribeRepos"}

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // wantRefused checks the answers that a client gets at a cap.

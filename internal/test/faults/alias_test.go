@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // TestAliasing: 16 publishers of events of 100 B to 256 KiB which carry their

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // reader is a consumer that stays, and checks every item.

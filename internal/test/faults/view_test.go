@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // sealed is an event of session s as an item of a stream.

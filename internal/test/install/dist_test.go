@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/released"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/released"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 const release = "sluice_1.2.3_linux_" + runtime.GOARCH

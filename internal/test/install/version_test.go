@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // versionTools defines commit TIME, and pack, which writes empty packages with the

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 func spawn(prompt string) scriptmodel.Step {

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/manual"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 var whichStore = map[string]any{"questions": []map[string]any{{

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 // awaitEvents waits for one more event of each type.

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
-	"github.com/sluice-relay/sluice/internal/test/otlptest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/otlptest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 var otlpRelay = otlptest.Relay{URL: agenttest.RelayURL, Token: agenttest.Token}

@@ -3,7 +3,7 @@ package agents
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
 )
 
 var installable = []agenttest.Tool{agenttest.ClaudeCode, agenttest.Codex, agenttest.GeminiCLI, agenttest.QwenCode}

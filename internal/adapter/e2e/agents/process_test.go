@@ -3,8 +3,8 @@ package agents
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 // TestClaudeCodeSessions follows one window through what no single turn shows.

@@ -3,8 +3,8 @@ package agents
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 // report is a subagent's last step. Its parent reads it, so it must name no script.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 // team is a fleet with owners. The World is alice's machine, and its commands use her login.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/agenttest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/agenttest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
 // usageGap returns the tokens that the model has reported and the session lacks,

@@ -5,7 +5,7 @@ package approval
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/released"
+	"github.com/sluice-relay/sluice/internal/testrig/released"
 )
 
 // R2592

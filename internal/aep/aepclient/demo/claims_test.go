@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // An agent that waits for a human publishes nothing, and still gets commands

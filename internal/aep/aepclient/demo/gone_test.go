@@ -19,7 +19,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // A relay that is gone at the end is not waited for: endTimeout is longer here

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // front is a proxy that notes the queries of streams, and can hide that its relay

@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	publisher "github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // A reader of all fleets misses nothing when two fleets use the same session

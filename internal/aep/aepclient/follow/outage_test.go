@@ -12,7 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // Covers R3321, R3322 and R3323.

@@ -13,7 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // The first 32 KiB of the event take longer than the 12.5 s that a heartbeat may be missing.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/thinvolume"
+	"github.com/sluice-relay/sluice/internal/testrig/thinvolume"
 )
 
 // Covers R3004.

@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const secret = "secret_topic"

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func (w *world) request(g *grant, method, target, body string) *relaytest.Response {

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/natstest"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/released"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/released"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // During a rolling upgrade, nodes of two versions share a cluster.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // With real time a delay may end at any moment, so the tests of aepserver show

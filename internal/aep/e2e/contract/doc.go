@@ -2,6 +2,6 @@
 // memory, with a history, and in a cluster. The tests with "Cluster" in their
 // names need NATS; see "make test-cluster".
 //
-// Each test starts a whole relay with internal/test/fixture and reaches it over
+// Each test starts a whole relay with internal/testrig/fixture and reaches it over
 // TCP. A test cites the rules that it covers, which "make rules" lists.
 package contract

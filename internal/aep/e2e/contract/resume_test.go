@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // at is a position in a session of a test.

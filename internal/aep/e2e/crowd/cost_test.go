@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/test/aeptest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // This file says what a reader is owed. It uses none of the relay's code for that.

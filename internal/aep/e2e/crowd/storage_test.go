@@ -16,8 +16,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
-	"github.com/sluice-relay/sluice/internal/test/natstest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // storage is a kind of history, and what can happen to it.

@@ -3,9 +3,9 @@ package historyfaults
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/natstest"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // Covers R801, R803, R804, R812, R813, R816.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/follow"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/roundrobin"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/roundrobin"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestMain(m *testing.M) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 )
 
 // Covers R3585. Both cells trust the same issuer for the same fleet, so only the

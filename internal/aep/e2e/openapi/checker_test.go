@@ -15,9 +15,9 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 
 	"github.com/sluice-relay/sluice/internal/aep/board"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func TestMain(m *testing.M) {

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/board"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/pushtest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/pushtest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/cmdtest"
-	"github.com/sluice-relay/sluice/internal/test/otlptest"
-	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/otlptest"
+	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestMain(m *testing.M) {

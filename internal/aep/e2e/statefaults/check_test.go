@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // checkRows checks STATEFAULTS-1, STATEFAULTS-2 and STATEFAULTS-5 on every node.

@@ -3,7 +3,7 @@ package statefaults
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // Covers R3941 and R3942.

@@ -3,7 +3,7 @@ package statefaults
 import (
 	"slices"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // row is what the log decides of a session's row. Claims and heartbeats decide the rest.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
-	"github.com/sluice-relay/sluice/internal/test/natstest"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // leaveRoom limits the bucket to what it holds and some bytes more. With few, it is as a node

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 )
 
 // recordClient passes one connection on to a server. sent gets what the client has sent,

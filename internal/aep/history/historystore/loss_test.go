@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/thinvolume"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/thinvolume"
 )
 
 // wantBatches compares the log with a pattern: "e" is a batch of events, "!" a marker of a loss.

@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aepws"
 
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // B51, B55, B62: what is acknowledged is in the file, and its number is kept

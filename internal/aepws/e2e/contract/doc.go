@@ -1,6 +1,6 @@
 // Package contract tests a relay against the contract of the aep-0.1 binding in
 // docs/protocols.
 //
-// Each test starts a whole relay with internal/test/fixture and reaches it over
+// Each test starts a whole relay with internal/testrig/fixture and reaches it over
 // TCP. A test cites the rules that it covers, which "make rules" lists.
 package contract

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/smalldisk"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/smalldisk"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // untilRefused publishes until five events were refused in a row, tries at most,

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // fromStart is a cursor of which everything that is kept follows (B51).

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // TestCursors: hard cases 25 to 28: what a subscriber gets for a cursor, on a log

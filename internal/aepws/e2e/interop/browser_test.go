@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // lineBytes bounds a line that a page posts.

@@ -8,7 +8,7 @@
 // stored twice (B56). It sees a refused handshake as a failure (B3, B7, B8).
 //
 // Both run testdata/client.mjs, which prints what it sees as JSON lines.
-// internal/test/nodetest installs the package, and the browser is chromium in PATH.
+// internal/testrig/nodetest installs the package, and the browser is chromium in PATH.
 // The tests are skipped outside "make test-clients" or if their client is
 // missing.
 //

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // starter starts a client in its place: Node, or a browser.

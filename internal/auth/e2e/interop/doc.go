@@ -2,7 +2,7 @@
 // package oidc-provider, on loopback. It has tests only.
 //
 // The relay is given only the provider's name and finds the keys by discovery.
-// The tokens come from the provider's token endpoint. internal/test/nodetest
+// The tokens come from the provider's token endpoint. internal/testrig/nodetest
 // installs the package. The tests are skipped outside "make test-clients", or
 // without Node.
 //

@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/fixture"
-	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/overtls"
 )
 
 func TestMain(m *testing.M) { os.Exit(fixture.Main(m)) }

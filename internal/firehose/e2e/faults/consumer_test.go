@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 const subscribePath = "/xrpc/com.atproto.sync.subscribeRepos"

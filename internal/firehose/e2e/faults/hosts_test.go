@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // F67: the last #account of the host that an account has left does not silence it.

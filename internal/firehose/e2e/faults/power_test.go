@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // TestPowerCutBeforeSync: hard case 24, one commit: handed over and not synced,

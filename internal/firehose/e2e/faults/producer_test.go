@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/overtls"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/overtls"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // call posts to a producer's route and checks the status and a part of the answer.

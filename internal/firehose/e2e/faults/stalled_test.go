@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/slow"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/firehose/firehosestore"
-	"github.com/sluice-relay/sluice/internal/test/poll"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // ageMark makes the clean stop of a relay that is not running one of an hour

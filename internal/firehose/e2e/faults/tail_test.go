@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // tail follows the last relay of a chain for the whole test, over its restarts

@@ -3,7 +3,7 @@ package faults
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // F26: with default settings, a young state that is wiped or restored repeats no

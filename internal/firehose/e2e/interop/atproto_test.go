@@ -3,8 +3,8 @@ package interop
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // otherKey is the public key of somebody else (the did:key method's own

@@ -3,7 +3,7 @@ package interop
 import (
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 // clients are the packages (section 11 of the contract).

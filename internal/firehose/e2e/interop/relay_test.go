@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const (

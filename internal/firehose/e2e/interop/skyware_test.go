@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 // skyware starts @skyware/firehose on a stream, and waits until it is connected.

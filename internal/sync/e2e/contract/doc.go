@@ -1,5 +1,5 @@
 // Package contract tests a relay against the sync contract in docs/protocols.
 //
-// Each test starts a whole relay with internal/test/fixture and reaches it over
+// Each test starts a whole relay with internal/testrig/fixture and reaches it over
 // TCP. A test cites the rules that it covers, which "make rules" lists.
 package contract

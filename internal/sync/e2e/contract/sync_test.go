@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // S2: the surface's rules hold on its own paths, before and apart from those of

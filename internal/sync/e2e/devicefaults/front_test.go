@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // answer is a response that was read to its end.

@@ -19,8 +19,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/slow"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // startFilled starts a relay whose owner "o" has so many events of 20 kB.

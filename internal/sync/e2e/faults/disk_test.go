@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/smalldisk"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/smalldisk"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // filling is an owner whose device pushes until there is no room.

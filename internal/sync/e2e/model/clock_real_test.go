@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/slow"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 const year = 365 * 24 * time.Hour

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // internet is how devices reach sites by the names of their hosts.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/client"
-	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 type handlers = map[string]func(context.Context, client.Command) error

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/client"
-	"github.com/sluice-relay/sluice/internal/test/process"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 // installExamples builds each example as a program of another module, the way the

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/client"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const token = "a-token-for-the-go-client"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/client"
-	"github.com/sluice-relay/sluice/internal/test/process"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const (

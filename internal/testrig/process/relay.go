@@ -1,0 +1,106 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+)
+
+// Relay is a relay in its own process.
+type Relay struct {
+	*Process
+	Addr    string // host:port of the relay
+	TLSAddr string // host:port of its TLS listener, if SLUICE_TLS_PORT was given
+	Admin   string // host:port of its admin listener; StartRelayCommand leaves it empty
+}
+
+// settingPrefixes match the relay's variables.
+var settingPrefixes = []string{"AEP_", "AEPWS_", "FIREHOSE_", "SLUICE_"}
+
+// Command prepares a command that inherits none of the relay's variables, and
+// has those of env, as NAME=value.
+func Command(name string, args []string, env ...string) *exec.Cmd {
+	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return slices.ContainsFunc(settingPrefixes, func(prefix string) bool { return strings.HasPrefix(v, prefix) })
+	})
+	cmd := exec.Command(name, args...)
+	cmd.Env = append(inherited, env...)
+	return cmd
+}
+
+// StartRelay runs a [Command] as a relay, and waits until the relay and its admin
+// listener are ready. By default both use free ports on 127.0.0.1. The caller
+// must stop or kill it.
+func StartRelay(name string, args []string, env ...string) (*Relay, error) {
+	return StartWithAdmin(RelayCommand(name, args, env...))
+}
+
+// RelayCommand prepares the command of [StartRelay].
+func RelayCommand(name string, args []string, env ...string) *exec.Cmd {
+	defaults := []string{"AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=127.0.0.1:0"}
+	return Command(name, args, append(defaults, env...)...)
+}
+
+// StartWithAdmin is like StartRelay for a command that the caller has prepared.
+func StartWithAdmin(cmd *exec.Cmd) (*Relay, error) {
+	r, err := StartRelayCommand(cmd)
+	if err != nil {
+		return nil, err
+	}
+	poll.Within(patience, func() bool { return r.log.adminAddr() != "" || !r.Alive() })
+	r.Admin = r.log.adminAddr()
+	if r.Admin == "" {
+		return nil, r.abandon(errors.New("its log names no admin listener"))
+	}
+	return r, nil
+}
+
+// StartRelayCommand is like StartWithAdmin, but does not wait for an admin
+// listener.
+func StartRelayCommand(cmd *exec.Cmd) (*Relay, error) {
+	p, err := Start(cmd)
+	if err != nil {
+		return nil, err
+	}
+	r := &Relay{Process: p}
+	withTLS := slices.ContainsFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "SLUICE_TLS_PORT=") })
+	r.Addr, r.TLSAddr, err = ReadAddrs(p.ReadLine, withTLS)
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	return r, nil
+}
+
+// abandon kills a relay that is not ready, and returns the cause with its log.
+func (r *Relay) abandon(cause error) error {
+	r.Kill()
+	return fmt.Errorf("process: the relay does not start: %w\n%s", cause, r.Tail())
+}
+
+// ReadAddrs reads the lines of standard output in which a relay announces its
+// listeners (R12). There is a second line only for a relay with TLS.
+func ReadAddrs(readLine func() (string, error), withTLS bool) (plain, secure string, err error) {
+	plain, err = readAddr(readLine, "aep-relay listening on ")
+	if err == nil && withTLS {
+		secure, err = readAddr(readLine, "aep-relay listening with TLS on ")
+	}
+	return plain, secure, err
+}
+
+func readAddr(readLine func() (string, error), prefix string) (string, error) {
+	line, err := readLine()
+	if err != nil {
+		return "", fmt.Errorf("R12: no line %q on standard output: %w", prefix, err)
+	}
+	rest, found := strings.CutPrefix(line, prefix)
+	if !found {
+		return "", fmt.Errorf("R12: the line %q does not begin with %q", line, prefix)
+	}
+	addr, _, _ := strings.Cut(rest, ",")
+	return strings.TrimSpace(addr), nil
+}

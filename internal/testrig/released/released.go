@@ -1,0 +1,120 @@
+package released
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+)
+
+// The commits of released versions.
+const (
+	V100 = "922439a348828f6214ba34997b828f9922d2e58f"
+	V110 = "c3186d3d07283d261383a7dcc91c6cfae75c6f0d"
+	V120 = "e85986e54466110c62efa74cbbdcaca70e4fea5b"
+)
+
+// buildTimeout bounds the wait for another test's build, which takes minutes with
+// an empty build cache.
+const buildTimeout = 10 * time.Minute
+
+// Program returns the path of the program of a commit, which may be abbreviated.
+// The first call builds it. It skips the test if git or the commit is missing.
+func Program(tb testing.TB, commit string) string {
+	tb.Helper()
+	hash, err := Find(commit)
+	if err != nil {
+		tb.Skip(err)
+	}
+	dir := filepath.Join(root(tb), "bench", "out", "released", hash+"-"+runtime.GOOS+"-"+runtime.GOARCH)
+	program := filepath.Join(dir, "sluice")
+
+	must(tb, os.MkdirAll(dir, 0o755))
+	unlock := lock(tb, dir)
+	defer unlock()
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	// Build beside the result and rename, so that nobody runs half a file.
+	scratch, err := os.MkdirTemp(dir, "build")
+	must(tb, err)
+	defer os.RemoveAll(scratch)
+	built := filepath.Join(scratch, "sluice")
+	// With the Makefile's GOFLAGS, unchanged packages are already compiled. The
+	// program outlives this run, so it must not take this run's tags.
+	build := exec.Command("go", "build", "-pgo=off", "-buildvcs=false", "-tags=", "-ldflags=-s", "-o", built, "./cmd/sluice")
+	build.Dir = Tree(tb, hash)
+	build.Env = append(build.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	run(tb, build)
+	must(tb, os.Rename(built, program))
+	return program
+}
+
+// lock waits until no other test, of any package, builds in dir. Without it, all
+// packages that start together in a new checkout would build the same program.
+func lock(tb testing.TB, dir string) (unlock func()) {
+	tb.Helper()
+	var err error
+	poll.Within(buildTimeout, func() bool {
+		unlock, err = platform.LockPath(dir, platform.Exclusive, 0)
+		return !errors.Is(err, platform.ErrLocked)
+	})
+	must(tb, err)
+	return unlock
+}
+
+// Find returns the full hash of a commit. The error says what to do if git or
+// the commit is missing.
+func Find(commit string) (string, error) {
+	hash, err := exec.Command("git", "rev-parse", "--verify", "--quiet", commit+"^{commit}").Output()
+	if errors.Is(err, exec.ErrNotFound) {
+		return "", errors.New("the commit " + commit + " cannot be read: install git")
+	}
+	if err != nil {
+		return "", errors.New("git does not find the commit " + commit + ": use a clone, and run git fetch --unshallow")
+	}
+	return strings.TrimSpace(string(hash)), nil
+}
+
+// Tree returns a temporary directory with the files of a commit that [Find] has
+// found: those under the given paths, or else all.
+func Tree(tb testing.TB, commit string, paths ...string) string {
+	tb.Helper()
+	tree, archive := tb.TempDir(), filepath.Join(tb.TempDir(), "tree.tar")
+	args := append([]string{"-C", root(tb), "archive", "-o", archive, commit}, paths...)
+	run(tb, exec.Command("git", args...))
+	run(tb, exec.Command("tar", "-xf", archive, "-C", tree))
+	return tree
+}
+
+// root returns the top directory of the repository.
+func root(tb testing.TB) string {
+	tb.Helper()
+	return run(tb, exec.Command("git", "rev-parse", "--show-toplevel"))
+}
+
+// run returns the trimmed standard output of a command that must succeed.
+func run(tb testing.TB, cmd *exec.Cmd) string {
+	tb.Helper()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		tb.Fatalf("%s: %v\n%s", cmd, err, &stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
