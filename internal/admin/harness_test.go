@@ -68,7 +68,7 @@ func fullSnapshot() *Snapshot {
 		Timeouts:    map[string]int64{"head": 4}, ReloadFailing: map[string]bool{"tokens": true},
 		Descriptors: Descriptors{Open: 124, Limit: 125, Reserve: 126, Conns: 127},
 		Drain:       Drain{Window: 133 * time.Second, Needed: 134 * time.Second}, AcceptOverflows: 135,
-		Doors: Doors{
+		Listeners: Listeners{
 			Certificates: []Certificate{{"relay.example", time.Unix(1700000000, 0), time.Unix(1700000128, 0)}}, OpenHandshakes: 129,
 			Handshakes: map[string]int64{"completed": 130, "failed": 131}, ProxyRefusals: map[string]int64{"untrusted": 132},
 		},

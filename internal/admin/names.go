@@ -53,7 +53,7 @@ func (s *Snapshot) Metrics() report.Metrics {
 	m.Reasons("sluice_disconnects_total", "Connections closed because of their input (held-input, websocket-protocol), or because they were behind in a shortage (memory).", s.Disconnects)
 	m.Reasons("sluice_timeouts_total", "Connections that timed out: head, body, idle or stalled.", s.Timeouts)
 	addResponses(&m, s.Responses)
-	s.Doors.addTo(&m)
+	s.Listeners.addTo(&m)
 	s.Recent.addTo(&m)
 	for kind, failing := range s.ReloadFailing {
 		m.Gauge("sluice_reload_failing", "1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0.", failing, "kind", kind)
@@ -103,7 +103,7 @@ func (r *Recent) addTo(m *report.Metrics) {
 	}
 }
 
-func (d *Doors) addTo(m *report.Metrics) {
+func (d *Listeners) addTo(m *report.Metrics) {
 	for _, c := range d.Certificates {
 		m.Gauge("sluice_tls_certificate_expiry_timestamp_seconds", "Unix time at which the certificate in use expires, or 0 while there is none.", unixSeconds(c.NotAfter), "name", c.Name)
 		m.Gauge("sluice_tls_certificate_lifetime_seconds", "Whole period of validity of the certificate in use.", c.NotAfter.Sub(c.NotBefore), "name", c.Name)

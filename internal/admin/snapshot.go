@@ -50,7 +50,7 @@ type Snapshot struct {
 	HeldLimit int64
 
 	Descriptors Descriptors
-	Doors       Doors
+	Listeners   Listeners
 	Drain       Drain
 	Recent      Recent
 	Memory      Memory
@@ -102,9 +102,9 @@ type LoopStats struct {
 	Groups  int   // groups of equal listeners now
 }
 
-// Doors has the numbers of TLS and the PROXY protocol. A map is nil if its
+// Listeners has the numbers of TLS and the PROXY protocol. A map is nil if its
 // protocol is off.
-type Doors struct {
+type Listeners struct {
 	Certificates   []Certificate
 	OpenHandshakes int64
 	Handshakes     map[string]int64 // that have ended, by result

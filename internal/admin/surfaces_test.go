@@ -28,9 +28,9 @@ func surfaceMetrics() (m report.Metrics) {
 	m.Commits("sync", 905, 906*time.Second)
 	aep.Metrics(&m,
 		aepserver.Counters{
-			Counters: hub.Counters{EventsRefused: 109, RateRefused: 6},
-			Traffic:  store.Traffic{EventsIn: 108, CursorGaps: 191, PagesRead: 192},
-			Cuts:     map[string]int64{"hard": 1, "stalled": 2}, Claims: 121,
+			Counters:    hub.Counters{EventsRefused: 109, RateRefused: 6},
+			Traffic:     store.Traffic{EventsIn: 108, CursorGaps: 191, PagesRead: 192},
+			Disconnects: map[string]int64{"hard": 1, "stalled": 2}, Claims: 121,
 		},
 		aep.Usage{
 			Counts:         listing.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},

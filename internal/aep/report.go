@@ -92,7 +92,7 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Refusals(map[string]int64{"rate": c.RateRefused})
 	m.Counter("sluice_cursor_gaps_total", "Gap notices sent to consumers that read with a cursor.", c.CursorGaps)
 	m.Counter("sluice_cursor_pages_total", "Pages read from the history for consumers that are behind the live window.", c.PagesRead)
-	m.Reasons("sluice_cuts_total", "Consumers that the relay disconnected.", c.Cuts)
+	m.Reasons("sluice_cuts_total", "Consumers that the relay disconnected.", c.Disconnects)
 	m.Counter("sluice_ingested_events_total", "Events accepted.", c.EventsIn)
 	m.Counter("sluice_refused_events_total", "Events refused as invalid or unauthorised, or for exceeding AEP_MAX_BATCH. A refused batch counts once.", c.EventsRefused)
 	const records = "OpenTelemetry records "
@@ -228,8 +228,8 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 		s.NoteFleet(loops.Worst.Fleet, "backlog", "The consumer %s has the largest backlog, %s (consumers behind: %d).",
 			loops.Worst, report.Mebibytes(backlog), loops.Behind)
 	}
-	for reason, total := range counters.Cuts {
-		s.NoteCuts(name, reason, total)
+	for reason, total := range counters.Disconnects {
+		s.NoteDisconnects(name, reason, total)
 	}
 
 	r.sampleBuffers(s)

@@ -85,7 +85,7 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 	s.Put(report.PlotConns, name, name, float64(c.Connections), 0)
 	s.Lag(name, loops)
 	s.NoteLag(name, loops)
-	s.NoteCuts(name, "too slow", c.Deliveries.TooSlow+c.Stalled)
+	s.NoteDisconnects(name, "too slow", c.Deliveries.TooSlow+c.Stalled)
 	used, limit := r.TailBytes()
 	s.Holder(report.PlotMemory, name, "aepws window", used, limit)
 	s.Store(name, report.StoreLoad(load))

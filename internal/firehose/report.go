@@ -103,7 +103,7 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 	s.Put(report.PlotConns, name, name, float64(c.Consumers), 0)
 	s.Lag(name, loops)
 	s.NoteLag(name, loops)
-	s.NoteCuts(name, "too slow", c.TooSlow+c.Stalled)
+	s.NoteDisconnects(name, "too slow", c.TooSlow+c.Stalled)
 	_, used := r.ring.Held()
 	// The ring doubles for consumers that are behind (F31).
 	s.Holder(report.PlotMemory, name, "firehose frames", used, 2*r.cfg.ReplayBytes)

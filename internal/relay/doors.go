@@ -134,8 +134,8 @@ func (r *Relay) explainListen(err error) error {
 	return err
 }
 
-// stats implements monitor.Config.Doors.
-func (d *doors) stats() (out admin.Doors) {
+// stats implements monitor.Config.Listeners.
+func (d *doors) stats() (out admin.Listeners) {
 	if d.proxy != nil {
 		s := d.proxy.Stats()
 		out.ProxyRefusals = map[string]int64{"untrusted": s.Untrusted, "invalid": s.Invalid, "timeout": s.TimedOut}

@@ -122,7 +122,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 	r.memory = newMemoryWatch(r)
 	r.monitor = monitor.New(monitor.Config{
 		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: r.budget.LimitBytes(), MemoryUse: r.memory.status,
-		Responses: r.routes.responses, Sources: sources, Files: r.files, Doors: r.doors.stats, Drain: r.drainStatus,
+		Responses: r.routes.responses, Sources: sources, Files: r.files, Listeners: r.doors.stats, Drain: r.drainStatus,
 		Storage: r.storage,
 	})
 	r.memory.start()

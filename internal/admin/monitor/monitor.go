@@ -48,7 +48,7 @@ type Config struct {
 	Responses  func() map[admin.Response]int64
 	Sources    []report.Source
 	Files      *watch.Watcher
-	Doors      func() admin.Doors
+	Listeners  func() admin.Listeners
 	Drain      func() admin.Drain
 	MemoryUse  func() admin.Memory
 	Storage    func() admin.Storage

@@ -94,7 +94,7 @@ func (m *Monitor) base() *admin.Snapshot {
 	_, windowLimit := m.Events.Capacity()
 	s := &admin.Snapshot{
 		Grants: m.Auth.Counts(), FleetCounts: m.Auth.FleetCounts(),
-		Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(), Doors: m.Doors(),
+		Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(), Listeners: m.Listeners(),
 		Timeouts: map[string]int64{}, Disconnects: map[string]int64{},
 		WindowBytes: m.Events.HeldBytes(), WindowLimit: windowLimit, LogPosition: uint64(m.Events.Next()),
 		Connections: m.Server.Conns(), HeldBytes: m.Input.UsedBytes(), HeldLimit: m.InputLimit,

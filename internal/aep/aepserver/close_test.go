@@ -102,7 +102,7 @@ func TestStalledStream(t *testing.T) {
 		t.Errorf("reset %v and %v, gone %v and %v; want the first two reset", dead.Aborted, replay.Aborted, slow.Gone(), slowReplay.Gone())
 	}
 	r.WantCounts("one live stream is left", 0, 1)
-	if cuts := r.Surface.Counters().Cuts; cuts[aepserver.CutStalled] != 2 {
+	if cuts := r.Surface.Counters().Disconnects; cuts[aepserver.CutStalled] != 2 {
 		t.Errorf("cuts %v", cuts)
 	}
 	for _, w := range []*aeptest.Wire{slow, slowReplay} {

@@ -52,7 +52,7 @@ func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 	}
 	x.Keep()
 	w := s.worker(x.Worker())
-	s.store.Fate(g.Fleet, at, func(fate history.Fate, err error) {
+	s.store.CursorStatus(g.Fleet, at, func(fate history.CursorStatus, err error) {
 		w.OnLoop(func() {
 			if err != nil {
 				s.retryLater(x, 503, err.Error())

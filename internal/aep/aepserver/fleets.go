@@ -20,7 +20,7 @@ func (s *Surface) getFleets(x *serve.Exchange, g *auth.Grant) {
 		forbid(x, -1, "the counts cover a whole fleet, and this token has a filter")
 		return
 	}
-	s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) (body []byte, err error) {
+	s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) (body []byte, err error) {
 		s.queries.InTurn(ln, func() { body, err = json.Marshal(s.fleetsSeenBy(g)) })
 		return body, err
 	})

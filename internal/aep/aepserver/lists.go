@@ -78,14 +78,14 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
 	switch since, valid := parseSince(text, x.Now()); {
 	case text == "" && q.Resume.IsFirst():
-		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) {
+		s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) ([]byte, error) {
 			body := s.queries.PlainSessions(ln, q)
 			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), nil
 		})
 	case text == "" || !valid:
 		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
 	default:
-		s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) {
+		s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) ([]byte, error) {
 			body, err := s.queries.SessionsSince(ln, q, since.UnixMilli())
 			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), err
 		})
@@ -112,7 +112,7 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
 		return
 	}
-	s.runInLane(x, g, jsonType.Value, func(ln *listing.Lane) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
+	s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
 }
 
 // invalidQuery is a mistake in a request's parameters that was found off the loop.
@@ -120,8 +120,8 @@ type invalidQuery struct{ error }
 
 // runInLane answers x with the result of build, which it calls off the loop. An error
 // is a message for the client. Loop only.
-func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Lane) ([]byte, error)) {
-	ln, err := s.queries.LaneOf(g)
+func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Queue) ([]byte, error)) {
+	ln, err := s.queries.QueueOf(g)
 	if err == nil {
 		err = ln.Enter()
 	}
@@ -141,7 +141,7 @@ func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string
 
 // answerQuery sends a query's body, which is nil after a panic or at shutdown.
 // Loop only.
-func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Lane, contentType string, body []byte, err error) {
+func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Queue, contentType string, body []byte, err error) {
 	ln.Leave()
 	switch {
 	case s.store.IsShut():

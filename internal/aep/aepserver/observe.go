@@ -59,27 +59,27 @@ func reasonOf(c fanout.Cut) string {
 type Counters struct {
 	hub.Counters
 	store.Traffic
-	Cuts      map[string]int64 // has an entry for every reason
-	Claims    int64            // gauge
-	Watches   int64            // gauge
-	Snapshots int64            // sent to watches
-	Exported  otlpintake.Counts
+	Disconnects map[string]int64 // has an entry for every reason
+	Claims      int64            // gauge
+	Watches     int64            // gauge
+	Snapshots   int64            // sent to watches
+	Exported    otlpintake.Counts
 }
 
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		Counters: s.hub.Counters(),
-		Traffic:  s.store.Traffic(),
-		Cuts:     make(map[string]int64, len(cutReasons)),
-		Exported: s.exports.Totals(),
+		Counters:    s.hub.Counters(),
+		Traffic:     s.store.Traffic(),
+		Disconnects: make(map[string]int64, len(cutReasons)),
+		Exported:    s.exports.Totals(),
 	}
 	c.Watches, c.Snapshots = s.watches.Counts()
 	for _, f := range s.hub.All() {
 		c.Claims += f.Claims.Len()
 	}
 	for i, reason := range cutReasons {
-		c.Cuts[reason] = s.cuts[i].Load()
+		c.Disconnects[reason] = s.cuts[i].Load()
 	}
 	return c
 }

@@ -57,7 +57,7 @@ func (r *Router) EnterClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	if f.Claims.Add(session, k) > 1 {
 		f.Claims.Probe(session, k)
 	}
-	r.store.Recall(f, session)
+	r.store.LoadSummary(f, session)
 	r.noteClaim(f, session)
 }
 

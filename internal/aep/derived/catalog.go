@@ -29,10 +29,10 @@ func (d *State) IsCataloged(f *hub.Fleet, session string) bool {
 	return err == nil && it.Data != nil
 }
 
-// Recall brings a session's summary back into memory, so that the next event or claim
+// LoadSummary brings a session's summary back into memory, so that the next event or claim
 // continues it instead of beginning another (R1602). It blocks. It must not overlap a
 // read-back's start or the applying of a record.
-func (d *State) Recall(f *hub.Fleet, session string) {
+func (d *State) LoadSummary(f *hub.Fleet, session string) {
 	it, err := d.stored(f, session)
 	if err == nil && it.Data != nil {
 		err = d.recallTotals(f, it)
@@ -54,7 +54,7 @@ func (d *State) Recall(f *hub.Fleet, session string) {
 }
 
 // LoadOwner reads a session's owner from the catalog. It takes a summary that cannot be read
-// for none, as Recall will. It blocks, and must not overlap the applying of a record.
+// for none, as LoadSummary will. It blocks, and must not overlap the applying of a record.
 func (d *State) LoadOwner(f *hub.Fleet, session string) {
 	it, _ := d.stored(f, session)
 	f.Summaries.NoteLoadedOwner(session, it)

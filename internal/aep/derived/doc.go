@@ -177,7 +177,7 @@
 // # Thread rule
 //
 // The journal calls a State through the store's sink, one call at a time. Only Upkeep and
-// the two methods for the bucket may overlap those, and never Open. The store calls Recall and LoadOwner under the
+// the two methods for the bucket may overlap those, and never Open. The store calls LoadSummary and LoadOwner under the
 // lock with which it applies records. Any goroutine may call TableOf, ReadCatalog,
 // HasSummaryUpTo and ExpireTotals. They may read the catalog or take long, so no loop calls them.
 //

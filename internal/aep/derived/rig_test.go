@@ -215,7 +215,7 @@ func (r *rig) overflow() (last string) {
 // claim does what an agent's socket does when it claims a session.
 func (r *rig) claim(session string) {
 	f := r.hub.StoredFleet("blue")
-	r.node.Recall(f, session)
+	r.node.LoadSummary(f, session)
 	f.Summaries.SetClaimed(session, true)
 	synctest.Wait()
 }

@@ -74,8 +74,8 @@ func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	if err != nil || neverRead {
 		d.Lose(Loss{Cause: ErasedUnread, Fleet: f.Name, Through: marker.After})
 	}
-	for _, twin := range summary.TwinsOf(marker.Session) { // a deletion may change it
-		d.Recall(f, twin)
+	for _, twin := range summary.OTelSessionsOf(marker.Session) { // a deletion may change it
+		d.LoadSummary(f, twin)
 	}
 }
 
@@ -125,20 +125,20 @@ func (d *State) recount() error {
 	})
 }
 
-// RecallWithTwin is Recall for an event. The session brings its twin, so that what both
+// LoadPaired is LoadSummary for an event. The session brings its twin, so that what both
 // report counts once.
 //
 // The two halves of a pair leave memory separately. Suppose that job.otel has reported
 // 1,000 tokens and is now only in the catalog, and the adapter's job then reports the same
 // 1,000. Without the twin to compare with, the totals would say 2,000.
-func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
+func (d *State) LoadPaired(f *hub.Fleet, ev *aep.Event) {
 	// Most sessions have no twin. Without this check, each of their events with usage would
 	// cost a query of the catalog.
 	if !f.Summaries.MayLackPair(ev) {
 		return
 	}
 	recall := func(name string) bool {
-		d.Recall(f, name)
+		d.LoadSummary(f, name)
 		_, exists := f.Summaries.ExtentOf(name)
 		return exists
 	}
@@ -148,9 +148,9 @@ func (d *State) RecallWithTwin(f *hub.Fleet, ev *aep.Event) {
 			return false
 		}
 		found, err := (*catalog).HasSummary(f.Name, from, before)
-		return found || err != nil // Recall deals with the error
+		return found || err != nil // LoadSummary deals with the error
 	}
-	f.Summaries.RecallPair(ev.Session(), recall, isStored)
+	f.Summaries.LoadPair(ev.Session(), recall, isStored)
 }
 
 // recallTotals precedes the loading of a summary. If another relay has saved that with
@@ -167,7 +167,7 @@ func (d *State) recallTotals(f *hub.Fleet, it history.Item) error {
 }
 
 func (d *State) mayHaveTwin(f *hub.Fleet, session string) bool {
-	return slices.ContainsFunc(summary.TwinsOf(session), func(twin string) bool {
+	return slices.ContainsFunc(summary.OTelSessionsOf(session), func(twin string) bool {
 		if _, isInMemory := f.Summaries.ExtentOf(twin); isInMemory {
 			return true
 		}

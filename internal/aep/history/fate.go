@@ -2,19 +2,19 @@ package history
 
 import "context"
 
-// Fate is what has become of the place that a cursor names (R839).
-type Fate string
+// CursorStatus is what has become of the place that a cursor names (R839).
+type CursorStatus string
 
 // The fates of a cursor.
 const (
-	Held    Fate = "held"
-	Expired Fate = "expired" // retention has removed its batch
-	Lost    Fate = "lost"    // this log has not held it, or it is damaged
+	Held    CursorStatus = "held"
+	Expired CursorStatus = "expired" // retention has removed its batch
+	Lost    CursorStatus = "lost"    // this log has not held it, or it is damaged
 )
 
-// Fate says what has become of a cursor's place. It blocks, so call it in a job,
+// CursorStatus says what has become of a cursor's place. It blocks, so call it in a job,
 // after a Barrier.
-func (j *Journal) Fate(ctx context.Context, c Cursor) (Fate, error) {
+func (j *Journal) CursorStatus(ctx context.Context, c Cursor) (CursorStatus, error) {
 	head, applied, err := j.readable()
 	if err != nil {
 		return "", err
@@ -27,10 +27,10 @@ func (j *Journal) Fate(ctx context.Context, c Cursor) (Fate, error) {
 }
 
 // damaged is the fate of a place that is in this log, in an unreadable batch.
-const damaged Fate = "damaged"
+const damaged CursorStatus = "damaged"
 
 // fate asks the log itself.
-func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64) (Fate, error) {
+func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64) (CursorStatus, error) {
 	return fateOf(c, log, applied, func(from, to uint64) (Cursor, trims, error) { return j.firstBatch(ctx, from, to) })
 }
 
@@ -49,7 +49,7 @@ func (s Slice) firstEnd() Cursor {
 	return endOf(Cursor{}, s.Batches[0].Number, s.Batches[0].Parts)
 }
 
-func fateOf(c Cursor, log uint32, applied uint64, find batchFinder) (Fate, error) {
+func fateOf(c Cursor, log uint32, applied uint64, find batchFinder) (CursorStatus, error) {
 	if (c.Kind != AtRecord && c.Kind != AtStart) || c.Batch > applied {
 		return Lost, nil
 	}

@@ -20,7 +20,7 @@ type Fleet struct {
 	Key       entry.FleetKey
 	Buffers   *session.Buffers
 	Summaries *summary.Table
-	Usage     *usage.Book
+	Usage     *usage.FleetTotals
 	Kept      Allowance // for filters, subscriptions, hellos and unread replies (R1833)
 	Claimed   Allowance // for claims (R1835)
 	auth      *auth.Auth

@@ -41,7 +41,7 @@ type Hub struct {
 	// Immutable after construction.
 	*Config
 	Summaries     *summary.Set
-	Usage         *usage.Books
+	Usage         *usage.NodeTotals
 	kept, claimed *share.Budget
 	// OnBegin, if it is set before serving, is told of each session that begins in a fleet with owners.
 	OnBegin func(f *Fleet, session string)
@@ -75,7 +75,7 @@ type Hub struct {
 
 // New returns a hub with the default fleet.
 func New(cfg *Config) *Hub {
-	h := &Hub{Config: cfg, Summaries: summary.NewSet(), Usage: usage.NewBooks(cfg.UsageDays, cfg.Started)}
+	h := &Hub{Config: cfg, Summaries: summary.NewSet(), Usage: usage.NewNodeTotals(cfg.UsageDays, cfg.Started)}
 	h.Summaries.FitMemory(cfg.Memory)
 	h.kept, h.claimed = h.newKeptBudget(), h.newKeptBudget()
 	h.fullLines = limit.Log{Count: 1, Interval: time.Minute}

@@ -59,7 +59,7 @@ func TestASocketAsksAndGetsCommandsWhileItsFleetIsHeld(t *testing.T) {
 	agent := r.JoinAs("blue")
 	now := time.Now()
 	f := r.Hub.Find("blue")
-	f.Usage = usage.NewBooks(2, now).Of(f.Name)
+	f.Usage = usage.NewNodeTotals(2, now).Of(f.Name)
 	for i := range uint64(12_000) {
 		f.Usage.Add(usage.TimedPlace{Millis: now.UnixMilli()}, &usage.Change{Spent: usage.Spending{Session: i + 1}})
 	}

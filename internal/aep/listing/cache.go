@@ -25,7 +25,7 @@ func (c *listCache) put(l listed) {
 
 func (s *Queries) cachedBytes(f *hub.Fleet) int64 {
 	if ln, ok := s.lanes.Load(f); ok {
-		if c := ln.(*Lane).cache.Load(); c != nil {
+		if c := ln.(*Queue).cache.Load(); c != nil {
 			return c.bytes.Load()
 		}
 	}
@@ -35,6 +35,6 @@ func (s *Queries) cachedBytes(f *hub.Fleet) int64 {
 // dropCache drops all of it, because a list may be using it.
 func (s *Queries) dropCache(f *hub.Fleet, _ int64) {
 	if ln, ok := s.lanes.Load(f); ok {
-		ln.(*Lane).cache.Store(nil)
+		ln.(*Queue).cache.Store(nil)
 	}
 }

@@ -41,7 +41,7 @@ func (o Overview) NoConnections(g *auth.Grant) []byte {
 }
 
 // Connections returns the body of GET /connections (R52), or nil at shutdown.
-func (s *Queries) Connections(ln *Lane, g *auth.Grant, part ConnectionPage) (body []byte) {
+func (s *Queries) Connections(ln *Queue, g *auth.Grant, part ConnectionPage) (body []byte) {
 	s.InTurn(ln, func() {
 		o := NewOverview(s.hub)
 		c, _ := o.CountsFor(g)

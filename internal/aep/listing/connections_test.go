@@ -15,7 +15,7 @@ import (
 func TestConnectionsCountAsUnreadResponses(t *testing.T) {
 	r := aeptest.NewQueryRig(t)
 	r.Socket()
-	release, err := r.Lane().Hold(2 * ruleMaxUnsentBytes)
+	release, err := r.Queue().Hold(2 * ruleMaxUnsentBytes)
 	if err != nil {
 		t.Fatalf("a large answer is refused although nothing is unread: %v", err)
 	}
@@ -72,7 +72,7 @@ func TestListsAndCountsStayWithinTheGrant(t *testing.T) {
 	}
 	for name, want := range map[string]int{"plain": 3, "wall": 2, "ann": 1, "red": 1, "pauser": 0} {
 		g, _ := r.Config.Auth.Authenticate(nil, "t-"+name, r.Clock.Now())
-		ln, _ := r.Queries.LaneOf(g)
+		ln, _ := r.Queries.QueueOf(g)
 		list := string(r.Queries.Connections(ln, g, listing.ConnectionPage{}))
 		w := r.JoinAs(name)
 		for _, got := range []string{list, w.Answers(`{"type":"roster"}`)} {

@@ -2,7 +2,7 @@
 //
 // [Queries] makes the session list (sessions.go, since.go, sincepage.go), a session's last events
 // (lastevents.go) and the list of sockets (connections.go) on demand, off the loops, in a
-// [Lane] for each fleet (query.go). A list chooses its page through the indexes of the
+// [Queue] for each fleet (query.go). A list chooses its page through the indexes of the
 // summaries and the buffers, and only then asks other nodes for those sessions' claims.
 //
 // A [Watcher] is a fanout.Mirror of the sessions' rows. A row is a summary with its

@@ -19,7 +19,7 @@ import (
 
 // LastEvents reads the first fleet that has a matching event, and names the
 // others (R671).
-func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
+func (s *Queries) LastEvents(ln *Queue, name string, q Query) ([]byte, error) {
 	ln.reading.Lock()
 	defer ln.reading.Unlock()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
@@ -68,7 +68,7 @@ func (s *Queries) LastEvents(ln *Lane, name string, q Query) ([]byte, error) {
 
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
-func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
+func (s *Queries) collect(ln *Queue, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
 	head := s.store.Head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log
@@ -85,7 +85,7 @@ func (s *Queries) collect(ln *Lane, p *eventPage, f *hub.Fleet, table *summary.T
 	if !p.Resume.IsFirst() && sameLog {
 		high = p.Resume.at.Batch
 	}
-	rest, err := s.store.ReadBack(store.ReadBack{
+	rest, err := s.store.StoredEvents(store.StoredEvents{
 		Turn: p.Grant.Fleet, Fleet: f, Session: name, Table: table, High: high,
 		Visit: func(ev *aep.Event, after history.Cursor) bool {
 			if !p.Filter.Match(ev) {

@@ -60,8 +60,8 @@ func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
 	return q
 }
 
-// Lane holds the queries of one fleet, so that no fleet uses up another's limits.
-type Lane struct {
+// Queue holds the queries of one fleet, so that no fleet uses up another's limits.
+type Queue struct {
 	fleet   string // "" for readers of all fleets
 	pending atomic.Int64
 	unsent  *serve.Budget
@@ -149,8 +149,8 @@ func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 // the operator's limits (R672).
 type observersLane struct{}
 
-// LaneOf returns the lane for g's queries. The error is a message for the client.
-func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
+// QueueOf returns the lane for g's queries. The error is a message for the client.
+func (s *Queries) QueueOf(g *auth.Grant) (_ *Queue, err error) {
 	var f *hub.Fleet
 	var name string
 	if !g.AllFleets {
@@ -163,18 +163,18 @@ func (s *Queries) LaneOf(g *auth.Grant) (_ *Lane, err error) {
 	if g.AllFleets && !g.IsPlain() {
 		key = observersLane{}
 	}
-	ln, _ := s.lanes.LoadOrStore(key, &Lane{
+	ln, _ := s.lanes.LoadOrStore(key, &Queue{
 		fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes)),
 		plainLists: make(chan struct{}, maxLists), sinceLists: make(chan struct{}, maxLists),
 	})
 	if f != nil && f.Erased() { // a late query must not keep the fleet in memory
 		s.lanes.Delete(f)
 	}
-	return ln.(*Lane), nil
+	return ln.(*Queue), nil
 }
 
 // Enter counts a query until leave. The error is a message for the client.
-func (ln *Lane) Enter() error {
+func (ln *Queue) Enter() error {
 	if ln.pending.Add(1) > maxQueries {
 		ln.Leave()
 		return fmt.Errorf("more than %d session queries are waiting (fixed limit)", maxQueries)
@@ -183,14 +183,14 @@ func (ln *Lane) Enter() error {
 }
 
 // Leave ends a query.
-func (ln *Lane) Leave() { ln.pending.Add(-1) }
+func (ln *Queue) Leave() { ln.pending.Add(-1) }
 
 // Count returns how many queries run or wait in the lane.
-func (ln *Lane) Count() int64 { return ln.pending.Load() }
+func (ln *Queue) Count() int64 { return ln.pending.Load() }
 
 // Hold counts a response as unsent until release is called. The error is a message for
 // the client.
-func (ln *Lane) Hold(bytes int) (release func(), err error) {
+func (ln *Queue) Hold(bytes int) (release func(), err error) {
 	size := min(int64(bytes), ln.unsent.LimitBytes()) // one event may be larger
 	if !ln.unsent.Take(size) {
 		return nil, fmt.Errorf("unread responses to session queries exceed %d bytes (fixed limit)", ln.unsent.LimitBytes())
@@ -200,7 +200,7 @@ func (ln *Lane) Hold(bytes int) (release func(), err error) {
 
 // InTurn calls read with the lane's mu held while no other query reads memory,
 // unless the relay is shutting down. Long reads call ln.turn.Yield.
-func (s *Queries) InTurn(ln *Lane, read func()) {
+func (s *Queries) InTurn(ln *Queue, read func()) {
 	s.takeTurn(ln, func() {
 		if !s.store.IsShut() {
 			read()
@@ -208,7 +208,7 @@ func (s *Queries) InTurn(ln *Lane, read func()) {
 	})
 }
 
-func (s *Queries) takeTurn(ln *Lane, read func()) {
+func (s *Queries) takeTurn(ln *Queue, read func()) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	s.turns.Do(ln.fleet, func(turn *share.Turn) {
@@ -220,7 +220,7 @@ func (s *Queries) takeTurn(ln *Lane, read func()) {
 // inSlices is InTurn for a read that also gives way to the queries of its own lane (R3243).
 // read calls pause often. A fleet begins one turn at a time, so read is a coroutine that
 // ends its turn there, and goes on in a new one.
-func (s *Queries) inSlices(ln *Lane, read func(pause func())) {
+func (s *Queries) inSlices(ln *Queue, read func(pause func())) {
 	resume, stop := iter.Pull(func(endTurn func(struct{}) bool) {
 		if s.store.IsShut() {
 			return

@@ -32,7 +32,7 @@ func FuzzPageToken(f *testing.F) {
 // Covers R3243.
 func TestALongReadGivesWayToItsOwnLane(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, ln := &Queries{store: new(store.Store), turns: share.NewTurns(1, nil)}, new(Lane)
+		s, ln := &Queries{store: new(store.Store), turns: share.NewTurns(1, nil)}, new(Queue)
 		ln.pending.Store(2)
 		steps, waited := 0, 0
 		s.inSlices(ln, func(pause func()) {

@@ -39,7 +39,7 @@ func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.Rem
 }
 
 // PlainSessions returns the body of GET /sessions without since, or nil at shutdown.
-func (s *Queries) PlainSessions(ln *Lane, q Query) (body []byte) {
+func (s *Queries) PlainSessions(ln *Queue, q Query) (body []byte) {
 	ln.plainLists <- struct{}{}
 	defer func() { <-ln.plainLists }()
 	var chosen []listed
@@ -79,7 +79,7 @@ type lister struct {
 	events  []*aep.Event
 }
 
-func (s *Queries) newLister(ln *Lane, q Query, pause func()) *lister {
+func (s *Queries) newLister(ln *Queue, q Query, pause func()) *lister {
 	r := &lister{Query: q, s: s, pause: pause}
 	r.read = &listCache{view: q.Ceiling.String() + " " + q.Filter.Canonical(), sessions: map[session.Info]listed{}}
 	r.read.bytes.Store(int64(len(r.read.view)))

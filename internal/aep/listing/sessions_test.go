@@ -49,7 +49,7 @@ func TestSessionQueriesAreBounded(t *testing.T) {
 	r.Post(aeptest.Notice(22, 0)) // the loop and ingest do not wait
 	release()
 	r.AwaitQueries()
-	if _, err := r.Lane().Hold(ruleMaxUnsentBytes); err != nil {
+	if _, err := r.Queue().Hold(ruleMaxUnsentBytes); err != nil {
 		t.Fatal("responses have not released their bytes")
 	}
 	r.Get("/sessions", " 503 ", "Retry-After: 1", "67108864 bytes")

@@ -14,7 +14,7 @@ import (
 )
 
 // SessionsSince lists a page of the sessions that were written since a time.
-func (s *Queries) SessionsSince(ln *Lane, q Query, millis int64) ([]byte, error) {
+func (s *Queries) SessionsSince(ln *Queue, q Query, millis int64) ([]byte, error) {
 	ln.sinceLists <- struct{}{}
 	defer func() { <-ln.sinceLists }()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}

@@ -29,13 +29,13 @@ func MayReadUsage(g *auth.Grant, fleet string) error {
 }
 
 // Usage returns the body of GET /usage, for all fleets that g sees or for the named one.
-func (s *Queries) Usage(ln *Lane, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
+func (s *Queries) Usage(ln *Queue, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
 	// Nodes learn of fleets in any order, and this one decides what becomes "other".
 	fleets := slices.SortedFunc(slices.Values(s.hub.FleetsOf(g)), func(a, b *hub.Fleet) int { return strings.Compare(a.Name, b.Name) })
 	s.InTurn(ln, func() {
 		b := breakdown.NewBuilder(q, ln.turn.Yield)
 		first, last := q.UTCDays()
-		var books []*usage.Book
+		var books []*usage.FleetTotals
 		for _, f := range fleets {
 			if fleet != "" && f.Name != fleet {
 				continue

@@ -144,7 +144,7 @@ func (t *Watches) sendRows(table *rowTable) {
 func (t *Watches) appendRows(list []*stream.Entry) {
 	for len(list) > 0 && !t.store.IsShut() {
 		list = t.store.AppendRows(list)
-		t.store.Ring()
+		t.store.Wake()
 		if len(list) > 0 {
 			time.Sleep(passGap) // for the loops to make room
 		}

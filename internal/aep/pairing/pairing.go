@@ -30,11 +30,11 @@ func Part(id string, part uint32) string {
 	return id + "." + strconv.FormatUint(uint64(part), 10)
 }
 
-// Twin returns the name of an ID's twin.
-func Twin(id string) string { return id + aep.ReportedSuffix }
+// OTelSession returns the name of an ID's twin.
+func OTelSession(id string) string { return id + aep.ReportedSuffix }
 
-// CutTwin returns the ID of a twin, and reports whether the session is one.
-func CutTwin(session string) (id string, isTwin bool) {
+// CutOTelSuffix returns the ID of a twin, and reports whether the session is one.
+func CutOTelSuffix(session string) (id string, isTwin bool) {
 	if !aep.OnlyReports(session) {
 		return session, false
 	}

@@ -33,7 +33,7 @@ func FuzzSplit(f *testing.F) {
 		if id, part := Split(session); Part(id, part) != session {
 			t.Errorf("%q is part %d of %q", session, part, id)
 		}
-		if id, isTwin := CutTwin(session); isTwin && (id == "" || Twin(id) != session) {
+		if id, isTwin := CutOTelSuffix(session); isTwin && (id == "" || OTelSession(id) != session) {
 			t.Errorf("%q is the twin of %q", session, id)
 		}
 	})

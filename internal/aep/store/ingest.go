@@ -74,9 +74,9 @@ func (s *Store) HasRoom() bool {
 	return true
 }
 
-// Ring wakes the loops that may have a match for the new events. Any goroutine,
+// Wake wakes the loops that may have a match for the new events. Any goroutine,
 // after ingest.
-func (s *Store) Ring() { s.waker.Ring() }
+func (s *Store) Wake() { s.waker.Ring() }
 
 // roomRetry is how often a loop polls for room in the log.
 const roomRetry = 50 * time.Millisecond

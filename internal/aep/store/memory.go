@@ -44,7 +44,7 @@ func (m memoryStore) Submit(sub Submission) Progress {
 		// and need an extra write for each consumer.
 		sub.Worker.AfterInput(sub.Worker.ringAll)
 	} else {
-		m.s.Ring()
+		m.s.Wake()
 	}
 	if err != nil || n == len(sub.Events) {
 		m.s.settle(sub.charge)

@@ -324,11 +324,11 @@ func (p *logPage) Gap(why history.Gap, next history.Cursor) {
 	p.told = next
 }
 
-func (js journalStore) Fate(fleet string, at history.Cursor, done func(history.Fate, error)) {
+func (js journalStore) CursorStatus(fleet string, at history.Cursor, done func(history.CursorStatus, error)) {
 	js.job(fleet, true, func(ctx context.Context, err error) {
-		var fate history.Fate
+		var fate history.CursorStatus
 		if err == nil {
-			fate, err = js.j.Fate(ctx, at)
+			fate, err = js.j.CursorStatus(ctx, at)
 		}
 		done(fate, err)
 	})

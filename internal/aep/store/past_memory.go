@@ -123,7 +123,7 @@ func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
 	return step, false
 }
 
-func (m memoryStore) Fate(_ string, at history.Cursor, done func(history.Fate, error)) {
+func (m memoryStore) CursorStatus(_ string, at history.Cursor, done func(history.CursorStatus, error)) {
 	switch {
 	case !m.knows(at):
 		done(history.Lost, nil)

@@ -21,9 +21,9 @@ type queryBackend interface {
 	Since(millis int64) Period
 	// EventsIn passes the stored events of a batch to visit, the last first. Call it in a step.
 	EventsIn(ctx context.Context, batch uint64, visit func(*history.Record)) error
-	// ReadBack reads a session's stored events, the newest batch first. If it stops early,
+	// StoredEvents reads a session's stored events, the newest batch first. If it stops early,
 	// no batch above rest has an unread event.
-	ReadBack(ReadBack) (rest uint64, err error)
+	StoredEvents(StoredEvents) (rest uint64, err error)
 }
 
 // Period is the time from some moment on.
@@ -32,8 +32,8 @@ type Period struct {
 	Includes func(batch uint64, millis int64) bool
 }
 
-// ReadBack asks for the stored events of a session.
-type ReadBack struct {
+// StoredEvents asks for the stored events of a session.
+type StoredEvents struct {
 	Turn    string // the fleet in whose turn it reads
 	Fleet   *hub.Fleet
 	Session string
@@ -64,4 +64,4 @@ func (m memoryStore) Since(millis int64) Period {
 
 func (memoryStore) EventsIn(context.Context, uint64, func(*history.Record)) error { return nil }
 
-func (memoryStore) ReadBack(ReadBack) (uint64, error) { return 0, nil }
+func (memoryStore) StoredEvents(StoredEvents) (uint64, error) { return 0, nil }

@@ -29,7 +29,7 @@ func (js journalStore) EventsIn(ctx context.Context, batch uint64, visit func(*h
 	return js.j.EventsIn(ctx, batch, visit)
 }
 
-func (js journalStore) ReadBack(q ReadBack) (uint64, error) {
+func (js journalStore) StoredEvents(q StoredEvents) (uint64, error) {
 	if js.s.shut.Load() {
 		return 0, nil
 	}
@@ -44,7 +44,7 @@ func (js journalStore) ReadBack(q ReadBack) (uint64, error) {
 
 // lookUp stops once its caller has enough, and it has reached down to an event that is
 // above all that was stored before it.
-func (js journalStore) lookUp(q ReadBack) (rest uint64, err error) {
+func (js journalStore) lookUp(q StoredEvents) (rest uint64, err error) {
 	x, ordered := q.Table.ExtentOf(q.Session)
 	if x.Forgotten >= max(js.j.First(), 1) {
 		ordered = ordered && !js.j.Lists(q.Session, x.Forgotten)

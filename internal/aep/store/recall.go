@@ -10,9 +10,9 @@ import (
 
 // This file runs the reads of summaries that are not in memory in their fleets' turns.
 
-// Recall has the summary of a newly claimed session brought back into memory, so that it
+// LoadSummary has the summary of a newly claimed session brought back into memory, so that it
 // gets its row. It does not block.
-func (s *Store) Recall(f *hub.Fleet, session string) {
+func (s *Store) LoadSummary(f *hub.Fleet, session string) {
 	if unsaved, cataloged := f.Summaries.Locate(session); unsaved == nil && !cataloged {
 		return
 	}
@@ -20,7 +20,7 @@ func (s *Store) Recall(f *hub.Fleet, session string) {
 		s.applied.mu.Lock()
 		defer s.applied.mu.Unlock()
 		if !s.restoring.Load() {
-			s.derived.Recall(f, session)
+			s.derived.LoadSummary(f, session)
 			f.Summaries.Fit()
 		}
 	})

@@ -52,7 +52,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	for f := range r.partial {
 		k.derived.Lose(derived.Loss{Cause: derived.NotRefilled, Fleet: f.Name})
 	}
-	defer k.s.Ring()
+	defer k.s.Wake()
 	for _, next := range slices.Backward(r.found) {
 		if next.fleet == nil {
 			k.derived.Lose(derived.Loss{Cause: derived.NotRefilled})

@@ -140,7 +140,7 @@ func (s *Store) endPeersOn(w *Worker, which PeerChoice) {
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	// After a commit of this node, Committed rings the loops once for all its fleets.
 	if !records[0].InCommit {
-		defer k.s.Ring()
+		defer k.s.Wake()
 	}
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
@@ -195,7 +195,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			}
 			// If the session's summary has left memory, the event would begin a second one,
 			// and usage that the twin has reported would count again.
-			k.derived.RecallWithTwin(f, ev)
+			k.derived.LoadPaired(f, ev)
 		}
 		e, key := f.Key.StoredEntry(ev, r)
 		// The stamp is the record's, not that of today's settings. Otherwise a restart with
@@ -217,7 +217,7 @@ func (k *sink) Committed(report history.CommitReport) {
 		a.bottleneck.noteCommit(report, a.holds.Load())
 		k.j.LimitCommits(a.sizing.commitBytes(a.isShared()))
 	}
-	k.s.Ring()
+	k.s.Wake()
 	k.s.releaseHeld()
 	for _, w := range k.s.workers {
 		w.postResults()
@@ -233,7 +233,7 @@ func (k *sink) logSkipped(r *history.Record, err error) {
 
 // awaitRoom waits until the loops may have caught up. It returns false if ctx ends.
 func (k *sink) awaitRoom(ctx context.Context) bool {
-	k.s.Ring()
+	k.s.Wake()
 	select {
 	case <-k.s.progress:
 	case <-time.After(roomRetry):

@@ -41,8 +41,8 @@ type backend interface {
 	Head() history.Cursor
 	// CursorOf returns the place after an entry of the live log.
 	CursorOf(*stream.Entry) history.Cursor
-	// Fate calls done, on any goroutine, with what has become of a place.
-	Fate(fleet string, at history.Cursor, done func(history.Fate, error))
+	// CursorStatus calls done, on any goroutine, with what has become of a place.
+	CursorStatus(fleet string, at history.Cursor, done func(history.CursorStatus, error))
 	// locate returns the position from which the live window has all that follows a
 	// place, or 0. Unless the place is checked, it also makes sure that it is valid.
 	locate(at history.Cursor, checked bool) stream.Pos

@@ -35,7 +35,7 @@ type Worker struct {
 func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 	var sets []*fanout.Set
 	for _, w := range workers {
-		own := &Worker{Worker: w, ringAll: s.Ring, lowLatency: map[*serve.Peer]struct{}{}}
+		own := &Worker{Worker: w, ringAll: s.Wake, lowLatency: map[*serve.Peer]struct{}{}}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
 		w.Set().IsFlood = s.admission.detector.isNoisy

@@ -17,7 +17,7 @@ func TestRecallPairFindsTheOtherHalf(t *testing.T) {
 			}
 			return exists
 		}
-		NewSet().NewTable("", nil).RecallPair(session, recall, func(_, _ string) bool { return true })
+		NewSet().NewTable("", nil).LoadPair(session, recall, func(_, _ string) bool { return true })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s among %q recalls %q, want %q", session, cataloged, got, want)
 		}

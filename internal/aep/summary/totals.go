@@ -21,18 +21,18 @@ const (
 	maxUnpaired = 16
 )
 
-// RecallPair names a session, and those with which it may share its totals. recall brings
+// LoadPair names a session, and those with which it may share its totals. recall brings
 // a summary into memory, and reports whether there is one. isStored reports whether the
 // catalog may have a name from one on and before another.
-func (t *Table) RecallPair(session string, recall func(name string) (exists bool), isStored func(from, before string) bool) {
+func (t *Table) LoadPair(session string, recall func(name string) (exists bool), isStored func(from, before string) bool) {
 	exists := recall(session)
-	base, reports := pairing.CutTwin(session)
+	base, reports := pairing.CutOTelSuffix(session)
 	if reports {
 		// Most have no other half, so a new one asks the catalog only once. ID itself may be
 		// gone, so that question covers each ID.N: a colon follows the digits.
 		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
-		base, _, exists = pairing.Find(session, func(id string) bool { return recall(pairing.Twin(id)) })
+		base, _, exists = pairing.Find(session, func(id string) bool { return recall(pairing.OTelSession(id)) })
 	}
 	if exists {
 		eachPart(base, recall)
@@ -51,7 +51,7 @@ func (t *Table) holdsPart(base string) (found bool) {
 	return found
 }
 
-// MayLackPair reports whether [Table.RecallPair] must precede an event: if its session is not in
+// MayLackPair reports whether [Table.LoadPair] must precede an event: if its session is not in
 // memory, or if it has usage and a half of its pair may have left.
 func (t *Table) MayLackPair(ev *aep.Event) bool {
 	t.mu.Lock()
@@ -80,12 +80,12 @@ type pair struct {
 }
 
 func pairOf(all map[string]*summary, m *summary) (p pair) {
-	base, reports := pairing.CutTwin(m.name)
+	base, reports := pairing.CutOTelSuffix(m.name)
 	if reports {
 		p.twin = m
-	} else if id, _, ok := pairing.Find(m.name, func(id string) bool { return all[pairing.Twin(id)] != nil }); ok {
+	} else if id, _, ok := pairing.Find(m.name, func(id string) bool { return all[pairing.OTelSession(id)] != nil }); ok {
 		base = id
-		p.twin = all[pairing.Twin(id)]
+		p.twin = all[pairing.OTelSession(id)]
 	}
 	if p.twin == nil || !p.twin.joins(m) {
 		return p
@@ -185,8 +185,8 @@ func spendingOf(m *summary, ev *aep.Event, grown growth, e usage.Entry) usage.Sp
 		Renumbered: m.origin.CountsByID(),
 		EndsRun:    ev.Type() == "run.finished",
 		Reported:   grown.reported.inTotals(),
-		Before:     grown.before.inTotals().Weight(),
-		After:      m.ledger.amounts.inTotals().Weight(),
+		Before:     grown.before.inTotals().Version(),
+		After:      m.ledger.amounts.inTotals().Version(),
 	}
 	if happened, ok := ev.Time(); ok {
 		s.Millis = happened.UnixMilli()
@@ -238,13 +238,13 @@ func adopt(all map[string]*summary, m *summary) (moves []usage.Move, twin *summa
 	return moves, p.twin
 }
 
-// TwinsOf returns the names that the twin of an adapter's session can have.
-func TwinsOf(session string) []string {
+// OTelSessionsOf returns the names that the twin of an adapter's session can have.
+func OTelSessionsOf(session string) []string {
 	if aep.OnlyReports(session) {
 		return nil
 	}
 	id, _ := pairing.Split(session)
-	return slices.Compact([]string{pairing.Twin(session), pairing.Twin(id)})
+	return slices.Compact([]string{pairing.OTelSession(session), pairing.OTelSession(id)})
 }
 
 // noteAdoptedLocked follows the deletion of an adapter's session. That session has adopted
@@ -252,7 +252,7 @@ func TwinsOf(session string) []string {
 // session's, or another relay may have erased the session's events before this one read them.
 // The next session would then move the same totals again.
 func (t *Table) noteAdoptedLocked(session string, marker Place) {
-	for _, name := range TwinsOf(session) {
+	for _, name := range OTelSessionsOf(session) {
 		twin := t.byName[name]
 		if twin == nil || twin.ledger == nil || twin.ledger.unpaired == nil {
 			continue

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// Book has the totals of one fleet.
-type Book struct {
+// FleetTotals has the totals of one fleet.
+type FleetTotals struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	first    Day // earlier days are not kept
 	days     map[Day]*day
 	receipts receipts
-	since    int64            // in Unix milliseconds; see Books.since
+	since    int64            // in Unix milliseconds; see NodeTotals.since
 	damaged  map[Day]struct{} // they lack events that the log may still have
 	size     size
 	resized  bool // size is out of date
@@ -28,7 +28,7 @@ type Book struct {
 }
 
 // Add makes the change that one event causes, except on days that have counted it.
-func (b *Book) Add(at TimedPlace, change *Change) {
+func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var room [2]posting
@@ -58,7 +58,7 @@ func (b *Book) Add(at TimedPlace, change *Change) {
 	}
 }
 
-func (b *Book) postLocked(p *posting) {
+func (b *FleetTotals) postLocked(p *posting) {
 	d := b.days[p.date]
 	if d == nil {
 		d = new(day)
@@ -71,7 +71,7 @@ func (b *Book) postLocked(p *posting) {
 }
 
 // changedLocked follows any change to a day, and its removal.
-func (b *Book) changedLocked(date Day, d *day) {
+func (b *FleetTotals) changedLocked(date Day, d *day) {
 	b.resized = true
 	if d.written.Batch != 0 { // it is 0 without a history
 		b.unsaved[date] = struct{}{}
@@ -80,7 +80,7 @@ func (b *Book) changedLocked(date Day, d *day) {
 
 // Each visits the totals of what happened from one UTC day to another, roughly the latest
 // first. One time and names may come several times. It holds no lock meanwhile.
-func (b *Book) Each(from, to Day, visit func(Total)) {
+func (b *FleetTotals) Each(from, to Day, visit func(Total)) {
 	b.packPages()
 	b.mu.Lock()
 	from = max(from, b.first)
@@ -104,7 +104,7 @@ func (b *Book) Each(from, to Day, visit func(Total)) {
 
 // packPages packs the pages that have changed, and lets Add in between them. Without a
 // history, Add runs on a loop, which must not wait while a large day is packed.
-func (b *Book) packPages() {
+func (b *FleetTotals) packPages() {
 	for range fullBounds.lines / pageLines { // events may change pages as fast as they are packed
 		if !b.packPage() {
 			return
@@ -112,7 +112,7 @@ func (b *Book) packPages() {
 	}
 }
 
-func (b *Book) packPage() bool {
+func (b *FleetTotals) packPage() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, d := range b.days {
@@ -126,7 +126,7 @@ func (b *Book) packPage() bool {
 
 // expire removes the days before first, and the receipts from before a time. It reports
 // whether the checkpoint must lose something.
-func (b *Book) expire(first Day, receiptsMillis int64) (due bool) {
+func (b *FleetTotals) expire(first Day, receiptsMillis int64) (due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.first = first
@@ -140,7 +140,7 @@ func (b *Book) expire(first Day, receiptsMillis int64) (due bool) {
 	return b.receipts.expire(receiptsMillis) || due
 }
 
-func (b *Book) clear() {
+func (b *FleetTotals) clear() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.days = map[Day]*day{}

@@ -11,15 +11,15 @@ import (
 // EnvDays is the setting for how many days are kept.
 const EnvDays = "SLUICE_USAGE_DAYS"
 
-// Books has the totals of all fleets.
-type Books struct {
+// NodeTotals has the totals of all fleets.
+type NodeTotals struct {
 	// Immutable after construction.
 	days   int // 0 keeps nothing
 	budget budget
 
 	mu sync.Mutex
 	// Guarded by mu.
-	byFleet map[string]*Book
+	byFleet map[string]*FleetTotals
 	today   Day
 	first   Day // earlier days are not kept
 	// since is the time, in Unix milliseconds, from which no event is missing, unless a
@@ -36,34 +36,34 @@ type Books struct {
 	sharing    sharing
 }
 
-// NewBooks returns books that keep a number of days, and are complete from now on.
-func NewBooks(days int, now time.Time) *Books {
-	s := &Books{days: days, budget: defaultBudget, byFleet: map[string]*Book{}, since: now.UnixMilli()}
+// NewNodeTotals returns books that keep a number of days, and are complete from now on.
+func NewNodeTotals(days int, now time.Time) *NodeTotals {
+	s := &NodeTotals{days: days, budget: defaultBudget, byFleet: map[string]*FleetTotals{}, since: now.UnixMilli()}
 	s.Expire(now)
 	return s
 }
 
 // AreKept reports whether the setting allows totals.
-func (s *Books) AreKept() bool { return s.days > 0 }
+func (s *NodeTotals) AreKept() bool { return s.days > 0 }
 
 // Of returns a fleet's book. The caller bounds the number of fleets.
-func (s *Books) Of(fleet string) *Book {
+func (s *NodeTotals) Of(fleet string) *FleetTotals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ofLocked(fleet)
 }
 
 // find returns a fleet's book, or nil.
-func (s *Books) find(fleet string) *Book {
+func (s *NodeTotals) find(fleet string) *FleetTotals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.byFleet[fleet]
 }
 
-func (s *Books) ofLocked(fleet string) *Book {
+func (s *NodeTotals) ofLocked(fleet string) *FleetTotals {
 	b := s.byFleet[fleet]
 	if b == nil {
-		b = new(Book)
+		b = new(FleetTotals)
 		b.recent.isKept = s.hasBucket
 		b.clear()
 		b.expire(s.first, s.receiptsSinceLocked())
@@ -73,7 +73,7 @@ func (s *Books) ofLocked(fleet string) *Book {
 }
 
 // Erase forgets a fleet's book. The caller removes its stored items, and passes none of them in again.
-func (s *Books) Erase(fleet string) {
+func (s *NodeTotals) Erase(fleet string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if b := s.byFleet[fleet]; b != nil {
@@ -87,14 +87,14 @@ func (s *Books) Erase(fleet string) {
 	}
 }
 
-func (s *Books) all() []*Book {
+func (s *NodeTotals) all() []*FleetTotals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Values(s.byFleet))
 }
 
 // eachBookLocked calls visit in the order of the fleets' names, with each book's mutex held.
-func (s *Books) eachBookLocked(visit func(fleet string, b *Book)) {
+func (s *NodeTotals) eachBookLocked(visit func(fleet string, b *FleetTotals)) {
 	for _, fleet := range slices.Sorted(maps.Keys(s.byFleet)) {
 		b := s.byFleet[fleet]
 		b.mu.Lock()
@@ -104,7 +104,7 @@ func (s *Books) eachBookLocked(visit func(fleet string, b *Book)) {
 }
 
 // Expire removes the days that are too old (R2307). It is cheap until the day changes.
-func (s *Books) Expire(now time.Time) {
+func (s *NodeTotals) Expire(now time.Time) {
 	today := DayOf(now.UnixMilli())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,17 +121,17 @@ func (s *Books) Expire(now time.Time) {
 	s.limitSinceLocked()
 }
 
-func (s *Books) receiptsSinceLocked() int64 { return max(s.first, s.today-receiptDays).millis() }
+func (s *NodeTotals) receiptsSinceLocked() int64 { return max(s.first, s.today-receiptDays).millis() }
 
 // limitSinceLocked keeps the books from promising days that have expired.
-func (s *Books) limitSinceLocked() {
+func (s *NodeTotals) limitSinceLocked() {
 	if s.since != 0 && s.AreKept() {
 		s.since = max(s.since, s.first.millis())
 	}
 }
 
 // CompleteSince returns the time from which the books of some fleets lack nothing (R2306).
-func (s *Books) CompleteSince(fleets ...*Book) time.Time {
+func (s *NodeTotals) CompleteSince(fleets ...*FleetTotals) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since := cmp.Or(s.since, time.Now().UnixMilli())
@@ -146,7 +146,7 @@ func (s *Books) CompleteSince(fleets ...*Book) time.Time {
 // NoteLoss says that a fleet's batches up to a number cannot be read, or with "" those of
 // any fleet. millis tells a time after which none of them was stored, or 0 for that of the
 // log's next record. It is called only if that matters.
-func (s *Books) NoteLoss(fleet string, batch uint64, millis func() int64) {
+func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	millis = sync.OnceValue(millis)
@@ -157,7 +157,7 @@ func (s *Books) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	books := s.byFleet
 	switch {
 	case fleet != "":
-		books = map[string]*Book{fleet: s.ofLocked(fleet)}
+		books = map[string]*FleetTotals{fleet: s.ofLocked(fleet)}
 	case uncounted && millis() == 0:
 		s.since = 0
 	case uncounted:
@@ -180,7 +180,7 @@ func (s *Books) NoteLoss(fleet string, batch uint64, millis func() int64) {
 
 // Begin says when the log begins, unless the books know that. millis is called only then,
 // and returns 0 for an empty log.
-func (s *Books) Begin(millis func() int64) {
+func (s *NodeTotals) Begin(millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.since == 0 && s.AreKept() {
@@ -190,7 +190,7 @@ func (s *Books) Begin(millis func() int64) {
 }
 
 // Advance says that all batches up to a number are counted, or noted as lost.
-func (s *Books) Advance(batch uint64) {
+func (s *NodeTotals) Advance(batch uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.through = max(s.through, batch)
@@ -198,7 +198,7 @@ func (s *Books) Advance(batch uint64) {
 
 // ChangeLog says that another log follows, which numbers its batches anew. Without a bucket,
 // the totals belong to their log, so the books forget them and leave the checkpoint alone.
-func (s *Books) ChangeLog() {
+func (s *NodeTotals) ChangeLog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isFirstLog := s.through == 0

@@ -23,12 +23,12 @@ func tokens(n int64, names Names) *Change {
 }
 
 // spend adds a token that was stored some days after noon.
-func spend(b *Book, batch uint64, days int, names Names) {
+func spend(b *FleetTotals, batch uint64, days int, names Names) {
 	b.Add(placeAt(batch, time.Duration(days)*24*time.Hour), tokens(1, names))
 }
 
 // tokensBy lists the tokens of each key, in the order of the keys.
-func tokensBy(b *Book, key func(Total) string) string {
+func tokensBy(b *FleetTotals, key func(Total) string) string {
 	sums := map[string]int64{}
 	b.Each(0, 1<<30, func(t Total) { sums[key(t)] += t.Input })
 	var text []string
@@ -42,7 +42,7 @@ func dayOf(t Total) string     { return t.Day.String() }
 func hourOf(t Total) string    { return fmt.Sprint(t.Day.String()[5:], "@", t.Hour) }
 func projectOf(t Total) string { return t.Names[Project] }
 
-func wantTokens(t *testing.T, b *Book, key func(Total) string, want string) {
+func wantTokens(t *testing.T, b *FleetTotals, key func(Total) string, want string) {
 	t.Helper()
 	if got := tokensBy(b, key); got != want {
 		t.Errorf("\n got %q\nwant %q", got, want)
@@ -53,7 +53,7 @@ func wantTokens(t *testing.T, b *Book, key func(Total) string, want string) {
 type shelf map[history.ItemKey][]byte
 
 // save stores what has changed, and returns how many items that took.
-func (sh shelf) save(s *Books) int {
+func (sh shelf) save(s *NodeTotals) int {
 	items := s.Items(false)
 	for _, key := range s.ReceiptKeys(false) {
 		items = append(items, s.ReceiptItem(key))
@@ -76,8 +76,8 @@ func (sh shelf) items() (items []history.Item) {
 }
 
 // open starts a relay that keeps some days.
-func (sh shelf) open(days int) (*Books, Loaded) {
-	s := NewBooks(days, noon)
+func (sh shelf) open(days int) (*NodeTotals, Loaded) {
+	s := NewNodeTotals(days, noon)
 	s.ChangeLog()
 	loaded := s.Load(sh.items(), 1<<40)
 	return s, loaded
@@ -87,7 +87,7 @@ func (sh shelf) open(days int) (*Books, Loaded) {
 func TestUsageCountsWhenItHappened(t *testing.T) {
 	f := func(ago time.Duration, want string) {
 		t.Helper()
-		b := NewBooks(30, noon).Of("f")
+		b := NewNodeTotals(30, noon).Of("f")
 		change := tokens(1, Names{})
 		change.Spent.Millis = noon.Add(-ago).UnixMilli()
 		b.Add(placeAt(1, 0), change)
@@ -103,7 +103,7 @@ func TestUsageCountsWhenItHappened(t *testing.T) {
 
 // Covers R2314.
 func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
-	b := NewBooks(3, noon).Of("f")
+	b := NewNodeTotals(3, noon).Of("f")
 	for i, daysAgo := range []int{0, 2, 3} {
 		change := tokens(1, Names{})
 		change.Spent.Millis = noon.AddDate(0, 0, -daysAgo).UnixMilli()
@@ -118,7 +118,7 @@ func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
 
 // Covers R2302 and USAGE-3.
 func TestAMoveKeepsTheHours(t *testing.T) {
-	b := NewBooks(9, noon).Of("f")
+	b := NewNodeTotals(9, noon).Of("f")
 	twin, adapter := Names{"twin"}, Names{"adapter"}
 	b.Add(placeAt(1, 0), tokens(5, twin)) // of another session
 	b.Add(placeAt(2, time.Hour), tokens(3, twin))
@@ -133,7 +133,7 @@ func TestAMoveKeepsTheHours(t *testing.T) {
 // Covers R2303 and USAGE-2.
 func TestALargeTeamHasExactRows(t *testing.T) {
 	t.Parallel()
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	namesOf := func(i int) Names {
 		return Names{fmt.Sprint("project-", i/5), fmt.Sprint("person-", i/50), "coder", fmt.Sprint("model-", i%5), "USD"}
 	}
@@ -168,7 +168,7 @@ func TestALargeTeamHasExactRows(t *testing.T) {
 
 // Covers R2303.
 func TestADayIsBoundedAndLosesNothing(t *testing.T) {
-	b := NewBooks(1, noon).Of("f")
+	b := NewNodeTotals(1, noon).Of("f")
 	b.days[DayOf(noon.UnixMilli())] = &day{open: newLineTable(smallBounds)}
 	const events = 3 * maxOutlineLines
 	for i := range events {
@@ -193,7 +193,7 @@ func TestADayIsBoundedAndLosesNothing(t *testing.T) {
 
 // Covers R2315.
 func TestOldHoursFoldIntoTheirDays(t *testing.T) {
-	s, saved := NewBooks(400, noon), shelf{}
+	s, saved := NewNodeTotals(400, noon), shelf{}
 	b := s.Of("f")
 	late := tokens(4, Names{})
 	late.Spent.Millis = noon.Add(-13 * time.Hour).UnixMilli()
@@ -212,7 +212,7 @@ func TestOldHoursFoldIntoTheirDays(t *testing.T) {
 
 // Covers R2315.
 func TestTheFleetWithMostHoursFoldsItsOldest(t *testing.T) {
-	s := NewBooks(9, noon)
+	s := NewNodeTotals(9, noon)
 	s.budget.extraCells = 3
 	for i, hour := range []time.Duration{0, 1, 2, 24, 25, 26} {
 		s.Of("busy").Add(placeAt(uint64(i+1), hour*time.Hour), tokens(1, Names{}))
@@ -226,7 +226,7 @@ func TestTheFleetWithMostHoursFoldsItsOldest(t *testing.T) {
 
 // Covers R2315.
 func TestBeyondItsMemoryADayKeepsItsLargestLines(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	const lines = 3 * maxOutlineLines
 	for i := range lines {
 		s.Of("f").Add(placeAt(uint64(i+1), 0), tokens(1, Names{fmt.Sprint(i % 100), fmt.Sprint(i / 100)}))
@@ -245,7 +245,7 @@ func TestBeyondItsMemoryADayKeepsItsLargestLines(t *testing.T) {
 
 // Covers R2306 and R2307.
 func TestOldDaysGo(t *testing.T) {
-	s, saved := NewBooks(2, noon), shelf{}
+	s, saved := NewNodeTotals(2, noon), shelf{}
 	b := s.Of("f")
 	for day := range 2 {
 		spend(b, uint64(day+1), day, Names{})
@@ -264,7 +264,7 @@ func TestOldDaysGo(t *testing.T) {
 
 // Covers R2307.
 func TestZeroDaysEraseEverything(t *testing.T) {
-	s, saved := NewBooks(2, noon), shelf{}
+	s, saved := NewNodeTotals(2, noon), shelf{}
 	change := tokens(1, Names{})
 	change.Spent.Session = 1
 	s.Of("f").Add(placeAt(1, 0), change)
@@ -278,7 +278,7 @@ func TestZeroDaysEraseEverything(t *testing.T) {
 
 // Covers R2306.
 func TestALossMovesOnlyItsFleetsCompleteness(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	hours := func(n time.Duration) func() int64 { return noon.Add(n * time.Hour).UnixMilli }
 	s.Advance(10)
 	s.NoteLoss("", 10, hours(9)) // all of it was counted

@@ -77,14 +77,14 @@ type sharing struct {
 const maxUnfinished = 2
 
 // UseBucket says whether a bucket keeps the pages and receipts. If not, the checkpoint does.
-func (s *Books) UseBucket(has bool) {
+func (s *NodeTotals) UseBucket(has bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if has == s.hasBucket {
 		return
 	}
 	s.hasBucket = has
-	s.eachBookLocked(func(_ string, b *Book) {
+	s.eachBookLocked(func(_ string, b *FleetTotals) {
 		b.recent = recentPostings{isKept: has, dropped: TimedPlace{Millis: time.Now().UnixMilli()}}
 		for date, d := range b.days {
 			b.changedLocked(date, d)
@@ -94,14 +94,14 @@ func (s *Books) UseBucket(has bool) {
 
 // keepPages says whether the checkpoint keeps the pages and receipts although there is a
 // bucket. Otherwise a full bucket would be worse than none (R3041).
-func (s *Books) keepPages(keep bool) {
+func (s *NodeTotals) keepPages(keep bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if keep == s.keepsPages {
 		return
 	}
 	s.keepsPages = keep
-	s.eachBookLocked(func(_ string, b *Book) {
+	s.eachBookLocked(func(_ string, b *FleetTotals) {
 		for date := range b.days {
 			b.unsaved[date] = struct{}{}
 		}
@@ -109,8 +109,8 @@ func (s *Books) keepPages(keep bool) {
 }
 
 // hasSavedPagesLocked reports whether the checkpoint has any day's pages.
-func (s *Books) hasSavedPagesLocked() (has bool) {
-	s.eachBookLocked(func(_ string, b *Book) {
+func (s *NodeTotals) hasSavedPagesLocked() (has bool) {
+	s.eachBookLocked(func(_ string, b *FleetTotals) {
 		for _, stored := range b.stored {
 			has = has || len(stored.pages) > 0
 		}
@@ -126,7 +126,7 @@ type Pulled struct {
 
 // LoadBucket is Pull before the log is read back. It follows Load, and takes all copies at
 // once, since the read-back skips the events that they have. last is the log's last batch.
-func (s *Books) LoadBucket(p Pulled, boot string, last uint64) (loaded Loaded) {
+func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.keepsPages = s.keepsPages || s.hasSavedPagesLocked() // until a Push has succeeded
@@ -145,7 +145,7 @@ func (s *Books) LoadBucket(p Pulled, boot string, last uint64) (loaded Loaded) {
 }
 
 // Pull takes what the bucket knows better than the books.
-func (s *Books) Pull(p Pulled, read Progress, now time.Time) {
+func (s *NodeTotals) Pull(p Pulled, read Progress, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.through = max(s.through, read.Batch)
@@ -162,15 +162,15 @@ func (s *Books) Pull(p Pulled, read Progress, now time.Time) {
 	if len(s.sharing.postponed) == 0 {
 		s.compareExtentsLocked(read.Boot)
 	}
-	s.eachBookLocked(func(_ string, b *Book) { b.recent.expire(now.UnixMilli()) })
+	s.eachBookLocked(func(_ string, b *FleetTotals) { b.recent.expire(now.UnixMilli()) })
 }
 
 // beginPullLocked returns the items to merge: the new ones, and those that were postponed.
-func (s *Books) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
+func (s *NodeTotals) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
 	items := map[history.ItemKey]pulledItem{}
 	if p.Whole {
 		s.sharing = sharing{knowsMore: true}
-		s.eachBookLocked(func(_ string, b *Book) {
+		s.eachBookLocked(func(_ string, b *FleetTotals) {
 			clear(b.inBucket)
 			for _, page := range b.receipts.pages {
 				page.outdated = true
@@ -204,7 +204,7 @@ func decodePulled(it history.Item) pulledItem {
 }
 
 // pullLocked merges one item. It takes no receipts of events after a batch.
-func (s *Books) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents bool) {
+func (s *NodeTotals) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents bool) {
 	if it.ItemKey == sharedExtentKey {
 		s.sharing.extent = nil
 		if it.Data != nil {
@@ -238,7 +238,7 @@ func (s *Books) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents 
 
 // pullDayLocked merges a day's item. knowsMore says that the item is worse than what the book
 // had at the same place, or must go.
-func (b *Book) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (knowsMore, lacksEvents bool) {
+func (b *FleetTotals) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (knowsMore, lacksEvents bool) {
 	if it.Data == nil { // another node has expired it, as this one is about to
 		delete(b.inBucket, date)
 		if d := b.days[date]; d != nil {
@@ -285,7 +285,7 @@ func dayOfShared(data []byte) *day {
 
 // compareExtentsLocked follows the merging of days. The books now have what the bucket has,
 // so its extent holds for them too, provided that it reaches past all that they had lost.
-func (s *Books) compareExtentsLocked(boot string) {
+func (s *NodeTotals) compareExtentsLocked(boot string) {
 	x := s.sharing.extent
 	if x == nil {
 		return
@@ -310,7 +310,7 @@ func (s *Books) compareExtentsLocked(boot string) {
 // If write returns history.ErrBehind, so does Push, and the caller should pull again. One
 // item that cannot be written does not hold up the others, except that a fleet's receipts
 // wait for its days.
-func (s *Books) Push(read Progress, urgent bool, write func(history.Item) error) error {
+func (s *NodeTotals) Push(read Progress, urgent bool, write func(history.Item) error) error {
 	err := s.push(read, urgent, write)
 	isFull := errors.Is(err, history.ErrBucketFull)
 	if err == nil || isFull { // another error says nothing about the room
@@ -319,7 +319,7 @@ func (s *Books) Push(read Progress, urgent bool, write func(history.Item) error)
 	return err
 }
 
-func (s *Books) push(read Progress, urgent bool, write func(history.Item) error) error {
+func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) error) error {
 	s.mu.Lock()
 	othersSucceed := s.sharing.othersAct && s.sharing.unfinished < maxUnfinished && !s.keepsPages
 	if othersSucceed && !s.sharing.knowsMore && !urgent {
@@ -369,7 +369,7 @@ func (s *Books) push(read Progress, urgent bool, write func(history.Item) error)
 // maxFailedWrites ends a Push: the bucket is then more likely away than an item at fault.
 const maxFailedWrites = 3
 
-func (s *Books) pushExtent(own, stored *sharedExtent, write func(history.Item) error) error {
+func (s *NodeTotals) pushExtent(own, stored *sharedExtent, write func(history.Item) error) error {
 	it := history.Item{ItemKey: sharedExtentKey}
 	isDue := stored != nil
 	if s.AreKept() {
@@ -401,7 +401,7 @@ type update struct {
 
 // unshared returns the book's updates. Days come before receipts, which must not get ahead
 // of them.
-func (b *Book) unshared(fleet string) (updates []update) {
+func (b *FleetTotals) unshared(fleet string) (updates []update) {
 	b.packPages()
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -18,18 +18,18 @@ type clusterRig struct {
 	changes []*Change
 	bucket  shelf
 	nodes   []*node
-	all     *Book // has every event
+	all     *FleetTotals // has every event
 }
 
 type node struct {
-	*Books
+	*NodeTotals
 	r    *clusterRig
 	read uint64
 	seen shelf // the bucket at the last sync
 }
 
 func newClusterRig(t *testing.T) *clusterRig {
-	return &clusterRig{t: t, boot: "first", bucket: shelf{}, all: NewBooks(9, noon).Of("f")}
+	return &clusterRig{t: t, boot: "first", bucket: shelf{}, all: NewNodeTotals(9, noon).Of("f")}
 }
 
 func (r *clusterRig) placeOf(batch uint64) TimedPlace {
@@ -49,7 +49,7 @@ func (r *clusterRig) publish(n int) {
 
 // start starts a node on a log that has lost the batches up to a number.
 func (r *clusterRig) start(days int, trimmed uint64, checkpoint shelf) *node {
-	n := &node{Books: NewBooks(days, noon), r: r, read: trimmed}
+	n := &node{NodeTotals: NewNodeTotals(days, noon), r: r, read: trimmed}
 	n.UseBucket(true)
 	n.ChangeLog()
 	n.Load(checkpoint.items(), r.last())
@@ -295,7 +295,7 @@ func TestAResendCountsOnceIfItsDayCouldNotBeWritten(t *testing.T) {
 	r := newClusterRig(t)
 	event := tokens(100, Names{"p"})
 	event.Spent.Session = 1
-	event.Spent.After = event.Spent.Weight()
+	event.Spent.After = event.Spent.Version()
 	r.changes = append(r.changes, event)
 	first := r.start(9, 0, nil)
 	r.settle()

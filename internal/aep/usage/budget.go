@@ -37,7 +37,7 @@ type size struct {
 // Fit folds the hours of old days, and keeps the totals within their budget. The fleet that
 // has most gives up detail, on its oldest days first; no amount leaves its sum. Fit is cheap
 // if there is nothing to fold, but may otherwise take a while: never call it on a loop.
-func (s *Books) Fit(now time.Time) {
+func (s *NodeTotals) Fit(now time.Time) {
 	books := s.all()
 	for _, b := range books {
 		b.closeEarlierDays()
@@ -50,9 +50,9 @@ func (s *Books) Fit(now time.Time) {
 }
 
 // reduceLargest reduces one day if the books are over their budget, and reports whether it has.
-func (s *Books) reduceLargest(books []*Book) bool {
+func (s *NodeTotals) reduceLargest(books []*FleetTotals) bool {
 	var all, mostCells, mostBytes size
-	var hasMostCells, hasMostBytes *Book
+	var hasMostCells, hasMostBytes *FleetTotals
 	for _, b := range books {
 		size := b.measure()
 		all.extraCells += size.extraCells
@@ -76,7 +76,7 @@ func (s *Books) reduceLargest(books []*Book) bool {
 	return true
 }
 
-func (b *Book) measure() size {
+func (b *FleetTotals) measure() size {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.resized {
@@ -118,7 +118,7 @@ func (d *day) exceedsSmallBounds() bool {
 
 // reduce replaces a day with one of less detail. It holds the lock meanwhile only if an
 // event changes that day first.
-func (b *Book) reduce(date Day, to detail) {
+func (b *FleetTotals) reduce(date Day, to detail) {
 	b.packPages()
 	b.mu.Lock()
 	d := b.days[date]
@@ -144,7 +144,7 @@ func (b *Book) reduce(date Day, to detail) {
 }
 
 // closeEarlierDays packs the open days but the latest. A move or a wrong clock opens those.
-func (b *Book) closeEarlierDays() {
+func (b *FleetTotals) closeEarlierDays() {
 	if !b.hasEarlierOpenDay() {
 		return
 	}
@@ -159,7 +159,7 @@ func (b *Book) closeEarlierDays() {
 	}
 }
 
-func (b *Book) hasEarlierOpenDay() bool {
+func (b *FleetTotals) hasEarlierOpenDay() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.resized { // opening a day is a change
@@ -174,7 +174,7 @@ func (b *Book) hasEarlierOpenDay() bool {
 	return false
 }
 
-func (b *Book) latestLocked() Day {
+func (b *FleetTotals) latestLocked() Day {
 	latest := Day(math.MinInt32)
 	for date := range b.days {
 		latest = max(latest, date)

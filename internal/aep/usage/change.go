@@ -34,7 +34,7 @@ type Spending struct {
 	Run        uint64  // a hash of its name, or 0
 	EndsRun    bool    // Reported is the run's total
 	Reported   Amounts // as the event says
-	// Before and After are the Weight of all that the summary has counted, without this
+	// Before and After are the Version of all that the summary has counted, without this
 	// event and with it.
 	Before, After int64
 }
@@ -54,7 +54,7 @@ func (p *posting) weight() int64 {
 	if p.to != nil {
 		return 0
 	}
-	return p.amounts.Weight()
+	return p.amounts.Version()
 }
 
 // slot says when usage happened, counted from the day of its arrival.

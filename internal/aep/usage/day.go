@@ -48,7 +48,7 @@ func dayOfOutline(data []byte) (*day, error) {
 	d := &day{outline: data, loaded: o.written}
 	d.written = o.written
 	for _, l := range o.lines {
-		d.weight = sum(d.weight, l.Weight())
+		d.weight = sum(d.weight, l.Version())
 	}
 	d.vague = d.weight
 	d.detail = byDay
@@ -67,7 +67,7 @@ func dayOfPages(pages [][]byte) (*day, error) {
 		d.vague = max(d.vague, p.vague)
 		d.detail = max(d.detail, p.detail)
 		for i, c := range p.cells {
-			d.weight = sum(d.weight, c.Weight())
+			d.weight = sum(d.weight, c.Version())
 			if i > 0 && p.cells[i-1].line == c.line && c.slot.hour != anyHour {
 				d.extraCells++
 			}
@@ -256,7 +256,7 @@ func (d *day) reduced(to detail) *day {
 	d.each(func(names Names, c cell) {
 		if c.Amounts != (Amounts{}) {
 			cells = append(cells, found{names, c})
-			weights[names] = sum(weights[names], c.Weight())
+			weights[names] = sum(weights[names], c.Version())
 		}
 	})
 	if to == largestLines {

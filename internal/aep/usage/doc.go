@@ -6,7 +6,7 @@
 //
 // # Days
 //
-// A [Book] files an event under the UTC day of its arrival, and notes inside that day when it
+// A [FleetTotals] files an event under the UTC day of its arrival, and notes inside that day when it
 // happened: up to seven days earlier, by the hour. So late usage changes only today's data,
 // and every day covers one stretch of the log. A day has the [TimedPlace] of the last event that
 // it has counted, so the log can be read again from anywhere.
@@ -44,7 +44,7 @@
 //   - extent.go: since when the totals are complete.
 //   - storage.go: the items of a checkpoint. bucket.go: those of a cluster's bucket.
 //
-// Thread rule: any goroutine. The mutex of [Books] is taken before that of a [Book].
+// Thread rule: any goroutine. The mutex of [NodeTotals] is taken before that of a [FleetTotals].
 //
 // Invariants:
 //

@@ -2,7 +2,7 @@ package usage
 
 // HasUpTo reports whether the book has totals of events that were stored up to a time in Unix
 // milliseconds. On that time's own day, it can tell only while no later event has counted.
-func (b *Book) HasUpTo(millis int64) bool {
+func (b *FleetTotals) HasUpTo(millis int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for date, d := range b.days {

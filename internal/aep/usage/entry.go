@@ -86,9 +86,9 @@ func (a Amounts) Plus(b Amounts) Amounts {
 
 func sum(x, y int64) int64 { return max(min(x+y, maxAmount), -maxAmount) }
 
-// Weight adds tokens and cost. It means nothing by itself, but it grows with every event
+// Version adds tokens and cost. It means nothing by itself, but it grows with every event
 // that is counted, so it tells which of two sums has counted more.
-func (a Amounts) Weight() int64 { return sum(sum(a.Input, a.Output), a.Cost) }
+func (a Amounts) Version() int64 { return sum(sum(a.Input, a.Output), a.Cost) }
 
 // positive returns a with 0 in place of each negative number.
 func (a Amounts) positive() Amounts {

@@ -6,7 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// extent says which events some stored totals cover. See the fields of Books.
+// extent says which events some stored totals cover. See the fields of NodeTotals.
 type extent struct {
 	since   int64
 	through uint64
@@ -50,9 +50,9 @@ func (x *extent) beginsBefore(other *extent) bool {
 	return x.sinceOf("") < other.sinceOf("")
 }
 
-func (s *Books) extentLocked() extent {
+func (s *NodeTotals) extentLocked() extent {
 	x := extent{since: s.since, through: s.through}
-	s.eachBookLocked(func(fleet string, b *Book) {
+	s.eachBookLocked(func(fleet string, b *FleetTotals) {
 		if b.since > s.since {
 			x.fleets = append(x.fleets, fleetSince{fleet, b.since})
 		}
@@ -62,7 +62,7 @@ func (s *Books) extentLocked() extent {
 
 // continueFromLocked takes over an extent that goes further in the log than the books do.
 // last is the log's last batch.
-func (s *Books) continueFromLocked(x *extent, last uint64) {
+func (s *NodeTotals) continueFromLocked(x *extent, last uint64) {
 	s.since = x.since
 	s.through = min(x.through, last)
 	s.lost = s.through // an extent does not say where its losses were
@@ -77,7 +77,7 @@ func (s *Books) continueFromLocked(x *extent, last uint64) {
 
 // extendBackLocked takes the earlier start of an extent that overlaps what the books have.
 // Its days must have been merged.
-func (s *Books) extendBackLocked(x *extent) {
+func (s *NodeTotals) extendBackLocked(x *extent) {
 	own := s.extentLocked()
 	if x.sinceOf("") < own.sinceOf("") {
 		s.since = x.since
@@ -86,7 +86,7 @@ func (s *Books) extendBackLocked(x *extent) {
 	for _, f := range x.fleets {
 		s.ofLocked(f.name)
 	}
-	s.eachBookLocked(func(fleet string, b *Book) {
+	s.eachBookLocked(func(fleet string, b *FleetTotals) {
 		if since := min(own.sinceOf(fleet), x.sinceOf(fleet)); since != noDay.millis() {
 			b.since = since
 		}

@@ -14,7 +14,7 @@ const (
 )
 
 // Bytes estimates all memory of the book: its days, receipts and latest postings.
-func (b *Book) Bytes() int64 {
+func (b *FleetTotals) Bytes() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n := b.receipts.bytes() + int64(cap(b.recent.postings))*int64(unsafe.Sizeof(posting{}))
@@ -29,7 +29,7 @@ func (b *Book) Bytes() int64 {
 
 // ClosePastDay packs the latest day if it is over. Otherwise that takes an event of a later
 // day, which a fleet that is held back cannot send. Never call it on a loop.
-func (b *Book) ClosePastDay(now time.Time) {
+func (b *FleetTotals) ClosePastDay(now time.Time) {
 	b.mu.Lock()
 	date := b.latestLocked()
 	d := b.days[date]

@@ -15,7 +15,7 @@ import (
 //
 // The heavier copy may be vague, though, as when version 1.1.0 has added to the outline.
 // The lighter one then stays, and absorbs only the difference.
-func (b *Book) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacksEvents bool) {
+func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacksEvents bool) {
 	ours := b.days[date]
 	if ours == nil {
 		b.days[date] = theirs

@@ -95,7 +95,7 @@ func TestANewSessionUnderAnOldNameCounts(t *testing.T) {
 
 // Covers R2316.
 func TestReceiptsAreBounded(t *testing.T) {
-	s := NewBooks(30, noon)
+	s := NewNodeTotals(30, noon)
 	b := s.Of("f")
 	for i := range uint64(2 * maxPageReceipts) {
 		for run := range uint64(2 * maxOpenRuns) {

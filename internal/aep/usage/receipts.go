@@ -39,7 +39,7 @@ type receiptPage struct {
 func SessionKey(name string) uint64 { return xxhash.Sum64String(name) }
 
 // HasReceipt reports whether the book has counted usage of a session lately.
-func (b *Book) HasReceipt(session string) bool {
+func (b *FleetTotals) HasReceipt(session string) bool {
 	key := SessionKey(session)
 	b.mu.Lock()
 	defer b.mu.Unlock()

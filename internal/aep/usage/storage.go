@@ -128,7 +128,7 @@ func (l Loaded) NeedsRecount() bool { return l.NoExtent || l.Damaged > 0 || l.Be
 
 // Load takes what a checkpoint's items know better than the books, before the log is read
 // back. last is the log's last batch.
-func (s *Books) Load(items []history.Item, last uint64) (loaded Loaded) {
+func (s *NodeTotals) Load(items []history.Item, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, stored := range groupByDay(items) {
@@ -165,7 +165,7 @@ func NamesSince(millis int64) (first, before string) {
 // end with the same event as the books' own, and still have more: events that were erased since.
 // items must have each day with events that the books have yet to be given, because a receipt
 // that is ahead no longer corrects those.
-func (s *Books) Adopt(items []history.Item) {
+func (s *NodeTotals) Adopt(items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, stored := range groupByDay(items) {
@@ -201,7 +201,7 @@ func groupByDay(items []history.Item) map[dayKey]*storedDay {
 
 // loadDayLocked merges a stored day, and notes that the next save must compare it. It reports
 // how many of its forms are damaged, and whether the result may lack events.
-func (s *Books) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacksEvents bool) {
+func (s *NodeTotals) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacksEvents bool) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -222,7 +222,7 @@ func (s *Books) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacks
 }
 
 // noteDamagedLocked says that a day lacks events, unless the read-back finds them.
-func (s *Books) noteDamagedLocked(key dayKey) {
+func (s *NodeTotals) noteDamagedLocked(key dayKey) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -230,7 +230,7 @@ func (s *Books) noteDamagedLocked(key dayKey) {
 }
 
 // noteLackLocked says that a day lacks events which no read-back will bring.
-func (s *Books) noteLackLocked(key dayKey) {
+func (s *NodeTotals) noteLackLocked(key dayKey) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -238,7 +238,7 @@ func (s *Books) noteLackLocked(key dayKey) {
 	s.lost = max(s.lost, s.through)
 }
 
-func (s *Books) loadReceiptsLocked(items []history.Item) {
+func (s *NodeTotals) loadReceiptsLocked(items []history.Item) {
 	for _, it := range items {
 		if of, number, ok := parsePageKey(it.ItemKey); ok && of == receiptsName {
 			s.ofLocked(it.Fleet).loadReceipts(number, it.Data)
@@ -246,7 +246,7 @@ func (s *Books) loadReceiptsLocked(items []history.Item) {
 	}
 }
 
-func (b *Book) loadReceipts(number int, data []byte) {
+func (b *FleetTotals) loadReceipts(number int, data []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	page, hash := b.receipts.page(number), xxhash.Sum64(data)
@@ -259,7 +259,7 @@ func (b *Book) loadReceipts(number int, data []byte) {
 	}
 }
 
-func (s *Books) loadExtentLocked(data []byte, last uint64) (intact bool) {
+func (s *NodeTotals) loadExtentLocked(data []byte, last uint64) (intact bool) {
 	s.stored = true
 	var x extent
 	if fields.Read(data, history.CheckpointVersion, x.describe) != nil {
@@ -274,18 +274,18 @@ func (s *Books) loadExtentLocked(data []byte, last uint64) (intact bool) {
 }
 
 // Recounted says that the log has been read for the days that lacked events.
-func (s *Books) Recounted() {
+func (s *NodeTotals) Recounted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.eachBookLocked(func(_ string, b *Book) { clear(b.damaged) })
+	s.eachBookLocked(func(_ string, b *FleetTotals) { clear(b.damaged) })
 }
 
 // Items returns the extent, and the outlines and pages that have changed since they were
 // saved, or all. An item that must go has no Data. Pages that a bucket keeps are left out.
-func (s *Books) Items(whole bool) (items []history.Item) {
+func (s *NodeTotals) Items(whole bool) (items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.eachBookLocked(func(fleet string, b *Book) {
+	s.eachBookLocked(func(fleet string, b *FleetTotals) {
 		if whole {
 			clear(b.stored)
 			for date := range b.days {
@@ -306,7 +306,7 @@ func (s *Books) Items(whole bool) (items []history.Item) {
 
 // FleetItems returns the changed outlines and pages of one fleet. It leaves out the extent,
 // which speaks for all fleets.
-func (s *Books) FleetItems(fleet string) []history.Item {
+func (s *NodeTotals) FleetItems(fleet string) []history.Item {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.byFleet[fleet]
@@ -319,7 +319,7 @@ func (s *Books) FleetItems(fleet string) []history.Item {
 }
 
 // unsavedLocked needs both locks.
-func (s *Books) unsavedLocked(fleet string, b *Book) (items []history.Item) {
+func (s *NodeTotals) unsavedLocked(fleet string, b *FleetTotals) (items []history.Item) {
 	for date := range b.unsaved {
 		changed := b.changesLocked(fleet, date, !s.hasBucket || s.keepsPages)
 		if len(changed) == 0 {
@@ -331,7 +331,7 @@ func (s *Books) unsavedLocked(fleet string, b *Book) (items []history.Item) {
 }
 
 // changesLocked returns the items in which a day differs from what is stored.
-func (b *Book) changesLocked(fleet string, date Day, withPages bool) (items []history.Item) {
+func (b *FleetTotals) changesLocked(fleet string, date Day, withPages bool) (items []history.Item) {
 	stored := b.stored[date]
 	if stored == nil {
 		stored = new(storedDay)
@@ -366,13 +366,13 @@ func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal
 // ReceiptKeys returns the keys of the pages of receipts that have changed since they were
 // saved, or of all. They are saved before the summaries but, unlike days, not again with each
 // part, which would cost a busy fleet a megabyte each time. A bucket keeps them too.
-func (s *Books) ReceiptKeys(whole bool) (keys []history.ItemKey) {
+func (s *NodeTotals) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.hasBucket && !s.keepsPages {
 		return nil
 	}
-	s.eachBookLocked(func(fleet string, b *Book) {
+	s.eachBookLocked(func(fleet string, b *FleetTotals) {
 		for number, p := range b.receipts.pages {
 			if whole || p.saved != p.changes {
 				keys = append(keys, pageKey(fleet, receiptsName, number))
@@ -383,7 +383,7 @@ func (s *Books) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 }
 
 // ReceiptItem returns the item for one of the ReceiptKeys.
-func (s *Books) ReceiptItem(key history.ItemKey) history.Item {
+func (s *NodeTotals) ReceiptItem(key history.ItemKey) history.Item {
 	_, number, _ := parsePageKey(key)
 	b := s.find(key.Fleet)
 	if b == nil { // it has just been erased
@@ -396,7 +396,7 @@ func (s *Books) ReceiptItem(key history.ItemKey) history.Item {
 }
 
 // Saved notes that an item is stored. The next save finds out what has changed since.
-func (s *Books) Saved(it history.Item) {
+func (s *NodeTotals) Saved(it history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if it.ItemKey == extentKey {
@@ -424,17 +424,17 @@ func (s *Books) Saved(it history.Item) {
 }
 
 // Discard forgets what is unsaved, because the next save is whole.
-func (s *Books) Discard() {
+func (s *NodeTotals) Discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.eachBookLocked(func(_ string, b *Book) {
+	s.eachBookLocked(func(_ string, b *FleetTotals) {
 		clear(b.unsaved)
 		clear(b.stored)
 	})
 }
 
 // TakeDue reports, once, that the checkpoint has items that must go or be replaced.
-func (s *Books) TakeDue() bool {
+func (s *NodeTotals) TakeDue() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	due := s.due

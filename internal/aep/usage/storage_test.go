@@ -32,7 +32,7 @@ func (sh shelf) addAsVersion110(at TimedPlace, n int64, names Names) {
 
 // Covers R2304.
 func TestTheLogCanBeReadAgain(t *testing.T) {
-	old, saved := NewBooks(9, noon), shelf{}
+	old, saved := NewNodeTotals(9, noon), shelf{}
 	for day := range 3 {
 		spend(old.Of("f"), uint64(day+1), day/2, Names{})
 	}
@@ -50,7 +50,7 @@ func TestTheLogCanBeReadAgain(t *testing.T) {
 
 // Covers R2304.
 func TestADayThatChangesDuringItsSaveIsSavedAgain(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	spend(s.Of("f"), 1, 0, Names{})
 	items := s.Items(false)
 	spend(s.Of("f"), 2, 0, Names{})
@@ -68,7 +68,7 @@ func TestADayThatChangesDuringItsSaveIsSavedAgain(t *testing.T) {
 
 // Covers R2306.
 func TestAnOlderExtentDoesNotReplaceTheOwn(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	s.Advance(5)
 	saved.save(s)
 	s.Advance(9)
@@ -107,7 +107,7 @@ func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
 
 // Covers R2317.
 func TestAMoveByVersion110IsTakenOver(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{"twin"}))
 	saved.save(s)
 	saved.addAsVersion110(placeAt(2, 0), -5, Names{"twin"})
@@ -118,7 +118,7 @@ func TestAMoveByVersion110IsTakenOver(t *testing.T) {
 
 // Covers R2305 and R2317.
 func TestAnOutlineThatKnowsLessCallsForARecount(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{}))
 	saved.save(s)
 	delete(saved, todayOutline)
@@ -134,7 +134,7 @@ func TestAnOutlineThatKnowsLessCallsForARecount(t *testing.T) {
 // Covers R2305.
 func TestOneIntactFormOfADayIsEnough(t *testing.T) {
 	for damaged, want := range map[history.ItemKey]string{todayOutline: "01-31@12=1", todayPage: "01-31@-1=1"} {
-		s, saved := NewBooks(9, noon), shelf{}
+		s, saved := NewNodeTotals(9, noon), shelf{}
 		spend(s.Of("f"), 1, 0, Names{})
 		saved.save(s)
 		saved[damaged] = []byte{}
@@ -151,7 +151,7 @@ func TestOneIntactFormOfADayIsEnough(t *testing.T) {
 
 // Covers R2304.
 func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
-	s, saved := NewBooks(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), shelf{}
 	spend(s.Of("f"), 1, 0, Names{})
 	saved.save(s)
 	intact := saved[todayOutline]
@@ -166,7 +166,7 @@ func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
 
 // FuzzItems gives a record a valid checksum, and offers it as every kind of item.
 func FuzzItems(f *testing.F) {
-	s, saved := NewBooks(1, noon), shelf{}
+	s, saved := NewNodeTotals(1, noon), shelf{}
 	change := tokens(1, Names{"shop", "alice", "codex", "small", "USD"})
 	change.Spent.Session = 64
 	change.Spent.Run = 1
@@ -188,7 +188,7 @@ func FuzzItems(f *testing.F) {
 			{Kind: history.ItemTotals, Fleet: "f", Name: today.String()},
 		}
 		for _, key := range keys {
-			s := NewBooks(1, noon)
+			s := NewNodeTotals(1, noon)
 			spend(s.Of("f"), 1, 0, Names{"old"})
 			items := []history.Item{{ItemKey: key, Data: data}}
 			s.Load(items, 9)

@@ -149,7 +149,7 @@ func TestAgeAlone(t *testing.T) {
 	})
 	addAll(t, l, many(0, 100, 0)...)
 	late.Store(int64(time.Hour + time.Millisecond))
-	l.writes.Ring() // the writer sleeps for up to a minute
+	l.writes.Wake() // the writer sleeps for up to a minute
 	poll.Until(t, "retention", func() bool { return l.State() == State{Newest: 100, Evicted: 100} })
 	if n := add(t, l, ev("next")); n != 101 {
 		t.Errorf("number %d", n)
@@ -174,7 +174,7 @@ func TestRetentionTriesAgain(t *testing.T) {
 	defer c.Close()
 	wantErr(t, "lock", c.Exec("BEGIN IMMEDIATE"), nil)
 	late.Store(int64(2 * time.Hour))
-	l.writes.Ring()
+	l.writes.Wake()
 	poll.Until(t, "failure", func() bool { return l.Stats().Busy > 0 })
 	if st := l.State(); st.Events != 10 || l.Stats().Slices != 0 {
 		t.Errorf("%+v", st)

@@ -44,12 +44,12 @@ func (q *Queue[R]) Put(r R, bytes int64) error {
 	q.count++
 	q.size += bytes
 	q.waiting = append(q.waiting, queued[R]{r, bytes})
-	q.Ring()
+	q.Wake()
 	return nil
 }
 
-// Ring wakes the writer.
-func (q *Queue[R]) Ring() {
+// Wake wakes the writer.
+func (q *Queue[R]) Wake() {
 	select {
 	case q.ready <- struct{}{}:
 	default:
@@ -100,5 +100,5 @@ func (q *Queue[R]) Stop() {
 	q.mu.Lock()
 	q.ended = true
 	q.mu.Unlock()
-	q.Ring()
+	q.Wake()
 }

@@ -179,8 +179,8 @@ func (s *Sampler) NoteLag(surface string, l *Load) {
 	}
 }
 
-// NoteCuts notes when the number of consumers disconnected for a reason grows.
-func (s *Sampler) NoteCuts(surface, reason string, total int64) {
+// NoteDisconnects notes when the number of consumers disconnected for a reason grows.
+func (s *Sampler) NoteDisconnects(surface, reason string, total int64) {
 	id := "cuts." + surface + reason
 	n := s.Growth(id, total)
 	if _, ok := s.Rose(id, n, 1); ok {

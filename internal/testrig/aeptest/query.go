@@ -63,16 +63,16 @@ func NewQueryRig(t *testing.T) QueryRig {
 	return r
 }
 
-// Lane returns the lane of the readers of all fleets.
-func (r QueryRig) Lane() *listing.Lane {
-	ln, _ := r.Queries.LaneOf(&auth.Grant{AllFleets: true})
+// Queue returns the lane of the readers of all fleets.
+func (r QueryRig) Queue() *listing.Queue {
+	ln, _ := r.Queries.QueueOf(&auth.Grant{AllFleets: true})
 	return ln
 }
 
 // HoldTurn keeps queries from reading until release is called.
 func (r QueryRig) HoldTurn() (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
-	go r.Queries.InTurn(r.Lane(), func() {
+	go r.Queries.InTurn(r.Queue(), func() {
 		close(held)
 		<-released
 	})
@@ -80,9 +80,9 @@ func (r QueryRig) HoldTurn() (release func()) {
 	return func() { close(released) }
 }
 
-// AwaitQueries runs the loop until all queries of the Lane are answered.
+// AwaitQueries runs the loop until all queries of the Queue are answered.
 func (r QueryRig) AwaitQueries() {
-	for ln := r.Lane(); ln.Count() > 0; {
+	for ln := r.Queue(); ln.Count() > 0; {
 		(<-r.Hops)()
 		r.Run()
 	}

@@ -150,5 +150,5 @@ func IngestInto(t testing.TB, s *aepserver.Surface, name string, e relaytest.Eve
 	if f, err := parts.Hub.Fleet(name); err != nil || !parts.Store.Ingest(f, f.Key.Entry(ev)) {
 		t.Fatalf("fleet %s did not take the event: %v", name, err)
 	}
-	parts.Store.Ring()
+	parts.Store.Wake()
 }

@@ -19,7 +19,7 @@ func withoutTwins(all []*Session) (kept []*Session) {
 	}
 	pairs := map[key]*pair{}
 	for _, s := range all {
-		if id, isTwin := pairing.CutTwin(s.Name); isTwin {
+		if id, isTwin := pairing.CutOTelSuffix(s.Name); isTwin {
 			pairs[key{s.Fleet, id}] = &pair{twin: s, counted: Usage{Currency: s.Usage.Currency}}
 		}
 	}

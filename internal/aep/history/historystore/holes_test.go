@@ -122,7 +122,7 @@ func TestOnlyAFleetsOwnLossIsAGap(t *testing.T) {
 		f(inGreen, "g", "g", "(trimmed)gggg")
 		f(began, "g", "", "(trimmed)gggg")
 		f(history.Oldest, "g", "", "gggg")
-		if fate, err := j.Fate(t.Context(), inGreen); fate != history.Expired {
+		if fate, err := j.CursorStatus(t.Context(), inGreen); fate != history.Expired {
 			t.Errorf("a cursor into a dropped batch is %s (%v)", fate, err)
 		}
 	}
