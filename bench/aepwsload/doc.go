@@ -13,7 +13,7 @@
 //
 // Invariants:
 //
-//   - AEPWSLOAD-1: each subscriber gets what it is owed, in order and once, or
+//   - AEPWSLOAD-1: each subscriber gets what it must get, in order and once, or
 //     the run fails. No figure comes from a run that lost an event.
 //   - AEPWSLOAD-2: the numbers of acknowledged events rise on each connection,
 //     and those of all connections together are dense, or the run fails.

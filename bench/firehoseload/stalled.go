@@ -44,7 +44,7 @@ func (s *suite) stalls(ctx context.Context) error {
 		held = append(held, beside.held)
 		heap, resident = append(heap, beside.heap), append(resident, beside.resident)
 		after, slow = append(after, beside.after), append(slow, beside.slow)
-		s.Logf("stalled, round %d: %.0f frames/s, alone %.0f; live heap + %.1f MiB, resident + %.1f MiB, after the cut + %.1f MiB",
+		s.Logf("stalled, round %d: %.0f frames/s, alone %.0f; live heap + %.1f MiB, resident + %.1f MiB, after the disconnect + %.1f MiB",
 			round+1, beside.rate, alone.rate, beside.heap/mib, beside.resident/mib, beside.after/mib)
 	}
 	name := fmt.Sprintf("%d stalled consumers and %d that read", s.o.Stalled, s.o.Healthy)

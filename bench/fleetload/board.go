@@ -157,7 +157,7 @@ func (b Board) measure(ctx context.Context, o Options, a audience, s scripts, sh
 	if p := pointOf(b.Rate, b.Length, tally); p.wrong() > 0 {
 		return c, fmt.Errorf("%w: %s", ErrRelay, p.faults())
 	} else if !p.complete() {
-		sheet.Add(a.title, "**overloaded, so these figures are too low**", "of %d: %s", tally.Owed, p.faults())
+		sheet.Add(a.title, "**overloaded, so these figures are too low**", "of %d: %s", tally.Expected, p.faults())
 	}
 	if !a.rows {
 		return c, nil
@@ -186,7 +186,7 @@ func (s scripts) play(ctx context.Context, crowd *load.Crowd, pid int) (tally *l
 	})
 	if err == nil {
 		tally.ConnsLost += before.ConnsLost
-		tally.Repeated = max(tally.Repeated-(before.Owed-before.Deliveries), 0) // those are only late
+		tally.Repeated = max(tally.Repeated-(before.Expected-before.Deliveries), 0) // those are only late
 	}
 	return tally, used, err
 }
@@ -201,7 +201,7 @@ func (b Board) members(a audience, tokens []string) (members []load.Member, witn
 		members = append(members, load.Member{Request: request, After: hello, Ready: `"hello"`, From: int32(agent), Publishes: true})
 	}
 	for i := range a.viewers {
-		m, filter := load.Member{To: int32(b.agents()), Lanes: 1<<load.Lanes - 1}, sessions.Filter{}
+		m, filter := load.Member{To: int32(b.agents()), Categories: 1<<load.Categories - 1}, sessions.Filter{}
 		if team := i % b.Teams; a.teams {
 			m.From = int32(team * b.TeamSize)
 			m.To = int32((team + 1) * b.TeamSize)
@@ -217,7 +217,7 @@ func (b Board) members(a audience, tokens []string) (members []load.Member, witn
 			text, _ := json.Marshal(filter)
 			m.After = messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
 			m.Ready = `"` + sessions.SnapshotEnd + `"`
-			m.Lanes, m.Packed = 1<<laneQuestion, true // a row holds its questions whole
+			m.Categories, m.Packed = 1<<categoryQuestion, true // a row holds its questions whole
 		}
 		firstOfTeam := (a.teams && i < b.Teams) || (a.users && i%b.TeamSize == 0)
 		if a.rows && (i == 0 || firstOfTeam) {
@@ -233,7 +233,7 @@ func (b Board) members(a audience, tokens []string) (members []load.Member, witn
 func lastViewers(s load.Script) string {
 	var times []time.Duration
 	for i, cue := range s.Events {
-		if cue.Lane == laneQuestion && s.Last[i] > 0 {
+		if cue.Category == categoryQuestion && s.Last[i] > 0 {
 			times = append(times, s.Last[i])
 		}
 	}

@@ -81,7 +81,7 @@ func (s *demoPlayer) draw() (text []byte, cue load.Cue, err error) {
 		if s.questions > s.next/s.board.QuestionEvery {
 			return nil, cue, nil
 		}
-		cue.Lane = laneQuestion
+		cue.Category = categoryQuestion
 		s.asked[key] = id
 		s.questions++
 	} else if question, ok := s.asked[fmt.Sprintf("%d%s", cue.Source, members["subject"])]; ok && question == nil {

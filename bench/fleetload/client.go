@@ -138,7 +138,7 @@ func (s share) memberWith(r role, token string) load.Member {
 	m := s.Shape.member(r, s.Form.isDeployed())
 	s.Form.server(s.Server).dialect.greet(&m, r, token)
 	if s.Noisy && r.team == noisyTeam {
-		m.Lanes = 0
+		m.Categories = 0
 	}
 	if s.likeRealClients() && m.Kind == load.WebSocket && r.deflate != load.NoDeflate {
 		m.Request = append(bytes.TrimSuffix(m.Request, []byte("\r\n")), deflateOffer+"\r\n"...)
@@ -181,7 +181,7 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 		cue, pattern, random := e.draw(number)
 		agent := int(cue.Source)
 		text = e.appendText(text[:0], number, agent, pattern, random)
-		message = d.wrap(message[:0], text, role{agent: agent, team: agent / s.Shape.teamSize()}, cue.Lane == laneQuestion)
+		message = d.wrap(message[:0], text, role{agent: agent, team: agent / s.Shape.teamSize()}, cue.Category == categoryQuestion)
 		return frame(dst, message)
 	}
 	switch {

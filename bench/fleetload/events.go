@@ -14,9 +14,9 @@ import (
 
 // The kinds of events.
 const (
-	laneRoutine = iota
-	laneQuestion
-	laneError // severity error or above
+	categoryRoutine = iota
+	categoryQuestion
+	categoryError // severity error or above
 )
 
 const (
@@ -34,9 +34,9 @@ const (
 // It belongs to one goroutine.
 type events struct {
 	shape    Shape
-	patterns [load.Lanes][][]byte // the members that follow the head, and the brace
-	seq      []int64              // the next of each session
-	askEvery int                  // as in offer, for the step that is being played
+	patterns [load.Categories][][]byte // the members that follow the head, and the brace
+	seq      []int64                   // the next of each session
+	askEvery int                       // as in offer, for the step that is being played
 }
 
 func newEvents(s Shape) (*events, error) {
@@ -50,20 +50,20 @@ func newEvents(s Shape) (*events, error) {
 		if bytes.Contains(event.Text, []byte(`"type":"agent.`)) {
 			continue // these belong to no session
 		}
-		pattern, lane, err := patternOf(event.Text)
+		pattern, category, err := patternOf(event.Text)
 		if err != nil {
 			return nil, fmt.Errorf("an event of the demo: %w", err)
 		}
-		e.patterns[lane] = append(e.patterns[lane], pattern)
+		e.patterns[category] = append(e.patterns[category], pattern)
 	}
 	if s.Streams {
-		e.patterns[laneRoutine] = textPatterns(s)
+		e.patterns[categoryRoutine] = textPatterns(s)
 	}
 	return e, nil
 }
 
 // patternOf returns an event without the members that say whose it is.
-func patternOf(text []byte) (pattern []byte, lane uint8, err error) {
+func patternOf(text []byte) (pattern []byte, category uint8, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if _, err := d.Token(); err != nil {
 		return nil, 0, err
@@ -83,19 +83,19 @@ func patternOf(text []byte) (pattern []byte, lane uint8, err error) {
 		}
 		switch v := string(value); {
 		case name == "type" && v == `"attention.requested"`:
-			lane = laneQuestion
-		case name == "severity" && lane == laneRoutine && (v == `"error"` || v == `"critical"`):
-			lane = laneError
+			category = categoryQuestion
+		case name == "severity" && category == categoryRoutine && (v == `"error"` || v == `"critical"`):
+			category = categoryError
 		}
 		pattern = fmt.Appendf(pattern, ",%q:%s", name, value)
 	}
-	return append(pattern, '}'), lane, nil
+	return append(pattern, '}'), category, nil
 }
 
 // draw returns the event with a number: the same in every process.
 func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) {
 	cue, choice, random := e.shape.cue(number, e.askEvery)
-	patterns := e.patterns[cue.Lane]
+	patterns := e.patterns[cue.Category]
 	pattern = patterns[choice%uint64(len(patterns))]
 	cue.MinBytes = uint16(minHeadBytes + len(pattern))
 	return cue, pattern, random
@@ -107,9 +107,9 @@ func (s Shape) cue(number, askEvery int) (cue load.Cue, pattern, id uint64) {
 	switch {
 	case s.Streams: // all are routine
 	case number%questionEvery == questionEvery/2:
-		cue.Lane = laneQuestion
+		cue.Category = categoryQuestion
 	case number%errorEvery == errorEvery/2:
-		cue.Lane = laneError
+		cue.Category = categoryError
 	}
 	var r rand.PCG
 	r.Seed(uint64(number), uint64(load.Mark(number)))
@@ -117,7 +117,7 @@ func (s Shape) cue(number, askEvery int) (cue load.Cue, pattern, id uint64) {
 	agent := r.Uint64()
 	cue.Source = int32(agent % uint64(s.Agents))
 	if askEvery > 0 {
-		cue = s.quietCue(number, askEvery, cue.Lane, agent)
+		cue = s.quietCue(number, askEvery, cue.Category, agent)
 	}
 	return cue, pattern, r.Uint64()
 }

@@ -39,17 +39,17 @@ func overloadOf(highest float64, length time.Duration) offer {
 
 // quietCue returns an event's agent and kind in an overload, given its usual kind.
 // The quiet agents ask all questions, one in askEvery events, and send nothing else.
-func (s Shape) quietCue(number, askEvery int, lane uint8, random uint64) load.Cue {
+func (s Shape) quietCue(number, askEvery int, category uint8, random uint64) load.Cue {
 	quiet := (s.Agents + quietEvery - 1) / quietEvery
 	if number%askEvery == askEvery/2 {
-		return load.Cue{Source: int32(number / askEvery % quiet * quietEvery), Lane: laneQuestion}
+		return load.Cue{Source: int32(number / askEvery % quiet * quietEvery), Category: categoryQuestion}
 	}
-	if lane == laneQuestion {
-		lane = laneRoutine
+	if category == categoryQuestion {
+		category = categoryRoutine
 	}
 	busy := int(random % uint64(s.Agents-quiet))
 	agent := busy + busy/(quietEvery-1) + 1 // skips each multiple of quietEvery
-	return load.Cue{Source: int32(agent), Lane: lane}
+	return load.Cue{Source: int32(agent), Category: category}
 }
 
 func (o *Overload) share() float64 { return o.Step.SteadyDeliveries / o.Highest }

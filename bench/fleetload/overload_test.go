@@ -16,7 +16,7 @@ func TestQuietAgentsAskAllQuestionsAndSendNothingElse(t *testing.T) {
 			if cue.Source < 0 || int(cue.Source) >= s.Agents {
 				t.Fatalf("%+v: agent %d", s, cue.Source)
 			}
-			if cue.Lane == laneQuestion {
+			if cue.Category == categoryQuestion {
 				asked[cue.Source]++
 				questions++
 			} else {

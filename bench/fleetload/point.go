@@ -74,10 +74,10 @@ func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
 		writes[part] = float64(segments) / length.Seconds()
 	}
 	return Point{
-		Rate: rate, Routine: latency(t.Latency[laneRoutine]), Questions: latency(t.Latency[laneQuestion]), Errors: latency(t.Latency[laneError]),
+		Rate: rate, Routine: latency(t.Latency[categoryRoutine]), Questions: latency(t.Latency[categoryQuestion]), Errors: latency(t.Latency[categoryError]),
 		Pongs: latency(t.Pongs), Writes: writes, Unread: t.Unread, Unanswered: t.Unanswered,
 		ClientLag: t.Lag.Quantile(0.99), BytesPerSecond: float64(t.Bytes) / length.Seconds(),
-		Deliveries: t.Deliveries, Reads: t.Reads, Missing: t.Owed - t.Deliveries,
+		Deliveries: t.Deliveries, Reads: t.Reads, Missing: t.Expected - t.Deliveries,
 		Repeated: t.Repeated, Disordered: t.Disordered, Foreign: t.Foreign, Corrupt: t.Corrupt, ConnsLost: t.ConnsLost,
 	}
 }
@@ -85,7 +85,7 @@ func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
 // wrong counts the faults that no overload excuses.
 func (p Point) wrong() int64 { return p.Repeated + p.Disordered + p.Foreign + p.Corrupt }
 
-// complete reports whether every connection got what it was owed (FLEETLOAD-2).
+// complete reports whether every connection got what it was expected (FLEETLOAD-2).
 func (p Point) complete() bool { return p.Missing+p.Unanswered+p.ConnsLost+p.wrong() == 0 }
 
 func (p Point) sustained() bool {

@@ -65,12 +65,12 @@ func newReturnLoad(o *Return, server resumer, at *deployment) (*returnLoad, erro
 	}
 	for i := range o.Readers {
 		follows := l.sessionOf(i % shape.Agents)
-		owed := &l.sessions[follows.agent]
+		expected := &l.sessions[follows.agent]
 		if o.Teams && i >= o.Readers*3/5 {
 			follows.part = followsTeam
-			owed = &l.teams[follows.team]
+			expected = &l.teams[follows.team]
 		}
-		r, err := l.newReader(name('u', i), follows, owed)
+		r, err := l.newReader(name('u', i), follows, expected)
 		if err != nil {
 			return nil, err
 		}
@@ -83,9 +83,9 @@ func (l *returnLoad) sessionOf(agent int) role {
 	return role{part: followsSession, agent: agent, team: agent / l.shape.teamSize()}
 }
 
-func (l *returnLoad) newReader(user string, follows role, owed *topicLog) (*reader, error) {
+func (l *returnLoad) newReader(user string, follows role, expected *topicLog) (*reader, error) {
 	token, err := l.server.token(user, follows)
-	return &reader{user: user, token: token, role: follows, owed: owed}, err
+	return &reader{user: user, token: token, role: follows, expected: expected}, err
 }
 
 // dueBy returns how many events are due by a time.
@@ -122,7 +122,7 @@ func (l *returnLoad) publish(ctx context.Context, source *events) {
 // draw makes an event, and lists it for its topics.
 func (l *returnLoad) draw(source *events, number int) publication {
 	cue, pattern, random := source.draw(number)
-	p := publication{agent: l.sessionOf(int(cue.Source)), question: cue.Lane == laneQuestion}
+	p := publication{agent: l.sessionOf(int(cue.Source)), question: cue.Category == categoryQuestion}
 	p.text = source.appendText(nil, number, p.agent.agent, pattern, random)
 	l.sessions[p.agent.agent].add(number)
 	l.teams[p.agent.team].add(number)

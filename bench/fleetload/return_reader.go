@@ -35,7 +35,7 @@ type reader struct {
 	// Immutable after construction.
 	user, token string
 	role        role
-	owed        *topicLog
+	expected    *topicLog
 
 	// Owned by the goroutine that follows.
 	position position
@@ -59,7 +59,7 @@ type readerState struct {
 }
 
 // faults counts deliveries that went wrong. An event that is overtaken counts as missing.
-type faults struct{ missing, repeated, stray int }
+type faults struct{ missing, repeated, foreign int }
 
 type arrival struct {
 	number int
@@ -98,14 +98,14 @@ func (r *reader) receive(text []byte) {
 	}
 	mark, err := strconv.ParseInt(string(digits[:markDigits]), 10, 64)
 	number := load.Unmark(mark)
-	index, owed := r.owed.find(number)
+	index, expected := r.expected.find(number)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &r.state
 	switch {
-	case err != nil || !owed:
-		s.stray++
+	case err != nil || !expected:
+		s.foreign++
 	case index < s.next:
 		s.repeated++
 	default:
@@ -120,7 +120,7 @@ func (r *reader) receive(text []byte) {
 // reached reports whether the reader is connected, and has come past all its events
 // below a number.
 func (r *reader) reached(number int) bool {
-	count, _ := r.owed.find(number)
+	count, _ := r.expected.find(number)
 	s := r.snapshot()
 	return s.open && s.next >= count
 }

@@ -78,7 +78,7 @@ func TestAReturnFailsIfEventsAreMissing(t *testing.T) {
 func TestAReaderCountsWhatGoesWrong(t *testing.T) {
 	f := func(want faults, current bool, numbers ...int) {
 		t.Helper()
-		r := &reader{owed: &topicLog{numbers: []int{2, 4, 6, 8}}}
+		r := &reader{expected: &topicLog{numbers: []int{2, 4, 6, 8}}}
 		r.setOpen(true)
 		for _, n := range numbers {
 			r.receive(fmt.Appendf(nil, `{"id":"bench-%010d-1"}`, load.Mark(n)))
@@ -92,11 +92,11 @@ func TestAReaderCountsWhatGoesWrong(t *testing.T) {
 	f(faults{missing: 1}, true, 2, 6)
 	f(faults{repeated: 1}, true, 2, 4, 4, 6)
 	f(faults{missing: 1, repeated: 1}, true, 4, 2, 6)
-	f(faults{stray: 1}, false, 2, 3)
+	f(faults{foreign: 1}, false, 2, 3)
 }
 
 func TestNobodyIsCurrentWhileTheServerTakesNoEvents(t *testing.T) {
-	r := &reader{owed: new(topicLog)}
+	r := &reader{expected: new(topicLog)}
 	r.setOpen(true)
 	l := &returnLoad{rate: 100, began: time.Now()}
 	for published, want := range map[int64]int{99: 1, 100: 0} {
@@ -131,7 +131,7 @@ func FuzzPeersAnswers(f *testing.F) {
 	closed, _ := net.Pipe()
 	_ = closed.Close()
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_ = new(centrifugoRecovery).handle(&reader{owed: new(topicLog)}, data)
+		_ = new(centrifugoRecovery).handle(&reader{expected: new(topicLog)}, data)
 		conn := natsConn{Conn: closed, lines: bufio.NewReader(bytes.NewReader(data))}
 		if _, payload, _ := conn.next(); !bytes.Contains(data, payload) {
 			t.Errorf("the payload %q is not in the input", payload)

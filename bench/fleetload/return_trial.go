@@ -285,13 +285,13 @@ func (t *trial) countFaults(f returnFigures) error {
 		s := r.snapshot()
 		sum.missing += s.missing
 		sum.repeated += s.repeated
-		sum.stray += s.stray
+		sum.foreign += s.foreign
 	}
 	f[missingEvents] = float64(sum.missing - t.counted.missing)
 	f[repeatedEvents] = float64(sum.repeated - t.counted.repeated)
 	t.counted = sum
-	if sum.missing+sum.stray > 0 {
-		return fmt.Errorf("%d deliveries are missing or out of order, and %d went to a wrong reader", sum.missing, sum.stray)
+	if sum.missing+sum.foreign > 0 {
+		return fmt.Errorf("%d deliveries are missing or out of order, and %d went to a wrong reader", sum.missing, sum.foreign)
 	}
 	return nil
 }

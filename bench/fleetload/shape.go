@@ -93,10 +93,10 @@ func deflateOf(p part, i, turns int) load.Deflate {
 	return load.CountDeflated
 }
 
-// member returns what a connection publishes or is owed. If teams are fleets,
+// member returns what a connection publishes or must get. If teams are fleets,
 // nobody sees beyond their team.
 func (s Shape) member(r role, fleets bool) load.Member {
-	m := load.Member{To: int32(s.Agents), Lanes: 1<<load.Lanes - 1, Group: uint8(r.part)}
+	m := load.Member{To: int32(s.Agents), Categories: 1<<load.Categories - 1, Group: uint8(r.part)}
 	switch {
 	case r.part == publishes:
 		return load.Member{From: int32(r.agent), Publishes: true}
@@ -106,7 +106,7 @@ func (s Shape) member(r role, fleets bool) load.Member {
 		m.From, m.To = int32(r.team*s.teamSize()), int32((r.team+1)*s.teamSize())
 	}
 	if r.part == followsQuestions {
-		m.Lanes = 1 << laneQuestion
+		m.Categories = 1 << categoryQuestion
 	}
 	return m
 }

@@ -22,7 +22,7 @@ func TestTheStandardFleet(t *testing.T) {
 		for i := range s.connections() {
 			if m := s.member(s.role(i), false); m.Publishes {
 				publishers[m.From] = true
-			} else if m.Lanes&(1<<laneRoutine) != 0 {
+			} else if m.Categories&(1<<categoryRoutine) != 0 {
 				deliveries += int(m.To - m.From)
 			}
 		}
@@ -74,7 +74,7 @@ func TestTheMixOfEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var lanes [load.Lanes]int
+	var categories [load.Categories]int
 	types, sessions := map[string]bool{}, map[string]bool{}
 	for n := range 4000 {
 		cue, pattern, random := e.draw(n)
@@ -84,14 +84,14 @@ func TestTheMixOfEvents(t *testing.T) {
 			t.Fatalf("%v: %s", err, text)
 		}
 		severe := got.Severity == "error" || got.Severity == "critical"
-		if (got.Type == "attention.requested") != (cue.Lane == laneQuestion) || severe != (cue.Lane == laneError) {
-			t.Fatalf("lane %d: %s", cue.Lane, text)
+		if (got.Type == "attention.requested") != (cue.Category == categoryQuestion) || severe != (cue.Category == categoryError) {
+			t.Fatalf("category %d: %s", cue.Category, text)
 		}
-		lanes[cue.Lane]++
+		categories[cue.Category]++
 		types[got.Type], sessions[got.Session] = true, true
 	}
-	if lanes[laneQuestion] != 20 || lanes[laneError] != 80 || len(types) < 20 || len(sessions) < 1600 {
-		t.Errorf("lanes %v, %d types, %d sessions", lanes, len(types), len(sessions))
+	if categories[categoryQuestion] != 20 || categories[categoryError] != 80 || len(types) < 20 || len(sessions) < 1600 {
+		t.Errorf("categories %v, %d types, %d sessions", categories, len(types), len(sessions))
 	}
 }
 

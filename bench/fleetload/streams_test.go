@@ -46,7 +46,7 @@ func TestStreamsAreRoutineEventsOf300Bytes(t *testing.T) {
 		text := e.appendText(nil, n, int(cue.Source), pattern, random)
 		var got struct{ Data struct{ Text string } }
 		err := json.Unmarshal(text, &got)
-		if err != nil || len(text) != 300 || len(text) < int(cue.MinBytes) || cue.Lane != laneRoutine {
+		if err != nil || len(text) != 300 || len(text) < int(cue.MinBytes) || cue.Category != categoryRoutine {
 			t.Fatalf("%v, %+v, %d bytes: %s", err, cue, len(text), text)
 		}
 		texts[got.Data.Text] = true

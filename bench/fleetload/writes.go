@@ -47,7 +47,7 @@ func (s *stage) neededWrites(first int, of offer) (w Writes) {
 	for i := range eventsIn(length, rate) {
 		cue, _, _ := shape.cue(first+i, of.askEvery)
 		for p := followsSession; p <= followsEverything; p++ {
-			if p == followsQuestions && cue.Lane != laneQuestion {
+			if p == followsQuestions && cue.Category != categoryQuestion {
 				continue
 			}
 			a := shape.groupOf(p, int(cue.Source), fleets)
@@ -55,7 +55,7 @@ func (s *stage) neededWrites(first int, of offer) (w Writes) {
 				w[p] += sizes[a] / length.Seconds()
 				open[a] = i + held
 			}
-			if cue.Lane != laneRoutine || !s.server.delayed {
+			if cue.Category != categoryRoutine || !s.server.delayed {
 				open[a] = 0
 			}
 		}

@@ -79,9 +79,9 @@ func (c *crowds) publish(ctx context.Context, cues []load.Cue, linger time.Durat
 	if err != nil {
 		return 0, err
 	}
-	if t.Deliveries != t.Owed || t.Repeated+t.Disordered+t.Foreign+t.Corrupt+t.ConnsLost > 0 {
+	if t.Deliveries != t.Expected || t.Repeated+t.Disordered+t.Foreign+t.Corrupt+t.ConnsLost > 0 {
 		return 0, fmt.Errorf("%d of %d deliveries; %d repeated, %d out of order, %d foreign, %d corrupt; %d connections lost",
-			t.Deliveries, t.Owed, t.Repeated, t.Disordered, t.Foreign, t.Corrupt, t.ConnsLost)
+			t.Deliveries, t.Expected, t.Repeated, t.Disordered, t.Foreign, t.Corrupt, t.ConnsLost)
 	}
 	return t.Deliveries, nil
 }

@@ -10,8 +10,8 @@ import (
 
 // The kinds of events.
 const (
-	laneRoutine = iota
-	laneQuestion
+	categoryRoutine = iota
+	categoryQuestion
 )
 
 const (
@@ -61,11 +61,11 @@ func (c *cast) consumer(i int) load.Member {
 	fleet, place := i%fleets, i/fleets%100
 	first := int32(fleet * agentsPerFleet)
 	m := load.Member{
-		Request: c.upgrades[fleet],
-		Ready:   `"subscribed"`,
-		From:    first,
-		To:      first + agentsPerFleet,
-		Lanes:   1<<laneRoutine | 1<<laneQuestion,
+		Request:    c.upgrades[fleet],
+		Ready:      `"subscribed"`,
+		From:       first,
+		To:         first + agentsPerFleet,
+		Categories: 1<<categoryRoutine | 1<<categoryQuestion,
 	}
 	var filter string
 	switch {
@@ -74,11 +74,11 @@ func (c *cast) consumer(i int) load.Member {
 		m.To = m.From + 1
 		filter = fmt.Sprintf(`"session":"s%04d"`, m.From)
 	case place < 75:
-		m.Lanes = 1 << (load.Lanes - 1) // no event has this lane, so any delivery is a fault
+		m.Categories = 1 << (load.Categories - 1) // no event has this category, so any delivery is a fault
 		m.To = first + 1
 		filter = fmt.Sprintf(`"session":"silent%d"`, i)
 	case place < 99:
-		m.Lanes = 1 << laneQuestion
+		m.Categories = 1 << categoryQuestion
 		filter = `"type":"attention.requested"`
 	}
 	m.After = scenario.AppendMessage(nil, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
@@ -99,7 +99,7 @@ func flow() []load.Cue {
 func questions() []load.Cue {
 	cues := make([]load.Cue, fleets)
 	for i := range cues {
-		cues[i] = load.Cue{Source: int32(i * agentsPerFleet), Lane: laneQuestion}
+		cues[i] = load.Cue{Source: int32(i * agentsPerFleet), Category: categoryQuestion}
 	}
 	return cues
 }
@@ -108,7 +108,7 @@ func questions() []load.Cue {
 func (c *cast) appendEvent(dst []byte, number int, cue load.Cue) []byte {
 	filler := strings.Repeat("x", 300)
 	rest := `"type":"tool.requested","data":{"tool":"shell","input":"` + filler + `"}`
-	if cue.Lane == laneQuestion {
+	if cue.Category == categoryQuestion {
 		rest = `"type":"attention.requested","severity":"notice","data":{"kind":"input","prompt":"` + filler + `"}`
 	}
 	text := fmt.Sprintf(`{"aep":"0.1","id":"bench-%010d","time":"2026-01-01T00:00:00Z","source":"aep://guest/agent","agent":"a","session":"s%04d","seq":%d,%s}`,

@@ -73,7 +73,7 @@ type step struct {
 
 	SetUp                      float64 // for each new consumer
 	Flow, Question             float64 // for each delivery
-	Deliveries                 int64   // all that were owed
+	Deliveries                 int64   // all that were expected
 	MetricsPage, ConsumersPage float64 // for each consumer, of /metrics and /consumers
 	Shutdown                   float64 // for each consumer; only at the largest size
 }

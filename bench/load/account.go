@@ -70,7 +70,7 @@ func (c *Client) take(cn *consumer, key int32, b []byte, at int64) bool {
 func (r *run) deliver(cn *consumer, cl *class, key int32, numbers []int64, at int64) {
 	for _, n := range numbers {
 		i := n - int64(r.span.low)
-		if uint64(i) >= uint64(r.published) || int64(cl.owed.at(int(cn.next))) != n {
+		if uint64(i) >= uint64(r.published) || int64(cl.expected.at(int(cn.next))) != n {
 			r.mismatch(cn, cl, key, int(n), at)
 			continue
 		}
@@ -112,7 +112,7 @@ func (r *run) miss(i int) {
 // mismatch accounts for an event that is not the next one of its consumer's
 // list.
 func (r *run) mismatch(cn *consumer, cl *class, key int32, n int, at int64) {
-	o := &cl.owed
+	o := &cl.expected
 	k, listed := o.index(n)
 	switch {
 	case n < r.span.low, !o.selected && n < o.first:
@@ -146,11 +146,11 @@ func (r *run) mismatch(cn *consumer, cl *class, key int32, n int, at int64) {
 // lose closes a disconnected consumer and stops waiting for its deliveries.
 // finish counts them as lost.
 func (c *Client) lose(cn *consumer, key int32) {
-	r, o := c.run, &c.classes[cn.class].owed
+	r, o := c.run, &c.classes[cn.class].expected
 	_ = unix.EpollCtl(c.epoll, unix.EPOLL_CTL_DEL, int(cn.fd), nil)
 	c.reset(cn)
 	r.out.ConnsLost++
-	// cn.next stays, so that finish sees what is owed.
+	// cn.next stays, so that finish sees what is missing.
 	for k := int(cn.next); k < o.count(); k++ {
 		r.miss(o.at(k) - r.span.low)
 	}

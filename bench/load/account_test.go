@@ -20,7 +20,7 @@ func accountant(events int, classes ...Class) (*Client, *run) {
 			c.consumers = append(c.consumers, consumer{link: link{fd: -1}, class: int32(i)})
 		}
 	}
-	missing, err := owe(&Load{}, s, c.classes, readers)
+	missing, err := expect(&Load{}, s, c.classes, readers)
 	if err != nil {
 		panic(err)
 	}
@@ -54,8 +54,8 @@ func TestAccounting(t *testing.T) {
 		if out.Deliveries != int64(deliveries) || inFlight != flight {
 			t.Errorf("%s: %d deliveries, %d in flight; want %d, %d", name, out.Deliveries, inFlight, deliveries, flight)
 		}
-		if owed := int64(c.classes[0].owed.count()); out.Deliveries+out.Lost != owed {
-			t.Errorf("%s: LOAD-3: %d delivered, %d lost of %d", name, out.Deliveries, out.Lost, owed)
+		if expected := int64(c.classes[0].expected.count()); out.Deliveries+out.Lost != expected {
+			t.Errorf("%s: LOAD-3: %d delivered, %d lost of %d", name, out.Deliveries, out.Lost, expected)
 		}
 	}
 	f("all", Class{}, []int64{0, 1, 2, 3, 4, 5, 6, 7}, faults{}, 8, 0)
@@ -98,7 +98,7 @@ func TestAccountingAgainstModel(t *testing.T) {
 				got[n] = true
 			}
 		}
-		want.Lost = int64(c.classes[0].owed.count() - len(got))
+		want.Lost = int64(c.classes[0].expected.count() - len(got))
 		for part := range slices.Chunk(received, 1+rnd.IntN(9)) {
 			r.deliver(&c.consumers[0], &c.classes[0], 0, part, 1)
 		}
@@ -140,7 +140,7 @@ func TestDeliveryAllocatesNothing(t *testing.T) {
 }
 
 // Lists: by arithmetic, by Select and by Owners are the same.
-func TestOwed(t *testing.T) {
+func TestExpected(t *testing.T) {
 	selects := []func(int) bool{nil, func(n int) bool { return n%2 == 0 }, func(int) bool { return false }, nil, func(n int) bool { return n > 6 }}
 	var bySelect, byOwner []class
 	for i, s := range selects {
@@ -158,16 +158,16 @@ func TestOwed(t *testing.T) {
 		return to
 	}
 	readers, s := []int{1, 2, 3, 4, 5}, span{low: 1, first: 4, end: 12}
-	a, err := owe(&Load{}, s, bySelect, readers)
+	a, err := expect(&Load{}, s, bySelect, readers)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := owe(&Load{Owners: owners}, s, byOwner, readers)
+	b, err := expect(&Load{Owners: owners}, s, byOwner, readers)
 	if err != nil || !slices.Equal(a, b) {
 		t.Fatalf("missing: %v and %v, %v", a, b, err)
 	}
 	for i := range selects {
-		x, y := &bySelect[i].owed, &byOwner[i].owed
+		x, y := &bySelect[i].expected, &byOwner[i].expected
 		if x.count() != y.count() {
 			t.Fatalf("class %d: %d and %d", i, x.count(), y.count())
 		}
@@ -180,7 +180,7 @@ func TestOwed(t *testing.T) {
 		}
 	}
 	for _, bad := range [][]int{{5}, {-1}, {0, 0}} {
-		if _, err := owe(&Load{Owners: func(int) []int { return bad }}, s, make([]class, 5), readers); err == nil {
+		if _, err := expect(&Load{Owners: func(int) []int { return bad }}, s, make([]class, 5), readers); err == nil {
 			t.Errorf("owners %v are taken", bad)
 		}
 	}

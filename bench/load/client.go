@@ -57,7 +57,7 @@ type Class struct {
 	// The kernel doubles it (socket(7)).
 	RecvBytes int
 
-	// Stalled consumers subscribe, are never read again and are owed nothing.
+	// Stalled consumers subscribe, are never read again and must get nothing.
 	Stalled bool
 
 	// Select reports which events the consumers get; nil means all. It is called
@@ -105,15 +105,15 @@ const (
 // class is a Class with its learned frame layout and expected events.
 type class struct {
 	Class
-	shape shape
-	owed  owed
+	shape    shape
+	expected expected
 }
 
 // consumer is one connection. About 120 bytes.
 type consumer struct {
 	link
 	class  int32
-	next   int32 // index in the class's owed list (LOAD-1)
+	next   int32 // index in the class's expected list (LOAD-1)
 	state  state
 	parser parser
 	hello  *hello // until it is open and its first bytes are accounted for

@@ -53,7 +53,7 @@ func (c *Client) Connect(ctx context.Context, classes []Class) (ConnectStats, er
 }
 
 // Reconnect resets each consumer's connection and connects it again, at an even
-// pace over the given time. No events may be owed to the consumers meanwhile.
+// pace over the given time. No events may be due to the consumers meanwhile.
 // The errors are those of Connect.
 func (c *Client) Reconnect(ctx context.Context, over time.Duration) (ConnectStats, error) {
 	lock()

@@ -25,10 +25,10 @@ type Member struct {
 	// Group says where Tally.Segments counts the member. It is less than Groups.
 	Group uint8
 
-	// A consumer is owed the events of the sources [From, To) whose lane has its
-	// bit set in Lanes. Without lanes, what arrives is read and not checked.
-	From, To int32
-	Lanes    uint8
+	// A consumer must get the events of the sources [From, To) whose category has its
+	// bit set in Categories. Without categories, what arrives is read and not checked.
+	From, To   int32
+	Categories uint8
 
 	// Publishes means that the member publishes the events of the source From.
 	Publishes bool
@@ -42,7 +42,7 @@ type seat struct {
 	from, count int32 // sources
 	last        int32 // index in Crowd.last of the source from
 	due         int32 // deliveries of the script that have not arrived
-	lanes       uint8
+	categories  uint8
 	group       uint8
 	kind        Kind
 	publishes   bool
@@ -84,15 +84,15 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 	w := &Crowd{outboxes: make([]*outbox, sources), seats: make([]seat, len(members))}
 	classes, slots := make([]Class, len(members)), int32(0)
 	for i, m := range members {
-		if m.From < 0 || int(m.From) >= sources || int(m.To) > sources || (m.Lanes != 0 && m.To <= m.From) {
+		if m.From < 0 || int(m.From) >= sources || int(m.To) > sources || (m.Categories != 0 && m.To <= m.From) {
 			return nil, fmt.Errorf("%w: member %d has the sources %d to %d of %d", ErrLoad, i, m.From, m.To, sources)
 		}
 		if m.Group >= Groups {
 			return nil, fmt.Errorf("%w: member %d is in group %d", ErrLoad, i, m.Group)
 		}
 		classes[i] = Class{Name: "crowd", Count: 1, Kind: m.Kind, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed, Deflate: m.Deflate}
-		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, group: m.Group, kind: m.Kind, publishes: m.Publishes, copy: m.Copy}
-		if m.Lanes != 0 {
+		w.seats[i] = seat{from: m.From, last: slots, categories: m.Categories, group: m.Group, kind: m.Kind, publishes: m.Publishes, copy: m.Copy}
+		if m.Categories != 0 {
 			w.seats[i].count = m.To - m.From
 			slots += m.To - m.From
 		}
@@ -156,7 +156,7 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 	}
 	f.reset()
 	err := cn.parser.parse(s.kind, b, &w.shape, f)
-	if s.lanes != 0 {
+	if s.categories != 0 {
 		t.Reads++
 		t.Bytes += int64(len(b))
 		t.Corrupt += f.corrupt
@@ -193,7 +193,7 @@ func (w *Crowd) receive(s *seat, f *found, at int64) {
 
 // deliver accounts for the events that a consumer got, at a time since the
 // start. Each source's numbers must rise, so a consumer that has as many
-// deliveries as it is owed has each event once and in order.
+// deliveries as it must get has each event once and in order.
 func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 	t := w.tally
 	events := w.script.Events
@@ -212,7 +212,7 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 		}
 		e := events[i]
 		switch k := e.Source - s.from; {
-		case uint32(k) >= uint32(len(last)) || s.lanes>>e.Lane&1 == 0:
+		case uint32(k) >= uint32(len(last)) || s.categories>>e.Category&1 == 0:
 			t.Foreign++
 		case int(last[k]) == n+1:
 			t.Repeated++
@@ -223,7 +223,7 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 			t.Deliveries++
 			s.due--
 			latency := at - int64(float64(i)*w.interval)
-			t.Latency[e.Lane].record(latency)
+			t.Latency[e.Category].record(latency)
 			if w.script.Last != nil {
 				w.script.Last[i] = time.Duration(latency)
 			}
@@ -232,7 +232,7 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 }
 
 // count accounts for events that a consumer got and did not read. Those beyond
-// what it is owed are repeats, so they cannot hide another consumer's loss.
+// what it must get are repeats, so they cannot hide another consumer's loss.
 func (w *Crowd) count(s *seat, unread int64) {
 	s.due -= int32(unread)
 	excess := int64(max(0, -s.due))
@@ -311,11 +311,11 @@ func (w *Crowd) flush(o *outbox) {
 	}
 }
 
-// lose closes a connection that the server has ended. A consumer that is owed
+// lose closes a connection that the server has ended. A consumer that still expects
 // nothing does not count.
 func (w *Crowd) lose(key int32) {
 	w.client.reset(&w.client.consumers[key])
-	if s := &w.seats[key]; s.publishes || s.lanes != 0 {
+	if s := &w.seats[key]; s.publishes || s.categories != 0 {
 		w.tally.ConnsLost++
 	}
 }

@@ -15,22 +15,22 @@ import (
 // marked returns the frame of an event of a Script.
 func marked(n int) []byte { return event(int(Mark(n))) }
 
-// crowdScript has the events 10 to 13 of source 0, 1, 0 and 2. The third is in lane 1.
+// crowdScript has the events 10 to 13 of source 0, 1, 0 and 2. The third is in category 1.
 func crowdScript() Script {
 	return Script{
-		First: 10, Events: []Cue{{Source: 0}, {Source: 1}, {Source: 0, Lane: 1}, {Source: 2}}, Rate: 1000, Start: time.Now(),
+		First: 10, Events: []Cue{{Source: 0}, {Source: 1}, {Source: 0, Category: 1}, {Source: 2}}, Rate: 1000, Start: time.Now(),
 		Encode: func(dst []byte, n int) []byte { return encodeEvent(dst, int(Mark(n))) },
 	}
 }
 
 func TestCrowdChecksEachSourcesOrder(t *testing.T) {
-	f := func(name string, lanes uint8, want Tally, numbers ...int) {
+	f := func(name string, categories uint8, want Tally, numbers ...int) {
 		t.Helper()
 		s := crowdScript()
 		got := Tally{Latency: NewTally().Latency}
 		w := Crowd{script: &s, tally: &got, last: make([]int32, 2)}
 		for _, n := range numbers {
-			w.deliver(&seat{count: 2, lanes: lanes}, []int64{int64(Mark(n))}, 0)
+			w.deliver(&seat{count: 2, categories: categories}, []int64{int64(Mark(n))}, 0)
 		}
 		if got.Latency = want.Latency; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
@@ -41,7 +41,7 @@ func TestCrowdChecksEachSourcesOrder(t *testing.T) {
 	f("twice", 3, Tally{Deliveries: 1, Repeated: 1}, 10, 10)
 	f("of an earlier script", 3, Tally{Repeated: 1}, 9)
 	f("of another source, or never published", 3, Tally{Foreign: 2}, 13, 14)
-	f("of another lane", 2, Tally{Deliveries: 1, Foreign: 1}, 10, 12)
+	f("of another category", 2, Tally{Deliveries: 1, Foreign: 1}, 10, 12)
 }
 
 func TestCrowdChecksAnEventStreamHoweverItIsRead(t *testing.T) {
@@ -54,7 +54,7 @@ func TestCrowdChecksAnEventStreamHoweverItIsRead(t *testing.T) {
 		s := crowdScript()
 		w := Crowd{
 			script: &s, tally: NewTally(), client: new(Client), shape: shape{anyLength: true},
-			seats: []seat{{count: 3, lanes: 3, due: 4, kind: SSE}}, last: make([]int32, 3),
+			seats: []seat{{count: 3, categories: 3, due: 4, kind: SSE}}, last: make([]int32, 3),
 		}
 		var cn consumer
 		for read := range slices.Chunk(wire, size) {
@@ -72,7 +72,7 @@ func TestSteadyLeavesOutTheStartAndTheBacklog(t *testing.T) {
 		s.Settle = time.Millisecond
 		w := Crowd{script: &s, tally: NewTally(), last: make([]int32, 3), interval: 1e9 / s.Rate}
 		read := found{numbers: []int64{int64(Mark(10)), int64(Mark(10)), int64(Mark(11))}, unread: 1}
-		w.receive(&seat{count: 3, lanes: 3, due: 4}, &read, int64(at))
+		w.receive(&seat{count: 3, categories: 3, due: 4}, &read, int64(at))
 		sum := NewTally()
 		sum.Merge(w.tally)
 		if sum.Steady != want || sum.Deliveries != 3 {
@@ -104,7 +104,7 @@ func TestCrowdPlaysAScript(t *testing.T) {
 			}
 		}
 		h.start.Do(func() { h.wg.Go(h.accept) })
-		members := []Member{{Request: upgrade("/ws"), To: 3, Lanes: 3}}
+		members := []Member{{Request: upgrade("/ws"), To: 3, Categories: 3}}
 		for source := range int32(3) {
 			members = append(members, Member{Request: upgrade("/pub"), From: source, Publishes: true})
 		}
@@ -119,7 +119,7 @@ func TestCrowdPlaysAScript(t *testing.T) {
 			s.Drain = time.Hour + testTimeout
 		}
 		got, err := w.Play(t.Context(), s)
-		if err != nil || got.Owed != 4 || got.Deliveries > 4-dropped {
+		if err != nil || got.Expected != 4 || got.Deliveries > 4-dropped {
 			t.Fatalf("%d dropped: %+v, %v", dropped, got, err)
 		}
 		if dropped == 0 && (got.Deliveries != 4 || got.Latency[1].Count() != 1 || got.Latency[0].Min() < time.Minute) {

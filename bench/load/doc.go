@@ -43,12 +43,12 @@
 //
 // Invariants:
 //
-//   - LOAD-1: per consumer, 0 <= next <= owed: the next event it must receive
+//   - LOAD-1: per consumer, 0 <= next <= expected: the next event it must receive
 //     is the next-th of its class's list.
 //   - LOAD-2: an event's missing count is the number of open, reading consumers
 //     that still expect it. A published event is in flight while that count is
 //     positive.
-//   - LOAD-3: deliveries + lost = owed, for the published events of a run.
+//   - LOAD-3: deliveries + lost = expected, for the published events of a run.
 //   - LOAD-4: a socket that was not drained is queued to be read again, because
 //     epoll is edge-triggered.
 //   - LOAD-5: at most maxUnsent bytes and one batch are encoded and not yet

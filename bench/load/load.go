@@ -71,7 +71,7 @@ type Outcome struct {
 	Events     int64 // published events
 	Deliveries int64 // distinct pairs of event and consumer
 
-	Lost       int64 // owed deliveries that never came
+	Lost       int64 // expected deliveries that never came
 	Repeated   int64 // events that a consumer got again
 	Disordered int64 // events that came after a later one; they are deliveries
 	Foreign    int64 // events that were not selected or not published

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Lanes is how many kinds of events have their own latency.
-	Lanes = 3
+	// Categories is how many kinds of events have their own latency.
+	Categories = 3
 
 	// Groups is how many kinds of members have their own count of segments.
 	Groups = 5
@@ -29,7 +29,7 @@ const (
 type Cue struct {
 	Source   int32
 	MinBytes uint16 // its text is at least this long
-	Lane     uint8
+	Category uint8
 }
 
 // Script is what a Crowd plays: events at an even rate. The numbers of a later
@@ -67,10 +67,10 @@ type Script struct {
 
 // Tally is the result of a Script.
 type Tally struct {
-	Owed, Deliveries int64 // the difference is lost, or later than Drain
-	Reads, Bytes     int64 // of consumers
-	Unread           int64 // deliveries that were only counted; they have no latency
-	Unanswered       int64 // pings
+	Expected, Deliveries int64 // the difference is lost, or later than Drain
+	Reads, Bytes         int64 // of consumers
+	Unread               int64 // deliveries that were only counted; they have no latency
+	Unanswered           int64 // pings
 
 	// Steady are the deliveries that arrived from Script.Settle until the script's
 	// events were all due. A backlog that arrives later is not among them.
@@ -84,8 +84,8 @@ type Tally struct {
 	// is no delivery.
 	Repeated, Disordered, Foreign, Corrupt, ConnsLost int64
 
-	Latency [Lanes]*Histogram // each delivery, from the intended publish
-	Pongs   *Histogram        // likewise
+	Latency [Categories]*Histogram // each delivery, from the intended publish
+	Pongs   *Histogram             // likewise
 
 	// Lag has, for each ready socket, the length of the client's turn. It is about
 	// the most that the client adds to a latency.
@@ -103,7 +103,7 @@ func NewTally() *Tally {
 
 // Merge adds the tally of another process.
 func (t *Tally) Merge(o *Tally) {
-	t.Owed += o.Owed
+	t.Expected += o.Expected
 	t.Deliveries += o.Deliveries
 	t.Steady += o.Steady
 	t.Reads += o.Reads
@@ -133,18 +133,18 @@ func Mark(number int) uint32 { return uint32(number) * 0x9e3779b1 }
 func Unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
 
 // Play publishes this process's share of a script, and returns once its consumers
-// have all that they are owed and its pings are answered, a connection is lost, or
+// have all their events and its pings are answered, a connection is lost, or
 // Script.Drain is over. The error is ErrLoad, or that of the context or of
 // epoll.
 func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
-	owed, err := w.owed(&s)
+	expected, err := w.expected(&s)
 	if err != nil {
 		return nil, err
 	}
 	lock()
 	defer unlock()
 	t := NewTally()
-	t.Owed = owed
+	t.Expected = expected
 	w.script = &s
 	w.tally = t
 	w.next = 0
@@ -152,7 +152,7 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	w.takeHellos()
 	end := w.base + int64(float64(len(s.Events))*w.interval)
 	draining := func() bool {
-		return (t.Deliveries < t.Owed || t.Unanswered > 0) && t.ConnsLost == 0 && now() < end+int64(s.Drain)
+		return (t.Deliveries < t.Expected || t.Unanswered > 0) && t.ConnsLost == 0 && now() < end+int64(s.Drain)
 	}
 	lingering := func() bool { return s.Linger > 0 && now() < end+int64(s.Linger) }
 	for w.next < len(s.Events) || len(w.gathered) > 0 || draining() || lingering() {
@@ -185,34 +185,34 @@ func (w *Crowd) countSegments() {
 	w.segments = total
 }
 
-// owed checks a script and counts the deliveries to each consumer, and in all.
-func (w *Crowd) owed(s *Script) (owed int64, err error) {
+// expected checks a script and counts the deliveries to each consumer, and in all.
+func (w *Crowd) expected(s *Script) (expected int64, err error) {
 	if !(s.Rate > 0) || s.First < 0 || s.First+len(s.Events) >= math.MaxInt32 {
 		return 0, fmt.Errorf("%w: %d events from %d at %v a second", ErrLoad, len(s.Events), s.First, s.Rate)
 	}
-	below := make([][Lanes]int64, len(w.outboxes)+1) // events of lower sources
+	below := make([][Categories]int64, len(w.outboxes)+1) // events of lower sources
 	for _, e := range s.Events {
-		if uint(e.Source) >= uint(len(w.outboxes)) || e.Lane >= Lanes {
-			return 0, fmt.Errorf("%w: source %d, lane %d", ErrLoad, e.Source, e.Lane)
+		if uint(e.Source) >= uint(len(w.outboxes)) || e.Category >= Categories {
+			return 0, fmt.Errorf("%w: source %d, category %d", ErrLoad, e.Source, e.Category)
 		}
-		below[e.Source+1][e.Lane]++
+		below[e.Source+1][e.Category]++
 	}
-	for lane := range Lanes {
+	for category := range Categories {
 		for i := range w.outboxes {
-			below[i+1][lane] += below[i][lane]
+			below[i+1][category] += below[i][category]
 		}
 	}
 	for i := range w.seats {
 		m := &w.seats[i]
 		m.due = 0
-		for lane := range Lanes {
-			if m.lanes>>lane&1 != 0 {
-				m.due += int32(below[m.from+m.count][lane] - below[m.from][lane])
+		for category := range Categories {
+			if m.categories>>category&1 != 0 {
+				m.due += int32(below[m.from+m.count][category] - below[m.from][category])
 			}
 		}
-		owed += int64(m.due)
+		expected += int64(m.due)
 	}
-	return owed, nil
+	return expected, nil
 }
 
 // takeHellos parses what followed each handshake, and drains those sockets,

@@ -97,7 +97,7 @@ func (c *Client) prepare(ctx context.Context, l Load) error {
 			readers[cn.class]++
 		}
 	}
-	missing, err := owe(&l, s, c.classes, readers)
+	missing, err := expect(&l, s, c.classes, readers)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (c *Client) prepare(ctx context.Context, l Load) error {
 		cn := &c.consumers[i]
 		cn.next = 0
 		if cn.state == stateLost {
-			cn.next = int32(c.classes[cn.class].owed.count())
+			cn.next = int32(c.classes[cn.class].expected.count())
 		}
 	}
 	total := s.end - s.low
@@ -246,7 +246,7 @@ func (c *Client) finish() Outcome {
 	r := c.run
 	for i := range c.consumers {
 		cn := &c.consumers[i]
-		due := c.classes[cn.class].owed.below(r.span.low + r.published)
+		due := c.classes[cn.class].expected.below(r.span.low + r.published)
 		r.out.Lost += int64(max(0, due-int(cn.next)))
 	}
 	r.out.Deliveries = r.out.Latency.Count()

@@ -308,7 +308,7 @@ func TestBetweenRuns(t *testing.T) {
 	}
 }
 
-// Stalled consumers subscribe, are not read, and are owed nothing.
+// Stalled consumers subscribe, are not read, and must get nothing.
 func TestStalled(t *testing.T) {
 	h := newHub(t)
 	stalled := ws(2)

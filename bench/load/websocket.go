@@ -21,7 +21,7 @@ const (
 	length64 = 127
 
 	maxControl = 125
-	// maxReplies bounds the pongs owed after one read. More pings than that in
+	// maxReplies bounds the pongs due after one read. More pings than that in
 	// 256 KiB are not answered; RFC 6455, 5.5.3, allows it.
 	maxReplies = 4096
 )

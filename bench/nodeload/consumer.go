@@ -75,7 +75,7 @@ type consumer struct {
 	subscribe []byte // a frame
 	guest     bool
 	upgraded  bool
-	owes      message
+	unsent    message
 	next      *consumer // in the reactor's queue
 }
 
@@ -117,17 +117,17 @@ func teamName(i int) string    { return fmt.Sprintf("team-%02d", i%teams) }
 
 // owe has the reactor's next polls send m.
 func (c *consumer) owe(m message) {
-	if c.owes == 0 {
+	if c.unsent == 0 {
 		c.audience.node.enqueue(c)
 	}
-	c.owes |= m
+	c.unsent |= m
 }
 
-// send passes what the consumer owes to the relay.
+// send passes the consumer's unsent bytes to the relay.
 func (c *consumer) send() {
-	owes := c.owes
-	c.owes = 0
-	if owes&upgrade != 0 {
+	unsent := c.unsent
+	c.unsent = 0
+	if unsent&upgrade != 0 {
 		c.events.Handler = c.audience.node.worker.Accept(c)
 		if c.guest {
 			c.input(handshakes[1])
@@ -135,14 +135,14 @@ func (c *consumer) send() {
 			c.input(handshakes[0])
 		}
 	}
-	if owes&greeting != 0 {
+	if unsent&greeting != 0 {
 		c.input(helloFrame)
 		c.input(c.subscribe)
 	}
-	if owes&pong != 0 {
+	if unsent&pong != 0 {
 		c.input(pongFrame)
 	}
-	if owes&closing != 0 {
+	if unsent&closing != 0 {
 		c.input(closeFrame)
 	}
 }

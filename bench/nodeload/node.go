@@ -68,7 +68,7 @@ func newNode(ctx context.Context) (*node, error) {
 	n.source = n.aep.Report()
 	n.monitor = monitor.New(monitor.Config{
 		Host: host, Relay: listening{}, Server: server, Input: budget, Sources: []report.Source{n.source}, Files: &watch.Watcher{},
-		Responses: func() map[admin.Response]int64 { return nil }, Doors: func() admin.Doors { return admin.Doors{} },
+		Responses: func() map[admin.Response]int64 { return nil }, Listeners: func() admin.Listeners { return admin.Listeners{} },
 		Drain: func() admin.Drain { return admin.Drain{} }, MemoryUse: func() admin.Memory { return admin.Memory{} },
 	})
 	return n, nil

@@ -184,7 +184,7 @@ func (t *trial) stall() error {
 	}
 	want, err := t.publish(question)
 	t.pass(surface.StallAfter + 2*time.Second)
-	t.each(t.consumers, pollEvents*10/4, func(c *consumer) { c.Room(simloop.Unlimited) }) // 40 % are owed something
+	t.each(t.consumers, pollEvents*10/4, func(c *consumer) { c.Room(simloop.Unlimited) }) // 40 % have unsent bytes
 	return cmp.Or(err, expect("deliveries", t.events, want))
 }
 

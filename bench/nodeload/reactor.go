@@ -115,7 +115,7 @@ func (r *reactor) beside(f func() error) error {
 		select {
 		case err := <-done:
 			return err
-		case <-time.After(100 * time.Microsecond): // a simulated loop has no doorbell to wait for
+		case <-time.After(100 * time.Microsecond): // a simulated loop has no wake-up socket to wait for
 		}
 	}
 }

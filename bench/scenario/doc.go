@@ -20,7 +20,7 @@
 //   - Allocations of the relay: its runtime's counter, minus the cost of a
 //     scrape.
 //   - Loss, repetition and disorder: each event carries its number, and each
-//     consumer's events are checked against those that are owed to it.
+//     consumer's events are checked against those that it must get.
 //
 // Thread rule: a run belongs to the goroutine that calls [Run].
 package scenario

@@ -17,8 +17,8 @@ type consumer struct {
 	fd     int
 	topic  string
 	at     int      // its place in its group
-	owed   [][]byte // backlog: not yet written, shared, immutable
-	size   int      // bytes of owed
+	unsent [][]byte // backlog: not yet written, shared, immutable
+	size   int      // bytes of unsent
 	broken bool
 }
 
@@ -75,7 +75,7 @@ func (t *thread) owe(c *consumer, frames []byte) {
 	if c.size == 0 {
 		t.behind++
 	}
-	c.owed = append(c.owed, frames)
+	c.unsent = append(c.unsent, frames)
 	c.size += len(frames)
 	if c.size > maxBacklogBytes {
 		log.Printf("floor: disconnect a consumer that is %d bytes behind", c.size)
@@ -86,15 +86,15 @@ func (t *thread) owe(c *consumer, frames []byte) {
 // finish writes the backlog until it is empty or the socket is full.
 // Edge-triggered epoll only reports a socket again after it was full.
 func (t *thread) finish(c *consumer) {
-	for len(c.owed) > 0 && !c.broken {
-		n, errno := write(c.fd, c.owed[0])
+	for len(c.unsent) > 0 && !c.broken {
+		n, errno := write(c.fd, c.unsent[0])
 		c.size -= n
-		if n == len(c.owed[0]) {
-			c.owed[0] = nil
-			c.owed = c.owed[1:]
+		if n == len(c.unsent[0]) {
+			c.unsent[0] = nil
+			c.unsent = c.unsent[1:]
 			continue
 		}
-		c.owed[0] = c.owed[0][n:]
+		c.unsent[0] = c.unsent[0][n:]
 		switch errno {
 		case 0, unix.EINTR:
 		case unix.EAGAIN:
@@ -103,8 +103,8 @@ func (t *thread) finish(c *consumer) {
 			t.breakOff(c)
 		}
 	}
-	if len(c.owed) == 0 && !c.broken {
-		c.owed = nil
+	if len(c.unsent) == 0 && !c.broken {
+		c.unsent = nil
 		t.behind--
 	}
 }
@@ -118,7 +118,7 @@ func (t *thread) breakOff(c *consumer) {
 	if c.size > 0 {
 		t.behind--
 	}
-	c.owed, c.size = nil, 0
+	c.unsent, c.size = nil, 0
 	t.broken = append(t.broken, c)
 }
 

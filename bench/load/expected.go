@@ -8,16 +8,16 @@ import (
 	"sort"
 )
 
-// owed is the list of events that each consumer of one class must receive, in
+// expected is the list of events that each consumer of one class must receive, in
 // order. Immutable during a run.
-type owed struct {
+type expected struct {
 	first, end int     // without list: the events [first, end)
 	list       []int32 // ascending; only if selected
 	selected   bool
 }
 
 // count returns the length of the list.
-func (o *owed) count() int {
+func (o *expected) count() int {
 	if o.selected {
 		return len(o.list)
 	}
@@ -25,7 +25,7 @@ func (o *owed) count() int {
 }
 
 // at returns the k-th event, or -1 past the end.
-func (o *owed) at(k int) int {
+func (o *expected) at(k int) int {
 	if o.selected {
 		if k >= len(o.list) {
 			return -1
@@ -39,7 +39,7 @@ func (o *owed) at(k int) int {
 }
 
 // below returns how many events of the list have numbers less than n.
-func (o *owed) below(n int) int {
+func (o *expected) below(n int) int {
 	if o.selected {
 		return sort.Search(len(o.list), func(i int) bool { return int(o.list[i]) >= n })
 	}
@@ -47,7 +47,7 @@ func (o *owed) below(n int) int {
 }
 
 // index returns an event's index in the list.
-func (o *owed) index(n int) (int, bool) {
+func (o *expected) index(n int) (int, bool) {
 	k := o.below(n)
 	return k, o.at(k) == n
 }
@@ -71,37 +71,37 @@ func spanOf(l *Load, classes []class) (span, error) {
 	return s, nil
 }
 
-// owe sets the events that each class expects, and returns the expected
+// expect sets the events that each class expects, and returns the expected
 // deliveries per event, starting at s.low (LOAD-2). readers holds each class's
 // number of reading consumers.
-func owe(l *Load, s span, classes []class, readers []int) ([]int32, error) {
+func expect(l *Load, s span, classes []class, readers []int) ([]int32, error) {
 	missing := make([]int32, s.end-s.low+1)
 	for i := range classes {
 		c := &classes[i]
 		first := min(max(c.First, s.low), s.end)
-		c.owed = owed{first: first, end: s.end, selected: l.Owners != nil || c.Select != nil}
+		c.expected = expected{first: first, end: s.end, selected: l.Owners != nil || c.Select != nil}
 		switch {
 		case c.Stalled:
-			c.owed = owed{selected: true}
+			c.expected = expected{selected: true}
 		case l.Owners != nil:
 		case c.Select != nil:
 			for n := first; n < s.end; n++ {
 				if c.Select(n) {
-					c.owed.list = append(c.owed.list, int32(n))
+					c.expected.list = append(c.expected.list, int32(n))
 					missing[n-s.low] += int32(readers[i])
 				}
 			}
 		}
 	}
 	if l.Owners != nil {
-		if err := oweByOwner(l, s, classes, readers, missing); err != nil {
+		if err := expectByOwner(l, s, classes, readers, missing); err != nil {
 			return nil, err
 		}
 	}
 	// Unfiltered classes go into a difference array, so each takes constant time.
 	steps := make([]int32, len(missing))
 	for i := range classes {
-		if o := &classes[i].owed; !o.selected {
+		if o := &classes[i].expected; !o.selected {
 			steps[o.first-s.low] += int32(readers[i])
 		}
 	}
@@ -113,8 +113,8 @@ func owe(l *Load, s span, classes []class, readers []int) ([]int32, error) {
 	return missing[:s.end-s.low], nil
 }
 
-// oweByOwner asks Owners once per event.
-func oweByOwner(l *Load, s span, classes []class, readers []int, missing []int32) error {
+// expectByOwner asks Owners once per event.
+func expectByOwner(l *Load, s span, classes []class, readers []int, missing []int32) error {
 	for n := s.low; n < s.end; n++ {
 		for _, i := range l.Owners(n) {
 			if i < 0 || i >= len(classes) {
@@ -124,10 +124,10 @@ func oweByOwner(l *Load, s span, classes []class, readers []int, missing []int32
 			if c.Stalled || n < c.First {
 				continue
 			}
-			if k := len(c.owed.list); k > 0 && int(c.owed.list[k-1]) == n {
+			if k := len(c.expected.list); k > 0 && int(c.expected.list[k-1]) == n {
 				return fmt.Errorf("%w: event %d has class %d as owner twice", ErrLoad, n, i)
 			}
-			c.owed.list = append(c.owed.list, int32(n))
+			c.expected.list = append(c.expected.list, int32(n))
 			missing[n-s.low] += int32(readers[i])
 		}
 	}
