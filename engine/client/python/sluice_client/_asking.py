@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
 
 from ._backlog import Entry
+from ._base_session import BaseSession
 from ._errors import SluiceError
 from ._events import Event, encode, string
+from ._outbox import Outbox
 from ._question import Answer, Question
 from ._waiting import Signal
-
-if TYPE_CHECKING:
-    from ._session import Session
 
 # attention.answered repeats the answer's text, and must fit in an event (R3366).
 _MAX_COPY_BYTES = 800 << 10
@@ -20,24 +18,31 @@ _EXCERPT_LENGTH = 1 << 16
 
 
 class Asking:
-    """An open question."""
+    """An open question. It is in open_questions, by session and id, until it ends."""
 
     def __init__(
-        self, session: Session, question: Question, entry: Entry, run: str
+        self,
+        session: BaseSession,
+        outbox: Outbox,
+        open_questions: dict[str, dict[str, Asking]],
+        question: Question,
+        entry: Entry,
+        run: str,
     ) -> None:
         self.question = question
         self.session = session
         self.run = run
-        self._sessions = session._sessions
+        self._outbox = outbox
+        self._open_questions = open_questions
         self._entry = entry
         self._asked_at = time.monotonic()
         self._outcome: Answer | SluiceError | None = None
         self._closed = Signal()
-        self._sessions.asking.setdefault(session.name, {})[entry.id] = self
-        self._sessions.outbox.hold(entry, self._refused)
+        self._open_questions.setdefault(session.name, {})[entry.id] = self
+        self._outbox.hold(entry, self._refused)
 
     async def wait(self, timeout: float) -> Answer:
-        outbox = self._sessions.outbox
+        outbox = self._outbox
         expires_at = self._asked_at + timeout
 
         def is_past_the_queue() -> bool:
@@ -100,11 +105,11 @@ class Asking:
 
     def _close(self, outcome: Answer | SluiceError) -> None:
         self._outcome = outcome
-        others = self._sessions.asking[self.session.name]
+        others = self._open_questions[self.session.name]
         del others[self._entry.id]
         if not others:
-            del self._sessions.asking[self.session.name]
-        self._sessions.outbox.let_go(self._entry)
+            del self._open_questions[self.session.name]
+        self._outbox.let_go(self._entry)
         self._closed.notify()
 
     def _age_ms(self) -> int:

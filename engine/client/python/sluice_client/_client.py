@@ -89,7 +89,7 @@ class Client:
         self._relay = relay
         self._home = Home(self._publish, self._change_loop)
         self._outbox = Outbox(relay, max_pending, self._home)
-        self._sessions = Sessions(relay, self._outbox)
+        self._sessions: Sessions[Session] = Sessions(relay, self._outbox, Session)
         self._inbox = Inbox(self._sessions, commands)
 
     async def __aenter__(self) -> Client:

@@ -68,7 +68,9 @@ def _spares(stop: Event, asking: Asking) -> bool:
 class Inbox:
     """Runs handlers one at a time. Answers to questions do not wait for them."""
 
-    def __init__(self, sessions: Sessions, handlers: Mapping[str, Handler]) -> None:
+    def __init__(
+        self, sessions: Sessions[Session], handlers: Mapping[str, Handler]
+    ) -> None:
         self.accepts = list(dict.fromkeys([RESPOND, CANCEL, *handlers]))
         self._sessions = sessions
         self._handlers = dict(handlers)

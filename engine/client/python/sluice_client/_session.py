@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ._asking import Asking
-from ._attributes import Attributes, check_agreement
 from ._backlog import Entry
+from ._base_session import BaseSession
 from ._errors import SluiceError, require
-from ._events import Event, encode, is_command, new_event, new_id, source_of
+from ._events import Event, encode, is_command, new_id
 from ._question import Answer, Question
+from ._sessions import Sessions
 from ._writer import ReplyWriter
-
-if TYPE_CHECKING:
-    from ._sessions import Sessions
 
 _MAX_QUESTIONS = 32
 _POSITION_BYTES = 72  # room for epoch, seq and sluiceexclusive, which are added last
@@ -25,27 +23,12 @@ def check_type(type: object) -> None:
     require(not is_command(type), f"{type} is a command: send it with command()")
 
 
-class Session:
+class Session(BaseSession):
     """Publishes the events of one session. Get it from Client.session."""
 
-    def __init__(self, sessions: Sessions, name: str) -> None:
-        agent = sessions.relay.agent
+    def __init__(self, sessions: Sessions[Session], name: str) -> None:
+        super().__init__(sessions.relay.agent, name)
         self._sessions = sessions
-        self._name = name
-        self._origin: Event = {"source": source_of(agent, name), "agent": agent}
-        self._origin["session"] = name
-        self._attributes: Attributes = {}
-        self._epoch: int | None = None  # None while it is known only from send
-        self._seq = 0
-        self._sent: tuple[int, int] | None = None  # the last position that send saw
-        self._has_emitted = False  # in its own epoch
-        self._is_exclusive = False
-        self._has_ended = False
-        self._is_released = False  # by a call of release, which is final
-
-    @property
-    def name(self) -> str:
-        return self._name
 
     async def emit(
         self,
@@ -91,7 +74,8 @@ class Session:
         require(not self._sessions.outbox.is_sealed, "the client is closed")
         require(not self._is_released, "the session was released")
         self._sessions.outbox.home.check_process()
-        return ReplyWriter(self, id or new_id(), join, attributes)
+        outbox, writers = self._sessions.outbox, self._sessions.writers
+        return ReplyWriter(self, outbox, writers, id or new_id(), join, attributes)
 
     async def release(self) -> None:
         """Ends open replies and questions, and lets another worker serve the session.
@@ -155,19 +139,11 @@ class Session:
         require(not self._is_released, "the session was released")
         sessions.resume(self, is_asking=True)
         entry = self._add(event, encoded)
-        return await Asking(self, question, entry, run).wait(timeout)
+        asking = Asking(self, sessions.outbox, sessions.asking, question, entry, run)
+        return await asking.wait(timeout)
 
-    def _new_event(
-        self, type: str, data: Mapping[str, Any] | None, attributes: Attributes
-    ) -> Event:
-        check_agreement(self._attributes, attributes)
-        return new_event(self._origin, type, data, {**self._attributes, **attributes})
-
-    def _record(self, type: str, data: Event | None, **attributes: str) -> Entry:
-        """Queues an event of the client's own, without waiting for room."""
-        present = {name: value for name, value in attributes.items() if value}
-        event = self._new_event(type, data, present)
-        return self._add(event, encode(event))
+    def _resume(self) -> None:
+        self._sessions.resume(self)
 
     def _add(self, event: Event, text: bytes) -> Entry:
         """Numbers an event as it enters the queue, so that both orders agree."""

@@ -1,22 +1,28 @@
 """The sessions of a client, and its claims on them (R2755)."""
 
+from __future__ import annotations
+
 import time
 from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Generic, TypeVar
 
 from ._asking import Asking
 from ._attributes import Attributes, check_agreement
 from ._backlog import Entry
+from ._base_session import BaseSession
 from ._errors import SluiceError, require
 from ._events import Event, encode, string
 from ._outbox import Outbox
 from ._relay import Relay
-from ._session import Session
 from ._writer import Writers
 
 _MAX_SESSIONS = 10_000  # as many as a connection can claim (R146)
 _MAX_CLAIM_BYTES = 48 << 10  # a hello has at most 64 KiB (R332)
 _RUN_ENDS = ("run.finished", "run.failed", "run.cancelled")
+
+S = TypeVar("S", bound=BaseSession)
 
 
 def _now_ms() -> int:
@@ -24,30 +30,33 @@ def _now_ms() -> int:
 
 
 @dataclass(slots=True)
-class _Record:
+class _Record(Generic[S]):
     """What the client knows of one name."""
 
-    session: Session  # the latest object
+    session: S  # the latest object
     highest_epoch: int = -1
     begun_ms: int = 0  # the clock at the last automatic epoch
     is_claimed: bool = False  # once the relay has read the whole queue
 
 
-class Sessions:
+class Sessions(Generic[S]):
     """The sessions that a client remembers.
 
     A name is open or released, never both. Only an open name is claimed or has
     questions. Any event claims its session, so a late one is followed by a release.
     """
 
-    def __init__(self, relay: Relay, outbox: Outbox) -> None:
+    def __init__(
+        self, relay: Relay, outbox: Outbox, new_session: Callable[[Sessions[S], str], S]
+    ) -> None:
+        self._new_session = new_session
         self.relay = relay
         self.outbox = outbox
         self.asking: dict[str, dict[str, Asking]] = {}  # by session and id
         self.writers = Writers()
         self.is_closing = False
-        self._open: OrderedDict[str, _Record] = OrderedDict()  # the last used last
-        self._released: OrderedDict[str, _Record] = OrderedDict()
+        self._open: OrderedDict[str, _Record[S]] = OrderedDict()  # the last used last
+        self._released: OrderedDict[str, _Record[S]] = OrderedDict()
         self._forgotten_epoch = 0  # the highest automatic one
 
     def questions(self, name: str) -> list[Asking]:
@@ -56,7 +65,7 @@ class Sessions:
     def is_open(self, name: str) -> bool:
         return name in self._open
 
-    def latest(self, name: str) -> Session | None:
+    def latest(self, name: str) -> S | None:
         record = self._find(name)
         return record.session if record else None
 
@@ -67,13 +76,13 @@ class Sessions:
         epoch: int | None,
         source: str | None,
         attributes: Attributes | None,
-    ) -> Session:
+    ) -> S:
         """Returns the open session of a name, or begins its next epoch."""
         record = self._find(name)
         if record and name in self._open and not record.session._has_ended:
             session = record.session
         else:
-            session = Session(self, name)
+            session = self._new_session(self, name)
         record = record or _Record(session)
         if session._epoch is None:
             session._epoch = self._begin_epoch(record, epoch)
@@ -96,7 +105,7 @@ class Sessions:
         self._keep_open(record)
         return session
 
-    def resume(self, session: Session, is_asking: bool = False) -> None:
+    def resume(self, session: S, is_asking: bool = False) -> None:
         """Opens an ended or forgotten session again, unless it has a successor.
 
         A question needs the claim in any case.
@@ -114,7 +123,7 @@ class Sessions:
             self._keep_open(record)
 
     def add(
-        self, name: str, id: str, type: str, text: bytes, author: Session | None = None
+        self, name: str, id: str, type: str, text: bytes, author: S | None = None
     ) -> Entry:
         """Queues an event, and then a release if the event is a late one."""
         self.writers.send_text(name)
@@ -145,11 +154,11 @@ class Sessions:
         if name in self._released and type.startswith("control."):
             self.add(name, event["id"], type, text)  # a late acknowledgement (R3352)
             return
-        record = self._find(name) or _Record(Session(self, name))
+        record = self._find(name) or _Record(self._new_session(self, name))
         session = record.session
         is_over = session._has_ended or name not in self._open
         if is_over and (session._is_released or session._seq > 0):
-            session = record.session = Session(self, name)
+            session = record.session = self._new_session(self, name)
         self._keep_open(record)
         session._has_ended = type == "session.ended"
         if session._has_ended:
@@ -170,7 +179,7 @@ class Sessions:
             if asking.run == run:
                 asking.dismiss(SluiceError("cancelled", "the run has ended"))
 
-    def withdraw(self, session: Session, why: str) -> None:
+    def withdraw(self, session: S, why: str) -> None:
         """Ends a session's replies and questions, but not those of its successor."""
         is_latest = self.latest(session.name) is session
         self.writers.abort(session.name, lambda w: is_latest or w._session is session)
@@ -183,7 +192,7 @@ class Sessions:
             for asking in self.questions(name):
                 asking.dismiss(SluiceError(*why.args))
 
-    def release(self, session: Session) -> None:
+    def release(self, session: S) -> None:
         """Gives up the claim, unless a successor has it. Withdraw questions first."""
         name = session.name
         record = self._open.get(name)
@@ -209,10 +218,10 @@ class Sessions:
                 names.append(name)
         return names
 
-    def _find(self, name: str) -> _Record | None:
+    def _find(self, name: str) -> _Record[S] | None:
         return self._open.get(name) or self._released.get(name)
 
-    def _begin_epoch(self, record: _Record, epoch: int | None) -> int:
+    def _begin_epoch(self, record: _Record[S], epoch: int | None) -> int:
         last = record.highest_epoch
         if epoch is None:
             last = max(last, self._forgotten_epoch)
@@ -225,7 +234,7 @@ class Sessions:
         record.highest_epoch = epoch
         return epoch
 
-    def _keep_open(self, record: _Record) -> None:
+    def _keep_open(self, record: _Record[S]) -> None:
         name = record.session.name
         if name not in self._open:
             self._released.pop(name, None)

@@ -7,14 +7,13 @@ import codecs
 import math
 from collections.abc import AsyncIterable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, final
+from typing import final
 
 from ._attributes import Attributes
+from ._base_session import BaseSession
 from ._errors import SluiceError, require
 from ._events import DELTA, REPLIED, Event, encode
-
-if TYPE_CHECKING:
-    from ._session import Session
+from ._outbox import Outbox
 
 _MAX_PIECE_BYTES = 32 << 10
 _MAX_WHOLE_BYTES = 256 << 10  # R2846
@@ -32,7 +31,13 @@ class ReplyWriter:
     """
 
     def __init__(
-        self, session: Session, id: str, join: float, attributes: Attributes
+        self,
+        session: BaseSession,
+        outbox: Outbox,
+        writers: Writers,
+        id: str,
+        join: float,
+        attributes: Attributes,
     ) -> None:
         require(isinstance(id, str), "a reply's id must be a string")
         require(0 <= join < math.inf, "join must be a time in seconds")
@@ -46,8 +51,8 @@ class ReplyWriter:
         self._run = attributes.get("run")
         self._join = join
         self._session = session
-        self._outbox = session._sessions.outbox
-        self._writers = session._sessions.writers
+        self._outbox = outbox
+        self._writers = writers
         # Pieces that come from JSON may end between the halves of a surrogate pair.
         self._decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
         self._waiting = bytearray()  # text that is in no piece yet
@@ -84,7 +89,7 @@ class ReplyWriter:
         size = min(size, self._outbox.max_event_bytes)
         await self._outbox.make_room(self._session.name, size)
         self._require_open()
-        self._session._sessions.resume(self._session)
+        self._session._resume()
         self._append(self._decoder.decode(text.encode("utf-16-le", "surrogatepass")))
 
     async def end(self) -> None:
