@@ -1,7 +1,8 @@
 """The socket that publishes the outbox and receives commands (R2755, R2756).
 
 The relay acknowledges no event, but its pong follows the errors of everything
-sent before the ping. The events between two pings are a flight.
+sent before the ping. The events between two pings are a batch, which stays
+unconfirmed until the pong arrives.
 """
 
 import asyncio
@@ -32,15 +33,17 @@ from ._relay import (
 from ._waiting import Backoff, ClockJumped, Signal, watch
 from ._window import Window
 
-_MAX_FLIGHTS = 7  # and a probe: the relay holds input behind more than eight pings
-_MAX_BATCH = 1024
+# Unconfirmed batches, each with one ping. A probe may add an eighth ping, and the
+# relay holds back the input of a socket that has more than eight unanswered.
+_MAX_BATCHES = 7
+_MAX_BATCH_EVENTS = 1024
 _WRITE_BYTES = 32 << 10  # a system call costs more than a small event does
 _SLOW_PONG_SECONDS = 2
 _PING_DELAY_SECONDS = 0.1
 _CAREFUL_SECONDS = 60
 _PONG_SECONDS = 10
 _PROBE_SECONDS = 3  # for the pong after a jump of the clock
-_PROBE = 0  # that ping's number, which no flight has
+_PROBE = 0  # that ping's number, which no batch has
 _SAMPLE_SECONDS = 0.25  # between two looks at the bytes that the peer has taken
 _SLOWED_SECONDS = 5
 _SLOWED_REPEAT_SECONDS = 60
@@ -58,14 +61,14 @@ async def publish(
     withdraw_questions: Report,
 ) -> None:
     """Connects again and again, until a failure is final or the task is cancelled."""
-    pace = _Pace()
+    retry = _RetryState()
     try:
         while not outbox.home.is_inherited():
             try:
                 token = await relay.token(publishing=True)
                 opening = relay.socket(token, "emitter", capabilities(), "publish")
                 async with opening as socket:
-                    connection = _Connection(relay, outbox, socket, pace)
+                    connection = _Connection(relay, outbox, socket, retry)
                     await connection.run(token, receive, withdraw_questions)
             except Exception as error:
                 outbox.attempts.note(error)
@@ -84,8 +87,8 @@ async def publish(
         raise
 
 
-class _Pace:
-    """What a connection learns for the next ones."""
+class _RetryState:
+    """The backoff and the precautions that carry over to the next connection."""
 
     def __init__(self) -> None:
         self.backoff = Backoff()
@@ -100,7 +103,9 @@ class _Pace:
 
 
 @dataclass(slots=True)
-class _Flight:
+class _Batch:
+    """Written events that one pong will confirm."""
+
     start: int  # its place among the bytes written to the socket
     written_at: float  # of its first event
     events: int = 0
@@ -113,23 +118,24 @@ class _Connection:
     """One socket. Only _write sends, so that reading never waits for it (R730)."""
 
     def __init__(
-        self, relay: Relay, outbox: Outbox, socket: Socket, pace: _Pace
+        self, relay: Relay, outbox: Outbox, socket: Socket, retry: _RetryState
     ) -> None:
         self._relay = relay
         self._outbox = outbox
         self._socket = socket
-        self._pace = pace
+        self._retry = retry
         self._frames: dict[str, Event] = {}  # to send; the latest of each type
         self._window = Window(socket.round_trip)
-        self._flights: deque[_Flight] = deque()  # that wait for their pong
-        self._unpinged: _Flight | None = None  # the events since the last ping
-        self._flight_began = Signal()
+        self._batches: deque[_Batch] = deque()  # that wait for their pong
+        self._unpinged: _Batch | None = None  # the events since the last ping
+        self._batch_began = Signal()
         self._errors: dict[str, Event] = {}  # since the last pong, by their cause
         self._offset = 0  # of the next message, among the bytes written to the socket
         self._pings = 0
-        self._batch = 8  # small at first, so that a rate limit still shows progress
+        # Events in a batch. Few at first, so that a rate limit still shows progress.
+        self._batch_limit = 8
         self._opened_at = time.monotonic()
-        self._advanced_at = 0.0  # when the peer last took a part of the oldest flight
+        self._advanced_at = 0.0  # when the peer last took a part of the oldest batch
         self._limit = ""  # that the relay has named since the queue was last empty
         self._probed_at = math.inf
         self._claims = 0  # since the open questions were repeated
@@ -172,20 +178,20 @@ class _Connection:
         if reading.done():
             return reading.result()
         if self._outbox.written:
-            self._pace.patience_factor = min(self._pace.patience_factor * 2, 32)
+            self._retry.patience_factor = min(self._retry.patience_factor * 2, 32)
         silence = time.monotonic() - self._socket.heard_at
         raise TimeoutError(f"it has been silent for {silence:.0f} s")
 
     def _silent_at(self) -> float:
         """Returns when the connection counts as dead, unless something arrives."""
         heard_at = max(self._socket.heard_at, self._advanced_at)
-        factor = self._pace.patience_factor
+        factor = self._retry.patience_factor
         if self._probed_at < math.inf:
             return max(heard_at, self._probed_at) + min(
                 _PROBE_SECONDS * factor, SILENCE_SECONDS
             )
         # A ping that is due counts as sent: a dead socket may block the writer.
-        pinged_at = self._flights[0].pinged_at if self._flights else self._ping_at()
+        pinged_at = self._batches[0].pinged_at if self._batches else self._ping_at()
         return min(
             heard_at + min(self._socket.patience * factor, SILENCE_SECONDS),
             max(heard_at, pinged_at) + _PONG_SECONDS * factor,
@@ -193,31 +199,31 @@ class _Connection:
 
     def _ping_at(self) -> float:
         """Returns when the events since the last ping get theirs at the latest."""
-        flight = self._unpinged
-        return flight.written_at + _PING_DELAY_SECONDS if flight else math.inf
+        batch = self._unpinged
+        return batch.written_at + _PING_DELAY_SECONDS if batch else math.inf
 
     async def _watch_bytes(self) -> None:
-        """Notes the progress of a flight that takes long to reach the peer."""
+        """Notes the progress of a batch that takes long to reach the peer."""
         taken = 0
         while True:
             if not self._outbox.written:
-                await self._flight_began.wait()
+                await self._batch_began.wait()
             await asyncio.sleep(_SAMPLE_SECONDS)
-            flight = self._flights[0] if self._flights else self._unpinged
+            batch = self._batches[0] if self._batches else self._unpinged
             before, taken = taken, max(taken, self._socket.taken())
-            # Bytes outside the flight, such as the answers to heartbeats, do not count.
+            # Bytes outside the batch, such as the answers to heartbeats, do not count.
             if (
-                flight
-                and max(before, flight.start) < taken < flight.start + flight.size
+                batch
+                and max(before, batch.start) < taken < batch.start + batch.size
             ):
                 self._advanced_at = time.monotonic()
-                self._outbox.progress.reach(taken - flight.start)
+                self._outbox.progress.reach(taken - batch.start)
 
     def _note_too_large(self) -> None:
         """Gives up an event that has caused the close 1009 again and again (R3364)."""
         written = self._outbox.written
         for entry in written:
-            self._pace.last_suspect = max(self._pace.last_suspect, entry.number)
+            self._retry.last_suspect = max(self._retry.last_suspect, entry.number)
         if len(written) != 1:
             return
         written[0].too_large += 1
@@ -258,20 +264,20 @@ class _Connection:
         now = time.monotonic()
         if self._frames:
             return encode(self._frames.popitem()[1])
-        if now < self._pace.resume_at:
-            return self._pace.resume_at - now
+        if now < self._retry.resume_at:
+            return self._retry.resume_at - now
         if self._claims >= _CLAIMS_PER_REPEAT:
             self._protect_questions()
         entry = outbox.unwritten.peek()
-        careful = now < self._pace.careful_until or self._has_suspect(entry)
-        if len(self._flights) >= (1 if careful else _MAX_FLIGHTS):
+        careful = now < self._retry.careful_until or self._has_suspect(entry)
+        if len(self._batches) >= (1 if careful else _MAX_BATCHES):
             return math.inf
-        if flight := self._unpinged:
-            is_full = flight.events >= (1 if careful else self._batch)
-            is_full = is_full or self._window.needs_ping(flight.size)
+        if batch := self._unpinged:
+            is_full = batch.events >= (1 if careful else self._batch_limit)
+            is_full = is_full or self._window.needs_ping(batch.size)
             is_awaited = entry is None and outbox.waiting > 0
             if is_full or is_awaited or now >= self._ping_at():
-                return self._ping(flight, now)
+                return self._ping(batch, now)
         else:
             self._window.update(now)
         if entry is None or not self._window.has_room():
@@ -282,7 +288,7 @@ class _Connection:
 
     def _has_suspect(self, next: Entry | None) -> bool:
         """Reports whether an event that may have caused a close with 1009 is due."""
-        written, last = self._outbox.written, self._pace.last_suspect
+        written, last = self._outbox.written, self._retry.last_suspect
         if written and written[0].number <= last:
             return True
         return next is not None and next.number <= last
@@ -298,25 +304,25 @@ class _Connection:
             self._outbox.repeat_questions()
 
     def _take(self, entry: Entry, now: float) -> None:
-        """Moves an entry from the backlog into the current flight."""
+        """Moves an entry from the backlog into the current batch."""
         outbox = self._outbox
         outbox.unwritten.take(entry)
         outbox.written.append(entry)
         if self._unpinged is None:
-            self._unpinged = _Flight(self._offset, now)
-            self._flight_began.notify()
+            self._unpinged = _Batch(self._offset, now)
+            self._batch_began.notify()
         self._unpinged.events += 1
         self._unpinged.size += len(entry.text)
         self._window.in_flight += len(entry.text)
         self._claims += entry.claims and entry not in outbox.held
 
-    def _ping(self, flight: _Flight, now: float) -> bytes:
+    def _ping(self, batch: _Batch, now: float) -> bytes:
         self._pings += 1
-        flight.ping = self._pings
-        flight.pinged_at = now
-        self._flights.append(flight)
+        batch.ping = self._pings
+        batch.pinged_at = now
+        self._batches.append(batch)
         self._unpinged = None
-        return encode({"type": "ping", "t": flight.ping})
+        return encode({"type": "ping", "t": batch.ping})
 
     def _send_frame(self, frame: Event) -> None:
         self._frames[frame["type"]] = frame
@@ -379,7 +385,7 @@ class _Connection:
     def _note(self, error: Event) -> None:
         code = string(error, "code")
         if cause := string(error, "cause"):
-            if len(self._errors) < _MAX_FLIGHTS * _MAX_BATCH:
+            if len(self._errors) < _MAX_BATCHES * _MAX_BATCH_EVENTS:
                 self._errors.setdefault(cause, error)
         elif code in ("bad-json", "invalid-event"):
             message = f"the relay refuses an event: {explain(error)}"
@@ -394,11 +400,11 @@ class _Connection:
         errors = self._errors
         self._errors = {}
         outbox.attempts.succeeded()
-        if not self._flights or self._flights[0].ping != ping:
+        if not self._batches or self._batches[0].ping != ping:
             return  # its events are sent again
-        flight = self._flights.popleft()
+        batch = self._batches.popleft()
         outbox.writable.notify()
-        for _ in range(flight.events):
+        for _ in range(batch.events):
             error = errors.pop(outbox.written[0].id, None)
             if error and is_temporary(error):
                 self._start_over(error)
@@ -408,27 +414,27 @@ class _Connection:
                 message = f"the relay refuses {entry.type} {entry.id}: {explain(error)}"
                 refusal = SluiceError("refused", message, string(error, "code"))
                 outbox.refused(refusal, entry)
-        self._pace.backoff.reset()
+        self._retry.backoff.reset()
         now = time.monotonic()
-        self._window.confirm(flight.size, flight.written_at, now)
+        self._window.confirm(batch.size, batch.written_at, now)
         self._report_slowness(now)
         if not outbox:
-            self._pace.patience_factor = 1
+            self._retry.patience_factor = 1
             self._limit = ""
-        if now - flight.pinged_at > _SLOW_PONG_SECONDS:
-            self._batch = max(self._batch // 2, 1)
-        elif flight.events >= self._batch:
-            self._batch = min(self._batch * 2, _MAX_BATCH)
+        if now - batch.pinged_at > _SLOW_PONG_SECONDS:
+            self._batch_limit = max(self._batch_limit // 2, 1)
+        elif batch.events >= self._batch_limit:
+            self._batch_limit = min(self._batch_limit * 2, _MAX_BATCH_EVENTS)
 
     def _report_slowness(self, now: float) -> None:
         """Tells on_problem if events are confirmed, but only after a long wait."""
         oldest = self._outbox.oldest()
-        if oldest is None or now < self._pace.slowed_at + _SLOWED_REPEAT_SECONDS:
+        if oldest is None or now < self._retry.slowed_at + _SLOWED_REPEAT_SECONDS:
             return
         # The wait during an outage has had its own report.
         if now - max(oldest.queued_at, self._opened_at) <= _SLOWED_SECONDS:
             return
-        self._pace.slowed_at = now
+        self._retry.slowed_at = now
         message = (
             f"events are confirmed slowly: {self._outbox.unconfirmed()}, "
             f"and the oldest has waited for {now - oldest.queued_at:.0f} s"
@@ -439,12 +445,12 @@ class _Connection:
 
     def _start_over(self, refusal: Event) -> None:
         self._outbox.obstacle = f"it takes no events for now: {explain(refusal)}"
-        is_new = time.monotonic() >= self._pace.careful_until
+        is_new = time.monotonic() >= self._retry.careful_until
         if is_new and refusal.get("code") == "unavailable":
             self._relay.report(self._outbox.outage())
         self._outbox.rewind()
-        self._flights.clear()
+        self._batches.clear()
         self._unpinged = None
         self._window.in_flight = 0
-        self._pace.resume_at = time.monotonic() + self._pace.backoff.next()
-        self._pace.careful_until = time.monotonic() + _CAREFUL_SECONDS
+        self._retry.resume_at = time.monotonic() + self._retry.backoff.next()
+        self._retry.careful_until = time.monotonic() + _CAREFUL_SECONDS

@@ -46,7 +46,7 @@ class Window:
         )
 
     def update(self, now: float) -> None:
-        """Forgets old confirmations. Call it before each flight."""
+        """Forgets old confirmations. Call it before each batch."""
         self._limit = max(self._recent(now), self._floor, 1)
 
     def confirm(self, size: int, written_at: float, now: float) -> None:
