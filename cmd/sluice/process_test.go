@@ -207,7 +207,7 @@ const (
 )
 
 // flood publishes 100 MB of notice events of one session, never more than half
-// of what a consumer may owe ahead of the healthy one.
+// of a consumer's limit of unsent bytes ahead of the healthy one.
 func flood(t *testing.T, p *cmdtest.Relay, seen *atomic.Int64) {
 	t.Helper()
 	var b strings.Builder
@@ -255,7 +255,7 @@ func peakOfFlood(t *testing.T, slow func(*cmdtest.Relay, *relaytest.WS)) int {
 	t.Helper()
 	p := cmdtest.Serve(t, "AEP_BUFFER=100", "GOGC=25")
 	var wg sync.WaitGroup
-	healthy := dialSocket(t, p.Addr, 0) // first: one socket must mean that the slow one was cut
+	healthy := dialSocket(t, p.Addr, 0) // first: one socket must mean that the slow one was disconnected
 	if slow != nil {
 		w := dialSocket(t, p.Addr, 4<<10)
 		wg.Go(func() { slow(p, w) })
@@ -270,12 +270,12 @@ func peakOfFlood(t *testing.T, slow func(*cmdtest.Relay, *relaytest.WS)) int {
 // TestStalledReader: a reader with a receive buffer of 4 KiB that stalls
 // under 100 MB of notice events costs the relay less than 32 MiB over the same
 // flood without it, disturbs nobody, and is told its positions when it reads
-// again, up to 5 s after it was cut (R422 to R430).
+// again, up to 5 s after it was disconnected (R422 to R430).
 func TestStalledReader(t *testing.T) {
 	slow.Only(t) // it floods two relays with 100 MB each
 	without := peakOfFlood(t, nil)
 	with := peakOfFlood(t, func(p *cmdtest.Relay, slow *relaytest.WS) {
-		awaitCut(t, p)
+		awaitDisconnect(t, p)
 		readFarewell(t, slow)
 	})
 	t.Logf("peak memory: %d KiB without the stalled reader, %d KiB with it", without, with)
@@ -284,9 +284,9 @@ func TestStalledReader(t *testing.T) {
 	}
 }
 
-// awaitCut waits until the relay has ended one of two sockets.
-func awaitCut(t *testing.T, p *cmdtest.Relay) {
-	cut := poll.Within(4*poll.Patience, func() bool {
+// awaitDisconnect waits until the relay has ended one of two sockets.
+func awaitDisconnect(t *testing.T, p *cmdtest.Relay) {
+	disconnected := poll.Within(4*poll.Patience, func() bool {
 		res, err := relaytest.Do(p.Addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience)
 		if err != nil {
 			t.Error(err)
@@ -294,12 +294,12 @@ func awaitCut(t *testing.T, p *cmdtest.Relay) {
 		}
 		return strings.Contains(string(res.Body), `"connections":1`)
 	})
-	if !cut {
-		t.Error("R422: the stalled reader was not cut")
+	if !disconnected {
+		t.Error("R422: the stalled consumer was not disconnected")
 	}
 }
 
-// readFarewell reads what a cut reader has still to get.
+// readFarewell reads what is still on its way to a disconnected consumer.
 func readFarewell(t *testing.T, slow *relaytest.WS) {
 	next := uint64(0)
 	for {

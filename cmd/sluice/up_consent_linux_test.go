@@ -53,7 +53,7 @@ func (l *laptop) expectInEffect(capture string, say bool) {
 }
 
 // R2140, R2142
-func TestUpAsksOnceAndItsYesLapses(t *testing.T) {
+func TestUpAsksOnceAndItsYesExpires(t *testing.T) {
 	l := newLaptop(t)
 	l.write(l.home+"/bin/claude", "#!/bin/sh\necho 2.1.358\n")
 	l.write(l.home+"/.codex/config.toml", "")

@@ -37,7 +37,7 @@ func TestAReaderGetsASessionThatBeganWhileItWasAway(t *testing.T) {
 		})
 		late := reading.items()
 		if late[0].Event.Session != "late" || decode[object](t, late[0].Event.Data)["label"] != label || late[1].Event.Type != "session.ended" {
-			t.Fatalf("after the cut: %.300s, %s", late[0].Event.text, late[1].Event.text)
+			t.Fatalf("after the disconnect: %.300s, %s", late[0].Event.text, late[1].Event.text)
 		}
 		if targets := proxy.Targets(); len(targets) < 2 || !strings.Contains(targets[1], "delay=") {
 			t.Errorf("the reader has asked for %q", targets)
@@ -106,7 +106,7 @@ func TestAReaderGetsAGapForATrimmedCursor(t *testing.T) {
 				alice.do("emit", object{"session": "s", "type": "progress.status", "data": object{"message": noise(100_000)}})
 				alice.do("flush", nil)
 			}
-			return team.fate(cursor) == "expired"
+			return team.cursorStatus(cursor) == "expired"
 		})
 		team.stop() // or the reader would be served from memory
 		team.start("SLUICE_HISTORY=1MiB")

@@ -45,8 +45,8 @@ func (m *team) fill(session string, count, size int) {
 	}
 }
 
-// fate returns what has become of a cursor (R839).
-func (m *team) fate(cursor string) string {
+// cursorStatus returns the status that the relay reports for a cursor (R839).
+func (m *team) cursorStatus(cursor string) string {
 	m.t.Helper()
 	r, err := relaytest.Get(m.plain, relaytest.WithToken("/cursor?cursor="+cursor, machine.people["alice"].Token), poll.Patience)
 	must(m.t, err)

@@ -177,7 +177,7 @@ func TestDisconnectFrees(t *testing.T) {
 }
 
 // R420 to R428: a reader that stops is felt by the relay through the proxy. It
-// is cut, alone, and a proxy does not take in what it does not read.
+// alone is disconnected, and a proxy does not take in what it does not read.
 func TestStoppedReaderIsCut(t *testing.T) {
 	eachProxy(t, func(t *testing.T, kind proxyKind) {
 		f := start(t, kind)
@@ -199,7 +199,7 @@ func TestStoppedReaderIsCut(t *testing.T) {
 			b, err := stopped.Next(patience)
 			if err != nil {
 				if !errors.Is(err, relaytest.ErrTorn) {
-					t.Errorf("R427: a cut stream must not end like a complete one: %v", err)
+					t.Errorf("R427: a disconnected stream must not end like a complete one: %v", err)
 				}
 				break
 			}

@@ -30,10 +30,10 @@ type Roamer struct {
 	boot string
 
 	// Atomic.
-	seen  atomic.Int64
-	joins atomic.Int64
-	cuts  atomic.Int64
-	gaps  atomic.Int64
+	seen        atomic.Int64
+	joins       atomic.Int64
+	disconnects atomic.Int64
+	gaps        atomic.Int64
 }
 
 // NewRoamer returns a consumer of sessions that have no event yet.
@@ -52,8 +52,8 @@ func (c *Roamer) Seen() int64 { return c.seen.Load() }
 // Joins returns how often it connected.
 func (c *Roamer) Joins() int64 { return c.joins.Load() }
 
-// Cuts returns how often the relay ended its connection.
-func (c *Roamer) Cuts() int64 { return c.cuts.Load() }
+// Disconnects returns how often the relay ended its connection.
+func (c *Roamer) Disconnects() int64 { return c.disconnects.Load() }
 
 // Gaps returns how often it was told that a position is exhausted.
 func (c *Roamer) Gaps() int64 { return c.gaps.Load() }
@@ -123,8 +123,8 @@ func (c *Roamer) stay(conn *Consumer, done func(*View) bool, patience time.Durat
 		if errors.Is(err, errWire) {
 			return err
 		}
-		if err != nil { // the relay has cut it, or is gone
-			c.cuts.Add(1)
+		if err != nil { // the relay has disconnected it, or is gone
+			c.disconnects.Add(1)
 			conn.Close()
 			return nil
 		}

@@ -111,15 +111,15 @@ func (f *fleet) end(tb testing.TB) {
 	if err := f.failure.get(); err != nil {
 		tb.Error(err)
 	}
-	var events, joins, cuts, resets int64
+	var events, joins, disconnects, resets int64
 	for _, c := range f.roamers {
 		events += c.Seen()
 		joins += c.Joins()
-		cuts += c.Cuts()
+		disconnects += c.Disconnects()
 		resets += c.Gaps()
 	}
-	tb.Logf("%d events published, %d delivered and checked over %d connections, %d cut by the relay, %d gaps announced",
-		f.published(), events, joins, cuts, resets)
+	tb.Logf("%d events published, %d delivered and checked over %d connections, %d disconnected by the relay, %d gaps announced",
+		f.published(), events, joins, disconnects, resets)
 }
 
 // published counts the acknowledged events.

@@ -19,11 +19,11 @@ const (
 	// floodAhead is how many events publishing may be ahead of the one who reads:
 	// less than what nothing is shed for (R420).
 	floodAhead = 200
-	// floodMemory bounds the relay's resident memory. 200 consumers may owe
-	// 8 MiB each, 1.6 GiB in all (R426), but owe the same events.
+	// floodMemory bounds the relay's resident memory. 200 consumers may each have
+	// 8 MiB unsent, 1.6 GiB in all (R426), but those are the same events.
 	floodMemory = 512 << 20
-	// floodTime is less than the 90 s after which the relay cuts whoever takes
-	// nothing, whatever it is owed (R424).
+	// floodTime is less than the 90 s after which the relay disconnects a consumer
+	// that reads nothing, however little is unsent (R424).
 	floodTime = 80 * time.Second
 )
 
@@ -36,7 +36,7 @@ func floodLevel(seq uint64) string {
 // TestFlood: 200 MB pass 200 consumers that have a receive buffer of 4 KiB and
 // never read. The publisher is not refused or held up, the one who reads gets
 // all, the memory is bounded, those whom events may be dropped for stay, the
-// others are cut (R420 to R426).
+// others are disconnected (R420 to R426).
 func TestFlood(t *testing.T) {
 	p := startRelay(t, "AEP_BUFFER=100")
 	for i := range floodStalled {
@@ -87,8 +87,8 @@ func TestFlood(t *testing.T) {
 	if want := floodStalled/2 + 1; h.Subscribers < want && full && time.Since(begin) < floodTime {
 		t.Errorf("R420: %d subscriptions left, want at least %d: those who get only debug and info", h.Subscribers, want)
 	}
-	// A quarter of the flood is 50 MB: more than anyone may owe.
-	poll.Until(t, "R422: those who get warnings are cut", func() bool {
+	// A quarter of the flood is 50 MB: more than a consumer may have unsent.
+	poll.Until(t, "R422: those who get warnings are disconnected", func() bool {
 		h, err := faults.HealthOf(p)
 		must(t, "health", err)
 		return !full || h.Subscribers <= floodStalled/2+1

@@ -62,11 +62,11 @@ func (h *healthy) time(text []byte) {
 
 // publish posts 20 batches a second.
 func (h *healthy) publish() {
-	const beats = 20
-	tick := time.NewTicker(time.Second / beats)
+	const batchesPerSecond = 20
+	tick := time.NewTicker(time.Second / batchesPerSecond)
 	defer tick.Stop()
 	for !h.stop.Load() {
-		if err := h.publisher.Publish(max(1, h.rate/beats)); err != nil {
+		if err := h.publisher.Publish(max(1, h.rate/batchesPerSecond)); err != nil {
 			h.failure.set(fmt.Errorf("healthy publisher: %w", err))
 			return
 		}
@@ -120,8 +120,8 @@ type pulse struct {
 func startPulse() *pulse {
 	p := &pulse{stop: make(chan struct{})}
 	go func() {
-		const beat = 10 * time.Millisecond
-		tick := time.NewTicker(beat)
+		const interval = 10 * time.Millisecond
+		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for last := time.Now(); ; {
 			select {
@@ -130,7 +130,7 @@ func startPulse() *pulse {
 				return
 			}
 			now := time.Now()
-			if late := int64(now.Sub(last) - beat); late > p.most.Load() {
+			if late := int64(now.Sub(last) - interval); late > p.most.Load() {
 				p.most.Store(late)
 			}
 			last = now

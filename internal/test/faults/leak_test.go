@@ -96,7 +96,7 @@ func cycles(t *testing.T, addr string, seed uint64, n int) {
 	}
 }
 
-// leaveSilent makes connections that the relay cuts 10 s from now. Nobody waits
+// leaveSilent makes connections that the relay closes 10 s from now. Nobody waits
 // for it here.
 func leaveSilent(t *testing.T, addr string) {
 	t.Helper()

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// headTime and bodyTime are when the relay cuts a head that is not complete
+	// headTime and bodyTime are when the relay gives up on a head that is not complete
 	// (R47), and a body of which less than 4 KiB came.
 	headTime = 10 * time.Second
 	// late is how much later than that a busy machine may notice: less than a
@@ -99,7 +99,7 @@ func sendOctets(all []*trickler, stop <-chan struct{}) {
 		for _, c := range all {
 			if n < len(c.rest) {
 				_ = c.nc.SetWriteDeadline(time.Now().Add(time.Second))
-				_, _ = c.nc.Write(c.rest[n : n+1]) // fails once it was cut
+				_, _ = c.nc.Write(c.rest[n : n+1]) // fails once it was disconnected
 			}
 		}
 		select {
@@ -110,7 +110,7 @@ func sendOctets(all []*trickler, stop <-chan struct{}) {
 	}
 }
 
-// checkTricklers wants each to be answered 408 in time, or cut.
+// checkTricklers wants each to be answered 408 in time, or disconnected.
 func checkTricklers(t *testing.T, what string, all []*trickler) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -129,13 +129,13 @@ func checkTricklers(t *testing.T, what string, all []*trickler) {
 				}
 			case <-time.After(time.Until(c.begun.Add(headTime + late))):
 				wrong.Add(1)
-				sample.set(errors.New("neither answered nor cut"))
+				sample.set(errors.New("neither answered nor disconnected"))
 			}
 		})
 	}
 	wg.Wait()
 	if n := early.Load(); n > 0 {
-		t.Errorf("%s: %d of %d cut before their time", what, n, len(all))
+		t.Errorf("%s: %d of %d disconnected before their time", what, n, len(all))
 	}
 	if n := wrong.Load(); n > 0 {
 		t.Errorf("%s: %d of %d not answered 408: %v", what, n, len(all), sample.get())

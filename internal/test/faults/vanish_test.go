@@ -131,7 +131,7 @@ func vanish(tb testing.TB, addr string, request []byte, how int) {
 }
 
 // vanishWatcher counts the events that come live. It reads all the time: one
-// that takes nothing for too long is cut.
+// that takes nothing for too long is disconnected.
 type vanishWatcher struct {
 	tb   testing.TB
 	done chan struct{} // closed when nothing more is read

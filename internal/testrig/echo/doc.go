@@ -16,7 +16,7 @@
 //
 // Invariants:
 //
-//   - ECHO-1: at most OwedBytes plus one message is queued for a peer. Beyond
+//   - ECHO-1: at most MaxUnsentBytes plus one message is queued for a peer. Beyond
 //     that reading pauses until it has read everything.
 //   - ECHO-2: the unfinished messages and held input of all peers fit in the
 //     budget, max(64 MiB, 16 times the message limit).

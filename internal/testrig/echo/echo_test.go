@@ -195,8 +195,8 @@ func TestSenderIsHeldBack(t *testing.T) {
 	}
 }
 
-// TestShutdown: open sockets get 1001 behind what they are owed; one that does
-// not answer is cut in time, and idle connections end at once.
+// TestShutdown: open sockets get 1001 after their unsent bytes; one that does
+// not answer is disconnected in time, and idle connections end at once.
 func TestShutdown(t *testing.T) {
 	s, err := New(Config{Addr: "127.0.0.1:0"})
 	if err != nil {
@@ -240,9 +240,9 @@ func TestShutdown(t *testing.T) {
 	}
 }
 
-// TestShutdownCut: a peer that neither reads nor answers does not hold the
+// TestShutdownDisconnects: a peer that neither reads nor answers does not hold the
 // shutdown up past its context, and is told of.
-func TestShutdownCut(t *testing.T) {
+func TestShutdownDisconnects(t *testing.T) {
 	s, err := New(Config{Addr: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)

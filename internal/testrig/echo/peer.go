@@ -7,8 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
-// OwedBytes is what a peer may be owed before its input waits (ECHO-1).
-const OwedBytes = 1 << 20
+// MaxUnsentBytes is how many unsent bytes a peer may have before the server stops
+// reading from it (ECHO-1).
+const MaxUnsentBytes = 1 << 20
 
 // compressBytes is the longest echo that is compressed. A longer one would hold
 // the loop.
@@ -47,7 +48,7 @@ func (k *peer) echo(op wsframe.Op, message []byte) {
 		frame = k.peer.Worker().Compressor().AppendFrame(nil, frame)
 	}
 	k.peer.Send(frame)
-	if k.peer.Member().QueuedBytes() > OwedBytes {
+	if k.peer.Member().QueuedBytes() > MaxUnsentBytes {
 		k.peer.Hold()
 		k.peer.NotifyDrained()
 	}

@@ -109,7 +109,7 @@ func (s *Server) makeWorkers() {
 	buffers := session.New(session.Config{}, events)
 	shared := serve.Config{Handler: handler{s.cfg.LimitBytes}, Budget: s.budget, Log: s.cfg.Log, Compress: fanout.CompressOn}
 	// ECHO-1 keeps a peer below this limit. The slack is for pongs.
-	limits := fanout.Limits{HardBytes: OwedBytes + s.cfg.LimitBytes + 64<<10}
+	limits := fanout.Limits{HardBytes: MaxUnsentBytes + s.cfg.LimitBytes + 64<<10}
 	for _, l := range s.server.Loops() {
 		l.OnPanic(s.logPanic)
 		s.workers = append(s.workers, serve.NewWorker(shared, l, fanout.NewSet(l, events, buffers, limits)))

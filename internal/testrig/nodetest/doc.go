@@ -11,7 +11,7 @@
 //     it writes as lines of JSON.
 //   - OpenPage: a page in headless Chromium, which reaches loopback only.
 //     OpenBrowser starts one for a script that uses BrowserDriver.
-//   - Proxy: sits between a client and a relay, records requests and cuts
+//   - Proxy: sits between a client and a relay, records requests and drops
 //     connections, even in mid-frame.
 //
 // Thread rule: a Script belongs to its test; a Proxy and Packages may be used by

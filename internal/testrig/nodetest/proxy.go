@@ -15,7 +15,7 @@ import (
 // headBytes bounds a request's first line.
 const headBytes = 4096
 
-// Proxy sits between a client and the relay. It records requests and can cut
+// Proxy sits between a client and the relay. It records requests and can drop
 // connections. Any goroutine may use it.
 type Proxy struct {
 	listener net.Listener
@@ -28,7 +28,7 @@ type Proxy struct {
 	answered int                   // connections that the relay has answered on
 	held     bool                  // new connections wait
 	closed   bool                  // the test is over
-	left     int64                 // bytes to a client until it is cut, or uncut
+	left     int64                 // bytes to a client until it is disconnected, or uncut
 	requests []string              // Targets of the requests, in order
 	conns    map[net.Conn]struct{} // open ones of both sides
 }
@@ -126,7 +126,7 @@ func (p *Proxy) forget(conn net.Conn) {
 	delete(p.conns, conn)
 }
 
-// toClient writes to a client, up to where it is cut.
+// toClient writes to a client, and stops at the byte at which the client is to be disconnected.
 type toClient struct {
 	p     *Proxy
 	conn  net.Conn

@@ -100,7 +100,7 @@ func NewLayer(loops int) *looptls.Layer {
 	})
 }
 
-// Listen returns cfg with a door for TLS.
+// Listen returns cfg with a listener group for TLS.
 func Listen(tb testing.TB, cfg netloop.Config) netloop.Config {
 	if On(tb) {
 		layer := NewLayer(cfg.Loops)

@@ -66,11 +66,11 @@ func checkTotals(w *agenttest.World, n nodes) {
 	runClaude := func(project string) {
 		claude := w.Headless(agenttest.ClaudeCode, project, "--output-format", "json", w.Model.Script(plantedCommand))
 		claude.AwaitExit()
-		l.book(project, agenttest.ClaudeCode.Name, claudeCost(w, claude))
+		l.record(project, agenttest.ClaudeCode.Name, claudeCost(w, claude))
 		l.await(agenttest.RelayURL)
 	}
 
-	w.Step("a twin", func() { // first, because --telemetry overrides the environment
+	w.Step("a paired OpenTelemetry session", func() { // first, because --telemetry overrides the environment
 		w.Install(agenttest.ClaudeCode, "--project", w.Path("blog"))
 		followManual(w, proxy, agenttest.ClaudeCode) // its exports name the project shop
 		runClaude("blog")
@@ -85,7 +85,7 @@ func checkTotals(w *agenttest.World, n nodes) {
 		w.Await("Codex's request for a title", func() bool {
 			return slices.ContainsFunc(w.Model.Requests(), func(r scriptmodel.Request) bool { return asksForTitle(r) && r.Usage.Requests > 0 })
 		})
-		l.book("wiki", agenttest.Codex.Name, 0)
+		l.record("wiki", agenttest.Codex.Name, 0)
 		l.await(agenttest.RelayURL)
 		win.Kill()
 	})
@@ -97,7 +97,7 @@ func checkTotals(w *agenttest.World, n nodes) {
 			w.Shell(proxy.Example(w.T, "Settings for every tool", "sh") +
 				fmt.Sprintf("cd %s && ln -s '%s' node_modules && OTEL_SERVICE_NAME=%[1]s node --import ./telemetry.mjs agent.mjs %[3]s '%[4]s' output",
 					name, framework.Packages.Modules(w.T), w.ModelURL, w.Model.Script(scriptmodel.Use("lookup", map[string]string{}))))
-			l.book("shop", name, 0)
+			l.record("shop", name, 0)
 		}
 		l.await(agenttest.RelayURL)
 	})
@@ -135,7 +135,7 @@ func trim(w *agenttest.World, export string) {
 	var seq uint64
 	w.Await("the trim", func() bool {
 		var events []string
-		for range 4 { // an eighth of the log, so that no flood overtakes the checkpoint (R1600)
+		for range 4 { // an eighth of the log, so that the log does not outrun the checkpoint (R1600)
 			pad := make([]byte, 24<<10)
 			_, _ = rand.Read(pad) // it never fails
 			events = append(events, relaytest.Event{Session: "filler", Seq: seq, Data: fmt.Sprintf(`{"pad":%q}`, base64.StdEncoding.EncodeToString(pad))}.JSON())
@@ -167,9 +167,9 @@ type ledger struct {
 	booked int // requests
 }
 
-// book adds the requests since the last call, which cost that much by the agent's own account.
+// record adds the requests since the last call, which cost that much by the agent's own account.
 // Codex's request for a title has no project.
-func (l *ledger) book(project, agent string, dollars float64) {
+func (l *ledger) record(project, agent string, dollars float64) {
 	requests := l.w.Model.Requests()
 	for _, r := range requests[l.booked:] {
 		row := project + " " + agent

@@ -22,7 +22,7 @@ type client struct {
 	senders     bool
 	claims      map[string]bool
 	subs        map[string]view // the live ones
-	owed        []string        // must arrive, in any order
+	expected    []string        // must arrive, in any order
 	optional    []string        // may arrive
 	positions   []string        // of the events received
 	watch       *watch          // nil unless it watches the sessions
@@ -45,21 +45,21 @@ func (c *client) sync() {
 }
 
 func (c *client) expect(messages ...string) {
-	c.owed = append(c.owed, messages...)
+	c.expected = append(c.expected, messages...)
 	c.collect()
 }
 
-// collect reads until nothing is owed.
+// collect reads until every expected message has arrived.
 func (c *client) collect() {
-	for len(c.owed) > 0 {
+	for len(c.expected) > 0 {
 		got, err := c.next()
 		if err != nil {
-			c.w.fail("%s still lacks %q: %v", c.name, c.owed, err)
+			c.w.fail("%s still lacks %q: %v", c.name, c.expected, err)
 		}
-		if i := slices.Index(c.owed, got); i >= 0 {
-			c.owed = slices.Delete(c.owed, i, i+1)
+		if i := slices.Index(c.expected, got); i >= 0 {
+			c.expected = slices.Delete(c.expected, i, i+1)
 		} else if !c.tolerates(got) {
-			c.w.fail("%s received %q while waiting for %q", c.name, got, c.owed)
+			c.w.fail("%s received %q while waiting for %q", c.name, got, c.expected)
 		}
 	}
 }

@@ -118,7 +118,7 @@ func (w *world) openStream(g *grant) {
 	v := w.randomView()
 	from, replay := w.randomFrom(g, v)
 	if c := w.stream(g, w.query(v)+w.fromQuery(from), ""); c != nil {
-		c.subs[""], c.owed, w.clients = v, replay, append(w.clients, c)
+		c.subs[""], c.expected, w.clients = v, replay, append(w.clients, c)
 	}
 }
 
@@ -132,7 +132,7 @@ func (w *world) resumeStream(g *grant) {
 		return
 	}
 	i := slices.IndexFunc(held, func(e *event) bool { return g.reads(e) && at == position{e.Session, int(e.Seq)} })
-	c.subs[""], c.owed, w.clients = v, g.shown(v, held[i+1:]...), append(w.clients, c)
+	c.subs[""], c.expected, w.clients = v, g.shown(v, held[i+1:]...), append(w.clients, c)
 	c.optional = append(g.shown(v, w.history...), describeGap(at.Session, at.Seq+1))
 }
 

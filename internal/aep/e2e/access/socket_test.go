@@ -43,7 +43,7 @@ func (w *world) leave(c *client) {
 	})
 }
 
-// accept records an event and owes it to the live readers.
+// accept records an event and makes the live readers expect it.
 func (w *world) accept(g *grant, e *event) {
 	e.fleet.stamp(g, e)
 	w.history = append(w.history, e)
@@ -52,7 +52,7 @@ func (w *world) accept(g *grant, e *event) {
 	}
 	for _, c := range w.clients {
 		for _, v := range c.subs {
-			c.owed = append(c.owed, c.grant.shown(v, e)...)
+			c.expected = append(c.expected, c.grant.shown(v, e)...)
 		}
 	}
 }
@@ -86,9 +86,9 @@ func (w *world) command(c *client) {
 		c.expect("ambiguous")
 	default:
 		e.fleet = targets[0].grant.fleet
-		targets[0].owed = append(targets[0].owed, e.seenAt(everything.ceiling)) // as it was sent
+		targets[0].expected = append(targets[0].expected, e.seenAt(everything.ceiling)) // as it was sent
 		if targets[0].senders {
-			targets[0].owed = append(targets[0].owed, fmt.Sprint("sender ", e.ID, " ", g.label))
+			targets[0].expected = append(targets[0].expected, fmt.Sprint("sender ", e.ID, " ", g.label))
 		}
 		w.accept(g, e) // the audit copy
 	}

@@ -108,16 +108,16 @@ func (r *modelReader) parse(text string) delivery {
 	return delivery{m.Session, m.Seq, text}
 }
 
-func (r *modelReader) owed() (events int) {
+func (r *modelReader) undelivered() (events int) {
 	for name, seq := range r.next {
 		events += len(r.model[name]) - seq
 	}
 	return events
 }
 
-// readUntil reads until at most lag events are owed.
+// readUntil reads until at most lag events are undelivered.
 func (r *modelReader) readUntil(lag int) {
-	for r.owed() > lag {
+	for r.undelivered() > lag {
 		d := r.receive()
 		if fault := r.check(d); fault != "" {
 			r.t.Fatalf("the %s reader on node %d needs %v and got %s: %+v", r.kind, r.node, r.next, fault, d)

@@ -108,7 +108,7 @@ func TestSlowHeadIsCut(t *testing.T) {
 	}
 	took := time.Since(begin)
 	if took < 5*time.Second || took > 25*time.Second { // all of it would take over 40 s
-		t.Errorf("a head sent byte by byte was cut after %v, want about 10 s", took)
+		t.Errorf("a head sent byte by byte was disconnected after %v, want about 10 s", took)
 	}
 }
 
@@ -210,16 +210,16 @@ func TestPipelineBound(t *testing.T) {
 	f.Fill(t, "s", 6000, 1000)
 	const waiting = 200
 	s := f.Stream(t, "live=0&from=all", relaytest.StreamOptions{RecvBytes: 4 << 10})
-	_ = s.SendString(strings.Repeat(f.Request("GET", "/nope"), waiting)) // may be cut
+	_ = s.SendString(strings.Repeat(f.Request("GET", "/nope"), waiting)) // the relay may disconnect
 	var err error
 	for err == nil {
 		_, err = s.Next(poll.Patience)
 	}
 	if relaytest.IsTimeout(err) {
-		t.Fatal("more than 64 requests behind an unfinished answer: neither served nor cut")
+		t.Fatal("more than 64 requests behind an unfinished answer: neither served nor disconnected")
 	}
 	if !errors.Is(err, io.EOF) {
-		return // cut inside the replay
+		return // disconnected inside the replay
 	}
 	served := 0
 	for ; served < waiting; served++ {

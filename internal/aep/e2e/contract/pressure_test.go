@@ -47,7 +47,7 @@ func newFlood(t *testing.T, f *fixture.Relay) *flood {
 }
 
 // publishUntil publishes until only left subscriptions are there; after n bytes
-// it only waits. Whoever was cut has a few seconds from then on.
+// it only waits. A disconnected consumer has a few seconds from then on.
 func (fl *flood) publishUntil(t *testing.T, left, n, size int) {
 	t.Helper()
 	const step = 256 << 10
@@ -134,7 +134,7 @@ func TestNeverReads(t *testing.T) {
 	f.AwaitHealth(t, "R428", func(h fixture.Health) bool { return h.Connections == 1 && h.Subscribers == 1 })
 	// Without a limit of its own it would be 90 s (R424).
 	if took := time.Since(begin); took > 30*time.Second {
-		t.Errorf("cut %v after the flood, want at most 5 s", took)
+		t.Errorf("disconnected %v after the flood, want at most 5 s", took)
 	}
 }
 

@@ -35,7 +35,7 @@ func tooLate(t *testing.T, begin time.Time) bool {
 }
 
 // late is a request in flight whose body comes byte by byte until finish sends
-// the rest: one that stands still is cut 2 s after the signal.
+// the rest: one that stands still is disconnected 2 s after the signal.
 type late struct {
 	t    *testing.T
 	c    *relaytest.Conn
@@ -208,7 +208,7 @@ func endsSockets(t *testing.T) {
 	fixture.Drained(t, done)
 }
 
-// TestStubbornPeers: peers that ignore Close, or read nothing, are cut, and
+// TestStubbornPeers: peers that ignore Close, or read nothing, are disconnected, and
 // the shutdown succeeds (R462).
 // Covers W38.
 func TestStubbornPeers(t *testing.T) {

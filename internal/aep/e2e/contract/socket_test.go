@@ -110,7 +110,7 @@ func TestHelloTimeout(t *testing.T) {
 	w.Refused("hello-required")
 	w.Closes(1002)
 	if took := time.Since(begin); took < 8*time.Second || took > 20*time.Second {
-		t.Errorf("cut after %v, want 10 s", took)
+		t.Errorf("disconnected after %v, want 10 s", took)
 	}
 }
 

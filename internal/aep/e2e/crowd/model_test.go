@@ -330,7 +330,7 @@ func (m *model) connect(n *node) {
 	}
 }
 
-// catchUp waits until every reader has all that it is owed.
+// catchUp waits until every reader has received all the records that it should.
 func (m *model) catchUp() {
 	target := pick(m.rnd, m.nodes)
 	m.nodes.sync()

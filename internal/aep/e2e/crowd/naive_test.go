@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
-// This file says what a reader is owed. It uses none of the relay's code for that.
+// This file says what a reader should receive. It uses none of the relay's code for that.
 
 // All fleets use the same names, so that a key of one fleet's event fits another's filter.
 var (

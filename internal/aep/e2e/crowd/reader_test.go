@@ -159,7 +159,7 @@ func (r *reader) gap(log []record) error {
 	return nil
 }
 
-// missing names the first record that the reader is still owed.
+// missing names the first record that the reader has yet to receive.
 func (r *reader) missing(log []record) error {
 	for i := r.next; i < len(log); i++ {
 		rec := &log[i]

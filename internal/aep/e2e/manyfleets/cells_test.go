@@ -19,9 +19,9 @@ func TestClustersOnOneNATSAreSeparateCells(t *testing.T) {
 	west := deployCell(t, nats, "west", 2, issuer.table("west")+blue)
 	eastToken, westToken := issuer.token("blue", "east"), issuer.token("blue", "west")
 
-	for _, stray := range []client{east.client(0, westToken), west.client(0, eastToken)} {
-		stray.publish("stray", http.StatusUnauthorized)
-		stray.want(http.StatusUnauthorized, http.MethodGet, "/sessions", "")
+	for _, outsider := range []client{east.client(0, westToken), west.client(0, eastToken)} {
+		outsider.publish("stray", http.StatusUnauthorized)
+		outsider.want(http.StatusUnauthorized, http.MethodGet, "/sessions", "")
 	}
 
 	reader := west.client(1, westToken).follow("cursor=start")

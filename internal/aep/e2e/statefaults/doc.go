@@ -12,7 +12,8 @@
 //     text.
 //   - STATEFAULTS-4: a replay after a restart gives what it gave before, or marks a gap.
 //   - STATEFAULTS-5: without a real loss, each node's totals of usage equal the model's,
-//     deleted sessions included. A session and its OpenTelemetry twin count once.
+//     deleted sessions included. A session and its paired OpenTelemetry session
+//     count once.
 //
 // To repeat a run's steps, pass its seed with -state.seed.
 //

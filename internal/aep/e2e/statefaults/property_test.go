@@ -70,7 +70,7 @@ type run struct {
 }
 
 // work lets some agents publish. Names are few, so deleted sessions begin again, and most
-// have a twin.
+// have a paired OpenTelemetry session.
 func (r *run) work() {
 	for range 1 + r.random.IntN(6) {
 		session := fmt.Sprintf(pick(r.random, []string{"s%d", "s%d", "s%d.2", "s%d.otel"}), r.random.IntN(5))

@@ -14,8 +14,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
-// flood makes the filler's fleet alone write twice the log.
-func (w *world) flood(n *node) {
+// overfillLog makes the filler's fleet alone write twice the log.
+func (w *world) overfillLog(n *node) {
 	for range 2 * logBytes / fillerBytes {
 		w.pad(n, fillerFleet)
 	}
@@ -26,7 +26,7 @@ func (w *world) version() int64 {
 }
 
 // Covers R1811, R1813, R1814 and R1815.
-func TestAFloodThatOvertakesTheCheckpointCostsOnlyItsFleet(t *testing.T) {
+func TestANoisyFleetThatOvertakesTheCheckpointHarmsOnlyItself(t *testing.T) {
 	t.Parallel()
 	w := newFileWorld(t)
 	n := w.start(current)
@@ -38,7 +38,7 @@ func TestAFloodThatOvertakesTheCheckpointCostsOnlyItsFleet(t *testing.T) {
 
 	n = w.start(current)
 	w.delete(n, gone)
-	w.flood(n)
+	w.overfillLog(n)
 	w.advance(asker, 1, false)
 	w.stop(n)
 	w.withFile(script("DELETE FROM checkpoint; INSERT INTO checkpoint SELECT * FROM earlier"))
@@ -64,7 +64,7 @@ func TestAFloodThatOvertakesTheCheckpointCostsOnlyItsFleet(t *testing.T) {
 			}
 		}
 		if !n.replay(fillerFleet, "&from="+url.QueryEscape(`[{"session":"filler","epoch":0,"seq":0}]`), "").gap {
-			t.Error("the flooding fleet's replay has no marker")
+			t.Error("the noisy fleet's replay has no marker")
 		}
 		w.stop(n)
 	}
@@ -85,7 +85,7 @@ func TestReleasedBatchesGoFirstAndTheReleaseMisreadsNoHole(t *testing.T) {
 	if w.version() != 1 {
 		t.Error("the version was raised before the first hole")
 	}
-	w.flood(newer)
+	w.overfillLog(newer)
 	checkCursor(t, newer.replay(kept.fleet, "", cursor), kept)
 	if got := newer.replay(fleets[0], "", cursor); !got.gap || len(got.events) > 0 || w.version() != 2 {
 		t.Errorf("version %d; of the release's batches: %+v", w.version(), got)

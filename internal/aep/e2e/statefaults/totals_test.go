@@ -43,20 +43,21 @@ func (w *world) countUsage(a *agent) {
 	a.counted = a.counted.plus(usage{after.Input - before.Input, after.Cost - before.Cost})
 }
 
-// usageOfJob counts ID and ID.2 together, or their twin, whichever has more of each number.
+// usageOfJob counts ID and ID.2 together, or their paired OpenTelemetry session,
+// whichever has more of each number.
 // A deleted session no longer covers what the other half reports.
 func (w *world) usageOfJob(of *agent) usage {
-	var parts, twin usage
+	var parts, paired usage
 	for _, a := range w.agents {
 		switch {
 		case a.fleet != of.fleet || a.job() != of.job():
 		case a.reports():
-			twin = a.published
+			paired = a.published
 		default:
 			parts = parts.plus(a.published)
 		}
 	}
-	return usage{max(parts.Input, twin.Input), max(parts.Cost, twin.Cost)}
+	return usage{max(parts.Input, paired.Input), max(parts.Cost, paired.Cost)}
 }
 
 // checkTotals checks STATEFAULTS-5.

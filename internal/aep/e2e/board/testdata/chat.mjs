@@ -141,7 +141,7 @@ export async function stopSparesTheNextRun() {
 	await wantStopped(["r5"]);
 	await page.clock.resume();
 
-	// The offer to end the session lapses when a run starts.
+	// The offer to end the session expires when a run starts.
 	const other = agent.start("s2", { run: undefined });
 	await agent.flush();
 	await page.evaluate(() => (location.hash = "session=s2&fleet=blue"));
