@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -43,7 +44,7 @@ func TestAliasing(t *testing.T) {
 			return sizes[i].IntN(256 << sizes[i].IntN(8))
 		}
 	}
-	f.start(func(i int, pub *faults.Publisher) error {
+	f.start(func(i int, pub *sealed.Publisher) error {
 		time.Sleep(paces[i].Between(0, 60*time.Millisecond)) // pacing
 		return pub.Publish(1 + paces[i].IntN(4))
 	})

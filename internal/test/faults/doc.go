@@ -9,23 +9,17 @@
 // descriptors and goroutines can be counted, and so that it and its clients do
 // not share one limit of descriptors.
 //
-// Other tests and the benchmarks can use:
-//
-//   - Seal: events that carry their own SHA-256, so that a reader can detect any
-//     change.
-//   - Publisher: posts batches and remembers what was acknowledged.
-//
-// The rest of the driver serves only this package, in driver_*_test.go:
+// Its events come from internal/testrig/sealed. Its own driver is in
+// driver_*_test.go:
 //
 //   - Consumer: a lean reader of a stream or a socket, for thousands at once.
 //   - View: checks what one consumer receives. It fails at the first event that
 //     is altered, repeated, out of order or silently missing.
 //   - Fault: one way of misusing a connection; Faults has them all.
 //
-// It never imports a package of the relay outside its tests, and never imports
-// testing outside them: the driver returns errors, tests judge them.
+// The driver returns errors, and the tests judge them.
 //
-// Thread rule: a Consumer, View, Publisher or Rand is used by one goroutine at
+// Thread rule: a Consumer, View or Rand is used by one goroutine at
 // a time, except that any goroutine may call Consumer.Reset and Close to end a
 // read.
 //

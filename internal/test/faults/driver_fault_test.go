@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 )
 
 // Fault is one way in which a client can misuse its connection.
@@ -81,11 +82,11 @@ var Faults = []Fault{
 	}},
 	{Name: "body cut", send: func(r *Rand, addr string, nc *net.TCPConn) {
 		body := faultBatch(r)
-		write(nc, PostHead(nil, addr, len(body)))
+		write(nc, sealed.PostHead(nil, addr, len(body)))
 		write(nc, r.Cut(body))
 	}},
 	{Name: "chunk cut", send: func(r *Rand, addr string, nc *net.TCPConn) {
-		write(nc, PostHead(nil, addr, -1))
+		write(nc, sealed.PostHead(nil, addr, -1))
 		write(nc, r.Cut(Chunks(r, faultBatch(r))))
 	}},
 	{Name: "garbage", send: func(r *Rand, _ string, nc *net.TCPConn) {
@@ -97,7 +98,7 @@ var Faults = []Fault{
 	}},
 	{Name: "garbage in a body", send: func(r *Rand, addr string, nc *net.TCPConn) {
 		body := r.Bytes(1 + r.IntN(64<<10))
-		write(nc, PostHead(nil, addr, len(body)))
+		write(nc, sealed.PostHead(nil, addr, len(body)))
 		write(nc, body)
 	}},
 	{Name: "illegal frame", send: func(r *Rand, addr string, nc *net.TCPConn) {
@@ -147,7 +148,7 @@ func write(nc *net.TCPConn, b []byte) { _, _ = nc.Write(b) }
 
 // faultEvent returns a valid event of up to roughly the given size.
 func faultEvent(r *Rand, most int) []byte {
-	return Seal(nil, Sealing{
+	return sealed.Seal(nil, sealed.Sealing{
 		Session: faultSession, Seq: r.Uint64() >> 2, Severity: "info", PadBytes: r.IntN(most),
 	})
 }

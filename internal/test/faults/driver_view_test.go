@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 )
 
 // ErrView means that a consumer received something unexpected.
@@ -77,7 +79,7 @@ func (v *View) Take(it Item) error {
 // event checks that an event is intact and next in its session. On a stream,
 // its SSE ID must be its position.
 func (v *View) event(it Item) error {
-	e, err := Unseal(it.Event)
+	e, err := sealed.Unseal(it.Event)
 	if err != nil {
 		return err
 	}
@@ -108,7 +110,7 @@ func (v *View) event(it Item) error {
 }
 
 // step checks that e may come next.
-func (v *View) step(s *seen, e Event) error {
+func (v *View) step(s *seen, e sealed.Event) error {
 	switch {
 	case e.Seq == s.next && s.jump == 0:
 		return nil

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 )
 
 // fleet is publishers of a session each, and roamers that follow all of them.
 type fleet struct {
-	publishers []*faults.Publisher
+	publishers []*sealed.Publisher
 	roamers    []*faults.Roamer
 	sessions   []string
 	failure    failure
@@ -29,7 +30,7 @@ type fleet struct {
 func newFleet(addr string, n int) *fleet {
 	f := &fleet{stop: make(chan struct{}), targets: make([]atomic.Uint64, n), patience: patience}
 	for i := range n {
-		p := faults.NewPublisher(addr, fmt.Sprintf("fleet%d", i))
+		p := sealed.NewPublisher(addr, fmt.Sprintf("fleet%d", i))
 		f.publishers = append(f.publishers, p)
 		f.sessions = append(f.sessions, p.Session)
 	}
@@ -45,7 +46,7 @@ func (f *fleet) add(addr string, socket bool, r *faults.Rand) *faults.Roamer {
 
 // start runs everybody. publish posts once and waits as long as it likes; it is
 // called again and again by one goroutine for each publisher.
-func (f *fleet) start(publish func(i int, p *faults.Publisher) error) {
+func (f *fleet) start(publish func(i int, p *sealed.Publisher) error) {
 	for i, c := range f.roamers {
 		f.roaming.Go(func() {
 			if err := c.Run(f.done, f.patience); err != nil {

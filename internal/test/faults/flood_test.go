@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -50,7 +51,7 @@ func TestFlood(t *testing.T) {
 	}
 	healthy := newReader("flood")
 	healthy.start(t, p.Addr, faults.Subscription{Socket: true, BufferBytes: 64 << 10})
-	pub := faults.NewPublisher(p.Addr, "flood")
+	pub := sealed.NewPublisher(p.Addr, "flood")
 	pub.PadBytes = func(uint64) int { return floodEvent }
 	pub.Severity = func(seq uint64) string {
 		if level := floodLevel(seq); level != "" {
@@ -112,7 +113,7 @@ func awaitShed(t *testing.T, p *process.Relay) {
 func TestShedding(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t, "AEP_BUFFER=100")
-	pub := faults.NewPublisher(p.Addr, "shed")
+	pub := sealed.NewPublisher(p.Addr, "shed")
 	pub.PadBytes = func(uint64) int { return 600 }
 	pub.Severity = func(seq uint64) string {
 		if shedDroppable(seq) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 )
 
 // healthy is a publisher and consumers that use the relay as it is meant to be
@@ -16,7 +17,7 @@ import (
 // event.
 type healthy struct {
 	tb        testing.TB
-	publisher *faults.Publisher
+	publisher *sealed.Publisher
 	rate      int // events per second
 
 	stop      atomic.Bool
@@ -33,7 +34,7 @@ type healthy struct {
 // to publish to session at a rate of events per second.
 func startHealthy(tb testing.TB, addr, session string, n, rate int) *healthy {
 	tb.Helper()
-	h := &healthy{tb: tb, publisher: faults.NewPublisher(addr, session), rate: rate, pulse: startPulse()}
+	h := &healthy{tb: tb, publisher: sealed.NewPublisher(addr, session), rate: rate, pulse: startPulse()}
 	h.publisher.Timestamp = func() int64 { return time.Now().UnixNano() }
 	for i := range n {
 		r := newReader(session)
@@ -51,7 +52,7 @@ func startHealthy(tb testing.TB, addr, session string, n, rate int) *healthy {
 
 // time notes how long an event took.
 func (h *healthy) time(text []byte) {
-	e, err := faults.Unseal(text)
+	e, err := sealed.Unseal(text)
 	if err != nil {
 		return // the view has told
 	}

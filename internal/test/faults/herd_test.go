@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -24,7 +25,7 @@ type herd struct {
 	p       *process.Relay
 	seed    uint64
 	members []*herdMember
-	pubs    []*faults.Publisher
+	pubs    []*sealed.Publisher
 	failure failure
 }
 
@@ -40,7 +41,7 @@ type herdMember struct {
 func newHerd(p *process.Relay, seed uint64, n int) *herd {
 	h := &herd{p: p, seed: seed}
 	for i := range herdSessions {
-		h.pubs = append(h.pubs, faults.NewPublisher(p.Addr, fmt.Sprintf("herd%d", i)))
+		h.pubs = append(h.pubs, sealed.NewPublisher(p.Addr, fmt.Sprintf("herd%d", i)))
 	}
 	for i := range n {
 		m := &herdMember{session: h.pubs[i%herdSessions].Session, socket: i/herdSessions%2 == 0, r: faults.NewRand(seed, uint64(i))}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -23,7 +24,7 @@ func TestJoinRace(t *testing.T) {
 		c.Sub.BufferBytes = 4 << 10
 	}
 	ticks := []*time.Ticker{time.NewTicker(10 * time.Millisecond), time.NewTicker(10 * time.Millisecond)}
-	f.start(func(i int, pub *faults.Publisher) error {
+	f.start(func(i int, pub *sealed.Publisher) error {
 		<-ticks[i].C
 		return pub.Publish(25)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -34,7 +35,7 @@ const (
 func TestLeak(t *testing.T) {
 	p := startRelay(t, "AEP_BUFFER=500")
 	seed := seedFlag.Seed(t)
-	warm := faults.NewPublisher(p.Addr, "leak")
+	warm := sealed.NewPublisher(p.Addr, "leak")
 	for range 50 { // history, so that replays have something to read
 		must(t, "publish", warm.Publish(10))
 	}

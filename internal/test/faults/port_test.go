@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -31,7 +32,7 @@ func TestPortAfterKill(t *testing.T) {
 			must(t, "client", err)
 			clients = append(clients, c)
 		}
-		pub := faults.NewPublisher(p.Addr, "s")
+		pub := sealed.NewPublisher(p.Addr, "s")
 		must(t, "publish", pub.Publish(10))
 		for _, c := range clients {
 			if it, err := c.Next(patience); err != nil || it.Event == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -64,7 +65,7 @@ func TestSlowloris(t *testing.T) {
 	}
 	heads := len(all)
 	for range slow.Size(50, 500) {
-		head := string(faults.PostHead(nil, p.Addr, 1<<20))
+		head := string(sealed.PostHead(nil, p.Addr, 1<<20))
 		all = append(all, startTrickler(t, p.Addr, head, strings.Repeat(" ", 200)))
 	}
 	bodies := len(all)

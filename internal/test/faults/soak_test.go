@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -150,7 +151,7 @@ func (s *soak) unlessFinal(pace func() time.Duration) func() time.Duration {
 
 // publish posts one batch. An error is one of the relay's unless it is about to
 // be killed.
-func (s *soak) publish(i int, pub *faults.Publisher) error {
+func (s *soak) publish(i int, pub *sealed.Publisher) error {
 	<-s.ticks[i].C
 	s.pause.RLock()
 	defer s.pause.RUnlock()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -46,15 +47,15 @@ func replay(tb testing.TB, addr, session string) int {
 func batch(r *faults.Rand, addr, session string, chunked bool) (request []byte, head int) {
 	var body []byte
 	for seq := range uint64(vanishEvents) {
-		body = append(faults.Seal(body, faults.Sealing{
+		body = append(sealed.Seal(body, sealed.Sealing{
 			Session: session, Seq: seq, Severity: "notice", PadBytes: r.IntN(2000),
 		}), '\n')
 	}
 	if !chunked {
-		h := faults.PostHead(nil, addr, len(body))
+		h := sealed.PostHead(nil, addr, len(body))
 		return append(h, body...), len(h)
 	}
-	h := faults.PostHead(nil, addr, -1)
+	h := sealed.PostHead(nil, addr, -1)
 	return append(h, faults.Chunks(r, body)...), len(h)
 }
 

@@ -1,4 +1,4 @@
-package faults_test
+package sealed_test
 
 import (
 	"bytes"
@@ -6,20 +6,20 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 )
 
 // TestSealRoundTrip: Unseal reads what Seal wrote, for every size of padding,
 // and the text is a JSON object with the members that R101 to R110 ask for.
 func TestSealRoundTrip(t *testing.T) {
-	for _, s := range []faults.Sealing{
+	for _, s := range []sealed.Sealing{
 		{Session: "a", Seq: 0, Severity: "debug"},
 		{Session: "fleet12", Seq: 1<<63 - 1, Severity: "notice", Timestamp: -5, PadBytes: 1},
-		{Session: "x.y-z", Seq: 77, Severity: "critical", Timestamp: 1, PadBytes: faults.MaxPad},
-		{Session: "x.y-z", Seq: 78, Severity: "info", PadBytes: faults.MaxPad + 1},
+		{Session: "x.y-z", Seq: 77, Severity: "critical", Timestamp: 1, PadBytes: sealed.MaxPad},
+		{Session: "x.y-z", Seq: 78, Severity: "info", PadBytes: sealed.MaxPad + 1},
 	} {
-		text := faults.Seal([]byte("before"), s)[len("before"):]
-		e, err := faults.Unseal(text)
+		text := sealed.Seal([]byte("before"), s)[len("before"):]
+		e, err := sealed.Unseal(text)
 		if err != nil || string(e.Session) != s.Session || e.Seq != s.Seq || string(e.Severity) != s.Severity || e.Timestamp != s.Timestamp {
 			t.Errorf("%+v: got %+v, %v", s, e, err)
 		}
@@ -38,14 +38,14 @@ func TestSealRoundTrip(t *testing.T) {
 // TestSealBreaks: no octet of a text can be changed, left out or doubled, and no
 // piece of another text put in its place, without Unseal telling.
 func TestSealBreaks(t *testing.T) {
-	text := faults.Seal(nil, faults.Sealing{Session: "s", Seq: 9, Severity: "notice", PadBytes: 100})
+	text := sealed.Seal(nil, sealed.Sealing{Session: "s", Seq: 9, Severity: "notice", PadBytes: 100})
 	refuse := func(what string, at int, b []byte) {
 		t.Helper()
-		if e, err := faults.Unseal(b); !errors.Is(err, faults.ErrSeal) {
+		if e, err := sealed.Unseal(b); !errors.Is(err, sealed.ErrSeal) {
 			t.Errorf("%s at %d: got %+v, %v", what, at, e, err)
 		}
 	}
-	other := faults.Seal(nil, faults.Sealing{Session: "s", Seq: 8, Severity: "notice", PadBytes: 100})
+	other := sealed.Seal(nil, sealed.Sealing{Session: "s", Seq: 8, Severity: "notice", PadBytes: 100})
 	for i := range text {
 		changed := bytes.Clone(text)
 		changed[i] ^= 1
@@ -63,11 +63,11 @@ func TestSealBreaks(t *testing.T) {
 }
 
 func BenchmarkUnseal(b *testing.B) {
-	text := faults.Seal(nil, faults.Sealing{Session: "s", Seq: 9, Severity: "notice", PadBytes: 600})
+	text := sealed.Seal(nil, sealed.Sealing{Session: "s", Seq: 9, Severity: "notice", PadBytes: 600})
 	b.ReportAllocs()
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {
-		if _, err := faults.Unseal(text); err != nil {
+		if _, err := sealed.Unseal(text); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package faults
+package sealed
 
 import (
 	"crypto/sha256"

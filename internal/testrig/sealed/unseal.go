@@ -1,4 +1,4 @@
-package faults
+package sealed
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 const sealTail = len(sealSum) + 2*sha256.Size + len(sealEnd)
 
 // ErrSeal means that a text is not one that Seal has made.
-var ErrSeal = errors.New("faults: event was altered")
+var ErrSeal = errors.New("sealed: event was altered")
 
 // Event is what Unseal reads from a text.
 type Event struct {
