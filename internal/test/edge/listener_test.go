@@ -1,10 +1,6 @@
 package edge
 
 import (
-	"bufio"
-	"context"
-	"io"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -58,23 +53,15 @@ func TestEverySurfaceOnBothListeners(t *testing.T) {
 func TestSaysWhereItListens(t *testing.T) {
 	f := func(stdout, log string, settings ...string) {
 		t.Helper()
-		cfg := fixture.Config(t, withFiles(t.TempDir(), settings...))
-		ctx, stop := context.WithCancel(t.Context())
-		out, in := io.Pipe()
-		var logged relaytest.LogBuffer
-		go func() {
-			_ = in.CloseWithError(relay.Run(ctx, cfg, slog.New(slog.NewTextHandler(&logged, nil)), in, relay.Control{}))
-		}()
-		lines := bufio.NewReader(out)
-		first, _ := lines.ReadString('\n') // the next read returns its error
-		stop()
-		rest, err := io.ReadAll(lines)
-		fixture.NoError(t, err)
+		r := fixture.Launch(t, fixture.Config(t, withFiles(t.TempDir(), settings...)))
+		r.AwaitStdout(t)
+		r.Terminate()
+		fixture.NoError(t, r.Wait())
 		port := regexp.MustCompile(`:\d+\b`)
-		if got := port.ReplaceAllString(first+string(rest), ":N"); got != stdout {
+		if got := port.ReplaceAllString(r.Stdout.String(), ":N"); got != stdout {
 			t.Errorf("%q: stdout is %q, want %q", settings, got, stdout)
 		}
-		reachable := regexp.MustCompile(`reachable from other hosts on ([^"]*)`).FindAllStringSubmatch(logged.String(), -1)
+		reachable := regexp.MustCompile(`reachable from other hosts on ([^"]*)`).FindAllStringSubmatch(r.Log.String(), -1)
 		var got []string
 		for _, m := range reachable {
 			got = append(got, port.ReplaceAllString(m[1], ":N"))

@@ -1,18 +1,13 @@
 package contract
 
 import (
-	"bufio"
-	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/overtls"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
@@ -381,20 +376,11 @@ func TestRunAnnouncesItselfAndEndsRegularly(t *testing.T) {
 		{"loopback with a token", map[string]string{"AEP_TOKEN": fixture.Token}, "127.0.0.1", "on"},
 		{"R13 wide without a token", map[string]string{"AEP_HOST": "0.0.0.0"}, "", "OFF"},
 	} {
-		ctx, cancel := context.WithCancel(context.Background())
-		out, in := io.Pipe()
-		log := &relaytest.LogBuffer{}
-		done := make(chan error, 1)
-		cfg := fixture.Config(t, c.env)
-		go func() {
-			done <- relay.Run(ctx, cfg, slog.New(slog.NewTextHandler(log, nil)), in, relay.Control{})
-			_ = in.Close()
-		}()
-		lines := bufio.NewReader(out)
-		line, err := lines.ReadString('\n')
+		running := fixture.Launch(t, fixture.Config(t, c.env))
+		line, _, complete := strings.Cut(running.AwaitStdout(t), "\n")
 		rest, ok := strings.CutPrefix(line, "aep-relay listening on ")
-		if err != nil || !ok {
-			t.Fatalf("%s: stdout %q, %v", c.name, line, err)
+		if !complete || !ok {
+			t.Fatalf("%s: stdout %q", c.name, line)
 		}
 		addr, _, _ := strings.Cut(rest, " ")
 		host, port, err := net.SplitHostPort(strings.TrimRight(addr, ",;\n"))
@@ -407,12 +393,13 @@ func TestRunAnnouncesItselfAndEndsRegularly(t *testing.T) {
 		if r, err := relaytest.Do("127.0.0.1:"+port, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience); err != nil || r.Status != 200 {
 			t.Errorf("%s: the line came before the listener accepts: %+v, %v", c.name, r, err)
 		}
-		cancel()
-		more, _ := io.ReadAll(lines)
-		if err := <-done; err != nil || len(more) != 0 {
+		running.Terminate()
+		err = running.Wait()
+		more := strings.TrimPrefix(running.Stdout.String(), line+"\n")
+		if err != nil || more != "" {
 			t.Errorf("%s: Run: %v, and further stdout %q", c.name, err, more)
 		}
-		if strings.Contains(line+log.String(), "SECRET123") {
+		if strings.Contains(line+running.Log.String(), "SECRET123") {
 			t.Errorf("R15: %s: the token is shown", c.name)
 		}
 	}
